@@ -22,21 +22,23 @@ var folders = []string{
 // gives a reason for each row.
 var imports = map[string][]string{
 	"billing":      {},
-	"fsm":          {"billing", "chaos/plant"},
-	"fsm/wire":     {},
-	"fsm/number":   {"billing", "fsm/wire"},
-	"fsm/route":    {"billing", "fsm/wire", "fsm/number"},
-	"fsm/fraud":    {"billing", "fsm/wire"},
+	"fsm":          {"billing", "cluster/wire", "chaos/plant"},
+	"cluster/wire": {},
+	"fsm/number":   {"billing", "cluster/wire"},
+	"fsm/route":    {"billing", "cluster/wire", "fsm/number"},
+	"fsm/fraud":    {"billing", "cluster/wire"},
 	"media":        {},
 	"sip":          {},
-	"cluster":      {"fsm", "fsm/wire", "chaos/plant"},
-	"node":         {"fsm", "fsm/wire", "fsm/number", "billing", "sip", "media", "cluster", "chaos", "chaos/plant"},
+	"cluster":      {"fsm", "cluster/wire", "chaos/plant"},
+	"node":         {"fsm", "cluster/wire", "fsm/number", "billing", "sip", "media", "cluster", "chaos", "chaos/plant"},
 	"chaos":        {"fsm", "billing"},
 	"chaos/plant":  {},
 	"chaos/sim":    {"chaos", "node", "cluster", "sip"},
 	"chaos/live":   {"chaos"},
 	"deploy/chaos": {},
-	"cmd":          {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing"},
+	"cmd":          {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load"},
+
+	"cmd/tandem/lab/load": {"sip", "media"},
 }
 
 // homes says where a library may be imported; the longest matching path binds.

@@ -196,7 +196,7 @@ func (h *house) report(f *file, pos token.Pos, rule int, format string, args ...
 	h.findings = append(h.findings, finding{f.name, h.fset.Position(pos).Line, rule, fmt.Sprintf(format, args...)})
 }
 
-// inner returns the path of p inside the module: "fsm/wire" for tandem/fsm/wire.
+// inner returns the path of p inside the module: "cluster/wire" for tandem/cluster/wire.
 func inner(importPath string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(importPath, module), "/")
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // A leader that has died for certain is replaced without waiting for the

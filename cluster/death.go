@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // How a member is found dead. A lost connection proves nothing: the process may

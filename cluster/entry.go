@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 )
 
 // A log entry has the layout that package fsm defines, so that whoever holds

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/chaos/plant"
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // A lease is a node's permission to speak to the outside. It comes from a

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // FuzzMessages: what peers send is decoded or refused, and re-encoded the same. Fields

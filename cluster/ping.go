@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 const (

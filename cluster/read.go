@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/chaos/plant"
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 const readName = "cluster.read"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 const (

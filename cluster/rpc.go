@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // Handler answers a request of the node from.

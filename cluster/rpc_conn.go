@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // The frames of an rpc connection: four bytes of length, then a message. The

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // Bounds of the audit trail: the oldest changes go. Who has to keep them for longer

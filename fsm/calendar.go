@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // Calendar names hours of the week in a time zone, and says which days count as

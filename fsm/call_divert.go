@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/number"
 	"tandem/fsm/route"
-	"tandem/fsm/wire"
 )
 
 // DivertCall asks for gateways to the number that one of them has named in place of the

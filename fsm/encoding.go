@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // Versions of the layouts. A change of any layout takes a new one, behind a

@@ -1,6 +1,6 @@
 package fsm
 
-import "tandem/fsm/wire"
+import "tandem/cluster/wire"
 
 // lastKind is the newest kind of command that this binary knows.
 const lastKind = KindCompare

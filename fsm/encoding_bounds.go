@@ -2,9 +2,9 @@ package fsm
 
 import (
 	"tandem/billing"
+	"tandem/cluster/wire"
 	"tandem/fsm/number"
 	"tandem/fsm/route"
-	"tandem/fsm/wire"
 )
 
 // Bounds of what a call brings from outside, for those who make commands of it:

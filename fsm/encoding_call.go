@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"tandem/billing"
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 func (l *Call) fields(c *wire.Codec) {

@@ -1,6 +1,6 @@
 package fsm
 
-import "tandem/fsm/wire"
+import "tandem/cluster/wire"
 
 func (b *StartCall) fields(c *wire.Codec) {
 	callID(c, &b.Call)

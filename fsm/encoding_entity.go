@@ -1,6 +1,6 @@
 package fsm
 
-import "tandem/fsm/wire"
+import "tandem/cluster/wire"
 
 func (a *Account) fields(c *wire.Codec) {
 	name(c, &a.ID)

@@ -1,6 +1,6 @@
 package fsm
 
-import "tandem/fsm/wire"
+import "tandem/cluster/wire"
 
 func (p *Phone) fields(c *wire.Codec) {
 	digits(c, &p.Number)

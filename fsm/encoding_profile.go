@@ -1,6 +1,6 @@
 package fsm
 
-import "tandem/fsm/wire"
+import "tandem/cluster/wire"
 
 // fields writes one byte for a profile that says nothing: most of them, in
 // every candidate of every call.

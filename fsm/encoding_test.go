@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // records is one empty record of each type with an encoding of its own.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 )
 
 // FuzzApply applies whatever commands can be decoded from bytes. None may panic

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // levelGenerations is the feature level from which on the state knows where its

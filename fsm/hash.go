@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 const (

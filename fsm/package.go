@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/cluster/wire"
 	"tandem/fsm/number"
-	"tandem/fsm/wire"
 )
 
 // Package is a product: seconds of talk that an account buys ahead. What

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"tandem/billing"
+	"tandem/cluster/wire"
 	"tandem/fsm/number"
-	"tandem/fsm/wire"
 )
 
 // Bounds of a price: with them no honest sum leaves the range of an amount.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"tandem/billing"
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // changeKey names a code whose rows in a version were replaced one by one.

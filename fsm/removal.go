@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // maxRemovals bounds the names that are kept out.

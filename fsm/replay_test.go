@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 )
 
 // TestReplay applies the recorded log of a feature level and compares the hashes

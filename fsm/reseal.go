@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // MaxResealed is how many secrets one [Reseal] replaces.

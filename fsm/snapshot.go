@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"tandem/chaos/plant"
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // snapshotVersion is the layout of the records in a snapshot.

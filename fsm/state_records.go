@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"tandem/billing"
+	"tandem/cluster/wire"
 	"tandem/fsm/fraud"
-	"tandem/fsm/wire"
 )
 
 // recordKind numbers the records of a snapshot and of the state's hash. Numbers

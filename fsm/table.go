@@ -4,7 +4,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // table is one kind of records, by key. It is written by one goroutine and can

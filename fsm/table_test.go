@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 func newNumbers() *table[int, int] {

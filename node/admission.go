@@ -9,7 +9,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/number"
-	"tandem/node/guard"
+	"tandem/node/admission"
 	"tandem/sip"
 )
 
@@ -50,7 +50,7 @@ func (l *line) gate(src netip.AddrPort, packet []byte) bool {
 		return n.hears(src.Addr(), packet)
 	}
 	if isInvite { // an illegal call
-		n.guard.Refused(time.Now(), guard.Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: packet})
+		n.guard.Refused(time.Now(), admission.Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: packet})
 	}
 	return false
 }
@@ -67,7 +67,7 @@ func (n *Node) hears(src netip.Addr, packet []byte) bool {
 	case bytes.HasPrefix(packet, responseLine), bytes.HasPrefix(packet, cancelLine), bytes.HasPrefix(packet, ackLine):
 		return true
 	case bytes.HasPrefix(packet, registerLine):
-		return n.guard.Within(time.Now(), guard.Sender{Addr: sip.Network(src)}, registersOfAddress)
+		return n.guard.Within(time.Now(), admission.Sender{Addr: sip.Network(src)}, registersOfAddress)
 	case hasToTag(packet), bytes.HasPrefix(packet, inviteLine):
 		return true
 	}
@@ -112,10 +112,10 @@ func (n *Node) permit(status int) bool {
 // itself: who has not may have been cut off, and the call with him.
 const leaseIfHeard = 600 * time.Millisecond
 
-// admission stands before call control: it takes one token of the ingress for
+// admitter stands before call control: it takes one token of the ingress for
 // each new call, so that a flood through an authorised gateway ends here and
 // not in the log (RULES.md, rule 9).
-type admission struct {
+type admitter struct {
 	n    *Node
 	line *line
 	next sip.Handler
@@ -130,7 +130,7 @@ var (
 )
 
 // Request implements sip.Handler.
-func (a *admission) Request(req *sip.Request, tx *sip.ServerTx) {
+func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 	if req.Method == sip.INVITE && req.ToTag != "" && tx != nil && !a.n.Serving() {
 		a.later(req, tx)
 		return
@@ -176,7 +176,7 @@ func (a *admission) Request(req *sip.Request, tx *sip.ServerTx) {
 // hasRoom takes a token of the node's own.
 func (n *Node) hasRoom(now time.Time) bool {
 	most := n.opts.SIP.MaxCPS
-	return most <= 0 || n.guard.Within(now, guard.Sender{Name: "this node"}, uint32(most))
+	return most <= 0 || n.guard.Within(now, admission.Sender{Name: "this node"}, uint32(most))
 }
 
 // room says whether the cluster has time for a new call, before it costs anything.
@@ -185,7 +185,7 @@ func (l *line) room(src netip.AddrPort, req *sip.Request) bool {
 	if n.throttle.Admit(now, n.cluster.CommitDelay) || n.urgent(req) {
 		return true
 	}
-	n.guard.Refused(now, guard.Refusal{Source: src, Reason: fsm.EndOverload, Status: 503})
+	n.guard.Refused(now, admission.Refusal{Source: src, Reason: fsm.EndOverload, Status: 503})
 	return false
 }
 
@@ -211,24 +211,24 @@ func (n *Node) urgent(req *sip.Request) (urgent bool) {
 // gateway that has shown a password, or a gateway that calls where we have registered.
 func (n *Node) mayCall(now time.Time, req *sip.Request) bool {
 	if req.Gateway == "" {
-		return n.guard.Within(now, guard.Sender{Name: "phone " + req.User}, callsOfPhone)
+		return n.guard.Within(now, admission.Sender{Name: "phone " + req.User}, callsOfPhone)
 	}
 	var rate uint32
 	n.replica.View(func(s *fsm.State) {
 		g, _ := s.MappingGateway(req.Gateway)
 		rate = g.MaxCPS
 	})
-	return n.guard.Within(now, guard.Sender{Name: "gateway " + req.Gateway}, cmp.Or(rate, guard.DefaultCPS))
+	return n.guard.Within(now, admission.Sender{Name: "gateway " + req.Gateway}, cmp.Or(rate, admission.DefaultCPS))
 }
 
 // Canceled implements sip.Handler.
-func (a *admission) Canceled(tx *sip.ServerTx, cancel *sip.Request) { a.next.Canceled(tx, cancel) }
+func (a *admitter) Canceled(tx *sip.ServerTx, cancel *sip.Request) { a.next.Canceled(tx, cancel) }
 
 // AckTimeout implements sip.Handler.
-func (a *admission) AckTimeout(tx *sip.ServerTx) { a.next.AckTimeout(tx) }
+func (a *admitter) AckTimeout(tx *sip.ServerTx) { a.next.AckTimeout(tx) }
 
 // StrayResponse implements sip.Handler.
-func (a *admission) StrayResponse(res *sip.Response) { a.next.StrayResponse(res) }
+func (a *admitter) StrayResponse(res *sip.Response) { a.next.StrayResponse(res) }
 
 // refusal is an answer that needs no log entry (RULES.md, Refusals).
 type refusal struct {
@@ -237,8 +237,8 @@ type refusal struct {
 }
 
 // refuse answers a call and counts it for the next report.
-func (a *admission) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why fsm.EndReason, with refusal) {
-	a.n.guard.Refused(now, guard.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
+func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why fsm.EndReason, with refusal) {
+	a.n.guard.Refused(now, admission.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
 	res := req.Response(with.status, a.line.endpoint.NewIdentifier())
 	res.Headers.Add("Reason", "Q.850;cause="+strconv.Itoa(with.cause))
 	if with.wait > 0 {
@@ -259,9 +259,9 @@ func (n *Node) shutOut(source netip.Addr) (out bool) {
 }
 
 // shut leaves a request from an address without an answer that an operator has blocked.
-func (a *admission) shut(req *sip.Request, tx *sip.ServerTx) {
+func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 	if req.Method == sip.INVITE {
-		a.n.guard.Refused(time.Now(), guard.Refusal{Source: req.Source.Addr, Reason: fsm.EndBlocked})
+		a.n.guard.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: fsm.EndBlocked})
 	}
 	if err := tx.Drop(); err != nil {
 		a.n.log.Debug("request not dropped", "from", req.Source.Addr, "err", err)
@@ -269,7 +269,7 @@ func (a *admission) shut(req *sip.Request, tx *sip.ServerTx) {
 }
 
 // later asks for a re-INVITE again (RFC 3261 section 14.2).
-func (a *admission) later(req *sip.Request, tx *sip.ServerTx) {
+func (a *admitter) later(req *sip.Request, tx *sip.ServerTx) {
 	res := req.Response(500, "")
 	res.Headers.Add("Retry-After", "5")
 	if err := tx.Once(res); err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"tandem/cluster"
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 	"tandem/node/alarm"
 )
 

@@ -9,8 +9,8 @@ import (
 	"tandem/cluster/outbox"
 	"tandem/fsm"
 	"tandem/fsm/number"
+	"tandem/node/admission"
 	"tandem/node/call"
-	"tandem/node/guard"
 	"tandem/node/phones"
 	"tandem/node/trunks"
 	"tandem/sip"
@@ -53,7 +53,7 @@ func (n *Node) openCalls() error {
 		Directory: n, Proposer: n.proposer, Tell: n.spreadProven, Unknown: n.strayed,
 		Known: func(a netip.Addr) bool { return n.guard.Known(a) || n.guard.Trusted(a) },
 		Within: func(number string) bool {
-			return n.guard.Within(time.Now(), guard.Sender{Name: "register " + number}, registersOfPhone)
+			return n.guard.Within(time.Now(), admission.Sender{Name: "register " + number}, registersOfPhone)
 		},
 		Offered: n.opts.SIP.Digest, Open: n.openDigest, Probe: n.probePhone, Logger: n.log,
 	})
@@ -63,7 +63,7 @@ func (n *Node) openCalls() error {
 // strayed reports the calls of a stranger who has shown no password.
 func (n *Node) strayed(k phones.Stray) {
 	for range k.Count {
-		n.guard.Refused(time.Now(), guard.Refusal{
+		n.guard.Refused(time.Now(), admission.Refusal{
 			Source: k.Source, Reason: fsm.EndUnknownSource, Caller: k.Caller, Callee: k.Callee, Status: 407,
 		})
 	}
@@ -92,7 +92,7 @@ func (n *Node) spareDead() (spare bool) {
 
 // refused takes what call control refused by itself into the next report.
 func (n *Node) refused(r fsm.Refused) {
-	n.guard.Refused(time.Now(), guard.Refusal{
+	n.guard.Refused(time.Now(), admission.Refusal{
 		Source: addrPort(r.Source), Reason: r.Reason,
 		Caller: r.Caller, Callee: r.Callee, Status: r.Status, Detail: r.Detail,
 	})

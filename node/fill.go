@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 	"tandem/node/cdr"
 )
 

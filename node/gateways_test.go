@@ -96,7 +96,7 @@ func TestOptionsCarryOurName(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer packet.Close()
-	e, err := sip.New(sip.Config{Packet: packet, Handler: &admission{}, Public: "192.0.2.1:5060"})
+	e, err := sip.New(sip.Config{Packet: packet, Handler: &admitter{}, Public: "192.0.2.1:5060"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,11 +33,11 @@ import (
 	"tandem/fsm"
 	"tandem/media"
 	"tandem/node/address"
+	"tandem/node/admission"
 	"tandem/node/alarm"
 	"tandem/node/call"
 	"tandem/node/cdr"
 	"tandem/node/faults"
-	"tandem/node/guard"
 	"tandem/node/health"
 	"tandem/node/phones"
 	"tandem/node/trace"
@@ -156,8 +156,8 @@ type Node struct {
 	secured  atomic.Pointer[Secure]          // certificates of SIP that were loaded since the start; nil: none
 	creds    atomic.Pointer[pki.Credentials] // within the cluster; nil: a test's
 	files    *files                          // nil: there are none
-	guard    *guard.Guard
-	throttle guard.Throttle
+	guard    *admission.Guard
+	throttle admission.Throttle
 	phones   *phones.Service // nil: a witness
 	phoned   atomic.Bool     // there are phones
 	news     chan netip.Addr // with a right password, to be told to the other nodes
@@ -247,7 +247,7 @@ func New(opts Options) (*Node, error) {
 		return nil, errors.Join(err, n.abandon())
 	}
 	n.news = make(chan netip.Addr, maxNews)
-	n.guard = guard.New(n.report)
+	n.guard = admission.New(n.report)
 	n.confirmer = newConfirmer(n.upToDate)
 	n.movers = n.makeMovers()
 	n.ring = trace.New(opts.Trace)

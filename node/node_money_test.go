@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node/cdr"
-	"tandem/node/load"
 )
 
 // carrier starts the far end of the lab.

@@ -11,11 +11,11 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
 	"tandem/node/cdr"
 	"tandem/node/config"
-	"tandem/node/load"
 	"tandem/node/setup"
 )
 

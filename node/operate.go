@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"tandem/cluster"
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // rpcOperate asks a leader to do to consensus what an operator wants.

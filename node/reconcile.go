@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/guard"
+	"tandem/node/admission"
 )
 
 // lookEvery is how often the service addresses are compared without any event: one
@@ -207,7 +207,7 @@ func (n *Node) compareServed(ctx context.Context) {
 func (n *Node) refreshGuard() {
 	n.refreshing.Lock()
 	defer n.refreshing.Unlock()
-	view := guard.View{Trusted: slices.Clone(n.opts.Trusted)}
+	view := admission.View{Trusted: slices.Clone(n.opts.Trusted)}
 	var params fsm.Params
 	proven := false // some gateway may call from anywhere
 	var mappings []fsm.MappingGateway
@@ -224,7 +224,7 @@ func (n *Node) refreshGuard() {
 				proven = true
 				continue // its address proves nothing
 			}
-			in := guard.Ingress{ID: g.ID, CPS: g.MaxCPS}
+			in := admission.Ingress{ID: g.ID, CPS: g.MaxCPS}
 			for _, p := range g.Addrs {
 				in.From = append(in.From, netipPrefix(p))
 			}

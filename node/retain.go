@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"tandem/cluster"
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 	"tandem/node/cdr"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 	"tandem/node/call"
 	"tandem/node/trace"
 	"tandem/sip"

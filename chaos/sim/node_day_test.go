@@ -11,9 +11,9 @@ import (
 
 	"tandem/chaos"
 	"tandem/chaos/sim"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/load"
 )
 
 // day is a day of an exchange: traffic of several kinds, faults, somebody who

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
-	"tandem/node/load"
 )
 
 // TestDiskOfOne takes the disk from one node in mid-traffic, as its hardware does: the

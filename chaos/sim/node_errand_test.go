@@ -10,8 +10,8 @@ import (
 	"tandem/billing"
 	"tandem/chaos"
 	"tandem/cluster"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
-	"tandem/node/load"
 	"tandem/sip/auth"
 )
 

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
 	"tandem/node/cdr"
 	"tandem/node/health"
-	"tandem/node/load"
 )
 
 // zone is a name server with one name.

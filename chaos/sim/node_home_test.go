@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/load"
 )
 
 // TestDiskThatHangsAgain: an address comes home when the disk works again, but after the

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/load"
 )
 
 // busy is the network of a machine that has other work: opening a socket takes a moment,

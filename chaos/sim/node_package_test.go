@@ -6,8 +6,8 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
-	"tandem/node/load"
 )
 
 // TestPackageRunsOutInAnElection: an account without money talks from a package,

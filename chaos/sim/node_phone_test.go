@@ -7,7 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
-	"tandem/node/load"
+	"tandem/cmd/tandem/lab/load"
 )
 
 // TestPhoneThatFallsSilent: a phone is reached until its registration expires, and

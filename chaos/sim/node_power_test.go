@@ -10,8 +10,8 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
-	"tandem/node/load"
 )
 
 // TestPowerCuts takes the power from all nodes at a random moment, another one with

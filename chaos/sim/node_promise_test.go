@@ -8,9 +8,9 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/load"
 )
 
 // TestBlacklistOutlivesItsLeader: a caller who has tried too often is refused by

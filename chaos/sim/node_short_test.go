@@ -6,7 +6,7 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
-	"tandem/node/load"
+	"tandem/cmd/tandem/lab/load"
 )
 
 // TestShortSwarm plays a cluster's life of half a minute with one to three faults:

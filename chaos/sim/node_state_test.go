@@ -12,7 +12,7 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
-	"tandem/node/load"
+	"tandem/cmd/tandem/lab/load"
 )
 
 // TestKillInEachState kills the owner of a call with SIGKILL in each state that a

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
 	"tandem/node/cdr"
-	"tandem/node/load"
 )
 
 // TestTakeover kills an owner with talking calls: they go on at another node, are

@@ -22,11 +22,11 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/outbox"
 	"tandem/cluster/store"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/media"
 	"tandem/node"
 	"tandem/node/cdr"
-	"tandem/node/load"
 	"tandem/node/trace"
 )
 

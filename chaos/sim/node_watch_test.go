@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tandem/chaos"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
-	"tandem/node/load"
 )
 
 // This file is what a stranger sees of an exchange: the wire, the phones, and who

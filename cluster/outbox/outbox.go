@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/bench"
+	"tandem/cmd/tandem/lab/bench"
 	"tandem/cmd/tandem/render"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/chaos/live"
-	"tandem/cmd/tandem/game"
+	"tandem/cmd/tandem/lab/game"
 	"tandem/cmd/tandem/render"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"tandem/cmd/tandem/game"
-	"tandem/cmd/tandem/local"
+	"tandem/cmd/tandem/lab/game"
+	"tandem/cmd/tandem/lab/local"
 	"tandem/node/api/client"
 	"tandem/node/faults"
 )

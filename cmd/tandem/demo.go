@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/demo"
+	"tandem/cmd/tandem/lab/demo"
 	"tandem/cmd/tandem/render"
 )
 

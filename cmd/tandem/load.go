@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"tandem/cmd/tandem/game"
+	"tandem/cmd/tandem/lab/game"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/render"
-	"tandem/node/load"
 )
 
 func (a *app) loadCommand() *cobra.Command {

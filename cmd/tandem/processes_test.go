@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cmd/tandem/bench"
-	"tandem/cmd/tandem/demo"
-	"tandem/cmd/tandem/local"
+	"tandem/cmd/tandem/lab/bench"
+	"tandem/cmd/tandem/lab/demo"
+	"tandem/cmd/tandem/lab/local"
 )
 
 // asProgram makes the test binary be the program: the demo's and the bench's

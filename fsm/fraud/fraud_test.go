@@ -16,8 +16,8 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/fraud"
-	"tandem/fsm/wire"
 )
 
 // store is windows in a map.

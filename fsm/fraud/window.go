@@ -3,7 +3,7 @@ package fraud
 import (
 	"slices"
 
-	"tandem/fsm/wire"
+	"tandem/cluster/wire"
 )
 
 // chunk is how many event times one step copies at most. It weighs the cost of

@@ -12,8 +12,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/cluster"
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 	"tandem/node/api/client"
 )
 

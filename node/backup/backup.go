@@ -26,8 +26,8 @@ import (
 	"io"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 )
 
 // version is the layout of a file.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 )
 
 // reader is a Read under way.

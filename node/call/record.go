@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/fsm/wire"
 	"tandem/media"
 	"tandem/sip"
 )

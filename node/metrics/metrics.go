@@ -23,10 +23,10 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/media"
+	"tandem/node/admission"
 	"tandem/node/alarm"
 	"tandem/node/call"
 	"tandem/node/cdr"
-	"tandem/node/guard"
 	"tandem/node/health"
 	"tandem/node/phones"
 	"tandem/sip"
@@ -38,7 +38,7 @@ type Sources struct {
 	Cluster *cluster.Cluster
 	State   interface{ View(func(*fsm.State)) }
 	Calls   *call.Control
-	Guard   *guard.Guard
+	Guard   *admission.Guard
 	// Certificates says when those of the node end, by name; nil: it has none.
 	Certificates func() map[string]time.Time
 	Health       *health.Checker // nil: a witness has none

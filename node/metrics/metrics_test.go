@@ -18,10 +18,10 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/media"
+	"tandem/node/admission"
 	"tandem/node/alarm"
 	"tandem/node/call"
 	"tandem/node/cdr"
-	"tandem/node/guard"
 	"tandem/node/health"
 	"tandem/node/phones"
 	"tandem/sip"
@@ -51,8 +51,8 @@ func sources(t *testing.T) Sources {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := guard.New(func(fsm.Refused) {})
-	g.Refused(time.Now(), guard.Refusal{Reason: fsm.EndUnknownSource})
+	g := admission.New(func(fsm.Refused) {})
+	g.Refused(time.Now(), admission.Refusal{Reason: fsm.EndUnknownSource})
 	endpoint := &sip.Stats{}
 	endpoint.ResponsesOut[2].Add(3)
 	checks, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})

@@ -19,10 +19,10 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/local"
+	"tandem/cmd/tandem/lab/load"
+	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/objects"
 	"tandem/node/api/client"
-	"tandem/node/load"
 )
 
 // held is a cluster with calls that are up all the time while something is done

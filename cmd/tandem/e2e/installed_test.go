@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/cmd/tandem/local"
+	"tandem/cmd/tandem/lab/local"
 	"tandem/node/api/client"
 	"tandem/node/config"
 )

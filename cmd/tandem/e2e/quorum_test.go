@@ -15,8 +15,8 @@ import (
 	"tandem/billing"
 	"tandem/chaos"
 	faults "tandem/chaos/live"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/node/api/client"
-	"tandem/node/load"
 )
 
 // back is when new calls and the calls of a silent node are both back at the latest.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/upgrade"
 	"tandem/node/api/client"
-	"tandem/node/load"
 )
 
 // A live cluster is rolled from the program of the commit before to this one and

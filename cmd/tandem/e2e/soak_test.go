@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/load"
+	"tandem/cmd/tandem/lab/load"
 )
 
 // usage is what a node's process holds.

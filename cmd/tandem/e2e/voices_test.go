@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/local"
+	"tandem/cmd/tandem/lab/load"
+	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/objects"
 	"tandem/node/api/client"
-	"tandem/node/load"
 )
 
 // voices are calls with voice to a cluster on an Ethernet: from a customer, who may be

@@ -1,0 +1,104 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+
+	"tandem/cluster"
+	"tandem/cluster/transport"
+	"tandem/node/address"
+	"tandem/node/config"
+	"tandem/node/watchdog"
+)
+
+// OpenHerald makes the voice by which a node's guard process speaks to the peers,
+// from the same files as the node itself.
+func OpenHerald(file config.Config, log *slog.Logger) (*cluster.Herald, error) {
+	o := &opening{file: file, log: log}
+	id, creds, err := o.identity()
+	if err != nil {
+		return nil, err
+	}
+	network, err := transport.NewDialer(transport.Config{
+		Credentials: creds, Generation: id.Generation, Logger: log,
+		// Peers see the guard come from the node's own address, as their firewalls
+		// expect.
+		From: &net.TCPAddr{IP: net.ParseIP(file.Cluster.Bind)},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return cluster.NewHerald(cluster.HeraldConfig{
+		ID: file.Node.Name, ClusterID: id.ClusterID, Generation: id.Generation, Network: &renewed{network, o}, Logger: log,
+	}), nil
+}
+
+// renewed dials with the credentials of the moment: a guard outlives many certificates.
+type renewed struct {
+	*transport.Network
+	o *opening
+}
+
+// Dial implements cluster.Network.
+func (r *renewed) Dial(ctx context.Context, addr string, proto cluster.Proto) (net.Conn, error) {
+	_, creds, err := r.o.identity()
+	if err == nil {
+		err = r.Renew(creds)
+	}
+	if err != nil {
+		r.o.log.Warn("credentials on the disk cannot be used", "err", err)
+	}
+	return r.Network.Dial(ctx, addr, proto)
+}
+
+// News is what the node's guard process has to know.
+func (n *Node) News() watchdog.News {
+	news := watchdog.News{Incarnation: n.cluster.Incarnation(), Peers: []string{}}
+	for _, m := range n.cluster.Status().Members {
+		if m.ID != string(n.id) {
+			news.Peers = append(news.Peers, m.Addr)
+		}
+	}
+	for _, a := range n.opts.Addresses {
+		news.Took = append(news.Took, a.IP.String())
+	}
+	for _, l := range n.lines.all() { // taken over from others
+		if ip := l.ip.String(); !slices.Contains(news.Took, ip) {
+			news.Took = append(news.Took, ip)
+		}
+	}
+	return news
+}
+
+// TakeOff returns what removes service addresses of one kind that a dead node has left
+// on this machine: from its interfaces, or by its hooks.
+func TakeOff(file config.Config, kind string, log *slog.Logger) (func(ctx context.Context, ips []string) error, error) {
+	others := map[string]bool{} // addresses of our own of another kind
+	for _, a := range file.Address {
+		others[a.IP] = a.Move != kind
+	}
+	if !slices.ContainsFunc(file.Address, func(a config.Address) bool { return a.Move == kind }) {
+		return func(context.Context, []string) error { return nil }, nil
+	}
+	cfg := moving(&file)
+	cfg.Logger = log
+	mover, err := address.New(cfg)(kind)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, ips []string) error {
+		var errs []error
+		for _, text := range ips {
+			ip, err := netip.ParseAddr(text)
+			if err == nil && !others[text] {
+				err = mover.Remove(ctx, ip)
+			}
+			errs = append(errs, err)
+		}
+		return errors.Join(errs...)
+	}, nil
+}
