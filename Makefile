@@ -91,7 +91,7 @@ matrix: ## the rules of signalling over UDP and TCP, part of e2e; ROW=hold: the 
 
 # The acceptance figures take long; CI runs the same tests for half a minute each.
 .PHONY: survive
-survive: build ## 1,000 calls, 20 kills of nodes that own them, with the guard process and without
+survive: build ## 1,000 calls, 20 kills of nodes that own them, with the watchdog and without
 	@.ci/timed survive env TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 40m -run 'TestSurvive' ./cmd/tandem/e2e
 
 .PHONY: roll

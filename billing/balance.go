@@ -9,9 +9,9 @@ import (
 var (
 	// ErrFunds: it would take more than is available.
 	ErrFunds = errors.New("insufficient funds")
-	// ErrHold: more would be settled or released than is held, or a hold
+	// ErrReservation: more would be settled or released than is reserved, or a reservation
 	// would shrink. The caller's books are wrong.
-	ErrHold = errors.New("not covered by the hold")
+	ErrReservation = errors.New("not covered by the reservation")
 	// ErrNegative: a sum that has to be positive is not.
 	ErrNegative = errors.New("negative amount")
 )
@@ -19,7 +19,7 @@ var (
 // Balance is the money of one account in one currency. It is a value: each
 // operation returns the balance afterwards, or the unchanged one and an error.
 //
-// A call's money moves in two phases. Hold sets aside what its first slice may
+// A call's money moves in two phases. Reserve sets aside what its first quota may
 // cost, Extend raises that, and in the end either Settle posts the real cost
 // and frees the rest, or Release frees everything. While anti-overdraft is on,
 // which it is unless Overdraft is set, what is available never goes below zero,
@@ -27,14 +27,14 @@ var (
 type Balance struct {
 	Funds     Amount // what the account has; negative is what it owes
 	Credit    Amount // how far Funds may go below zero, never negative
-	Held      Amount // the sum of all holds, never negative
+	Reserved  Amount // the sum of all reservations, never negative
 	Overdraft bool   // anti-overdraft is off: nothing is refused for lack of funds
 }
 
-// Available returns what can still be held: funds plus credit minus holds. Where
+// Available returns what can still be reserved: funds plus credit minus reservations. Where
 // that is no Amount it returns the nearest one.
 func (b Balance) Available() Amount {
-	free, ok := b.Funds.Sub(b.Held) // Held >= 0: can only be too low
+	free, ok := b.Funds.Sub(b.Reserved) // Reserved >= 0: can only be too low
 	if !ok {
 		return -MaxAmount
 	}
@@ -44,43 +44,43 @@ func (b Balance) Available() Amount {
 	return free
 }
 
-// Hold sets a aside. Errors: ErrFunds, ErrNegative, ErrOverflow.
-func (b Balance) Hold(a Amount) (Balance, error) {
+// Reserve sets a aside. Errors: ErrFunds, ErrNegative, ErrOverflow.
+func (b Balance) Reserve(a Amount) (Balance, error) {
 	if a < 0 {
-		return b, fmt.Errorf("hold %s: %w", a, ErrNegative)
+		return b, fmt.Errorf("reserve %s: %w", a, ErrNegative)
 	}
 	if !b.Overdraft && a > b.Available() {
-		return b, fmt.Errorf("hold %s of %s: %w", a, b.Available(), ErrFunds)
+		return b, fmt.Errorf("reserve %s of %s: %w", a, b.Available(), ErrFunds)
 	}
-	held, ok := b.Held.Add(a)
+	reserved, ok := b.Reserved.Add(a)
 	if !ok {
-		return b, fmt.Errorf("hold %s beside %s: %w", a, b.Held, ErrOverflow)
+		return b, fmt.Errorf("reserve %s beside %s: %w", a, b.Reserved, ErrOverflow)
 	}
-	b.Held = held
+	b.Reserved = reserved
 	return b, nil
 }
 
-// Extend raises one hold from the amount that it has to the amount that it has
-// to have. Errors: as Hold, and ErrHold when to is below held or held was never
-// held.
-func (b Balance) Extend(held, to Amount) (Balance, error) {
-	if held < 0 || held > b.Held || to < held {
-		return b, fmt.Errorf("extend a hold of %s to %s: %w", held, to, ErrHold)
+// Extend raises one reservation from the amount that it has to the amount that it has
+// to have. Errors: as Reserve, and ErrReservation when to is below reserved or reserved was never
+// reserved.
+func (b Balance) Extend(reserved, to Amount) (Balance, error) {
+	if reserved < 0 || reserved > b.Reserved || to < reserved {
+		return b, fmt.Errorf("extend a reservation of %s to %s: %w", reserved, to, ErrReservation)
 	}
-	return b.Hold(to - held)
+	return b.Reserve(to - reserved)
 }
 
-// Settle posts the cost of a hold and frees the rest of it. The cost never
-// exceeds the hold: what a call cost beyond it is the loss of the house, which
-// the caller posts there. Errors: ErrHold, ErrNegative, ErrOverflow.
-func (b Balance) Settle(held, cost Amount) (Balance, error) {
+// Settle posts the cost of a reservation and frees the rest of it. The cost never
+// exceeds the reservation: what a call cost beyond it is the loss of the house, which
+// the caller posts there. Errors: ErrReservation, ErrNegative, ErrOverflow.
+func (b Balance) Settle(reserved, cost Amount) (Balance, error) {
 	if cost < 0 {
 		return b, fmt.Errorf("settle %s: %w", cost, ErrNegative)
 	}
-	if cost > held {
-		return b, fmt.Errorf("settle %s of %s: %w", cost, held, ErrHold)
+	if cost > reserved {
+		return b, fmt.Errorf("settle %s of %s: %w", cost, reserved, ErrReservation)
 	}
-	after, err := b.Release(held)
+	after, err := b.Release(reserved)
 	if err != nil {
 		return b, err
 	}
@@ -92,12 +92,12 @@ func (b Balance) Settle(held, cost Amount) (Balance, error) {
 	return after, nil
 }
 
-// Release frees a hold without a charge. Errors: ErrHold.
-func (b Balance) Release(held Amount) (Balance, error) {
-	if held < 0 || held > b.Held {
-		return b, fmt.Errorf("release %s of %s: %w", held, b.Held, ErrHold)
+// Release frees a reservation without a charge. Errors: ErrReservation.
+func (b Balance) Release(reserved Amount) (Balance, error) {
+	if reserved < 0 || reserved > b.Reserved {
+		return b, fmt.Errorf("release %s of %s: %w", reserved, b.Reserved, ErrReservation)
 	}
-	b.Held -= held
+	b.Reserved -= reserved
 	return b, nil
 }
 

@@ -1,6 +1,6 @@
 // Package billing is the arithmetic of money: amounts and prices, what a call
 // costs and how long funds last (Rate), which row of a rate table prices a
-// number (Tariff), and what may be held, settled and moved (Balance, Transfer,
+// number (Tariff), and what may be reserved, settled and moved (Balance, Transfer,
 // Book).
 //
 // Everything here is a pure function of values: no clock, no I/O, no floating
@@ -8,15 +8,15 @@
 // cost beyond MaxAmount is MaxAmount. The package owns no accounts and no rate
 // tables; the state machine keeps them and asks here what they mean.
 //
-// A call is priced in this order: hold time to whole seconds, minus free
+// A call is priced in this order: talk time to whole seconds, minus free
 // seconds, minimum, increments, price, connect fee, and one rounding at the
 // end.
 //
 //	rate := billing.Rate{Price: price, First: 30, Next: 6}
 //	d, ok := rate.Affords(balance.Available())
-//	balance, err := balance.Hold(rate.Cost(d))
+//	balance, err := balance.Reserve(rate.Cost(d))
 //	...
-//	balance, err = balance.Settle(held, rate.Cost(talked))
+//	balance, err = balance.Settle(reserved, rate.Cost(talked))
 package billing
 
 import (

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// ErrBook: a book was asked for an account or hold that it does not have, or
+// ErrBook: a book was asked for an account or reservation that it does not have, or
 // to open one that it has.
 var ErrBook = errors.New("not in the books")
 
@@ -40,19 +40,19 @@ func (t Transfer) Post(from, to Balance) (Balance, Balance, error) {
 // state machine keeps its own accounts. Accounts open empty, so the sum of all
 // funds is zero, always; money comes in from an account with overdraft.
 type Book struct {
-	accounts map[string]Balance
-	holds    map[string]hold
+	accounts     map[string]Balance
+	reservations map[string]reservation
 }
 
-// hold is money of one account that is set aside under one key.
-type hold struct {
+// reservation is money of one account that is set aside under one key.
+type reservation struct {
 	account string
 	amount  Amount
 }
 
 // NewBook returns a book without accounts.
 func NewBook() *Book {
-	return &Book{accounts: map[string]Balance{}, holds: map[string]hold{}}
+	return &Book{accounts: map[string]Balance{}, reservations: map[string]reservation{}}
 }
 
 // Open adds an empty account. Errors: ErrBook, ErrNegative.
@@ -91,44 +91,44 @@ func (b *Book) Transfer(t Transfer) error {
 	return nil
 }
 
-// Hold sets money of an account aside under a new key, such as a call's id.
-// Errors: ErrBook, and as Balance.Hold.
-func (b *Book) Hold(key, account string, a Amount) error {
-	if _, ok := b.holds[key]; ok {
-		return fmt.Errorf("hold %q again: %w", key, ErrBook)
+// Reserve sets money of an account aside under a new key, such as a call's id.
+// Errors: ErrBook, and as Balance.Reserve.
+func (b *Book) Reserve(key, account string, a Amount) error {
+	if _, ok := b.reservations[key]; ok {
+		return fmt.Errorf("reserve %q again: %w", key, ErrBook)
 	}
 	balance, err := b.account(account)
 	if err != nil {
 		return err
 	}
-	if balance, err = balance.Hold(a); err != nil {
+	if balance, err = balance.Reserve(a); err != nil {
 		return err
 	}
-	b.accounts[account], b.holds[key] = balance, hold{account, a}
+	b.accounts[account], b.reservations[key] = balance, reservation{account, a}
 	return nil
 }
 
-// Extend raises a hold to a larger amount. Errors: ErrBook, and as
+// Extend raises a reservation to a larger amount. Errors: ErrBook, and as
 // Balance.Extend.
 func (b *Book) Extend(key string, to Amount) error {
-	h, ok := b.holds[key]
+	h, ok := b.reservations[key]
 	if !ok {
-		return fmt.Errorf("extend hold %q: %w", key, ErrBook)
+		return fmt.Errorf("extend reservation %q: %w", key, ErrBook)
 	}
 	balance, err := b.accounts[h.account].Extend(h.amount, to)
 	if err != nil {
 		return err
 	}
-	b.accounts[h.account], b.holds[key] = balance, hold{h.account, to}
+	b.accounts[h.account], b.reservations[key] = balance, reservation{h.account, to}
 	return nil
 }
 
-// Settle ends a hold: its cost goes to the payee, the rest is free again.
+// Settle ends a reservation: its cost goes to the payee, the rest is free again.
 // Errors: ErrBook, and as Balance.Settle and Balance.Post.
 func (b *Book) Settle(key, payee string, cost Amount) error {
-	h, ok := b.holds[key]
+	h, ok := b.reservations[key]
 	if !ok || h.account == payee {
-		return fmt.Errorf("settle hold %q to %q: %w", key, payee, ErrBook)
+		return fmt.Errorf("settle reservation %q to %q: %w", key, payee, ErrBook)
 	}
 	to, err := b.account(payee)
 	if err != nil {
@@ -142,40 +142,40 @@ func (b *Book) Settle(key, payee string, cost Amount) error {
 		return err
 	}
 	b.accounts[h.account], b.accounts[payee] = from, to
-	delete(b.holds, key)
+	delete(b.reservations, key)
 	return nil
 }
 
-// Release ends a hold without a charge. Errors: ErrBook.
+// Release ends a reservation without a charge. Errors: ErrBook.
 func (b *Book) Release(key string) error {
-	h, ok := b.holds[key]
+	h, ok := b.reservations[key]
 	if !ok {
-		return fmt.Errorf("release hold %q: %w", key, ErrBook)
+		return fmt.Errorf("release reservation %q: %w", key, ErrBook)
 	}
 	balance, err := b.accounts[h.account].Release(h.amount)
 	if err != nil {
 		return err
 	}
 	b.accounts[h.account] = balance
-	delete(b.holds, key)
+	delete(b.reservations, key)
 	return nil
 }
 
 // Check returns what is wrong with the book, all of it: the funds do not sum
-// up to zero, an account's Held is not the sum of its holds, or less than
+// up to zero, an account's Reserved is not the sum of its reservations, or less than
 // nothing is available where anti-overdraft is on.
 func (b *Book) Check() error {
-	held := map[string]Amount{}
-	for _, h := range b.holds {
-		held[h.account] += h.amount // at most the account's Held, which is an Amount
+	reserved := map[string]Amount{}
+	for _, h := range b.reservations {
+		reserved[h.account] += h.amount // at most the account's Reserved, which is an Amount
 	}
 	var faults []error
 	var sum Amount // wraps on the way, but whole numbers that sum up to 0 wrap back
 	for _, name := range slices.Sorted(maps.Keys(b.accounts)) {
 		balance := b.accounts[name]
 		sum += balance.Funds
-		if balance.Held != held[name] {
-			faults = append(faults, fmt.Errorf("account %q holds %s, its holds sum up to %s", name, balance.Held, held[name]))
+		if balance.Reserved != reserved[name] {
+			faults = append(faults, fmt.Errorf("account %q holds %s, its reservations sum up to %s", name, balance.Reserved, reserved[name]))
 		}
 		if !balance.Overdraft && balance.Available() < 0 {
 			faults = append(faults, fmt.Errorf("account %q has %s available", name, balance.Available()))

@@ -26,7 +26,7 @@ func TestBookOfOneCall(t *testing.T) {
 		{"top up", func() error {
 			return book.Transfer(billing.Transfer{From: "house:cash", To: "client:1", Amount: 10 * unit})
 		}},
-		{"hold", func() error { return book.Hold("call", "client:1", 3*unit) }},
+		{"hold", func() error { return book.Reserve("call", "client:1", 3*unit) }},
 		{"extend", func() error { return book.Extend("call", 6*unit) }},
 		{"settle", func() error { return book.Settle("call", "house:revenue", 4*unit) }},
 		{"pay vendor", func() error {
@@ -52,9 +52,9 @@ func TestBookOfOneCall(t *testing.T) {
 	}
 }
 
-func TestBookRefusesStrangers(t *testing.T) {
+func TestBookRefusesUnknownNames(t *testing.T) {
 	book := billing.NewBook()
-	if err := errors.Join(book.Open("a", 0, true), book.Open("b", 0, true), book.Hold("h", "a", unit)); err != nil {
+	if err := errors.Join(book.Open("a", 0, true), book.Open("b", 0, true), book.Reserve("h", "a", unit)); err != nil {
 		t.Fatal(err)
 	}
 	for name, err := range map[string]error{
@@ -62,8 +62,8 @@ func TestBookRefusesStrangers(t *testing.T) {
 		"from nowhere":      book.Transfer(billing.Transfer{From: "x", To: "a"}),
 		"to nowhere":        book.Transfer(billing.Transfer{From: "a", To: "x"}),
 		"to itself":         book.Transfer(billing.Transfer{From: "a", To: "a"}),
-		"hold of nobody":    book.Hold("i", "x", unit),
-		"hold again":        book.Hold("h", "a", unit),
+		"hold of nobody":    book.Reserve("i", "x", unit),
+		"hold again":        book.Reserve("h", "a", unit),
 		"extend unknown":    book.Extend("i", unit),
 		"settle unknown":    book.Settle("i", "b", 0),
 		"settle to nowhere": book.Settle("h", "x", 0),
@@ -120,7 +120,7 @@ func TestMoneyIsConserved(t *testing.T) {
 			},
 			"hold": func(t *rapid.T) {
 				k, who, a := key.Draw(t, "key"), account.Draw(t, "account"), amount.Draw(t, "amount")
-				try(t, func() error { return book.Hold(k, who, a) })
+				try(t, func() error { return book.Reserve(k, who, a) })
 			},
 			"extend": func(t *rapid.T) {
 				k, a := key.Draw(t, "key"), amount.Draw(t, "amount")

@@ -11,7 +11,7 @@ type Cover struct {
 }
 
 // Split divides a call of duration d into what the prepaid seconds cover and the
-// rest. Both are whole seconds; hold time is rounded first.
+// rest. Both are whole seconds; talk time is rounded first.
 func (c Cover) Split(d time.Duration) (covered, rest time.Duration) {
 	talk := time.Duration(c.Rate.Rounding.seconds(d)) * time.Second
 	covered = min(c.Prepaid, talk)
@@ -33,10 +33,10 @@ func (c Cover) Billed(d time.Duration) time.Duration {
 }
 
 // Prepaid is the rate of seconds that were bought ahead, in a unit of which one
-// is a second: every second costs [Unit]. Its hold time is rounded as a call's is.
+// is a second: every second costs [Unit]. Its talk time is rounded as a call's is.
 func (r Rate) Prepaid() Rate {
 	const minute = 60
-	return Rate{Price: minute * Price(Unit) * pricesPerAmount, Rounding: Rounding{HoldMillis: r.Rounding.HoldMillis}}
+	return Rate{Price: minute * Price(Unit) * pricesPerAmount, Rounding: Rounding{ThresholdMillis: r.Rounding.ThresholdMillis}}
 }
 
 // pricesPerAmount: prices are billionths, amounts millionths.

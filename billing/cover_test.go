@@ -35,7 +35,7 @@ func TestCover(t *testing.T) {
 // TestPrepaidRate: a second costs a unit, and units pay for as many seconds.
 func TestPrepaidRate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := Rate{Rounding: Rounding{HoldMillis: uint16(rapid.IntRange(0, 999).Draw(t, "hold"))}}.Prepaid()
+		r := Rate{Rounding: Rounding{ThresholdMillis: uint16(rapid.IntRange(0, 999).Draw(t, "hold"))}}.Prepaid()
 		n := rapid.IntRange(1, 1_000_000).Draw(t, "seconds")
 		d := time.Duration(n) * time.Second
 		if r.Cost(d) != AmountOf(d) || SecondsOf(AmountOf(d)) != d {

@@ -57,7 +57,7 @@ func (r Rate) Validate() error {
 }
 
 // Billed returns the time that a call of duration d is billed for, in whole
-// increments: hold time to whole seconds, minus free seconds, the
+// increments: talk time to whole seconds, minus free seconds, the
 // minimum, increments. A call of zero seconds, or within its free seconds, is
 // billed for nothing.
 func (r Rate) Billed(d time.Duration) time.Duration {

@@ -39,8 +39,8 @@ func TestRate(t *testing.T) {
 		{"30/6 next", billing.Rate{Price: perMinute, First: 30, Next: 6}, "31s", "36s", "0.0087"},
 		{"half up, below", billing.Rate{Price: perMinute, First: 1, Next: 1}, "59.049s", "59s", "0.014258"},
 		{"half up, at 50 ms", billing.Rate{Price: perMinute, First: 1, Next: 1}, "59.050s", "1m", "0.0145"},
-		{"half up, from 500 ms", billing.Rate{Price: perMinute, Rounding: billing.Rounding{HoldMillis: 500}}, "59.499s", "59s", "0.014258"},
-		{"zero hold time costs nothing", billing.Rate{Price: perMinute, ConnectFee: 100, Minimum: 30}, "0.049s", "0s", "0.00"},
+		{"half up, from 500 ms", billing.Rate{Price: perMinute, Rounding: billing.Rounding{ThresholdMillis: 500}}, "59.499s", "59s", "0.014258"},
+		{"zero talk time costs nothing", billing.Rate{Price: perMinute, ConnectFee: 100, Minimum: 30}, "0.049s", "0s", "0.00"},
 		{"30/6 of a carrier's list, 32 s", billing.Rate{Price: price(t, "0.006"), First: 30, Next: 6}, "32.3s", "36s", "0.0036"},
 		{"30/6, 57 s", billing.Rate{Price: price(t, "0.006"), First: 30, Next: 6}, "57.3s", "1m", "0.006"},
 		{"30/6, 75 s", billing.Rate{Price: price(t, "0.006"), First: 30, Next: 6}, "75.3s", "78s", "0.0078"},
@@ -137,7 +137,7 @@ func TestUnrounded(t *testing.T) {
 		}
 	}
 	if got := (billing.Rate{ConnectFee: 1}).Unrounded(0); got != "0.00" {
-		t.Errorf("zero hold time: %s", got)
+		t.Errorf("zero talk time: %s", got)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestRateValidate(t *testing.T) {
 		{billing.Rate{Free: 86_401}, "free seconds 86401 s: more than 86400"},
 		{billing.Rate{Changes: []billing.Change{{}}}, "change to 0.00 after 0s: out of order or negative"},
 		{billing.Rate{Changes: make([]billing.Change, 9)}, "9 changes of the price, at most 8"},
-		{billing.Rate{Rounding: billing.Rounding{HoldMillis: 1000}}, "hold time precision 1000 ms: more than 999"},
+		{billing.Rate{Rounding: billing.Rounding{ThresholdMillis: 1000}}, "talk time precision 1000 ms: more than 999"},
 		{billing.Rate{Rounding: billing.Rounding{Drop: 7}}, "fee precision: 7 decimals dropped of 6"},
 		{billing.Rate{Rounding: billing.Rounding{Mode: 4}}, "rounding mode mode-4: unknown"},
 	}
@@ -187,21 +187,21 @@ func TestRateValidate(t *testing.T) {
 
 func TestNewRounding(t *testing.T) {
 	tests := []struct {
-		hold, decimals int64
-		want           billing.Rounding
-		err            string
+		reserved, decimals int64
+		want               billing.Rounding
+		err                string
 	}{
-		{50, 6, billing.Rounding{HoldMillis: 50}, ""},
-		{0, 4, billing.Rounding{HoldMillis: 1, Drop: 2}, ""},
-		{999, 0, billing.Rounding{HoldMillis: 999, Drop: 6}, ""},
-		{1000, 6, billing.Rounding{}, "hold time precision 1000 ms: not within 0 to 999"},
+		{50, 6, billing.Rounding{ThresholdMillis: 50}, ""},
+		{0, 4, billing.Rounding{ThresholdMillis: 1, Drop: 2}, ""},
+		{999, 0, billing.Rounding{ThresholdMillis: 999, Drop: 6}, ""},
+		{1000, 6, billing.Rounding{}, "talk time precision 1000 ms: not within 0 to 999"},
 		{50, 7, billing.Rounding{}, "fee precision 7: not within 0 to 6 decimals"},
 		{50, -1, billing.Rounding{}, "fee precision -1: not within 0 to 6 decimals"},
 	}
 	for _, tt := range tests {
-		got, err := billing.NewRounding(tt.hold, tt.decimals, billing.HalfUp)
+		got, err := billing.NewRounding(tt.reserved, tt.decimals, billing.HalfUp)
 		if got != tt.want || tt.err != "" && (err == nil || err.Error() != tt.err) || tt.err == "" && err != nil {
-			t.Errorf("NewRounding(%d, %d) = %+v, %v, want %+v, %q", tt.hold, tt.decimals, got, err, tt.want, tt.err)
+			t.Errorf("NewRounding(%d, %d) = %+v, %v, want %+v, %q", tt.reserved, tt.decimals, got, err, tt.want, tt.err)
 		}
 		if err == nil && got.Decimals() != int(tt.decimals) {
 			t.Errorf("%d decimals, want %d", got.Decimals(), tt.decimals)
@@ -233,9 +233,9 @@ func drawRate(t *rapid.T) billing.Rate {
 		Minimum:    seconds("minimum"),
 		Free:       seconds("free"),
 		Rounding: billing.Rounding{
-			HoldMillis: rapid.Uint16Range(0, 999).Draw(t, "hold ms"),
-			Drop:       rapid.Uint8Range(0, 6).Draw(t, "drop"),
-			Mode:       billing.RoundingMode(rapid.Uint8Range(0, 3).Draw(t, "mode")),
+			ThresholdMillis: rapid.Uint16Range(0, 999).Draw(t, "hold ms"),
+			Drop:            rapid.Uint8Range(0, 6).Draw(t, "drop"),
+			Mode:            billing.RoundingMode(rapid.Uint8Range(0, 3).Draw(t, "mode")),
 		},
 	}
 	after := time.Duration(0)
@@ -271,7 +271,7 @@ func exactTalk(r billing.Rate, billed int64) decimal.Decimal {
 
 // exactCost computes a cost as the vendor's manual words it, in exact decimals.
 func exactCost(r billing.Rate, talk time.Duration) decimal.Decimal {
-	threshold := int64(r.Rounding.HoldMillis)
+	threshold := int64(r.Rounding.ThresholdMillis)
 	if threshold == 0 {
 		threshold = 50
 	}

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Rounding says how hold time and fees are rounded. The zero value is the
+// Rounding says how talk time and fees are rounded. The zero value is the
 // documented default: 50 ms, six decimals, half up.
 type Rounding struct {
-	// HoldMillis is the fraction of a second, in ms, from which hold
+	// ThresholdMillis is the fraction of a second, in ms, from which hold
 	// time rounds up to the next second: by default 21.049 s are 21 s and
 	// 21.050 s are 22 s. 1 to 999; 0 is the default, 50.
-	HoldMillis uint16
+	ThresholdMillis uint16
 	// Drop is the number of decimals of an Amount's six that a fee loses:
 	// 0 keeps them all, 2 leaves four, 6 leaves whole units.
 	Drop uint8
@@ -56,20 +56,20 @@ func (m *RoundingMode) UnmarshalText(text []byte) error {
 	return fmt.Errorf("rounding mode %q: not one of %q", text, modeNames())
 }
 
-// defaultHoldMillis is VOS3000's default.
-const defaultHoldMillis = 50
+// defaultThresholdMillis is VOS3000's default.
+const defaultThresholdMillis = 50
 
-// NewRounding returns the rounding for explicit settings: the hold time's
+// NewRounding returns the rounding for explicit settings: the talk time's
 // threshold in ms (0 to 999; 0 bills every started millisecond as a second),
 // decimals of fees (0 to 6) and mode.
-func NewRounding(holdMillis, decimals int64, mode RoundingMode) (Rounding, error) {
-	if holdMillis < 0 || holdMillis > 999 {
-		return Rounding{}, fmt.Errorf("hold time precision %d ms: not within 0 to 999", holdMillis)
+func NewRounding(thresholdMillis, decimals int64, mode RoundingMode) (Rounding, error) {
+	if thresholdMillis < 0 || thresholdMillis > 999 {
+		return Rounding{}, fmt.Errorf("talk time precision %d ms: not within 0 to 999", thresholdMillis)
 	}
 	if decimals < 0 || decimals > amountDecimals {
 		return Rounding{}, fmt.Errorf("fee precision %d: not within 0 to %d decimals", decimals, amountDecimals)
 	}
-	r := Rounding{HoldMillis: uint16(max(holdMillis, 1)), Drop: uint8(amountDecimals - decimals), Mode: mode}
+	r := Rounding{ThresholdMillis: uint16(max(thresholdMillis, 1)), Drop: uint8(amountDecimals - decimals), Mode: mode}
 	return r, r.validate()
 }
 
@@ -78,8 +78,8 @@ func (r Rounding) Decimals() int { return amountDecimals - int(r.drop()) }
 
 func (r Rounding) validate() error {
 	switch {
-	case r.HoldMillis > 999:
-		return fmt.Errorf("hold time precision %d ms: more than 999", r.HoldMillis)
+	case r.ThresholdMillis > 999:
+		return fmt.Errorf("talk time precision %d ms: more than 999", r.ThresholdMillis)
 	case r.Drop > amountDecimals:
 		return fmt.Errorf("fee precision: %d decimals dropped of %d", r.Drop, amountDecimals)
 	case r.Mode > HalfEven:
@@ -118,11 +118,11 @@ func (r Rounding) step() uint64 {
 
 func (r Rounding) drop() uint8 { return min(r.Drop, amountDecimals) }
 
-// seconds rounds a hold time to whole seconds.
+// seconds rounds a talk time to whole seconds.
 func (r Rounding) seconds(d time.Duration) int64 {
-	threshold := time.Duration(r.HoldMillis) * time.Millisecond
+	threshold := time.Duration(r.ThresholdMillis) * time.Millisecond
 	if threshold == 0 {
-		threshold = defaultHoldMillis * time.Millisecond
+		threshold = defaultThresholdMillis * time.Millisecond
 	}
 	d = min(max(d, 0), Unlimited)
 	s := int64(d / time.Second)

@@ -60,14 +60,14 @@ func (a *alone) callStep() {
 		a.calls = append(a.calls, id)
 		a.from(node, &fsm.StartCall{
 			Call: id, Source: phone(a.dice.IntN(2)), SourceVia: "udp", Caller: fmt.Sprint(4420, a.dice.IntN(4)), Callee: fmt.Sprint(8613, a.dice.IntN(100)),
-			SIPCallID: fmt.Sprintf("%x", id[:6]), Line: "10.0.9." + string(node[1:]),
+			SIPCallID: fmt.Sprintf("%x", id[:6]), ServiceAddr: "10.0.9." + string(node[1:]),
 		})
 	case n < 5:
 		a.from(node, &fsm.Progress{Call: c.ID, Epoch: epoch, Candidate: uint8(a.dice.IntN(2)), Status: 180})
 	case n < 7:
 		a.from(node, &fsm.AnswerCall{Call: c.ID, Epoch: epoch, Candidate: uint8(a.dice.IntN(2)), Codec: "PCMA"})
 	case n < 8:
-		a.from(node, &fsm.ExtendCall{Call: c.ID, Epoch: epoch, Slice: c.Slice + 1})
+		a.from(node, &fsm.ExtendCall{Call: c.ID, Epoch: epoch, QuotaSeq: c.QuotaSeq + 1})
 	default:
 		how := []fsm.EndKind{fsm.EndFact, fsm.EndFact, fsm.EndDecision, fsm.EndVoid}[a.dice.IntN(4)]
 		by := fsm.ByCaller
@@ -89,7 +89,7 @@ func (a *alone) moneyStep() {
 		}}})
 		a.do(&fsm.ActivateRates{Table: "sell", Version: version, Rows: 1})
 	case 1:
-		a.do(&fsm.PutBlock{Block: fsm.Block{Number: fmt.Sprint(4420, a.dice.IntN(4))}, For: 10 * time.Second})
+		a.do(&fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: fmt.Sprint(4420, a.dice.IntN(4))}, For: 10 * time.Second})
 	default:
 		a.do(&fsm.TopUp{Account: account, Amount: billing.Amount(1 + a.dice.IntN(300_000)), Memo: fmt.Sprint("p", a.dice.IntN(60))})
 	}
@@ -101,10 +101,10 @@ func (a *alone) memberStep() {
 	other := nodesAlone[a.dice.IntN(len(nodesAlone))]
 	switch a.dice.IntN(6) {
 	case 0, 1:
-		down := &fsm.NodeDown{Node: node, Incarnation: a.lives[node], Exited: a.dice.IntN(2) == 0}
+		down := &fsm.NodeDown{Node: node, Incarnation: a.incarnations[node], Exited: a.dice.IntN(2) == 0}
 		for _, n := range nodesAlone {
 			if n != node && a.dice.IntN(4) > 0 {
-				down.Pledges = append(down.Pledges, fsm.Pledge{Node: n, Incarnation: a.lives[n]})
+				down.FencingVotes = append(down.FencingVotes, fsm.FencingVote{Node: n, Incarnation: a.incarnations[n]})
 			}
 		}
 		a.from(other, down)

@@ -30,16 +30,16 @@ type alone struct {
 	at    fsm.Time
 	found []string
 
-	lives map[fsm.NodeID]uint64 // incarnations
-	seqs  map[fsm.NodeID]uint64
-	sent  []fsm.Command             // the newest, to be repeated
-	told  map[fsm.Origin]fsm.Result // first answers
-	paid  map[string]billing.Amount // by account, what was acknowledged
-	calls []fsm.CallID              // begun
-	epoch map[fsm.CallID]fsm.Epoch  // highest seen
-	spot  map[string]fsm.Address    // last look at each service address
-	cdrs  map[fsm.CallID]int        // originals
-	final chaos.Final
+	incarnations map[fsm.NodeID]uint64 // incarnations
+	seqs         map[fsm.NodeID]uint64
+	sent         []fsm.Command             // the newest, to be repeated
+	replies      map[fsm.Origin]fsm.Result // first answers
+	paid         map[string]billing.Amount // by account, what was acknowledged
+	calls        []fsm.CallID              // begun
+	epoch        map[fsm.CallID]fsm.Epoch  // highest seen
+	spot         map[string]fsm.Address    // last look at each service address
+	cdrs         map[fsm.CallID]int        // originals
+	final        chaos.Final
 }
 
 func (a *alone) bad(format string, args ...any) {
@@ -51,7 +51,7 @@ func newAlone(seed uint64) *alone {
 	key := [16]byte{byte(seed)}
 	a := &alone{
 		dice: rand.New(rand.NewPCG(seed, 2)), state: fsm.New(fsm.Config{HashKey: key}), twin: fsm.New(fsm.Config{HashKey: key}), at: bigBang,
-		lives: map[fsm.NodeID]uint64{}, seqs: map[fsm.NodeID]uint64{}, told: map[fsm.Origin]fsm.Result{}, paid: map[string]billing.Amount{},
+		incarnations: map[fsm.NodeID]uint64{}, seqs: map[fsm.NodeID]uint64{}, replies: map[fsm.Origin]fsm.Result{}, paid: map[string]billing.Amount{},
 		epoch: map[fsm.CallID]fsm.Epoch{}, spot: map[string]fsm.Address{}, cdrs: map[fsm.CallID]int{},
 	}
 	for _, n := range nodesAlone {
@@ -85,11 +85,11 @@ func phone(i int) fsm.Addr {
 
 // rise announces a new incarnation of a node with its service address.
 func (a *alone) rise(n fsm.NodeID) {
-	a.lives[n]++
+	a.incarnations[n]++
 	a.seqs[n] = 0
 	ip := "10.0.9." + string(n[1:])
 	a.from(n, &fsm.NodeUp{
-		Node: n, Incarnation: a.lives[n], Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: ip, Public: ip, Move: "bind"}},
+		Node: n, Incarnation: a.incarnations[n], Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: ip, Public: ip, Move: "bind"}},
 	})
 }
 
@@ -104,7 +104,7 @@ func (a *alone) from(n fsm.NodeID, body fsm.Body) fsm.Result {
 	if seq > 20 {
 		low = seq - 20
 	}
-	cmd := fsm.Command{Origin: fsm.Origin{Node: n, Incarnation: a.lives[n], Seq: seq, Low: low}, Age: time.Duration(a.dice.IntN(3000)) * time.Millisecond, Body: body}
+	cmd := fsm.Command{Origin: fsm.Origin{Node: n, Incarnation: a.incarnations[n], Seq: seq, Low: low}, Age: time.Duration(a.dice.IntN(3000)) * time.Millisecond, Body: body}
 	if top, ok := body.(*fsm.TopUp); ok {
 		cmd.Key = "till/" + top.Memo
 	}
@@ -158,7 +158,7 @@ func (a *alone) inspect() {
 // repeated: a command that comes again gets its first answer or none, and a
 // payment is made once.
 func (a *alone) repeated(cmd fsm.Command, r fsm.Result) {
-	first, again := a.told[cmd.Origin]
+	first, again := a.replies[cmd.Origin]
 	if again && r.Code != fsm.StaleCommand && !bytes.Equal(fsm.AppendResult(nil, &r), fsm.AppendResult(nil, &first)) {
 		switch cmd.Body.(type) {
 		case *fsm.EndCall, *fsm.NodeUp: // accepted from whoever is down, too
@@ -169,7 +169,7 @@ func (a *alone) repeated(cmd fsm.Command, r fsm.Result) {
 	if again {
 		return
 	}
-	a.told[cmd.Origin] = r
+	a.replies[cmd.Origin] = r
 	if top, ok := cmd.Body.(*fsm.TopUp); ok && r.Code == fsm.OK {
 		if _, known := a.paid[top.Memo]; !known {
 			a.paid[top.Memo] = top.Amount
@@ -193,14 +193,14 @@ func (a *alone) look(body fsm.Body) (c fsm.Call) {
 }
 
 // doomed says whether a command declares a node dead that lives, without proof:
-// nobody has seen its process end, and fewer than a majority pledge.
+// nobody has seen its process end, and fewer than a majority fencing vote.
 func (a *alone) doomed(body fsm.Body) bool {
 	down, ok := body.(*fsm.NodeDown)
 	if !ok || down.Exited {
 		return false
 	}
 	from := map[fsm.NodeID]bool{}
-	for _, p := range down.Pledges {
+	for _, p := range down.FencingVotes {
 		if m, ok := a.state.Member(p.Node); ok && m.Up && m.Incarnation == p.Incarnation && p.Node != down.Node {
 			from[p.Node] = true
 		}

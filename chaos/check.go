@@ -37,7 +37,7 @@ var checkers = []struct {
 }{
 	{"conservation", checkConservation},
 	{"limits", checkLimits},
-	{"holds", checkHolds},
+	{"reservations", checkReservations},
 	{"sequence", checkSequence},
 	{"one CDR per call", checkCDRs},
 	{"duration", checkDurations},
@@ -131,19 +131,19 @@ func checkLimits(h *History, bad report) {
 	for r := range h.readings {
 		for _, a := range r.Accounts {
 			if b := a.Balance; !b.Overdraft && b.Available() < 0 {
-				bad("%s: %s has %v available (funds %v, credit %v, held %v)",
-					r.where(), a.Name, b.Available(), b.Funds, b.Credit, b.Held)
+				bad("%s: %s has %v available (funds %v, credit %v, reserved %v)",
+					r.where(), a.Name, b.Available(), b.Funds, b.Credit, b.Reserved)
 			}
 		}
 	}
 }
 
-// checkHolds: when all calls are over nothing is held.
-func checkHolds(h *History, bad report) {
+// checkReservations: when all calls are over nothing is reserved.
+func checkReservations(h *History, bad report) {
 	for _, f := range h.Finals {
 		for _, a := range f.Accounts {
-			if a.Balance.Held != 0 {
-				bad("%s: %s still holds %v", f.Node, a.Name, a.Balance.Held)
+			if a.Balance.Reserved != 0 {
+				bad("%s: %s still holds %v", f.Node, a.Name, a.Balance.Reserved)
 			}
 		}
 	}
@@ -227,7 +227,7 @@ func checkDurations(h *History, bad report) {
 }
 
 // pickedUp is when the callee's 200 came, at the earliest. The caller's waits for a
-// commit, and if its sender dies before it leaves, for an heir and a majority.
+// commit, and if its sender dies before it leaves, for a failover target and a majority.
 func (h *History) pickedUp(call Call) time.Duration {
 	at, seen := call.Answered, false
 	for _, l := range h.Legs {
@@ -291,8 +291,8 @@ func checkCharge(f *Final, c fsm.CDR, charged, paid billing.Amount, bad report) 
 	if c.Cost != cost {
 		bad("%s: CDR %d has cost %v, %v at the vendor's rate cost %v", f.Node, c.Seq, c.Cost, c.Duration, cost)
 	}
-	if c.Fee > c.Held {
-		bad("%s: CDR %d has fee %v, held were %v", f.Node, c.Seq, c.Fee, c.Held)
+	if c.Fee > c.Reserved {
+		bad("%s: CDR %d has fee %v, reserved were %v", f.Node, c.Seq, c.Fee, c.Reserved)
 	}
 }
 

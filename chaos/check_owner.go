@@ -33,7 +33,7 @@ func checkOwners(h *History, bad report) {
 		switch {
 		case i < len(list) && list[i].Node == s.Node && list[i].From <= s.At: // applied a moment ago
 		case 0 < i && i < len(list) && list[i].From <= s.At && list[i].Epoch > list[i-1].Epoch+1:
-			// Somebody had it so shortly that nobody saw who: an heir whose first act was
+			// Somebody had it so shortly that nobody saw who: a failover target whose first act was
 			// to send it home.
 		case i == 0:
 			bad("%v: %s says %q from %s, which nobody had yet", s.At, s.Node, s.What, s.Addr)
@@ -56,7 +56,7 @@ func checkSurvival(h *History, bad report) {
 		if c.Answered == 0 {
 			continue
 		}
-		if _, excused := h.within(c.Answered, end, long(heldAtLeast)); c.Cut && !excused && !h.Limits.Cuts {
+		if _, excused := h.within(c.Answered, end, long(reservedAtLeast)); c.Cut && !excused && !h.Limits.Cuts {
 			bad("call %s at %s, answered at %v, was cut at %v", c.ID, c.Node, c.Answered, end)
 		}
 		if _, excused := h.within(c.Answered, end, long(byeRepeated)); c.ByeLost && !excused {
@@ -66,9 +66,9 @@ func checkSurvival(h *History, bad report) {
 }
 
 const (
-	heldAtLeast = 8 * time.Second  // talk time in a hold at any time (RULES.md, rule 3)
-	byeRepeated = 32 * time.Second // RFC 3261 section 17.1.2.2: Timer F
-	legLinger   = 32 * time.Second // from the caller's end to the callee's
+	reservedAtLeast = 8 * time.Second  // talk time in a reservation at any time (RULES.md, rule 3)
+	byeRepeated     = 32 * time.Second // RFC 3261 section 17.1.2.2: Timer F
+	legLinger       = 32 * time.Second // from the caller's end to the callee's
 )
 
 // checkGaps: nobody is silent for longer than the scenario allows.

@@ -33,7 +33,7 @@ func healthy() chaos.History {
 				{Seq: 3, Debit: "house:cost", Credit: "vendor:fast", Amount: paid, Currency: "EUR", Kind: fsm.TransferCost, CDR: 1},
 			},
 			CDRs: []fsm.CDR{
-				{Seq: 1, SIPCallIDA: "call-1", Answered: 1, Duration: time.Minute, RateTable: "sell", RateVersion: 1, Rate: rate, CostRate: cost, Fee: fee, Cost: paid, Held: fee},
+				{Seq: 1, SIPCallIDA: "call-1", Answered: 1, Duration: time.Minute, RateTable: "sell", RateVersion: 1, Rate: rate, CostRate: cost, Fee: fee, Cost: paid, Reserved: fee},
 				{Seq: 2, SIPCallIDA: "call-2", SIPStatus: 402},
 			},
 		}
@@ -75,7 +75,7 @@ func healthy() chaos.History {
 			{Wish: chaos.Registered, Number: "1001", Asked: 40 * time.Second, Set: 41 * time.Second},
 		},
 		Readings: []chaos.Reading{{At: time.Second, Node: "n1", Index: 3, Hash: fsm.Hash{3}, Accounts: []chaos.Account{
-			{Name: "client:acme", Currency: "EUR", Balance: billing.Balance{Funds: billing.Unit, Held: fee}},
+			{Name: "client:acme", Currency: "EUR", Balance: billing.Balance{Funds: billing.Unit, Reserved: fee}},
 			{Name: "house:cash", Currency: "EUR", Balance: billing.Balance{Funds: -billing.Unit, Overdraft: true}},
 		}}},
 		Finals: []chaos.Final{final("n1"), final("n2")},
@@ -105,8 +105,8 @@ func TestCheckersFind(t *testing.T) {
 		{func(h *chaos.History) {
 			both(h, func(f *chaos.Final) { f.Accounts[0].Balance.Funds--; f.Accounts[2].Balance.Funds++ })
 		}, "conservation", "its transfers say"},
-		{func(h *chaos.History) { h.Readings[0].Accounts[0].Balance.Held = 2 * billing.Unit }, "limits", "client:acme has -1.00 available"},
-		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.Accounts[0].Balance.Held = 1 }) }, "holds", "still holds"},
+		{func(h *chaos.History) { h.Readings[0].Accounts[0].Balance.Reserved = 2 * billing.Unit }, "limits", "client:acme has -1.00 available"},
+		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.Accounts[0].Balance.Reserved = 1 }) }, "reservations", "still holds"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[1].Seq = 3 }) }, "sequence", "CDR 3 is at place 2"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[1].SIPCallIDA = "call-1" }) }, "one CDR per call", "has 2 CDRs"},
 		{func(h *chaos.History) { h.Calls[0].ID = "lost" }, "one CDR per call", "call lost was answered by n1 at 2s and has no CDR"},
@@ -120,7 +120,7 @@ func TestCheckersFind(t *testing.T) {
 		}, "charges", "moves money for CDR 1 again"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Fee++ }) }, "charges", "has fee 0.060001"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].CostRate.Price *= 2 }) }, "charges", "at the vendor's rate cost 0.06"},
-		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Held-- }) }, "charges", "held were"},
+		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Reserved-- }) }, "charges", "held were"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs = f.CDRs[1:] }) }, "charges", "CDR 1, which is not there"},
 		{func(h *chaos.History) { h.TopUps[1].Outcome = chaos.Done }, "top-ups", "p2 of 1.00 to client:acme was acknowledged and is lost"},
 		{func(h *chaos.History) { h.TopUps[0].Outcome = chaos.Refused }, "top-ups", "p1 was refused and is there"},

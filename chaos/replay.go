@@ -32,7 +32,7 @@ const checkEvery = 16
 // and compares what comes out with what clients were told. Entry returns the
 // entry at an index; ok is false for one that is not a command's. Answers from
 // before the state's index cannot be compared and do not count.
-func Replay(state *fsm.State, entry func(index uint64) (e fsm.Entry, ok bool, err error), last uint64, told []Answer) []Violation {
+func Replay(state *fsm.State, entry func(index uint64) (e fsm.Entry, ok bool, err error), last uint64, replies []Answer) []Violation {
 	var found []Violation
 	bad := func(format string, args ...any) {
 		if len(found) < maxViolations {
@@ -40,7 +40,7 @@ func Replay(state *fsm.State, entry func(index uint64) (e fsm.Entry, ok bool, er
 		}
 	}
 	byIndex := map[uint64][]Answer{}
-	for _, a := range told {
+	for _, a := range replies {
 		byIndex[a.Result.Index] = append(byIndex[a.Result.Index], a)
 	}
 	for i := state.Index() + 1; i <= last; i++ {
@@ -65,7 +65,7 @@ func Replay(state *fsm.State, entry func(index uint64) (e fsm.Entry, ok bool, er
 			bad("index %d: %v", i, err)
 		}
 	}
-	checkOrder(told, bad)
+	checkOrder(replies, bad)
 	return found
 }
 
@@ -76,9 +76,9 @@ func same(a, b *fsm.Result) bool {
 
 // checkOrder: a command that was asked for after another had been answered stands
 // behind it in the log.
-func checkOrder(told []Answer, bad report) {
-	byEnd := slices.SortedFunc(slices.Values(told), func(a, b Answer) int { return cmp.Compare(a.Ended, b.Ended) })
-	byBegin := slices.SortedFunc(slices.Values(told), func(a, b Answer) int { return cmp.Compare(a.Began, b.Began) })
+func checkOrder(replies []Answer, bad report) {
+	byEnd := slices.SortedFunc(slices.Values(replies), func(a, b Answer) int { return cmp.Compare(a.Ended, b.Ended) })
+	byBegin := slices.SortedFunc(slices.Values(replies), func(a, b Answer) int { return cmp.Compare(a.Began, b.Began) })
 	var newest Answer // of those that had ended
 	for _, a := range byBegin {
 		for len(byEnd) > 0 && byEnd[0].Ended < a.Began {

@@ -12,7 +12,7 @@ import (
 )
 
 // ledger is a log of payments and what the state machine answered.
-func ledger(t *testing.T) (entries map[uint64]fsm.Entry, told []chaos.Answer) {
+func ledger(t *testing.T) (entries map[uint64]fsm.Entry, replies []chaos.Answer) {
 	t.Helper()
 	state, entries := fsm.New(fsm.Config{}), map[uint64]fsm.Entry{}
 	add := func(index uint64, body fsm.Body) {
@@ -24,14 +24,14 @@ func ledger(t *testing.T) (entries map[uint64]fsm.Entry, told []chaos.Answer) {
 		if r.Code != fsm.OK {
 			t.Fatalf("%T: %v %s", body, r.Code, r.Detail)
 		}
-		told = append(told, chaos.Answer{Began: at, Ended: at + time.Millisecond, Node: "n1", Result: r})
+		replies = append(replies, chaos.Answer{Began: at, Ended: at + time.Millisecond, Node: "n1", Result: r})
 	}
 	add(1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	add(2, &fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
 	for i := uint64(3); i < 40; i++ {
 		add(i, &fsm.TopUp{Account: "acme", Amount: billing.Unit, Memo: "cash"})
 	}
-	return entries, told
+	return entries, replies
 }
 
 // TestReplay: a log agrees with what clients were told, and the replay says where
@@ -39,33 +39,33 @@ func ledger(t *testing.T) (entries map[uint64]fsm.Entry, told []chaos.Answer) {
 func TestReplay(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
-		plant func(entries map[uint64]fsm.Entry, told []chaos.Answer)
+		plant func(entries map[uint64]fsm.Entry, replies []chaos.Answer)
 		want  string // empty: no violation
 	}{
 		{"all well", func(map[uint64]fsm.Entry, []chaos.Answer) {}, ""},
-		{"another amount", func(_ map[uint64]fsm.Entry, told []chaos.Answer) { told[9].Result.Detail = "paid" }, "index 10: n1 told a client"},
-		{"another place", func(_ map[uint64]fsm.Entry, told []chaos.Answer) { told[9].Result.Index++ }, "index 11: n1 told a client"},
+		{"another amount", func(_ map[uint64]fsm.Entry, replies []chaos.Answer) { replies[9].Result.Detail = "paid" }, "index 10: n1 told a client"},
+		{"another place", func(_ map[uint64]fsm.Entry, replies []chaos.Answer) { replies[9].Result.Index++ }, "index 11: n1 told a client"},
 		{"lost", func(entries map[uint64]fsm.Entry, _ []chaos.Answer) {
 			entries[10] = fsm.Entry{At: 10}
 		}, "index 10: n1 told a client"},
-		{"back in time", func(_ map[uint64]fsm.Entry, told []chaos.Answer) {
-			told[9].Began, told[9].Ended = 100*time.Second, 101*time.Second
+		{"back in time", func(_ map[uint64]fsm.Entry, replies []chaos.Answer) {
+			replies[9].Began, replies[9].Ended = 100*time.Second, 101*time.Second
 		}, "asked at 1m40s of n1 and done at index 10, although index 39 had been answered"},
-		{"a repetition", func(_ map[uint64]fsm.Entry, told []chaos.Answer) {
-			told[9].Began, told[9].Ended, told[9].Again = 100*time.Second, 101*time.Second, true
+		{"a repetition", func(_ map[uint64]fsm.Entry, replies []chaos.Answer) {
+			replies[9].Began, replies[9].Ended, replies[9].Again = 100*time.Second, 101*time.Second, true
 		}, ""},
 		{"unreadable", func(entries map[uint64]fsm.Entry, _ []chaos.Answer) { delete(entries, 20) }, "index 20: gone"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			entries, told := ledger(t)
-			tc.plant(entries, told)
+			entries, replies := ledger(t)
+			tc.plant(entries, replies)
 			found := chaos.Replay(fsm.New(fsm.Config{}), func(index uint64) (fsm.Entry, bool, error) {
 				e, ok := entries[index]
 				if !ok {
 					return e, false, errors.New("gone")
 				}
 				return e, true, nil
-			}, 39, told)
+			}, 39, replies)
 			switch {
 			case tc.want == "" && found != nil:
 				t.Errorf("found %v", found)

@@ -81,7 +81,7 @@ func Plan(seed uint64, cfg PlanConfig) Schedule {
 
 // maxDrift is the most that a boot clock gains or loses in a second, in
 // nanoseconds: far worse than any quartz, and what a lease of 800 ms against
-// pledges of 950 ms must bear.
+// fencing votes of 950 ms must bear.
 const maxDrift = 50_000_000
 
 // invent throws the dice for one fault.

@@ -132,7 +132,7 @@ func TestRealCluster(t *testing.T) {
 	nodes, counters := startReal(t, 3, func(*cluster.Config) {})
 	ctx := context.Background()
 	for i := range 30 {
-		if _, err := nodes[i%3].Propose(ctx, cluster.Command{Lane: cluster.LaneStart, Body: []byte("call")}); err != nil {
+		if _, err := nodes[i%3].Propose(ctx, cluster.Command{Priority: cluster.PriorityStart, Body: []byte("call")}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -150,12 +150,12 @@ func TestRealCluster(t *testing.T) {
 // exit leads at once. The leader lives on, so that nobody would stand for election
 // otherwise.
 func TestRealCampaign(t *testing.T) {
-	lives := make([]atomic.Uint64, 3)
+	incarnations := make([]atomic.Uint64, 3)
 	nodes, _ := startReal(t, 3, func(c *cluster.Config) {
-		c.Peers = func() ([]cluster.LeaseMember, uint64) { return census(lives) }
+		c.Peers = func() ([]cluster.LeaseMember, uint64) { return census(incarnations) }
 	})
 	for i, c := range nodes {
-		lives[i].Store(c.Incarnation())
+		incarnations[i].Store(c.Incarnation())
 		c.Announced()
 	}
 	held := func() bool {
@@ -171,27 +171,27 @@ func TestRealCampaign(t *testing.T) {
 	start := time.Now()
 	for i, c := range nodes {
 		if i != dead { // it is alive, and finds itself replaced
-			c.Exited(old, lives[dead].Load())
+			c.Exited(old, incarnations[dead].Load())
 		}
 	}
-	heir := nodes[(dead+1)%3]
-	for leader := old; leader == old || leader == ""; leader = heir.Status().Leader {
+	target := nodes[(dead+1)%3]
+	for leader := old; leader == old || leader == ""; leader = target.Status().Leader {
 		if time.Since(start) > 30*time.Second {
 			t.Fatal("no other leader")
 		}
 		time.Sleep(100 * time.Microsecond)
 	}
 	t.Log("another leader after", time.Since(start))
-	if _, err := heir.Propose(t.Context(), cluster.Command{Body: []byte("x")}); err != nil {
+	if _, err := target.Propose(t.Context(), cluster.Command{Body: []byte("x")}); err != nil {
 		t.Error(err)
 	}
 	t.Log("commit after", time.Since(start))
 }
 
 // census is a fixed set of members for nodes n1, n2 and so on.
-func census(lives []atomic.Uint64) (set []cluster.LeaseMember, version uint64) {
-	for i := range lives {
-		set = append(set, cluster.LeaseMember{ID: fmt.Sprintf("n%d", i+1), Incarnation: lives[i].Load(), Up: true})
+func census(incarnations []atomic.Uint64) (set []cluster.LeaseMember, version uint64) {
+	for i := range incarnations {
+		set = append(set, cluster.LeaseMember{ID: fmt.Sprintf("n%d", i+1), Incarnation: incarnations[i].Load(), Up: true})
 	}
 	return set, 1
 }
@@ -201,14 +201,14 @@ func census(lives []atomic.Uint64) (set []cluster.LeaseMember, version uint64) {
 func BenchmarkLease(b *testing.B) {
 	for _, leases := range []bool{false, true} {
 		b.Run(fmt.Sprint(leases), func(b *testing.B) {
-			lives := make([]atomic.Uint64, 5)
+			incarnations := make([]atomic.Uint64, 5)
 			nodes, _ := startReal(b, 5, func(c *cluster.Config) {
 				if leases {
-					c.Peers = func() ([]cluster.LeaseMember, uint64) { return census(lives) }
+					c.Peers = func() ([]cluster.LeaseMember, uint64) { return census(incarnations) }
 				}
 			})
 			for i, c := range nodes {
-				lives[i].Store(c.Incarnation())
+				incarnations[i].Store(c.Incarnation())
 				c.Announced()
 			}
 			time.Sleep(time.Second)
@@ -225,11 +225,11 @@ func BenchmarkLease(b *testing.B) {
 		})
 	}
 	b.Run("asking", func(b *testing.B) {
-		lives := make([]atomic.Uint64, 1)
+		incarnations := make([]atomic.Uint64, 1)
 		nodes, _ := startReal(b, 1, func(c *cluster.Config) {
-			c.Peers = func() ([]cluster.LeaseMember, uint64) { return census(lives) }
+			c.Peers = func() ([]cluster.LeaseMember, uint64) { return census(incarnations) }
 		})
-		lives[0].Store(nodes[0].Incarnation())
+		incarnations[0].Store(nodes[0].Incarnation())
 		time.Sleep(time.Second)
 		for b.Loop() {
 			if !nodes[0].Lease() {
@@ -261,7 +261,7 @@ func BenchmarkCommit(b *testing.B) {
 			for p := range proposers {
 				all.Go(func() {
 					for next.Add(1) <= int64(b.N) {
-						_, err := nodes[p%3].Propose(context.Background(), cluster.Command{Lane: cluster.LaneExtend, Body: body})
+						_, err := nodes[p%3].Propose(context.Background(), cluster.Command{Priority: cluster.PriorityExtend, Body: body})
 						if err != nil {
 							b.Error(err)
 							return
@@ -294,7 +294,7 @@ func BenchmarkStream(b *testing.B) {
 					time.Sleep(d)
 				}
 				start := time.Now()
-				nodes[i%3].Submit(cluster.Command{Lane: cluster.LaneExtend, Body: body}, func(_ cluster.Result, err error) {
+				nodes[i%3].Submit(cluster.Command{Priority: cluster.PriorityExtend, Body: body}, func(_ cluster.Result, err error) {
 					took[i] = time.Since(start)
 					if err != nil {
 						b.Error(err)

@@ -13,7 +13,7 @@
 //	c, err := cluster.Open(cluster.Config{ID: "n1", Network: net, Machine: m, ...})
 //	c.Handle("cdr.fill", fill)        // before Run
 //	go c.Run(ctx)                     // returns after everything has stopped
-//	r, err := c.Propose(ctx, cluster.Command{Lane: cluster.LaneStart, Body: b})
+//	r, err := c.Propose(ctx, cluster.Command{Priority: cluster.PriorityStart, Body: b})
 //	c.Announced()                     // the state has the node's own announcement
 //	if c.Lease() { ... }              // before anything is sent to the outside
 //
@@ -42,7 +42,7 @@ type Cluster struct {
 	incarnation atomic.Uint64
 
 	clock     *logClock
-	disk      *diskGuard
+	disk      *diskMonitor
 	replica   *replica
 	raft      *raft.Raft
 	link      *raftLink
@@ -101,7 +101,7 @@ func Open(cfg Config) (*Cluster, error) {
 	c.rpc = newRPC(hello{node: cfg.ID, cluster: cfg.ClusterID, generation: cfg.Generation}, cfg.Network, c.log)
 	c.rpc.standing, c.rpc.refusals = cfg.Standing, cfg.Refusals
 	c.lease = newLease(c)
-	c.disk = newDiskGuard(cfg.Log, cfg.Disk, c.fatal)
+	c.disk = newDiskMonitor(cfg.Log, cfg.Disk, c.fatal)
 	c.replica = &replica{machine: cfg.Machine, clock: c.clock, fatal: c.fatal, self: raft.ServerID(cfg.ID), member: c.becameMember, absent: c.lease.suspend, receive: c.receiving}
 	if err := c.inquire(empty); err != nil {
 		c.rpc.close(nil)
@@ -136,20 +136,20 @@ func (c *Cluster) assemble() {
 		hint: c.link.hint, wake: make(chan struct{}, 1),
 	}
 	c.proposer = &proposer{
-		node: c.cfg.ID, life: c.Incarnation(), clock: c.clock, replica: c.replica, leader: c.leader,
+		node: c.cfg.ID, incarnationID: c.Incarnation(), clock: c.clock, replica: c.replica, leader: c.leader,
 		send: c.sendBatch, check: c.cfg.Check, log: c.log, wake: make(chan struct{}, 1),
 		open: map[uint64]*op{}, landed: map[*op]bool{}, low: 1, next: 1,
 	}
 	c.reader = &reader{ask: c.readIndex}
 	c.pilot = &pilot{c: c, healthy: map[string]time.Time{}}
 	// A node that has not joined yet asks how to, and announces itself.
-	c.rpc.handle(pingName, Stranger, c.servePing)
-	c.rpc.handle(whoisName, Stranger, c.serveWhois)
-	c.rpc.handle(readmitName, Stranger, c.serveReadmit)
-	c.rpc.handle(batchName, Stranger, c.serveBatch)
-	c.rpc.handle(readName, Stranger, c.serveRead)
-	c.rpc.handle(pulseName, Stranger, c.lease.serve)
-	c.rpc.handle(pledgeName, Witness, c.lease.servePledge)
+	c.rpc.handle(pingName, NotJoined, c.servePing)
+	c.rpc.handle(whoisName, NotJoined, c.serveWhois)
+	c.rpc.handle(readmitName, NotJoined, c.serveReadmit)
+	c.rpc.handle(batchName, NotJoined, c.serveBatch)
+	c.rpc.handle(readName, NotJoined, c.serveRead)
+	c.rpc.handle(pulseName, NotJoined, c.lease.serve)
+	c.rpc.handle(voteName, Witness, c.lease.serveVote)
 	c.rpc.handle(exitedName, Witness, c.lease.serveExited)
 	c.rpc.handle(rankName, Witness, c.serveRank)
 	c.rpc.handle(campaignName, Witness, c.serveCampaign)
@@ -189,7 +189,7 @@ func (c *Cluster) openRaft(empty bool) error {
 	rc.SnapshotThreshold, rc.TrailingLogs = c.cfg.Timing.SnapshotEntries, c.cfg.Timing.TrailingLogs
 	rc.SnapshotInterval = snapshotCheck
 	rc.Logger = logger
-	c.raft, err = raft.NewRaft(rc, c.replica, cached, stableGuard{c.cfg.Stable, c.disk, c.cutOff}, c.cfg.Snapshots, c.link)
+	c.raft, err = raft.NewRaft(rc, c.replica, cached, stableMonitor{c.cfg.Stable, c.disk, c.cutOff}, c.cfg.Snapshots, c.link)
 	if err != nil {
 		c.link.gate.close()
 		return errors.Join(fmt.Errorf("start raft: %w", err), c.link.Close())
@@ -264,7 +264,7 @@ func (c *Cluster) closeRaft() error {
 	return errors.Join(err, c.link.Close())
 }
 
-// Incarnation is the number of this life of the node; it grows with each Open.
+// Incarnation is the number of this incarnation of the node; it grows with each Open.
 func (c *Cluster) Incarnation() uint64 { return c.incarnation.Load() }
 
 // fatal ends the node: the caller's Fatal usually ends the process.

@@ -50,11 +50,11 @@ func (w *worker) run(l *lab, id int, until time.Time, rng *rand.Rand) {
 		n := live[rng.IntN(len(live))]
 		body := fmt.Sprintf("w%d-%d", id, i)
 		start := time.Now()
-		r, err := n.cluster().Propose(context.Background(), cluster.Command{Lane: cluster.Lane(rng.IntN(cluster.Lanes)), Flow: fmt.Sprint(id % 3), Body: []byte(body)})
+		r, err := n.cluster().Propose(context.Background(), cluster.Command{Priority: cluster.Priority(rng.IntN(cluster.Classes)), Flow: fmt.Sprint(id % 3), Body: []byte(body)})
 		if err == nil && len(r.Data) == 0 {
 			l.t.Errorf("%s came late and was waited for", body)
 		}
-		if err == nil && n.stillLives() {
+		if err == nil && n.stillAlive() {
 			w.acked = append(w.acked, body)
 			w.slowest = max(w.slowest, time.Since(start))
 		}
@@ -105,7 +105,7 @@ func (l *lab) check(workers []worker) {
 				l.t.Errorf("acknowledged command %s is there %d times", b, count[b])
 			}
 		}
-		if w.slowest > cluster.DefaultHold {
+		if w.slowest > cluster.DefaultCommitWait {
 			l.t.Errorf("a command took %v", w.slowest)
 		}
 	}

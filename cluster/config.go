@@ -68,7 +68,7 @@ type Config struct {
 	// that both share knows. It is asked while the connection to that member is
 	// lost. Nil: the members do not share a kernel.
 	Probe func(node string) bool
-	// Witness is a node that votes and pledges, and leads only if nobody else can.
+	// Witness is a node that votes and fencing votes, and leads only if nobody else can.
 	Witness bool
 	// Build names the program. Only nodes of one build judge each other's state.
 	Build string
@@ -116,7 +116,7 @@ type Timing struct {
 
 // Errors of the package.
 var (
-	// ErrBusy means that lane 3 is full: tell the outside to come back later.
+	// ErrBusy means that priority class 3 is full: tell the outside to come back later.
 	ErrBusy = errors.New("cluster is busy")
 	// ErrTimeout means that the command was not committed before its time was
 	// up. It may still be, but not after its deadline in log time.

@@ -11,7 +11,7 @@ import (
 // the log does not go on from the one that can. Raft would panic at the first
 // entry that is missing.
 //
-// A life that ended while it took over a snapshot has left the log that it had before.
+// An incarnation that ended while it took over a snapshot has left the log that it had before.
 // Raft goes on behind the snapshot, and a log has no gaps: that one is removed.
 func (c *Cluster) damage() error {
 	list, err := c.cfg.Snapshots.List()

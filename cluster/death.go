@@ -10,9 +10,9 @@ import (
 )
 
 // How a member is found dead. A lost connection proves nothing: the process may
-// live behind a firewall that resets. Proof is the word of the guard on its own
+// live behind a firewall that resets. Proof is the word of the watchdog on its own
 // machine, or of the kernel that both share ([Config.Probe]); without proof there
-// are pledges.
+// are fencing votes.
 const (
 	// turn is how long each survivor waits for those before it in rank.
 	turn = 150 * time.Millisecond
@@ -21,8 +21,8 @@ const (
 	askAgain  = 50 * time.Millisecond
 	askSeldom = 500 * time.Millisecond
 	askTries  = 20
-	// pledgeTimeout bounds one round of questions.
-	pledgeTimeout = 200 * time.Millisecond
+	// voteTimeout bounds one round of questions.
+	voteTimeout = 200 * time.Millisecond
 	// tellAgain is how long after Down a member that is still up is reported again.
 	tellAgain = 500 * time.Millisecond
 	// probeEvery and probes bound the probing after a connection was lost.
@@ -31,10 +31,10 @@ const (
 	// farewellTimeout bounds the goodbye of a node that stops.
 	farewellTimeout = 200 * time.Millisecond
 
-	pledgeName = "cluster.pledge"
+	voteName = "cluster.pledge"
 )
 
-// death is the case of one life.
+// death is the case of one incarnation.
 type death struct {
 	since  time.Duration // when this node had its first evidence
 	next   time.Duration // when to go on
@@ -43,8 +43,8 @@ type death struct {
 	busy   bool
 }
 
-// inquests goes on with every case that is due and says when to look again.
-func (l *lease) inquests(ctx context.Context, all *sync.WaitGroup, now time.Duration, m membership) (next time.Duration) {
+// investigateAll goes on with every case that is due and says when to look again.
+func (l *lease) investigateAll(ctx context.Context, all *sync.WaitGroup, now time.Duration, m membership) (next time.Duration) {
 	next = now + pingLease
 	l.mu.Lock()
 	for who := range l.deaths {
@@ -53,8 +53,8 @@ func (l *lease) inquests(ctx context.Context, all *sync.WaitGroup, now time.Dura
 		}
 	}
 	for _, p := range m.set {
-		who := life{p.ID, p.Incarnation}
-		if p.Up && who != l.tally.self {
+		who := incarnationID{p.ID, p.Incarnation}
+		if p.Up && who != l.pingLog.self {
 			if at := l.suspect(now, who); at > now {
 				next = min(next, at)
 			}
@@ -62,7 +62,7 @@ func (l *lease) inquests(ctx context.Context, all *sync.WaitGroup, now time.Dura
 	}
 	l.mu.Unlock()
 	for _, p := range m.set {
-		who := life{p.ID, p.Incarnation}
+		who := incarnationID{p.ID, p.Incarnation}
 		place := slices.Index(l.fresh(now, m, who.node), l.c.cfg.ID)
 		l.mu.Lock()
 		d := l.deaths[who]
@@ -77,42 +77,42 @@ func (l *lease) inquests(ctx context.Context, all *sync.WaitGroup, now time.Dura
 		}
 		l.mu.Unlock()
 		if due {
-			all.Go(func() { l.inquest(ctx, who, d, m) })
+			all.Go(func() { l.investigate(ctx, who, d, m) })
 		}
 	}
 	return next
 }
 
-// suspect opens the case of a life that has been silent for long enough, closes
+// suspect opens the case of an incarnation that has been silent for long enough, closes
 // it when it is heard again, and says when to look again. Called with mu held.
-func (l *lease) suspect(now time.Duration, who life) (again time.Duration) {
+func (l *lease) suspect(now time.Duration, who incarnationID) (again time.Duration) {
 	d := l.deaths[who]
-	silent := l.tally.mayPledge(now, who)
+	silent := l.pingLog.mayVote(now, who)
 	switch {
 	case silent && d == nil:
 		l.deaths[who] = &death{since: now, next: now}
 	case !silent && d != nil && !d.busy:
 		delete(l.deaths, who)
 	case !silent:
-		return now + pledgeAfter - l.tally.silent(now, who)
+		return now + voteAfter - l.pingLog.silent(now, who)
 	}
 	return 0
 }
 
-// inquest gathers the evidence for one death and reports it.
-func (l *lease) inquest(ctx context.Context, who life, d *death, m membership) {
+// investigate gathers the evidence for one death and reports it.
+func (l *lease) investigate(ctx context.Context, who incarnationID, d *death, m membership) {
 	l.mu.Lock()
 	exited := d.exited
 	l.mu.Unlock()
 	evidence := Death{Node: who.node, Incarnation: who.incarnation, Exited: exited}
 	enough := exited
 	if !exited {
-		evidence.Pledges, enough = l.gather(ctx, who, m)
+		evidence.FencingVotes, enough = l.gather(ctx, who, m)
 	}
 	pause := tellAgain
 	if enough && ctx.Err() == nil {
 		l.proposed.Add(1)
-		l.c.log.Warn("member is dead", "node", who.node, "incarnation", who.incarnation, "exited", exited, "pledges", len(evidence.Pledges))
+		l.c.log.Warn("member is dead", "node", who.node, "incarnation", who.incarnation, "exited", exited, "fencing votes", len(evidence.FencingVotes))
 		l.c.cfg.Down(evidence)
 	} else if pause = askAgain; d.tries >= askTries {
 		pause = askSeldom
@@ -128,60 +128,60 @@ func (l *lease) inquest(ctx context.Context, who life, d *death, m membership) {
 }
 
 // gather asks all others whether they hear the silent member, and only if enough
-// do not, for their pledges. A pledge cannot be taken back, and the member would
-// have to begin a new life for one that was given in vain.
-func (l *lease) gather(ctx context.Context, who life, m membership) ([]Pledge, bool) {
-	need := m.pledgesNeeded()
+// do not, for their fencing votes. A fencing vote cannot be taken back, and the member would
+// have to begin a new incarnation for one that was given in vain.
+func (l *lease) gather(ctx context.Context, who incarnationID, m membership) ([]FencingVote, bool) {
+	need := m.votesNeeded()
 	if len(l.askAll(ctx, who, m, false)) < need {
 		return nil, false
 	}
-	pledges := l.askAll(ctx, who, m, true)
-	return pledges, len(pledges) >= need
+	votes := l.askAll(ctx, who, m, true)
+	return votes, len(votes) >= need
 }
 
-// askAll asks every other member, and this node itself, for a pledge, or whether
+// askAll asks every other member, and this node itself, for a fencing vote, or whether
 // it would give one.
-func (l *lease) askAll(ctx context.Context, who life, m membership, bind bool) []Pledge {
-	ctx, cancel := context.WithTimeout(ctx, pledgeTimeout)
+func (l *lease) askAll(ctx context.Context, who incarnationID, m membership, bind bool) []FencingVote {
+	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
 	defer cancel()
-	ask := plea{Node: who.node, Incarnation: who.incarnation, Bind: bind}
-	answers := make([]Pledge, len(m.set))
+	ask := voteRequest{Node: who.node, Incarnation: who.incarnation, Bind: bind}
+	answers := make([]FencingVote, len(m.set))
 	var all sync.WaitGroup
 	for i, p := range m.set {
 		addr, known := l.c.addrOf(p.ID)
 		switch {
 		case p.ID == who.node || !p.Up:
 		case p.ID == l.c.cfg.ID:
-			all.Go(func() { answers[i] = l.plead(ask) })
+			all.Go(func() { answers[i] = l.castVote(ask) })
 		case known:
 			all.Go(func() {
-				var a pledged
-				b, err := l.rpc.call(ctx, addr, pledgeName, encoded(ask.code))
+				var a voted
+				b, err := l.rpc.call(ctx, addr, voteName, encoded(ask.code))
 				if err == nil && decoded(b, a.code) == nil && a.Given {
-					answers[i] = Pledge{Node: p.ID, Incarnation: a.Incarnation}
+					answers[i] = FencingVote{Node: p.ID, Incarnation: a.Incarnation}
 				}
 			})
 		}
 	}
 	all.Wait()
-	return slices.DeleteFunc(answers, func(p Pledge) bool { return p.Node == "" })
+	return slices.DeleteFunc(answers, func(p FencingVote) bool { return p.Node == "" })
 }
 
-// plead is this node's own answer to a plea; the zero value is no.
-func (l *lease) plead(p plea) Pledge {
-	who := life{p.Node, p.Incarnation}
+// castVote is this node's own answer to a request; the zero value is no.
+func (l *lease) castVote(p voteRequest) FencingVote {
+	who := incarnationID{p.Node, p.Incarnation}
 	now := l.c.cfg.Boot()
 	l.mu.Lock()
-	known := l.tally.gone[who]
-	yes := l.tally.mayPledge(now, who)
+	known := l.pingLog.gone[who]
+	yes := l.pingLog.mayVote(now, who)
 	if p.Bind {
-		yes = l.tally.pledge(now, who)
+		yes = l.pingLog.vote(now, who)
 	}
-	own := Pledge{Node: l.tally.self.node, Incarnation: l.tally.self.incarnation}
+	own := FencingVote{Node: l.pingLog.self.node, Incarnation: l.pingLog.self.incarnation}
 	l.mu.Unlock()
 	if !yes {
 		l.ungiven.Add(1)
-		return Pledge{}
+		return FencingVote{}
 	}
 	if p.Bind && !known {
 		l.given.Add(1)
@@ -189,18 +189,18 @@ func (l *lease) plead(p plea) Pledge {
 	return own
 }
 
-// servePledge answers another member's plea.
-func (l *lease) servePledge(_ context.Context, _ string, b []byte) ([]byte, error) {
-	var p plea
+// serveVote answers another member's request.
+func (l *lease) serveVote(_ context.Context, _ string, b []byte) ([]byte, error) {
+	var p voteRequest
 	if err := decoded(b, p.code); err != nil {
 		return nil, err
 	}
-	own := l.plead(p)
-	a := pledged{Given: own.Node != "", Incarnation: own.Incarnation}
+	own := l.castVote(p)
+	a := voted{Given: own.Node != "", Incarnation: own.Incarnation}
 	return encoded(a.code), nil
 }
 
-// serveExited hears from a member's guard that the member's process has ended.
+// serveExited hears from a member's watchdog that the member's process has ended.
 func (l *lease) serveExited(_ context.Context, from string, b []byte) ([]byte, error) {
 	var e exited
 	if err := decoded(b, e.code); err != nil {
@@ -210,11 +210,11 @@ func (l *lease) serveExited(_ context.Context, from string, b []byte) ([]byte, e
 	return nil, nil
 }
 
-// Exited tells that a life of a member has ended for certain. If it led, this
+// Exited tells that an incarnation of a member has ended for certain. If it led, this
 // node sees to it that the best survivor does.
 func (c *Cluster) Exited(node string, incarnation uint64) {
 	l := c.lease
-	who := life{node, incarnation}
+	who := incarnationID{node, incarnation}
 	if c.cfg.Peers == nil {
 		return
 	}
@@ -222,11 +222,11 @@ func (c *Cluster) Exited(node string, incarnation uint64) {
 	now := c.cfg.Boot()
 	l.mu.Lock()
 	d := l.deaths[who]
-	news := who != l.tally.self && (d == nil || !d.exited) && l.tally.bury(who)
+	fresh := who != l.pingLog.self && (d == nil || !d.exited) && l.pingLog.fence(who)
 	if member, known := m.find(node); known && member.Incarnation > incarnation {
-		news = false // a later life has been announced
+		fresh = false // a later incarnation has been announced
 	}
-	if news {
+	if fresh {
 		if d == nil {
 			d = &death{}
 			l.deaths[who] = d
@@ -234,7 +234,7 @@ func (c *Cluster) Exited(node string, incarnation uint64) {
 		d.exited, d.since, d.next = true, now, now
 	}
 	l.mu.Unlock()
-	if !news {
+	if !fresh {
 		return
 	}
 	l.exits.Add(1)
@@ -252,7 +252,7 @@ func (l *lease) disconnected(addr string) {
 }
 
 // probe finds out whether a member whose connection was lost has ended. It is
-// alive if it answers in the same life.
+// alive if it answers in the same incarnation.
 func (l *lease) probe(node string) {
 	m := l.members()
 	peer, known := m.find(node)
@@ -262,7 +262,7 @@ func (l *lease) probe(node string) {
 		l.dying[node] = true
 		l.probing.Add(1)
 	}
-	self := l.tally.self
+	self := l.pingLog.self
 	l.mu.Unlock()
 	if !start {
 		return
@@ -297,7 +297,7 @@ func (l *lease) rest(d time.Duration) bool {
 	}
 }
 
-// farewell tells all members that this life is over: nothing of it will be sent
+// farewell tells all members that this incarnation is over: nothing of it will be sent
 // any more, and nobody has to wait for its lease to run out.
 func (l *lease) farewell() {
 	if l.c.cfg.Peers == nil {
@@ -328,26 +328,26 @@ func (l *lease) close() {
 	l.rpc.close(nil)
 }
 
-// plea asks for a pledge against a life, or whether one would be given.
-type plea struct {
+// voteRequest asks for a fencing vote against an incarnation, or whether one would be given.
+type voteRequest struct {
 	Node        string
 	Incarnation uint64
 	Bind        bool
 }
 
-func (p *plea) code(c *wire.Codec) {
+func (p *voteRequest) code(c *wire.Codec) {
 	c.String(&p.Node, maxName)
 	c.Uint(&p.Incarnation)
 	c.Bool(&p.Bind)
 }
 
-// pledged is the answer, and in which life it is given.
-type pledged struct {
+// voted is the answer, and in which incarnation it is given.
+type voted struct {
 	Given       bool
 	Incarnation uint64
 }
 
-func (p *pledged) code(c *wire.Codec) {
+func (p *voted) code(c *wire.Codec) {
 	c.Bool(&p.Given)
 	c.Uint(&p.Incarnation)
 }

@@ -28,11 +28,11 @@ const (
 	logCache = 512
 )
 
-// diskGuard watches the writes to raft's log. A failed write ends the process:
+// diskMonitor watches the writes to raft's log. A failed write ends the process:
 // after a failed fsync nobody knows what is on the disk. A write that finds no room
 // has changed nothing; it waits for room, which looks like a disk that hangs: the
 // node is mute, another one leads, and calls go on.
-type diskGuard struct {
+type diskMonitor struct {
 	raft.LogStore
 	pass  func(grows bool, write func() error) error // see Config.Disk
 	fatal func(error)
@@ -43,12 +43,12 @@ type diskGuard struct {
 	writes []time.Time // when those began that are under way, oldest first
 }
 
-func newDiskGuard(s raft.LogStore, pass func(bool, func() error) error, fatal func(error)) *diskGuard {
-	return &diskGuard{LogStore: s, pass: pass, fatal: fatal, quit: make(chan struct{})}
+func newDiskMonitor(s raft.LogStore, pass func(bool, func() error) error, fatal func(error)) *diskMonitor {
+	return &diskMonitor{LogStore: s, pass: pass, fatal: fatal, quit: make(chan struct{})}
 }
 
 // close lets a write fail that waits for room. It is called once.
-func (g *diskGuard) close() { close(g.quit) }
+func (g *diskMonitor) close() { close(g.quit) }
 
 // NoRoom says whether a write failed before anything was changed: the file could not
 // grow. An fsync that says so has lost what was written, like any that fails.
@@ -58,7 +58,7 @@ func NoRoom(err error) bool {
 }
 
 // roomy repeats a write until it finds room.
-func (g *diskGuard) roomy(grows bool, write func() error) error {
+func (g *diskMonitor) roomy(grows bool, write func() error) error {
 	err := g.pass(grows, write)
 	if !NoRoom(err) {
 		return err
@@ -78,7 +78,7 @@ func (g *diskGuard) roomy(grows bool, write func() error) error {
 }
 
 // stalled is how long the oldest write that is under way has been going on.
-func (g *diskGuard) stalled() time.Duration {
+func (g *diskMonitor) stalled() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(g.writes) == 0 {
@@ -88,10 +88,10 @@ func (g *diskGuard) stalled() time.Duration {
 }
 
 // StoreLog implements raft.LogStore.
-func (g *diskGuard) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
+func (g *diskMonitor) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs implements raft.LogStore.
-func (g *diskGuard) StoreLogs(logs []*raft.Log) error {
+func (g *diskMonitor) StoreLogs(logs []*raft.Log) error {
 	if plant.On(plant.MissingFsync) {
 		copied := make([]*raft.Log, len(logs))
 		for i, l := range logs {
@@ -105,18 +105,18 @@ func (g *diskGuard) StoreLogs(logs []*raft.Log) error {
 }
 
 // DeleteRange implements raft.LogStore.
-func (g *diskGuard) DeleteRange(low, high uint64) error {
+func (g *diskMonitor) DeleteRange(low, high uint64) error {
 	return g.watch("delete", false, func() error { return g.LogStore.DeleteRange(low, high) })
 }
 
 // IsMonotonic implements raft.MonotonicLogStore.
-func (g *diskGuard) IsMonotonic() bool {
+func (g *diskMonitor) IsMonotonic() bool {
 	m, ok := g.LogStore.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()
 }
 
 // timed lets stalled see how long a write takes. Raft shortens its log beside others.
-func (g *diskGuard) timed(grows bool, write func() error) error {
+func (g *diskMonitor) timed(grows bool, write func() error) error {
 	began := time.Now()
 	g.mu.Lock()
 	g.writes = append(g.writes, began)
@@ -130,7 +130,7 @@ func (g *diskGuard) timed(grows bool, write func() error) error {
 	return g.roomy(grows, write)
 }
 
-func (g *diskGuard) watch(what string, grows bool, write func() error) error {
+func (g *diskMonitor) watch(what string, grows bool, write func() error) error {
 	err := g.timed(grows, write)
 	if err != nil && !NoRoom(err) {
 		g.fatal(fmt.Errorf("%s log: %w", what, err))
@@ -138,27 +138,27 @@ func (g *diskGuard) watch(what string, grows bool, write func() error) error {
 	return err
 }
 
-// stableGuard watches the writes of raft's term and votes. Raft panics when its
+// stableMonitor watches the writes of raft's term and votes. Raft panics when its
 // term cannot be stored, so it hears of no failure: fail cuts it off from all
 // peers first, so that a vote which is not on the disk reaches nobody, and ends
 // the process.
-type stableGuard struct {
+type stableMonitor struct {
 	raft.StableStore
-	disk *diskGuard
+	disk *diskMonitor
 	fail func(error)
 }
 
 // Set implements raft.StableStore.
-func (g stableGuard) Set(key, value []byte) error {
+func (g stableMonitor) Set(key, value []byte) error {
 	return g.report(key, func() error { return g.StableStore.Set(key, value) })
 }
 
 // SetUint64 implements raft.StableStore.
-func (g stableGuard) SetUint64(key []byte, value uint64) error {
+func (g stableMonitor) SetUint64(key []byte, value uint64) error {
 	return g.report(key, func() error { return g.StableStore.SetUint64(key, value) })
 }
 
-func (g stableGuard) report(key []byte, write func() error) error {
+func (g stableMonitor) report(key []byte, write func() error) error {
 	if err := g.disk.timed(false, write); err != nil {
 		g.fail(fmt.Errorf("store %s: %w", key, err))
 	}

@@ -12,7 +12,7 @@ import (
 // hangs then has to be replaced as well.
 func TestWritesBesideEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newDiskGuard(nil, func(_ bool, write func() error) error { return write() }, nil)
+		g := newDiskMonitor(nil, func(_ bool, write func() error) error { return write() }, nil)
 		var writes sync.WaitGroup
 		begin := func() (end chan struct{}) {
 			end = make(chan struct{})

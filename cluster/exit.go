@@ -10,12 +10,12 @@ import (
 	"tandem/cluster/wire"
 )
 
-// exitedName is the rpc by which a node's guard process tells that the node's
+// exitedName is the rpc by which a node's watchdog tells that the node's
 // process has ended. Its request is an exited; only a connection with the
 // certificate of that same node may send it.
 const exitedName = "cluster.exited"
 
-// exited is the proof that a life of the sending node is over: the kernel said
+// exited is the proof that an incarnation of the sending node is over: the kernel said
 // so to a process on the same machine.
 type exited struct {
 	Incarnation uint64
@@ -23,8 +23,8 @@ type exited struct {
 
 func (e *exited) code(c *wire.Codec) { c.Uint(&e.Incarnation) }
 
-// HeraldConfig is what a Herald is made of.
-type HeraldConfig struct {
+// ExitNotifierConfig is what an ExitNotifier is made of.
+type ExitNotifierConfig struct {
 	// ID, ClusterID and Generation are those of the node it speaks for.
 	ID         string
 	ClusterID  string
@@ -34,25 +34,25 @@ type HeraldConfig struct {
 	Logger  *slog.Logger // nil discards
 }
 
-// Herald is the voice of a node's guard process: it keeps a connection to each
+// ExitNotifier is the voice of a node's watchdog: it keeps a connection to each
 // peer, so that the news of the node's death costs no handshake.
-type Herald struct {
+type ExitNotifier struct {
 	rpc *rpc
 }
 
-// NewHerald returns a Herald without connections. Close ends it.
-func NewHerald(cfg HeraldConfig) *Herald {
+// NewExitNotifier returns an ExitNotifier without connections. Close ends it.
+func NewExitNotifier(cfg ExitNotifierConfig) *ExitNotifier {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	self := hello{node: cfg.ID, cluster: cfg.ClusterID, generation: cfg.Generation}
-	return &Herald{rpc: newRPC(self, cfg.Network, cfg.Logger)}
+	return &ExitNotifier{rpc: newRPC(self, cfg.Network, cfg.Logger)}
 }
 
 // Greet makes sure that there is a live connection to each of the peers, given by
 // their advertised addresses. The error joins those of the peers that could not
 // be reached before ctx ended.
-func (h *Herald) Greet(ctx context.Context, peers []string) error {
+func (h *ExitNotifier) Greet(ctx context.Context, peers []string) error {
 	return each(peers, func(addr string) error {
 		_, err := h.rpc.call(ctx, addr, pingName, nil)
 		var answered RemoteError
@@ -63,9 +63,9 @@ func (h *Herald) Greet(ctx context.Context, peers []string) error {
 	})
 }
 
-// Exited tells all peers at once that this life of the node is over, and returns
+// Exited tells all peers at once that this incarnation of the node is over, and returns
 // when each has answered or ctx has ended.
-func (h *Herald) Exited(ctx context.Context, incarnation uint64, peers []string) error {
+func (h *ExitNotifier) Exited(ctx context.Context, incarnation uint64, peers []string) error {
 	e := exited{Incarnation: incarnation}
 	return each(peers, func(addr string) error {
 		_, err := h.rpc.call(ctx, addr, exitedName, encoded(e.code))
@@ -74,7 +74,7 @@ func (h *Herald) Exited(ctx context.Context, incarnation uint64, peers []string)
 }
 
 // Close ends all connections and waits.
-func (h *Herald) Close() { h.rpc.close(nil) }
+func (h *ExitNotifier) Close() { h.rpc.close(nil) }
 
 // each does something for all peers at the same time.
 func each(peers []string, do func(addr string) error) error {

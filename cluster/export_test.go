@@ -11,7 +11,7 @@ import (
 // What the tests see of the inside. Those that run a whole cluster are external:
 // their world is package chaos/sim.
 const (
-	Lanes            = lanes
+	Classes          = classes
 	MaxEntryCommands = maxEntryCommands
 	SlewDivisor      = slewDivisor
 )

@@ -15,7 +15,7 @@ const (
 )
 
 func (r *request) code(c *wire.Codec) {
-	wire.Enum(c, &r.lane, lanes-1)
+	wire.Enum(c, &r.class, classes-1)
 	c.String(&r.flow, maxFlow)
 	c.Bytes(&r.envelope, maxEnvelope)
 }

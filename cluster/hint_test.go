@@ -27,7 +27,7 @@ func TestFollowerHearsOfItsCommitAtOnce(t *testing.T) {
 }
 
 // TestAllHearWhenTheLogIsQuiet: those who wait for nothing learn of a commit as well,
-// without a next entry, whatever else was committed in the same moment. An heir who
+// without a next entry, whatever else was committed in the same moment. A failover target who
 // heard late would be silent for longer.
 func TestAllHearWhenTheLogIsQuiet(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {

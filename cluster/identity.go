@@ -52,7 +52,7 @@ func identity(clusterID string, generation uint32, node string) string {
 	return fmt.Sprintf("%s/%d/%s", clusterID, generation, node)
 }
 
-// nextIncarnation begins a life.
+// nextIncarnation begins an incarnation.
 func nextIncarnation(cfg Config) (uint64, error) {
 	b, err := stableGet(cfg.Stable, keyIncarnation)
 	if err != nil {

@@ -137,26 +137,26 @@ type lab struct {
 	wg    sync.WaitGroup
 }
 
-// labNode is a node of the lab: what outlives its program, and its newest life.
+// labNode is a node of the lab: what outlives its program, and its newest incarnation.
 type labNode struct {
-	id       string
-	cfg      cluster.Config
-	host     *sim.Host
-	disk     *sim.Disk
-	mu       sync.Mutex // guards what follows
-	c        *cluster.Cluster
-	m        *ledger
-	life     *sim.Process
-	volume   *sim.Volume
-	stop     context.CancelFunc
-	ended    chan error
-	events   []cluster.Event
-	fatal    error
-	stable   *brittle // in front of its stable store, if it is to fail
-	spoiled  []string // snapshots that cannot be read
-	refusals int
-	lease    *leaseLab              // of a lab with leases
-	probe    func(node string) bool // of later lives
+	id            string
+	cfg           cluster.Config
+	host          *sim.Host
+	disk          *sim.Disk
+	mu            sync.Mutex // guards what follows
+	c             *cluster.Cluster
+	m             *ledger
+	incarnationID *sim.Process
+	volume        *sim.Volume
+	stop          context.CancelFunc
+	ended         chan error
+	events        []cluster.Event
+	fatal         error
+	stable        *brittle // in front of its stable store, if it is to fail
+	spoiled       []string // snapshots that cannot be read
+	refusals      int
+	lease         *leaseLab              // of a lab with leases
+	probe         func(node string) bool // of later lives
 }
 
 // emptyLab is a network without nodes.
@@ -210,12 +210,12 @@ func (l *lab) start(n *labNode) {
 	l.t.Helper()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.m, n.life, n.volume = &ledger{}, n.host.Start(), n.disk.Open()
+	n.m, n.incarnationID, n.volume = &ledger{}, n.host.Start(), n.disk.Open()
 	cfg := n.cfg
-	cfg.Network, cfg.Machine, cfg.Checkpoints, cfg.Wall = network(n.life), n.m, n.m.checkpoints, n.host.Wall
+	cfg.Network, cfg.Machine, cfg.Checkpoints, cfg.Wall = network(n.incarnationID), n.m, n.m.checkpoints, n.host.Wall
 	use(n.volume, &cfg)
 	cfg.Snapshots = &damaged{n.volume.Snapshots(), n.spoiled}
-	cfg.Boot = n.life.SinceBoot
+	cfg.Boot = n.incarnationID.SinceBoot
 	if n.stable != nil {
 		n.stable.StableStore = cfg.Stable
 		cfg.Stable = n.stable
@@ -248,11 +248,11 @@ func (l *lab) start(n *labNode) {
 	l.wg.Go(func() { ended <- c.Run(ctx) })
 }
 
-// refused opens a second life of a node and returns why it does not start.
+// refused opens a second incarnation of a node and returns why it does not start.
 func refused(cfg cluster.Config, h *sim.Host, d *sim.Disk, spoiled ...string) error {
-	life := h.Start()
-	defer life.Kill()
-	cfg.Network, cfg.Machine = network(life), &ledger{}
+	incarnationID := h.Start()
+	defer incarnationID.Kill()
+	cfg.Network, cfg.Machine = network(incarnationID), &ledger{}
 	volume := d.Open()
 	use(volume, &cfg)
 	cfg.Snapshots = &damaged{volume.Snapshots(), spoiled}
@@ -286,17 +286,17 @@ func (n *labNode) happened(kind cluster.EventKind) int {
 	return count
 }
 
-// kill ends a life without a word.
+// kill ends an incarnation without a word.
 func (l *lab) kill(n *labNode) {
 	n.disk.Kill()
-	n.life.Kill()
+	n.incarnationID.Kill()
 	n.stop()
 	n.mu.Lock()
 	n.c = nil
 	n.mu.Unlock()
 }
 
-// restart begins the next life.
+// restart begins the next incarnation.
 func (l *lab) restart(n *labNode) { l.start(n) }
 
 // close stops all nodes and sleeps off raft's waits that nothing cuts short.
@@ -352,7 +352,7 @@ func (l *lab) follower() *labNode {
 // propose commits body from n and returns its place.
 func (l *lab) propose(n *labNode, body string) uint64 {
 	l.t.Helper()
-	r, err := n.c.Propose(context.Background(), cluster.Command{Lane: cluster.LaneStart, Body: []byte(body)})
+	r, err := n.c.Propose(context.Background(), cluster.Command{Priority: cluster.PriorityStart, Body: []byte(body)})
 	if err != nil {
 		l.t.Fatalf("propose %s from %s: %v", body, n.id, err)
 	}
@@ -394,7 +394,7 @@ func (l *lab) compare(want int) string {
 func (l *lab) alive() []*labNode {
 	var out []*labNode
 	for _, n := range l.nodes {
-		if n.stillLives() {
+		if n.stillAlive() {
 			out = append(out, n)
 		}
 	}
@@ -407,9 +407,9 @@ func (n *labNode) cluster() *cluster.Cluster {
 	return n.c
 }
 
-func (n *labNode) stillLives() bool { return n.cluster() != nil }
+func (n *labNode) stillAlive() bool { return n.cluster() != nil }
 
-// fenced says whether a member has refused this life for good, once for each.
+// fenced says whether a member has refused this incarnation for good, once for each.
 func (n *labNode) fenced() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -419,9 +419,9 @@ func (n *labNode) fenced() bool {
 			count++
 		}
 	}
-	news := count > n.refusals
+	fresh := count > n.refusals
 	n.refusals = count
-	return news
+	return fresh
 }
 
 func (n *labNode) getFatal() error {

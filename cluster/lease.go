@@ -20,22 +20,22 @@ import (
 //
 //   - A node pings all members each pingLease. It holds its lease for leaseFor
 //     from the sending of the newest ping that a majority, itself counted, has
-//     answered for this life of it.
-//   - A member that has not answered a life for pledgeAfter may pledge never to
-//     do so again. Any majority and any quorum of pledges have a member in common,
-//     so with enough pledges the lease has run out, whatever the node believes.
+//     answered for this incarnation of it.
+//   - A member that has not answered an incarnation for voteAfter may fencing vote never to
+//     do so again. Any majority and any quorum of fencing votes have a member in common,
+//     so with enough fencing votes the lease has run out, whatever the node believes.
 //   - Both are measured on the boot clock, which counts suspension, each on one
 //     machine: clocks are never compared, only their rates matter.
 //
-// A life is a node's name with its incarnation. A life that was pledged against
+// An incarnation is a node's name with its incarnation. An incarnation that was voted against
 // or has exited never gets an answer again; the node comes back under a higher
 // incarnation, by a new process or by Renew.
 const (
 	// leaseFor is how long a lease lasts from the sending of the ping.
 	leaseFor = 800 * time.Millisecond
-	// pledgeAfter is how long a life must have had no answer. The difference to
+	// voteAfter is how long an incarnation must have had no answer. The difference to
 	// leaseFor covers clocks whose rates differ by parts in a hundred.
-	pledgeAfter = 950 * time.Millisecond
+	voteAfter = 950 * time.Millisecond
 	// pingLease is how often a member pings each other one.
 	pingLease = 100 * time.Millisecond
 	// pulseTimeout is how long a ping is waited for.
@@ -46,7 +46,7 @@ const (
 	// maxPulses bounds the pings to one member that are on their way.
 	maxPulses = 4
 	// maxBehind is for how long a member may be behind what is committed, by more
-	// than behindSlack entries, and still answer: the state counts pledges more
+	// than behindSlack entries, and still answer: the state counts fencing votes more
 	// strictly for 10 s after a member came, until all have heard of it.
 	maxBehind   = 5 * time.Second
 	behindSlack = 8 // entries that raft makes for itself are never applied
@@ -65,19 +65,19 @@ type LeaseMember struct {
 	Witness     bool
 }
 
-// Pledge says that a life of a member will never again answer the pings of
-// another life. It is worth nothing once the giver has begun a new life.
-type Pledge struct {
+// FencingVote says that an incarnation of a member will never again answer the pings of
+// another incarnation. It is worth nothing once the giver has begun a new incarnation.
+type FencingVote struct {
 	Node        string
 	Incarnation uint64
 }
 
-// Death is the evidence against one life of a member.
+// Death is the evidence against one incarnation of a member.
 type Death struct {
-	Node        string
-	Incarnation uint64
-	Pledges     []Pledge
-	Exited      bool // its process has ended for certain: no pledges are needed
+	Node         string
+	Incarnation  uint64
+	FencingVotes []FencingVote
+	Exited       bool // its process has ended for certain: no fencing votes are needed
 }
 
 // lease keeps this node's lease and answers for the others'.
@@ -91,20 +91,20 @@ type lease struct {
 	probing sync.WaitGroup // what runs beside the loop
 
 	mu         sync.Mutex // guards what follows; never held while anybody else is asked
-	tally      *tally
+	pingLog    *pingLog
 	voters     int
 	flying     map[string]int           // pings on their way, by member
 	seen       map[string]time.Duration // when a member was heard of last, either way
 	echoed     map[string]time.Duration // when it last answered a ping
 	holds      bool                     // as it was last told
-	fenced     bool                     // EventFenced was told in this life
-	over       bool                     // this life has ended by itself: no lease any more
+	fenced     bool                     // EventFenced was told in this incarnation
+	over       bool                     // this incarnation has ended by itself: no lease any more
 	closing    bool                     // and it was the last one: the node is stopping
 	absent     bool                     // the state is being replaced
 	level      time.Duration            // what was committed then has been applied
 	target     uint64                   // what was committed at targetAt, to be applied
 	targetAt   time.Duration
-	deaths     map[life]*death
+	deaths     map[incarnationID]*death
 	dying      map[string]bool // members whose connection was lost and that are being probed
 	campaigned uint64          // newest term whose leader this node has campaigned against
 
@@ -114,8 +114,8 @@ type lease struct {
 func newLease(c *Cluster) *lease {
 	now := c.cfg.Boot()
 	l := &lease{c: c, rpc: newRPC(c.rpc.self, c.cfg.Network, c.log), wake: make(chan struct{}, 1), quit: make(chan struct{}),
-		tally: newTally(life{c.cfg.ID, c.Incarnation()}, now), level: now, targetAt: now,
-		flying: map[string]int{}, seen: map[string]time.Duration{}, echoed: map[string]time.Duration{}, deaths: map[life]*death{}, dying: map[string]bool{}}
+		pingLog: newPingLog(incarnationID{c.cfg.ID, c.Incarnation()}, now), level: now, targetAt: now,
+		flying: map[string]int{}, seen: map[string]time.Duration{}, echoed: map[string]time.Duration{}, deaths: map[incarnationID]*death{}, dying: map[string]bool{}}
 	l.rpc.patience, l.rpc.lost = pulsePatience, l.disconnected
 	return l
 }
@@ -154,7 +154,7 @@ func (l *lease) run(ctx context.Context) {
 			}
 		}
 		l.publish(now, m)
-		next := min(ping, l.inquests(ctx, &all, now, m))
+		next := min(ping, l.investigateAll(ctx, &all, now, m))
 		if until := time.Duration(l.until.Load()); until > now {
 			next = min(next, until)
 		}
@@ -179,14 +179,14 @@ func (l *lease) look(now time.Duration) membership {
 		l.level, l.target, l.targetAt = l.targetAt, commit, now
 	}
 	m := membership{set: set, version: version, voters: voters}
-	l.tally.tick(now, m)
+	l.pingLog.tick(now, m)
 	return m
 }
 
 // pulse sends one ping.
 func (l *lease) pulse(ctx context.Context, all *sync.WaitGroup, peer string, m membership) {
 	l.mu.Lock()
-	self := l.tally.self
+	self := l.pingLog.self
 	send := peer != self.node && l.flying[peer] < maxPulses && !l.over && m.up(self)
 	if send {
 		l.flying[peer]++
@@ -207,7 +207,7 @@ func (l *lease) pulse(ctx context.Context, all *sync.WaitGroup, peer string, m m
 
 // ask sends a ping to a member and takes its answer into account. It says which
 // life answered; zero: none.
-func (l *lease) ask(ctx context.Context, peer string, self life, known membership) (incarnation uint64) {
+func (l *lease) ask(ctx context.Context, peer string, self incarnationID, known membership) (incarnation uint64) {
 	addr, ok := l.c.addrOf(peer)
 	if !ok {
 		return 0
@@ -224,15 +224,15 @@ func (l *lease) ask(ctx context.Context, peer string, self life, known membershi
 	m := l.members()
 	l.mu.Lock()
 	l.seen[peer], l.echoed[peer] = now, now
-	same := l.tally.self == self
+	same := l.pingLog.self == self
 	if same && e.Verdict == verdictYes {
-		l.tally.confirm(peer, sent)
+		l.pingLog.confirm(peer, sent)
 	}
 	fenced := same && e.Verdict == verdictFenced && !l.fenced
 	l.fenced = l.fenced || fenced
 	l.mu.Unlock()
 	if fenced {
-		l.c.cfg.Notify(Event{Kind: EventFenced, Node: peer, Text: "answers this life of the node no more"})
+		l.c.cfg.Notify(Event{Kind: EventFenced, Node: peer, Text: "answers this incarnation of the node no more"})
 	}
 	l.publish(now, m)
 	return e.Incarnation
@@ -243,7 +243,7 @@ func (l *lease) publish(now time.Duration, m membership) {
 	l.mu.Lock()
 	var until time.Duration
 	if l.fit(now) {
-		until = l.tally.until(now, m)
+		until = l.pingLog.until(now, m)
 	}
 	l.until.Store(int64(until))
 	holds := until > now
@@ -275,9 +275,9 @@ func (l *lease) serve(_ context.Context, from string, b []byte) ([]byte, error) 
 	m := l.members()
 	now := l.c.cfg.Boot() // after the state was read: what is answered is never older than it says
 	l.mu.Lock()
-	e.Incarnation = l.tally.self.incarnation
+	e.Incarnation = l.pingLog.self.incarnation
 	if l.fit(now) {
-		e.Verdict = l.tally.answer(now, life{from, p.Incarnation}, p.Version, int(min(p.Size, maxSize)), m)
+		e.Verdict = l.pingLog.answer(now, incarnationID{from, p.Incarnation}, p.Version, int(min(p.Size, maxSize)), m)
 	}
 	l.seen[from] = now
 	l.mu.Unlock()
@@ -303,7 +303,7 @@ func (l *lease) surrender() {
 	l.mu.Unlock()
 }
 
-// Resign ends this node's present life of its own will, after it has left all that it
+// Resign ends this node's present incarnation of its own will, after it has left all that it
 // served, and tells the others, who inherit that at once. Renew begins the next one.
 func (c *Cluster) Resign() {
 	c.lease.mu.Lock()
@@ -318,7 +318,7 @@ func (c *Cluster) Resign() {
 func (l *lease) suspend(on bool) {
 	l.mu.Lock()
 	l.absent = on
-	clear(l.tally.answered)
+	clear(l.pingLog.answered)
 	l.until.Store(0)
 	l.mu.Unlock()
 }
@@ -340,7 +340,7 @@ func (l *lease) fresh(now time.Duration, m membership, without string) []string 
 	for _, p := range m.set {
 		at, heard := l.seen[p.ID]
 		heard = heard && now-at <= freshFor
-		if p.Up && p.ID != without && (heard || p.ID == l.tally.self.node) && !l.tally.gone[life{p.ID, p.Incarnation}] {
+		if p.Up && p.ID != without && (heard || p.ID == l.pingLog.self.node) && !l.pingLog.gone[incarnationID{p.ID, p.Incarnation}] {
 			out = append(out, p.ID)
 		}
 	}
@@ -367,25 +367,25 @@ func (c *Cluster) LeaseLeft() time.Duration {
 
 // Announced tells that this node's own state has applied the announcement of
 // its present incarnation. Before it the node answers no ping: it might have
-// pledged in a former life, which it does not remember, and only then does it
+// voted in a former incarnation, which it does not remember, and only then does it
 // know from its state who has been declared dead.
 func (c *Cluster) Announced() {
 	c.lease.mu.Lock()
-	c.lease.tally.announce(c.cfg.Boot())
+	c.lease.pingLog.announce(c.cfg.Boot())
 	c.lease.mu.Unlock()
 	c.lease.poke()
 }
 
-// Silent is for how long this node has not answered a life of a member. A
+// Silent is for how long this node has not answered an incarnation of a member. A
 // network address must not be taken before 1.4 s (the kernel of a frozen machine
 // drops it by then), unless the process has exited.
 func (c *Cluster) Silent(node string, incarnation uint64) time.Duration {
 	c.lease.mu.Lock()
 	defer c.lease.mu.Unlock()
-	return c.lease.tally.silent(c.cfg.Boot(), life{node, incarnation})
+	return c.lease.pingLog.silent(c.cfg.Boot(), incarnationID{node, incarnation})
 }
 
-// Renew begins a new life of this node without a new process, after its present
+// Renew begins a new incarnation of this node without a new process, after its present
 // one was declared dead, and returns the new incarnation. Commands that were
 // sent and not answered fail with ErrTimeout. The node announces the new
 // incarnation and then calls Announced.
@@ -395,7 +395,7 @@ func (c *Cluster) Renew() (incarnation uint64, err error) {
 	}
 	l := c.lease
 	l.mu.Lock()
-	l.tally = newTally(life{c.cfg.ID, incarnation}, c.cfg.Boot())
+	l.pingLog = newPingLog(incarnationID{c.cfg.ID, incarnation}, c.cfg.Boot())
 	l.fenced, l.over = false, l.closing
 	l.until.Store(0)
 	l.mu.Unlock()
@@ -432,7 +432,7 @@ func (p *pulse) decode(b []byte) error { return decoded(b, p.code) }
 
 // echo is the answer to a pulse.
 type echo struct {
-	Node        string // who answers, in which life
+	Node        string // who answers, in which incarnation
 	Incarnation uint64
 	Verdict     verdict
 }

@@ -58,7 +58,7 @@ func (r *roster) apply(index uint64, at int64, body []byte) (dead *cluster.Death
 	return nil
 }
 
-// enough counts the pledges of those that are up.
+// enough counts the fencing votes of those that are up.
 func (r *roster) enough(d *cluster.Death, at int64) bool {
 	got, up := 0, 0
 	for _, m := range r.set {
@@ -66,7 +66,7 @@ func (r *roster) enough(d *cluster.Death, at int64) bool {
 			continue
 		}
 		up++
-		if slices.Contains(d.Pledges, cluster.Pledge{Node: m.ID, Incarnation: m.Incarnation}) {
+		if slices.Contains(d.FencingVotes, cluster.FencingVote{Node: m.ID, Incarnation: m.Incarnation}) {
 			got++
 		}
 	}
@@ -83,7 +83,7 @@ func (l *ledger) peers() ([]cluster.LeaseMember, uint64) {
 	return slices.Clone(l.roster.set), l.roster.version
 }
 
-// up says whether a life is in force.
+// up says whether an incarnation is in force.
 func (l *ledger) up(id string, incarnation uint64) bool {
 	set, _ := l.peers()
 	return slices.ContainsFunc(set, func(m cluster.LeaseMember) bool {
@@ -101,7 +101,7 @@ type leaseLab struct {
 	found  []death
 }
 
-// death is when a life was declared dead.
+// death is when an incarnation was declared dead.
 type death struct {
 	cluster.Death
 	at time.Time
@@ -130,7 +130,7 @@ func leasesWith(t *testing.T, size int, edit func(*cluster.Config), script func(
 		}
 		l.await("every node has its lease", 30*time.Second, func() bool { return l.holders() == size })
 		l.propose(l.nodes[0], "first")
-		time.Sleep(11 * time.Second) // the count of pledges is no longer strict
+		time.Sleep(11 * time.Second) // the count of fencing votes is no longer strict
 		script(t, l)
 	})
 }
@@ -142,10 +142,10 @@ func (l *leaseLab) join(expect int) *labNode {
 	return n
 }
 
-// begin starts a node and lives its life.
+// begin starts a node and lives its incarnation.
 func (l *leaseLab) begin(n *labNode) {
 	l.start(n)
-	c, m, life := n.c, n.m, n.life
+	c, m, incarnationID := n.c, n.m, n.incarnationID
 	l.others.Go(func() {
 		known := uint64(0)
 		for n.cluster() == c {
@@ -154,7 +154,7 @@ func (l *leaseLab) begin(n *labNode) {
 				return
 			case <-time.After(5 * time.Millisecond):
 			}
-			if life.SinceBoot() > n.host.SinceBoot() {
+			if incarnationID.SinceBoot() > n.host.SinceBoot() {
 				continue // frozen
 			}
 			k := c.Incarnation()
@@ -181,11 +181,11 @@ func (l *leaseLab) tell(c *cluster.Cluster, n notice) {
 	if err != nil {
 		l.t.Error(err)
 	}
-	_, _ = c.Propose(context.Background(), cluster.Command{Lane: cluster.LaneUrgent, Body: append([]byte(mark), b...)})
+	_, _ = c.Propose(context.Background(), cluster.Command{Priority: cluster.PriorityUrgent, Body: append([]byte(mark), b...)})
 }
 
 // died is called by the first replica that applies a death: from now on nobody
-// may believe that this life has a lease.
+// may believe that this incarnation has a lease.
 func (l *leaseLab) died(d *cluster.Death) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -202,7 +202,7 @@ func (l *leaseLab) died(d *cluster.Death) {
 	}
 }
 
-// deathOf returns when the newest life of a node was declared dead.
+// deathOf returns when the newest incarnation of a node was declared dead.
 func (l *leaseLab) deathOf(n *labNode) (d death, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -214,7 +214,7 @@ func (l *leaseLab) deathOf(n *labNode) (d death, ok bool) {
 	return d, ok
 }
 
-// dead waits until a node's life is declared dead and returns how long that took.
+// dead waits until a node's incarnation is declared dead and returns how long that took.
 func (l *leaseLab) dead(n *labNode, since time.Time) time.Duration {
 	l.t.Helper()
 	l.await(n.id+" is declared dead", 20*time.Second, func() bool {
@@ -254,12 +254,12 @@ func (l *leaseLab) await(what string, most time.Duration, is func() bool) {
 	l.t.Fatalf("after %v it is not so that %s", most, what)
 }
 
-// exit kills a node whose guard tells those that it can reach.
+// exit kills a node whose watchdog tells those that it can reach.
 func (l *leaseLab) exit(n *labNode) {
 	incarnation := n.c.Incarnation()
 	l.kill(n)
 	p := n.host.Start()
-	h := cluster.NewHerald(cluster.HeraldConfig{ID: n.id, ClusterID: "test", Generation: 1, Network: network(p)})
+	h := cluster.NewExitNotifier(cluster.ExitNotifierConfig{ID: n.id, ClusterID: "test", Generation: 1, Network: network(p)})
 	var peers []string
 	for _, o := range l.nodes {
 		if o != n {

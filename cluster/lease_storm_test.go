@@ -53,7 +53,7 @@ func (l *leaseLab) watch() {
 			for _, n := range l.nodes {
 				c := n.cluster()
 				if c != nil && n.id == d.Node && c.Incarnation() == d.Incarnation && c.Lease() {
-					l.t.Errorf("%s has a lease again for life %d, which was declared dead", n.id, d.Incarnation)
+					l.t.Errorf("%s has a lease again for incarnation %d, which was declared dead", n.id, d.Incarnation)
 				}
 			}
 		}
@@ -87,7 +87,7 @@ func (l *leaseLab) strike(n *labNode, rng *rand.Rand) {
 	case 3:
 		pause := upTo(3000)
 		n.hang(true)
-		n.life.FreezeFor(pause)
+		n.incarnationID.FreezeFor(pause)
 		time.Sleep(pause)
 		n.hang(false)
 	case 4:
@@ -100,7 +100,7 @@ func (l *leaseLab) strike(n *labNode, rng *rand.Rand) {
 		l.begin(n)
 	case 6: // all at once: nobody is left to judge
 		for _, o := range l.nodes {
-			o.life.FreezeFor(2 * time.Second)
+			o.incarnationID.FreezeFor(2 * time.Second)
 		}
 		time.Sleep(2 * time.Second)
 	}
@@ -111,7 +111,7 @@ func (l *leaseLab) strike(n *labNode, rng *rand.Rand) {
 func TestAllPause(t *testing.T) {
 	leases(t, 3, func(t *testing.T, l *leaseLab) {
 		for _, n := range l.nodes {
-			n.life.FreezeFor(5 * time.Second)
+			n.incarnationID.FreezeFor(5 * time.Second)
 		}
 		time.Sleep(5 * time.Second)
 		if l.holders() != 0 {

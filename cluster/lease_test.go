@@ -10,7 +10,7 @@ import (
 	"tandem/cluster"
 )
 
-// TestExitIsKnownAtOnce: with the guard's word nobody waits, not even when the
+// TestExitIsKnownAtOnce: with the watchdog's word nobody waits, not even when the
 // leader died.
 func TestExitIsKnownAtOnce(t *testing.T) {
 	both(t, func(t *testing.T, l *leaseLab, n *labNode, led bool) {
@@ -35,9 +35,9 @@ func TestExitIsKnownAtOnce(t *testing.T) {
 	})
 }
 
-// TestSilenceIsDeathByPledges: a machine that vanished is declared dead when
+// TestSilenceIsDeathByFencingVotes: a machine that vanished is declared dead when
 // its lease must have run out, and not before.
-func TestSilenceIsDeathByPledges(t *testing.T) {
+func TestSilenceIsDeathByFencingVotes(t *testing.T) {
 	both(t, func(t *testing.T, l *leaseLab, n *labNode, led bool) {
 		start := time.Now()
 		n.disk.Kill()
@@ -80,7 +80,7 @@ func TestPartitionedNodeFallsSilentFirst(t *testing.T) {
 		l.await("it is back", 10*time.Second, func() bool { return n.c.Lease() })
 		t.Log("back after", time.Since(healed))
 		if n.c.Incarnation() == before {
-			t.Error("it is back in its old life")
+			t.Error("it is back in its old incarnation")
 		}
 		if n.happened(cluster.EventLeaseLost) == 0 || n.c.Counters().LeaseLost == 0 {
 			t.Error("nobody was told")
@@ -96,7 +96,7 @@ func TestPause(t *testing.T) {
 			both(t, func(t *testing.T, l *leaseLab, n *labNode, led bool) {
 				before := n.c.Incarnation()
 				n.hang(true)
-				n.life.FreezeFor(pause)
+				n.incarnationID.FreezeFor(pause)
 				time.Sleep(pause)
 				n.hang(false)
 				if woke := n.c.Lease(); woke != (pause < time.Second) {
@@ -160,8 +160,8 @@ func TestOneLinkIsNoDeath(t *testing.T) {
 			t.Errorf("%d deaths", l.deaths())
 		}
 		for _, n := range l.nodes {
-			if c := n.c.Counters(); c.PledgesGiven > 0 {
-				t.Errorf("%s pledged", n.id)
+			if c := n.c.Counters(); c.FencingVotesGiven > 0 {
+				t.Errorf("%s voted", n.id)
 			}
 		}
 	})
@@ -272,7 +272,7 @@ func TestProbe(t *testing.T) {
 				}
 			}
 		}
-		for _, o := range l.nodes { // they learn of the callback in their next life
+		for _, o := range l.nodes { // they learn of the callback in their next incarnation
 			if o != n {
 				l.kill(o)
 				time.Sleep(time.Second)
@@ -363,7 +363,7 @@ func TestBrokenLink(t *testing.T) {
 				l.await("the cut one commits", 3*time.Second, func() bool {
 					ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 					defer cancel()
-					_, err := cut.c.Propose(ctx, cluster.Command{Lane: cluster.LaneStart, Body: []byte("cut")})
+					_, err := cut.c.Propose(ctx, cluster.Command{Priority: cluster.PriorityStart, Body: []byte("cut")})
 					return err == nil
 				})
 				t.Log("commits again after", time.Since(start))
@@ -385,7 +385,7 @@ func TestBrokenLink(t *testing.T) {
 	}
 }
 
-// TestTwoAndAWitness: the witness votes and pledges, and does not lead.
+// TestTwoAndAWitness: the witness votes and fencing votes, and does not lead.
 func TestTwoAndAWitness(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		t.Run(fmt.Sprintf("exit known %v", known), func(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// life names one life of a node.
-type life struct {
+// incarnationID names one incarnation of a node.
+type incarnationID struct {
 	node        string
 	incarnation uint64
 }
@@ -28,8 +28,8 @@ func (m membership) find(node string) (LeaseMember, bool) {
 	return m.set[i], true
 }
 
-// up says whether a life is the present one of a member that is up.
-func (m membership) up(who life) bool {
+// up says whether an incarnation is the present one of a member that is up.
+func (m membership) up(who incarnationID) bool {
 	l, known := m.find(who.node)
 	return known && l.Up && l.Incarnation == who.incarnation
 }
@@ -42,9 +42,9 @@ func (m membership) size() int { return max(len(m.set), m.voters) }
 // itself they are a majority.
 func (m membership) answersNeeded() int { return m.size() / 2 }
 
-// pledgesNeeded is how many others must have pledged. Of n members n-1 are
-// others; ⌊n/2⌋ answers and ⌈n/2⌉ pledges are n, so that one of them gave both.
-func (m membership) pledgesNeeded() int { return (m.size() + 1) / 2 }
+// votesNeeded is how many others must have voted. Of n members n-1 are
+// others; ⌊n/2⌋ answers and ⌈n/2⌉ fencing votes are n, so that one of them gave both.
+func (m membership) votesNeeded() int { return (m.size() + 1) / 2 }
 
 // verdict is a member's answer to a ping.
 type verdict uint8
@@ -52,9 +52,9 @@ type verdict uint8
 const (
 	verdictYes     verdict = iota
 	verdictMute            // it has not been announced itself
-	verdictUnknown         // its state does not have this life
+	verdictUnknown         // its state does not have this incarnation
 	verdictOlder           // its state has more members than the pinger's
-	verdictFenced          // it has pledged against this life, or knows of its exit
+	verdictFenced          // it has voted against this incarnation, or knows of its exit
 	verdicts
 )
 
@@ -62,68 +62,68 @@ const (
 // judge others: a pause of its own is no silence of theirs.
 const maxNap = 300 * time.Millisecond
 
-// maxGone bounds the lives that are remembered as gone before the state has
-// them: only certified members and this node's guard name any.
+// maxGone bounds the incarnations that are remembered as gone before the state has
+// them: only certified members and this node's watchdog name any.
 const maxGone = 256
 
-// tally is what a member has to remember so that two nodes never hold a lease
+// pingLog is what a member has to remember so that two nodes never hold a lease
 // for the same thing: whose pings it answered and who answered its own. It
 // decides and does nothing else; all times are of this machine's boot clock.
-type tally struct {
-	self life
+type pingLog struct {
+	self incarnationID
 
 	// The pinger's side.
 	answered map[string]time.Duration // by member: sending of the newest ping that it answered
 
 	// The answering side.
 	announced bool
-	awake     time.Duration          // since when this member has been judging without a nap
-	ticked    time.Duration          // when it looked last
-	heard     map[life]time.Duration // when it answered last, at first when it learnt of the life
-	gone      map[life]bool          // pledged against, or exited
+	awake     time.Duration                   // since when this member has been judging without a nap
+	ticked    time.Duration                   // when it looked last
+	heard     map[incarnationID]time.Duration // when it answered last, at first when it learnt of the incarnation
+	gone      map[incarnationID]bool          // voted against, or exited
 }
 
-// newTally begins a life. Its first pledge comes pledgeAfter later at the
-// earliest: the life before may have answered until now.
-func newTally(self life, now time.Duration) *tally {
-	return &tally{self: self, answered: map[string]time.Duration{}, awake: now, ticked: now,
-		heard: map[life]time.Duration{}, gone: map[life]bool{}}
+// newPingLog begins an incarnation. Its first fencing vote comes voteAfter later at the
+// earliest: the incarnation before may have answered until now.
+func newPingLog(self incarnationID, now time.Duration) *pingLog {
+	return &pingLog{self: self, answered: map[string]time.Duration{}, awake: now, ticked: now,
+		heard: map[incarnationID]time.Duration{}, gone: map[incarnationID]bool{}}
 }
 
 // announce begins the answering. Judging begins anew with it: nobody has had an
 // answer before, and that is not their silence.
-func (t *tally) announce(now time.Duration) {
+func (t *pingLog) announce(now time.Duration) {
 	if !t.announced {
 		t.announced, t.awake = true, now
 	}
 }
 
-// tick is called regularly; it notices naps and new lives, and forgets those that
+// tick is called regularly; it notices naps and new incarnations, and forgets those that
 // are history.
-func (t *tally) tick(now time.Duration, m membership) {
+func (t *pingLog) tick(now time.Duration, m membership) {
 	if now-t.ticked > maxNap {
 		t.awake = now
 	}
 	t.ticked = now
 	for _, l := range m.set {
-		who := life{l.ID, l.Incarnation}
+		who := incarnationID{l.ID, l.Incarnation}
 		if _, known := t.heard[who]; !known && l.Up {
 			t.heard[who] = now
 		}
 	}
-	past := func(who life) bool {
+	past := func(who incarnationID) bool {
 		l, known := m.find(who.node)
 		return known && l.Incarnation > who.incarnation
 	}
-	maps.DeleteFunc(t.heard, func(who life, _ time.Duration) bool { return past(who) })
-	maps.DeleteFunc(t.gone, func(who life, _ bool) bool { return past(who) })
+	maps.DeleteFunc(t.heard, func(who incarnationID, _ time.Duration) bool { return past(who) })
+	maps.DeleteFunc(t.gone, func(who incarnationID, _ bool) bool { return past(who) })
 }
 
-// answer judges a ping of a life that knows so many members, as of a version. One
+// answer judges a ping of an incarnation that knows so many members, as of a version. One
 // that has not heard of a new member counts too small a majority, and one that has
 // not heard of a removal may count with the answer of the one that was removed; of
 // any other change it may hear late, as it does when a takeover keeps everybody busy.
-func (t *tally) answer(now time.Duration, from life, version uint64, size int, m membership) verdict {
+func (t *pingLog) answer(now time.Duration, from incarnationID, version uint64, size int, m membership) verdict {
 	switch {
 	case t.gone[from]:
 		return verdictFenced
@@ -139,14 +139,14 @@ func (t *tally) answer(now time.Duration, from life, version uint64, size int, m
 }
 
 // confirm notes that a member answered a ping sent at a time.
-func (t *tally) confirm(member string, sent time.Duration) {
+func (t *pingLog) confirm(member string, sent time.Duration) {
 	if old, known := t.answered[member]; !known || sent > old {
 		t.answered[member] = sent
 	}
 }
 
-// until is when this life's lease ends. Zero: it has none.
-func (t *tally) until(now time.Duration, m membership) time.Duration {
+// until is when this incarnation's lease ends. Zero: it has none.
+func (t *pingLog) until(now time.Duration, m membership) time.Duration {
 	if !m.up(t.self) {
 		return 0
 	}
@@ -167,9 +167,9 @@ func (t *tally) until(now time.Duration, m membership) time.Duration {
 	return sent[len(sent)-need] + leaseFor
 }
 
-// silent is for how long a life has had no answer from this member, which was
+// silent is for how long an incarnation has had no answer from this member, which was
 // awake all the time.
-func (t *tally) silent(now time.Duration, who life) time.Duration {
+func (t *pingLog) silent(now time.Duration, who incarnationID) time.Duration {
 	heard, known := t.heard[who]
 	if !known || !t.announced || who.node == t.self.node || now-t.ticked > maxNap {
 		return 0
@@ -177,21 +177,21 @@ func (t *tally) silent(now time.Duration, who life) time.Duration {
 	return now - max(t.awake, heard)
 }
 
-// mayPledge says whether pledge would succeed.
-func (t *tally) mayPledge(now time.Duration, who life) bool {
-	return t.announced && (t.gone[who] || t.silent(now, who) >= pledgeAfter)
+// mayVote says whether fencing vote would succeed.
+func (t *pingLog) mayVote(now time.Duration, who incarnationID) bool {
+	return t.announced && (t.gone[who] || t.silent(now, who) >= voteAfter)
 }
 
-// pledge binds this member never to answer a life again.
-func (t *tally) pledge(now time.Duration, who life) bool {
-	if !t.mayPledge(now, who) {
+// vote binds this member never to answer an incarnation again.
+func (t *pingLog) vote(now time.Duration, who incarnationID) bool {
+	if !t.mayVote(now, who) {
 		return false
 	}
-	return t.bury(who)
+	return t.fence(who)
 }
 
-// bury notes that a life is over, and says whether it could.
-func (t *tally) bury(who life) bool {
+// fence notes that an incarnation is over, and says whether it could.
+func (t *pingLog) fence(who incarnationID) bool {
 	if !t.gone[who] && len(t.gone) >= maxGone {
 		return false
 	}

@@ -10,20 +10,20 @@ import (
 
 // The model: some members with their own clocks and their own, late view of the
 // state, pings and answers that take as long as they like, pauses, restarts, new
-// members, and a state machine that counts pledges as package fsm does. In it the
-// product's tally must never let a life have its lease after it was declared
+// members, and a state machine that counts fencing votes as package fsm does. In it the
+// product's tally must never let an incarnation have its lease after it was declared
 // dead.
 
 // modelNode is a member of the model.
 type modelNode struct {
-	name    string
-	rate    float64
-	tally   *tally
-	applied int           // entries of the log that it has seen
-	stuck   time.Duration // its state stands still until
-	asleep  time.Duration // the process is paused until
-	off     time.Duration // the process is down until
-	told    bool          // its NodeUp is in the log
+	name     string
+	rate     float64
+	pingLog  *pingLog
+	applied  int           // entries of the log that it has seen
+	stuck    time.Duration // its state stands still until
+	asleep   time.Duration // the process is paused until
+	off      time.Duration // the process is down until
+	reported bool          // its NodeUp is in the log
 }
 
 // modelEntry is a committed change of the members.
@@ -38,7 +38,7 @@ type modelMessage struct {
 	due      time.Duration
 	ping     bool
 	from, to int
-	who      life // pinger
+	who      incarnationID // pinger
 	version  uint64
 	size     int
 	sent     time.Duration // by the pinger's clock
@@ -46,9 +46,9 @@ type modelMessage struct {
 
 // modelProposal is a NodeDown on its way.
 type modelProposal struct {
-	due     time.Duration
-	who     life
-	pledges []Pledge
+	due   time.Duration
+	who   incarnationID
+	votes []FencingVote
 }
 
 type model struct {
@@ -101,15 +101,15 @@ func (m *model) commit(set []LeaseMember, note string) {
 // awake says whether a node's process acts at the moment.
 func (m *model) awake(n *modelNode) bool { return m.now >= n.asleep && m.now >= n.off }
 
-// start begins a node's next life.
+// start begins a node's next incarnation.
 func (m *model) start(n *modelNode) {
 	incarnation := uint64(1)
-	if n.tally != nil {
-		incarnation = n.tally.self.incarnation + 1
+	if n.pingLog != nil {
+		incarnation = n.pingLog.self.incarnation + 1
 	}
-	n.tally = newTally(life{n.name, incarnation}, m.clock(n))
-	n.told = false
-	m.say("%s begins life %d", n.name, incarnation)
+	n.pingLog = newPingLog(incarnationID{n.name, incarnation}, m.clock(n))
+	n.reported = false
+	m.say("%s begins incarnation %d", n.name, incarnation)
 }
 
 func (m *model) between(low, high time.Duration) time.Duration {
@@ -154,20 +154,20 @@ func (m *model) act(i int) {
 		n.applied = len(m.log)
 	}
 	now, view := m.clock(n), m.view(n)
-	n.tally.tick(now, view)
-	if view.up(n.tally.self) {
-		n.tally.announce(now)
-	} else if l, known := view.find(n.name); n.told && known && !l.Up && l.Incarnation == n.tally.self.incarnation {
+	n.pingLog.tick(now, view)
+	if view.up(n.pingLog.self) {
+		n.pingLog.announce(now)
+	} else if l, known := view.find(n.name); n.reported && known && !l.Up && l.Incarnation == n.pingLog.self.incarnation {
 		m.start(n) // in the same process
 	}
-	if !n.told && m.chance(0.2) {
-		n.told = true
+	if !n.reported && m.chance(0.2) {
+		n.reported = true
 		m.announce(n)
 	}
 	for k := range m.nodes {
 		if k != i && m.chance(0.1) {
 			m.mail = append(m.mail, modelMessage{due: m.now + m.delay(), ping: true, from: i, to: k,
-				who: n.tally.self, version: view.version, size: view.size(), sent: now})
+				who: n.pingLog.self, version: view.version, size: view.size(), sent: now})
 		}
 	}
 	if m.chance(0.1) {
@@ -185,39 +185,39 @@ func (m *model) delay() time.Duration {
 // announce commits a NodeUp.
 func (m *model) announce(n *modelNode) {
 	set := m.state()
-	own := LeaseMember{ID: n.name, Incarnation: n.tally.self.incarnation, Up: true}
+	own := LeaseMember{ID: n.name, Incarnation: n.pingLog.self.incarnation, Up: true}
 	if i := slices.IndexFunc(set, func(l LeaseMember) bool { return l.ID == n.name }); i >= 0 {
 		set[i] = own
 	} else {
 		set = append(set, own)
 		m.grown = m.now
 	}
-	m.commit(set, fmt.Sprintf("%s is up in life %d", n.name, own.Incarnation))
+	m.commit(set, fmt.Sprintf("%s is up in incarnation %d", n.name, own.Incarnation))
 }
 
-// judge lets a node gather pledges against somebody and propose his death.
+// judge lets a node gather fencing votes against somebody and propose his death.
 func (m *model) judge(n *modelNode, now time.Duration, view membership) {
 	for _, l := range view.set {
-		who := life{l.ID, l.Incarnation}
-		if !l.Up || !n.tally.mayPledge(now, who) {
+		who := incarnationID{l.ID, l.Incarnation}
+		if !l.Up || !n.pingLog.mayVote(now, who) {
 			continue
 		}
-		var pledges []Pledge
+		var votes []FencingVote
 		for _, o := range m.nodes {
-			if m.awake(o) && o.tally.pledge(m.clock(o), who) {
-				pledges = append(pledges, Pledge{o.name, o.tally.self.incarnation})
+			if m.awake(o) && o.pingLog.vote(m.clock(o), who) {
+				votes = append(votes, FencingVote{o.name, o.pingLog.self.incarnation})
 			}
 		}
 		late := time.Duration(0)
 		if m.chance(0.3) { // an election, or the proposer waits for a majority
 			late = m.between(0, 5*time.Second)
 		}
-		m.proposals = append(m.proposals, modelProposal{m.now + late, who, pledges})
+		m.proposals = append(m.proposals, modelProposal{m.now + late, who, votes})
 	}
 }
 
 // propose is NodeDown.
-func (m *model) propose(who life, pledges []Pledge) {
+func (m *model) propose(who incarnationID, votes []FencingVote) {
 	set := m.state()
 	got, up, at := 0, 0, -1
 	for i, l := range set {
@@ -226,7 +226,7 @@ func (m *model) propose(who life, pledges []Pledge) {
 			at = i
 		case l.Up:
 			up++
-			if slices.Contains(pledges, Pledge{l.ID, l.Incarnation}) {
+			if slices.Contains(votes, FencingVote{l.ID, l.Incarnation}) {
 				got++
 			}
 		}
@@ -240,14 +240,14 @@ func (m *model) propose(who life, pledges []Pledge) {
 	}
 	set[at].Up = false
 	m.deaths++
-	m.commit(set, fmt.Sprintf("%s is dead in life %d by %v", who.node, who.incarnation, pledges))
+	m.commit(set, fmt.Sprintf("%s is dead in incarnation %d by %v", who.node, who.incarnation, votes))
 }
 
 // deliver brings what is due.
 func (m *model) deliver() {
 	m.proposals = slices.DeleteFunc(m.proposals, func(p modelProposal) bool {
 		if p.due <= m.now {
-			m.propose(p.who, p.pledges)
+			m.propose(p.who, p.votes)
 		}
 		return p.due <= m.now
 	})
@@ -265,12 +265,12 @@ func (m *model) deliver() {
 			continue
 		}
 		if !msg.ping {
-			if to.tally.self == msg.who {
-				to.tally.confirm(m.nodes[msg.from].name, msg.sent)
+			if to.pingLog.self == msg.who {
+				to.pingLog.confirm(m.nodes[msg.from].name, msg.sent)
 			}
 			continue
 		}
-		if to.tally.answer(m.clock(to), msg.who, msg.version, msg.size, m.view(to)) == verdictYes {
+		if to.pingLog.answer(m.clock(to), msg.who, msg.version, msg.size, m.view(to)) == verdictYes {
 			later = append(later, modelMessage{due: m.now + m.delay(), from: msg.to, to: msg.from, who: msg.who, sent: msg.sent})
 		}
 	}
@@ -282,13 +282,13 @@ func (m *model) check() bool {
 	newest := m.state()
 	for _, n := range m.nodes {
 		now := m.clock(n)
-		if m.now < n.off || n.tally.until(now, m.view(n)) <= now {
+		if m.now < n.off || n.pingLog.until(now, m.view(n)) <= now {
 			continue
 		}
 		m.leases++
 		for _, l := range newest {
-			if l.ID == n.name && (l.Incarnation > n.tally.self.incarnation || l.Incarnation == n.tally.self.incarnation && !l.Up) {
-				m.t.Errorf("%v: %s has a lease for life %d, the state has %+v", m.now, n.name, n.tally.self.incarnation, l)
+			if l.ID == n.name && (l.Incarnation > n.pingLog.self.incarnation || l.Incarnation == n.pingLog.self.incarnation && !l.Up) {
+				m.t.Errorf("%v: %s has a lease for incarnation %d, the state has %+v", m.now, n.name, n.pingLog.self.incarnation, l)
 				return false
 			}
 		}
@@ -342,13 +342,13 @@ func TestNoLeaseAfterDeath(t *testing.T) {
 }
 
 // TestMajoritiesMeet: for every number of members those who answered and those
-// who pledged have a member in common, and no fewer pledges would do.
+// who voted have a member in common, and no fewer fencing votes would do.
 func TestMajoritiesMeet(t *testing.T) {
 	for n := 2; n <= 20; n++ {
 		m := membership{set: make([]LeaseMember, n)}
 		others := n - 1
-		if a, p := m.answersNeeded(), m.pledgesNeeded(); a+p != others+1 || 2*(a+1) <= n {
-			t.Errorf("of %d members %d answers and %d pledges", n, a, p)
+		if a, p := m.answersNeeded(), m.votesNeeded(); a+p != others+1 || 2*(a+1) <= n {
+			t.Errorf("of %d members %d answers and %d fencing votes", n, a, p)
 		}
 	}
 	if a := (membership{set: make([]LeaseMember, 1), voters: 3}).answersNeeded(); a != 1 {
@@ -357,12 +357,12 @@ func TestMajoritiesMeet(t *testing.T) {
 }
 
 // TestWhoIsAnswered goes through the reasons for which a ping is refused and a
-// pledge is not given.
+// fencing vote is not given.
 func TestWhoIsAnswered(t *testing.T) {
-	x := life{"x", 7}
+	x := incarnationID{"x", 7}
 	m := membership{version: 5, set: []LeaseMember{{ID: "x", Incarnation: 7, Up: true}, {ID: "y", Incarnation: 1, Up: true}}}
 	now := time.Hour
-	y := newTally(life{"y", 1}, now)
+	y := newPingLog(incarnationID{"y", 1}, now)
 	step := func(what string, got, want any) {
 		t.Helper()
 		if got != want {
@@ -375,30 +375,30 @@ func TestWhoIsAnswered(t *testing.T) {
 			y.tick(now, m)
 		}
 	}
-	pass(2 * pledgeAfter)
+	pass(2 * voteAfter)
 	step("before the announcement", y.answer(now, x, 5, 2, m), verdictMute)
-	step("pledge before the announcement", y.mayPledge(now, x), false)
+	step("fencing vote before the announcement", y.mayVote(now, x), false)
 	y.announce(now)
-	pass(pledgeAfter - time.Millisecond)
-	step("pledge too soon after the announcement", y.mayPledge(now, x), false)
+	pass(voteAfter - time.Millisecond)
+	step("fencing vote too soon after the announcement", y.mayVote(now, x), false)
 	step("a smaller set of members", y.answer(now, x, 4, 1, m), verdictOlder)
-	step("a former life", y.answer(now, life{"x", 6}, 5, 2, m), verdictUnknown)
-	step("a life to come", y.answer(now, life{"x", 8}, 5, 2, m), verdictUnknown)
+	step("a former incarnation", y.answer(now, incarnationID{"x", 6}, 5, 2, m), verdictUnknown)
+	step("an incarnation to come", y.answer(now, incarnationID{"x", 8}, 5, 2, m), verdictUnknown)
 	step("a set that was smaller and is newer", y.answer(now, x, 6, 1, m), verdictYes)
 	step("an older set of the same size", y.answer(now, x, 4, 2, m), verdictYes)
-	pass(pledgeAfter - time.Millisecond)
-	step("pledge too soon after an answer", y.mayPledge(now, x), false)
+	pass(voteAfter - time.Millisecond)
+	step("fencing vote too soon after an answer", y.mayVote(now, x), false)
 	now += 2 * time.Second // a nap
-	step("pledge on waking", y.mayPledge(now, x), false)
-	pass(pledgeAfter - time.Millisecond)
-	step("pledge too soon after a nap", y.mayPledge(now, x), false)
+	step("fencing vote on waking", y.mayVote(now, x), false)
+	pass(voteAfter - time.Millisecond)
+	step("fencing vote too soon after a nap", y.mayVote(now, x), false)
 	pass(2 * pingLease)
-	step("pledge", y.pledge(now, x), true)
+	step("fencing vote", y.vote(now, x), true)
 	step("an answer after it", y.answer(now, x, 5, 2, m), verdictFenced)
 	m.set[0].Incarnation = 8
 	pass(pingLease)
-	step("the next life", y.answer(now, life{"x", 8}, 5, 2, m), verdictYes)
+	step("the next incarnation", y.answer(now, incarnationID{"x", 8}, 5, 2, m), verdictYes)
 	step("the former one", y.answer(now, x, 5, 2, m), verdictUnknown)
 	m.set[0].Up = false
-	step("who is down", y.answer(now, life{"x", 8}, 5, 2, m), verdictUnknown)
+	step("who is down", y.answer(now, incarnationID{"x", 8}, 5, 2, m), verdictUnknown)
 }

@@ -5,47 +5,47 @@ import (
 	"time"
 )
 
-// Lane is the priority of a command (RULES.md, rule 9).
-type Lane uint8
+// Priority is the priority of a command (RULES.md, rule 9).
+type Priority uint8
 
-// The lanes, most urgent first.
+// The priority classes, most urgent first.
 const (
-	LaneUrgent Lane = iota // membership, AnswerCall, EndCall
-	LaneExtend             // ExtendCall, Progress
-	LaneStart              // StartCall, administration: bounded, fair by Flow
-	lanes      = 3
+	PriorityUrgent Priority = iota // membership, AnswerCall, EndCall
+	PriorityExtend                 // ExtendCall, Progress
+	PriorityStart                  // StartCall, administration: bounded, fair by Flow
+	classes        = 3
 )
 
 const (
-	// startPlaces is the part of a batch that the urgent lanes leave to
-	// LaneStart, so that new calls are slowed down by a storm and never stopped.
+	// startPlaces is the part of a batch that the urgent priority classes leave to
+	// PriorityStart, so that new calls are slowed down by a storm and never stopped.
 	startPlaces = 8
 	startBytes  = maxEntryBytes / 4
 )
 
-// item is what waits in a laneQueue: a value and what is needed to choose it.
+// item is what waits in a priorityQueue: a value and what is needed to choose it.
 type item[T any] struct {
 	value T
-	lane  Lane
+	class Priority
 	flow  string
 	size  int
 	since time.Time
 }
 
-// laneQueue orders what waits: by lane and, within LaneStart, round robin over
+// priorityQueue orders what waits: by priority class and, within PriorityStart, round robin over
 // the flows. It is not safe for concurrent use. Its owner keeps the bounds.
-type laneQueue[T any] struct {
-	plain [lanes - 1][]item[T]
+type priorityQueue[T any] struct {
+	plain [classes - 1][]item[T]
 	flows map[string][]item[T]
 	turn  []string // flows that have items, next one first
-	count [lanes]int
+	count [classes]int
 }
 
-// push adds an item at the end of its lane.
-func (q *laneQueue[T]) push(it item[T]) {
-	q.count[it.lane]++
-	if it.lane != LaneStart {
-		q.plain[it.lane] = append(q.plain[it.lane], it)
+// push adds an item at the end of its priority class.
+func (q *priorityQueue[T]) push(it item[T]) {
+	q.count[it.class]++
+	if it.class != PriorityStart {
+		q.plain[it.class] = append(q.plain[it.class], it)
 		return
 	}
 	if q.flows == nil {
@@ -58,11 +58,11 @@ func (q *laneQueue[T]) push(it item[T]) {
 }
 
 // unshift puts items back that were taken, in front and in their order.
-func (q *laneQueue[T]) unshift(items []item[T]) {
+func (q *priorityQueue[T]) unshift(items []item[T]) {
 	for _, it := range slices.Backward(items) {
-		q.count[it.lane]++
-		if it.lane != LaneStart {
-			q.plain[it.lane] = slices.Insert(q.plain[it.lane], 0, it)
+		q.count[it.class]++
+		if it.class != PriorityStart {
+			q.plain[it.class] = slices.Insert(q.plain[it.class], 0, it)
 			continue
 		}
 		if q.flows == nil {
@@ -76,26 +76,26 @@ func (q *laneQueue[T]) unshift(items []item[T]) {
 }
 
 // len is the number of items.
-func (q *laneQueue[T]) len() int { return q.count[0] + q.count[1] + q.count[2] }
+func (q *priorityQueue[T]) len() int { return q.count[0] + q.count[1] + q.count[2] }
 
 // take removes the next batch: at most limit items and about maxEntryBytes. A
 // single item may be larger.
-func (q *laneQueue[T]) take(limit int) []item[T] {
+func (q *priorityQueue[T]) take(limit int) []item[T] {
 	var batch []item[T]
 	size := 0
-	waiting := min(q.count[LaneStart], startPlaces)
+	waiting := min(q.count[PriorityStart], startPlaces)
 	places, bytes := limit-waiting, maxEntryBytes
 	if waiting > 0 {
 		bytes -= startBytes
 	}
-	for lane := range q.plain {
-		for len(q.plain[lane]) > 0 && len(batch) < places {
-			it := q.plain[lane][0]
+	for class := range q.plain {
+		for len(q.plain[class]) > 0 && len(batch) < places {
+			it := q.plain[class][0]
 			if len(batch) > 0 && size+it.size > bytes {
 				break
 			}
-			q.plain[lane] = q.plain[lane][1:]
-			q.count[lane]--
+			q.plain[class] = q.plain[class][1:]
+			q.count[class]--
 			size += it.size
 			batch = append(batch, it)
 		}
@@ -114,10 +114,10 @@ func (q *laneQueue[T]) take(limit int) []item[T] {
 
 // popFlow removes the first item of the flow whose turn it is and passes the
 // turn on.
-func (q *laneQueue[T]) popFlow() {
+func (q *priorityQueue[T]) popFlow() {
 	flow := q.turn[0]
 	q.turn = q.turn[1:]
-	q.count[LaneStart]--
+	q.count[PriorityStart]--
 	if rest := q.flows[flow][1:]; len(rest) > 0 {
 		q.flows[flow] = rest
 		q.turn = append(q.turn, flow)
@@ -126,17 +126,17 @@ func (q *laneQueue[T]) popFlow() {
 	delete(q.flows, flow)
 }
 
-// headOf is when the longest waiting item of a flow of LaneStart came, or zero.
-func (q *laneQueue[T]) headOf(flow string) time.Time {
+// headOf is when the longest waiting item of a flow of PriorityStart came, or zero.
+func (q *priorityQueue[T]) headOf(flow string) time.Time {
 	if items := q.flows[flow]; len(items) > 0 {
 		return items[0].since
 	}
 	return time.Time{}
 }
 
-// crowdOut removes the newest item of the longest flow of LaneStart if that flow
+// crowdOut removes the newest item of the longest flow of PriorityStart if that flow
 // has more than one item more than the given one.
-func (q *laneQueue[T]) crowdOut(flow string) (T, bool) {
+func (q *priorityQueue[T]) crowdOut(flow string) (T, bool) {
 	longest, most := "", len(q.flows[flow])+1
 	for _, f := range q.turn {
 		if n := len(q.flows[f]); n > most {
@@ -149,23 +149,23 @@ func (q *laneQueue[T]) crowdOut(flow string) (T, bool) {
 		return none, false
 	}
 	q.flows[longest] = items[:len(items)-1]
-	q.count[LaneStart]--
+	q.count[PriorityStart]--
 	return items[len(items)-1].value, true
 }
 
 // removeIf takes out and returns the items whose value satisfies gone.
-func (q *laneQueue[T]) removeIf(gone func(T) bool) []item[T] {
+func (q *priorityQueue[T]) removeIf(gone func(T) bool) []item[T] {
 	var out []item[T]
 	drop := func(it item[T]) bool {
 		if !gone(it.value) {
 			return false
 		}
-		q.count[it.lane]--
+		q.count[it.class]--
 		out = append(out, it)
 		return true
 	}
-	for lane := range q.plain {
-		q.plain[lane] = slices.DeleteFunc(q.plain[lane], drop)
+	for class := range q.plain {
+		q.plain[class] = slices.DeleteFunc(q.plain[class], drop)
 	}
 	q.turn = slices.DeleteFunc(q.turn, func(flow string) bool {
 		rest := slices.DeleteFunc(q.flows[flow], drop)
@@ -206,8 +206,8 @@ func (p *pacer) arrived(n int, now time.Time) {
 // left notes a departure.
 func (p *pacer) left(now time.Time) { p.last = now }
 
-// hold is how long to wait before the next batch leaves.
-func (p *pacer) hold(now time.Time) time.Duration {
+// linger is how long to wait before the next batch leaves.
+func (p *pacer) linger(now time.Time) time.Duration {
 	if !p.busy || now.Sub(p.from) > 2*paceMeasure {
 		return 0
 	}

@@ -12,9 +12,9 @@ import (
 	"tandem/cluster"
 )
 
-// TestLaneStartIsBounded: while there is no leader 1,000 commands wait, the rest
+// TestPriorityStartIsBounded: while there is no leader 1,000 commands wait, the rest
 // is refused at once, and urgent commands and those of a quiet ingress get in.
-func TestLaneStartIsBounded(t *testing.T) {
+func TestPriorityStartIsBounded(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		lead := l.leader()
 		for _, n := range l.nodes {
@@ -31,11 +31,11 @@ func TestLaneStartIsBounded(t *testing.T) {
 			outcomes[err]++
 		}
 		for i := range 1500 {
-			lead.c.Submit(cluster.Command{Lane: cluster.LaneStart, Flow: fmt.Sprint(i % 7), Body: []byte("x")}, done)
+			lead.c.Submit(cluster.Command{Priority: cluster.PriorityStart, Flow: fmt.Sprint(i % 7), Body: []byte("x")}, done)
 		}
 		for range 100 {
-			lead.c.Submit(cluster.Command{Lane: cluster.LaneUrgent, Body: []byte("y")}, done)
-			lead.c.Submit(cluster.Command{Lane: cluster.LaneStart, Flow: "quiet", Body: []byte("z")}, done)
+			lead.c.Submit(cluster.Command{Priority: cluster.PriorityUrgent, Body: []byte("y")}, done)
+			lead.c.Submit(cluster.Command{Priority: cluster.PriorityStart, Flow: "quiet", Body: []byte("z")}, done)
 		}
 		time.Sleep(5 * time.Second)
 		mu.Lock()
@@ -53,7 +53,7 @@ func TestEntriesAreBounded(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range 3000 {
 			all.Add(1)
-			l.nodes[i%3].c.Submit(cluster.Command{Lane: cluster.LaneExtend, Body: fmt.Append(nil, i)}, func(_ cluster.Result, err error) {
+			l.nodes[i%3].c.Submit(cluster.Command{Priority: cluster.PriorityExtend, Body: fmt.Append(nil, i)}, func(_ cluster.Result, err error) {
 				defer all.Done()
 				if err != nil {
 					t.Error(err)
@@ -77,10 +77,10 @@ func TestRefusals(t *testing.T) {
 		if _, err := c.Propose(ctx, cluster.Command{Body: make([]byte, cluster.MaxCommand+1)}); err == nil {
 			t.Error("an oversized command was accepted")
 		}
-		if _, err := c.Propose(ctx, cluster.Command{Lane: cluster.Lanes}); err == nil {
-			t.Error("an unknown lane was accepted")
+		if _, err := c.Propose(ctx, cluster.Command{Priority: cluster.Classes}); err == nil {
+			t.Error("an unknown priority class was accepted")
 		}
-		if _, err := c.Propose(ctx, cluster.Command{Lane: cluster.LaneStart, Body: make([]byte, cluster.MaxCommand)}); err != nil {
+		if _, err := c.Propose(ctx, cluster.Command{Priority: cluster.PriorityStart, Body: make([]byte, cluster.MaxCommand)}); err != nil {
 			t.Errorf("the largest command: %v", err)
 		}
 		gone, cancel := context.WithCancel(ctx)
@@ -91,7 +91,7 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
-// TestNewCallsAreHeldThroughAnElection: the bound of LaneStart is for overload. A
+// TestNewCallsAreHeldThroughAnElection: the bound of PriorityStart is for overload. A
 // leader that falls silent or dies refuses nobody.
 func TestNewCallsAreHeldThroughAnElection(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
@@ -109,7 +109,7 @@ func TestNewCallsAreHeldThroughAnElection(t *testing.T) {
 			}
 			time.Sleep(50 * time.Millisecond)
 			all.Add(1)
-			survivors[i%2].c.Submit(cluster.Command{Lane: cluster.LaneStart, Flow: "gw", Body: fmt.Append(nil, i)}, func(_ cluster.Result, err error) {
+			survivors[i%2].c.Submit(cluster.Command{Priority: cluster.PriorityStart, Flow: "gw", Body: fmt.Append(nil, i)}, func(_ cluster.Result, err error) {
 				defer all.Done()
 				if err != nil {
 					t.Errorf("command %d: %v", i, err)

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-func fillQueue(q *laneQueue[string], lane Lane, flow string, n, size int) {
+func fillQueue(q *priorityQueue[string], class Priority, flow string, n, size int) {
 	for i := range n {
-		q.push(item[string]{value: fmt.Sprintf("%d%s%d", lane, flow, i), lane: lane, flow: flow, size: size})
+		q.push(item[string]{value: fmt.Sprintf("%d%s%d", class, flow, i), class: class, flow: flow, size: size})
 	}
 }
 
@@ -23,21 +23,21 @@ func values(items []item[string]) []string {
 	return out
 }
 
-func TestUrgentLanesGoFirstAndLeaveRoom(t *testing.T) {
-	var q laneQueue[string]
-	fillQueue(&q, LaneStart, "a", 50, 10)
-	fillQueue(&q, LaneExtend, "", 100, 10)
-	fillQueue(&q, LaneUrgent, "", 100, 10)
+func TestUrgentClassesGoFirstAndLeaveRoom(t *testing.T) {
+	var q priorityQueue[string]
+	fillQueue(&q, PriorityStart, "a", 50, 10)
+	fillQueue(&q, PriorityExtend, "", 100, 10)
+	fillQueue(&q, PriorityUrgent, "", 100, 10)
 	batch := q.take(maxEntryCommands)
-	count := map[Lane]int{}
+	count := map[Priority]int{}
 	for _, it := range batch {
-		count[it.lane]++
+		count[it.class]++
 	}
-	if count[LaneUrgent] != 100 || count[LaneExtend] != 20 || count[LaneStart] != startPlaces {
+	if count[PriorityUrgent] != 100 || count[PriorityExtend] != 20 || count[PriorityStart] != startPlaces {
 		t.Errorf("batch of %v", count)
 	}
-	if !slices.IsSortedFunc(batch, func(a, b item[string]) int { return int(a.lane) - int(b.lane) }) {
-		t.Error("lanes are mixed")
+	if !slices.IsSortedFunc(batch, func(a, b item[string]) int { return int(a.class) - int(b.class) }) {
+		t.Error("priority classes are mixed")
 	}
 	if n := q.len(); n != 250-maxEntryCommands {
 		t.Errorf("%d left", n)
@@ -45,9 +45,9 @@ func TestUrgentLanesGoFirstAndLeaveRoom(t *testing.T) {
 }
 
 func TestFlowsTakeTurns(t *testing.T) {
-	var q laneQueue[string]
-	fillQueue(&q, LaneStart, "flood", 1000, 10)
-	fillQueue(&q, LaneStart, "b", 2, 10)
+	var q priorityQueue[string]
+	fillQueue(&q, PriorityStart, "flood", 1000, 10)
+	fillQueue(&q, PriorityStart, "b", 2, 10)
 	got := values(q.take(6))
 	want := []string{"2flood0", "2b0", "2flood1", "2b1", "2flood2", "2flood3"}
 	if !slices.Equal(got, want) {
@@ -56,23 +56,23 @@ func TestFlowsTakeTurns(t *testing.T) {
 }
 
 func TestBatchBytes(t *testing.T) {
-	var q laneQueue[string]
-	fillQueue(&q, LaneUrgent, "", 10, 10<<10)
-	fillQueue(&q, LaneStart, "a", 1, 100)
+	var q priorityQueue[string]
+	fillQueue(&q, PriorityUrgent, "", 10, 10<<10)
+	fillQueue(&q, PriorityStart, "a", 1, 100)
 	if got := values(q.take(maxEntryCommands)); len(got) != 3 { // 2 × 10 KiB and the reserved start
 		t.Errorf("batch %v", got)
 	}
-	q = laneQueue[string]{}
-	fillQueue(&q, LaneStart, "a", 2, 100<<10)
+	q = priorityQueue[string]{}
+	fillQueue(&q, PriorityStart, "a", 2, 100<<10)
 	if got := values(q.take(maxEntryCommands)); len(got) != 1 {
 		t.Errorf("batch %v: a large command goes alone", got)
 	}
 }
 
 func TestUnshiftRestoresTheOrder(t *testing.T) {
-	var q laneQueue[string]
-	fillQueue(&q, LaneUrgent, "", 3, 10)
-	fillQueue(&q, LaneStart, "a", 3, 10)
+	var q priorityQueue[string]
+	fillQueue(&q, PriorityUrgent, "", 3, 10)
+	fillQueue(&q, PriorityStart, "a", 3, 10)
 	first := q.take(4)
 	q.unshift(first)
 	if again := q.take(4); !slices.Equal(values(again), values(first)) {
@@ -84,9 +84,9 @@ func TestUnshiftRestoresTheOrder(t *testing.T) {
 }
 
 func TestShortFlowCrowdsOutTheLongest(t *testing.T) {
-	var q laneQueue[string]
-	fillQueue(&q, LaneStart, "flood", 3, 10)
-	fillQueue(&q, LaneStart, "b", 1, 10)
+	var q priorityQueue[string]
+	fillQueue(&q, PriorityStart, "flood", 3, 10)
+	fillQueue(&q, PriorityStart, "b", 1, 10)
 	if v, ok := q.crowdOut("b"); !ok || v != "2flood2" {
 		t.Errorf("crowded out %q, %v", v, ok)
 	}
@@ -103,7 +103,7 @@ func TestPacerHoldsOnlyAStream(t *testing.T) {
 		var p pacer
 		p.arrived(1, time.Now())
 		p.left(time.Now())
-		if d := p.hold(time.Now()); d != 0 {
+		if d := p.linger(time.Now()); d != 0 {
 			t.Errorf("idle: held %v", d)
 		}
 		for range 100 {
@@ -111,11 +111,11 @@ func TestPacerHoldsOnlyAStream(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		p.left(time.Now())
-		if d := p.hold(time.Now()); d != paceWindow {
+		if d := p.linger(time.Now()); d != paceWindow {
 			t.Errorf("3 a millisecond: held %v", d)
 		}
 		time.Sleep(time.Second)
-		if d := p.hold(time.Now()); d != 0 {
+		if d := p.linger(time.Now()); d != 0 {
 			t.Errorf("idle again: held %v", d)
 		}
 	})

@@ -8,15 +8,15 @@ import (
 
 // Command is one proposal.
 type Command struct {
-	Lane Lane
-	// Flow is the key of fairness within LaneStart, the ingress.
+	Priority Priority
+	// Flow is the key of fairness within PriorityStart, the ingress.
 	Flow string
 	// Body is the encoded command. It must not change afterwards.
 	Body []byte
 	// Since is when the event that the command reports happened, on the
 	// monotonic clock. Zero: now. What travels is the age (RULES.md, rule 2).
 	Since time.Time
-	// Until is when to give up. Zero: DefaultHold from now.
+	// Until is when to give up. Zero: DefaultCommitWait from now.
 	Until time.Time
 }
 
@@ -26,13 +26,13 @@ type Result struct {
 	Data  []byte
 }
 
-// DefaultHold is how long a command is retried through elections.
-const DefaultHold = 4 * time.Second
+// DefaultCommitWait is how long a command is retried through elections.
+const DefaultCommitWait = 4 * time.Second
 
 // Propose commits a command and returns its result after this node's own
 // replica has applied it (RULES.md, rule 13). Elections are waited through and the
 // command is repeated idempotently until ctx or cmd.Until ends: ErrTimeout. A
-// full lane is ErrBusy at once.
+// full priority class is ErrBusy at once.
 func (c *Cluster) Propose(ctx context.Context, cmd Command) (Result, error) {
 	type answer struct {
 		r   Result

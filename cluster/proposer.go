@@ -13,13 +13,13 @@ const (
 	// maxOpen bounds the span of unanswered sequence numbers: the state machine
 	// keeps as many results per node (RULES.md, rule 4).
 	maxOpen = 4096
-	// maxStart bounds LaneStart while there is no leader: a node holds at most
+	// maxStart bounds PriorityStart while there is no leader: a node holds at most
 	// 1,000 INVITEs.
 	maxStart = 1000
-	// maxStartAge bounds LaneStart while there is a leader: 250 ms of the
+	// maxStartAge bounds PriorityStart while there is a leader: 250 ms of the
 	// measured throughput is what waits behind an item of that age.
 	maxStartAge = 250 * time.Millisecond
-	// maxUrgent bounds each of the other lanes: more than all calls of a node do
+	// maxUrgent bounds each of the other priority classes: more than all calls of a node do
 	// at once, so whoever meets it has a defect upstream.
 	maxUrgent = 1 << 16
 	// maxBatches bounds the batches of a node on their way.
@@ -39,14 +39,14 @@ const (
 
 // op is a command of this node on its way.
 type op struct {
-	cmd      Command
-	done     func(Result, error)
-	queued   time.Time
-	seq      uint64 // 0 before the first sending; what follows is set with it
-	life     uint64 // incarnation
-	low      uint64
-	deadline int64 // log time
-	finished bool  // done has been called or is being called
+	cmd           Command
+	done          func(Result, error)
+	queued        time.Time
+	seq           uint64 // 0 before the first sending; what follows is set with it
+	incarnationID uint64 // incarnation
+	low           uint64
+	deadline      int64 // log time
+	finished      bool  // done has been called or is being called
 }
 
 // late is the error of an op whose time is up.
@@ -86,20 +86,20 @@ type proposer struct {
 	log     *slog.Logger
 	wake    chan struct{} // capacity 1: something changed
 
-	mu     sync.Mutex // guards what follows; never held while done or send runs
-	queue  laneQueue[*op]
-	open   map[uint64]*op // sent and not answered
-	landed map[*op]bool   // answered, but this replica has not applied the index yet
-	life   uint64         // incarnation whose numbers follow
-	low    uint64         // lowest number that may be in open
-	next   uint64         // next sequence number
-	flying int            // batches on their way
-	pause  time.Time      // no batch leaves before
-	paused leaderInfo     // to this leader
-	rest   time.Duration  // how long the last such pause was
-	sweep  time.Time      // when to look for commands whose time is up
-	pace   pacer
-	closed bool
+	mu            sync.Mutex // guards what follows; never held while done or send runs
+	queue         priorityQueue[*op]
+	open          map[uint64]*op // sent and not answered
+	landed        map[*op]bool   // answered, but this replica has not applied the index yet
+	incarnationID uint64         // incarnation whose numbers follow
+	low           uint64         // lowest number that may be in open
+	next          uint64         // next sequence number
+	flying        int            // batches on their way
+	pause         time.Time      // no batch leaves before
+	paused        leaderInfo     // to this leader
+	rest          time.Duration  // how long the last such pause was
+	sweep         time.Time      // when to look for commands whose time is up
+	pace          pacer
+	closed        bool
 
 	through time.Time // when a batch was committed last
 	flowing time.Time // since when that has happened without a pause
@@ -110,7 +110,7 @@ type proposer struct {
 
 // request is a command of a batch as it travels to the leader.
 type request struct {
-	lane     Lane
+	class    Priority
 	flow     string
 	origin   string // node, for the hint after the commit
 	envelope []byte
@@ -123,7 +123,7 @@ func (p *proposer) submit(cmd Command, done func(Result, error)) *op {
 		cmd.Since = now
 	}
 	if cmd.Until.IsZero() {
-		cmd.Until = now.Add(DefaultHold)
+		cmd.Until = now.Add(DefaultCommitWait)
 	}
 	o := &op{cmd: cmd, done: done, queued: now}
 	victim, err := p.enqueue(o, now)
@@ -140,8 +140,8 @@ func (p *proposer) submit(cmd Command, done func(Result, error)) *op {
 // enqueue queues o unless a bound is reached. A victim is a command that had to
 // make room for it; the caller tells it so.
 func (p *proposer) enqueue(o *op, now time.Time) (victim *op, err error) {
-	if len(o.cmd.Body) > MaxCommand || o.cmd.Lane >= lanes {
-		return nil, fmt.Errorf("command of %d bytes in lane %d: at most %d bytes, lanes 0 to %d", len(o.cmd.Body), o.cmd.Lane, MaxCommand, lanes-1)
+	if len(o.cmd.Body) > MaxCommand || o.cmd.Priority >= classes {
+		return nil, fmt.Errorf("command of %d bytes in priority class %d: at most %d bytes, priority classes 0 to %d", len(o.cmd.Body), o.cmd.Priority, MaxCommand, classes-1)
 	}
 	if err := p.check(o.cmd.Body); err != nil {
 		return nil, fmt.Errorf("command refused: %w", err)
@@ -157,19 +157,19 @@ func (p *proposer) enqueue(o *op, now time.Time) (victim *op, err error) {
 		return nil, ErrBusy
 	}
 	p.proposed.Add(1)
-	p.queue.push(item[*op]{value: o, lane: o.cmd.Lane, flow: o.cmd.Flow, size: len(o.cmd.Body), since: now})
+	p.queue.push(item[*op]{value: o, class: o.cmd.Priority, flow: o.cmd.Flow, size: len(o.cmd.Body), since: now})
 	p.pace.arrived(1, now)
 	p.poke()
 	return victim, nil
 }
 
-// room says whether there is room for o in its lane. In a full LaneStart a flow
+// room says whether there is room for o in its priority class. In a full PriorityStart a flow
 // with few commands takes the place of the newest one of the longest flow, so
 // that a flood through one ingress does not shut out the others. Called with mu
 // held.
 func (p *proposer) room(o *op, now time.Time) (victim *op, ok bool) {
-	n := p.queue.count[o.cmd.Lane]
-	if o.cmd.Lane != LaneStart {
+	n := p.queue.count[o.cmd.Priority]
+	if o.cmd.Priority != PriorityStart {
 		return nil, n < maxUrgent
 	}
 	if p.stale(o.cmd.Flow, now) {
@@ -186,7 +186,7 @@ func (p *proposer) room(o *op, now time.Time) (victim *op, ok bool) {
 	return victim, ok
 }
 
-// stale says whether a flow of LaneStart has waited for too long while others were
+// stale says whether a flow of PriorityStart has waited for too long while others were
 // committed: up to the last commit, since the leader may have died with it. While
 // nothing is committed, commands are held. Called with mu held.
 func (p *proposer) stale(flow string, now time.Time) bool {
@@ -287,15 +287,15 @@ func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []item[*op
 	if leader.id == "" || p.queue.len() == 0 || p.flying >= maxBatches || room <= 0 {
 		return nil, sweepEvery
 	}
-	var hold time.Duration
+	var linger time.Duration
 	if leader == p.paused {
-		hold = p.pause.Sub(now)
+		linger = p.pause.Sub(now)
 	}
 	if p.queue.len() < maxEntryCommands {
-		hold = max(hold, p.pace.hold(now))
+		linger = max(linger, p.pace.linger(now))
 	}
-	if hold > 0 {
-		return nil, hold
+	if linger > 0 {
+		return nil, linger
 	}
 	logNow, live := p.clock.now()
 	if !live { // a deadline needs log time: the first ping of a peer brings it
@@ -306,7 +306,7 @@ func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []item[*op
 	batch = p.queue.take(room)
 	for _, it := range batch {
 		if o := it.value; o.seq == 0 {
-			o.seq, o.life, o.low, o.deadline = p.next, p.life, p.low, logNow+deadline.Microseconds()
+			o.seq, o.incarnationID, o.low, o.deadline = p.next, p.incarnationID, p.low, logNow+deadline.Microseconds()
 			p.open[o.seq] = o
 			p.next++
 		}
@@ -379,8 +379,8 @@ func (p *proposer) requests(batch []item[*op]) []request {
 	out := make([]request, len(batch))
 	for i, it := range batch {
 		o := it.value
-		out[i] = request{lane: it.lane, flow: it.flow, origin: p.node, envelope: encodeEnvelope(Envelope{
-			Node: p.node, Incarnation: o.life, Seq: o.seq, Low: o.low,
+		out[i] = request{class: it.class, flow: it.flow, origin: p.node, envelope: encodeEnvelope(Envelope{
+			Node: p.node, Incarnation: o.incarnationID, Seq: o.seq, Low: o.low,
 			Age: max(0, now.Sub(o.cmd.Since)), Deadline: o.deadline, Body: o.cmd.Body,
 		})}
 	}
@@ -443,12 +443,12 @@ func (p *proposer) land(o *op, r Result, err error) {
 	}
 }
 
-// renew begins the numbering of a new life. What the old one has sent is not
+// renew begins the numbering of a new incarnation. What the old one has sent is not
 // repeated: the state machine refuses it, or has applied it already.
 func (p *proposer) renew(incarnation uint64) {
 	p.mu.Lock()
 	sent := p.drain(func(o *op) bool { return o.seq > 0 })
-	p.life, p.low, p.next = incarnation, 1, 1
+	p.incarnationID, p.low, p.next = incarnation, 1, 1
 	p.timedOut.Add(uint64(len(sent)))
 	p.mu.Unlock()
 	for _, o := range sent {

@@ -94,7 +94,7 @@ var errMuted = errors.New("muted: a write to the disk hangs or has failed")
 // returns; its calls and media go on.
 type raftLink struct {
 	*raft.NetworkTransport
-	disk *diskGuard
+	disk *diskMonitor
 	gate *raftGate
 	// elects says whether a candidate may have this node's vote; nil: raft decides alone.
 	elects func(candidate string) bool
@@ -307,11 +307,11 @@ func (l *raftLink) tell(node string, entry committed) {
 // sendHints sends the newest hint to a node until there is no newer one.
 func (l *raftLink) sendHints(node string, h *commitHint) {
 	defer l.hints.Done()
-	var told uint64
+	var reported uint64
 	for pause := hintPause; ; {
 		l.mu.Lock()
 		entry := h.newest
-		if entry.index == told || l.closed {
+		if entry.index == reported || l.closed {
 			h.busy = false
 			l.mu.Unlock()
 			return
@@ -324,7 +324,7 @@ func (l *raftLink) sendHints(node string, h *commitHint) {
 			pause *= 2
 			continue
 		}
-		told = entry.index
+		reported = entry.index
 	}
 }
 

@@ -36,7 +36,7 @@ func (l *lease) reach() (heard, up int, silent time.Duration) {
 		up++
 		at, answered := l.echoed[p.ID]
 		switch {
-		case p.ID == l.tally.self.node || answered && now-at <= freshFor:
+		case p.ID == l.pingLog.self.node || answered && now-at <= freshFor:
 			heard++
 		case answered:
 			silent = max(silent, now-at)

@@ -28,8 +28,8 @@ type Refusals struct {
 
 // refused is what is known of one source.
 type refused struct {
-	told  time.Time // when the log was told last
-	since uint64    // refusals that it was not told of
+	reported time.Time // when the log was told last
+	since    uint64    // refusals that it was not told of
 }
 
 // NewRefusals returns a count of nothing.
@@ -46,10 +46,10 @@ func (r *Refusals) Note(source netip.Addr, text string) {
 	now := time.Now()
 	r.mu.Lock()
 	n := r.find(source.Unmap(), now)
-	tell := now.Sub(n.told) >= refusalsEvery
+	tell := now.Sub(n.reported) >= refusalsEvery
 	before := n.since
 	if n.since++; tell {
-		n.told, n.since = now, 0
+		n.reported, n.since = now, 0
 	}
 	r.mu.Unlock()
 	if tell {
@@ -65,7 +65,7 @@ func (r *Refusals) find(source netip.Addr, now time.Time) *refused {
 	}
 	if len(r.by) >= maxRefused {
 		for a, n := range r.by {
-			if now.Sub(n.told) >= refusalsEvery && n.since == 0 {
+			if now.Sub(n.reported) >= refusalsEvery && n.since == 0 {
 				delete(r.by, a)
 			}
 		}

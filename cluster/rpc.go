@@ -172,9 +172,9 @@ func (r *rpc) client(ctx context.Context, addr string) (*client, error) {
 		fresh.run()
 		r.mu.Lock()
 		delete(r.clients, addr)
-		told := r.lost != nil && !r.closed
+		notify := r.lost != nil && !r.closed
 		r.mu.Unlock()
-		if told {
+		if notify {
 			r.lost(addr)
 		}
 	}()

@@ -153,7 +153,7 @@ func TestHostileFrames(t *testing.T) {
 // TestStandingDecides: a certificate proves a name, the state says what that may ask for.
 func TestStandingDecides(t *testing.T) {
 	for standing, want := range map[cluster.Standing]string{
-		cluster.Full: "", cluster.Witness: "this node may not ask for that", cluster.Stranger: "this node may not ask for that",
+		cluster.Full: "", cluster.Witness: "this node may not ask for that", cluster.NotJoined: "this node may not ask for that",
 		cluster.Removed: cluster.ErrRemoved.Error(),
 	} {
 		pair(t, func(t *testing.T, c, server *cluster.RPC) {

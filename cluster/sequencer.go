@@ -35,7 +35,7 @@ type sequencer struct {
 	wake      chan struct{}
 
 	mu      sync.Mutex // guards what follows; never held across raft
-	queue   laneQueue[pending]
+	queue   priorityQueue[pending]
 	leading bool
 	ready   bool   // the opening entry of the term has been applied
 	term    uint64 // in which this node leads
@@ -86,7 +86,7 @@ func (s *sequencer) add(reqs []request, done func([]outcome)) error {
 		return ErrBusy
 	}
 	for i, r := range reqs {
-		s.queue.push(item[pending]{value: pending{r, b, i}, lane: r.lane, flow: r.flow, size: len(r.envelope), since: now})
+		s.queue.push(item[pending]{value: pending{r, b, i}, class: r.class, flow: r.flow, size: len(r.envelope), since: now})
 	}
 	s.pace.arrived(len(reqs), now)
 	s.poke()
@@ -211,8 +211,8 @@ func (s *sequencer) nextEntry(now time.Time) (entry []item[pending], wait time.D
 		return []item[pending]{}, 0
 	}
 	if n < maxEntryCommands {
-		if hold := s.pace.hold(now); hold > 0 {
-			return nil, hold
+		if linger := s.pace.linger(now); linger > 0 {
+			return nil, linger
 		}
 	}
 	s.pace.left(now)

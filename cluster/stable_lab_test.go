@@ -74,7 +74,7 @@ func TestResultThatIsTooLarge(t *testing.T) {
 		for _, n := range []*labNode{l.leader(), l.follower()} {
 			errs := make(chan error, 2)
 			for _, body := range []string{"verbose", "brief"} {
-				n.c.Submit(cluster.Command{Lane: cluster.LaneStart, Body: []byte(body)}, func(r cluster.Result, err error) {
+				n.c.Submit(cluster.Command{Priority: cluster.PriorityStart, Body: []byte(body)}, func(r cluster.Result, err error) {
 					if body == "verbose" && !errors.Is(err, cluster.ErrTooLarge) {
 						errs <- errors.New("a result of a megabyte came through")
 						return

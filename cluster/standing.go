@@ -15,9 +15,9 @@ type Standing uint8
 
 // The standings, least first: a node may do what the ones before it may.
 const (
-	Removed  Standing = iota // it was taken out, and may not come back by itself
-	Stranger                 // it has not joined yet: it may ask to
-	Witness                  // it votes and stores
+	Removed   Standing = iota // it was taken out, and may not come back by itself
+	NotJoined                 // it has not joined yet: it may ask to
+	Witness                   // it votes and stores
 	Full
 )
 

@@ -106,7 +106,7 @@ const (
 	EventMembership EventKind = "membership" // Node was added, promoted or removed
 	EventLease      EventKind = "lease"      // this node holds its lease from now on
 	EventLeaseLost  EventKind = "lease lost" // this node must fall silent
-	EventFenced     EventKind = "fenced"     // a member will never answer this life of the node again: renew it
+	EventFenced     EventKind = "fenced"     // a member will never answer this incarnation of the node again: renew it
 	EventDiverged   EventKind = "diverged"   // alarm: the others agree that this node's state is wrong: drain, then Reinstall
 )
 
@@ -121,12 +121,12 @@ type Event struct {
 type Counters struct {
 	Proposed, Committed, Busy, TimedOut, Retries uint64
 	Entries, EntryCommands                       uint64 // proposed by this node as leader
-	Strangers                                    uint64 // refused at the cluster port
+	Unauthorized                                 uint64 // refused at the cluster port
 	Elections, HashAlarms, ClockAlarms, Mutes    uint64
 	RPCServed, RPCFailed                         uint64
 	LeaseLost                                    uint64 // times that this node's lease ran out
 	PingsSent, PingsAnswered, PingsRefused       uint64 // sent by this node; answered or refused by it
-	PledgesGiven, PledgesRefused                 uint64 // by this node
+	FencingVotesGiven, FencingVotesRefused       uint64 // by this node
 	ExitsHeard, DeathsProposed, Campaigns        uint64
 }
 
@@ -137,11 +137,11 @@ func (c *Cluster) Counters() Counters {
 		Proposed: p.proposed.Load(), Committed: p.committed.Load(), Busy: p.busy.Load(),
 		TimedOut: p.timedOut.Load(), Retries: p.retries.Load(),
 		Entries: c.sequencer.entries.Load(), EntryCommands: c.sequencer.commands.Load(),
-		Strangers: c.cfg.Refusals.Total(),
-		Elections: c.electing.Load(), HashAlarms: c.hashAlarms.Load(), ClockAlarms: c.clockAlarms.Load(),
+		Unauthorized: c.cfg.Refusals.Total(),
+		Elections:    c.electing.Load(), HashAlarms: c.hashAlarms.Load(), ClockAlarms: c.clockAlarms.Load(),
 		Mutes: c.link.mutes.Load(), RPCServed: c.rpc.served.Load(), RPCFailed: c.rpc.failed.Load(),
 		LeaseLost: l.lost.Load(), PingsSent: l.sent.Load(), PingsAnswered: l.answered.Load(), PingsRefused: l.refused.Load(),
-		PledgesGiven: l.given.Load(), PledgesRefused: l.ungiven.Load(), ExitsHeard: l.exits.Load(),
+		FencingVotesGiven: l.given.Load(), FencingVotesRefused: l.ungiven.Load(), ExitsHeard: l.exits.Load(),
 		DeathsProposed: l.proposed.Load(), Campaigns: l.campaigns.Load(),
 	}
 }

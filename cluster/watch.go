@@ -112,11 +112,11 @@ func (c *Cluster) whoLeads() leaderInfo {
 func (c *Cluster) differs(node string, index uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	news := c.differed[node] < index
-	if news {
+	fresh := c.differed[node] < index
+	if fresh {
 		c.differed[node] = index
 	}
-	return news
+	return fresh
 }
 
 func hashText(own, other Checkpoint) string {

@@ -25,7 +25,7 @@ func (s *State) putAccount(a *Account) Result {
 		}
 		old = &Account{Created: s.now, Type: a.Type, Currency: a.Currency}
 	}
-	touched := old.Balance.Funds != 0 || old.Balance.Held != 0 || old.Live > 0
+	touched := old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0
 	if touched && (old.Type != a.Type || old.Currency != a.Currency) {
 		return refuse(Conflict, fmt.Sprintf("account %q has money or calls: type and currency stay", a.ID))
 	}
@@ -115,8 +115,8 @@ func (s *State) deleteAccount(id string) Result {
 	if a == nil {
 		return refuse(NotFound, fmt.Sprintf("account %q is not there", id))
 	}
-	if a.Balance.Funds != 0 || a.Balance.Held != 0 {
-		return refuse(Conflict, fmt.Sprintf("account %q has %s, of which %s are held", id, a.Balance.Funds, a.Balance.Held))
+	if a.Balance.Funds != 0 || a.Balance.Reserved != 0 {
+		return refuse(Conflict, fmt.Sprintf("account %q has %s, of which %s are reserved", id, a.Balance.Funds, a.Balance.Reserved))
 	}
 	user := ""
 	s.mappings.each(func(_ string, g *MappingGateway) {
@@ -177,7 +177,7 @@ func (s *State) spendable(a *Account) (billing.Amount, bool) {
 		if !ok {
 			left = 0
 		}
-		if left, ok = left.Sub(a.Balance.Held); !ok {
+		if left, ok = left.Sub(a.Balance.Reserved); !ok {
 			left = 0
 		}
 		if !limited || left < free {

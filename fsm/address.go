@@ -98,7 +98,7 @@ func (s *State) sweepAddresses() {
 		return
 	}
 	carries := map[string]bool{}
-	s.calls.each(func(_ CallID, c *Call) { carries[c.Line] = true })
+	s.calls.each(func(_ CallID, c *Call) { carries[c.ServiceAddr] = true })
 	slices.Sort(homeless)
 	for _, ip := range homeless {
 		if !carries[ip] {
@@ -149,7 +149,7 @@ func (s *State) handOver(cmd *Command, b *HandOver) Result {
 	if moves {
 		s.serve(s.addresses.edit(b.IP), to.Node, to.Incarnation)
 	}
-	n := s.move(from.Node, to, func(c *Call) bool { return c.Line == b.IP })
+	n := s.move(from.Node, to, func(c *Call) bool { return c.ServiceAddr == b.IP })
 	s.inheritOrphans(from.Node, to, b.IP)
 	s.sweepAddresses()
 	return Result{Count: uint64(n)}

@@ -5,7 +5,7 @@ package fsm
 func (k Kind) Administrative() bool {
 	switch k {
 	case KindPutAccount, KindDeleteAccount, KindTopUp, KindPutMappingGateway, KindPutRoutingGateway, KindDeleteGateway,
-		KindPutRateTable, KindDeleteRateTable, KindImportRates, KindActivateRates, KindSetParameter, KindPutBlock, KindDeleteBlock,
+		KindPutRateTable, KindDeleteRateTable, KindImportRates, KindActivateRates, KindSetParameter, KindPutBlacklistEntry, KindDeleteBlacklistEntry,
 		KindPutNumberList, KindDeleteNumberList, KindPutToken, KindDeleteToken, KindRaiseFeatureLevel, KindSetDrain,
 		KindRemoveMember, KindAdmitMember, KindForgetDays, KindPutPackage, KindDeletePackage, KindBuyPackage, KindPutPhone, KindDeletePhone,
 		KindSetRate, KindRollbackRates, KindPutCalendar, KindDeleteCalendar,

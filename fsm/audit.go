@@ -32,7 +32,7 @@ const (
 	SubjectPackage
 	SubjectToken
 	SubjectParameter
-	SubjectBlock
+	SubjectBlacklistEntry
 	SubjectNode
 	SubjectCluster
 	SubjectCall
@@ -146,10 +146,10 @@ func otherSubject(b Body) Subject {
 			return Subject{SubjectParameter, p.Name}
 		}
 		return Subject{SubjectParameter, b.Name}
-	case *PutBlock:
-		return Subject{SubjectBlock, b.Block.Number}
-	case *DeleteBlock:
-		return Subject{SubjectBlock, b.Number}
+	case *PutBlacklistEntry:
+		return Subject{SubjectBlacklistEntry, b.BlacklistEntry.Number}
+	case *DeleteBlacklistEntry:
+		return Subject{SubjectBlacklistEntry, b.Number}
 	case *SetDrain:
 		return Subject{SubjectNode, string(b.Node)}
 	case *RemoveMember:
@@ -263,7 +263,7 @@ func (s *State) recording(cmd *Command, by Author, about Subject) Result {
 // isRecord says whether a command changes the settings of a record.
 func isRecord(b Body) bool {
 	switch b.(type) {
-	case *TopUp, *BuyPackage, *PutBlock, *DeleteBlock, *SetDrain, *RemoveMember, *AdmitMember, *RaiseFeatureLevel, *Compare, *EndCall, *DropBinding,
+	case *TopUp, *BuyPackage, *PutBlacklistEntry, *DeleteBlacklistEntry, *SetDrain, *RemoveMember, *AdmitMember, *RaiseFeatureLevel, *Compare, *EndCall, *DropBinding,
 		*SetRate:
 		return false
 	}

@@ -183,13 +183,13 @@ func BenchmarkNodeDown(b *testing.B) {
 	up := &fsm.NodeUp{Node: "n2", Level: 1, Incarnation: 1, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.2"}}}
 	apply("n2", up)
 	for i := range 200_000 {
-		node, line := fsm.NodeID("n1"), ""
+		node, service := fsm.NodeID("n1"), ""
 		if i%20 == 0 {
-			node, line = "n2", "10.0.0.2"
+			node, service = "n2", "10.0.0.2"
 		}
 		apply(node, &fsm.StartCall{
 			Call: fsm.CallID{byte(i), byte(i >> 8), byte(i >> 16)}, Source: fsm.Addr{IP: ip(i % 1000), Port: 5060},
-			Caller: "442079460001", Callee: fmt.Sprintf("4%06d12345", i%1000), Line: line,
+			Caller: "442079460001", Callee: fmt.Sprintf("4%06d12345", i%1000), ServiceAddr: service,
 		})
 	}
 	for b.Loop() {

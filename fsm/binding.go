@@ -10,12 +10,12 @@ import (
 
 // Flow is the way to a phone: what its REGISTER came by (RFC 5626 section 3.3).
 type Flow struct {
-	Line string // service address
-	Via  string // "udp", "tcp", "tls", "ws", "wss"
-	Peer Addr   // where it came from
+	ServiceAddr string // service address
+	Via         string // "udp", "tcp", "tls", "ws", "wss"
+	Peer        Addr   // where it came from
 	// Node and Incarnation are the process that has it, and ID is its name for the
 	// connection, which ends with the process. An empty ID stands for datagrams:
-	// whoever serves Line reaches the phone.
+	// whoever serves ServiceAddr reaches the phone.
 	Node        NodeID
 	Incarnation uint64
 	ID          string
@@ -246,7 +246,7 @@ func (s *State) expireBindings() {
 // flowOwner returns the node that can use a flow, or "".
 func (s *State) flowOwner(f *Flow) NodeID {
 	n, incarnation := f.Node, f.Incarnation
-	if a := s.addresses.get(f.Line); a != nil && f.ID == "" {
+	if a := s.addresses.get(f.ServiceAddr); a != nil && f.ID == "" {
 		n, incarnation = a.Owner, a.Incarnation
 	}
 	if m := s.members.get(n); m != nil && m.Up && m.Incarnation == incarnation {

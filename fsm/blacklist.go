@@ -28,7 +28,7 @@ func (s *State) reindexFraud() {
 	s.calls.each(func(_ CallID, c *Call) { s.watchStart(c) })
 }
 
-func (s *State) windowsOf(list BlockList) iter.Seq2[fraud.Key, fraud.Window] {
+func (s *State) windowsOf(list BlacklistKind) iter.Seq2[fraud.Key, fraud.Window] {
 	return func(yield func(fraud.Key, fraud.Window) bool) {
 		for _, k := range s.windows.keys() {
 			if k.List == uint8(list) && !yield(k, *s.windows.get(k)) {
@@ -59,7 +59,7 @@ func (w windowStore) DropWindow(k fraud.Key) { w.t.remove(k) }
 
 // counter returns the key under which a number's calls through an account are
 // counted.
-func (s *State) counter(list BlockList, scope, account, n string) fraud.Key {
+func (s *State) counter(list BlacklistKind, scope, account, n string) fraud.Key {
 	k := fraud.Key{List: uint8(list), Scope: scope, Account: account, Number: n}
 	if s.set.CrossAccount {
 		k.Account = ""
@@ -151,37 +151,37 @@ func (s *State) watchEnd(c *Call, e ending) {
 const levelBlocks = 6
 
 // blockNumber puts a number on a list, with the evidence.
-func (s *State) blockNumber(k fraud.Key, e fraud.Evidence, life time.Duration, by NodeID, sample string) {
-	old, until := s.blocks.get(k), s.now.Add(life)
+func (s *State) blockNumber(k fraud.Key, e fraud.Evidence, incarnation time.Duration, by NodeID, sample string) {
+	old, until := s.blacklist.get(k), s.now.Add(incarnation)
 	switch {
-	case old == nil && s.blocks.count >= maxBlocks:
+	case old == nil && s.blacklist.count >= maxBlacklistEntries:
 		return // a full list blocks no more; what is on it expires
 	case old != nil && s.head.Level >= levelBlocks && (old.Until == 0 || old.Until > until):
 		return // an operator's, mostly: who is refused for something else is counted, too
 	}
-	b := Block{
-		Number: k.Number, List: BlockList(k.List), Scope: k.Scope, Account: k.Account,
+	b := BlacklistEntry{
+		Number: k.Number, List: BlacklistKind(k.List), Scope: k.Scope, Account: k.Account,
 		Since: s.now, Until: until, LastCall: s.now, Node: by,
 		Limit: e.Limit, Count: e.Count, Window: e.Within, First: Time(e.First), Sample: sample,
 	}
 	s.enlist(k, b)
 }
 
-func (s *State) enlist(k fraud.Key, b Block) {
-	if b.List == Addresses && s.blocks.get(k) == nil {
+func (s *State) enlist(k fraud.Key, b BlacklistEntry) {
+	if b.List == Addresses && s.blacklist.get(k) == nil {
 		s.ix.addresses++
 	}
-	s.blocks.put(k, b)
+	s.blacklist.put(k, b)
 	if b.Until != 0 {
-		s.ix.blocks.push(dueKey[fraud.Key]{b.Until, k}, struct{}{})
+		s.ix.blacklist.push(dueKey[fraud.Key]{b.Until, k}, struct{}{})
 	}
 	s.event(Event{Kind: EventBlocked, ID: b.Number})
 }
 
 // unlist removes an entry and says so.
 func (s *State) unlist(k fraud.Key) {
-	if s.blocks.remove(k) {
-		if BlockList(k.List) == Addresses {
+	if s.blacklist.remove(k) {
+		if BlacklistKind(k.List) == Addresses {
 			s.ix.addresses--
 		}
 		s.event(Event{Kind: EventUnblocked, ID: k.Number})
@@ -191,9 +191,9 @@ func (s *State) unlist(k fraud.Key) {
 // longestBlock bounds an entry with an end: a hundred years.
 const longestBlock = 100 * 365 * 24 * time.Hour
 
-// putBlock adds a manual entry, or replaces one.
-func (s *State) putBlock(put *PutBlock) Result {
-	b := &put.Block
+// putBlacklistEntry adds a manual entry, or replaces one.
+func (s *State) putBlacklistEntry(put *PutBlacklistEntry) Result {
+	b := &put.BlacklistEntry
 	if b.List == Addresses {
 		return s.putAddress(put)
 	}
@@ -213,11 +213,11 @@ func (s *State) putBlock(put *PutBlock) Result {
 		return invalid("for", "%s: negative", put.For)
 	}
 	k := fraud.Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
-	old := s.blocks.get(k)
-	if old == nil && s.blocks.count >= maxBlocks {
-		return refuse(Full, fmt.Sprintf("%d entries in the dynamic blacklist", maxBlocks))
+	old := s.blacklist.get(k)
+	if old == nil && s.blacklist.count >= maxBlacklistEntries {
+		return refuse(Full, fmt.Sprintf("%d entries in the dynamic blacklist", maxBlacklistEntries))
 	}
-	n := Block{Number: b.Number, List: b.List, Scope: b.Scope, Account: b.Account, Since: s.now}
+	n := BlacklistEntry{Number: b.Number, List: b.List, Scope: b.Scope, Account: b.Account, Since: s.now}
 	if old != nil {
 		n = *old
 	}
@@ -229,11 +229,11 @@ func (s *State) putBlock(put *PutBlock) Result {
 	return Result{}
 }
 
-// deleteBlock removes the entries of a number from a list and scope, whichever
+// deleteBlacklistEntry removes the entries of a number from a list and scope, whichever
 // account's traffic made them.
-func (s *State) deleteBlock(b *DeleteBlock) Result {
+func (s *State) deleteBlacklistEntry(b *DeleteBlacklistEntry) Result {
 	var found []fraud.Key
-	s.blocks.each(func(k fraud.Key, _ *Block) {
+	s.blacklist.each(func(k fraud.Key, _ *BlacklistEntry) {
 		if k.Number == b.Number && k.List == uint8(b.List) && k.Scope == b.Scope {
 			found = append(found, k)
 		}
@@ -249,7 +249,7 @@ func (s *State) deleteBlock(b *DeleteBlock) Result {
 }
 
 // String returns the name of a list.
-func (l BlockList) String() string {
+func (l BlacklistKind) String() string {
 	switch l {
 	case Malicious:
 		return "malicious"
@@ -264,6 +264,6 @@ func (l BlockList) String() string {
 }
 
 // key returns the key of an entry.
-func (b *Block) key() fraud.Key {
+func (b *BlacklistEntry) key() fraud.Key {
 	return fraud.Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
 }

@@ -12,8 +12,8 @@ import (
 const maxBlockedAddresses = 20_000
 
 // putAddress blocks an address, or one user there.
-func (s *State) putAddress(put *PutBlock) Result {
-	b := &put.Block
+func (s *State) putAddress(put *PutBlacklistEntry) Result {
+	b := &put.BlacklistEntry
 	ip, ok := parseIP(b.Number)
 	switch {
 	case !ok:
@@ -25,11 +25,11 @@ func (s *State) putAddress(put *PutBlock) Result {
 	case put.For < 0:
 		return invalid("for", "%s: negative", put.For)
 	}
-	n := Block{Number: string(appendIP(nil, ip)), List: Addresses, Scope: b.Scope, Since: s.now, Manual: b.Node == "", Memo: b.Memo}
+	n := BlacklistEntry{Number: string(appendIP(nil, ip)), List: Addresses, Scope: b.Scope, Since: s.now, Manual: b.Node == "", Memo: b.Memo}
 	k := n.key()
-	old := s.blocks.get(k)
+	old := s.blacklist.get(k)
 	switch {
-	case old == nil && (s.blocks.count >= maxBlocks || !n.Manual && s.ix.addresses >= maxBlockedAddresses):
+	case old == nil && (s.blacklist.count >= maxBlacklistEntries || !n.Manual && s.ix.addresses >= maxBlockedAddresses):
 		return refuse(Full, fmt.Sprintf("%d addresses in the dynamic blacklist", s.ix.addresses))
 	case old != nil && old.Manual && !n.Manual:
 		return Result{} // an operator's stays as it is
@@ -46,19 +46,19 @@ func (s *State) putAddress(put *PutBlock) Result {
 	return Result{}
 }
 
-// AddressBlock returns the entry that blocks a user at an address, or with an empty user
+// AddressBan returns the entry that blocks a user at an address, or with an empty user
 // everybody there.
-func (s *State) AddressBlock(ip Addr, user string) (Block, bool) {
+func (s *State) AddressBan(ip Addr, user string) (BlacklistEntry, bool) {
 	if s.ix.addresses == 0 {
-		return Block{}, false
+		return BlacklistEntry{}, false
 	}
-	return one(s.blocks, fraud.Key{List: uint8(Addresses), Scope: user, Number: string(appendIP(nil, ip.IP))})
+	return one(s.blacklist, fraud.Key{List: uint8(Addresses), Scope: user, Number: string(appendIP(nil, ip.IP))})
 }
 
-// UserBlocks returns the addresses from which a user is not heard.
-func (s *State) UserBlocks(user string) []Block {
+// UserBans returns the addresses from which a user is not heard.
+func (s *State) UserBans(user string) []BlacklistEntry {
 	if s.ix.addresses == 0 {
 		return nil
 	}
-	return s.blocks.page(nil, MaxPage, func(b *Block) bool { return b.List == Addresses && b.Scope == user })
+	return s.blacklist.page(nil, MaxPage, func(b *BlacklistEntry) bool { return b.List == Addresses && b.Scope == user })
 }

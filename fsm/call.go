@@ -11,7 +11,7 @@ type CallState uint8
 
 // The states of a live call.
 const (
-	CallStarting CallState = 1 + iota // money is held; candidates are being tried
+	CallStarting CallState = 1 + iota // money is reserved; candidates are being tried
 	CallRinging
 	CallAnswered
 )
@@ -42,9 +42,9 @@ type Call struct {
 	RatePrefix  string
 	Area        string
 	Currency    string
-	Hold        billing.Amount
-	Slice       uint32
-	Granted     time.Duration // talk time covered by Hold
+	Reserved    billing.Amount
+	QuotaSeq    uint32
+	Granted     time.Duration // talk time covered by Reserved
 	LastGrant   bool
 	MaxLength   time.Duration
 	MediaMode   MediaMode    // of the plan
@@ -66,8 +66,8 @@ type Call struct {
 	Owners      []Owner
 	Flags       CallFlags
 	Profile     Profile   // of the ingress
-	Line        string    // service address that its Contacts and SDP carry; empty: not told
-	Prepaid     []Prepaid // what it holds of packages: the beginning of Granted, before Hold
+	ServiceAddr string    // service address that its Contacts and SDP carry; empty: not told
+	Prepaid     []Prepaid // what it holds of packages: the beginning of Granted, before Reserved
 	RatePeriod  string    // hours that the rate is for; empty: all. Changes of the rate count from Started until the answer
 	Ported      Porting
 }
@@ -112,7 +112,7 @@ const (
 	EndNoAnswer
 	EndRejected // other final answers of the callee's side
 	EndFailed   // no candidate could deliver
-	EndCredit   // held money used up
+	EndCredit   // reserved money used up
 	EndLimit    // longest call
 	EndMediaTimeout
 	EndOperator
@@ -131,7 +131,7 @@ const (
 	EndNoRoute
 	EndOverLimit
 	EndCPS
-	EndHeldTooLong
+	EndCommitTimeout
 	EndVoided
 	EndMalformed
 	EndOverload
@@ -225,7 +225,7 @@ type CDR struct {
 	CostCurrency string
 	Fee          billing.Amount
 	Cost         billing.Amount
-	Held         billing.Amount // at the end
+	Reserved     billing.Amount // at the end
 	OverGrant    time.Duration  // talk time beyond the grant, not charged to the client
 	Estimated    bool           // ended without a message; charged to the last proof of life
 	Aggregate    uint32         // refused attempts that this record stands for; 0 and 1: one

@@ -81,18 +81,18 @@ func (s *State) updateLegs(cmd *Command, b *UpdateLegs) Result {
 	if c == nil {
 		return r
 	}
-	if a := s.addresses.get(b.Line); a != nil && (a.Owner != c.Owner || a.Incarnation != c.Incarnation) {
+	if a := s.addresses.get(b.ServiceAddr); a != nil && (a.Owner != c.Owner || a.Incarnation != c.Incarnation) {
 		return refuse(Conflict, a.served())
 	}
 	c = s.calls.edit(b.Call)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
-	if b.Line != "" {
-		c.Line = b.Line
+	if b.ServiceAddr != "" {
+		c.ServiceAddr = b.ServiceAddr
 	}
 	if c.Flags&FlagSilent == 0 {
 		c.Alive = max(c.Alive, s.eventTime(cmd, max(c.Started, c.Ringing, c.Answered)))
 	}
-	return Result{Grant: c.grant(min(c.Granted, longestSlice))}
+	return Result{Grant: c.grant(min(c.Granted, longestQuota))}
 }
 
 // answerCall starts the charge. One candidate of a call can win; a cancelled
@@ -125,21 +125,21 @@ func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 }
 
 // answerAtHours lets the changes of a call's price count from its answer. Until then
-// the highest price was held, since nobody knew when that would be.
+// the highest price was reserved, since nobody knew when that would be.
 func (s *State) answerAtHours(c *Call) {
 	c.Rate = c.Rate.Since(c.Answered.Sub(c.Started))
 	needed := c.Cover().Cost(c.Granted)
-	if needed >= c.Hold {
+	if needed >= c.Reserved {
 		return
 	}
-	s.release(s.accounts.edit(c.Account), c.Hold-needed)
+	s.release(s.accounts.edit(c.Account), c.Reserved-needed)
 	s.ix.remove(c)
-	c.Hold, c.LastGrant = needed, c.LastGrant && c.Granted >= c.MaxLength
+	c.Reserved, c.LastGrant = needed, c.LastGrant && c.Granted >= c.MaxLength
 	s.ix.add(c)
 	s.funded(c.Account)
 }
 
-// extendCall holds the next slice. Asked for a slice that it has, a call gets
+// extendCall holds the next quota. Asked for a quota that it has, a call gets
 // the same answer again.
 func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	c, r := s.present(b.Call, b.Epoch)
@@ -149,19 +149,19 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	switch {
 	case c.State != CallAnswered:
 		return invalid("call", "not answered yet")
-	case b.Slice != c.Slice && b.Slice != c.Slice+1:
-		return invalid("slice", "%d, the call has %d", b.Slice, c.Slice)
+	case b.QuotaSeq != c.QuotaSeq && b.QuotaSeq != c.QuotaSeq+1:
+		return invalid("quota", "%d, the call has %d", b.QuotaSeq, c.QuotaSeq)
 	}
 	c = s.calls.edit(b.Call)
 	if c.Flags&FlagSilent == 0 {
 		c.Alive = max(c.Alive, s.eventTime(cmd, c.Answered))
 	}
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
-	if b.Slice == c.Slice {
-		return Result{Grant: c.grant(min(c.Granted, longestSlice))}
+	if b.QuotaSeq == c.QuotaSeq {
+		return Result{Grant: c.grant(min(c.Granted, longestQuota))}
 	}
 	a := s.accounts.get(c.Account)
-	now := slice{granted: c.Granted, prepaid: c.prepaid(), hold: c.Hold, last: c.LastGrant}
+	now := quota{granted: c.Granted, prepaid: c.prepaid(), reserved: c.Reserved, last: c.LastGrant}
 	next, ok := now.follow(c.Rate, s.means(a, c.Ported.routed(c.Callee), a.Live-1), c.MaxLength)
 	if ok {
 		var err error
@@ -174,18 +174,18 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	if !ok {
 		return Result{Code: NoFunds, Grant: c.grant(0)}
 	}
-	c.Slice, c.Granted, c.Hold = b.Slice, next.granted, next.hold
-	s.holdPrepaid(c, next.prepaid)
+	c.QuotaSeq, c.Granted, c.Reserved = b.QuotaSeq, next.granted, next.reserved
+	s.reservePrepaid(c, next.prepaid)
 	return Result{Grant: c.grant(next.granted - now.granted)}
 }
 
-// raise puts the hold of the next slice in the place of the present one.
-func (s *State) raise(account string, now, next slice) (slice, error) {
+// raise puts the reservation of the next quota in the place of the present one.
+func (s *State) raise(account string, now, next quota) (quota, error) {
 	a := s.accounts.edit(account)
-	held, err := a.Balance.Extend(now.hold, next.hold)
+	reserved, err := a.Balance.Extend(now.reserved, next.reserved)
 	if err == nil {
-		a.Balance = held
-		s.ix.sums.of(a.Currency).Held += next.hold - now.hold
+		a.Balance = reserved
+		s.ix.sums.of(a.Currency).Reserved += next.reserved - now.reserved
 	}
 	return next, err
 }

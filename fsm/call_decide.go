@@ -37,7 +37,7 @@ type decision struct {
 	routes    []Candidate
 	skipped   []Skip
 	standing  [route.MaxCandidates]bool // of routes: keeps a blacklist of its own
-	slice     slice
+	quota     quota
 	maxLength time.Duration
 }
 
@@ -52,7 +52,7 @@ func (s *State) decide(b *StartCall) *decision {
 	d := &s.decision
 	*d = decision{call: b.Call}
 	steps := [...]func(*decision, *StartCall){
-		s.findIngress, s.checkEntry, s.checkIngressRules, s.checkBlocks, s.checkDestination,
+		s.findIngress, s.checkEntry, s.checkIngressRules, s.checkBlacklist, s.checkDestination,
 		s.checkLimits, s.checkPrice, s.findRoutes, s.findMoney,
 	}
 	for _, step := range steps {
@@ -211,18 +211,18 @@ func (s *State) banned(list, n string) bool {
 	return l != nil && number.Banned(l.Numbers, n)
 }
 
-// checkBlocks looks for the numbers in the dynamic blacklist, in the scope of
+// checkBlacklist looks for the numbers in the dynamic blacklist, in the scope of
 // the whole cluster.
-func (s *State) checkBlocks(d *decision, _ *StartCall) {
-	if d.flags&(FlagEmergency|FlagWhite) != 0 || s.blocks.count == 0 {
+func (s *State) checkBlacklist(d *decision, _ *StartCall) {
+	if d.flags&(FlagEmergency|FlagWhite) != 0 || s.blacklist.count == 0 {
 		return
 	}
 	if k, ok := s.callerBlock(d, ""); ok {
 		d.hit = k
-		d.refuse(CallerBlocked, "caller %q is on the %s list", k.Number, BlockList(k.List))
+		d.refuse(CallerBlocked, "caller %q is on the %s list", k.Number, BlacklistKind(k.List))
 	} else if k, ok := s.calleeBlock(d, ""); ok {
 		d.hit = k
-		d.refuse(CalleeBlocked, "callee %q is on the %s list", k.Number, BlockList(k.List))
+		d.refuse(CalleeBlocked, "callee %q is on the %s list", k.Number, BlacklistKind(k.List))
 	}
 }
 
@@ -338,18 +338,18 @@ func reasons(skipped []Skip) string {
 }
 
 // longestSetUp is above the time from the start of a call to the end of its first
-// slice: a change of its price until then is held for as if it had come already.
+// quota: a change of its price until then is reserved for as if it had come already.
 const longestSetUp = time.Hour
 
-// findMoney holds the first slice.
+// findMoney holds the first quota.
 func (s *State) findMoney(d *decision, _ *StartCall) {
 	a := d.account
 	if d.flags&FlagEmergency != 0 {
-		d.slice = s.emergencySlice(d)
+		d.quota = s.emergencyQuota(d)
 		return
 	}
 	if d.free {
-		d.slice = slice{granted: d.maxLength, last: true}
+		d.quota = quota{granted: d.maxLength, last: true}
 		return
 	}
 	m := s.means(a, d.routed(), a.Live)
@@ -359,7 +359,7 @@ func (s *State) findMoney(d *decision, _ *StartCall) {
 		d.refuse(NoMoney, "account %q: %s available, %s of talk cost %s", a.ID, free, paid, rate.Cost(paid))
 		return
 	}
-	next, ok := slice{}.follow(rate, m, d.maxLength)
+	next, ok := quota{}.follow(rate, m, d.maxLength)
 	if !ok && a.MaxSpend > 0 && free < a.Balance.Available() {
 		d.refuse(DailySpend, "account %q: %s left to spend today", a.ID, free)
 		return
@@ -368,26 +368,26 @@ func (s *State) findMoney(d *decision, _ *StartCall) {
 		d.refuse(NoMoney, "account %q: %s available", a.ID, free)
 		return
 	}
-	if _, err := a.Balance.Hold(next.hold); err != nil {
+	if _, err := a.Balance.Reserve(next.reserved); err != nil {
 		d.refuse(NoMoney, "account %q: %v", a.ID, err)
 		return
 	}
-	d.slice = next
+	d.quota = next
 }
 
-// emergencySlice covers the whole call and holds what there is for it.
-func (s *State) emergencySlice(d *decision) slice {
-	sl := slice{granted: d.maxLength, last: true}
+// emergencyQuota covers the whole call and holds what there is for it.
+func (s *State) emergencyQuota(d *decision) quota {
+	q := quota{granted: d.maxLength, last: true}
 	if d.free {
-		return sl
+		return q
 	}
 	free, limited := s.spendable(d.account)
-	sl.hold = d.price.rate.Ceiling(longestSetUp).Cost(longestSlice)
+	q.reserved = d.price.rate.Ceiling(longestSetUp).Cost(longestQuota)
 	if limited {
-		sl.hold = min(sl.hold, free)
+		q.reserved = min(q.reserved, free)
 	}
-	if _, err := d.account.Balance.Hold(sl.hold); err != nil {
-		sl.hold = 0
+	if _, err := d.account.Balance.Reserve(q.reserved); err != nil {
+		q.reserved = 0
 	}
-	return sl
+	return q
 }

@@ -79,7 +79,7 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 	case s.checkNumbers(&d.ingress.Rules, d, d.flags&FlagWhite != 0) != route.Usable:
 		d.refuse(CalleeForbidden, "callee %q by gateway %q", d.callee, d.ingress.ID)
 	}
-	for _, step := range [...]func(*decision, *StartCall){s.checkBlocks, s.checkDestination, s.checkPrice} {
+	for _, step := range [...]func(*decision, *StartCall){s.checkBlacklist, s.checkDestination, s.checkPrice} {
 		if d.code == OK {
 			step(d, nil)
 		}

@@ -38,7 +38,7 @@ func (s *State) endCall(cmd *Command, b *EndCall) Result {
 			e.at = max(s.alive(c), c.Started, c.Ringing, c.Answered)
 		}
 	}
-	if (e.reason == EndHeldTooLong || e.reason == EndUnacknowledged) && b.How == EndDecision {
+	if (e.reason == EndCommitTimeout || e.reason == EndUnacknowledged) && b.How == EndDecision {
 		// AnswerCall came after its owner had given it up, told the caller 504 and
 		// released the callee: for both of them the call was never answered. Nor was it for
 		// a caller who never heard of it.
@@ -71,8 +71,8 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	r := c.cdr(e)
 	r.Seq, r.Index, r.At = s.head.CDRs+1, s.index, s.now
 	a := s.accounts.edit(c.Account)
-	if len(c.Owners) < 2 || !plant.On(plant.LostHold) {
-		s.release(a, c.Hold)
+	if len(c.Owners) < 2 || !plant.On(plant.LostReservation) {
+		s.release(a, c.Reserved)
 	}
 	a.Live--
 	covered, _ := c.Cover().Split(r.Duration) // nothing of a call that was not answered
@@ -103,21 +103,21 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 		final := r
 		t.Final = &final
 	}
-	s.bury(c.ID, t)
+	s.addTombstone(c.ID, t)
 	s.event(Event{Kind: EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})
-	if r.Fee < c.Hold || covered < c.prepaid() {
+	if r.Fee < c.Reserved || covered < c.prepaid() {
 		s.funded(c.Account)
 	}
 	return t.CDR, r.Fee
 }
 
-// settle charges an answered call. The client pays no more than was held:
+// settle charges an answered call. The client pays no more than was reserved:
 // what a longer call costs is the loss of the house. The vendor is owed what its
 // own rate says about the whole call.
 func (s *State) settle(c *Call, a *Account, r *CDR) {
 	cover := c.Cover()
 	cost := cover.Cost(r.Duration)
-	r.Fee = min(cost, c.Hold)
+	r.Fee = min(cost, c.Reserved)
 	r.OverGrant = max(r.Duration-c.Granted, 0)
 	r.Billed = cover.Billed(min(r.Duration, c.Granted))
 	revenue := s.house(houseRevenue, c.Currency)
@@ -177,7 +177,7 @@ func (c *Call) cdr(e ending) CDR {
 		MediaA: e.mediaA, MediaB: e.mediaB,
 		RateTable: c.RateTable, RateVersion: c.RateVer, RatePrefix: c.RatePrefix, Area: c.Area, Rate: c.Rate,
 		CostPrefix: k.CostPrefix, CostVersion: k.CostVer, CostRate: k.Cost,
-		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Held: c.Hold, Estimated: e.estimated,
+		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail,
 	}
 	if len(e.attempts) > 0 {

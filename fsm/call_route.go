@@ -51,7 +51,7 @@ func (w *routing) Refuse(id string) route.Reason {
 			return r
 		}
 	}
-	if (g.Standalone || s.head.Level >= levelBlocks) && !above && s.blocks.count > 0 {
+	if (g.Standalone || s.head.Level >= levelBlocks) && !above && s.blacklist.count > 0 {
 		if _, ok := s.callerBlock(d, id); ok {
 			return route.CallerBlocked
 		}
@@ -139,7 +139,7 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 
 // callerBlock returns the entry that blocks a caller in a scope.
 func (s *State) callerBlock(d *decision, scope string) (fraud.Key, bool) {
-	for _, list := range [...]BlockList{Malicious, Concurrent} {
+	for _, list := range [...]BlacklistKind{Malicious, Concurrent} {
 		for _, n := range [...]string{d.caller, d.givenCaller} {
 			if k, ok := s.block(list, scope, d.account.ID, n); ok {
 				return k, true
@@ -159,7 +159,7 @@ func (s *State) calleeBlock(d *decision, scope string) (fraud.Key, bool) {
 
 // block returns an entry that is in force for a number, also where only * or # tell the
 // two apart.
-func (s *State) block(list BlockList, scope, account, n string) (fraud.Key, bool) {
+func (s *State) block(list BlacklistKind, scope, account, n string) (fraud.Key, bool) {
 	k, ok := s.blocked(list, scope, account, n)
 	if bare := number.Bare(n); !ok && bare != n {
 		return s.blocked(list, scope, account, bare)
@@ -168,16 +168,16 @@ func (s *State) block(list BlockList, scope, account, n string) (fraud.Key, bool
 }
 
 // blocked returns an entry that is in force, for the account or for all.
-func (s *State) blocked(list BlockList, scope, account, n string) (fraud.Key, bool) {
+func (s *State) blocked(list BlacklistKind, scope, account, n string) (fraud.Key, bool) {
 	if n == "" { // nobody's
 		return fraud.Key{}, false
 	}
 	k := fraud.Key{List: uint8(list), Scope: scope, Account: account, Number: n}
-	if b := s.blocks.get(k); b != nil && (b.Until == 0 || s.now < b.Until) {
+	if b := s.blacklist.get(k); b != nil && (b.Until == 0 || s.now < b.Until) {
 		return k, true
 	}
 	k.Account = ""
-	if b := s.blocks.get(k); b != nil && (b.Until == 0 || s.now < b.Until) {
+	if b := s.blacklist.get(k); b != nil && (b.Until == 0 || s.now < b.Until) {
 		return k, true
 	}
 	return k, false

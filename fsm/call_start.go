@@ -10,7 +10,7 @@ import (
 // retransmission that another node saw, is answered as it was at first, with its
 // present epoch.
 //
-// So the heir of a call that was never heard to ring goes on: it reads the plan in
+// So the failover target of a call that was never heard to ring goes on: it reads the plan in
 // the record, or gets it by a StartCall of the same id, and runs it again. Legs
 // have the same names on every node: an INVITE that is out is only repeated
 // (RULES.md, rule 5).
@@ -24,7 +24,7 @@ func (s *State) startCall(cmd *Command, b *StartCall) Result {
 		}
 		return Result{Code: CallEnded, CDR: t.CDR, Fee: t.Fee}
 	}
-	if a := s.addresses.get(b.Line); a != nil && (a.Owner != cmd.Origin.Node || a.Incarnation != cmd.Origin.Incarnation) {
+	if a := s.addresses.get(b.ServiceAddr); a != nil && (a.Owner != cmd.Origin.Node || a.Incarnation != cmd.Origin.Incarnation) {
 		// The address moved while this was under way. Its new owner gets the
 		// caller's next INVITE, and must find nothing here.
 		return refuse(StaleCommand, a.served())
@@ -39,15 +39,15 @@ func (s *State) startCall(cmd *Command, b *StartCall) Result {
 	return Result{Plan: c.plan(), Grant: c.grant(c.Granted)}
 }
 
-// open holds the first slice and makes the record of the call.
+// open holds the first quota and makes the record of the call.
 func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 	a := s.accounts.edit(d.account.ID)
-	held, err := a.Balance.Hold(d.slice.hold)
+	reserved, err := a.Balance.Reserve(d.quota.reserved)
 	if err != nil {
-		panic("fsm: a slice is above what is available: " + err.Error())
+		panic("fsm: a quota is above what is available: " + err.Error())
 	}
-	a.Balance = held
-	s.ix.sums.of(a.Currency).Held += d.slice.hold
+	a.Balance = reserved
+	s.ix.sums.of(a.Currency).Reserved += d.quota.reserved
 	a.Live++
 	a.CallsTotal++
 	w := rateWindow{a.SecondWindow, a.SecondCalls}.after(s.now, time.Second)
@@ -67,13 +67,13 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.rawCallee, SIPCallID: b.SIPCallID,
 		Candidates: d.routes, Skipped: d.skipped,
 		Rate: d.price.rate.Since(at.Sub(s.now)), RatePeriod: d.price.period, RateTable: d.price.table, RateVer: d.price.version, RatePrefix: d.price.prefix, Area: d.price.area,
-		Currency: a.Currency, Hold: d.slice.hold, Slice: 1, Granted: d.slice.granted, LastGrant: d.slice.last,
+		Currency: a.Currency, Reserved: d.quota.reserved, QuotaSeq: 1, Granted: d.quota.granted, LastGrant: d.quota.last,
 		MaxLength: d.maxLength, MediaMode: in.Media, Policy: in.Source, NAT: in.NAT,
 		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.now}}, Flags: d.flags, Profile: in.Profile,
-		Line: b.Line, Ported: d.ported,
+		ServiceAddr: b.ServiceAddr, Ported: d.ported,
 	})
-	s.holdPrepaid(c, d.slice.prepaid)
+	s.reservePrepaid(c, d.quota.prepaid)
 	s.enter(c)
 	s.ix.add(c)
 	s.watchStart(c)
@@ -121,7 +121,7 @@ func (c *Call) plan() *Plan {
 // remembers the answer for retransmissions.
 func (s *State) refuseCall(cmd *Command, b *StartCall, d *decision, at Time) Result {
 	if d.hit.Number != "" {
-		if k := s.blocks.edit(d.hit); k != nil {
+		if k := s.blacklist.edit(d.hit); k != nil {
 			k.Hits++
 			k.LastCall, k.Node = at, cmd.Origin.Node
 		}
@@ -147,7 +147,7 @@ func (s *State) refuseCall(cmd *Command, b *StartCall, d *decision, at Time) Res
 	if wanted {
 		res.CDR = s.record(r)
 	}
-	s.bury(b.Call, tombstone{At: s.now, Code: d.code, CDR: res.CDR})
+	s.addTombstone(b.Call, tombstone{At: s.now, Code: d.code, CDR: res.CDR})
 	return res
 }
 
@@ -182,12 +182,12 @@ func (s *State) refusedCalls(cmd *Command, b *Refused) Result {
 	return Result{CDR: s.record(r), Count: uint64(b.Count)}
 }
 
-// bury leaves a tombstone. Above the bound the oldest go before their time.
-func (s *State) bury(id CallID, t tombstone) {
+// addTombstone leaves a tombstone. Above the bound the oldest go before their time.
+func (s *State) addTombstone(id CallID, t tombstone) {
 	s.ended.put(id, t)
 	s.ix.ended.push(t.At, id)
 	for s.ended.count > maxEnded {
-		s.exhume(s.ix.ended.pop())
+		s.dropTombstone(s.ix.ended.pop())
 	}
 	if t.Last != nil {
 		s.ix.orphans.push(t.At, id)
@@ -197,21 +197,21 @@ func (s *State) bury(id CallID, t tombstone) {
 	}
 }
 
-// exhume drops a tombstone. If it has legs to be told, it is also the next of
+// dropTombstone drops a tombstone. If it has legs to be told, it is also the next of
 // those: both queues have the same order.
-func (s *State) exhume(due dueKey[CallID]) {
+func (s *State) dropTombstone(due dueKey[CallID]) {
 	if s.ix.orphans.len() > 0 && s.ix.orphans.top() == due {
 		s.ix.orphans.pop()
 	}
 	s.ended.remove(due.key)
 }
 
-// release frees what is left of an account's hold and tells who waits for it.
-func (s *State) release(a *Account, held billing.Amount) {
-	after, err := a.Balance.Release(held)
+// release frees what is left of an account's reservation and tells who waits for it.
+func (s *State) release(a *Account, reserved billing.Amount) {
+	after, err := a.Balance.Release(reserved)
 	if err != nil {
-		panic("fsm: held " + a.Balance.Held.String() + ", released " + held.String() + ": " + err.Error())
+		panic("fsm: reserved " + a.Balance.Reserved.String() + ", released " + reserved.String() + ": " + err.Error())
 	}
 	a.Balance = after
-	s.ix.sums.of(a.Currency).Held -= held
+	s.ix.sums.of(a.Currency).Reserved -= reserved
 }

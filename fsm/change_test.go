@@ -101,7 +101,7 @@ func TestChangesOfOneRecord(t *testing.T) {
 	p.LockOut, p2.MaxIn = true, 2
 	k.Price, k2.Priority = 2*billing.Unit, 3
 	v, v2 := fsm.RateTable{ID: "sell", Currency: "USD"}, fsm.RateTable{ID: "sell", Currency: "USD"}
-	v.Rounding.Drop, v2.Rounding.HoldMillis = 2, 900
+	v.Rounding.Drop, v2.Rounding.ThresholdMillis = 2, 900
 	for _, c := range []pair{
 		{fsm.Subject{Kind: fsm.SubjectAccount, ID: "acme"}, &fsm.PutAccount{Account: account("acme", fsm.Client)}, &fsm.PutAccount{Account: a}, &fsm.PutAccount{Account: a2},
 			func(s *fsm.State) bool {
@@ -134,7 +134,7 @@ func TestChangesOfOneRecord(t *testing.T) {
 		{fsm.Subject{Kind: fsm.SubjectRateTable, ID: "sell"}, &fsm.PutRateTable{Table: fsm.RateTable{ID: "sell", Currency: "USD"}}, &fsm.PutRateTable{Table: v}, &fsm.PutRateTable{Table: v2},
 			func(s *fsm.State) bool {
 				t, _ := s.RateTable("sell")
-				return t.Rounding.Drop == 2 && t.Rounding.HoldMillis == 900
+				return t.Rounding.Drop == 2 && t.Rounding.ThresholdMillis == 900
 			}},
 	} {
 		t.Run(c.about.String(), func(t *testing.T) {

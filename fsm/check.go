@@ -20,15 +20,15 @@ func (s *State) Check() error {
 	if err := s.checkSums(); err != nil {
 		return err
 	}
-	held := map[string]billing.Amount{}
+	reserved := map[string]billing.Amount{}
 	accounts, ingresses, egresses := map[string]uint32{}, map[string]uint32{}, map[string]uint32{}
 	s.calls.each(func(_ CallID, c *Call) {
-		held[c.Account] += c.Hold
+		reserved[c.Account] += c.Reserved
 		accounts[c.Account]++
 		ingresses[c.Ingress]++
 		egresses[c.gateway()]++
 	})
-	return errors.Join(s.checkAccounts(held, accounts), s.checkPurchases(), s.checkGateways(ingresses, egresses), s.checkOwners())
+	return errors.Join(s.checkAccounts(reserved, accounts), s.checkPurchases(), s.checkGateways(ingresses, egresses), s.checkOwners())
 }
 
 // checkOwners verifies that each address is served by a process that the members
@@ -54,13 +54,13 @@ func (s *State) checkOwners() error {
 	return nil
 }
 
-func (s *State) checkAccounts(held map[string]billing.Amount, live map[string]uint32) error {
+func (s *State) checkAccounts(reserved map[string]billing.Amount, live map[string]uint32) error {
 	first := ""
 	s.accounts.each(func(id string, a *Account) {
 		b := a.Balance
 		switch {
-		case b.Held != held[id]:
-			first = earlier(first, fmt.Sprintf("account %s holds %s, its calls %s", id, b.Held, held[id]))
+		case b.Reserved != reserved[id]:
+			first = earlier(first, fmt.Sprintf("account %s holds %s, its calls %s", id, b.Reserved, reserved[id]))
 		case a.Live != live[id]:
 			first = earlier(first, fmt.Sprintf("account %s counts %d calls, there are %d", id, a.Live, live[id]))
 		case !b.Overdraft && b.Available() < 0:
@@ -78,23 +78,23 @@ func (s *State) checkAccounts(held map[string]billing.Amount, live map[string]ui
 	return nil
 }
 
-// checkPurchases verifies that what is held of packages is what live calls hold,
+// checkPurchases verifies that what is reserved of packages is what live calls hold,
 // and that none is overdrawn.
 func (s *State) checkPurchases() error {
-	held := map[purchaseKey]billing.Amount{}
+	reserved := map[purchaseKey]billing.Amount{}
 	s.calls.each(func(_ CallID, c *Call) {
 		for _, p := range c.Prepaid {
-			held[purchaseKey{c.Account, p.Purchase}] += billing.AmountOf(p.Time)
+			reserved[purchaseKey{c.Account, p.Purchase}] += billing.AmountOf(p.Time)
 		}
 	})
 	first := ""
 	s.purchases.each(func(k purchaseKey, p *Purchase) {
-		if p.Balance.Held != held[k] || p.Balance.Available() < 0 || p.Balance.Overdraft {
-			first = earlier(first, fmt.Sprintf("account %s holds %s of %s of package %s, its calls %s", k.Account, p.Balance.Held, p.Balance.Funds, p.Package, held[k]))
+		if p.Balance.Reserved != reserved[k] || p.Balance.Available() < 0 || p.Balance.Overdraft {
+			first = earlier(first, fmt.Sprintf("account %s holds %s of %s of package %s, its calls %s", k.Account, p.Balance.Reserved, p.Balance.Funds, p.Package, reserved[k]))
 		}
-		delete(held, k)
+		delete(reserved, k)
 	})
-	for k := range held {
+	for k := range reserved {
 		first = earlier(first, fmt.Sprintf("a live call of account %s holds of purchase %d, which is not there", k.Account, k.ID))
 	}
 	if first != "" {

@@ -30,8 +30,8 @@ const (
 	KindImportRates
 	KindActivateRates
 	KindSetParameter
-	KindPutBlock
-	KindDeleteBlock
+	KindPutBlacklistEntry
+	KindDeleteBlacklistEntry
 	KindPutNumberList
 	KindDeleteNumberList
 	KindPutToken
@@ -87,20 +87,20 @@ type Body interface{ Kind() Kind }
 
 // StartCall reports an INVITE that opens a call. Apply finds the ingress,
 // checks lists, limits and money, rates the number, orders the candidates and
-// holds the first slice; its Result carries the [Plan] or the refusal.
+// holds the first quota; its Result carries the [Plan] or the refusal.
 type StartCall struct {
-	Call      CallID
-	Source    Addr   // where the INVITE came from
-	SourceVia string // "udp", "tcp" or "tls"
-	Caller    string // user part of From (or PAI), as received
-	Callee    string // user part of the Request-URI, as received
-	SIPCallID string // for the CDR
-	Invite    []byte // what is needed to answer or refuse the caller from any node; opaque
-	Offer     []byte // the caller's SDP; opaque
-	MediaAddr Addr   // signalled media address of the caller, for the CDR; may be zero
-	Identity  Identity
-	Line      string // service address that the INVITE came to, as the text of its IP
-	Phone     string // number of the phone that has authenticated; empty: the source says who calls
+	Call        CallID
+	Source      Addr   // where the INVITE came from
+	SourceVia   string // "udp", "tcp" or "tls"
+	Caller      string // user part of From (or PAI), as received
+	Callee      string // user part of the Request-URI, as received
+	SIPCallID   string // for the CDR
+	Invite      []byte // what is needed to answer or refuse the caller from any node; opaque
+	Offer       []byte // the caller's SDP; opaque
+	MediaAddr   Addr   // signalled media address of the caller, for the CDR; may be zero
+	Identity    Identity
+	ServiceAddr string // service address that the INVITE came to, as the text of its IP
+	Phone       string // number of the phone that has authenticated; empty: the source says who calls
 	// Ingress is the mapping gateway that has proven itself otherwise than by its
 	// source; empty: the source says who calls. Feature level 5.
 	Ingress string
@@ -134,11 +134,11 @@ type AnswerCall struct {
 	Attempts  []Attempt
 }
 
-// ExtendCall asks for the next slice of an answered call, and is proof of life.
+// ExtendCall asks for the next quota of an answered call, and is proof of life.
 type ExtendCall struct {
-	Call  CallID
-	Epoch Epoch
-	Slice uint32 // number of the slice asked for; the first, held by StartCall, is 1
+	Call     CallID
+	Epoch    Epoch
+	QuotaSeq uint32 // number of the quota asked for; the first, reserved by StartCall, is 1
 	// Dialogs and media when they changed since the last commit; nil: unchanged.
 	DialogA, DialogB, Media []byte
 }
@@ -154,7 +154,7 @@ const (
 	EndVoid     EndKind = 3 // the plan arrived too late and was never dialled
 )
 
-// EndCall ends a call: the hold is settled and the CDR written.
+// EndCall ends a call: the reservation is settled and the CDR written.
 type EndCall struct {
 	Call      CallID
 	Epoch     Epoch
@@ -166,21 +166,21 @@ type EndCall struct {
 	Attempts  []Attempt
 	MediaA    MediaStats // received from A
 	MediaB    MediaStats // received from B
-	Told      Legs       // that are known to know, such as by a 200 to our BYE
+	Notified  Legs       // that are known to know, such as by a 200 to our BYE
 	Dated     bool       // Age ago was the last sign of life, where the end is estimated
 	Detail    string     // in words for the customer
 }
 
 // UpdateLegs reports what changed in a call without a word about money: a
-// re-INVITE was answered, or the heir of an address that cannot move has invited
+// re-INVITE was answered, or the failover target of an address that cannot move has invited
 // both legs to its own. Nil and empty fields stay as they are.
 type UpdateLegs struct {
-	Call    CallID
-	Epoch   Epoch
-	Line    string // service address of the owner's
-	DialogA []byte
-	DialogB []byte
-	Media   []byte
+	Call        CallID
+	Epoch       Epoch
+	ServiceAddr string // service address of the owner's
+	DialogA     []byte
+	DialogB     []byte
+	Media       []byte
 }
 
 // Beat is a node's proof of life for its calls, every 5 s.
@@ -212,10 +212,10 @@ type GatewayHealth struct {
 
 // Registered reports that a registration of ours has another status than before.
 type Registered struct {
-	Gateway string
-	Line    string // service address that registers
-	Status  uint16 // final answer; 408: none
-	Reason  string // of a failure
+	Gateway     string
+	ServiceAddr string // service address that registers
+	Status      uint16 // final answer; 408: none
+	Reason      string // of a failure
 	// Mark is that of the Contact to be registered next; then the rest says nothing.
 	Mark string
 }
@@ -313,19 +313,19 @@ type DeleteCalendar struct{ ID string }
 // SetParameter changes a system parameter, by its name or an alias.
 type SetParameter struct{ Name, Value string }
 
-// PutBlock adds a manual entry to the dynamic blacklist, or extends one. Its end
+// PutBlacklistEntry adds a manual entry to the dynamic blacklist, or extends one. Its end
 // is reckoned in Apply: Until of the record is ignored. One of an address that names
 // the node which saw the wrong passwords is that node's, with its evidence.
-type PutBlock struct {
-	Block   Block
-	For     time.Duration // how long; 0: as SS_SIP_DYNAMIC_BLACKLIST_EXPIRE says
-	Forever bool          // until it is deleted
+type PutBlacklistEntry struct {
+	BlacklistEntry BlacklistEntry
+	For            time.Duration // how long; 0: as SS_SIP_DYNAMIC_BLACKLIST_EXPIRE says
+	Forever        bool          // until it is deleted
 }
 
-// DeleteBlock removes an entry of the dynamic blacklist.
-type DeleteBlock struct {
+// DeleteBlacklistEntry removes an entry of the dynamic blacklist.
+type DeleteBlacklistEntry struct {
 	Number string
-	List   BlockList
+	List   BlacklistKind
 	Scope  string // routing gateway id, or empty for the whole cluster
 }
 
@@ -397,13 +397,13 @@ type NodeUp struct {
 	Witness     bool
 }
 
-// NodeDown declares an incarnation dead and gives all that it owned to one heir.
-// Too few pledges are refused.
+// NodeDown declares an incarnation dead and gives all that it owned to one failover target.
+// Too few fencing votes are refused.
 type NodeDown struct {
-	Node        NodeID
-	Incarnation uint64
-	Pledges     []Pledge
-	Exited      bool // a guard reported the exit: proof without pledges
+	Node         NodeID
+	Incarnation  uint64
+	FencingVotes []FencingVote
+	Exited       bool // a watchdog reported the exit: proof without fencing votes
 }
 
 // HandOver gives a service address and the calls on it to another node. Its

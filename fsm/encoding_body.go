@@ -9,57 +9,57 @@ const lastKind = KindCompare
 // it.
 func (k Kind) String() string {
 	names := [...]string{
-		KindStartCall:         "StartCall",
-		KindProgress:          "Progress",
-		KindAnswerCall:        "AnswerCall",
-		KindExtendCall:        "ExtendCall",
-		KindEndCall:           "EndCall",
-		KindBeat:              "Beat",
-		KindRefused:           "Refused",
-		KindGatewayHealth:     "GatewayHealth",
-		KindPutAccount:        "PutAccount",
-		KindDeleteAccount:     "DeleteAccount",
-		KindTopUp:             "TopUp",
-		KindPutMappingGateway: "PutMappingGateway",
-		KindPutRoutingGateway: "PutRoutingGateway",
-		KindDeleteGateway:     "DeleteGateway",
-		KindPutRateTable:      "PutRateTable",
-		KindDeleteRateTable:   "DeleteRateTable",
-		KindImportRates:       "ImportRates",
-		KindActivateRates:     "ActivateRates",
-		KindSetParameter:      "SetParameter",
-		KindPutBlock:          "PutBlock",
-		KindDeleteBlock:       "DeleteBlock",
-		KindPutNumberList:     "PutNumberList",
-		KindDeleteNumberList:  "DeleteNumberList",
-		KindPutToken:          "PutToken",
-		KindDeleteToken:       "DeleteToken",
-		KindNodeUp:            "NodeUp",
-		KindNodeDown:          "NodeDown",
-		KindRaiseFeatureLevel: "RaiseFeatureLevel",
-		KindTick:              "Tick",
-		KindHandOver:          "HandOver",
-		KindSetDrain:          "SetDrain",
-		KindRemoveMember:      "RemoveMember",
-		KindUpdateLegs:        "UpdateLegs",
-		KindDivertCall:        "DivertCall",
-		KindForgetDays:        "ForgetDays",
-		KindPutPackage:        "PutPackage",
-		KindDeletePackage:     "DeletePackage",
-		KindBuyPackage:        "BuyPackage",
-		KindPutPhone:          "PutPhone",
-		KindDeletePhone:       "DeletePhone",
-		KindPutBinding:        "PutBinding",
-		KindDropBinding:       "DropBinding",
-		KindRegistered:        "Registered",
-		KindAdmitMember:       "AdmitMember",
-		KindSetRate:           "SetRate",
-		KindRollbackRates:     "RollbackRates",
-		KindPutCalendar:       "PutCalendar",
-		KindDeleteCalendar:    "DeleteCalendar",
-		KindReseal:            "Reseal",
-		KindChange:            "Change",
-		KindCompare:           "Compare",
+		KindStartCall:            "StartCall",
+		KindProgress:             "Progress",
+		KindAnswerCall:           "AnswerCall",
+		KindExtendCall:           "ExtendCall",
+		KindEndCall:              "EndCall",
+		KindBeat:                 "Beat",
+		KindRefused:              "Refused",
+		KindGatewayHealth:        "GatewayHealth",
+		KindPutAccount:           "PutAccount",
+		KindDeleteAccount:        "DeleteAccount",
+		KindTopUp:                "TopUp",
+		KindPutMappingGateway:    "PutMappingGateway",
+		KindPutRoutingGateway:    "PutRoutingGateway",
+		KindDeleteGateway:        "DeleteGateway",
+		KindPutRateTable:         "PutRateTable",
+		KindDeleteRateTable:      "DeleteRateTable",
+		KindImportRates:          "ImportRates",
+		KindActivateRates:        "ActivateRates",
+		KindSetParameter:         "SetParameter",
+		KindPutBlacklistEntry:    "PutBlacklistEntry",
+		KindDeleteBlacklistEntry: "DeleteBlacklistEntry",
+		KindPutNumberList:        "PutNumberList",
+		KindDeleteNumberList:     "DeleteNumberList",
+		KindPutToken:             "PutToken",
+		KindDeleteToken:          "DeleteToken",
+		KindNodeUp:               "NodeUp",
+		KindNodeDown:             "NodeDown",
+		KindRaiseFeatureLevel:    "RaiseFeatureLevel",
+		KindTick:                 "Tick",
+		KindHandOver:             "HandOver",
+		KindSetDrain:             "SetDrain",
+		KindRemoveMember:         "RemoveMember",
+		KindUpdateLegs:           "UpdateLegs",
+		KindDivertCall:           "DivertCall",
+		KindForgetDays:           "ForgetDays",
+		KindPutPackage:           "PutPackage",
+		KindDeletePackage:        "DeletePackage",
+		KindBuyPackage:           "BuyPackage",
+		KindPutPhone:             "PutPhone",
+		KindDeletePhone:          "DeletePhone",
+		KindPutBinding:           "PutBinding",
+		KindDropBinding:          "DropBinding",
+		KindRegistered:           "Registered",
+		KindAdmitMember:          "AdmitMember",
+		KindSetRate:              "SetRate",
+		KindRollbackRates:        "RollbackRates",
+		KindPutCalendar:          "PutCalendar",
+		KindDeleteCalendar:       "DeleteCalendar",
+		KindReseal:               "Reseal",
+		KindChange:               "Change",
+		KindCompare:              "Compare",
 	}
 	if int(k) < len(names) && k != 0 {
 		return names[k]
@@ -162,10 +162,10 @@ func newSetting(k Kind) content {
 		return new(DeleteCalendar)
 	case KindSetParameter:
 		return new(SetParameter)
-	case KindPutBlock:
-		return new(PutBlock)
-	case KindDeleteBlock:
-		return new(DeleteBlock)
+	case KindPutBlacklistEntry:
+		return new(PutBlacklistEntry)
+	case KindDeleteBlacklistEntry:
+		return new(DeleteBlacklistEntry)
 	case KindPutNumberList:
 		return new(PutNumberList)
 	case KindDeleteNumberList:
@@ -268,11 +268,11 @@ func (*ActivateRates) Kind() Kind { return KindActivateRates }
 // Kind returns [KindSetParameter].
 func (*SetParameter) Kind() Kind { return KindSetParameter }
 
-// Kind returns [KindPutBlock].
-func (*PutBlock) Kind() Kind { return KindPutBlock }
+// Kind returns [KindPutBlacklistEntry].
+func (*PutBlacklistEntry) Kind() Kind { return KindPutBlacklistEntry }
 
-// Kind returns [KindDeleteBlock].
-func (*DeleteBlock) Kind() Kind { return KindDeleteBlock }
+// Kind returns [KindDeleteBlacklistEntry].
+func (*DeleteBlacklistEntry) Kind() Kind { return KindDeleteBlacklistEntry }
 
 // Kind returns [KindPutNumberList].
 func (*PutNumberList) Kind() Kind { return KindPutNumberList }

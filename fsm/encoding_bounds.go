@@ -84,7 +84,7 @@ func priceChange(c *wire.Codec, v *billing.Change) {
 }
 
 func rounding(c *wire.Codec, r *billing.Rounding) {
-	c.U16(&r.HoldMillis)
+	c.U16(&r.ThresholdMillis)
 	c.U8(&r.Drop)
 	wire.Enum(c, &r.Mode, billing.HalfEven)
 }
@@ -92,7 +92,7 @@ func rounding(c *wire.Codec, r *billing.Rounding) {
 func balance(c *wire.Codec, b *billing.Balance) {
 	wire.Int(c, &b.Funds)
 	wire.Int(c, &b.Credit)
-	wire.Int(c, &b.Held)
+	wire.Int(c, &b.Reserved)
 	c.Bool(&b.Overdraft)
 }
 

@@ -13,7 +13,7 @@ func (b *StartCall) fields(c *wire.Codec) {
 	c.Bytes(&b.Offer, MaxSDP)
 	b.MediaAddr.fields(c)
 	b.Identity.fields(c)
-	name(c, &b.Line)
+	name(c, &b.ServiceAddr)
 	digits(c, &b.Phone)
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Ingress, name)
@@ -49,7 +49,7 @@ func (b *AnswerCall) fields(c *wire.Codec) {
 func (b *ExtendCall) fields(c *wire.Codec) {
 	callID(c, &b.Call)
 	wire.Uint(c, &b.Epoch)
-	c.U32(&b.Slice)
+	c.U32(&b.QuotaSeq)
 	c.Bytes(&b.DialogA, MaxDialog)
 	c.Bytes(&b.DialogB, MaxDialog)
 	c.Bytes(&b.Media, MaxMedia)
@@ -67,7 +67,7 @@ func (b *EndCall) fields(c *wire.Codec) {
 	wire.Slice(c, &b.Attempts, maxAttempts, each[Attempt])
 	b.MediaA.fields(c)
 	b.MediaB.fields(c)
-	wire.Enum(c, &b.Told, bothLegs)
+	wire.Enum(c, &b.Notified, bothLegs)
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Dated, (*wire.Codec).Bool)
 	wire.Add(&x, 2, &b.Detail, memo)
@@ -95,7 +95,7 @@ func (b *Refused) fields(c *wire.Codec) {
 
 func (b *Registered) fields(c *wire.Codec) {
 	name(c, &b.Gateway)
-	name(c, &b.Line)
+	name(c, &b.ServiceAddr)
 	c.U16(&b.Status)
 	memo(c, &b.Reason)
 	x := c.Extra()
@@ -201,14 +201,14 @@ func (b *SetParameter) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-func (b *PutBlock) fields(c *wire.Codec) {
-	b.Block.fields(c)
+func (b *PutBlacklistEntry) fields(c *wire.Codec) {
+	b.BlacklistEntry.fields(c)
 	wire.Int(c, &b.For)
 	c.Bool(&b.Forever)
 	c.Extra().End()
 }
 
-func (b *DeleteBlock) fields(c *wire.Codec) {
+func (b *DeleteBlacklistEntry) fields(c *wire.Codec) {
 	digits(c, &b.Number)
 	wire.Enum(c, &b.List, Addresses)
 	name(c, &b.Scope)
@@ -261,7 +261,7 @@ func (b *NodeUp) fields(c *wire.Codec) {
 func (b *NodeDown) fields(c *wire.Codec) {
 	node(c, &b.Node)
 	c.Uint(&b.Incarnation)
-	wire.Slice(c, &b.Pledges, maxMembers, each[Pledge])
+	wire.Slice(c, &b.FencingVotes, maxMembers, each[FencingVote])
 	c.Bool(&b.Exited)
 	c.Extra().End()
 }

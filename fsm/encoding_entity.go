@@ -127,7 +127,7 @@ func (l *Login) fields(c *wire.Codec) {
 	raw(c, &l.Realm)
 	c.Bool(&l.Register)
 	wire.Int(c, &l.Expires)
-	name(c, &l.Line)
+	name(c, &l.ServiceAddr)
 	name(c, &l.Ingress)
 	x := c.Extra()
 	wire.Add(&x, 1, &l.Anywhere, (*wire.Codec).Bool)
@@ -138,7 +138,7 @@ func (l *Login) fields(c *wire.Codec) {
 func (r *Registration) fields(c *wire.Codec) {
 	c.U16(&r.Status)
 	memo(c, &r.Reason)
-	name(c, &r.Line)
+	name(c, &r.ServiceAddr)
 	node(c, &r.Node)
 	wire.Int(c, &r.Since)
 	x := c.Extra()
@@ -185,7 +185,7 @@ func (r *RateRow) fields(c *wire.Codec) {
 	x.End()
 }
 
-func (b *Block) fields(c *wire.Codec) {
+func (b *BlacklistEntry) fields(c *wire.Codec) {
 	digits(c, &b.Number)
 	wire.Enum(c, &b.List, Addresses)
 	name(c, &b.Scope)

@@ -39,7 +39,7 @@ func (m *Member) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-func (p *Pledge) fields(c *wire.Codec) {
+func (p *FencingVote) fields(c *wire.Codec) {
 	node(c, &p.Node)
 	c.Uint(&p.Incarnation)
 }
@@ -54,7 +54,7 @@ func (o *Orphan) fields(c *wire.Codec) {
 	wire.Enum(c, &o.Reason, EndUnacknowledged)
 	c.U16(&o.Status)
 	c.U8(&o.Q850)
-	wire.Enum(c, &o.Told, bothLegs)
+	wire.Enum(c, &o.Notified, bothLegs)
 }
 
 func (b *HandOver) fields(c *wire.Codec) {
@@ -81,7 +81,7 @@ func (b *RemoveMember) fields(c *wire.Codec) {
 func (b *UpdateLegs) fields(c *wire.Codec) {
 	callID(c, &b.Call)
 	wire.Uint(c, &b.Epoch)
-	name(c, &b.Line)
+	name(c, &b.ServiceAddr)
 	c.Bytes(&b.DialogA, MaxDialog)
 	c.Bytes(&b.DialogB, MaxDialog)
 	c.Bytes(&b.Media, MaxMedia)

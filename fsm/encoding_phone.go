@@ -34,7 +34,7 @@ func (k *Secret) fields(c *wire.Codec) {
 }
 
 func (f *Flow) fields(c *wire.Codec) {
-	name(c, &f.Line)
+	name(c, &f.ServiceAddr)
 	name(c, &f.Via)
 	f.Peer.fields(c)
 	node(c, &f.Node)

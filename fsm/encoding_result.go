@@ -19,7 +19,7 @@ func (r *Result) fields(c *wire.Codec) {
 }
 
 func (g *Grant) fields(c *wire.Codec) {
-	c.U32(&g.Slice)
+	c.U32(&g.QuotaSeq)
 	wire.Int(c, &g.For)
 	wire.Int(c, &g.Until)
 	wire.Int(c, &g.Next)

@@ -20,10 +20,10 @@ import (
 // records is one empty record of each type with an encoding of its own.
 func records() []fielder {
 	return []fielder{
-		new(Account), new(MappingGateway), new(RoutingGateway), new(RateTable), new(RateRow), new(Block),
+		new(Account), new(MappingGateway), new(RoutingGateway), new(RateTable), new(RateRow), new(BlacklistEntry),
 		new(NumberList), new(Token), new(Member), new(Transfer), new(Call), new(CDR), new(Attempt), new(Owner),
 		new(MediaStats), new(Result), new(Plan), new(Grant), &Candidate{Egress: new(Egress)}, new(Skip), new(Addr), new(Prefix),
-		new(Origin), new(NumberRules), new(Transform), new(ServiceAddress), new(Address), new(Pledge), &Orphan{Call: new(Call)}, new(Day), new(Profile), new(Identity), new(Phone), new(Secret), new(Binding), new(Contact), new(Flow),
+		new(Origin), new(NumberRules), new(Transform), new(ServiceAddress), new(Address), new(FencingVote), &Orphan{Call: new(Call)}, new(Day), new(Profile), new(Identity), new(Phone), new(Secret), new(Binding), new(Contact), new(Flow),
 		new(Package), new(Purchase), new(Prepaid), new(Calendar), new(PendingRates), new(rateVersion), new(Audited),
 	}
 }

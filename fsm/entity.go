@@ -29,7 +29,7 @@ type Account struct {
 	AccessIPs    []Prefix // enforced when SS_ACCESS_IP_CHECK is 1; empty: any
 	RateTable    string
 	AllowDebt    bool           // true turns anti-overdraft off
-	Advance      time.Duration  // at least so much talk time must be affordable; 0: one slice
+	Advance      time.Duration  // at least so much talk time must be affordable; 0: one quota
 	MaxSpend     billing.Amount // per day; 0: none
 	MaxCalls     uint32         // concurrent; 0: none
 	MaxCPS       uint32         // new calls per second, cluster-wide; 0: none
@@ -204,24 +204,24 @@ type RateRow struct {
 	Period     string  // of its table's calendar, or hours such as "mon-fri 08:00-18:00"; empty: always
 }
 
-// BlockList names the list of a dynamic blacklist entry.
-type BlockList uint8
+// BlacklistKind names the list of a dynamic blacklist entry.
+type BlacklistKind uint8
 
 // The dynamic lists; manual entries belong to one of these too.
 const (
-	Malicious  BlockList = 1 // caller; too many attempts in a window
-	NoAnswer   BlockList = 2 // callee; consecutive unanswered calls
-	Concurrent BlockList = 3 // caller; too many calls at once
+	Malicious  BlacklistKind = 1 // caller; too many attempts in a window
+	NoAnswer   BlacklistKind = 2 // callee; consecutive unanswered calls
+	Concurrent BlacklistKind = 3 // caller; too many calls at once
 	// Addresses holds IP addresses in place of numbers: of who has given wrong passwords,
 	// and what an operator wants refused. Scope is the user whose password it was, or
 	// empty: everybody there.
-	Addresses BlockList = 4
+	Addresses BlacklistKind = 4
 )
 
-// Block is one entry of the dynamic blacklist, with its evidence.
-type Block struct {
+// BlacklistEntry is one entry of the dynamic blacklist, with its evidence.
+type BlacklistEntry struct {
 	Number   string
-	List     BlockList
+	List     BlacklistKind
 	Scope    string // routing gateway, or empty: everywhere; of an address a user
 	Account  string // ingress account whose traffic tripped it; empty: all accounts
 	Since    Time

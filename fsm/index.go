@@ -20,30 +20,30 @@ type indexes struct {
 	out        map[string]outlet // of routing gateways
 	rates      map[versionKey]*Rates
 	changed    map[versionKey]*changed
-	activation agenda[dueKey[string], struct{}] // of pending versions, by table
+	activation schedule[dueKey[string], struct{}] // of pending versions, by table
 	rateRows   int
 	listed     int                 // numbers in all lists
 	purchases  map[string][]uint64 // of an account, in order of use
-	lapses     agenda[dueKey[purchaseKey], struct{}]
+	lapses     schedule[dueKey[purchaseKey], struct{}]
 	owned      callSets
 	silent     callSets
 	sums       sums
 	lastGrants map[string]int // live calls of an account whose grant is the last
-	ended      burials
-	orphans    burials // those of them that may have legs to be told
-	blocks     agenda[dueKey[fraud.Key], struct{}]
+	ended      tombstoneQueue
+	orphans    tombstoneQueue // those of them that may have legs to be told
+	blacklist  schedule[dueKey[fraud.Key], struct{}]
 	addresses  int // blocked ones, not numbers
-	keys       agenda[dueKey[string], struct{}]
-	keysOf     map[string]*agenda[dueKey[string], struct{}] // by token
-	logins     map[string]string                            // mapping gateways by whom they authenticate as
-	users      map[string]string                            // numbers of phones by whom they authenticate as
-	bound      map[string][]string                          // ids of bindings by number, in order
-	expiring   agenda[dueKey[bindingKey], struct{}]
+	keys       schedule[dueKey[string], struct{}]
+	keysOf     map[string]*schedule[dueKey[string], struct{}] // by token
+	logins     map[string]string                              // mapping gateways by whom they authenticate as
+	users      map[string]string                              // numbers of phones by whom they authenticate as
+	bound      map[string][]string                            // ids of bindings by number, in order
+	expiring   schedule[dueKey[bindingKey], struct{}]
 	watch      watch
 	trail      int // bytes of records in the audit trail
 }
 
-// dueKey orders an agenda by time, then by key.
+// dueKey orders a schedule by time, then by key.
 type dueKey[K any] struct {
 	at  Time
 	key K
@@ -68,9 +68,9 @@ func (s *State) reindex() {
 		logins:     map[string]string{},
 		users:      map[string]string{},
 		bound:      map[string][]string{},
-		keysOf:     map[string]*agenda[dueKey[string], struct{}]{},
+		keysOf:     map[string]*schedule[dueKey[string], struct{}]{},
 	}
-	s.ix.blocks.order = byDue(fraud.Key.Compare)
+	s.ix.blacklist.order = byDue(fraud.Key.Compare)
 	s.ix.lapses.order = byDue(purchaseKey.compare)
 	s.ix.activation.order = byDue(strings.Compare)
 	s.ix.keys.order = byDue(strings.Compare)
@@ -107,12 +107,12 @@ func (s *State) reindex() {
 		}
 	}
 	s.keys.each(func(k string, r *adminResult) { s.ix.addKey(k, r.At) })
-	s.blocks.each(func(k fraud.Key, b *Block) {
+	s.blacklist.each(func(k fraud.Key, b *BlacklistEntry) {
 		if b.List == Addresses {
 			s.ix.addresses++
 		}
 		if b.Until != 0 {
-			s.ix.blocks.push(dueKey[fraud.Key]{b.Until, k}, struct{}{})
+			s.ix.blacklist.push(dueKey[fraud.Key]{b.Until, k}, struct{}{})
 		}
 	})
 	s.purchases.each(func(_ purchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
@@ -163,7 +163,7 @@ func (x *indexes) addKey(key string, at Time) {
 	token := tokenOf(key)
 	own := x.keysOf[token]
 	if own == nil {
-		own = &agenda[dueKey[string], struct{}]{order: x.keys.order}
+		own = &schedule[dueKey[string], struct{}]{order: x.keys.order}
 		x.keysOf[token] = own
 	}
 	due := dueKey[string]{at, key}

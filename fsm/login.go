@@ -21,7 +21,7 @@ type Login struct {
 	Expires  time.Duration // asked for; 0: an hour
 	// Line is the service address that registers, and so where the gateway's calls
 	// come in, and by which it is called; empty: see [State.Registrant], and any.
-	Line string
+	ServiceAddr string
 	// Ingress is the mapping gateway that calls over the registration belong to,
 	// wherever they come from; empty: their source says whose they are.
 	Ingress string
@@ -34,11 +34,11 @@ type Login struct {
 
 // Registration is how our newest registration with a gateway went.
 type Registration struct {
-	Status uint16 // 200: it stands; 0: we have not tried yet
-	Reason string // of a failure
-	Line   string // service address that registers
-	Node   NodeID // that said so
-	Since  Time   // of this status
+	Status      uint16 // 200: it stands; 0: we have not tried yet
+	Reason      string // of a failure
+	ServiceAddr string // service address that registers
+	Node        NodeID // that said so
+	Since       Time   // of this status
 	// Mark is in our Contact there: who calls it comes over the registration. It is random
 	// and changes; Former is the one before, by which calls may still be on their way.
 	Mark   string
@@ -64,8 +64,8 @@ func (s *State) checkLogin(l *Login) Result {
 		return invalid("username", "whom to register and to authenticate as")
 	case l.Expires != 0 && (l.Expires < minExpires || l.Expires > maxExpires):
 		return invalid("expires", "%s: %s to %s are possible", l.Expires, minExpires, maxExpires)
-	case l.Line != "" && s.addresses.get(l.Line) == nil:
-		return invalid("line", "%q is no service address", l.Line)
+	case l.ServiceAddr != "" && s.addresses.get(l.ServiceAddr) == nil:
+		return invalid("service_address", "%q is no service address", l.ServiceAddr)
 	case l.Ingress != "" && s.mappings.get(l.Ingress) == nil:
 		return invalid("ingress", "mapping gateway %q is not there", l.Ingress)
 	}
@@ -100,8 +100,8 @@ func (s *State) registered(cmd *Command, b *Registered) Result {
 	if g == nil {
 		return refuse(NotFound, fmt.Sprintf("routing gateway %q is not there", b.Gateway))
 	}
-	if a, ok := s.Registrant(g); !ok || a.IP != b.Line || a.Owner != cmd.Origin.Node {
-		return refuse(Conflict, fmt.Sprintf("%s does not register with gateway %q", b.Line, b.Gateway))
+	if a, ok := s.Registrant(g); !ok || a.IP != b.ServiceAddr || a.Owner != cmd.Origin.Node {
+		return refuse(Conflict, fmt.Sprintf("%s does not register with gateway %q", b.ServiceAddr, b.Gateway))
 	}
 	r := &g.Registration
 	if b.Mark != "" {
@@ -109,7 +109,7 @@ func (s *State) registered(cmd *Command, b *Registered) Result {
 		s.event(Event{Kind: EventConfig, ID: b.Gateway})
 		return Result{}
 	}
-	r.Status, r.Reason, r.Line, r.Node, r.Since = b.Status, b.Reason, b.Line, cmd.Origin.Node, s.eventTime(cmd, 0)
+	r.Status, r.Reason, r.ServiceAddr, r.Node, r.Since = b.Status, b.Reason, b.ServiceAddr, cmd.Origin.Node, s.eventTime(cmd, 0)
 	return Result{}
 }
 
@@ -121,8 +121,8 @@ func (s *State) Registrant(g *RoutingGateway) (Address, bool) {
 	if !g.Login.Register || g.Disabled {
 		return Address{}, false
 	}
-	if g.Login.Line != "" {
-		return one(s.addresses, g.Login.Line)
+	if g.Login.ServiceAddr != "" {
+		return one(s.addresses, g.Login.ServiceAddr)
 	}
 	var best *Address
 	var highest uint64

@@ -6,7 +6,7 @@ const (
 	MoveBind     = "bind"     // every node can bind it, such as 127/8: the default
 	MoveNetlink  = "netlink"  // the node adds it to its interface and announces it
 	MoveHook     = "hook"     // a program of the operator's does
-	MoveReinvite = "reinvite" // it cannot move: its calls are invited anew from the heir's own address
+	MoveReinvite = "reinvite" // it cannot move: its calls are invited anew from the failover target's own address
 )
 
 // ServiceAddress is an address of a node's configuration.
@@ -17,7 +17,7 @@ type ServiceAddress struct {
 }
 
 // Address is a service address in the cluster: its name is its IP, and calls
-// refer to it by that ([Call] Line). Whoever owns it serves the calls on it.
+// refer to it by that ([Call] ServiceAddr). Whoever owns it serves the calls on it.
 type Address struct {
 	IP          string
 	Public      string
@@ -47,10 +47,10 @@ type Member struct {
 	DrainReason string
 }
 
-// Pledge says that a member's process has not answered a silent incarnation for
+// FencingVote says that a member's process has not answered a silent incarnation for
 // so long that its lease has ended, and never will answer it again. It counts
 // while that process is the one that is up.
-type Pledge struct {
+type FencingVote struct {
 	Node        NodeID
 	Incarnation uint64
 }
@@ -60,14 +60,14 @@ type Pledge struct {
 // final answer to the INVITE, and commits nothing.
 type Orphan struct {
 	// Call is the record as the call ended, without offer, media, attempts and
-	// history; it never changes. Owner, Incarnation and Epoch are those of the heir.
-	Call   *Call
-	Ended  Time // in the log
-	By     Party
-	Reason EndReason
-	Status uint16 // final status of an unanswered call
-	Q850   uint8
-	Told   Legs // that know already
+	// history; it never changes. Owner, Incarnation and Epoch are those of the failover target.
+	Call     *Call
+	Ended    Time // in the log
+	By       Party
+	Reason   EndReason
+	Status   uint16 // final status of an unanswered call
+	Q850     uint8
+	Notified Legs // that know already
 }
 
 // Legs is a set of the legs of a call.

@@ -35,10 +35,10 @@ type modelCall struct {
 	account  string
 	prefix   string
 	rate     billing.Rate
-	held     billing.Amount
+	reserved billing.Amount
 	prepaid  []fsm.Prepaid
 	answered fsm.Time
-	slice    uint32
+	quota    uint32
 	last     bool
 }
 
@@ -49,10 +49,10 @@ var modelRates = map[string]billing.Rate{
 	"52": {Price: 1_000_000_000, First: 30, Next: 30, Minimum: 45, Free: 5},
 }
 
-func (m *model) held(account string) (sum billing.Amount, live int) {
+func (m *model) reserved(account string) (sum billing.Amount, live int) {
 	for _, c := range m.calls {
 		if c.account == account {
-			sum += c.held
+			sum += c.reserved
 			live++
 		}
 	}
@@ -87,8 +87,8 @@ func TestModel(t *testing.T) {
 			},
 			"topup": func(t *rapid.T) {
 				a, sum := m.anAccount(t), billing.Amount(rapid.Int64Range(-3_000_000, 5_000_000).Draw(t, "amount"))
-				held, _ := m.held(a)
-				ok := sum != 0 && m.funds[a]-held+sum >= 0 || sum > 0
+				reserved, _ := m.reserved(a)
+				ok := sum != 0 && m.funds[a]-reserved+sum >= 0 || sum > 0
 				if r := m.do(t, &fsm.TopUp{Account: a, Amount: sum}); (r.Code == fsm.OK) != ok {
 					t.Fatalf("top-up of %s: %s %s", sum, r.Code, r.Detail)
 				} else if ok {
@@ -163,8 +163,8 @@ func (m *model) start(t *rapid.T, name string) {
 	a := m.anAccount(t)
 	prefix := rapid.SampledFrom([]string{"44", "49", "51", "52", "7"}).Draw(t, "prefix")
 	rate, rated := modelRates[prefix]
-	held, live := m.held(a)
-	free := m.funds[a] - held
+	reserved, live := m.reserved(a)
+	free := m.funds[a] - reserved
 	want := fsm.OK
 	switch {
 	case m.maxCalls[a] > 0 && live >= m.maxCalls[a]:
@@ -180,7 +180,7 @@ func (m *model) start(t *rapid.T, name string) {
 		t.Fatalf("start at %s available and %d live: %s %s, want %s", free, live, r.Code, r.Detail, want)
 	}
 	if r.Code == fsm.OK {
-		m.calls[name] = &modelCall{account: a, prefix: prefix, rate: rate, slice: 1, last: r.Grant.Last}
+		m.calls[name] = &modelCall{account: a, prefix: prefix, rate: rate, quota: 1, last: r.Grant.Last}
 		m.granted(t, name, r.Grant)
 	}
 }
@@ -189,13 +189,13 @@ func (m *model) start(t *rapid.T, name string) {
 func (m *model) buy(t *rapid.T) {
 	a := m.anAccount(t)
 	id := rapid.SampledFrom([]string{"any", "44"}).Draw(t, "package")
-	held, _ := m.held(a)
+	reserved, _ := m.reserved(a)
 	r := m.do(t, &fsm.BuyPackage{Account: a, Package: id})
 	switch {
 	case r.Code == fsm.Full:
-	case id == "any" && m.funds[a]-held < 200_000:
+	case id == "any" && m.funds[a]-reserved < 200_000:
 		if r.Code != fsm.Conflict {
-			t.Fatalf("bought with %s available: %s", m.funds[a]-held, r.Code)
+			t.Fatalf("bought with %s available: %s", m.funds[a]-reserved, r.Code)
 		}
 	case r.Code != fsm.OK:
 		t.Fatalf("buy: %s %s", r.Code, r.Detail)
@@ -212,13 +212,13 @@ func (m *model) buy(t *rapid.T) {
 func (m *model) seconds(account, number string) (sum time.Duration) {
 	for id, p := range m.bought {
 		if p.account == account && strings.HasPrefix(number, p.prefix) {
-			sum += p.left - m.heldOf(id)
+			sum += p.left - m.reservedOf(id)
 		}
 	}
 	return sum
 }
 
-func (m *model) heldOf(purchase uint64) (sum time.Duration) {
+func (m *model) reservedOf(purchase uint64) (sum time.Duration) {
 	for _, c := range m.calls {
 		for _, p := range c.prepaid {
 			if p.Purchase == purchase {
@@ -242,14 +242,14 @@ func (m *model) granted(t *rapid.T, name string, g fsm.Grant) {
 	c := m.calls[name]
 	live, _ := m.state.Call(call(name))
 	before, after := total(c.prepaid), total(live.Prepaid)
-	if after < before || after > before+m.seconds(c.account, c.prefix) || after > g.For || c.held > 0 && after != before {
+	if after < before || after > before+m.seconds(c.account, c.prefix) || after > g.For || c.reserved > 0 && after != before {
 		t.Fatalf("call for %s with %s of packages and %s of money: now %s of packages, %s were left",
-			g.For, before, c.held, after, m.seconds(c.account, c.prefix))
+			g.For, before, c.reserved, after, m.seconds(c.account, c.prefix))
 	}
 	if c.rate.Price == 0 && after > 0 {
 		t.Fatal("a call that costs nothing takes of a package")
 	}
-	c.prepaid, c.held = live.Prepaid, c.rate.Cost(g.For-after)
+	c.prepaid, c.reserved = live.Prepaid, c.rate.Cost(g.For-after)
 }
 
 func (m *model) answer(t *rapid.T) {
@@ -262,21 +262,21 @@ func (m *model) answer(t *rapid.T) {
 
 func (m *model) extend(t *rapid.T) {
 	n, c := m.aCall(t, true)
-	held, _ := m.held(c.account)
-	free := m.funds[c.account] - held
-	r := m.do(t, &fsm.ExtendCall{Call: call(n), Epoch: 1, Slice: c.slice + 1})
+	reserved, _ := m.reserved(c.account)
+	free := m.funds[c.account] - reserved
+	r := m.do(t, &fsm.ExtendCall{Call: call(n), Epoch: 1, QuotaSeq: c.quota + 1})
 	switch r.Code {
 	case fsm.OK:
-		c.slice++
-		before := c.held
+		c.quota++
+		before := c.reserved
 		m.granted(t, n, r.Grant)
-		if c.held < before || c.held-before > free {
-			t.Fatalf("hold of %s raised to %s with %s available", before, c.held, free)
+		if c.reserved < before || c.reserved-before > free {
+			t.Fatalf("hold of %s raised to %s with %s available", before, c.reserved, free)
 		}
 	case fsm.NoFunds:
 		prepaid := total(c.prepaid)
-		if next := c.rate.Cost(c.rate.Through(r.Grant.For - prepaid + time.Second)); next-c.held <= free {
-			t.Fatalf("refused at %s although %s are available for %s", r.Grant.For, free, next-c.held)
+		if next := c.rate.Cost(c.rate.Through(r.Grant.For - prepaid + time.Second)); next-c.reserved <= free {
+			t.Fatalf("refused at %s although %s are available for %s", r.Grant.For, free, next-c.reserved)
 		}
 		if left := m.seconds(c.account, c.prefix); r.Grant.For == prepaid && left > 0 {
 			t.Fatalf("refused at %s although %s of packages are left", prepaid, left)
@@ -300,7 +300,7 @@ func (m *model) end(t *rapid.T) {
 			m.bought[p.Purchase].left -= take
 			talk -= take
 		}
-		fee = min(c.rate.Cost(talk), c.held)
+		fee = min(c.rate.Cost(talk), c.reserved)
 	}
 	if r.Code != fsm.OK || r.Fee != fee {
 		t.Fatalf("end: %s %s, fee %s, want %s", r.Code, r.Detail, r.Fee, fee)
@@ -312,16 +312,16 @@ func (m *model) end(t *rapid.T) {
 func (m *model) compare(t *rapid.T) {
 	for id, funds := range m.funds {
 		a, _ := m.state.Account(id)
-		held, live := m.held(id)
-		if a.Balance.Funds != funds || a.Balance.Held != held || int(a.Live) != live {
-			t.Fatalf("account %s: %s, held %s, %d live; want %s, %s, %d", id, a.Balance.Funds, a.Balance.Held, a.Live, funds, held, live)
+		reserved, live := m.reserved(id)
+		if a.Balance.Funds != funds || a.Balance.Reserved != reserved || int(a.Live) != live {
+			t.Fatalf("account %s: %s, reserved %s, %d live; want %s, %s, %d", id, a.Balance.Funds, a.Balance.Reserved, a.Live, funds, reserved, live)
 		}
-		if funds-held < 0 {
-			t.Fatalf("account %s: %s held of %s", id, held, funds)
+		if funds-reserved < 0 {
+			t.Fatalf("account %s: %s reserved of %s", id, reserved, funds)
 		}
 		for _, p := range m.state.Purchases(id) {
-			if left, held := billing.SecondsOf(p.Balance.Funds), billing.SecondsOf(p.Balance.Held); left != m.bought[p.ID].left || held != m.heldOf(p.ID) {
-				t.Fatalf("purchase %d: %s left, %s held; want %s, %s", p.ID, left, held, m.bought[p.ID].left, m.heldOf(p.ID))
+			if left, reserved := billing.SecondsOf(p.Balance.Funds), billing.SecondsOf(p.Balance.Reserved); left != m.bought[p.ID].left || reserved != m.reservedOf(p.ID) {
+				t.Fatalf("purchase %d: %s left, %s reserved; want %s, %s", p.ID, left, reserved, m.bought[p.ID].left, m.reservedOf(p.ID))
 			}
 		}
 	}

@@ -26,7 +26,7 @@ func (r EndReason) String() string {
 		EndInternal: "internal", EndUnknownSource: "unknown-source", EndLocked: "locked", EndExpired: "expired",
 		EndWrongAddress: "wrong-address", EndForbidden: "forbidden", EndBlocked: "blocked",
 		EndBadNumber: "bad-number", EndNoMoney: "no-money", EndNoRate: "no-rate", EndNoRoute: "no-route",
-		EndOverLimit: "over-limit", EndCPS: "cps", EndHeldTooLong: "held-too-long", EndVoided: "voided",
+		EndOverLimit: "over-limit", EndCPS: "cps", EndCommitTimeout: "commit-timeout", EndVoided: "voided",
 		EndMalformed: "malformed", EndOverload: "overload", EndOffline: "offline", EndRestored: "restored",
 		EndUnacknowledged: "unacknowledged",
 	}

@@ -6,24 +6,24 @@ import (
 	"time"
 )
 
-// OrphanLife is how long the legs of an ended call may still have to be told: as
+// OrphanLifetime is how long the legs of an ended call may still have to be told: as
 // long as a peer repeats its BYE (RFC 3261 section 17.1.2.2, Timer F), and less
-// than the life of a tombstone.
-const OrphanLife = 32 * time.Second
+// than the incarnation of a tombstone.
+const OrphanLifetime = 32 * time.Second
 
 // legacy returns what telling the legs of a call takes that ends, or nil when
 // they know. The call's record comes when it is over.
 func (c *Call) legacy(b *EndCall, e *ending, at Time) *Orphan {
-	o := Orphan{Ended: at, By: e.by, Reason: e.reason, Status: e.status, Q850: e.q850, Told: b.Told & bothLegs}
+	o := Orphan{Ended: at, By: e.by, Reason: e.reason, Status: e.status, Q850: e.q850, Notified: b.Notified & bothLegs}
 	if b.How == EndFact && c.Answered != 0 { // who sent the BYE
 		switch b.By {
 		case ByCaller:
-			o.Told |= LegA
+			o.Notified |= LegA
 		case ByCallee:
-			o.Told |= LegB
+			o.Notified |= LegB
 		}
 	}
-	if o.Told == bothLegs || b.How == EndVoid {
+	if o.Notified == bothLegs || b.How == EndVoid {
 		return nil
 	}
 	return &o
@@ -43,18 +43,18 @@ func (s *State) forgetOrphan(due dueKey[CallID]) {
 
 // expireOrphans forgets the orphans whose legs know, or have given up.
 func (s *State) expireOrphans() {
-	upTo := s.now.Add(-OrphanLife)
+	upTo := s.now.Add(-OrphanLifetime)
 	for n := 0; n < expiriesPerEntry && s.ix.orphans.len() > 0 && s.ix.orphans.top().at <= upTo; n++ {
 		s.forgetOrphan(s.ix.orphans.pop())
 	}
 }
 
-// inheritOrphans gives to an heir the calls that ended a moment before their owner
+// inheritOrphans gives to a failover target the calls that ended a moment before their owner
 // died, or handed their service address over: it may repeat no BYE then. An empty
 // line stands for all addresses.
-func (s *State) inheritOrphans(from NodeID, to *Member, line string) {
+func (s *State) inheritOrphans(from NodeID, to *Member, service string) {
 	for id, t := range s.endedLately() {
-		if t.Last.Call.Owner != from || line != "" && t.Last.Call.Line != line {
+		if t.Last.Call.Owner != from || service != "" && t.Last.Call.ServiceAddr != service {
 			continue
 		}
 		o, c := *t.Last, *t.Last.Call
@@ -66,10 +66,10 @@ func (s *State) inheritOrphans(from NodeID, to *Member, line string) {
 	}
 }
 
-// endedLately returns the calls that ended within OrphanLife and may have legs to
+// endedLately returns the calls that ended within OrphanLifetime and may have legs to
 // be told, in no order.
 func (s *State) endedLately() iter.Seq2[CallID, *tombstone] {
-	since := s.head.At.Add(-OrphanLife)
+	since := s.head.At.Add(-OrphanLifetime)
 	return func(yield func(CallID, *tombstone) bool) {
 		for _, due := range slices.Backward(s.ix.orphans.waiting()) {
 			if due.at <= since || !yield(due.key, s.ended.get(due.key)) {

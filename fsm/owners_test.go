@@ -46,11 +46,11 @@ func TestOwners(t *testing.T) {
 			"down":  func(t *rapid.T) { o.run(fmt.Sprintf("down %s exited node=%s", node(t), node(t))) },
 			"drain": func(t *rapid.T) { o.run(fmt.Sprintf("drain %s node=%s", node(t), node(t))) },
 			"hand over": func(t *rapid.T) {
-				o.run(fmt.Sprintf("handover 10.0.0.%d to=%s node=%s", rapid.IntRange(1, 3).Draw(t, "line"), node(t), node(t)))
+				o.run(fmt.Sprintf("handover 10.0.0.%d to=%s node=%s", rapid.IntRange(1, 3).Draw(t, "service"), node(t), node(t)))
 			},
 			"start": func(t *rapid.T) {
 				o.calls++
-				o.run(fmt.Sprintf("start c%d line=10.0.0.%d node=%s", o.calls, rapid.IntRange(1, 3).Draw(t, "line"), node(t)))
+				o.run(fmt.Sprintf("start c%d service=10.0.0.%d node=%s", o.calls, rapid.IntRange(1, 3).Draw(t, "service"), node(t)))
 			},
 			"end": func(t *rapid.T) {
 				if o.calls > 0 {
@@ -79,8 +79,8 @@ func (o *owners) check(t *rapid.T) {
 		name := callName(c.ID)
 		o.owned(t, "call "+name, c.Owner, c.Incarnation, anyone)
 		o.grown(t, fmt.Sprintf("%s#%s#%d", name, c.Owner, c.Incarnation), name, c.Epoch)
-		if a, known := serving[c.Line]; known && (a.Owner != c.Owner || a.Incarnation != c.Incarnation) {
-			t.Fatalf("call %s on %s is %s#%d's, its address %s#%d's", name, c.Line, c.Owner, c.Incarnation, a.Owner, a.Incarnation)
+		if a, known := serving[c.ServiceAddr]; known && (a.Owner != c.Owner || a.Incarnation != c.Incarnation) {
+			t.Fatalf("call %s on %s is %s#%d's, its address %s#%d's", name, c.ServiceAddr, c.Owner, c.Incarnation, a.Owner, a.Incarnation)
 		}
 	}
 	for _, n := range ownerNodes {

@@ -248,7 +248,7 @@ func (s *State) lapse(p *Purchase) bool {
 	return left > 0 || p.empty()
 }
 
-func (p *Purchase) empty() bool { return p.Balance.Funds == 0 && p.Balance.Held == 0 }
+func (p *Purchase) empty() bool { return p.Balance.Funds == 0 && p.Balance.Reserved == 0 }
 
 // lapsePurchase is what becomes of a purchase when its time is over.
 func (s *State) lapsePurchase(due dueKey[purchaseKey]) bool {
@@ -261,7 +261,7 @@ func (s *State) lapsePurchase(due dueKey[purchaseKey]) bool {
 func (s *State) dropUsed(account string) {
 	for _, id := range slices.Clone(s.ix.purchases[account]) {
 		k := purchaseKey{account, id}
-		if p := s.purchases.get(k); p.empty() && s.now.Sub(p.Used) > tombstoneLife {
+		if p := s.purchases.get(k); p.empty() && s.now.Sub(p.Used) > tombstoneLifetime {
 			s.dropPurchase(k)
 		}
 	}

@@ -46,8 +46,8 @@ func billingParameters() []Parameter {
 		},
 		Parameter{
 			Name: "SERVER_BILLING_HOLD_TIME_PRECISION", Kind: ParameterTime, Unit: "ms", Max: 999, Default: "50", Vendor: "50",
-			About: "fraction of a second from which the hold time is rounded up",
-			field: func(p *Params) any { return &p.HoldPrecision },
+			About: "fraction of a second from which the talk time is rounded up",
+			field: func(p *Params) any { return &p.DurationThreshold },
 		},
 		Parameter{
 			Name: "SERVER_BILLING_FREE_TIME", Kind: ParameterTime, Unit: "s", Max: 3600, Default: "0", Vendor: "0",
@@ -56,7 +56,7 @@ func billingParameters() []Parameter {
 		Parameter{
 			Name: "SERVER_BILLING_PREVENT_OVERDRAFT_ADVANCE_TIME", Kind: ParameterTime, Unit: "min", Min: 1, Max: 15,
 			Optional: true, Default: None,
-			About: "talk time that a call has to be able to pay for before it starts; None: one slice",
+			About: "talk time that a call has to be able to pay for before it starts; None: one quota",
 			field: func(p *Params) any { return &p.Advance },
 		},
 		onOff("SERVER_BILLING_GATEWAY_ROUTE_PREFIX", "0", "0",
@@ -142,9 +142,9 @@ func callParameters() []Parameter {
 			About: "silence of RTP after which a call is reported", field: func(p *Params) any { return &p.RTPAlarm },
 		},
 		Parameter{
-			Name: "CALL_LIFE_CHECK", Kind: ParameterTime, Unit: "s", Min: 15, Max: day, Optional: true, Default: "60",
+			Name: "CALL_LIVENESS_CHECK", Kind: ParameterTime, Unit: "s", Min: 15, Max: day, Optional: true, Default: "60",
 			About: "silence of a side (RTP, RTCP and SIP) after which it is asked whether it is there; three questions without an answer end the call",
-			field: func(p *Params) any { return &p.LifeCheck },
+			field: func(p *Params) any { return &p.LivenessCheck },
 		},
 	)
 }
@@ -161,7 +161,7 @@ func clusterParameters() []Parameter {
 	return group("cluster",
 		onOff("REAPER_DRY_RUN", "0", "",
 			"calls of which nothing shows that they are still there are counted and reported, not ended",
-			func(p *Params) any { return &p.SpareDead }),
+			func(p *Params) any { return &p.ReaperDryRun }),
 		Parameter{
 			Name: "SNAPSHOT_ENTRIES", Kind: ParameterCount, Unit: "entries", Min: 1000, Max: 10_000_000, Default: "50000",
 			About: "log entries after which a snapshot is taken", field: func(p *Params) any { return &p.SnapshotEntries },

@@ -109,7 +109,7 @@ func securityParameters() []Parameter {
 		},
 		Parameter{
 			Name: "SS_REG_FAIL_BLACKLIST_TIME", Kind: ParameterTime, Unit: "s", Min: 1, Max: 365 * day, Default: "3600", Vendor: "3600",
-			About: "how long such an address stays blocked", field: func(p *Params) any { return &p.AuthBlock },
+			About: "how long such an address stays blocked", field: func(p *Params) any { return &p.AuthBan },
 		},
 		Parameter{
 			Name: "SS_CALLAUTH_INVALID_COUNT", Kind: ParameterCount, Unit: "calls", Min: 1, Max: 1000, Optional: true,

@@ -70,7 +70,7 @@ func TestDecidedDefaults(t *testing.T) {
 
 func TestDefaultParams(t *testing.T) {
 	p := fsm.DefaultParams()
-	if p.SessionExpires != 30*time.Minute || p.LoginLock != 30*time.Minute || p.HoldPrecision != 50*time.Millisecond ||
+	if p.SessionExpires != 30*time.Minute || p.LoginLock != 30*time.Minute || p.DurationThreshold != 50*time.Millisecond ||
 		p.MaliciousLimit != 0 || p.SwitchLimit != math.MaxUint32 || !p.RecordIllegal || p.CheckAccessIP || p.RTPTimeout != 0 {
 		t.Errorf("%+v", p)
 	}

@@ -11,21 +11,21 @@ import (
 // and then replaced whole. What is None is zero, unless said otherwise. The
 // fields are described by the [Registry], under the names in the comments.
 type Params struct {
-	RecordIllegal   bool // SERVER_BILLING_RECORD_ILLEGAL_CALL
-	RecordZero      bool // SERVER_BILLING_RECORD_ZERO_HOLD_TIME
-	RecordHangUp    bool // SERVER_BILLING_RECORD_SERVER_HANG_UP
-	SpareDead       bool // REAPER_DRY_RUN
-	FeePrecision    uint32
-	FeeRounding     billing.RoundingMode
-	HoldPrecision   time.Duration // SERVER_BILLING_HOLD_TIME_PRECISION
-	FreeTime        time.Duration // SERVER_BILLING_FREE_TIME
-	Advance         time.Duration // SERVER_BILLING_PREVENT_OVERDRAFT_ADVANCE_TIME
-	VerifyClearing  bool          // SERVER_VERIFY_CLEARING_CUSTOMER
-	VerifyCallee    bool          // SERVER_PHONE_AS_CALLEE_MONEY_VERIFY
-	StripTechPrefix bool          // SERVER_BILLING_GATEWAY_ROUTE_PREFIX
-	LowBalance      billing.Amount
-	Zone            Zone
-	CDRDays         uint32
+	RecordIllegal     bool // SERVER_BILLING_RECORD_ILLEGAL_CALL
+	RecordZero        bool // SERVER_BILLING_RECORD_ZERO_HOLD_TIME
+	RecordHangUp      bool // SERVER_BILLING_RECORD_SERVER_HANG_UP
+	ReaperDryRun      bool // REAPER_DRY_RUN
+	FeePrecision      uint32
+	FeeRounding       billing.RoundingMode
+	DurationThreshold time.Duration // SERVER_BILLING_HOLD_TIME_PRECISION
+	FreeTime          time.Duration // SERVER_BILLING_FREE_TIME
+	Advance           time.Duration // SERVER_BILLING_PREVENT_OVERDRAFT_ADVANCE_TIME
+	VerifyClearing    bool          // SERVER_VERIFY_CLEARING_CUSTOMER
+	VerifyCallee      bool          // SERVER_PHONE_AS_CALLEE_MONEY_VERIFY
+	StripTechPrefix   bool          // SERVER_BILLING_GATEWAY_ROUTE_PREFIX
+	LowBalance        billing.Amount
+	Zone              Zone
+	CDRDays           uint32
 
 	MaxCallTime       time.Duration // CALL_MAX_DURATION
 	LimitAccounts     bool          // SS_ENABLE_CALL_LIMIT
@@ -42,7 +42,7 @@ type Params struct {
 	RoutePorted       bool // CALL_ROUTING_NUMBER
 	RTPTimeout        time.Duration
 	RTPAlarm          time.Duration
-	LifeCheck         time.Duration // CALL_LIFE_CHECK
+	LivenessCheck     time.Duration // CALL_LIVENESS_CHECK
 
 	SessionExpires  time.Duration // SS_SIP_SESSION_TTL
 	MinSE           time.Duration // SIP_SESSION_MIN_SE
@@ -62,7 +62,7 @@ type Params struct {
 	AuthTries       uint32        // SS_AUTHENTICATION_MAX_RETRY
 	AuthSuspend     time.Duration // SS_AUTHENTICATION_FAILED_SUSPEND
 	AuthFailures    uint32        // SS_REG_FAIL_BLACKLIST_COUNT
-	AuthBlock       time.Duration // SS_REG_FAIL_BLACKLIST_TIME
+	AuthBan         time.Duration // SS_REG_FAIL_BLACKLIST_TIME
 
 	CheckAccessIP    bool // SS_ACCESS_IP_CHECK
 	MaliciousLimit   uint32
@@ -82,10 +82,10 @@ type Params struct {
 	TrailingLogs    uint32
 }
 
-// Rounding returns how fees and hold times are rounded, where a rate table does
+// Rounding returns how fees and talk times are rounded, where a rate table does
 // not say otherwise.
 func (p *Params) Rounding() billing.Rounding {
-	r, err := billing.NewRounding(p.HoldPrecision.Milliseconds(), int64(p.FeePrecision), p.FeeRounding)
+	r, err := billing.NewRounding(p.DurationThreshold.Milliseconds(), int64(p.FeePrecision), p.FeeRounding)
 	if err != nil {
 		panic("fsm: parameters: " + err.Error()) // Parse keeps out what NewRounding refuses
 	}

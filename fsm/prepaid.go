@@ -7,7 +7,7 @@ import (
 	"tandem/fsm/number"
 )
 
-// means are what an account can pay the next slice of a call with.
+// means are what an account can pay the next quota of a call with.
 type means struct {
 	seconds billing.Amount // of its packages, for that callee
 	money   billing.Amount
@@ -48,55 +48,55 @@ func (s *State) usable(account, callee string) func(yield func(*Purchase) bool) 
 	}
 }
 
-// follow returns the slice that follows, as next does, of everything that the
+// follow returns the quota that follows, as next does, of everything that the
 // account has: of prepaid seconds as long as there are any, then of money. Once a
 // call holds money its prepaid seconds stay what they are, so that the order in
 // which it takes them is that of its grants (RULES.md, rule 3). A call
 // that costs nothing takes none.
-func (sl slice) follow(r billing.Rate, m means, most time.Duration) (slice, bool) {
-	n := sl
-	if sl.granted == sl.prepaid && m.seconds > 0 && r.Cost(billing.Unlimited) > 0 {
+func (q quota) follow(r billing.Rate, m means, most time.Duration) (quota, bool) {
+	n := q
+	if q.granted == q.prepaid && m.seconds > 0 && r.Cost(billing.Unlimited) > 0 {
 		unit := r.Prepaid()
-		now := slice{granted: sl.prepaid, hold: unit.Cost(sl.prepaid)}
+		now := quota{granted: q.prepaid, reserved: unit.Cost(q.prepaid)}
 		if p, ok := now.next(unit, m.seconds, true, m.others, most); ok {
-			n = slice{granted: p.granted, prepaid: p.granted, last: p.granted >= most}
-			if n.last || n.granted >= sl.granted+shortestSlice {
+			n = quota{granted: p.granted, prepaid: p.granted, last: p.granted >= most}
+			if n.last || n.granted >= q.granted+shortestQuota {
 				return n, true
 			}
 		}
 	}
-	now := slice{granted: n.granted - n.prepaid, hold: n.hold}
+	now := quota{granted: n.granted - n.prepaid, reserved: n.reserved}
 	paid, ok := now.next(r.Since(n.prepaid), m.money, m.limited, m.others, most-n.prepaid)
 	if !ok {
 		n.last = true
-		return n, n.granted > sl.granted
+		return n, n.granted > q.granted
 	}
-	return slice{granted: n.prepaid + paid.granted, prepaid: n.prepaid, hold: paid.hold, last: paid.last}, true
+	return quota{granted: n.prepaid + paid.granted, prepaid: n.prepaid, reserved: paid.reserved, last: paid.last}, true
 }
 
-// holdPrepaid holds for a call the seconds that it has not yet of those that its
-// slice says.
-func (s *State) holdPrepaid(c *Call, slice time.Duration) {
-	wanted := slice - c.prepaid()
+// reservePrepaid holds for a call the seconds that it has not yet of those that its
+// quota says.
+func (s *State) reservePrepaid(c *Call, quota time.Duration) {
+	wanted := quota - c.prepaid()
 	if wanted <= 0 {
 		return
 	}
-	held := append([]Prepaid(nil), c.Prepaid...)
+	reserved := append([]Prepaid(nil), c.Prepaid...)
 	for p := range s.usable(c.Account, c.Callee) {
 		part := min(wanted, billing.SecondsOf(p.Balance.Available()))
 		if part <= 0 {
 			continue
 		}
 		s.reserve(s.purchases.edit(purchaseKey{p.Account, p.ID}), part)
-		held = addPrepaid(held, Prepaid{Package: p.Package, Purchase: p.ID, Time: part})
+		reserved = addPrepaid(reserved, Prepaid{Package: p.Package, Purchase: p.ID, Time: part})
 		if wanted -= part; wanted == 0 {
 			break
 		}
 	}
 	if wanted > 0 {
-		panic("fsm: a slice has more prepaid seconds than there are")
+		panic("fsm: a quota has more prepaid seconds than there are")
 	}
-	c.Prepaid = held
+	c.Prepaid = reserved
 }
 
 // addPrepaid adds to the part of its purchase, or behind the others.
@@ -116,14 +116,14 @@ func (s *State) reserve(p *Purchase, d time.Duration) {
 	var err error
 	a := billing.AmountOf(d)
 	if d > 0 {
-		p.Balance, err = p.Balance.Hold(a)
+		p.Balance, err = p.Balance.Reserve(a)
 	} else {
 		p.Balance, err = p.Balance.Release(-a)
 	}
 	if err != nil {
 		panic("fsm: prepaid seconds: " + err.Error())
 	}
-	s.ix.sums.of(PackageUnit(p.Package)).Held += a
+	s.ix.sums.of(PackageUnit(p.Package)).Reserved += a
 }
 
 // prepaid returns how many of its seconds a call has paid ahead.
@@ -153,7 +153,7 @@ func (s *State) settlePrepaid(c *Call, talked time.Duration, r *CDR) {
 			used := p.seconds(TransferUse, billing.AmountOf(take))
 			used.Credit, used.Call, used.CDR = houseUsed, c.ID, r.Seq
 			if _, err := s.transfer(used, &p.Balance, s.house(houseUsed, used.Currency)); err != nil {
-				panic("fsm: what was held can be taken: " + err.Error())
+				panic("fsm: what was reserved can be taken: " + err.Error())
 			}
 			p.Used = s.now
 			r.Prepaid = append(r.Prepaid, Prepaid{Package: part.Package, Purchase: part.Purchase, Time: take})

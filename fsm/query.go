@@ -226,13 +226,13 @@ func (s *State) OwnedCalls(n NodeID, incarnation uint64) []CallID {
 	return slices.DeleteFunc(s.ix.owned.of(n), func(id CallID) bool { return s.calls.get(id).Incarnation != incarnation })
 }
 
-// Grant returns what the owner of a live call may do with its present hold.
+// Grant returns what the owner of a live call may do with its present reservation.
 func (s *State) Grant(id CallID) (Grant, bool) {
 	c := s.calls.get(id)
 	if c == nil {
 		return Grant{}, false
 	}
-	return c.grant(min(c.Granted, longestSlice)), true
+	return c.grant(min(c.Granted, longestQuota)), true
 }
 
 // Ended returns the CDR's sequence of a call that ended a short while ago.
@@ -249,42 +249,42 @@ func (s *State) Ingress(from Addr, callee string) (MappingGateway, bool) {
 
 // Blocked returns the entry of the dynamic blacklist that would refuse a call
 // of an account, for early refusal.
-func (s *State) Blocked(account, caller, callee string, at Time) (Block, bool) {
+func (s *State) Blocked(account, caller, callee string, at Time) (BlacklistEntry, bool) {
 	if s.listed(listWhite, caller) || s.listed(listWhite, callee) || s.listed(listEmergency, callee) {
-		return Block{}, false
+		return BlacklistEntry{}, false
 	}
 	for _, k := range []struct {
-		list   BlockList
+		list   BlacklistKind
 		number string
 	}{{Malicious, caller}, {Concurrent, caller}, {NoAnswer, callee}} {
 		if found, ok := s.block(k.list, "", account, k.number); ok {
-			b := s.blocks.get(found)
+			b := s.blacklist.get(found)
 			return *b, b.Until == 0 || at < b.Until
 		}
 	}
-	return Block{}, false
+	return BlacklistEntry{}, false
 }
 
-// BlocksOf returns every entry of a number, in order of list, scope, account.
-func (s *State) BlocksOf(number string) []Block {
-	return s.blocks.page(nil, MaxPage, func(b *Block) bool { return b.Number == number })
+// BlacklistEntriesOf returns every entry of a number, in order of list, scope, account.
+func (s *State) BlacklistEntriesOf(number string) []BlacklistEntry {
+	return s.blacklist.page(nil, MaxPage, func(b *BlacklistEntry) bool { return b.Number == number })
 }
 
-// Blocks returns at most limit entries of a list behind a number, by scope,
+// BlacklistEntries returns at most limit entries of a list behind a number, by scope,
 // account and number; list 0 is all of them.
-func (s *State) Blocks(l BlockList, after *Block, limit int) []Block {
-	keep := func(b *Block) bool { return l == 0 || b.List == l }
+func (s *State) BlacklistEntries(l BlacklistKind, after *BlacklistEntry, limit int) []BlacklistEntry {
+	keep := func(b *BlacklistEntry) bool { return l == 0 || b.List == l }
 	if after == nil {
-		return s.blocks.page(nil, limited(limit), keep)
+		return s.blacklist.page(nil, limited(limit), keep)
 	}
 	k := after.key()
-	return s.blocks.page(&k, limited(limit), keep)
+	return s.blacklist.page(&k, limited(limit), keep)
 }
 
 // Counts says how much there is of each kind of record, for metrics.
 type Counts struct {
 	Accounts, MappingGateways, RoutingGateways, RateTables, RateRows int
-	Calls, Ended, Blocks, Windows, Results, Keys, Members            int
+	Calls, Ended, BlacklistEntries, Windows, Results, Keys, Members  int
 	Phones, Bindings                                                 int
 	CDRs, Transfers                                                  uint64 // sequences of the last ones
 	Evicted                                                          uint64 // windows dropped to keep within bounds, on this replica
@@ -295,7 +295,7 @@ func (s *State) Counts() Counts {
 	return Counts{
 		Accounts: s.accounts.count, MappingGateways: s.mappings.count, RoutingGateways: s.routings.count,
 		RateTables: s.prices.count, RateRows: s.ix.rateRows, Calls: s.calls.count, Ended: s.ended.count,
-		Blocks: s.blocks.count, Windows: s.windows.count, Results: s.results.count, Keys: s.keys.count,
+		BlacklistEntries: s.blacklist.count, Windows: s.windows.count, Results: s.results.count, Keys: s.keys.count,
 		Members: s.members.count, Phones: s.phones.count, Bindings: s.bindings.count, CDRs: s.head.CDRs, Transfers: s.head.Transfers,
 		Evicted: s.ix.watch.malicious.Evicted() + s.ix.watch.noAnswer.Evicted(),
 	}
@@ -320,8 +320,8 @@ type Explanation struct {
 	Rate       billing.Rate
 	Candidates []Candidate
 	Skipped    []Skip // with the reason
-	Hold       billing.Amount
-	Talk       time.Duration // covered by the first slice
+	Reserved   billing.Amount
+	Talk       time.Duration // covered by the first quota
 	Prepaid    time.Duration // the beginning of it, by packages
 	MaxLength  time.Duration
 	Ported     Porting
@@ -335,7 +335,7 @@ func (s *State) Simulate(b StartCall) Explanation {
 		Code: d.code, Refusal: d.code.Refusal(), Detail: d.detail, Caller: d.caller, Callee: d.callee,
 		Emergency: d.flags&FlagEmergency != 0, White: d.flags&FlagWhite != 0,
 		RateTable: d.price.table, RateVer: d.price.version, RatePrefix: d.price.prefix, Area: d.price.area, RatePeriod: d.price.period, Rate: d.price.rate,
-		Candidates: d.routes, Skipped: d.skipped, Hold: d.slice.hold, Talk: d.slice.granted, Prepaid: d.slice.prepaid, MaxLength: d.maxLength,
+		Candidates: d.routes, Skipped: d.skipped, Reserved: d.quota.reserved, Talk: d.quota.granted, Prepaid: d.quota.prepaid, MaxLength: d.maxLength,
 		Ported: d.ported,
 	}
 	if d.ingress != nil {

@@ -45,7 +45,7 @@ func (c Code) Refusal() Refusal {
 	case CalleeBusy:
 		return Refusal{Status: 486, Q850: 17, Reason: EndBusy}
 	case StaleCommand:
-		return Refusal{Status: 504, Q850: 102, Reason: EndHeldTooLong}
+		return Refusal{Status: 504, Q850: 102, Reason: EndCommitTimeout}
 	case Full:
 		return Refusal{Status: 503, Q850: 42, Reason: EndOverload, RetryAfter: true}
 	}

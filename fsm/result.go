@@ -68,13 +68,13 @@ type Result struct {
 }
 
 // Grant is the talk time that an answered call may use: from its answer until
-// Until. Without an answer yet, For is what the hold covers.
+// Until. Without an answer yet, For is what the reservation covers.
 type Grant struct {
-	Slice uint32
-	For   time.Duration // total talk time covered by the hold since the answer
-	Until Time          // answer + For; 0 while unanswered
-	Next  Time          // when ExtendCall is due; 0: never (Last)
-	Last  bool          // takes what was left: no further ExtendCall before an AccountFunded event
+	QuotaSeq uint32
+	For      time.Duration // total talk time covered by the reservation since the answer
+	Until    Time          // answer + For; 0 while unanswered
+	Next     Time          // when ExtendCall is due; 0: never (Last)
+	Last     bool          // takes what was left: no further ExtendCall before an AccountFunded event
 }
 
 // Plan is how to place a call: candidates in order.

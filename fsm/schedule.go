@@ -1,28 +1,28 @@
 package fsm
 
-// agenda is a binary heap: what comes first by order is on top. Keys that are
+// schedule is a binary heap: what comes first by order is on top. Keys that are
 // equal by order must not be told apart by what is done with them, so that an
-// agenda that was rebuilt from records after a restore acts like the old one.
+// schedule that was rebuilt from records after a restore acts like the old one.
 //
 // Entries are never removed from the middle. An entry whose record has changed
 // since is stale; who pops it has to see that, and must count it as nothing.
-type agenda[K, V any] struct {
+type schedule[K, V any] struct {
 	order   func(a, b K) int
-	entries []agendaEntry[K, V]
+	entries []scheduleEntry[K, V]
 }
 
-type agendaEntry[K, V any] struct {
+type scheduleEntry[K, V any] struct {
 	key   K
 	value V
 }
 
-func (a *agenda[K, V]) len() int { return len(a.entries) }
+func (a *schedule[K, V]) len() int { return len(a.entries) }
 
-// top returns the first entry. The agenda must not be empty.
-func (a *agenda[K, V]) top() (K, V) { return a.entries[0].key, a.entries[0].value }
+// top returns the first entry. The schedule must not be empty.
+func (a *schedule[K, V]) top() (K, V) { return a.entries[0].key, a.entries[0].value }
 
-func (a *agenda[K, V]) push(k K, v V) {
-	a.entries = append(a.entries, agendaEntry[K, V]{k, v})
+func (a *schedule[K, V]) push(k K, v V) {
+	a.entries = append(a.entries, scheduleEntry[K, V]{k, v})
 	for i := len(a.entries) - 1; i > 0; {
 		parent := (i - 1) / 2
 		if a.order(a.entries[i].key, a.entries[parent].key) >= 0 {
@@ -33,12 +33,12 @@ func (a *agenda[K, V]) push(k K, v V) {
 	}
 }
 
-// pop removes and returns the first entry. The agenda must not be empty.
-func (a *agenda[K, V]) pop() (K, V) {
+// pop removes and returns the first entry. The schedule must not be empty.
+func (a *schedule[K, V]) pop() (K, V) {
 	first := a.entries[0]
 	last := len(a.entries) - 1
 	a.entries[0] = a.entries[last]
-	a.entries[last] = agendaEntry[K, V]{} // let go of what it points to
+	a.entries[last] = scheduleEntry[K, V]{} // let go of what it points to
 	a.entries = a.entries[:last]
 	for i := 0; ; {
 		child := 2*i + 1

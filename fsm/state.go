@@ -8,24 +8,24 @@ import (
 
 // Bounds of the state. Each refuses with [Full], or lets the oldest go.
 const (
-	maxAccounts      = 2_000_000
-	maxGateways      = 20_000
-	maxRateTables    = 10_000
-	maxRateRows      = 20_000_000 // over all tables and versions, about 2 GB
-	maxLists         = 10_000
-	maxListed        = 5_000_000 // numbers in all lists
-	maxBlocks        = 200_000
-	maxTokens        = 10_000
-	maxLiveCalls     = 200_000 // about 0.5 GB with dialogs and SDP
-	maxResults       = 4_096   // of one node: as many commands may be in flight
-	maxEnded         = 100_000 // tombstones; above it the oldest go early
-	maxOrphans       = 16_384  // ended calls whose legs may have to be told; above it the oldest go early
-	maxKeys          = 10_000  // administrative keys of one token
-	maxPending       = 8       // versions of one rate table that wait for their day
-	maxAbandoned     = 2       // versions of one rate table whose import did not end; above it the oldest go
-	maxRateChanges   = 10_000  // single prices of one version; then a deck is due
-	expiriesPerEntry = 256     // clearing away never delays an entry for long
-	mergesPerEntry   = 512     // records that come back from an overlay
+	maxAccounts         = 2_000_000
+	maxGateways         = 20_000
+	maxRateTables       = 10_000
+	maxRateRows         = 20_000_000 // over all tables and versions, about 2 GB
+	maxLists            = 10_000
+	maxListed           = 5_000_000 // numbers in all lists
+	maxBlacklistEntries = 200_000
+	maxTokens           = 10_000
+	maxLiveCalls        = 200_000 // about 0.5 GB with dialogs and SDP
+	maxResults          = 4_096   // of one node: as many commands may be in flight
+	maxEnded            = 100_000 // tombstones; above it the oldest go early
+	maxOrphans          = 16_384  // ended calls whose legs may have to be told; above it the oldest go early
+	maxKeys             = 10_000  // administrative keys of one token
+	maxPending          = 8       // versions of one rate table that wait for their day
+	maxAbandoned        = 2       // versions of one rate table whose import did not end; above it the oldest go
+	maxRateChanges      = 10_000  // single prices of one version; then a deck is due
+	expiriesPerEntry    = 256     // clearing away never delays an entry for long
+	mergesPerEntry      = 512     // records that come back from an overlay
 )
 
 // Config is what a state machine has to know before its first entry.
@@ -51,7 +51,7 @@ type State struct {
 	versions  *table[versionKey, rateVersion]
 	chunks    *table[chunkKey, rateChunk]
 	lists     *table[string, NumberList]
-	blocks    *table[fraud.Key, Block]
+	blacklist *table[fraud.Key, BlacklistEntry]
 	windows   *table[fraud.Key, fraud.Window]
 	params    *table[string, parameter]
 	tokens    *table[string, Token]
@@ -158,7 +158,7 @@ type tombstone struct {
 	Fee   billing.Amount
 	Final *CDR    // of an answered call, as amended last: a late fact may correct it; never changed
 	Last  *Orphan // what telling its legs takes; nil: they know, or nothing was dialled; never changed
-	Left  bool    // its owner has died since: Last names the heir
+	Left  bool    // its owner has died since: Last names the failover target
 }
 
 // New returns an empty state.
@@ -204,7 +204,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	return out
 }
 
-// endings counts the commands that will write a CDR: they are large, and a slice
+// endings counts the commands that will write a CDR: they are large, and a quota
 // of them that has to grow is copied again and again.
 func endings(commands []Command) (n int) {
 	for i := range commands {

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// keyLife is how long an administrative key is remembered (RULES.md, rule 4).
-	keyLife = 24 * time.Hour
+	// keyLifetime is how long an administrative key is remembered (RULES.md, rule 4).
+	keyLifetime = 24 * time.Hour
 	// longestAge bounds ages: an outbox that was away for longer tells nothing.
 	longestAge = 366 * 24 * time.Hour
 )
@@ -111,7 +111,7 @@ func (s *State) keyed(cmd *Command) Result {
 		return s.body(cmd)
 	}
 	hash := s.hasher.body(cmd)
-	if k := s.keys.get(cmd.Key); k != nil && s.now < k.At.Add(keyLife) {
+	if k := s.keys.get(cmd.Key); k != nil && s.now < k.At.Add(keyLifetime) {
 		if k.Body != hash {
 			return refuse(KeyReused, "the key was used for another request")
 		}
@@ -135,7 +135,7 @@ func (s *State) remember(key string, r adminResult) {
 }
 
 // forgetKey drops an administrative key, unless it was used again since it was
-// due, and its entry in its token's agenda, where it is on top.
+// due, and its entry in its token's schedule, where it is on top.
 func (s *State) forgetKey(due dueKey[string]) {
 	token := tokenOf(due.key)
 	own := s.ix.keysOf[token]
@@ -226,10 +226,10 @@ func (s *State) administer(cmd *Command) Result {
 		return s.deleteGateway(b)
 	case *SetParameter:
 		return s.setParameter(b)
-	case *PutBlock:
-		return s.putBlock(b)
-	case *DeleteBlock:
-		return s.deleteBlock(b)
+	case *PutBlacklistEntry:
+		return s.putBlacklistEntry(b)
+	case *DeleteBlacklistEntry:
+		return s.deleteBlacklistEntry(b)
 	case *PutNumberList:
 		return s.putList(&b.List)
 	case *DeleteNumberList:

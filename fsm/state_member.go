@@ -44,7 +44,7 @@ func (s *State) nodeUp(b *NodeUp) Result {
 	s.members.put(b.Node, n)
 	s.event(Event{Kind: EventMember, Node: b.Node})
 	s.configure(b)
-	s.bequeath()
+	s.failOver()
 	return Result{}
 }
 
@@ -57,8 +57,8 @@ func (s *State) nodeDown(b *NodeDown) Result {
 	if m.Incarnation != b.Incarnation || !m.Up {
 		return Result{} // of an older process, or said before: nothing to do
 	}
-	if need, got := s.pledgesNeeded(m), s.pledges(b); !b.Exited && got < need {
-		return refuse(Conflict, fmt.Sprintf("%d of %d pledges that node %s, incarnation %d is silent", got, need, b.Node, b.Incarnation))
+	if need, got := s.votesNeeded(m), s.votes(b); !b.Exited && got < need {
+		return refuse(Conflict, fmt.Sprintf("%d of %d fencing votes that node %s, incarnation %d is silent", got, need, b.Node, b.Incarnation))
 	}
 	s.forget(m, m.Low+maxResults)
 	m = s.members.edit(b.Node)
@@ -69,42 +69,42 @@ func (s *State) nodeDown(b *NodeDown) Result {
 			s.serve(s.addresses.edit(ip), "", 0)
 		}
 	}
-	s.bequeath()
+	s.failOver()
 	return Result{}
 }
 
-// bequeath gives what dead nodes own to a survivor, each node's estate to one:
+// failOver gives what dead nodes own to a survivor, each node's estate to one:
 // calls on one service address cannot be served apart. Without a survivor it
 // waits for the next node that comes up.
-func (s *State) bequeath() {
+func (s *State) failOver() {
 	for _, id := range s.members.keys() {
 		m := s.members.get(id)
 		if m.Up {
 			continue
 		}
-		heir := s.heir()
-		if heir == nil {
+		target := s.target()
+		if target == nil {
 			return
 		}
 		for _, ip := range s.addressesOf(id) {
-			s.serve(s.addresses.edit(ip), heir.Node, heir.Incarnation)
+			s.serve(s.addresses.edit(ip), target.Node, target.Incarnation)
 		}
-		s.move(id, heir, all)
-		s.inheritOrphans(id, heir, "")
+		s.move(id, target, all)
+		s.inheritOrphans(id, target, "")
 	}
 	s.sweepAddresses()
 }
 
-// strictFor is how long every member that is up has to pledge after the cluster
+// strictFor is how long every member that is up has to fencing vote after the cluster
 // grew: a node that has not heard of a new member still counts its lease by the
 // smaller majority.
 const strictFor = 10 * time.Second
 
-// pledgesNeeded returns how many others must have stopped answering a node
+// votesNeeded returns how many others must have stopped answering a node
 // before no majority can hold its lease: with them gone, the node and the rest
 // are fewer than a majority.
-func (s *State) pledgesNeeded(dead *Member) int {
-	if plant.On(plant.NoPledge) {
+func (s *State) votesNeeded(dead *Member) int {
+	if plant.On(plant.NoFencingVote) {
 		return 0
 	}
 	most := (s.members.count-1)/2 + 1
@@ -122,11 +122,11 @@ func (s *State) pledgesNeeded(dead *Member) int {
 	return most
 }
 
-// pledges counts the members, other than the node, whose present process gave
-// its pledge.
-func (s *State) pledges(b *NodeDown) int {
+// votes counts the members, other than the node, whose present process gave
+// its fencing vote.
+func (s *State) votes(b *NodeDown) int {
 	from := map[NodeID]bool{}
-	for _, p := range b.Pledges {
+	for _, p := range b.FencingVotes {
 		m := s.members.get(p.Node)
 		if p.Node != b.Node && m != nil && m.Up && m.Incarnation == p.Incarnation {
 			from[p.Node] = true
@@ -135,10 +135,10 @@ func (s *State) pledges(b *NodeDown) int {
 	return len(from)
 }
 
-// heir returns the member that takes over: the one that is up, no witness, not
+// target returns the member that takes over: the one that is up, no witness, not
 // draining, and has the fewest calls; then the first by name. A node that drains
 // is better than none.
-func (s *State) heir() *Member {
+func (s *State) target() *Member {
 	var best *Member
 	for _, id := range s.members.keys() {
 		m := s.members.get(id)

@@ -24,7 +24,7 @@ const (
 	recordRateVersion
 	recordRateChunk
 	recordNumberList
-	recordBlock
+	recordBlacklistEntry
 	recordWindow
 	recordParameter
 	recordToken
@@ -66,8 +66,8 @@ func (s *State) build() {
 		kind: recordRateChunk, key: (*chunkKey).fields, value: (*rateChunk).fields, order: chunkKey.compare,
 	})
 	s.lists = newTable(text(recordNumberList, (*NumberList).fields))
-	s.blocks = newTable(shape[fraud.Key, Block]{
-		kind: recordBlock, key: numberKey, value: (*Block).fields, order: fraud.Key.Compare, paged: true,
+	s.blacklist = newTable(shape[fraud.Key, BlacklistEntry]{
+		kind: recordBlacklistEntry, key: numberKey, value: (*BlacklistEntry).fields, order: fraud.Key.Compare, paged: true,
 	})
 	s.windows = newTable(shape[fraud.Key, fraud.Window]{
 		kind: recordWindow, key: numberKey, value: (*fraud.Window).Fields, order: fraud.Key.Compare,
@@ -120,7 +120,7 @@ func (s *State) build() {
 		kind: recordRevision, key: (*Subject).fields, value: (*revision).fields, order: Subject.compare,
 	})
 	s.tables = []shelf{
-		s.accounts, s.houses, s.mappings, s.routings, s.prices, s.versions, s.chunks, s.lists, s.blocks,
+		s.accounts, s.houses, s.mappings, s.routings, s.prices, s.versions, s.chunks, s.lists, s.blacklist,
 		s.windows, s.params, s.tokens, s.members, s.calls, s.ended, s.results, s.keys,
 		s.addresses, s.days, s.packages, s.purchases, s.phones, s.bindings, s.changes, s.calendars, s.trail, s.revisions,
 	}

@@ -24,13 +24,13 @@ var commands = map[string]func(*story, words) fsm.Body{
 	"down": func(p *story, w words) fsm.Body {
 		n := fsm.NodeID(w.at(1))
 		b := &fsm.NodeDown{Node: n, Incarnation: w.number("of", p.incs[n]), Exited: w.has("exited")}
-		for _, m := range w.many("pledges") {
+		for _, m := range w.many("votes") {
 			node, of, _ := strings.Cut(m, "#")
-			p := fsm.Pledge{Node: fsm.NodeID(node), Incarnation: p.incs[fsm.NodeID(node)]}
+			p := fsm.FencingVote{Node: fsm.NodeID(node), Incarnation: p.incs[fsm.NodeID(node)]}
 			if of != "" {
 				p.Incarnation = uint64(atoi(w, of))
 			}
-			b.Pledges = append(b.Pledges, p)
+			b.FencingVotes = append(b.FencingVotes, p)
 		}
 		return b
 	},
@@ -58,7 +58,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		b := &fsm.PutBinding{
 			Number: w.at(1), CallID: w.text("call-id", "1@phone"), CSeq: uint32(w.number("cseq", 1)), UserAgent: "deskphone",
 			Flow: fsm.Flow{
-				Line: w.text("line", ""), Via: w.text("via", "udp"), Peer: w.addr("from", "192.0.2.77:5062"),
+				ServiceAddr: w.text("service", ""), Via: w.text("via", "udp"), Peer: w.addr("from", "192.0.2.77:5062"),
 				Node: n, Incarnation: p.incs[n], ID: w.text("flow", ""),
 			},
 		}
@@ -108,7 +108,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 	"ingress": func(_ *story, w words) fsm.Body { return &fsm.PutMappingGateway{Gateway: w.ingress()} },
 	"egress":  func(_ *story, w words) fsm.Body { return &fsm.PutRoutingGateway{Gateway: w.egress()} },
 	"registered": func(_ *story, w words) fsm.Body {
-		return &fsm.Registered{Gateway: w.at(1), Line: w.text("line", ""), Status: uint16(w.number("status", 200)), Reason: w.text("reason", "")}
+		return &fsm.Registered{Gateway: w.at(1), ServiceAddr: w.text("service", ""), Status: uint16(w.number("status", 200)), Reason: w.text("reason", "")}
 	},
 	"health": func(_ *story, w words) fsm.Body {
 		return &fsm.GatewayHealth{Gateway: w.at(1), Out: w.duration("out"), Reason: w.text("reason", "")}
@@ -132,7 +132,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		case "token":
 			return &fsm.DeleteToken{ID: w.at(2)}
 		}
-		return &fsm.DeleteBlock{Number: w.at(2), List: lists[w.at(1)], Scope: w.text("scope", "")}
+		return &fsm.DeleteBlacklistEntry{Number: w.at(2), List: lists[w.at(1)], Scope: w.text("scope", "")}
 	},
 	"price": func(p *story, w words) fsm.Body {
 		b := &fsm.SetRate{Table: w.at(1), Row: p.rows(w)[0]}
@@ -174,11 +174,11 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.PutNumberList{List: fsm.NumberList{Name: w.at(1), Numbers: w.list[2:]}}
 	},
 	"block": func(_ *story, w words) fsm.Body {
-		b := fsm.Block{
+		b := fsm.BlacklistEntry{
 			Number: w.at(1), List: lists[w.text("list", "malicious")],
 			Scope: w.text("scope", ""), Account: w.text("account", ""), Memo: w.text("memo", ""), Node: fsm.NodeID(w.text("seen", "")),
 		}
-		return &fsm.PutBlock{Block: b, For: w.duration("for"), Forever: w.has("forever")}
+		return &fsm.PutBlacklistEntry{BlacklistEntry: b, For: w.duration("for"), Forever: w.has("forever")}
 	},
 	"token": func(_ *story, w words) fsm.Body {
 		return &fsm.PutToken{Token: fsm.Token{ID: w.at(1), Role: w.text("role", "viewer")}}
@@ -190,7 +190,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.StartCall{
 			Call: call(w.at(1)), Source: w.addr("from", "192.0.2.10:5060"), SourceVia: "udp",
 			Caller: w.text("caller", "442079460001"), Callee: w.text("callee", "4915112345"), SIPCallID: w.at(1) + "@caller",
-			Line: w.text("line", ""), Phone: w.text("phone", ""), Ingress: w.text("ingress", ""),
+			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), Ingress: w.text("ingress", ""),
 		}
 	},
 	"ring": func(p *story, w words) fsm.Body {
@@ -201,18 +201,18 @@ var commands = map[string]func(*story, words) fsm.Body{
 	},
 	"extend": func(p *story, w words) fsm.Body {
 		c, _ := p.state.Call(call(w.at(1)))
-		return &fsm.ExtendCall{Call: call(w.at(1)), Epoch: p.epoch(w), Slice: uint32(w.number("slice", uint64(c.Slice)+1))}
+		return &fsm.ExtendCall{Call: call(w.at(1)), Epoch: p.epoch(w), QuotaSeq: uint32(w.number("quota", uint64(c.QuotaSeq)+1))}
 	},
 	"end": func(p *story, w words) fsm.Body {
 		return &fsm.EndCall{
 			Call: call(w.at(1)), Epoch: p.epoch(w), By: parties[w.text("by", "caller")], SIPStatus: uint16(w.number("status", 0)),
-			How:    map[string]fsm.EndKind{"fact": fsm.EndFact, "decision": fsm.EndDecision, "void": fsm.EndVoid}[w.text("how", "fact")],
-			Reason: reason(w.text("reason", "normal")),
-			Told:   map[string]fsm.Legs{"a": fsm.LegA, "b": fsm.LegB, "both": fsm.LegA | fsm.LegB}[w.text("told", "")],
+			How:      map[string]fsm.EndKind{"fact": fsm.EndFact, "decision": fsm.EndDecision, "void": fsm.EndVoid}[w.text("how", "fact")],
+			Reason:   reason(w.text("reason", "normal")),
+			Notified: map[string]fsm.Legs{"a": fsm.LegA, "b": fsm.LegB, "both": fsm.LegA | fsm.LegB}[w.text("notified", "")],
 		}
 	},
 	"legs": func(p *story, w words) fsm.Body {
-		return &fsm.UpdateLegs{Call: call(w.at(1)), Epoch: p.epoch(w), Line: w.text("line", "")}
+		return &fsm.UpdateLegs{Call: call(w.at(1)), Epoch: p.epoch(w), ServiceAddr: w.text("service", "")}
 	},
 	"divert": func(p *story, w words) fsm.Body {
 		return &fsm.DivertCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("candidate", 0)), Callee: w.text("to", "")}
@@ -233,7 +233,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 }
 
 var (
-	lists   = map[string]fsm.BlockList{"malicious": fsm.Malicious, "no-answer": fsm.NoAnswer, "concurrent": fsm.Concurrent, "address": fsm.Addresses}
+	lists   = map[string]fsm.BlacklistKind{"malicious": fsm.Malicious, "no-answer": fsm.NoAnswer, "concurrent": fsm.Concurrent, "address": fsm.Addresses}
 	parties = map[string]fsm.Party{"caller": fsm.ByCaller, "callee": fsm.ByCallee, "server": fsm.ByServer}
 )
 
@@ -296,7 +296,7 @@ func (w words) egress() fsm.RoutingGateway {
 	}
 	g.Login = fsm.Login{
 		User: w.text("user", ""), Password: w.text("sealed", ""), Realm: w.text("realm", ""), Register: w.has("register"),
-		Expires: w.duration("expires"), Line: w.text("line", ""), Ingress: w.text("into", ""),
+		Expires: w.duration("expires"), ServiceAddr: w.text("service", ""), Ingress: w.text("into", ""),
 	}
 	if w.has("terminate") {
 		g.Mode = fsm.PrefixTerminate

@@ -45,7 +45,7 @@ var shows = map[string]func(*story, words) string{
 		var b strings.Builder
 		for _, id := range w.list[1:] {
 			if a, ok := p.state.Account(id); ok {
-				fmt.Fprintf(&b, "%s: %s, held %s, available %s, %d live\n", id, a.Balance.Funds, a.Balance.Held, a.Balance.Available(), a.Live)
+				fmt.Fprintf(&b, "%s: %s, reserved %s, available %s, %d live\n", id, a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), a.Live)
 				continue
 			}
 			for _, h := range p.state.Houses() {
@@ -59,8 +59,8 @@ var shows = map[string]func(*story, words) string{
 	"purchases": func(p *story, w words) string {
 		var b strings.Builder
 		for _, u := range p.state.Purchases(w.at(1)) {
-			fmt.Fprintf(&b, "%d %s: %s left, %s of them held, until %s\n", u.ID, u.Package,
-				billing.SecondsOf(u.Balance.Funds), billing.SecondsOf(u.Balance.Held), p.since(u.Until))
+			fmt.Fprintf(&b, "%d %s: %s left, %s of them reserved, until %s\n", u.ID, u.Package,
+				billing.SecondsOf(u.Balance.Funds), billing.SecondsOf(u.Balance.Reserved), p.since(u.Until))
 		}
 		return cmp.Or(b.String(), "none\n")
 	},
@@ -71,12 +71,12 @@ var shows = map[string]func(*story, words) string{
 			line = fmt.Sprintf("%s of %s registers", a.IP, a.Owner)
 		}
 		r := g.Registration
-		return fmt.Sprintf("%q with %q: %s; %d %s by %s of %q since %s\n", g.Login.User, g.Login.Password, line, r.Status, r.Reason, r.Line, r.Node, p.since(r.Since))
+		return fmt.Sprintf("%q with %q: %s; %d %s by %s of %q since %s\n", g.Login.User, g.Login.Password, line, r.Status, r.Reason, r.ServiceAddr, r.Node, p.since(r.Since))
 	},
 	"sums": func(p *story, _ words) string {
 		var b strings.Builder
 		for _, sum := range p.state.Sums() {
-			fmt.Fprintf(&b, "%s: clients %s + vendors %s + house %s = %s, held %s\n", sum.Currency, sum.Clients, sum.Vendors, sum.House, sum.Total, sum.Held)
+			fmt.Fprintf(&b, "%s: clients %s + vendors %s + house %s = %s, reserved %s\n", sum.Currency, sum.Clients, sum.Vendors, sum.House, sum.Total, sum.Reserved)
 		}
 		return b.String()
 	},
@@ -84,11 +84,11 @@ var shows = map[string]func(*story, words) string{
 		var b strings.Builder
 		for _, c := range p.state.Calls(fsm.CallFilter{}, fsm.CallID{}, 0) {
 			owner := string(c.Owner)
-			if c.Line != "" {
-				owner = c.Line + " of " + owner
+			if c.ServiceAddr != "" {
+				owner = c.ServiceAddr + " of " + owner
 			}
-			fmt.Fprintf(&b, "%s: %s, %s of %s, epoch %d at %s#%d, held %s for %s\n",
-				callName(c.ID), c.State, c.Caller, c.Account, c.Epoch, owner, c.Incarnation, c.Hold, c.Granted)
+			fmt.Fprintf(&b, "%s: %s, %s of %s, epoch %d at %s#%d, reserved %s for %s\n",
+				callName(c.ID), c.State, c.Caller, c.Account, c.Epoch, owner, c.Incarnation, c.Reserved, c.Granted)
 		}
 		return b.String()
 	},
@@ -143,9 +143,9 @@ var shows = map[string]func(*story, words) string{
 		n := fsm.NodeID(w.at(1))
 		for _, o := range p.state.Orphans(n, p.incs[n]) {
 			c := o.Call
-			fmt.Fprintf(&b, "%s ended %s as %s, %s %d: epoch %d at %s of %s#%d", callName(c.ID), p.since(o.Ended), c.State, o.Reason, o.Status, c.Epoch, c.Line, c.Owner, c.Incarnation)
+			fmt.Fprintf(&b, "%s ended %s as %s, %s %d: epoch %d at %s of %s#%d", callName(c.ID), p.since(o.Ended), c.State, o.Reason, o.Status, c.Epoch, c.ServiceAddr, c.Owner, c.Incarnation)
 			for leg, name := range map[fsm.Legs]string{fsm.LegA: "the caller", fsm.LegB: "the callee"} {
-				if o.Told&leg != 0 {
+				if o.Notified&leg != 0 {
 					b.WriteString(", " + name + " knows")
 				}
 			}
@@ -155,7 +155,7 @@ var shows = map[string]func(*story, words) string{
 	},
 	"blocks": func(p *story, _ words) string {
 		var b strings.Builder
-		for _, k := range p.state.Blocks(0, nil, 0) {
+		for _, k := range p.state.BlacklistEntries(0, nil, 0) {
 			fmt.Fprintf(&b, "%s is %s", k.Number, k.List)
 			if k.Scope != "" {
 				fmt.Fprintf(&b, " at %s", k.Scope)
@@ -214,8 +214,8 @@ var shows = map[string]func(*story, words) string{
 			p.t.Error("simulation changed the state")
 		}
 		var b strings.Builder
-		fmt.Fprintf(&b, "%s %s\n  by %s for %s: %s -> %s, rate %s of %s v%d, hold %s for %s\n", x.Code, x.Detail,
-			x.Ingress, x.Account, x.Caller, x.Callee, x.Rate.Price, x.RateTable, x.RateVer, x.Hold, x.Talk)
+		fmt.Fprintf(&b, "%s %s\n  by %s for %s: %s -> %s, rate %s of %s v%d, reserved %s for %s\n", x.Code, x.Detail,
+			x.Ingress, x.Account, x.Caller, x.Callee, x.Rate.Price, x.RateTable, x.RateVer, x.Reserved, x.Talk)
 		for _, c := range x.Candidates {
 			fmt.Fprintf(&b, "  %s: %s -> %s at %s\n", c.Gateway, c.Caller, c.Callee, c.Cost.Price)
 		}

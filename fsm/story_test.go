@@ -300,8 +300,8 @@ func (p *story) result(r *fsm.Result) string {
 			fmt.Fprintf(&b, "  skipped %s: %s\n", k.Gateway, k.Reason)
 		}
 	}
-	if g := r.Grant; g.Slice != 0 {
-		fmt.Fprintf(&b, "  slice %d covers %s", g.Slice, g.For)
+	if g := r.Grant; g.QuotaSeq != 0 {
+		fmt.Fprintf(&b, "  quota %d covers %s", g.QuotaSeq, g.For)
 		if g.Until != 0 {
 			fmt.Fprintf(&b, ", until %s", p.since(g.Until))
 		}

@@ -19,7 +19,7 @@ type Sum struct {
 	Vendors  billing.Amount
 	House    billing.Amount
 	Total    billing.Amount // of the three
-	Held     billing.Amount // for live calls
+	Reserved billing.Amount // for live calls
 }
 
 // Sums returns the sums of all accounts by currency, which are kept as money
@@ -67,11 +67,11 @@ func (s *State) sumUp() sums {
 	s.houses.each(func(k houseKey, b *billing.Balance) { all.move(k.Currency, k.Name, b.Funds) })
 	s.accounts.each(func(_ string, a *Account) {
 		all.move(a.Currency, a.ledger(), a.Balance.Funds)
-		all.of(a.Currency).Held += a.Balance.Held
+		all.of(a.Currency).Reserved += a.Balance.Reserved
 	})
 	s.purchases.each(func(_ purchaseKey, p *Purchase) {
 		all.move(PackageUnit(p.Package), "client:"+p.Account, p.Balance.Funds)
-		all.of(PackageUnit(p.Package)).Held += p.Balance.Held
+		all.of(PackageUnit(p.Package)).Reserved += p.Balance.Reserved
 	})
 	return all
 }

@@ -22,7 +22,7 @@ func TestSums(t *testing.T) {
 	unit := billing.Amount(1_000_000)
 	want := []fsm.Sum{
 		{Currency: "EUR", Clients: 7 * unit, House: -7 * unit},
-		{Currency: "USD", Clients: 4_400_000, Vendors: 120_000, House: -4_520_000, Held: 2_200_000},
+		{Currency: "USD", Clients: 4_400_000, Vendors: 120_000, House: -4_520_000, Reserved: 2_200_000},
 	}
 	if diff := cmp.Diff(want, p.state.Sums()); diff != "" {
 		t.Error(diff)

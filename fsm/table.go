@@ -25,12 +25,12 @@ type table[K comparable, V any] struct {
 	viewed  bool            // a view may be reading dirty: only append to it
 	ranks   *ranks[K]       // nil unless the shape is paged
 	removed []*record[K, V] // in this entry, with no view to see them: spare when it is over
-	spare   []*record[K, V] // at most maxSpare, to be used again
+	free    []*record[K, V] // at most maxFree, to be used again
 }
 
-// maxSpare bounds the records that a table keeps for use. Calls come and go all
+// maxFree bounds the records that a table keeps for use. Calls come and go all
 // the time: without it each leaves some garbage.
-const maxSpare = 1024
+const maxFree = 1024
 
 // shape describes the records of a table: how they are named, ordered and
 // encoded.
@@ -139,12 +139,12 @@ func (t *table[K, V]) put(k K, v V) *V {
 
 // blank returns a record to be filled.
 func (t *table[K, V]) blank() *record[K, V] {
-	last := len(t.spare) - 1
+	last := len(t.free) - 1
 	if last < 0 {
 		return new(record[K, V])
 	}
-	r := t.spare[last]
-	t.spare = t.spare[:last]
+	r := t.free[last]
+	t.free = t.free[:last]
 	return r
 }
 
@@ -157,7 +157,7 @@ func (t *table[K, V]) remove(k K) bool {
 		return false
 	}
 	t.unlink(hash, r)
-	if len(t.layers) == 1 && len(t.removed) < maxSpare {
+	if len(t.layers) == 1 && len(t.removed) < maxFree {
 		t.removed = append(t.removed, r)
 	}
 	return true
@@ -199,8 +199,8 @@ func (t *table[K, V]) recycle() {
 	if len(t.removed) == 0 {
 		return
 	}
-	n := min(len(t.removed), maxSpare-len(t.spare))
-	t.spare = append(t.spare, t.removed[:n]...)
+	n := min(len(t.removed), maxFree-len(t.free))
+	t.free = append(t.free, t.removed[:n]...)
 	clear(t.removed)
 	t.removed = t.removed[:0]
 }
@@ -321,7 +321,7 @@ func (t *table[K, V]) page(after *K, limit int, keep func(*V) bool) []V {
 // search is page without ranks: it looks at every record once and keeps only the
 // page.
 func (t *table[K, V]) search(after *K, limit int, keep func(*V) bool) []V {
-	heap := agenda[K, *V]{order: func(a, b K) int { return t.order(b, a) }} // the last key on top
+	heap := schedule[K, *V]{order: func(a, b K) int { return t.order(b, a) }} // the last key on top
 	t.each(func(k K, v *V) {
 		if after != nil && t.order(k, *after) <= 0 || keep != nil && !keep(v) {
 			return

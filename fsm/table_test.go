@@ -131,11 +131,11 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// TestAgenda pops in order whatever was pushed.
-func TestAgenda(t *testing.T) {
+// TestSchedule pops in order whatever was pushed.
+func TestSchedule(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := rapid.SliceOf(rapid.IntRange(0, 20)).Draw(t, "keys")
-		a := agenda[int, int]{order: cmp.Compare[int]}
+		a := schedule[int, int]{order: cmp.Compare[int]}
 		for i, k := range in {
 			a.push(k, i)
 		}

@@ -7,10 +7,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestBurials compares the queue with a sorted list.
-func TestBurials(t *testing.T) {
+// TestTombstoneQueue compares the queue with a sorted list.
+func TestTombstoneQueue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var b burials
+		var b tombstoneQueue
 		var want []dueKey[CallID]
 		now := Time(0)
 		for range rapid.IntRange(0, 200).Draw(t, "steps") {

@@ -16,14 +16,14 @@ import (
 type engine interface {
 	// attach sets s.link and starts to deliver what arrives on conns, which it
 	// owns from then on. After an error they are still the caller's.
-	attach(s *Session, conns [lanes]net.PacketConn) error
+	attach(s *Session, conns [components]net.PacketConn) error
 	// close ends the engine, after all links were closed.
 	close() error
 }
 
 // bareEngine is an engine that serves descriptors. attachBare owns them in any case.
 type bareEngine interface {
-	attachBare(s *Session, fds [lanes]int32) error
+	attachBare(s *Session, fds [components]int32) error
 }
 
 // link is a session's sockets in an engine.
@@ -49,7 +49,7 @@ type addrPortConn interface {
 	Close() error
 }
 
-func (e *plainEngine) attach(s *Session, conns [lanes]net.PacketConn) error {
+func (e *plainEngine) attach(s *Session, conns [components]net.PacketConn) error {
 	l := &plainLink{engine: e, session: s}
 	for i, c := range conns {
 		direct, ok := c.(addrPortConn)
@@ -60,7 +60,7 @@ func (e *plainEngine) attach(s *Session, conns [lanes]net.PacketConn) error {
 	}
 	s.link = l
 	for i := range l.conns {
-		l.readers.Go(func() { l.read(lane(i)) })
+		l.readers.Go(func() { l.read(component(i)) })
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func (e *plainEngine) close() error { return nil }
 type plainLink struct {
 	engine  *plainEngine
 	session *Session
-	conns   [lanes]addrPortConn
+	conns   [components]addrPortConn
 	closing atomic.Bool
 	readers sync.WaitGroup
 }
@@ -87,7 +87,7 @@ func (l *plainLink) close() error {
 }
 
 // read relays what arrives on one conn until it is closed.
-func (l *plainLink) read(at lane) {
+func (l *plainLink) read(at component) {
 	// One byte more shows what was cut off, and encryption makes packets longer.
 	b := make([]byte, maxPacket+1, maxPacket+1+srtpOverhead)
 	errorsInARow := 0

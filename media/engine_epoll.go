@@ -60,8 +60,8 @@ func newFastEngine(now func() time.Duration, log *slog.Logger) (engine, error) {
 
 // attach takes the file descriptors out of the runtime's own poller: it would
 // be woken by each packet too.
-func (e *epollEngine) attach(s *Session, conns [lanes]net.PacketConn) error {
-	var fds [lanes]int32
+func (e *epollEngine) attach(s *Session, conns [components]net.PacketConn) error {
+	var fds [components]int32
 	for i, c := range conns {
 		fd, err := duplicate(c.(*net.UDPConn))
 		if err != nil {
@@ -74,14 +74,14 @@ func (e *epollEngine) attach(s *Session, conns [lanes]net.PacketConn) error {
 	}
 	for i, c := range conns {
 		if err := c.Close(); err != nil {
-			e.loops[0].log.Warn("close duplicated media socket", "call", s.id, "lane", i, "err", err)
+			e.loops[0].log.Warn("close duplicated media socket", "call", s.id, "component", i, "err", err)
 		}
 	}
 	return nil
 }
 
 // attachBare implements bareEngine.
-func (e *epollEngine) attachBare(s *Session, fds [lanes]int32) error {
+func (e *epollEngine) attachBare(s *Session, fds [components]int32) error {
 	l := &epollLink{loop: e.loops[e.next.Add(1)%uint32(len(e.loops))], session: s, fds: fds}
 	s.link = l
 	if err := l.loop.add(l); err != nil {
@@ -120,7 +120,7 @@ func duplicate(c *net.UDPConn) (int32, error) {
 type epollLink struct {
 	loop    *epollLoop
 	session *Session
-	fds     [lanes]int32
+	fds     [components]int32
 }
 
 // close takes the sockets out of the loop, which closes them within a tick: it
@@ -156,10 +156,10 @@ type epollLoop struct {
 	dst6   syscall.RawSockaddrInet6
 }
 
-// socketRef finds the link and lane of a descriptor; no link: nothing to serve.
+// socketRef finds the link and component of a descriptor; no link: nothing to serve.
 type socketRef struct {
 	link *epollLink
-	at   lane
+	at   component
 }
 
 func newEpollLoop(now func() time.Duration, log *slog.Logger) (*epollLoop, error) {
@@ -249,7 +249,7 @@ func (l *epollLoop) ready(events []syscall.EpollEvent, wait bool) int {
 
 // serve relays one datagram. One is what a socket has at a time (a packet each
 // 20 ms); level-triggered events bring the loop back for the rest.
-func (l *epollLoop) serve(link *epollLink, at lane, now time.Duration) {
+func (l *epollLoop) serve(link *epollLink, at component, now time.Duration) {
 	srcLen := uint32(unsafe.Sizeof(l.src))
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_RECVFROM, uintptr(link.fds[at]),
 		uintptr(unsafe.Pointer(&l.buffer[0])), maxPacket, syscall.MSG_TRUNC,
@@ -305,7 +305,7 @@ func (l *epollLoop) add(link *epollLink) error {
 		for int(fd) >= len(l.sockets) {
 			l.sockets = append(l.sockets, socketRef{})
 		}
-		l.sockets[fd] = socketRef{link: link, at: lane(i)}
+		l.sockets[fd] = socketRef{link: link, at: component(i)}
 	}
 	l.mu.Unlock()
 	for _, fd := range link.fds {

@@ -117,8 +117,8 @@ func TestEnginesOnLoopback(t *testing.T) {
 				calls.Go(func() {
 					exchange(t, s, A, a, b, 50)
 					exchange(t, s, B, b, a, 50)
-					stranger := end(t)
-					if _, err := stranger.WriteToUDPAddrPort(rtpPacket(9, 9, 9), s.Local(A)); err != nil {
+					unknown := end(t)
+					if _, err := unknown.WriteToUDPAddrPort(rtpPacket(9, 9, 9), s.Local(A)); err != nil {
 						t.Error(err)
 					}
 					if _, err := a.WriteToUDPAddrPort(make([]byte, 3000), s.Local(A)); err != nil {

@@ -12,9 +12,9 @@ import (
 // call cannot reach a new one.
 const quarantine = 2 * time.Second
 
-// spareShare is the part of a range, one in so many, that only running calls get: those
+// headroomShare is the part of a range, one in so many, that only running calls get: those
 // that come here from an address which cannot move need new ports at once.
-const spareShare = 10
+const headroomShare = 10
 
 // PortRange is an inclusive range of UDP ports. RTP uses its even ports, RTCP
 // the odd one above each (RFC 3550 section 11). The zero value means
@@ -87,8 +87,8 @@ func newPorts(r PortRange, random func(int) int) *ports {
 	return p
 }
 
-// spare is how many pairs new calls leave free.
-func (p *ports) spare() int { return len(p.place) / spareShare }
+// headroom is how many pairs new calls leave free.
+func (p *ports) headroom() int { return len(p.place) / headroomShare }
 
 // take returns the RTP port of a free pair, chosen at random: a predictable
 // port would invite injection before a source is locked. It leaves so many free.

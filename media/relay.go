@@ -120,7 +120,7 @@ func New(cfg Config) (*Relay, error) {
 func (r *Relay) Reserve() (ports [2]uint16, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.takePorts(r.ports.spare())
+	return r.takePorts(r.ports.headroom())
 }
 
 // Free gives back reserved ports that no session was opened on.
@@ -137,7 +137,7 @@ func (r *Relay) Room() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ports.expire(now)
-	return max(len(r.ports.free)-r.ports.spare(), 0) / 2
+	return max(len(r.ports.free)-r.ports.headroom(), 0) / 2
 }
 
 // OpenReserved starts a session on reserved ports, which are its own from here on,
@@ -216,7 +216,7 @@ func (r *Relay) Totals() Totals {
 	t.PortsInUse = 2 * r.ports.held
 	t.PortsQuarantined = 2 * len(r.ports.resting)
 	for s := range r.sessions {
-		s.tally(&t)
+		s.counts(&t)
 	}
 	return t
 }
@@ -315,8 +315,8 @@ func (r *Relay) begin(cfg SessionConfig, ports [2]uint16, state State) (*Session
 	return s, nil
 }
 
-// address is where a lane of a session is bound.
-func (r *Relay) address(s *Session, at lane) netip.AddrPort {
+// address is where a component of a session is bound.
+func (r *Relay) address(s *Session, at component) netip.AddrPort {
 	port := s.legs[at.side()].port
 	if at.rtcp() {
 		port++
@@ -326,9 +326,9 @@ func (r *Relay) address(s *Session, at lane) netip.AddrPort {
 
 // attachBare opens the session's sockets as descriptors.
 func (r *Relay) attachBare(s *Session, to bareEngine) error {
-	var fds [lanes]int32
+	var fds [components]int32
 	for i := range fds {
-		fd, err := r.cfg.Open(r.address(s, lane(i)))
+		fd, err := r.cfg.Open(r.address(s, component(i)))
 		if err != nil {
 			return errors.Join(err, closeDescriptors(fds[:i]))
 		}
@@ -344,10 +344,10 @@ func (r *Relay) attach(s *Session) error {
 			return r.attachBare(s, fast)
 		}
 	}
-	var conns [lanes]net.PacketConn
+	var conns [components]net.PacketConn
 	system := true
 	for i := range conns {
-		addr := r.address(s, lane(i))
+		addr := r.address(s, component(i))
 		conn, err := r.cfg.Listen(addr)
 		if err != nil {
 			return errors.Join(fmt.Errorf("listen %s: %w", addr, err), closeAll(conns))
@@ -394,13 +394,13 @@ func (r *Relay) release(ports [2]uint16) {
 func (r *Relay) forget(s *Session) {
 	r.mu.Lock()
 	delete(r.sessions, s)
-	s.tally(&r.past)
+	s.counts(&r.past)
 	r.mu.Unlock()
 	r.release([2]uint16{s.legs[A].port, s.legs[B].port})
 }
 
 // closeAll closes the conns that were opened.
-func closeAll(conns [lanes]net.PacketConn) error {
+func closeAll(conns [components]net.PacketConn) error {
 	var errs error
 	for _, c := range conns {
 		if c != nil {

@@ -106,20 +106,20 @@ func (r Remote) latches() (rtp, rtcp latch) {
 	return rtp, rtcp
 }
 
-// lane is one of a session's four sockets: side A RTP, A RTCP, B RTP, B RTCP.
-type lane uint8
+// component is one of a session's four sockets: side A RTP, A RTCP, B RTP, B RTCP.
+type component uint8
 
-const lanes = 4
+const components = 4
 
-func laneOf(side Side, rtcp bool) lane {
+func componentOf(side Side, rtcp bool) component {
 	if rtcp {
-		return lane(side)<<1 | 1
+		return component(side)<<1 | 1
 	}
-	return lane(side) << 1
+	return component(side) << 1
 }
 
-func (l lane) side() Side { return Side(l >> 1) }
-func (l lane) rtcp() bool { return l&1 == 1 }
+func (l component) side() Side { return Side(l >> 1) }
+func (l component) rtcp() bool { return l&1 == 1 }
 
 // Session relays one call. Its methods may be called from any goroutine.
 type Session struct {
@@ -153,7 +153,7 @@ type leg struct {
 	flow      flow
 	tones     tones
 	awaited   time.Duration // start of the wait for its packets
-	told      uint8         // silence events already raised, a bit for each kind
+	reported  uint8         // silence events already raised, a bit for each kind
 	withheld  bool          // see Withhold
 }
 
@@ -200,7 +200,7 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 	l.remote, l.known = remote, true
 	s.watchRing()
 	for i := range s.legs {
-		s.legs[i].awaited, s.legs[i].told = now, 0
+		s.legs[i].awaited, s.legs[i].reported = now, 0
 	}
 	return nil
 }
@@ -224,8 +224,8 @@ func (s *Session) Relayed() uint64 {
 	return s.legs[A].flow.counts.Relayed + s.legs[B].flow.counts.Relayed
 }
 
-// tally adds the session's packets to a relay's totals.
-func (s *Session) tally(t *Totals) {
+// counts adds the session's packets to a relay's totals.
+func (s *Session) counts(t *Totals) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for side := range s.legs {
@@ -288,10 +288,10 @@ func (s *Session) Close() error {
 	return s.err
 }
 
-// route judges one datagram and says on which lane and where to send what; nothing
+// route judges one datagram and says on which component and where to send what; nothing
 // when it is dropped. It is the packet path: no I/O, and no allocation without SRTP.
 // b is changed in place when a side has SRTP; it needs srtpOverhead spare bytes.
-func (s *Session) route(at lane, b []byte, src netip.AddrPort, now time.Duration) (out lane, to netip.AddrPort, packet []byte) {
+func (s *Session) route(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
 	side := at.side()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -346,12 +346,12 @@ func (s *Session) route(at lane, b []byte, src netip.AddrPort, now time.Duration
 }
 
 // pass says where what a side has sent goes.
-func (s *Session) pass(side Side, b []byte, rtcp bool) (out lane, to netip.AddrPort, packet []byte) {
+func (s *Session) pass(side Side, b []byte, rtcp bool) (out component, to netip.AddrPort, packet []byte) {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
 	if !peer.known || peer.remote.held() || peer.withheld && peer.flow.heard == 0 {
 		return from.drop(DropNoPeer)
 	}
-	out, to = laneOf(side.Other(), rtcp && !(from.remote.Mux && peer.remote.Mux)), peer.rtp.target()
+	out, to = componentOf(side.Other(), rtcp && !(from.remote.Mux && peer.remote.Mux)), peer.rtp.target()
 	if out.rtcp() {
 		to = peer.rtcp.target()
 	}
@@ -370,7 +370,7 @@ func (s *Session) pass(side Side, b []byte, rtcp bool) (out lane, to netip.AddrP
 
 // routeOpaque is route for a stream that is no RTP: the source rule applies, and
 // nothing else is known.
-func (s *Session) routeOpaque(at lane, b []byte, src netip.AddrPort, now time.Duration) (out lane, to netip.AddrPort, packet []byte) {
+func (s *Session) routeOpaque(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
 	side := at.side()
 	from, peer := &s.legs[side], &s.legs[side.Other()]
 	if at.rtcp() {
@@ -388,7 +388,7 @@ func (s *Session) routeOpaque(at lane, b []byte, src netip.AddrPort, now time.Du
 	from.flow.last, from.flow.heard = now, now
 	from.flow.counts.Relayed++
 	from.flow.counts.RelayedBytes += uint64(len(b))
-	return laneOf(side.Other(), false), to, b
+	return componentOf(side.Other(), false), to, b
 }
 
 // seal encrypts a packet to a side; nil: it cannot be.
@@ -402,7 +402,7 @@ func (s *Session) seal(to Side, b []byte) []byte {
 
 // unseal decrypts a packet, before its source can be learned from it (RFC 3711
 // section 3.3). A source that could not be believed costs no cryptography.
-func (s *Session) unseal(from *leg, at lane, b []byte, src netip.AddrPort, now time.Duration) []byte {
+func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, now time.Duration) []byte {
 	source := &from.rtp
 	if at.rtcp() {
 		source = &from.rtcp
@@ -455,7 +455,7 @@ func (l *leg) followRTP(src netip.AddrPort) {
 }
 
 // acceptRTCP applies the source rule of the socket that the packet came in on.
-func (s *Session) acceptRTCP(l *leg, at lane, src netip.AddrPort, now time.Duration) bool {
+func (s *Session) acceptRTCP(l *leg, at component, src netip.AddrPort, now time.Duration) bool {
 	switch {
 	case !l.known:
 		return false
@@ -470,13 +470,13 @@ func (s *Session) acceptRTCP(l *leg, at lane, src netip.AddrPort, now time.Durat
 }
 
 // drop counts a packet that is not relayed.
-func (l *leg) drop(why DropReason) (lane, netip.AddrPort, []byte) {
+func (l *leg) drop(why DropReason) (component, netip.AddrPort, []byte) {
 	l.flow.counts.Dropped[why]++
 	return 0, netip.AddrPort{}, nil
 }
 
 // oversize counts a datagram that an engine did not read in full.
-func (s *Session) oversize(at lane) {
+func (s *Session) oversize(at component) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.ended {
@@ -485,7 +485,7 @@ func (s *Session) oversize(at lane) {
 }
 
 // unsent takes back the count of a packet that the system refused to send.
-func (s *Session) unsent(at lane, size int) {
+func (s *Session) unsent(at component, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended {

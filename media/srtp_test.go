@@ -71,14 +71,14 @@ func (c *ciphers) send(plain []byte, now time.Duration) []byte {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	_, _, out := c.session.route(laneOf(A, false), buffer(sealed), c.from[A], now)
+	_, _, out := c.session.route(componentOf(A, false), buffer(sealed), c.from[A], now)
 	return out
 }
 
 // hear routes a packet of side B and decrypts what the phone gets.
 func (c *ciphers) hear(plain []byte, now time.Duration) []byte {
 	c.t.Helper()
-	_, _, out := c.session.route(laneOf(B, false), buffer(plain), c.from[B], now)
+	_, _, out := c.session.route(componentOf(B, false), buffer(plain), c.from[B], now)
 	if out == nil {
 		return nil
 	}
@@ -120,11 +120,11 @@ func TestSRTCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	from := netip.AddrPortFrom(c.from[A].Addr(), c.from[A].Port()+1)
-	if _, _, out := c.session.route(laneOf(A, true), buffer(sealed), from, 0); !bytes.Equal(out, report) {
+	if _, _, out := c.session.route(componentOf(A, true), buffer(sealed), from, 0); !bytes.Equal(out, report) {
 		t.Errorf("carrier got %x, want %x", out, report)
 	}
 	from = netip.AddrPortFrom(c.from[B].Addr(), c.from[B].Port()+1)
-	_, _, out := c.session.route(laneOf(B, true), buffer(report), from, 0)
+	_, _, out := c.session.route(componentOf(B, true), buffer(report), from, 0)
 	if got, err := c.dec.DecryptRTCP(nil, out, nil); err != nil || !bytes.Equal(got, report) {
 		t.Errorf("phone got %x, %v, want %x", got, err, report)
 	}
@@ -135,7 +135,7 @@ func TestSRTPRefusesWhatIsNotAuthentic(t *testing.T) {
 	c := secureCall(t, SuiteAES128SHA80)
 	forged := rtpPacket(7, 1, 160)
 	for range 2 * learnPackets {
-		if _, _, out := c.session.route(laneOf(A, false), buffer(forged), c.from[A], 0); out != nil {
+		if _, _, out := c.session.route(componentOf(A, false), buffer(forged), c.from[A], 0); out != nil {
 			t.Fatal("a plain packet was relayed")
 		}
 	}
@@ -148,7 +148,7 @@ func TestSRTPRefusesWhatIsNotAuthentic(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range [][]byte{plain, nil} { // the second time it is a replay
-		if _, _, out := c.session.route(laneOf(A, false), buffer(sealed), c.from[A], 0); !bytes.Equal(out, want) {
+		if _, _, out := c.session.route(componentOf(A, false), buffer(sealed), c.from[A], 0); !bytes.Equal(out, want) {
 			t.Errorf("time %d: got %x, want %x", i, out, want)
 		}
 	}
@@ -168,7 +168,7 @@ func TestSRTPStrangeSSRCs(t *testing.T) {
 	}
 	first := c.session.legs[A].secure.in
 	for i := range uint32(3 * maxStrange) {
-		c.session.route(laneOf(A, false), buffer(rtpPacket(100+i, 1, 1)), c.from[A], 0)
+		c.session.route(componentOf(A, false), buffer(rtpPacket(100+i, 1, 1)), c.from[A], 0)
 	}
 	if c.session.legs[A].secure.in == first {
 		t.Error("the context was not made anew")
@@ -298,7 +298,7 @@ func BenchmarkRouteSRTP(b *testing.B) {
 	packet := buffer(rtpPacket(1, 1, 1))
 	b.ReportAllocs()
 	for b.Loop() { // from the plain side: one encryption
-		if _, _, sent := s.route(laneOf(B, false), packet, c.from[B], time.Second); sent == nil {
+		if _, _, sent := s.route(componentOf(B, false), packet, c.from[B], time.Second); sent == nil {
 			b.Fatal("dropped")
 		}
 	}

@@ -26,7 +26,7 @@ func TestLost(t *testing.T) {
 		{"gap over the wrap", []uint16{65534, 2}, 3},
 		{"late over the wrap", []uint16{65534, 0, 65535, 1}, 0},
 		{"duplicates do not make loss negative", []uint16{1, 1, 1, 2}, 0},
-		{"one stray number is no restart", []uint16{1, 2, 40000, 3, 4}, 0},
+		{"one odd number is no restart", []uint16{1, 2, 40000, 3, 4}, 0},
 		{"restart", []uint16{1, 2, 4, 40000, 40001, 40002, 40004}, 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {

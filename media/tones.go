@@ -32,8 +32,8 @@ const (
 
 // Digit is a key that was pressed.
 type Digit struct {
-	Key  byte          // one of 0-9 * # A-D
-	Held time.Duration // 0: 160 ms
+	Key      byte          // one of 0-9 * # A-D
+	Duration time.Duration // 0: 160 ms
 }
 
 // Tones says how a side's digits travel.
@@ -49,11 +49,11 @@ type Tones struct {
 // tones is the state of a side's digits.
 type tones struct {
 	Tones
-	taken  []Digit // to be told
-	stamp  uint32  // timestamp of the event that was told last
-	told   bool    // stamp is valid
-	queue  []Digit // to be sent to the side
-	active sending
+	taken    []Digit // to be told
+	stamp    uint32  // timestamp of the event that was told last
+	reported bool    // stamp is valid
+	queue    []Digit // to be sent to the side
+	active   sending
 }
 
 // sending is an event on its way to a side: its packets take the places of the
@@ -84,10 +84,10 @@ func (s *Session) SendDigit(to Side, d Digit) error {
 	if strings.IndexByte(digits, d.Key) < 0 || t.Payload == 0 || len(t.queue) >= maxDigits {
 		return ErrDigit
 	}
-	if d.Held == 0 {
-		d.Held = 160 * time.Millisecond
+	if d.Duration == 0 {
+		d.Duration = 160 * time.Millisecond
 	}
-	d.Held = min(max(d.Held, minDigit), maxDigit)
+	d.Duration = min(max(d.Duration, minDigit), maxDigit)
 	t.queue = append(t.queue, d)
 	return nil
 }
@@ -102,15 +102,15 @@ func (t *tones) takeDigit(b []byte, h header, clock uint32) (taken, ended bool) 
 		return true, false
 	}
 	event := b[len(b)-eventBody:]
-	if event[1]&0x80 == 0 || t.told && h.timestamp == t.stamp || int(event[0]) >= len(digits) {
+	if event[1]&0x80 == 0 || t.reported && h.timestamp == t.stamp || int(event[0]) >= len(digits) {
 		return true, false
 	}
-	t.stamp, t.told = h.timestamp, true
+	t.stamp, t.reported = h.timestamp, true
 	if len(t.taken) >= maxDigits {
 		return true, false
 	}
 	held := ticks(uint32(binary.BigEndian.Uint16(event[2:])), max(clock, 1))
-	t.taken = append(t.taken, Digit{Key: digits[event[0]], Held: held})
+	t.taken = append(t.taken, Digit{Key: digits[event[0]], Duration: held})
 	return true, true
 }
 
@@ -126,7 +126,7 @@ func (t *tones) replace(b []byte, h header, clock uint32) []byte {
 		t.queue = t.queue[1:]
 		*a = sending{
 			code: byte(strings.IndexByte(digits, d.Key)), ends: endPackets, remaining: true,
-			length: uint32(d.Held * time.Duration(max(clock, 1)) / time.Second),
+			length: uint32(d.Duration * time.Duration(max(clock, 1)) / time.Second),
 		}
 	}
 	size := rtpHeader + 4*int(b[0]&0x0f)

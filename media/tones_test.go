@@ -47,7 +47,7 @@ func TestDigitsAreTaken(t *testing.T) {
 	seq := uint16(0)
 	relayed := 0
 	send := func(b []byte) {
-		if _, _, out := s.route(laneOf(A, false), buffer(b), fromPhone, time.Second); out != nil {
+		if _, _, out := s.route(componentOf(A, false), buffer(b), fromPhone, time.Second); out != nil {
 			relayed++
 		}
 	}
@@ -80,13 +80,13 @@ func TestDigitsAreTaken(t *testing.T) {
 // timestamp, the marker on its first packet, three ends.
 func TestDigitsAreSent(t *testing.T) {
 	s := bareCall(t, nil)
-	if err := s.SendDigit(B, Digit{Key: '7', Held: 100 * time.Millisecond}); err != nil {
+	if err := s.SendDigit(B, Digit{Key: '7', Duration: 100 * time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}
 	var events, ends int
 	for i := range uint16(12) {
 		audio := rtpPacket(7, 100+i, 5000+uint32(i)*160)
-		_, _, out := s.route(laneOf(A, false), buffer(audio), fromPhone, time.Second)
+		_, _, out := s.route(componentOf(A, false), buffer(audio), fromPhone, time.Second)
 		h, ok := parseRTP(out)
 		if !ok || h.ssrc != 7 || h.sequence != 100+i {
 			t.Fatalf("packet %d: %x", i, out)
@@ -136,7 +136,7 @@ func TestOpaqueStreamsPassUnread(t *testing.T) {
 	s := bareCall(t, nil)
 	fax := []byte{0, 1, 2, 3, 4} // UDPTL
 	route := func(src netip.AddrPort) []byte {
-		_, _, out := s.route(laneOf(A, false), buffer(fax), src, time.Second)
+		_, _, out := s.route(componentOf(A, false), buffer(fax), src, time.Second)
 		return out
 	}
 	if out := route(fromPhone); out != nil {

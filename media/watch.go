@@ -79,9 +79,9 @@ func (l *leg) expected() time.Duration { return max(l.awaited, l.flow.last) }
 func (l *leg) limit(s *Session, kind EventKind, side Side, silent, limit time.Duration) {
 	switch {
 	case limit <= 0 || silent < limit:
-		l.told &^= 1 << kind
-	case l.told&(1<<kind) == 0:
-		l.told |= 1 << kind
+		l.reported &^= 1 << kind
+	case l.reported&(1<<kind) == 0:
+		l.reported |= 1 << kind
 		s.raise(kind, side)
 	}
 }

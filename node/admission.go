@@ -31,11 +31,11 @@ const (
 	callsOfPhone       = 10
 )
 
-// gate drops what this line does not take, before it is parsed: what comes from
+// gate drops what this listener does not take, before it is parsed: what comes from
 // nobody we know, and everything but INVITEs, to refuse them, while the node may
 // not speak. What it drops is repeated, and finds the owner then. Trusted networks
 // pass: call control answers them.
-func (l *line) gate(src netip.AddrPort, packet []byte) bool {
+func (l *listener) gate(src netip.AddrPort, packet []byte) bool {
 	n := l.host
 	isInvite := bytes.HasPrefix(packet, inviteLine)
 	takes := l.takes.Load()
@@ -44,13 +44,13 @@ func (l *line) gate(src netip.AddrPort, packet []byte) bool {
 		return false
 	case !n.Serving() && len(packet) > 0 && !isInvite:
 		return false
-	case n.guard.Known(src.Addr()) || n.guard.Trusted(src.Addr()):
+	case n.admission.Known(src.Addr()) || n.admission.Trusted(src.Addr()):
 		return true
 	case n.phoned.Load(): // phones are anywhere
 		return n.hears(src.Addr(), packet)
 	}
 	if isInvite { // an illegal call
-		n.guard.Refused(time.Now(), admission.Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: packet})
+		n.admission.Refused(time.Now(), admission.Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: packet})
 	}
 	return false
 }
@@ -67,11 +67,11 @@ func (n *Node) hears(src netip.Addr, packet []byte) bool {
 	case bytes.HasPrefix(packet, responseLine), bytes.HasPrefix(packet, cancelLine), bytes.HasPrefix(packet, ackLine):
 		return true
 	case bytes.HasPrefix(packet, registerLine):
-		return n.guard.Within(time.Now(), admission.Sender{Addr: sip.Network(src)}, registersOfAddress)
+		return n.admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src)}, registersOfAddress)
 	case hasToTag(packet), bytes.HasPrefix(packet, inviteLine):
 		return true
 	}
-	return !n.phones.Stranger(src)
+	return !n.phones.Unproven(src)
 }
 
 // hasToTag reports whether a message that has not been parsed belongs to a dialog, as
@@ -86,11 +86,11 @@ func hasToTag(packet []byte) bool {
 	return false
 }
 
-// permit says whether a message may leave from this line. What would leave before
+// permit says whether a message may leave from this listener. What would leave before
 // the address is on this host is lost, and repeated, as on the network: an error of
 // the kernel would end its transaction. From an address that is being handed over
-// nothing leaves, what is still unanswered is not repeated: the heir does that.
-func (l *line) permit(status int) bool {
+// nothing leaves, what is still unanswered is not repeated: the failover target does that.
+func (l *listener) permit(status int) bool {
 	return l.present.Load() && l.takes.Load() != takesNothing && l.host.permit(status)
 }
 
@@ -116,9 +116,9 @@ const leaseIfHeard = 600 * time.Millisecond
 // each new call, so that a flood through an authorised gateway ends here and
 // not in the log (RULES.md, rule 9).
 type admitter struct {
-	n    *Node
-	line *line
-	next sip.Handler
+	n        *Node
+	listener *listener
+	next     sip.Handler
 }
 
 // The refusals of a node by itself.
@@ -140,7 +140,7 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		return
 	}
 	if req.Method == sip.REGISTER && tx != nil && a.n.phoned.Load() {
-		a.line.phones.Register(req, tx)
+		a.listener.phones.Register(req, tx)
 		return
 	}
 	if req.Method == sip.INVITE && req.ToTag == "" && tx != nil {
@@ -149,14 +149,14 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		proven := req.Gateway != ""
 		switch {
 		case proven:
-		case !a.n.guard.Known(src.Addr()) && a.n.phoned.Load():
-			if req.User, req.Gateway, proven = a.line.phones.Caller(req, tx); !proven {
+		case !a.n.admission.Known(src.Addr()) && a.n.phoned.Load():
+			if req.User, req.Gateway, proven = a.listener.phones.Caller(req, tx); !proven {
 				return
 			}
-		case !a.n.guard.Known(src.Addr()):
+		case !a.n.admission.Known(src.Addr()):
 			a.refuse(now, req, tx, fsm.EndUnknownSource, sipForbidden)
 			return
-		case !a.n.guard.Admit(now, src.Addr()) && !a.n.urgent(req):
+		case !a.n.admission.Admit(now, src.Addr()) && !a.n.urgent(req):
 			a.refuse(now, req, tx, fsm.EndCPS, sipCPS)
 			return
 		}
@@ -176,16 +176,16 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 // hasRoom takes a token of the node's own.
 func (n *Node) hasRoom(now time.Time) bool {
 	most := n.opts.SIP.MaxCPS
-	return most <= 0 || n.guard.Within(now, admission.Sender{Name: "this node"}, uint32(most))
+	return most <= 0 || n.admission.Within(now, admission.Sender{Name: "this node"}, uint32(most))
 }
 
 // room says whether the cluster has time for a new call, before it costs anything.
-func (l *line) room(src netip.AddrPort, req *sip.Request) bool {
+func (l *listener) room(src netip.AddrPort, req *sip.Request) bool {
 	n, now := l.host, time.Now()
 	if n.throttle.Admit(now, n.cluster.CommitDelay) || n.urgent(req) {
 		return true
 	}
-	n.guard.Refused(now, admission.Refusal{Source: src, Reason: fsm.EndOverload, Status: 503})
+	n.admission.Refused(now, admission.Refusal{Source: src, Reason: fsm.EndOverload, Status: 503})
 	return false
 }
 
@@ -211,14 +211,14 @@ func (n *Node) urgent(req *sip.Request) (urgent bool) {
 // gateway that has shown a password, or a gateway that calls where we have registered.
 func (n *Node) mayCall(now time.Time, req *sip.Request) bool {
 	if req.Gateway == "" {
-		return n.guard.Within(now, admission.Sender{Name: "phone " + req.User}, callsOfPhone)
+		return n.admission.Within(now, admission.Sender{Name: "phone " + req.User}, callsOfPhone)
 	}
 	var rate uint32
 	n.replica.View(func(s *fsm.State) {
 		g, _ := s.MappingGateway(req.Gateway)
 		rate = g.MaxCPS
 	})
-	return n.guard.Within(now, admission.Sender{Name: "gateway " + req.Gateway}, cmp.Or(rate, admission.DefaultCPS))
+	return n.admission.Within(now, admission.Sender{Name: "gateway " + req.Gateway}, cmp.Or(rate, admission.DefaultCPS))
 }
 
 // Canceled implements sip.Handler.
@@ -227,8 +227,8 @@ func (a *admitter) Canceled(tx *sip.ServerTx, cancel *sip.Request) { a.next.Canc
 // AckTimeout implements sip.Handler.
 func (a *admitter) AckTimeout(tx *sip.ServerTx) { a.next.AckTimeout(tx) }
 
-// StrayResponse implements sip.Handler.
-func (a *admitter) StrayResponse(res *sip.Response) { a.next.StrayResponse(res) }
+// UnmatchedResponse implements sip.Handler.
+func (a *admitter) UnmatchedResponse(res *sip.Response) { a.next.UnmatchedResponse(res) }
 
 // refusal is an answer that needs no log entry (RULES.md, Refusals).
 type refusal struct {
@@ -238,8 +238,8 @@ type refusal struct {
 
 // refuse answers a call and counts it for the next report.
 func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why fsm.EndReason, with refusal) {
-	a.n.guard.Refused(now, admission.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
-	res := req.Response(with.status, a.line.endpoint.NewIdentifier())
+	a.n.admission.Refused(now, admission.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
+	res := req.Response(with.status, a.listener.endpoint.NewIdentifier())
 	res.Headers.Add("Reason", "Q.850;cause="+strconv.Itoa(with.cause))
 	if with.wait > 0 {
 		res.Headers.Add("Retry-After", strconv.Itoa(with.wait))
@@ -252,7 +252,7 @@ func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why
 // shutOut says whether an operator has blocked an address.
 func (n *Node) shutOut(source netip.Addr) (out bool) {
 	n.replica.View(func(s *fsm.State) {
-		b, ok := s.AddressBlock(fsm.Addr{IP: sip.Network(source).As16()}, "")
+		b, ok := s.AddressBan(fsm.Addr{IP: sip.Network(source).As16()}, "")
 		out = ok && b.Manual
 	})
 	return out
@@ -261,7 +261,7 @@ func (n *Node) shutOut(source netip.Addr) (out bool) {
 // shut leaves a request from an address without an answer that an operator has blocked.
 func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 	if req.Method == sip.INVITE {
-		a.n.guard.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: fsm.EndBlocked})
+		a.n.admission.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: fsm.EndBlocked})
 	}
 	if err := tx.Drop(); err != nil {
 		a.n.log.Debug("request not dropped", "from", req.Source.Addr, "err", err)

@@ -26,12 +26,12 @@ func (nothing) LogTime() fsm.Time                            { return 0 }
 func (nothing) Submit(call.Command, func(fsm.Result, error)) {}
 
 // From who is no gateway, what may be a phone's is heard, and what belongs to a call.
-func TestWhatStrangersMaySay(t *testing.T) {
+func TestWhatUnknownSourcesMaySay(t *testing.T) {
 	service, err := phones.New(phones.Config{Directory: nothing{}, Proposer: nothing{}, Incarnation: func() uint64 { return 1 }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{phones: service, guard: admission.New(nil)}
+	n := &Node{phones: service, admission: admission.New(nil)}
 	other := netip.MustParseAddr("198.51.100.8")
 	for _, tt := range []struct {
 		src   netip.Addr
@@ -62,7 +62,7 @@ func TestRegistersOfAnAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{phones: service, guard: admission.New(nil)}
+	n := &Node{phones: service, admission: admission.New(nil)}
 	heard, began := 0, time.Now()
 	for range 10 * registersOfAddress {
 		if n.hears(netip.MustParseAddr("198.51.100.7"), []byte("REGISTER sip:x SIP/2.0\r\n")) {
@@ -86,8 +86,8 @@ func calls(t *testing.T, n *Node, uri string, count int) (answers []string, took
 		t.Fatal(err)
 	}
 	n.log = slog.New(slog.DiscardHandler)
-	l := new(line)
-	l.endpoint, err = sip.New(sip.Config{Packet: packet, Handler: &admitter{n: n, line: l, next: answering{}}})
+	l := new(listener)
+	l.endpoint, err = sip.New(sip.Config{Packet: packet, Handler: &admitter{n: n, listener: l, next: answering{}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,15 +148,15 @@ func within(t *testing.T, most int, answers []string, took time.Duration, retry 
 // to emergency numbers.
 func TestNewCallsOfANode(t *testing.T) {
 	const most = 3
-	n := &Node{guard: admission.New(nil), replica: testReplica(t), opts: Options{SIP: SIP{MaxCPS: most}}}
+	n := &Node{admission: admission.New(nil), replica: testReplica(t), opts: Options{SIP: SIP{MaxCPS: most}}}
 	apply(t, n.replica, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	apply(t, n.replica, 2, &fsm.PutNumberList{List: fsm.NumberList{Name: "emergency", Numbers: []string{"112"}}})
-	n.guard.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
+	n.admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
 	answers, took := calls(t, n, "sip:1@h", 3*most)
-	if refused := within(t, most, answers, took, true); n.guard.Totals()[fsm.EndOverload] != refused {
-		t.Errorf("%v are counted, want %d", n.guard.Totals(), refused)
+	if refused := within(t, most, answers, took, true); n.admission.Totals()[fsm.EndOverload] != refused {
+		t.Errorf("%v are counted, want %d", n.admission.Totals(), refused)
 	}
-	n.guard.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", CPS: 1, From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
+	n.admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", CPS: 1, From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
 	if urgent, _ := calls(t, n, "sip:112@h", 3*most); slices.ContainsFunc(urgent, func(a string) bool { return !strings.HasPrefix(a, "SIP/2.0 200") }) {
 		t.Errorf("calls to an emergency number got %q", urgent)
 	}
@@ -166,16 +166,16 @@ func TestNewCallsOfANode(t *testing.T) {
 // from wherever they come.
 func TestNewCallsOverARegistration(t *testing.T) {
 	const most = 3
-	n := &Node{guard: admission.New(nil), replica: testReplica(t), opts: Options{Secret: make([]byte, minSecret)}}
+	n := &Node{admission: admission.New(nil), replica: testReplica(t), opts: Options{Secret: make([]byte, minSecret)}}
 	apply(t, n.replica, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.1"}}})
 	apply(t, n.replica, 2, &fsm.RaiseFeatureLevel{Level: fsm.Level},
 		&fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}},
 		&fsm.PutAccount{Account: fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD"}},
 		&fsm.PutMappingGateway{Gateway: fsm.MappingGateway{ID: "in", Account: "acme", MaxCPS: most, Addrs: []fsm.Prefix{{Bits: 128}}}},
 		&fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{ID: "out", Account: "telco", Host: "h", Login: fsm.Login{User: "u", Register: true, Ingress: "in", Anywhere: true}}},
-		&fsm.Registered{Gateway: "out", Line: "10.0.0.1", Mark: "secret"})
+		&fsm.Registered{Gateway: "out", ServiceAddr: "10.0.0.1", Mark: "secret"})
 	answers, took := calls(t, n, "sip:u@h;"+contactMark+"="+markOf("out", "secret"), 3*most)
-	if refused := within(t, most, answers, took, false); n.guard.Totals()[fsm.EndCPS] != refused {
-		t.Errorf("%v are counted, want %d", n.guard.Totals(), refused)
+	if refused := within(t, most, answers, took, false); n.admission.Totals()[fsm.EndCPS] != refused {
+		t.Errorf("%v are counted, want %d", n.admission.Totals(), refused)
 	}
 }

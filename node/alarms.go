@@ -108,7 +108,7 @@ func (n *Node) lookForAlarms() {
 // wrong there.
 func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {
 	where := map[string][]string{}
-	for _, b := range s.Blocks(fsm.Addresses, nil, fsm.MaxPage) {
+	for _, b := range s.BlacklistEntries(fsm.Addresses, nil, fsm.MaxPage) {
 		if p, ok := s.PhoneOf(b.Scope); ok && b.Scope != "" {
 			where[p.Number] = append(where[p.Number], b.Number)
 		}
@@ -266,16 +266,16 @@ func (n *Node) Alarms(ctx context.Context) []alarm.Alarm {
 			continue
 		}
 		all.Go(func() {
-			told, err := n.askAlarms(ctx, m.ID)
+			reported, err := n.askAlarms(ctx, m.ID)
 			if err != nil {
-				told = []alarm.Alarm{{
+				reported = []alarm.Alarm{{
 					Kind: alarm.Node, Subject: m.ID, Severity: alarm.Warning, Text: "does not say what is wrong with it: " + err.Error(),
 					Meaning: "this list may lack something", Next: "tandem raft peers", Since: time.Now(), Nodes: []string{string(n.id)},
 				}}
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			lists = append(lists, told)
+			lists = append(lists, reported)
 		})
 	}
 	all.Wait()
@@ -287,10 +287,10 @@ func (n *Node) askAlarms(ctx context.Context, peer string) ([]alarm.Alarm, error
 	if err != nil {
 		return nil, err
 	}
-	var told alarms
+	var reported alarms
 	d := wire.Decoder(b)
-	told.fields(d)
-	return told, d.Finish()
+	reported.fields(d)
+	return reported, d.Finish()
 }
 
 // roomIn looks at the file system of a directory.

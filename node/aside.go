@@ -10,7 +10,7 @@ import (
 
 // A node whose disk hangs, or is full, applies nothing any more: its new calls wait in
 // vain, and its calls get no more money. When the others can do without it, it leaves all
-// that it serves, tells them that this life is over, and they inherit everything as from a
+// that it serves, tells them that this incarnation is over, and they inherit everything as from a
 // process that has died. It is back when its disk is.
 const (
 	// diskPatience is how long a write may hang before that. An INVITE is held for longer.
@@ -66,29 +66,29 @@ func (r *relapses) over(now time.Time) bool {
 }
 
 // isStuck says whether this node has to step aside: its disk hangs, those of a majority
-// work, and there is an heir.
+// work, and there is a failover target.
 func (n *Node) isStuck(ctx context.Context) bool {
 	hangs := func() bool { return n.cluster.DiskStalled() >= diskPatience }
 	if !hangs() || !n.cluster.OthersStore() || n.calls == nil {
 		return false
 	}
 	_, ok := n.target(ctx)
-	return ok && hangs() // it may have come back as the heir did, on storage that all share
+	return ok && hangs() // it may have come back as the failover target did, on storage that all share
 }
 
-// takesCalls says whether a new call has a chance here. Without an heir a node with a disk
+// takesCalls says whether a new call has a chance here. Without a failover target a node with a disk
 // that hangs keeps what it has, and refuses what it would hold in vain.
 func (n *Node) takesCalls() bool {
-	return n.Serving() && n.cluster.DiskStalled() < cmp.Or(n.opts.SIP.Hold, 2*diskPatience)
+	return n.Serving() && n.cluster.DiskStalled() < cmp.Or(n.opts.SIP.CommitWait, 2*diskPatience)
 }
 
 // stepAside gives everything to the others and returns when the disk works again.
 func (n *Node) stepAside(ctx context.Context) error {
 	n.log.Error("alarm", "kind", "disk", "text", "it hangs or is full: the others take over until it works")
-	n.figures.aside.Add(1)
+	n.counters.aside.Add(1)
 	n.aside.Store(true)
 	defer n.aside.Store(false)
-	for _, l := range n.lines.all() {
+	for _, l := range n.listeners.all() {
 		l.takes.Store(takesNothing)
 		n.calls.Flush(l.served)
 	}
@@ -96,7 +96,7 @@ func (n *Node) stepAside(ctx context.Context) error {
 		_, err := n.calls.Served(ctx) // asks every shard, behind the flush
 		return n.cluster.Unanswered() == 0, err
 	})
-	n.life.Store(0)
+	n.incarnation.Store(0)
 	if err := n.rest(ctx); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ const (
 
 // awake knows whether the process was stopped a moment ago, by SIGSTOP or with its
 // machine. Datagrams that came meanwhile lie in its sockets, but their senders may
-// have turned to the heir of its addresses since: without a lease it must not even
+// have turned to the failover target of its addresses since: without a lease it must not even
 // refuse them.
 type awake struct {
 	boot func() time.Duration

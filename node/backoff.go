@@ -41,7 +41,7 @@ func (b *backoffs) take(gateway string, d time.Duration) {
 		return
 	}
 	body := &fsm.GatewayHealth{Gateway: gateway, Out: d, Reason: "Retry-After"}
-	b.propose.Submit(call.Command{Lane: cluster.LaneStart, Flow: adminFlow, Body: body}, func(_ fsm.Result, err error) {
+	b.propose.Submit(call.Command{Priority: cluster.PriorityStart, Flow: adminFlow, Body: body}, func(_ fsm.Result, err error) {
 		b.mu.Lock()
 		delete(b.under, gateway)
 		b.mu.Unlock()

@@ -39,8 +39,8 @@ func (n *Node) openCalls() error {
 		Serving: n.takesCalls, Refused: n.refused, Confirm: n.confirmer.Confirm, StandIn: n.standIn,
 		Down: n.gateways.check.Down, PeerDown: n.gateways.check.PeerDown, Resolve: n.gateways.resolve,
 		Belongs: n.gateways.belongs, Reaches: n.reaches, Leaves: n.leaves, Login: n.login, Params: n.gateways.params.Load,
-		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.newBackoffs().take, SpareDead: n.spareDead,
-		Hold: n.opts.SIP.Hold, MaxCalls: n.opts.SIP.MaxCalls, Logger: n.log,
+		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.newBackoffs().take, ReaperDryRun: n.reaperDryRun,
+		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Logger: n.log,
 	})
 	if err != nil {
 		return err
@@ -50,20 +50,20 @@ func (n *Node) openCalls() error {
 	}
 	n.phones, err = phones.New(phones.Config{
 		Node: n.id, Incarnation: n.cluster.Incarnation, Key: derive(n.opts.Secret, "nonces"),
-		Directory: n, Proposer: n.proposer, Tell: n.spreadProven, Unknown: n.strayed,
-		Known: func(a netip.Addr) bool { return n.guard.Known(a) || n.guard.Trusted(a) },
+		Directory: n, Proposer: n.proposer, Tell: n.spreadProven, Unknown: n.noteUnproven,
+		Known: func(a netip.Addr) bool { return n.admission.Known(a) || n.admission.Trusted(a) },
 		Within: func(number string) bool {
-			return n.guard.Within(time.Now(), admission.Sender{Name: "register " + number}, registersOfPhone)
+			return n.admission.Within(time.Now(), admission.Sender{Name: "register " + number}, registersOfPhone)
 		},
 		Offered: n.opts.SIP.Digest, Open: n.openDigest, Probe: n.probePhone, Logger: n.log,
 	})
 	return err
 }
 
-// strayed reports the calls of a stranger who has shown no password.
-func (n *Node) strayed(k phones.Stray) {
+// noteUnproven reports the calls of a stranger who has shown no password.
+func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 	for range k.Count {
-		n.guard.Refused(time.Now(), admission.Refusal{
+		n.admission.Refused(time.Now(), admission.Refusal{
 			Source: k.Source, Reason: fsm.EndUnknownSource, Caller: k.Caller, Callee: k.Callee, Status: 407,
 		})
 	}
@@ -76,7 +76,7 @@ func (n *Node) standIn(ip netip.Addr) (own netip.Addr, ok bool) {
 	if !ok || a.Move != fsm.MoveReinvite || a.Owner == n.id {
 		return netip.Addr{}, false
 	}
-	for _, l := range n.lines.all() {
+	for _, l := range n.listeners.all() {
 		if l.address.Home == n.id && l.ip.Is4() == ip.Is4() {
 			return l.ip, true
 		}
@@ -84,15 +84,15 @@ func (n *Node) standIn(ip netip.Addr) (own netip.Addr, ok bool) {
 	return netip.Addr{}, false
 }
 
-// spareDead says that the reaper only counts (REAPER_DRY_RUN).
-func (n *Node) spareDead() (spare bool) {
-	n.replica.View(func(s *fsm.State) { spare = s.Params().SpareDead })
-	return spare
+// reaperDryRun says that the reaper only counts (REAPER_DRY_RUN).
+func (n *Node) reaperDryRun() (dry bool) {
+	n.replica.View(func(s *fsm.State) { dry = s.Params().ReaperDryRun })
+	return dry
 }
 
 // refused takes what call control refused by itself into the next report.
 func (n *Node) refused(r fsm.Refused) {
-	n.guard.Refused(time.Now(), admission.Refusal{
+	n.admission.Refused(time.Now(), admission.Refusal{
 		Source: addrPort(r.Source), Reason: r.Reason,
 		Caller: r.Caller, Callee: r.Callee, Status: r.Status, Detail: r.Detail,
 	})
@@ -170,7 +170,7 @@ func (n *Node) beat(ctx context.Context) error {
 				continue // the node is stopping
 			}
 			body := &fsm.Beat{Silent: silent[:min(len(silent), maxSilent)]}
-			n.proposer.Submit(call.Command{Lane: cluster.LaneExtend, Body: body}, func(fsm.Result, error) {})
+			n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
 		}
 	}
 }

@@ -75,7 +75,7 @@ func (n *Node) Undrain(ctx context.Context) error {
 }
 
 func (n *Node) setDrain(ctx context.Context, on bool, by string) error {
-	r, err := n.proposer.Propose(ctx, cluster.LaneUrgent, "", &fsm.SetDrain{Node: n.id, On: on, By: by})
+	r, err := n.proposer.Propose(ctx, cluster.PriorityUrgent, "", &fsm.SetDrain{Node: n.id, On: on, By: by})
 	if err == nil && r.Code != fsm.OK {
 		err = fmt.Errorf("%s: %s", r.Code, r.Detail)
 	}
@@ -110,7 +110,7 @@ func (n *Node) relayed(ctx context.Context) (calls int, left bool) {
 		return 0, true
 	}
 	calls, err := n.calls.Needed(ctx)
-	_, leaving := n.lines.count()
-	open := slices.ContainsFunc(n.lines.all(), func(l *line) bool { return l.address.Move != fsm.MoveReinvite })
+	_, leaving := n.listeners.count()
+	open := slices.ContainsFunc(n.listeners.all(), func(l *listener) bool { return l.address.Move != fsm.MoveReinvite })
 	return calls, err == nil && calls == 0 && leaving == 0 && !open
 }

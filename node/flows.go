@@ -49,8 +49,8 @@ const phoneWait = 5 * time.Second
 // probePhone asks a phone over its flow whether it is there. A node that may not send
 // learns nothing.
 func (n *Node) probePhone(to fsm.Binding, done func(status int)) {
-	line, _ := netip.ParseAddr(to.Flow.Line)
-	l := n.lines.get(line)
+	service, _ := netip.ParseAddr(to.Flow.ServiceAddr)
+	l := n.listeners.get(service)
 	if l == nil || !n.Serving() || !l.permit(0) {
 		done(0)
 		return

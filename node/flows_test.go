@@ -40,11 +40,11 @@ func newUA(t *testing.T, ip string) *ua {
 	if u.Endpoint, err = sip.New(sip.Config{Packet: conn, Handler: u, Dial: dialer.DialContext}); err != nil {
 		t.Fatal(err)
 	}
-	life, stop := context.WithCancel(context.Background())
+	incarnation, stop := context.WithCancel(context.Background())
 	u.stop = stop
 	run(t, func(ctx context.Context) error {
 		defer context.AfterFunc(ctx, stop)()
-		return u.Run(life)
+		return u.Run(incarnation)
 	})
 	return u
 }
@@ -80,7 +80,7 @@ func (u *ua) Request(req *sip.Request, tx *sip.ServerTx) {
 }
 func (u *ua) Canceled(*sip.ServerTx, *sip.Request) {}
 func (u *ua) AckTimeout(*sip.ServerTx)             {}
-func (u *ua) StrayResponse(*sip.Response)          {}
+func (u *ua) UnmatchedResponse(*sip.Response)      {}
 
 // ask sends a request and returns its final answer.
 func (u *ua) ask(req *sip.Request) *sip.Response {
@@ -171,7 +171,7 @@ func (l *lab) record(seq uint64) (r fsm.CDR) {
 
 // TestFlows: a call at one node reaches a phone over the connection that it has to
 // another one, and the phone can hang up. One node registers with a gateway that
-// wants it, its heir goes on, and a call over the registration is known from wherever
+// wants it, its failover target goes on, and a call over the registration is known from wherever
 // it comes.
 func TestFlows(t *testing.T) {
 	l := newLab(t)
@@ -241,7 +241,7 @@ func TestFlows(t *testing.T) {
 			l.stops[i]()
 		}
 	}
-	l.eventually("registration by the heir", func() bool { return len(registers()) > 1 })
+	l.eventually("registration by the failover target", func() bool { return len(registers()) > 1 })
 	second := registers()[1]
 	if len(registers()) != 2 || second.CallID == first.CallID || second.Headers.Get("Contact") != first.Headers.Get("Contact") {
 		t.Errorf("%d REGISTERs, %+v and %+v", len(registers()), first, second)
@@ -259,16 +259,16 @@ func TestFlows(t *testing.T) {
 	}
 }
 
-// TestGatewayIsCalledByItsLine: a carrier who knows one address of ours hears calls and
+// TestGatewayIsCalledByItsAddress: a carrier who knows one address of ours hears calls and
 // OPTIONS of all nodes from there, asks for a password there, and can hang up, also when
 // a node has died that has the call, or that address.
-func TestGatewayIsCalledByItsLine(t *testing.T) {
+func TestGatewayIsCalledByItsAddress(t *testing.T) {
 	for name, victim := range map[string]int{"owner of the call": 2, "owner of the line": 1} {
-		t.Run(name, func(t *testing.T) { calledByItsLine(t, victim) })
+		t.Run(name, func(t *testing.T) { calledByItsAddress(t, victim) })
 	}
 }
 
-func calledByItsLine(t *testing.T, victim int) {
+func calledByItsAddress(t *testing.T, victim int) {
 	l := newLab(t)
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
 	l.announced()
@@ -278,7 +278,7 @@ func calledByItsLine(t *testing.T, victim int) {
 	l.do(0, &fsm.SetParameter{Name: "SS_SIP_OPTIONS_CHECK_PERIOD", Value: "10"})
 	l.do(0, &fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{
 		ID: "strict", Account: "telco", Prefixes: []string{"86139"}, Addrs: []fsm.Addr{{IP: at.Addr().As16(), Port: at.Port()}},
-		Login: fsm.Login{User: "4930", Password: l.nodes[0].Seal("strict", "secret"), Line: l.sip(1).Addr().String()},
+		Login: fsm.Login{User: "4930", Password: l.nodes[0].Seal("strict", "secret"), ServiceAddr: l.sip(1).Addr().String()},
 	}})
 	heard := func(method sip.Method) (list []*sip.Request) {
 		carrier.mu.Lock()

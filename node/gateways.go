@@ -33,7 +33,7 @@ type owners struct {
 	egress  map[string][]netip.Prefix
 	names   map[netip.Addr]string // of egresses that have one
 	ours    map[netip.Addr]string // by which egresses know us, where that is a name
-	lines   map[netip.Addr]string // by which egresses want to be called: gateways
+	pinned  map[netip.Addr]string // by which egresses want to be called: gateways
 }
 
 // checkWait is how long a check waits for its answer: longer than the answer of a
@@ -61,7 +61,7 @@ func newGateways(n *Node) (*gateways, error) {
 
 // renamed takes new addresses of gateways' names.
 func (n *Node) renamed() {
-	n.refreshGuard()
+	n.refreshAdmission()
 	n.refreshTrunks()
 }
 
@@ -116,10 +116,10 @@ func (g *gateways) behind(cfg *tls.Config) {
 }
 
 // configure takes the gateways and parameters of the state. It returns the
-// addresses of egresses, which the guard lets in.
+// addresses of egresses, which admission control lets in.
 func (g *gateways) configure(mappings []fsm.MappingGateway, routings []fsm.RoutingGateway, params fsm.Params) (peers []netip.Prefix) {
 	g.params.Store(&params)
-	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, lines: map[netip.Addr]string{}}
+	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, pinned: map[netip.Addr]string{}}
 	for i := range mappings {
 		for _, p := range mappings[i].Addrs {
 			own.ingress[mappings[i].ID] = append(own.ingress[mappings[i].ID], netipPrefix(p))
@@ -147,8 +147,8 @@ func (g *gateways) configure(mappings []fsm.MappingGateway, routings []fsm.Routi
 			own.names[addr.Addr()] = cmp.Or(own.names[addr.Addr()], name)
 			own.ours[addr.Addr()] = cmp.Or(own.ours[addr.Addr()], r.Profile.OurName)
 			own.egress[r.ID] = append(own.egress[r.ID], netip.PrefixFrom(addr.Addr(), addr.Addr().BitLen()))
-			if r.Login.Line != "" {
-				own.lines[addr.Addr()] = r.ID
+			if r.Login.ServiceAddr != "" {
+				own.pinned[addr.Addr()] = r.ID
 			}
 		}
 		peers = append(peers, own.egress[r.ID]...)
@@ -169,14 +169,14 @@ func (n *Node) resetsTCP() bool { return n.gateways.params.Load().ResetTCP }
 
 // leaves returns the service address by which a routing gateway is called, if
 // some node has it.
-func (n *Node) leaves(gateway string) (line netip.Addr) {
+func (n *Node) leaves(gateway string) (service netip.Addr) {
 	n.replica.View(func(s *fsm.State) {
 		g, _ := s.RoutingGateway(gateway)
-		if a, ok := s.Address(g.Login.Line); ok && a.Owner != "" {
-			line, _ = netip.ParseAddr(a.IP)
+		if a, ok := s.Address(g.Login.ServiceAddr); ok && a.Owner != "" {
+			service, _ = netip.ParseAddr(a.IP)
 		}
 	})
-	return line
+	return service
 }
 
 // login returns our credentials towards a routing gateway.
@@ -208,8 +208,8 @@ func viaOf(g *fsm.RoutingGateway) string {
 // probeGateway sends an OPTIONS request from this node's own service address. A
 // node that may not send learns nothing.
 func (n *Node) probeGateway(to health.Peer, done func(status int)) {
-	var from *line
-	for _, l := range n.lines.all() {
+	var from *listener
+	for _, l := range n.listeners.all() {
 		if l.ip.Is4() == to.Addr.Addr().Is4() && (from == nil || l.address.Home == n.id) {
 			from = l
 		}
@@ -220,10 +220,10 @@ func (n *Node) probeGateway(to health.Peer, done func(status int)) {
 	}
 	via, _ := sip.ParseTransport(to.Via)
 	dest, route := sip.Peer{Transport: via, Addr: to.Addr}, ""
-	if line := n.leaves(n.gateways.owners.Load().lines[to.Addr.Addr()]); line.IsValid() && line != from.ip {
-		if l := n.lines.get(line); l != nil {
+	if service := n.leaves(n.gateways.owners.Load().pinned[to.Addr.Addr()]); service.IsValid() && service != from.ip {
+		if l := n.listeners.get(service); l != nil {
 			from = l
-		} else if by, first := from.endpoint.Through(line, dest, 0); by != "" {
+		} else if by, first := from.endpoint.Through(service, dest, 0); by != "" {
 			dest, route = first, by
 		}
 	}

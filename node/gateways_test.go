@@ -54,7 +54,7 @@ func TestGatewaysKnowTheirAddresses(t *testing.T) {
 	}
 	for _, ip := range []string{"203.0.113.1", "203.0.113.2", "203.0.113.9"} {
 		if !slices.Contains(peers, netip.PrefixFrom(netip.MustParseAddr(ip), 32)) {
-			t.Errorf("the guard does not know %s", ip)
+			t.Errorf("the watchdog does not know %s", ip)
 		}
 	}
 	if g.params.Load().TimerC != params.TimerC {
@@ -76,7 +76,7 @@ func TestCertificatesCarryTheGatewaysName(t *testing.T) {
 		{ID: "unnamed", Addrs: []fsm.Addr{unnamed}, Via: "tls"},
 	}, fsm.DefaultParams())
 	var cfg sip.Config
-	n.listenSecure(&line{ip: netip.MustParseAddr("192.0.2.1")}, &cfg)
+	n.listenSecure(&listener{ip: netip.MustParseAddr("192.0.2.1")}, &cfg)
 	for to, want := range map[fsm.Addr]string{named: "sip.telco.example", unnamed: "203.0.113.2"} {
 		if got, err := cfg.TLS.Client(addrPort(to)); err != nil || got.ServerName != want {
 			t.Errorf("the certificate at %s must carry %q, %v, want %q", addrPort(to), got.ServerName, err, want)

@@ -133,7 +133,7 @@ func within(method, ok, from, to string, via netip.AddrPort, seq int) string {
 // nobody, moves no money, and the calls of others go on.
 func TestHostilePeers(t *testing.T) {
 	l := newLab(t)
-	vendor, customer, stranger := newWire(t, "127.0.0.61"), newWire(t, "127.0.0.51"), newWire(t, "127.0.0.99")
+	vendor, customer, unknown := newWire(t, "127.0.0.61"), newWire(t, "127.0.0.51"), newWire(t, "127.0.0.99")
 	l.objects(vendor.addr())
 	l.announced()
 	to := l.sip(0)
@@ -256,12 +256,12 @@ func TestHostilePeers(t *testing.T) {
 			t.Fatalf("caller got %.40q", ok)
 		}
 		a, b := header(ok, "From"), header(ok, "To")
-		right, wrong := within("BYE", ok, a, b, stranger.addr(), 2), within("BYE", ok, a, b[:len(b)-3]+"aaa", vendor.addr(), 3)
-		stranger.send(to, right)
-		stranger.send(to, "CANCEL"+strings.TrimPrefix(strings.Replace(invite, "1 INVITE", "1 CANCEL", 1), "INVITE"))
+		right, wrong := within("BYE", ok, a, b, unknown.addr(), 2), within("BYE", ok, a, b[:len(b)-3]+"aaa", vendor.addr(), 3)
+		unknown.send(to, right)
+		unknown.send(to, "CANCEL"+strings.TrimPrefix(strings.Replace(invite, "1 INVITE", "1 CANCEL", 1), "INVITE"))
 		vendor.send(to, wrong)
 		vendor.send(to, within("BYE", ok, a+"x", b, vendor.addr(), 4))
-		if text, _ := stranger.next("SIP/2.0", 300*time.Millisecond); text != "" {
+		if text, _ := unknown.next("SIP/2.0", 300*time.Millisecond); text != "" {
 			t.Errorf("a stranger got %.40q", text)
 		}
 		if text, _ := vendor.next("BYE", 300*time.Millisecond); text != "" {
@@ -277,18 +277,18 @@ func TestHostilePeers(t *testing.T) {
 
 	// A stranger hears nothing, one in a trusted network why.
 	t.Run("unauthorised", func(t *testing.T) {
-		invite := stranger.invite("nobody")
-		stranger.send(to, invite)
-		if got := stranger.final(invite, 300*time.Millisecond); got != "" {
+		invite := unknown.invite("nobody")
+		unknown.send(to, invite)
+		if got := unknown.final(invite, 300*time.Millisecond); got != "" {
 			t.Errorf("a stranger got %.40q", got)
 		}
 		l.do(0, &fsm.SetParameter{Name: "TRUSTED_NETWORKS", Value: "127.0.0.96/28"})
 		got, tries := "", 0
 		l.eventually("an answer", func() bool {
 			tries++
-			invite := stranger.invite(fmt.Sprintf("somebody%d", tries))
-			stranger.send(to, invite)
-			got = stranger.final(invite, 300*time.Millisecond)
+			invite := unknown.invite(fmt.Sprintf("somebody%d", tries))
+			unknown.send(to, invite)
+			got = unknown.final(invite, 300*time.Millisecond)
 			return got != ""
 		})
 		if !strings.HasPrefix(got, "SIP/2.0 403") {
@@ -299,8 +299,8 @@ func TestHostilePeers(t *testing.T) {
 	l.settled(0)
 	for i, n := range l.nodes {
 		n.View(func(s *fsm.State) {
-			if a, _ := s.Account("acme"); a.Balance.Held != 0 || a.Live != 0 {
-				t.Errorf("node %d: %s held, %d calls", i+1, a.Balance.Held, a.Live)
+			if a, _ := s.Account("acme"); a.Balance.Reserved != 0 || a.Live != 0 {
+				t.Errorf("node %d: %s held, %d calls", i+1, a.Balance.Reserved, a.Live)
 			}
 			if err := s.Check(); err != nil {
 				t.Errorf("node %d: %v", i+1, err)

@@ -24,14 +24,14 @@ func (n *Node) openAPI() error {
 	if n.opts.HTTP == nil {
 		return nil
 	}
-	figures, err := metrics.Handler(n.sources())
+	exporter, err := metrics.Handler(n.sources())
 	if err != nil {
 		return err
 	}
 	cfg := api.Config{
 		Node: string(n.id), Version: n.opts.Version, Witness: n.opts.Witness,
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Traces: n, Vault: n.vault,
-		Ready: n.ready, Alarms: n.Alarms, Metrics: figures, Logger: n.log,
+		Ready: n.ready, Alarms: n.Alarms, Metrics: exporter, Logger: n.log,
 	}
 	if n.opts.Faults != nil {
 		cfg.Chaos = n.opts.Faults
@@ -43,8 +43,8 @@ func (n *Node) openAPI() error {
 // sources is where the metrics come from.
 func (n *Node) sources() metrics.Sources {
 	s := metrics.Sources{
-		Version: n.opts.Version, Cluster: n.cluster, State: n, Calls: n.calls, Guard: n.guard, CDRs: n.opts.CDRs,
-		SIP: n.lines.sip, Media: n.lines.media,
+		Version: n.opts.Version, Cluster: n.cluster, State: n, Calls: n.calls, Admission: n.admission, CDRs: n.opts.CDRs,
+		SIP: n.listeners.sip, Media: n.listeners.media,
 	}
 	s.Broken = n.replica.broken.Load
 	s.Visitors = n.visitors.turnedAway

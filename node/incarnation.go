@@ -20,7 +20,7 @@ const (
 	announceWait = 5 * time.Second
 )
 
-// live announces the node and keeps it announced: a life that was declared dead,
+// live announces the node and keeps it announced: an incarnation that was declared dead,
 // while the process was stopped or cut off, ends with all that it served, and the
 // next one begins (RULES.md, rule 14). So does one whose disk hangs.
 func (n *Node) live(ctx context.Context) error {
@@ -32,9 +32,9 @@ func (n *Node) live(ctx context.Context) error {
 		}
 		switch {
 		case errors.Is(err, errOver):
-			n.life.Store(0)
+			n.incarnation.Store(0)
 			n.log.Error("alarm", "kind", "fenced", "text", "this node was declared dead while it was alive: it begins anew")
-			n.figures.fenced.Add(1)
+			n.counters.fenced.Add(1)
 			err = n.rest(ctx)
 		case errors.Is(err, errDisk):
 			err = n.stepAside(ctx)
@@ -46,7 +46,7 @@ func (n *Node) live(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		n.log.Info("new life", "incarnation", incarnation)
+		n.log.Info("new incarnation", "incarnation", incarnation)
 	}
 }
 
@@ -63,9 +63,9 @@ func (n *Node) clearAddresses(ctx context.Context) {
 	}
 }
 
-// errOver says that a life was declared dead before it had heard that it was
+// errOver says that an incarnation was declared dead before it had heard that it was
 // announced: its process was held up for too long.
-var errOver = errors.New("this life is over")
+var errOver = errors.New("this incarnation is over")
 
 // announce commits the node's own NodeUp: until it is applied here, the node
 // serves nothing, since older entries may say anything about it (RULES.md,
@@ -81,7 +81,7 @@ func (n *Node) announce(ctx context.Context) error {
 	for {
 		index, err := n.announceOnce(ctx, up)
 		if err == nil {
-			n.life.Store(up.Incarnation)
+			n.incarnation.Store(up.Incarnation)
 			n.cluster.Announced()
 			n.log.Info("announced", "incarnation", up.Incarnation, "index", index)
 			n.replica.changes.lost()
@@ -112,7 +112,7 @@ func (n *Node) announceOnce(ctx context.Context, up *fsm.NodeUp) (uint64, error)
 	if _, err := n.cluster.ReadIndex(ctx); err != nil {
 		return 0, err
 	}
-	r, err := n.proposer.commit(ctx, cluster.LaneUrgent, "", up)
+	r, err := n.proposer.commit(ctx, cluster.PriorityUrgent, "", up)
 	switch {
 	case err != nil:
 		return 0, err
@@ -133,7 +133,7 @@ func textOf(a netip.Addr) string {
 	return a.String()
 }
 
-// lived returns when the present life is over: errOver, errDisk, or ctx's error.
+// lived returns when the present incarnation is over: errOver, errDisk, or ctx's error.
 func (n *Node) lived(ctx context.Context) error {
 	look := time.NewTicker(diskPoll)
 	defer look.Stop()
@@ -151,7 +151,7 @@ func (n *Node) lived(ctx context.Context) error {
 	}
 }
 
-// fence ends the present life, from any goroutine.
+// fence ends the present incarnation, from any goroutine.
 func (n *Node) fence() {
 	select {
 	case n.fenced <- struct{}{}:
@@ -175,25 +175,25 @@ func (n *Node) rest(ctx context.Context) error {
 	}
 }
 
-// announced says that the state knows of the node's present life.
+// announced says that the state knows of the node's present incarnation.
 func (n *Node) announced() bool {
-	life := n.life.Load()
-	return life != 0 && life == n.cluster.Incarnation()
+	incarnation := n.incarnation.Load()
+	return incarnation != 0 && incarnation == n.cluster.Incarnation()
 }
 
-// lifePoll is how often a command looks whether the node is announced.
-const lifePoll = 20 * time.Millisecond
+// announcedPoll is how often a command looks whether the node is announced.
+const announcedPoll = 20 * time.Millisecond
 
-// awaitLife returns when the node is announced. It waits no longer than a command does for
-// a leader: a node whose disk hangs may have no life for hours.
-func (n *Node) awaitLife(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, cluster.DefaultHold)
+// awaitAnnounced returns when the node is announced. It waits no longer than a command does for
+// a leader: a node whose disk hangs may have no incarnation for hours.
+func (n *Node) awaitAnnounced(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.DefaultCommitWait)
 	defer cancel()
 	for !n.announced() {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", errStarting, cluster.ErrUnsent)
-		case <-time.After(lifePoll):
+		case <-time.After(announcedPoll):
 		}
 	}
 	return nil
@@ -203,11 +203,11 @@ func (n *Node) awaitLife(ctx context.Context) error {
 func (n *Node) leased() bool { return n.cluster.Lease() }
 
 // Serving says whether the node takes new calls and speaks for those that it has:
-// the state knows its present life, and it holds its lease.
+// the state knows its present incarnation, and it holds its lease.
 func (n *Node) Serving() bool { return n.announced() && n.leased() }
 
-// checkLife begins a new life if the state says that the present one has ended.
-func (n *Node) checkLife() {
+// checkIncarnation begins a new incarnation if the state says that the present one has ended.
+func (n *Node) checkIncarnation() {
 	if !n.announced() {
 		return
 	}
@@ -233,11 +233,11 @@ func (n *Node) firstToken(ctx context.Context) {
 		return
 	}
 	// A new cluster has nothing that an older program would have to read.
-	r, err := n.proposer.Propose(ctx, cluster.LaneStart, "", &fsm.RaiseFeatureLevel{Level: fsm.Level})
+	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.RaiseFeatureLevel{Level: fsm.Level})
 	if err != nil || r.Code != fsm.OK {
 		n.log.Warn("feature level not raised", "code", r.Code, "detail", r.Detail, "err", err)
 	}
-	r, err = n.proposer.Propose(ctx, cluster.LaneStart, "bootstrap/"+n.opts.FirstToken.ID, &fsm.PutToken{Token: n.opts.FirstToken})
+	r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/"+n.opts.FirstToken.ID, &fsm.PutToken{Token: n.opts.FirstToken})
 	if err != nil || r.Code != fsm.OK {
 		n.log.Warn("first token not stored", "code", r.Code, "detail", r.Detail, "err", err)
 	}

@@ -8,10 +8,10 @@ import (
 	"tandem/cluster"
 )
 
-// Who asks a node without a life for a change hears so, however long he would wait.
-func TestChangeWithoutALife(t *testing.T) {
+// Who asks a node without an incarnation for a change hears so, however long he would wait.
+func TestChangeWithoutAnIncarnation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if err := new(Node).awaitLife(t.Context()); !errors.Is(err, cluster.ErrUnsent) {
+		if err := new(Node).awaitAnnounced(t.Context()); !errors.Is(err, cluster.ErrUnsent) {
 			t.Error(err)
 		}
 	})

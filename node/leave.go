@@ -8,51 +8,51 @@ import (
 	"tandem/fsm"
 )
 
-// ErrNoHeir says that no other node can take over what this one has.
-var ErrNoHeir = errors.New("no other node can take over")
+// ErrNoTarget says that no other node can take over what this one has.
+var ErrNoTarget = errors.New("no other node can take over")
 
-// heirPoll is how often a node that leaves looks whether anybody is left who can
-// take over, and heirWait how long it goes on without: the leadership moves, and
+// targetPoll is how often a node that leaves looks whether anybody is left who can
+// take over, and targetWait how long it goes on without: the leadership moves, and
 // a lease is in doubt for a moment.
 const (
-	heirPoll = 100 * time.Millisecond
-	heirWait = time.Second
+	targetPoll = 100 * time.Millisecond
+	targetWait = time.Second
 )
 
-// Leave is Drain for a node that is about to stop: it gives up with [ErrNoHeir]
+// Leave is Drain for a node that is about to stop: it gives up with [ErrNoTarget]
 // as soon as waiting makes no sense. What it has then waits in the state for its
 // next process, or goes to whoever comes first.
 func (n *Node) Leave(ctx context.Context, progress func(DrainStep)) error {
-	if n.opts.Witness || !n.hasHeir() {
-		return ErrNoHeir
+	if n.opts.Witness || !n.hasTarget() {
+		return ErrNoTarget
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	done := make(chan error, 1)
 	go func() { done <- n.Drain(ctx, progress) }()
-	tick := time.NewTicker(heirPoll)
+	tick := time.NewTicker(targetPoll)
 	defer tick.Stop()
 	seen := time.Now()
 	for {
 		select {
 		case err := <-done:
-			if errors.Is(context.Cause(ctx), ErrNoHeir) {
-				return ErrNoHeir
+			if errors.Is(context.Cause(ctx), ErrNoTarget) {
+				return ErrNoTarget
 			}
 			return err
 		case now := <-tick.C:
-			if n.hasHeir() {
+			if n.hasTarget() {
 				seen = now
-			} else if now.Sub(seen) > heirWait {
-				cancel(ErrNoHeir)
+			} else if now.Sub(seen) > targetWait {
+				cancel(ErrNoTarget)
 			}
 		}
 	}
 }
 
-// hasHeir says whether this node can hand something over, and somebody is there
+// hasTarget says whether this node can hand something over, and somebody is there
 // to take it.
-func (n *Node) hasHeir() (ok bool) {
+func (n *Node) hasTarget() (ok bool) {
 	if !n.Serving() {
 		return false
 	}

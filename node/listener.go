@@ -20,22 +20,22 @@ import (
 	"tandem/sip"
 )
 
-// What a line takes from the network.
+// What a listener takes from the network.
 const (
 	takesAll     int32 = iota
 	takesCalls         // no INVITE: the address is about to be handed over
 	takesNothing       // it is being handed over
 )
 
-// line is one service address that this node serves: its signalling endpoint and
+// listener is one service address that this node serves: its signalling endpoint and
 // its media relay.
-type line struct {
+type listener struct {
 	address  fsm.Address // as of its opening
 	ip       netip.Addr
 	endpoint *sip.Endpoint
 	relay    *media.Relay
-	served   *call.Line
-	phones   *phones.Line
+	served   *call.Listener
+	phones   *phones.Listener
 	streams  *streams
 	secured  []*streams // TLS and WebSocket
 	mover    address.Mover
@@ -47,22 +47,22 @@ type line struct {
 	adopted  chan struct{} // closed when the calls of the address have been adopted
 	host     *Node
 
-	cancel context.CancelFunc // ends it, set by start
-	unhold context.CancelFunc // ends the holding of the address
-	stay   context.CancelFunc // ends a Yield: the address is wanted here again; set by leave
-	gone   chan struct{}      // closed when a line that was left has let go of the address
-	former []*line            // of the same address, that are being left
-	done   chan struct{}      // closed when everything has ended
-	end    func()             // ends it and waits
+	cancel  context.CancelFunc // ends it, set by start
+	unclaim context.CancelFunc // ends the holding of the address
+	stay    context.CancelFunc // ends a Yield: the address is wanted here again; set by leave
+	gone    chan struct{}      // closed when a listener that was left has let go of the address
+	former  []*listener        // of the same address, that are being left
+	done    chan struct{}      // closed when everything has ended
+	end     func()             // ends it and waits
 }
 
-// openLine opens the sockets of a service address: all of them before the address
+// openListener opens the sockets of a service address: all of them before the address
 // comes to this host.
-func (n *Node) openLine(a fsm.Address) (l *line, err error) {
-	l = &line{address: a, ip: netip.MustParseAddr(a.IP), host: n, done: make(chan struct{}), adopted: make(chan struct{}), gone: make(chan struct{})}
+func (n *Node) openListener(a fsm.Address) (l *listener, err error) {
+	l = &listener{address: a, ip: netip.MustParseAddr(a.IP), host: n, done: make(chan struct{}), adopted: make(chan struct{}), gone: make(chan struct{})}
 	l.handed = n.handedOver(l.ip)
 	l.present.Store(a.Move == fsm.MoveBind || a.Move == fsm.MoveReinvite)
-	l.former = n.lines.former(l.ip)
+	l.former = n.listeners.former(l.ip)
 	for _, old := range l.former {
 		old.end() // it has come back within the grace
 	}
@@ -73,7 +73,7 @@ func (n *Node) openLine(a fsm.Address) (l *line, err error) {
 	if ip, err := netip.ParseAddr(a.Public); err == nil {
 		public = ip
 	}
-	if l.phones, err = n.phones.Line(l.ip, public); err != nil {
+	if l.phones, err = n.phones.Listener(l.ip, public); err != nil {
 		return nil, err
 	}
 	cfg := media.Config{
@@ -92,24 +92,24 @@ func (n *Node) openLine(a fsm.Address) (l *line, err error) {
 	if err != nil {
 		return nil, errors.Join(err, l.relay.Close())
 	}
-	if err := n.joinLine(l, packet, net.JoinHostPort(host, strconv.Itoa(int(at.Port())))); err != nil {
+	if err := n.joinListener(l, packet, net.JoinHostPort(host, strconv.Itoa(int(at.Port())))); err != nil {
 		return nil, errors.Join(err, packet.Close(), l.relay.Close())
 	}
 	return l, nil
 }
 
-// joinLine puts endpoint and call control together.
-func (n *Node) joinLine(l *line, packet net.PacketConn, public string) error {
+// joinListener puts endpoint and call control together.
+func (n *Node) joinListener(l *listener, packet net.PacketConn, public string) error {
 	at := netip.AddrPortFrom(l.ip, n.opts.SIP.Port)
 	l.streams = n.streamsAt(at, n.opts.SIP.TCP)
 	var err error
-	if l.served, err = n.calls.Line(call.LineConfig{IP: l.ip, Relay: l.relay}); err != nil {
+	if l.served, err = n.calls.Listener(call.ListenerConfig{IP: l.ip, Relay: l.relay}); err != nil {
 		return err
 	}
 	cfg := sip.Config{
 		Packet: packet, Listener: l.streams, Dial: l.streams.Dial, Public: public,
-		Handler: &admitter{n: n, line: l, next: l.served}, Gate: l.gate, Permit: l.permit, Supported: call.Extensions(),
-		Known: func(src netip.Addr) bool { return n.guard.Known(src) || n.guard.Trusted(src) },
+		Handler: &admitter{n: n, listener: l, next: l.served}, Gate: l.gate, Permit: l.permit, Supported: call.Extensions(),
+		Known: func(src netip.Addr) bool { return n.admission.Known(src) || n.admission.Trusted(src) },
 		Room:  l.room,
 		Relay: sip.Relay{Key: derive(n.opts.Secret, "flows"), Ours: n.serviceAddress},
 		Trace: n.record(at), NoTrying: true, Logger: n.log,
@@ -123,11 +123,11 @@ func (n *Node) joinLine(l *line, packet net.PacketConn, public string) error {
 	return nil
 }
 
-// start runs the line until end is called or ctx ends.
-func (l *line) start(ctx context.Context) {
+// start runs the listener until end is called or ctx ends.
+func (l *listener) start(ctx context.Context) {
 	ctx, l.cancel = context.WithCancel(ctx)
-	holding, unhold := context.WithCancel(ctx)
-	l.unhold = unhold
+	claiming, unclaim := context.WithCancel(ctx)
+	l.unclaim = unclaim
 	l.end = sync.OnceFunc(func() {
 		l.cancel()
 		<-l.done
@@ -142,19 +142,19 @@ func (l *line) start(ctx context.Context) {
 			l.broken.Store(true)
 		}
 	})
-	parts.Go(func() { l.hold(holding) })
+	parts.Go(func() { l.claim(claiming) })
 	go func() {
 		parts.Wait()
 		if err := l.relay.Close(); err != nil {
 			l.host.log.Warn("relay not closed", "ip", l.ip, "err", err)
 		}
-		unhold()
+		unclaim()
 		close(l.done)
 	}()
 }
 
 // callsOpen waits until the calls of the address have been brought to life here.
-func (l *line) callsOpen(ctx context.Context) error {
+func (l *listener) callsOpen(ctx context.Context) error {
 	select {
 	case <-l.adopted:
 	case <-ctx.Done():
@@ -164,17 +164,17 @@ func (l *line) callsOpen(ctx context.Context) error {
 	return err
 }
 
-// failed says that the line's endpoint has ended by itself.
-func (l *line) failed() bool { return l.broken.Load() }
+// failed says that the listener's endpoint has ended by itself.
+func (l *listener) failed() bool { return l.broken.Load() }
 
-// holdAgain is the pause before an address that could not be taken or held is
+// claimAgain is the pause before an address that could not be taken or held is
 // tried again: another host may still have it.
-const holdAgain = 100 * time.Millisecond
+const claimAgain = 100 * time.Millisecond
 
-// hold makes this host answer for the address until ctx ends. It returns with the
+// claim makes this host answer for the address until ctx ends. It returns with the
 // address left as it is. A former owner who lives relays until the address comes here,
 // so it comes when the calls are open.
-func (l *line) hold(ctx context.Context) {
+func (l *listener) claim(ctx context.Context) {
 	if l.handed && l.callsOpen(ctx) != nil || !l.vacated(ctx) {
 		return
 	}
@@ -185,7 +185,7 @@ func (l *line) hold(ctx context.Context) {
 			if err = l.mover.Add(ctx, l.ip, l.handed); err == nil {
 				warned = false
 				l.present.Store(true)
-				err = l.mover.Hold(ctx, l.ip)
+				err = l.mover.Keep(ctx, l.ip)
 				l.present.Store(err == nil)
 			}
 		}
@@ -201,14 +201,14 @@ func (l *line) hold(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(holdAgain):
+		case <-time.After(claimAgain):
 		}
 	}
 }
 
-// vacated returns when no line that was left can take the address away any more: a hook
+// vacated returns when no listener that was left can take the address away any more: a hook
 // that does must not come last. It returns false when ctx has ended.
-func (l *line) vacated(ctx context.Context) bool {
+func (l *listener) vacated(ctx context.Context) bool {
 	for _, old := range l.former {
 		old.stay()
 		select {
@@ -221,11 +221,11 @@ func (l *line) vacated(ctx context.Context) bool {
 	return true
 }
 
-// leave ends the line: at once, or after the grace of an address that was handed
+// leave ends the listener: at once, or after the grace of an address that was handed
 // over. It does not wait; done is called when it has ended.
-func (l *line) leave(handed bool, done func()) {
+func (l *listener) leave(handed bool, done func()) {
 	l.takes.Store(takesNothing)
-	l.unhold()
+	l.unclaim()
 	l.cutStreams()
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
 	letGo := l.mover.Remove
@@ -246,17 +246,17 @@ func (l *line) leave(handed bool, done func()) {
 	}()
 }
 
-// relayOn returns when the packets of the line's calls go to its new owner: call
+// relayOn returns when the packets of the listener's calls go to its new owner: call
 // control closes the session of each when nothing comes any more.
-func (l *line) relayOn() {
-	look := time.NewTicker(lineLook)
+func (l *listener) relayOn() {
+	look := time.NewTicker(listenerPoll)
 	defer look.Stop()
 	for began := time.Now(); ; {
 		select {
 		case <-l.done:
 			return
 		case now := <-look.C:
-			if now.Sub(began) >= lineGrace && l.relay.Totals().Sessions == 0 {
+			if now.Sub(began) >= listenerGrace && l.relay.Totals().Sessions == 0 {
 				return
 			}
 		}

@@ -14,46 +14,46 @@ import (
 )
 
 const (
-	// lineGrace is how long the sockets of an address that was handed over stay open
+	// listenerGrace is how long the sockets of an address that was handed over stay open
 	// at least: its new owner may not have opened his own yet.
-	lineGrace = time.Second
-	// lineLook is how often it is looked whether they are still needed.
-	lineLook = 100 * time.Millisecond
+	listenerGrace = time.Second
+	// listenerPoll is how often it is looked whether they are still needed.
+	listenerPoll = 100 * time.Millisecond
 )
 
-// lines are the service addresses that this node serves, or is about to leave.
+// listeners are the service addresses that this node serves, or is about to leave.
 // Only the reconciliation opens and leaves them; everybody may look.
-type lines struct {
+type listeners struct {
 	mu      sync.Mutex // guards what follows
-	open    map[netip.Addr]*line
-	leaving map[*line]struct{}
+	open    map[netip.Addr]*listener
+	leaving map[*listener]struct{}
 }
 
-func newLines() *lines {
-	return &lines{open: map[netip.Addr]*line{}, leaving: map[*line]struct{}{}}
+func newListeners() *listeners {
+	return &listeners{open: map[netip.Addr]*listener{}, leaving: map[*listener]struct{}{}}
 }
 
-// all returns the lines that are open, by address.
-func (ls *lines) all() []*line {
+// all returns the listeners that are open, by address.
+func (ls *listeners) all() []*listener {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	return slices.SortedFunc(maps.Values(ls.open), func(a, b *line) int { return a.ip.Compare(b.ip) })
+	return slices.SortedFunc(maps.Values(ls.open), func(a, b *listener) int { return a.ip.Compare(b.ip) })
 }
 
-func (ls *lines) get(ip netip.Addr) *line {
+func (ls *listeners) get(ip netip.Addr) *listener {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	return ls.open[ip]
 }
 
-func (ls *lines) add(l *line) {
+func (ls *listeners) add(l *listener) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	ls.open[l.ip] = l
 }
 
-// leave takes a line out of those that are open; it is forgotten when it is done.
-func (ls *lines) leave(l *line) {
+// leave takes a listener out of those that are open; it is forgotten when it is done.
+func (ls *listeners) leave(l *listener) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	if ls.open[l.ip] == l {
@@ -62,14 +62,14 @@ func (ls *lines) leave(l *line) {
 	ls.leaving[l] = struct{}{}
 }
 
-func (ls *lines) forget(l *line) {
+func (ls *listeners) forget(l *listener) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	delete(ls.leaving, l)
 }
 
-// former returns the lines of an address that are being left.
-func (ls *lines) former(ip netip.Addr) (all []*line) {
+// former returns the listeners of an address that are being left.
+func (ls *listeners) former(ip netip.Addr) (all []*listener) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for l := range ls.leaving {
@@ -80,31 +80,31 @@ func (ls *lines) former(ip netip.Addr) (all []*line) {
 	return all
 }
 
-// count returns how many lines there are, and how many are being left.
-func (ls *lines) count() (open, leaving int) {
+// count returns how many listeners there are, and how many are being left.
+func (ls *listeners) count() (open, leaving int) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	return len(ls.open), len(ls.leaving)
 }
 
 // sip and media are what the metrics read.
-func (ls *lines) sip() (all []*sip.Stats) {
+func (ls *listeners) sip() (all []*sip.Stats) {
 	for _, l := range ls.all() {
 		all = append(all, l.endpoint.Stats())
 	}
 	return all
 }
 
-func (ls *lines) media() (all []media.Totals) {
+func (ls *listeners) media() (all []media.Totals) {
 	for _, l := range ls.all() {
 		all = append(all, l.relay.Totals())
 	}
 	return all
 }
 
-// serveLines opens the service addresses that the state gives to this process and
+// serveListeners opens the service addresses that the state gives to this process and
 // leaves the others. It opens nothing without a lease (RULES.md, rule 17).
-func (n *Node) serveLines(ctx context.Context) {
+func (n *Node) serveListeners(ctx context.Context) {
 	if n.calls == nil || !n.announced() {
 		return
 	}
@@ -121,25 +121,25 @@ func (n *Node) serveLines(ctx context.Context) {
 			}
 		}
 	})
-	for _, l := range n.lines.all() {
+	for _, l := range n.listeners.all() {
 		a, ok := mine[l.ip]
 		switch {
 		case !ok:
-			n.leaveLine(l, n.movedOn(l.ip))
+			n.leaveListener(l, n.movedOn(l.ip))
 		case a.Public != l.address.Public || a.Move != l.address.Move:
-			n.leaveLine(l, false) // its configuration has changed with a restart of its home
+			n.leaveListener(l, false) // its configuration has changed with a restart of its home
 		case a.Epoch != l.address.Epoch:
-			n.leaveLine(l, false) // it has been away in the meantime: this line takes nothing any more
+			n.leaveListener(l, false) // it has been away in the meantime: this listener takes nothing any more
 		case l.failed():
-			n.leaveLine(l, false)
+			n.leaveListener(l, false)
 		}
 	}
 	if !n.Serving() {
 		return
 	}
 	for _, ip := range slices.SortedFunc(maps.Keys(mine), netip.Addr.Compare) {
-		if n.lines.get(ip) == nil {
-			n.takeLine(ctx, mine[ip])
+		if n.listeners.get(ip) == nil {
+			n.takeListener(ctx, mine[ip])
 		}
 	}
 }
@@ -155,40 +155,40 @@ func (n *Node) movedOn(ip netip.Addr) (moved bool) {
 	return moved
 }
 
-// takeLine opens a service address and brings its calls to life.
-func (n *Node) takeLine(ctx context.Context, a fsm.Address) {
+// takeListener opens a service address and brings its calls to life.
+func (n *Node) takeListener(ctx context.Context, a fsm.Address) {
 	began := time.Now()
-	l, err := n.openLine(a)
+	l, err := n.openListener(a)
 	if err != nil {
 		n.log.Error("service address not opened", "ip", a.IP, "err", err)
 		return // tried again at the next look
 	}
-	n.lines.add(l)
+	n.listeners.add(l)
 	l.start(ctx)
-	calls := n.adoptLine(l)
+	calls := n.adoptListener(l)
 	close(l.adopted)
 	n.refreshTrunks()
-	n.figures.taken.Add(1)
+	n.counters.taken.Add(1)
 	n.log.Info("service address opened", "ip", a.IP, "epoch", a.Epoch, "calls", calls, "took", time.Since(began))
 }
 
-// leaveLine ends the service of an address. One that was handed over goes on
+// leaveListener ends the service of an address. One that was handed over goes on
 // relaying for a grace, and stays on this host until the new owner has it.
-func (n *Node) leaveLine(l *line, handed bool) {
-	n.lines.leave(l)
+func (n *Node) leaveListener(l *listener, handed bool) {
+	n.listeners.leave(l)
 	n.calls.Remove(l.served)
-	l.leave(handed, func() { n.lines.forget(l) })
+	l.leave(handed, func() { n.listeners.forget(l) })
 	n.log.Info("service address left", "ip", l.ip, "handed over", handed)
 }
 
 // leaveAll ends the service of all addresses and waits until it has ended.
 func (n *Node) leaveAll() {
-	for _, l := range n.lines.all() {
-		n.leaveLine(l, false)
+	for _, l := range n.listeners.all() {
+		n.leaveListener(l, false)
 	}
-	n.lines.mu.Lock()
-	left := slices.Collect(maps.Keys(n.lines.leaving))
-	n.lines.mu.Unlock()
+	n.listeners.mu.Lock()
+	left := slices.Collect(maps.Keys(n.listeners.leaving))
+	n.listeners.mu.Unlock()
 	for _, l := range left {
 		l.end()
 	}

@@ -16,7 +16,7 @@ import (
 // later (RFC 3261 section 17.1.1.2, Timer A), to the new owner.
 const (
 	// settleTime is how long calls in set-up get to ring or to be answered before
-	// their address moves; a call that has not got so far is run again by the heir.
+	// their address moves; a call that has not got so far is run again by the failover target.
 	settleTime = 200 * time.Millisecond
 	// flushTime is how long the newest dialogs and media get to commit.
 	flushTime = 100 * time.Millisecond
@@ -36,7 +36,7 @@ const (
 
 // rpcReady asks a node whether it can take an address over; with a body, whether its own
 // may come home.
-const rpcReady = "line.ready"
+const rpcReady = "line.ready" // the name on the wire stays, for rolling upgrades
 
 // handleReady answers whether this node serves and has applied everything that was
 // committed when it was asked.
@@ -123,7 +123,7 @@ func (n *Node) served() (all []fsm.Address) {
 		calls := map[string]bool{}
 		for _, id := range s.OwnedCalls(n.id, n.cluster.Incarnation()) {
 			if c, ok := s.Call(id); ok {
-				calls[c.Line] = true
+				calls[c.ServiceAddr] = true
 			}
 		}
 		for _, a := range s.Addresses() {
@@ -207,7 +207,7 @@ func (n *Node) handOver(ctx context.Context, a fsm.Address, to fsm.NodeID) (call
 	n.moving.Lock()
 	defer n.moving.Unlock()
 	began := time.Now()
-	l := n.lineOf(a.IP)
+	l := n.listenerOf(a.IP)
 	if l != nil {
 		l.takes.Store(takesCalls)
 		n.await(ctx, settleTime, func() (bool, error) { return n.calls.Settled(ctx, l.served) })
@@ -222,14 +222,14 @@ func (n *Node) handOver(ctx context.Context, a fsm.Address, to fsm.NodeID) (call
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	r, err := n.proposer.Propose(ctx, cluster.LaneUrgent, "", &fsm.HandOver{IP: a.IP, To: to})
+	r, err := n.proposer.Propose(ctx, cluster.PriorityUrgent, "", &fsm.HandOver{IP: a.IP, To: to})
 	if err != nil {
 		return 0, err
 	}
 	if r.Code != fsm.OK {
 		return 0, fmt.Errorf("%s: %s", r.Code, r.Detail)
 	}
-	n.figures.handedOver.Add(1)
+	n.counters.handedOver.Add(1)
 	n.log.Info("service address handed over", "ip", a.IP, "to", to, "calls", r.Count, "took", time.Since(began))
 	return int(r.Count), nil
 }

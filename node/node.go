@@ -111,13 +111,13 @@ type Address struct {
 
 // SIP is signalling on every service address.
 type SIP struct {
-	Port     uint16
-	TCP      bool
-	Secure   Secure
-	Hold     time.Duration
-	MaxCalls int
-	MaxCPS   int              // new calls a second; 0: no limit
-	Digest   []auth.Algorithm // that phones are asked for, the best one first; none: all
+	Port       uint16
+	TCP        bool
+	Secure     Secure
+	CommitWait time.Duration
+	MaxCalls   int
+	MaxCPS     int              // new calls a second; 0: no limit
+	Digest     []auth.Algorithm // that phones are asked for, the best one first; none: all
 }
 
 // minSecret is the length below which a secret is refused.
@@ -147,41 +147,41 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 
-	replica  *replica
-	cluster  *cluster.Cluster
-	proposer proposer
-	outbox   *outbox.Box
-	vault    *vault.Vault                    // of passwords in the state
-	held     atomic.Pointer[[][]byte]        // the cluster's keys, the newest one first
-	secured  atomic.Pointer[Secure]          // certificates of SIP that were loaded since the start; nil: none
-	creds    atomic.Pointer[pki.Credentials] // within the cluster; nil: a test's
-	files    *files                          // nil: there are none
-	guard    *admission.Guard
-	throttle admission.Throttle
-	phones   *phones.Service // nil: a witness
-	phoned   atomic.Bool     // there are phones
-	news     chan netip.Addr // with a right password, to be told to the other nodes
-	calls    *call.Control
-	ring     *trace.Ring
-	lines    *lines
-	gateways *gateways
-	trunks   *trunks.Registrations // ours with gateways; nil: a witness
-	indexes  *indexes              // of rate tables, to be made
+	replica   *replica
+	cluster   *cluster.Cluster
+	proposer  proposer
+	outbox    *outbox.Box
+	vault     *vault.Vault                    // of passwords in the state
+	keyring   atomic.Pointer[[][]byte]        // the cluster's keys, the newest one first
+	secured   atomic.Pointer[Secure]          // certificates of SIP that were loaded since the start; nil: none
+	creds     atomic.Pointer[pki.Credentials] // within the cluster; nil: a test's
+	files     *files                          // nil: there are none
+	admission *admission.Control
+	throttle  admission.Throttle
+	phones    *phones.Service // nil: a witness
+	phoned    atomic.Bool     // there are phones
+	proven    chan netip.Addr // with a right password, to be told to the other nodes
+	calls     *call.Control
+	ring      *trace.Ring
+	listeners *listeners
+	gateways  *gateways
+	trunks    *trunks.Registrations // ours with gateways; nil: a witness
+	indexes   *indexes              // of rate tables, to be made
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // service addresses and their public names, with where they are bound
 	leaderless atomic.Bool                               // no leader is known: a UDP caller hears nothing yet
-	refreshing sync.Mutex                                // one refreshGuard or refreshTrunks at a time: the last one has the newest state
+	refreshing sync.Mutex                                // one refreshAdmission or refreshTrunks at a time: the last one has the newest state
 	movers     func(kind string) (address.Mover, error)
 
 	confirmer *confirmer
-	figures   figures
+	counters  counters
 	alarms    *alarm.List    // what is wrong here
 	handler   http.Handler   // of the API
 	visitors  *visitors      // of its port
 	opened    []func() error // what Open made, closed after Run
 
-	life         atomic.Uint64      // incarnation whose NodeUp has been applied here; 0: none
-	fenced       chan struct{}      // capacity 1: the present life was declared dead
+	incarnation  atomic.Uint64      // incarnation whose NodeUp has been applied here; 0: none
+	fenced       chan struct{}      // capacity 1: the present incarnation was declared dead
 	aside        atomic.Bool        // this node has given everything away, until its disk works
 	relapses     relapses           // of that disk
 	awake        awake              // whether what sockets give is new
@@ -192,8 +192,8 @@ type Node struct {
 	moving       sync.Mutex         // one hand-over at a time
 
 	// Only the reconciliation touches what follows.
-	former map[netip.Addr]fsm.NodeID // who had an address before it came here
-	told   map[fsm.CallID]struct{}   // orphans whose legs have been told
+	former   map[netip.Addr]fsm.NodeID // who had an address before it came here
+	notified map[fsm.CallID]struct{}   // orphans whose legs have been told
 }
 
 // New opens consensus and the sockets. Run must be called once afterwards.
@@ -213,10 +213,10 @@ func New(opts Options) (*Node, error) {
 	}
 	n := &Node{
 		opts: opts, id: fsm.NodeID(opts.Cluster.ID), log: opts.Logger,
-		started: time.Now(), lines: newLines(), indexes: newIndexes(),
+		started: time.Now(), listeners: newListeners(), indexes: newIndexes(),
 		fenced: make(chan struct{}, 1), resting: make(chan chan struct{}), pulse: make(chan chan struct{}), moves: make(chan struct{}, 1),
 		contradicted: make(chan struct{}, 1),
-		former:       map[netip.Addr]fsm.NodeID{}, told: map[fsm.CallID]struct{}{},
+		former:       map[netip.Addr]fsm.NodeID{}, notified: map[fsm.CallID]struct{}{},
 	}
 	if n.awake.boot = opts.Cluster.Boot; n.awake.boot == nil {
 		n.awake.boot = sinceBoot
@@ -226,7 +226,7 @@ func New(opts Options) (*Node, error) {
 	if len(opts.Keys) == 0 {
 		opts.Keys = [][]byte{opts.Secret}
 	}
-	n.held.Store(&opts.Keys)
+	n.keyring.Store(&opts.Keys)
 	n.replica = newReplica([16]byte(derive(opts.Secret, "state hash")), opts.CDRs, n.log)
 	n.replica.applied = n.noteChange
 	opts.Cluster.Machine = n.replica
@@ -242,12 +242,12 @@ func New(opts Options) (*Node, error) {
 	if n.cluster, err = cluster.Open(opts.Cluster); err != nil {
 		return nil, err
 	}
-	n.proposer = proposer{n.cluster, n.awaitLife, n.level}
+	n.proposer = proposer{n.cluster, n.awaitAnnounced, n.level}
 	if n.vault, err = vault.New(deriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
-	n.news = make(chan netip.Addr, maxNews)
-	n.guard = admission.New(n.report)
+	n.proven = make(chan netip.Addr, maxProven)
+	n.admission = admission.New(n.report)
 	n.confirmer = newConfirmer(n.upToDate)
 	n.movers = n.makeMovers()
 	n.ring = trace.New(opts.Trace)
@@ -305,10 +305,10 @@ func (n *Node) Run(ctx context.Context) error {
 	store.run("cdr store", n.opts.CDRs.Run)
 	core.run("cluster", n.cluster.Run)
 	edge.run("awake", n.awake.run)
-	edge.run("life", n.live)
+	edge.run("incarnation", n.live)
 	edge.run("wrong state", n.replaceState)
 	edge.run("reconciliation", n.reconcile)
-	edge.run("guard", n.guard.Run)
+	edge.run("admission control", n.admission.Run)
 	edge.run("rate indexes", n.makeIndexes)
 	edge.run("cdr gaps", n.fillGaps)
 	edge.run("cdr retention", n.retain)
@@ -327,7 +327,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("phones", n.phones.Run)
 		edge.run("sealed secrets", n.reseal)
 		edge.run("comparison", n.compare)
-		edge.run("news of sources", n.tellNews)
+		edge.run("news of sources", n.broadcastProven)
 		edge.run("outbox", n.outbox.Run)
 		edge.run("proof of life", n.beat)
 		edge.run("moves", n.move)
@@ -350,7 +350,7 @@ func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
 	cfg := n.opts.Moving
 	cfg.Leased, cfg.Moving, cfg.Logger = n.leased, n.handingOver, n.log
 	cfg.Alarm = func(ip netip.Addr, text string) {
-		n.figures.conflicts.Add(1)
+		n.counters.conflicts.Add(1)
 		n.alarms.Raise(alarm.Alarm{Kind: alarm.Address, Subject: ip.String(), Text: "is in conflict: " + text, For: conflictLasts})
 	}
 	if n.opts.Movers != nil {
@@ -361,7 +361,7 @@ func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
 
 // handingOver says that an address is on its way to another node.
 func (n *Node) handingOver(ip netip.Addr) bool {
-	l := n.lines.get(ip)
+	l := n.listeners.get(ip)
 	return l == nil || l.takes.Load() == takesNothing
 }
 
@@ -379,7 +379,7 @@ func (n *Node) notice(e cluster.Event) {
 	case cluster.EventLease:
 		n.replica.changes.lost() // things may have happened that this node could not act on
 	case cluster.EventLeaseLost:
-		for _, l := range n.lines.all() {
+		for _, l := range n.listeners.all() {
 			l.resetStreams() // peers have to find who speaks for the address now
 		}
 	case cluster.EventFenced:
@@ -405,9 +405,9 @@ func (n *Node) notice(e cluster.Event) {
 }
 
 // report hands a batch of refusals to the log. Reports of a flood are worth less
-// than anything else, so a full lane drops them.
+// than anything else, so a full priority class drops them.
 func (n *Node) report(r fsm.Refused) {
-	n.proposer.Submit(call.Command{Lane: cluster.LaneStart, Flow: adminFlow, Body: &r}, func(_ fsm.Result, err error) {
+	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: adminFlow, Body: &r}, func(_ fsm.Result, err error) {
 		if err != nil {
 			n.log.Warn("refusals not recorded", "count", r.Count, "err", err)
 		}
@@ -416,8 +416,8 @@ func (n *Node) report(r fsm.Refused) {
 
 // Propose commits a command and waits for its result. Key is its administrative
 // idempotency key, or empty.
-func (n *Node) Propose(ctx context.Context, lane cluster.Lane, key string, body fsm.Body) (fsm.Result, error) {
-	return n.proposer.Propose(ctx, lane, key, body)
+func (n *Node) Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
+	return n.proposer.Propose(ctx, class, key, body)
 }
 
 // View calls fn with the local replica's state, which must not be changed or

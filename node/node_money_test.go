@@ -150,10 +150,10 @@ func TestBlacklistCountsOverAllNodes(t *testing.T) {
 	if r.Answered != limit-1 || r.Refused[403] != attempts-limit+1 {
 		t.Errorf("%d answered, refused %v; want %d and %d times 403", r.Answered, r.Refused, limit-1, attempts-limit+1)
 	}
-	var block fsm.Block
+	var block fsm.BlacklistEntry
 	for i, n := range l.nodes {
 		n.View(func(s *fsm.State) {
-			blocks := s.BlocksOf("442079460000")
+			blocks := s.BlacklistEntriesOf("442079460000")
 			if len(blocks) != 1 || blocks[0].Count != limit || blocks[0].Limit != limit {
 				t.Errorf("node %d: blocks %+v", i+1, blocks)
 				return
@@ -167,7 +167,7 @@ func TestBlacklistCountsOverAllNodes(t *testing.T) {
 	l.eventually("the block expires", func() bool {
 		gone := true
 		for _, n := range l.nodes {
-			n.View(func(s *fsm.State) { gone = gone && len(s.BlocksOf("442079460000")) == 0 })
+			n.View(func(s *fsm.State) { gone = gone && len(s.BlacklistEntriesOf("442079460000")) == 0 })
 		}
 		return gone
 	})

@@ -69,7 +69,7 @@ func newLab(t *testing.T, change ...func(*config.Config)) *lab {
 	return l
 }
 
-// start begins a life of node i.
+// start begins an incarnation of node i.
 func (l *lab) start(i int) {
 	l.t.Helper()
 	log := slog.New(slog.NewTextHandler(l.t.Output(), nil)).With("node", l.files[i].Node.Name)
@@ -107,7 +107,7 @@ func (l *lab) do(i int, body fsm.Body) fsm.Result {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), 10*time.Second)
 	defer cancel()
-	r, err := l.nodes[i].Propose(ctx, cluster.LaneStart, "", body)
+	r, err := l.nodes[i].Propose(ctx, cluster.PriorityStart, "", body)
 	if err != nil {
 		l.t.Fatalf("%T: %v", body, err)
 	}

@@ -157,7 +157,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 		Network: SystemNetwork{Signalling: *o.file.SIP.QoS, Voice: *o.file.Media.QoS}, Logger: o.log,
 		SIP: SIP{
 			Port: o.file.SIP.Port, TCP: slices.Contains(o.file.SIP.Transports, "tcp"),
-			Hold: time.Duration(o.file.SIP.Hold), MaxCalls: o.file.SIP.MaxCalls, MaxCPS: o.file.SIP.MaxCPS,
+			CommitWait: time.Duration(o.file.SIP.CommitWait), MaxCalls: o.file.SIP.MaxCalls, MaxCPS: o.file.SIP.MaxCPS,
 		},
 		Outbox: outbox.Config{BootID: bootID(), Boot: sinceBoot}, Room: roomIn(o.file.Node.DataDir),
 	}

@@ -33,7 +33,7 @@ func (n *Node) unreachable() (out []alarm.Alarm) {
 
 // absence says why an address of this process does not lead to it; nothing: it does.
 func (n *Node) absence(text string) string {
-	l := n.lineOf(text)
+	l := n.listenerOf(text)
 	if l == nil {
 		return "its ports are not open, as the log says"
 	}

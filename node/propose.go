@@ -16,7 +16,7 @@ import (
 // commit through.
 type proposer struct {
 	cluster *cluster.Cluster
-	// announced returns when the state knows this life of the node: it refuses
+	// announced returns when the state knows this incarnation of the node: it refuses
 	// commands of one that it does not know.
 	announced func(context.Context) error
 	// level is the feature level in force.
@@ -49,7 +49,7 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 		return
 	}
 	p.cluster.Submit(cluster.Command{
-		Lane: cmd.Lane, Flow: cmd.Flow, Body: body, Since: cmd.Since, Until: cmd.Until,
+		Priority: cmd.Priority, Flow: cmd.Flow, Body: body, Since: cmd.Since, Until: cmd.Until,
 	}, func(r cluster.Result, err error) {
 		if err != nil {
 			done(fsm.Result{}, err)
@@ -61,15 +61,15 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 
 // Propose commits an administrative command and waits for its result. Key is
 // its idempotency key, or empty.
-func (p proposer) Propose(ctx context.Context, lane cluster.Lane, key string, body fsm.Body) (fsm.Result, error) {
+func (p proposer) Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
 	if err := p.announced(ctx); err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}
-	return p.commit(ctx, lane, key, body)
+	return p.commit(ctx, class, key, body)
 }
 
 // commit is Propose for a node that may not be announced yet.
-func (p proposer) commit(ctx context.Context, lane cluster.Lane, key string, body fsm.Body) (fsm.Result, error) {
+func (p proposer) commit(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
 	if r, refused := p.tooNew(body); refused {
 		return r, nil
 	}
@@ -78,17 +78,17 @@ func (p proposer) commit(ctx context.Context, lane cluster.Lane, key string, bod
 		return fsm.Result{}, err
 	}
 	if _, pays := body.(*fsm.TopUp); pays && plant.On(plant.EarlyAck) {
-		p.cluster.Submit(cluster.Command{Lane: lane, Flow: adminFlow, Body: b}, func(cluster.Result, error) {})
+		p.cluster.Submit(cluster.Command{Priority: class, Flow: adminFlow, Body: b}, func(cluster.Result, error) {})
 		return fsm.Result{}, nil
 	}
-	r, err := p.cluster.Propose(ctx, cluster.Command{Lane: lane, Flow: adminFlow, Body: b})
+	r, err := p.cluster.Propose(ctx, cluster.Command{Priority: class, Flow: adminFlow, Body: b})
 	if err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}
 	return fsm.DecodeResult(r.Data)
 }
 
-// adminFlow is the share of administration in the lane of new calls.
+// adminFlow is the share of administration in the priority class of new calls.
 const adminFlow = "admin"
 
 // box hands settlements to the durable outbox.

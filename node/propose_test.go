@@ -20,7 +20,7 @@ func TestCommandAboveTheLevelInForce(t *testing.T) {
 		if !refused {
 			continue
 		}
-		r, err := p.commit(t.Context(), cluster.LaneStart, "", body) // without a cluster: it must not be asked
+		r, err := p.commit(t.Context(), cluster.PriorityStart, "", body) // without a cluster: it must not be asked
 		if want := fmt.Sprintf("this needs feature level %d, 1 is in force", fsm.LevelOf(body)); err != nil || r.Code != fsm.Unsupported || r.Detail != want {
 			t.Errorf("%v %v %q, want %q", r.Code, err, r.Detail, want)
 		}

@@ -12,30 +12,30 @@ const (
 	rpcProven = "phones.proven"
 	// tellWait bounds the wait for a peer that is told of a source.
 	tellWait = time.Second
-	// maxNews sources wait to be told.
-	maxNews = 256
+	// maxProven sources wait to be told.
+	maxProven = 256
 )
 
 // spreadProven takes a source that has shown a right password, to tell the other nodes. Of
 // a flood of them some are not told: every node makes its own experience.
 func (n *Node) spreadProven(source netip.Addr) {
 	select {
-	case n.news <- source:
+	case n.proven <- source:
 	default:
 	}
 }
 
-// tellNews tells the other nodes of such sources, all that wait at once.
-func (n *Node) tellNews(ctx context.Context) error {
+// broadcastProven tells the other nodes of such sources, all that wait at once.
+func (n *Node) broadcastProven(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case first := <-n.news:
+		case first := <-n.proven:
 			ip := first.As16()
 			body := ip[:]
-			for range len(n.news) { // nobody else takes from it
-				ip := (<-n.news).As16()
+			for range len(n.proven) { // nobody else takes from it
+				ip := (<-n.proven).As16()
 				body = append(body, ip[:]...)
 			}
 			n.tellPeers(ctx, slog.LevelDebug, rpcProven, body)

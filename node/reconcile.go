@@ -19,7 +19,7 @@ const lookEvery = time.Second
 // restore and when the lease has come back, everything is compared.
 func (n *Node) reconcile(ctx context.Context) error {
 	defer n.leaveAll()
-	n.refreshGuard()
+	n.refreshAdmission()
 	look := time.NewTicker(lookEvery)
 	defer look.Stop()
 	for {
@@ -32,8 +32,8 @@ func (n *Node) reconcile(ctx context.Context) error {
 		case turn := <-n.pulse:
 			close(turn)
 		case <-look.C:
-			n.serveLines(ctx)
-			n.checkLife()
+			n.serveListeners(ctx)
+			n.checkIncarnation()
 		case <-n.replica.changes.wake:
 			events, all := n.replica.changes.take()
 			n.follow(ctx, events, all)
@@ -43,18 +43,18 @@ func (n *Node) reconcile(ctx context.Context) error {
 
 // follow acts on what has changed: first on addresses, since calls need them.
 func (n *Node) follow(ctx context.Context, events []fsm.Event, all bool) {
-	config, lines, members := all, all, all
+	config, listeners, members := all, all, all
 	for _, e := range events {
 		config = config || e.Kind == fsm.EventConfig
-		lines = lines || e.Kind == fsm.EventAddress
+		listeners = listeners || e.Kind == fsm.EventAddress
 		members = members || e.Kind == fsm.EventMember
 	}
 	if members {
-		n.checkLife()
+		n.checkIncarnation()
 		n.cluster.Expel()
 	}
-	if lines {
-		n.serveLines(ctx)
+	if listeners {
+		n.serveListeners(ctx)
 	}
 	for _, e := range events {
 		n.act(e)
@@ -63,11 +63,11 @@ func (n *Node) follow(ctx context.Context, events []fsm.Event, all bool) {
 		n.tellOrphans()
 		n.poke()
 	}
-	if config || lines {
-		n.refreshGuard()
+	if config || listeners {
+		n.refreshAdmission()
 		n.refreshTrunks()
 	}
-	if lines && n.phones != nil {
+	if listeners && n.phones != nil {
 		n.phones.FollowAll()
 	}
 	if all {
@@ -203,8 +203,8 @@ func (n *Node) compareServed(ctx context.Context) {
 	}
 }
 
-// refreshGuard rebuilds the local view that refuses unknown sources.
-func (n *Node) refreshGuard() {
+// refreshAdmission rebuilds the local view that refuses unknown sources.
+func (n *Node) refreshAdmission() {
 	n.refreshing.Lock()
 	defer n.refreshing.Unlock()
 	view := admission.View{Trusted: slices.Clone(n.opts.Trusted)}
@@ -238,7 +238,7 @@ func (n *Node) refreshGuard() {
 		view.Peers = n.gateways.configure(mappings, routings, params)
 	}
 	view.Peers = append(view.Peers, n.serviceAddresses()...) // they pass on what is for phones
-	n.guard.Configure(view, time.Now())
+	n.admission.Configure(view, time.Now())
 	n.replica.View(func(s *fsm.State) { n.phoned.Store(n.phones != nil && (proven || len(s.Phones("", 1)) > 0)) })
 }
 

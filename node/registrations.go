@@ -26,7 +26,7 @@ func (n *Node) refreshTrunks() {
 	defer n.refreshing.Unlock()
 	type wish struct {
 		gateway fsm.RoutingGateway
-		line    fsm.Address
+		service fsm.Address
 	}
 	var wishes []wish
 	mine := map[netip.Addr]bool{}
@@ -43,24 +43,24 @@ func (n *Node) refreshTrunks() {
 	})
 	var wanted []trunks.Trunk
 	for _, w := range wishes {
-		if t, ok := n.trunk(&w.gateway, w.line); ok {
+		if t, ok := n.trunk(&w.gateway, w.service); ok {
 			wanted = append(wanted, t)
 		}
 	}
-	n.trunks.Configure(wanted, func(line netip.Addr) bool { return mine[line] })
+	n.trunks.Configure(wanted, func(service netip.Addr) bool { return mine[service] })
 }
 
 // trunk is a registration as it has to be kept; false: the registrar has no address yet.
 func (n *Node) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok bool) {
 	via, _ := sip.ParseTransport(viaOf(g))
 	ip := netip.MustParseAddr(at.IP)
-	t = trunks.Trunk{Gateway: g.ID, Line: ip, Via: via, Domain: g.Host, Expires: g.Login.Expires}
+	t = trunks.Trunk{Gateway: g.ID, ServiceAddr: ip, Via: via, Domain: g.Host, Expires: g.Login.Expires}
 	if len(g.Addrs) > 0 {
 		t.To = addrPort(g.Addrs[0])
 	} else if found := n.gateways.resolve(g.Host, viaOf(g), 0); len(found) > 0 {
 		t.To = found[0]
 	}
-	l := n.lines.get(ip)
+	l := n.listeners.get(ip)
 	if !t.To.IsValid() || l == nil {
 		return t, false
 	}
@@ -74,7 +74,7 @@ func (n *Node) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok 
 		t.As.User = g.Login.User // a registrar may know us by our address
 	}
 	r := &g.Registration
-	if r.Mark == "" || n.LogTime().Sub(r.Marked) > markLife {
+	if r.Mark == "" || n.LogTime().Sub(r.Marked) > markLifetime {
 		n.renewMark(g.ID, at.IP)
 	}
 	if r.Mark == "" {
@@ -88,9 +88,9 @@ const (
 	// contactMark is the parameter of our Contact by which calls over a registration are
 	// known: a registrar repeats the URI as it is (RFC 3261 section 16.6, step 2).
 	contactMark = "reg"
-	// markLife is how long a mark is used. It travels in the clear, so it must not be good
+	// markLifetime is how long a mark is used. It travels in the clear, so it must not be good
 	// for ever; and each change of our Contact is one that a registrar may get wrong.
-	markLife = 24 * time.Hour
+	markLifetime = 24 * time.Hour
 	// marksEvery is how often the age of marks is looked at.
 	marksEvery = time.Hour
 )
@@ -105,10 +105,10 @@ func markOf(gateway, mark string) string {
 
 // renewMark commits a new random mark. It is registered when the state has it, so that
 // whoever inherits the address knows the calls that come by it.
-func (n *Node) renewMark(gateway, line string) {
-	body := &fsm.Registered{Gateway: gateway, Line: line, Mark: rand.Text()}
+func (n *Node) renewMark(gateway, service string) {
+	body := &fsm.Registered{Gateway: gateway, ServiceAddr: service, Mark: rand.Text()}
 	now := time.Now()
-	n.proposer.Submit(call.Command{Lane: cluster.LaneStart, Flow: adminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(r fsm.Result, err error) {
+	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: adminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(r fsm.Result, err error) {
 		if err != nil || r.Code != fsm.OK {
 			n.log.Warn("registration has no new mark", "gateway", gateway, "code", r.Code, "err", err)
 		}
@@ -160,8 +160,8 @@ func (n *Node) ingressOf(req *sip.Request) (ingress, over string) {
 }
 
 // sendRegister implements trunks.Config.Send.
-func (n *Node) sendRegister(line netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error {
-	l := n.lines.get(line)
+func (n *Node) sendRegister(service netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error {
+	l := n.listeners.get(service)
 	if l == nil || !n.Serving() || !l.permit(0) {
 		return trunks.ErrNotHere
 	}
@@ -175,19 +175,19 @@ func (n *Node) sendRegister(line netip.Addr, req *sip.Request, wait time.Duratio
 
 // registered commits how a registration went, if the state does not know.
 func (n *Node) registered(r trunks.Report) {
-	line, known := r.Line.String(), false
+	service, known := r.ServiceAddr.String(), false
 	n.replica.View(func(s *fsm.State) {
 		g, ok := s.RoutingGateway(r.Gateway)
 		old := g.Registration
-		known = !ok || int(old.Status) == r.Status && old.Line == line && old.Node == n.id
+		known = !ok || int(old.Status) == r.Status && old.ServiceAddr == service && old.Node == n.id
 	})
 	if known {
 		return
 	}
-	n.log.Info("registration", "gateway", r.Gateway, "line", line, "status", r.Status, "reason", r.Reason)
-	body := &fsm.Registered{Gateway: r.Gateway, Line: line, Status: uint16(r.Status), Reason: clipped(r.Reason)}
+	n.log.Info("registration", "gateway", r.Gateway, "service_address", service, "status", r.Status, "reason", r.Reason)
+	body := &fsm.Registered{Gateway: r.Gateway, ServiceAddr: service, Status: uint16(r.Status), Reason: clipped(r.Reason)}
 	now := time.Now()
-	n.proposer.Submit(call.Command{Lane: cluster.LaneStart, Flow: adminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(_ fsm.Result, err error) {
+	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: adminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(_ fsm.Result, err error) {
 		if err != nil {
 			n.log.Warn("registration not noted", "gateway", r.Gateway, "err", err)
 		}

@@ -124,7 +124,7 @@ func (n *Node) reloadCluster() error {
 	if err := n.vault.Use(deriveAll(keys, vaultPurpose)...); err != nil {
 		return err
 	}
-	n.held.Store(&keys)
+	n.keyring.Store(&keys)
 	n.creds.Store(&creds)
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // BenchmarkReopen takes over the media of 1,000 calls on system sockets, as the
-// heir of a node does, in as many goroutines as call control has on two cores.
+// failover target of a node does, in as many goroutines as call control has on two cores.
 func BenchmarkReopen(b *testing.B) {
 	const calls, workers = 1000, 2
 	ip := netip.MustParseAddr("127.0.0.77")

@@ -93,7 +93,7 @@ func (n *Node) forget(ctx context.Context) {
 		}
 		n.log.Error("alarm", "kind", "cdr", "text", fmt.Sprintf("cdrs are deleted %d days after their time, although a member may miss some of them: %v", retainGrace, err))
 	}
-	r, err := n.proposer.Propose(ctx, cluster.LaneStart, "", &fsm.ForgetDays{Before: before})
+	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.ForgetDays{Before: before})
 	if err != nil || r.Code != fsm.OK {
 		n.log.Warn("old cdrs not forgotten", "code", r.Code, "detail", r.Detail, "err", err)
 	}

@@ -31,7 +31,7 @@ func (n *Node) openDigest(owner string, sealed []byte) (ha1 []byte, ok bool) {
 const vaultPurpose = "passwords towards gateways"
 
 // keys returns the cluster's keys, the newest one first.
-func (n *Node) keys() [][]byte { return *n.held.Load() }
+func (n *Node) keys() [][]byte { return *n.keyring.Load() }
 
 // resealEvery is how often the leader looks for secrets that are sealed with an older key
 // of the cluster.
@@ -51,7 +51,7 @@ func (n *Node) reseal(ctx context.Context) error {
 			continue
 		}
 		for stale := n.staleSecrets(fsm.MaxResealed); len(stale) > 0 && ctx.Err() == nil; stale = n.staleSecrets(fsm.MaxResealed) {
-			r, err := n.proposer.Propose(ctx, cluster.LaneStart, "", &fsm.Reseal{Secrets: stale})
+			r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.Reseal{Secrets: stale})
 			if err != nil || r.Code != fsm.OK {
 				n.log.Warn("secrets not sealed anew", "code", r.Code, "detail", r.Detail, "err", err)
 				break

@@ -37,7 +37,7 @@ func (n *Node) secure() *Secure {
 
 // listenSecure gives an endpoint its listeners besides the TCP one. New connections get the
 // certificates of the moment.
-func (n *Node) listenSecure(l *line, cfg *sip.Config) {
+func (n *Node) listenSecure(l *listener, cfg *sip.Config) {
 	s := n.secure()
 	server := s.server()
 	server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return n.secure().server(), nil }
@@ -119,8 +119,8 @@ func loadSecure(c *config.SIP) (s Secure, err error) {
 	return s, nil
 }
 
-// cutStreams closes the ports of a line and all that is connected.
-func (l *line) cutStreams() {
+// cutStreams closes the ports of a listener and all that is connected.
+func (l *listener) cutStreams() {
 	l.streams.Cut()
 	for _, s := range l.secured {
 		s.Cut()
@@ -128,7 +128,7 @@ func (l *line) cutStreams() {
 }
 
 // resetStreams closes what is connected.
-func (l *line) resetStreams() {
+func (l *listener) resetStreams() {
 	l.streams.Reset()
 	for _, s := range l.secured {
 		s.Reset()

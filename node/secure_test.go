@@ -64,11 +64,11 @@ func (answering) Request(req *sip.Request, tx *sip.ServerTx) {
 }
 func (answering) Canceled(*sip.ServerTx, *sip.Request) {}
 func (answering) AckTimeout(*sip.ServerTx)             {}
-func (answering) StrayResponse(*sip.Response)          {}
+func (answering) UnmatchedResponse(*sip.Response)      {}
 
 // What the configuration names is served: TLS to who shows a good certificate or
 // none, and to a peer that has the address in his.
-func TestSecureLine(t *testing.T) {
+func TestSecureListener(t *testing.T) {
 	cert, key := selfSigned(t)
 	secure, err := loadSecure(&config.SIP{
 		Transports: []string{"udp", "tls", "wss"}, TLSPort: freePort(t), WebPort: freePort(t),
@@ -79,7 +79,7 @@ func TestSecureLine(t *testing.T) {
 	}
 	n := &Node{opts: Options{Network: SystemNetwork{}, SIP: SIP{Secure: secure}}, gateways: new(gateways)}
 	n.gateways.params.Store(new(fsm.Params))
-	l := &line{ip: netip.MustParseAddr("127.0.0.1"), streams: newStreams(SystemNetwork{}, netip.MustParseAddrPort("127.0.0.1:0"), false)}
+	l := &listener{ip: netip.MustParseAddr("127.0.0.1"), streams: newStreams(SystemNetwork{}, netip.MustParseAddrPort("127.0.0.1:0"), false)}
 	packet, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -51,7 +51,7 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 		{ID: "telco", Addrs: []fsm.Addr{telco}}, {ID: "other", Addrs: []fsm.Addr{other}},
 	}, fsm.DefaultParams())
 	var cfg sip.Config
-	n.listenSecure(&line{ip: netip.MustParseAddr("192.0.2.1")}, &cfg)
+	n.listenSecure(&listener{ip: netip.MustParseAddr("192.0.2.1")}, &cfg)
 
 	leaf := func(path, key string) *x509.Certificate {
 		pair, err := tls.LoadX509KeyPair(path, key)

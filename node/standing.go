@@ -13,7 +13,7 @@ func (n *Node) standing(node string) (is cluster.Standing) {
 		case s.Removed(fsm.NodeID(node)):
 			is = cluster.Removed
 		case !known:
-			is = cluster.Stranger
+			is = cluster.NotJoined
 		case m.Witness:
 			is = cluster.Witness
 		default:

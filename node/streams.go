@@ -18,7 +18,7 @@ const busyAfter = 5 * time.Second
 
 // streams is the TCP side of a service address. A connection does not move with
 // the address: who loses it has to drop what is open, so that peers dial the new
-// owner. It is the listener and the dialler of a line's endpoint.
+// owner. It is the listener and the dialler of a listener's endpoint.
 type streams struct {
 	network Network
 	at      netip.AddrPort
@@ -51,7 +51,7 @@ func (n *Node) streamsAt(at netip.AddrPort, listens bool) *streams {
 // Accept implements net.Listener. The port is opened here and not before: the
 // former owner may need a while to let go of it.
 func (s *streams) Accept() (net.Conn, error) {
-	told := s.busy == nil
+	reported := s.busy == nil
 	for began := time.Now(); ; {
 		l, err := s.open()
 		if err == nil && l == nil { // cut: wait for the end
@@ -68,8 +68,8 @@ func (s *streams) Accept() (net.Conn, error) {
 			}
 			continue
 		}
-		if !told && time.Since(began) > busyAfter {
-			told = true
+		if !reported && time.Since(began) > busyAfter {
+			reported = true
 			s.busy(err)
 		}
 		select {

@@ -168,8 +168,8 @@ func TestResetInsteadOfFIN(t *testing.T) {
 func TestPortOfAnotherProgram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreams(&oneHost{taken: true}, netip.MustParseAddrPort("192.0.2.1:5060"), true)
-		var told atomic.Int32
-		s.busy = func(error) { told.Add(1) }
+		var reported atomic.Int32
+		s.busy = func(error) { reported.Add(1) }
 		done := make(chan error, 1)
 		go func() {
 			_, err := s.Accept()
@@ -177,7 +177,7 @@ func TestPortOfAnotherProgram(t *testing.T) {
 		}()
 		for _, want := range []int32{0, 1, 1} {
 			time.Sleep(4 * time.Second)
-			if got := told.Load(); got != want {
+			if got := reported.Load(); got != want {
 				t.Errorf("told %d times, want %d", got, want)
 			}
 		}

@@ -15,23 +15,23 @@ import (
 // again, here or on another survivor.
 const declareWait = time.Second
 
-// declare commits that a life of a member has ended. It is the one thing that
+// declare commits that an incarnation of a member has ended. It is the one thing that
 // moves calls away from a node without its consent.
 func (n *Node) declare(d cluster.Death) {
 	down := &fsm.NodeDown{Node: fsm.NodeID(d.Node), Incarnation: d.Incarnation, Exited: d.Exited}
-	for _, p := range d.Pledges {
-		down.Pledges = append(down.Pledges, fsm.Pledge{Node: fsm.NodeID(p.Node), Incarnation: p.Incarnation})
+	for _, p := range d.FencingVotes {
+		down.FencingVotes = append(down.FencingVotes, fsm.FencingVote{Node: fsm.NodeID(p.Node), Incarnation: p.Incarnation})
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), declareWait)
 	defer cancel()
-	r, err := n.proposer.Propose(ctx, cluster.LaneUrgent, "", down)
+	r, err := n.proposer.Propose(ctx, cluster.PriorityUrgent, "", down)
 	if err != nil || r.Code != fsm.OK {
 		n.log.Warn("node not declared dead", "node", d.Node, "incarnation", d.Incarnation, "code", r.Code, "detail", r.Detail, "err", err)
 		return
 	}
-	n.figures.declared.Add(1)
+	n.counters.declared.Add(1)
 	n.log.Warn("node declared dead", "node", d.Node, "incarnation", d.Incarnation,
-		"exited", d.Exited, "pledges", len(d.Pledges), "index", r.Index)
+		"exited", d.Exited, "votes", len(d.FencingVotes), "index", r.Index)
 }
 
 // peers are the members as leases need them. Their version is the log time of the
@@ -48,7 +48,7 @@ func (n *Node) peers() (set []cluster.LeaseMember, version uint64) {
 }
 
 // probeAfter is how long a process must have owned an address before a free port
-// says anything: an heir needs a moment to open it.
+// says anything: a failover target needs a moment to open it.
 const probeAfter = 2 * time.Second
 
 // probe says whether a member's process has ended for certain: the members share
@@ -76,13 +76,13 @@ func (n *Node) probe(node string) bool {
 	return len(ips) > 0
 }
 
-// adoptLine brings the calls of a service address to life and ends those that a
+// adoptListener brings the calls of a service address to life and ends those that a
 // dead owner did not get to end. It returns how many calls there are.
-func (n *Node) adoptLine(l *line) int {
+func (n *Node) adoptListener(l *listener) int {
 	var mine []fsm.Call
 	n.replica.View(func(s *fsm.State) {
 		for _, id := range s.OwnedCalls(n.id, n.cluster.Incarnation()) {
-			if c, ok := s.Call(id); ok && n.onLine(l, c.Line) {
+			if c, ok := s.Call(id); ok && n.onListener(l, c.ServiceAddr) {
 				mine = append(mine, c)
 			}
 		}
@@ -95,24 +95,24 @@ func (n *Node) adoptLine(l *line) int {
 	return len(mine)
 }
 
-// onLine says whether a call's address is served by a line: it is the line's own,
+// onListener says whether a call's address is served by a listener: it is the listener's own,
 // or one that cannot move.
-func (n *Node) onLine(l *line, ip string) bool {
-	return ip == l.address.IP || n.lineOf(ip) == nil && l.address.Home == n.id
+func (n *Node) onListener(l *listener, ip string) bool {
+	return ip == l.address.IP || n.listenerOf(ip) == nil && l.address.Home == n.id
 }
 
-func (n *Node) lineOf(ip string) *line {
+func (n *Node) listenerOf(ip string) *listener {
 	at, err := netip.ParseAddr(ip)
 	if err != nil {
 		return nil
 	}
-	return n.lines.get(at)
+	return n.listeners.get(at)
 }
 
 // serves says that calls of a service address go on here: on it, or, where it cannot
 // move, on one of our own.
 func (n *Node) serves(ip string) bool {
-	if n.lineOf(ip) != nil {
+	if n.listenerOf(ip) != nil {
 		return true
 	}
 	at, err := netip.ParseAddr(ip)
@@ -133,16 +133,16 @@ func (n *Node) tellOrphans() {
 	var left []fsm.Orphan
 	n.replica.View(func(s *fsm.State) { left = s.Orphans(n.id, n.cluster.Incarnation()) })
 	if len(left) == 0 {
-		clear(n.told)
+		clear(n.notified)
 		return
 	}
 	at := n.LogTime()
 	for _, o := range left {
-		if _, done := n.told[o.Call.ID]; done || !n.serves(o.Call.Line) {
+		if _, done := n.notified[o.Call.ID]; done || !n.serves(o.Call.ServiceAddr) {
 			continue
 		}
-		n.told[o.Call.ID] = struct{}{}
-		if l := n.lineOf(o.Call.Line); l == nil || !l.handed || at.Sub(o.Ended) < tellsWithin {
+		n.notified[o.Call.ID] = struct{}{}
+		if l := n.listenerOf(o.Call.ServiceAddr); l == nil || !l.handed || at.Sub(o.Ended) < tellsWithin {
 			n.calls.Orphan(o, at)
 		}
 	}

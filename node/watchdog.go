@@ -15,9 +15,9 @@ import (
 	"tandem/node/watchdog"
 )
 
-// OpenHerald makes the voice by which a node's guard process speaks to the peers,
+// OpenExitNotifier makes the voice by which a node's watchdog speaks to the peers,
 // from the same files as the node itself.
-func OpenHerald(file config.Config, log *slog.Logger) (*cluster.Herald, error) {
+func OpenExitNotifier(file config.Config, log *slog.Logger) (*cluster.ExitNotifier, error) {
 	o := &opening{file: file, log: log}
 	id, creds, err := o.identity()
 	if err != nil {
@@ -25,19 +25,19 @@ func OpenHerald(file config.Config, log *slog.Logger) (*cluster.Herald, error) {
 	}
 	network, err := transport.NewDialer(transport.Config{
 		Credentials: creds, Generation: id.Generation, Logger: log,
-		// Peers see the guard come from the node's own address, as their firewalls
+		// Peers see the watchdog come from the node's own address, as their firewalls
 		// expect.
 		From: &net.TCPAddr{IP: net.ParseIP(file.Cluster.Bind)},
 	})
 	if err != nil {
 		return nil, err
 	}
-	return cluster.NewHerald(cluster.HeraldConfig{
+	return cluster.NewExitNotifier(cluster.ExitNotifierConfig{
 		ID: file.Node.Name, ClusterID: id.ClusterID, Generation: id.Generation, Network: &renewed{network, o}, Logger: log,
 	}), nil
 }
 
-// renewed dials with the credentials of the moment: a guard outlives many certificates.
+// renewed dials with the credentials of the moment: a watchdog outlives many certificates.
 type renewed struct {
 	*transport.Network
 	o *opening
@@ -55,23 +55,23 @@ func (r *renewed) Dial(ctx context.Context, addr string, proto cluster.Proto) (n
 	return r.Network.Dial(ctx, addr, proto)
 }
 
-// News is what the node's guard process has to know.
-func (n *Node) News() watchdog.News {
-	news := watchdog.News{Incarnation: n.cluster.Incarnation(), Peers: []string{}}
+// WatchdogStatus is what the node's watchdog has to know.
+func (n *Node) WatchdogStatus() watchdog.Status {
+	status := watchdog.Status{Incarnation: n.cluster.Incarnation(), Peers: []string{}}
 	for _, m := range n.cluster.Status().Members {
 		if m.ID != string(n.id) {
-			news.Peers = append(news.Peers, m.Addr)
+			status.Peers = append(status.Peers, m.Addr)
 		}
 	}
 	for _, a := range n.opts.Addresses {
-		news.Took = append(news.Took, a.IP.String())
+		status.Took = append(status.Took, a.IP.String())
 	}
-	for _, l := range n.lines.all() { // taken over from others
-		if ip := l.ip.String(); !slices.Contains(news.Took, ip) {
-			news.Took = append(news.Took, ip)
+	for _, l := range n.listeners.all() { // taken over from others
+		if ip := l.ip.String(); !slices.Contains(status.Took, ip) {
+			status.Took = append(status.Took, ip)
 		}
 	}
-	return news
+	return status
 }
 
 // TakeOff returns what removes service addresses of one kind that a dead node has left

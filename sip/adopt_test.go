@@ -147,19 +147,19 @@ func TestAdoptedClientTransaction(t *testing.T) {
 	}
 }
 
-func TestStrayResponses(t *testing.T) {
+func TestUnmatchedResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		req, _, _ := p.call(t, sip.Options{})
 		survivor := p.die(t, p.a)
 		p.respond(t, 180)
 		p.answer(t)
-		if got := survivor.events(); got != "stray stray" {
+		if got := survivor.events(); got != "unmatched unmatched" {
 			t.Fatalf("survivor saw %q", got)
 		}
-		res := survivor.stray[1]
+		res := survivor.unmatched[1]
 		if res.Status != 200 || res.Branch != req.Branch || res.Source.Addr != p.b.addr {
-			t.Errorf("stray response %d, branch %s from %s", res.Status, res.Branch, res.Source)
+			t.Errorf("unmatched response %d, branch %s from %s", res.Status, res.Branch, res.Source)
 		}
 		d, err := sip.NewClientDialog(req, res) // req is derived again from the call
 		if err != nil {

@@ -157,8 +157,8 @@ func (b *bridge) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
 	}
 }
 
-func (b *bridge) AckTimeout(*sip.ServerTx)        {}
-func (b *bridge) StrayResponse(res *sip.Response) {}
+func (b *bridge) AckTimeout(*sip.ServerTx)            {}
+func (b *bridge) UnmatchedResponse(res *sip.Response) {}
 
 // newBridgedPair makes a caller and a callee with a bridge between them.
 func newBridgedPair(t testing.TB, n *network) (caller, callee *agent, middle *bridge) {

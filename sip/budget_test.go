@@ -14,7 +14,7 @@ type silent struct{}
 func (silent) Request(*Request, *ServerTx)  {}
 func (silent) Canceled(*ServerTx, *Request) {}
 func (silent) AckTimeout(*ServerTx)         {}
-func (silent) StrayResponse(*Response)      {}
+func (silent) UnmatchedResponse(*Response)  {}
 
 // still makes an endpoint that does not run: what it is given stays in its queues.
 func still(t testing.TB, change func(*Config)) *Endpoint {

@@ -13,7 +13,7 @@ import (
 // Bounds of the connections.
 const (
 	maxConns     = 4096                  // of both directions: well below the usual limit of files
-	maxStrangers = maxConns - 1024       // above it no more of unknown sources: room for trunks
+	maxUnknown   = maxConns - 1024       // above it no more of unknown sources: room for trunks
 	maxHostConns = 64                    // with one remote address, so that no host takes all
 	maxConnQueue = 256                   // messages waiting for one peer: seconds of a busy trunk
 	acceptPause  = 10 * time.Millisecond // after a failed accept: out of files, most likely
@@ -138,10 +138,10 @@ func (t *connTable) admit(nc net.Conn, transport Transport) bool {
 }
 
 // enter adds a connection and has it served.
-func (t *connTable) enter(c *conn, stranger bool) error {
+func (t *connTable) enter(c *conn, unknown bool) error {
 	host := c.peer.Addr.Addr()
 	t.mu.Lock()
-	ok := t.count < maxConns && t.hosts[host] < maxHostConns && (!stranger || t.count < maxStrangers)
+	ok := t.count < maxConns && t.hosts[host] < maxHostConns && (!unknown || t.count < maxUnknown)
 	if ok {
 		t.conns[c.peer] = c
 		t.hosts[host]++

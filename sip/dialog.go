@@ -56,11 +56,11 @@ type Dialog struct {
 	RemoteSeq uint32 // CSeq of the peer's last request; 0: none yet
 	InviteSeq uint32 // CSeq of the last INVITE that we sent, for its ACK
 
-	LocalAddr netip.AddrPort // service address that the peer talks to
-	Peer      netip.AddrPort // where its last message came from
-	Conn      Conn           // the connection it came on
-	Listens   netip.AddrPort // where the far end of that connection takes others, by its Via
-	Astray    bool           // the next hop is none that we may reach: requests go to Peer instead
+	LocalAddr   netip.AddrPort // service address that the peer talks to
+	Peer        netip.AddrPort // where its last message came from
+	Conn        Conn           // the connection it came on
+	Listens     netip.AddrPort // where the far end of that connection takes others, by its Via
+	Unreachable bool           // the next hop is none that we may reach: requests go to Peer instead
 
 	SDPSent     uint64 // o= version of the last SDP sent, kept by call control
 	SDPReceived uint64 // hash of the last SDP received, kept by call control
@@ -252,7 +252,7 @@ func (d *Dialog) route(req *Request) (hop string) {
 func (d *Dialog) nextHop(uri string) Peer {
 	dest := Peer{Transport: d.Transport, Addr: d.Peer}
 	u, err := ParseURI(uri)
-	if err != nil || d.Astray {
+	if err != nil || d.Unreachable {
 		return dest
 	}
 	addr, ok := u.AddrPort()

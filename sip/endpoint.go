@@ -59,9 +59,9 @@ type Handler interface {
 	// AckTimeout tells that the 2xx sent on tx was repeated for 64*T1 without an
 	// ACK: the session should be ended with a BYE (RFC 3261 section 13.3.1.4).
 	AckTimeout(tx *ServerTx)
-	// StrayResponse delivers a response that matches no transaction here: that of a
+	// UnmatchedResponse delivers a response that matches no transaction here: that of a
 	// node whose address was taken over, or one that came too late.
-	StrayResponse(res *Response)
+	UnmatchedResponse(res *Response)
 }
 
 // Config says what an endpoint works with. Packet, Handler and one of Public

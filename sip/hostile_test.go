@@ -81,8 +81,8 @@ func TestConnectionsCostBudget(t *testing.T) {
 			dialTCP(t, n, trunk.String(), b)
 		}
 		synctest.Wait()
-		const strangers = sip.DefaultSourceBudget / 10
-		if conns, dropped := b.Stats().Conns.Load(), b.Stats().DroppedSource.Load(); conns != 30+strangers || dropped != 30-strangers {
+		const unknowns = sip.DefaultSourceBudget / 10
+		if conns, dropped := b.Stats().Conns.Load(), b.Stats().DroppedSource.Load(); conns != 30+unknowns || dropped != 30-unknowns {
 			t.Errorf("%d connections, %d dropped", conns, dropped)
 		}
 	})
@@ -157,8 +157,8 @@ func TestServerTransactionsOfOneAddressAreBounded(t *testing.T) {
 }
 
 // However many strangers connect, trunks still can: some of the places are theirs.
-func TestStrangersLeaveConnectionsToTrunks(t *testing.T) {
-	const all, ofStrangers, ofHost = 4096, 3072, 64
+func TestUnknownSourcesLeaveConnectionsToTrunks(t *testing.T) {
+	const all, ofUnknown, ofHost = 4096, 3072, 64
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		b := n.start(t, "192.0.2.2:5060", func(c *sip.Config) {
@@ -174,10 +174,10 @@ func TestStrangersLeaveConnectionsToTrunks(t *testing.T) {
 			synctest.Wait()
 			return b.Stats().Conns.Load()
 		}
-		if got := connect("198.51.100.", ofStrangers/ofHost+2); got != ofStrangers {
-			t.Errorf("strangers have %d connections, want %d", got, ofStrangers)
+		if got := connect("198.51.100.", ofUnknown/ofHost+2); got != ofUnknown {
+			t.Errorf("strangers have %d connections, want %d", got, ofUnknown)
 		}
-		if got := connect("192.0.2.", (all-ofStrangers)/ofHost+2); got != all {
+		if got := connect("192.0.2.", (all-ofUnknown)/ofHost+2); got != all {
 			t.Errorf("%d connections with those of trunks, want %d", got, all)
 		}
 		if got := b.Stats().DroppedFull.Load(); got != 4*ofHost {

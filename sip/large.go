@@ -51,10 +51,10 @@ func (n *narrow) add(peer netip.AddrPort, now time.Time) {
 	}
 }
 
-// packet encodes a request for its destination. spare is nil, or the same request by
+// packet encodes a request for its destination. fallback is nil, or the same request by
 // another way: as a datagram, when it goes over TCP for its size alone, or on the
 // connection that the peer's last message came on, when the next hop is another.
-func (e *Endpoint) packet(req *Request) (out packet, spare *packet) {
+func (e *Endpoint) packet(req *Request) (out packet, fallback *packet) {
 	out = packet{
 		dest: req.Dest, flow: flow{req.Flow, req.FlowConn}, method: req.Method,
 		raw: req.encode(e.via(req.Dest.Transport, req.sentBy, req.Branch)),
@@ -76,13 +76,13 @@ func (e *Endpoint) packet(req *Request) (out packet, spare *packet) {
 // fallBack sends the other way what the first one did not take.
 func (tx *ClientTx) fallBack(now time.Time) {
 	s := tx.shard
-	if tx.spare.dest.Transport != UDP {
-		tx.out, tx.spare = *tx.spare, nil
+	if tx.fallback.dest.Transport != UDP {
+		tx.out, tx.fallback = *tx.fallback, nil
 		tx.send()
 		return
 	}
-	s.e.narrow.add(tx.spare.dest.Addr, now)
-	tx.out, tx.spare = *tx.spare, nil
+	s.e.narrow.add(tx.fallback.dest.Addr, now)
+	tx.out, tx.fallback = *tx.fallback, nil
 	tx.interval = s.e.cfg.T1
 	tx.resend = now.Add(tx.interval)
 	tx.schedule()

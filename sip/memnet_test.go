@@ -213,8 +213,8 @@ type agent struct {
 	canceled func(tx *sip.ServerTx, cancel *sip.Request)
 
 	mu          sync.Mutex
-	seen        []string // "INVITE 1", "cancel", "ack-timeout", "stray 200"
-	stray       []*sip.Response
+	seen        []string // "INVITE 1", "cancel", "ack-timeout", "unmatched 200"
+	unmatched   []*sip.Response
 	ackTimeouts []time.Time
 }
 
@@ -245,11 +245,11 @@ func (a *agent) AckTimeout(*sip.ServerTx) {
 	a.ackTimeouts = append(a.ackTimeouts, time.Now())
 }
 
-func (a *agent) StrayResponse(res *sip.Response) {
-	a.note("stray")
+func (a *agent) UnmatchedResponse(res *sip.Response) {
+	a.note("unmatched")
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.stray = append(a.stray, res)
+	a.unmatched = append(a.unmatched, res)
 }
 
 func (a *agent) events() string {

@@ -38,13 +38,13 @@ func (q *queue[T]) len() int {
 	return len(q.items)
 }
 
-// take returns all items; spare is what the reader got last time, for reuse.
-func (q *queue[T]) take(spare []T) []T {
-	clear(spare)
+// take returns all items; reuse is what the reader got last time, for reuse.
+func (q *queue[T]) take(reuse []T) []T {
+	clear(reuse)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	items := q.items
-	q.items = spare[:0]
+	q.items = reuse[:0]
 	return items
 }
 

@@ -104,7 +104,7 @@ func relayCall(t *testing.T, transport sip.Transport) {
 func TestNoRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
-		call, edge, stranger := n.start(t, "10.0.0.1:5060", relaying), n.start(t, "10.0.0.2:5060", relaying), n.start(t, "192.0.2.5:5060")
+		call, edge, unknown := n.start(t, "10.0.0.1:5060", relaying), n.start(t, "10.0.0.2:5060", relaying), n.start(t, "192.0.2.5:5060")
 		victim := n.start(t, "192.0.2.6:5060")
 		try := func(from, to *agent, route string) *outcome {
 			t.Helper()
@@ -118,13 +118,13 @@ func TestNoRelay(t *testing.T) {
 			pause(2 * time.Second)
 			return &got
 		}
-		good, _ := call.Through(edge.addr.Addr(), sip.Peer{Addr: stranger.addr}, 0)
-		try(stranger, victim, good).want(t, 403)
-		try(stranger, victim, strings.Replace(good, "sip:", "sip:a", 1)).want(t, 100) // an INVITE to the edge itself
-		gone, _ := call.Through(edge.addr.Addr(), sip.Peer{Transport: sip.TCP, Addr: stranger.addr}, 77)
-		try(call, stranger, gone).want(t, 430)
-		if victim.events() != "" || stranger.events() != "" {
-			t.Errorf("the victim got %q, the stranger %q", victim.events(), stranger.events())
+		good, _ := call.Through(edge.addr.Addr(), sip.Peer{Addr: unknown.addr}, 0)
+		try(unknown, victim, good).want(t, 403)
+		try(unknown, victim, strings.Replace(good, "sip:", "sip:a", 1)).want(t, 100) // an INVITE to the edge itself
+		gone, _ := call.Through(edge.addr.Addr(), sip.Peer{Transport: sip.TCP, Addr: unknown.addr}, 77)
+		try(call, unknown, gone).want(t, 430)
+		if victim.events() != "" || unknown.events() != "" {
+			t.Errorf("the victim got %q, the stranger %q", victim.events(), unknown.events())
 		}
 	})
 }

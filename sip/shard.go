@@ -237,8 +237,8 @@ func (s *shard) response(res *Response, now time.Time) {
 		tx.receive(res, now)
 		return
 	}
-	s.e.stats.Stray.Add(1)
-	s.e.cfg.Handler.StrayResponse(res)
+	s.e.stats.Unmatched.Add(1)
+	s.e.cfg.Handler.UnmatchedResponse(res)
 }
 
 // serverKey names the server transaction that a request belongs to. A branch

@@ -103,7 +103,7 @@ type Stats struct {
 	RetransmitsOut atomic.Uint64 // sent again
 	Timeouts       atomic.Uint64 // client transactions without an answer
 	AckTimeouts    atomic.Uint64 // 2xx without an ACK
-	Stray          atomic.Uint64 // responses without a transaction
+	Unmatched      atomic.Uint64 // responses without a transaction
 
 	DroppedGate    atomic.Uint64 // refused by Gate
 	DroppedPermit  atomic.Uint64 // refused by Permit

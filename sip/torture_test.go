@@ -15,9 +15,9 @@ import (
 
 // What becomes of a message: a status is the endpoint's own refusal.
 const (
-	taken   = 200 // it reaches the handler, which answers 200
-	stray   = -1  // a response that is well-formed and nobody's
-	dropped = 0   // silence
+	taken     = 200 // it reaches the handler, which answers 200
+	unmatched = -1  // a response that is well-formed and nobody's
+	dropped   = 0   // silence
 )
 
 // RFC 4475, message by message. Where the document leaves a choice, the comment
@@ -31,7 +31,7 @@ func rfc4475() map[string]int {
 		"wsinv": taken, "intmeth": taken, "esc01": taken, "escnull": taken, "esc02": taken, "lwsdisp": taken,
 		"longreq": taken, "semiuri": taken, "transports": taken, "mpart01": taken,
 		"dblreq":   taken, // what follows the body in the datagram is no message
-		"unreason": stray, "noreason": stray,
+		"unreason": unmatched, "noreason": unmatched,
 		// 3.1.2: invalid.
 		"badinv01": 400, "clerr": 400, "ncl": 400, "scalar02": 400, "quotbal": 400, "ltgtruri": 400, "lwsruri": 400,
 		"scalarlg": dropped, "bigcode": dropped,
@@ -104,7 +104,7 @@ func TestTortureOverTCP(t *testing.T) {
 				if want <= dropped && first != "" || want > dropped && !strings.HasPrefix(first, fmt.Sprintf("SIP/2.0 %d ", want)) {
 					t.Errorf("answer %q, want %d", first, want)
 				}
-				if seen := b.events(); (seen != "") != (want == taken || want == stray) {
+				if seen := b.events(); (seen != "") != (want == taken || want == unmatched) {
 					t.Errorf("handler saw %q", seen)
 				}
 				if got, lost := refusals(b.Stats()), want != taken; got != 0 && !lost || got != 1 && lost {
@@ -142,8 +142,8 @@ func tortured(t *testing.T, file string, count int, expectations map[string]int)
 				answers := n.log[1:]
 				n.mu.Unlock()
 				switch {
-				case want == stray || want == dropped:
-					if got := b.events(); len(answers) != 0 || (got == "stray") != (want == stray) {
+				case want == unmatched || want == dropped:
+					if got := b.events(); len(answers) != 0 || (got == "unmatched") != (want == unmatched) {
 						t.Errorf("answers %q, handler saw %q", answers, got)
 					}
 				case len(answers) != 1 || !strings.HasPrefix(answers[0], fmt.Sprintf("SIP/2.0 %d ", want)):
@@ -165,7 +165,7 @@ func refusals(s *sip.Stats) (sum uint64) {
 	for i := range s.Malformed {
 		sum += s.Malformed[i].Load()
 	}
-	return sum + s.Refused.Load() + s.Stray.Load() + s.DroppedGate.Load() + s.DroppedPermit.Load() + s.DroppedFull.Load() +
+	return sum + s.Refused.Load() + s.Unmatched.Load() + s.DroppedGate.Load() + s.DroppedPermit.Load() + s.DroppedFull.Load() +
 		s.DroppedSource.Load() + s.DroppedUnknown.Load() + s.SendErrors.Load() + s.AcceptErrors.Load() + s.HandshakeErrors.Load()
 }
 
@@ -180,18 +180,18 @@ func TestEveryRefusalCountsOnce(t *testing.T) {
 		b.request = func(req *sip.Request, tx *sip.ServerTx) { tx.Respond(req.Response(486, "")) }
 		branch := 0
 		for name, raw := range map[string][]byte{
-			"gate":    message("REGISTER sip:h SIP/2.0", "CSeq: 1 REGISTER"),
-			"permit":  message(options),
-			"481":     message("CANCEL sip:2@192.0.2.2 SIP/2.0", "CSeq: 1 CANCEL"),
-			"483":     message("INVITE sip:2@192.0.2.2 SIP/2.0", "CSeq: 1 INVITE", "Max-Forwards: 0"),
-			"482":     message("MESSAGE sip:2@192.0.2.2 SIP/2.0", "CSeq: 1 MESSAGE", "Via: SIP/2.0/UDP h;branch=z9hG4bKl"+strings.Repeat(", SIP/2.0/UDP 192.0.2.2:5060;branch=z9hG4bKl", 4)),
-			"513":     message("INVITE sip:2@192.0.2.2 SIP/2.0", "CSeq: 1 INVITE", "Record-Route: <sip:"+strings.Repeat("r", 4001)+"@h;lr>"),
-			"416":     message("OPTIONS mailto:2@192.0.2.2 SIP/2.0"),
-			"420":     message(options, "Require: foo"),
-			"400":     message(options, "Contact: <sip:1@h"),
-			"505":     message("OPTIONS sip:2@192.0.2.2 SIP/1.0"),
-			"garbage": []byte("\x00\x01\x02\x03\x04\x05\x06"),
-			"stray":   message("SIP/2.0 200 OK", "Via: SIP/2.0/UDP 192.0.2.2;branch=z9hG4bKnobody"),
+			"gate":      message("REGISTER sip:h SIP/2.0", "CSeq: 1 REGISTER"),
+			"permit":    message(options),
+			"481":       message("CANCEL sip:2@192.0.2.2 SIP/2.0", "CSeq: 1 CANCEL"),
+			"483":       message("INVITE sip:2@192.0.2.2 SIP/2.0", "CSeq: 1 INVITE", "Max-Forwards: 0"),
+			"482":       message("MESSAGE sip:2@192.0.2.2 SIP/2.0", "CSeq: 1 MESSAGE", "Via: SIP/2.0/UDP h;branch=z9hG4bKl"+strings.Repeat(", SIP/2.0/UDP 192.0.2.2:5060;branch=z9hG4bKl", 4)),
+			"513":       message("INVITE sip:2@192.0.2.2 SIP/2.0", "CSeq: 1 INVITE", "Record-Route: <sip:"+strings.Repeat("r", 4001)+"@h;lr>"),
+			"416":       message("OPTIONS mailto:2@192.0.2.2 SIP/2.0"),
+			"420":       message(options, "Require: foo"),
+			"400":       message(options, "Contact: <sip:1@h"),
+			"505":       message("OPTIONS sip:2@192.0.2.2 SIP/1.0"),
+			"garbage":   []byte("\x00\x01\x02\x03\x04\x05\x06"),
+			"unmatched": message("SIP/2.0 200 OK", "Via: SIP/2.0/UDP 192.0.2.2;branch=z9hG4bKnobody"),
 		} {
 			branch++
 			raw = bytes.Replace(raw, []byte("z9hG4bKtest"), fmt.Appendf(nil, "z9hG4bKt%d", branch), 1)

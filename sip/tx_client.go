@@ -50,7 +50,7 @@ type ClientTx struct {
 	// Only the shard's goroutine touches what follows.
 	state    clientState
 	out      packet   // the request; once refused, the ACK
-	spare    *packet  // the request by another way, if this one fails: see Endpoint.packet
+	fallback *packet  // the request by another way, if this one fails: see Endpoint.packet
 	req      *Request // the INVITE, for its CANCEL and ACK
 	on       ResponseFunc
 	cancel   Headers // of the CANCEL, when canceled
@@ -90,12 +90,12 @@ func (e *Endpoint) Send(req *Request) error {
 	if err := req.check(); err != nil {
 		return err
 	}
-	out, spare := e.packet(req)
+	out, fallback := e.packet(req)
 	s := e.shard(req.CallID)
 	return s.command(func(time.Time) {
 		s.send(out, func(error) {
-			if spare != nil {
-				s.send(*spare, nil)
+			if fallback != nil {
+				s.send(*fallback, nil)
 			}
 		})
 	})
@@ -122,7 +122,7 @@ func (s *shard) makeClientTx(req *Request, opts Options, on ResponseFunc) *Clien
 		shard: s, key: txKey{branch: req.Branch, callID: req.CallID, method: req.Method}, method: req.Method,
 		opts: opts, on: on,
 	}
-	tx.out, tx.spare = s.e.packet(req)
+	tx.out, tx.fallback = s.e.packet(req)
 	if req.Method == INVITE {
 		tx.req = req
 	}
@@ -145,7 +145,7 @@ func (tx *ClientTx) start(now time.Time) {
 	}
 	tx.end = now.Add(tx.opts.FirstResponse)
 	switch {
-	case tx.spare != nil && tx.spare.dest.Transport == UDP:
+	case tx.fallback != nil && tx.fallback.dest.Transport == UDP:
 		tx.resend = now.Add(switchTimeout)
 	case tx.out.dest.Transport == UDP:
 		tx.interval = s.e.cfg.T1
@@ -167,7 +167,7 @@ func (tx *ClientTx) failed(err error) {
 	if tx.state != clientCalling {
 		return
 	}
-	if tx.spare != nil {
+	if tx.fallback != nil {
 		tx.fallBack(time.Now())
 		return
 	}
@@ -180,8 +180,8 @@ func (tx *ClientTx) failed(err error) {
 
 // receive takes a response.
 func (tx *ClientTx) receive(res *Response, now time.Time) {
-	if tx.spare != nil {
-		tx.spare, tx.resend = nil, time.Time{}
+	if tx.fallback != nil {
+		tx.fallback, tx.resend = nil, time.Time{}
 	}
 	if tx.method == INVITE {
 		tx.receiveInvite(res, now)
@@ -333,7 +333,7 @@ func (tx *ClientTx) fire(now time.Time) {
 		tx.expire(now)
 		return
 	}
-	if tx.spare != nil {
+	if tx.fallback != nil {
 		tx.fallBack(now)
 		return
 	}

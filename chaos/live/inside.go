@@ -23,13 +23,13 @@ func (d *Driver) inside(f chaos.Fault) (undo func() error, err error) {
 		d.mu.Lock()
 		delete(d.within, id)
 		d.mu.Unlock()
-		return d.told()
+		return d.publish()
 	}
-	return undo, d.told()
+	return undo, d.publish()
 }
 
-// told returns when the nodes know what is in force.
-func (d *Driver) told() error {
+// publish returns when the nodes know what is in force.
+func (d *Driver) publish() error {
 	answer := make(chan error, 1)
 	d.tell <- answer
 	return <-answer

@@ -3,7 +3,7 @@
 // that allow it do to themselves.
 //
 // It owns what it has broken and heals all of it: when a fault is over, when Run
-// returns for whatever reason, and, by a guardian process, when the tool itself has
+// returns for whatever reason, and, by a healer process, when the tool itself has
 // died or a deadline has passed. It starts nothing by itself and knows nothing of
 // calls: nodes come in as values whose functions do the work.
 //

@@ -139,8 +139,8 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// TestGuardian: when the tool dies, somebody else lets its victims go on.
-func TestGuardian(t *testing.T) {
+// TestHealer: when the tool dies, somebody else lets its victims go on.
+func TestHealer(t *testing.T) {
 	nodes, all := pair(t)
 	path := filepath.Join(t.TempDir(), "run.json")
 	safety, err := live.NewSafety(path, time.Now().Add(time.Minute))
@@ -164,7 +164,7 @@ func TestGuardian(t *testing.T) {
 	}
 	alive, tool := io.Pipe()
 	tool.Close()
-	if err := live.Guard(path, alive); err != nil {
+	if err := live.Heal(path, alive); err != nil {
 		t.Error(err)
 	}
 	if got := state(t, all[0].pid()); got == "T" {

@@ -13,7 +13,7 @@ import (
 )
 
 // Safety writes down what is broken before it is broken, so that somebody else can
-// mend it: a guardian process that notices the tool's death, or an operator with
+// mend it: a healer process that notices the tool's death, or an operator with
 // "tandem chaos heal". A nil Safety writes nothing.
 type Safety struct {
 	path string
@@ -108,9 +108,9 @@ func Mend(path string) error {
 	return errors.Join(err, os.Remove(path))
 }
 
-// Guard waits until the tool closes its end of alive, which its death does too, or
+// Heal waits until the tool closes its end of alive, which its death does too, or
 // until the deadline of the file, and mends what is broken then.
-func Guard(path string, alive io.Reader) error {
+func Heal(path string, alive io.Reader) error {
 	n, err := read(path)
 	if err != nil {
 		return err

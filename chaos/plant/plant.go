@@ -12,19 +12,19 @@ type Bug string
 
 // The planted bugs.
 const (
-	EarlyAck     Bug = "early-ack"     // a payment is acknowledged before it is committed
-	MissingFsync Bug = "missing-fsync" // the log acknowledges what is not on the disk yet
-	DoubleApply  Bug = "double-apply"  // a repeated command is applied again
-	NoFencing    Bug = "no-fencing"    // a node without a lease goes on
-	StaleRead    Bug = "stale-read"    // a node reads its own copy without asking the leader
-	LostHold     Bug = "lost-hold"     // a call whose owner crashed keeps its money held
-	TwiceCDR     Bug = "twice-cdr"     // after a snapshot install the last CDR's number is given again
-	NoEpoch      Bug = "no-epoch"      // a call's former owner may still decide
-	WallClock    Bug = "wall-clock"    // log time follows the wall clock at once
-	NoPledge     Bug = "no-pledge"     // a node is declared dead without a majority's pledges
+	EarlyAck        Bug = "early-ack"        // a payment is acknowledged before it is committed
+	MissingFsync    Bug = "missing-fsync"    // the log acknowledges what is not on the disk yet
+	DoubleApply     Bug = "double-apply"     // a repeated command is applied again
+	NoFencing       Bug = "no-fencing"       // a node without a lease goes on
+	StaleRead       Bug = "stale-read"       // a node reads its own copy without asking the leader
+	LostReservation Bug = "lost-reservation" // a call whose owner crashed keeps its money held
+	TwiceCDR        Bug = "twice-cdr"        // after a snapshot install the last CDR's number is given again
+	NoEpoch         Bug = "no-epoch"         // a call's former owner may still decide
+	WallClock       Bug = "wall-clock"       // log time follows the wall clock at once
+	NoFencingVote   Bug = "no-fencing-vote"  // a node is declared dead without a majority's fencing votes
 )
 
 // Bugs lists them all.
 func Bugs() []Bug {
-	return []Bug{EarlyAck, MissingFsync, DoubleApply, NoFencing, StaleRead, LostHold, TwiceCDR, NoEpoch, WallClock, NoPledge}
+	return []Bug{EarlyAck, MissingFsync, DoubleApply, NoFencing, StaleRead, LostReservation, TwiceCDR, NoEpoch, WallClock, NoFencingVote}
 }

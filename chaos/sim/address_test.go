@@ -114,7 +114,7 @@ func TestAddressOnTheKernel(t *testing.T) {
 	})
 }
 
-// TestBootClock: it runs at a rate of its own, through the lives of programs and
+// TestBootClock: it runs at a rate of its own, through the incarnations of programs and
 // through sleep, and a frozen program reads it only when it wakes.
 func TestBootClock(t *testing.T) {
 	bubble(t, sim.Config{}, func(t *testing.T, n *sim.Net, a, b *sim.Process) {
@@ -125,7 +125,7 @@ func TestBootClock(t *testing.T) {
 		}
 		a.Kill()
 		if got := a.Host().Start().SinceBoot(); got != 11*time.Second {
-			t.Errorf("in the next life: %v", got)
+			t.Errorf("in the next incarnation: %v", got)
 		}
 		b.FreezeFor(5 * time.Second)
 		time.Sleep(time.Second)

@@ -46,7 +46,7 @@ func (h *Host) SetBootRate(rate float64) {
 }
 
 // SinceBoot is CLOCK_BOOTTIME: the time since the machine came up by its own
-// quartz, suspension included, in every life of its programs the same clock.
+// quartz, suspension included, in every incarnation of its programs the same clock.
 func (h *Host) SinceBoot() time.Duration {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()

@@ -132,31 +132,31 @@ func (*journalView) Release() {}
 // member is one node of the cluster under test.
 type member struct {
 	*sim.Machine
-	mu      sync.Mutex // guards what follows, of the newest life
-	life    *sim.Life
+	mu      sync.Mutex // guards what follows, of the newest incarnation
+	inc     *sim.Incarnation
 	cluster *cluster.Cluster
 	journal *journal
 	alarms  []cluster.Event
 }
 
-// running returns the parts of the life that serves just now.
-func (m *member) running() (*sim.Life, *cluster.Cluster, *journal) {
+// running returns the parts of the incarnation that serves just now.
+func (m *member) running() (*sim.Incarnation, *cluster.Cluster, *journal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.life == nil || m.Machine.Life() != m.life {
+	if m.inc == nil || m.Machine.Incarnation() != m.inc {
 		return nil, nil, nil
 	}
-	return m.life, m.cluster, m.journal
+	return m.inc, m.cluster, m.journal
 }
 
-func (m *member) serve(ctx context.Context, life *sim.Life, join []string) error {
-	host, own := life.Host(), &journal{}
+func (m *member) serve(ctx context.Context, inc *sim.Incarnation, join []string) error {
+	host, own := inc.Host(), &journal{}
 	c, err := cluster.Open(cluster.Config{
 		ID: host.Name(), ClusterID: "sim", Generation: 1, Expect: len(join), Join: join,
-		Network:   sim.NewMember(life.Process, 7946, cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip),
+		Network:   sim.NewMember(inc.Process, 7946, cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip),
 		Advertise: netip.AddrPortFrom(host.Addr(), 7946).String(),
-		Log:       life.Volume, Stable: life.Volume, Snapshots: life.Volume.Snapshots(),
-		Machine: own, Checkpoints: own.checkpoints, Wall: host.Wall, Boot: life.SinceBoot,
+		Log:       inc.Volume, Stable: inc.Volume, Snapshots: inc.Volume.Snapshots(),
+		Machine: own, Checkpoints: own.checkpoints, Wall: host.Wall, Boot: inc.SinceBoot,
 		Timing: cluster.Timing{SnapshotEntries: 200, TrailingLogs: 100},
 		Notify: m.notify,
 	})
@@ -164,7 +164,7 @@ func (m *member) serve(ctx context.Context, life *sim.Life, join []string) error
 		return err
 	}
 	m.mu.Lock()
-	m.life, m.cluster, m.journal = life, c, own
+	m.inc, m.cluster, m.journal = inc, c, own
 	m.mu.Unlock()
 	return c.Run(ctx)
 }
@@ -196,8 +196,8 @@ func newTrio(t *testing.T, seed uint64) *trio {
 	}
 	for i, a := range everyone {
 		m := &member{}
-		m.Machine = c.Add(fmt.Sprintf("n%d", i+1), a, func(ctx context.Context, life *sim.Life) error {
-			return m.serve(ctx, life, join)
+		m.Machine = c.Add(fmt.Sprintf("n%d", i+1), a, func(ctx context.Context, inc *sim.Incarnation) error {
+			return m.serve(ctx, inc, join)
 		})
 		c.members = append(c.members, m)
 	}
@@ -261,18 +261,18 @@ func (c *trio) transfer(machine *sim.Machine) {
 
 // propose commits body at member m. What a dead node answers does not count.
 func (c *trio) propose(m *member, body string) error {
-	life, running, _ := m.running()
+	inc, running, _ := m.running()
 	if running == nil {
 		return cluster.ErrClosed
 	}
-	result, err := running.Propose(context.Background(), cluster.Command{Lane: cluster.LaneStart, Flow: body[:2], Body: []byte(body)})
+	result, err := running.Propose(context.Background(), cluster.Command{Priority: cluster.PriorityStart, Flow: body[:2], Body: []byte(body)})
 	if err != nil {
 		return err
 	}
 	if string(result.Data) == "late" {
 		return cluster.ErrTimeout
 	}
-	if now, _, _ := m.running(); now == life {
+	if now, _, _ := m.running(); now == inc {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.acked[body] = true

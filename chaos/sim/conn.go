@@ -130,7 +130,7 @@ func (c *Conn) arrive() {
 	}
 	c.rto = n.cfg.RTO
 	peer := h.conns[pair{c.remote, c.local}]
-	if peer == nil { // closed for good, or of a life before
+	if peer == nil { // closed for good, or of an incarnation before
 		h.refuse(pair{c.remote, c.local})
 		c.unsent = nil
 		if c.closed {

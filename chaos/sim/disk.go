@@ -14,7 +14,7 @@ import (
 )
 
 // Disk is what of a node survives its death: raft's log, stable store and
-// snapshots. A life of the node works on a [Volume] from Open; Crash cuts it
+// snapshots. An incarnation of the node works on a [Volume] from Open; Crash cuts it
 // off, so that the goroutines of a dead node cannot write to the disk of its
 // successor.
 type Disk struct {
@@ -23,7 +23,7 @@ type Disk struct {
 	durable *image     // what a power cut leaves
 	visible *image     // what the node reads: durable and the writes of tail
 	tail    []write
-	volume  *Volume // of the present life
+	volume  *Volume // of the present incarnation
 	faults  DiskFaults
 }
 
@@ -74,7 +74,7 @@ func (d *Disk) Edit(change func(*DiskFaults)) {
 	d.changed.Broadcast()
 }
 
-// Open gives a new life of the node its disk, and takes it from the last one.
+// Open gives a new incarnation of the node its disk, and takes it from the last one.
 func (d *Disk) Open() *Volume {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,7 +93,7 @@ func (d *Disk) Copy() *Disk {
 	return c
 }
 
-// Crash is a power cut: the present life loses the disk, and the disk all that
+// Crash is a power cut: the present incarnation loses the disk, and the disk all that
 // was not durable. It returns how many writes are lost.
 func (d *Disk) Crash() (lost int) {
 	d.mu.Lock()
@@ -169,7 +169,7 @@ func (i *image) remove(low, high uint64) {
 	}
 }
 
-// Volume is one life's view of a Disk. It is a raft.LogStore and a
+// Volume is one incarnation's view of a Disk. It is a raft.LogStore and a
 // raft.StableStore; Snapshots is its raft.SnapshotStore.
 type Volume struct{ d *Disk }
 
@@ -201,7 +201,7 @@ func (v *Volume) change(do func(*image)) error {
 	return nil
 }
 
-// read gives f what this life sees.
+// read gives f what this incarnation sees.
 func (v *Volume) read(f func(*image)) {
 	v.d.mu.Lock()
 	defer v.d.mu.Unlock()

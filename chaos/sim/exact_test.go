@@ -11,7 +11,7 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// traced is the least memory for SIP messages: without garbage collection each life of
+// traced is the least memory for SIP messages: without garbage collection each incarnation of
 // a node would leave its own behind.
 const traced = 1
 

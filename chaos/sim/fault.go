@@ -46,7 +46,7 @@ func (w *World) find(names []string) ([]*Machine, error) {
 		for _, m := range w.Machines {
 			is := m.Host.Name()
 			if is == name || name == chaos.All || name == chaos.Leader && is == lead ||
-				name == chaos.Follower && is != lead && len(found) == 0 && m.Life() != nil {
+				name == chaos.Follower && is != lead && len(found) == 0 && m.Incarnation() != nil {
 				found = append(found, m)
 			}
 		}
@@ -85,15 +85,15 @@ func (w *World) strikeProgram(f chaos.Fault, m *Machine) (undo func()) {
 	case chaos.Vanish:
 		m.Vanish()
 	case chaos.Pause:
-		undo = freeze(m, func(life *Life) {
+		undo = freeze(m, func(inc *Incarnation) {
 			if f.For == 0 {
-				life.Freeze()
+				inc.Freeze()
 				return
 			}
-			life.FreezeFor(f.For)
+			inc.FreezeFor(f.For)
 		})
 	case chaos.Suspend:
-		undo = freeze(m, func(*Life) { m.Host.Suspend(f.For) })
+		undo = freeze(m, func(*Incarnation) { m.Host.Suspend(f.For) })
 	case chaos.Transfer:
 		if w.Transfer != nil {
 			w.Transfer(m)
@@ -110,16 +110,16 @@ func (w *World) strikeProgram(f chaos.Fault, m *Machine) (undo func()) {
 }
 
 // freeze stops a program and its disk.
-func freeze(m *Machine, stop func(*Life)) (undo func()) {
-	life := m.Life()
-	if life == nil {
+func freeze(m *Machine, stop func(*Incarnation)) (undo func()) {
+	inc := m.Incarnation()
+	if inc == nil {
 		return func() {}
 	}
-	stop(life)
+	stop(inc)
 	m.Disk.Edit(func(d *DiskFaults) { d.Hang = true })
 	return func() {
 		m.Disk.Edit(func(d *DiskFaults) { d.Hang = false })
-		life.Thaw()
+		inc.Thaw()
 	}
 }
 

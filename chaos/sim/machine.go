@@ -12,12 +12,12 @@ import (
 )
 
 // Program is what runs on a machine: it serves until ctx ends and returns after
-// its goroutines have. Its sockets come from life.Process, its stores from
+// its goroutines have. Its sockets come from incarnation.Process, its stores from
 // life.Volume. An error that it returns while it should serve is its crash.
-type Program func(ctx context.Context, life *Life) error
+type Program func(ctx context.Context, inc *Incarnation) error
 
-// Life is one run of a program, from its start to its death.
-type Life struct {
+// Incarnation is one run of a program, from its start to its death.
+type Incarnation struct {
 	*Process
 	Volume *Volume
 	Number int // 1 for the first
@@ -31,15 +31,15 @@ type Life struct {
 type Machine struct {
 	Host *Host
 	Disk *Disk
-	// Died runs in the moment in which a life ends without having been stopped, for
+	// Died runs in the moment in which an incarnation ends without having been stopped, for
 	// the files that its program has beside the disk: goroutines outlive it, and
 	// what they still write must be lost. It may be nil.
 	Died    func()
 	program Program
 
-	mu    sync.Mutex // guards what follows
-	lives []*Life
-	on    bool // the last of lives runs
+	mu           sync.Mutex // guards what follows
+	incarnations []*Incarnation
+	on           bool // the last of incarnations runs
 }
 
 // World is a network of machines that faults can be applied to.
@@ -63,12 +63,12 @@ func (w *World) Add(name string, addr netip.Addr, program Program) *Machine {
 	return m
 }
 
-// Close stops every machine and waits for the programs of all lives, also of
+// Close stops every machine and waits for the programs of all incarnations, also of
 // the dead ones. It returns the errors of programs that ended by themselves.
 func (w *World) Close() (crashes []error) {
 	for _, m := range w.Machines {
-		if life := m.Life(); life != nil {
-			life.Thaw()
+		if inc := m.Incarnation(); inc != nil {
+			inc.Thaw()
 			m.Disk.Edit(func(f *DiskFaults) { *f = DiskFaults{} })
 		}
 	}
@@ -76,17 +76,17 @@ func (w *World) Close() (crashes []error) {
 		m.Stop()
 	}
 	for _, m := range w.Machines {
-		for _, life := range m.all() {
-			<-life.over
-			if life.err != nil {
-				crashes = append(crashes, fmt.Errorf("%s, life %d: %w", m.Host.Name(), life.Number, life.err))
+		for _, inc := range m.all() {
+			<-inc.over
+			if inc.err != nil {
+				crashes = append(crashes, fmt.Errorf("%s, incarnation %d: %w", m.Host.Name(), inc.Number, inc.err))
 			}
 		}
 	}
 	return crashes
 }
 
-// Start begins a life of the program, if none is running.
+// Start begins an incarnation of the program, if none is running.
 func (m *Machine) Start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -95,88 +95,88 @@ func (m *Machine) Start() {
 	}
 	m.Host.Boot()
 	ctx, stop := context.WithCancel(context.Background())
-	life := &Life{
-		Process: m.Host.Start(), Volume: m.Disk.Open(), Number: len(m.lives) + 1,
+	inc := &Incarnation{
+		Process: m.Host.Start(), Volume: m.Disk.Open(), Number: len(m.incarnations) + 1,
 		stop: stop, over: make(chan struct{}),
 	}
-	m.lives, m.on = append(m.lives, life), true
+	m.incarnations, m.on = append(m.incarnations, inc), true
 	go func() {
-		defer close(life.over)
-		if err := m.program(ctx, life); ctx.Err() == nil {
-			life.err = err
-			m.crashed(life)
+		defer close(inc.over)
+		if err := m.program(ctx, inc); ctx.Err() == nil {
+			inc.err = err
+			m.crashed(inc)
 		}
 	}()
 }
 
-// crashed takes a life out of service whose program has ended by itself.
-func (m *Machine) crashed(life *Life) {
-	if m.Life() == life {
+// crashed takes an incarnation out of service whose program has ended by itself.
+func (m *Machine) crashed(inc *Incarnation) {
+	if m.Incarnation() == inc {
 		m.Kill()
 	}
 }
 
-// Life returns the life that is running, nil if none is.
-func (m *Machine) Life() *Life {
+// Incarnation returns the incarnation that is running, nil if none is.
+func (m *Machine) Incarnation() *Incarnation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.on {
 		return nil
 	}
-	return m.lives[len(m.lives)-1]
+	return m.incarnations[len(m.incarnations)-1]
 }
 
-func (m *Machine) all() []*Life {
+func (m *Machine) all() []*Incarnation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Clone(m.lives)
+	return slices.Clone(m.incarnations)
 }
 
-// die ends the running life by an accident.
-func (m *Machine) die(how func(*Life)) {
-	m.end(func(life *Life) {
-		how(life)
+// die ends the running incarnation by an accident.
+func (m *Machine) die(how func(*Incarnation)) {
+	m.end(func(inc *Incarnation) {
+		how(inc)
 		if m.Died != nil {
 			m.Died()
 		}
 	})
 }
 
-// end takes the running life out of service by its last act; a dead program
+// end takes the running incarnation out of service by its last act; a dead program
 // still gets to know, so that its goroutines end.
-func (m *Machine) end(die func(*Life)) *Life {
+func (m *Machine) end(die func(*Incarnation)) *Incarnation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.on {
 		return nil
 	}
 	m.on = false
-	life := m.lives[len(m.lives)-1]
-	die(life)
-	life.stop()
-	return life
+	inc := m.incarnations[len(m.incarnations)-1]
+	die(inc)
+	inc.stop()
+	return inc
 }
 
 // Stop ends the program in good order and waits for it.
 func (m *Machine) Stop() {
-	if life := m.end(func(*Life) {}); life != nil {
-		<-life.over
-		if n := life.open(); n > 0 && life.err == nil {
-			life.err = fmt.Errorf("stopped and left %d sockets open", n)
+	if inc := m.end(func(*Incarnation) {}); inc != nil {
+		<-inc.over
+		if n := inc.open(); n > 0 && inc.err == nil {
+			inc.err = fmt.Errorf("stopped and left %d sockets open", n)
 		}
-		life.Kill()
+		inc.Kill()
 		m.Disk.Kill()
 	}
 }
 
 // Kill is kill -9 of the program.
-func (m *Machine) Kill() { m.die(func(life *Life) { m.Disk.Kill(); life.Kill() }) }
+func (m *Machine) Kill() { m.die(func(inc *Incarnation) { m.Disk.Kill(); inc.Kill() }) }
 
 // Vanish cuts the machine off for good, with all that runs on it.
-func (m *Machine) Vanish() { m.die(func(*Life) { m.Disk.Kill(); m.Host.Vanish() }) }
+func (m *Machine) Vanish() { m.die(func(*Incarnation) { m.Disk.Kill(); m.Host.Vanish() }) }
 
 // PowerOff ends the machine at once; what its disk had not synced is lost.
-func (m *Machine) PowerOff() { m.die(func(*Life) { m.Disk.Crash(); m.Host.Vanish() }) }
+func (m *Machine) PowerOff() { m.die(func(*Incarnation) { m.Disk.Crash(); m.Host.Vanish() }) }
 
 // Run applies a schedule: each fault at its time, and its end after its For. It
 // returns when the last one has ended, or ctx has.

@@ -30,15 +30,15 @@ func (d *diary) note(format string, args ...any) {
 	d.lines = append(d.lines, fmt.Sprintf("%v ", time.Since(d.start).Round(time.Second))+fmt.Sprintf(format, args...))
 }
 
-// parrots makes a world of two machines whose program notes its life, and sends
+// parrots makes a world of two machines whose program notes its incarnation, and sends
 // datagrams back after a write to the disk.
 func parrots(t *testing.T) (*sim.World, *diary) {
 	w, d := &sim.World{Net: sim.New(sim.Config{})}, &diary{start: time.Now()}
 	for i, addr := range everyone[:2] {
-		w.Add(fmt.Sprintf("n%d", i+1), addr, func(ctx context.Context, life *sim.Life) error {
-			name := life.Host().Name()
-			d.note("%s starts life %d", name, life.Number)
-			p, err := life.ListenPacket(at(addr, 5060))
+		w.Add(fmt.Sprintf("n%d", i+1), addr, func(ctx context.Context, inc *sim.Incarnation) error {
+			name := inc.Host().Name()
+			d.note("%s starts incarnation %d", name, inc.Number)
+			p, err := inc.ListenPacket(at(addr, 5060))
 			if err != nil {
 				return err
 			}
@@ -48,14 +48,14 @@ func parrots(t *testing.T) (*sim.World, *diary) {
 			for b := make([]byte, 100); ; {
 				n, from, err := p.ReadFrom(b)
 				if err != nil {
-					d.note("%s ends life %d", name, life.Number)
+					d.note("%s ends incarnation %d", name, inc.Number)
 					return nil
 				}
 				if string(b[:n]) == "crash" {
 					return errors.New("as asked")
 				}
-				index, _ := life.Volume.LastIndex()
-				if err := life.Volume.StoreLog(&raft.Log{Index: index + 1}); err != nil {
+				index, _ := inc.Volume.LastIndex()
+				if err := inc.Volume.StoreLog(&raft.Log{Index: index + 1}); err != nil {
 					d.note("%s: %v", name, err)
 				}
 				p.WriteTo(b[:n], from)
@@ -93,9 +93,9 @@ func TestSchedule(t *testing.T) {
 		slices.SortStableFunc(d.lines, func(a, b string) int { return strings.Compare(a[:1], b[:1]) })
 		got := strings.Join(d.lines, "\n")
 		for _, want := range []string{
-			"1s n1 ends life 1", "2s n1 starts life 2", "3s n2 ends life 1", "4s n2 starts life 2",
-			"5s n1 ends life 2", "5s n2 ends life 2", "6s n1 starts life 3", "6s n2 starts life 3",
-			"7s n1 ends life 3", "8s n1 starts life 4", "9s n2 hands over",
+			"1s n1 ends incarnation 1", "2s n1 starts incarnation 2", "3s n2 ends incarnation 1", "4s n2 starts incarnation 2",
+			"5s n1 ends incarnation 2", "5s n2 ends incarnation 2", "6s n1 starts incarnation 3", "6s n2 starts incarnation 3",
+			"7s n1 ends incarnation 3", "8s n1 starts incarnation 4", "9s n2 hands over",
 		} {
 			if strings.Count(got, want) != 1 {
 				t.Errorf("want %q once in\n%s", want, got)
@@ -133,7 +133,7 @@ func TestFaultsOfLinksAndDisks(t *testing.T) {
 						t.Error(err)
 					}
 				})
-				asker, err := w.Machines[1].Life().ListenPacket(at(addrB, 5061))
+				asker, err := w.Machines[1].Incarnation().ListenPacket(at(addrB, 5061))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -177,21 +177,21 @@ func TestProgramThatCrashes(t *testing.T) {
 		w, _ := parrots(t)
 		defer w.Net.Close()
 		n1, n2 := w.Machines[0], w.Machines[1]
-		c, err := n2.Life().ListenPacket(at(addrB, 5061))
+		c, err := n2.Incarnation().ListenPacket(at(addrB, 5061))
 		if err != nil {
 			t.Fatal(err)
 		}
 		say(t, c, addrA, "crash")
 		time.Sleep(time.Second)
-		if n1.Life() != nil {
+		if n1.Incarnation() != nil {
 			t.Error("a program has returned and still lives")
 		}
 		n1.Start()
-		if life := n1.Life(); life == nil || life.Number != 2 {
-			t.Errorf("started again: %+v", life)
+		if inc := n1.Incarnation(); inc == nil || inc.Number != 2 {
+			t.Errorf("started again: %+v", inc)
 		}
 		// n2 has not closed the socket that c is.
-		if got, want := fmt.Sprint(w.Close()), "[n1, life 1: as asked n2, life 1: stopped and left 1 sockets open]"; got != want {
+		if got, want := fmt.Sprint(w.Close()), "[n1, incarnation 1: as asked n2, incarnation 1: stopped and left 1 sockets open]"; got != want {
 			t.Errorf("crashes: %v, want %v", got, want)
 		}
 		if _, err := c.WriteTo(nil, c.LocalAddr()); err == nil {

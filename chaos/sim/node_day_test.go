@@ -108,7 +108,7 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	d.promise()
 	d.finish()
 	d.judge()
-	d.t.Logf("a life of %v", time.Since(d.start))
+	d.t.Logf("an incarnation of %v", time.Since(d.start))
 	if d.t.Failed() {
 		d.t.Logf("repeat with: go test ./chaos/sim -run '%s' -from %d -seeds 1\nthe schedule:\n%v", d.t.Name(), d.seed, s)
 		d.keep(s)
@@ -288,7 +288,7 @@ func (d *day) unsettled() (why string) {
 func sketch(s *fsm.State) string {
 	c := s.Calls(fsm.CallFilter{}, fsm.CallID{}, 1)[0]
 	return fmt.Sprintf("%x from %s: state %d, owner %s/%d, epoch %d, started %v, answered %v, held %v for %v, now %v",
-		c.ID, c.Caller, c.State, c.Owner, c.Incarnation, c.Epoch, c.Started.Std(), c.Answered.Std(), c.Hold, c.Granted, s.At().Std())
+		c.ID, c.Caller, c.State, c.Owner, c.Incarnation, c.Epoch, c.Started.Std(), c.Answered.Std(), c.Reserved, c.Granted, s.At().Std())
 }
 
 // wires are the lines to the outside that the seeds get in turn.

@@ -28,7 +28,7 @@ func TestDiskOfOne(t *testing.T) {
 					t.Errorf("of 100 calls %d were answered, %d cut, %d had no answer to their BYE: %+v",
 						report.Answered, report.Cut, report.ByesLost, report)
 				}
-				// Who has answered just when the disk stops hears nothing until an heir has told
+				// Who has answered just when the disk stops hears nothing until a failover target has told
 				// his caller: two seconds of patience, and the takeover.
 				if report.RTPGot == 0 || report.LongestGap > 3*time.Second {
 					t.Errorf("voice was away for %v, of %d packets", report.LongestGap, report.RTPGot)
@@ -47,14 +47,14 @@ func TestDiskOfAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 9)
 		x.provision(100 * billing.Unit)
-		lives := x.lives()
+		incarnations := x.incarnations()
 		report := x.traffic(load.CallersConfig{CPS: 5, Calls: 100, Talk: 10 * time.Second},
 			schedule(t, "8s hangdisk n1 for 3s\n8s hangdisk n2 for 3s\n8s hangdisk n3 for 3s"))
 		if report.Answered < 99 || report.Cut > 0 || report.ByesLost > 0 {
 			t.Errorf("of 100 calls %d were answered: %+v", report.Answered, report)
 		}
-		if now := x.lives(); now != lives {
-			t.Errorf("lives were %v, now they are %v", lives, now)
+		if now := x.incarnations(); now != incarnations {
+			t.Errorf("lives were %v, now they are %v", incarnations, now)
 		}
 		x.finish()
 	})
@@ -75,8 +75,8 @@ func TestNoDiskAtAll(t *testing.T) {
 	})
 }
 
-// lives are the incarnations of all members.
-func (x *exchange) lives() (all [3]uint64) {
+// incarnations are the incarnations of all members.
+func (x *exchange) incarnations() (all [3]uint64) {
 	x.nodes[0].running().View(func(s *fsm.State) {
 		for i, m := range s.Members() {
 			all[i] = m.Incarnation

@@ -36,7 +36,7 @@ func (d *day) startErrands() (stop func()) {
 
 // commit asks one node after the other for a command, with the same key, until one
 // has acknowledged it. told is 0 when none has in so many tries.
-func (d *day) commit(first int, key string, body fsm.Body, tries int) (asked, told time.Duration) {
+func (d *day) commit(first int, key string, body fsm.Body, tries int) (asked, acked time.Duration) {
 	asked = time.Since(d.start)
 	for try := range tries {
 		at := d.nodes[(first+try)%len(d.nodes)]
@@ -47,7 +47,7 @@ func (d *day) commit(first int, key string, body fsm.Body, tries int) (asked, to
 		}
 		wait, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		begun := time.Since(d.start)
-		r, err := n.Propose(wait, cluster.LaneStart, key, body)
+		r, err := n.Propose(wait, cluster.PriorityStart, key, body)
 		cancel()
 		if err != nil || at.running() != n { // what a dead node says does not count
 			continue
@@ -69,12 +69,12 @@ func (d *day) commit(first int, key string, body fsm.Body, tries int) (asked, to
 const stubborn = 100
 
 // insist is commit that must succeed.
-func (d *day) insist(first int, key string, body fsm.Body) (asked, told time.Duration) {
-	asked, told = d.commit(first, key, body, stubborn)
-	if told == 0 {
+func (d *day) insist(first int, key string, body fsm.Body) (asked, acked time.Duration) {
+	asked, acked = d.commit(first, key, body, stubborn)
+	if acked == 0 {
 		d.t.Errorf("%s: nobody has acknowledged it since %v", key, asked)
 	}
-	return asked, told
+	return asked, acked
 }
 
 // cashier enters a payment every half second, at a node of his own first. He asks
@@ -84,7 +84,7 @@ func (d *day) cashier(number int) errand {
 		for i := 0; ctx.Err() == nil; i++ {
 			key := fmt.Sprintf("pay-%d-%d", number, i)
 			paid := chaos.TopUp{Key: key, Account: "client:acme", Amount: billing.Amount(1 + i)}
-			if _, told := d.commit(number, key, &fsm.TopUp{Account: "acme", Amount: paid.Amount, Memo: key}, 4); told != 0 {
+			if _, acked := d.commit(number, key, &fsm.TopUp{Account: "acme", Amount: paid.Amount, Memo: key}, 4); acked != 0 {
 				paid.Outcome = chaos.Done
 			}
 			d.recorder.TopUp(paid)
@@ -112,9 +112,9 @@ const nuisance = "442079460000"
 func (d *day) clerk(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		t := chaos.Term{Wish: chaos.Blocked, Number: nuisance}
-		t.Asked, t.Set = d.insist(i, fmt.Sprintf("block-%d", i), &fsm.PutBlock{Block: fsm.Block{Number: nuisance, List: fsm.Malicious}, Forever: true})
+		t.Asked, t.Set = d.insist(i, fmt.Sprintf("block-%d", i), &fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: nuisance, List: fsm.Malicious}, Forever: true})
 		time.Sleep(3 * time.Second)
-		t.Undo, t.Lifted = d.insist(i+1, fmt.Sprintf("let-go-%d", i), &fsm.DeleteBlock{Number: nuisance, List: fsm.Malicious})
+		t.Undo, t.Lifted = d.insist(i+1, fmt.Sprintf("let-go-%d", i), &fsm.DeleteBlacklistEntry{Number: nuisance, List: fsm.Malicious})
 		d.recorder.Term(t)
 		time.Sleep(3 * time.Second)
 	}
@@ -181,7 +181,7 @@ func (d *day) withPhone(ctx context.Context, use func(*load.Carrier)) {
 }
 
 // register asks one service address after the other until one says yes.
-func (d *day) register(phone *load.Carrier, first int, length time.Duration) (asked, told time.Duration) {
+func (d *day) register(phone *load.Carrier, first int, length time.Duration) (asked, acked time.Duration) {
 	asked = time.Since(d.start)
 	var err error
 	for try := range stubborn {

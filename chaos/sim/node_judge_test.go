@@ -71,7 +71,7 @@ const proof = 10 * time.Second
 // clients were told.
 func (d *day) replay() {
 	d.t.Helper()
-	told := d.recorder.History().Answers
+	replies := d.recorder.History().Answers
 	for _, s := range d.nodes {
 		n := s.running()
 		if n == nil {
@@ -81,12 +81,12 @@ func (d *day) replay() {
 		var index uint64
 		var want fsm.Hash
 		n.View(func(state *fsm.State) { index, want = state.Index(), state.Hash() })
-		state, err := begin(s.Life().Volume)
+		state, err := begin(s.Incarnation().Volume)
 		if err != nil {
 			d.t.Errorf("%s: %v", s.Host.Name(), err)
 			continue
 		}
-		for _, v := range chaos.Replay(state, entries(s.Life().Volume), index, told) {
+		for _, v := range chaos.Replay(state, entries(s.Incarnation().Volume), index, replies) {
 			d.t.Errorf("%s: %v", s.Host.Name(), v)
 		}
 		if got := state.Hash(); state.Index() != index || got != want {

@@ -19,7 +19,7 @@ func TestHeldUpAtStart(t *testing.T) {
 			s.Stop()
 			s.Start()
 			time.Sleep(at)
-			s.Life().FreezeFor(3 * time.Second)
+			s.Incarnation().FreezeFor(3 * time.Second)
 			x.eventually("all nodes serve", func(n *node.Node) bool { return n.Serving() })
 		}
 		x.finish()

@@ -201,9 +201,9 @@ func (s speaking) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	return echoing{conn, s.echoes}, nil
 }
 
-// TestOldEndsStayTold: an address that moves brings the calls with it that ended a moment
+// TestOldEndsStayAnnounced: an address that moves brings the calls with it that ended a moment
 // ago. Those that ended earlier have been told by an owner who lives.
-func TestOldEndsStayTold(t *testing.T) {
+func TestOldEndsStayAnnounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		said := &echoes{said: map[string]int{}}
 		d := newDay(t, 1, wires[0].link, func(o *node.Options) { o.Network = speaking{o.Network, said} })

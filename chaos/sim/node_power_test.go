@@ -41,8 +41,8 @@ func TestPowerCuts(t *testing.T) {
 
 // blocklist is what people have been told is blocked.
 type blocklist struct {
-	mu   sync.Mutex // guards told
-	told []string
+	mu    sync.Mutex // guards told
+	acked []string
 }
 
 // write blocks one number after the other, at a node of its own first.
@@ -50,10 +50,10 @@ func (b *blocklist) write(d *day, clerk int) errand {
 	return func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil; i++ {
 			number := fmt.Sprintf("99%d%06d", clerk, i)
-			_, told := d.commit(clerk, "block-"+number, &fsm.PutBlock{Block: fsm.Block{Number: number, List: fsm.Malicious}, Forever: true}, 1)
-			if told != 0 {
+			_, acked := d.commit(clerk, "block-"+number, &fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: number, List: fsm.Malicious}, Forever: true}, 1)
+			if acked != 0 {
 				b.mu.Lock()
-				b.told = append(b.told, number)
+				b.acked = append(b.acked, number)
 				b.mu.Unlock()
 			}
 			time.Sleep(20 * time.Millisecond)
@@ -66,8 +66,8 @@ func (b *blocklist) check(d *day) {
 	d.settle()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.told) < 50 {
-		d.t.Errorf("only %d numbers were blocked", len(b.told))
+	if len(b.acked) < 50 {
+		d.t.Errorf("only %d numbers were blocked", len(b.acked))
 	}
 	for _, s := range d.nodes {
 		n := s.running()
@@ -75,7 +75,7 @@ func (b *blocklist) check(d *day) {
 			continue // settle has said so
 		}
 		n.View(func(state *fsm.State) {
-			for _, number := range b.told {
+			for _, number := range b.acked {
 				if _, blocked := state.Blocked("acme", number, "", state.At()); !blocked {
 					d.t.Errorf("%s: the block of %s was acknowledged and is lost", s.Host.Name(), number)
 				}

@@ -136,8 +136,8 @@ func TestNodesRejoinBySnapshot(t *testing.T) {
 }
 
 // TestVoice: who dies elsewhere is not heard in a call, and a call whose node dies
-// is heard again in time. Nobody reports a death here, as a guard process would:
-// the survivors' pledges take 950 ms, and beside them another leader is elected.
+// is heard again in time. Nobody reports a death here, as a watchdog would:
+// the survivors' fencing votes take 950 ms, and beside them another leader is elected.
 func TestVoice(t *testing.T) {
 	for who, gap := range map[string]time.Duration{
 		chaos.Follower: 1200 * time.Millisecond,

@@ -28,7 +28,7 @@ func TestTakeover(t *testing.T) {
 					t.Errorf("of 150 calls %d were answered, %d cut, %d had no answer to their BYE: %+v",
 						report.Answered, report.Cut, report.ByesLost, report)
 				}
-				if report.RTPGot == 0 || report.LongestGap > 2500*time.Millisecond { // without guards: pledges, and an election
+				if report.RTPGot == 0 || report.LongestGap > 2500*time.Millisecond { // without watchdogs: fencing votes, and an election
 					t.Errorf("voice was away for %v, of %d packets", report.LongestGap, report.RTPGot)
 				}
 				x.eventually("all addresses are home", atHome)
@@ -54,7 +54,7 @@ func TestDrain(t *testing.T) {
 				if err := n.Drain(t.Context(), func(step node.DrainStep) { last = step }); err != nil || !last.Done || last.At > 3*time.Second {
 					t.Errorf("%s: %v, last %v", n.ID(), err, last)
 				}
-				if i == 0 { // what SIGTERM does: the heir must not need it any more
+				if i == 0 { // what SIGTERM does: the failover target must not need it any more
 					s.Stop()
 					s.Start()
 					continue

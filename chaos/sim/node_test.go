@@ -57,10 +57,10 @@ func (e edge) Dial(ctx context.Context, from netip.Addr, _, addr string) (net.Co
 type softswitch struct {
 	*sim.Machine
 	home netip.Addr // its own service address
-	dir  string     // CDRs and outbox are files; each life that follows a death has copies
+	dir  string     // CDRs and outbox are files; each incarnation that follows a death has copies
 	tune func(*node.Options)
-	mu   sync.Mutex // guards what follows, of the newest life
-	life *sim.Life
+	mu   sync.Mutex // guards what follows, of the newest incarnation
+	inc  *sim.Incarnation
 	node *node.Node
 }
 
@@ -68,13 +68,13 @@ type softswitch struct {
 func (s *softswitch) running() *node.Node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.life == nil || s.Machine.Life() != s.life {
+	if s.inc == nil || s.Machine.Incarnation() != s.inc {
 		return nil
 	}
 	return s.node
 }
 
-// inherit keeps the files of a life that has just died as they are: what its
+// inherit keeps the files of an incarnation that has just died as they are: what its
 // goroutines still write goes into the old ones.
 func (s *softswitch) inherit(t *testing.T) {
 	next := t.TempDir()
@@ -84,7 +84,7 @@ func (s *softswitch) inherit(t *testing.T) {
 	s.dir = next
 }
 
-func (s *softswitch) serve(ctx context.Context, life *sim.Life, join []string) (err error) {
+func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []string) (err error) {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
@@ -97,18 +97,18 @@ func (s *softswitch) serve(ctx context.Context, life *sim.Life, join []string) (
 	if err != nil {
 		return err
 	}
-	host := life.Host()
+	host := inc.Host()
 	opts := node.Options{
 		Cluster: cluster.Config{
 			ID: host.Name(), ClusterID: "sim", Generation: 1, Expect: len(join), Join: join,
-			Network:   sim.NewMember(life.Process, 7946, cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip),
+			Network:   sim.NewMember(inc.Process, 7946, cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip),
 			Advertise: netip.AddrPortFrom(host.Addr(), 7946).String(),
-			Log:       life.Volume, Stable: life.Volume, Snapshots: life.Volume.Snapshots(),
-			Wall: host.Wall, Boot: life.SinceBoot,
+			Log:       inc.Volume, Stable: inc.Volume, Snapshots: inc.Volume.Snapshots(),
+			Wall: host.Wall, Boot: inc.SinceBoot,
 		},
 		Secret: []byte("a secret of thirty-two bytes or so"), Version: "sim",
 		CDRs: cdrs, Outbox: outbox.Config{Store: queue, Wall: host.Wall},
-		Network: edge{life.Process}, Addresses: []node.Address{{IP: s.home}},
+		Network: edge{inc.Process}, Addresses: []node.Address{{IP: s.home}},
 		SIP: node.SIP{Port: 5060}, Media: media.PortRange{First: 20000, Last: 20999}, Trace: trace.Config{Bytes: traced},
 	}
 	s.tune(&opts)
@@ -117,7 +117,7 @@ func (s *softswitch) serve(ctx context.Context, life *sim.Life, join []string) (
 		return err
 	}
 	s.mu.Lock()
-	s.life, s.node = life, n
+	s.inc, s.node = inc, n
 	s.mu.Unlock()
 	return n.Run(ctx)
 }
@@ -147,7 +147,7 @@ func newExchange(t *testing.T, seed uint64, tune ...func(*node.Options)) *exchan
 				f(o)
 			}
 		}}
-		s.Machine = x.Add(fmt.Sprintf("n%d", i+1), a, func(ctx context.Context, life *sim.Life) error { return s.serve(ctx, life, join) })
+		s.Machine = x.Add(fmt.Sprintf("n%d", i+1), a, func(ctx context.Context, inc *sim.Incarnation) error { return s.serve(ctx, inc, join) })
 		s.Died = func() { s.inherit(t) }
 		x.nodes = append(x.nodes, s)
 		s.Start()
@@ -194,8 +194,8 @@ func (x *exchange) remove(m *sim.Machine) {
 				continue
 			}
 			var r fsm.Result
-			if r, err = n.Propose(ctx, cluster.LaneStart, "", &fsm.RemoveMember{Node: fsm.NodeID(name)}); err == nil && r.Code == fsm.OK {
-				r, err = n.Propose(ctx, cluster.LaneStart, "", &fsm.AdmitMember{Node: fsm.NodeID(name)})
+			if r, err = n.Propose(ctx, cluster.PriorityStart, "", &fsm.RemoveMember{Node: fsm.NodeID(name)}); err == nil && r.Code == fsm.OK {
+				r, err = n.Propose(ctx, cluster.PriorityStart, "", &fsm.AdmitMember{Node: fsm.NodeID(name)})
 			}
 			if err == nil && r.Code == fsm.OK {
 				return
@@ -227,7 +227,7 @@ func (x *exchange) eventually(what string, ok func(*node.Node) bool) {
 // do commits a command.
 func (x *exchange) do(body fsm.Body) {
 	x.t.Helper()
-	r, err := x.nodes[0].running().Propose(context.Background(), cluster.LaneStart, "", body)
+	r, err := x.nodes[0].running().Propose(context.Background(), cluster.PriorityStart, "", body)
 	if err != nil || r.Code != fsm.OK {
 		x.t.Fatalf("%T: code %v, %v: %s", body, r.Code, err, r.Detail)
 	}
@@ -330,7 +330,7 @@ func purchases(s *fsm.State, account string) []chaos.Account {
 			out = append(out, chaos.Account{Name: "client:" + account, Currency: unit})
 		}
 		out[i].Balance.Funds += p.Balance.Funds
-		out[i].Balance.Held += p.Balance.Held
+		out[i].Balance.Reserved += p.Balance.Reserved
 	}
 	return out
 }

@@ -66,7 +66,7 @@ func (l *till) cashier(ctx context.Context, client int, at *softswitch) {
 		if i%3 == 0 {
 			key := fmt.Sprintf("till-%d-%d", client, i)
 			paid := chaos.TopUp{Key: key, Account: "client:till", Amount: billing.Amount(1 + i)}
-			r, err := n.Propose(wait, cluster.LaneStart, key, &fsm.TopUp{Account: "till", Amount: paid.Amount, Memo: key})
+			r, err := n.Propose(wait, cluster.PriorityStart, key, &fsm.TopUp{Account: "till", Amount: paid.Amount, Memo: key})
 			known := err == nil && r.Code == fsm.OK && at.running() == n
 			if known {
 				paid.Outcome = chaos.Done

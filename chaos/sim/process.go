@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Process is one life of a program on a host. Its methods ListenPacket, Listen
+// Process is one incarnation of a program on a host. Its methods ListenPacket, Listen
 // and Dial are the network that the program sees. Goroutines outlive the process
 // they belong to, so a dead process opens nothing more: a program that is
 // started again gets a Process of its own.

@@ -15,9 +15,9 @@
 //		n := sim.New(sim.Config{Seed: 7})
 //		defer n.Close()
 //		a := n.Host("a", netip.MustParseAddr("10.0.0.1"))
-//		life := a.Start() // has ListenPacket, Listen and Dial: give it to the product
+//		incarnation := a.Start() // has ListenPacket, Listen and Dial: give it to the product
 //		...
-//		life.Kill()
+//		incarnation.Kill()
 //	})
 //
 // Everything blocks on conditions and channels made inside the bubble, so a

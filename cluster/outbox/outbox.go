@@ -26,7 +26,7 @@ const (
 	// maxParallel bounds the commands that are offered at once.
 	maxParallel = 64
 	// offerFor is how long one offer lasts.
-	offerFor = cluster.DefaultHold
+	offerFor = cluster.DefaultCommitWait
 	// retryAfter is the wait after an offer failed.
 	retryAfter = time.Second
 	maxBootID  = 64
@@ -99,7 +99,7 @@ func (s *settlement) code(c *wire.Codec) {
 	c.Bytes(&s.body, cluster.MaxCommand)
 }
 
-// Open reads what a former life left.
+// Open reads what a former incarnation left.
 func Open(cfg Config) (*Box, error) {
 	if cfg.Store == nil || cfg.Proposer == nil {
 		return nil, errors.New("outbox: store or proposer is missing")
@@ -231,7 +231,7 @@ func (b *Box) offer(ctx context.Context, batch []settlement) bool {
 func (b *Box) propose(ctx context.Context, s settlement) bool {
 	now := time.Now()
 	r, err := b.cfg.Proposer.Propose(ctx, cluster.Command{
-		Lane: cluster.LaneUrgent, Body: s.body, Since: now.Add(-b.age(s)), Until: now.Add(offerFor),
+		Priority: cluster.PriorityUrgent, Body: s.body, Since: now.Add(-b.age(s)), Until: now.Add(offerFor),
 	})
 	if err != nil {
 		b.log.Debug("settlement waits", "record", s.id, "err", err)

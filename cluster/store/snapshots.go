@@ -44,7 +44,7 @@ func Snapshots(dir string) (raft.SnapshotStore, error) {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
 	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinished))
-	for _, name := range left { // by a life that ended while it wrote
+	for _, name := range left { // by an incarnation that ended while it wrote
 		err = errors.Join(err, os.RemoveAll(name))
 	}
 	if err != nil {

@@ -27,7 +27,7 @@ func takeOver(data, dir string) error {
 		if _, err := os.Stat(dir); err != nil {
 			return nil // a new node
 		}
-		// An earlier life may have ended before it came to them: alone they would make an
+		// An earlier incarnation may have ended before it came to them: alone they would make an
 		// earlier program believe that it has lost nothing.
 		return os.RemoveAll(snapshots)
 	} else if err != nil {

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// maxStrangers bounds the handshakes of who calls from an address that is no
-	// member's, and maxOfStranger those of one such address. Beyond it a call is closed
+	// maxUnknown bounds the handshakes of who calls from an address that is no
+	// member's, and maxPerUnknown those of one such address. Beyond it a call is closed
 	// at once: who waits in a queue would keep others waiting.
-	maxStrangers  = 64
-	maxOfStranger = 4
+	maxUnknown    = 64
+	maxPerUnknown = 4
 	// maxOfMember is the same for the address of a member. Nobody else can take these.
 	maxOfMember = 32
 	// membersEvery is how often the addresses of the members are asked for.
@@ -22,11 +22,11 @@ const (
 type places struct {
 	members func() []netip.Addr
 
-	mu        sync.Mutex // guards what follows
-	asked     time.Time
-	known     map[netip.Addr]bool
-	taken     map[netip.Addr]int
-	strangers int
+	mu       sync.Mutex // guards what follows
+	asked    time.Time
+	known    map[netip.Addr]bool
+	taken    map[netip.Addr]int
+	unknowns int
 }
 
 // take gives a place to a caller, or none. A place is given back by calling free.
@@ -44,12 +44,12 @@ func (p *places) take(from netip.Addr, now time.Time) (free func(), ok bool) {
 	switch {
 	case member && p.taken[from] >= maxOfMember:
 		return nil, false
-	case !member && (p.strangers >= maxStrangers || p.taken[from] >= maxOfStranger):
+	case !member && (p.unknowns >= maxUnknown || p.taken[from] >= maxPerUnknown):
 		return nil, false
 	}
 	p.taken[from]++
 	if !member {
-		p.strangers++
+		p.unknowns++
 	}
 	return func() {
 		p.mu.Lock()
@@ -58,7 +58,7 @@ func (p *places) take(from netip.Addr, now time.Time) (free func(), ok bool) {
 			delete(p.taken, from)
 		}
 		if !member {
-			p.strangers--
+			p.unknowns--
 		}
 	}, true
 }

@@ -139,8 +139,8 @@ func TestOnlyMembersGetIn(t *testing.T) {
 
 // TestAMemberChecksTheServer: a member does not talk to a stranger either.
 func TestAMemberChecksTheServer(t *testing.T) {
-	stranger, addr := open(t, issue(t, newCA(t, "c1"), "n1"), 1)
-	echo(t, stranger)
+	unknown, addr := open(t, issue(t, newCA(t, "c1"), "n1"), 1)
+	echo(t, unknown)
 	member, _ := open(t, issue(t, newCA(t, "c1"), "n2"), 1)
 	if err := works(member, addr); err == nil {
 		t.Error("a member talks to a server of a foreign CA")
@@ -230,7 +230,7 @@ func TestCallersWhoHaveGoneGetNoHandshake(t *testing.T) {
 
 // Silent connections, from wherever they come, do not keep a member waiting, and go by
 // themselves when no ClientHello has come within a second.
-func TestSilentStrangersDoNotKeepMembersOut(t *testing.T) {
+func TestSilentUnknownSourcesDoNotKeepMembersOut(t *testing.T) {
 	ca := newCA(t, "c1")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

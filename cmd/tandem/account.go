@@ -44,7 +44,7 @@ func accountColumns() []render.Column[client.Account] {
 		col("CUR", func(a A) any { return a.Currency }),
 		col("BALANCE", func(a A) any { return a.Balance }),
 		col("CREDIT", func(a A) any { return a.Credit }),
-		col("HELD", func(a A) any { return a.Held }),
+		col("RESERVED", func(a A) any { return a.Reserved }),
 		col("AVAILABLE", func(a A) any { return a.Available }),
 		col("RATE TABLE", func(a A) any { return a.RateTable }),
 		col("CALLS", func(a A) any { return a.Live }),

@@ -28,12 +28,12 @@ func (a *app) blacklistList() *cobra.Command {
 	account := cmd.Flags().String("account", "", "entries of this ingress account")
 	limit := cmd.Flags().Int("limit", 100, "most entries; 0: all")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		q := client.BlockQuery{Page: page(*limit), List: *list, Account: *account}
-		items, err := collect(*limit, client.Each(ctx, q, c.Blocks))
+		q := client.BlacklistQuery{Page: page(*limit), List: *list, Account: *account}
+		items, err := collect(*limit, client.Each(ctx, q, c.BlacklistEntries))
 		if err != nil {
 			return err
 		}
-		type B = client.Block
+		type B = client.BlacklistEntry
 		return listing(a, items, *limit, []render.Column[B]{
 			col("NUMBER", func(b B) any { return b.Number }),
 			col("LIST", func(b B) any { return b.List }),
@@ -52,7 +52,7 @@ func (a *app) blacklistList() *cobra.Command {
 	return cmd
 }
 
-func until(b client.Block) any {
+func until(b client.BlacklistEntry) any {
 	if b.Until.IsZero() {
 		return "removed by hand"
 	}
@@ -61,18 +61,18 @@ func until(b client.Block) any {
 
 func (a *app) blacklistAdd() *cobra.Command {
 	cmd := &cobra.Command{Use: "add NUMBER", Short: "Block a number or an IP address, or with --allow never block a number", Args: cobra.ExactArgs(1)}
-	settings.Bind(cmd.Flags(), client.BlockSettings{})
+	settings.Bind(cmd.Flags(), client.BlacklistEntrySettings{})
 	allow := cmd.Flags().Bool("allow", false, "put the number on the white list, which stands above every blacklist")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
 		number := args[0]
 		if *allow {
 			return a.allow(ctx, c, number)
 		}
-		var s client.BlockSettings
+		var s client.BlacklistEntrySettings
 		if err := settings.Apply(cmd.Flags(), &s); err != nil {
 			return usage(err)
 		}
-		block, r, err := c.PutBlock(ctx, number, s)
+		block, r, err := c.PutBlacklistEntry(ctx, number, s)
 		if err != nil {
 			return fmt.Errorf("%s not blocked: %w", number, err)
 		}
@@ -144,7 +144,7 @@ func (a *app) blacklistRemove() *cobra.Command {
 		if *allow {
 			return a.disallow(ctx, c, number)
 		}
-		done, err := c.DeleteBlock(ctx, number, *list, *scope)
+		done, err := c.DeleteBlacklistEntry(ctx, number, *list, *scope)
 		if err != nil {
 			return fmt.Errorf("%s not unblocked: %w", number, err)
 		}
@@ -186,10 +186,10 @@ func (a *app) blacklistWhy() *cobra.Command {
 		}
 		p := a.printer()
 		if p.Format != render.Table {
-			return render.List(p, list.Items, []render.Column[client.Block]{
-				col("NUMBER", func(b client.Block) any { return b.Number }),
-				col("LIST", func(b client.Block) any { return b.List }),
-				col("UNTIL", func(b client.Block) any { return b.Until }),
+			return render.List(p, list.Items, []render.Column[client.BlacklistEntry]{
+				col("NUMBER", func(b client.BlacklistEntry) any { return b.Number }),
+				col("LIST", func(b client.BlacklistEntry) any { return b.List }),
+				col("UNTIL", func(b client.BlacklistEntry) any { return b.Until }),
 			})
 		}
 		if len(list.Items) == 0 {
@@ -206,7 +206,7 @@ func (a *app) blacklistWhy() *cobra.Command {
 }
 
 // evidence tells the story of an entry.
-func evidence(p render.Printer, b client.Block) string {
+func evidence(p render.Printer, b client.BlacklistEntry) string {
 	if b.List == client.ListAddress {
 		return addressEvidence(p, b)
 	}
@@ -240,7 +240,7 @@ func evidence(p render.Printer, b client.Block) string {
 }
 
 // addressEvidence is the same for an IP address.
-func addressEvidence(p render.Printer, b client.Block) string {
+func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
 	who, undo := "for all who are new there", "tandem blacklist rm "+settings.Quote(b.Number)
 	if b.Scope != "" {
 		who = "for phone or user " + b.Scope

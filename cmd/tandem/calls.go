@@ -42,7 +42,7 @@ func callColumns() []render.Column[client.Call] {
 		col("EGRESS", func(c C) any { return c.Egress }),
 		col("TALK", func(c C) any { return c.Duration }),
 		col("COST", func(c C) any { return c.Cost }),
-		col("HELD", func(c C) any { return c.Held }),
+		col("RESERVED", func(c C) any { return c.Reserved }),
 		col("CUR", func(c C) any { return c.Currency }),
 		col("SILENT", func(c C) any { return c.Silent }),
 	}

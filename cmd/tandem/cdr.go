@@ -215,7 +215,7 @@ func cdrDetails() []render.Column[client.CDR] {
 		col("FROM CALLER", media(func(r R) client.Media { return r.MediaA })),
 		col("FROM CALLEE", media(func(r R) client.Media { return r.MediaB })),
 		col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
-		col("HELD", func(r R) any { return r.Held }),
+		col("RESERVED", func(r R) any { return r.Reserved }),
 		col("OVER GRANT", func(r R) any { return orNothing(r.OverGrant) }),
 		col("STANDS FOR", func(r R) any { return orNone(uint64(r.Aggregate)) }),
 		col("AMENDS", func(r R) any { return id(r.Amends) }),

@@ -23,7 +23,7 @@ import (
 func (a *app) chaosCommand() *cobra.Command {
 	return group("chaos", "Break a cluster on purpose, and see what callers notice",
 		a.chaosListCommand(), a.chaosRunCommand(), a.chaosStopCommand(), a.chaosHealCommand(), a.chaosReportCommand(),
-		a.chaosGuardCommand(), a.chaosFreezeCommand())
+		a.chaosHealerCommand(), a.chaosFreezeCommand())
 }
 
 func (a *app) chaosListCommand() *cobra.Command {
@@ -65,7 +65,7 @@ func (a *app) chaosRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "run SCENARIO", Args: cobra.ExactArgs(1), Short: "Start a cluster, call through it, break it, and judge",
 		Long: "Starts nodes of its own on 127.0.0.11 and following, and ends with a verdict: each threshold with what was\n" +
-			"measured, and exit code 5 when one was breached. Ctrl-C heals everything, and so does a guardian process when\n" +
+			"measured, and exit code 5 when one was breached. Ctrl-C heals everything, and so does a healer process when\n" +
 			"this one dies.\n\n" +
 			"With --staging it strikes the cluster at --addr instead, all of whose nodes must allow it ([chaos] enabled) and\n" +
 			"must be among --addr. It needs a token of the role chaos, a --reason, which \"tandem status\" shows meanwhile, and\n" +
@@ -120,7 +120,7 @@ func (a *app) chaosRun(ctx context.Context, name string, o chaosOptions) error {
 	if err != nil {
 		return err
 	}
-	safety, release, err := guarded(exe, 2*time.Duration(s.Duration)+3*time.Minute)
+	safety, release, err := withHealer(exe, 2*time.Duration(s.Duration)+3*time.Minute)
 	if err != nil {
 		return err
 	}
@@ -190,9 +190,9 @@ func chaosDir() (string, error) {
 	return dir, os.MkdirAll(dir, 0o700)
 }
 
-// guarded starts a guardian, which mends everything when this process ends without
+// withHealer starts a healer, which mends everything when this process ends without
 // release, or after the time limit.
-func guarded(exe string, limit time.Duration) (*live.Safety, func(), error) {
+func withHealer(exe string, limit time.Duration) (*live.Safety, func(), error) {
 	dir, err := chaosDir()
 	if err != nil {
 		return nil, nil, err
@@ -202,26 +202,26 @@ func guarded(exe string, limit time.Duration) (*live.Safety, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	cmd := exec.Command(exe, "chaos", "guard", path)
+	cmd := exec.Command(exe, "chaos", "healer", path)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us
 	alive, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("guardian: %w", err), safety.Done())
+		return nil, nil, errors.Join(fmt.Errorf("healer: %w", err), safety.Done())
 	}
 	return safety, func() {
-		_ = safety.Done() // the guardian finds nothing to mend
+		_ = safety.Done() // the healer finds nothing to mend
 		_ = alive.Close()
 		_ = cmd.Wait()
 	}, nil
 }
 
-func (a *app) chaosGuardCommand() *cobra.Command {
+func (a *app) chaosHealerCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "guard FILE", Args: cobra.ExactArgs(1), Hidden: true, Short: "Mend what FILE says when standard input ends",
-		RunE: func(cmd *cobra.Command, args []string) error { return live.Guard(args[0], a.in) },
+		Use: "healer FILE", Args: cobra.ExactArgs(1), Hidden: true, Short: "Mend what FILE says when standard input ends",
+		RunE: func(cmd *cobra.Command, args []string) error { return live.Heal(args[0], a.in) },
 	}
 }
 

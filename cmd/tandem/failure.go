@@ -26,7 +26,7 @@ const (
 	exitUnreachable = 3
 	exitNoLeader    = 4
 	exitBreached    = 5 // a threshold
-	exitRefused     = 6 // by a guard: repeat with --yes
+	exitRefused     = 6 // by a safety check: repeat with --yes
 )
 
 // failure is an error as people see it: what, why, next.
@@ -79,13 +79,13 @@ func explain(err error) *failure {
 	var problem *client.Problem
 	var away *client.UnreachableError
 	var file *config.Error
-	var stranger x509.UnknownAuthorityError
+	var untrusted x509.UnknownAuthorityError
 	switch {
 	case errors.As(err, &f):
 		return f
 	case errors.As(err, &problem):
 		return explainProblem(err, problem)
-	case errors.As(err, &stranger):
+	case errors.As(err, &untrusted):
 		return &failure{
 			Code: exitUnreachable, What: "the node's certificate is not of a known CA", Why: err.Error(),
 			Next: "--ca FILE with the cluster's ca.pem (TANDEM_CA)",

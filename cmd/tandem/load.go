@@ -29,7 +29,7 @@ func (a *app) loadRunCommand() *cobra.Command {
 		Long: "Calls the given nodes in turn from one address and reports set-up times, refusals, lost packets and silences.\n" +
 			"Both addresses have to be those of a mapping and of a routing gateway of the cluster. What a limit says is\n" +
 			"judged: exit code 5 when it is breached. Calls leave this machine only with --anywhere.",
-		Example: "  tandem load run --carrier 127.0.0.52:5060 --cps 20 --calls 1200 --hold 30s\n" +
+		Example: "  tandem load run --carrier 127.0.0.52:5060 --cps 20 --calls 1200 --talk 30s\n" +
 			"  tandem load run --target 10.0.0.11:5060 --from 10.0.0.51:5060 --anywhere --max-setup 500ms --max-loss 0.1",
 	}
 	var o loadOptions
@@ -40,7 +40,7 @@ func (a *app) loadRunCommand() *cobra.Command {
 	f.Float64Var(&o.cps, "cps", 10, "new calls a second")
 	f.IntVar(&o.calls, "calls", 100, "calls in all; 0: until interrupted")
 	f.IntVar(&o.most, "max-live", 0, "most calls at once; 0: no limit")
-	f.DurationVar(&o.hold, "hold", 10*time.Second, "talk time; 0: until the switch ends the call")
+	f.DurationVar(&o.talk, "talk", 10*time.Second, "talk time; 0: until the switch ends the call")
 	f.StringVar(&o.caller, "caller", "", "number of all callers; default: another one each")
 	f.StringVar(&o.callee, "callee", "8613", "what called numbers begin with")
 	f.IntVar(&o.limits.failed, "max-failed", 0, "calls that may stay unanswered, be cut by the switch, or lose their BYE")
@@ -71,7 +71,7 @@ type loadOptions struct {
 	from, carrier  string
 	cps            float64
 	calls, most    int
-	hold, ring     time.Duration
+	talk, ring     time.Duration
 	caller, callee string
 	rtp, anywhere  bool
 	limits         loadLimits
@@ -161,7 +161,7 @@ func (o loadOptions) callers() (load.CallersConfig, error) {
 		return load.CallersConfig{}, err
 	}
 	cfg := load.CallersConfig{
-		Listen: listenUDP, Addr: from, CPS: o.cps, Calls: o.calls, MaxLive: o.most, Talk: o.hold, RTP: o.rtp,
+		Listen: listenUDP, Addr: from, CPS: o.cps, Calls: o.calls, MaxLive: o.most, Talk: o.talk, RTP: o.rtp,
 		Callee: func(n int) string { return fmt.Sprintf("%s%07d", o.callee, n%10_000_000) },
 	}
 	if o.caller != "" {

@@ -119,7 +119,7 @@ func (a *app) packageBought() *cobra.Command {
 			col("PURCHASE", func(p P) any { return p.ID }),
 			col("PACKAGE", func(p P) any { return p.Package }),
 			col("LEFT", func(p P) any { return p.Left }),
-			col("HELD", func(p P) any { return p.Held }),
+			col("RESERVED", func(p P) any { return p.Reserved }),
 			col("PREFIXES", func(p P) any { return p.Prefixes }),
 			col("BOUGHT", func(p P) any { return p.BoughtAt }),
 			col("VALID TILL", func(p P) any { return p.ValidTill }),

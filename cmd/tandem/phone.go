@@ -72,7 +72,7 @@ func (a *app) phoneShow() *cobra.Command {
 			col("URI", func(c C) any { return c.URI }),
 			col("VIA", func(c C) any { return c.Via }),
 			col("SOURCE", func(c C) any { return c.Source }),
-			col("LINE", func(c C) any { return c.Line }),
+			col("LINE", func(c C) any { return c.ServiceAddr }),
 			col("EXPIRES", func(c C) any { return c.Expires }),
 			col("REACHABLE", func(c C) any { return c.Reachable }),
 			col("AGENT", func(c C) any { return c.UserAgent }),

@@ -101,13 +101,13 @@ func tableFlags(cmd *cobra.Command) func(*client.RateTableSettings) error {
 	f := cmd.Flags()
 	decimals := f.Uint8("decimals", 6, "of fees, 0 to 6")
 	mode := f.String("rounding", "half-up", "of fees: half-up, up, down or half-even")
-	hold := f.Uint16("hold-threshold", 50, "ms from which a started second counts; 0: any")
+	threshold := f.Uint16("threshold", 50, "ms from which a started second counts; 0: any")
 	calendar := f.String("calendar", "", "calendar that names hours and has the time zone")
 	split := f.Bool("split", false, "charge calls by parts that go on into other hours, not by their start")
 	layout := layoutFlags(cmd)
 	return func(s *client.RateTableSettings) error {
-		if f.Changed("decimals") || f.Changed("rounding") || f.Changed("hold-threshold") {
-			s.Rounding = &client.Rounding{HoldThreshold: *hold, Decimals: *decimals, Mode: *mode}
+		if f.Changed("decimals") || f.Changed("rounding") || f.Changed("threshold") {
+			s.Rounding = &client.Rounding{Threshold: *threshold, Decimals: *decimals, Mode: *mode}
 		}
 		if f.Changed("calendar") {
 			s.Calendar = *calendar

@@ -182,7 +182,7 @@ func (a *app) root() *cobra.Command {
 	add("calls", a.callsCommand(), a.cdrCommand(), a.routeCommand(), a.blacklistCommand())
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())
 	add("node", a.clusterCommand())
-	root.AddCommand(a.guardCommand(), a.manCommand())
+	root.AddCommand(a.watchdogCommand(), a.manCommand())
 	root.SetHelpCommand(a.helpCommand())
 	a.completeNames(root)
 	a.watch(root)

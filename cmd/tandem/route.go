@@ -122,10 +122,10 @@ func simulated(p render.Printer, s client.Simulation) string {
 		}
 	}
 	if r := s.Rate; r != nil {
-		line("sell", "%s %q  table %s version %d  %s %s/min  %d/%d  -> funds for %s, first slice %s", r.Prefix, r.Area, r.Table, r.Version,
-			r.Price, s.Currency, int(r.First.Duration().Seconds()), int(r.Next.Duration().Seconds()), p.Text(s.Affords), p.Text(s.Slice))
+		line("sell", "%s %q  table %s version %d  %s %s/min  %d/%d  -> funds for %s, first quota %s", r.Prefix, r.Area, r.Table, r.Version,
+			r.Price, s.Currency, int(r.First.Duration().Seconds()), int(r.Next.Duration().Seconds()), p.Text(s.Affords), p.Text(s.Quota))
 		if s.Prepaid != 0 {
-			line("packages", "%s of the first slice", p.Text(s.Prepaid))
+			line("packages", "%s of the first quota", p.Text(s.Prepaid))
 		}
 	}
 	verdict := p.Good("the call would be tried")

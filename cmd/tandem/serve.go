@@ -51,10 +51,10 @@ func (a *app) serve(ctx context.Context, file string, c config.Config) error {
 	if err := a.say("%s", greeting(c)); err != nil {
 		return err
 	}
-	unguard := a.guarded(file, n, log)
+	stopWatchdog := a.keepWatchdog(file, n, log)
 	defer onReload(func() { reload(file, n, &level, log) })()
 	err = runNode(ctx, n, time.Duration(*c.Node.Drain), log)
-	unguard()
+	stopWatchdog()
 	if err != nil {
 		return fmt.Errorf("node %s stopped: %w", c.Node.Name, err)
 	}
@@ -95,7 +95,7 @@ func leave(ctx context.Context, n *node.Node, within time.Duration, manager *ser
 		manager.Status("draining: " + s.String())
 	})
 	switch {
-	case errors.Is(err, node.ErrNoHeir):
+	case errors.Is(err, node.ErrNoTarget):
 		log.Warn("stopping without a drain", "reason", err)
 	case err != nil:
 		log.Warn("not drained in time; what is left goes to others when this process has ended", "err", err)

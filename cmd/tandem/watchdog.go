@@ -18,66 +18,66 @@ import (
 	"tandem/node/watchdog"
 )
 
-// guardCommand is the guard process of a node: "tandem serve" starts it, nobody
+// watchdogCommand is the watchdog of a node: "tandem serve" starts it, nobody
 // else does.
-func (a *app) guardCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "guard", Short: "Watch the node that has started this process", Args: cobra.NoArgs, Hidden: true}
+func (a *app) watchdogCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "watchdog", Short: "Watch the node that has started this process", Args: cobra.NoArgs, Hidden: true}
 	file := cmd.Flags().String("config", "", "the node's configuration file")
 	pid := cmd.Flags().Int("pid", 0, "the node's process")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		// The guard ends after its node, whatever is sent to both.
+		// The watchdog ends after its node, whatever is sent to both.
 		signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 		c, err := config.Load(*file)
 		if err != nil {
-			return fmt.Errorf("guard not started: %w", err)
+			return fmt.Errorf("watchdog not started: %w", err)
 		}
-		return a.guard(context.WithoutCancel(cmd.Context()), c, *pid)
+		return a.watchNode(context.WithoutCancel(cmd.Context()), c, *pid)
 	}
 	return cmd
 }
 
-// guard watches a node's process until it has ended and the peers know.
-func (a *app) guard(ctx context.Context, c config.Config, pid int) error {
-	log := a.logger(c.Log).With("guard", os.Getpid())
+// watchNode watches a node's process until it has ended and the peers know.
+func (a *app) watchNode(ctx context.Context, c config.Config, pid int) error {
+	log := a.logger(c.Log).With("watchdog", os.Getpid())
 	if err := watchdog.Urgent(); err != nil {
-		log.Debug("guard runs at the node's priority", "err", err)
+		log.Debug("watchdog runs at the node's priority", "err", err)
 	}
-	herald, err := node.OpenHerald(c, log)
+	notifier, err := node.OpenExitNotifier(c, log)
 	if err != nil {
-		return fmt.Errorf("guard of %s: %w", c.Node.Name, err)
+		return fmt.Errorf("watchdog of %s: %w", c.Node.Name, err)
 	}
-	defer herald.Close()
+	defer notifier.Close()
 	release, err := node.TakeOff(c, address.Netlink, log)
 	if err != nil {
-		return fmt.Errorf("guard of %s: %w", c.Node.Name, err)
+		return fmt.Errorf("watchdog of %s: %w", c.Node.Name, err)
 	}
 	withdraw, err := node.TakeOff(c, address.Hook, log)
 	if err != nil {
-		return fmt.Errorf("guard of %s: %w", c.Node.Name, err)
+		return fmt.Errorf("watchdog of %s: %w", c.Node.Name, err)
 	}
 	if _, err := fmt.Fprintln(a.out, watchdog.Watching); err != nil {
 		return err
 	}
-	return watchdog.Watch(ctx, watchdog.Config{PID: pid, News: a.in, Voice: herald, Release: release, Withdraw: withdraw, Logger: log})
+	return watchdog.Watch(ctx, watchdog.Config{PID: pid, Status: a.in, Voice: notifier, Release: release, Withdraw: withdraw, Logger: log})
 }
 
-// guarded runs a node's guard beside it until stop is called, which returns when
-// the guard knows that the end is near.
-func (a *app) guarded(file string, n *node.Node, log *slog.Logger) (stop func()) {
+// keepWatchdog runs a node's watchdog beside it until stop is called, which returns when
+// the watchdog knows that the end is near.
+func (a *app) keepWatchdog(file string, n *node.Node, log *slog.Logger) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var keeper sync.WaitGroup
 	keeper.Go(func() {
 		err := watchdog.Keep(ctx, watchdog.KeepConfig{
 			Command: func() *exec.Cmd {
 				// The very same program, also when its file was replaced meanwhile.
-				cmd := exec.Command("/proc/self/exe", "guard", "--config", file, "--pid", fmt.Sprint(os.Getpid()))
+				cmd := exec.Command("/proc/self/exe", "watchdog", "--config", file, "--pid", fmt.Sprint(os.Getpid()))
 				cmd.Args[0], cmd.Stderr = "tandem", os.Stderr
 				return cmd
 			},
-			News: n.News, Logger: log,
+			Status: n.WatchdogStatus, Logger: log,
 		})
 		if err != nil {
-			log.Error("no guard process", "err", err)
+			log.Error("no watchdog", "err", err)
 		}
 	})
 	return func() {

@@ -254,19 +254,19 @@ func TestTrackerInLockStep(t *testing.T) {
 			if diff := gocmp.Diff(expected, s); diff != "" {
 				t.Fatalf("-model +fed: %s", diff)
 			}
-			if a, b := figures(tracker), figures(fresh); a != b || a != figuresOf(s) {
-				t.Fatalf("fed %v, restored %v, there are %v", a, b, figuresOf(s))
+			if a, b := stats(tracker), stats(fresh); a != b || a != statsOf(s) {
+				t.Fatalf("fed %v, restored %v, there are %v", a, b, statsOf(s))
 			}
 		}
 	})
 }
 
-func figures(t *fraud.Tracker) [2]int {
+func stats(t *fraud.Tracker) [2]int {
 	windows, events := t.Len()
 	return [2]int{windows, events}
 }
 
-func figuresOf(s store) (f [2]int) {
+func statsOf(s store) (f [2]int) {
 	for _, w := range s {
 		f[0]++
 		f[1] += w.Len()
@@ -303,7 +303,7 @@ func model(before store, k fraud.Key, r fraud.Rule, at int64) store {
 	if own := order(mine); k.Account != "" && len(own) > 3 {
 		delete(s, own[0])
 	}
-	for f := figuresOf(s); f[0] > 8 || f[1] > 20; f = figuresOf(s) {
+	for f := statsOf(s); f[0] > 8 || f[1] > 20; f = statsOf(s) {
 		delete(s, order(func(fraud.Key) bool { return true })[0])
 	}
 	return s

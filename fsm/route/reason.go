@@ -84,15 +84,15 @@ func FirstMinute(r billing.Rate) billing.Price {
 // Refuse compares what the caller pays for a minute with what the gateway costs, if
 // that is known. Who wants a profit gets no gateway of which nobody knows the price.
 func (p Price) Refuse(revenue, cost billing.Price, rated bool) Reason {
-	guarded := p.Check || p.MinProfit != 0
+	checked := p.Check || p.MinProfit != 0
 	switch {
-	case !rated && guarded:
+	case !rated && checked:
 		return NoClearingRate
 	case !rated:
 		return Usable
 	case p.Max > 0 && cost > p.Max:
 		return RateTooHigh
-	case guarded && revenue-cost < p.MinProfit:
+	case checked && revenue-cost < p.MinProfit:
 		return ProfitTooLow
 	}
 	return Usable

@@ -9,7 +9,7 @@
 //	movers := address.New(address.Config{Leased: cluster.Lease})
 //	m, err := movers("netlink")
 //	err = m.Add(ctx, ip, false)  // sockets are open: take it
-//	err = m.Hold(ctx, ip)        // until ctx ends: renew, announce, watch
+//	err = m.Keep(ctx, ip)        // until ctx ends: renew, announce, watch
 //	err = m.Yield(ctx, ip)       // a planned move: keep it until the other has it
 //	err = m.Remove(ctx, ip)      // or let go at once
 package address
@@ -40,9 +40,9 @@ type Mover interface {
 	// lets go by itself; otherwise nobody may answer for ip any more, and
 	// ErrConflict says that somebody does.
 	Add(ctx context.Context, ip netip.Addr, handed bool) error
-	// Hold keeps an added address until ctx ends. ErrConflict says that another
+	// Keep keeps an added address until ctx ends. ErrConflict says that another
 	// host has taken it while our lease was in doubt; it is removed then.
-	Hold(ctx context.Context, ip netip.Addr) error
+	Keep(ctx context.Context, ip netip.Addr) error
 	// Yield keeps an address that was handed over until its new owner has announced
 	// it, for yieldTime at most, and removes it. When ctx ends it is about to be added
 	// again.
@@ -141,7 +141,7 @@ type static struct{}
 
 func (static) Add(context.Context, netip.Addr, bool) error { return nil }
 
-func (static) Hold(ctx context.Context, _ netip.Addr) error {
+func (static) Keep(ctx context.Context, _ netip.Addr) error {
 	<-ctx.Done()
 	return nil
 }

@@ -145,8 +145,8 @@ func kernelAddr(ip netip.Addr) *netlink.Addr {
 	return a
 }
 
-// Hold implements Mover.
-func (l *link) Hold(ctx context.Context, ip netip.Addr) error {
+// Keep implements Mover.
+func (l *link) Keep(ctx context.Context, ip netip.Addr) error {
 	name, err := l.place(ip)
 	if err != nil {
 		return err

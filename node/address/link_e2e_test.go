@@ -102,11 +102,11 @@ func newHost(t *testing.T, name string) *host {
 	return h
 }
 
-// hold holds an address until stop is called, which returns what Hold said.
+// hold holds an address until stop is called, which returns what Keep said.
 func (h *host) hold(ip netip.Addr) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	said := make(chan error, 1)
-	go func() { said <- h.Hold(ctx, ip) }()
+	go func() { said <- h.Keep(ctx, ip) }()
 	return func() error {
 		cancel()
 		return <-said
@@ -197,7 +197,7 @@ func TestLoserLetsGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	held := make(chan error, 1)
-	go func() { held <- a.Hold(ctx, service) }()
+	go func() { held <- a.Keep(ctx, service) }()
 	time.Sleep(100 * time.Millisecond)
 	if err := b.Add(ctx, service, true); err != nil {
 		t.Fatal(err)

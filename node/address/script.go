@@ -22,7 +22,7 @@ type script struct{ way func(netip.Addr) Way }
 
 func (s *script) Add(ctx context.Context, ip netip.Addr, _ bool) error { return s.run(ctx, "add", ip) }
 
-func (s *script) Hold(ctx context.Context, _ netip.Addr) error {
+func (s *script) Keep(ctx context.Context, _ netip.Addr) error {
 	<-ctx.Done()
 	return nil
 }

@@ -26,9 +26,9 @@ func hook(t *testing.T, text string, timeout time.Duration) address.Mover {
 	return m
 }
 
-func TestHookIsToldVerbAndAddress(t *testing.T) {
-	told := filepath.Join(t.TempDir(), "told")
-	m := hook(t, "echo $1 $2 >> "+told, 0)
+func TestHookIsAnnouncedVerbAndAddress(t *testing.T) {
+	reported := filepath.Join(t.TempDir(), "told")
+	m := hook(t, "echo $1 $2 >> "+reported, 0)
 	ctx, ip := context.Background(), netip.MustParseAddr("203.0.113.20")
 	if err := m.Add(ctx, ip, false); err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func TestHookIsToldVerbAndAddress(t *testing.T) {
 	if err := m.Remove(ctx, ip); err != nil {
 		t.Fatal(err)
 	}
-	got, err := os.ReadFile(told)
+	got, err := os.ReadFile(reported)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,13 +53,13 @@ func TestHookIsToldVerbAndAddress(t *testing.T) {
 
 // An address that is wanted here again is not taken away first.
 func TestHookOfAnAddressThatStays(t *testing.T) {
-	told := filepath.Join(t.TempDir(), "told")
+	reported := filepath.Join(t.TempDir(), "told")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := hook(t, "echo $1 >> "+told, 0).Yield(ctx, netip.MustParseAddr("203.0.113.20")); err != nil {
+	if err := hook(t, "echo $1 >> "+reported, 0).Yield(ctx, netip.MustParseAddr("203.0.113.20")); err != nil {
 		t.Error(err)
 	}
-	if _, err := os.Stat(told); err == nil {
+	if _, err := os.Stat(reported); err == nil {
 		t.Error("the hook was run")
 	}
 }

@@ -41,14 +41,14 @@ const (
 	DefaultCPS = 200
 )
 
-// Ingress is one mapping gateway as the guard needs it.
+// Ingress is one mapping gateway as admission control needs it.
 type Ingress struct {
 	ID   string
 	From []netip.Prefix
 	CPS  uint32 // 0: DefaultCPS
 }
 
-// View is the part of the configuration that the guard works from.
+// View is the part of the configuration that admission control works from.
 type View struct {
 	Ingress []Ingress
 	// Peers are other addresses that may send: routing gateways.
@@ -62,8 +62,8 @@ type View struct {
 // Submit hands a report to the log. It must not block.
 type Submit func(fsm.Refused)
 
-// Guard is the early refusal of one node.
-type Guard struct {
+// Control is the early refusal of one node.
+type Control struct {
 	submit Submit
 	seed   maphash.Seed
 	table  atomic.Pointer[table]
@@ -99,9 +99,9 @@ type count struct {
 	detail         string
 }
 
-// New returns a guard that knows nobody yet.
-func New(submit Submit) *Guard {
-	g := &Guard{
+// New returns admission control that knows nobody yet.
+func New(submit Submit) *Control {
+	g := &Control{
 		submit: submit, seed: maphash.MakeSeed(),
 		counts: map[key]*count{}, totals: map[fsm.EndReason]uint64{}, seen: [2]map[uint64]bool{{}, {}},
 	}
@@ -110,7 +110,7 @@ func New(submit Submit) *Guard {
 }
 
 // Configure replaces the view. Buckets of gateways that stay keep their fill.
-func (g *Guard) Configure(v View, now time.Time) {
+func (g *Control) Configure(v View, now time.Time) {
 	old := map[string]*bucket{}
 	for _, b := range g.table.Load().known.All() {
 		if b != nil {
@@ -142,20 +142,20 @@ func (g *Guard) Configure(v View, now time.Time) {
 
 // Known says whether an address belongs to any gateway. It is called for every
 // packet, takes no lock and allocates nothing.
-func (g *Guard) Known(src netip.Addr) bool {
+func (g *Control) Known(src netip.Addr) bool {
 	_, ok := g.table.Load().known.Lookup(src.Unmap())
 	return ok
 }
 
 // Trusted says whether a refused address deserves an answer.
-func (g *Guard) Trusted(src netip.Addr) bool {
+func (g *Control) Trusted(src netip.Addr) bool {
 	t := g.table.Load()
 	return t.all || t.trusted.Contains(src.Unmap())
 }
 
 // Admit takes a token of the ingress that owns src, for one new call. It says
 // no when the ingress is over its limit.
-func (g *Guard) Admit(now time.Time, src netip.Addr) bool {
+func (g *Control) Admit(now time.Time, src netip.Addr) bool {
 	b, ok := g.table.Load().known.Lookup(src.Unmap())
 	return ok && (b == nil || b.take(now))
 }
@@ -173,7 +173,7 @@ type Refusal struct {
 }
 
 // Refused counts a refusal for the next report.
-func (g *Guard) Refused(now time.Time, r Refusal) {
+func (g *Control) Refused(now time.Time, r Refusal) {
 	var print uint64
 	if r.Packet != nil {
 		print = maphash.Bytes(g.seed, r.Packet)
@@ -201,7 +201,7 @@ func (g *Guard) Refused(now time.Time, r Refusal) {
 }
 
 // again remembers a packet and says whether it was there. Called with mu held.
-func (g *Guard) again(now time.Time, print uint64) bool {
+func (g *Control) again(now time.Time, print uint64) bool {
 	if now.Sub(g.turned) > seenFor {
 		g.seen[1], g.seen[0], g.turned = g.seen[0], map[uint64]bool{}, now
 	}
@@ -215,7 +215,7 @@ func (g *Guard) again(now time.Time, print uint64) bool {
 }
 
 // Totals returns how many refusals of each reason there were since the start.
-func (g *Guard) Totals() map[fsm.EndReason]uint64 {
+func (g *Control) Totals() map[fsm.EndReason]uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	out := make(map[fsm.EndReason]uint64, len(g.totals))
@@ -226,7 +226,7 @@ func (g *Guard) Totals() map[fsm.EndReason]uint64 {
 }
 
 // Run reports once a second until ctx ends.
-func (g *Guard) Run(ctx context.Context) error {
+func (g *Control) Run(ctx context.Context) error {
 	t := time.NewTicker(reportEvery)
 	defer t.Stop()
 	for {
@@ -243,7 +243,7 @@ func (g *Guard) Run(ctx context.Context) error {
 
 // round takes the counters and makes reports of them: the loudest sources one by
 // one, the others of each reason together.
-func (g *Guard) round(now time.Time) []fsm.Refused {
+func (g *Control) round(now time.Time) []fsm.Refused {
 	g.mu.Lock()
 	counts := g.counts
 	g.counts = make(map[key]*count)

@@ -20,7 +20,7 @@ func view() View {
 func TestKnown(t *testing.T) {
 	g := New(nil)
 	if g.Known(netip.MustParseAddr("192.0.2.1")) {
-		t.Error("an empty guard knows somebody")
+		t.Error("an empty admission control knows somebody")
 	}
 	g.Configure(view(), time.Time{})
 	for addr, want := range map[string]bool{

@@ -25,7 +25,7 @@ type senders struct {
 
 // Within takes a token of a sender who has so many a second, and says no when there is
 // none left.
-func (g *Guard) Within(now time.Time, from Sender, perSecond uint32) bool {
+func (g *Control) Within(now time.Time, from Sender, perSecond uint32) bool {
 	from.Addr = from.Addr.Unmap()
 	return g.senders.of(now, from, perSecond).take(now)
 }

@@ -71,8 +71,8 @@ type key struct {
 // entry is an alarm of the list.
 type entry struct {
 	Alarm
-	last time.Time // when it was last raised
-	told bool      // in the log
+	last     time.Time // when it was last raised
+	reported bool      // in the log
 }
 
 // List is what is wrong as one node sees it. Its methods may be called from any
@@ -139,8 +139,8 @@ func (l *List) raise(now time.Time, a Alarm) {
 	a.Severity, a.Meaning, a.Next = cmp.Or(a.Severity, about.Severity), cmp.Or(a.Meaning, about.Meaning), cmp.Or(a.Next, about.Next)
 	a.Since, a.Nodes = e.Since, []string{l.node}
 	e.Alarm, e.last = a, now
-	if !e.told && e.shown(now) {
-		e.told = true
+	if !e.reported && e.shown(now) {
+		e.reported = true
 		l.log.Error("alarm", "kind", a.Kind, "subject", a.Subject, "severity", a.Severity, "text", a.Text)
 	}
 }
@@ -151,7 +151,7 @@ func (l *List) clear(now time.Time, k key) {
 		return
 	}
 	delete(l.all, k)
-	if e.told {
+	if e.reported {
 		l.log.Info("alarm is over", "kind", k.kind, "subject", k.subject, "after", now.Sub(e.Since))
 	}
 }

@@ -162,7 +162,7 @@ func showAccount(a *fsm.Account) client.Account {
 			MaxDuration: client.Seconds(a.MaxDuration), AllowCallee: a.AllowCallee, BlockCallee: a.BlockCallee,
 			LowBalance: a.LowBalance,
 		},
-		Balance: a.Balance.Funds, Held: a.Balance.Held, Available: a.Balance.Available(), Spent: a.Spent,
+		Balance: a.Balance.Funds, Reserved: a.Balance.Reserved, Available: a.Balance.Available(), Spent: a.Spent,
 		Live: a.Live, CallsTotal: a.CallsTotal, Created: timeOf(a.Created),
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"tandem/node/api/client"
 )
 
-func TestAccountLife(t *testing.T) {
+func TestAccountLifecycle(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.admin
 	settings := client.AccountSettings{

@@ -35,7 +35,7 @@ import (
 type Proposer interface {
 	// Propose commits a command and returns its result after the local replica
 	// has applied it. Key is its idempotency key, or empty.
-	Propose(ctx context.Context, lane cluster.Lane, key string, body fsm.Body) (fsm.Result, error)
+	Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
 }
 
 // State is the local replica of the state machine.

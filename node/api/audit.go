@@ -67,7 +67,7 @@ func showAudited(a *fsm.Audited) client.AuditedChange {
 		Kind: a.About.Kind.String(), ID: a.About.ID, Action: actionOf(a), Changes: []client.FieldChange{},
 	}
 	before, after := a.Records()
-	was, is := told(before), told(after)
+	was, is := described(before), described(after)
 	for _, name := range slices.Sorted(keysOf(was, is)) {
 		if was[name] != is[name] {
 			out.Changes = append(out.Changes, client.FieldChange{Field: name, Before: was[name], After: is[name]})
@@ -114,9 +114,9 @@ func actionOf(a *fsm.Audited) string {
 	return words.String()
 }
 
-// told is a record as texts by the names that the API has for its settings. Of a command
+// described is a record as texts by the names that the API has for its settings. Of a command
 // that changes no record these are the names of its parts.
-func told(record any) map[string]string {
+func described(record any) map[string]string {
 	out := map[string]string{}
 	switch r := record.(type) {
 	case nil:

@@ -95,7 +95,7 @@ func TestWrongTokens(t *testing.T) {
 
 // A token's secret is shown when it is made, and never again: not by the API,
 // not in the log.
-func TestTokenLife(t *testing.T) {
+func TestTokenLifecycle(t *testing.T) {
 	w := newWorld(t)
 	ctx := t.Context()
 	made, receipt, err := w.admin.CreateToken(ctx, client.TokenSettings{Name: "shop", Role: client.RoleBilling, Expires: client.Seconds(time.Hour)})

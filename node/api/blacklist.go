@@ -24,54 +24,54 @@ func (s *server) addBlacklist(api huma.API) {
 	huma.Register(api, op(http.MethodGet, "/blacklist", "list-blocks", "List the dynamic blacklist"), s.blocks)
 	huma.Register(api, op(http.MethodGet, "/blacklist/{number}", "why-blocked", "Show a number's entries with their evidence"), s.why)
 	huma.Register(api, op(http.MethodPut, "/blacklist/{number}", "put-block",
-		"Block a number, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlock)
+		"Block a number, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
 	huma.Register(api, op(http.MethodDelete, "/blacklist/{number}", "delete-block",
-		"Remove a number's entries", client.RoleOperator, client.RoleRouting), s.deleteBlock)
+		"Remove a number's entries", client.RoleOperator, client.RoleRouting), s.deleteBlacklistEntry)
 }
 
-// blockLists are the names of the dynamic lists, in the order of fsm's
+// blacklistKinds are the names of the dynamic lists, in the order of fsm's
 // constants.
-func blockLists() []string {
+func blacklistKinds() []string {
 	return []string{"", client.ListMalicious, client.ListNoAnswer, client.ListConcurrent, client.ListAddress}
 }
 
-type listBlocks struct {
+type listBlacklist struct {
 	Paging
 	List    string `query:"list" enum:"malicious,no-answer,concurrent,address"`
 	Scope   string `query:"scope" maxLength:"64" doc:"Routing gateway"`
 	Account string `query:"account" maxLength:"64"`
 }
 
-func (s *server) blocks(ctx context.Context, in *listBlocks) (*page[client.Block], error) {
+func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.BlacklistEntry], error) {
 	after, err := in.afterBlock()
 	if err != nil {
 		return nil, err
 	}
-	var records []fsm.Block
+	var records []fsm.BlacklistEntry
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
-		records, index = st.Blocks(fsm.BlockList(choose(in.List, blockLists())), after, in.Limit), st.Index()
+		records, index = st.BlacklistEntries(fsm.BlacklistKind(choose(in.List, blacklistKinds())), after, in.Limit), st.Index()
 	})
 	next := ""
 	if len(records) == in.Limit {
-		next = blockKey(&records[len(records)-1])
+		next = blacklistKey(&records[len(records)-1])
 	}
-	items := make([]client.Block, 0, len(records))
+	items := make([]client.BlacklistEntry, 0, len(records))
 	for i := range records {
 		b := &records[i]
 		if (in.Scope == "" || b.Scope == in.Scope) && (in.Account == "" || b.Account == in.Account) {
-			items = append(items, showBlock(b))
+			items = append(items, showBlacklistEntry(b))
 		}
 	}
 	return listed(ctx, items, next, index), nil
 }
 
-// blockKey is what names an entry: a cursor. No part of it has a space.
-func blockKey(b *fsm.Block) string {
+// blacklistKey is what names an entry: a cursor. No part of it has a space.
+func blacklistKey(b *fsm.BlacklistEntry) string {
 	return strings.Join([]string{strconv.Itoa(int(b.List)), b.Scope, b.Account, b.Number}, " ")
 }
 
-func (p *Paging) afterBlock() (*fsm.Block, error) {
+func (p *Paging) afterBlock() (*fsm.BlacklistEntry, error) {
 	text, err := p.after()
 	if err != nil || text == "" {
 		return nil, err
@@ -84,29 +84,29 @@ func (p *Paging) afterBlock() (*fsm.Block, error) {
 	if err != nil {
 		return nil, badField("query.cursor", p.Cursor, "is no cursor of this list")
 	}
-	return &fsm.Block{List: fsm.BlockList(list), Scope: parts[1], Account: parts[2], Number: parts[3]}, nil
+	return &fsm.BlacklistEntry{List: fsm.BlacklistKind(list), Scope: parts[1], Account: parts[2], Number: parts[3]}, nil
 }
 
-type getBlocks struct {
+type getBlacklistEntries struct {
 	Reading
 	Number string `path:"number" minLength:"1" maxLength:"64"`
 }
 
 // why shows the entries of a number as it may be written.
-func (s *server) why(ctx context.Context, in *getBlocks) (*page[client.Block], error) {
+func (s *server) why(ctx context.Context, in *getBlacklistEntries) (*page[client.BlacklistEntry], error) {
 	n, err := blockable(in.Number)
 	if err != nil {
 		return nil, err
 	}
-	var records []fsm.Block
+	var records []fsm.BlacklistEntry
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) { records, index = st.BlocksOf(n), st.Index() })
+	s.cfg.State.View(func(st *fsm.State) { records, index = st.BlacklistEntriesOf(n), st.Index() })
 	if len(records) == 0 {
 		return nil, notThere("%q in the dynamic blacklist", n).hint("tandem blacklist list")
 	}
-	items := make([]client.Block, 0, len(records))
+	items := make([]client.BlacklistEntry, 0, len(records))
 	for i := range records {
-		items = append(items, showBlock(&records[i]))
+		items = append(items, showBlacklistEntry(&records[i]))
 	}
 	return listed(ctx, items, "", index), nil
 }
@@ -125,8 +125,8 @@ func blockable(text string) (string, error) {
 }
 
 // listOf is the list that an entry belongs to.
-func listOf(entry, asked string) (fsm.BlockList, error) {
-	list := fsm.BlockList(choose(asked, blockLists()))
+func listOf(entry, asked string) (fsm.BlacklistKind, error) {
+	list := fsm.BlacklistKind(choose(asked, blacklistKinds()))
 	_, err := netip.ParseAddr(entry)
 	switch address := err == nil; {
 	case address && (list == 0 || list == fsm.Addresses):
@@ -137,14 +137,14 @@ func listOf(entry, asked string) (fsm.BlockList, error) {
 	return max(list, fsm.Malicious), nil
 }
 
-type putBlock struct {
+type putBlacklistEntry struct {
 	Number string `path:"number" minLength:"1" maxLength:"64"`
-	Body   client.BlockSettings
+	Body   client.BlacklistEntrySettings
 }
 
-// putBlock has no key: its end is reckoned from now, and to block again is to
+// putBlacklistEntry has no key: its end is reckoned from now, and to block again is to
 // block.
-func (s *server) putBlock(ctx context.Context, in *putBlock) (*object[client.Block], error) {
+func (s *server) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (*object[client.BlacklistEntry], error) {
 	n, err := blockable(in.Number)
 	if err != nil {
 		return nil, err
@@ -153,51 +153,51 @@ func (s *server) putBlock(ctx context.Context, in *putBlock) (*object[client.Blo
 	if err != nil {
 		return nil, err
 	}
-	b := fsm.Block{
+	b := fsm.BlacklistEntry{
 		Number: n, List: list,
 		Scope: in.Body.Scope, Account: in.Body.Account, Memo: in.Body.Memo,
 	}
-	r, err := s.commit(ctx, "", &fsm.PutBlock{Block: b, For: time.Duration(in.Body.For), Forever: in.Body.Forever})
+	r, err := s.commit(ctx, "", &fsm.PutBlacklistEntry{BlacklistEntry: b, For: time.Duration(in.Body.For), Forever: in.Body.Forever})
 	if err != nil {
 		return nil, err
 	}
 	s.cfg.State.View(func(st *fsm.State) {
-		for _, stored := range st.BlocksOf(n) {
-			if blockKey(&stored) == blockKey(&b) {
+		for _, stored := range st.BlacklistEntriesOf(n) {
+			if blacklistKey(&stored) == blacklistKey(&b) {
 				b = stored
 			}
 		}
 	})
-	return &object[client.Block]{Index: r.Index, Body: showBlock(&b)}, nil
+	return &object[client.BlacklistEntry]{Index: r.Index, Body: showBlacklistEntry(&b)}, nil
 }
 
-type deleteBlock struct {
+type deleteBlacklistEntry struct {
 	Number string `path:"number" minLength:"1" maxLength:"64"`
 	List   string `query:"list" enum:"malicious,no-answer,concurrent,address" doc:"absent: all lists and scopes"`
 	Scope  string `query:"scope" maxLength:"64" doc:"Routing gateway; absent: with a list everywhere, else all"`
 }
 
-// deleteBlock removes entries: those of one list and scope, or all.
-func (s *server) deleteBlock(ctx context.Context, in *deleteBlock) (*object[client.Done], error) {
+// deleteBlacklistEntry removes entries: those of one list and scope, or all.
+func (s *server) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEntry) (*object[client.Done], error) {
 	n, err := blockable(in.Number)
 	if err != nil {
 		return nil, err
 	}
 	if in.List != "" {
-		return s.remove(ctx, "", &fsm.DeleteBlock{
-			Number: n, List: fsm.BlockList(choose(in.List, blockLists())), Scope: in.Scope,
+		return s.remove(ctx, "", &fsm.DeleteBlacklistEntry{
+			Number: n, List: fsm.BlacklistKind(choose(in.List, blacklistKinds())), Scope: in.Scope,
 		})
 	}
-	var records []fsm.Block
-	s.cfg.State.View(func(st *fsm.State) { records = st.BlocksOf(n) })
-	records = slices.DeleteFunc(records, func(b fsm.Block) bool { return in.Scope != "" && in.Scope != b.Scope })
+	var records []fsm.BlacklistEntry
+	s.cfg.State.View(func(st *fsm.State) { records = st.BlacklistEntriesOf(n) })
+	records = slices.DeleteFunc(records, func(b fsm.BlacklistEntry) bool { return in.Scope != "" && in.Scope != b.Scope })
 	if len(records) == 0 {
 		return nil, notThere("%q in the dynamic blacklist", n).hint("tandem blacklist list")
 	}
-	seen := map[fsm.DeleteBlock]bool{}
+	seen := map[fsm.DeleteBlacklistEntry]bool{}
 	out := &object[client.Done]{}
 	for _, b := range records {
-		body := fsm.DeleteBlock{Number: n, List: b.List, Scope: b.Scope}
+		body := fsm.DeleteBlacklistEntry{Number: n, List: b.List, Scope: b.Scope}
 		if seen[body] {
 			continue
 		}
@@ -212,8 +212,8 @@ func (s *server) deleteBlock(ctx context.Context, in *deleteBlock) (*object[clie
 	return out, nil
 }
 
-func showBlock(b *fsm.Block) client.Block {
-	return client.Block{
+func showBlacklistEntry(b *fsm.BlacklistEntry) client.BlacklistEntry {
+	return client.BlacklistEntry{
 		Number: b.Number, List: b.List.String(), Scope: b.Scope, Account: b.Account, Manual: b.Manual,
 		Since: timeOf(b.Since), Until: timeOf(b.Until), Limit: b.Limit, Count: b.Count, Window: client.Seconds(b.Window),
 		First: timeOf(b.First), LastCall: timeOf(b.LastCall), Node: string(b.Node), Sample: b.Sample, Hits: b.Hits, Memo: b.Memo,

@@ -145,12 +145,12 @@ func showCall(c *fsm.Call, at fsm.Time) client.Call {
 		ID: callID(c.ID), State: c.State.String(), Node: string(c.Owner), Epoch: uint64(c.Epoch), Account: c.Account,
 		Ingress: c.Ingress, Egress: egress(c), Caller: c.Caller, Callee: c.Callee, RawCaller: c.RawCaller, RawCallee: c.RawCallee, Routing: c.Ported.Routing,
 		Source: c.Source.String(), SIPCallID: c.SIPCallID, Codec: c.Codec, Started: timeOf(c.Started), Ringing: timeOf(c.Ringing),
-		Answered: timeOf(c.Answered), Currency: c.Currency, Price: c.Rate.Price, Prefix: c.RatePrefix, Area: c.Area, Held: c.Hold,
+		Answered: timeOf(c.Answered), Currency: c.Currency, Price: c.Rate.Price, Prefix: c.RatePrefix, Area: c.Area, Reserved: c.Reserved,
 		Granted: client.Seconds(c.Granted), Packages: showPrepaid(c.Prepaid), Last: c.LastGrant, Silent: c.Flags&fsm.FlagSilent != 0, Owners: showOwners(c.Owners),
 	}
 	if c.Answered != 0 {
 		talk := max(at.Sub(c.Answered), 0)
-		out.Duration, out.Cost = client.Seconds(talk), min(c.Cover().Cost(talk), c.Hold)
+		out.Duration, out.Cost = client.Seconds(talk), min(c.Cover().Cost(talk), c.Reserved)
 	}
 	return out
 }

@@ -86,7 +86,7 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 	s.cfg.State.View(func(st *fsm.State) {
 		n := st.Counts()
 		answer.Index = st.Index()
-		out.At, out.Level, out.Accounts, out.Tables, out.Blocked = timeOf(st.At()), st.Level(), n.Accounts, n.RateTables, n.Blocks
+		out.At, out.Level, out.Accounts, out.Tables, out.Blocked = timeOf(st.At()), st.Level(), n.Accounts, n.RateTables, n.BlacklistEntries
 		out.Gateways, out.CDRs, out.Transfers = n.MappingGateways+n.RoutingGateways, n.CDRs, n.Transfers
 		noteOwners(&out, st)
 	})

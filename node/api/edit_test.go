@@ -51,7 +51,7 @@ func TestChangesOfEachKind(t *testing.T) {
 		{"/phones/1001", `{"account":"acme","password":"a-long-enough-one"}`, `{"max_in":2}`, `"has_password":true`, `"max_in":2`},
 		{"/packages/p1", `{"currency":"USD","price":"5.00","time":3600}`, `{"priority":3}`, `"price":"5.00"`, `"priority":3`},
 		{"/number-lists/vip", `{"numbers":["4930123"]}`, `{"memo":"ours"}`, `4930123`, `"memo":"ours"`},
-		{"/rate-tables/t1", `{"currency":"USD"}`, `{"rounding":{"hold_threshold_ms":50,"decimals":2,"mode":"half-up"}}`, `"currency":"USD"`, `"decimals":2`},
+		{"/rate-tables/t1", `{"currency":"USD"}`, `{"rounding":{"threshold_ms":50,"decimals":2,"mode":"half-up"}}`, `"currency":"USD"`, `"decimals":2`},
 	} {
 		t.Run(tt.path, func(t *testing.T) {
 			path := client.Prefix + tt.path

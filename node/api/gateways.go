@@ -155,12 +155,12 @@ func showRouting(g *fsm.RoutingGateway) client.RoutingGateway {
 			Source: nameOf(sourcePolicies(), int(g.Source)), NAT: g.NAT,
 			Media: chosen(int(g.Media), mediaModes()), NoCheck: g.NoCheck, Profile: showProfile(&g.Profile),
 			Username: g.Login.User, Realm: g.Login.Realm, Register: g.Login.Register, Expires: client.Seconds(g.Login.Expires),
-			Line: g.Login.Line, Ingress: g.Login.Ingress, Anywhere: g.Login.Anywhere, Transit: g.Login.Transit,
+			ServiceAddr: g.Login.ServiceAddr, Ingress: g.Login.Ingress, Anywhere: g.Login.Anywhere, Transit: g.Login.Transit,
 		},
 		Live: g.Live, CallsTotal: g.CallsTotal, OutUntil: timeOf(g.OutUntil), OutReason: g.OutReason, HasPassword: g.Login.Password != "",
 	}
 	if r := g.Registration; g.Login.Register {
-		out.Registration = &client.Registration{Status: r.Status, Reason: r.Reason, Line: r.Line, Node: string(r.Node), Since: timeOf(r.Since)}
+		out.Registration = &client.Registration{Status: r.Status, Reason: r.Reason, ServiceAddr: r.ServiceAddr, Node: string(r.Node), Since: timeOf(r.Since)}
 	}
 	if g.Check != (fsm.Addr{}) {
 		out.Check = g.Check.String()
@@ -181,7 +181,7 @@ func readRouting(id string, in *client.RoutingSettings) (fsm.RoutingGateway, err
 		MinProfit: in.MinProfit, MaxRate: in.MaxRate, Source: fsm.SourcePolicy(choose(in.Source, sourcePolicies())), NAT: in.NAT,
 		Media: fsm.MediaMode(choose(in.Media, mediaModes())), NoCheck: in.NoCheck, Profile: readProfile(&in.Profile),
 		Login: fsm.Login{
-			User: in.Username, Realm: in.Realm, Register: in.Register, Expires: time.Duration(in.Expires), Line: in.Line, Ingress: in.Ingress,
+			User: in.Username, Realm: in.Realm, Register: in.Register, Expires: time.Duration(in.Expires), ServiceAddr: in.ServiceAddr, Ingress: in.Ingress,
 			Anywhere: in.Anywhere, Transit: in.Transit,
 		},
 	}

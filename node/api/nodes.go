@@ -161,7 +161,7 @@ func (s *server) setDrain(ctx context.Context, key string, body *fsm.SetDrain) (
 func (s *server) drainable(id string) error {
 	var found, up, witness bool
 	var others []string
-	heir := false
+	target := false
 	s.cfg.State.View(func(st *fsm.State) {
 		for _, m := range st.Members() {
 			switch {
@@ -169,7 +169,7 @@ func (s *server) drainable(id string) error {
 				found, up, witness = true, m.Up, m.Witness
 			case m.Witness:
 			case m.Up && !m.Draining:
-				heir = true
+				target = true
 			case m.Up:
 				others = append(others, string(m.Node)+" drains too")
 			default:
@@ -185,7 +185,7 @@ func (s *server) drainable(id string) error {
 			hint("stop it when you like; tandem status says whether the cluster survives that")
 	case !up:
 		return problem(http.StatusConflict, client.CodeConflict, "node %s is down: others have its calls already", id).hint("tandem node list")
-	case !heir:
+	case !target:
 		why := "it is the only full node"
 		if len(others) > 0 {
 			why = strings.Join(others, ", ")

@@ -239,7 +239,7 @@ func (s *server) propose(ctx context.Context, key string, body fsm.Body) (fsm.Re
 	if key != "" {
 		key = asking(ctx).token.ID + "/" + key
 	}
-	r, err := s.cfg.Proposer.Propose(ctx, cluster.LaneStart, key, body)
+	r, err := s.cfg.Proposer.Propose(ctx, cluster.PriorityStart, key, body)
 	switch {
 	case errors.Is(err, cluster.ErrTimeout) && !errors.Is(err, cluster.ErrUnsent):
 		return r, s.inDoubt()

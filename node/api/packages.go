@@ -110,7 +110,7 @@ func showPackage(p *fsm.Package) client.Package {
 func showPurchase(p *fsm.Purchase) client.Purchase {
 	return client.Purchase{
 		ID: p.ID, Package: p.Package, Left: client.Seconds(billing.SecondsOf(p.Balance.Funds)),
-		Held: client.Seconds(billing.SecondsOf(p.Balance.Held)), Prefixes: p.Prefixes, Priority: p.Priority,
+		Reserved: client.Seconds(billing.SecondsOf(p.Balance.Reserved)), Prefixes: p.Prefixes, Priority: p.Priority,
 		BoughtAt: timeOf(p.Bought), ValidTill: timeOf(p.Until),
 	}
 }

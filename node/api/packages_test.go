@@ -11,7 +11,7 @@ import (
 	"tandem/node/api/client"
 )
 
-func TestPackageLife(t *testing.T) {
+func TestPackageLifecycle(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	ctx, c := t.Context(), w.as(client.RoleBilling)

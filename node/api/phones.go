@@ -49,7 +49,7 @@ func phoneKind(realm string) kind[fsm.Phone, client.Phone] {
 func (s *server) phone(_ context.Context, in *getNamed) (*object[client.Phone], error) {
 	var p fsm.Phone
 	var bound []client.Contact
-	var blocked []client.Block
+	var blocked []client.BlacklistEntry
 	var found bool
 	out := &object[client.Phone]{}
 	realm, revision := "", uint64(0)
@@ -61,8 +61,8 @@ func (s *server) phone(_ context.Context, in *getNamed) (*object[client.Phone], 
 			_, reachable := st.FlowOwner(b.Flow)
 			bound = append(bound, showContact(&b, reachable))
 		}
-		for _, b := range st.UserBlocks(cmp.Or(p.User, p.Number)) {
-			blocked = append(blocked, showBlock(&b))
+		for _, b := range st.UserBans(cmp.Or(p.User, p.Number)) {
+			blocked = append(blocked, showBlacklistEntry(&b))
 		}
 	})
 	if !found {
@@ -125,7 +125,7 @@ func showPhone(p *fsm.Phone, realm string) client.Phone {
 
 func showContact(b *fsm.Binding, reachable bool) client.Contact {
 	return client.Contact{
-		ID: b.ID, URI: b.Contact, Line: b.Flow.Line, Via: b.Flow.Via, Source: b.Flow.Peer.String(), Q: float64(b.Q) / 1000,
+		ID: b.ID, URI: b.Contact, ServiceAddr: b.Flow.ServiceAddr, Via: b.Flow.Via, Source: b.Flow.Peer.String(), Q: float64(b.Q) / 1000,
 		UserAgent: b.UserAgent, Since: timeOf(b.Since), Expires: timeOf(b.Expires), Reachable: reachable,
 	}
 }

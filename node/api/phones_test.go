@@ -53,7 +53,7 @@ func TestPhones(t *testing.T) {
 	}
 
 	w.must(&fsm.PutBinding{
-		Number: "1001", CallID: "c", CSeq: 1, Flow: fsm.Flow{Line: "203.0.113.20", Via: "udp"},
+		Number: "1001", CallID: "c", CSeq: 1, Flow: fsm.Flow{ServiceAddr: "203.0.113.20", Via: "udp"},
 		Contacts: []fsm.Contact{{URI: "sip:1001@198.51.100.7", Q: 500, For: time.Hour}},
 	})
 	p, _, err = c.Phone(t.Context(), "1001")

@@ -86,7 +86,7 @@ func readRateTable(id string, in *client.RateTableSettings) (fsm.Body, error) {
 			return nil, badField("body.rounding.mode", r.Mode, "%v", err)
 		}
 		var err error
-		t.Rounding, err = billing.NewRounding(int64(r.HoldThreshold), int64(r.Decimals), mode)
+		t.Rounding, err = billing.NewRounding(int64(r.Threshold), int64(r.Decimals), mode)
 		if err != nil {
 			return nil, badField("body.rounding", "", "%v", err)
 		}
@@ -202,7 +202,7 @@ func showRateTable(t *fsm.RateTable) client.RateTable {
 	}
 	if t.Rounding != (billing.Rounding{}) {
 		r := t.Rounding
-		out.Rounding = &client.Rounding{HoldThreshold: r.HoldMillis, Decimals: uint8(r.Decimals()), Mode: r.Mode.String()}
+		out.Rounding = &client.Rounding{Threshold: r.ThresholdMillis, Decimals: uint8(r.Decimals()), Mode: r.Mode.String()}
 	}
 	return out
 }

@@ -14,10 +14,10 @@ import (
 	"tandem/node/api/client"
 )
 
-func TestRateTableLife(t *testing.T) {
+func TestRateTableLifecycle(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.as(client.RoleRouting)
-	settings := client.RateTableSettings{Currency: "EUR", Rounding: &client.Rounding{HoldThreshold: 1, Decimals: 4, Mode: "up"}}
+	settings := client.RateTableSettings{Currency: "EUR", Rounding: &client.Rounding{Threshold: 1, Decimals: 4, Mode: "up"}}
 	table, receipt, err := c.PutRateTable(ctx, "gold", settings)
 	if err != nil || receipt.Index != w.index {
 		t.Fatalf("%+v, %v", receipt, err)

@@ -12,7 +12,7 @@ import (
 	"tandem/node/api/client"
 )
 
-func TestMappingGatewayLife(t *testing.T) {
+func TestMappingGatewayLifecycle(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	ctx, c := t.Context(), w.admin
@@ -59,7 +59,7 @@ func TestMappingGatewayLife(t *testing.T) {
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
 }
 
-func TestRoutingGatewayLife(t *testing.T) {
+func TestRoutingGatewayLifecycle(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	ctx, c := t.Context(), w.as(client.RoleRouting)
@@ -131,18 +131,18 @@ func TestBlacklist(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	ctx, c := t.Context(), w.as(client.RoleOperator)
-	b, receipt, err := c.PutBlock(ctx, "+44 20 7", client.BlockSettings{For: client.Seconds(time.Minute), Memo: "fraud"})
+	b, receipt, err := c.PutBlacklistEntry(ctx, "+44 20 7", client.BlacklistEntrySettings{For: client.Seconds(time.Minute), Memo: "fraud"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if b.Number != "44207" || b.List != client.ListMalicious || !b.Manual || b.Memo != "fraud" || receipt.Index != w.index {
 		t.Errorf("%+v at %+v", b, receipt)
 	}
-	if life := b.Until.Sub(b.Since.Time); life.Round(time.Second) != time.Minute {
-		t.Errorf("blocked for %s", life)
+	if lifetime := b.Until.Sub(b.Since.Time); lifetime.Round(time.Second) != time.Minute {
+		t.Errorf("blocked for %s", lifetime)
 	}
 	for _, list := range []string{client.ListNoAnswer, client.ListConcurrent} {
-		if b, _, err = c.PutBlock(ctx, "44207", client.BlockSettings{List: list, Forever: true, Account: "acme"}); err != nil || !b.Until.IsZero() {
+		if b, _, err = c.PutBlacklistEntry(ctx, "44207", client.BlacklistEntrySettings{List: list, Forever: true, Account: "acme"}); err != nil || !b.Until.IsZero() {
 			t.Errorf("%+v, %v", b, err)
 		}
 	}
@@ -151,7 +151,7 @@ func TestBlacklist(t *testing.T) {
 		t.Fatalf("%+v, %v", why, err)
 	}
 	var listed []string
-	for b, err := range client.Each(ctx, client.BlockQuery{Page: client.Page{Limit: 1}}, c.Blocks) {
+	for b, err := range client.Each(ctx, client.BlacklistQuery{Page: client.Page{Limit: 1}}, c.BlacklistEntries) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,24 +160,24 @@ func TestBlacklist(t *testing.T) {
 	if diff := cmp.Diff([]string{"malicious", "no-answer", "concurrent"}, listed); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if page, err := c.Blocks(ctx, client.BlockQuery{List: client.ListNoAnswer, Account: "acme"}); err != nil || len(page.Items) != 1 {
+	if page, err := c.BlacklistEntries(ctx, client.BlacklistQuery{List: client.ListNoAnswer, Account: "acme"}); err != nil || len(page.Items) != 1 {
 		t.Errorf("%+v, %v", page, err)
 	}
-	if d, err := c.DeleteBlock(ctx, "44207", client.ListNoAnswer, ""); err != nil || d.Count != 1 {
+	if d, err := c.DeleteBlacklistEntry(ctx, "44207", client.ListNoAnswer, ""); err != nil || d.Count != 1 {
 		t.Errorf("%+v, %v", d, err)
 	}
-	_, err = c.DeleteBlock(ctx, "44207", "", "telco-out")
+	_, err = c.DeleteBlacklistEntry(ctx, "44207", "", "telco-out")
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
-	if d, err := c.DeleteBlock(ctx, "44207", "", ""); err != nil || d.Count != 2 {
+	if d, err := c.DeleteBlacklistEntry(ctx, "44207", "", ""); err != nil || d.Count != 2 {
 		t.Errorf("%+v, %v", d, err)
 	}
-	_, err = c.DeleteBlock(ctx, "44207", "", "")
+	_, err = c.DeleteBlacklistEntry(ctx, "44207", "", "")
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
 	_, err = c.WhyBlocked(ctx, "44207")
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
-	_, _, err = c.PutBlock(ctx, "alice", client.BlockSettings{})
+	_, _, err = c.PutBlacklistEntry(ctx, "alice", client.BlacklistEntrySettings{})
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
-	_, _, err = c.PutBlock(ctx, "44", client.BlockSettings{Scope: "ghost"})
+	_, _, err = c.PutBlacklistEntry(ctx, "44", client.BlacklistEntrySettings{Scope: "ghost"})
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
 }
 
@@ -365,7 +365,7 @@ func TestSimulate(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if s.Code != "ok" || s.Account != "acme" || s.Ingress != "acme-in" || s.Rate == nil || s.Rate.Prefix != "8613" ||
-			s.Available != 100_000_000 || s.Affords == 0 || s.Slice == 0 || s.Currency != "USD" {
+			s.Available != 100_000_000 || s.Affords == 0 || s.Quota == 0 || s.Currency != "USD" {
 			t.Errorf("%s: %+v", name, s)
 		}
 		if len(s.Candidates) != 1 || s.Candidates[0].Gateway != "telco-out" || s.Candidates[0].Addrs[0] != "203.0.113.9:5060" {

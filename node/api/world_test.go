@@ -172,7 +172,7 @@ func (w *world) failure() error {
 }
 
 // Propose implements Proposer, by way of the encoding as in production.
-func (w *world) Propose(_ context.Context, _ cluster.Lane, key string, body fsm.Body) (fsm.Result, error) {
+func (w *world) Propose(_ context.Context, _ cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
 	w.mu.Lock()
 	late := cmp.Or(w.err, w.late)
 	w.mu.Unlock()

@@ -29,10 +29,10 @@ type rebuff struct {
 // send sends a request without a transaction: an ACK.
 type send struct{ req *sip.Request }
 
-// dial sends the INVITE of a try, or takes over one that another node sent.
+// dial sends the INVITE of an attempt, or takes over one that another node sent.
 type dial struct {
-	try   *try
-	first time.Duration // longest wait for the first response
+	attempt *attempt
+	first   time.Duration // longest wait for the first response
 	// resend are the pauses between repetitions; empty: the endpoint\'s.
 	resend []time.Duration
 }
@@ -43,9 +43,9 @@ type withdraw struct {
 	headers []sip.Header
 }
 
-// cancel cancels the INVITE of a try.
+// cancel cancels the INVITE of an attempt.
 type cancel struct {
-	try     *try
+	attempt *attempt
 	headers []sip.Header
 }
 
@@ -53,15 +53,15 @@ type cancel struct {
 type purpose uint8
 
 const (
-	forBye     purpose = 1 + iota
-	forUpdate          // re-INVITE or UPDATE with SDP, passed through
-	forInfo            // passed through
-	forProbe           // OPTIONS: is anybody there?
-	forMove            // re-INVITE of a displaced call
-	forPrack           // acknowledges a reliable 18x
-	forRefresh         // session timer
-	forDigit           // INFO with a digit that came as an RTP event
-	forLife            // OPTIONS: has it vanished?
+	forBye      purpose = 1 + iota
+	forUpdate           // re-INVITE or UPDATE with SDP, passed through
+	forInfo             // passed through
+	forProbe            // OPTIONS: is anybody there?
+	forMove             // re-INVITE of a displaced call
+	forPrack            // acknowledges a reliable 18x
+	forRefresh          // session timer
+	forDigit            // INFO with a digit that came as an RTP event
+	forLiveness         // OPTIONS: has it vanished?
 )
 
 // ask sends a request inside a dialog; its outcome comes back as a reply.

@@ -43,18 +43,18 @@ type probe struct {
 var errNotHere = errors.New("service address is not here")
 
 // fromRecord makes the call of a record as far as the record goes; the adopted
-// event then brings it to life. line finds what serves an address, nil if nothing
+// event then brings it to life. listener finds what serves an address, nil if nothing
 // here does.
-func fromRecord(rec *fsm.Call, k *kit, line func(netip.Addr) *Line) (*Call, error) {
+func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Call, error) {
 	r, err := readInvite(rec.Invite)
 	if err != nil {
 		return nil, err
 	}
-	ip := r.line
-	if at, err := netip.ParseAddr(rec.Line); err == nil {
+	ip := r.listener
+	if at, err := netip.ParseAddr(rec.ServiceAddr); err == nil {
 		ip = at // a call that has left the address of its INVITE
 	}
-	l := line(ip)
+	l := listener(ip)
 	if l == nil {
 		return nil, fmt.Errorf("%w: %s", errNotHere, ip)
 	}
@@ -96,7 +96,7 @@ func (c *Control) reap(rec *fsm.Call) {
 		Call: rec.ID, Epoch: rec.Epoch, How: fsm.EndDecision, Reason: fsm.EndReaped, By: fsm.ByServer, SIPStatus: 503, Q850: 41,
 	}
 	c.stats.add(Reaped)
-	c.cfg.Proposer.Submit(Command{Lane: cluster.LaneUrgent, Body: end, Since: now, Until: now.Add(c.cfg.Hold)}, func(_ fsm.Result, err error) {
+	c.cfg.Proposer.Submit(Command{Priority: cluster.PriorityUrgent, Body: end, Since: now, Until: now.Add(c.cfg.CommitWait)}, func(_ fsm.Result, err error) {
 		if err != nil { // the next comparison with the state finds it again
 			c.log.Warn("lost call not ended", "call", idText(end.Call), "err", err)
 		}
@@ -148,7 +148,7 @@ func (c *Call) reopenMedia(rec *fsm.Call) {
 	if state.Port == [2]uint16{} {
 		return
 	}
-	session, err := c.line.relay.Reopen(c.sessionConfig(), state)
+	session, err := c.listener.relay.Reopen(c.sessionConfig(), state)
 	if err != nil {
 		// The call goes on: its signalling and its money do not depend on the relay.
 		c.note(slog.LevelError, "media cannot be reopened", "err", err)
@@ -165,7 +165,7 @@ func (c *Call) mayWait(rec *fsm.Call, at fsm.Time) bool {
 	return rec.State != fsm.CallAnswered || !c.legs[media.A].acked && at.Sub(rec.Answered) < ackTime
 }
 
-// ackAgain is how long an heir waits for the ACK to a 200 that he repeats: he says it four
+// ackAgain is how long a failover target waits for the ACK to a 200 that he repeats: he says it four
 // times until then (RFC 3261 section 13.3.1.4).
 const ackAgain = 4 * time.Second
 
@@ -200,18 +200,18 @@ func (c *Call) adoptAnswered(now time.Time, ev adopted) {
 	}
 	c.late = c.late && !a.acked // his ACK has the answer, for which the callee waits as well
 	b.acked = !c.late
-	c.tries = []*try{{candidate: rec.Candidate, done: true}}
-	c.winner = c.tries[0]
+	c.attempts = []*attempt{{candidate: rec.Candidate, done: true}}
+	c.winner = c.attempts[0]
 	c.keepAttempts(rec.Attempts)
 	if int(rec.Candidate) < len(rec.Candidates) {
 		c.limit(&rec.Candidates[rec.Candidate])
 	}
-	c.setGrant(fsm.Grant{Slice: rec.Slice, For: rec.Granted, Last: rec.LastGrant})
+	c.setGrant(fsm.Grant{QuotaSeq: rec.QuotaSeq, For: rec.Granted, Last: rec.LastGrant})
 	if c.displaced {
-		c.timers.set(timerMove, c.line.control.invites.next(now))
+		c.timers.set(timerMove, c.listener.control.invites.next(now))
 	}
-	if end := c.since.Add(rec.Granted); end.Before(now.Add(c.kit.cfg.Hold)) {
-		c.endAt(now.Add(c.kit.cfg.Hold)) // the extension decides first (RULES.md, rule 3)
+	if end := c.since.Add(rec.Granted); end.Before(now.Add(c.kit.cfg.CommitWait)) {
+		c.endAt(now.Add(c.kit.cfg.CommitWait)) // the extension decides first (RULES.md, rule 3)
 	}
 	if int(rec.Candidate) < len(rec.Candidates) {
 		c.treat(media.B, &rec.Candidates[rec.Candidate].Profile)
@@ -222,7 +222,7 @@ func (c *Call) adoptAnswered(now time.Time, ev adopted) {
 	c.rearm(now)
 	c.retune()
 	c.probe.since = now
-	c.watchLife(now)
+	c.watchLiveness(now)
 	c.timers.set(timerProbe, now.Add(spread(c.id)))
 	c.forgetSetup()
 	// Also of a last grant: the account may have been funded while nobody was here.
@@ -230,15 +230,15 @@ func (c *Call) adoptAnswered(now time.Time, ev adopted) {
 }
 
 // keepAttempts restores the CDR's lines of what was tried before.
-func (c *Call) keepAttempts(lines []fsm.Attempt) {
-	if len(lines) == 0 {
+func (c *Call) keepAttempts(records []fsm.Attempt) {
+	if len(records) == 0 {
 		return
 	}
-	c.tries = c.tries[:0]
-	for _, line := range lines {
-		c.tries = append(c.tries, &try{done: true, line: line})
+	c.attempts = c.attempts[:0]
+	for _, cdr := range records {
+		c.attempts = append(c.attempts, &attempt{done: true, cdr: cdr})
 	}
-	c.winner = c.tries[len(c.tries)-1]
+	c.winner = c.attempts[len(c.attempts)-1]
 }
 
 // spread paces the probes of many calls that are adopted at once.
@@ -260,31 +260,31 @@ func (c *Call) adoptRinging(now time.Time, ev adopted) {
 		return
 	}
 	c.phase = hunting
-	for _, line := range rec.Attempts[:last] {
-		c.tries = append(c.tries, &try{done: true, line: line})
+	for _, cdr := range rec.Attempts[:last] {
+		c.attempts = append(c.attempts, &attempt{done: true, cdr: cdr})
 	}
-	t := c.adoptTry(now, nm.candidate, nm.try, c.legs[media.B].dialog.InviteSeq, netAddr(rec.Attempts[last].Address))
+	t := c.adoptAttempt(now, nm.candidate, nm.attempt, c.legs[media.B].dialog.InviteSeq, netAddr(rec.Attempts[last].Address))
 	if t == nil {
 		c.adoptStarting(now)
 		return
 	}
-	t.rang, t.line = true, rec.Attempts[last]
+	t.rang, t.cdr = true, rec.Attempts[last]
 	b := &c.legs[media.B]
 	t.forks = map[string]*fork{b.dialog.RemoteTag: {dialog: b.dialog, update: b.update}}
-	c.next = place{candidate: int(nm.candidate), address: int(nm.try) + 1}
+	c.next = place{candidate: int(nm.candidate), address: int(nm.attempt) + 1}
 	ring := c.ringTime(&c.plan.Candidates[nm.candidate])
 	c.timers.set(timerRing, now.Add(ring-ev.at.Sub(rec.Ringing)))
 }
 
-// adoptTry takes over the INVITE that the former owner sent to an address of a
+// adoptAttempt takes over the INVITE that the former owner sent to an address of a
 // candidate, or may have sent, with its CSeq. It returns nil if there can be none. The
 // address is the former owner's: a name may have others by now, or none here.
-func (c *Call) adoptTry(now time.Time, candidate, number uint8, seq uint32, addr netip.AddrPort) *try {
+func (c *Call) adoptAttempt(now time.Time, candidate, number uint8, seq uint32, addr netip.AddrPort) *attempt {
 	cand := &c.plan.Candidates[candidate]
 	if seq == 0 || seq > maxTurns {
 		return nil
 	}
-	t := &try{candidate: candidate, number: number, turn: uint8(seq - 1), restored: true, started: now, line: fsm.Attempt{
+	t := &attempt{candidate: candidate, number: number, turn: uint8(seq - 1), restored: true, started: now, cdr: fsm.Attempt{
 		Gateway: cand.Gateway, Address: fsmAddr(addr), Callee: cand.Callee, Caller: cand.Caller,
 	}}
 	req, err := c.inviteTo(t, cand, addr)
@@ -292,25 +292,25 @@ func (c *Call) adoptTry(now time.Time, candidate, number uint8, seq uint32, addr
 		c.note(slog.LevelWarn, "try cannot be adopted", "gateway", cand.Gateway, "err", err)
 		return nil
 	}
-	t.req, t.line.CallID = req, req.CallID
+	t.req, t.cdr.CallID = req, req.CallID
 	c.know(cand, addr)
-	c.tries = append(c.tries, t)
-	c.do(dial{try: t})
+	c.attempts = append(c.attempts, t)
+	c.do(dial{attempt: t})
 	return t
 }
 
-// triedBefore returns the try of a response to an INVITE of a former owner. He may have
+// triedBefore returns the attempt of a response to an INVITE of a former owner. He may have
 // gone on to another gateway since he told the cluster of the one that rang: the call is
 // there, and goes on from there.
-func (c *Call) triedBefore(now time.Time, ev stray) *try {
+func (c *Call) triedBefore(now time.Time, ev unmatched) *attempt {
 	current, at := c.current(), ev.to
 	if current == nil || c.epoch == firstEpoch || at.leg() != media.B || int(at.candidate) >= len(c.plan.Candidates) ||
-		len(c.tries) >= maxTries {
+		len(c.attempts) >= maxAttempts {
 		return nil
 	}
-	for _, t := range c.tries {
+	for _, t := range c.attempts {
 		switch {
-		case t.line.CallID != ev.res.CallID:
+		case t.cdr.CallID != ev.res.CallID:
 		case c.waits(t) && t.req.CSeq == ev.res.CSeq:
 			return t // its transaction is about to be here
 		default:
@@ -318,19 +318,19 @@ func (c *Call) triedBefore(now time.Time, ev stray) *try {
 		}
 	}
 	addr := ev.res.Source.Addr
-	if addrs := c.addresses(&c.plan.Candidates[at.candidate]); int(at.try) < len(addrs) {
-		addr = addrs[at.try]
+	if addrs := c.addresses(&c.plan.Candidates[at.candidate]); int(at.attempt) < len(addrs) {
+		addr = addrs[at.attempt]
 	}
 	if c.forks() {
-		return c.adoptTry(now, at.candidate, at.try, ev.res.CSeq, addr)
+		return c.adoptAttempt(now, at.candidate, at.attempt, ev.res.CSeq, addr)
 	}
 	c.legs[media.B] = leg{}
-	t := c.adoptTry(now, at.candidate, at.try, ev.res.CSeq, addr)
+	t := c.adoptAttempt(now, at.candidate, at.attempt, ev.res.CSeq, addr)
 	if t == nil {
 		return nil
 	}
-	c.cancelTry(current)
-	c.next = place{candidate: int(at.candidate), address: int(at.try) + 1}
+	c.cancelAttempt(current)
+	c.next = place{candidate: int(at.candidate), address: int(at.attempt) + 1}
 	c.timers.set(timerRing, now.Add(c.ringTime(&c.plan.Candidates[at.candidate])))
 	return t
 }

@@ -241,8 +241,8 @@ func TestAdoptUnanswered(t *testing.T) {
 		w.caller.sendBye()
 		settle()
 		cdr := w.ledger.lastCDR(t)
-		if tries := cdr.Attempts; len(tries) != 2 || tries[0].Status != 503 || tries[1].Gateway != cdr.Egress {
-			t.Errorf("attempts of a former owner: %+v", tries)
+		if attempts := cdr.Attempts; len(attempts) != 2 || attempts[0].Status != 503 || attempts[1].Gateway != cdr.Egress {
+			t.Errorf("attempts of a former owner: %+v", attempts)
 		}
 		w.over()
 	})
@@ -294,7 +294,7 @@ func TestAdoptUnanswered(t *testing.T) {
 		w.one.says(200, true)
 		settle()
 		if w.one.count(sip.ACK) != 1 || w.one.count(sip.BYE) != 1 {
-			t.Errorf("stray answer got %d ACKs and %d BYEs", w.one.count(sip.ACK), w.one.count(sip.BYE))
+			t.Errorf("unmatched answer got %d ACKs and %d BYEs", w.one.count(sip.ACK), w.one.count(sip.BYE))
 		}
 		w.over()
 	})

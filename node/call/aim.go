@@ -12,9 +12,9 @@ import (
 // reach. A next hop counts if the peer talks from there or his gateway has that address,
 // and else if it is public (Config.Reaches); what is for another one goes to the peer.
 func (k *kit) aim(d *sip.Dialog, gateway string, ingress bool) {
-	d.Astray = false
+	d.Unreachable = false
 	if hop, ok := literal(d.NextHop()); ok && hop.Addr() != d.Peer.Addr().Unmap() {
-		d.Astray = !k.reaches(gateway, ingress, hop.Addr())
+		d.Unreachable = !k.reaches(gateway, ingress, hop.Addr())
 	}
 }
 
@@ -43,10 +43,10 @@ func (c *Call) aim(side media.Side, d *sip.Dialog) {
 
 // egress is the gateway that was tried last.
 func (c *Call) egress() string {
-	if len(c.tries) == 0 {
+	if len(c.attempts) == 0 {
 		return ""
 	}
-	return c.tries[len(c.tries)-1].line.Gateway
+	return c.attempts[len(c.attempts)-1].cdr.Gateway
 }
 
 // answeredBy takes a 2xx to a request of ours inside a dialog: it may have moved the

@@ -7,15 +7,15 @@ import (
 	"tandem/sip"
 )
 
-// maxTries bounds the INVITEs of one call: hunting ends there, because a caller
+// maxAttempts bounds the INVITEs of one call: hunting ends there, because a caller
 // has gone long before.
-const maxTries = 24
+const maxAttempts = 24
 
-// maxForks bounds the early dialogs of one try (forking behind a gateway).
+// maxForks bounds the early dialogs of one attempt (forking behind a gateway).
 const maxForks = 8
 
-// try is one INVITE to one address of one candidate.
-type try struct {
+// attempt is one INVITE to one address of one candidate.
+type attempt struct {
 	candidate uint8
 	number    uint8 // of the address, within the candidate
 	turn      uint8 // of its INVITE: 0 is the first, then come those with our credentials
@@ -31,5 +31,5 @@ type try struct {
 	heard     uint64           // packets of the callee's side before it
 	interval  time.Duration    // least Session-Expires, from a 422; 0: ours
 	forks     map[string]*fork // early dialogs by To-tag
-	line      fsm.Attempt      // for the CDR
+	cdr       fsm.Attempt      // for the CDR
 }

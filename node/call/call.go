@@ -28,12 +28,12 @@ const (
 // way in, and the actions that step returns are the only way out (besides the
 // media session, whose methods take effect at once and never wait).
 type Call struct {
-	id    fsm.CallID
-	kit   *kit
-	line  *Line
-	phase phase
-	epoch fsm.Epoch
-	plan  fsm.Plan
+	id       fsm.CallID
+	kit      *kit
+	listener *Listener
+	phase    phase
+	epoch    fsm.Epoch
+	plan     fsm.Plan
 
 	// The caller's INVITE.
 	invite     sip.InviteState
@@ -41,14 +41,14 @@ type Call struct {
 	replied    bool          // some response went out
 	final      bool          // a final one did
 	pass       sip.Headers   // of the INVITE, that a survivor needs as well
-	told       progress      // of 18x
+	progress   progress      // of 18x
 	offer      []byte        // its SDP
 	settled18x bool          // it had none, and the answer came with the PRACK of a 18x
 	late       bool          // it had none: B's 200 has the offer, the caller's ACK the answer
 	arrived    time.Time
 
 	legs      [2]leg
-	tries     []*try
+	attempts  []*attempt
 	next      place         // where hunting goes on
 	fallback  bool          // it is at the gateways that were down from here
 	best      outcome       // best final answer so far
@@ -56,7 +56,7 @@ type Call struct {
 	followed  int           // how many were dialled
 	warning   string        // why the INVITE cannot be used (RFC 3261 section 20.43)
 	contacts  []string      // of a 3xx that goes on to the caller
-	winner    *try          // whose 200 is taken
+	winner    *attempt      // whose 200 is taken
 	answer    *sip.Response
 	since     time.Time // when the winner's 200 came: the call is charged from there
 	session   *media.Session
@@ -119,7 +119,7 @@ type leg struct {
 	timing   timing
 	events   uint8        // payload type of its telephone events; 0: none
 	keyTag   int          // of its a=crypto line
-	tried    [2]uint8     // candidate and number of the try that it is
+	tried    [2]uint8     // candidate and number of the attempt that it is
 	profile  *fsm.Profile // of its gateway; nil: the ingress's
 	source   media.Source
 	remote   media.Remote
@@ -137,8 +137,8 @@ type leg struct {
 }
 
 // newCall makes a call in which nothing has happened.
-func newCall(id fsm.CallID, k *kit, l *Line) *Call {
-	return &Call{id: id, kit: k, line: l}
+func newCall(id fsm.CallID, k *kit, l *Listener) *Call {
+	return &Call{id: id, kit: k, listener: l}
 }
 
 // step lets one event happen at now and returns what is to be done about it.
@@ -158,8 +158,8 @@ func (c *Call) step(now time.Time, ev event) []action {
 		c.response(now, ev)
 	case reply:
 		c.reply(now, ev)
-	case stray:
-		c.stray(now, ev)
+	case unmatched:
+		c.unmatched(now, ev)
 	case committed:
 		c.committed(now, ev)
 	case stored:
@@ -195,9 +195,9 @@ func (c *Call) note(level slog.Level, text string, args ...any) {
 }
 
 // propose commits a command, after the one that is under way.
-func (c *Call) propose(lane cluster.Lane, body fsm.Body, since, until time.Time) {
-	cmd := Command{Lane: lane, Body: body, Since: since, Until: until}
-	if lane == cluster.LaneStart {
+func (c *Call) propose(class cluster.Priority, body fsm.Body, since, until time.Time) {
+	cmd := Command{Priority: class, Body: body, Since: since, Until: until}
+	if class == cluster.PriorityStart {
 		cmd.Flow = c.invite.Source.Addr.Addr().String()
 	}
 	if c.inflight != nil {
@@ -242,8 +242,8 @@ func (c *Call) committed(now time.Time, ev committed) {
 // timeUp handles a timer that has run out. The shard has disarmed it.
 func (c *Call) timeUp(now time.Time, t timer) {
 	switch t {
-	case timerHold:
-		c.heldTooLong(now)
+	case timerStart:
+		c.commitTimedOut(now)
 	case timerRing:
 		c.ringTimeout(now)
 	case timerAnswer:
@@ -263,8 +263,8 @@ func (c *Call) timeUp(now time.Time, t timer) {
 		c.endLate(now)
 	case timerSave:
 		c.saveAgain(now)
-	case timerLife:
-		c.lifeDue(now)
+	case timerLiveness:
+		c.livenessDue(now)
 	case timerTell:
 		c.tellNow()
 	case timerProbe:
@@ -282,7 +282,7 @@ func (c *Call) timeUp(now time.Time, t timer) {
 	case timerBye:
 		c.hangUpAgain(now)
 	case timerLinger:
-		c.asks, c.tries, c.legs[media.A].hangup = 0, nil, false
+		c.asks, c.attempts, c.legs[media.A].hangup = 0, nil, false
 		c.legs[media.A].missed, c.legs[media.B].missed = false, false
 	}
 }
@@ -314,7 +314,7 @@ func (c *Call) idle() bool {
 
 // dialling reports whether an INVITE of ours may still be answered.
 func (c *Call) dialling() bool {
-	for _, t := range c.tries {
+	for _, t := range c.attempts {
 		if !t.done {
 			return true
 		}
@@ -335,7 +335,7 @@ func (c *Call) drop() {
 		c.session = nil
 	}
 	c.timers = timers{}
-	c.queue, c.tries, c.asks = nil, nil, 0
+	c.queue, c.attempts, c.asks = nil, nil, 0
 	c.legs[media.A].hangup = false
 	c.inflight = nil
 	c.phase = over

@@ -24,7 +24,7 @@ const ackTime = 32 * time.Second
 
 // accepted takes a 2xx: the one that wins, one of its repetitions, or one that
 // comes from another fork or after a CANCEL and has to be ended again.
-func (c *Call) accepted(now time.Time, t *try, res *sip.Response) {
+func (c *Call) accepted(now time.Time, t *attempt, res *sip.Response) {
 	if c.waits(t) {
 		c.win(now, t, res)
 		return
@@ -52,16 +52,16 @@ func (l *leg) ackTo(res *sip.Response) *sip.Request {
 
 // win takes the 200 that answers the call. Its media path opens at once; the
 // caller is told after the commit, and until then B repeats its 200.
-func (c *Call) win(now time.Time, t *try, res *sip.Response) {
+func (c *Call) win(now time.Time, t *attempt, res *sip.Response) {
 	t.done = true
 	c.hush(elsewhere())
 	c.face(t)
-	t.line.Status = uint16(res.Status)
+	t.cdr.Status = uint16(res.Status)
 	c.timers.stop(timerRing, timerC)
 	dialog, err := sip.NewClientDialog(t.req, res)
 	if err != nil {
 		// Somebody may be listening there: another callee would be the second one.
-		c.note(slog.LevelWarn, "answer makes no dialog that can be kept", "gateway", t.line.Gateway, "err", err)
+		c.note(slog.LevelWarn, "answer makes no dialog that can be kept", "gateway", t.cdr.Gateway, "err", err)
 		c.endFork(res)
 		c.count(Failed)
 		c.fail(now, fsm.EndFailed, 502, 38)
@@ -78,8 +78,8 @@ func (c *Call) win(now time.Time, t *try, res *sip.Response) {
 	c.keepSession(now, media.B, res)
 	body, err := c.answerBody(t, res)
 	if err != nil {
-		c.note(slog.LevelWarn, "answer has unusable sdp", "gateway", t.line.Gateway, "err", err)
-		c.say("%s", offerWords("callee at gateway "+t.line.Gateway, err))
+		c.note(slog.LevelWarn, "answer has unusable sdp", "gateway", t.cdr.Gateway, "err", err)
+		c.say("%s", offerWords("callee at gateway "+t.cdr.Gateway, err))
 		c.sendBye(media.B, nil)
 		c.count(Failed)
 		c.fail(now, fsm.EndRejected, 488, 88)
@@ -96,22 +96,22 @@ func (c *Call) win(now time.Time, t *try, res *sip.Response) {
 		c.answer.SetBody(sdpType, body)
 	}
 	c.phase = answering
-	c.timers.set(timerAnswer, now.Add(c.kit.cfg.Hold))
+	c.timers.set(timerAnswer, now.Add(c.kit.cfg.CommitWait))
 	c.proposeAnswer(now, t)
 }
 
 // answerBody is the SDP of the 200 for the caller: B's, or what we told the
 // caller in an 18x when B does not repeat it (RFC 3261 section 13.2.1).
-func (c *Call) answerBody(t *try, res *sip.Response) ([]byte, error) {
+func (c *Call) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 	if !isSDP(res.Headers, res.Body) {
 		if c.settled18x {
 			return nil, nil
 		}
-		told := c.legs[media.A].sent
-		if len(told) == 0 && c.session != nil { // he would pay for silence
+		sent := c.legs[media.A].sent
+		if len(sent) == 0 && c.session != nil { // he would pay for silence
 			return nil, media.ErrNoAudio
 		}
-		return told, nil
+		return sent, nil
 	}
 	carry := c.carry
 	if c.late {
@@ -120,14 +120,14 @@ func (c *Call) answerBody(t *try, res *sip.Response) ([]byte, error) {
 	return carry(media.B, res.Body, res.Source.Addr.Addr(), c.sourceOf(t))
 }
 
-func (c *Call) proposeAnswer(now time.Time, t *try) {
+func (c *Call) proposeAnswer(now time.Time, t *attempt) {
 	body := &fsm.AnswerCall{
 		Call: c.id, Epoch: c.epoch, Candidate: t.candidate, Codec: c.codec,
-		PeerMedia: fsmAddr(c.rtp[media.B]), Attempts: c.attempts(),
+		PeerMedia: fsmAddr(c.rtp[media.B]), Attempts: c.attemptRecords(),
 	}
 	body.DialogA, body.DialogB, body.Media = c.record(t)
 	c.dropQueued(fsm.KindProgress)
-	c.propose(cluster.LaneUrgent, body, now, now.Add(c.kit.cfg.Hold))
+	c.propose(cluster.PriorityUrgent, body, now, now.Add(c.kit.cfg.CommitWait))
 }
 
 // answered takes the outcome of AnswerCall.
@@ -151,7 +151,7 @@ func (c *Call) answered(now time.Time, ev committed) {
 	c.count(Answered)
 	c.free()
 	c.limit(&c.plan.Candidates[c.winner.candidate])
-	c.watchLife(now)
+	c.watchLiveness(now)
 	c.words = "" // of the gateways before
 	c.setGrant(ev.result.Grant)
 	c.tellAnswer(now)
@@ -214,7 +214,7 @@ func (c *Call) forgetSetup() {
 	c.invite = sip.InviteState{}
 	c.plan.Candidates, c.plan.Skipped = nil, nil
 	c.redirects, c.contacts = nil, nil
-	for _, t := range c.tries {
+	for _, t := range c.attempts {
 		t.req, t.tx, t.forks = nil, nil, nil
 	}
 }
@@ -241,7 +241,7 @@ func (c *Call) unanswerable(now time.Time) {
 	c.count(Unanswerable)
 	c.sendBye(media.B, nil)
 	c.refuse(504, 102, 0)
-	c.fail(now, fsm.EndHeldTooLong, 504, 102)
+	c.fail(now, fsm.EndCommitTimeout, 504, 102)
 }
 
 // endFork acknowledges and ends a 2xx that nobody wants.
@@ -260,11 +260,11 @@ func (c *Call) endFork(res *sip.Response) {
 	c.do(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE)})
 }
 
-// stray takes a response that found no transaction: its INVITE was sent by another
+// unmatched takes a response that found no transaction: its INVITE was sent by another
 // node, or long ago.
-func (c *Call) stray(now time.Time, ev stray) {
+func (c *Call) unmatched(now time.Time, ev unmatched) {
 	if t := c.triedBefore(now, ev); t != nil {
-		c.response(now, response{try: t, res: ev.res})
+		c.response(now, response{attempt: t, res: ev.res})
 		return
 	}
 	l := &c.legs[ev.to.leg()]

@@ -46,7 +46,7 @@ func (c *Call) finish(now time.Time, end *fsm.EndCall, since time.Time) {
 	c.tellNow()
 	c.phase = ending
 	c.timers.keep(timerSilence, timerAck, timerBye)
-	end.Call, end.Epoch, end.Attempts = c.id, c.epoch, c.attempts()
+	end.Call, end.Epoch, end.Attempts = c.id, c.epoch, c.attemptRecords()
 	if c.session != nil {
 		stats := c.session.Stats()
 		end.MediaA, end.MediaB = flow(stats.From[media.A]), flow(stats.From[media.B])
@@ -69,9 +69,9 @@ func flow(f media.Flow) fsm.MediaStats {
 func (c *Call) submitEnd(now time.Time) {
 	c.phase = ending
 	c.end.Epoch = c.epoch
-	until := now.Add(c.kit.cfg.Hold)
+	until := now.Add(c.kit.cfg.CommitWait)
 	c.timers.set(timerEnd, until)
-	c.propose(cluster.LaneUrgent, c.end, c.endSince, until)
+	c.propose(cluster.PriorityUrgent, c.end, c.endSince, until)
 }
 
 // ended takes the outcome of EndCall.

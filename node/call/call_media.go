@@ -76,7 +76,7 @@ func (c *Call) sessionConfig() media.SessionConfig {
 			timeout.Alarm = -1 // off
 		}
 	}
-	return media.SessionConfig{ID: idText(c.id), Timeout: timeout, Notify: c.line.mediaNotify(c.id)}
+	return media.SessionConfig{ID: idText(c.id), Timeout: timeout, Notify: c.listener.mediaNotify(c.id)}
 }
 
 // closeMedia stops the relay. The session stays, for its last figures.
@@ -263,7 +263,7 @@ func (c *Call) interrupted(now time.Time, silent media.Side) bool {
 }
 
 // sourceOf is the rule for whose RTP is believed behind a candidate's gateway.
-func (c *Call) sourceOf(t *try) media.Source {
+func (c *Call) sourceOf(t *attempt) media.Source {
 	rule := sourceRule(c.plan.Candidates[t.candidate].Source)
 	c.legs[media.B].source = rule
 	return rule
@@ -290,13 +290,13 @@ func (c *Call) dialogA() {
 		c.note(slog.LevelWarn, "invite makes no dialog", "err", err)
 		return
 	}
-	d.NAT, d.Flow, d.LocalAddr = d.NAT || c.plan.NAT, isPhone(c.plan.Ingress), netip.AddrPortFrom(c.line.ip, 0)
+	d.NAT, d.Flow, d.LocalAddr = d.NAT || c.plan.NAT, isPhone(c.plan.Ingress), netip.AddrPortFrom(c.listener.ip, 0)
 	c.aim(media.A, &d)
 	a.dialog, a.device = d, c.deviceAt(media.A, c.callerFlow())
 }
 
 func (c *Call) contactA() string {
-	return c.promised(c.line.contact(c.plan.Profile.OurName, c.kit.names.contactA(c.id), c.invite.Source.Transport))
+	return c.promised(c.listener.contact(c.plan.Profile.OurName, c.kit.names.contactA(c.id), c.invite.Source.Transport))
 }
 
 func (c *Call) addContact(res *sip.Response) {
@@ -306,7 +306,7 @@ func (c *Call) addContact(res *sip.Response) {
 // place completes a dialog with a gateway.
 func (c *Call) place(d *sip.Dialog, candidate *fsm.Candidate) {
 	d.Jump(uint32(min(c.epoch-1, maxJumps))) // a former owner may have sent a PRACK
-	d.NAT, d.Flow, d.LocalAddr = candidate.NAT, candidate.Contact != "", netip.AddrPortFrom(c.line.ip, 0)
+	d.NAT, d.Flow, d.LocalAddr = candidate.NAT, candidate.Contact != "", netip.AddrPortFrom(c.listener.ip, 0)
 	c.kit.aim(d, candidate.Gateway, false)
 }
 

@@ -27,7 +27,7 @@ func (c *Call) request(now time.Time, ev request) {
 		return
 	case !c.fromPeer(d, ev):
 		if ev.tx != nil { // else it is an ACK, maybe that to our refusal
-			c.count(Strangers)
+			c.count(WrongSource)
 			c.do(rebuff{ev.req, ev.tx, 403})
 		}
 		return
@@ -114,7 +114,7 @@ func (c *Call) fromPeer(d *sip.Dialog, ev request) bool {
 	if ev.leg == media.A {
 		return belongs(c.plan.Ingress, true, src)
 	}
-	return len(c.tries) > 0 && belongs(c.egress(), false, src)
+	return len(c.attempts) > 0 && belongs(c.egress(), false, src)
 }
 
 // isHost reports that a URI names an address by its number.
@@ -209,7 +209,7 @@ func (c *Call) reply(now time.Time, ev reply) {
 		if status == 481 || status == 408 {
 			c.gone(now, ev.leg)
 		}
-	case forLife:
+	case forLiveness:
 		if status == 481 {
 			c.vanished(now, ev.leg)
 		}

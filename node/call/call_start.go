@@ -45,8 +45,8 @@ func (c *Call) open(now time.Time, ev invite) {
 		c.refuseHere(status, fsm.EndMalformed, start)
 		return
 	}
-	c.propose(cluster.LaneStart, start, now, now.Add(c.kit.cfg.Hold))
-	c.timers.set(timerHold, now.Add(c.kit.cfg.Hold))
+	c.propose(cluster.PriorityStart, start, now, now.Add(c.kit.cfg.CommitWait))
+	c.timers.set(timerStart, now.Add(c.kit.cfg.CommitWait))
 	if c.invite.Source.Transport.Stream() {
 		c.trying()
 	}
@@ -57,7 +57,7 @@ func (c *Call) open(now time.Time, ev invite) {
 func (c *Call) read(req *sip.Request) (*fsm.StartCall, int) {
 	start := &fsm.StartCall{
 		Call: c.id, Source: fsmAddr(req.Source.Addr), SourceVia: strings.ToLower(req.Source.Transport.String()),
-		SIPCallID: req.CallID, Caller: callerOf(req), Callee: calleeOf(req), Line: c.line.ip.String(),
+		SIPCallID: req.CallID, Caller: callerOf(req), Callee: calleeOf(req), ServiceAddr: c.listener.ip.String(),
 		Phone: req.User, Ingress: req.Gateway, Over: req.Over,
 	}
 	switch {
@@ -72,7 +72,7 @@ func (c *Call) read(req *sip.Request) (*fsm.StartCall, int) {
 	case c.loops(req, start.Callee):
 		return start, 482
 	case c.broken(media.A):
-		c.warning = `380 ` + c.line.host() + ` "SIPS Not Allowed"` // RFC 5630
+		c.warning = `380 ` + c.listener.host() + ` "SIPS Not Allowed"` // RFC 5630
 		return start, 480
 	}
 	if c.tooSmall(req.Headers, &fsm.Profile{}) {
@@ -124,13 +124,13 @@ func (c *Call) readOffer(req *sip.Request, start *fsm.StartCall) int {
 		d, err = media.Parse(body)
 	}
 	if errors.Is(err, media.ErrHostName) {
-		c.warning = `301 ` + c.line.host() + ` "Incompatible network address formats: an IP address is needed"`
+		c.warning = `301 ` + c.listener.host() + ` "Incompatible network address formats: an IP address is needed"`
 	}
 	if err == nil {
 		audio, err = d.Audio()
 	}
 	if err == nil {
-		err = c.line.relay.Check(audio.RTP)
+		err = c.listener.relay.Check(audio.RTP)
 	}
 	if err != nil {
 		c.say("%s", offerWords("caller", err))
@@ -187,7 +187,7 @@ func (c *Call) trying() {
 
 // started takes the outcome of StartCall.
 func (c *Call) started(now time.Time, start *fsm.StartCall, ev committed) {
-	c.timers.stop(timerHold)
+	c.timers.stop(timerStart)
 	late := c.phase != starting // cancelled or held too long: never dialled
 	switch {
 	case ev.err != nil:
@@ -239,7 +239,7 @@ func (c *Call) ours() bool {
 func (c *Call) notStarted(err error) {
 	if errors.Is(err, cluster.ErrTimeout) {
 		c.count(RefusedLate)
-		c.refuseHere(504, fsm.EndHeldTooLong, nil)
+		c.refuseHere(504, fsm.EndCommitTimeout, nil)
 		return
 	}
 	c.count(RefusedBusy)
@@ -250,26 +250,26 @@ func (c *Call) notStarted(err error) {
 // words. The CDR has been written with the refusal.
 func (c *Call) refusedByState(start *fsm.StartCall, r fsm.Result) {
 	c.count(RefusedState)
-	told := refusal(r.Code)
+	answer := refusal(r.Code)
 	wait := time.Duration(0)
-	if told.RetryAfter {
+	if answer.RetryAfter {
 		wait = c.kit.cfg.RetryAfter
 	}
-	status, cause := int(told.Status), told.Q850
+	status, cause := int(answer.Status), answer.Q850
 	if causes := c.kit.cfg.Causes; causes != nil {
 		status, cause = mapped(&fsm.Profile{Causes: causes(start)}, status, cause)
 	}
 	c.refuse(status, cause, wait)
 }
 
-// heldTooLong gives up on StartCall. A plan that still comes is voided.
-func (c *Call) heldTooLong(now time.Time) {
+// commitTimedOut gives up on StartCall. A plan that still comes is voided.
+func (c *Call) commitTimedOut(now time.Time) {
 	if c.phase != starting {
 		return
 	}
 	c.count(RefusedLate)
-	c.refuseHere(504, fsm.EndHeldTooLong, nil)
-	c.giveUp(now, fsm.EndHeldTooLong, 504, 102)
+	c.refuseHere(504, fsm.EndCommitTimeout, nil)
+	c.giveUp(now, fsm.EndCommitTimeout, 504, 102)
 }
 
 // giveUp ends a call that has no plan yet: nothing was dialled.
@@ -292,7 +292,7 @@ const firstEpoch fsm.Epoch = 1
 // does not count: its number is below those that still may (RULES.md, rule 4).
 func (c *Call) unheard(now time.Time) {
 	if c.end == nil {
-		c.giveUp(now, fsm.EndHeldTooLong, 504, 102)
+		c.giveUp(now, fsm.EndCommitTimeout, 504, 102)
 	}
 	c.epoch = firstEpoch
 	c.void(now)
@@ -327,7 +327,7 @@ func (c *Call) refuse(status int, cause uint8, wait time.Duration) {
 		return
 	}
 	c.final = true
-	c.timers.stop(timerHold)
+	c.timers.stop(timerStart)
 	if c.tx == nil {
 		return
 	}

@@ -54,17 +54,17 @@ func (c *Call) limit(candidate *fsm.Candidate) {
 	}
 }
 
-// extend asks for the next slice. The answer comes before the grant is cut.
+// extend asks for the next quota. The answer comes before the grant is cut.
 func (c *Call) extend(now time.Time) {
 	if c.phase != talking || c.extending() {
 		return
 	}
 	c.timers.stop(timerExtend)
-	c.ask(now, c.grant.Slice+1)
+	c.ask(now, c.grant.QuotaSeq+1)
 }
 
 // save commits dialogs and media that have changed, and no money: it asks for the
-// slice that the call has. Two parties that change their media without end get one
+// quota that the call has. Two parties that change their media without end get one
 // commit a second, since each costs the whole cluster.
 func (c *Call) save(now time.Time) {
 	if c.phase != talking || !c.timers[timerSave].IsZero() {
@@ -72,7 +72,7 @@ func (c *Call) save(now time.Time) {
 	}
 	c.timers.set(timerSave, now.Add(saveEvery))
 	if !c.extending() {
-		c.ask(now, c.grant.Slice)
+		c.ask(now, c.grant.QuotaSeq)
 	}
 }
 
@@ -83,8 +83,8 @@ func (c *Call) saveAgain(now time.Time) {
 	}
 }
 
-func (c *Call) ask(now time.Time, slice uint32) {
-	body := &fsm.ExtendCall{Call: c.id, Epoch: c.epoch, Slice: slice}
+func (c *Call) ask(now time.Time, quota uint32) {
+	body := &fsm.ExtendCall{Call: c.id, Epoch: c.epoch, QuotaSeq: quota}
 	if c.changed() {
 		body.DialogA, body.DialogB, body.Media = c.record(nil)
 	}
@@ -92,7 +92,7 @@ func (c *Call) ask(now time.Time, slice uint32) {
 	if soonest := now.Add(minExtend); until.Before(soonest) {
 		until = soonest // an adopted call may come after the end of its grant (RULES.md, rule 3)
 	}
-	c.propose(cluster.LaneExtend, body, now, until)
+	c.propose(cluster.PriorityExtend, body, now, until)
 }
 
 // extending reports whether an ExtendCall is under way, or behind another command.
@@ -119,7 +119,7 @@ func (c *Call) extended(now time.Time, ev committed) {
 		c.legs[0].changed = true // what it carried is not committed
 		c.timers.set(timerExtend, now.Add(extendRetry))
 	case ev.result.Code == fsm.OK:
-		if ev.result.Grant.Slice > c.grant.Slice {
+		if ev.result.Grant.QuotaSeq > c.grant.QuotaSeq {
 			c.count(Extended)
 		}
 		c.setGrant(ev.result.Grant)

@@ -12,14 +12,14 @@ import (
 // update is a re-INVITE or UPDATE with SDP on its way from one leg to the other.
 // One at a time (RFC 3261 section 14.1, RFC 3311 section 5.2).
 type update struct {
-	from      media.Side
-	peer      peer
-	lateOffer bool          // the other leg's 2xx has the offer, the ACK the answer
-	answered  bool          // passed on; a late offer waits for its ACK
-	told      bool          // both sides are about to hear that it is agreed
-	waits     bool          // for the caller's first ACK, before it goes on
-	before    []byte        // SDP last sent to the other leg, if this one is refused
-	tx        *sip.ClientTx // of the request to the other leg, set by the shard
+	from       media.Side
+	peer       peer
+	lateOffer  bool          // the other leg's 2xx has the offer, the ACK the answer
+	answered   bool          // passed on; a late offer waits for its ACK
+	committing bool          // both sides are about to hear that it is agreed
+	waits      bool          // for the caller's first ACK, before it goes on
+	before     []byte        // SDP last sent to the other leg, if this one is refused
+	tx         *sip.ClientTx // of the request to the other leg, set by the shard
 }
 
 // peer is a received request whose answer has to wait for the other leg's.
@@ -76,7 +76,7 @@ func (c *Call) ackCame(now time.Time) {
 // section 5.1). It goes on where the other side has an agreed session as well.
 func (c *Call) earlyUpdate(now time.Time, ev request) {
 	f := c.earlyFork(c.legs[media.B].dialog.RemoteTag)
-	his := c.told.on && c.told.seq > 0 && c.told.out == nil
+	his := c.progress.on && c.progress.seq > 0 && c.progress.out == nil
 	switch {
 	case f == nil || !f.agreed || ev.leg == media.B && ev.req.FromTag != f.dialog.RemoteTag:
 		c.glare(ev, 491)
@@ -232,7 +232,7 @@ func (c *Call) updateReply(now time.Time, ev reply) {
 	l := &c.legs[ev.leg]
 	u := c.update
 	if u == nil || u.from == ev.leg || u.answered {
-		if ev.res != nil && ev.res.Status < 300 && ev.req.Method == sip.INVITE && !l.closed && (u == nil || !u.lateOffer && !u.told) {
+		if ev.res != nil && ev.res.Status < 300 && ev.req.Method == sip.INVITE && !l.closed && (u == nil || !u.lateOffer && !u.committing) {
 			c.do(send{l.ackTo(ev.res)}) // repeated: our ACK was lost
 		}
 		return
@@ -259,7 +259,7 @@ func (c *Call) updateReply(now time.Time, ev reply) {
 		c.do(respond{u.peer.tx, res}) // our ACK waits for the answer in theirs
 		return
 	}
-	u.told = true
+	u.committing = true
 	about := []action{respond{u.peer.tx, res}}
 	if ev.req.Method == sip.INVITE {
 		about = append(about, send{l.ackTo(ev.res)})

@@ -73,7 +73,7 @@ func TestHold(t *testing.T) {
 		w.caller.call("4420")
 		pause(3 * time.Second)
 		w.caller.want() // he repeats his INVITE: a survivor would get it, too
-		if w.one.count(sip.INVITE) != 0 || w.node.control.Held() != 1 {
+		if w.one.count(sip.INVITE) != 0 || w.node.control.Pending() != 1 {
 			t.Error("dialled before the commit")
 		}
 		w.ledger.setDeaf(false)
@@ -110,7 +110,7 @@ func TestHold(t *testing.T) {
 		}
 		w.over()
 	})
-	bubble(t, "lane is full", "10", func(t *testing.T, w *world) {
+	bubble(t, "priority class is full", "10", func(t *testing.T, w *world) {
 		w.ledger.refuse = cluster.ErrBusy
 		w.caller.call("4420")
 		settle()
@@ -132,23 +132,23 @@ func TestHold(t *testing.T) {
 	})
 }
 
-func TestHeldBound(t *testing.T) {
+func TestPendingBound(t *testing.T) {
 	bubble(t, "one source fills its half, another one finds room", "10", func(t *testing.T, w *world) {
 		other := w.phone("10.1.0.2:5060")
 		w.ledger.setDeaf(true)
-		for range maxHeld / 2 {
+		for range maxPending / 2 {
 			w.caller.call("4420")
 			synctest.Wait()
 		}
 		w.caller.call("4420")
 		settle()
-		if w.stat(RefusedHeld) != 1 || w.node.control.Held() != maxHeld/2 {
-			t.Errorf("refused %d, held %d", w.stat(RefusedHeld), w.node.control.Held())
+		if w.stat(RefusedPending) != 1 || w.node.control.Pending() != maxPending/2 {
+			t.Errorf("refused %d, held %d", w.stat(RefusedPending), w.node.control.Pending())
 		}
 		other.call("4420")
 		settle()
-		if w.stat(RefusedHeld) != 1 || w.node.control.Held() != maxHeld/2+1 {
-			t.Errorf("refused %d, held %d: the other customer has no room", w.stat(RefusedHeld), w.node.control.Held())
+		if w.stat(RefusedPending) != 1 || w.node.control.Pending() != maxPending/2+1 {
+			t.Errorf("refused %d, held %d: the other customer has no room", w.stat(RefusedPending), w.node.control.Pending())
 		}
 		pause(5 * time.Second)
 		w.ledger.setDeaf(false)

@@ -21,10 +21,10 @@ import (
 
 // Bounds and periods that are the same everywhere.
 const (
-	// maxHeld is how many INVITEs may wait for their first commit on a node.
-	maxHeld = 1000
-	// defaultHold is how long an INVITE, an answer or an end waits for a leader.
-	defaultHold = 4 * time.Second
+	// maxPending is how many INVITEs may wait for their first commit on a node.
+	maxPending = 1000
+	// defaultCommitWait is how long an INVITE, an answer or an end waits for a leader.
+	defaultCommitWait = 4 * time.Second
 	// defaultRetryAfter is what a refused caller is asked to wait: long enough for
 	// an election, short enough not to empty a trunk.
 	defaultRetryAfter = 5 * time.Second
@@ -32,11 +32,11 @@ const (
 
 // Command is one proposal of call control.
 type Command struct {
-	Lane  cluster.Lane
-	Flow  string    // fairness within cluster.LaneStart: the ingress address
-	Body  fsm.Body  //
-	Since time.Time // when the event that it reports happened
-	Until time.Time // when to give up
+	Priority cluster.Priority
+	Flow     string    // fairness within cluster.PriorityStart: the ingress address
+	Body     fsm.Body  //
+	Since    time.Time // when the event that it reports happened
+	Until    time.Time // when to give up
 }
 
 // Proposer commits commands. done is called exactly once, after this node's own
@@ -81,9 +81,9 @@ type Config struct {
 	// StandIn returns the own service address on which a call goes on whose address
 	// cannot move (RULES.md, rule 16). nil, and false: there is none.
 	StandIn func(ip netip.Addr) (netip.Addr, bool)
-	// SpareDead says that calls without any proof of life are only counted, not
+	// ReaperDryRun says that calls without any proof of life are only counted, not
 	// ended. nil: they are ended.
-	SpareDead func() bool
+	ReaperDryRun func() bool
 	// Alarm hears what an operator has to look at. It must not block. nil: it is only
 	// logged.
 	Alarm func(kind, text string)
@@ -128,7 +128,7 @@ type Config struct {
 	// in batches. It must not block. nil: they are only counted.
 	Refused func(r fsm.Refused)
 
-	Hold       time.Duration // sip.hold; 0: 4 s
+	CommitWait time.Duration // sip.commit_wait; 0: 4 s
 	Ring       time.Duration // longest ringing; 0: the parameter's
 	FirstTry   time.Duration // longest wait for the first 1xx; 0: the parameter's
 	RetryAfter time.Duration // 0: 5 s
@@ -151,8 +151,8 @@ func (c *Config) Validate() error {
 		return errors.New("call: Records is missing")
 	case len(c.Key) < minKey:
 		return fmt.Errorf("call: Key has %d bytes, needs at least %d", len(c.Key), minKey)
-	case c.Hold < 0 || c.Ring < 0 || c.FirstTry < 0 || c.RetryAfter < 0:
-		return errors.New("call: Hold, Ring, FirstTry and RetryAfter must not be negative")
+	case c.CommitWait < 0 || c.Ring < 0 || c.FirstTry < 0 || c.RetryAfter < 0:
+		return errors.New("call: CommitWait, Ring, FirstTry and RetryAfter must not be negative")
 	case c.MaxCalls < 0 || c.Shards < 0:
 		return errors.New("call: MaxCalls and Shards must not be negative")
 	}
@@ -162,25 +162,25 @@ func (c *Config) Validate() error {
 // Control is the call control of a node. Its methods may be called from any
 // goroutine, before and during Run.
 type Control struct {
-	cfg     Config
-	names   names
-	log     *slog.Logger
-	stats   Stats
-	shards  []*shard
-	writer  *writer
-	drain   atomic.Bool
-	held    held         // INVITEs that wait for their first commit
-	live    atomic.Int64 // calls in the shards
-	strays  atomic.Int64 // BYEs under way to answers of unknown calls
-	asking  atomic.Int64 // requests of unknown dialogs that wait for the cluster's word
-	trunks  auth.Trunks  // what gateways have asked of us
-	reaper  *reaper
-	invites pace // of re-INVITEs to calls whose address could not move
-	noPorts repeatedAlarm
-	paths   paths // of callers
+	cfg       Config
+	names     names
+	log       *slog.Logger
+	stats     Stats
+	shards    []*shard
+	writer    *writer
+	drain     atomic.Bool
+	pending   pending      // INVITEs that wait for their first commit
+	live      atomic.Int64 // calls in the shards
+	unmatched atomic.Int64 // BYEs under way to answers of unknown calls
+	asking    atomic.Int64 // requests of unknown dialogs that wait for the cluster's word
+	trunks    auth.Trunks  // what gateways have asked of us
+	reaper    *reaper
+	invites   pace // of re-INVITEs to calls whose address could not move
+	noPorts   repeatedAlarm
+	paths     paths // of callers
 
-	mu    sync.Mutex // guards lines
-	lines map[netip.Addr]*Line
+	mu        sync.Mutex // guards listeners
+	listeners map[netip.Addr]*Listener
 }
 
 // New makes a call control without calls.
@@ -188,7 +188,7 @@ func New(cfg Config) (*Control, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.Hold = cmp.Or(cfg.Hold, defaultHold)
+	cfg.CommitWait = cmp.Or(cfg.CommitWait, defaultCommitWait)
 	cfg.RetryAfter = cmp.Or(cfg.RetryAfter, defaultRetryAfter)
 	cfg.Shards = cmp.Or(cfg.Shards, runtime.GOMAXPROCS(0))
 	if cfg.Logger == nil {
@@ -202,7 +202,7 @@ func New(cfg Config) (*Control, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Control{cfg: cfg, names: made, log: cfg.Logger, lines: map[netip.Addr]*Line{}}
+	c := &Control{cfg: cfg, names: made, log: cfg.Logger, listeners: map[netip.Addr]*Listener{}}
 	c.writer = newWriter(cfg.Outbox, c.log)
 	c.reaper = newReaper(c)
 	c.invites.every = time.Second / movesPerSecond
@@ -231,8 +231,8 @@ func (c *Control) Stats() *Stats { return &c.stats }
 // Live is the number of calls that this node serves, in whatever state.
 func (c *Control) Live() int { return int(c.live.Load()) }
 
-// Held is the number of INVITEs that wait for their first commit.
-func (c *Control) Held() int { return c.held.all() }
+// Pending is the number of INVITEs that wait for their first commit.
+func (c *Control) Pending() int { return c.pending.all() }
 
 // Drain starts or stops refusing new calls.
 func (c *Control) Drain(on bool) { c.drain.Store(on) }
@@ -275,24 +275,24 @@ func (c *Control) Hangup(id fsm.CallID) bool {
 	return c.shard(id).post(item{id: id, ev: hangup{reason: fsm.EndOperator}})
 }
 
-// line returns the service address ip, or nil if it is not here or not open yet.
-func (c *Control) line(ip netip.Addr) *Line {
+// listener returns the service address ip, or nil if it is not here or not open yet.
+func (c *Control) listener(ip netip.Addr) *Listener {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l := c.lines[ip]; l != nil && l.endpoint.Load() != nil {
+	if l := c.listeners[ip]; l != nil && l.endpoint.Load() != nil {
 		return l
 	}
 	return nil
 }
 
-// lineFor returns the line on which a call of a service address is served: that
+// listenerFor returns the listener on which a call of a service address is served: that
 // address, or the one that stands in for it.
-func (c *Control) lineFor(ip netip.Addr) *Line {
-	if l := c.line(ip); l != nil || c.cfg.StandIn == nil {
+func (c *Control) listenerFor(ip netip.Addr) *Listener {
+	if l := c.listener(ip); l != nil || c.cfg.StandIn == nil {
 		return l
 	}
 	if own, ok := c.cfg.StandIn(ip); ok {
-		return c.line(own)
+		return c.listener(own)
 	}
 	return nil
 }

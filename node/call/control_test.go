@@ -18,13 +18,13 @@ func TestConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	for key, change := range map[string]func(*Config){
-		"Node":     func(c *Config) { c.Node = "" },
-		"Proposer": func(c *Config) { c.Proposer = nil },
-		"Outbox":   func(c *Config) { c.Outbox = nil },
-		"Records":  func(c *Config) { c.Records = nil },
-		"Key":      func(c *Config) { c.Key = c.Key[:15] },
-		"Hold":     func(c *Config) { c.Hold = -1 },
-		"MaxCalls": func(c *Config) { c.MaxCalls = -1 },
+		"Node":       func(c *Config) { c.Node = "" },
+		"Proposer":   func(c *Config) { c.Proposer = nil },
+		"Outbox":     func(c *Config) { c.Outbox = nil },
+		"Records":    func(c *Config) { c.Records = nil },
+		"Key":        func(c *Config) { c.Key = c.Key[:15] },
+		"CommitWait": func(c *Config) { c.CommitWait = -1 },
+		"MaxCalls":   func(c *Config) { c.MaxCalls = -1 },
 	} {
 		bad := good
 		change(&bad)
@@ -36,11 +36,11 @@ func TestConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Line(LineConfig{}); err == nil {
-		t.Error("a line without an address is taken")
+	if _, err := c.Listener(ListenerConfig{}); err == nil {
+		t.Error("a listener without an address is taken")
 	}
-	if _, err := c.Line(LineConfig{IP: netip.MustParseAddr("10.0.0.1")}); err == nil {
-		t.Error("a line without a relay is taken")
+	if _, err := c.Listener(ListenerConfig{IP: netip.MustParseAddr("10.0.0.1")}); err == nil {
+		t.Error("a listener without a relay is taken")
 	}
 }
 
@@ -152,7 +152,7 @@ func TestOutsideOfDialogs(t *testing.T) {
 				}
 			}
 		}
-		if n := w.stat(Strays) + w.stat(Denied); n != 9 {
+		if n := w.stat(Unmatched) + w.stat(Denied); n != 9 {
 			t.Errorf("%d of 9 refusals are counted", n)
 		}
 		w.node.control.Drain(true)

@@ -44,7 +44,7 @@ func (c *Call) moveDue(now time.Time) {
 
 // openHere opens media on the new address, pointed at where both sides were.
 func (c *Call) openHere() bool {
-	session, err := c.line.relay.Open(c.sessionConfig())
+	session, err := c.listener.relay.Open(c.sessionConfig())
 	if err != nil {
 		c.note(slog.LevelError, "no media session", "err", err)
 		return false
@@ -71,10 +71,10 @@ func (c *Call) inviteHere(side media.Side) {
 	user := c.kit.names.contactA(c.id)
 	if side == media.B {
 		nm, _ := c.kit.names.parse(l.dialog.LocalTag)
-		user = c.kit.names.legB(c.id, nm.candidate, nm.try).contact
+		user = c.kit.names.legB(c.id, nm.candidate, nm.attempt).contact
 	}
-	l.dialog.Contact = c.line.contact(c.profile(side).OurName, user, l.dialog.Transport)
-	l.dialog.LocalAddr = netip.AddrPortFrom(c.line.ip, 0)
+	l.dialog.Contact = c.listener.contact(c.profile(side).OurName, user, l.dialog.Transport)
+	l.dialog.LocalAddr = netip.AddrPortFrom(c.listener.ip, 0)
 	req := l.dialog.Request(sip.INVITE)
 	if l.sent != nil {
 		body, err := c.rewrite(side, l.sent)
@@ -129,8 +129,8 @@ func (c *Call) arrivedHere(now time.Time) {
 		return
 	}
 	c.displaced = false
-	body := &fsm.UpdateLegs{Call: c.id, Epoch: c.epoch, Line: c.line.ip.String()}
+	body := &fsm.UpdateLegs{Call: c.id, Epoch: c.epoch, ServiceAddr: c.listener.ip.String()}
 	body.DialogA, body.DialogB, body.Media = c.record(nil)
 	c.changed()
-	c.propose(cluster.LaneExtend, body, now, now.Add(c.kit.cfg.Hold))
+	c.propose(cluster.PriorityExtend, body, now, now.Add(c.kit.cfg.CommitWait))
 }

@@ -14,9 +14,9 @@
 // ends a call that it does not own: a decision carries the call's epoch.
 //
 //	control, err := call.New(call.Config{Key: key, Proposer: p, Outbox: o, Records: r})
-//	line, err := control.Line(call.LineConfig{IP: ip, Relay: relay})
-//	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: line, Permit: lease.Permit})
-//	line.Serve(endpoint)
+//	listener, err := control.Listener(call.ListenerConfig{IP: ip, Relay: relay})
+//	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: listener, Permit: lease.Permit})
+//	listener.Serve(endpoint)
 //	go control.Run(ctx)
 //	go endpoint.Run(ctx)
 //	control.Adopt(record, logTime)   // for each call that the state says is ours

@@ -52,7 +52,7 @@ func (c *Call) pressed(from media.Side, d media.Digit) {
 		return
 	}
 	req := other.dialog.Request(sip.INFO)
-	req.SetBody(dtmfType, []byte("Signal="+string(d.Key)+"\r\nDuration="+strconv.FormatInt(d.Held.Milliseconds(), 10)+"\r\n"))
+	req.SetBody(dtmfType, []byte("Signal="+string(d.Key)+"\r\nDuration="+strconv.FormatInt(d.Duration.Milliseconds(), 10)+"\r\n"))
 	c.asks++
 	c.do(ask{leg: to, to: forDigit, req: req})
 }
@@ -89,7 +89,7 @@ func readDigit(contentType, body string) (d media.Digit, ok bool) {
 				key = value
 			case "duration":
 				if ms, err := strconv.ParseUint(value, 10, 16); err == nil {
-					d.Held = time.Duration(ms) * time.Millisecond
+					d.Duration = time.Duration(ms) * time.Millisecond
 				}
 			}
 		}

@@ -18,7 +18,7 @@ const (
 	maxProgress = 4
 )
 
-// fork is an early dialog of a try: a gateway may fork the call behind itself.
+// fork is an early dialog of an attempt: a gateway may fork the call behind itself.
 type fork struct {
 	dialog sip.Dialog
 	rseq   uint32        // of the newest reliable response
@@ -29,7 +29,7 @@ type fork struct {
 
 // earlyDialog keeps the early dialog of a 18x, and acknowledges a reliable one
 // (RFC 3262 section 4). It returns false for what has come before, or too early.
-func (c *Call) earlyDialog(t *try, res *sip.Response) bool {
+func (c *Call) earlyDialog(t *attempt, res *sip.Response) bool {
 	rseq, reliable := res.Reliable()
 	d, err := sip.NewClientDialog(t.req, res)
 	f := t.forks[d.RemoteTag]
@@ -76,13 +76,13 @@ func (c *Call) acknowledge(f *fork, res *sip.Response, answer []byte) {
 }
 
 // offersEarly reports a caller who has made no offer and takes reliable responses: the
-// first of them has the callee's, and his PRACK the answer (RFC 3262 section 5). An heir
+// first of them has the callee's, and his PRACK the answer (RFC 3262 section 5). A failover target
 // knows no RSeq, and waits for the 200.
 func (c *Call) offersEarly() bool { return c.late && c.epoch == firstEpoch && c.wantsReliable() }
 
 // owing is the early dialog whose offer the caller has to answer.
 func (c *Call) owing() *fork {
-	for _, t := range c.tries {
+	for _, t := range c.attempts {
 		for _, f := range t.forks {
 			if f.offer != nil && c.waits(t) {
 				return f
@@ -117,7 +117,7 @@ func (c *Call) answerEarly(now time.Time, ev request, f *fork) {
 
 // earlyFork finds the early dialog that a request of the callee's side belongs to.
 func (c *Call) earlyFork(tag string) *fork {
-	for _, t := range c.tries {
+	for _, t := range c.attempts {
 		if f := t.forks[tag]; f != nil && c.waits(t) {
 			return f
 		}
@@ -150,7 +150,7 @@ func (c *Call) tellProgress(now time.Time, out *sip.Response) {
 		return
 	}
 	c.replied = true
-	p := &c.told
+	p := &c.progress
 	if p.seq == 0 {
 		p.on = c.epoch == firstEpoch && c.wantsReliable() // a survivor knows no RSeq
 	}
@@ -166,7 +166,7 @@ func (c *Call) tellProgress(now time.Time, out *sip.Response) {
 }
 
 func (c *Call) tellReliably(now time.Time, out *sip.Response) {
-	p := &c.told
+	p := &c.progress
 	p.seq++
 	out.Headers.Add("Require", sip.Tag100rel)
 	out.Headers.Add("RSeq", strconv.FormatUint(uint64(p.seq), 10))
@@ -178,7 +178,7 @@ func (c *Call) tellReliably(now time.Time, out *sip.Response) {
 // tellAgain repeats a reliable response until its PRACK. A caller who demands
 // what he does not acknowledge is not there (RFC 3262 section 3).
 func (c *Call) tellAgain(now time.Time) {
-	p := &c.told
+	p := &c.progress
 	switch {
 	case p.out == nil || c.tx == nil:
 	case now.Before(p.until):
@@ -191,7 +191,7 @@ func (c *Call) tellAgain(now time.Time) {
 		p.held, c.final = false, false
 		c.refuse(504, 102, 0)
 		c.legs[media.A].closed = true
-		c.fail(now, fsm.EndHeldTooLong, 504, 102)
+		c.fail(now, fsm.EndCommitTimeout, 504, 102)
 	default:
 		c.hush()
 		c.count(Failed)
@@ -201,7 +201,7 @@ func (c *Call) tellAgain(now time.Time) {
 
 // prack takes a PRACK of the caller.
 func (c *Call) prack(now time.Time, ev request) {
-	p := &c.told
+	p := &c.progress
 	rack, err := sip.ParseRAck(ev.req.Headers.Get("RAck"))
 	switch {
 	case err != nil:
@@ -250,7 +250,7 @@ func (c *Call) answerPrack(ev request) {
 // releaseAnswer sends the 200 that waits for a PRACK. It waits no longer when the call
 // ends, or the caller gives up: he has to hear it before he is hung up on, or can hang up.
 func (c *Call) releaseAnswer(now time.Time) {
-	p := &c.told
+	p := &c.progress
 	if !p.held {
 		return
 	}
@@ -263,7 +263,7 @@ func (c *Call) releaseAnswer(now time.Time) {
 // holdsAnswer reports that the 200 has to wait for the PRACK of a 18x with SDP
 // (RFC 3262 section 3).
 func (c *Call) holdsAnswer() bool {
-	p := &c.told
+	p := &c.progress
 	p.queue = nil
 	p.held = p.out != nil && len(p.out.Body) > 0 && c.tx != nil
 	if !p.held {

@@ -33,17 +33,17 @@ type request struct {
 	confirmed bool
 }
 
-// stray is a response to an INVITE of ours that no transaction here sent.
-type stray struct {
+// unmatched is a response to an INVITE of ours that no transaction here sent.
+type unmatched struct {
 	to  name // of our side of its dialog
 	res *sip.Response
 }
 
-// response is what an INVITE that we sent as a try brought.
+// response is what an INVITE that we sent as an attempt brought.
 type response struct {
-	try *try
-	res *sip.Response
-	err error
+	attempt *attempt
+	res     *sip.Response
+	err     error
 }
 
 // reply is what another request of ours brought: BYE, re-INVITE, INFO, OPTIONS.
@@ -82,9 +82,9 @@ type (
 		orphan fsm.Orphan
 		at     fsm.Time
 	}
-	moved    struct{}
-	lineGone struct{ line *Line } // of all calls on it
-	flush    struct{ line *Line } // of all calls on it
-	funded   struct{ account string }
-	hangup   struct{ reason fsm.EndReason }
+	moved        struct{}
+	listenerGone struct{ listener *Listener } // of all calls on it
+	flush        struct{ listener *Listener } // of all calls on it
+	funded       struct{ account string }
+	hangup       struct{ reason fsm.EndReason }
 )

@@ -15,24 +15,24 @@ import (
 // detour returns the service address by which a candidate is called, if the call is on
 // another one: where a phone has registered, since only there is its connection, or the
 // hole in its NAT; or the one that a gateway knows us by.
-func (c *Call) detour(candidate *fsm.Candidate) (line netip.Addr, ok bool) {
-	if candidate.Flow.Line != "" {
-		line, _ = netip.ParseAddr(candidate.Flow.Line)
+func (c *Call) detour(candidate *fsm.Candidate) (service netip.Addr, ok bool) {
+	if candidate.Flow.ServiceAddr != "" {
+		service, _ = netip.ParseAddr(candidate.Flow.ServiceAddr)
 	} else if leaves := c.kit.cfg.Leaves; leaves != nil {
-		line = leaves(candidate.Gateway)
+		service = leaves(candidate.Gateway)
 	}
-	return line, line.IsValid() && line != c.line.ip
+	return service, service.IsValid() && service != c.listener.ip
 }
 
 // through returns the Route to a candidate by way of a detour, and sets the first hop.
 // Empty: there is none.
 func (c *Call) through(candidate *fsm.Candidate, dest *sip.Peer) (route string) {
-	line, ok := c.detour(candidate)
+	service, ok := c.detour(candidate)
 	if !ok {
 		return ""
 	}
 	conn, _ := strconv.ParseUint(candidate.Flow.ID, 10, 64) // none: datagrams
-	route, first := c.line.endpoint.Load().Through(line, *dest, sip.Conn(conn))
+	route, first := c.listener.endpoint.Load().Through(service, *dest, sip.Conn(conn))
 	if route != "" {
 		*dest = first
 	}
@@ -57,10 +57,10 @@ func isPhone(gateway string) bool { return strings.HasPrefix(gateway, phonePrefi
 func (c *Call) bindings(side media.Side) []fsm.Binding {
 	gateway := c.plan.Ingress
 	if side == media.B {
-		if len(c.tries) == 0 {
+		if len(c.attempts) == 0 {
 			return nil
 		}
-		gateway = c.tries[len(c.tries)-1].line.Gateway
+		gateway = c.attempts[len(c.attempts)-1].cdr.Gateway
 	}
 	number, ok := strings.CutPrefix(gateway, phonePrefix)
 	if !ok || c.kit.cfg.Bindings == nil {
@@ -72,7 +72,7 @@ func (c *Call) bindings(side media.Side) []fsm.Binding {
 // deviceAt names the phone that has registered from where a message of a leg came from.
 func (c *Call) deviceAt(side media.Side, flow fsm.Flow) string {
 	for _, b := range c.bindings(side) {
-		if b.Flow.Peer == flow.Peer && b.Flow.Line == flow.Line && b.Flow.ID == flow.ID {
+		if b.Flow.Peer == flow.Peer && b.Flow.ServiceAddr == flow.ServiceAddr && b.Flow.ID == flow.ID {
 			return b.ID
 		}
 	}
@@ -81,7 +81,7 @@ func (c *Call) deviceAt(side media.Side, flow fsm.Flow) string {
 
 // callerFlow is the way that the caller's INVITE has come by.
 func (c *Call) callerFlow() fsm.Flow {
-	f := fsm.Flow{Line: c.line.ip.String(), Peer: fsmAddr(c.invite.Source.Addr)}
+	f := fsm.Flow{ServiceAddr: c.listener.ip.String(), Peer: fsmAddr(c.invite.Source.Addr)}
 	if c.invite.Source.Transport.Stream() {
 		f.ID = strconv.FormatUint(uint64(c.invite.Conn), 10)
 	}
@@ -145,7 +145,7 @@ func (c *Call) hangUpAgain(now time.Time) {
 // pursue sends a request inside a dialog to where its phone is registered now.
 func (c *Call) pursue(now time.Time, side media.Side, req *sip.Request) {
 	b, ok := c.device(now, side)
-	e := c.line.endpoint.Load()
+	e := c.listener.endpoint.Load()
 	if !ok || len(b.Path) > 0 || !e.OnlyFlows(c.legs[side].dialog.Routes) {
 		return // proxies of its own are in between
 	}
@@ -153,8 +153,8 @@ func (c *Call) pursue(now time.Time, side media.Side, req *sip.Request) {
 	conn, _ := strconv.ParseUint(b.Flow.ID, 10, 64) // none: datagrams
 	req.Headers = slices.DeleteFunc(req.Headers, func(h sip.Header) bool { return h.Name == "Route" })
 	req.Dest, req.Flow, req.FlowConn, req.FlowLast = peer, netip.AddrPort{}, 0, false
-	if line, err := netip.ParseAddr(b.Flow.Line); err == nil && line != c.line.ip {
-		if route, first := e.Through(line, peer, sip.Conn(conn)); route != "" {
+	if service, err := netip.ParseAddr(b.Flow.ServiceAddr); err == nil && service != c.listener.ip {
+		if route, first := e.Through(service, peer, sip.Conn(conn)); route != "" {
 			req.Headers.Add("Route", route)
 			req.Dest = first
 		}

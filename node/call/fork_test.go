@@ -19,7 +19,7 @@ func (w *world) registers() (all []*phone) {
 	for i, p := range []*phone{w.one, w.two, w.phone(thirdAddr)} {
 		w.ledger.must(w.t, &fsm.PutBinding{
 			Number: "4420", CallID: p.addr.String(), CSeq: 1, Contacts: []fsm.Contact{{URI: "sip:4420@" + p.addr.String(), Q: uint16(1000 - i), For: time.Hour}},
-			Flow: fsm.Flow{Line: netipAddr(nodeAddr).Addr().String(), Via: "udp", Peer: fsmAddr(p.addr), Node: "n1", Incarnation: w.ledger.life()},
+			Flow: fsm.Flow{ServiceAddr: netipAddr(nodeAddr).Addr().String(), Via: "udp", Peer: fsmAddr(p.addr), Node: "n1", Incarnation: w.ledger.incarnation()},
 		})
 		all = append(all, p)
 	}
@@ -144,7 +144,7 @@ func TestContactsRingTogether(t *testing.T) {
 }
 
 // TestForksAreInherited: the owner of a call dies while a phone rings at its contacts. Each
-// of them may answer the heir, and the others stop ringing.
+// of them may answer the failover target, and the others stop ringing.
 func TestForksAreInherited(t *testing.T) {
 	for name, rang := range map[string]int{"before anybody has rung": 0, "one rings": 1, "all ring": 3} {
 		for winner := range 3 {

@@ -64,7 +64,7 @@ func TestAnswersWithoutEnd(t *testing.T) {
 			pause(31 * time.Second)
 			bound := 12 * maxSurplus
 			if ended {
-				bound = 12 * maxStrays
+				bound = 12 * maxUnmatched
 			}
 			if n := w.sent(victim); n == 0 || n > bound {
 				t.Errorf("%d messages to the address, want some, at most %d", n, bound)
@@ -247,7 +247,7 @@ func TestUnservableCallIsReaped(t *testing.T) {
 func TestPoorCallsAskSeldom(t *testing.T) {
 	const calls, ends = 300, 100
 	bubble(t, "300 calls, a few ending early", "90", func(t *testing.T, w *world) {
-		w.ledger.must(t, &fsm.SetParameter{Name: "CALL_LIFE_CHECK", Value: fsm.None}) // these phones know one dialog each
+		w.ledger.must(t, &fsm.SetParameter{Name: "CALL_LIVENESS_CHECK", Value: fsm.None}) // these phones know one dialog each
 		w.one.invite = func(req *sip.Request, tx *sip.ServerTx) {
 			res := w.one.state(req).response(200)
 			res.SetBody(sdpType, []byte(w.one.sdp))
@@ -279,7 +279,7 @@ func TestPoorCallsAskSeldom(t *testing.T) {
 
 // An ACK for a dialog that nobody knows is met with silence: it has no transaction
 // that could be answered. The ACK to a refusal by the endpoint is such a one.
-func TestStrayAck(t *testing.T) {
+func TestUnmatchedAck(t *testing.T) {
 	bubble(t, "to a tag that is not ours", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420", func(s *sip.InviteSpec) { s.URI = "http:4420" })
 		settle()

@@ -43,7 +43,7 @@ func (c *Call) hunt(now time.Time) {
 
 // dialNext dials the next address of the plan and reports whether there was one.
 func (c *Call) dialNext(now time.Time) bool {
-	for ; c.next.candidate < len(c.plan.Candidates) && len(c.tries) < maxTries; c.next = (place{candidate: c.next.candidate + 1}) {
+	for ; c.next.candidate < len(c.plan.Candidates) && len(c.attempts) < maxAttempts; c.next = (place{candidate: c.next.candidate + 1}) {
 		candidate := &c.plan.Candidates[c.next.candidate]
 		if c.next.address == 0 && c.skipped(candidate) {
 			continue
@@ -83,7 +83,7 @@ type dialing struct {
 func (c *Call) mayTurn() bool {
 	last := -1
 	turns := uint32(0)
-	for _, t := range c.tries {
+	for _, t := range c.attempts {
 		if t.req == nil { // never dialled
 			continue
 		}
@@ -100,8 +100,8 @@ func (c *Call) mayTurn() bool {
 // skipped get their turn.
 func (c *Call) skipped(candidate *fsm.Candidate) bool {
 	if c.fallback {
-		return !slices.ContainsFunc(c.tries, func(t *try) bool {
-			return t.line.Skipped == skippedDown && t.line.Gateway == candidate.Gateway
+		return !slices.ContainsFunc(c.attempts, func(t *attempt) bool {
+			return t.cdr.Skipped == skippedDown && t.cdr.Gateway == candidate.Gateway
 		})
 	}
 	down := c.kit.cfg.Down
@@ -138,7 +138,7 @@ const skippedDown = "down"
 
 // skip records a candidate that is not tried. Its line has no request.
 func (c *Call) skip(candidate *fsm.Candidate, reason string) {
-	c.tries = append(c.tries, &try{done: true, line: fsm.Attempt{Gateway: candidate.Gateway, Skipped: reason}})
+	c.attempts = append(c.attempts, &attempt{done: true, cdr: fsm.Attempt{Gateway: candidate.Gateway, Skipped: reason}})
 }
 
 // addresses are the candidate's, or those of its name.
@@ -170,7 +170,7 @@ func (c *Call) dial(now time.Time, d dialing) bool {
 	if !c.openMedia(now, candidate) {
 		return c.phase != hunting // the call has been ended
 	}
-	t := &try{candidate: uint8(d.candidate), number: uint8(d.address), started: now, interval: d.interval, line: fsm.Attempt{
+	t := &attempt{candidate: uint8(d.candidate), number: uint8(d.address), started: now, interval: d.interval, cdr: fsm.Attempt{
 		Gateway: candidate.Gateway, Address: fsmAddr(d.addr), Callee: d.callee, Caller: candidate.Caller,
 		Start: now.Sub(c.arrived),
 	}}
@@ -185,20 +185,20 @@ func (c *Call) dial(now time.Time, d dialing) bool {
 			c.best = o // no codec that both gateways allow
 			c.say("no codec that the caller offers (%s first) is allowed at gateway %s and at his own", c.codec, candidate.Gateway)
 		}
-		t.done, t.line.Skipped = true, "invalid"
-		c.tries = append(c.tries, t)
+		t.done, t.cdr.Skipped = true, "invalid"
+		c.attempts = append(c.attempts, t)
 		return false
 	}
 	c.proofAhead(candidate.Gateway, d.addr.Addr(), req)
-	t.req, t.line.CallID = req, req.CallID
-	c.tries = append(c.tries, t)
-	c.count(Tries)
+	t.req, t.cdr.CallID = req, req.CallID
+	c.attempts = append(c.attempts, t)
+	c.count(Attempts)
 	c.sendInvite(now, t)
 	return true
 }
 
-// sendInvite sends the INVITE of a try and starts its clocks.
-func (c *Call) sendInvite(now time.Time, t *try) {
+// sendInvite sends the INVITE of an attempt and starts its clocks.
+func (c *Call) sendInvite(now time.Time, t *attempt) {
 	candidate := &c.plan.Candidates[t.candidate]
 	wait := c.ringTime(candidate)
 	c.timers.set(timerRing, now.Add(cmp.Or(candidate.Profile.Progress, wait)))
@@ -208,7 +208,7 @@ func (c *Call) sendInvite(now time.Time, t *try) {
 		resend, _ = fsm.ParseResend(candidate.Profile.Resend) // checked when it was set
 	}
 	first := cmp.Or(candidate.FirstTry, lasts(resend), c.kit.cfg.FirstTry, c.params().FirstResponse)
-	c.do(dial{try: t, first: min(first, wait), resend: resend})
+	c.do(dial{attempt: t, first: min(first, wait), resend: resend})
 }
 
 // lasts is how long a gateway has that is invited by a list of pauses: as long again
@@ -223,19 +223,19 @@ func lasts(pauses []time.Duration) (all time.Duration) {
 	return all
 }
 
-// number is the name of the next try of a candidate beyond its addresses: of a
+// number is the name of the next attempt of a candidate beyond its addresses: of a
 // redirection, or of an INVITE that is sent again with other headers.
 func (c *Call) number(candidate int) (int, bool) {
 	next := len(c.addresses(&c.plan.Candidates[candidate]))
-	for _, t := range c.tries {
+	for _, t := range c.attempts {
 		if t.req != nil && int(t.candidate) == candidate {
 			next = max(next, int(t.number)+1)
 		}
 	}
-	return next, next <= math.MaxUint8 && len(c.tries) < maxTries
+	return next, next <= math.MaxUint8 && len(c.attempts) < maxAttempts
 }
 
-func (c *Call) inviteTo(t *try, candidate *fsm.Candidate, addr netip.AddrPort) (*sip.Request, error) {
+func (c *Call) inviteTo(t *attempt, candidate *fsm.Candidate, addr netip.AddrPort) (*sip.Request, error) {
 	if c.broken(media.B) {
 		return nil, errInsecure
 	}
@@ -243,7 +243,7 @@ func (c *Call) inviteTo(t *try, candidate *fsm.Candidate, addr netip.AddrPort) (
 	route := c.through(candidate, &dest)
 	own := c.kit.names.legB(c.id, t.candidate, t.number)
 	from, identity := c.present(candidate)
-	callee, host, hostPort := userPart(cmp.Or(t.line.Callee, candidate.Callee)), hostOf(addr.Addr()), addr.String()
+	callee, host, hostPort := userPart(cmp.Or(t.cdr.Callee, candidate.Callee)), hostOf(addr.Addr()), addr.String()
 	if candidate.Host != "" && slices.Contains(c.addresses(candidate), addr) { // and not where it has sent us on to
 		// Who serves several domains at one address tells them apart by this name.
 		hostPort = candidate.Host
@@ -261,7 +261,7 @@ func (c *Call) inviteTo(t *try, candidate *fsm.Candidate, addr netip.AddrPort) (
 		URI: uri, Dest: dest,
 		From: from, To: "<sip:" + callee + "@" + host + ">",
 		CallID: own.callID, FromTag: own.fromTag, Branch: c.kit.names.branch(c.id, t.candidate, t.number, t.turn), CSeq: uint32(t.turn) + 1,
-		Contact: c.promised(c.line.contact(candidate.Profile.OurName, own.contact, dest.Transport)), MaxForwards: c.invite.MaxForwards - 1,
+		Contact: c.promised(c.listener.contact(candidate.Profile.OurName, own.contact, dest.Transport)), MaxForwards: c.invite.MaxForwards - 1,
 		Pass: append(append(passedOn(c.pass), identity...), c.extensions(t, candidate)...),
 	}
 	c.legs[media.B].tried = [2]uint8{t.candidate, t.number}
@@ -302,7 +302,7 @@ func (c *Call) domain(candidate *fsm.Candidate) string {
 			return host
 		}
 	}
-	return cmp.Or(candidate.Profile.OurName, c.line.host())
+	return cmp.Or(candidate.Profile.OurName, c.listener.host())
 }
 
 // from is the From of leg B.
@@ -336,21 +336,21 @@ func transportOf(via string) sip.Transport {
 	return t
 }
 
-// cancelTry cancels a try; a 200 that crosses is ended by accepted.
-func (c *Call) cancelTry(t *try, headers ...sip.Header) {
+// cancelAttempt cancels an attempt; a 200 that crosses is ended by accepted.
+func (c *Call) cancelAttempt(t *attempt, headers ...sip.Header) {
 	if t.done || t.canceled {
 		return
 	}
 	t.canceled = true
 	c.timers.stop(timerRing, timerC)
-	c.do(cancel{try: t, headers: headers})
+	c.do(cancel{attempt: t, headers: headers})
 }
 
-// attempts are the lines of the CDR.
-func (c *Call) attempts() []fsm.Attempt {
-	lines := make([]fsm.Attempt, 0, len(c.tries))
-	for _, t := range c.tries {
-		lines = append(lines, t.line)
+// attemptRecords are the lines of the CDR.
+func (c *Call) attemptRecords() []fsm.Attempt {
+	records := make([]fsm.Attempt, 0, len(c.attempts))
+	for _, t := range c.attempts {
+		records = append(records, t.cdr)
 	}
-	return lines
+	return records
 }

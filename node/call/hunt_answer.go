@@ -11,9 +11,9 @@ import (
 	"tandem/sip"
 )
 
-// response takes what a try brought. Late ones find their call in any phase.
+// response takes what an attempt brought. Late ones find their call in any phase.
 func (c *Call) response(now time.Time, ev response) {
-	t := ev.try
+	t := ev.attempt
 	if ev.res != nil {
 		unpack(&ev.res.Headers, &ev.res.Body)
 	}
@@ -31,17 +31,17 @@ func (c *Call) response(now time.Time, ev response) {
 
 // unreached: no answer came in time, or the message could not be sent. Another
 // address of the same gateway may do better.
-func (c *Call) unreached(now time.Time, t *try, err error) {
+func (c *Call) unreached(now time.Time, t *attempt, err error) {
 	silent := errors.Is(err, sip.ErrTimeout)
 	if silent {
-		t.line.Status = 408
+		t.cdr.Status = 408
 	}
 	mine := c.waits(t)
 	t.done = true
 	if !mine {
 		return
 	}
-	c.note(slog.LevelInfo, "gateway does not answer", "gateway", t.line.Gateway, "err", err)
+	c.note(slog.LevelInfo, "gateway does not answer", "gateway", t.cdr.Gateway, "err", err)
 	if c.leaves(now, outcome{}) {
 		return
 	}
@@ -55,16 +55,16 @@ func (c *Call) unreached(now time.Time, t *try, err error) {
 }
 
 // failed takes a final response above 2xx.
-func (c *Call) failed(now time.Time, t *try, res *sip.Response) {
+func (c *Call) failed(now time.Time, t *attempt, res *sip.Response) {
 	mine := c.waits(t)
 	t.done = true
-	if !t.canceled || t.line.Status == 0 { // else its record says why we have cancelled it
-		t.line.Status = uint16(res.Status)
+	if !t.canceled || t.cdr.Status == 0 { // else its record says why we have cancelled it
+		t.cdr.Status = uint16(res.Status)
 		c.refusedMedia(t, res.Status)
-		t.line.Q850 = cmp.Or(peerCause(res.Headers), causeOf(res.Status))
+		t.cdr.Q850 = cmp.Or(peerCause(res.Headers), causeOf(res.Status))
 	}
 	if wait := retryAfter(res.Headers); res.Status == 503 && wait > 0 {
-		c.do(backoff{gateway: t.line.Gateway, wait: wait})
+		c.do(backoff{gateway: t.cdr.Gateway, wait: wait})
 	}
 	switch {
 	case !mine,
@@ -106,7 +106,7 @@ func (c *Call) failed(now time.Time, t *try, res *sip.Response) {
 
 // provisional takes a 1xx. Every 18x goes on to the caller at once; the first
 // one of a candidate is committed, and nobody waits for that.
-func (c *Call) provisional(now time.Time, t *try, res *sip.Response) {
+func (c *Call) provisional(now time.Time, t *attempt, res *sip.Response) {
 	if !c.waits(t) {
 		return
 	}
@@ -126,7 +126,7 @@ func (c *Call) provisional(now time.Time, t *try, res *sip.Response) {
 		if body, err := carry(media.B, res.Body, res.Source.Addr.Addr(), c.sourceOf(t)); err == nil {
 			out.SetBody(sdpType, body)
 		} else {
-			c.note(slog.LevelWarn, "early sdp is unusable", "gateway", t.line.Gateway, "err", err)
+			c.note(slog.LevelWarn, "early sdp is unusable", "gateway", t.cdr.Gateway, "err", err)
 		}
 	}
 	c.dialogA()
@@ -139,12 +139,12 @@ func (c *Call) provisional(now time.Time, t *try, res *sip.Response) {
 		return
 	}
 	t.rang = true
-	t.line.PDD = now.Sub(t.started)
+	t.cdr.PDD = now.Sub(t.started)
 	c.timers.set(timerRing, now.Add(c.ringTime(&c.plan.Candidates[t.candidate])))
 	c.commitProgress(now, t, res.Status)
 }
 
-// ringTimeout gives up on the present try. One that rang was no answer; one that
+// ringTimeout gives up on the present attempt. One that rang was no answer; one that
 // only said 100 is a gateway that cannot deliver.
 func (c *Call) ringTimeout(now time.Time) {
 	t := c.current()
@@ -152,9 +152,9 @@ func (c *Call) ringTimeout(now time.Time) {
 		return
 	}
 	rang := false
-	for _, t := range c.tries {
+	for _, t := range c.attempts {
 		if c.waits(t) {
-			t.line.Status, rang = 408, rang || t.rang
+			t.cdr.Status, rang = 408, rang || t.rang
 		}
 	}
 	c.hush(sip.Header{Name: "Reason", Value: "Q.850;cause=102"})

@@ -17,9 +17,9 @@ const (
 	onRinging                 // it rang too long
 )
 
-// mayGoOn reports whether hunting goes on after a try. How far the try
+// mayGoOn reports whether hunting goes on after an attempt. How far the attempt
 // has got counts first, then what has ended it.
-func (c *Call) mayGoOn(t *try, why turn) bool {
+func (c *Call) mayGoOn(t *attempt, why turn) bool {
 	profile, params := &c.plan.Candidates[t.candidate].Profile, c.params()
 	switch {
 	case t.sdp && !profile.AfterSDP.Or(!params.StopAfterSDP),
@@ -37,8 +37,8 @@ func (c *Call) mayGoOn(t *try, why turn) bool {
 	return !t.rang || profile.AfterRing.Or(true)
 }
 
-// heardFrom reports that RTP has come from the callee's side during a try.
-func (c *Call) heardFrom(t *try) bool {
+// heardFrom reports that RTP has come from the callee's side during an attempt.
+func (c *Call) heardFrom(t *attempt) bool {
 	return c.session != nil && c.session.Stats().From[media.B].Packets > t.heard
 }
 

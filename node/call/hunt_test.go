@@ -25,8 +25,8 @@ func TestFailOver(t *testing.T) {
 			settle()
 			w.one.says(status, false)
 			settle()
-			if tries := w.one.count(sip.INVITE) + w.two.count(sip.INVITE); tries != want {
-				t.Errorf("%d tries after a %d, want %d", tries, status, want)
+			if attempts := w.one.count(sip.INVITE) + w.two.count(sip.INVITE); attempts != want {
+				t.Errorf("%d tries after a %d, want %d", attempts, status, want)
 			}
 			if want == 1 {
 				w.caller.want(100, status)
@@ -181,8 +181,8 @@ func TestRinging(t *testing.T) {
 		if a := cdr.Attempts; len(a) != 2 || a[0].Status != 408 { // and not the 487 that our CANCEL brought
 			t.Errorf("attempts: %+v", a)
 		}
-		if told := w.caller.final().Headers.Get("Reason"); told != "Q.850;cause=17" || cdr.Q850 != 17 {
-			t.Errorf("the caller was told %q, the record says %d", told, cdr.Q850)
+		if reported := w.caller.final().Headers.Get("Reason"); reported != "Q.850;cause=17" || cdr.Q850 != 17 {
+			t.Errorf("the caller was told %q, the record says %d", reported, cdr.Q850)
 		}
 		w.over()
 	})

@@ -198,7 +198,7 @@ func (c *Call) present(candidate *fsm.Candidate) (sender string, headers sip.Hea
 	case fsm.PrivacyNone:
 		hide = false
 	}
-	told := out.Trusted || !hide || out.Privacy == fsm.PrivacyPass // who it is
+	disclose := out.Trusted || !hide || out.Privacy == fsm.PrivacyPass // who it is
 	host := c.domain(candidate)
 	places, _ := number.ParsePlaces(in.Contexts) // it was checked when it was set
 	if out.CallerName == fsm.NameNone || out.CallerName == fsm.NameAuto && !(in.Trusted && out.Trusted) {
@@ -208,7 +208,7 @@ func (c *Call) present(candidate *fsm.Candidate) (sender string, headers sip.Hea
 	if hide && out.Privacy != fsm.PrivacyPass {
 		sender = from("", "", host)
 	}
-	if told {
+	if disclose {
 		headers = c.identities(&id, candidate, host, places, hide)
 	}
 	switch {

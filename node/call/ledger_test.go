@@ -43,16 +43,16 @@ func newLedger(t testing.TB) *ledger {
 
 // apply commits one command at once.
 func (l *ledger) apply(body fsm.Body, since time.Time) fsm.Result {
-	return l.applyOf(l.life(), body, since)
+	return l.applyOf(l.incarnation(), body, since)
 }
 
 // applyOf commits a command of one of the node's lives.
-func (l *ledger) applyOf(life uint64, body fsm.Body, since time.Time) fsm.Result {
+func (l *ledger) applyOf(incarnation uint64, body fsm.Body, since time.Time) fsm.Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seq++
 	cmd := fsm.Command{
-		Origin: fsm.Origin{Node: "n1", Incarnation: life, Seq: l.seq, Low: l.seq}, Age: time.Since(since), Body: body,
+		Origin: fsm.Origin{Node: "n1", Incarnation: incarnation, Seq: l.seq, Low: l.seq}, Age: time.Since(since), Body: body,
 	}
 	raw, err := fsm.AppendCommand(nil, &cmd)
 	if err != nil {
@@ -71,8 +71,8 @@ func (l *ledger) applyOf(life uint64, body fsm.Body, since time.Time) fsm.Result
 	return out.Results[0]
 }
 
-// life is the node's present incarnation: what older ones proposed is fenced.
-func (l *ledger) life() uint64 {
+// incarnation is the node's present incarnation: what older ones proposed is fenced.
+func (l *ledger) incarnation() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	m, _ := l.state.Member("n1")
@@ -91,12 +91,12 @@ func (l *ledger) must(t testing.TB, body fsm.Body) fsm.Result {
 // Submit commits after a millisecond. Without a leader it keeps the command until
 // there is one again, or its time is up.
 func (l *ledger) Submit(cmd Command, done func(fsm.Result, error)) {
-	life := l.life()
+	incarnation := l.incarnation()
 	l.mu.Lock()
 	l.submitted++
 	number := l.submitted
 	l.mu.Unlock()
-	time.AfterFunc(commitTime, func() { l.commit(life, number, cmd, done) })
+	time.AfterFunc(commitTime, func() { l.commit(incarnation, number, cmd, done) })
 }
 
 // forget drops what is under way, as when its node dies, and hears again.
@@ -106,7 +106,7 @@ func (l *ledger) forget() {
 	l.forgotten, l.deaf = l.submitted, false
 }
 
-func (l *ledger) commit(life uint64, number int, cmd Command, done func(fsm.Result, error)) {
+func (l *ledger) commit(incarnation uint64, number int, cmd Command, done func(fsm.Result, error)) {
 	l.mu.Lock()
 	switch {
 	case number <= l.forgotten, l.dead != nil && l.dead():
@@ -123,11 +123,11 @@ func (l *ledger) commit(life uint64, number int, cmd Command, done func(fsm.Resu
 		return
 	case l.deaf:
 		l.mu.Unlock()
-		time.AfterFunc(10*time.Millisecond, func() { l.commit(life, number, cmd, done) })
+		time.AfterFunc(10*time.Millisecond, func() { l.commit(incarnation, number, cmd, done) })
 		return
 	}
 	l.mu.Unlock()
-	r := l.applyOf(life, cmd.Body, cmd.Since)
+	r := l.applyOf(incarnation, cmd.Body, cmd.Since)
 	if l.committed != nil {
 		l.committed(cmd.Body.Kind())
 	}

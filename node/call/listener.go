@@ -15,9 +15,9 @@ import (
 	"tandem/sip"
 )
 
-// Line is one service address of the node as call control sees it: the signalling
+// Listener is one service address of the node as call control sees it: the signalling
 // endpoint and the media relay that stand behind it. It is the endpoint's handler.
-type Line struct {
+type Listener struct {
 	control  *Control
 	ip       netip.Addr
 	relay    *media.Relay
@@ -25,41 +25,41 @@ type Line struct {
 	ringing  ringing
 }
 
-// LineConfig describes a service address.
-type LineConfig struct {
+// ListenerConfig describes a service address.
+type ListenerConfig struct {
 	IP    netip.Addr
 	Relay *media.Relay
 }
 
-// Line adds a service address. Serve must be called before its endpoint runs. A
-// line is added before the calls on it are adopted.
-func (c *Control) Line(cfg LineConfig) (*Line, error) {
+// Listener adds a service address. Serve must be called before its endpoint runs. A
+// listener is added before the calls on it are adopted.
+func (c *Control) Listener(cfg ListenerConfig) (*Listener, error) {
 	switch {
 	case !cfg.IP.IsValid():
-		return nil, errors.New("call: IP of the line is missing")
+		return nil, errors.New("call: IP of the listener is missing")
 	case cfg.Relay == nil:
-		return nil, errors.New("call: Relay of the line is missing")
+		return nil, errors.New("call: Relay of the listener is missing")
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, there := c.lines[cfg.IP]; there {
-		return nil, fmt.Errorf("call: line %s is there already", cfg.IP)
+	if _, there := c.listeners[cfg.IP]; there {
+		return nil, fmt.Errorf("call: listener %s is there already", cfg.IP)
 	}
-	l := &Line{control: c, ip: cfg.IP, relay: cfg.Relay}
-	c.lines[cfg.IP] = l
+	l := &Listener{control: c, ip: cfg.IP, relay: cfg.Relay}
+	c.listeners[cfg.IP] = l
 	return l, nil
 }
 
 // Remove takes a service address away. Calls that are still on it are dropped in
 // silence: they have another owner, or will have.
-func (c *Control) Remove(l *Line) {
+func (c *Control) Remove(l *Listener) {
 	c.mu.Lock()
-	if c.lines[l.ip] == l {
-		delete(c.lines, l.ip)
+	if c.listeners[l.ip] == l {
+		delete(c.listeners, l.ip)
 	}
 	c.mu.Unlock()
 	for _, s := range c.shards {
-		s.post(item{ev: lineGone{line: l}, sure: true})
+		s.post(item{ev: listenerGone{listener: l}, sure: true})
 	}
 }
 
@@ -67,17 +67,17 @@ func (c *Control) Remove(l *Line) {
 // to requests that demand others (RFC 3261 section 8.2.2.3).
 func Extensions() []string { return []string{sip.Tag100rel, tagTimer} }
 
-// Serve names the endpoint that the line answers through.
-func (l *Line) Serve(e *sip.Endpoint) { l.endpoint.Store(e) }
+// Serve names the endpoint that the listener answers through.
+func (l *Listener) Serve(e *sip.Endpoint) { l.endpoint.Store(e) }
 
 // contact is our Contact URI with a user part, under the name by which its reader knows
 // us, if there is one.
-func (l *Line) contact(name, user string, transport sip.Transport) string {
+func (l *Listener) contact(name, user string, transport sip.Transport) string {
 	return l.endpoint.Load().ContactAs(name, user, transport)
 }
 
 // host is the address that From headers carry.
-func (l *Line) host() string {
+func (l *Listener) host() string {
 	hostport := strings.TrimPrefix(l.endpoint.Load().Contact("", sip.UDP), "sip:@")
 	host, _, err := net.SplitHostPort(hostport)
 	if err != nil {
@@ -90,15 +90,15 @@ func (l *Line) host() string {
 }
 
 // mediaNotify passes on what the relay says about a call's session.
-func (l *Line) mediaNotify(id fsm.CallID) func(media.Event) {
+func (l *Listener) mediaNotify(id fsm.CallID) func(media.Event) {
 	return func(ev media.Event) {
-		l.control.shard(id).post(item{id: id, line: l, ev: mediaEvent{event: ev}, sure: ev.Kind == media.EventTimeout})
+		l.control.shard(id).post(item{id: id, listener: l, ev: mediaEvent{event: ev}, sure: ev.Kind == media.EventTimeout})
 	}
 }
 
 // Request is the endpoint's: a new request, for the call that its tags name. An
 // INVITE without a To-tag opens one.
-func (l *Line) Request(req *sip.Request, tx *sip.ServerTx) {
+func (l *Listener) Request(req *sip.Request, tx *sip.ServerTx) {
 	c := l.control
 	if req.ToTag == "" {
 		l.outside(req, tx)
@@ -106,20 +106,20 @@ func (l *Line) Request(req *sip.Request, tx *sip.ServerTx) {
 	}
 	nm, ok := c.names.parse(req.ToTag)
 	if !ok {
-		c.stats.add(Strays)
+		c.stats.add(Unmatched)
 		if tx != nil { // an ACK, also that to a refusal by the endpoint, gets no answer
 			l.rebuff(req, tx, 481)
 		}
 		return
 	}
 	ev := request{leg: nm.leg(), req: req, tx: tx}
-	if !c.shard(nm.call).post(item{id: nm.call, line: l, ev: ev}) {
+	if !c.shard(nm.call).post(item{id: nm.call, listener: l, ev: ev}) {
 		c.stats.add(Dropped) // the peer repeats it
 	}
 }
 
 // outside answers requests that belong to no dialog.
-func (l *Line) outside(req *sip.Request, tx *sip.ServerTx) {
+func (l *Listener) outside(req *sip.Request, tx *sip.ServerTx) {
 	switch req.Method {
 	case sip.INVITE:
 		l.invite(req, tx)
@@ -133,9 +133,9 @@ func (l *Line) outside(req *sip.Request, tx *sip.ServerTx) {
 		res.Headers.Add("Accept", acceptedTypes)
 		l.answer(tx, res)
 	case sip.ACK:
-		l.control.stats.add(Strays)
+		l.control.stats.add(Unmatched)
 	case sip.BYE, sip.CANCEL, sip.INFO, sip.UPDATE, sip.PRACK:
-		l.control.stats.add(Strays)
+		l.control.stats.add(Unmatched)
 		l.rebuff(req, tx, 481)
 	default:
 		l.control.stats.add(Denied)
@@ -146,7 +146,7 @@ func (l *Line) outside(req *sip.Request, tx *sip.ServerTx) {
 }
 
 // invite gives a new call to its shard, unless the node is full or going away.
-func (l *Line) invite(req *sip.Request, tx *sip.ServerTx) {
+func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 	c := l.control
 	id := c.names.Call(req)
 	refuse := func(why Counter) {
@@ -164,43 +164,43 @@ func (l *Line) invite(req *sip.Request, tx *sip.ServerTx) {
 	switch {
 	case !c.serving():
 		refuse(RefusedServing)
-	case !c.held.room(req.Source.Addr.Addr()):
-		refuse(RefusedHeld)
-	case !c.shard(id).post(item{id: id, line: l, ev: invite{req: req, tx: tx}, fresh: true}):
+	case !c.pending.room(req.Source.Addr.Addr()):
+		refuse(RefusedPending)
+	case !c.shard(id).post(item{id: id, listener: l, ev: invite{req: req, tx: tx}, fresh: true}):
 		refuse(RefusedBusy)
 	}
 }
 
 // Canceled is the endpoint's: the caller gave up, or one side the re-INVITE that it sent.
-func (l *Line) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
+func (l *Listener) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
 	c := l.control
 	if cancel.ToTag == "" {
 		id := c.names.Call(cancel)
-		c.shard(id).post(item{id: id, line: l, ev: canceled{cancel: cancel}, sure: true})
+		c.shard(id).post(item{id: id, listener: l, ev: canceled{cancel: cancel}, sure: true})
 		return
 	}
 	if nm, ok := c.names.parse(cancel.ToTag); ok {
-		c.shard(nm.call).post(item{id: nm.call, line: l, ev: withdrawn{leg: nm.leg(), cancel: cancel}, sure: true})
+		c.shard(nm.call).post(item{id: nm.call, listener: l, ev: withdrawn{leg: nm.leg(), cancel: cancel}, sure: true})
 	}
 }
 
 // AckTimeout is the endpoint's: a 2xx was never acknowledged. The call has its own
 // clock for that, which a survivor has as well, so this is only counted.
-func (l *Line) AckTimeout(*sip.ServerTx) { l.control.stats.add(AckTimeouts) }
+func (l *Listener) AckTimeout(*sip.ServerTx) { l.control.stats.add(AckTimeouts) }
 
-// StrayResponse is the endpoint's: a response to no transaction here. One to an INVITE
+// UnmatchedResponse is the endpoint's: a response to no transaction here. One to an INVITE
 // of ours is for its call, which may have had another owner.
-func (l *Line) StrayResponse(res *sip.Response) {
+func (l *Listener) UnmatchedResponse(res *sip.Response) {
 	c := l.control
 	nm, ok := c.names.parse(res.FromTag)
 	if !ok || res.CSeqMethod != sip.INVITE || res.Status == 100 {
-		c.stats.add(Strays)
+		c.stats.add(Unmatched)
 		return
 	}
-	c.shard(nm.call).post(item{id: nm.call, line: l, ev: stray{to: nm, res: res}})
+	c.shard(nm.call).post(item{id: nm.call, listener: l, ev: unmatched{to: nm, res: res}})
 }
 
-func (l *Line) answer(tx *sip.ServerTx, res *sip.Response) {
+func (l *Listener) answer(tx *sip.ServerTx, res *sip.Response) {
 	if err := tx.Respond(res); err != nil {
 		l.control.log.Warn("cannot answer", "status", res.Status, "err", err)
 	}
@@ -208,7 +208,7 @@ func (l *Line) answer(tx *sip.ServerTx, res *sip.Response) {
 
 // rebuff refuses who is no peer of a call here. He hears it once, and again only when he
 // asks again: what a stranger sends must not make us send more (RFC 3261 section 26.3.2.4).
-func (l *Line) rebuff(req *sip.Request, tx *sip.ServerTx, status int) {
+func (l *Listener) rebuff(req *sip.Request, tx *sip.ServerTx, status int) {
 	res := req.Response(status, "")
 	send := func() error { return tx.Once(res) }
 	if answers := l.control.cfg.Answers; answers != nil && !answers(req, res.Len()) {
@@ -220,35 +220,35 @@ func (l *Line) rebuff(req *sip.Request, tx *sip.ServerTx, status int) {
 }
 
 // byeOnly ends a dialog of which nothing is known here but its 2xx.
-func (l *Line) byeOnly(res *sip.Response) {
+func (l *Listener) byeOnly(res *sip.Response) {
 	d, err := forkDialog(res)
 	if err != nil {
 		return
 	}
 	c, e := l.control, l.endpoint.Load()
 	(&kit{cfg: &c.cfg}).aim(&d, "", false)
-	if c.strays.Add(1) > maxStrays {
-		c.strays.Add(-1)
+	if c.unmatched.Add(1) > maxUnmatched {
+		c.unmatched.Add(-1)
 		c.stats.add(Dropped) // it is repeated
 		return
 	}
 	if err := e.Send(d.Ack()); err != nil {
-		c.strays.Add(-1)
+		c.unmatched.Add(-1)
 		return
 	}
 	_, err = e.Request(d.Request(sip.BYE), sip.Options{}, func(res *sip.Response, _ error) {
 		if res == nil || res.Status >= 200 {
-			c.strays.Add(-1)
+			c.unmatched.Add(-1)
 		}
 	})
 	if err != nil {
-		c.strays.Add(-1)
-		c.log.Warn("cannot end a stray answer", "err", err)
+		c.unmatched.Add(-1)
+		c.log.Warn("cannot end an unmatched answer", "err", err)
 	}
 }
 
-// maxStrays bounds the BYEs to answers of unknown calls that are under way: many
+// maxUnmatched bounds the BYEs to answers of unknown calls that are under way: many
 // after a takeover, while nobody can have us send without end to a place of his.
-const maxStrays = 1024
+const maxUnmatched = 1024
 
-var _ sip.Handler = (*Line)(nil)
+var _ sip.Handler = (*Listener)(nil)

@@ -24,18 +24,18 @@ func (c *Call) sign(side media.Side) time.Time {
 	return seen
 }
 
-// watchLife begins to watch an answered call.
-func (c *Call) watchLife(now time.Time) {
-	if every := c.params().LifeCheck; every > 0 {
-		c.timers.set(timerLife, now.Add(every))
+// watchLiveness begins to watch an answered call.
+func (c *Call) watchLiveness(now time.Time) {
+	if every := c.params().LivenessCheck; every > 0 {
+		c.timers.set(timerLiveness, now.Add(every))
 	}
 	c.watched = now
 }
 
-// lifeDue asks the sides that have been silent for long, and ends the call of one that
+// livenessDue asks the sides that have been silent for long, and ends the call of one that
 // has not answered.
-func (c *Call) lifeDue(now time.Time) {
-	every := c.params().LifeCheck
+func (c *Call) livenessDue(now time.Time) {
+	every := c.params().LivenessCheck
 	if c.phase != talking || every == 0 {
 		return
 	}
@@ -55,10 +55,10 @@ func (c *Call) lifeDue(now time.Time) {
 			l.asked++
 			next = sooner(next, now.Add(probeEvery))
 			c.asks++
-			c.do(ask{leg: side, to: forLife, req: l.dialog.Request(sip.OPTIONS), patience: probeWait})
+			c.do(ask{leg: side, to: forLiveness, req: l.dialog.Request(sip.OPTIONS), patience: probeWait})
 		}
 	}
-	c.timers.set(timerLife, next)
+	c.timers.set(timerLiveness, next)
 }
 
 func sooner(a, b time.Time) time.Time {
@@ -73,8 +73,8 @@ func (c *Call) vanished(now time.Time, side media.Side) {
 	if c.phase != talking { // the answer to a question has crossed the end
 		return
 	}
-	if wait := c.line.control.reaper.ask(now); wait > 0 {
-		c.timers.set(timerLife, now.Add(wait))
+	if wait := c.listener.control.reaper.ask(now); wait > 0 {
+		c.timers.set(timerLiveness, now.Add(wait))
 		return
 	}
 	since := c.sign(side)

@@ -177,11 +177,11 @@ func TestQuestionCrossesTheEnd(t *testing.T) {
 	for _, words := range []string{"invite", "commit", "200", "commit", "ack"} {
 		b.happen(words)
 	}
-	b.call.timers.stop(timerLife)
+	b.call.timers.stop(timerLiveness)
 	b.now = b.now.Add(2 * time.Minute)
 	var question *sip.Request
-	for _, a := range b.call.step(b.now, timeUp{timer: timerLife}) {
-		if a, ok := a.(ask); ok && a.to == forLife && a.leg == media.A {
+	for _, a := range b.call.step(b.now, timeUp{timer: timerLiveness}) {
+		if a, ok := a.(ask); ok && a.to == forLiveness && a.leg == media.A {
 			question = a.req
 		}
 	}
@@ -189,7 +189,7 @@ func TestQuestionCrossesTheEnd(t *testing.T) {
 		t.Fatal("nobody was asked")
 	}
 	b.happen("bye A")
-	for _, a := range b.call.step(b.now, reply{leg: media.A, to: forLife, req: question, res: &sip.Response{Status: 481}}) {
+	for _, a := range b.call.step(b.now, reply{leg: media.A, to: forLiveness, req: question, res: &sip.Response{Status: 481}}) {
 		if _, ok := a.(submit); ok {
 			t.Error("it ended twice")
 		}

@@ -283,8 +283,8 @@ func (s *stage) inherit() {
 	s.t.Cleanup(s.node.stop)
 	s.adoptAll()
 	s.ledger.mu.Lock()
-	life, _ := s.ledger.state.Member("n1")
-	left := s.ledger.state.Orphans("n1", life.Incarnation)
+	incarnation, _ := s.ledger.state.Member("n1")
+	left := s.ledger.state.Orphans("n1", incarnation.Incarnation)
 	s.ledger.mu.Unlock()
 	for _, o := range left {
 		s.node.control.Orphan(o, logTime())

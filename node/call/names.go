@@ -52,7 +52,7 @@ const (
 	labelCaller label = 'a' // user part of our Contact on leg A
 	labelCallee label = 'c' // user part of our Contact on leg B
 	labelProven label = 'p' // branch of leg B's INVITE with our credentials
-	labelFresh  label = 'q' // the same, after a stale nonce; also the first one of an heir
+	labelFresh  label = 'q' // the same, after a stale nonce; also the first one of a failover target
 	labelLast   label = 'r' // and the one behind that
 )
 
@@ -69,7 +69,7 @@ type name struct {
 	label     label
 	call      fsm.CallID
 	candidate uint8
-	try       uint8
+	attempt   uint8
 }
 
 // leg tells which leg a name belongs to.
@@ -110,7 +110,7 @@ func (n names) Call(req *sip.Request) fsm.CallID {
 // keyed hash behind it, so that nobody makes one up.
 func (n names) make(nm name) string {
 	b := append(make([]byte, 0, nameBytes+macBytes), nm.call[:]...)
-	b = append(b, byte(nm.label), nm.candidate, nm.try)
+	b = append(b, byte(nm.label), nm.candidate, nm.attempt)
 	sum := n.sum([]byte("name"), b)
 	return n.encoding.EncodeToString(append(b, sum[:macBytes]...))
 }
@@ -129,14 +129,14 @@ func (n names) parse(s string) (name, bool) {
 	if !hmac.Equal(sum[:macBytes], mac) {
 		return name{}, false
 	}
-	return name{label: label(body[16]), call: fsm.CallID(body[:16]), candidate: body[17], try: body[18]}, true
+	return name{label: label(body[16]), call: fsm.CallID(body[:16]), candidate: body[17], attempt: body[18]}, true
 }
 
-// legB are the identifiers of one try of one candidate.
+// legB are the identifiers of one attempt of one candidate.
 type legB struct{ callID, fromTag, branch, contact string }
 
-func (n names) legB(call fsm.CallID, candidate, try uint8) legB {
-	nm := name{call: call, candidate: candidate, try: try}
+func (n names) legB(call fsm.CallID, candidate, attempt uint8) legB {
+	nm := name{call: call, candidate: candidate, attempt: attempt}
 	of := func(l label) string { nm.label = l; return n.make(nm) }
 	return legB{
 		callID: of(labelCallID), fromTag: of(labelFrom),
@@ -145,9 +145,9 @@ func (n names) legB(call fsm.CallID, candidate, try uint8) legB {
 }
 
 // branch is that of a turn of an INVITE of leg B.
-func (n names) branch(call fsm.CallID, candidate, try, turn uint8) string {
+func (n names) branch(call fsm.CallID, candidate, attempt, turn uint8) string {
 	labels := [maxTurns]label{labelBranch, labelProven, labelFresh, labelLast}
-	return sip.Branch(n.make(name{label: labels[turn], call: call, candidate: candidate, try: try}))
+	return sip.Branch(n.make(name{label: labels[turn], call: call, candidate: candidate, attempt: attempt}))
 }
 
 // toTag is our tag on leg A.
@@ -164,9 +164,9 @@ func (n names) session(call fsm.CallID, leg media.Side) uint64 {
 }
 
 // secret is what the SRTP keys are made of that we give to a leg.
-func (n names) secret(call fsm.CallID, leg media.Side, try [2]uint8) (s [64]byte) {
+func (n names) secret(call fsm.CallID, leg media.Side, attempt [2]uint8) (s [64]byte) {
 	for half := range byte(2) {
-		sum := n.sum([]byte("srtp"), call[:], []byte{byte(leg), half}, try[:])
+		sum := n.sum([]byte("srtp"), call[:], []byte{byte(leg), half}, attempt[:])
 		copy(s[int(half)*sha256.Size:], sum[:])
 	}
 	return s

@@ -16,12 +16,12 @@ func (c *Call) tellLegs(now time.Time, ev orphaned) {
 	}
 	o := &ev.orphan
 	c.phase, c.final = over, true
-	told := [2]fsm.Legs{media.A: fsm.LegA, media.B: fsm.LegB}
+	bits := [2]fsm.Legs{media.A: fsm.LegA, media.B: fsm.LegB}
 	for i := range c.legs {
 		l := &c.legs[i]
 		l.dialog.Jump(uint32(min(o.Call.Epoch-1, maxJumps)))
 		answered := o.Call.State == fsm.CallAnswered && l.dialog.CallID != ""
-		l.open, l.acked, l.closed = answered, true, o.Told&told[i] != 0
+		l.open, l.acked, l.closed = answered, true, o.Notified&bits[i] != 0
 	}
 	if o.Call.State == fsm.CallAnswered {
 		if c.tx != nil {
@@ -39,14 +39,14 @@ func (c *Call) tellLegs(now time.Time, ev orphaned) {
 // refuseOrphan ends an unanswered call: whoever may ring is cancelled, and the
 // caller gets his answer.
 func (c *Call) refuseOrphan(now time.Time, o *fsm.Orphan) {
-	if o.Told&fsm.LegB == 0 {
+	if o.Notified&fsm.LegB == 0 {
 		for i := range c.plan.Candidates {
 			for n, addr := range c.addresses(&c.plan.Candidates[i]) {
 				c.cancelAll(now, uint8(i), uint8(n), addr)
 			}
 		}
 	}
-	if o.Told&fsm.LegA == 0 && c.tx != nil && o.Status >= 300 {
+	if o.Notified&fsm.LegA == 0 && c.tx != nil && o.Status >= 300 {
 		c.do(respond{c.tx, refusalTo(&c.invite, int(o.Status), o.Q850, 0)})
 	}
 }

@@ -48,7 +48,7 @@ func (c *Call) callerPath() path {
 // withhold keeps the voice for a caller from an address that may not be his.
 func (c *Call) withhold() {
 	at, belongs := c.callerPath(), c.kit.cfg.Belongs
-	proven := c.invite.Source.Transport != sip.UDP || c.line.control.paths.has(at) ||
+	proven := c.invite.Source.Transport != sip.UDP || c.listener.control.paths.has(at) ||
 		belongs != nil && belongs(c.plan.Ingress, true, at.voice)
 	if !proven && c.session != nil {
 		c.claimed = at
@@ -61,7 +61,7 @@ func (c *Call) proven() {
 	if c.claimed == (path{}) {
 		return
 	}
-	c.line.control.paths.add(c.claimed)
+	c.listener.control.paths.add(c.claimed)
 	c.claimed = path{}
 	if c.session != nil {
 		c.session.Withhold(media.A, false)

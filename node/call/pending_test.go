@@ -8,8 +8,8 @@ import (
 // TestHeldIsBounded: however many sources there are, the whole stays within its
 // bound, and each of them gets something.
 func TestHeldIsBounded(t *testing.T) {
-	var h held
-	for round := range maxHeld {
+	var h pending
+	for round := range maxPending {
 		for n := range 300 {
 			src := netip.AddrFrom4([4]byte{10, 0, byte(n >> 8), byte(n)})
 			if h.room(src) {
@@ -19,7 +19,7 @@ func TestHeldIsBounded(t *testing.T) {
 				t.Fatalf("source %d finds no room", n)
 			}
 		}
-		if h.all() > maxHeld {
+		if h.all() > maxPending {
 			t.Fatalf("%d wait", h.all())
 		}
 	}

@@ -198,8 +198,8 @@ func (p *phone) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
 	}
 }
 
-func (p *phone) AckTimeout(*sip.ServerTx)    {}
-func (p *phone) StrayResponse(*sip.Response) {}
+func (p *phone) AckTimeout(*sip.ServerTx)        {}
+func (p *phone) UnmatchedResponse(*sip.Response) {}
 
 type callee struct {
 	sip.InviteState

@@ -14,7 +14,7 @@ import (
 // The ports of a call are chosen before its first commit, which stores them, and are
 // opened when an SDP names them. So whoever goes on with the call opens what the two
 // sides were told, however little was committed since: a gateway that has the INVITE
-// takes that of the heir for a repetition, and keeps to the SDP that it has.
+// takes that of the failover target for a repetition, and keeps to the SDP that it has.
 
 // errShare says that a customer's ringing calls have their share of the ports.
 var errShare = errors.New("ringing calls of the account have taken their share of the media ports")
@@ -22,7 +22,7 @@ var errShare = errors.New("ringing calls of the account have taken their share o
 // reserve chooses the ports of a call that begins here. There may be none: what that
 // means is known with the plan, since the media of some calls goes past us.
 func (c *Call) reserve() {
-	if ports, err := c.line.relay.Reserve(); err == nil {
+	if ports, err := c.listener.relay.Reserve(); err == nil {
 		c.ports = ports
 	}
 }
@@ -40,12 +40,12 @@ func (c *Call) keepPorts() {
 // and its place among those that ring.
 func (c *Call) free() {
 	if c.ports != [2]uint16{} {
-		c.line.relay.Free(c.ports)
+		c.listener.relay.Free(c.ports)
 		c.ports = [2]uint16{}
 	}
 	if c.rings {
 		c.rings = false
-		c.line.ringing.leave(c.plan.Account)
+		c.listener.ringing.leave(c.plan.Account)
 	}
 }
 
@@ -54,23 +54,23 @@ func (c *Call) openSession(now time.Time) (*media.Session, error) {
 	if c.ports == [2]uint16{} {
 		return nil, media.ErrNoPorts
 	}
-	if !c.line.ringing.enter(c.plan.Account, c.line.relay.Room()) {
+	if !c.listener.ringing.enter(c.plan.Account, c.listener.relay.Room()) {
 		return nil, errShare
 	}
 	c.rings = true
 	ports := c.ports
 	c.ports = [2]uint16{}
-	session, err := c.line.relay.OpenReserved(c.sessionConfig(), ports)
+	session, err := c.listener.relay.OpenReserved(c.sessionConfig(), ports)
 	if err == nil {
 		return session, nil
 	}
-	// Another program has one of them: a heir has to know the others.
+	// Another program has one of them: a failover target has to know the others.
 	c.note(slog.LevelWarn, "reserved media ports cannot be opened", "err", err)
-	if session, err = c.line.relay.Open(c.sessionConfig()); err != nil {
+	if session, err = c.listener.relay.Open(c.sessionConfig()); err != nil {
 		return nil, err
 	}
 	state, _ := session.State().AppendBinary(nil) // it never fails
-	c.propose(cluster.LaneUrgent, &fsm.UpdateLegs{Call: c.id, Epoch: c.epoch, Media: state}, now, now.Add(c.kit.cfg.Hold))
+	c.propose(cluster.PriorityUrgent, &fsm.UpdateLegs{Call: c.id, Epoch: c.epoch, Media: state}, now, now.Add(c.kit.cfg.CommitWait))
 	return session, nil
 }
 
@@ -79,7 +79,7 @@ func (c *Call) openSession(now time.Time) (*media.Session, error) {
 func (c *Call) withoutMedia(now time.Time, err error) {
 	c.note(slog.LevelError, "no media session", "err", err)
 	c.count(NoPorts)
-	c.line.control.noPorts.raise(now, c.line.control, "ports", "calls are refused for want of media ports: "+err.Error())
+	c.listener.control.noPorts.raise(now, c.listener.control, "ports", "calls are refused for want of media ports: "+err.Error())
 	c.count(Failed)
 	wait := c.kit.cfg.RetryAfter
 	if errors.Is(err, errShare) {

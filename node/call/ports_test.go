@@ -21,20 +21,20 @@ func (w *world) mediaOf(body []byte) netip.AddrPort {
 	return audio.RTP
 }
 
-// TestHeirOpensWhatWasTold: the owner dies when a gateway has the INVITE and nothing was
-// committed since. The gateway takes the heir's INVITE for a repetition and goes on with
+// TestTargetOpensWhatWasAnnounced: the owner dies when a gateway has the INVITE and nothing was
+// committed since. The gateway takes the failover target's INVITE for a repetition and goes on with
 // the SDP that it has.
-func TestHeirOpensWhatWasTold(t *testing.T) {
+func TestTargetOpensWhatWasAnnounced(t *testing.T) {
 	for _, early := range []bool{false, true} {
 		bubble(t, fmt.Sprintf("early media: %t", early), "10", func(t *testing.T, w *world) {
 			w.caller.call("4420")
 			settle()
-			var told netip.AddrPort // to the caller
+			var reported netip.AddrPort // to the caller
 			if early {
 				w.ledger.setDeaf(true) // the Progress is never committed
 				w.one.says(183, true)
 				settle()
-				told = w.mediaOf(w.caller.final().Body)
+				reported = w.mediaOf(w.caller.final().Body)
 			}
 			w.node.stop()
 			w.ledger.forget()
@@ -44,8 +44,8 @@ func TestHeirOpensWhatWasTold(t *testing.T) {
 			settle()
 			w.one.says(200, true)
 			settle()
-			if answer := w.mediaOf(w.caller.final().Body); early && answer != told {
-				t.Errorf("the caller was told %s, and then %s", told, answer)
+			if answer := w.mediaOf(w.caller.final().Body); early && answer != reported {
+				t.Errorf("the caller was told %s, and then %s", reported, answer)
 			}
 			hush := w.talk() // to what the first INVITE said
 			pause(time.Second)
@@ -99,9 +99,9 @@ func TestRingingCallsLeavePorts(t *testing.T) {
 	})
 }
 
-// TestHeirRepeatsTheInvite: to the byte, with the keys that are in it: nobody knows whether
+// TestTargetRepeatsTheInvite: to the byte, with the keys that are in it: nobody knows whether
 // the gateway has the first one.
-func TestHeirRepeatsTheInvite(t *testing.T) {
+func TestTargetRepeatsTheInvite(t *testing.T) {
 	bubble(t, "SRTP", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.SRTP = fsm.SRTPOn })
 		var sent []string

@@ -79,7 +79,7 @@ func (c *Call) missed(now time.Time, side media.Side) {
 // reapLater ends a call without any proof of life, if the node may end one just
 // now; else the call is probed again.
 func (c *Call) reapLater(now time.Time, end func()) {
-	wait := c.line.control.reaper.ask(now)
+	wait := c.listener.control.reaper.ask(now)
 	if wait == 0 {
 		c.count(Reaped)
 		end()

@@ -12,27 +12,27 @@ import (
 )
 
 // An INVITE is sent in turns: as it is, with our credentials, and once more when their
-// nonce had become stale. A gateway that still refuses has failed. An heir who does
+// nonce had become stale. A gateway that still refuses has failed. A failover target who does
 // not know how far its predecessor has come begins at a turn of its own.
 const (
-	heirTurn = 2
-	maxTurns = 4
+	takeoverTurn = 2
+	maxTurns     = 4
 )
 
 // prove answers the 401 or 407 of a gateway that we have credentials for, with an
 // INVITE of the same dialog (RFC 3261 section 22.2). Its name follows from the call
 // as that of the first one, so that a survivor can go on with it.
-func (c *Call) prove(now time.Time, t *try, res *sip.Response) bool {
+func (c *Call) prove(now time.Time, t *attempt, res *sip.Response) bool {
 	if t.turn+1 >= maxTurns || t.proved && !refusalOf(res).Stale() {
 		return false
 	}
-	proof, ok := c.proof(t.line.Gateway, t.req, res)
+	proof, ok := c.proof(t.cdr.Gateway, t.req, res)
 	if !ok {
 		return false
 	}
 	t.turn++
 	t.proved = true
-	t.done, t.restored, t.line.Status, t.line.Q850 = false, false, 0, 0
+	t.done, t.restored, t.cdr.Status, t.cdr.Q850 = false, false, 0, 0
 	t.req = withProof(t.req, uint32(t.turn)+1, proof)
 	t.req.Branch = c.kit.names.branch(c.id, t.candidate, t.number, t.turn)
 	c.count(Proofs)
@@ -40,25 +40,25 @@ func (c *Call) prove(now time.Time, t *try, res *sip.Response) bool {
 	return true
 }
 
-// anew prepares the INVITE of an heir to a gateway that may have asked for proof. One
+// anew prepares the INVITE of a failover target to a gateway that may have asked for proof. One
 // of the turns before may ring, of another one a repetition would be absorbed: they
 // are cancelled, and the gateway is invited under a name that it has not heard.
-func (c *Call) anew(now time.Time, t *try) {
+func (c *Call) anew(now time.Time, t *attempt) {
 	login := c.kit.cfg.Login
 	if !c.inherited || login == nil {
 		return
 	}
-	if _, proves := login(t.line.Gateway); proves {
-		c.cancelTurns(now, t.candidate, t.number, netAddr(t.line.Address), heirTurn)
-		t.turn = heirTurn
+	if _, proves := login(t.cdr.Gateway); proves {
+		c.cancelTurns(now, t.candidate, t.number, netAddr(t.cdr.Address), takeoverTurn)
+		t.turn = takeoverTurn
 	}
 }
 
 // cancelTurns cancels the first turns of an INVITE that another node may have sent.
 func (c *Call) cancelTurns(now time.Time, candidate, number uint8, addr netip.AddrPort, turns uint32) {
-	for seq := uint32(1); seq <= turns && len(c.tries) < maxTries; seq++ {
-		if t := c.adoptTry(now, candidate, number, seq, addr); t != nil {
-			c.cancelTry(t)
+	for seq := uint32(1); seq <= turns && len(c.attempts) < maxAttempts; seq++ {
+		if t := c.adoptAttempt(now, candidate, number, seq, addr); t != nil {
+			c.cancelAttempt(t)
 		}
 	}
 }
@@ -67,13 +67,13 @@ func (c *Call) cancelTurns(now time.Time, candidate, number uint8, addr netip.Ad
 // not worth an answer: who wants our digest would only have to let a call end.
 func (c *Call) proveAgain(ev reply) bool {
 	status := ev.status()
-	if status != 401 && status != 407 || ev.leg != media.B || ev.req.Method == sip.BYE || len(c.tries) == 0 || c.legs[media.B].closed {
+	if status != 401 && status != 407 || ev.leg != media.B || ev.req.Method == sip.BYE || len(c.attempts) == 0 || c.legs[media.B].closed {
 		return false
 	}
 	if ev.req.Headers.Get("Authorization")+ev.req.Headers.Get("Proxy-Authorization") != "" {
 		return false
 	}
-	proof, ok := c.proof(c.tries[len(c.tries)-1].line.Gateway, ev.req, ev.res)
+	proof, ok := c.proof(c.attempts[len(c.attempts)-1].cdr.Gateway, ev.req, ev.res)
 	if !ok {
 		return false
 	}

@@ -18,8 +18,8 @@ const (
 	reapShare  = 5
 	// minReaped is the number below which a share says nothing.
 	minReaped = 10
-	// spareFor is the pause before a spared call is probed again.
-	spareFor = time.Minute
+	// dryRunPause is the pause before a spared call is probed again.
+	dryRunPause = time.Minute
 )
 
 // reaper says when a call without any proof of life may be ended
@@ -41,10 +41,10 @@ func newReaper(c *Control) *reaper {
 // ask returns 0 when a call may be ended now, or else how long to wait.
 func (r *reaper) ask(now time.Time) time.Duration {
 	c := r.control
-	if c.cfg.SpareDead != nil && c.cfg.SpareDead() {
-		c.stats.add(Spared)
+	if c.cfg.ReaperDryRun != nil && c.cfg.ReaperDryRun() {
+		c.stats.add(ReapSkipped)
 		r.note(now)
-		return spareFor
+		return dryRunPause
 	}
 	if !r.pace.take(now) {
 		return time.Second

@@ -23,10 +23,10 @@ const maxDialog = fsm.MaxDialog
 
 // legRecord is one leg as another node needs it.
 type legRecord struct {
-	dialog sip.Dialog
-	line   netip.Addr
-	acked  bool
-	sent   []byte // newest SDP sent to it
+	dialog   sip.Dialog
+	listener netip.Addr
+	acked    bool
+	sent     []byte // newest SDP sent to it
 
 	interval time.Duration // Session-Expires; 0: none
 	ours     bool          // we refresh
@@ -45,7 +45,7 @@ func (r *legRecord) wire(c *wire.Codec) {
 		dialog, _ = r.dialog.MarshalBinary() // a text too long leaves it empty, and undecodable
 	}
 	c.Bytes(&dialog, maxDialog)
-	wireAddr(c, &r.line)
+	wireAddr(c, &r.listener)
 	c.Bool(&r.acked)
 	c.Bytes(&r.sent, maxDialog)
 	wire.Int(c, &r.interval)
@@ -68,8 +68,8 @@ func wireAddr(c *wire.Codec, a *netip.Addr) {
 }
 
 // record is what the state keeps of the call beyond its own fields: both dialogs
-// and the media session. t is the try that rings or answers, nil once answered.
-func (c *Call) record(t *try) (dialogA, dialogB, session []byte) {
+// and the media session. t is the attempt that rings or answers, nil once answered.
+func (c *Call) record(t *attempt) (dialogA, dialogB, session []byte) {
 	if c.session != nil {
 		session, _ = c.session.State().AppendBinary(nil) // an empty one: media opens anew
 	}
@@ -82,7 +82,7 @@ func (c *Call) record(t *try) (dialogA, dialogB, session []byte) {
 func (c *Call) legRecord(side media.Side) []byte {
 	l := &c.legs[side]
 	l.dialog.SDPSent, l.dialog.SDPReceived = l.version, l.received
-	r := legRecord{dialog: l.dialog, line: c.line.ip, acked: l.acked, sent: l.sent, update: l.update, device: l.device}
+	r := legRecord{dialog: l.dialog, listener: c.listener.ip, acked: l.acked, sent: l.sent, update: l.update, device: l.device}
 	if t := &l.timing; !t.probing {
 		r.interval, r.ours = t.interval, t.ours
 	}
@@ -109,10 +109,10 @@ func readLeg(b []byte) (legRecord, error) {
 // inviteRecord is what any node needs to answer or refuse the caller, and to send
 // his call on.
 type inviteRecord struct {
-	line   netip.Addr
-	pass   sip.Headers
-	invite sip.InviteState
-	ports  [2]uint16 // for RTP with either side; 0: none were free
+	listener netip.Addr
+	pass     sip.Headers
+	invite   sip.InviteState
+	ports    [2]uint16 // for RTP with either side; 0: none were free
 }
 
 // maxPass bounds the headers that are passed on, in number and length.
@@ -122,7 +122,7 @@ const (
 )
 
 func (r *inviteRecord) wire(c *wire.Codec) {
-	wireAddr(c, &r.line)
+	wireAddr(c, &r.listener)
 	wire.Slice(c, (*[]sip.Header)(&r.pass), maxPass, func(c *wire.Codec, h *sip.Header) {
 		c.String(&h.Name, maxHeader)
 		c.String(&h.Value, maxHeader)
@@ -143,7 +143,7 @@ func (r *inviteRecord) wire(c *wire.Codec) {
 
 // inviteRecord returns nil when the INVITE cannot be kept.
 func (c *Call) inviteRecord() []byte {
-	r := inviteRecord{line: c.line.ip, pass: c.pass, invite: c.invite, ports: c.ports}
+	r := inviteRecord{listener: c.listener.ip, pass: c.pass, invite: c.invite, ports: c.ports}
 	e := wire.Encoder(nil)
 	if r.wire(e); e.Err() != nil {
 		return nil

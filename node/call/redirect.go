@@ -26,7 +26,7 @@ type redirection struct {
 
 // redirected takes a 3xx by the gateway's profile. It reports whether it has dealt
 // with it; if not, the gateway has failed.
-func (c *Call) redirected(now time.Time, t *try, res *sip.Response) bool {
+func (c *Call) redirected(now time.Time, t *attempt, res *sip.Response) bool {
 	switch c.plan.Candidates[t.candidate].Profile.Redirect {
 	case fsm.RedirectPass:
 		c.count(Failed)
@@ -47,11 +47,11 @@ func (c *Call) redirected(now time.Time, t *try, res *sip.Response) bool {
 
 // divert asks the state machine for the way to another number that a gateway has named:
 // it was not rated, may be forbidden, or cost more than the one that was dialled.
-func (c *Call) divert(now time.Time, t *try, res *sip.Response) bool {
+func (c *Call) divert(now time.Time, t *attempt, res *sip.Response) bool {
 	if c.followed >= maxRedirects {
 		return false
 	}
-	sent := digitsOf(t.line.Callee)
+	sent := digitsOf(t.cdr.Callee)
 	for _, value := range res.Headers.List("Contact") {
 		a, err := sip.ParseAddress(value)
 		if err != nil {
@@ -63,7 +63,7 @@ func (c *Call) divert(now time.Time, t *try, res *sip.Response) bool {
 		}
 		c.followed++
 		body := &fsm.DivertCall{Call: c.id, Epoch: c.epoch, Candidate: t.candidate, Callee: callee}
-		c.propose(cluster.LaneExtend, body, now, now.Add(c.kit.cfg.Hold))
+		c.propose(cluster.PriorityExtend, body, now, now.Add(c.kit.cfg.CommitWait))
 		return true
 	}
 	return false
@@ -90,7 +90,7 @@ func (c *Call) diverted(now time.Time, body *fsm.DivertCall, ev committed) {
 
 // namedBy reads the Contacts of a 3xx, best first. A gateway may say where it wants
 // the call, and not whom: the number was rated, and another one was not.
-func (c *Call) namedBy(t *try, res *sip.Response) (list []redirection) {
+func (c *Call) namedBy(t *attempt, res *sip.Response) (list []redirection) {
 	candidate := &c.plan.Candidates[t.candidate]
 	for _, value := range res.Headers.List("Contact") {
 		a, err := sip.ParseAddress(value)
@@ -98,7 +98,7 @@ func (c *Call) namedBy(t *try, res *sip.Response) (list []redirection) {
 			continue
 		}
 		addr, ok := a.URI.AddrPort()
-		if !ok || c.line.relay.Check(addr) != nil || !c.kit.reaches(candidate.Gateway, false, addr.Addr().Unmap()) || c.wasTried(t.candidate, addr) {
+		if !ok || c.listener.relay.Check(addr) != nil || !c.kit.reaches(candidate.Gateway, false, addr.Addr().Unmap()) || c.wasTried(t.candidate, addr) {
 			continue
 		}
 		r := redirection{candidate: int(t.candidate), addr: addr, callee: candidate.Callee, q: 1000}
@@ -119,8 +119,8 @@ func (c *Call) namedBy(t *try, res *sip.Response) (list []redirection) {
 // wasTried reports a place where the call has been, so that two gateways cannot
 // send it to and fro.
 func (c *Call) wasTried(candidate uint8, addr netip.AddrPort) bool {
-	for _, t := range c.tries {
-		if t.req != nil && t.candidate == candidate && netAddr(t.line.Address) == addr {
+	for _, t := range c.attempts {
+		if t.req != nil && t.candidate == candidate && netAddr(t.cdr.Address) == addr {
 			return true
 		}
 	}

@@ -15,9 +15,9 @@ import (
 
 const (
 	tagTimer = "timer" // option tag of session timers (RFC 4028)
-	// expiryGuard is how long before its end a session without refresh is ended
+	// expiryMargin is how long before its end a session without refresh is ended
 	// (RFC 4028 section 10).
-	expiryGuard = 32 * time.Second
+	expiryMargin = 32 * time.Second
 	// refreshLater is the pause of a refresh that has to wait for another request.
 	refreshLater = time.Second
 	// maxInterval bounds what a peer may ask for: a day, in whose seconds all our
@@ -49,7 +49,7 @@ func (c *Call) wantedInterval(p *fsm.Profile) time.Duration {
 }
 
 // extensions are the headers with which an INVITE offers what we can do.
-func (c *Call) extensions(t *try, candidate *fsm.Candidate) (headers sip.Headers) {
+func (c *Call) extensions(t *attempt, candidate *fsm.Candidate) (headers sip.Headers) {
 	p := &candidate.Profile
 	var supported, required []string
 	if p.Timer != fsm.SupportOff {
@@ -112,14 +112,14 @@ func (c *Call) tooSmall(headers sip.Headers, p *fsm.Profile) bool {
 
 // longerSession sends an INVITE that was refused with a 422 again, with the
 // interval that the gateway wants (RFC 4028 section 7.3).
-func (c *Call) longerSession(now time.Time, t *try, res *sip.Response) bool {
+func (c *Call) longerSession(now time.Time, t *attempt, res *sip.Response) bool {
 	wanted := minSE(res.Headers)
 	number, ok := c.number(int(t.candidate))
 	if !ok || wanted <= max(c.params().MinSE, t.interval) {
 		return false
 	}
 	return c.dial(now, dialing{
-		place: place{int(t.candidate), number}, addr: netAddr(t.line.Address), callee: t.line.Callee, interval: wanted,
+		place: place{int(t.candidate), number}, addr: netAddr(t.cdr.Address), callee: t.cdr.Callee, interval: wanted,
 	})
 }
 
@@ -202,11 +202,11 @@ func (c *Call) arm(now time.Time, side media.Side) {
 		c.timers.set(timerSession(side), now.Add(t.interval/time.Duration(max(params.SessionSegments, 2))))
 		return
 	}
-	c.timers.set(timerSession(side), now.Add(t.interval-c.guard(t)))
+	c.timers.set(timerSession(side), now.Add(t.interval-c.margin(t)))
 }
 
-func (c *Call) guard(t *timing) time.Duration {
-	return max(min(expiryGuard, t.interval/3), min(c.params().SessionGrace, t.interval/2))
+func (c *Call) margin(t *timing) time.Duration {
+	return max(min(expiryMargin, t.interval/3), min(c.params().SessionGrace, t.interval/2))
 }
 
 // rearm starts the clocks of an adopted call. When the former owner last refreshed
@@ -227,7 +227,7 @@ func (c *Call) sessionDue(now time.Time, side media.Side) {
 	t := &l.timing
 	switch {
 	case c.phase != talking || t.interval == 0 || l.closed:
-	case !now.Before(t.since.Add(t.interval - c.guard(t))):
+	case !now.Before(t.since.Add(t.interval - c.margin(t))):
 		c.count(SessionTimeouts)
 		c.note(slog.LevelInfo, "session expired", "leg", side)
 		c.decide(now, fsm.EndTimeout)
@@ -254,7 +254,7 @@ func (c *Call) refresh(now time.Time, side media.Side) {
 	}
 	c.askSession(side, req)
 	l.timing.pending = true
-	c.timers.set(timerSession(side), l.timing.since.Add(l.timing.interval-c.guard(&l.timing)))
+	c.timers.set(timerSession(side), l.timing.since.Add(l.timing.interval-c.margin(&l.timing)))
 	c.count(Refreshes)
 	c.asks++
 	c.do(ask{leg: side, to: forRefresh, req: req})

@@ -23,11 +23,11 @@ const (
 
 // item is one event in a shard's mailbox.
 type item struct {
-	id    fsm.CallID
-	line  *Line // that it came through; nil: none
-	ev    event
-	fresh bool // opens a call
-	sure  bool // must not be lost
+	id       fsm.CallID
+	listener *Listener // that it came through; nil: none
+	ev       event
+	fresh    bool // opens a call
+	sure     bool // must not be lost
 }
 
 // shard is one goroutine and the calls that it owns.
@@ -48,11 +48,11 @@ type shard struct {
 
 // entry is a call in its shard.
 type entry struct {
-	call *Call
-	at   time.Time  // of its earliest timer
-	slot int        // in the heap; -1: no timer
-	held bool       // counted among those that wait for their first commit,
-	from netip.Addr // as one of this source
+	call    *Call
+	at      time.Time  // of its earliest timer
+	slot    int        // in the heap; -1: no timer
+	pending bool       // counted among those that wait for their first commit,
+	from    netip.Addr // as one of this source
 }
 
 func newShard(c *Control) *shard {
@@ -87,17 +87,17 @@ func (s *shard) post(it item) bool {
 func (s *shard) run(ctx context.Context) {
 	clock := time.NewTimer(time.Hour)
 	defer clock.Stop()
-	var spare []item
+	var reuse []item
 	for {
 		s.mu.Lock()
 		mail := s.mail
-		s.mail = spare[:0]
+		s.mail = reuse[:0]
 		s.mu.Unlock()
 		for i := range mail {
 			s.handle(mail[i])
 			mail[i] = item{}
 		}
-		spare = mail
+		reuse = mail
 		s.fire(time.Now())
 		s.retired.expire(time.Now())
 		if len(mail) > 0 {
@@ -147,11 +147,11 @@ func (s *shard) deliver(it item) {
 	case visit:
 		s.visit(ev)
 		return
-	case lineGone:
-		s.dropLine(ev.line)
+	case listenerGone:
+		s.dropListener(ev.listener)
 		return
 	case flush:
-		s.flushLine(ev)
+		s.flushListener(ev)
 		return
 	}
 	e := s.calls[it.id]
@@ -174,7 +174,7 @@ func (s *shard) meet(it item) *entry {
 				return e
 			}
 		}
-		return s.add(newCall(it.id, &s.kit, it.line))
+		return s.add(newCall(it.id, &s.kit, it.listener))
 	case adopted:
 		return s.addAdopted(ev)
 	case orphaned:
@@ -183,9 +183,9 @@ func (s *shard) meet(it item) *entry {
 		return s.unknown(it, ev)
 	case response:
 		if ev.res != nil && ev.res.Status/100 == 2 {
-			it.line.byeOnly(ev.res)
+			it.listener.byeOnly(ev.res)
 		}
-	case stray:
+	case unmatched:
 		if rec, ok := s.control.cfg.Records.Call(it.id); ok {
 			if rec.Owner == s.control.cfg.Node {
 				return s.addAdopted(adopted{record: rec, at: s.control.cfg.Records.LogTime()})
@@ -193,10 +193,10 @@ func (s *shard) meet(it item) *entry {
 			return nil // its owner will say
 		}
 		if ev.res.Status/100 != 2 {
-			s.control.stats.add(Strays)
+			s.control.stats.add(Unmatched)
 			return nil
 		}
-		it.line.byeOnly(ev.res)
+		it.listener.byeOnly(ev.res)
 	}
 	return nil
 }
@@ -217,11 +217,11 @@ func (s *shard) unknown(it item, ev request) *entry {
 	case ev.req.Method == sip.BYE && c.cfg.Records.Ended(it.id):
 		// His BYE ended the call before this process began; the 200 was lost with the
 		// one before.
-		it.line.answer(ev.tx, ev.req.Response(200, ""))
+		it.listener.answer(ev.tx, ev.req.Response(200, ""))
 		return nil
 	}
-	c.stats.add(Strays)
-	it.line.rebuff(ev.req, ev.tx, 481)
+	c.stats.add(Unmatched)
+	it.listener.rebuff(ev.req, ev.tx, 481)
 	return nil
 }
 
@@ -229,7 +229,7 @@ func (s *shard) unknown(it item, ev request) *entry {
 // an INVITE.
 func (s *shard) addAdopted(ev adopted) *entry {
 	s.retired.close(ev.record.ID) // the ports are needed again
-	call, err := fromRecord(&ev.record, &s.kit, s.control.lineFor)
+	call, err := fromRecord(&ev.record, &s.kit, s.control.listenerFor)
 	switch {
 	case errors.Is(err, errNotHere):
 		s.control.log.Debug("call waits for its address", "call", idText(ev.record.ID), "err", err)
@@ -240,7 +240,7 @@ func (s *shard) addAdopted(ev adopted) *entry {
 		return nil
 	}
 	if call.mayWait(&ev.record, ev.at) {
-		if call.tx, err = call.line.endpoint.Load().Restore(call.invite); err != nil {
+		if call.tx, err = call.listener.endpoint.Load().Restore(call.invite); err != nil {
 			s.control.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
 		}
 	}
@@ -282,15 +282,15 @@ func (s *shard) forget(id fsm.CallID, e *entry) {
 }
 
 // hold counts a call among those that wait for their first commit, or not.
-func (s *shard) hold(e *entry, held bool) {
+func (s *shard) hold(e *entry, pending bool) {
 	switch {
-	case held && !e.held:
+	case pending && !e.pending:
 		e.from = e.call.invite.Source.Addr.Addr()
-		s.control.held.add(e.from, 1)
-	case !held && e.held:
-		s.control.held.add(e.from, -1)
+		s.control.pending.add(e.from, 1)
+	case !pending && e.pending:
+		s.control.pending.add(e.from, -1)
 	}
-	e.held = held
+	e.pending = pending
 }
 
 // fire runs the timers that are due.
@@ -316,16 +316,16 @@ func (s *shard) execute(call *Call, a action) {
 			c.log.Warn("cannot answer", "call", idText(id), "status", a.res.Status, "err", err)
 		}
 	case rebuff:
-		call.line.rebuff(a.req, a.tx, a.status)
+		call.listener.rebuff(a.req, a.tx, a.status)
 	case send:
-		if err := call.line.endpoint.Load().Send(a.req); err != nil {
+		if err := call.listener.endpoint.Load().Send(a.req); err != nil {
 			c.log.Warn("cannot send", "call", idText(id), "method", a.req.Method, "err", err)
 		}
 	case dial:
 		s.dial(call, a)
 	case cancel:
-		if a.try.tx != nil {
-			a.try.tx.Cancel(a.headers...)
+		if a.attempt.tx != nil {
+			a.attempt.tx.Cancel(a.headers...)
 		}
 	case ask:
 		s.ask(call, a)
@@ -357,29 +357,29 @@ func (s *shard) execute(call *Call, a action) {
 }
 
 func (s *shard) dial(call *Call, a dial) {
-	id, line, t := call.id, call.line, a.try
+	id, listener, t := call.id, call.listener, a.attempt
 	opts := sip.Options{FirstResponse: a.first, Restored: t.restored, Resend: a.resend}
 	ended := false // of the endpoint's shard: an answer that is repeated is no news
-	tx, err := line.endpoint.Load().Request(t.req, opts, func(res *sip.Response, err error) {
+	tx, err := listener.endpoint.Load().Request(t.req, opts, func(res *sip.Response, err error) {
 		final := err != nil || res.Status >= 200
-		s.post(item{id: id, line: line, ev: response{try: t, res: res, err: err}, sure: final && !ended})
+		s.post(item{id: id, listener: listener, ev: response{attempt: t, res: res, err: err}, sure: final && !ended})
 		ended = ended || final
 	})
 	if err != nil {
-		s.local = append(s.local, item{id: id, line: line, ev: response{try: t, err: err}})
+		s.local = append(s.local, item{id: id, listener: listener, ev: response{attempt: t, err: err}})
 		return
 	}
 	t.tx = tx
 }
 
 func (s *shard) ask(call *Call, a ask) {
-	id, line := call.id, call.line
+	id, listener := call.id, call.listener
 	call.pursue(time.Now(), a.leg, a.req)
 	brought := func(res *sip.Response, err error) item {
-		return item{id: id, line: line, sure: true, ev: reply{leg: a.leg, to: a.to, req: a.req, peer: a.peer, res: res, err: err}}
+		return item{id: id, listener: listener, sure: true, ev: reply{leg: a.leg, to: a.to, req: a.req, peer: a.peer, res: res, err: err}}
 	}
 	ended := false // as in dial
-	tx, err := line.endpoint.Load().Request(a.req, sip.Options{FirstResponse: a.patience}, func(res *sip.Response, err error) {
+	tx, err := listener.endpoint.Load().Request(a.req, sip.Options{FirstResponse: a.patience}, func(res *sip.Response, err error) {
 		it := brought(res, err)
 		it.sure = !ended && (err != nil || res.Status >= 200)
 		ended = ended || it.sure

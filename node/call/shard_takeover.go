@@ -9,10 +9,10 @@ import (
 )
 
 // The relay of a call that has another owner goes on here as long as packets still
-// come: the heir may need a while to open the call, a script to move its address, and
+// come: the failover target may need a while to open the call, a script to move its address, and
 // a re-INVITE its turn (RULES.md, rule 21).
 const (
-	// retireQuiet without a packet say that the heir has them.
+	// retireQuiet without a packet say that the failover target has them.
 	retireQuiet = 500 * time.Millisecond
 	// retireMax is the end of it in any case.
 	retireMax = 30 * time.Second
@@ -77,10 +77,10 @@ func (r retirees) wait(now time.Time) time.Duration {
 	return max(r[0].look.Sub(now), 0)
 }
 
-// dropLine forgets the calls on a service address that is not here any more.
-func (s *shard) dropLine(l *Line) {
+// dropListener forgets the calls on a service address that is not here any more.
+func (s *shard) dropListener(l *Listener) {
 	for id, e := range s.calls {
-		if e.call.line == l {
+		if e.call.listener == l {
 			s.step(id, e, moved{})
 		}
 	}
@@ -90,13 +90,13 @@ func (s *shard) dropLine(l *Line) {
 func (s *shard) addOrphan(ev orphaned) *entry {
 	c := s.control
 	o := &ev.orphan
-	call, err := fromRecord(o.Call, &s.kit, c.lineFor)
+	call, err := fromRecord(o.Call, &s.kit, c.listenerFor)
 	if err != nil {
 		c.log.Warn("legs of an ended call are not told", "call", idText(o.Call.ID), "err", err)
 		return nil
 	}
-	if o.Told&fsm.LegA == 0 && call.mayWait(o.Call, ev.at) {
-		if call.tx, err = call.line.endpoint.Load().Restore(call.invite); err != nil {
+	if o.Notified&fsm.LegA == 0 && call.mayWait(o.Call, ev.at) {
+		if call.tx, err = call.listener.endpoint.Load().Restore(call.invite); err != nil {
 			c.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
 		}
 	}
@@ -139,10 +139,10 @@ func (c *Call) learned(now time.Time, side media.Side) {
 	c.save(now)
 }
 
-// flushLine has the calls on a line commit what has changed.
-func (s *shard) flushLine(ev flush) {
+// flushListener has the calls on a listener commit what has changed.
+func (s *shard) flushListener(ev flush) {
 	for id, e := range s.calls {
-		if e.call.line == ev.line {
+		if e.call.listener == ev.listener {
 			s.step(id, e, ev)
 		}
 	}

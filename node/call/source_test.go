@@ -31,9 +31,9 @@ func (w *world) asIf(p *phone, from *phone, m sip.Method, body string) (got *sip
 	return got
 }
 
-// TestStrangers: who knows the tags of a call, and is not its peer, cannot end or
+// TestUnknownSources: who knows the tags of a call, and is not its peer, cannot end or
 // divert it: not another gateway, and not the other side's.
-func TestStrangers(t *testing.T) {
+func TestUnknownSources(t *testing.T) {
 	bubble(t, "with the right tags", "10", func(t *testing.T, w *world) {
 		w.connect()
 		for _, m := range []sip.Method{sip.BYE, sip.INVITE, sip.UPDATE, sip.INFO} {
@@ -49,8 +49,8 @@ func TestStrangers(t *testing.T) {
 		if w.caller.count(sip.BYE)+w.one.count(sip.BYE)+w.one.count(sip.INVITE)+w.caller.count(sip.INVITE) != 1 {
 			t.Error("a stranger's request was passed on")
 		}
-		if w.stat(Strangers) != 12 {
-			t.Errorf("%d strangers counted", w.stat(Strangers))
+		if w.stat(WrongSource) != 12 {
+			t.Errorf("%d strangers counted", w.stat(WrongSource))
 		}
 		w.caller.sendBye()
 		settle()

@@ -80,7 +80,7 @@ func (c *Call) keysOf(from media.Side, body []byte, m media.Media) (media.Crypto
 }
 
 // keying is our key towards a side. It follows from the call and, on the callee's side,
-// from the try: the heir of a call has to encrypt as the SDP says that is out already.
+// from the attempt: the failover target of a call has to encrypt as the SDP says that is out already.
 func (c *Call) keying(to media.Side, suite media.Suite) media.Keying {
 	return media.NewKeying(suite, c.kit.names.secret(c.id, to, c.legs[to].tried))
 }

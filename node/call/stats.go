@@ -17,14 +17,14 @@ const (
 	Rejected                       // the callee's side said no
 	NoAnswerCalls                  // rang too long
 	RefusedState                   // refused by the state machine
-	RefusedHeld                    // too many INVITEs wait for a leader
-	RefusedLate                    // no leader within sip.hold
-	RefusedBusy                    // lane, mailbox or machine full
+	RefusedPending                 // too many INVITEs wait for a leader
+	RefusedLate                    // no leader within sip.commit_wait
+	RefusedBusy                    // priority class, mailbox or machine full
 	RefusedServing                 // draining, no lease, at max_calls
 	RefusedMessage                 // malformed, unusable SDP, too many hops
 	Voided                         // plans that came too late
 	Unanswerable                   // AnswerCall did not commit in time
-	Tries                          // INVITEs sent
+	Attempts                       // INVITEs sent
 	Proofs                         // requests sent again with our credentials, as a gateway asked
 	SkippedDown                    // candidates skipped because they are down from here
 	Extended                       // slices granted
@@ -38,16 +38,16 @@ const (
 	Reaped                         // adopted calls without any proof of life
 	Vanished                       // ended because a side was there no more
 	Unacknowledged                 // ended because the caller never showed that he heard of the answer
-	Spared                         // the same, not ended because a parameter says so
+	ReapSkipped                    // the same, not ended because a parameter says so
 	Displaced                      // re-INVITEs of calls whose address could not move
 	Orphaned                       // calls whose legs were told of an end in place of a dead owner
 	Refreshes                      // session refreshes sent
 	SessionTimeouts                // ended because a session was not refreshed
-	Strangers                      // in-dialog requests from where the peer is not
+	WrongSource                    // in-dialog requests from where the peer is not
 	Denied                         // requests refused that open no call: unknown method or body, out of order, no such dialog
 	Glares                         // 491 answered
 	AckTimeouts                    // 2xx that were never acknowledged
-	Strays                         // messages for calls that nobody knows
+	Unmatched                      // messages for calls that nobody knows
 	Dropped                        // messages dropped because a mailbox was full
 	Counters                       // number of counters
 )

@@ -55,13 +55,13 @@ func TestStep(t *testing.T) {
 			"commit: A 100, dial gw1",
 			"200: submit AnswerCall",
 			"timer answer: B ACK, B BYE, A 504",
-			"fail: submit EndCall decision held-too-long",
+			"fail: submit EndCall decision commit-timeout",
 			"commit:",
 		},
 		"plan after the hold": {
 			"invite: submit StartCall",
 			"timer hold: A 504, report 504",
-			"commit: submit EndCall void held-too-long",
+			"commit: submit EndCall void commit-timeout",
 			"commit:",
 		},
 		"plan after the CANCEL": {
@@ -255,20 +255,20 @@ func TestStep(t *testing.T) {
 
 // bench is one call on a bench: events go in as words, actions come out as words.
 type bench struct {
-	t      testing.TB
-	call   *Call
-	now    time.Time
-	invite *sip.Request
-	tx     *sip.ServerTx
-	try    *try
-	legs   [2]*sip.ServerTx // transactions of the BYEs
-	slice  uint32
-	media  fsm.MediaMode
+	t       testing.TB
+	call    *Call
+	now     time.Time
+	invite  *sip.Request
+	tx      *sip.ServerTx
+	attempt *attempt
+	legs    [2]*sip.ServerTx // transactions of the BYEs
+	quota   uint32
+	media   fsm.MediaMode
 }
 
 func newBench(t testing.TB) *bench {
 	t.Helper()
-	b := &bench{t: t, now: time.Unix(1_000_000, 0), tx: new(sip.ServerTx), slice: 1}
+	b := &bench{t: t, now: time.Unix(1_000_000, 0), tx: new(sip.ServerTx), quota: 1}
 	net := newNetwork()
 	ip := netip.MustParseAddr("10.0.0.1")
 	relay, err := media.New(media.Config{IP: ip, Listen: net.listen})
@@ -276,13 +276,13 @@ func newBench(t testing.TB) *bench {
 	t.Cleanup(func() { b.check(relay.Close()) })
 	control, err := New(Config{Node: "n1", Key: make([]byte, 16), Proposer: nobody{}, Outbox: nobody{}, Records: nobody{}})
 	b.check(err)
-	line, err := control.Line(LineConfig{IP: ip, Relay: relay})
+	listener, err := control.Listener(ListenerConfig{IP: ip, Relay: relay})
 	b.check(err)
 	conn, err := net.listen(netip.MustParseAddrPort(nodeAddr))
 	b.check(err)
-	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: line, NoTrying: true})
+	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: listener, NoTrying: true})
 	b.check(err)
-	line.Serve(endpoint)
+	listener.Serve(endpoint)
 	b.invite = &sip.Request{
 		Method: sip.INVITE, URI: "sip:4420@10.0.0.1", From: "<sip:4930@10.1.0.1>;tag=f", FromTag: "f", To: "<sip:4420@10.0.0.1>",
 		CallID: "c", CSeq: 1, Branch: "z9hG4bKb", MaxForwards: 70,
@@ -290,7 +290,7 @@ func newBench(t testing.TB) *bench {
 	}
 	b.invite.Headers.Add("Contact", "<sip:caller@10.1.0.1>")
 	b.invite.SetBody(sdpType, []byte(sdp(callerAddr, 40000, 1)))
-	b.call = newCall(control.names.Call(b.invite), &control.shards[0].kit, line)
+	b.call = newCall(control.names.Call(b.invite), &control.shards[0].kit, listener)
 	return b
 }
 
@@ -332,7 +332,7 @@ func (b *bench) happen(words string) string {
 	case "timer":
 		ev = timeUp{timer: b.timer(rest)}
 	case "timeout":
-		ev = response{try: b.try, err: sip.ErrTimeout}
+		ev = response{attempt: b.attempt, err: sip.ErrTimeout}
 	case "ack":
 		d := &b.call.legs[media.A].dialog
 		ev = request{leg: media.A, req: &sip.Request{
@@ -350,7 +350,7 @@ func (b *bench) happen(words string) string {
 
 func (b *bench) timer(name string) timer {
 	which, ok := map[string]timer{
-		"hold": timerHold, "ring": timerRing, "answer": timerAnswer, "extend": timerExtend, "cut": timerCut,
+		"hold": timerStart, "ring": timerRing, "answer": timerAnswer, "extend": timerExtend, "cut": timerCut,
 		"end": timerEnd, "ack": timerAck,
 	}[name]
 	if !ok {
@@ -381,10 +381,10 @@ func (b *bench) result(code string) fsm.Result {
 		}
 		r.Plan = &plan
 	case *fsm.ExtendCall:
-		b.slice++
+		b.quota++
 	}
-	until := fsm.Time(b.slice) * 30_000_000
-	r.Grant = fsm.Grant{Slice: b.slice, For: time.Duration(b.slice) * 30 * time.Second, Until: until, Next: until - 10_000_000}
+	until := fsm.Time(b.quota) * 30_000_000
+	r.Grant = fsm.Grant{QuotaSeq: b.quota, For: time.Duration(b.quota) * 30 * time.Second, Until: until, Next: until - 10_000_000}
 	return r
 }
 
@@ -410,7 +410,7 @@ func (b *bench) response(words string) response {
 	if strings.HasSuffix(words, "fork") {
 		tag = "fork"
 	}
-	own := b.call.kit.names.legB(b.call.id, b.try.candidate, b.try.number)
+	own := b.call.kit.names.legB(b.call.id, b.attempt.candidate, b.attempt.number)
 	res := &sip.Response{
 		Status: status, From: "<sip:4930@10.0.0.1>;tag=" + own.fromTag, FromTag: own.fromTag, To: "<sip:4420@x>;tag=" + tag, ToTag: tag,
 		CallID: own.callID, CSeq: 1, CSeqMethod: sip.INVITE, Source: sip.Peer{Addr: netip.MustParseAddrPort(gwOneAddr)},
@@ -419,7 +419,7 @@ func (b *bench) response(words string) response {
 	if status == 183 || status == 200 {
 		res.SetBody(sdpType, []byte(sdp(gwOneAddr, 40000, 1)))
 	}
-	return response{try: b.try, res: res}
+	return response{attempt: b.attempt, res: res}
 }
 
 // words names the actions.
@@ -432,10 +432,10 @@ func (b *bench) words(actions []action) string {
 		case send:
 			out = append(out, "B "+string(a.req.Method))
 		case dial:
-			b.try = a.try
-			out = append(out, "dial "+a.try.line.Gateway)
+			b.attempt = a.attempt
+			out = append(out, "dial "+a.attempt.cdr.Gateway)
 		case cancel:
-			out = append(out, "cancel "+a.try.line.Gateway)
+			out = append(out, "cancel "+a.attempt.cdr.Gateway)
 		case ask:
 			out = append(out, a.leg.String()+" "+string(a.req.Method))
 		case submit:

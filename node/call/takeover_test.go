@@ -15,12 +15,12 @@ import (
 // otherAddr is where a node stands in for an address that cannot move.
 const otherAddr = "10.0.0.9:5060"
 
-// TestRelayedForHeir: the voice of a call that has another owner is relayed here until
+// TestRelayedForTarget: the voice of a call that has another owner is relayed here until
 // it goes there, but not for ever.
-func TestRelayedForHeir(t *testing.T) {
+func TestRelayedForTarget(t *testing.T) {
 	for name, leave := range map[string]func(*Control, fsm.CallID){
 		"the call": func(c *Control, id fsm.CallID) { c.Moved(id) },
-		"the line": func(c *Control, _ fsm.CallID) { c.Remove(c.line(netipAddr(nodeAddr).Addr())) },
+		"the line": func(c *Control, _ fsm.CallID) { c.Remove(c.listener(netipAddr(nodeAddr).Addr())) },
 	} {
 		for _, talks := range []time.Duration{5 * time.Second, time.Minute} {
 			bubble(t, fmt.Sprintf("%s leaves, its voice after %v", name, talks), "10", func(t *testing.T, w *world) {
@@ -52,13 +52,13 @@ func TestRelayedForHeir(t *testing.T) {
 	}
 }
 
-// TestOrphan: the owner commits an end and dies before its BYEs; the heir sends
+// TestOrphan: the owner commits an end and dies before its BYEs; the failover target sends
 // them, and nothing is charged twice.
 func TestOrphan(t *testing.T) {
 	inherit := func(w *world) {
 		w.start()
 		w.t.Cleanup(w.node.stop)
-		next := w.ledger.life() + 1
+		next := w.ledger.incarnation() + 1
 		w.ledger.must(w.t, &fsm.NodeUp{Node: "n1", Incarnation: next, Level: fsm.Level})
 		w.ledger.mu.Lock()
 		left := w.ledger.state.Orphans("n1", next)
@@ -128,7 +128,7 @@ func TestOrphan(t *testing.T) {
 	})
 }
 
-// TestDisplaced: the address of a call cannot move; its heir invites both legs to
+// TestDisplaced: the address of a call cannot move; its failover target invites both legs to
 // an address of its own, and the call goes on there.
 func TestDisplaced(t *testing.T) {
 	bubble(t, "both follow", "10", func(t *testing.T, w *world) {
@@ -168,8 +168,8 @@ func TestDisplaced(t *testing.T) {
 				t.Errorf("%s got no ACK", name)
 			}
 		}
-		if rec := w.ledger.live()[0]; rec.Line != own.String() {
-			t.Errorf("the call is recorded on %s", rec.Line)
+		if rec := w.ledger.live()[0]; rec.ServiceAddr != own.String() {
+			t.Errorf("the call is recorded on %s", rec.ServiceAddr)
 		}
 		pause(10 * time.Second)
 		w.caller.sendBye()
@@ -205,10 +205,10 @@ func TestUnknownDialogIsSilentUntilAsked(t *testing.T) {
 
 func TestReaperIsSlowAndRaisesAnAlarm(t *testing.T) {
 	var alarms, now = 0, time.Unix(1000, 0)
-	spare := false
+	dry := false
 	c, err := New(Config{
 		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: new(ledger), Outbox: new(ledger), Records: new(ledger),
-		SpareDead: func() bool { return spare }, Alarm: func(string, string) { alarms++ },
+		ReaperDryRun: func() bool { return dry }, Alarm: func(string, string) { alarms++ },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -227,9 +227,9 @@ func TestReaperIsSlowAndRaisesAnAlarm(t *testing.T) {
 	if ended < 95 || ended > 2*reapsPerSecond+1 || alarms != 1 {
 		t.Errorf("%d calls ended within 2 s, %d alarms", ended, alarms)
 	}
-	spare = true
-	if wait := c.reaper.ask(now.Add(time.Second)); wait == 0 || c.stats.Get(Spared) != 1 {
-		t.Errorf("spared: wait %v, counted %d", wait, c.stats.Get(Spared))
+	dry = true
+	if wait := c.reaper.ask(now.Add(time.Second)); wait == 0 || c.stats.Get(ReapSkipped) != 1 {
+		t.Errorf("spared: wait %v, counted %d", wait, c.stats.Get(ReapSkipped))
 	}
 }
 
@@ -261,7 +261,7 @@ func TestKilledBetweenGateways(t *testing.T) {
 }
 
 // TestKilledWithRequestsUnderWay: what the owner had not answered when he died is
-// repeated to the heir, who does it.
+// repeated to the failover target, who does it.
 func TestKilledWithRequestsUnderWay(t *testing.T) {
 	bubble(t, "BYE", "10", func(t *testing.T, w *world) {
 		w.connect()
@@ -318,7 +318,7 @@ func TestKilledWithRequestsUnderWay(t *testing.T) {
 			w.restart(100 * time.Millisecond)
 			pause(2 * time.Second) // repeated by then
 			if w.one.count(sip.INVITE) != 3 {
-				t.Fatalf("%d INVITEs passed on: the heir did not pass on what was repeated", w.one.count(sip.INVITE))
+				t.Fatalf("%d INVITEs passed on: the failover target did not pass on what was repeated", w.one.count(sip.INVITE))
 			}
 			w.one.says(200, true)
 			settle()

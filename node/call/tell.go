@@ -8,7 +8,7 @@ import (
 )
 
 // What two sides have agreed on in the middle of a call is committed before they hear that
-// it is agreed: an heir that knew nothing of it would send their voice to where they are
+// it is agreed: a failover target that knew nothing of it would send their voice to where they are
 // no more. Until then one repeats his request, and the other one his 200.
 
 const (
@@ -39,7 +39,7 @@ func (c *Call) tell(now time.Time, about ...action) {
 	c.changed()
 	body := &fsm.UpdateLegs{Call: c.id, Epoch: c.epoch}
 	body.DialogA, body.DialogB, body.Media = c.record(c.current())
-	c.propose(cluster.LaneUrgent, body, now, now.Add(c.kit.cfg.Hold))
+	c.propose(cluster.PriorityUrgent, body, now, now.Add(c.kit.cfg.CommitWait))
 }
 
 func later(a, b time.Time) time.Time {
@@ -72,7 +72,7 @@ func (c *Call) tellNow() {
 	for _, a := range c.tells.waiting {
 		c.do(a)
 	}
-	if c.tells.waiting = nil; c.update != nil && c.update.told {
+	if c.tells.waiting = nil; c.update != nil && c.update.committing {
 		c.update = nil
 	}
 }

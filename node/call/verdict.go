@@ -34,7 +34,7 @@ func judge(status int) verdict {
 	return stopHunting
 }
 
-// outcome is how a try ended: what the caller may be told.
+// outcome is how an attempt ended: what the caller may be told.
 type outcome struct {
 	status int // 0: nothing was answered
 	cause  uint8

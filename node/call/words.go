@@ -34,7 +34,7 @@ func (c *Call) say(format string, args ...any) {
 func clipped(s string) string { return s[:min(len(s), maxWords)] }
 
 // refusedMedia keeps that a gateway did not take what it was offered.
-func (c *Call) refusedMedia(t *try, status int) {
+func (c *Call) refusedMedia(t *attempt, status int) {
 	if t.req == nil { // another contact has answered the call meanwhile
 		return
 	}
@@ -46,7 +46,7 @@ func (c *Call) refusedMedia(t *try, status int) {
 				codecs = audio.Codec
 			}
 		}
-		c.say("gateway %s did not accept the codecs that it was offered (%d), first of all %s", t.line.Gateway, status, codecs)
+		c.say("gateway %s did not accept the codecs that it was offered (%d), first of all %s", t.cdr.Gateway, status, codecs)
 	}
 }
 

@@ -83,16 +83,16 @@ func (w *world) startAt(at string, change ...func(*Config)) {
 		IP: addr.Addr(), Listen: w.net.listen, Ports: w.ports,
 	})
 	w.check(err)
-	line, err := control.Line(LineConfig{IP: addr.Addr(), Relay: relay})
+	listener, err := control.Listener(ListenerConfig{IP: addr.Addr(), Relay: relay})
 	w.check(err)
 	w.ledger.mu.Lock()
 	w.ledger.applied = func(out fsm.Applied) { dispatch(control, out) }
 	w.ledger.mu.Unlock()
 	conn, err := w.net.listen(addr)
 	w.check(err)
-	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: line, Shards: 2, Supported: Extensions(), NoTrying: true})
+	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: listener, Shards: 2, Supported: Extensions(), NoTrying: true})
 	w.check(err)
-	line.Serve(endpoint)
+	listener.Serve(endpoint)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { w.noError(control.Run(ctx)) })
@@ -119,7 +119,7 @@ func dispatch(c *Control, out fsm.Applied) {
 // adoptAll starts the node's next incarnation and adopts what it owned.
 func (w *world) adoptAll() {
 	w.t.Helper()
-	next := w.ledger.life() + 1
+	next := w.ledger.incarnation() + 1
 	w.ledger.must(w.t, &fsm.NodeUp{Node: "n1", Incarnation: next, Level: fsm.Level})
 	for _, rec := range w.ledger.live() {
 		w.node.control.Adopt(rec, logTime())
@@ -154,7 +154,7 @@ func (w *world) over() {
 	if n := w.node.relay.Totals().Sessions; n != 0 {
 		w.t.Errorf("%d media sessions are left", n)
 	}
-	if held := w.ledger.account(w.t, "c1").Balance.Held; held != 0 {
+	if held := w.ledger.account(w.t, "c1").Balance.Reserved; held != 0 {
 		w.t.Errorf("%s is still held", held)
 	}
 	w.counted()
@@ -169,7 +169,7 @@ func (w *world) counted() {
 	results := uint64(0)
 	for _, c := range []Counter{
 		Answered, Canceled, Failed, Rejected, NoAnswerCalls, Unanswerable,
-		RefusedState, RefusedHeld, RefusedLate, RefusedBusy, RefusedServing, RefusedMessage,
+		RefusedState, RefusedPending, RefusedLate, RefusedBusy, RefusedServing, RefusedMessage,
 	} {
 		results += w.stat(c)
 	}

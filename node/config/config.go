@@ -98,8 +98,8 @@ func (c *Config) complete() error {
 	if c.SIP.Digest == nil {
 		c.SIP.Digest = []string{"SHA-256", "MD5"}
 	}
-	if c.SIP.Hold == 0 {
-		c.SIP.Hold = Duration(4 * time.Second)
+	if c.SIP.CommitWait == 0 {
+		c.SIP.CommitWait = Duration(4 * time.Second)
 	}
 	orText(&c.Media.Ports, "20000-39999")
 	for _, qos := range []**uint8{&c.SIP.QoS, &c.Media.QoS} {

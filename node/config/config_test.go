@@ -30,7 +30,7 @@ func TestDefaults(t *testing.T) {
 	if c.Cluster.Join[0] != "127.0.0.12:7946" || c.Cluster.Join[1] != "127.0.0.13:9000" {
 		t.Errorf("join = %v", c.Cluster.Join)
 	}
-	if c.SIP.Port != 5060 || time.Duration(c.SIP.Hold) != 4*time.Second || c.Media.Ports != "20000-39999" {
+	if c.SIP.Port != 5060 || time.Duration(c.SIP.CommitWait) != 4*time.Second || c.Media.Ports != "20000-39999" {
 		t.Errorf("defaults: %+v %+v", c.SIP, c.Media)
 	}
 	if *c.SIP.QoS != 0xa0 || *c.Media.QoS != 0xa0 {
@@ -62,7 +62,7 @@ func TestBadFiles(t *testing.T) {
 		{"after a comment", good + "[sip] # port 5060\ntransports = [\"sctp\"]\n", "t.toml:11: sip.transports: \"sctp\""},
 		{"syntax", "[node\n", "t.toml:1"},
 		{"digest", good + "[sip]\ndigest = [\"SHA\"]\n", "t.toml:11: sip.digest: \"SHA\": want SHA-256 or MD5"},
-		{"duration", good + "[sip]\nhold = \"4\"\n", "is not a duration"},
+		{"duration", good + "[sip]\ncommit_wait = \"4\"\n", "is not a duration"},
 		{"role", strings.Replace(good, `name = "n1"`, "role = \"boss\"", 1), "t.toml:3: node.role: \"boss\": want one of full, witness\n3| role = \"boss\"\n   ^^^^"},
 		{"witness with an address", strings.Replace(good, `name = "n1"`, "name = \"n1\"\nrole = \"witness\"", 1), "address: is there, but a witness takes no calls"},
 		{"name", strings.Replace(good, `"n1"`, `"n 1"`, 1), "node.name: \"n 1\""},

@@ -54,7 +54,7 @@ type SIP struct {
 	Peers       string   `toml:"peers" doc:"PEM file with the authorities whose certificates trunks show"`
 	Trunks      string   `toml:"trunks" doc:"Directory of what single gateways want: ID.crt and ID.key to be shown, ID.ca to vouch for it"`
 	Origins     []string `toml:"origins" doc:"Web pages that may use ws or wss, such as \"https://phone.example.com\"; \"*\": all"`
-	Hold        Duration `toml:"hold" default:"4s" doc:"How long an INVITE waits while the cluster has no leader"`
+	CommitWait  Duration `toml:"commit_wait" default:"4s" doc:"How long an INVITE waits while the cluster has no leader"`
 	MaxCalls    int      `toml:"max_calls" doc:"Live calls of this node; leave room for the share of one that dies. 0: no limit"`
 	MaxCPS      int      `toml:"max_cps" doc:"New calls a second of this node; 0: no limit"`
 	Trusted     []string `toml:"trusted" doc:"Networks that get a 403 where others get silence"`

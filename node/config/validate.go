@@ -11,10 +11,10 @@ import (
 
 // Limits of the configuration.
 const (
-	maxName      = 64 // of a node, which travels in every log entry, or of a host
-	maxAddresses = 16
-	maxDrain     = time.Hour
-	maxHold      = 30 * time.Second // callers give up after 32 s (RFC 3261 timer B)
+	maxName       = 64 // of a node, which travels in every log entry, or of a host
+	maxAddresses  = 16
+	maxDrain      = time.Hour
+	maxCommitWait = 30 * time.Second // callers give up after 32 s (RFC 3261 timer B)
 )
 
 // Validate says what is wrong with the first bad key, as an *Error without a
@@ -82,8 +82,8 @@ func (c *Config) checkSIP() (key, problem string) {
 	if key, problem := c.checkSecure(); problem != "" {
 		return key, problem
 	}
-	if h := time.Duration(c.SIP.Hold); h < 0 || h > maxHold {
-		return "sip.hold", fmt.Sprintf("%v: want 0s to %v", h, maxHold)
+	if h := time.Duration(c.SIP.CommitWait); h < 0 || h > maxCommitWait {
+		return "sip.commit_wait", fmt.Sprintf("%v: want 0s to %v", h, maxCommitWait)
 	}
 	if c.SIP.MaxCalls < 0 {
 		return "sip.max_calls", "must not be negative"

@@ -98,8 +98,8 @@ func (f *Faults) Play(g Game) error {
 	if f.heal != nil {
 		f.heal.Stop()
 	}
-	if news := g.Faults.String(); news != f.game.Faults.String() {
-		f.log.Warn("faults on purpose", "by", g.By, "reason", g.Reason, "faults", news)
+	if fresh := g.Faults.String(); fresh != f.game.Faults.String() {
+		f.log.Warn("faults on purpose", "by", g.By, "reason", g.Reason, "faults", fresh)
 	}
 	for text := range f.failed {
 		if !slices.ContainsFunc(g.Faults, func(x chaos.Fault) bool { return x.String() == text }) {

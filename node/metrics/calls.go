@@ -22,8 +22,8 @@ func result(c call.Counter) string {
 		return "no-answer"
 	case call.RefusedState:
 		return "refused"
-	case call.RefusedHeld:
-		return "refused-held"
+	case call.RefusedPending:
+		return "refused-pending"
 	case call.RefusedLate:
 		return "refused-late"
 	case call.RefusedBusy:
@@ -48,7 +48,7 @@ func event(c call.Counter) string {
 		return "placed"
 	case call.Ended:
 		return "ended"
-	case call.Tries:
+	case call.Attempts:
 		return "try"
 	case call.Proofs:
 		return "proof"
@@ -76,8 +76,8 @@ func event(c call.Counter) string {
 		return "vanished"
 	case call.Unacknowledged:
 		return "unacknowledged"
-	case call.Spared:
-		return "spared"
+	case call.ReapSkipped:
+		return "reap-skipped"
 	case call.Displaced:
 		return "displaced"
 	case call.Orphaned:
@@ -86,16 +86,16 @@ func event(c call.Counter) string {
 		return "session-refresh"
 	case call.SessionTimeouts:
 		return "session-timeout"
-	case call.Strangers:
-		return "stranger"
+	case call.WrongSource:
+		return "wrong-source"
 	case call.Denied:
 		return "denied"
 	case call.Glares:
 		return "glare"
 	case call.AckTimeouts:
 		return "ack-timeout"
-	case call.Strays:
-		return "stray"
+	case call.Unmatched:
+		return "unmatched"
 	case call.Dropped:
 		return "dropped"
 	}
@@ -104,7 +104,7 @@ func event(c call.Counter) string {
 
 func (s *scrape) calls(c *call.Control) {
 	s.add(CallsActive, float64(c.Live()))
-	s.add(CallsHeld, float64(c.Held()))
+	s.add(CallsPending, float64(c.Pending()))
 	stats := c.Stats()
 	for i := range call.Counters {
 		n := float64(stats.Get(i))

@@ -24,13 +24,13 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	s.add(StateTime, float64(at)/1e6)
 	for kind, count := range map[string]int{
 		"account": n.Accounts, "mapping_gateway": n.MappingGateways, "routing_gateway": n.RoutingGateways,
-		"rate_table": n.RateTables, "rate": n.RateRows, "call": n.Calls, "ended_call": n.Ended, "block": n.Blocks,
+		"rate_table": n.RateTables, "rate": n.RateRows, "call": n.Calls, "ended_call": n.Ended, "block": n.BlacklistEntries,
 		"window": n.Windows, "result": n.Results, "key": n.Keys, "member": n.Members,
 	} {
 		s.add(StateRecords, float64(count), kind)
 	}
 	s.add(ClusterCallsActive, float64(n.Calls))
-	s.add(BlacklistEntries, float64(n.Blocks))
+	s.add(BlacklistEntries, float64(n.BlacklistEntries))
 	s.add(BlacklistEvictedTotal, float64(n.Evicted))
 	s.add(CDRSequence, float64(n.CDRs))
 	s.add(TransferSequence, float64(n.Transfers))
@@ -99,7 +99,7 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	s.add(RaftEntryCommandsTotal, float64(n.EntryCommands))
 	s.add(RaftMutesTotal, float64(n.Mutes))
 	s.add(ClockAlarmsTotal, float64(n.ClockAlarms))
-	s.add(ClusterRefusedTotal, float64(n.Strangers))
+	s.add(ClusterRefusedTotal, float64(n.Unauthorized))
 	if s.from.Certificates != nil {
 		for name, ends := range s.from.Certificates() {
 			s.add(CertificateEnds, float64(ends.Unix()), name)

@@ -34,11 +34,11 @@ import (
 
 // Sources is where the figures come from. A nil field is left out.
 type Sources struct {
-	Version string // of the build
-	Cluster *cluster.Cluster
-	State   interface{ View(func(*fsm.State)) }
-	Calls   *call.Control
-	Guard   *admission.Guard
+	Version   string // of the build
+	Cluster   *cluster.Cluster
+	State     interface{ View(func(*fsm.State)) }
+	Calls     *call.Control
+	Admission *admission.Control
 	// Certificates says when those of the node end, by name; nil: it has none.
 	Certificates func() map[string]time.Time
 	Health       *health.Checker // nil: a witness has none
@@ -108,8 +108,8 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.from.Phones != nil {
 		s.phones(c.from.Phones)
 	}
-	if c.from.Guard != nil {
-		for reason, n := range c.from.Guard.Totals() {
+	if c.from.Admission != nil {
+		for reason, n := range c.from.Admission.Totals() {
 			s.add(RefusedEarlyTotal, float64(n), reason.String())
 		}
 	}
@@ -187,7 +187,7 @@ func (s *scrape) sip(endpoints []*sip.Stats) {
 		plain[[2]string{SIPDroppedTotal, "accept"}] += e.AcceptErrors.Load()
 		plain[[2]string{SIPDroppedTotal, "handshake"}] += e.HandshakeErrors.Load()
 		plain[[2]string{SIPDroppedTotal, "send"}] += e.SendErrors.Load()
-		plain[[2]string{SIPDroppedTotal, "stray"}] += e.Stray.Load()
+		plain[[2]string{SIPDroppedTotal, "unmatched"}] += e.Unmatched.Load()
 		e.Refused.Each(func(status int, n uint64) {
 			plain[[2]string{SIPRefusedTotal, strconv.Itoa(status)}] += n
 		})

@@ -61,7 +61,7 @@ func sources(t *testing.T) Sources {
 	}
 	return Sources{
 		Visitors: func() uint64 { return 1 },
-		Version:  "1.2.3", State: state{st}, Guard: g, Health: checks, Phones: &phones.Stats{}, CDRs: store, Outbox: box(7),
+		Version:  "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, CDRs: store, Outbox: box(7),
 		SIP: func() []*sip.Stats { return []*sip.Stats{endpoint, endpoint} },
 		Alarms: func() []alarm.Alarm {
 			return []alarm.Alarm{{Kind: alarm.Gateway, Subject: "out", Severity: alarm.Critical}}
@@ -143,7 +143,7 @@ func (w whole) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	s.add(CallsActive, 0)
-	s.add(CallsHeld, 0)
+	s.add(CallsPending, 0)
 	s.takeover(Takeover{Serving: true, Open: 1}, cluster.Counters{LeaseLost: 1})
 }
 

@@ -14,8 +14,8 @@ const (
 
 	// CallsActive is the calls that this node serves, in whatever state.
 	CallsActive = "tandem_calls_active"
-	// CallsHeld is the INVITEs that wait for their first commit.
-	CallsHeld = "tandem_calls_held"
+	// CallsPending is the INVITEs that wait for their first commit.
+	CallsPending = "tandem_calls_pending"
 	// CallsTotal counts what became of calls on this node, by result.
 	CallsTotal = "tandem_calls_total"
 	// CallEventsTotal counts what happened to calls on the way, by event.
@@ -181,7 +181,7 @@ func all() []metric {
 		{Alarm, "1 for each thing that is wrong as this node sees it.", gauge, []string{"kind", "subject", "severity"}},
 
 		{CallsActive, "Calls that this node serves.", gauge, nil},
-		{CallsHeld, "INVITEs that wait for their first commit.", gauge, nil},
+		{CallsPending, "INVITEs that wait for their first commit.", gauge, nil},
 		{CallsTotal, "Calls, by what became of them.", counter, []string{"result"}},
 		{CallEventsTotal, "What happened to calls on the way.", counter, []string{"event"}},
 		{RefusedEarlyTotal, "Calls and packets refused before the log.", counter, []string{"reason"}},

@@ -33,7 +33,7 @@ func (s *scrape) takeover(t Takeover, n cluster.Counters) {
 	for event, count := range map[string]uint64{
 		"address-taken": t.Taken, "address-handed-over": t.HandedOver, "address-conflict": t.Conflicts,
 		"declared-dead": t.Declared, "fenced": t.Fenced, "stepped-aside": t.Aside, "exit-heard": n.ExitsHeard,
-		"pledge": n.PledgesGiven, "pledge-refused": n.PledgesRefused, "campaign": n.Campaigns,
+		"fencing vote": n.FencingVotesGiven, "fencing-vote-refused": n.FencingVotesRefused, "campaign": n.Campaigns,
 		"lease-lost": n.LeaseLost,
 	} {
 		s.add(TakeoverEventsTotal, float64(count), event)

@@ -25,7 +25,7 @@ var (
 
 // authenticate returns who has sent a request. Otherwise the request has been
 // answered, or deserves no answer.
-func (l *Line) authenticate(req *sip.Request, tx *sip.ServerTx, how challenge) (user string, ok bool) {
+func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challenge) (user string, ok bool) {
 	s, src := l.s, req.Source.Addr.Addr().Unmap()
 	why := notBarred
 	v := l.server().Check(auth.Request{
@@ -65,17 +65,17 @@ func (l *Line) authenticate(req *sip.Request, tx *sip.ServerTx, how challenge) (
 }
 
 // challenge asks for a password.
-func (l *Line) challenge(req *sip.Request, tx *sip.ServerTx, how challenge, stale bool) {
+func (l *Listener) challenge(req *sip.Request, tx *sip.ServerTx, how challenge, stale bool) {
 	s := l.s
 	res := l.demand(req, how, stale)
-	if !s.Stranger(req.Source.Addr.Addr()) {
+	if !s.Unproven(req.Source.Addr.Addr()) {
 		l.once(req, tx, res)
 		return
 	}
 	now := time.Now()
 	may, again := s.bans.maySend(req, res.Len(), now)
 	if req.Method == sip.INVITE && !again {
-		s.bans.strayed(req, now)
+		s.bans.noteUnproven(req, now)
 	}
 	if may {
 		l.once(req, tx, res)
@@ -85,7 +85,7 @@ func (l *Line) challenge(req *sip.Request, tx *sip.ServerTx, how challenge, stal
 }
 
 // demand makes a challenge.
-func (l *Line) demand(req *sip.Request, how challenge, stale bool) *sip.Response {
+func (l *Listener) demand(req *sip.Request, how challenge, stale bool) *sip.Response {
 	offered := l.s.cfg.Offered
 	if len(offered) != 1 { // else there is no choice
 		if alone := l.s.digests.offer(req, time.Now()); alone != nil {
@@ -100,14 +100,14 @@ func (l *Line) demand(req *sip.Request, how challenge, stale bool) *sip.Response
 }
 
 // once answers who has not shown who he is: a repetition is judged anew.
-func (l *Line) once(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
+func (l *Listener) once(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
 	if err := tx.Once(res); err != nil {
 		l.s.log.Debug("answer not sent", "to", req.Source, "status", res.Status, "err", err)
 	}
 }
 
 // postpone has an answer that is not looked at now come again: a datagram does by itself.
-func (l *Line) postpone(req *sip.Request, tx *sip.ServerTx) {
+func (l *Listener) postpone(req *sip.Request, tx *sip.ServerTx) {
 	if req.Source.Transport.Stream() {
 		l.later(req, tx)
 		return
@@ -116,7 +116,7 @@ func (l *Line) postpone(req *sip.Request, tx *sip.ServerTx) {
 }
 
 // drop leaves a request without any answer.
-func (l *Line) drop(req *sip.Request, tx *sip.ServerTx) {
+func (l *Listener) drop(req *sip.Request, tx *sip.ServerTx) {
 	l.s.stats.Silenced.Add(1)
 	if err := tx.Drop(); err != nil {
 		l.s.log.Debug("request not dropped", "from", req.Source, "err", err)
@@ -140,8 +140,8 @@ func (s *Service) barred(from netip.AddrPort, user string) bar {
 	his, all, at := false, false, false
 	s.cfg.Directory.View(func(st *fsm.State) {
 		peer := addrOf(netip.AddrPortFrom(sip.Network(from.Addr()), from.Port()))
-		_, his = st.AddressBlock(peer, user)
-		_, all = st.AddressBlock(peer, "")
+		_, his = st.AddressBan(peer, user)
+		_, all = st.AddressBan(peer, "")
 		phone, _ := st.PhoneOf(user)
 		at = slices.ContainsFunc(st.Bindings(phone.Number), func(b fsm.Binding) bool { return b.Flow.Peer == addrOf(from) })
 	})
@@ -173,10 +173,10 @@ func (s *Service) block(src netip.Addr, user string, d time.Duration, count int)
 	s.stats.Blocked.Add(1)
 	s.log.Warn("source blocked: too many wrong passwords", "source", src, "user", user, "for", d)
 	now := time.Now()
-	body := &fsm.PutBlock{For: d, Block: fsm.Block{
+	body := &fsm.PutBlacklistEntry{For: d, BlacklistEntry: fsm.BlacklistEntry{
 		Number: sip.Network(src).String(), List: fsm.Addresses, Scope: user, Node: s.cfg.Node, Limit: uint32(count), Count: uint32(count),
 	}}
-	s.cfg.Proposer.Submit(call.Command{Lane: cluster.LaneStart, Flow: "phones", Body: body, Since: now, Until: now.Add(commitWait)}, func(r fsm.Result, err error) {
+	s.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: "phones", Body: body, Since: now, Until: now.Add(commitWait)}, func(r fsm.Result, err error) {
 		if err != nil || r.Code != fsm.OK {
 			s.log.Warn("source not blocked", "source", src, "code", r.Code, "detail", r.Detail, "err", err)
 		}
@@ -185,5 +185,5 @@ func (s *Service) block(src netip.Addr, user string, d time.Duration, count int)
 
 // limitsOf are the parameters of retries, suspension and address blocks.
 func limitsOf(p fsm.Params) limits {
-	return limits{tries: int(p.AuthTries), suspend: p.AuthSuspend, failures: int(p.AuthFailures), block: p.AuthBlock}
+	return limits{tries: int(p.AuthTries), suspend: p.AuthSuspend, failures: int(p.AuthFailures), block: p.AuthBan}
 }

@@ -61,8 +61,8 @@ type bans struct {
 	old     map[netip.Addr]*source // of the generation before: what is not seen again is dropped with it
 	guesses map[string]int         // wrong answers by user, since minute
 	minute  time.Time
-	missed  [2]map[uint64]struct{} // requests of strangers without an answer, this generation and the one before
-	calls   map[netip.Addr]*stray  // of strangers, that may still be proven
+	missed  [2]map[uint64]struct{}        // requests of strangers without an answer, this generation and the one before
+	calls   map[netip.Addr]*unprovenCalls // of strangers, that may still be proven
 }
 
 // source is what is known of an address; of IPv6, of a network.
@@ -87,7 +87,7 @@ type attempts struct {
 func newBans() bans {
 	return bans{
 		seed: maphash.MakeSeed(), sources: map[netip.Addr]*source{}, old: map[netip.Addr]*source{},
-		missed: [2]map[uint64]struct{}{{}, {}}, calls: map[netip.Addr]*stray{},
+		missed: [2]map[uint64]struct{}{{}, {}}, calls: map[netip.Addr]*unprovenCalls{},
 	}
 }
 

@@ -33,12 +33,12 @@ func TestGuessing(t *testing.T) {
 			t.Errorf("%s got %+v", name, a)
 		}
 	}
-	var blocks []fsm.Block
-	w.View(func(s *fsm.State) { blocks = s.BlocksOf("127.0.0.1") })
+	var blocks []fsm.BlacklistEntry
+	w.View(func(s *fsm.State) { blocks = s.BlacklistEntriesOf("127.0.0.1") })
 	if len(blocks) != 1 || blocks[0].Scope != "1001" || blocks[0].Count != 6 || blocks[0].Node != "n1" || blocks[0].Until == 0 {
 		t.Fatalf("the state says %+v", blocks)
 	}
-	if r := w.apply(&fsm.DeleteBlock{Number: "127.0.0.1", List: fsm.Addresses, Scope: "1001"}); r.Code != fsm.OK {
+	if r := w.apply(&fsm.DeleteBlacklistEntry{Number: "127.0.0.1", List: fsm.Addresses, Scope: "1001"}); r.Code != fsm.OK {
 		t.Fatalf("%+v", r)
 	}
 	p.password = "wonder"
@@ -55,8 +55,8 @@ func TestManyUsersGuessed(t *testing.T) {
 	for i := range 8 {
 		w.phone(fmt.Sprint(2001+i), "guess").register()
 	}
-	var block fsm.Block
-	w.View(func(s *fsm.State) { block, _ = s.AddressBlock(fsm.AddrFrom4([4]byte{127, 0, 0, 1}, 0), "") })
+	var block fsm.BlacklistEntry
+	w.View(func(s *fsm.State) { block, _ = s.AddressBan(fsm.AddrFrom4([4]byte{127, 0, 0, 1}, 0), "") })
 	if block.Manual || block.Limit != 5 {
 		t.Fatalf("the state says %+v", block)
 	}
@@ -178,9 +178,9 @@ func TestBansAreBounded(t *testing.T) {
 		req := &sip.Request{Method: sip.INVITE, CallID: strconv.Itoa(i), Size: 1}
 		req.Source.Addr = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), 5060)
 		b.maySend(req, 1<<20, now)
-		b.strayed(req, now)
+		b.noteUnproven(req, now)
 	}
-	if len(b.missed[0]) > maxMissed || len(b.missed[1]) > maxMissed || len(b.calls) > maxStrays {
+	if len(b.missed[0]) > maxMissed || len(b.missed[1]) > maxMissed || len(b.calls) > maxUnproven {
 		t.Errorf("%d and %d requests and %d calls are remembered", len(b.missed[0]), len(b.missed[1]), len(b.calls))
 	}
 }

@@ -47,7 +47,7 @@ type Config struct {
 	Tell func(source netip.Addr)
 	// Unknown hears of calls of strangers who have shown no password. It must not block.
 	// nil: nobody does.
-	Unknown func(Stray)
+	Unknown func(UnprovenCalls)
 	// Known says that a source is no stranger, whatever it has shown: a gateway, or
 	// somebody in a trusted network. nil: nobody is.
 	Known func(source netip.Addr) bool
@@ -105,23 +105,23 @@ func New(cfg Config) (*Service, error) {
 	}, nil
 }
 
-// Line is the service for one service address. Nonces of another time or place are
+// Listener is the service for one service address. Nonces of another time or place are
 // not good here, so each line that is opened asks its phones once.
-type Line struct {
+type Listener struct {
 	s      *Service
 	ip     netip.Addr
 	public netip.Addr
 	digest atomic.Pointer[auth.Server]
 }
 
-// Line makes the service of a service address that is known outside as public.
-func (s *Service) Line(ip, public netip.Addr) (*Line, error) {
-	l := &Line{s: s, ip: ip, public: public}
+// Listener makes the service of a service address that is known outside as public.
+func (s *Service) Listener(ip, public netip.Addr) (*Listener, error) {
+	l := &Listener{s: s, ip: ip, public: public}
 	return l, l.ask(s.params().Realm)
 }
 
 // ask begins to ask for passwords of a realm.
-func (l *Line) ask(realm string) error {
+func (l *Listener) ask(realm string) error {
 	d, err := auth.NewServer(auth.Config{Key: l.s.cfg.Key, Realm: realm})
 	if err == nil {
 		l.digest.Store(d)
@@ -130,7 +130,7 @@ func (l *Line) ask(realm string) error {
 }
 
 // server follows SIP_REALM.
-func (l *Line) server() *auth.Server {
+func (l *Listener) server() *auth.Server {
 	d, realm := l.digest.Load(), l.s.params().Realm
 	if d.Realm() != realm && l.ask(realm) == nil {
 		d = l.digest.Load()
@@ -149,7 +149,7 @@ func (s *Service) params() (p fsm.Params) {
 
 // Caller returns the number of the phone, or the name of the mapping gateway, that
 // sends an INVITE. Otherwise the INVITE has been answered, or deserves no answer.
-func (l *Line) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway string, ok bool) {
+func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway string, ok bool) {
 	user, ok := l.authenticate(req, tx, asProxy)
 	if !ok {
 		return "", "", false
@@ -167,7 +167,7 @@ func (l *Line) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway strin
 }
 
 // Register serves a REGISTER.
-func (l *Line) Register(req *sip.Request, tx *sip.ServerTx) {
+func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	s := l.s
 	s.stats.Registers.Add(1)
 	user, ok := l.authenticate(req, tx, asServer)
@@ -203,7 +203,7 @@ func (l *Line) Register(req *sip.Request, tx *sip.ServerTx) {
 	}
 	now := time.Now()
 	s.cfg.Proposer.Submit(call.Command{
-		Lane: cluster.LaneStart, Flow: req.Source.Addr.Addr().String(), Body: body, Since: now, Until: now.Add(commitWait),
+		Priority: cluster.PriorityStart, Flow: req.Source.Addr.Addr().String(), Body: body, Since: now, Until: now.Add(commitWait),
 	}, func(r fsm.Result, err error) {
 		switch {
 		case errors.Is(err, cluster.ErrTimeout):
@@ -227,7 +227,7 @@ func (l *Line) Register(req *sip.Request, tx *sip.ServerTx) {
 }
 
 // command is what a REGISTER wants committed; nil for one that only asks.
-func (l *Line) command(req *sip.Request, reg *registrar.Register, number string) fsm.Body {
+func (l *Listener) command(req *sip.Request, reg *registrar.Register, number string) fsm.Body {
 	if reg.All {
 		return &fsm.DropBinding{Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Reason: "the phone's wish"}
 	}
@@ -236,7 +236,7 @@ func (l *Line) command(req *sip.Request, reg *registrar.Register, number string)
 	}
 	body := &fsm.PutBinding{
 		Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Path: reg.Path, UserAgent: reg.UserAgent,
-		Flow: fsm.Flow{Line: l.ip.String(), Via: strings.ToLower(req.Source.Transport.String()), Peer: addrOf(req.Source.Addr)},
+		Flow: fsm.Flow{ServiceAddr: l.ip.String(), Via: strings.ToLower(req.Source.Transport.String()), Peer: addrOf(req.Source.Addr)},
 	}
 	if req.Source.Transport.Stream() {
 		body.Flow.Node, body.Flow.Incarnation = l.s.cfg.Node, l.s.cfg.Incarnation()
@@ -282,7 +282,7 @@ func same(known []fsm.Binding, put *fsm.PutBinding, c *fsm.Contact, at fsm.Time)
 }
 
 // answer tells a phone what is known of it.
-func (l *Line) answer(req *sip.Request, tx *sip.ServerTx, number string) {
+func (l *Listener) answer(req *sip.Request, tx *sip.ServerTx, number string) {
 	at := l.s.cfg.Directory.LogTime()
 	var known []fsm.Binding
 	l.s.cfg.Directory.View(func(st *fsm.State) { known = st.Bindings(number) })
@@ -308,24 +308,24 @@ func instanceOf(b fsm.Binding) (instance string, id uint32) {
 	return b.ID[:at], uint32(n)
 }
 
-func (l *Line) respond(req *sip.Request, tx *sip.ServerTx, status int) {
+func (l *Listener) respond(req *sip.Request, tx *sip.ServerTx, status int) {
 	l.send(req, tx, req.Response(status, ""))
 }
 
 // refuse answers what a phone may not ask for.
-func (l *Line) refuse(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
+func (l *Listener) refuse(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
 	l.s.stats.Refused.Add(1)
 	l.send(req, tx, res)
 }
 
 // later asks a phone to register again.
-func (l *Line) later(req *sip.Request, tx *sip.ServerTx) {
+func (l *Listener) later(req *sip.Request, tx *sip.ServerTx) {
 	res := req.Response(503, "")
 	res.Headers.Add("Retry-After", "5")
 	l.send(req, tx, res)
 }
 
-func (l *Line) send(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
+func (l *Listener) send(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
 	if err := tx.Respond(res); err != nil {
 		l.s.log.Debug("answer not sent", "to", req.Source, "status", res.Status, "err", err)
 	}

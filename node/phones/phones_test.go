@@ -29,12 +29,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // world is a registrar with one phone, and the state behind it.
 type world struct {
 	t       *testing.T
-	line    *Line
+	line    *Listener
 	addr    netip.AddrPort
 	service *Service
 	proven  atomic.Int64 // right passwords that the other nodes were told of
 	full    atomic.Bool  // phones register too often
-	strays  chan Stray
+	overdue chan UnprovenCalls
 
 	mu    sync.Mutex // the fields below
 	state *fsm.State
@@ -45,7 +45,7 @@ type world struct {
 
 func newWorld(t *testing.T, offered ...auth.Algorithm) *world {
 	t.Helper()
-	w := &world{t: t, state: fsm.New(fsm.Config{}), at: fsm.Time(1_700_000_000_000_000), strays: make(chan Stray, 10)}
+	w := &world{t: t, state: fsm.New(fsm.Config{}), at: fsm.Time(1_700_000_000_000_000), overdue: make(chan UnprovenCalls, 10)}
 	secrets := []fsm.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1("1001", "tandem", "wonder", auth.SHA256)},
 		{Algorithm: "MD5", Realm: "tandem", HA1: auth.HA1("1001", "tandem", "wonder", auth.MD5)},
@@ -67,13 +67,13 @@ func newWorld(t *testing.T, offered ...auth.Algorithm) *world {
 	w.addr = conn.LocalAddr().(*net.UDPAddr).AddrPort()
 	w.service, err = New(Config{
 		Node: "n1", Incarnation: func() uint64 { return 1 }, Key: []byte("0123456789abcdef"), Directory: w, Proposer: w,
-		Tell: func(netip.Addr) { w.proven.Add(1) }, Unknown: func(k Stray) { w.strays <- k }, Offered: offered,
+		Tell: func(netip.Addr) { w.proven.Add(1) }, Unknown: func(k UnprovenCalls) { w.overdue <- k }, Offered: offered,
 		Within: func(string) bool { return !w.full.Load() },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w.line, err = w.service.Line(netip.MustParseAddr("203.0.113.20"), netip.MustParseAddr("203.0.113.20")); err != nil {
+	if w.line, err = w.service.Listener(netip.MustParseAddr("203.0.113.20"), netip.MustParseAddr("203.0.113.20")); err != nil {
 		t.Fatal(err)
 	}
 	e, err := sip.New(sip.Config{Packet: conn, Public: w.addr.String(), Handler: w})
@@ -109,7 +109,7 @@ func (w *world) Request(req *sip.Request, tx *sip.ServerTx) {
 }
 func (*world) Canceled(*sip.ServerTx, *sip.Request) {}
 func (*world) AckTimeout(*sip.ServerTx)             {}
-func (*world) StrayResponse(*sip.Response)          {}
+func (*world) UnmatchedResponse(*sip.Response)      {}
 
 func (w *world) View(fn func(*fsm.State)) {
 	w.mu.Lock()
@@ -267,7 +267,7 @@ func TestRegister(t *testing.T) {
 	}
 	var bound []fsm.Binding
 	w.View(func(s *fsm.State) { bound = s.Bindings("1001") })
-	if len(bound) != 1 || bound[0].Flow.Line != "203.0.113.20" || bound[0].Flow.Via != "udp" || bound[0].Flow.Peer.IsZero() {
+	if len(bound) != 1 || bound[0].Flow.ServiceAddr != "203.0.113.20" || bound[0].Flow.Via != "udp" || bound[0].Flow.Peer.IsZero() {
 		t.Fatalf("bindings %+v", bound)
 	}
 

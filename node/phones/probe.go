@@ -145,9 +145,9 @@ func behindNAT(b *fsm.Binding) bool {
 
 // Run probes phones until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	clock, strays := time.NewTimer(time.Hour), time.NewTicker(strayAfter/4)
+	clock, overdue := time.NewTimer(time.Hour), time.NewTicker(proofWait/4)
 	defer clock.Stop()
-	defer strays.Stop()
+	defer overdue.Stop()
 	for {
 		s.watch.mu.Lock()
 		all := s.watch.all
@@ -166,8 +166,8 @@ func (s *Service) Run(ctx context.Context) error {
 			return nil
 		case <-s.watch.wake:
 		case <-clock.C:
-		case now := <-strays.C:
-			for _, k := range s.bans.strays(now) {
+		case now := <-overdue.C:
+			for _, k := range s.bans.overdue(now) {
 				if s.cfg.Unknown != nil {
 					s.cfg.Unknown(k)
 				}
@@ -235,7 +235,7 @@ func (s *Service) lost(b fsm.Binding) {
 	s.log.Info("phone does not answer", "phone", b.Number, "contact", b.Contact)
 	now := time.Now()
 	body := &fsm.DropBinding{Number: b.Number, ID: b.ID, Flow: b.Flow, Reason: "no answer to OPTIONS"}
-	s.cfg.Proposer.Submit(call.Command{Lane: cluster.LaneStart, Flow: "phones", Body: body, Since: now, Until: now.Add(commitWait)}, func(_ fsm.Result, err error) {
+	s.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: "phones", Body: body, Since: now, Until: now.Add(commitWait)}, func(_ fsm.Result, err error) {
 		if err != nil {
 			s.log.Debug("contact not removed", "phone", b.Number, "err", err)
 		}

@@ -36,7 +36,7 @@ func TestProbe(t *testing.T) {
 			w.apply(&fsm.PutPhone{Phone: fsm.Phone{Number: number, Account: "acme"}})
 			r := w.apply(&fsm.PutBinding{
 				Number: number, CallID: "a", CSeq: 1, Contacts: []fsm.Contact{{URI: "sip:" + number + "@192.168.1.7:5060", For: time.Hour}},
-				Flow: fsm.Flow{Line: "203.0.113.20", Via: "udp", Peer: fsm.AddrFrom4([4]byte{198, 51, 100, 7}, 33000)},
+				Flow: fsm.Flow{ServiceAddr: "203.0.113.20", Via: "udp", Peer: fsm.AddrFrom4([4]byte{198, 51, 100, 7}, 33000)},
 			})
 			if r.Code != fsm.OK {
 				t.Fatalf("%+v", r)

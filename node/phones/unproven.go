@@ -73,7 +73,7 @@ func (b *bans) missedBefore(req *sip.Request) bool {
 
 // Answers says whether a request of who has no call here gets an answer of so many bytes.
 func (s *Service) Answers(req *sip.Request, size int) bool {
-	if !s.Stranger(req.Source.Addr.Addr()) {
+	if !s.Unproven(req.Source.Addr.Addr()) {
 		return true
 	}
 	may, _ := s.bans.maySend(req, size, time.Now())
@@ -92,12 +92,12 @@ func (s *Service) Proven(source netip.Addr) {
 
 // resident reports whether a source is no stranger, whatever it has shown here.
 func (s *Service) resident(source netip.Addr) bool {
-	return s.watch.lives(source) || s.cfg.Known != nil && s.cfg.Known(source)
+	return s.watch.registeredAt(source) || s.cfg.Known != nil && s.cfg.Known(source)
 }
 
-// Stranger reports whether a source has shown no password here, and is neither known
+// Unproven reports whether a source has shown no password here, and is neither known
 // nor that of a registered phone.
-func (s *Service) Stranger(source netip.Addr) bool {
+func (s *Service) Unproven(source netip.Addr) bool {
 	return !s.resident(source) && !s.bans.proven(source, time.Now())
 }
 
@@ -109,36 +109,36 @@ func (b *bans) proven(a netip.Addr, now time.Time) bool {
 }
 
 const (
-	// strayAfter is how long a stranger who calls may take to show his password, before
+	// proofWait is how long a stranger who calls may take to show his password, before
 	// his call is one from an unknown source.
-	strayAfter = 5 * time.Second
-	// maxStrays bounds the addresses whose calls wait for that.
-	maxStrays = 4096
+	proofWait = 5 * time.Second
+	// maxUnproven bounds the addresses whose calls wait for that.
+	maxUnproven = 4096
 )
 
-// Stray are calls of a stranger who has shown no password.
-type Stray struct {
+// UnprovenCalls are calls of a stranger who has shown no password.
+type UnprovenCalls struct {
 	Source         netip.AddrPort
 	Caller, Callee string // of the first one
 	Count          int
 }
 
-type stray struct {
-	Stray
+type unprovenCalls struct {
+	UnprovenCalls
 	since time.Time
 }
 
-// strayed notes a call of a stranger that was not allowed.
-func (b *bans) strayed(req *sip.Request, now time.Time) {
+// noteUnproven notes a call of a stranger that was not allowed.
+func (b *bans) noteUnproven(req *sip.Request, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a := sip.Network(req.Source.Addr.Addr())
 	k := b.calls[a]
 	if k == nil {
-		if len(b.calls) >= maxStrays {
+		if len(b.calls) >= maxUnproven {
 			return
 		}
-		k = &stray{Stray: Stray{Source: req.Source.Addr, Caller: userOf(req.From), Callee: userOf("<" + req.URI + ">")}, since: now}
+		k = &unprovenCalls{UnprovenCalls: UnprovenCalls{Source: req.Source.Addr, Caller: userOf(req.From), Callee: userOf("<" + req.URI + ">")}, since: now}
 		b.calls[a] = k
 	}
 	k.Count++
@@ -152,21 +152,21 @@ func userOf(address string) string {
 	return a.URI.User
 }
 
-// strays takes the calls whose time to be proven is over.
-func (b *bans) strays(now time.Time) (over []Stray) {
+// overdue takes the calls whose time to be proven is over.
+func (b *bans) overdue(now time.Time) (over []UnprovenCalls) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for a, k := range b.calls {
-		if now.Sub(k.since) >= strayAfter {
-			over = append(over, k.Stray)
+		if now.Sub(k.since) >= proofWait {
+			over = append(over, k.UnprovenCalls)
 			delete(b.calls, a)
 		}
 	}
 	return over
 }
 
-// lives reports whether a phone is registered from an address, on whichever node.
-func (w *watch) lives(a netip.Addr) bool {
+// registeredAt reports whether a phone is registered from an address, on whichever node.
+func (w *watch) registeredAt(a netip.Addr) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.homes[sip.Network(a)] > 0

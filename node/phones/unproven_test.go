@@ -12,7 +12,7 @@ import (
 )
 
 // Who looks for users is answered now and then, and never gets more than he has sent.
-func TestStrangers(t *testing.T) {
+func TestUnknownSources(t *testing.T) {
 	w := newWorld(t)
 	scanner := w.phoneAt("127.0.3.1", "2001", "")
 	scanner.once = true
@@ -42,11 +42,11 @@ func TestStrangers(t *testing.T) {
 		t.Errorf("%d bytes got %d", sent, got)
 	}
 	select {
-	case k := <-w.strays:
+	case k := <-w.overdue:
 		t.Errorf("%+v is over before its time", k)
 	default:
 	}
-	if over := w.service.bans.strays(time.Now().Add(strayAfter)); len(over) != 1 || over[0].Count != 15 || over[0].Callee != "tandem" && over[0].Caller != "2001" {
+	if over := w.service.bans.overdue(time.Now().Add(proofWait)); len(over) != 1 || over[0].Count != 15 || over[0].Callee != "tandem" && over[0].Caller != "2001" {
 		t.Errorf("calls of strangers: %+v", over)
 	}
 }
@@ -81,7 +81,7 @@ func TestForgedSources(t *testing.T) {
 	}
 	office := netip.MustParseAddr("198.51.100.7")
 	w.service.Proven(office)
-	if w.service.Stranger(office) {
+	if w.service.Unproven(office) {
 		t.Error("who has shown a password to another node is a stranger")
 	}
 }
@@ -122,7 +122,7 @@ func TestHomes(t *testing.T) {
 	home := netip.MustParseAddr("198.51.100.7")
 	put := &fsm.PutBinding{
 		Number: "1001", CallID: "a", CSeq: 1, Contacts: []fsm.Contact{{URI: "sip:a@198.51.100.7", For: time.Hour}},
-		Flow: fsm.Flow{Line: "203.0.113.21", Via: "udp", Peer: fsm.AddrFrom4(home.As4(), 5060)},
+		Flow: fsm.Flow{ServiceAddr: "203.0.113.21", Via: "udp", Peer: fsm.AddrFrom4(home.As4(), 5060)},
 	}
 	if r := w.apply(put); r.Code != fsm.OK {
 		t.Fatalf("%+v", r)
@@ -130,12 +130,12 @@ func TestHomes(t *testing.T) {
 	for range 2 {
 		w.service.Follow("1001")
 	}
-	if w.service.Stranger(home) || !w.service.Stranger(netip.MustParseAddr("198.51.100.8")) {
+	if w.service.Unproven(home) || !w.service.Unproven(netip.MustParseAddr("198.51.100.8")) {
 		t.Error("the wrong address is a stranger's")
 	}
 	w.apply(&fsm.DropBinding{Number: "1001", CallID: "a", CSeq: 2})
 	w.service.Follow("1001")
-	if !w.service.Stranger(home) {
+	if !w.service.Unproven(home) {
 		t.Error("an address is remembered without its phone")
 	}
 }

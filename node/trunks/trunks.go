@@ -52,22 +52,22 @@ var ErrNotHere = errors.New("trunks: the service address is not here")
 
 // Trunk is a registration that this node has to keep. Two that are equal are one.
 type Trunk struct {
-	Gateway string
-	Line    netip.Addr     // service address that registers
-	To      netip.AddrPort // the registrar
-	Via     sip.Transport
-	Domain  string // of our address there
-	Contact string // URI, by which calls come
-	As      auth.Credentials
-	Expires time.Duration // asked for; 0: an hour
+	Gateway     string
+	ServiceAddr netip.Addr     // service address that registers
+	To          netip.AddrPort // the registrar
+	Via         sip.Transport
+	Domain      string // of our address there
+	Contact     string // URI, by which calls come
+	As          auth.Credentials
+	Expires     time.Duration // asked for; 0: an hour
 }
 
 // Report is how a registration went.
 type Report struct {
-	Gateway string
-	Line    netip.Addr
-	Status  int // final answer; 408: none came
-	Reason  string
+	Gateway     string
+	ServiceAddr netip.Addr
+	Status      int // final answer; 408: none came
+	Reason      string
 }
 
 // Config is what the registrations work with. Send and Report are required.
@@ -75,7 +75,7 @@ type Config struct {
 	// Send sends a request from a service address of this node and calls done once
 	// with the final answer or an error. Its own error is ErrNotHere, or one of package
 	// sip. It does not block.
-	Send func(line netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error
+	Send func(service netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error
 	// Report hears of each answer. It must not block.
 	Report func(Report)
 	Logger *slog.Logger // nil discards
@@ -133,7 +133,7 @@ func (r *Registrations) Stats() *Stats { return &r.stats }
 // Configure takes the registrations that are this node's from now on. mine says
 // whether a service address still is: what is registered there and not wanted any
 // more is taken back; elsewhere its new owner has it.
-func (r *Registrations) Configure(wanted []Trunk, mine func(line netip.Addr) bool) {
+func (r *Registrations) Configure(wanted []Trunk, mine func(service netip.Addr) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
@@ -143,7 +143,7 @@ func (r *Registrations) Configure(wanted []Trunk, mine func(line netip.Addr) boo
 		if old := r.kept[t.Gateway]; old != nil && old.Trunk == t && !old.leaving {
 			continue
 		}
-		if old := r.kept[t.Gateway]; old != nil && !old.leaving && old.Contact != t.Contact && mine(old.Line) {
+		if old := r.kept[t.Gateway]; old != nil && !old.leaving && old.Contact != t.Contact && mine(old.ServiceAddr) {
 			// Our contact there is another one from now on: both at once would ring twice.
 			old.key = t.Gateway + former
 			old.leaving, old.turn, old.proved, old.next = true, 0, false, now
@@ -154,7 +154,7 @@ func (r *Registrations) Configure(wanted []Trunk, mine func(line netip.Addr) boo
 	for id, old := range r.kept {
 		switch {
 		case stay[id] || old.leaving:
-		case mine(old.Line):
+		case mine(old.ServiceAddr):
 			old.leaving, old.turn, old.proved, old.next = true, 0, false, now
 		default:
 			delete(r.kept, id)
@@ -208,7 +208,7 @@ func (r *Registrations) sendDue(now time.Time) time.Duration {
 	for i, k := range due {
 		r.stats.Sent.Add(1)
 		heard := func(res *sip.Response, err error) { r.heard(k, requests[i], res, err) }
-		if err := r.cfg.Send(k.Line, requests[i], answerWait, heard); err != nil {
+		if err := r.cfg.Send(k.ServiceAddr, requests[i], answerWait, heard); err != nil {
 			heard(nil, err)
 		}
 	}
@@ -270,7 +270,7 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 		delete(r.kept, k.key)
 		return
 	}
-	out := Report{Gateway: k.Gateway, Line: k.Line, Status: 408, Reason: "no answer"}
+	out := Report{Gateway: k.Gateway, ServiceAddr: k.ServiceAddr, Status: 408, Reason: "no answer"}
 	switch {
 	case errors.Is(err, ErrNotHere):
 		k.next = now.Add(hereAgain)

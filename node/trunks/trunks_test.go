@@ -89,7 +89,7 @@ func newRegistrar(t *testing.T) (*registrar, *Registrations) {
 
 func telco() Trunk {
 	return Trunk{
-		Gateway: "telco", Line: netip.MustParseAddr("10.0.0.1"), To: netip.MustParseAddrPort("192.0.2.1:5060"),
+		Gateway: "telco", ServiceAddr: netip.MustParseAddr("10.0.0.1"), To: netip.MustParseAddrPort("192.0.2.1:5060"),
 		Domain: "telco.example", Contact: "sip:4930@10.0.0.1:5060;reg=x", As: auth.Credentials{User: "4930", Password: "secret"},
 	}
 }
@@ -152,7 +152,7 @@ func TestMoved(t *testing.T) {
 		regs.Configure(nil, func(netip.Addr) bool { return false })
 		r.pass(2 * time.Hour)
 		if len(r.got) != 1 {
-			t.Errorf("%d REGISTERs: the heir's registration is taken back", len(r.got))
+			t.Errorf("%d REGISTERs: the failover target's registration is taken back", len(r.got))
 		}
 	})
 }

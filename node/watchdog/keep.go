@@ -14,23 +14,23 @@ import (
 	"time"
 )
 
-// KeepConfig says how a node runs its guard.
+// KeepConfig says how a node runs its watchdog.
 type KeepConfig struct {
-	// Command makes the guard's command: a program that calls [Watch] with its
+	// Command makes the watchdog's command: a program that calls [Watch] with its
 	// standard input as the news, after it has printed [Watching].
 	Command func() *exec.Cmd
-	// News returns what the guard has to know at the moment.
-	News   func() News
+	// Status returns what the watchdog has to know at the moment.
+	Status func() Status
 	Logger *slog.Logger // nil discards
 }
 
-// Watching is the line that a guard prints when it holds its node's process.
+// Watching is the line that a watchdog prints when it holds its node's process.
 const Watching = "watching"
 
 const (
-	// newsEvery is how often the node looks whether there is news for its guard.
-	newsEvery = 500 * time.Millisecond
-	// writeTimeout is how long a guard may leave its news unread: it does nothing
+	// statusEvery is how often the node looks whether there is news for its watchdog.
+	statusEvery = 500 * time.Millisecond
+	// writeTimeout is how long a watchdog may leave its news unread: it does nothing
 	// but read them, so it hangs.
 	writeTimeout = time.Second
 	// firstPause and maxPause bound the rate at which guards are started that die;
@@ -40,8 +40,8 @@ const (
 	steadyAfter = 30 * time.Second
 )
 
-// Keep runs a guard until ctx ends, and starts another one whenever it dies. The
-// last guard is left behind on purpose: it reports the end of this process,
+// Keep runs a watchdog until ctx ends, and starts another one whenever it dies. The
+// last watchdog is left behind on purpose: it reports the end of this process,
 // which is about to come.
 func Keep(ctx context.Context, cfg KeepConfig) error {
 	if cfg.Logger == nil {
@@ -57,7 +57,7 @@ func Keep(ctx context.Context, cfg KeepConfig) error {
 		if time.Since(started) > steadyAfter {
 			pause = firstPause
 		}
-		cfg.Logger.Warn("guard process ended, another one is started", "err", err, "in", pause)
+		cfg.Logger.Warn("watchdog ended, another one is started", "err", err, "in", pause)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -67,7 +67,7 @@ func Keep(ctx context.Context, cfg KeepConfig) error {
 	}
 }
 
-// keepOne runs one guard to its end, or until ctx ends.
+// keepOne runs one watchdog to its end, or until ctx ends.
 func keepOne(ctx context.Context, cfg KeepConfig) error {
 	c, err := start(cfg.Command())
 	if err != nil {
@@ -78,9 +78,9 @@ func keepOne(ctx context.Context, cfg KeepConfig) error {
 	feeding, stop := context.WithCancel(ctx)
 	defer stop()
 	fed := make(chan error, 1)
-	go func() { fed <- c.feed(feeding, cfg.News) }()
+	go func() { fed <- c.feed(feeding, cfg.Status) }()
 	select {
-	case err := <-gone: // the guard has ended
+	case err := <-gone: // the watchdog has ended
 		stop()
 		<-fed
 		return errors.Join(err, c.reap(false))
@@ -95,23 +95,23 @@ func keepOne(ctx context.Context, cfg KeepConfig) error {
 	}
 }
 
-// child is a guard process, seen from its node.
+// child is a watchdog, seen from its node.
 type child struct {
-	cmd  *exec.Cmd
-	news *os.File // its standard input
-	said *os.File // its standard output; ends when it does
+	cmd    *exec.Cmd
+	status *os.File // its standard input
+	said   *os.File // its standard output; ends when it does
 }
 
-// start begins a guard. It is in a process group of its own: what a terminal or
+// start begins a watchdog. It is in a process group of its own: what a terminal or
 // a tool does to the node's group is not to hit both.
 func start(cmd *exec.Cmd) (*child, error) {
-	in, news, err := os.Pipe()
+	in, status, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	said, out, err := os.Pipe()
 	if err != nil {
-		return nil, errors.Join(err, in.Close(), news.Close())
+		return nil, errors.Join(err, in.Close(), status.Close())
 	}
 	cmd.Stdin, cmd.Stdout = in, out
 	if cmd.SysProcAttr == nil {
@@ -120,19 +120,19 @@ func start(cmd *exec.Cmd) (*child, error) {
 	cmd.SysProcAttr.Setpgid = true
 	err = cmd.Start()
 	err = errors.Join(err, in.Close(), out.Close())
-	c := &child{cmd: cmd, news: news, said: said}
+	c := &child{cmd: cmd, status: status, said: said}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("start guard: %w", err), c.close())
+		return nil, errors.Join(fmt.Errorf("start watchdog: %w", err), c.close())
 	}
 	return c, nil
 }
 
-// listen returns when the guard has ended or the pipe from it is closed.
+// listen returns when the watchdog has ended or the pipe from it is closed.
 func (c *child) listen(log *slog.Logger) error {
 	lines := bufio.NewScanner(c.said)
 	for lines.Scan() {
 		if lines.Text() == Watching {
-			log.Info("guard process watches", "pid", c.cmd.Process.Pid)
+			log.Info("watchdog watches", "pid", c.cmd.Process.Pid)
 		}
 	}
 	if err := lines.Err(); !errors.Is(err, os.ErrClosed) {
@@ -141,20 +141,20 @@ func (c *child) listen(log *slog.Logger) error {
 	return nil
 }
 
-// feed tells the guard what is new until ctx ends, and then that the end is a
+// feed tells the watchdog what is new until ctx ends, and then that the end is a
 // planned one.
-func (c *child) feed(ctx context.Context, news func() News) error {
-	var told News
-	tick := time.NewTicker(newsEvery)
+func (c *child) feed(ctx context.Context, status func() Status) error {
+	var reported Status
+	tick := time.NewTicker(statusEvery)
 	defer tick.Stop()
 	for {
-		n := news()
+		n := status()
 		n.Stopping = ctx.Err() != nil
-		if !reflect.DeepEqual(n, told) {
+		if !reflect.DeepEqual(n, reported) {
 			if err := c.tell(n); err != nil {
 				return err
 			}
-			told = n
+			reported = n
 		}
 		if n.Stopping {
 			return nil
@@ -166,23 +166,23 @@ func (c *child) feed(ctx context.Context, news func() News) error {
 	}
 }
 
-func (c *child) tell(n News) error {
+func (c *child) tell(n Status) error {
 	line, err := json.Marshal(n)
 	if err != nil {
 		return err
 	}
-	if err := c.news.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		return fmt.Errorf("news for the guard: %w", err)
+	if err := c.status.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+		return fmt.Errorf("status for the watchdog: %w", err)
 	}
-	if _, err := c.news.Write(append(line, '\n')); err != nil {
-		return fmt.Errorf("news for the guard: %w", err)
+	if _, err := c.status.Write(append(line, '\n')); err != nil {
+		return fmt.Errorf("status for the watchdog: %w", err)
 	}
 	return nil
 }
 
-func (c *child) close() error { return errors.Join(c.news.Close(), c.said.Close()) }
+func (c *child) close() error { return errors.Join(c.status.Close(), c.said.Close()) }
 
-// reap collects a guard that has ended, or lets go of one that is to outlive us.
+// reap collects a watchdog that has ended, or lets go of one that is to outlive us.
 func (c *child) reap(alive bool) error {
 	if alive {
 		return c.cmd.Process.Release()

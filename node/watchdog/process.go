@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNotChild means that the process to be guarded is not the guard's parent,
+// ErrNotChild means that the process to be guarded is not the watchdog's parent,
 // most likely because it has just ended.
-var ErrNotChild = errors.New("the node is not the parent of its guard")
+var ErrNotChild = errors.New("the node is not the parent of its watchdog")
 
 // process is a handle of another process (pidfd_open(2)). Unlike a number it
 // never comes to mean another process.
@@ -67,5 +67,5 @@ func (p *process) close() { _ = p.file.Close() }
 // not allowed.
 func Urgent() error { return unix.Setpriority(unix.PRIO_PGRP, 0, urgentNice) }
 
-// urgentNice is the priority of a guard; a node's is 0 (setpriority(2)).
+// urgentNice is the priority of a watchdog; a node's is 0 (setpriority(2)).
 const urgentNice = -10

@@ -1,18 +1,18 @@
-// Package watchdog is the guard process of a node and the node's hold on it.
+// Package watchdog is the watchdog of a node and the node's hold on it.
 //
 // A process that was killed cannot say so, and nobody else can tell its death
 // from silence in less than a lease. So each node keeps a second, tiny process
 // that holds a handle of the first one and a connection to every peer: when the
-// kernel says that the node has ended, the guard takes its service addresses off
+// kernel says that the node has ended, the watchdog takes its service addresses off
 // the machine and tells the peers. That is proof of death, within milliseconds.
 //
-// The guard decides nothing: what follows from a death is for the peers. It never
+// The watchdog decides nothing: what follows from a death is for the peers. It never
 // outlives its node for longer than that news takes, ignores every signal that
 // asks a process to end, and is never proof by its own death: the node starts
 // another one.
 //
-//	err := watchdog.Watch(ctx, watchdog.Config{PID: os.Getppid(), ...}) // in the guard
-//	err := watchdog.Keep(ctx, watchdog.KeepConfig{Command: guard, ...}) // in the node
+//	err := watchdog.Watch(ctx, watchdog.Config{PID: os.Getppid(), ...}) // in the watchdog
+//	err := watchdog.Keep(ctx, watchdog.KeepConfig{Command: watchdog, ...}) // in the node
 package watchdog
 
 import (
@@ -25,9 +25,9 @@ import (
 	"time"
 )
 
-// News is what a node tells its guard: one line of JSON each time it changes.
-type News struct {
-	Incarnation uint64   `json:"incarnation"`    // this life of the node
+// Status is what a node tells its watchdog: one line of JSON each time it changes.
+type Status struct {
+	Incarnation uint64   `json:"incarnation"`    // this incarnation of the node
 	Peers       []string `json:"peers"`          // advertised addresses of the other nodes
 	Stopping    bool     `json:"stopping"`       // the end that follows is a planned one
 	Took        []string `json:"took,omitempty"` // service addresses that the node serves
@@ -37,15 +37,15 @@ type News struct {
 type Voice interface {
 	// Greet makes sure that there is a connection to each peer.
 	Greet(ctx context.Context, peers []string) error
-	// Exited tells all peers that this life of the node is over.
+	// Exited tells all peers that this incarnation of the node is over.
 	Exited(ctx context.Context, incarnation uint64, peers []string) error
 }
 
-// Config is what a guard is made of.
+// Config is what a watchdog is made of.
 type Config struct {
-	PID   int       // of the node's process, our parent
-	News  io.Reader // from the node; its end means nothing
-	Voice Voice
+	PID    int       // of the node's process, our parent
+	Status io.Reader // from the node; its end means nothing
+	Voice  Voice
 	// Release takes service addresses of the node off this machine. Nil: there is
 	// nothing to take off.
 	Release func(ctx context.Context, ips []string) error
@@ -62,10 +62,10 @@ const (
 	// releaseTimeout bounds the wait for the addresses: the peers are told all
 	// the same, since they have proof and the kernel drops addresses by itself.
 	releaseTimeout = 200 * time.Millisecond
-	// withdrawTimeout ends before an address comes home to the node's next life, 5 s after
+	// withdrawTimeout ends before an address comes home to the node's next incarnation, 5 s after
 	// its start: what is withdrawn later would take it away again.
 	withdrawTimeout = 4 * time.Second
-	// tellTimeout is how long the guard tries to reach all peers after the death.
+	// tellTimeout is how long the watchdog tries to reach all peers after the death.
 	// Those that heard nothing find out by the lease within that time.
 	tellTimeout = 3 * time.Second
 	// One attempt takes at most tryTimeout, so that a peer that is gone does not
@@ -85,7 +85,7 @@ func Watch(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer process.close()
-	g := &guard{cfg: cfg, news: make(chan News, 1), ended: make(chan struct{})}
+	g := &watcher{cfg: cfg, status: make(chan Status, 1), ended: make(chan struct{})}
 	alive, stop := context.WithCancel(ctx)
 	defer stop()
 	var all sync.WaitGroup
@@ -112,33 +112,33 @@ func Watch(ctx context.Context, cfg Config) error {
 	}
 }
 
-// guard is a running Watch.
-type guard struct {
-	cfg   Config
-	news  chan News // capacity 1: the newest
-	ended chan struct{}
+// watcher is a running Watch.
+type watcher struct {
+	cfg    Config
+	status chan Status // capacity 1: the newest
+	ended  chan struct{}
 }
 
 // read passes on the newest of what the node says.
-func (g *guard) read() {
-	lines := json.NewDecoder(g.cfg.News)
+func (g *watcher) read() {
+	lines := json.NewDecoder(g.cfg.Status)
 	for {
-		var n News
+		var n Status
 		if err := lines.Decode(&n); err != nil {
 			return
 		}
 		select {
-		case <-g.news: // an older one that nobody took
+		case <-g.status: // an older one that nobody took
 		default:
 		}
-		g.news <- n
+		g.status <- n
 	}
 }
 
 // greet keeps the connections alive until ctx ends, and returns what the node
 // said last.
-func (g *guard) greet(ctx context.Context) News {
-	var last News
+func (g *watcher) greet(ctx context.Context) Status {
+	var last Status
 	known := true
 	tick := time.NewTicker(greetEvery)
 	defer tick.Stop()
@@ -146,11 +146,11 @@ func (g *guard) greet(ctx context.Context) News {
 		select {
 		case <-ctx.Done():
 			select {
-			case last = <-g.news:
+			case last = <-g.status:
 			default:
 			}
 			return last
-		case n := <-g.news:
+		case n := <-g.status:
 			fresh := !slices.Equal(n.Peers, last.Peers)
 			if last = n; !fresh {
 				continue
@@ -162,13 +162,13 @@ func (g *guard) greet(ctx context.Context) News {
 		cancel()
 		if ctx.Err() == nil && known != (err == nil) {
 			known = err == nil
-			g.cfg.Logger.Info("guard's connections", "complete", known, "err", err)
+			g.cfg.Logger.Info("watchdog's connections", "complete", known, "err", err)
 		}
 	}
 }
 
 // tell brings the news of the death.
-func (g *guard) tell(ctx context.Context, last News) {
+func (g *watcher) tell(ctx context.Context, last Status) {
 	start := time.Now()
 	if g.cfg.Release != nil && len(last.Took) > 0 {
 		try, cancel := context.WithTimeout(ctx, releaseTimeout)

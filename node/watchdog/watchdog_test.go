@@ -17,8 +17,8 @@ import (
 	"tandem/node/watchdog"
 )
 
-// The test binary plays three parts: the test, a node that keeps a guard, and
-// the guard.
+// The test binary plays three parts: the test, a node that keeps a watchdog, and
+// the watchdog.
 const (
 	part   = "WATCHDOG_PART"
 	listen = "WATCHDOG_LISTEN" // where the test hears of everything
@@ -29,8 +29,8 @@ func TestMain(m *testing.M) {
 	switch os.Getenv(part) {
 	case "node":
 		err = node()
-	case "guard":
-		err = guard()
+	case "watchdog":
+		err = watcher()
 	default:
 		os.Exit(m.Run())
 	}
@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// node keeps a guard until its standard input ends.
+// node keeps a watchdog until its standard input ends.
 func node() error {
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
@@ -50,23 +50,23 @@ func node() error {
 	return watchdog.Keep(ctx, watchdog.KeepConfig{
 		Command: func() *exec.Cmd {
 			cmd := exec.Command(os.Args[0])
-			cmd.Env = append(os.Environ(), part+"=guard")
+			cmd.Env = append(os.Environ(), part+"=watchdog")
 			cmd.Stderr = os.Stderr
 			return cmd
 		},
-		News: func() watchdog.News {
-			return watchdog.News{Incarnation: 7, Peers: []string{os.Getenv(listen)}, Took: []string{"192.0.2.1"}}
+		Status: func() watchdog.Status {
+			return watchdog.Status{Incarnation: 7, Peers: []string{os.Getenv(listen)}, Took: []string{"192.0.2.1"}}
 		},
 	})
 }
 
-func guard() error {
-	if err := say("guard " + strconv.Itoa(os.Getpid())); err != nil {
+func watcher() error {
+	if err := say("watchdog " + strconv.Itoa(os.Getpid())); err != nil {
 		return err
 	}
 	fmt.Println(watchdog.Watching)
 	return watchdog.Watch(context.Background(), watchdog.Config{
-		PID: os.Getppid(), News: os.Stdin, Voice: voice{},
+		PID: os.Getppid(), Status: os.Stdin, Voice: voice{},
 		Release:  func(_ context.Context, ips []string) error { return say("release " + strings.Join(ips, ",")) },
 		Withdraw: func(_ context.Context, ips []string) error { return say("withdraw " + strings.Join(ips, ",")) },
 	})
@@ -162,10 +162,10 @@ func (s *stage) hears(prefix string) string {
 	}
 }
 
-// watching waits for a guard with its news and returns its process id.
+// watching waits for a watchdog with its news and returns its process id.
 func (s *stage) watching() int {
 	s.t.Helper()
-	pid, err := strconv.Atoi(s.hears("guard "))
+	pid, err := strconv.Atoi(s.hears("watchdog "))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func (s *stage) gone(pid int) {
 }
 
 // A node that is killed is reported within milliseconds, after its addresses were
-// taken off, and the guard does not stay.
+// taken off, and the watchdog does not stay.
 func TestKilled(t *testing.T) {
 	s := newStage(t)
 	pid := s.watching()
@@ -219,9 +219,9 @@ func TestStopped(t *testing.T) {
 	s.gone(pid)
 }
 
-// A guard that is killed is no death of its node: another one takes its place.
+// A watchdog that is killed is no death of its node: another one takes its place.
 // Signals that ask a process to end do not reach it.
-func TestGuardKilled(t *testing.T) {
+func TestWatchdogKilled(t *testing.T) {
 	s := newStage(t)
 	pid := s.watching()
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
@@ -229,7 +229,7 @@ func TestGuardKilled(t *testing.T) {
 	}
 	second := s.watching()
 	if second == pid {
-		t.Fatal("the same guard")
+		t.Fatal("the same watchdog")
 	}
 	if err := s.node.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -239,8 +239,8 @@ func TestGuardKilled(t *testing.T) {
 }
 
 // Nobody can be guarded by a process that is not its child.
-func TestStranger(t *testing.T) {
-	err := watchdog.Watch(t.Context(), watchdog.Config{PID: os.Getpid(), News: strings.NewReader(""), Voice: voice{}})
+func TestUnknownProcess(t *testing.T) {
+	err := watchdog.Watch(t.Context(), watchdog.Config{PID: os.Getpid(), Status: strings.NewReader(""), Voice: voice{}})
 	if !errors.Is(err, watchdog.ErrNotChild) {
 		t.Error(err)
 	}

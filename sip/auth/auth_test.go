@@ -159,7 +159,7 @@ func BenchmarkWrong(b *testing.B) {
 
 // The same on the node that takes the address over: it does not know which counts
 // were used, so it asks again.
-func TestHeirAsksAgain(t *testing.T) {
+func TestTargetAsksAgain(t *testing.T) {
 	c := start()
 	first := server(t, c)
 	good := answer(t, first.Challenges(phone, line, false), "alice", "wonder", 1)
@@ -167,10 +167,10 @@ func TestHeirAsksAgain(t *testing.T) {
 		t.Fatalf("got %d", got.Code)
 	}
 	c.at = c.at.Add(time.Second)
-	heir := server(t, c)
+	target := server(t, c)
 	for range 100 {
-		if got := heir.Check(request(phone, line, good), users); got.Code != Stale {
-			t.Fatalf("a replay on the heir: %d, want stale", got.Code)
+		if got := target.Check(request(phone, line, good), users); got.Code != Stale {
+			t.Fatalf("a replay on the failover target: %d, want stale", got.Code)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestAttackers(t *testing.T) {
 	l.must("phone", "create", "1001", "--account", "acme", "--password", "wonderwall")
 	// The tools are behind the address of a phone, or they would hear next to nothing.
 	registerPhone(t, &net.UDPAddr{IP: net.ParseIP(crackerIP), Port: 5099}, l.nodes[0], "1001", "wonderwall")
-	t.Run("stranger", l.strange)
+	t.Run("wrong-source", l.strange)
 	t.Run("scanner", l.scanned)
 	t.Run("brute force", l.cracked)
 	t.Run("spoofed requests", l.spoofed)
@@ -131,7 +131,7 @@ func (l *lab) cracked(t *testing.T) {
 // spoofed sends requests into live calls that look as if they came from their ends.
 func (l *lab) spoofed(t *testing.T) {
 	const calls = 10
-	customer, stranger := newRaw(t, customerIP), newRaw(t, spooferIP)
+	customer, unknown := newRaw(t, customerIP), newRaw(t, spooferIP)
 	answers := make([]string, calls)
 	for i := range answers {
 		m := l.nodes[i%len(l.nodes)]
@@ -146,9 +146,9 @@ func (l *lab) spoofed(t *testing.T) {
 		i := n % calls
 		m := l.nodes[i%len(l.nodes)]
 		method := []string{"BYE", "INVITE", "UPDATE", "CANCEL"}[n/calls%4]
-		text := inside(method, answers[i], stranger, n+2)
+		text := inside(method, answers[i], unknown, n+2)
 		if n/calls%8 < 4 { // right tags from a wrong address
-			stranger.send(m, text)
+			unknown.send(m, text)
 		} else { // wrong tags from the right address
 			customer.send(m, strings.Replace(text, ";tag=", ";tag=x", 1+n%2))
 		}

@@ -159,7 +159,7 @@ func (l *lab) generation(over uint64) {
 		t.Fatal(err)
 	}
 	for _, sum := range sums.Items {
-		if sum.Sum != 0 || sum.Held != 0 {
+		if sum.Sum != 0 || sum.Reserved != 0 {
 			t.Errorf("ledger %+v", sum)
 		}
 	}

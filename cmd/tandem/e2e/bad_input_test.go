@@ -15,7 +15,7 @@ import (
 )
 
 // The customers of this test are told apart by their ports.
-const poorPort, strangerIP = 5990, "127.0.0.79"
+const poorPort, unknownIP = 5990, "127.0.0.79"
 
 const poorCustomer = `
 [[account]]
@@ -55,8 +55,8 @@ func TestBadInput(t *testing.T) {
 		l.refused(t, "49", 0, nil, 403, "locked")
 		l.must("account", "unlock", "acme")
 	})
-	t.Run("unknown source", func(t *testing.T) { l.stranger(t, "stranger") })
-	t.Run("unknown source, malformed sdp", func(t *testing.T) { l.stranger(t, "mad stranger", malformed()...) })
+	t.Run("unknown source", func(t *testing.T) { l.unknown(t, "wrong-source") })
+	t.Run("unknown source, malformed sdp", func(t *testing.T) { l.unknown(t, "mad stranger", malformed()...) })
 	t.Run("rates", l.brokenRates)
 	t.Run("token", l.wrongToken)
 	t.Run("configuration", l.unknownKey)
@@ -127,9 +127,9 @@ func (l *lab) refused(t *testing.T, prefix string, port int, edits []string, sta
 	}
 }
 
-// stranger calls from an address that nobody knows, and hears nothing.
-func (l *lab) stranger(t *testing.T, name string, edits ...string) {
-	s := l.sipp(name, "customer", edits, strangerIP, customerPort,
+// unknown calls from an address that nobody knows, and hears nothing.
+func (l *lab) unknown(t *testing.T, name string, edits ...string) {
+	s := l.sipp(name, "customer", edits, unknownIP, customerPort,
 		l.nodes[0].sip(), "-key", "prefix", "49", "-key", "caller", "442079460000", "-m", "1", "-recv_timeout", "2500")
 	s.wait(10 * time.Second)
 	calls := s.calls()
@@ -211,7 +211,7 @@ func (l *lab) entities() map[string]string {
 		out[kind+" "+id] = string(b)
 	}
 	for _, a := range all(l.t, client.AccountQuery{}, l.api.Accounts) {
-		add("account", a.ID, a.AccountSettings, a.Balance, a.Held)
+		add("account", a.ID, a.AccountSettings, a.Balance, a.Reserved)
 	}
 	for _, g := range all(l.t, client.GatewayQuery{}, l.api.MappingGateways) {
 		add("mapping gateway", g.ID, g.MappingSettings)

@@ -121,9 +121,9 @@ func (l *lab) spread(number string) func() time.Duration {
 }
 
 // block returns the one entry of a number, which all nodes have.
-func (l *lab) block(number string) client.Block {
+func (l *lab) block(number string) client.BlacklistEntry {
 	l.t.Helper()
-	var out client.Block
+	var out client.BlacklistEntry
 	for _, m := range l.nodes {
 		found, err := m.api.WhyBlocked(l.t.Context(), number)
 		if err != nil || len(found.Items) != 1 {
@@ -135,7 +135,7 @@ func (l *lab) block(number string) client.Block {
 }
 
 // expires waits for the end of a block on all nodes: within a second of its time.
-func (l *lab) expires(number string, block client.Block) {
+func (l *lab) expires(number string, block client.BlacklistEntry) {
 	l.t.Helper()
 	within(l.t, attackExpiry+5*time.Second, "the block ends", func() (bool, string) {
 		for _, m := range l.nodes {

@@ -99,8 +99,8 @@ func (l *lab) balanced(b *books) {
 			l.t.Fatal(err)
 		}
 		for _, s := range sums.Items {
-			if s.Sum != 0 || s.Held != 0 {
-				l.t.Errorf("%s: the ledger in %s sums up to %v, %v is held", m.name, s.Currency, s.Sum, s.Held)
+			if s.Sum != 0 || s.Reserved != 0 {
+				l.t.Errorf("%s: the ledger in %s sums up to %v, %v is held", m.name, s.Currency, s.Sum, s.Reserved)
 			}
 		}
 	}

@@ -237,8 +237,8 @@ func (s *held) quiet() {
 	})
 }
 
-// killGuard kills the guard of a node by the node's process id.
-func killGuard(pid int) error {
+// killWatchdog kills the watchdog of a node by the node's process id.
+func killWatchdog(pid int) error {
 	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	if err != nil {
 		return err
@@ -253,19 +253,19 @@ func killGuard(pid int) error {
 			if err != nil {
 				continue
 			}
-			if line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)); strings.Contains(string(line), "\x00guard\x00") {
+			if line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)); strings.Contains(string(line), "\x00watchdog\x00") {
 				return syscall.Kill(child, syscall.SIGKILL)
 			}
 		}
 	}
-	return fmt.Errorf("process %d has no guard", pid)
+	return fmt.Errorf("process %d has no watchdog", pid)
 }
 
-// kill ends a node without notice, and its guard before it if asked.
-func (s *held) kill(i int, guard bool) {
+// kill ends a node without notice, and its watchdog before it if asked.
+func (s *held) kill(i int, watchdog bool) {
 	s.t.Helper()
-	if guard {
-		if err := killGuard(s.c.PID(i)); err != nil {
+	if watchdog {
+		if err := killWatchdog(s.c.PID(i)); err != nil {
 			s.t.Fatal(err)
 		}
 	}
@@ -313,8 +313,8 @@ func (s *held) finish(others ...load.Outcome) {
 	judge(s.t, s.c, ended)
 }
 
-// figures are the percentiles of gaps.
-func figures(gaps []time.Duration) (p50, p99, longest time.Duration) {
+// percentiles are the percentiles of gaps.
+func percentiles(gaps []time.Duration) (p50, p99, longest time.Duration) {
 	if len(gaps) == 0 {
 		return 0, 0, 0
 	}

@@ -87,11 +87,11 @@ func (s *installed) start(i int) {
 	s.procs[i] = launch(s.t, s.dir, fmt.Sprintf("n%d", i+1), s.hosts[i].command(s.exe, "serve", "--config", s.file(i)))
 }
 
-// kill ends a node without notice; its guard sees that, unless it is killed first.
-func (s *installed) kill(i int, guard bool) {
+// kill ends a node without notice; its watchdog sees that, unless it is killed first.
+func (s *installed) kill(i int, watchdog bool) {
 	s.t.Helper()
-	if guard {
-		if err := killGuard(s.procs[i].cmd.Process.Pid); err != nil {
+	if watchdog {
+		if err := killWatchdog(s.procs[i].cmd.Process.Pid); err != nil {
 			s.t.Fatal(err)
 		}
 	}

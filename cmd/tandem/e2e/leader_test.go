@@ -97,7 +97,7 @@ func TestLeaderKilled(t *testing.T) {
 		len(phones), failed, away, held)
 }
 
-// longestHold is the longest that an INVITE waits for a leader (sip.hold), with
+// longestHold is the longest that an INVITE waits for a leader (sip.commit_wait), with
 // what the rest of the call's set-up takes.
 const longestHold = 4*time.Second + 500*time.Millisecond
 

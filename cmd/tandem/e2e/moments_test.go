@@ -11,7 +11,7 @@ import (
 )
 
 // TestKilledBehindTheInvite kills the owner of a call when the carrier has the INVITE and
-// has said nothing yet. The carrier takes the heir's INVITE for a repetition and sends its
+// has said nothing yet. The carrier takes the failover target's INVITE for a repetition and sends its
 // voice to where the first one said; both sides hear each other all the same. What happens
 // behind each other message is in TestEachMoment of package node/call.
 func TestKilledBehindTheInvite(t *testing.T) {

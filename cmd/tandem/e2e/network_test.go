@@ -33,7 +33,7 @@ func (s *installed) strikes() []strike {
 	}
 	return []strike{
 		{"kill", func(i int) { s.kill(i, false) }, s.start, 2 * time.Second},
-		{"kill with the guard", func(i int) { s.kill(i, true) }, s.start, 3 * time.Second},
+		{"kill with the watchdog", func(i int) { s.kill(i, true) }, s.start, 3 * time.Second},
 		{"restart", func(i int) { s.procs[i].signal(syscall.SIGTERM, 40*time.Second) }, s.start, 0},
 		{"freeze", func(i int) { send(i, syscall.SIGSTOP) }, func(i int) { send(i, syscall.SIGCONT) }, 3 * time.Second},
 		{"cut off", func(i int) { s.hosts[i].plug(false) }, func(i int) { s.hosts[i].plug(true) }, 3 * time.Second},
@@ -77,13 +77,13 @@ func (s *installed) bear(office *host, moves bool, all []strike, gap time.Durati
 		began := time.Now()
 		if !moves {
 			f.ends = append(f.ends, end{s.sip[victim], began})
-			f.spare(victim, true)
+			f.skip(victim, true)
 		}
 		strike.do(victim)
 		time.Sleep(length(strike.away, 3*strike.away))
 		strike.undo(victim)
 		s.serving()
-		f.spare(victim, false)
+		f.skip(victim, false)
 		s.t.Logf("%s of %s took %v", strike.name, s.Name(victim), round(time.Since(began)))
 		time.Sleep(length(0, 10*time.Second))
 	}

@@ -91,7 +91,7 @@ func (p *deskPhone) Request(req *sip.Request, tx *sip.ServerTx) {
 }
 func (p *deskPhone) Canceled(*sip.ServerTx, *sip.Request) {}
 func (p *deskPhone) AckTimeout(*sip.ServerTx)             { p.t.Errorf("%s: no ACK came for 32 s", p.number) }
-func (p *deskPhone) StrayResponse(*sip.Response)          {}
+func (p *deskPhone) UnmatchedResponse(*sip.Response)      {}
 
 // hears waits for something to come in a call.
 func (p *deskPhone) hears(what string) {
@@ -293,7 +293,7 @@ func TestOffice(t *testing.T) {
 	if shown := s.tandem("phone", "show", "2004"); !strings.Contains(shown, "not heard: 10.0.0.40") {
 		t.Errorf("phone show does not say why it is not heard:\n%s", shown)
 	}
-	s.phone(e.host("stranger", "10.0.0.66"), "10.0.0.66", "2009", "").call("2001")
+	s.phone(e.host("wrong-source", "10.0.0.66"), "10.0.0.66", "2009", "").call("2001")
 	within(t, officeWait, "the calls without a password are on record", func() (bool, string) {
 		out := s.tandem("cdr", "search", "--reason", "unknown-source", "-o", "json")
 		return strings.Contains(out, "10.0.0.66"), out

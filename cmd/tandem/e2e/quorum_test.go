@@ -73,7 +73,7 @@ func (s *held) silence(text string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	lives := s.lives()
+	incarnations := s.incarnations()
 	paid := s.pay()
 	end := s.short(10, nil)
 	time.Sleep(time.Second)
@@ -93,7 +93,7 @@ func (s *held) silence(text string) {
 	time.Sleep(back)
 	s.quiet()
 	for _, alone := range plan[0].Groups {
-		if now := s.lives(); plan[0].Kind == chaos.Partition && len(alone) == 1 && now[alone[0]] == lives[alone[0]] {
+		if now := s.incarnations(); plan[0].Kind == chaos.Partition && len(alone) == 1 && now[alone[0]] == incarnations[alone[0]] {
 			s.t.Errorf("%s: %s was not cut off", text, alone[0])
 		}
 	}
@@ -115,13 +115,13 @@ func (s *held) silence(text string) {
 	for _, g := range s.gaps() {
 		gaps = append(gaps, g...)
 	}
-	_, _, longest := figures(gaps)
+	_, _, longest := percentiles(gaps)
 	s.t.Logf("%s: %d short calls, %d not answered, slowest set-up %v; voice away for at most %v",
 		text, len(outcomes), len(refused), round(slowest), round(longest))
 }
 
-// lives are the incarnations of all nodes.
-func (s *held) lives() map[string]uint64 {
+// incarnations are the incarnations of all nodes.
+func (s *held) incarnations() map[string]uint64 {
 	s.t.Helper()
 	members, err := s.api.Members(s.t.Context())
 	if err != nil {
@@ -223,7 +223,7 @@ func TestQuorumLost(t *testing.T) {
 	}
 	gaps := s.gaps()
 	for _, i := range left {
-		_, _, longest := figures(gaps[s.c.IP(i)])
+		_, _, longest := percentiles(gaps[s.c.IP(i)])
 		if longest > 500*time.Millisecond {
 			t.Errorf("%s: a call was silent for %v", s.c.Name(i), longest)
 		}
@@ -265,7 +265,7 @@ func (s *held) held(node int) string {
 	}
 	var all []string
 	for _, sum := range sums.Items {
-		all = append(all, fmt.Sprint(sum.Held, sum.Currency))
+		all = append(all, fmt.Sprint(sum.Reserved, sum.Currency))
 	}
 	return strings.Join(all, " ")
 }

@@ -66,13 +66,13 @@ func TestRollingRestart(t *testing.T) {
 				continue
 			}
 			moves = append(moves, gaps...)
-			p50, p99, longest := figures(gaps)
+			p50, p99, longest := percentiles(gaps)
 			t.Logf("%s stopped and back: %d calls, silent for p50 %v, p99 %v, at most %v", s.c.Name(i), len(gaps), round(p50), round(p99), round(longest))
 		}
 	}
 	const goal = 40 * time.Millisecond // two packets
-	_, moved, _ := figures(moves)
-	_, stayed, longest := figures(others) // the machine's fault
+	_, moved, _ := percentiles(moves)
+	_, stayed, longest := percentiles(others) // the machine's fault
 	t.Logf("calls that did not move were silent for p99 %v, at most %v", round(stayed), round(longest))
 	if moved > stayed+goal {
 		t.Errorf("p99 of the gaps of planned moves is %v, of calls that did not move %v", round(moved), round(stayed))

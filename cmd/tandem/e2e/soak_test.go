@@ -32,7 +32,7 @@ func (u usage) String() string {
 func (s *held) use(i int) usage {
 	s.t.Helper()
 	read := scraped(s.t, s.c.API(i), s.c.Token())
-	figure := func(name string) float64 {
+	metric := func(name string) float64 {
 		f, found := read[name]
 		if !found {
 			s.t.Fatalf("no metric %s", name)
@@ -43,7 +43,7 @@ func (s *held) use(i int) usage {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return usage{goroutines: int(figure("go_goroutines")), descriptors: len(files), heap: figure("go_memstats_heap_inuse_bytes")}
+	return usage{goroutines: int(metric("go_goroutines")), descriptors: len(files), heap: metric("go_memstats_heap_inuse_bytes")}
 }
 
 // soakFor is how long the soak lasts: SOAK, such as "10m".

@@ -22,8 +22,8 @@ func TestSurvive(t *testing.T) {
 	s.finish()
 }
 
-// The same when the guard process dies with its node: then there is only the lease.
-func TestSurviveWithoutGuard(t *testing.T) {
+// The same when the watchdog dies with its node: then there is only the lease.
+func TestSurviveWithoutWatchdog(t *testing.T) {
 	s := newHeld(t, holding{voice: length(40, envInt(t, "SURVIVE_VOICE", 250)), silent: length(40, envInt(t, "SURVIVE_SILENT", 750)), cps: length(20.0, 40.0)})
 	s.killOwners(length(2, 20), true, length(goals{longest: 4 * time.Second}, goals{longest: 2500 * time.Millisecond, p99: 2500 * time.Millisecond}))
 	s.finish()
@@ -31,7 +31,7 @@ func TestSurviveWithoutGuard(t *testing.T) {
 
 // killOwners kills nodes that own calls, every other one the leader, and holds the
 // gaps to the goals.
-func (s *held) killOwners(kills int, guard bool, g goals) {
+func (s *held) killOwners(kills int, watchdog bool, g goals) {
 	s.t.Helper()
 	rng := rand.New(rand.NewPCG(1, uint64(kills)))
 	byRole := map[string][]time.Duration{}
@@ -49,14 +49,14 @@ func (s *held) killOwners(kills int, guard bool, g goals) {
 		if victim == leader {
 			role = "leader"
 		}
-		gaps := s.killOne(victim, guard)
+		gaps := s.killOne(victim, watchdog)
 		byRole[role] = append(byRole[role], gaps...)
-		p50, p99, longest := figures(gaps)
+		p50, p99, longest := percentiles(gaps)
 		s.t.Logf("kill %d: %s, %s: %d calls with voice, silent for p50 %v, p99 %v, at most %v",
 			k+1, s.c.Name(victim), role, len(gaps), round(p50), round(p99), round(longest))
 	}
 	for role, gaps := range byRole {
-		p50, p99, longest := figures(gaps)
+		p50, p99, longest := percentiles(gaps)
 		s.t.Logf("owners that were %s: %d gaps: p50 %v, p99 %v, max %v", role, len(gaps), round(p50), round(p99), round(longest))
 		for _, c := range []struct {
 			name      string
@@ -75,7 +75,7 @@ const afterwards = 1500 * time.Millisecond
 
 // killOne kills a node, waits until another one has its calls, and returns how long
 // these were silent.
-func (s *held) killOne(victim int, guard bool) []time.Duration {
+func (s *held) killOne(victim int, watchdog bool) []time.Duration {
 	s.t.Helper()
 	name := s.c.Name(victim)
 	n, err := s.node(name)
@@ -83,7 +83,7 @@ func (s *held) killOne(victim int, guard bool) []time.Duration {
 		s.t.Fatalf("%s owns nothing: %+v %v", name, n, err)
 	}
 	s.gaps()
-	s.kill(victim, guard)
+	s.kill(victim, watchdog)
 	within(s.t, 15*time.Second, "another node has its calls", func() (bool, string) {
 		now, err := s.node(name)
 		return err == nil && !now.Up && now.Calls == 0, fmt.Sprintf("%+v %v", now, err)

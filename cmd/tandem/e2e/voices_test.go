@@ -140,9 +140,9 @@ func (s *installed) call(p voicePlan) *voices {
 	return f
 }
 
-// spare has the customer call other nodes than one, as a trunk does whose OPTIONS it does
+// skip has the customer call other nodes than one, as a trunk does whose OPTIONS it does
 // not answer, or call it again.
-func (f *voices) spare(node int, on bool) { f.skipped[node].Store(on) }
+func (f *voices) skip(node int, on bool) { f.skipped[node].Store(on) }
 
 // finish waits for the end of all calls and holds what both sides heard against what the
 // cluster has written down. No call may be silent for longer than gap in either direction.
@@ -174,8 +174,8 @@ func (f *voices) finish(gap time.Duration) {
 		}
 		answered[o.CallID] = o
 	}
-	_, _, longestHere := figures(here)
-	_, _, longestThere := figures(there)
+	_, _, longestHere := percentiles(here)
+	_, _, longestThere := percentiles(there)
 	f.t.Logf("%d calls, %d of them to a node that was just ending; longest silence %v at the caller, %v at the callee",
 		len(f.outcomes), unheard, round(longestHere), round(longestThere))
 	if len(failed) > 0 {
@@ -207,7 +207,7 @@ func judge(t *testing.T, c *local.Cluster, ended map[string]load.Outcome) {
 			continue
 		}
 		seen[r.SIPCallIDA]++
-		// It counts from the callee's 200, which an heir may pass on later, to the BYE that
+		// It counts from the callee's 200, which a failover target may pass on later, to the BYE that
 		// is heard: one that a dying node has not read is repeated.
 		if off := r.Duration.Duration() - o.Talk; off < -time.Second || off > o.Setup+o.ByeTook+time.Second {
 			t.Errorf("call %s talked %v after %v, its BYE was answered after %v, its record says %v", o.CallID, o.Talk, o.Setup, o.ByeTook, r.Duration)

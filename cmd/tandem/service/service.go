@@ -71,7 +71,7 @@ func (m *Manager) Run(ctx context.Context, p Process) error {
 		defer t.Stop()
 		feed = t.C
 	}
-	told := ""
+	reported := ""
 	for {
 		select {
 		case <-ctx.Done():
@@ -83,10 +83,10 @@ func (m *Manager) Run(ctx context.Context, p Process) error {
 			if err := p.Ready(); err != nil {
 				status = err.Error()
 			}
-			if status == told {
+			if status == reported {
 				continue
 			}
-			told = status
+			reported = status
 			message := "STATUS=" + status
 			if status == "serving" {
 				message = daemon.SdNotifyReady + "\n" + message

@@ -44,16 +44,16 @@ func (p *process) Pulse(ctx context.Context) error {
 
 // systemd keeps what it is told.
 type systemd struct {
-	mu   sync.Mutex // guards told
-	told []string
+	mu       sync.Mutex // guards told
+	reported []string
 }
 
 func (s *systemd) take() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	told := s.told
-	s.told = nil
-	return told
+	reported := s.reported
+	s.reported = nil
+	return reported
 }
 
 func (s *systemd) manager(interval time.Duration) *Manager {
@@ -62,7 +62,7 @@ func (s *systemd) manager(interval time.Duration) *Manager {
 		notify: func(state string) (bool, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.told = append(s.told, strings.Split(state, "\n")...)
+			s.reported = append(s.reported, strings.Split(state, "\n")...)
 			return true, nil
 		},
 	}
@@ -78,27 +78,27 @@ func TestRun(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- m.Run(ctx, p) }()
 		time.Sleep(6 * time.Second)
-		if told := s.take(); !slices.Equal(told, []string{"STATUS=starting", "STATUS=catching up", "WATCHDOG=1"}) {
-			t.Error(told)
+		if reported := s.take(); !slices.Equal(reported, []string{"STATUS=starting", "STATUS=catching up", "WATCHDOG=1"}) {
+			t.Error(reported)
 		}
 		p.set(nil, false)
 		time.Sleep(time.Second)
-		if told := s.take(); !slices.Equal(told, []string{"READY=1", "STATUS=serving"}) {
-			t.Error(told)
+		if reported := s.take(); !slices.Equal(reported, []string{"READY=1", "STATUS=serving"}) {
+			t.Error(reported)
 		}
 		p.set(nil, true)
 		time.Sleep(40 * time.Second)
-		if told := s.take(); len(told) != 0 {
-			t.Error(told)
+		if reported := s.take(); len(reported) != 0 {
+			t.Error(reported)
 		}
 		p.set(nil, false)
 		time.Sleep(6 * time.Second)
-		if told := s.take(); !slices.Contains(told, "WATCHDOG=1") {
-			t.Error(told)
+		if reported := s.take(); !slices.Contains(reported, "WATCHDOG=1") {
+			t.Error(reported)
 		}
 		m.Stopping(30 * time.Second)
-		if told := s.take(); !slices.Equal(told, []string{"STOPPING=1", "STATUS=stopping", "EXTEND_TIMEOUT_USEC=45000000"}) {
-			t.Error(told)
+		if reported := s.take(); !slices.Equal(reported, []string{"STOPPING=1", "STATUS=stopping", "EXTEND_TIMEOUT_USEC=45000000"}) {
+			t.Error(reported)
 		}
 		cancel()
 		if err := <-done; err != nil {

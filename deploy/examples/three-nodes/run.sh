@@ -45,7 +45,7 @@ export TANDEM_ADDR=$TANDEM_ADDR
 export TANDEM_TOKEN=\$(<data/token)
 try:  $tandem members
       $tandem route simulate 8613800138000 --account acme
-      $tandem load run --from 127.0.0.51:5060 --carrier 127.0.0.52:5060 --cps 5 --calls 50 --hold 5s
+      $tandem load run --from 127.0.0.51:5060 --carrier 127.0.0.52:5060 --cps 5 --calls 50 --talk 5s
 or:   sipp -sn uas -i 127.0.0.52 -p 5060
       sipp -sn uac -i 127.0.0.51 -p 5060 -s 8613800138000 -r 5 -m 50 -d 5000 127.0.0.11:5060
 then: $tandem cdr search; $tandem account show acme

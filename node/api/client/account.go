@@ -39,8 +39,8 @@ type Account struct {
 	ID string `json:"id"`
 	AccountSettings
 	Balance    billing.Amount `json:"balance" doc:"What the account has; negative is what it owes"`
-	Held       billing.Amount `json:"held" doc:"What live calls have set aside"`
-	Available  billing.Amount `json:"available" doc:"Balance and credit, less what is held"`
+	Reserved   billing.Amount `json:"reserved" doc:"What live calls have set aside"`
+	Available  billing.Amount `json:"available" doc:"Balance and credit, less what is reserved"`
 	Spent      billing.Amount `json:"spent" doc:"Of the day of the last call"`
 	Live       uint32         `json:"live" doc:"Calls at this moment"`
 	CallsTotal uint64         `json:"calls_total"`

@@ -13,8 +13,8 @@ const (
 	ListAddress    = "address"    // IP addresses: wrong passwords, or by hand
 )
 
-// Block is one entry of the dynamic blacklist, with its evidence.
-type Block struct {
+// BlacklistEntry is one entry of the dynamic blacklist, with its evidence.
+type BlacklistEntry struct {
 	Number   string  `json:"number" doc:"Or an IP address"`
 	List     string  `json:"list" enum:"malicious,no-answer,concurrent,address"`
 	Scope    string  `json:"scope,omitempty" doc:"Routing gateway; of an address the user whose password was wrong; absent: everywhere"`
@@ -33,8 +33,8 @@ type Block struct {
 	Memo     string  `json:"memo,omitempty"`
 }
 
-// BlockSettings is a manual entry.
-type BlockSettings struct {
+// BlacklistEntrySettings is a manual entry.
+type BlacklistEntrySettings struct {
 	List    string  `json:"list,omitempty" enum:"malicious,no-answer,concurrent,address" doc:"absent: malicious, or address for an IP address"`
 	Scope   string  `json:"scope,omitempty" doc:"Routing gateway; absent: everywhere"`
 	Account string  `json:"account,omitempty" doc:"Ingress account; absent: all"`
@@ -43,8 +43,8 @@ type BlockSettings struct {
 	Memo    string  `json:"memo,omitempty" maxLength:"256" doc:"For people: why"`
 }
 
-// BlockQuery selects entries of the dynamic blacklist.
-type BlockQuery struct {
+// BlacklistQuery selects entries of the dynamic blacklist.
+type BlacklistQuery struct {
 	Page
 	List    string // empty: all
 	Scope   string // routing gateway; empty: all
@@ -52,7 +52,7 @@ type BlockQuery struct {
 }
 
 // At returns the query at another cursor.
-func (q BlockQuery) At(cursor string) BlockQuery {
+func (q BlacklistQuery) At(cursor string) BlacklistQuery {
 	q.Cursor = cursor
 	return q
 }
@@ -86,29 +86,29 @@ func (q NumberListQuery) At(cursor string) NumberListQuery {
 	return q
 }
 
-// Blocks returns a page of the dynamic blacklist.
-func (c *Client) Blocks(ctx context.Context, q BlockQuery) (List[Block], error) {
+// BlacklistEntries returns a page of the dynamic blacklist.
+func (c *Client) BlacklistEntries(ctx context.Context, q BlacklistQuery) (List[BlacklistEntry], error) {
 	v := q.values()
 	v.set("list", q.List)
 	v.set("scope", q.Scope)
 	v.set("account", q.Account)
-	return fetch[Block](ctx, c, "/blacklist", v)
+	return fetch[BlacklistEntry](ctx, c, "/blacklist", v)
 }
 
 // WhyBlocked returns the entries of a number with their evidence.
-func (c *Client) WhyBlocked(ctx context.Context, number string) (List[Block], error) {
-	return fetch[Block](ctx, c, path("blacklist", number), query{url.Values{}})
+func (c *Client) WhyBlocked(ctx context.Context, number string) (List[BlacklistEntry], error) {
+	return fetch[BlacklistEntry](ctx, c, path("blacklist", number), query{url.Values{}})
 }
 
-// PutBlock blocks a number, or changes its entry on the list.
-func (c *Client) PutBlock(ctx context.Context, number string, s BlockSettings) (b Block, r Receipt, err error) {
+// PutBlacklistEntry blocks a number, or changes its entry on the list.
+func (c *Client) PutBlacklistEntry(ctx context.Context, number string, s BlacklistEntrySettings) (b BlacklistEntry, r Receipt, err error) {
 	r, err = c.put(ctx, path("blacklist", number), s, &b)
 	return b, r, err
 }
 
-// DeleteBlock removes the entries of a number: those of one list and scope, or
+// DeleteBlacklistEntry removes the entries of a number: those of one list and scope, or
 // with an empty list all of them.
-func (c *Client) DeleteBlock(ctx context.Context, number, list, scope string) (d Done, err error) {
+func (c *Client) DeleteBlacklistEntry(ctx context.Context, number, list, scope string) (d Done, err error) {
 	q := query{url.Values{}}
 	q.set("list", list)
 	q.set("scope", scope)

@@ -34,10 +34,10 @@ type Call struct {
 	Prefix    string         `json:"prefix,omitempty" doc:"Of the rate"`
 	Area      string         `json:"area,omitempty"`
 	Cost      billing.Amount `json:"cost" doc:"So far"`
-	Held      billing.Amount `json:"held"`
+	Reserved  billing.Amount `json:"reserved"`
 	Granted   Seconds        `json:"granted" doc:"Talk time that is paid for"`
 	Packages  []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Talk of packages that it holds: the beginning of what is granted"`
-	Last      bool           `json:"last,omitempty" doc:"The held money was the account's last"`
+	Last      bool           `json:"last,omitempty" doc:"The reserved money was the account's last"`
 	Silent    bool           `json:"silent,omitempty" doc:"No RTP arrives"`
 	Owners    []Owner        `json:"owners,omitempty" nullable:"false"`
 }
@@ -164,7 +164,7 @@ type CDR struct {
 	Packages     []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Talk that packages paid for; the fee is for the rest"`
 	Fee          billing.Amount `json:"fee"`
 	Cost         billing.Amount `json:"cost" doc:"What the vendor is paid"`
-	Held         billing.Amount `json:"held" doc:"At the end"`
+	Reserved     billing.Amount `json:"reserved" doc:"At the end"`
 	OverGrant    Seconds        `json:"over_grant,omitzero" doc:"Talk time beyond the grant, not charged"`
 	Estimated    bool           `json:"estimated,omitempty" doc:"Ended without a message; charged to the last proof of life"`
 	Aggregate    uint32         `json:"aggregate,omitempty" doc:"Refused attempts that this record stands for"`

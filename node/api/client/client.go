@@ -114,11 +114,11 @@ func baseURL(addr string) (string, error) {
 func InDoubt(err error) bool {
 	var p *Problem
 	var op *net.OpError
-	var stranger *tls.CertificateVerificationError
+	var untrusted *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &p):
 		return p.Code == CodeTimeout || p.Code == CodeInternal
-	case errors.As(err, &op) && op.Op == "dial", errors.As(err, &stranger):
+	case errors.As(err, &op) && op.Op == "dial", errors.As(err, &untrusted):
 		return false
 	}
 	return err != nil

@@ -66,7 +66,7 @@ type LedgerSum struct {
 	Clients  billing.Amount `json:"clients" doc:"What clients have with us"`
 	Vendors  billing.Amount `json:"vendors" doc:"What we owe vendors"`
 	House    billing.Amount `json:"house" doc:"Cash, revenue, cost and loss"`
-	Held     billing.Amount `json:"held" doc:"Set aside for live calls"`
+	Reserved billing.Amount `json:"reserved" doc:"Set aside for live calls"`
 	Sum      billing.Amount `json:"sum" doc:"Of clients, vendors and house: zero, always"`
 }
 

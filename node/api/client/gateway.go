@@ -91,7 +91,7 @@ type RoutingSettings struct {
 	Realm       string        `json:"realm,omitempty" maxLength:"256" doc:"The only one that gets an answer; absent: the first that asks"`
 	Register    bool          `json:"register,omitempty" doc:"We register there"`
 	Expires     Seconds       `json:"expires,omitzero" doc:"Length of a registration; 0: an hour"`
-	Line        string        `json:"line,omitempty" doc:"Service address that registers, and by which it is called; absent: any"`
+	ServiceAddr string        `json:"service_address,omitempty" doc:"Service address that registers, and by which it is called; absent: any"`
 	Ingress     string        `json:"ingress,omitempty" maxLength:"64" doc:"Mapping gateway of the calls that come over the registration; absent: their source says whose they are"`
 	Anywhere    bool          `json:"anywhere,omitempty" doc:"Calls over the registration may come from any address: whoever has seen our Contact can place them"`
 	Transit     bool          `json:"transit,omitempty" doc:"Calls over the registration may go on to gateways, not only to phones"`
@@ -113,11 +113,11 @@ type RoutingGateway struct {
 
 // Registration is how our newest registration with a gateway went.
 type Registration struct {
-	Status uint16 `json:"status" doc:"200: it stands; 0: nobody has answered yet"`
-	Reason string `json:"reason,omitempty"`
-	Line   string `json:"line,omitempty" doc:"Service address that registers"`
-	Node   string `json:"node,omitempty" doc:"Its owner"`
-	Since  Time   `json:"since,omitzero"`
+	Status      uint16 `json:"status" doc:"200: it stands; 0: nobody has answered yet"`
+	Reason      string `json:"reason,omitempty"`
+	ServiceAddr string `json:"service_address,omitempty" doc:"Service address that registers"`
+	Node        string `json:"node,omitempty" doc:"Its owner"`
+	Since       Time   `json:"since,omitzero"`
 }
 
 // String says it in a word or two.

@@ -54,7 +54,7 @@ type Purchase struct {
 	ID        uint64   `json:"id"`
 	Package   string   `json:"package"`
 	Left      Seconds  `json:"left" doc:"What is not used yet"`
-	Held      Seconds  `json:"held" doc:"Of it, what live calls have set aside"`
+	Reserved  Seconds  `json:"reserved" doc:"Of it, what live calls have set aside"`
 	Prefixes  []string `json:"prefixes,omitempty" nullable:"false"`
 	Priority  int32    `json:"priority,omitempty"`
 	BoughtAt  Time     `json:"bought_at"`

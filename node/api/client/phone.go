@@ -28,26 +28,26 @@ type PhoneSettings struct {
 type Phone struct {
 	Number string `json:"number"`
 	PhoneSettings
-	HasPassword bool      `json:"has_password" doc:"For the realm that is in force"`
-	LiveIn      uint32    `json:"live_in" doc:"Calls to it at this moment"`
-	LiveOut     uint32    `json:"live_out" doc:"Calls from it at this moment"`
-	CallsTotal  uint64    `json:"calls_total" doc:"From it"`
-	Contacts    []Contact `json:"contacts,omitempty" nullable:"false" doc:"Where it has registered"`
-	Blocked     []Block   `json:"blocked,omitempty" nullable:"false" doc:"Addresses where it is not heard, since its password was wrong there"`
+	HasPassword bool             `json:"has_password" doc:"For the realm that is in force"`
+	LiveIn      uint32           `json:"live_in" doc:"Calls to it at this moment"`
+	LiveOut     uint32           `json:"live_out" doc:"Calls from it at this moment"`
+	CallsTotal  uint64           `json:"calls_total" doc:"From it"`
+	Contacts    []Contact        `json:"contacts,omitempty" nullable:"false" doc:"Where it has registered"`
+	Blocked     []BlacklistEntry `json:"blocked,omitempty" nullable:"false" doc:"Addresses where it is not heard, since its password was wrong there"`
 }
 
 // Contact is a contact that a phone has registered.
 type Contact struct {
-	ID        string  `json:"id"`
-	URI       string  `json:"uri"`
-	Line      string  `json:"line" doc:"Service address that it registered at"`
-	Via       string  `json:"via"`
-	Source    string  `json:"source" doc:"Where its REGISTER came from"`
-	Q         float64 `json:"q"`
-	UserAgent string  `json:"user_agent,omitempty"`
-	Since     Time    `json:"since"`
-	Expires   Time    `json:"expires"`
-	Reachable bool    `json:"reachable" doc:"A node can use its flow"`
+	ID          string  `json:"id"`
+	URI         string  `json:"uri"`
+	ServiceAddr string  `json:"service_address" doc:"Service address that it registered at"`
+	Via         string  `json:"via"`
+	Source      string  `json:"source" doc:"Where its REGISTER came from"`
+	Q           float64 `json:"q"`
+	UserAgent   string  `json:"user_agent,omitempty"`
+	Since       Time    `json:"since"`
+	Expires     Time    `json:"expires"`
+	Reachable   bool    `json:"reachable" doc:"A node can use its flow"`
 }
 
 // Phones returns a page of phones in order of their numbers.

@@ -10,11 +10,11 @@ import (
 // RateColumns are the columns of an export, in their order.
 var RateColumns = [...]string{"prefix", "area", "price", "connect_fee", "first", "next", "minimum", "free", "from", "until", "period"}
 
-// Rounding says how hold times and fees of a table are rounded.
+// Rounding says how talk times and fees of a table are rounded.
 type Rounding struct {
-	HoldThreshold uint16 `json:"hold_threshold_ms" minimum:"1" maximum:"999" doc:"Fraction of a second from which the hold time is rounded up; 1: every started second is billed"`
-	Decimals      uint8  `json:"decimals" minimum:"0" maximum:"6" doc:"Decimals of fees"`
-	Mode          string `json:"mode" enum:"half-up,up,down,half-even"`
+	Threshold uint16 `json:"threshold_ms" minimum:"1" maximum:"999" doc:"Fraction of a second from which the talk time is rounded up; 1: every started second is billed"`
+	Decimals  uint8  `json:"decimals" minimum:"0" maximum:"6" doc:"Decimals of fees"`
+	Mode      string `json:"mode" enum:"half-up,up,down,half-even"`
 }
 
 // RateTableSettings is what an operator decides about a rate table. A PUT

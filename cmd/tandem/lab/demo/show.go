@@ -95,7 +95,7 @@ func (s *show) line(ctx context.Context, c *local.Cluster, t *traffic) string {
 	for i := range nodes {
 		nodes[i] = c.Name(i) + s.mark(c.Running(i))
 	}
-	placed, answered, failed := t.figures()
+	placed, answered, failed := t.totals()
 	return fmt.Sprintf("%s  leader %s  %d calls up  %d placed  %d answered  %d not answered",
 		strings.Join(nodes, " "), leader, t.live(), placed, answered, failed)
 }

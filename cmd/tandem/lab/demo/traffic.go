@@ -129,8 +129,8 @@ func (t *traffic) all() []load.Outcome {
 	return append([]load.Outcome(nil), t.outcomes...)
 }
 
-// figures sums up all customers.
-func (t *traffic) figures() (placed, answered, failed int) {
+// totals sums up all customers.
+func (t *traffic) totals() (placed, answered, failed int) {
 	for _, c := range t.callers {
 		r := c.Report()
 		placed += r.Placed

@@ -60,8 +60,8 @@ func (v Verdict) Text(p render.Printer, unicode bool) string {
 	return b.String()
 }
 
-// tally is the traffic, divided by what it was doing when the node was killed.
-type tally struct {
+// counts is the traffic, divided by what it was doing when the node was killed.
+type counts struct {
 	all     []load.Outcome
 	held    []load.Outcome // established on the killed node
 	setting []load.Outcome // in set-up on it
@@ -71,8 +71,8 @@ type tally struct {
 
 // divide finds the calls that the killed node had. A call in set-up may fail, since
 // its first INVITE may be lost with the node; all others must not.
-func divide(all []load.Outcome, node netip.AddrPort, f fault) tally {
-	t := tally{all: all}
+func divide(all []load.Outcome, node netip.AddrPort, f fault) counts {
+	t := counts{all: all}
 	for _, o := range all {
 		there := o.Target == node && o.Start.Before(f.killed) && o.Finished.After(f.killed)
 		switch {
@@ -125,7 +125,7 @@ func (v *Verdict) add(name string, ok bool, format string, args ...any) {
 }
 
 // callers judges what customers saw.
-func (v *Verdict) callers(t tally, f fault) {
+func (v *Verdict) callers(t counts, f fault) {
 	text := fmt.Sprintf("%d placed on all addresses all the time, %d failed", len(t.all), len(t.failed))
 	if len(t.failed) > 0 {
 		o := t.failed[0]
@@ -133,7 +133,7 @@ func (v *Verdict) callers(t tally, f fault) {
 			o.Status, o.Reason, o.Cut, o.ByeLost, o.Start.Sub(f.killed).Round(10*time.Millisecond))
 	}
 	v.add("calls", len(t.failed) == 0, "%s", text)
-	v.add("failover", t.slowest <= holdLimit, "%s led %v after %s was killed, the slowest answer took %v",
+	v.add("failover", t.slowest <= waitLimit, "%s led %v after %s was killed, the slowest answer took %v",
 		f.leader, f.elected.Round(time.Millisecond), f.name, t.slowest.Round(time.Millisecond))
 	done := 0
 	for _, o := range t.setting {
@@ -154,7 +154,7 @@ func (v *Verdict) note(name, format string, args ...any) {
 const gapLimit = time.Second
 
 // held judges the calls that were established on the killed node.
-func (v *Verdict) held(t tally, f fault) {
+func (v *Verdict) held(t counts, f fault) {
 	dropped := 0
 	gaps := make([]time.Duration, 0, len(t.held))
 	for _, o := range t.held {
@@ -174,8 +174,8 @@ func (v *Verdict) held(t tally, f fault) {
 		gaps[len(gaps)/2].Round(time.Millisecond), longest.Round(time.Millisecond))
 }
 
-// holdLimit is how long an INVITE may wait: sip.hold, and the ring time.
-const holdLimit = 4*time.Second + 500*time.Millisecond
+// waitLimit is how long an INVITE may wait: sip.commit_wait, and the ring time.
+const waitLimit = 4*time.Second + 500*time.Millisecond
 
 // bySIP finds records by the Call-ID of the customer's side.
 func bySIP(cdrs []client.CDR) map[string][]client.CDR {
@@ -190,7 +190,7 @@ func bySIP(cdrs []client.CDR) map[string][]client.CDR {
 
 // records judges that each call has one record, and no call has two. What failed in
 // set-up with the killed node may never have been a call.
-func (v *Verdict) records(t tally, cdrs []client.CDR, open bool) {
+func (v *Verdict) records(t counts, cdrs []client.CDR, open bool) {
 	of := bySIP(cdrs)
 	missing, twice, estimated := 0, 0, 0
 	for _, o := range t.all {

@@ -71,7 +71,7 @@ func TestHeld(t *testing.T) {
 		"cut": {[]load.Outcome{good, cut}, false}, "silent": {[]load.Outcome{good, silent}, false},
 	} {
 		var v Verdict
-		v.held(tally{held: tt.held}, fault{name: "n1"})
+		v.held(counts{held: tt.held}, fault{name: "n1"})
 		if v.Kept() != tt.ok {
 			t.Errorf("%s: %s", name, v.Text(render.Printer{}, false))
 		}
@@ -81,7 +81,7 @@ func TestHeld(t *testing.T) {
 // A missing record and a second one are both seen.
 func TestRecords(t *testing.T) {
 	answered := func(id string) load.Outcome { return load.Outcome{CallID: id, Status: 200} }
-	calls := tally{all: []load.Outcome{answered("a"), answered("b"), {CallID: "refused", Status: 402}}}
+	calls := counts{all: []load.Outcome{answered("a"), answered("b"), {CallID: "refused", Status: 402}}}
 	good := []client.CDR{{SIPCallIDA: "a"}, {SIPCallIDA: "b"}, {SIPCallIDA: "b", Amends: 2}}
 	for name, tt := range map[string]struct {
 		cdrs []client.CDR

@@ -22,23 +22,23 @@ var page string
 // The drawing's measures, in units of its view box.
 const (
 	chartWidth  = 1000.0
-	laneStep    = 27.0
+	trackStep   = 27.0
 	plotHeight  = 78.0
 	plotStep    = plotHeight + 10
 	axisHeight  = 26.0
 	letterWidth = 7.0 // of a label in a bar
 )
 
-// chart is what the template draws: all lanes share one axis of time.
+// chart is what the template draws: all tracks share one axis of time.
 type chart struct {
 	Result
 	Verdict  string
 	Length   time.Duration
 	Ticks    []mark
-	Lanes    []lane
+	Tracks   []track
 	Plots    []plot
 	Shades   []bar
-	Height   float64 // of lanes and plots
+	Height   float64 // of tracks and plots
 	Full     float64 // with the axis
 	Schedule string
 }
@@ -48,8 +48,8 @@ type mark struct {
 	Text string
 }
 
-// lane is one row of bars.
-type lane struct {
+// track is one row of bars.
+type track struct {
 	Name string
 	Y    float64
 	Bars []bar
@@ -93,7 +93,7 @@ func WriteHTML(w io.Writer, r Result) error {
 	return t.Execute(w, draw(r))
 }
 
-// draw lays the lanes out.
+// draw lays the tracks out.
 func draw(r Result) chart {
 	c := chart{Result: r, Verdict: "kept", Length: time.Duration(r.Scenario.Duration)}
 	if !r.Kept() {
@@ -136,10 +136,10 @@ func (c *chart) x(at time.Duration) float64 {
 	return chartWidth * at.Seconds() / max(c.Length.Seconds(), 1)
 }
 
-// nodes draws a lane for each node: what struck it, and where it did not answer.
+// nodes draws a track for each node: what struck it, and where it did not answer.
 func (c *chart) nodes() {
 	for i, name := range c.Result.Nodes {
-		l := lane{Name: name, Y: c.Height}
+		l := track{Name: name, Y: c.Height}
 		silent := func(k int) bool { return i < len(c.Samples[k].Up) && !c.Samples[k].Up[i] }
 		for k := 0; k < len(c.Samples); k++ {
 			from := k
@@ -157,8 +157,8 @@ func (c *chart) nodes() {
 				l.Bars = append(l.Bars, b.label(string(s.Kind)))
 			}
 		}
-		c.Lanes = append(c.Lanes, l)
-		c.Height += laneStep
+		c.Tracks = append(c.Tracks, l)
+		c.Height += trackStep
 	}
 	for _, s := range c.Struck {
 		c.Shades = append(c.Shades, bar{X: c.x(s.From), W: max(4, c.x(s.To-s.From))})
@@ -167,7 +167,7 @@ func (c *chart) nodes() {
 
 // leaders draws who led.
 func (c *chart) leaders() {
-	l := lane{Name: "leader", Y: c.Height}
+	l := track{Name: "leader", Y: c.Height}
 	for k := 0; k < len(c.Samples); {
 		end := k
 		for end < len(c.Samples) && c.Samples[end].Leader == c.Samples[k].Leader {
@@ -187,8 +187,8 @@ func (c *chart) leaders() {
 		}
 		k = end
 	}
-	c.Lanes = append(c.Lanes, l)
-	c.Height += laneStep + 6
+	c.Tracks = append(c.Tracks, l)
+	c.Height += trackStep + 6
 }
 
 // calls draws how many were up, and marks those that failed.

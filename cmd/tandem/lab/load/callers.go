@@ -347,5 +347,5 @@ func (c *Callers) Canceled(*sip.ServerTx, *sip.Request) {}
 // AckTimeout implements sip.Handler.
 func (c *Callers) AckTimeout(*sip.ServerTx) {}
 
-// StrayResponse implements sip.Handler.
-func (c *Callers) StrayResponse(*sip.Response) {}
+// UnmatchedResponse implements sip.Handler.
+func (c *Callers) UnmatchedResponse(*sip.Response) {}

@@ -251,8 +251,8 @@ func (c *Carrier) Canceled(tx *sip.ServerTx, _ *sip.Request) {
 // AckTimeout implements sip.Handler.
 func (c *Carrier) AckTimeout(tx *sip.ServerTx) { c.end(tx.CallID(), time.Now(), func(*LegOutcome) {}) }
 
-// StrayResponse implements sip.Handler.
-func (c *Carrier) StrayResponse(*sip.Response) {}
+// UnmatchedResponse implements sip.Handler.
+func (c *Carrier) UnmatchedResponse(*sip.Response) {}
 
 // user is the user part of a SIP URI.
 func user(uri string) string {
