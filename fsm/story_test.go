@@ -15,9 +15,12 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/*.txt")
 
-// TestStories runs the transcripts of testdata: each block is commands, a line
-// of dashes, and what the state machine answered. Read them first: they say what
-// the package does.
+// answerIndent sets the answers in a story apart from its commands.
+const answerIndent = "    "
+
+// TestStories runs the transcripts of testdata. Each command has the answer of the
+// state machine indented below it; -update writes the answers. Read them first: they
+// say what the package does.
 func TestStories(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -35,18 +38,17 @@ func runStory(t *testing.T, file string) {
 	}
 	var out strings.Builder
 	p := newStory(t)
-	for block := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
-		input, _, dashes := strings.Cut(block, "\n----")
-		out.WriteString(input + "\n")
-		if dashes {
-			out.WriteString("----\n")
-			for line := range strings.SplitSeq(input, "\n") {
-				if line != "" && line[0] != '#' {
-					out.WriteString(p.run(line))
-				}
-			}
+	for line := range strings.SplitSeq(string(text), "\n") {
+		if strings.HasPrefix(line, answerIndent) {
+			continue
 		}
-		out.WriteString("\n")
+		out.WriteString(line + "\n")
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		for answer := range strings.Lines(p.run(line)) {
+			out.WriteString(answerIndent + answer)
+		}
 	}
 	got := strings.TrimSpace(out.String()) + "\n"
 	if *update {
