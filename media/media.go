@@ -5,14 +5,14 @@
 // It never parses SIP (bodies come and go as bytes), never decides what a call
 // may do or cost, and never looks at a codec's payload.
 //
-// A node makes one [Relay] for each service address. A call is one [Session]
+// A node makes one [Relay] for each service address. Each stream of a call is one [Session]
 // with two sides, A (who called) and B (who was called), each with a local pair
 // of ports. The order of work for a call is:
 //
 //	s, err := relay.Open(media.SessionConfig{ID: id})
 //	offer, err := media.Parse(body) // what A sent
-//	remote, err := offer.Remote(signalling)
-//	err = s.SetRemote(media.A, remote)
+//	audio, err := offer.Audio()
+//	err = s.SetRemote(media.A, audio.Remote(signalling))
 //	body, err = media.Rewrite(body, media.Rewriting{Local: s.Local(media.B), SessionID: id, Version: 1})
 //	...                             // the same for B's answer
 //	state := s.State()              // replicate it
@@ -58,8 +58,8 @@ var (
 	ErrDestination = errors.New("media destination not allowed")
 	// ErrSDP says that a session description is malformed (SIP 400).
 	ErrSDP = errors.New("malformed sdp")
-	// ErrHostName says that a description has a host name for an address, which we do not
-	// ask name servers for at a stranger's word (SIP 488).
+	// ErrHostName says that a description has a host name for an address that was not
+	// replaced by ReplaceHosts (SIP 488).
 	ErrHostName = errors.New("host name instead of an ip address in sdp")
 	// ErrNoAudio says that a description has no audio stream that can be
 	// relayed (SIP 488).

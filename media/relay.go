@@ -123,6 +123,14 @@ func (r *Relay) Reserve() (ports [2]uint16, err error) {
 	return r.takePorts(r.ports.headroom())
 }
 
+// ReserveSecondary is Reserve for a stream beside a call's voice, such as video. It leaves
+// half of the range free, so that such streams cannot keep calls from being set up.
+func (r *Relay) ReserveSecondary() (ports [2]uint16, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.takePorts(r.cfg.Ports.pairs() / 2)
+}
+
 // Free gives back reserved ports that no session was opened on.
 func (r *Relay) Free(ports [2]uint16) {
 	r.mu.Lock()
@@ -153,7 +161,13 @@ func (r *Relay) OpenReserved(cfg SessionConfig, ports [2]uint16) (*Session, erro
 
 // Open starts a session on two free port pairs. It returns ErrNoPorts when the
 // range is used up and ErrClosed after Close.
-func (r *Relay) Open(cfg SessionConfig) (*Session, error) {
+func (r *Relay) Open(cfg SessionConfig) (*Session, error) { return r.Relocate(cfg, State{}) }
+
+// Relocate is Open for a session that was on another address: it keeps the peers, source
+// rules, keys and SRTP counters of the state. Sources are learned anew, since a NAT maps
+// a new destination to a new port.
+func (r *Relay) Relocate(cfg SessionConfig, state State) (*Session, error) {
+	state.Learned = [2]Learned{}
 	if err := r.enter(); err != nil {
 		return nil, err
 	}
@@ -166,7 +180,7 @@ func (r *Relay) Open(cfg SessionConfig) (*Session, error) {
 		if err != nil {
 			return nil, errors.Join(err, failed)
 		}
-		s, err := r.begin(cfg, ports, State{})
+		s, err := r.begin(cfg, ports, state)
 		if err == nil {
 			return s, nil
 		}
@@ -296,10 +310,8 @@ func (r *Relay) reservePorts(ports [2]uint16) error {
 
 // begin makes the session on held ports, and releases them when it cannot.
 func (r *Relay) begin(cfg SessionConfig, ports [2]uint16, state State) (*Session, error) {
-	s := &Session{relay: r, id: cfg.ID, policy: cfg.Timeout, notify: cfg.Notify, inherited: state != (State{})}
-	if s.policy.Alarm == 0 {
-		s.policy.Alarm = defaultAlarm
-	}
+	s := &Session{relay: r, id: cfg.ID, notify: cfg.Notify, inherited: state != (State{})}
+	s.SetTimeout(cfg.Timeout)
 	s.legs[A].port, s.legs[B].port = ports[A], ports[B]
 	err := s.restore(state)
 	if err == nil {

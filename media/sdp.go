@@ -59,6 +59,7 @@ type Media struct {
 	ClockRate uint32        // of the first format, Hz
 	Events    uint8         // payload type of telephone-event of that clock rate; 0: none
 	Line      int           // of the m= line, from 1
+	Section   int           // its position among the m= sections, from 0
 }
 
 // Parse reads a description. Errors wrap ErrSDP and name the line.
@@ -76,12 +77,12 @@ func Parse(body []byte) (Description, error) {
 	return p.finish()
 }
 
-// Audio returns the stream that is relayed: the first audio stream over RTP
+// Audio returns the stream that carries the call: the first audio stream over RTP
 // that is not refused, or where there is none the first fax over UDPTL. It returns
 // ErrNoAudio when there is neither.
 func (d Description) Audio() (Media, error) {
 	for _, m := range d.Media {
-		if m.relayable() {
+		if m.Relayable() && strings.EqualFold(m.Type, "audio") {
 			return m, nil
 		}
 	}
@@ -97,28 +98,26 @@ func (d Description) Audio() (Media, error) {
 // relay passes unread.
 func (m Media) Fax() bool { return isFax(m.Type, m.Proto) }
 
-// Remote returns the relayed stream as SetRemote wants it; the caller adds the
-// source rule. It returns ErrNoAudio when there is none.
-func (d Description) Remote(signalling netip.Addr) (Remote, error) {
-	m, err := d.Audio()
-	if err != nil {
-		return Remote{}, err
-	}
+// Remote returns the stream as SetRemote wants it; the caller adds the source rule.
+func (m Media) Remote(signalling netip.Addr) Remote {
 	return Remote{
 		RTP: m.RTP, RTCP: m.RTCP, Mux: m.Mux, Signalling: signalling,
 		Direction: m.Direction, ClockRate: m.ClockRate, Opaque: m.Fax(),
-	}, nil
+	}
 }
 
-// relayable reports whether a relay of RTP can carry the stream. SRTP with keys
-// in the SDP passes through; DTLS would end at the relay and is not offered on.
-func (m Media) relayable() bool {
+// Relayable reports an open stream that the relay can carry: RTP, SRTP with keys in the
+// SDP, or fax. DTLS would have to end at the relay and is not offered on.
+func (m Media) Relayable() bool {
 	switch strings.ToUpper(m.Proto) {
 	case "RTP/AVP", "RTP/AVPF", "RTP/SAVP", "RTP/SAVPF":
-		return strings.EqualFold(m.Type, "audio") && m.RTP.Port() != 0
+		return m.RTP.Port() != 0
 	}
-	return false
+	return m.Fax() && m.RTP.Port() != 0
 }
+
+// SeveralStreams reports, without parsing it, that a description has more than one m= section.
+func SeveralStreams(body []byte) bool { return bytes.Count(body, []byte("\nm=")) > 1 }
 
 // sdpLine is one line of a body.
 type sdpLine struct {
@@ -317,6 +316,7 @@ func (p *parser) finish() (Description, error) {
 				s.Events = e.payload
 			}
 		}
+		s.Section = len(p.d.Media)
 		p.d.Media = append(p.d.Media, s.Media)
 	}
 	return p.d, nil
@@ -403,8 +403,7 @@ func parseRTCP(value string, host netip.Addr) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(host, uint16(port)), nil
 }
 
-// parseHost reads an address literal of a family. Names are refused: looking
-// them up would let an SDP make us ask any name server.
+// parseHost reads an address literal of a family. Names are refused: see ReplaceHosts.
 func parseHost(family, text string) (netip.Addr, error) {
 	text, _, _ = strings.Cut(text, "/")
 	host, err := netip.ParseAddr(text)
@@ -424,7 +423,7 @@ func parseHost(family, text string) (netip.Addr, error) {
 // of letters, digits and hyphens, the last one no number.
 func isHostName(text string) bool {
 	last := text[strings.LastIndexByte(strings.TrimSuffix(text, "."), '.')+1:]
-	return len(text) >= 4 && last != "" && (last[0] < '0' || last[0] > '9') && !strings.ContainsFunc(text, func(r rune) bool {
+	return last != "" && (last[0] < '0' || last[0] > '9') && !strings.ContainsFunc(text, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '.')
 	})
 }

@@ -14,7 +14,7 @@ func Accept(offer, known []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if lines, err := CryptoLines(offer); err != nil || len(lines) > 0 {
+	if HasSRTP(offer) {
 		return nil, ErrNoAudio
 	}
 	answer, err := Restrict(offer, Restriction{Codecs: codecs})

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -24,12 +23,12 @@ func (c CryptoLine) String() string {
 	return fmt.Sprintf("a=crypto:%d %s inline:%s", c.Tag, c.Suite, base64.StdEncoding.EncodeToString(c.Key[:c.Suite.length()]))
 }
 
-// CryptoLines returns the relayed stream's a=crypto lines that the relay can use, in
+// CryptoLines returns the a=crypto lines of an m= section that the relay can use, in
 // the sender's order: those of a known suite, with one key and nothing that would
-// change how packets look. It returns ErrNoAudio when no stream is relayed.
-func CryptoLines(body []byte) ([]CryptoLine, error) {
+// change how packets look. It returns ErrNoAudio when there is no such section.
+func CryptoLines(body []byte, section int) ([]CryptoLine, error) {
 	var usable []CryptoLine
-	err := eachRelayed(body, func(l sdpLine) {
+	err := eachLine(body, section, func(l sdpLine) {
 		if name, value := l.attribute(); l.kind == 'a' && name == "crypto" {
 			if c, ok := parseCrypto(value); ok {
 				usable = append(usable, c)
@@ -39,25 +38,16 @@ func CryptoLines(body []byte) ([]CryptoLine, error) {
 	return usable, err
 }
 
-// eachRelayed calls fn for each line of the relayed stream's section.
-func eachRelayed(body []byte, fn func(sdpLine)) error {
-	d, err := Parse(body)
+// eachLine calls fn for each line of an m= section.
+func eachLine(body []byte, section int, fn func(sdpLine)) error {
+	parts, err := sectionsOf(body)
 	if err != nil {
 		return err
 	}
-	audio, err := d.Audio()
-	if err != nil {
-		return err
+	if section+1 >= len(parts) {
+		return ErrNoAudio
 	}
-	lines, err := splitSDP(body)
-	if err != nil {
-		return err
-	}
-	end := slices.IndexFunc(lines[audio.Line:], func(l sdpLine) bool { return l.kind == 'm' })
-	if end < 0 {
-		end = len(lines) - audio.Line
-	}
-	for _, l := range lines[audio.Line-1 : audio.Line+end] {
+	for _, l := range parts[section+1].lines {
 		fn(l)
 	}
 	return nil
@@ -101,13 +91,13 @@ func parseCrypto(value string) (c CryptoLine, ok bool) {
 	return c, true
 }
 
-// WithCrypto returns the description with the relayed stream as SRTP under these
+// WithCrypto returns the description with one m= section as SRTP under these
 // keys, or as plain RTP if there are none: m= and a=crypto are replaced, all else is
 // kept byte for byte.
-func WithCrypto(body []byte, lines ...CryptoLine) ([]byte, error) {
+func WithCrypto(body []byte, section int, lines ...CryptoLine) ([]byte, error) {
 	out := make([]byte, 0, len(body)+len(lines)*96)
 	relayed := make(map[int]bool)
-	if err := eachRelayed(body, func(l sdpLine) { relayed[l.number] = true }); err != nil {
+	if err := eachLine(body, section, func(l sdpLine) { relayed[l.number] = true }); err != nil {
 		return nil, err
 	}
 	all, err := splitSDP(body)

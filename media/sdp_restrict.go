@@ -9,7 +9,7 @@ import (
 
 // Restriction says what an offer may hold.
 type Restriction struct {
-	// Codecs are the encoding names that may be offered, best first; empty: all, in
+	// Codecs are the encoding names of audio and video that may be offered, best first; empty: all, in
 	// the sender's order. Telephone events and comfort noise stay beside a codec of
 	// their clock rate.
 	Codecs []string
@@ -60,6 +60,7 @@ func writeLines(out *bytes.Buffer, lines []sdpLine) {
 func (r Restriction) section(out *bytes.Buffer, lines []sdpLine) bool {
 	fields := strings.Fields(lines[0].value) // Parse has seen at least four
 	refused := fields[1] == "0" || strings.HasPrefix(fields[1], "0/")
+	audio := strings.EqualFold(fields[0], "audio")
 	switch {
 	case isFax(fields[0], fields[2]):
 		if r.NoFax {
@@ -68,9 +69,9 @@ func (r Restriction) section(out *bytes.Buffer, lines []sdpLine) bool {
 		}
 		writeLines(out, lines)
 		return !refused
-	case !strings.EqualFold(fields[0], "audio") || len(r.Codecs) == 0 || refused:
+	case len(r.Codecs) == 0 || refused:
 		writeLines(out, lines)
-		return strings.EqualFold(fields[0], "audio") && !refused
+		return audio && !refused
 	}
 	kept := r.formats(fields[3:], lines)
 	if len(kept) == 0 {
@@ -85,7 +86,7 @@ func (r Restriction) section(out *bytes.Buffer, lines []sdpLine) bool {
 			out.Write(l.raw)
 		}
 	}
-	return true
+	return audio
 }
 
 // refuse writes a section that is not offered on. Its attributes mean nothing.

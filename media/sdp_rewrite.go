@@ -13,12 +13,15 @@ type Rewriting struct {
 	Local     netip.AddrPort // our RTP address towards the receiver, Session.Local
 	SessionID uint64         // o=: fixed for each leg
 	Version   uint64         // o=: raised by one with each change
+	// Ports has our RTP port for each m= section, 0 for one that is refused. If it is
+	// nil, the audio stream alone is relayed, at the port of Local.
+	Ports []uint16
 }
 
 // Rewrite returns the description as the other leg gets it: o=, s=, c=, the
-// relayed stream's port and a=rtcp are ours, ICE lines and those that name the sender
-// are gone, streams that are not relayed get port 0 (RFC 3264 section 6), and all else
-// is kept byte for byte.
+// relayed streams' ports and a=rtcp are ours, ICE lines and those that name the sender
+// are gone, streams that are not relayed get port 0 (RFC 3264 section 6) and lose their
+// keys, and all else is kept byte for byte.
 // A c= of 0.0.0.0 (hold) stays. Errors wrap ErrSDP or are ErrNoAudio.
 func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
 	d, err := Parse(body)
@@ -33,7 +36,7 @@ func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := rewriter{Rewriting: rw, relayed: audio.Line}
+	w := rewriter{Rewriting: rw, audio: audio.Section}
 	w.out.Grow(len(body) + 128)
 	for _, line := range lines {
 		w.line(line)
@@ -44,9 +47,10 @@ func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
 // rewriter writes a body line by line.
 type rewriter struct {
 	Rewriting
-	relayed int // line of the relayed stream's m=
-	section int // line of the present m=, 0 before the first
-	out     bytes.Buffer
+	audio    int    // section of the audio stream
+	sections int    // m= lines so far
+	port     uint16 // ours for the present section; 0: it is refused, or none has begun
+	out      bytes.Buffer
 }
 
 func (w *rewriter) line(l sdpLine) {
@@ -65,12 +69,10 @@ func (w *rewriter) line(l sdpLine) {
 		}
 		w.replace(l, fmt.Sprintf("c=IN %s %s", family(host), host))
 	case 'm':
-		w.section = l.number
-		port := uint16(0)
-		if w.section == w.relayed {
-			port = w.Local.Port()
-		}
-		w.replace(l, "m="+withPort(l.value, port))
+		w.port = w.portOf(w.sections)
+		w.sections++
+		w.replace(l, "m="+withPort(l.value, w.port))
+	case 'k': // RFC 8866 section 5.12: a key in the clear, which must be discarded
 	case 'a':
 		w.attribute(l)
 	default:
@@ -78,15 +80,27 @@ func (w *rewriter) line(l sdpLine) {
 	}
 }
 
+func (w *rewriter) portOf(section int) uint16 {
+	switch {
+	case section < len(w.Ports):
+		return w.Ports[section]
+	case section == w.audio:
+		return w.Local.Port()
+	}
+	return 0
+}
+
 func (w *rewriter) attribute(l sdpLine) {
-	name, _ := l.attribute()
+	name, value := l.attribute()
 	switch {
 	case name == "rtcp":
-		// Elsewhere than in the relayed stream it would only show the sender's
+		// Elsewhere than in a relayed stream it would only show the sender's
 		// address.
-		if w.section == w.relayed {
-			w.replace(l, "a=rtcp:"+strconv.Itoa(int(w.Local.Port())+1))
+		if w.port != 0 {
+			w.replace(l, "a=rtcp:"+strconv.Itoa(int(w.port)+1))
 		}
+	case name == "crypto" && w.port == 0:
+	case name == "group" && strings.HasPrefix(value, "BUNDLE"): // each stream has its own port here
 	case isICE(name):
 	default:
 		w.out.Write(l.raw)

@@ -58,7 +58,6 @@ func TestRewrite(t *testing.T) {
 	rw := Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000"), SessionID: 7, Version: 9}
 	want := []string{
 		"v=0", "o=- 7 9 IN IP4 203.0.113.1", "s=-", "i=kept", "c=IN IP4 203.0.113.1", "b=AS:64", "t=0 0",
-		"a=group:BUNDLE 0 1",
 		"m=audio 20000 RTP/AVP 111 0", "c=IN IP4 203.0.113.1", "a=rtcp:20001", "a=rtcp-mux",
 		"a=rtpmap:111 opus/48000/2", "a=sendonly", "a=x-unknown:  spaces  kept ",
 		"m=video 0 RTP/AVP 96", "a=rtpmap:96 VP8/90000",
@@ -189,7 +188,7 @@ func TestNoAudio(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := d.Remote(netip.Addr{}); !errors.Is(err, ErrNoAudio) {
+		if _, err := d.Audio(); !errors.Is(err, ErrNoAudio) {
 			t.Errorf("%q: %v", m, err)
 		}
 		if _, err := Rewrite([]byte(body), Rewriting{}); !errors.Is(err, ErrNoAudio) {

@@ -121,17 +121,17 @@ func componentOf(side Side, rtcp bool) component {
 func (l component) side() Side { return Side(l >> 1) }
 func (l component) rtcp() bool { return l&1 == 1 }
 
-// Session relays one call. Its methods may be called from any goroutine.
+// Session relays one stream of a call. Its methods may be called from any goroutine.
 type Session struct {
 	relay  *Relay
 	id     string
-	policy Timeout
 	notify func(Event)
 	link   link // the sockets; set before the first packet can arrive
 	ending sync.Once
 	err    error // of Close, written within ending
 
 	mu        sync.Mutex // guards all below; held for no I/O
+	policy    Timeout
 	legs      [2]leg
 	anySource bool
 	raised    [2]uint8 // events to be told, a bit for each kind, by side

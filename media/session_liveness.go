@@ -1,6 +1,9 @@
 package media
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Heard returns when the newest packet of a side came, RTP or RTCP; zero: none has.
 func (s *Session) Heard(side Side) time.Time {
@@ -31,4 +34,11 @@ func (s *Session) Withhold(side Side, on bool) {
 	defer s.mu.Unlock()
 	l := &s.legs[side]
 	l.withheld = on && l.rtp.target().Addr() != l.remote.Signalling
+}
+
+// SetTimeout changes what the silence of a side means.
+func (s *Session) SetTimeout(t Timeout) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.policy = Timeout{Alarm: cmp.Or(t.Alarm, defaultAlarm), End: t.End}
 }

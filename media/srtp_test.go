@@ -248,7 +248,7 @@ func TestCryptoLines(t *testing.T) {
 		{"a=crypto:x AES_CM_128_HMAC_SHA1_80 inline:" + key, SuiteNone},
 		{"a=crypto:1", SuiteNone},
 	} {
-		lines, err := CryptoLines(body(c.line))
+		lines, err := CryptoLines(body(c.line), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -260,11 +260,11 @@ func TestCryptoLines(t *testing.T) {
 			t.Errorf("%s: %v, want suite %q", c.line, lines, c.want)
 		}
 	}
-	lines, err := CryptoLines(body("a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key))
+	lines, err := CryptoLines(body("a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:"+key), 0)
 	if err != nil || hex.EncodeToString(lines[0].Key[:4]) != "77446676" {
 		t.Fatalf("got %v, %v", lines, err)
 	}
-	if _, err := CryptoLines([]byte("v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\n")); !errors.Is(err, ErrNoAudio) {
+	if _, err := CryptoLines([]byte("v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\n"), 0); !errors.Is(err, ErrNoAudio) {
 		t.Errorf("got %v, want ErrNoAudio", err)
 	}
 }
@@ -272,7 +272,7 @@ func TestCryptoLines(t *testing.T) {
 func TestWithCrypto(t *testing.T) {
 	line := CryptoLine{Tag: 3, Suite: SuiteAES128SHA80}
 	plain := "v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 192.0.2.1\r\nt=0 0\r\nm=audio 4000 RTP/AVPF 8\r\na=x-unknown: 1\r\nm=video 0 RTP/AVP 96\r\n"
-	secured, err := WithCrypto([]byte(plain), line)
+	secured, err := WithCrypto([]byte(plain), 0, line)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -280,11 +280,11 @@ func TestWithCrypto(t *testing.T) {
 	if string(secured) != want {
 		t.Errorf("got\n%s\nwant\n%s", secured, want)
 	}
-	back, err := WithCrypto(secured)
+	back, err := WithCrypto(secured, 0)
 	if err != nil || string(back) != plain {
 		t.Errorf("got %v\n%s\nwant\n%s", err, back, plain)
 	}
-	cut, err := WithCrypto([]byte(strings.TrimSuffix(plain[:strings.Index(plain, "m=video")], "\r\n")), line)
+	cut, err := WithCrypto([]byte(strings.TrimSuffix(plain[:strings.Index(plain, "m=video")], "\r\n")), 0, line)
 	if err != nil || !strings.HasSuffix(string(cut), "a=x-unknown: 1\r\n"+line.String()+"\r\n") {
 		t.Errorf("got %v\n%s", err, cut)
 	}

@@ -2,7 +2,6 @@ package media
 
 import (
 	"encoding/binary"
-	"fmt"
 	"net/netip"
 )
 
@@ -11,6 +10,7 @@ import (
 const (
 	stateVersion       = 1
 	secureStateVersion = 2
+	streamsVersion     = 3 // a list of states, see AppendStreams
 )
 
 // The flags of a Remote.
@@ -92,11 +92,54 @@ func (s State) MarshalBinary() ([]byte, error) { return s.AppendBinary(nil) }
 // UnmarshalBinary decodes what AppendBinary wrote. Errors are ErrState.
 func (s *State) UnmarshalBinary(b []byte) error {
 	d := stateReader{rest: b}
-	version := d.bytes(1)[0]
-	if version != stateVersion && version != secureStateVersion {
-		return fmt.Errorf("version %d: %w", version, ErrState)
+	state := d.state()
+	if d.bad || len(d.rest) > 0 {
+		return ErrState
 	}
-	var state State
+	*s = state
+	return nil
+}
+
+// StreamState is the state of the session that relays one m= section of a call.
+type StreamState struct {
+	Section int
+	State
+}
+
+// AppendStreams appends the states of all streams of a call. The usual call, with one
+// stream in the first section, is encoded as that stream's State.
+func AppendStreams(b []byte, streams []StreamState) []byte {
+	list := len(streams) != 1 || streams[0].Section != 0
+	if list {
+		b = append(b, streamsVersion)
+	}
+	for i := range streams {
+		if list {
+			b = append(b, byte(streams[i].Section))
+		}
+		b, _ = streams[i].AppendBinary(b) // it never fails
+	}
+	return b
+}
+
+// ReadStreams decodes what AppendStreams wrote: at least one stream. Errors are ErrState.
+func ReadStreams(b []byte) ([]StreamState, error) {
+	if len(b) < 2 || b[0] != streamsVersion {
+		streams := make([]StreamState, 1)
+		return streams, streams[0].UnmarshalBinary(b)
+	}
+	var streams []StreamState
+	for d := (stateReader{rest: b[1:]}); len(d.rest) > 0; {
+		section := int(d.bytes(1)[0])
+		if streams = append(streams, StreamState{section, d.state()}); d.bad {
+			return nil, ErrState
+		}
+	}
+	return streams, nil
+}
+
+func (d *stateReader) state() (state State) {
+	version := d.bytes(1)[0]
 	for side := range state.Port {
 		state.Port[side] = binary.BigEndian.Uint16(d.bytes(2))
 		flags := d.bytes(3)
@@ -118,11 +161,8 @@ func (s *State) UnmarshalBinary(b []byte) error {
 			d.crypto(&remote.Crypto, &state.Heard[side], &state.Said[side])
 		}
 	}
-	if d.bad || len(d.rest) > 0 || state.version() != version {
-		return ErrState
-	}
-	*s = state
-	return nil
+	d.bad = d.bad || state.version() != version
+	return state
 }
 
 // appendAddrPort writes the address's length (0, 4 or 16), the address and,

@@ -46,6 +46,8 @@ func (l *listener) gate(src netip.AddrPort, packet []byte) bool {
 		return false
 	case n.admission.Known(src.Addr()) || n.admission.Trusted(src.Addr()):
 		return true
+	case n.calls.InDialog(packet): // a carrier's Contact may be none of the addresses that we dial
+		return true
 	case n.phoned.Load(): // phones are anywhere
 		return n.hears(src.Addr(), packet)
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"time"
@@ -36,11 +37,11 @@ func (n *Node) openCalls() error {
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: derive(n.opts.Secret, "identifiers"),
 		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n,
-		Serving: n.takesCalls, Refused: n.refused, Confirm: n.confirmer.Confirm, StandIn: n.standIn,
-		Down: n.gateways.check.Down, PeerDown: n.gateways.check.PeerDown, Resolve: n.gateways.resolve,
+		Serving: n.takesCalls, Refused: n.refused, Confirm: n.confirmer.Confirm, StandIn: n.standIn, PublicHost: n.publicHost,
+		Down: n.gateways.check.Down, PeerDown: n.gateways.check.PeerDown, Resolve: n.gateways.resolve, Find: n.gateways.find,
 		Belongs: n.gateways.belongs, Reaches: n.reaches, Leaves: n.leaves, Login: n.login, Params: n.gateways.params.Load,
 		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.newBackoffs().take, ReaperDryRun: n.reaperDryRun,
-		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Logger: n.log,
+		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Alarm: n.callAlarm, Logger: n.log,
 	})
 	if err != nil {
 		return err
@@ -82,6 +83,13 @@ func (n *Node) standIn(ip netip.Addr) (own netip.Addr, ok bool) {
 		}
 	}
 	return netip.Addr{}, false
+}
+
+// publicHost returns the host by which peers know a service address.
+func (n *Node) publicHost(ip netip.Addr) string {
+	var a fsm.Address
+	n.replica.View(func(s *fsm.State) { a, _ = s.Address(ip.String()) })
+	return cmp.Or(a.Public, ip.String())
 }
 
 // reaperDryRun says that the reaper only counts (REAPER_DRY_RUN).

@@ -73,6 +73,14 @@ func (g *gateways) resolve(host, via string, seed uint64) []netip.AddrPort {
 	return g.names.Resolve(host, via, seed)
 }
 
+// find returns the addresses of a name that a peer has written, see [health.Resolver.Find].
+func (g *gateways) find(host, via string, done func()) ([]netip.AddrPort, bool) {
+	if g.names == nil {
+		return nil, false
+	}
+	return g.names.Find(host, via, done)
+}
+
 // belongs says whether an address is one of a gateway's.
 func (g *gateways) belongs(id string, ingress bool, ip netip.Addr) bool {
 	table := g.owners.Load().egress

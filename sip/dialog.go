@@ -60,6 +60,7 @@ type Dialog struct {
 	Peer        netip.AddrPort // where its last message came from
 	Conn        Conn           // the connection it came on
 	Listens     netip.AddrPort // where the far end of that connection takes others, by its Via
+	Resolved    netip.AddrPort // address of a next hop that is a host name; set and stored by call control
 	Unreachable bool           // the next hop is none that we may reach: requests go to Peer instead
 
 	SDPSent     uint64 // o= version of the last SDP sent, kept by call control
@@ -247,27 +248,26 @@ func (d *Dialog) route(req *Request) (hop string) {
 	return req.URI
 }
 
-// nextHop gives the address of a URI. A name is not resolved here: the peer's
-// last source address stands in for it.
+// nextHop gives the address of a URI. For a name that was not resolved, the peer's
+// last source address stands in.
 func (d *Dialog) nextHop(uri string) Peer {
 	dest := Peer{Transport: d.Transport, Addr: d.Peer}
 	u, err := ParseURI(uri)
 	if err != nil || d.Unreachable {
 		return dest
 	}
-	addr, ok := u.AddrPort()
-	if !ok || d.unreachable(addr.Addr()) {
+	addr, literal := u.AddrPort()
+	if !literal {
+		addr = d.Resolved
+	}
+	if !addr.IsValid() || d.unreachable(addr.Addr()) {
 		return dest
 	}
-	switch t, named := ParseTransport(u.Transport()); {
-	case dest.Transport == WS || dest.Transport == WSS: // nobody dials a browser
-		return Peer{Transport: d.Transport, Addr: d.Peer}
-	case u.Scheme == "sips" || dest.Transport == TLS: // what came encrypted goes on so, whatever the URI says
-		dest.Transport = TLS
-	case named && t != WS && t != WSS:
-		dest.Transport = t
+	if d.Transport == WS || d.Transport == WSS { // nobody dials a browser
+		return dest
 	}
-	if u.Port == 0 && dest.Transport == TLS {
+	dest.Transport = u.reachedBy(d.Transport)
+	if literal && u.Port == 0 && dest.Transport == TLS {
 		addr = netip.AddrPortFrom(addr.Addr(), 5061) // RFC 3261 section 19.1.2
 	}
 	dest.Addr = addr

@@ -216,6 +216,14 @@ func (e *Endpoint) ContactAs(name, user string, transport Transport) string {
 	return uri
 }
 
+// SentBy puts another host into the Via of a request: that of the node which has sent it
+// first. Responses still come here, by the received parameter (RFC 3261 section 18.2.1).
+func (e *Endpoint) SentBy(req *Request, host string) {
+	if _, port, err := net.SplitHostPort(e.public[req.Dest.Transport]); err == nil {
+		req.sentBy = net.JoinHostPort(host, port)
+	}
+}
+
 // publics are the host:port of Via and Contact, by transport.
 func publics(cfg *Config) (all [lastTransport + 1]string) {
 	plain := cmp.Or(cfg.Public, cfg.Packet.LocalAddr().String())

@@ -1,7 +1,10 @@
 package sip
 
 import (
+	"cmp"
 	"net/netip"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -55,4 +58,51 @@ func nameIn(contact string) string {
 		return ""
 	}
 	return at
+}
+
+// NamedHop returns the host name of a next hop, with its port if it has one, and the
+// transport that it is reached by in a dialog over another: what RFC 3263 section 4 looks
+// up. The name is empty where there is nothing to look up, and for an address that
+// costs no allocation.
+func NamedHop(uri string, dialog Transport) (name string, by Transport) {
+	_, at, _ := strings.Cut(uri, ":")
+	at, _, _ = strings.Cut(at[strings.LastIndexByte(at, '@')+1:], ";")
+	if strings.HasPrefix(at, "[") || strings.Trim(at, "0123456789.:") == "" || dialog == WS || dialog == WSS {
+		return "", 0
+	}
+	u, err := ParseURI(uri)
+	if err != nil || u.Host == "" || strings.HasSuffix(u.Host, ".invalid") { // RFC 7118 appendix B.1
+		return "", 0
+	}
+	if name = strings.ToLower(u.Host); u.Port != 0 {
+		name += ":" + strconv.Itoa(u.Port)
+	}
+	return name, u.reachedBy(dialog)
+}
+
+// reachedBy is the transport to a next hop of a dialog. What came encrypted goes on so,
+// whatever the URI says.
+func (u URI) reachedBy(dialog Transport) Transport {
+	switch t, named := ParseTransport(u.Transport()); {
+	case u.Scheme == "sips" || dialog == TLS:
+		return TLS
+	case named && t != WS && t != WSS:
+		return t
+	}
+	return dialog
+}
+
+// HopOf returns the URI that becomes the next hop of a dialog that a received message
+// makes or refreshes: the nearest Record-Route, else the Contact.
+func HopOf(headers Headers, response bool) string {
+	hop := headers.Get("Contact")
+	if headers.Get("Record-Route") != "" {
+		routes := splitList(headers.All("Record-Route"))
+		if response {
+			slices.Reverse(routes)
+		}
+		hop = cmp.Or(routes...)
+	}
+	_, uri, _, _ := splitAddress(hop)
+	return uri
 }

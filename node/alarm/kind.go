@@ -18,6 +18,8 @@ const (
 	State        Kind = "state"        // the states of two nodes differ; subject: the node
 	Records      Kind = "records"      // a node lacks call records; subject: its name
 	Overload     Kind = "overload"     // more new calls come than the cluster can set up; subject: the node
+	Ports        Kind = "ports"        // calls are refused for want of media ports; subject: the node
+	Reaper       Kind = "reaper"       // many calls have lost a side at once; subject: the node
 	Backup       Kind = "backup"       // the newest backup is too old; subject: "cluster"
 )
 
@@ -45,6 +47,8 @@ func Kinds() []About {
 		{State, Critical, "one of the nodes decides wrongly about calls or money", "tandem raft peers; send both nodes' logs to support before anything is restarted"},
 		{Records, Warning, "this node's lists of call records are incomplete; nothing is lost while another node has them", "wait while it fetches them; if it lasts, look at its log"},
 		{Overload, Warning, "the surplus is refused with 503 and Retry-After, running calls are not touched", "give the nodes more CPU, or hold the callers down: tandem gateway set NAME --max-cps N"},
+		{Ports, Critical, "new calls get 503 until others have ended", "widen ports in the section [media] of all nodes, or limit the customer: tandem account set NAME --max-calls N"},
+		{Reaper, Warning, "these calls are ended and charged to their last sign of life", "look at the network to the peers: tandem cdr search --reason reaped"},
 		{Backup, Warning, "what was changed since would be lost with the cluster", "tandem backup create FILE"},
 	}
 }

@@ -59,7 +59,6 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 		return nil, fmt.Errorf("%w: %s", errNotHere, ip)
 	}
 	c := newCall(rec.ID, k, l)
-	c.displaced = l.ip != ip
 	c.invite, c.pass, c.offer, c.replied = r.invite, r.pass, rec.Offer, true
 	c.late = len(rec.Offer) == 0
 	c.epoch = rec.Epoch
@@ -76,6 +75,9 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 		if err != nil {
 			return nil, err
 		}
+		if r.listener != l.ip {
+			ip = r.listener // a former owner had begun to move the call to his address
+		}
 		if r.dialog.RemoteSeq > 0 {
 			r.dialog.RemoteSeq-- // its last request comes again, if nobody has answered it
 		}
@@ -84,6 +86,9 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 			version: r.dialog.SDPSent, received: r.dialog.SDPReceived,
 			timing: timing{interval: r.interval, ours: r.ours}, update: r.update, device: r.device,
 		}
+	}
+	if ip != l.ip {
+		c.displaced = &displacement{from: ip, media: rec.Media}
 	}
 	return c, nil
 }
@@ -112,7 +117,7 @@ func (c *Call) adopt(now time.Time, ev adopted) {
 	}
 	rec := &ev.record
 	c.arrived = now.Add(-ev.at.Sub(rec.Started))
-	if !c.displaced {
+	if c.displaced == nil {
 		c.reopenMedia(rec)
 	}
 	for i := range c.legs {
@@ -123,6 +128,8 @@ func (c *Call) adopt(now time.Time, ev adopted) {
 	switch {
 	case rec.State == fsm.CallAnswered && b.dialog.CallID != "":
 		c.adoptAnswered(now, ev)
+	case c.displaced != nil:
+		c.restartSetup(now)
 	case rec.State == fsm.CallRinging && b.dialog.CallID != "":
 		c.adoptRinging(now, ev)
 	default:
@@ -135,29 +142,29 @@ const maxJumps = 1 << 20
 
 // reopenMedia opens the ports that the two sides were told, or may have been.
 func (c *Call) reopenMedia(rec *fsm.Call) {
-	var state media.State
-	if r, err := readInvite(rec.Invite); err == nil && rec.State != fsm.CallAnswered {
-		state.Port = r.ports
+	states, err := announcedStreams(rec)
+	if err == nil && len(states) > 0 {
+		err = c.restoreStreams(states, c.listener.relay.Reopen)
 	}
-	if len(rec.Media) > 0 {
-		if err := state.UnmarshalBinary(rec.Media); err != nil {
-			c.note(slog.LevelError, "media state is unusable", "err", err)
-			return
-		}
-	}
-	if state.Port == [2]uint16{} {
-		return
-	}
-	session, err := c.listener.relay.Reopen(c.sessionConfig(), state)
 	if err != nil {
 		// The call goes on: its signalling and its money do not depend on the relay.
 		c.note(slog.LevelError, "media cannot be reopened", "err", err)
 		return
 	}
-	c.session, c.relayed = session, len(rec.Media) > 0
-	for side := range c.legs {
-		c.legs[side].remote, c.legs[side].source = state.Remote[side], state.Remote[side].Source
+	c.relayed = len(rec.Media) > 0
+}
+
+// announcedStreams returns the streams of a record: those that were committed open, or else
+// those that the call has reserved ports for.
+func announcedStreams(rec *fsm.Call) ([]media.StreamState, error) {
+	if len(rec.Media) > 0 {
+		return media.ReadStreams(rec.Media)
 	}
+	r, err := readInvite(rec.Invite)
+	if err != nil || rec.State == fsm.CallAnswered || r.ports == [2]uint16{} {
+		return nil, err
+	}
+	return append([]media.StreamState{{State: media.State{Port: r.ports}}}, r.secondary...), nil
 }
 
 // mayWait reports that the caller may still wait for a final response.
@@ -207,7 +214,7 @@ func (c *Call) adoptAnswered(now time.Time, ev adopted) {
 		c.limit(&rec.Candidates[rec.Candidate])
 	}
 	c.setGrant(fsm.Grant{QuotaSeq: rec.QuotaSeq, For: rec.Granted, Last: rec.LastGrant})
-	if c.displaced {
+	if c.displaced != nil {
 		c.timers.set(timerMove, c.listener.control.invites.next(now))
 	}
 	if end := c.since.Add(rec.Granted); end.Before(now.Add(c.kit.cfg.CommitWait)) {
@@ -292,6 +299,9 @@ func (c *Call) adoptAttempt(now time.Time, candidate, number uint8, seq uint32, 
 		c.note(slog.LevelWarn, "try cannot be adopted", "gateway", cand.Gateway, "err", err)
 		return nil
 	}
+	if c.displaced != nil && cand.Profile.OurName == "" {
+		c.listener.endpoint.Load().SentBy(req, c.formerHost())
+	}
 	t.req, t.cdr.CallID = req, req.CallID
 	c.know(cand, addr)
 	c.attempts = append(c.attempts, t)
@@ -304,7 +314,7 @@ func (c *Call) adoptAttempt(now time.Time, candidate, number uint8, seq uint32, 
 // there, and goes on from there.
 func (c *Call) triedBefore(now time.Time, ev unmatched) *attempt {
 	current, at := c.current(), ev.to
-	if current == nil || c.epoch == firstEpoch || at.leg() != media.B || int(at.candidate) >= len(c.plan.Candidates) ||
+	if current == nil || c.epoch == firstEpoch || c.displaced != nil || at.leg() != media.B || int(at.candidate) >= len(c.plan.Candidates) ||
 		len(c.attempts) >= maxAttempts {
 		return nil
 	}
@@ -340,12 +350,6 @@ func (c *Call) triedBefore(now time.Time, ev unmatched) *attempt {
 // that an INVITE which is out already is only repeated, and its answer comes to us
 // (RULES.md, rule 5): nobody rings twice, and nobody rings alone.
 func (c *Call) adoptStarting(now time.Time) {
-	if c.displaced { // its INVITEs went out from an address that is gone
-		c.phase = hunting
-		c.count(Failed)
-		c.fail(now, fsm.EndInternal, 503, 41)
-		return
-	}
 	c.phase, c.inherited = hunting, true
 	c.legs[media.B] = leg{}
 	c.hunt(now)

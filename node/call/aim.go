@@ -12,8 +12,14 @@ import (
 // reach. A next hop counts if the peer talks from there or his gateway has that address,
 // and else if it is public (Config.Reaches); what is for another one goes to the peer.
 func (k *kit) aim(d *sip.Dialog, gateway string, ingress bool) {
-	d.Unreachable = false
-	if hop, ok := literal(d.NextHop()); ok && hop.Addr() != d.Peer.Addr().Unmap() {
+	d.Unreachable, d.Resolved = false, netip.AddrPort{}
+	uri := d.NextHop()
+	hop, ok := literal(uri)
+	if !ok && !d.NAT && !d.Flow { // behind a NAT, a name leads to the router at best
+		hop, ok = k.locate(uri, sip.Peer{Transport: d.Transport, Addr: d.Peer})
+		d.Resolved = hop
+	}
+	if ok && hop.Addr() != d.Peer.Addr().Unmap() {
 		d.Unreachable = !k.reaches(gateway, ingress, hop.Addr())
 	}
 }

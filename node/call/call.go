@@ -49,19 +49,20 @@ type Call struct {
 
 	legs      [2]leg
 	attempts  []*attempt
-	next      place         // where hunting goes on
-	fallback  bool          // it is at the gateways that were down from here
-	best      outcome       // best final answer so far
-	redirects []redirection // places that gateways have named
-	followed  int           // how many were dialled
-	warning   string        // why the INVITE cannot be used (RFC 3261 section 20.43)
-	contacts  []string      // of a 3xx that goes on to the caller
-	winner    *attempt      // whose 200 is taken
+	next      place           // where hunting goes on
+	fallback  bool            // it is at the gateways that were down from here
+	best      outcome         // best final answer so far
+	redirects []redirection   // places that gateways have named
+	followed  int             // how many were dialled
+	warning   string          // why the INVITE cannot be used (RFC 3261 section 20.43)
+	contacts  []string        // of a 3xx that goes on to the caller
+	dead      []sip.DialogKey // dialogs of callees that were ended before any had won
+	winner    *attempt        // whose 200 is taken
 	answer    *sip.Response
 	since     time.Time // when the winner's 200 came: the call is charged from there
-	session   *media.Session
+	stream              // the voice
+	secondary []*stream // see streams.go
 	relayed   bool      // RTP goes through us
-	ports     [2]uint16 // reserved for a session that is not open yet
 	rings     bool      // counted among the calls that have ports and no answer
 	codec     string
 	rtp       [2]netip.AddrPort // signalled media addresses, for the CDR
@@ -86,8 +87,8 @@ type Call struct {
 	probe    probe
 	asks     int // requests of ours without a reply
 
-	inherited bool // it was being set up by another owner, who may have sent INVITEs
-	displaced bool // its service address is on no node; see displaced.go
+	inherited bool          // it was being set up by another owner, who may have sent INVITEs
+	displaced *displacement // nil unless its service address is on no node
 
 	timers  timers
 	actions []action
@@ -118,11 +119,9 @@ type leg struct {
 	update   bool   // it takes UPDATE
 	timing   timing
 	events   uint8        // payload type of its telephone events; 0: none
-	keyTag   int          // of its a=crypto line
 	tried    [2]uint8     // candidate and number of the attempt that it is
 	profile  *fsm.Profile // of its gateway; nil: the ingress's
 	source   media.Source
-	remote   media.Remote
 	reason   []sip.Header // of the BYE that waits
 	moved    bool         // it has followed a displaced call
 	at       sip.Peer     // where the callee is called
@@ -331,8 +330,11 @@ func (c *Call) pendingBye() bool {
 // drop forgets a call that has another owner now, in silence (RULES.md, rule 6).
 func (c *Call) drop() {
 	if c.session != nil && c.phase < over {
-		c.do(retire{c.session})
-		c.session = nil
+		c.free()
+		for s := range c.openStreams {
+			c.do(retire{s.session})
+		}
+		c.session, c.secondary = nil, nil
 	}
 	c.timers = timers{}
 	c.queue, c.attempts, c.asks = nil, nil, 0

@@ -3,6 +3,7 @@ package call
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"tandem/cluster"
@@ -22,9 +23,25 @@ const ackSoon = 8 * time.Second
 // ackTime is how long the caller may take to acknowledge our 200: 64*T1.
 const ackTime = 32 * time.Second
 
+// errDialogEnded says that a gateway has answered in a dialog that a BYE had ended.
+var errDialogEnded = errors.New("2xx of a dialog that has ended")
+
+// noteEnded remembers that a callee's dialog has ended while the call hunts, so that a 2xx
+// of it is not taken as the answer: the caller would pay for a call with nobody.
+func (c *Call) noteEnded(key sip.DialogKey) {
+	if c.phase == hunting && len(c.dead) < maxSurplus && !slices.Contains(c.dead, key) {
+		c.dead = append(c.dead, key)
+	}
+}
+
 // accepted takes a 2xx: the one that wins, one of its repetitions, or one that
 // comes from another fork or after a CANCEL and has to be ended again.
 func (c *Call) accepted(now time.Time, t *attempt, res *sip.Response) {
+	if c.waits(t) && slices.Contains(c.dead, res.DialogKey()) {
+		c.endFork(res)
+		c.unreached(now, t, errDialogEnded)
+		return
+	}
 	if c.waits(t) {
 		c.win(now, t, res)
 		return
@@ -96,6 +113,7 @@ func (c *Call) win(now time.Time, t *attempt, res *sip.Response) {
 		c.answer.SetBody(sdpType, body)
 	}
 	c.phase = answering
+	c.closeRefused()
 	c.timers.set(timerAnswer, now.Add(c.kit.cfg.CommitWait))
 	c.proposeAnswer(now, t)
 }
@@ -213,7 +231,7 @@ func (c *Call) forgetSetup() {
 	c.tx, c.answer, c.pass, c.offer = nil, nil, nil, nil
 	c.invite = sip.InviteState{}
 	c.plan.Candidates, c.plan.Skipped = nil, nil
-	c.redirects, c.contacts = nil, nil
+	c.redirects, c.contacts, c.dead = nil, nil, nil
 	for _, t := range c.attempts {
 		t.req, t.tx, t.forks = nil, nil, nil
 	}
@@ -254,6 +272,7 @@ func (c *Call) endFork(res *sip.Response) {
 		c.note(slog.LevelWarn, "surplus answer makes no dialog", "err", err)
 		return
 	}
+	c.noteEnded(d.Key())
 	c.aim(media.B, &d)
 	c.do(send{d.Ack()})
 	c.asks++

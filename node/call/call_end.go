@@ -180,6 +180,7 @@ func (c *Call) decide(now time.Time, reason fsm.EndReason) {
 func (c *Call) bye(now time.Time, ev request) {
 	ok := respond{ev.tx, ev.req.Response(200, "")}
 	if c.phase == over || c.phase == hunting && ev.leg == media.B {
+		c.noteEnded(ev.req.DialogKey())
 		c.do(ok) // a callee refuses an INVITE by its answer, not by a BYE
 		return
 	}

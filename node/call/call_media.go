@@ -55,6 +55,7 @@ func (c *Call) pointCaller(now time.Time) bool {
 	if c.late {
 		return true
 	}
+	c.openSecondary()
 	a := &c.legs[media.A]
 	if err := c.pointOffer(media.A, c.offer, c.invite.Source.Addr.Addr(), a.source); err != nil {
 		c.note(slog.LevelInfo, "offer is unusable", "err", err)
@@ -82,8 +83,8 @@ func (c *Call) sessionConfig() media.SessionConfig {
 // closeMedia stops the relay. The session stays, for its last figures.
 func (c *Call) closeMedia() {
 	c.free()
-	if c.session != nil {
-		c.session.Close() //nolint:errcheck // closing twice or late changes nothing
+	for s := range c.openStreams {
+		s.session.Close() //nolint:errcheck // closing twice or late changes nothing
 	}
 }
 
@@ -107,6 +108,7 @@ func (c *Call) carry(from media.Side, body []byte, signalling netip.Addr, rule m
 // carryOffer is carry for SDP that a leg was asked for: an offer, of which the other
 // leg must not see what is not allowed.
 func (c *Call) carryOffer(from media.Side, body []byte, signalling netip.Addr, rule media.Source) ([]byte, error) {
+	c.addSecondary(from, body)
 	if err := c.pointOffer(from, body, signalling, rule); err != nil {
 		return nil, err
 	}
@@ -128,11 +130,7 @@ func (c *Call) pointOffer(from media.Side, body []byte, signalling netip.Addr, r
 
 // point tells the relay where a leg's media is.
 func (c *Call) point(from media.Side, body []byte, signalling netip.Addr, rule media.Source) error {
-	d, err := media.Parse(body)
-	if err != nil {
-		return err
-	}
-	audio, err := d.Audio()
+	d, audio, err := parseAudio(body)
 	if err != nil {
 		return err
 	}
@@ -146,25 +144,16 @@ func (c *Call) point(from media.Side, body []byte, signalling netip.Addr, rule m
 	if l.behind.IsValid() {
 		signalling = l.behind
 	}
-	remote, err := d.Remote(signalling)
-	if err != nil {
+	c.chooseVoice(audio.Section)
+	if err := c.pointStream(&c.stream, from, body, audio, signalling, rule); err != nil {
 		return err
 	}
-	remote.Source = rule
-	if remote.Crypto, err = c.keysOf(from, body, audio); err != nil {
-		return err
-	}
-	if err := c.session.SetRemote(from, remote); err != nil {
-		return err
-	}
-	l.remote = remote
 	l.events = audio.Events
 	c.setTones()
-	// One port for RTP and RTCP needs both sides' consent (RFC 5761 section 5.1.1).
-	if other := &c.legs[from.Other()]; other.remote.Mux && !remote.Mux {
-		other.remote.Mux = false
-		return c.session.SetRemote(from.Other(), other.remote)
-	}
+	c.closeSecondary(func(s *stream) bool {
+		open := s.session != nil && s.section < len(d.Media) && d.Media[s.section].Relayable()
+		return open && c.streamFailed(s, c.pointStream(s, from, body, d.Media[s.section], signalling, rule))
+	})
 	return nil
 }
 
@@ -226,10 +215,11 @@ func (c *Call) rewrite(to media.Side, body []byte) ([]byte, error) {
 	rw := media.Rewriting{
 		Local: c.session.Local(to), SessionID: c.kit.names.session(c.id, to), Version: max(l.version, 1),
 	}
-	body, err := c.encrypt(to, body)
+	body, ports, err := c.localize(to, body)
 	if err != nil {
 		return nil, err
 	}
+	rw.Ports = ports
 	out, err := media.Rewrite(body, rw)
 	if err != nil {
 		return nil, err

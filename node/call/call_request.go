@@ -99,7 +99,7 @@ func (c *Call) dialogOf(ev request) *sip.Dialog {
 // divert the call from anywhere.
 func (c *Call) fromPeer(d *sip.Dialog, ev request) bool {
 	src := ev.req.Source.Addr.Addr().Unmap()
-	if src == d.Peer.Addr().Unmap() || isHost(d.RemoteTarget, src) || c.registeredAt(ev.leg, src) {
+	if src == d.Peer.Addr().Unmap() || src == d.Resolved.Addr() || isHost(d.RemoteTarget, src) || c.registeredAt(ev.leg, src) {
 		return true
 	}
 	if route, _, _ := strings.Cut(d.Routes, ","); route != "" {
@@ -146,6 +146,8 @@ func (c *Call) ack(now time.Time, ev request) {
 			} else {
 				ack.SetBody(sdpType, body)
 				other.inAck, silent = ack.CSeq, false
+				c.closeRefused()
+				c.save(now) // no earlier commit says where his media is
 			}
 		}
 		other.acked = true
@@ -155,6 +157,9 @@ func (c *Call) ack(now time.Time, ev request) {
 		c.decide(now, fsm.EndMalformed)
 	}
 	c.ackCame(now)
+	if c.displaced != nil && c.phase == talking && other.moved && l.moves == 0 {
+		c.moveDue(now) // a caller keeps to the SDP of an 18x, which may name the lost address
+	}
 	if l.hangup {
 		c.sendBye(ev.leg, l.reason)
 	}

@@ -118,16 +118,9 @@ func (c *Call) readOffer(req *sip.Request, start *fsm.StartCall) int {
 		return 415
 	}
 	body, err := c.usable(media.A, req.Body)
-	var d media.Description
 	var audio media.Media
 	if err == nil {
-		d, err = media.Parse(body)
-	}
-	if errors.Is(err, media.ErrHostName) {
-		c.warning = `301 ` + c.listener.host() + ` "Incompatible network address formats: an IP address is needed"`
-	}
-	if err == nil {
-		audio, err = d.Audio()
+		_, audio, err = parseAudio(body)
 	}
 	if err == nil {
 		err = c.listener.relay.Check(audio.RTP)

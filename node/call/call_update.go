@@ -125,8 +125,8 @@ func (c *Call) requestTo(side media.Side, method sip.Method) *sip.Request {
 }
 
 // offering reports that an offer of ours to a leg has no answer: a refresh by
-// re-INVITE.
-func (l *leg) offering() bool { return l.timing.pending && !l.update }
+// re-INVITE, or the one of a displaced call.
+func (l *leg) offering() bool { return l.timing.pending && !l.update || l.moving }
 
 func (c *Call) glare(ev request, status int) {
 	c.count(Glares)
@@ -193,8 +193,10 @@ func (c *Call) passUpdate(ev request, hasSDP bool) {
 	req := c.requestTo(side, method)
 	req.Headers = append(req.Headers, sip.PassedHeaders(ev.req.Headers)...)
 	if hasSDP {
+		c.addSecondary(ev.leg, ev.req.Body)
 		body, err := c.reoffer(side, ev.req.Body)
 		if err != nil {
+			c.closeRefused()
 			c.deny(ev, sdpStatus(err))
 			return
 		}
@@ -243,6 +245,13 @@ func (c *Call) updateReply(now time.Time, ev reply) {
 		return
 	}
 	c.answeredBy(ev.leg, ev.res)
+	if !u.lateOffer && !answers(l.sent, ev.res) {
+		if ev.req.Method == sip.INVITE {
+			c.do(send{l.ackTo(ev.res)})
+		}
+		c.refuseUpdate(now, ev)
+		return
+	}
 	if c.phase == talking {
 		c.keepSession(now, ev.leg, ev.res)
 	}
@@ -260,11 +269,21 @@ func (c *Call) updateReply(now time.Time, ev reply) {
 		return
 	}
 	u.committing = true
+	c.closeRefused()
 	about := []action{respond{u.peer.tx, res}}
 	if ev.req.Method == sip.INVITE {
 		about = append(about, send{l.ackTo(ev.res)})
 	}
 	c.tell(now, about...)
+}
+
+// answers reports that a 2xx has an answer to an offer that leaves something to talk by.
+func answers(offer []byte, res *sip.Response) bool {
+	body, err := media.Match(offer, res.Body)
+	if err == nil {
+		_, _, err = parseAudio(body)
+	}
+	return err == nil
 }
 
 // agreed points the relay at what both sides have agreed on and returns the SDP
@@ -297,9 +316,10 @@ func (c *Call) refuseUpdate(now time.Time, ev reply) {
 	u := c.update
 	c.update = nil
 	c.legs[ev.leg].sent = u.before
+	c.closeRefused()
 	status := ev.status()
 	if status == 401 || status == 407 || status < 400 {
-		status = 488 // credentials and redirections are between us and the other leg
+		status = 488 // credentials, redirections and useless answers are between us and the other leg
 	}
 	c.do(respond{u.peer.tx, u.peer.req.Response(status, "")})
 	if status == 481 || status == 408 {

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -81,6 +82,9 @@ type Config struct {
 	// StandIn returns the own service address on which a call goes on whose address
 	// cannot move (RULES.md, rule 16). nil, and false: there is none.
 	StandIn func(ip netip.Addr) (netip.Addr, bool)
+	// PublicHost returns the host by which peers know a service address of any node. nil:
+	// they know the address itself.
+	PublicHost func(ip netip.Addr) string
 	// ReaperDryRun says that calls without any proof of life are only counted, not
 	// ended. nil: they are ended.
 	ReaperDryRun func() bool
@@ -96,6 +100,10 @@ type Config struct {
 	// the order that belongs to a seed. nil: names are not resolved and their
 	// candidates skipped.
 	Resolve func(host, via string, seed uint64) []netip.AddrPort
+	// Find returns the addresses of a host name in a peer's message, without waiting. If it
+	// is pending, done is called from another goroutine when it has been looked up; done
+	// may be nil. nil: no name is found.
+	Find func(host, via string, done func()) (addrs []netip.AddrPort, pending bool)
 	// Belongs says whether an address is one of a gateway's, an ingress or an egress:
 	// its in-dialog requests may come from there. nil: of none.
 	Belongs func(gateway string, ingress bool, ip netip.Addr) bool
@@ -233,6 +241,22 @@ func (c *Control) Live() int { return int(c.live.Load()) }
 
 // Pending is the number of INVITEs that wait for their first commit.
 func (c *Control) Pending() int { return c.pending.all() }
+
+// InDialog reports whether a message that has not been parsed carries a tag of ours, which
+// only the peers of a call can know.
+func (c *Control) InDialog(packet []byte) bool {
+	size := c.names.encoding.EncodedLen(nameBytes + macBytes)
+	for range 2 { // From and To
+		_, packet, _ = bytes.Cut(packet, []byte(";tag="))
+		if bytes.IndexAny(packet, ";\r\n ") != size {
+			continue
+		}
+		if _, ok := c.names.parse(string(packet[:size])); ok {
+			return true
+		}
+	}
+	return false
+}
 
 // Drain starts or stops refusing new calls.
 func (c *Control) Drain(on bool) { c.drain.Store(on) }

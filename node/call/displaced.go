@@ -26,39 +26,86 @@ const (
 	// maxMoves bounds the re-INVITEs to a leg that refuses them: a trunk that is busy, or
 	// that counts them as new calls, takes a later one.
 	maxMoves = 20
+	// redialAfter gives a callee the time to end the cancelled call, or he would be busy.
+	redialAfter = 200 * time.Millisecond
+	// Each owner of a displaced call numbers its attempts in a range of its own, so that a
+	// gateway cannot take them for retransmissions. The ranges fill a byte.
+	numbersPerOwner, ownerRanges = 64, 3
 )
 
-// moveDue invites both legs to this node.
+// displacement is what a displaced call keeps of the address that it has lost.
+type displacement struct {
+	from  netip.Addr
+	media []byte // the state of its streams; empty: they did not pass the relay
+}
+
+// restartSetup takes over a displaced call that has no answer. The callee would answer to the
+// lost address, so he is cancelled and called again from here. The caller's transaction
+// goes on, since a response is matched by its Via and not by its source (RFC 3261 section 17.1.3).
+func (c *Call) restartSetup(now time.Time) {
+	c.phase = hunting
+	c.cancelPlan(now)
+	c.attempts = nil // they are no attempts of the CDR: most of them were never made
+	if early := &c.legs[media.B].dialog; early.CallID != "" {
+		// Unlike the CANCEL, this also ends a call that he has answered meanwhile.
+		c.asks++
+		c.do(ask{leg: media.B, to: forBye, req: early.Request(sip.BYE)})
+	}
+	// The caller may have one SDP more than was committed. The next callee will know no other address.
+	c.legs = [2]leg{media.A: {version: c.legs[media.A].version + 2}, media.B: {moved: true}}
+	c.displaced.media = nil
+	c.reserve()
+	c.timers.set(timerMove, c.listener.control.invites.next(now).Add(redialAfter))
+}
+
+// firstNumber is the number of the attempt to a candidate's first address.
+func (c *Call) firstNumber() int {
+	if c.displaced == nil {
+		return 0
+	}
+	return numbersPerOwner * (1 + int(c.epoch%ownerRanges))
+}
+
+// formerHost is the host that the Via of the former owner had. A CANCEL has to repeat it
+// (RFC 3261 section 17.2.3).
+func (c *Call) formerHost() string {
+	if public := c.kit.cfg.PublicHost; public != nil {
+		return public(c.displaced.from)
+	}
+	return c.displaced.from.String()
+}
+
+// moveDue invites both legs to this node, or dials again if nobody had answered.
 func (c *Call) moveDue(now time.Time) {
-	if c.phase != talking || !c.displaced {
-		return
-	}
-	if c.session == nil && !c.openHere() {
-		c.timers.set(timerMove, now.Add(moveRetry)) // all ports may be in use
-		return
-	}
-	for side := range c.legs {
-		c.inviteHere(media.Side(side))
+	switch {
+	case c.displaced == nil:
+	case c.phase == hunting:
+		c.hunt(now)
+	case c.phase != talking:
+	case !c.openHere(), c.update != nil, !c.legs[media.B].acked: // no ports, or an offer is open
+		c.timers.set(timerMove, now.Add(moveRetry))
+	default:
+		c.inviteHere(media.A)
+		c.inviteHere(media.B)
 	}
 }
 
-// openHere opens media on the new address, pointed at where both sides were.
+// openHere opens the call's media on the new address, pointed at where both sides were. It
+// reports whether the media is ready.
 func (c *Call) openHere() bool {
-	session, err := c.listener.relay.Open(c.sessionConfig())
+	if len(c.displaced.media) == 0 {
+		return true
+	}
+	states, err := media.ReadStreams(c.displaced.media)
+	if err == nil {
+		err = c.restoreStreams(states, c.listener.relay.Relocate)
+	}
 	if err != nil {
 		c.note(slog.LevelError, "no media session", "err", err)
 		return false
 	}
-	c.session, c.relayed = session, true
-	for side := range c.legs {
-		l := &c.legs[side]
-		if !l.remote.RTP.IsValid() {
-			continue
-		}
-		if err := session.SetRemote(media.Side(side), l.remote); err != nil {
-			c.note(slog.LevelWarn, "media cannot be pointed", "leg", media.Side(side), "err", err)
-		}
-	}
+	c.displaced.media, c.relayed = nil, true
+	c.setTones()
 	return true
 }
 
@@ -128,7 +175,7 @@ func (c *Call) arrivedHere(now time.Time) {
 	if c.phase != talking || !c.legs[media.A].moved || !c.legs[media.B].moved {
 		return
 	}
-	c.displaced = false
+	c.displaced = nil
 	body := &fsm.UpdateLegs{Call: c.id, Epoch: c.epoch, ServiceAddr: c.listener.ip.String()}
 	body.DialogA, body.DialogB, body.Media = c.record(nil)
 	c.changed()

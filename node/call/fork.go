@@ -62,7 +62,8 @@ func elsewhere() sip.Header {
 func (c *Call) face(t *attempt) {
 	b := &c.legs[media.B]
 	if tried := [2]uint8{t.candidate, t.number}; c.forks() && b.tried != tried {
-		b.tried, b.remote, b.sent = tried, media.Remote{}, t.req.Body
+		b.tried, b.sent = tried, t.req.Body
+		c.forgetCallee()
 		c.know(&c.plan.Candidates[t.candidate], netAddr(t.cdr.Address))
 	}
 }

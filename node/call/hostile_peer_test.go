@@ -340,3 +340,36 @@ func TestPrackWithoutDialog(t *testing.T) {
 		}
 	})
 }
+
+// TestAnswerOfEndedDialog: after a BYE of either side, a 2xx of that dialog answers nothing.
+func TestAnswerOfEndedDialog(t *testing.T) {
+	for name, end := range map[string]func(*world, *sip.Request){
+		"by the callee": func(w *world, req *sip.Request) {
+			state := req.Invite("callee")
+			var err error
+			w.one.dialog, err = state.Dialog(w.one.Contact("callee", sip.UDP))
+			w.check(err)
+			w.one.sendBye()
+		},
+		"by us, for a 2xx of another transaction": func(w *world, req *sip.Request) {
+			res := w.one.state(req).response(200)
+			res.Source = sip.Peer{Addr: w.one.addr}
+			w.node.control.listener(netipAddr(nodeAddr).Addr()).UnmatchedResponse(res)
+		},
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.caller.call("4420")
+			settle()
+			w.one.says(180, false)
+			settle()
+			req, _ := w.one.last(sip.INVITE)
+			end(w, req)
+			settle()
+			w.one.says(200, true)
+			settle()
+			w.caller.want(100, 180)
+			w.two.says(486, false)
+			w.over()
+		})
+	}
+}

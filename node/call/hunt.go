@@ -62,7 +62,7 @@ func (c *Call) dialNext(now time.Time) bool {
 			if c.passOver(candidate, addrs, number) {
 				continue
 			}
-			if c.dial(now, dialing{place: place{c.next.candidate, number}, addr: addrs[number], callee: candidate.Callee}) {
+			if c.dial(now, dialing{place: place{c.next.candidate, c.firstNumber() + number}, addr: addrs[number], callee: candidate.Callee}) {
 				return true
 			}
 		}
@@ -163,8 +163,8 @@ func (c *Call) ringTime(candidate *fsm.Candidate) time.Duration {
 func (c *Call) dial(now time.Time, d dialing) bool {
 	candidate := &c.plan.Candidates[d.candidate]
 	// Another try is another peer: nothing is known of it, and it gets keys of its own.
-	b := &c.legs[media.B]
-	b.remote, b.sent = media.Remote{}, nil
+	c.legs[media.B].sent = nil
+	c.forgetCallee()
 	c.treat(media.B, &candidate.Profile)
 	c.know(candidate, d.addr)
 	if !c.openMedia(now, candidate) {
@@ -226,7 +226,7 @@ func lasts(pauses []time.Duration) (all time.Duration) {
 // number is the name of the next attempt of a candidate beyond its addresses: of a
 // redirection, or of an INVITE that is sent again with other headers.
 func (c *Call) number(candidate int) (int, bool) {
-	next := len(c.addresses(&c.plan.Candidates[candidate]))
+	next := c.firstNumber() + len(c.addresses(&c.plan.Candidates[candidate]))
 	for _, t := range c.attempts {
 		if t.req != nil && int(t.candidate) == candidate {
 			next = max(next, int(t.number)+1)
@@ -265,7 +265,7 @@ func (c *Call) inviteTo(t *attempt, candidate *fsm.Candidate, addr netip.AddrPor
 		Pass: append(append(passedOn(c.pass), identity...), c.extensions(t, candidate)...),
 	}
 	c.legs[media.B].tried = [2]uint8{t.candidate, t.number}
-	if !c.late {
+	if onlyCanceled := t.restored && c.displaced != nil; !c.late && !onlyCanceled {
 		body, err := c.offerTo(candidate)
 		if err != nil {
 			return nil, err

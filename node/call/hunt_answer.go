@@ -114,6 +114,9 @@ func (c *Call) provisional(now time.Time, t *attempt, res *sip.Response) {
 	if res.Status == 100 || !c.earlyDialog(t, res) {
 		return
 	}
+	if res.Status == 199 { // RFC 6228: one fork has ended, and not the caller's dialog with us
+		return
+	}
 	c.face(t)
 	out := c.invite.Response(res.Status)
 	_, reliable := res.Reliable()

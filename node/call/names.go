@@ -164,9 +164,9 @@ func (n names) session(call fsm.CallID, leg media.Side) uint64 {
 }
 
 // secret is what the SRTP keys are made of that we give to a leg.
-func (n names) secret(call fsm.CallID, leg media.Side, attempt [2]uint8) (s [64]byte) {
+func (n names) secret(call fsm.CallID, leg media.Side, use []byte) (s [64]byte) {
 	for half := range byte(2) {
-		sum := n.sum([]byte("srtp"), call[:], []byte{byte(leg), half}, attempt[:])
+		sum := n.sum([]byte("srtp"), call[:], []byte{byte(leg), half}, use)
 		copy(s[int(half)*sha256.Size:], sum[:])
 	}
 	return s

@@ -40,14 +40,19 @@ func (c *Call) tellLegs(now time.Time, ev orphaned) {
 // caller gets his answer.
 func (c *Call) refuseOrphan(now time.Time, o *fsm.Orphan) {
 	if o.Notified&fsm.LegB == 0 {
-		for i := range c.plan.Candidates {
-			for n, addr := range c.addresses(&c.plan.Candidates[i]) {
-				c.cancelAll(now, uint8(i), uint8(n), addr)
-			}
-		}
+		c.cancelPlan(now)
 	}
 	if o.Notified&fsm.LegA == 0 && c.tx != nil && o.Status >= 300 {
 		c.do(respond{c.tx, refusalTo(&c.invite, int(o.Status), o.Q850, 0)})
+	}
+}
+
+// cancelPlan cancels the INVITEs that a former owner may have sent to any address of the plan.
+func (c *Call) cancelPlan(now time.Time) {
+	for i := range c.plan.Candidates {
+		for n, addr := range c.addresses(&c.plan.Candidates[i]) {
+			c.cancelAll(now, uint8(i), uint8(n), addr)
+		}
 	}
 }
 

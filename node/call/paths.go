@@ -50,9 +50,12 @@ func (c *Call) withhold() {
 	at, belongs := c.callerPath(), c.kit.cfg.Belongs
 	proven := c.invite.Source.Transport != sip.UDP || c.listener.control.paths.has(at) ||
 		belongs != nil && belongs(c.plan.Ingress, true, at.voice)
-	if !proven && c.session != nil {
-		c.claimed = at
-		c.session.Withhold(media.A, true)
+	for s := range c.openStreams {
+		// A secondary stream may name another address than the voice, for which nothing vouches.
+		if !proven || c.invite.Source.Transport == sip.UDP && s.remote[media.A].RTP.Addr().Unmap() != at.voice {
+			c.claimed = at
+			s.session.Withhold(media.A, true)
+		}
 	}
 }
 
@@ -63,7 +66,7 @@ func (c *Call) proven() {
 	}
 	c.listener.control.paths.add(c.claimed)
 	c.claimed = path{}
-	if c.session != nil {
-		c.session.Withhold(media.A, false)
+	for s := range c.openStreams {
+		s.session.Withhold(media.A, false)
 	}
 }

@@ -24,6 +24,7 @@ var errShare = errors.New("ringing calls of the account have taken their share o
 func (c *Call) reserve() {
 	if ports, err := c.listener.relay.Reserve(); err == nil {
 		c.ports = ports
+		c.reserveSecondary(media.A, c.offer)
 	}
 }
 
@@ -43,6 +44,7 @@ func (c *Call) free() {
 		c.listener.relay.Free(c.ports)
 		c.ports = [2]uint16{}
 	}
+	c.closeSecondary(func(s *stream) bool { return s.session == nil })
 	if c.rings {
 		c.rings = false
 		c.listener.ringing.leave(c.plan.Account)

@@ -72,10 +72,11 @@ func (r *reaper) note(now time.Time) {
 
 // alarm tells an operator.
 func (c *Control) alarm(kind, text string) {
-	c.log.Error("alarm", "kind", kind, "text", text)
-	if c.cfg.Alarm != nil {
-		c.cfg.Alarm(kind, text)
+	if c.cfg.Alarm == nil {
+		c.log.Error("alarm", "kind", kind, "text", text)
+		return
 	}
+	c.cfg.Alarm(kind, text)
 }
 
 // pace spreads events over time. Its methods may be called from any goroutine.

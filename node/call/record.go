@@ -57,7 +57,21 @@ func (r *legRecord) wire(c *wire.Codec) {
 			c.Fail("%w", err)
 		}
 	}
+	if hasExtra(c, r.dialog.Resolved.IsValid()) {
+		x := c.Extra()
+		wire.Add(&x, 1, &r.dialog.Resolved, func(c *wire.Codec, at *netip.AddrPort) {
+			ip, port := at.Addr(), at.Port()
+			wireAddr(c, &ip)
+			c.U16(&port)
+			*at = netip.AddrPortFrom(ip, port)
+		})
+		x.End()
+	}
 }
+
+// hasExtra reports whether numbered fields follow. The records of this file end where their
+// bytes do, so one without any needs no end mark.
+func hasExtra(c *wire.Codec, set bool) bool { return set || c.Decoding() && c.Len() > 0 }
 
 func wireAddr(c *wire.Codec, a *netip.Addr) {
 	b := a.As16()
@@ -70,9 +84,7 @@ func wireAddr(c *wire.Codec, a *netip.Addr) {
 // record is what the state keeps of the call beyond its own fields: both dialogs
 // and the media session. t is the attempt that rings or answers, nil once answered.
 func (c *Call) record(t *attempt) (dialogA, dialogB, session []byte) {
-	if c.session != nil {
-		session, _ = c.session.State().AppendBinary(nil) // an empty one: media opens anew
-	}
+	session = c.mediaRecord()
 	if t != nil && c.legs[media.B].dialog.CallID == "" {
 		return c.legRecord(media.A), nil, session
 	}
@@ -109,10 +121,11 @@ func readLeg(b []byte) (legRecord, error) {
 // inviteRecord is what any node needs to answer or refuse the caller, and to send
 // his call on.
 type inviteRecord struct {
-	listener netip.Addr
-	pass     sip.Headers
-	invite   sip.InviteState
-	ports    [2]uint16 // for RTP with either side; 0: none were free
+	listener  netip.Addr
+	pass      sip.Headers
+	invite    sip.InviteState
+	ports     [2]uint16           // for RTP with either side; 0: none were free
+	secondary []media.StreamState // section and ports of each further stream of the offer
 }
 
 // maxPass bounds the headers that are passed on, in number and length.
@@ -134,6 +147,17 @@ func (r *inviteRecord) wire(c *wire.Codec) {
 	c.Bytes(&invite, maxInvite)
 	c.U16(&r.ports[media.A])
 	c.U16(&r.ports[media.B])
+	if hasExtra(c, len(r.secondary) > 0) {
+		x := c.Extra()
+		wire.AddSlice(&x, 1, &r.secondary, maxSecondary, func(c *wire.Codec, s *media.StreamState) {
+			section := uint8(s.Section)
+			c.U8(&section)
+			s.Section = int(section)
+			c.U16(&s.Port[media.A])
+			c.U16(&s.Port[media.B])
+		})
+		x.End()
+	}
 	if c.Decoding() && c.Err() == nil {
 		if err := r.invite.UnmarshalBinary(invite); err != nil {
 			c.Fail("%w", err)
@@ -144,6 +168,9 @@ func (r *inviteRecord) wire(c *wire.Codec) {
 // inviteRecord returns nil when the INVITE cannot be kept.
 func (c *Call) inviteRecord() []byte {
 	r := inviteRecord{listener: c.listener.ip, pass: c.pass, invite: c.invite, ports: c.ports}
+	for _, s := range c.secondary {
+		r.secondary = append(r.secondary, media.StreamState{Section: s.section, State: media.State{Port: s.ports}})
+	}
 	e := wire.Encoder(nil)
 	if r.wire(e); e.Err() != nil {
 		return nil

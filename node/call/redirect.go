@@ -97,7 +97,7 @@ func (c *Call) namedBy(t *attempt, res *sip.Response) (list []redirection) {
 		if err != nil || digitsOf(a.URI.User) == "" || digitsOf(a.URI.User) != digitsOf(candidate.Callee) {
 			continue
 		}
-		addr, ok := a.URI.AddrPort()
+		addr, ok := c.kit.locate(a.URI.String(), res.Source)
 		if !ok || c.listener.relay.Check(addr) != nil || !c.kit.reaches(candidate.Gateway, false, addr.Addr().Unmap()) || c.wasTried(t.candidate, addr) {
 			continue
 		}

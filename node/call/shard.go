@@ -28,6 +28,7 @@ type item struct {
 	ev       event
 	fresh    bool // opens a call
 	sure     bool // must not be lost
+	hurried  bool // must not wait for a host name
 }
 
 // shard is one goroutine and the calls that it owns.
@@ -41,6 +42,7 @@ type shard struct {
 
 	// Only the shard's goroutine touches what follows.
 	calls   map[fsm.CallID]*entry
+	parked  map[fsm.CallID][]item // messages that wait for a host name, see resolve.go
 	alarms  alarms
 	local   []item // events that executing an action brought about
 	retired retirees
@@ -58,7 +60,7 @@ type entry struct {
 func newShard(c *Control) *shard {
 	return &shard{
 		control: c, kit: kit{cfg: &c.cfg, names: c.names, plain: &fsm.Profile{}, trunks: &c.trunks},
-		wake: make(chan struct{}, 1), calls: map[fsm.CallID]*entry{},
+		wake: make(chan struct{}, 1), calls: map[fsm.CallID]*entry{}, parked: map[fsm.CallID][]item{},
 	}
 }
 
@@ -152,6 +154,12 @@ func (s *shard) deliver(it item) {
 		return
 	case flush:
 		s.flushListener(ev)
+		return
+	case resolved:
+		s.unpark(it.id, true)
+		return
+	}
+	if s.park(it) {
 		return
 	}
 	e := s.calls[it.id]

@@ -129,14 +129,14 @@ func (s *shard) confirm(it item, ev request) {
 // always: an index used twice gives the key away.
 func (c *Call) learned(now time.Time, side media.Side) {
 	c.legs[side].changed = true
-	if c.session == nil {
-		return
+	for s := range c.openStreams {
+		state := s.session.State()
+		source := state.Learned[side].RTP
+		if state.Remote[side].Crypto.Suite != media.SuiteNone || source.IsValid() && source != s.remote[side].RTP {
+			c.save(now)
+			return
+		}
 	}
-	state := c.session.State()
-	if state.Remote[side].Crypto.Suite == media.SuiteNone && state.Learned[side].RTP == c.legs[side].remote.RTP {
-		return
-	}
-	c.save(now)
 }
 
 // flushListener has the calls on a listener commit what has changed.

@@ -24,14 +24,6 @@ func TestSIPS(t *testing.T) {
 		w.two.says(486, false)
 		w.over()
 	})
-	bubble(t, "a host name in the offer", "10", func(t *testing.T, w *world) {
-		w.caller.sdp = strings.Replace(w.caller.sdp, "c=IN IP4 10.1.0.1", "c=IN IP4 pbx.example", 1)
-		w.caller.call("4420")
-		settle()
-		w.caller.want(488)
-		contains(t, w.caller.final().Headers.Get("Warning"), "301 10.0.0.1 ")
-		w.over()
-	})
 	bubble(t, "refused", "10", func(t *testing.T, w *world) {
 		w.public[callerAddr] = true
 		call(w)

@@ -1,6 +1,8 @@
 package call
 
 import (
+	"cmp"
+	"encoding/binary"
 	"fmt"
 	"strings"
 
@@ -49,18 +51,17 @@ func (c *Call) usable(from media.Side, body []byte) ([]byte, error) {
 
 // keysOf takes a side's keys out of its SDP. Ours to it are kept while the suite
 // stays: those that the relay has, or those that it was sent.
-func (c *Call) keysOf(from media.Side, body []byte, m media.Media) (media.Crypto, error) {
+func (c *Call) keysOf(s *stream, from media.Side, body []byte, m media.Media) (media.Crypto, error) {
 	if !c.endsSRTP() || m.Fax() {
 		return media.Crypto{}, nil
 	}
-	l := &c.legs[from]
 	if !strings.HasPrefix(strings.ToUpper(m.Proto), "RTP/SAVP") {
 		if c.profile(from).SRTP == fsm.SRTPOn {
 			return media.Crypto{}, fmt.Errorf("%s is not encrypted: %w", m.Proto, media.ErrNoAudio)
 		}
 		return media.Crypto{}, nil
 	}
-	lines, err := media.CryptoLines(body)
+	lines, err := media.CryptoLines(body, m.Section)
 	if err != nil {
 		return media.Crypto{}, err
 	}
@@ -68,58 +69,62 @@ func (c *Call) keysOf(from media.Side, body []byte, m media.Media) (media.Crypto
 		return media.Crypto{}, fmt.Errorf("%s without a key of use: %w", m.Proto, media.ErrNoAudio)
 	}
 	keys := media.Crypto{Suite: lines[0].Suite, Theirs: lines[0].Key}
-	l.keyTag = lines[0].Tag
-	if sent := sentKey(l); l.remote.Crypto.Suite == keys.Suite {
-		keys.Ours = l.remote.Crypto.Ours
+	s.keyTag[from] = lines[0].Tag
+	if sent := sentKey(&c.legs[from], m.Section); s.remote[from].Crypto.Suite == keys.Suite {
+		keys.Ours = s.remote[from].Crypto.Ours
 	} else if sent.Suite == keys.Suite {
 		keys.Ours = sent.Key
 	} else {
-		keys.Ours = c.keying(from, keys.Suite)
+		keys.Ours = c.keying(s, from, keys.Suite)
 	}
 	return keys, nil
 }
 
 // keying is our key towards a side. It follows from the call and, on the callee's side,
 // from the attempt: the failover target of a call has to encrypt as the SDP says that is out already.
-func (c *Call) keying(to media.Side, suite media.Suite) media.Keying {
-	return media.NewKeying(suite, c.kit.names.secret(c.id, to, c.legs[to].tried))
+// A secondary stream adds its port, so that no two streams share a key.
+func (c *Call) keying(s *stream, to media.Side, suite media.Suite) media.Keying {
+	use := c.legs[to].tried[:]
+	if s != &c.stream {
+		use = binary.BigEndian.AppendUint16(use, s.session.Local(to).Port())
+	}
+	return media.NewKeying(suite, c.kit.names.secret(c.id, to, use))
 }
 
 // sentKey is the key in the newest SDP that a leg was sent; the zero line: none.
-func sentKey(l *leg) media.CryptoLine {
-	lines, err := media.CryptoLines(l.sent)
+func sentKey(l *leg, section int) media.CryptoLine {
+	lines, err := media.CryptoLines(l.sent, section)
 	if err != nil || len(lines) == 0 {
 		return media.CryptoLine{}
 	}
 	return lines[0]
 }
 
-// encrypt makes the SDP that goes to a leg one of RTP or SRTP, as the leg has it, or
-// as its gateway wants it while nothing has come from there.
-func (c *Call) encrypt(to media.Side, body []byte) ([]byte, error) {
-	wanted := c.profile(to).SRTP == fsm.SRTPOn
-	if wanted && !c.encrypts(to) {
-		return nil, fmt.Errorf("srtp is on for a gateway without tls: %w", media.ErrNoAudio)
+// rekeys reports that a description must get profiles and keys of ours before it goes to a leg.
+func (c *Call) rekeys(to media.Side, body []byte) (bool, error) {
+	if c.profile(to).SRTP == fsm.SRTPOn && !c.encrypts(to) {
+		return false, fmt.Errorf("srtp is on for a gateway without tls: %w", media.ErrNoAudio)
 	}
-	if !c.endsSRTP() || !wanted && !media.HasSRTP(body) && c.legs[to].remote.Crypto.Suite == media.SuiteNone {
-		return body, nil
-	}
-	d, err := media.Parse(body)
-	if err != nil {
-		return nil, err
-	}
-	if m, err := d.Audio(); err != nil || m.Fax() {
-		return body, err
-	}
-	l := &c.legs[to]
-	switch key := sentKey(l); {
-	case l.remote.Crypto.Suite != media.SuiteNone:
-		return media.WithCrypto(body, media.CryptoLine{Tag: l.keyTag, Suite: l.remote.Crypto.Suite, Key: l.remote.Crypto.Ours})
-	case l.remote.RTP.IsValid() || c.profile(to).SRTP != fsm.SRTPOn:
-		return media.WithCrypto(body)
-	case key.Suite != media.SuiteNone:
-		return media.WithCrypto(body, key)
-	}
+	return c.endsSRTP() && (c.wantsSRTP(to) || media.HasSRTP(body)), nil
+}
+
+// wantsSRTP reports that a leg is offered new streams encrypted: its gateway demands it, or its voice is.
+func (c *Call) wantsSRTP(to media.Side) bool {
+	return c.profile(to).SRTP == fsm.SRTPOn || c.remote[to].Crypto.Suite != media.SuiteNone
+}
+
+// keyLines returns the a=crypto line of a stream towards a leg, or none for plain RTP: as
+// the leg has the stream, or as it wants it while nothing has come from there.
+func (c *Call) keyLines(s *stream, to media.Side, section int) []media.CryptoLine {
 	const suite = media.SuiteAES128SHA80 // the one that everybody has (RFC 4568 section 6.2.1)
-	return media.WithCrypto(body, media.CryptoLine{Tag: 1, Suite: suite, Key: c.keying(to, suite)})
+	key := sentKey(&c.legs[to], section)
+	switch remote := &s.remote[to]; {
+	case remote.Crypto.Suite != media.SuiteNone:
+		key = media.CryptoLine{Tag: cmp.Or(s.keyTag[to], key.Tag), Suite: remote.Crypto.Suite, Key: remote.Crypto.Ours}
+	case remote.RTP.IsValid() || !c.wantsSRTP(to):
+		return nil
+	case key.Suite == media.SuiteNone:
+		key = media.CryptoLine{Tag: 1, Suite: suite, Key: c.keying(s, to, suite)}
+	}
+	return []media.CryptoLine{key}
 }

@@ -15,7 +15,7 @@ import (
 func secured(t *testing.T, body string, tag int, suite media.Suite) (string, media.Keying) {
 	t.Helper()
 	key := media.NewKeying(suite, [64]byte{byte(tag)})
-	out, err := media.WithCrypto([]byte(body), media.CryptoLine{Tag: tag, Suite: suite, Key: key})
+	out, err := media.WithCrypto([]byte(body), 0, media.CryptoLine{Tag: tag, Suite: suite, Key: key})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func secured(t *testing.T, body string, tag int, suite media.Suite) (string, med
 // cryptoIn returns the keys of an SDP.
 func cryptoIn(t *testing.T, body []byte) []media.CryptoLine {
 	t.Helper()
-	lines, err := media.CryptoLines(body)
+	lines, err := media.CryptoLines(body, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

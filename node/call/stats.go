@@ -33,6 +33,8 @@ const (
 	CutLimit                       // ended at the longest call
 	MediaTimeouts                  // ended because RTP stopped
 	NoPorts                        // calls refused because there were no media ports for them
+	StreamsRefused                 // secondary streams that were not relayed: too many, no ports, unusable
+	Unresolved                     // host names in SDP for which the sender's address stood in
 	Outboxed                       // ends that had to wait in the outbox
 	Adoptions                      // calls taken over
 	Reaped                         // adopted calls without any proof of life

@@ -7,12 +7,14 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/miekg/dns"
 )
 
-// DNS asks name servers, one after the other until one answers.
+// DNS asks name servers, one after the other until one answers. The host's own table
+// of names (/etc/hosts) comes first.
 type DNS struct {
 	servers []string // host:port
 	client  *dns.Client
@@ -44,6 +46,9 @@ func NewDNS(file string) (*DNS, error) {
 
 // Services asks for SRV records.
 func (d *DNS) Services(ctx context.Context, name string) ([]Service, time.Duration, error) {
+	if labels := strings.SplitN(name, ".", 3); len(listed(ctx, labels[len(labels)-1])) > 0 {
+		return nil, 0, ErrNoName
+	}
 	rrs, ttl, err := d.ask(ctx, name, dns.TypeSRV)
 	if err != nil {
 		return nil, 0, err
@@ -60,7 +65,10 @@ func (d *DNS) Services(ctx context.Context, name string) ([]Service, time.Durati
 
 // Hosts asks for A and AAAA records.
 func (d *DNS) Hosts(ctx context.Context, name string) ([]netip.Addr, time.Duration, error) {
-	var addrs []netip.Addr
+	addrs := listed(ctx, name)
+	if len(addrs) > 0 {
+		return addrs, minTTL, nil
+	}
 	ttl := maxTTL
 	var first error
 	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA} {
@@ -92,6 +100,14 @@ func (d *DNS) Hosts(ctx context.Context, name string) ([]netip.Addr, time.Durati
 		first = ErrNoName
 	}
 	return nil, 0, first
+}
+
+// listed returns the addresses that /etc/hosts has for a name: the standard resolver reads
+// that file, and is kept from asking anybody else.
+func listed(ctx context.Context, name string) []netip.Addr {
+	offline := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) { return nil, ErrNoName }}
+	addrs, _ := offline.LookupNetIP(ctx, "ip", name) // an error means that it is not listed
+	return addrs
 }
 
 // ask puts one question. Aliases are followed by the server (RFC 1034 section 4.3.2).

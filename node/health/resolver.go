@@ -71,11 +71,14 @@ type Host struct{ Name, Via string }
 
 // Resolver keeps the addresses of names. Its methods may be called from any goroutine.
 type Resolver struct {
-	cfg  ResolverConfig
-	wake chan struct{} // capacity 1: there is something to look up
+	cfg     ResolverConfig
+	wake    chan struct{} // capacity 1: there is something to look up
+	queries chan *found   // capacity maxQueries
 
-	mu    sync.Mutex // guards names; held for no I/O
-	names map[Host]*answer
+	mu     sync.Mutex       // guards what follows; held for no I/O
+	names  map[Host]*answer // of gateways
+	found  map[Host]*found  // of peers' messages
+	queued int              // queries that have not ended
 }
 
 // answer is what is known of a name.
@@ -102,7 +105,10 @@ func NewResolver(cfg ResolverConfig) (*Resolver, error) {
 	if !cfg.IPv4 && !cfg.IPv6 {
 		cfg.IPv4, cfg.IPv6 = true, true
 	}
-	return &Resolver{cfg: cfg, wake: make(chan struct{}, 1), names: map[Host]*answer{}}, nil
+	return &Resolver{
+		cfg: cfg, wake: make(chan struct{}, 1), queries: make(chan *found, maxQueries),
+		names: map[Host]*answer{}, found: map[Host]*found{},
+	}, nil
 }
 
 // Configure takes the names that are to be kept from now on; others are forgotten.
@@ -140,6 +146,11 @@ func (r *Resolver) Resolve(host, via string, seed uint64) []netip.AddrPort {
 
 // Run looks names up until ctx ends and returns after the last lookup has.
 func (r *Resolver) Run(ctx context.Context) error {
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	for range maxLookups {
+		workers.Go(func() { r.serveQueries(ctx) })
+	}
 	clock := time.NewTimer(0)
 	defer clock.Stop()
 	for {

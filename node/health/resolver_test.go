@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -234,5 +235,40 @@ func TestDNS(t *testing.T) {
 	}
 	if _, _, err := d.Hosts(t.Context(), "nobody.example"); !errors.Is(err, ErrNoName) {
 		t.Errorf("a name that is not there: %v", err)
+	}
+}
+
+func TestFind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		z := &zone{hosts: map[string][]string{"pbx.example": {"192.0.2.1"}}, ttl: time.Minute}
+		r := startResolver(t, z)
+		done := make(chan struct{})
+		if _, pending := r.Find("pbx.example:5080", "udp", func() { close(done) }); !pending {
+			t.Fatal("a new name is not pending")
+		}
+		<-done
+		z.change(func() { z.hosts["pbx.example"] = []string{"192.0.2.2"} })
+		time.Sleep(time.Hour)
+		for _, want := range []string{"192.0.2.1:5080", "192.0.2.2:5080"} { // nobody waits for a name twice
+			if got, pending := r.Find("pbx.example:5080", "udp", func() {}); pending || len(got) != 1 || got[0].String() != want {
+				t.Errorf("got %v, pending %v, want %s", got, pending, want)
+			}
+			synctest.Wait()
+		}
+	})
+}
+
+func TestFindIsBounded(t *testing.T) {
+	r, err := NewResolver(ResolverConfig{Lookup: &zone{}}) // it does not run: no query ends
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range 2 * maxFound {
+		if _, pending := r.Find("host"+strconv.Itoa(i), "udp", func() {}); pending != (i < maxQueries) {
+			t.Fatalf("name %d is pending: %v", i, pending)
+		}
+	}
+	if len(r.found) > maxFound {
+		t.Errorf("%d names are kept", len(r.found))
 	}
 }

@@ -66,6 +66,10 @@ func event(c call.Counter) string {
 		return "media-timeout"
 	case call.NoPorts:
 		return "no-media-ports"
+	case call.StreamsRefused:
+		return "stream-refused"
+	case call.Unresolved:
+		return "unresolved-host"
 	case call.Outboxed:
 		return "outboxed"
 	case call.Adoptions:
