@@ -139,19 +139,23 @@ func (l sdpLine) attribute() (name, value string) {
 }
 
 // splitSDP cuts a body into lines, which may end in CRLF or LF (RFC 8866
-// section 5: parsers should accept both).
+// section 5: parsers should accept both). Empty lines and blanks at the end of a line are
+// not allowed either, but devices send them and they mean nothing.
 func splitSDP(body []byte) ([]sdpLine, error) {
 	if len(body) > maxBody {
 		return nil, fmt.Errorf("%d bytes, at most %d: %w", len(body), maxBody, ErrSDP)
 	}
-	for bytes.HasSuffix(body, []byte("\n\r\n")) || bytes.HasSuffix(body, []byte("\n\n")) {
-		body = bytes.TrimSuffix(body[:len(body)-1], []byte{'\r'}) // empty lines at the end mean nothing
-	}
+	body = bytes.TrimRight(body, "\x00") // some count the end of their C string into the body
 	lines := make([]sdpLine, 0, 1+bytes.Count(body, []byte{'\n'}))
+	number := 0
 	for raw := range bytes.Lines(body) {
-		l := sdpLine{number: len(lines) + 1, raw: raw}
+		number++
+		l := sdpLine{number: number, raw: raw}
 		text := bytes.TrimSuffix(bytes.TrimSuffix(raw, []byte{'\n'}), []byte{'\r'})
+		text = bytes.TrimRight(text, " \t")
 		switch {
+		case len(text) == 0:
+			continue
 		case len(text) > maxLine:
 			return nil, l.errorf("%d bytes, at most %d", len(text), maxLine)
 		case len(text) < 2 || text[1] != '=' || text[0] < 'a' || text[0] > 'z':
@@ -221,7 +225,7 @@ func (p *parser) readOrigin(l sdpLine) error {
 	switch {
 	case p.origin || p.current != nil:
 		return l.errorf("misplaced o=")
-	case len(fields) < 6:
+	case len(fields) < 5: // some leave the user name empty
 		return l.errorf("o= has %d fields, not 6", len(fields))
 	}
 	p.origin = true
@@ -272,6 +276,7 @@ func (s *section) readMap(l sdpLine, value string) error {
 	clock, _, _ := strings.Cut(rest, "/")
 	rate, err := strconv.ParseUint(clock, 10, 32)
 	switch {
+	case len(s.Formats) == 0, rest == "" && s.Codec != "": // a static format needs no clock rate
 	case format == s.Formats[0]:
 		if err != nil || rate == 0 {
 			return l.errorf("clock rate %.20q", clock)
@@ -309,7 +314,9 @@ func (p *parser) finish() (Description, error) {
 			if err != nil {
 				return Description{}, s.errorf("a=rtcp: %v", err)
 			}
-			s.RTCP = addr
+			if addr.Port() != 0 && !addr.Addr().IsUnspecified() { // else a placeholder (RFC 8829 section 5.2.1)
+				s.RTCP = addr
+			}
 		}
 		for _, e := range s.events {
 			if e.clock == s.ClockRate && s.Events == 0 {
@@ -325,7 +332,7 @@ func (p *parser) finish() (Description, error) {
 // parseSection reads m=: media, port, transport, formats (RFC 8866 section 5.14).
 func parseSection(l sdpLine, direction Direction) (*section, error) {
 	fields := strings.Fields(l.value)
-	if len(fields) < 4 {
+	if refused := len(fields) == 3 && fields[1] == "0"; len(fields) < 4 && !refused {
 		return nil, l.errorf("m= has %d fields, at least 4 are needed", len(fields))
 	}
 	if len(fields)-3 > maxFormats {
@@ -341,7 +348,9 @@ func parseSection(l sdpLine, direction Direction) (*section, error) {
 		Type: fields[0], Proto: fields[2], Formats: fields[3:],
 		Direction: direction, ClockRate: defaultClock, Line: l.number,
 	}
-	s.Codec, s.ClockRate = staticCodec(fields[3])
+	if len(s.Formats) > 0 {
+		s.Codec, s.ClockRate = staticCodec(s.Formats[0])
+	}
 	return s, nil
 }
 

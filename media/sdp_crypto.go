@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -27,30 +28,33 @@ func (c CryptoLine) String() string {
 // the sender's order: those of a known suite, with one key and nothing that would
 // change how packets look. It returns ErrNoAudio when there is no such section.
 func CryptoLines(body []byte, section int) ([]CryptoLine, error) {
+	parts, err := sectionsUpTo(body, section)
+	if err != nil {
+		return nil, err
+	}
 	var usable []CryptoLine
-	err := eachLine(body, section, func(l sdpLine) {
-		if name, value := l.attribute(); l.kind == 'a' && name == "crypto" {
+	for _, l := range parts[section+1].lines {
+		if _, value := l.attribute(); isCrypto(l) {
 			if c, ok := parseCrypto(value); ok {
 				usable = append(usable, c)
 			}
 		}
-	})
-	return usable, err
+	}
+	return usable, nil
 }
 
-// eachLine calls fn for each line of an m= section.
-func eachLine(body []byte, section int, fn func(sdpLine)) error {
+func isCrypto(l sdpLine) bool {
+	name, _ := l.attribute()
+	return l.kind == 'a' && name == "crypto"
+}
+
+// sectionsUpTo is sectionsOf for a description that must have an m= section of this number.
+func sectionsUpTo(body []byte, section int) ([]part, error) {
 	parts, err := sectionsOf(body)
-	if err != nil {
-		return err
+	if err == nil && section+1 >= len(parts) {
+		err = ErrNoAudio
 	}
-	if section+1 >= len(parts) {
-		return ErrNoAudio
-	}
-	for _, l := range parts[section+1].lines {
-		fn(l)
-	}
-	return nil
+	return parts, err
 }
 
 // parseCrypto reads tag, suite, keys and session parameters. Lines that the relay
@@ -95,37 +99,27 @@ func parseCrypto(value string) (c CryptoLine, ok bool) {
 // keys, or as plain RTP if there are none: m= and a=crypto are replaced, all else is
 // kept byte for byte.
 func WithCrypto(body []byte, section int, lines ...CryptoLine) ([]byte, error) {
-	out := make([]byte, 0, len(body)+len(lines)*96)
-	relayed := make(map[int]bool)
-	if err := eachLine(body, section, func(l sdpLine) { relayed[l.number] = true }); err != nil {
-		return nil, err
-	}
-	all, err := splitSDP(body)
+	parts, err := sectionsUpTo(body, section)
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range all {
-		name, _ := l.attribute()
-		switch {
-		case !relayed[l.number]:
-			out = append(out, l.raw...)
-		case l.kind == 'm':
-			eol := l.raw[2+len(l.value):]
-			out = append(append(append(out, "m="...), withProfile(l.value, len(lines) > 0)...), eol...)
-		case l.kind == 'a' && name == "crypto":
-		default:
-			out = append(out, l.raw...)
+	var out bytes.Buffer
+	out.Grow(len(body) + len(lines)*96)
+	for i, p := range parts {
+		if i != section+1 {
+			writeLines(&out, p.lines)
+			continue
 		}
-		if len(lines) > 0 && relayed[l.number] && !relayed[l.number+1] { // the section's last line
-			for _, c := range lines {
-				if !strings.HasSuffix(string(out), "\n") {
-					out = append(out, "\r\n"...)
-				}
-				out = append(append(out, c.String()...), "\r\n"...)
-			}
+		m := p.lines[0]
+		out.WriteString("m=" + withProfile(m.value, len(lines) > 0))
+		out.Write(m.raw[2+len(m.value):])
+		writeLines(&out, slices.DeleteFunc(p.lines[1:], isCrypto))
+		for _, c := range lines {
+			terminate(&out)
+			out.WriteString(c.String() + "\r\n")
 		}
 	}
-	return out, nil
+	return out.Bytes(), nil
 }
 
 // HasSRTP reports a description that may speak of encryption, at the price of a glance.

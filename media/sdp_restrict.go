@@ -58,7 +58,7 @@ func writeLines(out *bytes.Buffer, lines []sdpLine) {
 
 // section writes one m= section and reports whether a call can use it.
 func (r Restriction) section(out *bytes.Buffer, lines []sdpLine) bool {
-	fields := strings.Fields(lines[0].value) // Parse has seen at least four
+	fields := strings.Fields(lines[0].value) // Parse has seen at least three
 	refused := fields[1] == "0" || strings.HasPrefix(fields[1], "0/")
 	audio := strings.EqualFold(fields[0], "audio")
 	switch {

@@ -120,7 +120,7 @@ func isICE(name string) bool {
 // replace writes text with the line's own end.
 func (w *rewriter) replace(l sdpLine, text string) {
 	w.out.WriteString(text)
-	w.out.Write(l.raw[2+len(l.value):])
+	w.out.Write(bytes.TrimLeft(l.raw[2+len(l.value):], " \t"))
 }
 
 // withPort replaces the second field of an m= value. A port count goes too: we

@@ -140,9 +140,9 @@ func TestSDPErrors(t *testing.T) {
 		{edit("v=0", "v=1"), "line 1: v=0 expected"},
 		{"hello\r\n", `line 1: "hello" is not of the form x=value`},
 		{edit("s=-", "s"), `line 3: "s" is not of the form x=value`},
-		{edit("s=-\r\n", "\r\n"), `line 3: "" is not of the form x=value`},
+		{edit("s=-", "\r\ns"), `line 4: "s" is not of the form x=value`},
 		{edit("s=-", "s=a\x00b"), "line 3: control character"},
-		{edit("o=user1 ", "o="), "line 2: o= has 5 fields, not 6"},
+		{edit("o=user1 53655765 ", "o="), "line 2: o= has 4 fields, not 6"},
 		{edit("o=user1 53655765 2353687637 IN IP4 198.51.100.1\r\n", ""), "no o= line"},
 		{edit("c=IN IP4 198.51.100.1", "c=IN IP4 198.51.100.999"), `line 4: c=: "198.51.100.999" is not an IP address`},
 		{edit("c=IN IP4 198.51.100.1", "c=IN IP6 198.51.100.1"), `line 4: c=: 198.51.100.1 is not of family "IP6"`},
@@ -164,6 +164,32 @@ func TestSDPErrors(t *testing.T) {
 		}
 		if _, err := Rewrite([]byte(c.body), Rewriting{}); !errors.Is(err, ErrSDP) {
 			t.Errorf("rewrite of %q: %v", c.want, err)
+		}
+	}
+}
+
+// What devices get wrong without changing the meaning is understood, and can be passed on.
+func TestSloppySDP(t *testing.T) {
+	good := sdpSamples()[0]
+	for name, body := range map[string]string{
+		"empty lines":               "\r\n" + strings.Replace(good, "m=", "\r\nm=", 1),
+		"blanks at line ends":       strings.ReplaceAll(good, "\r\n", " \r\n"),
+		"a NUL at the end":          good + "\x00",
+		"no user name":              strings.Replace(good, "o=user1", "o=", 1),
+		"no clock rate":             strings.Replace(good, "PCMA/8000", "PCMA", 1),
+		"a refusal without formats": good + "m=video 0 RTP/AVP\r\na=rtpmap:96 VP8/90000\r\n",
+		"a placeholder for RTCP":    good + "a=rtcp:9 IN IP4 0.0.0.0\r\n",
+	} {
+		d, err := Parse([]byte(body))
+		if err != nil || d.Media[0].RTP.Port() != 6000 || d.Media[0].Codec != "PCMA" || d.Media[0].RTCP.IsValid() {
+			t.Errorf("%s: %+v, %v", name, d, err)
+		}
+		answer, err := Match([]byte(body), []byte(body))
+		if err == nil {
+			_, err = Rewrite(answer, Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000")})
+		}
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

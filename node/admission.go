@@ -64,8 +64,8 @@ func (n *Node) hears(src netip.Addr, packet []byte) bool {
 	switch {
 	case len(packet) == 0: // a connection that has said nothing yet
 		return true
-	case bytes.HasPrefix(packet, optionsLine):
-		return false
+	case bytes.HasPrefix(packet, optionsLine): // a PBX takes a trunk out of service that does not answer it
+		return !n.phones.Unproven(src)
 	case bytes.HasPrefix(packet, responseLine), bytes.HasPrefix(packet, cancelLine), bytes.HasPrefix(packet, ackLine):
 		return true
 	case bytes.HasPrefix(packet, registerLine):

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 )
 
 // SameURI reports that two URIs name the same resource, as far as RFC 3261 section 19.1.4
-// goes and a little beyond: a port that is the default may be left out, and so may a
+// goes and a little beyond: one of them may leave the port out, and so may a
 // parameter that does not change who is meant.
 func SameURI(a, b string) bool {
 	if a == b {
@@ -19,12 +20,8 @@ func SameURI(a, b string) bool {
 	if errX != nil || errY != nil || x.Scheme != y.Scheme || x.Scheme == "tel" || x.header != y.header {
 		return false
 	}
-	usual := 5060
-	if x.Scheme == "sips" {
-		usual = 5061
-	}
 	return unescaped(x.User) == unescaped(y.User) && sameHost(x.Host, y.Host) &&
-		cmp.Or(x.Port, usual) == cmp.Or(y.Port, usual) && sameParams(x, y) && sameParams(y, x)
+		cmp.Or(x.Port, y.Port) == cmp.Or(y.Port, x.Port) && sameParams(x, y) && sameParams(y, x)
 }
 
 func unescaped(user string) string {
@@ -53,7 +50,7 @@ func sameParams(x, y URI) bool {
 		case there && !strings.EqualFold(value, other):
 			return false
 		case there:
-		case strings.EqualFold(name, "user"), strings.EqualFold(name, "ttl"), strings.EqualFold(name, "method"), strings.EqualFold(name, "maddr"):
+		case slices.Contains([]string{"ttl", "method", "maddr", "phone-context", "rn", "rn-context"}, strings.ToLower(name)):
 			return false
 		}
 	}
