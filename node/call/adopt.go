@@ -87,6 +87,12 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 			timing: timing{interval: r.interval, ours: r.ours}, update: r.update, device: r.device,
 		}
 	}
+	if b := &c.legs[media.B]; c.late && b.sent != nil { // the caller has answered the callee's offer
+		c.late, c.settled18x, c.offer = false, true, b.sent
+		if rec.State == fsm.CallAnswered && b.dialog.InviteSeq <= maxTurns {
+			b.inAck = b.dialog.InviteSeq
+		}
+	}
 	if ip != l.ip {
 		c.displaced = &displacement{from: ip, media: rec.Media}
 	}
@@ -351,6 +357,7 @@ func (c *Call) triedBefore(now time.Time, ev unmatched) *attempt {
 // (RULES.md, rule 5): nobody rings twice, and nobody rings alone.
 func (c *Call) adoptStarting(now time.Time) {
 	c.phase, c.inherited = hunting, true
+	c.dialogA() // he may have had a 18x, and send a PRACK
 	c.legs[media.B] = leg{}
 	c.hunt(now)
 }

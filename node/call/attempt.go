@@ -21,6 +21,7 @@ type attempt struct {
 	turn      uint8 // of its INVITE: 0 is the first, then come those with our credentials
 	req       *sip.Request
 	tx        *sip.ClientTx // set by the shard; nil: not sent
+	offerless bool          // its INVITE has no SDP
 	restored  bool          // sent by another node
 	started   time.Time
 	proved    bool // a refusal was answered with our credentials

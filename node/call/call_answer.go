@@ -61,7 +61,16 @@ func (c *Call) accepted(now time.Time, t *attempt, res *sip.Response) {
 // leg had made the offer (RFC 3261 section 13.2.2.4).
 func (l *leg) ackTo(res *sip.Response) *sip.Request {
 	ack := l.dialog.AckTo(res)
-	if l.inAck == res.CSeq {
+	if l.inAck == res.CSeq && len(res.Body) > 0 {
+		ack.SetBody(sdpType, l.sent)
+	}
+	return ack
+}
+
+// ack acknowledges the 2xx to our last INVITE, with the answer if that has made the offer.
+func (l *leg) ack() *sip.Request {
+	ack := l.dialog.Ack()
+	if l.inAck == ack.CSeq {
 		ack.SetBody(sdpType, l.sent)
 	}
 	return ack
@@ -121,12 +130,18 @@ func (c *Call) win(now time.Time, t *attempt, res *sip.Response) {
 // answerBody is the SDP of the 200 for the caller: B's, or what we told the
 // caller in an 18x when B does not repeat it (RFC 3261 section 13.2.1).
 func (c *Call) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
+	if c.owedAnswer(t, res) != nil {
+		c.legs[media.B].inAck = res.CSeq
+	}
 	if !isSDP(res.Headers, res.Body) {
+		if f := t.forks[res.ToTag]; f != nil && f.sdp != nil && !c.late && (len(t.forks) > 1 || c.forks()) {
+			return c.carry(media.B, f.sdp, res.Source.Addr.Addr(), c.sourceOf(t)) // another fork may have been heard last
+		}
 		if c.settled18x {
 			return nil, nil
 		}
 		sent := c.legs[media.A].sent
-		if len(sent) == 0 && c.session != nil { // he would pay for silence
+		if c.session != nil && (len(sent) == 0 || !c.remote[media.B].RTP.IsValid()) { // he would pay for silence
 			return nil, media.ErrNoAudio
 		}
 		return sent, nil
@@ -193,7 +208,7 @@ func (c *Call) tellAnswer(now time.Time) {
 	}
 	if !c.late {
 		b.acked = true
-		c.do(send{b.dialog.Ack()})
+		c.do(send{b.ack()})
 	}
 	if held {
 		return

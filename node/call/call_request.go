@@ -168,14 +168,16 @@ func (c *Call) ack(now time.Time, ev request) {
 // info passes an INFO through; its answer is the other leg's.
 func (c *Call) info(ev request) {
 	other := &c.legs[ev.leg.Other()]
-	if c.phase != talking || other.closed {
+	// Before the answer, digits go to a menu that the callee's side plays as early media.
+	early := c.phase == hunting && c.earlyFork(c.legs[media.B].dialog.RemoteTag) != nil && other.dialog.CallID != ""
+	if c.phase != talking && !early || other.closed {
 		c.deny(ev, 491)
 		return
 	}
 	if c.pressInfo(ev) {
 		return
 	}
-	req := other.dialog.Request(sip.INFO)
+	req := c.requestTo(ev.leg.Other(), sip.INFO)
 	req.Headers = append(req.Headers, sip.PassedHeaders(ev.req.Headers)...)
 	if len(ev.req.Body) > 0 {
 		req.SetBody(ev.req.Headers.Get("Content-Type"), ev.req.Body)

@@ -117,14 +117,7 @@ func (c *Call) readOffer(req *sip.Request, start *fsm.StartCall) int {
 	if !isSDP(req.Headers, req.Body) {
 		return 415
 	}
-	body, err := c.usable(media.A, req.Body)
-	var audio media.Media
-	if err == nil {
-		_, audio, err = parseAudio(body)
-	}
-	if err == nil {
-		err = c.listener.relay.Check(audio.RTP)
-	}
+	audio, err := c.checkOffer(media.A, req.Body)
 	if err != nil {
 		c.say("%s", offerWords("caller", err))
 		return sdpStatus(err)
@@ -133,6 +126,17 @@ func (c *Call) readOffer(req *sip.Request, start *fsm.StartCall) int {
 	c.rtp[media.A] = audio.RTP
 	start.MediaAddr = fsmAddr(audio.RTP)
 	return 0
+}
+
+// checkOffer returns the voice of an offer, if it has one that we may send to.
+func (c *Call) checkOffer(from media.Side, body []byte) (audio media.Media, err error) {
+	if body, err = c.usable(from, body); err != nil {
+		return audio, err
+	}
+	if _, audio, err = parseAudio(body); err != nil {
+		return audio, err
+	}
+	return audio, c.listener.relay.Check(audio.RTP)
 }
 
 // sdpStatus is the answer to SDP that cannot be used (RULES.md, Refusals).

@@ -193,6 +193,10 @@ func (c *Call) passUpdate(ev request, hasSDP bool) {
 	req := c.requestTo(side, method)
 	req.Headers = append(req.Headers, sip.PassedHeaders(ev.req.Headers)...)
 	if hasSDP {
+		if _, err := c.checkOffer(ev.leg, ev.req.Body); err != nil {
+			c.deny(ev, sdpStatus(err))
+			return
+		}
 		c.addSecondary(ev.leg, ev.req.Body)
 		body, err := c.reoffer(side, ev.req.Body)
 		if err != nil {

@@ -54,6 +54,11 @@ func (c *Call) restartSetup(now time.Time) {
 	// The caller may have one SDP more than was committed. The next callee will know no other address.
 	c.legs = [2]leg{media.A: {version: c.legs[media.A].version + 2}, media.B: {moved: true}}
 	c.displaced.media = nil
+	if c.settled18x { // of the caller's answer only the copy with the lost address is left
+		c.count(Failed)
+		c.fail(now, fsm.EndInternal, 503, 41)
+		return
+	}
 	c.reserve()
 	c.timers.set(timerMove, c.listener.control.invites.next(now).Add(redialAfter))
 }

@@ -24,17 +24,18 @@ type fork struct {
 	rseq   uint32        // of the newest reliable response
 	agreed bool          // offer and answer are complete: UPDATE may change them
 	offer  *sip.Response // reliable, whose offer waits for the caller's answer
+	sdp    []byte        // its newest, which its 200 need not repeat
 	update bool          // it takes UPDATE
 }
 
-// earlyDialog keeps the early dialog of a 18x, and acknowledges a reliable one
+// earlyDialog keeps the early dialog of a 18x, and returns the PRACK of a reliable one
 // (RFC 3262 section 4). It returns false for what has come before, or too early.
-func (c *Call) earlyDialog(t *attempt, res *sip.Response) bool {
+func (c *Call) earlyDialog(t *attempt, res *sip.Response) (prack []action, ok bool) {
 	rseq, reliable := res.Reliable()
 	d, err := sip.NewClientDialog(t.req, res)
 	f := t.forks[d.RemoteTag]
 	if err != nil || f == nil && len(t.forks) >= maxForks {
-		return !reliable // what cannot be acknowledged comes to nothing
+		return nil, !reliable // what cannot be acknowledged comes to nothing
 	}
 	if f == nil {
 		c.place(&d, &c.plan.Candidates[t.candidate])
@@ -46,39 +47,51 @@ func (c *Call) earlyDialog(t *attempt, res *sip.Response) bool {
 	}
 	if reliable {
 		if f.rseq != 0 && rseq != f.rseq+1 {
-			return false
+			return nil, false
 		}
 		f.rseq = rseq
-		f.agreed = f.agreed || !c.late && isSDP(res.Headers, res.Body)
 		if c.offersEarly() && isSDP(res.Headers, res.Body) {
 			f.offer = res
 		} else {
-			c.acknowledge(f, res, nil)
+			prack = c.acknowledge(f, res, c.owedAnswer(t, res))
 		}
+		f.agreed = f.agreed || !c.late && isSDP(res.Headers, res.Body)
+	}
+	if isSDP(res.Headers, res.Body) {
+		f.sdp = res.Body
 	}
 	f.update = f.update || res.Headers.HasTag("Allow", "UPDATE")
 	b := &c.legs[media.B]
 	b.dialog, b.update = f.dialog, f.update // the latest fork is the one that is heard
-	return true
+	return prack, true
 }
 
-// acknowledge sends the PRACK of a reliable response, with the answer to its offer.
-func (c *Call) acknowledge(f *fork, res *sip.Response, answer []byte) {
+// owedAnswer returns the answer to the offer in a response, where the caller has given one
+// that this early dialog has not been sent: it has offered unreliably, or to a former owner.
+func (c *Call) owedAnswer(t *attempt, res *sip.Response) []byte {
+	if f := t.forks[res.ToTag]; !t.offerless || c.late || f != nil && f.agreed || !isSDP(res.Headers, res.Body) {
+		return nil
+	}
+	answer, _ := c.offerTo(&c.plan.Candidates[t.candidate]) // without one the callee ends the call
+	return answer
+}
+
+// acknowledge makes the PRACK of a reliable response, with the answer to its offer.
+func (c *Call) acknowledge(f *fork, res *sip.Response, answer []byte) []action {
 	req, err := f.dialog.Prack(res)
 	if err != nil {
-		return
+		return nil
 	}
 	if answer != nil {
 		req.SetBody(sdpType, answer)
 	}
 	c.asks++
-	c.do(ask{leg: media.B, to: forPrack, req: req})
+	return []action{ask{leg: media.B, to: forPrack, req: req}}
 }
 
 // offersEarly reports a caller who has made no offer and takes reliable responses: the
-// first of them has the callee's, and his PRACK the answer (RFC 3262 section 5). A failover target
-// knows no RSeq, and waits for the 200.
-func (c *Call) offersEarly() bool { return c.late && c.epoch == firstEpoch && c.wantsReliable() }
+// first of them has the callee's, and his PRACK the answer (RFC 3262 section 5).
+func (c *Call) offersEarly() bool { return c.late && c.wantsReliable() }
 
 // owing is the early dialog whose offer the caller has to answer.
 func (c *Call) owing() *fork {
@@ -94,7 +107,7 @@ func (c *Call) owing() *fork {
 
 // answerEarly takes the caller's answer to the callee's offer out of his PRACK. From then
 // on the call is as if he had made the offer himself.
-func (c *Call) answerEarly(now time.Time, ev request, f *fork) {
+func (c *Call) answerEarly(now time.Time, ev request) {
 	a, err := &c.legs[media.A], error(media.ErrNoAudio)
 	var body []byte
 	if isSDP(ev.req.Headers, ev.req.Body) {
@@ -107,12 +120,22 @@ func (c *Call) answerEarly(now time.Time, ev request, f *fork) {
 		return
 	}
 	c.late, c.settled18x, c.offer = false, true, ev.req.Body
-	c.acknowledge(f, f.offer, body)
-	f.offer, f.agreed = nil, true
-	if b := &c.legs[media.B]; b.dialog.RemoteTag == f.dialog.RemoteTag {
-		b.dialog = f.dialog
+	b, then := &c.legs[media.B], []action{respond{ev.tx, ev.req.Response(200, "")}}
+	if f := c.owing(); f != nil {
+		then = append(then, c.acknowledge(f, f.offer, body)...)
+		f.offer, f.agreed = nil, true
+		if b.dialog.RemoteTag == f.dialog.RemoteTag {
+			b.dialog = f.dialog
+		}
 	}
-	c.do(respond{ev.tx, ev.req.Response(200, "")})
+	if b.open { // his 200 has come meanwhile
+		b.inAck = b.dialog.InviteSeq
+	}
+	if c.phase == talking {
+		b.acked = true
+		then = append(then, send{b.ack()})
+	}
+	c.tell(now, then...)
 }
 
 // earlyFork finds the early dialog that a request of the callee's side belongs to.
@@ -153,6 +176,10 @@ func (c *Call) tellProgress(now time.Time, out *sip.Response) {
 	p := &c.progress
 	if p.seq == 0 {
 		p.on = c.epoch == firstEpoch && c.wantsReliable() // a survivor knows no RSeq
+		if c.offersEarly() {
+			// The first reliable response must have the offer, so every owner knows its RSeq.
+			p.on = len(out.Body) > 0
+		}
 	}
 	switch {
 	case !p.on:
@@ -208,7 +235,7 @@ func (c *Call) prack(now time.Time, ev request) {
 		c.deny(ev, 400)
 		return
 	case ev.leg == media.A && p.seq == 0 && c.epoch != firstEpoch: // of what a former owner has said
-		c.answerPrack(ev)
+		c.answerPrack(now, ev)
 		return
 	case ev.leg != media.A || p.out == nil || rack != sip.RAck{RSeq: p.seq, CSeq: c.invite.CSeq, Method: sip.INVITE}:
 		c.deny(ev, 481)
@@ -216,11 +243,7 @@ func (c *Call) prack(now time.Time, ev request) {
 	}
 	p.out = nil
 	c.timers.stop(timerReliable)
-	if f := c.owing(); f != nil {
-		c.answerEarly(now, ev, f)
-	} else {
-		c.answerPrack(ev)
-	}
+	c.answerPrack(now, ev)
 	switch {
 	case p.held:
 		c.releaseAnswer(now)
@@ -233,10 +256,14 @@ func (c *Call) prack(now time.Time, ev request) {
 
 // answerPrack answers a PRACK. A new offer in it would have to go on to a callee
 // who may be any of several forks: it is refused, and the session stays.
-func (c *Call) answerPrack(ev request) {
+func (c *Call) answerPrack(now time.Time, ev request) {
 	l := &c.legs[media.A]
 	switch {
+	case c.late && c.phase < ending:
+		c.answerEarly(now, ev)
 	case !isSDP(ev.req.Headers, ev.req.Body):
+		c.do(respond{ev.tx, ev.req.Response(200, "")})
+	case c.settled18x && c.unchanged(l, ev.req.Body): // his answer, repeated to a new owner
 		c.do(respond{ev.tx, ev.req.Response(200, "")})
 	case c.unchanged(l, ev.req.Body):
 		res := ev.req.Response(200, "")

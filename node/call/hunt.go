@@ -265,6 +265,7 @@ func (c *Call) inviteTo(t *attempt, candidate *fsm.Candidate, addr netip.AddrPor
 		Pass: append(append(passedOn(c.pass), identity...), c.extensions(t, candidate)...),
 	}
 	c.legs[media.B].tried = [2]uint8{t.candidate, t.number}
+	t.offerless = c.late || t.restored && c.settled18x
 	if onlyCanceled := t.restored && c.displaced != nil; !c.late && !onlyCanceled {
 		body, err := c.offerTo(candidate)
 		if err != nil {

@@ -111,16 +111,35 @@ func (c *Call) provisional(now time.Time, t *attempt, res *sip.Response) {
 		return
 	}
 	c.timers.set(timerC, now.Add(c.params().TimerC)) // RFC 3261 section 16.7, step 2
-	if res.Status == 100 || !c.earlyDialog(t, res) {
+	if res.Status == 100 {
 		return
 	}
-	if res.Status == 199 { // RFC 6228: one fork has ended, and not the caller's dialog with us
+	prack, ok := c.earlyDialog(t, res)
+	if !ok || res.Status == 199 { // RFC 6228: one fork has ended, and not the caller's dialog with us
+		c.actions = append(c.actions, prack...)
 		return
 	}
+	before := c.legs[media.B].received
+	c.passProgress(now, t, res)
+	if t.rang && c.legs[media.B].received != before {
+		c.tell(now, prack...) // after the PRACK he need never send this SDP again
+		return
+	}
+	c.actions = append(c.actions, prack...)
+	if t.rang {
+		return
+	}
+	t.rang = true
+	t.cdr.PDD = now.Sub(t.started)
+	c.timers.set(timerRing, now.Add(c.ringTime(&c.plan.Candidates[t.candidate])))
+	c.commitProgress(now, t, res.Status)
+}
+
+// passProgress passes a 18x on to the caller, and opens its early media.
+func (c *Call) passProgress(now time.Time, t *attempt, res *sip.Response) {
 	c.face(t)
 	out := c.invite.Response(res.Status)
-	_, reliable := res.Reliable()
-	if isSDP(res.Headers, res.Body) && (!c.late || reliable && c.offersEarly()) {
+	if isSDP(res.Headers, res.Body) && (!c.late || c.offersEarly()) {
 		t.sdp = true
 		carry := c.carry
 		if c.late {
@@ -138,13 +157,6 @@ func (c *Call) provisional(now time.Time, t *attempt, res *sip.Response) {
 	if t.rang || len(out.Body) > 0 || !c.someRing() { // else he knows
 		c.tellProgress(now, out)
 	}
-	if t.rang {
-		return
-	}
-	t.rang = true
-	t.cdr.PDD = now.Sub(t.started)
-	c.timers.set(timerRing, now.Add(c.ringTime(&c.plan.Candidates[t.candidate])))
-	c.commitProgress(now, t, res.Status)
 }
 
 // ringTimeout gives up on the present attempt. One that rang was no answer; one that

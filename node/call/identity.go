@@ -201,7 +201,8 @@ func (c *Call) present(candidate *fsm.Candidate) (sender string, headers sip.Hea
 	disclose := out.Trusted || !hide || out.Privacy == fsm.PrivacyPass // who it is
 	host := c.domain(candidate)
 	places, _ := number.ParsePlaces(in.Contexts) // it was checked when it was set
-	if out.CallerName == fsm.NameNone || out.CallerName == fsm.NameAuto && !(in.Trusted && out.Trusted) {
+	named := in.Trusted && out.Trusted || isPhone(candidate.Gateway)
+	if out.CallerName == fsm.NameNone || out.CallerName == fsm.NameAuto && !named {
 		id.unname()
 	}
 	sender = from(id.display, cmp.Or(candidate.Caller, c.lettered()), host)

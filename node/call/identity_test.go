@@ -137,6 +137,8 @@ func TestIdentity(t *testing.T) {
 			[]string{"P-Asserted-Identity: <tel:+4930999>"}, nil},
 		"caller local to a country": {nil, []string{"From: <sip:030-123;phone-context=+49@pbx.example;user=phone>;tag=f"},
 			[]string{"From: <sip:49030123@10.0.0.1>"}, nil},
+		"context behind the host": {nil, []string{"From: <sip:030-123@pbx.example;user=phone;phone-context=+49>;tag=f"},
+			[]string{"From: <sip:49030123@10.0.0.1>"}, nil},
 		"caller local to nowhere": {nil, []string{"From: <sip:4930123;phone-context=pbx.example@10.1.0.1>;tag=f"},
 			[]string{"From: \"Anonymous\""}, []string{"4930123"}},
 		"trusted out, not in": {out(trust), []string{fromCaller, pai}, nil, []string{"P-Asserted"}},

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -46,12 +47,18 @@ func userOf(list []person) string {
 }
 
 // subscriber is the number in a URI with its parameters, which stand in the user part of
-// a SIP URI and behind the number of a tel URI (RFC 3966 section 3).
+// a SIP URI and behind the number of a tel URI (RFC 3966 section 3). Some gateways write them
+// behind the host, where they mean the same: ignoring them would misprice the call.
 func subscriber(u sip.URI) string {
-	if u.Scheme == "tel" && u.Params != "" {
-		return u.User + ";" + u.Params
+	user := u.User
+	for p := range strings.SplitSeq(u.Params, ";") {
+		switch name, _, _ := strings.Cut(p, "="); {
+		case p == "" || user == "":
+		case u.Scheme == "tel", slices.Contains([]string{"phone-context", "rn", "rn-context", "npdi"}, strings.ToLower(name)):
+			user += ";" + p
+		}
 	}
-	return u.User
+	return user
 }
 
 // worldwide is a user part that names the same number everywhere, or nothing if that
