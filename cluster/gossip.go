@@ -46,6 +46,9 @@ type member struct {
 	alive bool
 	since time.Time
 	meta  meta
+	// rumored is where gossip says that it has moved to. A removed node still has the gossip
+	// key, so addr follows only when the member's certificate was seen there.
+	rumored string
 }
 
 // gossip is this node's memberlist.
@@ -180,7 +183,7 @@ func (g *gossip) rekey(keys [][]byte) error {
 	if err := g.ring.UseKey(keys[0]); err != nil {
 		return fmt.Errorf("gossip key: %w", err)
 	}
-	for _, old := range g.ring.GetKeys() {
+	for _, old := range slices.Clone(g.ring.GetKeys()) { // RemoveKey shifts the original
 		if !slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, old) }) {
 			if err := g.ring.RemoveKey(old); err != nil {
 				return fmt.Errorf("old gossip key: %w", err)
@@ -199,6 +202,16 @@ func (g *gossip) find(id string) (member, bool) {
 	defer g.mu.Unlock()
 	m, ok := g.members[id]
 	return m, ok
+}
+
+// confirm accepts that a member has moved to an address.
+func (g *gossip) confirm(id, addr string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if m := g.members[id]; m.rumored == addr {
+		m.addr, m.rumored = addr, ""
+		g.members[id] = m
+	}
 }
 
 // forget drops a member from the list.
@@ -245,6 +258,9 @@ func (g *gossip) note(n *memberlist.Node, alive bool) {
 	if known && was.alive == alive {
 		m.since = was.since
 	}
+	if known && was.addr != m.addr {
+		m.addr, m.rumored = was.addr, m.addr
+	}
 	g.members[n.Name] = m
 	g.mu.Unlock()
 	select {
@@ -258,7 +274,7 @@ func (g *gossip) note(n *memberlist.Node, alive bool) {
 	if alive {
 		kind = EventJoined
 	}
-	g.notify(Event{Kind: kind, Node: n.Name, Text: m.addr})
+	g.notify(Event{Kind: kind, Node: n.Name, Text: n.Address()})
 }
 
 // NotifyJoin implements memberlist.EventDelegate, as do the next two.
@@ -420,10 +436,10 @@ func (g gossipLog) Write(b []byte) (int, error) {
 		level = slog.LevelWarn
 	}
 	_, text, _ = strings.Cut(text, "] ")
-	// What is wrong with a message of somebody is said behind all else: anybody may send it.
-	if what, from, ok := strings.Cut(text, "from="); ok {
-		if at, err := netip.ParseAddrPort(from); err == nil {
-			g.refusals.Note(at.Addr(), strings.TrimSpace(what))
+	// A line about a bad message ends with its source. What comes before may quote the sender.
+	if i := strings.LastIndex(text, "from="); i >= 0 {
+		if at, err := netip.ParseAddrPort(text[i+len("from="):]); err == nil {
+			g.refusals.Note(at.Addr(), strings.TrimSpace(text[:i]))
 			return len(b), nil
 		}
 	}

@@ -54,6 +54,11 @@ func (p *pilot) step() {
 	c.gossip.update(meta{Expect: c.cfg.Expect, Empty: len(servers) == 0 && c.raft.LastIndex() == 0,
 		Joined: c.joined.Load(), Voter: !c.cfg.Nonvoter})
 	p.forget(servers)
+	for _, m := range c.gossip.all() {
+		if m.alive && m.rumored != "" && c.door.finds(m.id, m.rumored) {
+			c.gossip.confirm(m.id, m.rumored)
+		}
+	}
 	if len(servers) == 0 {
 		p.bootstrap()
 		return
@@ -122,12 +127,14 @@ func (p *pilot) admit(m member, servers []raft.Server) {
 	switch {
 	case i >= 0 && servers[i].Address == addr:
 		return
+	case i < 0 && (m.meta.Joined || c.cfg.Standing(m.id) == Removed):
+		return // it was removed
+	case !c.door.finds(m.id, m.addr):
+		return // gossip alone must not change who votes
 	case i >= 0 && servers[i].Suffrage == raft.Voter:
 		p.changed(m.id, "moved to "+m.addr, c.raft.AddVoter(id, addr, 0, changeTimeout))
 	case i >= 0:
 		p.changed(m.id, "moved to "+m.addr, c.raft.AddNonvoter(id, addr, 0, changeTimeout))
-	case m.meta.Joined || c.cfg.Standing(m.id) == Removed:
-		return // it was removed
 	default:
 		if old := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Address == addr }); old >= 0 {
 			// A new node took over a dead one's address.

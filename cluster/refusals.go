@@ -12,8 +12,9 @@ const (
 	// refusalsEvery is how often the log tells of one source that is refused again and
 	// again: what anybody may send must not fill a disk.
 	refusalsEvery = time.Minute
-	// maxRefused bounds the sources that are told apart; all others are one.
-	maxRefused = 1024
+	// maxRefused bounds the sources that are told apart; all others are one. Sources of
+	// datagrams can be forged, so it also bounds the lines of a minute.
+	maxRefused = 64
 )
 
 // Refusals counts what comes to the cluster port from who does not belong here, and
@@ -57,15 +58,15 @@ func (r *Refusals) Note(source netip.Addr, text string) {
 	}
 }
 
-// find returns the record of a source. When there are too many, those go that were
-// silent for a while, and then all new ones share one. Called with mu held.
+// find returns the record of a source. When there are too many, those go whose
+// minute is over, and then all new ones share one. Called with mu held.
 func (r *Refusals) find(source netip.Addr, now time.Time) *refused {
 	if n := r.by[source]; n != nil {
 		return n
 	}
 	if len(r.by) >= maxRefused {
 		for a, n := range r.by {
-			if now.Sub(n.reported) >= refusalsEvery && n.since == 0 {
+			if now.Sub(n.reported) >= refusalsEvery && a.IsValid() {
 				delete(r.by, a)
 			}
 		}

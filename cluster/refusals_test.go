@@ -17,7 +17,7 @@ func TestRefusalsAreCountedNotLogged(t *testing.T) {
 		refusals := NewRefusals(slog.New(slog.NewTextHandler(&text, nil)))
 		log := newGossipLogger(refusals.log, refusals)
 		for range 3000 {
-			log.Printf("[ERR] memberlist: discarding packet with unacceptable label %q: from=192.0.2.9:4711", "x")
+			log.Printf("[ERR] memberlist: discarding packet with unacceptable label %q: from=192.0.2.9:4711", "from=x")
 		}
 		if n := strings.Count(text.String(), "\n"); n != 1 || refusals.Total() != 3000 {
 			t.Errorf("%d lines for %d refusals:\n%s", n, refusals.Total(), text.String())
@@ -29,6 +29,9 @@ func TestRefusalsAreCountedNotLogged(t *testing.T) {
 		}
 		for i := range 10 * maxRefused {
 			refusals.Note(netip.MustParseAddr(fmt.Sprintf("10.%d.%d.1", i>>8, i&255)), "no certificate")
+		}
+		if n := strings.Count(text.String(), "\n"); n > 100 {
+			t.Errorf("%d lines for forged sources", n)
 		}
 		if len(refusals.by) > maxRefused+1 {
 			t.Errorf("%d sources are remembered", len(refusals.by))

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"time"
 )
 
 // Standing is what a node is to the cluster, as the replicated state has it. A
@@ -26,6 +27,14 @@ var ErrRemoved = errors.New("this node was removed from the cluster")
 
 // errStanding refuses a request that its sender may not make.
 var errStanding = errors.New("this node may not ask for that")
+
+const (
+	// maxRemovedConns bounds the connections of a removed node, which would otherwise take
+	// the places of members while they wait for their refusal.
+	maxRemovedConns = 4
+	// findTimeout bounds the handshake that checks a node's address.
+	findTimeout = 2 * time.Second
+)
 
 // door is a Network that removed nodes do not pass, in either direction.
 type door struct {
@@ -76,6 +85,31 @@ func (d *door) Dial(ctx context.Context, addr string, proto Proto) (net.Conn, er
 	return conn, nil
 }
 
+// finds reports whether a node shows its certificate at an address.
+func (d *door) finds(node, addr string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), findTimeout)
+	defer cancel()
+	conn, err := d.Dial(ctx, addr, ProtoRPC)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	peer, certified := peerOf(conn)
+	return !certified || peer == node
+}
+
+// connsOf counts the accepted connections of a node.
+func (d *door) connsOf(node string) (n int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for g := range d.guests {
+		if g.peer == node {
+			n++
+		}
+	}
+	return n
+}
+
 // Listen implements Network.
 func (d *door) Listen(proto Proto) (net.Listener, error) {
 	l, err := d.Network.Listen(proto)
@@ -102,7 +136,7 @@ func (l *doorListener) Accept() (net.Conn, error) {
 		if !ok {
 			return conn, nil
 		}
-		if l.proto != ProtoRPC && l.door.standing(peer) == Removed {
+		if l.door.standing(peer) == Removed && (l.proto != ProtoRPC || l.door.connsOf(peer) >= maxRemovedConns) {
 			conn.Close()
 			continue
 		}

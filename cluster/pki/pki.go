@@ -25,6 +25,7 @@ import (
 	"math/big"
 	"net"
 	"net/url"
+	"slices"
 	"time"
 )
 
@@ -225,12 +226,26 @@ func Peer(chain []*x509.Certificate) (node string, err error) {
 	if len(chain) == 0 {
 		return "", fmt.Errorf("peer without a certificate: %w", ErrNotOurs)
 	}
-	issuer := chain[0]
-	if len(chain) > 1 && issuer.CheckSignatureFrom(chain[1]) == nil {
-		issuer = chain[1] // which the CA has signed: a node makes certificates in its own name alone
-	}
-	_, node, err = Identity(issuer)
+	_, node, err = Identity(nodeCert(chain))
 	return node, err
+}
+
+// Trusts reports whether one of the CAs has signed the node's certificate in a chain that
+// was verified earlier. It ignores dates, so a wrong clock does not change the answer.
+func (c Credentials) Trusts(chain []*x509.Certificate) bool {
+	cas, err := parseCerts(c.CAPEM)
+	return err == nil && slices.ContainsFunc(cas, func(ca *x509.Certificate) bool {
+		return nodeCert(chain).CheckSignatureFrom(ca) == nil
+	})
+}
+
+// nodeCert returns the certificate of a chain that the CA has signed. It names the node,
+// whatever the node has written into a certificate of its own making.
+func nodeCert(chain []*x509.Certificate) *x509.Certificate {
+	if len(chain) > 1 && chain[0].CheckSignatureFrom(chain[1]) == nil {
+		return chain[1]
+	}
+	return chain[0]
 }
 
 func (c Credentials) roots() (*x509.CertPool, error) {
@@ -257,6 +272,9 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, clusterID string, n
 		return "", fmt.Errorf("peer certificate: %w", err)
 	}
 	path := verified[0]
+	if len(path) < 2 { // the CA's own certificate, which every user of the API has
+		return "", fmt.Errorf("peer with the certificate of the ca: %w", ErrNotOurs)
+	}
 	cluster, node, err := Identity(path[len(path)-2])
 	if err == nil && cluster != clusterID {
 		err = fmt.Errorf("node %s of cluster %s: %w", node, cluster, ErrNotOurs)

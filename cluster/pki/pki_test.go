@@ -153,3 +153,21 @@ func poolOf(c *x509.Certificate) *x509.CertPool {
 	p.AddCert(c)
 	return p
 }
+
+// TLS asks for the verdict on a chain before the peer has proven that it has the key, so
+// anybody can present the CA's certificate.
+func TestCertificateOfTheCAIsNoNode(t *testing.T) {
+	ca, err := CreateCA("a", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	chain, err := parseCerts(ca.CertPEM)
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(chain[0])
+	if _, err := verify(chain, roots, "a", time.Now()); !errors.Is(err, ErrNotOurs) {
+		t.Errorf("got %v, want ErrNotOurs", err)
+	}
+}

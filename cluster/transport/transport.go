@@ -12,8 +12,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -71,6 +73,8 @@ type Network struct {
 	mu     sync.Mutex // guards what follows
 	queues map[cluster.Proto]*queue
 	shake  map[net.Conn]bool // connections in their handshake
+	open   map[*Conn]bool    // connections after it
+	creds  pki.Credentials   // the newest ones
 }
 
 var _ cluster.Network = (*Network)(nil)
@@ -96,7 +100,8 @@ func New(cfg Config) (*Network, error) {
 }
 
 // Renew uses other credentials for all connections to come, or the same ones with a fresh
-// certificate. Those that are there go on.
+// certificate. Open connections go on, unless their peer is certified by a CA that is no
+// longer trusted: a stolen key must not outlive a rotation on an old connection.
 func (n *Network) Renew(c pki.Credentials) error {
 	cfg, err := c.TLS(n.cfg.Now)
 	if err != nil {
@@ -104,6 +109,15 @@ func (n *Network) Renew(c pki.Credentials) error {
 	}
 	cfg.NextProtos = n.protos
 	n.tls.Store(cfg)
+	n.mu.Lock()
+	n.creds = c
+	open := slices.Collect(maps.Keys(n.open))
+	n.mu.Unlock()
+	for _, conn := range open {
+		if !c.Trusts(conn.ConnectionState().PeerCertificates) {
+			conn.NetConn().Close() // a TLS goodbye could block
+		}
+	}
 	return nil
 }
 
@@ -111,7 +125,7 @@ func (n *Network) Renew(c pki.Credentials) error {
 // members and is none. It needs no sockets, and nobody can call it.
 func NewDialer(cfg Config) (*Network, error) {
 	n := &Network{cfg: cfg, log: cfg.Logger, done: make(chan struct{}),
-		dialer: net.Dialer{LocalAddr: cfg.From}, queues: map[cluster.Proto]*queue{}, shake: map[net.Conn]bool{}}
+		dialer: net.Dialer{LocalAddr: cfg.From}, queues: map[cluster.Proto]*queue{}, shake: map[net.Conn]bool{}, open: map[*Conn]bool{}}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
@@ -146,7 +160,7 @@ func (n *Network) Dial(ctx context.Context, addr string, proto cluster.Proto) (n
 		raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", addr, err)
 	}
-	return identified(conn)
+	return n.identified(conn)
 }
 
 // Listen implements cluster.Network.
@@ -292,7 +306,7 @@ func (n *Network) handshake(raw net.Conn) (*Conn, error) {
 	if err := raw.SetReadDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
-	return identified(conn)
+	return n.identified(conn)
 }
 
 // protocol is the inverse of alpn.
@@ -304,20 +318,39 @@ func (n *Network) protocol(alpn string) cluster.Proto {
 // Conn is a connection whose other end has proven who it is.
 type Conn struct {
 	*tls.Conn
-	peer string
+	peer    string
+	network *Network
+}
+
+// Close implements net.Conn.
+func (c *Conn) Close() error {
+	c.network.mu.Lock()
+	delete(c.network.open, c)
+	c.network.mu.Unlock()
+	return c.Conn.Close()
 }
 
 // Peer is the name of the node at the other end.
 func (c *Conn) Peer() string { return c.peer }
 
 // identified reads the peer's name off a connection that has shaken hands.
-func identified(conn *tls.Conn) (*Conn, error) {
-	node, err := pki.Peer(conn.ConnectionState().PeerCertificates)
+func (n *Network) identified(conn *tls.Conn) (*Conn, error) {
+	chain := conn.ConnectionState().PeerCertificates
+	node, err := pki.Peer(chain)
 	if err != nil {
 		conn.Close()
 		return nil, err
 	}
-	return &Conn{conn, node}, nil
+	c := &Conn{conn, node, n}
+	n.mu.Lock()
+	n.open[c] = true
+	creds := n.creds
+	n.mu.Unlock()
+	if !creds.Trusts(chain) { // they were renewed during the handshake
+		c.Close()
+		return nil, fmt.Errorf("node %s: %w", node, pki.ErrNotOurs)
+	}
+	return c, nil
 }
 
 // queue is the listener of one protocol.

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -284,5 +285,30 @@ func TestSilentUnknownSourcesDoNotKeepMembersOut(t *testing.T) {
 	}
 	if n := server.cfg.Refusals.Total(); n != 400 {
 		t.Errorf("%d refusals counted, want 400", n)
+	}
+}
+
+func TestConnectionEndsWithItsCA(t *testing.T) {
+	old, next := newCA(t, "c1"), newCA(t, "c1")
+	for _, trusted := range []bool{true, false} {
+		server, addr := open(t, issue(t, old, "n1"), 1)
+		peers := echo(t, server)
+		thief, _ := open(t, issue(t, old, "n2"), 1)
+		conn, err := thief.Dial(t.Context(), addr, cluster.ProtoRPC)
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-peers
+		renewed := issue(t, next, "n1")
+		if trusted {
+			renewed.CAPEM = slices.Concat(next.CertPEM, old.CertPEM)
+		}
+		if err := server.Renew(renewed); err != nil {
+			t.Fatal(err)
+		}
+		if err := roundTrip(conn); (err == nil) != trusted {
+			t.Errorf("old CA trusted: %t, the connection says %v", trusted, err)
+		}
+		conn.Close()
 	}
 }
