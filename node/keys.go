@@ -1,6 +1,8 @@
 package node
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -42,16 +44,24 @@ func parseKeys(name string, b []byte) (keys [][]byte, err error) {
 	return keys, nil
 }
 
-// secrets reads the cluster's keys. The first one that the cluster ever had keeps naming
-// calls: a call that has begun under a name cannot change it. It stands in a file of its
-// own once there is another one.
-func (o *opening) secrets() (first []byte, keys [][]byte, err error) {
-	if keys, err = ReadKeys(o.path(FileClusterKey)); err != nil {
+// NamesKey derives the key that names calls from a cluster's first key. A call cannot
+// change its name, so this key outlives rotations; being derived, it does not open the
+// backups that the first key has encrypted.
+func NamesKey(first []byte) []byte {
+	mac := hmac.New(sha256.New, first)
+	mac.Write([]byte("tandem names"))
+	return mac.Sum(nil)
+}
+
+// readSecrets reads the cluster's keys, and the one that names calls. That has a file of
+// its own from the first rotation on.
+func readSecrets(path func(name string) string) (naming []byte, keys [][]byte, err error) {
+	if keys, err = ReadKeys(path(FileClusterKey)); err != nil {
 		return nil, nil, err
 	}
-	names, err := ReadKeys(o.path(FileNamesKey))
+	names, err := ReadKeys(path(FileNamesKey))
 	if errors.Is(err, fs.ErrNotExist) {
-		return keys[0], keys, nil
+		return NamesKey(keys[0]), keys, nil
 	}
 	if err != nil {
 		return nil, nil, err

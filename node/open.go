@@ -39,7 +39,7 @@ const (
 	FileKey        = "pki/node.key"
 	FileGossipKey  = "pki/gossip.key"  // see ReadKeys
 	FileClusterKey = "pki/cluster.key" // the same
-	FileNamesKey   = "pki/names.key"   // the cluster's first key, once it has another one
+	FileNamesKey   = "pki/names.key"   // see NamesKey
 	FileCluster    = "cluster.json"
 	fileOutbox     = "outbox.db"
 	dirCDRs        = "cdr"
@@ -148,7 +148,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if err != nil {
 		return Options{}, err
 	}
-	secret, keys, err := o.secrets()
+	secret, keys, err := readSecrets(o.path)
 	if err != nil {
 		return Options{}, err
 	}

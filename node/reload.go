@@ -108,7 +108,7 @@ func (n *Node) reloadCluster() error {
 	if err != nil {
 		return err
 	}
-	_, keys, err := f.o.secrets()
+	_, keys, err := readSecrets(f.o.path)
 	if err != nil {
 		return err
 	}

@@ -138,7 +138,7 @@ func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 	if r.id, _, err = r.identity(); err != nil {
 		return nil, err
 	}
-	r.secret, r.keys, err = r.secrets()
+	r.secret, r.keys, err = readSecrets(r.path)
 	return r, err
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -9,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -101,31 +103,47 @@ func (n *Node) useKeys(files client.KeyFiles) (k client.NodeKeys, err error) {
 // that dies meanwhile finds one or the other.
 func (o *opening) replaceKeys(files map[string]string) error {
 	names := []string{FileCA, FileCert, FileKey, FileGossipKey, FileClusterKey, FileNamesKey}
-	next := o.path(dirNextPKI)
-	if err := os.RemoveAll(next); err != nil {
-		return err
-	}
-	if err := os.CopyFS(next, os.DirFS(o.path(dirPKI))); err != nil {
-		return err
-	}
-	if err := os.Chmod(next, 0o700); err != nil {
-		return err
-	}
-	for name, text := range files {
-		if !slices.Contains(names, filepath.Join(dirPKI, name)) {
+	for name := range files {
+		if !slices.Contains(names, dirPKI+"/"+name) {
 			return fmt.Errorf("%q is no file of keys", name)
 		}
-		if err := writeSynced(filepath.Join(next, name), []byte(text)); err != nil {
-			return err
-		}
 	}
-	if err := o.checkKeys(next); err != nil {
+	next := o.path(dirNextPKI)
+	err := o.stageKeys(next, files)
+	if err == nil {
+		err = o.checkKeys(next)
+	}
+	if err != nil {
 		return errors.Join(err, os.RemoveAll(next))
 	}
 	if err := unix.Renameat2(unix.AT_FDCWD, next, unix.AT_FDCWD, o.path(dirPKI), unix.RENAME_EXCHANGE); err != nil {
 		return fmt.Errorf("exchange %s: %w", o.path(dirPKI), err)
 	}
 	return errors.Join(syncDir(o.file.Node.DataDir), os.RemoveAll(next))
+}
+
+// stageKeys fills a directory with the new files and copies of those that stay. All of it
+// is on the disk when it returns, so that a power cut leaves no empty key.
+func (o *opening) stageKeys(dir string, files map[string]string) error {
+	present, err := os.ReadDir(o.path(dirPKI))
+	if err := errors.Join(err, os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		return err
+	}
+	all := map[string]string{}
+	for _, f := range present {
+		b, err := os.ReadFile(filepath.Join(o.path(dirPKI), f.Name()))
+		if err != nil {
+			return err
+		}
+		all[f.Name()] = string(b)
+	}
+	maps.Copy(all, files)
+	for name, text := range all {
+		if err := writeSynced(filepath.Join(dir, name), []byte(text)); err != nil {
+			return err
+		}
+	}
+	return syncDir(dir)
 }
 
 // writeSynced writes a file that only its owner can read.
@@ -155,12 +173,18 @@ func (o *opening) checkKeys(dir string) error {
 	if c.Node != o.creds.Node || c.ClusterID != o.creds.ClusterID {
 		return fmt.Errorf("the certificate is of %s in cluster %s", c.Node, c.ClusterID)
 	}
-	for _, name := range []string{FileGossipKey, FileClusterKey} {
-		if _, err := ReadKeys(at(name)); err != nil {
-			return err
-		}
+	if _, err := ReadKeys(at(FileGossipKey)); err != nil {
+		return err
 	}
-	return nil
+	was, _, err := readSecrets(o.path)
+	if err != nil {
+		return err
+	}
+	naming, _, err := readSecrets(at)
+	if err == nil && !bytes.Equal(naming, was) {
+		return errors.New("names.key is missing or another one: after a restart this node would not recognize the calls of the others")
+	}
+	return err
 }
 
 // nameKeys says what this node uses.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -41,6 +42,10 @@ func (a *app) rotateCommand() *cobra.Command {
 
 // rotate brings all nodes from stage to stage, none of them two ahead of another.
 func (a *app) rotate(ctx context.Context, dir string) error {
+	ca := filepath.Join(dir, "cluster", node.FileCA)
+	if _, err := os.Stat(ca); err == nil && a.flags.ca != "" {
+		a.flags.ca = ca // it has both CAs during a rotation, also one that is taken up again
+	}
 	nodes, err := a.allUp(ctx)
 	if err != nil {
 		return err
@@ -48,9 +53,6 @@ func (a *app) rotate(ctx context.Context, dir string) error {
 	r, err := setup.Rotate(dir, time.Now())
 	if err != nil {
 		return &failure{Code: exitFailed, What: "no keys replaced", Why: err.Error(), Next: "--dir with the directory that tandem init has made"}
-	}
-	if a.flags.ca != "" {
-		a.flags.ca = filepath.Join(dir, "cluster", node.FileCA) // which knows both
 	}
 	says := map[setup.Stage]string{setup.Trusts: "accepts the new keys", setup.Uses: "uses the new keys", setup.Forgets: "has forgotten the old keys"}
 	for _, to := range []setup.Stage{setup.Trusts, setup.Uses, setup.Forgets} {
@@ -76,7 +78,7 @@ func (a *app) rotate(ctx context.Context, dir string) error {
 		return err
 	}
 	return a.say("all keys and certificates are new; the old ones are in %s: backups of their time need them\n"+
-		"next: give %s to those who use the API\n", retired, filepath.Join(dir, "cluster", node.FileCA))
+		"next: give %s to those who use the API\n", retired, ca)
 }
 
 // allUp returns the names of the nodes, if all of them can take part.
@@ -119,7 +121,12 @@ func (a *app) rotateNode(ctx context.Context, r *setup.Rotation, name string, to
 		return false, err
 	}
 	files, err := r.Files(to, k, time.Now())
-	if err == nil {
+	if err != nil {
+		return false, err
+	}
+	if k, _, err = c.PutNodeKeys(ctx, name, files); err != nil && to == setup.Forgets {
+		// A node that forgets the old CA ends the connections of its time, and the answer may
+		// have been on one of them.
 		k, _, err = c.PutNodeKeys(ctx, name, files)
 	}
 	if err == nil && r.Stage(k) != to {

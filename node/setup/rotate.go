@@ -35,7 +35,7 @@ const (
 type Rotation struct {
 	root     string
 	old, new authority
-	first    []byte // the cluster's first key, as a file
+	names    []byte // the key that names calls, as a file
 }
 
 // authority is what a cluster's directory holds: the CA, and files of one key each.
@@ -64,10 +64,7 @@ func Rotate(dir string, now time.Time) (*Rotation, error) {
 	if r.old, err = loadAuthority(filepath.Join(r.root, dirPKI)); err != nil {
 		return nil, fmt.Errorf("%s: %w", r.root, err)
 	}
-	if r.first, err = os.ReadFile(filepath.Join(r.root, node.FileNamesKey)); errors.Is(err, fs.ErrNotExist) {
-		r.first, err = r.old.cluster, nil
-	}
-	if err != nil {
+	if r.names, err = namesKey(r.root); err != nil {
 		return nil, err
 	}
 	next := filepath.Join(r.root, dirNext)
@@ -83,6 +80,19 @@ func Rotate(dir string, now time.Time) (*Rotation, error) {
 	return r, replace(filepath.Join(r.root, node.FileCA), slices.Concat(r.old.ca.CertPEM, r.new.ca.CertPEM))
 }
 
+// namesKey returns the file of the key that names calls, which the first rotation makes.
+func namesKey(root string) ([]byte, error) {
+	file, err := os.ReadFile(filepath.Join(root, node.FileNamesKey))
+	if !errors.Is(err, fs.ErrNotExist) {
+		return file, err
+	}
+	keys, err := node.ReadKeys(filepath.Join(root, node.FileClusterKey))
+	if err != nil {
+		return nil, err
+	}
+	return fmt.Appendf(nil, "%x\n", node.NamesKey(keys[0])), nil
+}
+
 // make puts a new CA and new keys into a directory that appears as a whole.
 func (r *Rotation) make(dir string, now time.Time) error {
 	ca, err := pki.CreateCA(r.old.ca.ClusterID, now)
@@ -94,7 +104,7 @@ func (r *Rotation) make(dir string, now time.Time) error {
 		return err
 	}
 	err = write(part, map[string][]byte{
-		"ca.pem": ca.CertPEM, "ca.key": ca.KeyPEM, "gossip.key": key(), "cluster.key": key(), "names.key": r.first,
+		"ca.pem": ca.CertPEM, "ca.key": ca.KeyPEM, "gossip.key": key(), "cluster.key": key(), "names.key": r.names,
 	})
 	if err != nil {
 		return err
@@ -149,7 +159,7 @@ func (r *Rotation) Stage(k client.NodeKeys) Stage {
 
 // Files are what brings a node to a stage from the one before.
 func (r *Rotation) Files(to Stage, k client.NodeKeys, now time.Time) (client.KeyFiles, error) {
-	files := map[string]string{"names.key": string(r.first)}
+	files := map[string]string{"names.key": string(r.names)}
 	put := func(first, second authority) {
 		files["ca.pem"] = string(first.ca.CertPEM) + string(second.ca.CertPEM)
 		files["gossip.key"] = lines(first.gossip, second.gossip)
