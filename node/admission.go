@@ -68,9 +68,7 @@ func (n *Node) hears(src netip.Addr, packet []byte) bool {
 		return !n.phones.Unproven(src)
 	case bytes.HasPrefix(packet, responseLine), bytes.HasPrefix(packet, cancelLine), bytes.HasPrefix(packet, ackLine):
 		return true
-	case bytes.HasPrefix(packet, registerLine):
-		return n.admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src)}, registersOfAddress)
-	case hasToTag(packet), bytes.HasPrefix(packet, inviteLine):
+	case bytes.HasPrefix(packet, registerLine), bytes.HasPrefix(packet, inviteLine), hasToTag(packet):
 		return true
 	}
 	return !n.phones.Unproven(src)
@@ -142,7 +140,11 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		return
 	}
 	if req.Method == sip.REGISTER && tx != nil && a.n.phoned.Load() {
-		a.listener.phones.Register(req, tx)
+		if a.n.mayRegister(req.Source) {
+			a.listener.phones.Register(req, tx)
+		} else {
+			a.drop(req, tx)
+		}
 		return
 	}
 	if req.Method == sip.INVITE && req.ToTag == "" && tx != nil {
@@ -173,6 +175,14 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		}
 	}
 	a.next.Request(req, tx)
+}
+
+// mayRegister takes a token of the address that a REGISTER comes from. Each transport has
+// its own, so that forged datagrams do not keep out a phone that connects.
+func (n *Node) mayRegister(from sip.Peer) bool {
+	src := from.Addr.Addr()
+	return n.admission.Known(src) || n.admission.Trusted(src) ||
+		n.admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src), Name: from.Transport.String()}, registersOfAddress)
 }
 
 // hasRoom takes a token of the node's own.
@@ -265,6 +275,11 @@ func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 	if req.Method == sip.INVITE {
 		a.n.admission.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: fsm.EndBlocked})
 	}
+	a.drop(req, tx)
+}
+
+// drop leaves a request without an answer.
+func (a *admitter) drop(req *sip.Request, tx *sip.ServerTx) {
 	if err := tx.Drop(); err != nil {
 		a.n.log.Debug("request not dropped", "from", req.Source.Addr, "err", err)
 	}

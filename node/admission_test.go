@@ -58,21 +58,21 @@ func TestWhatUnknownSourcesMaySay(t *testing.T) {
 // An address may register so often a second, and phones behind it the same, whatever
 // they have shown.
 func TestRegistersOfAnAddress(t *testing.T) {
-	service, err := phones.New(phones.Config{Directory: nothing{}, Proposer: nothing{}, Incarnation: func() uint64 { return 1 }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := &Node{phones: service, admission: admission.New(nil)}
+	n := &Node{admission: admission.New(nil)}
+	office := netip.MustParseAddrPort("198.51.100.7:5060")
 	heard, began := 0, time.Now()
 	for range 10 * registersOfAddress {
-		if n.hears(netip.MustParseAddr("198.51.100.7"), []byte("REGISTER sip:x SIP/2.0\r\n")) {
+		if n.mayRegister(sip.Peer{Addr: office}) {
 			heard++
 		}
 	}
 	if most := registersOfAddress * (1 + time.Since(began).Seconds()); heard < registersOfAddress || float64(heard) > most {
 		t.Errorf("%d REGISTERs were heard, want %d", heard, registersOfAddress)
 	}
-	if !n.hears(netip.MustParseAddr("198.51.100.8"), []byte("REGISTER sip:x SIP/2.0\r\n")) {
+	if !n.mayRegister(sip.Peer{Transport: sip.TLS, Addr: office}) {
+		t.Error("datagrams have silenced a connection")
+	}
+	if !n.mayRegister(sip.Peer{Addr: netip.MustParseAddrPort("198.51.100.8:5060")}) {
 		t.Error("another address is not heard")
 	}
 }

@@ -104,11 +104,6 @@ func (n *Node) lookForAlarms() {
 	n.alarms.Report(alarm.Gateway, gatewayAlarms(gateways)...)
 }
 
-// callAlarm shows what call control has found. It says so once a minute while that lasts.
-func (n *Node) callAlarm(kind, text string) {
-	n.alarms.Raise(alarm.Alarm{Kind: alarm.Kind(kind), Subject: string(n.id), Text: text, For: 90 * time.Second})
-}
-
 // phoneAlarms names the phones that are not heard somewhere, since their passwords were
 // wrong there.
 func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {

@@ -41,7 +41,7 @@ func (n *Node) openCalls() error {
 		Down: n.gateways.check.Down, PeerDown: n.gateways.check.PeerDown, Resolve: n.gateways.resolve, Find: n.gateways.find,
 		Belongs: n.gateways.belongs, Reaches: n.reaches, Leaves: n.leaves, Login: n.login, Params: n.gateways.params.Load,
 		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.newBackoffs().take, ReaperDryRun: n.reaperDryRun,
-		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Alarm: n.callAlarm, Logger: n.log,
+		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Alarm: n.callAlarm, Unacknowledged: n.unacked.add, Logger: n.log,
 	})
 	if err != nil {
 		return err

@@ -16,6 +16,7 @@ const (
 	readHeaderTimeout = 5 * time.Second
 	readTimeout       = 60 * time.Second // an import of a large rate table over a slow line
 	idleTimeout       = 2 * time.Minute
+	maxHeaderBytes    = 32 << 10        // each of thousands of connections may take as much
 	stopTimeout       = 5 * time.Second // for requests in progress when the node stops
 )
 
@@ -31,7 +32,8 @@ func (n *Node) openAPI() error {
 	cfg := api.Config{
 		Node: string(n.id), Version: n.opts.Version, Witness: n.opts.Witness,
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Traces: n, Vault: n.vault,
-		Ready: n.ready, Alarms: n.Alarms, Metrics: exporter, Logger: n.log,
+		Authenticated: n.visitors.authenticated,
+		Ready:         n.ready, Alarms: n.Alarms, Metrics: exporter, Logger: n.log,
 	}
 	if n.opts.Faults != nil {
 		cfg.Chaos = n.opts.Faults
@@ -48,6 +50,7 @@ func (n *Node) sources() metrics.Sources {
 	}
 	s.Broken = n.replica.broken.Load
 	s.Visitors = n.visitors.turnedAway
+	s.Unacknowledged = n.unacked.totals
 	s.Takeover = n.takeover
 	s.Certificates = func() map[string]time.Time {
 		ends := map[string]time.Time{}
@@ -98,7 +101,9 @@ func (n *Node) serveAPI(ctx context.Context) error {
 		return nil
 	}
 	srv := &http.Server{
-		Handler:           brief(n.handler),
+		Handler:           n.handler,
+		ConnContext:       n.visitors.enter,
+		MaxHeaderBytes:    maxHeaderBytes,
 		ConnState:         n.visitors.turned,
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,

@@ -109,9 +109,9 @@ func (n *Node) joinListener(l *listener, packet net.PacketConn, public string) e
 	cfg := sip.Config{
 		Packet: packet, Listener: l.streams, Dial: l.streams.Dial, Public: public,
 		Handler: &admitter{n: n, listener: l, next: l.served}, Gate: l.gate, Permit: l.permit, Supported: call.Extensions(),
-		Known: func(src netip.Addr) bool { return n.admission.Known(src) || n.admission.Trusted(src) },
+		Known: func(src netip.Addr) bool { return n.admission.Known(src) || !n.phones.Unproven(src) },
 		Room:  l.room,
-		Relay: sip.Relay{Key: derive(n.opts.Secret, "flows"), Ours: n.serviceAddress},
+		Relay: sip.Relay{Key: derive(n.opts.Secret, "flows"), Ours: n.serviceAddress, Cipher: n.vault},
 		Trace: n.record(at), NoTrying: true, Logger: n.log,
 	}
 	n.listenSecure(l, &cfg)

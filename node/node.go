@@ -175,7 +175,8 @@ type Node struct {
 
 	confirmer *confirmer
 	counters  counters
-	alarms    *alarm.List    // what is wrong here
+	alarms    *alarm.List // what is wrong here
+	unacked   *unacknowledged
 	handler   http.Handler   // of the API
 	visitors  *visitors      // of its port
 	opened    []func() error // what Open made, closed after Run
@@ -222,7 +223,8 @@ func New(opts Options) (*Node, error) {
 		n.awake.boot = sinceBoot
 	}
 	n.alarms = alarm.New(string(n.id), n.log)
-	n.visitors = newVisitors(maxVisitors, maxSourceVisitors)
+	n.unacked = newUnacknowledged(n.alarms)
+	n.visitors = newVisitors(visitorRoom(), maxSourceVisitors)
 	if len(opts.Keys) == 0 {
 		opts.Keys = [][]byte{opts.Secret}
 	}

@@ -1,66 +1,58 @@
 package node
 
 import (
-	"bufio"
-	"fmt"
-	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-// Who holds connections without a token is bounded, and others are served.
-func TestVisitorsAreBounded(t *testing.T) {
-	v := newVisitors(100, 3)
-	srv := httptest.NewUnstartedServer(brief(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "served") })))
-	srv.Config.ConnState = v.turned
-	srv.Start()
-	defer srv.Close()
-	dial := func(from string) net.Conn {
-		t.Helper()
-		c, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}).Dial("tcp", srv.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = c.Close() })
-		return c
-	}
-	ask := func(c net.Conn, more string) (kept bool, err error) {
-		if _, err := fmt.Fprintf(c, "GET / HTTP/1.1\r\nHost: x\r\n%s\r\n", more); err != nil {
-			return false, err
-		}
-		res, err := http.ReadResponse(bufio.NewReader(c), nil)
-		if err != nil {
-			return false, err
-		}
-		_, err = io.Copy(io.Discard, res.Body)
-		return !res.Close, err
-	}
-	silent := []net.Conn{dial("127.0.0.9"), dial("127.0.0.9"), dial("127.0.0.9")}
-	for v.waiting() < 3 {
-		time.Sleep(time.Millisecond)
-	}
-	if _, err := ask(dial("127.0.0.9"), ""); err == nil || v.turnedAway() != 1 {
-		t.Errorf("a fourth connection was served: %v, %d refused", err, v.turnedAway())
-	}
-	if kept, err := ask(dial("127.0.0.8"), "Authorization: Bearer x\r\n"); err != nil || !kept {
-		t.Errorf("another source: kept %v, %v", kept, err)
-	}
-	if kept, err := ask(silent[0], ""); err != nil || kept {
-		t.Errorf("without a token: kept %v, %v", kept, err)
-	}
-	for v.waiting() > 3 { // two that are silent, and the one with a token
-		time.Sleep(time.Millisecond)
-	}
-	if _, err := ask(dial("127.0.0.9"), ""); err != nil {
-		t.Errorf("when there is room again: %v", err)
-	}
+// visit is a connection from 192.0.2.host.
+type visit struct {
+	net.Conn
+	host   byte
+	closed atomic.Bool
 }
 
-func (v *visitors) waiting() int {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.count
+func (c *visit) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, c.host), Port: 1} }
+func (c *visit) Close() error         { c.closed.Store(true); return nil }
+
+func TestFloodDoesNotLockOperatorsOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newVisitors(20, 8)
+		working, arriving := &visit{host: 1}, &visit{host: 99}
+		v.authenticated(v.enter(t.Context(), working))
+		flood := func(hosts, want int) {
+			t.Helper()
+			for i := range 100 {
+				v.enter(t.Context(), &visit{host: byte(1 + i%hosts)})
+			}
+			if len(v.open) != want {
+				t.Errorf("%d connections of %d hosts, want %d", len(v.open), hosts, want)
+			}
+		}
+		flood(1, 8)
+		flood(5, 20)
+		v.enter(t.Context(), arriving)
+		flood(5, 20)
+		if working.closed.Load() || arriving.closed.Load() || v.turnedAway() != 302-20 {
+			t.Errorf("closed: at work %t, arriving %t, %d in all", working.closed.Load(), arriving.closed.Load(), v.turnedAway())
+		}
+		for _, c := range []*visit{working, arriving} {
+			v.turned(c, http.StateActive)
+			v.turned(c, http.StateIdle)
+		}
+		time.Sleep(anonymousIdle + time.Second)
+		if working.closed.Load() || !arriving.closed.Load() {
+			t.Errorf("closed after a silence: with a token %t, without %t", working.closed.Load(), arriving.closed.Load())
+		}
+		for conn := range v.open {
+			v.turned(conn, http.StateClosed)
+		}
+		if len(v.open)+len(v.sources)+len(v.anonymous) != 0 {
+			t.Errorf("left: %v %v %v", v.open, v.sources, v.anonymous)
+		}
+	})
 }

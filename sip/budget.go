@@ -63,7 +63,8 @@ type budgets struct {
 	start time.Time
 
 	mu      sync.Mutex // guards what follows
-	unknown bucket
+	unknown bucket     // of all datagrams
+	streams bucket     // of all connections
 	sources [bucketSets][bucketWays]bucket
 }
 
@@ -90,13 +91,17 @@ func (b *budgets) source(hash uint64) *bucket {
 }
 
 // afford spends cost messages of an unknown source's budget, and counts a refusal.
-func (e *Endpoint) afford(src netip.Addr, cost int) bool {
+// Connections have budgets of their own, which forged datagrams cannot use up.
+func (e *Endpoint) afford(src Peer, cost int) bool {
 	b := e.budgets
-	hash := maphash.Comparable(b.seed, Network(src))
+	hash, shared := maphash.Comparable(b.seed, Network(src.Addr.Addr())), &b.unknown
+	if src.Transport.Stream() {
+		hash, shared = ^hash, &b.streams
+	}
 	now := int64(time.Since(b.start))
 	b.mu.Lock()
 	source := b.source(hash).take(now, b.rate.Source, cost)
-	all := source && b.unknown.take(now, b.rate.Unknown, cost)
+	all := source && shared.take(now, b.rate.Unknown, cost)
 	b.mu.Unlock()
 	switch {
 	case !source:

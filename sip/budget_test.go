@@ -3,6 +3,7 @@ package sip
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -154,7 +155,8 @@ func TestOverload(t *testing.T) {
 		t.Errorf("%d calls wait", got)
 	}
 	refused := uint64(1000 + 3000 - packetBound/2)
-	if got := e.stats.Refused.Load(); got != refused || len(out.sent) != int(refused) {
+	const toUnknown = 1000 - packetBound/8 // not sent: they are longer than these INVITEs
+	if got := e.stats.Refused.Load(); got != refused || len(out.sent) != int(refused)-toUnknown {
 		t.Errorf("%d refused, %d answers, want %d", got, len(out.sent), refused)
 	}
 	m, err := parse(out.sent[0])
@@ -193,5 +195,30 @@ func TestNoRoom(t *testing.T) {
 	send(OPTIONS, "")
 	if got := e.shards[0].queue.len(); got != 3 || asked != 1 {
 		t.Errorf("%d of 3 others were taken, %d questions", got, asked)
+	}
+}
+
+func TestForgedDatagramsLeaveTheBudgetOfConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := still(t, func(c *Config) { c.Known = func(netip.Addr) bool { return false } })
+		for i := range 50 * 2 * DefaultSourceBudget {
+			e.afford(datagramFrom(fmt.Sprintf("192.0.2.%d:5060", i%50)).peer, 1)
+		}
+		victim := netip.MustParseAddrPort("192.0.2.1:5060")
+		if e.afford(Peer{UDP, victim}, 1) || !e.afford(Peer{TLS, victim}, connCost) {
+			t.Error("want datagrams dropped, and the connection accepted")
+		}
+	})
+}
+
+func TestCancelOfNothingLeavesNoTransaction(t *testing.T) {
+	s := still(t, func(*Config) {}).shards[0]
+	m, err := parse([]byte(strings.ReplaceAll(fuzzInvite, "INVITE", "CANCEL")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.req.arrived(datagramFrom("192.0.2.1:5060").peer)
+	if s.cancel(m.req, time.Now()); len(s.servers) != 0 || len(s.out) != 1 || s.out[0].status != 481 {
+		t.Errorf("%d transactions, sent %+v", len(s.servers), s.out)
 	}
 }

@@ -122,7 +122,7 @@ func (t *connTable) admit(nc net.Conn, transport Transport) bool {
 		return false
 	}
 	known := t.e.known(remote.Addr())
-	if !known && !t.e.afford(remote.Addr(), connCost) {
+	if !known && !t.e.afford(Peer{transport, remote}, connCost) {
 		return false
 	}
 	if t.e.cfg.Gate != nil && !t.e.cfg.Gate(remote, nil) {

@@ -64,7 +64,7 @@ func (e *Endpoint) packet(req *Request) (out packet, fallback *packet) {
 		out.flow = flow{}
 		return out, &last
 	}
-	if req.Dest.Transport != UDP || len(out.raw) <= maxDatagram || !e.dials(TCP) || e.narrow.has(req.Dest.Addr, time.Now()) {
+	if req.Dest.Transport != UDP || len(out.raw) <= maxDatagram || !e.dials(TCP) || e.sibling(req.Dest) || e.narrow.has(req.Dest.Addr, time.Now()) {
 		return out, nil
 	}
 	datagram := out

@@ -18,6 +18,13 @@ type arrival struct {
 // or hand to its shard. It is called by the readers; raw is theirs. Up to parse it
 // allocates nothing, so what is dropped costs little whoever sends it.
 func (e *Endpoint) receive(from arrival, raw []byte) {
+	if e.sibling(from.peer) {
+		var genuine bool
+		if raw, genuine = e.unseal(raw); !genuine {
+			e.stats.DroppedForged.Add(1)
+			return
+		}
+	}
 	for len(raw) > 0 && (raw[0] == '\r' || raw[0] == '\n') {
 		raw = raw[1:] // RFC 3261 section 7.5: line ends before a message mean nothing
 	}
@@ -27,7 +34,7 @@ func (e *Endpoint) receive(from arrival, raw []byte) {
 	}
 	src := from.peer.Addr
 	known := e.known(src.Addr())
-	if !known && !e.afford(src.Addr(), 1) {
+	if !known && !e.afford(from.peer, 1) {
 		return
 	}
 	if e.cfg.Gate != nil && !e.cfg.Gate(src, raw) {
@@ -47,8 +54,11 @@ func (e *Endpoint) receive(from arrival, raw []byte) {
 		}
 	}
 	m, err := parse(raw)
+	if m.req != nil {
+		m.req.sum, m.req.Size = sum, len(raw)
+	}
 	switch {
-	case err != nil && err.reason == MalformedMisrouted && e.relayBack(m.res):
+	case err != nil && err.reason == MalformedMisrouted && e.relayBack(m.res, from.peer):
 	case err != nil:
 		e.stats.Malformed[err.reason].Add(1)
 		if m.req != nil {
@@ -60,7 +70,6 @@ func (e *Endpoint) receive(from arrival, raw []byte) {
 		e.push(e.shard(m.res.CallID), event{res: m.res}, packetBound)
 	case e.relay(m.req, from):
 	default:
-		m.req.sum, m.req.Size = sum, len(raw)
 		e.request(m.req, from, known)
 	}
 }
@@ -141,13 +150,20 @@ func (e *Endpoint) refuse(req *Request, from arrival, status int, extra ...Heade
 	}
 	req.arrived(from.peer)
 	req.Conn = from.name()
+	return e.stateless(req, status, extra...)
+}
+
+// stateless encodes an answer that no transaction repeats. The source of a datagram may be
+// forged, so an unknown one never gets more bytes than it has sent.
+func (e *Endpoint) stateless(req *Request, status int, extra ...Header) (out packet, ok bool) {
 	res := req.Response(status, "")
 	res.Headers = append(res.Headers, extra...)
 	res.partial = true
 	if res.check() != nil {
 		return out, false
 	}
-	return packet{raw: res.encode(), status: status, dest: res.dest, flow: res.flow}, true
+	out = packet{raw: res.encode(), status: status, dest: res.dest, flow: res.flow}
+	return out, len(out.raw) <= req.Size || req.Source.Transport.Stream() || e.known(req.Source.Addr.Addr())
 }
 
 // alias lets later requests to the address where an authenticated peer says he

@@ -1,6 +1,7 @@
 package sip
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base32"
@@ -22,6 +23,54 @@ type Relay struct {
 	Key []byte // of the names of flows, the same on all nodes
 	// Ours says whether an address is a service address of the cluster.
 	Ours func(netip.Addr) bool
+	// Cipher protects datagrams between the endpoints of the cluster. They carry the SRTP
+	// keys of peers that use TLS, and their source address alone could be forged.
+	// nil: they travel as plain SIP.
+	Cipher Cipher
+}
+
+// Cipher encrypts and authenticates messages with a key that all nodes share.
+type Cipher interface {
+	Seal(purpose, message string) string
+	Open(purpose, sealed string) (string, error)
+}
+
+const (
+	// sealedMark begins an encrypted datagram. It occurs nowhere in UTF-8, and so in no SIP message.
+	sealedMark    = "\xff"
+	sealedPurpose = "sip between nodes"
+)
+
+// sibling reports whether a peer is an endpoint of the cluster to which datagrams are encrypted.
+func (e *Endpoint) sibling(p Peer) bool {
+	r := &e.cfg.Relay
+	return r.Cipher != nil && p.Transport == UDP && r.Ours(p.Addr.Addr().Unmap()) && p.Addr.Port() == e.port()
+}
+
+// datagram returns a message as it goes on the wire.
+func (e *Endpoint) datagram(out packet) []byte {
+	if !e.sibling(out.dest) {
+		return out.raw
+	}
+	return []byte(sealedMark + e.cfg.Relay.Cipher.Seal(sealedPurpose, string(out.raw)))
+}
+
+// unseal returns the message in a sibling's datagram, or false for a forgery.
+func (e *Endpoint) unseal(raw []byte) ([]byte, bool) {
+	sealed, ok := bytes.CutPrefix(raw, []byte(sealedMark))
+	if !ok {
+		return nil, false
+	}
+	message, err := e.cfg.Relay.Cipher.Open(sealedPurpose, string(sealed))
+	return []byte(message), err == nil
+}
+
+// inside reports whether a peer is an endpoint of the cluster.
+func (e *Endpoint) inside(p Peer) bool {
+	if r := &e.cfg.Relay; r.Cipher == nil {
+		return r.Ours(p.Addr.Addr().Unmap())
+	}
+	return e.sibling(p)
 }
 
 // way is where a message is passed on to.
@@ -131,7 +180,7 @@ func (e *Endpoint) relay(req *Request, from arrival) bool {
 		routes = routes[1:]
 	}
 	to := flow
-	if !e.cfg.Relay.Ours(from.peer.Addr.Addr().Unmap()) {
+	if !e.inside(from.peer) {
 		if to, ok = e.inwards(req.URI, routes); !ok {
 			e.stats.Refused.add(403)
 			e.answer(req, from, 403)
@@ -183,7 +232,7 @@ func (e *Endpoint) inwards(uri string, routes []string) (to way, ok bool) {
 		return to, false
 	}
 	at, ok := u.AddrPort()
-	return way{peer: Peer{UDP, at}}, ok && e.cfg.Relay.Ours(at.Addr().Unmap())
+	return way{peer: Peer{UDP, at}}, ok && e.inside(Peer{UDP, at})
 }
 
 // passRequest writes a request for its next hop (RFC 3261 section 16.6).
@@ -232,7 +281,7 @@ func (e *Endpoint) recordRoutes(flow way) [2]string {
 
 // relayBack passes a response on that came by a Via of relay's (RFC 3261 section
 // 16.11). It returns false for any other.
-func (e *Endpoint) relayBack(res *Response) bool {
+func (e *Endpoint) relayBack(res *Response, from Peer) bool {
 	if len(res.vias) < 2 {
 		return false
 	}
@@ -242,7 +291,7 @@ func (e *Endpoint) relayBack(res *Response) bool {
 	}
 	name, _ := param(top.params, wayParam)
 	to, ok := e.cfg.Relay.parse(name)
-	if !ok {
+	if !ok || !e.inside(from) && !e.inside(to.peer) { // one end of the way is always ours
 		return false
 	}
 	res.vias = res.vias[1:]

@@ -102,7 +102,7 @@ func (e *Endpoint) transmit(out packet) {
 	if out.dest.Transport.Stream() {
 		err = e.streams.send(out, nil)
 	} else {
-		err = writePacket(e.cfg.Packet, out.raw, out.dest.Addr)
+		err = writePacket(e.cfg.Packet, e.datagram(out), out.dest.Addr)
 	}
 	e.sent(out, err)
 }
@@ -136,6 +136,7 @@ func (s *shard) send(out packet, fail func(error)) {
 		return // as if the network had lost it: the state machines go on
 	}
 	if !out.dest.Transport.Stream() {
+		out.raw = s.e.datagram(out)
 		s.out = append(s.out, outgoing{out, fail})
 		if len(s.out) >= batchSize {
 			s.flush()

@@ -165,9 +165,7 @@ func (s *shard) request(req *Request, now time.Time) {
 	}
 	if s.merged(req) {
 		s.e.stats.Refused.add(482)
-		if res := req.Response(482, ""); res.check() == nil {
-			out := s.makeServerTx(key, req).out
-			out.status, out.raw = 482, res.encode()
+		if out, ok := s.e.stateless(req, 482); ok {
 			s.send(out, nil)
 		}
 		return
@@ -215,14 +213,16 @@ func (s *shard) ack(req *Request, now time.Time) {
 
 // cancel answers a CANCEL and tells the handler (RFC 3261 section 9.2).
 func (s *shard) cancel(req *Request, now time.Time) {
-	tx := s.newServerTx(serverKey(req, CANCEL), req)
-	tx.start(req, now)
 	invite := s.servers[serverKey(req, INVITE)]
-	if invite == nil {
+	if invite == nil { // anybody can send one: it must not take the place of a call's transaction
 		s.e.stats.Refused.add(481)
-		tx.reply(req.Response(481, ""), now)
+		if out, ok := s.e.stateless(req, 481); ok {
+			s.send(out, nil)
+		}
 		return
 	}
+	tx := s.newServerTx(serverKey(req, CANCEL), req)
+	tx.start(req, now)
 	tx.reply(req.Response(200, invite.tag), now)
 	if invite.state < serverCompleted && !invite.canceled {
 		invite.canceled = true

@@ -109,6 +109,7 @@ type Stats struct {
 	DroppedPermit  atomic.Uint64 // refused by Permit
 	DroppedFull    atomic.Uint64 // a queue or table was at its bound
 	DroppedSource  atomic.Uint64 // beyond the budget of its unknown source
+	DroppedForged  atomic.Uint64 // in the name of another endpoint of the cluster, without its key
 	DroppedUnknown atomic.Uint64 // beyond the budget of all unknown sources
 	SendErrors     atomic.Uint64 // the socket or connection refused it
 	KeepAlives     atomic.Uint64 // CRLF only

@@ -20,6 +20,7 @@ const (
 	Overload     Kind = "overload"     // more new calls come than the cluster can set up; subject: the node
 	Ports        Kind = "ports"        // calls are refused for want of media ports; subject: the node
 	Reaper       Kind = "reaper"       // many calls have lost a side at once; subject: the node
+	NoACK        Kind = "no-ack"       // callers do not acknowledge answers; subject: their gateway
 	Backup       Kind = "backup"       // the newest backup is too old; subject: "cluster"
 )
 
@@ -49,6 +50,7 @@ func Kinds() []About {
 		{Overload, Warning, "the surplus is refused with 503 and Retry-After, running calls are not touched", "give the nodes more CPU, or hold the callers down: tandem gateway set NAME --max-cps N"},
 		{Ports, Critical, "new calls get 503 until others have ended", "widen ports in the section [media] of all nodes, or limit the customer: tandem account set NAME --max-calls N"},
 		{Reaper, Warning, "these calls are ended and charged to their last sign of life", "look at the network to the peers: tandem cdr search --reason reaped"},
+		{NoACK, Warning, "somebody forges its address, or our answers do not reach it; the customer pays nothing, but carriers bill these calls", "tandem cdr search --reason unacknowledged; give the gateway a password"},
 		{Backup, Warning, "what was changed since would be lost with the cluster", "tandem backup create FILE"},
 	}
 }

@@ -78,6 +78,8 @@ type Config struct {
 	Ready func() error
 	// Alarms returns what is wrong, as all nodes see it; nil: nobody knows.
 	Alarms func(ctx context.Context) []alarm.Alarm
+	// Authenticated hears of each request whose sender has proven who he is. It may be nil.
+	Authenticated func(request context.Context)
 	// Metrics answers /metrics; nil: 404.
 	Metrics http.Handler
 	Logger  *slog.Logger // nil discards
@@ -117,6 +119,9 @@ type server struct {
 func New(cfg Config) (http.Handler, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
+	}
+	if cfg.Authenticated == nil {
+		cfg.Authenticated = func(context.Context) {}
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -176,6 +181,7 @@ func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, p)
 		return
 	}
+	s.cfg.Authenticated(r.Context())
 	s.cfg.Metrics.ServeHTTP(w, r)
 }
 

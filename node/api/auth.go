@@ -78,6 +78,7 @@ func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 		s.refuse(ctx, p)
 		return
 	}
+	s.cfg.Authenticated(ctx.Context())
 	host, _, err := net.SplitHostPort(ctx.RemoteAddr())
 	if err != nil {
 		host = "" // a connection without addresses, in a test

@@ -61,7 +61,7 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 	c := newCall(rec.ID, k, l)
 	c.invite, c.pass, c.offer, c.replied = r.invite, r.pass, rec.Offer, true
 	c.late = len(rec.Offer) == 0
-	c.epoch = rec.Epoch
+	c.epoch, c.salt = rec.Epoch, r.salt
 	c.plan = fsm.Plan{
 		Call: rec.ID, Epoch: rec.Epoch, Ingress: rec.Ingress, Account: rec.Account, Caller: rec.Caller, Callee: rec.Callee,
 		Candidates: rec.Candidates, Skipped: rec.Skipped, MaxDuration: rec.MaxLength,

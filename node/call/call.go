@@ -81,9 +81,11 @@ type Call struct {
 	wish     fsm.EndReason // a decision that came then
 	update   *update
 	tells    tells
-	watched  time.Time // since when the sides are watched, see life.go
-	words    string    // why it ends, for the CDR
-	claimed  path      // of a caller who has not proven it
+	watched  time.Time    // since when the sides are watched, see life.go
+	words    string       // why it ends, for the CDR
+	salt     [16]byte     // of our SRTP keys
+	deferred *deferredBye // of the callee
+	claimed  path         // of a caller who has not proven it
 	probe    probe
 	asks     int // requests of ours without a reply
 

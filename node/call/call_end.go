@@ -196,17 +196,43 @@ func (c *Call) bye(now time.Time, ev request) {
 	case ending:
 		if c.end.How == fsm.EndDecision && c.legs[media.A].open && !c.outboxed {
 			// The fact needs no epoch and is final: it takes the decision's place.
-			c.dropQueued(fsm.KindEndCall)
 			c.hungUp(now, ev)
 		}
 	}
 }
 
-// hungUp ends an answered call by the BYE of one leg.
+// hungUp ends an answered call by the BYE of one leg. That of the callee waits until the
+// caller has shown that he is there: otherwise the owner of a dear number could forge an
+// INVITE, answer it, and hang up before the ACK is missed.
 func (c *Call) hungUp(now time.Time, ev request) {
+	switch {
+	case ev.leg == media.B && c.end != nil && c.end.Reason == fsm.EndUnacknowledged:
+	case ev.leg == media.B && c.phase == talking && c.mayBeForged():
+		c.releaseAnswer(now)
+		c.deferred = &deferredBye{ev, now}
+	default:
+		c.dropQueued(fsm.KindEndCall)
+		c.endByBye(now, ev, now)
+	}
+}
+
+// deferredBye is a BYE of the callee that waits for the caller's ACK.
+type deferredBye struct {
+	bye request
+	at  time.Time
+}
+
+// resumeBye ends the call as of the callee's BYE, once the caller has been heard.
+func (c *Call) resumeBye(now time.Time) {
+	if c.phase == talking && c.deferred != nil && !c.mayBeForged() {
+		c.endByBye(now, c.deferred.bye, c.deferred.at)
+	}
+}
+
+func (c *Call) endByBye(now time.Time, ev request, since time.Time) {
 	c.abortUpdate()
 	c.sendBye(ev.leg.Other(), sip.PassedHeaders(ev.req.Headers))
-	c.finish(now, c.byeEnd(ev), now)
+	c.finish(now, c.byeEnd(ev), since)
 }
 
 func (c *Call) byeEnd(ev request) *fsm.EndCall {
@@ -234,7 +260,8 @@ func (c *Call) ackMissing(now time.Time) {
 	if a.acked {
 		return
 	}
-	there := !a.seen.IsZero() || c.session != nil && !c.session.Heard(media.A).IsZero()
+	c.resumeBye(now)
+	there := c.callerHeard()
 	if latest := c.since.Add(ackTime); there && now.Before(latest) && c.probe.since.IsZero() && !a.hangup {
 		c.timers.set(timerAck, latest)
 		return
@@ -254,6 +281,9 @@ func (c *Call) ackMissing(now time.Time) {
 		return
 	}
 	c.count(Unacknowledged)
+	if tell := c.kit.cfg.Unacknowledged; tell != nil {
+		tell(c.plan.Ingress)
+	}
 	c.finish(now, unacknowledged(), now)
 }
 

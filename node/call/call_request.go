@@ -35,6 +35,7 @@ func (c *Call) request(now time.Time, ev request) {
 	c.legs[ev.leg].seen = now
 	if ev.leg == media.A {
 		c.proven()
+		c.resumeBye(now)
 	}
 	if ev.req.Method == sip.ACK {
 		c.ack(now, ev)

@@ -2,6 +2,7 @@ package call
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"strconv"
@@ -93,6 +94,7 @@ func (c *Call) read(req *sip.Request) (*fsm.StartCall, int) {
 	start.Identity = who.choices()
 	start.Offer, c.late = c.offer, c.offer == nil
 	c.reserve()
+	rand.Read(c.salt[:]) // never fails
 	start.Invite = c.inviteRecord()
 	if len(start.Invite) > maxInvite {
 		return start, 513

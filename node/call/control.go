@@ -16,6 +16,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/media"
+	"tandem/node/alarm"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
@@ -90,7 +91,10 @@ type Config struct {
 	ReaperDryRun func() bool
 	// Alarm hears what an operator has to look at. It must not block. nil: it is only
 	// logged.
-	Alarm func(kind, text string)
+	Alarm func(kind alarm.Kind, text string)
+	// Unacknowledged hears of each call that ends because its caller never acknowledged the
+	// answer. It must not block. It may be nil.
+	Unacknowledged func(ingress string)
 	// Down says whether a gateway does not answer from here. nil: none is down.
 	Down func(gateway string) bool
 	// PeerDown says whether one of several addresses of a gateway does not answer

@@ -116,6 +116,27 @@ func TestForgedCaller(t *testing.T) {
 		reads.Store(true)
 		w.over()
 	})
+	for name, forged := range map[string]bool{"the callee hangs up in time": true, "the same, but the ACK is only late": false} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.lose(func(from, _ netAddrPort, raw []byte) bool {
+				return from.String() == callerAddr && hasPrefix(raw, "ACK")
+			})
+			w.caller.call("4420")
+			settle()
+			w.one.says(200, true)
+			pause(2 * time.Second)
+			w.one.sendBye()
+			if pause(3 * time.Second); !forged {
+				w.lose(nil)
+			}
+			pause(5 * time.Second)
+			cdr := w.ledger.lastCDR(t)
+			if (cdr.Fee == 0) != forged || !forged && cdr.Duration.Round(time.Second) != 2*time.Second || w.one.byeStatus() != 200 {
+				t.Errorf("%s for %v, %v; the BYE got %d", cdr.Fee, cdr.Duration, cdr.Reason, w.one.byeStatus())
+			}
+			w.over()
+		})
+	}
 	bubble(t, "acknowledged", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420", func(s *sip.InviteSpec) { s.Body = []byte(sdp(victim, 40000, 1)) })
 		settle()

@@ -163,10 +163,11 @@ func (n names) session(call fsm.CallID, leg media.Side) uint64 {
 	return binary.BigEndian.Uint64(sum[:8]) >> 11
 }
 
-// secret is what the SRTP keys are made of that we give to a leg.
-func (n names) secret(call fsm.CallID, leg media.Side, use []byte) (s [64]byte) {
+// secret is what the SRTP keys are made of that we give to a leg. The key of names is
+// never rotated and a call's id is public, so they follow from the call's random salt.
+func (n names) secret(salt [16]byte, leg media.Side, use []byte) (s [64]byte) {
 	for half := range byte(2) {
-		sum := n.sum([]byte("srtp"), call[:], []byte{byte(leg), half}, use)
+		sum := n.sum([]byte("srtp"), salt[:], []byte{byte(leg), half}, use)
 		copy(s[int(half)*sha256.Size:], sum[:])
 	}
 	return s

@@ -70,3 +70,15 @@ func (c *Call) proven() {
 		s.session.Withhold(media.A, false)
 	}
 }
+
+// callerHeard reports whether the caller has sent anything since his INVITE. Voice counts
+// only from an address that is known to be his: a forger can name his own in the SDP.
+func (c *Call) callerHeard() bool {
+	return !c.legs[media.A].seen.IsZero() || c.claimed == (path{}) && c.session != nil && !c.session.Heard(media.A).IsZero()
+}
+
+// mayBeForged reports whether one datagram is all that speaks for the caller. The ACK of an
+// adopted call may have gone to its former owner.
+func (c *Call) mayBeForged() bool {
+	return c.invite.Source.Transport == sip.UDP && !c.legs[media.A].acked && c.probe.since.IsZero() && !c.callerHeard()
+}

@@ -9,6 +9,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/media"
+	"tandem/node/alarm"
 )
 
 // The ports of a call are chosen before its first commit, which stores them, and are
@@ -33,6 +34,9 @@ func (c *Call) reserve() {
 func (c *Call) keepPorts() {
 	c.free()
 	if rec, ok := c.kit.cfg.Records.Call(c.id); ok {
+		if r, err := readInvite(rec.Invite); err == nil {
+			c.salt = r.salt
+		}
 		c.reopenMedia(&rec)
 	}
 }
@@ -81,7 +85,7 @@ func (c *Call) openSession(now time.Time) (*media.Session, error) {
 func (c *Call) withoutMedia(now time.Time, err error) {
 	c.note(slog.LevelError, "no media session", "err", err)
 	c.count(NoPorts)
-	c.listener.control.noPorts.raise(now, c.listener.control, "ports", "calls are refused for want of media ports: "+err.Error())
+	c.listener.control.noPorts.raise(now, c.listener.control, alarm.Ports, "refuses calls for want of media ports: "+err.Error())
 	c.count(Failed)
 	wait := c.kit.cfg.RetryAfter
 	if errors.Is(err, errShare) {
@@ -128,7 +132,7 @@ const alarmEvery = time.Minute
 // repeatedAlarm is raised for each of many calls, and told once a minute.
 type repeatedAlarm struct{ pace pace }
 
-func (a *repeatedAlarm) raise(now time.Time, c *Control, kind, text string) {
+func (a *repeatedAlarm) raise(now time.Time, c *Control, kind alarm.Kind, text string) {
 	if a.pace.take(now) {
 		c.alarm(kind, text)
 	}

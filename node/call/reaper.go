@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"tandem/node/alarm"
 )
 
 // Bounds of the reaper: what ends calls of which nothing shows that they are still
@@ -66,12 +68,12 @@ func (r *reaper) note(now time.Time) {
 	r.alarmed = r.alarmed || raise
 	r.mu.Unlock()
 	if raise {
-		r.control.alarm("reaper", fmt.Sprintf("%d of %d calls showed no life within %v", n, live+n, reapWindow))
+		r.control.alarm(alarm.Reaper, fmt.Sprintf("%d of %d calls showed no life within %v", n, live+n, reapWindow))
 	}
 }
 
 // alarm tells an operator.
-func (c *Control) alarm(kind, text string) {
+func (c *Control) alarm(kind alarm.Kind, text string) {
 	if c.cfg.Alarm == nil {
 		c.log.Error("alarm", "kind", kind, "text", text)
 		return

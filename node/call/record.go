@@ -125,6 +125,7 @@ type inviteRecord struct {
 	pass      sip.Headers
 	invite    sip.InviteState
 	ports     [2]uint16           // for RTP with either side; 0: none were free
+	salt      [16]byte            // of our SRTP keys
 	secondary []media.StreamState // section and ports of each further stream of the offer
 }
 
@@ -147,6 +148,7 @@ func (r *inviteRecord) wire(c *wire.Codec) {
 	c.Bytes(&invite, maxInvite)
 	c.U16(&r.ports[media.A])
 	c.U16(&r.ports[media.B])
+	c.Fixed(r.salt[:])
 	if hasExtra(c, len(r.secondary) > 0) {
 		x := c.Extra()
 		wire.AddSlice(&x, 1, &r.secondary, maxSecondary, func(c *wire.Codec, s *media.StreamState) {
@@ -167,7 +169,7 @@ func (r *inviteRecord) wire(c *wire.Codec) {
 
 // inviteRecord returns nil when the INVITE cannot be kept.
 func (c *Call) inviteRecord() []byte {
-	r := inviteRecord{listener: c.listener.ip, pass: c.pass, invite: c.invite, ports: c.ports}
+	r := inviteRecord{listener: c.listener.ip, pass: c.pass, invite: c.invite, ports: c.ports, salt: c.salt}
 	for _, s := range c.secondary {
 		r.secondary = append(r.secondary, media.StreamState{Section: s.section, State: media.State{Port: s.ports}})
 	}

@@ -88,7 +88,7 @@ func (c *Call) keying(s *stream, to media.Side, suite media.Suite) media.Keying 
 	if s != &c.stream {
 		use = binary.BigEndian.AppendUint16(use, s.session.Local(to).Port())
 	}
-	return media.NewKeying(suite, c.kit.names.secret(c.id, to, use))
+	return media.NewKeying(suite, c.kit.names.secret(c.salt, to, use))
 }
 
 // sentKey is the key in the newest SDP that a leg was sent; the zero line: none.

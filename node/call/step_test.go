@@ -154,9 +154,9 @@ func TestStep(t *testing.T) {
 			"commit: A 100, dial gw1",
 			"200: submit AnswerCall",
 			"commit: A 200, B ACK",
-			"bye B: submit EndCall fact normal",
+			"bye B: ",
+			"ack: submit EndCall fact normal, A BYE",
 			"commit: B 200 BYE",
-			"ack: A BYE",
 		},
 		"ACK never comes": {
 			"invite: submit StartCall",

@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/media"
+	"tandem/node/alarm"
 	"tandem/sip"
 )
 
@@ -208,7 +209,7 @@ func TestReaperIsSlowAndRaisesAnAlarm(t *testing.T) {
 	dry := false
 	c, err := New(Config{
 		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: new(ledger), Outbox: new(ledger), Records: new(ledger),
-		ReaperDryRun: func() bool { return dry }, Alarm: func(string, string) { alarms++ },
+		ReaperDryRun: func() bool { return dry }, Alarm: func(alarm.Kind, string) { alarms++ },
 	})
 	if err != nil {
 		t.Fatal(err)

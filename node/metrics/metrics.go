@@ -40,17 +40,18 @@ type Sources struct {
 	Calls     *call.Control
 	Admission *admission.Control
 	// Certificates says when those of the node end, by name; nil: it has none.
-	Certificates func() map[string]time.Time
-	Health       *health.Checker // nil: a witness has none
-	Phones       *phones.Stats   // nil: a witness has none
-	CDRs         *cdr.Store
-	SIP          func() []*sip.Stats    // of each service address
-	Media        func() []media.Totals  // of each service address
-	Outbox       interface{ Len() int } // settlements that wait
-	Takeover     func() Takeover
-	Alarms       func() []alarm.Alarm
-	Visitors     func() uint64 // HTTP connections that were refused
-	Broken       func() uint64 // snapshots whose records do not hash to what was kept
+	Certificates   func() map[string]time.Time
+	Health         *health.Checker // nil: a witness has none
+	Phones         *phones.Stats   // nil: a witness has none
+	CDRs           *cdr.Store
+	SIP            func() []*sip.Stats    // of each service address
+	Media          func() []media.Totals  // of each service address
+	Outbox         interface{ Len() int } // settlements that wait
+	Takeover       func() Takeover
+	Alarms         func() []alarm.Alarm
+	Visitors       func() uint64            // HTTP connections that were refused
+	Unacknowledged func() map[string]uint64 // calls, by ingress
+	Broken         func() uint64            // snapshots whose records do not hash to what was kept
 }
 
 // Handler returns what answers /metrics: the node's figures, those of the Go
@@ -111,6 +112,11 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.from.Admission != nil {
 		for reason, n := range c.from.Admission.Totals() {
 			s.add(RefusedEarlyTotal, float64(n), reason.String())
+		}
+	}
+	if c.from.Unacknowledged != nil {
+		for gateway, n := range c.from.Unacknowledged() {
+			s.add(CallsUnacknowledgedTotal, float64(n), gateway)
 		}
 	}
 	if c.from.Visitors != nil {
@@ -184,6 +190,7 @@ func (s *scrape) sip(endpoints []*sip.Stats) {
 		plain[[2]string{SIPDroppedTotal, "full"}] += e.DroppedFull.Load()
 		plain[[2]string{SIPDroppedTotal, "source budget"}] += e.DroppedSource.Load()
 		plain[[2]string{SIPDroppedTotal, "unknown budget"}] += e.DroppedUnknown.Load()
+		plain[[2]string{SIPDroppedTotal, "forged"}] += e.DroppedForged.Load()
 		plain[[2]string{SIPDroppedTotal, "accept"}] += e.AcceptErrors.Load()
 		plain[[2]string{SIPDroppedTotal, "handshake"}] += e.HandshakeErrors.Load()
 		plain[[2]string{SIPDroppedTotal, "send"}] += e.SendErrors.Load()

@@ -66,8 +66,9 @@ func sources(t *testing.T) Sources {
 		Alarms: func() []alarm.Alarm {
 			return []alarm.Alarm{{Kind: alarm.Gateway, Subject: "out", Severity: alarm.Critical}}
 		},
-		Certificates: func() map[string]time.Time { return map[string]time.Time{"sip": time.Unix(1, 0)} },
-		Media:        func() []media.Totals { return []media.Totals{{Packets: 4, PortsInUse: 2}, {Packets: 5}} },
+		Unacknowledged: func() map[string]uint64 { return map[string]uint64{"in": 3} },
+		Certificates:   func() map[string]time.Time { return map[string]time.Time{"sip": time.Unix(1, 0)} },
+		Media:          func() []media.Totals { return []media.Totals{{Packets: 4, PortsInUse: 2}, {Packets: 5}} },
 	}
 }
 

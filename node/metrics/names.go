@@ -24,6 +24,8 @@ const (
 	// by reason.
 	RefusedEarlyTotal = "tandem_refused_early_total"
 
+	// CallsUnacknowledgedTotal counts calls whose caller never acknowledged the answer, by gateway.
+	CallsUnacknowledgedTotal = "tandem_calls_unacknowledged_total"
 	// HTTPRefusedTotal counts connections to the API beyond a bound.
 	HTTPRefusedTotal = "tandem_http_refused_total"
 
@@ -186,6 +188,7 @@ func all() []metric {
 		{CallEventsTotal, "What happened to calls on the way.", counter, []string{"event"}},
 		{RefusedEarlyTotal, "Calls and packets refused before the log.", counter, []string{"reason"}},
 
+		{CallsUnacknowledgedTotal, "Calls whose caller never acknowledged the answer.", counter, []string{"gateway"}},
 		{HTTPRefusedTotal, "Connections to the API that were too many, of one source or in all.", counter, nil},
 
 		{SIPRequestsTotal, "SIP requests.", counter, []string{"method", "dir"}},

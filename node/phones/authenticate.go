@@ -52,7 +52,11 @@ func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challeng
 		return v.User, true
 	case auth.Unusable:
 		s.stats.Unusable.Add(1)
-		l.once(req, tx, req.Response(400, ""))
+		if res := req.Response(400, ""); s.Answers(req, res.Len()) {
+			l.once(req, tx, res)
+		} else {
+			l.drop(req, tx)
+		}
 	case auth.Wrong:
 		s.stats.Wrong.Add(1)
 		s.failed(src, v.User)
