@@ -31,6 +31,11 @@ build: ## static bin/tandem with its version in it, and its bill of materials
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o bin/tandem ./cmd/tandem
 	@bin/tandem version --sbom >bin/tandem.cdx.json
 
+.PHONY: generate
+generate: ## what follows from the descriptions of settings: the client's types, openapi.json
+	go generate ./node/api/client
+	go test ./node/api -run TestDocument -update
+
 .PHONY: deb
 deb: build ## bin/tandem.deb: binary, unit, user, man pages, completions
 	@deploy/debian/build bin/tandem $(VERSION) bin/tandem.deb

@@ -58,17 +58,17 @@ func newAlone(seed uint64) *alone {
 		a.rise(n)
 	}
 	for table, price := range map[string]billing.Price{"sell": 60_000_000, "buy": 30_000_000} {
-		a.do(&fsm.PutRateTable{Table: fsm.RateTable{ID: table, Currency: "USD"}})
+		a.do(&fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}})
 		a.do(&fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}}})
 		a.do(&fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	for i, id := range []string{"acme", "blue"} {
-		a.do(&fsm.PutAccount{Account: fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
-		a.do(&fsm.PutMappingGateway{Gateway: fsm.MappingGateway{ID: id + "-in", Account: id, Addrs: []fsm.Prefix{{IP: phone(i).IP, Bits: 128}}}})
+		a.do(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
+		a.do(&fsm.Put{Record: &fsm.MappingGateway{ID: id + "-in", Account: id, Addrs: []fsm.Prefix{{IP: phone(i).IP, Bits: 128}}}})
 	}
 	for i, id := range []string{"telco", "other"} {
-		a.do(&fsm.PutAccount{Account: fsm.Account{ID: id, Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
-		a.do(&fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{ID: id + "-out", Account: id, Prefixes: []string{"86"}, Addrs: []fsm.Addr{phone(9 + i)}}})
+		a.do(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
+		a.do(&fsm.Put{Record: &fsm.RoutingGateway{ID: id + "-out", Account: id, Prefixes: []string{"86"}, Addrs: []fsm.Addr{phone(9 + i)}}})
 	}
 	return a
 }

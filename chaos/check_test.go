@@ -120,7 +120,7 @@ func TestCheckersFind(t *testing.T) {
 		}, "charges", "moves money for CDR 1 again"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Fee++ }) }, "charges", "has fee 0.060001"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].CostRate.Price *= 2 }) }, "charges", "at the vendor's rate cost 0.06"},
-		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Reserved-- }) }, "charges", "held were"},
+		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Reserved-- }) }, "charges", "reserved were"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs = f.CDRs[1:] }) }, "charges", "CDR 1, which is not there"},
 		{func(h *chaos.History) { h.TopUps[1].Outcome = chaos.Done }, "top-ups", "p2 of 1.00 to client:acme was acknowledged and is lost"},
 		{func(h *chaos.History) { h.TopUps[0].Outcome = chaos.Refused }, "top-ups", "p1 was refused and is there"},

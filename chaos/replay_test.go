@@ -27,7 +27,7 @@ func ledger(t *testing.T) (entries map[uint64]fsm.Entry, replies []chaos.Answer)
 		replies = append(replies, chaos.Answer{Began: at, Ended: at + time.Millisecond, Node: "n1", Result: r})
 	}
 	add(1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	add(2, &fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
+	add(2, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
 	for i := uint64(3); i < 40; i++ {
 		add(i, &fsm.TopUp{Account: "acme", Amount: billing.Unit, Memo: "cash"})
 	}

@@ -1,17 +1,31 @@
 package fsm
 
-import "fmt"
+import (
+	"fmt"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
 
 // Access is how a mapping gateway proves itself by a password instead of by its
 // address. Its addresses, if it has any, bound where that counts. Feature
 // level 5.
 type Access struct {
 	User string // whom it authenticates as; empty: its address says who calls
-	// Realm, SHA256 and MD5 check its answers: HA1 by algorithm (RFC 7616 section 3.4.2),
-	// sealed by the node that took the password. Apply keeps them and cannot read them.
-	Realm  string
-	SHA256 string
-	MD5    string
+	Digests
+}
+
+// Digests check the answers of a user: HA1 by algorithm (RFC 7616 section 3.4.2), sealed
+// by the node that took the password. Apply keeps them and cannot read them.
+type Digests struct{ Realm, SHA256, MD5 string }
+
+var sealedDigests = schema.Secret(each[Digests], func(d *Digests) bool { return *d != Digests{} })
+
+func (d *Digests) fields(c *wire.Codec) {
+	raw(c, &d.Realm)
+	c.String(&d.SHA256, maxSealed)
+	c.String(&d.MD5, maxSealed)
+	c.Extra().End()
 }
 
 // Secret returns what checks an answer of the gateway, sealed.
@@ -26,32 +40,27 @@ func (a *Access) Secret(algorithm, realm string) (sealed string, ok bool) {
 	return "", false
 }
 
-// checkAccess reports the first field that cannot be used.
+// checkAccess refuses a gateway whose calls could not be told from those of others.
 func (s *State) checkAccess(g *MappingGateway) Result {
-	a := &g.Access
-	if *a == (Access{}) {
-		return Result{}
-	}
-	other, there := s.ix.logins[a.User]
-	switch phone := s.ix.users[a.User]; {
-	case s.head.Level < levelLogins:
-		return refuse(Unsupported, fmt.Sprintf("passwords of gateways: feature level %d, %d is in force", levelLogins, s.head.Level))
-	case !isName(a.User):
-		return invalid("username", "%q: letters, digits and . _ - only", a.User)
-	case there && other != g.ID:
-		return refuse(Conflict, fmt.Sprintf("mapping gateway %q authenticates as %q, too", other, a.User))
-	case phone != "":
-		return refuse(Conflict, fmt.Sprintf("phone %s authenticates as %q, too", phone, a.User))
+	switch other := s.ix.sources.tie(g); {
+	case g.Access.User != "":
+		return s.checkUsername(g.Access.User, g.Subject())
+	case len(g.Addrs) == 0:
+		return invalid("addrs", "at least one signalling address")
+	case other != "":
+		return refuse(Conflict, fmt.Sprintf("gateway %q has the same address, port and tech prefix", other))
 	}
 	return Result{}
 }
 
-// keepAccess takes over what checks a gateway's answers, unless it authenticates as
-// somebody else.
-func (g *MappingGateway) keepAccess(old *MappingGateway) {
-	if g.Access.Realm == "" && g.Access.User == old.Access.User {
-		g.Access = old.Access
+// checkUsername refuses a user that another gateway or phone authenticates as.
+func (s *State) checkUsername(user string, of Subject) Result {
+	for _, other := range []Subject{{SubjectMapping, s.ix.logins[user]}, {SubjectPhone, s.ix.users[user]}} {
+		if other.ID != "" && other != of {
+			return refuse(Conflict, fmt.Sprintf("%s authenticates as %q, too", other, user))
+		}
 	}
+	return Result{}
 }
 
 // known enters a mapping gateway by what it proves itself with: its address, or its user.

@@ -5,54 +5,126 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/fsm/number"
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
 )
 
-// invalid refuses a field of an administrative command.
-func invalid(field, format string, args ...any) Result {
-	return refuse(Invalid, clip(field+": "+fmt.Sprintf(format, args...)))
+// AccountType is who an account belongs to.
+type AccountType uint8
+
+// The account types.
+const (
+	Client AccountType = 1 // pays us
+	Vendor AccountType = 2 // we pay; clearing account of routing gateways
+	House  AccountType = 3 // cash, revenue, cost, loss; made by the state itself
+)
+
+// Account is a customer's or vendor's account. Money fields (Balance and the
+// counters) change by transfers and calls alone.
+type Account struct {
+	ID          string
+	Name        string
+	Type        AccountType
+	Currency    string // ISO 4217
+	Balance     billing.Balance
+	Expiry      Time // 0: never
+	Locked      bool
+	AccessIPs   []Prefix // enforced when SS_ACCESS_IP_CHECK is 1; empty: any
+	RateTable   string
+	AllowDebt   bool           // true turns anti-overdraft off
+	Advance     time.Duration  // at least so much talk time must be affordable; 0: one quota
+	MaxSpend    billing.Amount // per day; 0: none
+	MaxCalls    uint32         // concurrent; 0: none
+	MaxCPS      uint32         // new calls per second, cluster-wide; 0: none
+	AllowCallee []string       // prefixes; empty: all
+	BlockCallee []string       // prefixes
+	LowBalance  billing.Amount
+	MaxDuration time.Duration // 0: system
+
+	// What the state keeps, and no [Put] changes.
+	Created      Time
+	Spent        billing.Amount // of the day that SpentDay names
+	SpentDay     int32
+	Live         uint32 // live calls
+	CallsTotal   uint64
+	SecondWindow Time // start of the current second of the CPS counter
+	SecondCalls  uint32
 }
 
-// putAccount creates an account, or replaces its settings and keeps its money.
-func (s *State) putAccount(a *Account) Result {
-	if r := s.checkAccount(a); r.Code != OK {
-		return r
+var accountType = schema.Enum[AccountType]("", "client", "vendor")
+
+var accountEntity = Entity{
+	Kind: SubjectAccount, Name: "account", Path: "/accounts", Key: "id",
+	Help:  "The money of a customer or a vendor",
+	store: storeOf(maxAccounts, validName, func(s *State) *table[string, Account] { return s.accounts }),
+}
+
+// Subject implements [Record].
+func (a *Account) Subject() Subject { return Subject{SubjectAccount, a.ID} }
+
+func (a *Account) key() *string { return &a.ID }
+
+// Describe implements [Record].
+func (a *Account) Describe(d *schema.Description) {
+	d.Group("who")
+	schema.Add(d, 1, "name", &a.Name, shortText, "Name for people").Common()
+	schema.Add(d, 2, "type", &a.Type, accountType, "A client pays us; a vendor is paid, as the clearing account of routing gateways").Required()
+	schema.Add(d, 3, "currency", &a.Currency, currencyCode, "Currency of its money (ISO 4217), such as USD").Required()
+	d.Group("money")
+	schema.Add(d, 20, "credit", &a.Balance.Credit, moneyAmount, "How far the balance may go below zero").Common().VOS("limitMoney")
+	schema.Add(d, 21, "allow_debt", &a.AllowDebt, schema.Bool, "Calls go on when the money is used up: anti-overdraft is off")
+	schema.Add(d, 22, "rate_table", &a.RateTable, rateTableRef, "What its calls cost; of a vendor, what we pay").Common().VOS("feeRateGroup")
+	schema.Add(d, 23, "advance", &a.Advance, schema.Duration, "Talk time that a call has to be able to pay for before it starts")
+	schema.Add(d, 24, "max_spend", &a.MaxSpend, moneyAmount, "Most that may be spent in a day").Default("no limit")
+	schema.Add(d, 25, "low_balance", &a.LowBalance, signedAmount, "Balance below which the account is reported")
+	d.Group("limits")
+	schema.Add(d, 50, "locked", &a.Locked, schema.Bool, "All its calls are refused").Common().VOS("lockType")
+	schema.Add(d, 51, "expiry", &a.Expiry, pointInTime, "Its calls are refused from then on").Default("never").VOS("validTime")
+	schema.Add(d, 52, "access_ips", &a.AccessIPs, networkList, "Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1").Default("any")
+	schema.Add(d, 53, "max_calls", &a.MaxCalls, callCount, "Most calls at once").Common().Default("no limit")
+	schema.Add(d, 54, "max_cps", &a.MaxCPS, callCount, "Most new calls in a second, over the whole cluster").Default("no limit")
+	schema.Add(d, 55, "max_duration", &a.MaxDuration, schema.Duration, "Longest call").Default("that of the system")
+	d.Group("numbers")
+	schema.Add(d, 80, "allow_callee", &a.AllowCallee, prefixList, "Prefixes that may be called").Default("all")
+	schema.Add(d, 81, "block_callee", &a.BlockCallee, prefixList, "Prefixes that may not be called")
+}
+
+func (a *Account) fields(c *wire.Codec) {
+	name(c, &a.ID)
+	schema.Wire(c, a)
+	wire.Int(c, &a.Balance.Funds)
+	wire.Int(c, &a.Balance.Reserved)
+	c.Bool(&a.Balance.Overdraft)
+	wire.Int(c, &a.Created)
+	wire.Int(c, &a.Spent)
+	i32(c, &a.SpentDay)
+	c.U32(&a.Live)
+	c.Uint(&a.CallsTotal)
+	wire.Int(c, &a.SecondWindow)
+	c.U32(&a.SecondCalls)
+	c.Extra().End()
+}
+
+func (a *Account) admit(s *State, old *Account) Result {
+	if t := s.prices.get(a.RateTable); t != nil && t.Currency != a.Currency {
+		return invalid("rate_table", "%q is in %s, the account in %s", a.RateTable, t.Currency, a.Currency)
 	}
-	old := s.accounts.get(a.ID)
 	if old == nil {
-		if s.accounts.count >= maxAccounts {
-			return refuse(Full, fmt.Sprintf("%d accounts", maxAccounts))
+		a.Created, old = s.now, &Account{Type: a.Type, Currency: a.Currency}
+	}
+	if old.Type != a.Type || old.Currency != a.Currency {
+		if old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0 {
+			return refuse(Conflict, fmt.Sprintf("account %q has money or calls: type and currency stay", a.ID))
 		}
-		old = &Account{Created: s.now, Type: a.Type, Currency: a.Currency}
-	}
-	touched := old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0
-	if touched && (old.Type != a.Type || old.Currency != a.Currency) {
-		return refuse(Conflict, fmt.Sprintf("account %q has money or calls: type and currency stay", a.ID))
-	}
-	if s.head.Level >= levelCurrencies && (old.Type != a.Type || old.Currency != a.Currency) {
-		if user := s.misfit(a); user != "" {
+		if user := s.misfit(a); user != "" && s.head.Level >= levelCurrencies {
 			return refuse(Conflict, fmt.Sprintf("account %q is used by %s, which its new type or currency does not fit", a.ID, user))
 		}
 	}
-	terms, err := old.Balance.Terms(a.Balance.Credit, a.AllowDebt)
-	if err != nil {
+	var err error
+	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt); err != nil {
 		return invalid("credit", "%v", err)
 	}
-	// Said before the record is replaced: old may be that very record.
-	raised := terms.Available() > old.Balance.Available() || terms.Overdraft || a.MaxSpend != old.MaxSpend
-	n := *a
-	if n.AllowCallee, err = number.Prefixes(a.AllowCallee); err != nil {
-		return invalid("allow_callee", "%v", err)
-	}
-	if n.BlockCallee, err = number.Prefixes(a.BlockCallee); err != nil {
-		return invalid("block_callee", "%v", err)
-	}
-	n.Balance, n.Created, n.CallsTotal, n.Live = terms, old.Created, old.CallsTotal, old.Live
-	n.Spent, n.SpentDay = old.Spent, old.SpentDay
-	n.SecondWindow, n.SecondCalls = old.SecondWindow, old.SecondCalls
-	s.accounts.put(a.ID, n)
-	s.event(Event{Kind: EventConfig, ID: a.ID})
-	if raised {
+	if a.Balance.Available() > old.Balance.Available() || a.Balance.Overdraft || a.MaxSpend != old.MaxSpend {
 		s.funded(a.ID)
 	}
 	return Result{}
@@ -64,88 +136,48 @@ const levelCurrencies = 6
 
 // misfit returns a gateway or phone that could not be set up with the account as it is
 // to be, or "": its calls would be charged by prices in another currency.
-func (s *State) misfit(a *Account) (user string) {
-	pays := func(id, account, table string) {
-		if account != a.ID {
-			return
+func (s *State) misfit(a *Account) string {
+	return s.ix.referrers.first(a.Subject(), func(by Subject) bool {
+		switch by.Kind {
+		case SubjectMapping:
+			return s.checkPayer(a, s.mappings.get(by.ID).RateTable).Code != OK
+		case SubjectPhone:
+			return s.checkPayer(a, s.phones.get(by.ID).RateTable).Code != OK
 		}
-		if t := s.prices.get(table); a.Type != Client || t != nil && t.Currency != a.Currency {
-			user = earlier(user, id)
-		}
-	}
-	s.mappings.each(func(id string, g *MappingGateway) { pays("mapping gateway "+id, g.Account, g.RateTable) })
-	s.phones.each(func(n string, p *Phone) { pays("phone "+n, p.Account, p.RateTable) })
-	s.routings.each(func(id string, g *RoutingGateway) {
-		if g.Account == a.ID && a.Type != Vendor {
-			user = earlier(user, "routing gateway "+id)
-		}
+		return by.Kind == SubjectRouting && a.Type != Vendor
 	})
-	return user
 }
 
-func (s *State) checkAccount(a *Account) Result {
-	switch {
-	case !isName(a.ID):
-		return invalid("id", "%q: letters, digits and . _ - only", a.ID)
-	case a.Type != Client && a.Type != Vendor:
-		return invalid("type", "%d: client or vendor", a.Type)
-	case !isCurrency(a.Currency):
-		return invalid("currency", "%q: three capital letters (ISO 4217)", a.Currency)
-	case a.Advance < 0 || a.MaxDuration < 0:
-		return invalid("advance, max_duration", "negative")
-	case a.MaxSpend < 0:
-		return invalid("max_spend", "%s: negative", a.MaxSpend)
+// checkPayer refuses an account that cannot pay for calls at the prices of a table.
+func (s *State) checkPayer(a *Account, table string) Result {
+	if a.Type != Client {
+		return invalid("account", "%q is no client", a.ID)
 	}
-	if a.RateTable == "" {
-		return Result{}
-	}
-	t := s.prices.get(a.RateTable)
-	if t == nil {
-		return invalid("rate_table", "%q is not there", a.RateTable)
-	}
-	if t.Currency != a.Currency {
-		return invalid("rate_table", "%q is in %s, the account in %s", a.RateTable, t.Currency, a.Currency)
+	if t := s.prices.get(table); t != nil && t.Currency != a.Currency {
+		return invalid("rate_table", "%q is in %s, account %q in %s", table, t.Currency, a.ID, a.Currency)
 	}
 	return Result{}
 }
 
-// deleteAccount removes an account that nothing depends on.
-func (s *State) deleteAccount(id string) Result {
-	a := s.accounts.get(id)
-	if a == nil {
-		return refuse(NotFound, fmt.Sprintf("account %q is not there", id))
-	}
+func (a *Account) release(s *State) Result {
 	if a.Balance.Funds != 0 || a.Balance.Reserved != 0 {
-		return refuse(Conflict, fmt.Sprintf("account %q has %s, of which %s are reserved", id, a.Balance.Funds, a.Balance.Reserved))
+		return refuse(Conflict, fmt.Sprintf("account %q has %s, of which %s are reserved", a.ID, a.Balance.Funds, a.Balance.Reserved))
 	}
-	user := ""
-	s.mappings.each(func(_ string, g *MappingGateway) {
-		if g.Account == id {
-			user = earlier(user, "mapping gateway "+g.ID)
-		}
-	})
-	s.routings.each(func(_ string, g *RoutingGateway) {
-		if g.Account == id {
-			user = earlier(user, "routing gateway "+g.ID)
-		}
-	})
-	s.phones.each(func(n string, p *Phone) {
-		if p.Account == id {
-			user = earlier(user, "phone "+n)
-		}
-	})
-	s.calls.each(func(_ CallID, c *Call) {
-		if c.Account == id || c.vendor(id) {
-			user = "a live call"
-		}
-	})
-	if user != "" {
-		return refuse(Conflict, fmt.Sprintf("account %q is used by %s", id, user))
+	if s.countCalls(func(c *Call) bool { return c.Account == a.ID || c.vendor(a.ID) }) > 0 {
+		return refuse(Conflict, fmt.Sprintf("account %q is used by a live call", a.ID))
 	}
-	s.dropPurchases(id)
-	s.accounts.remove(id)
-	s.event(Event{Kind: EventConfig, ID: id})
+	s.dropPurchases(a.ID)
 	return Result{}
+}
+
+// countCalls counts the live calls that match.
+func (s *State) countCalls(match func(*Call) bool) (n uint32) {
+	s.calls.each(func(_ CallID, c *Call) {
+		if match(c) {
+			n++
+		}
+	})
+	return n
 }
 
 // earlier returns the first text in order that is not empty, so that what a

@@ -1,11 +1,11 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
-	"fmt"
-	"strings"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/schema"
 )
 
 // Bounds of the audit trail: the oldest changes go. Who has to keep them for longer
@@ -13,59 +13,10 @@ import (
 const (
 	maxTrail      = 20_000
 	maxTrailBytes = 32 << 20
-	// maxKeptRecord is the longest record that is kept with a change; of a longer one,
-	// such as a list of thousands of numbers, the trail says only that it changed.
-	maxKeptRecord = 16 << 10
+	// maxKeptValue is the longest value that is kept with a change; of a longer one, such
+	// as a list of thousands of numbers, the trail says only that it changed.
+	maxKeptValue = 16 << 10
 )
-
-// SubjectKind is the kind of record that a change is about.
-type SubjectKind uint8
-
-// The kinds of subjects.
-const (
-	SubjectAccount SubjectKind = 1 + iota
-	SubjectMapping
-	SubjectRouting
-	SubjectPhone
-	SubjectRateTable
-	SubjectNumberList
-	SubjectPackage
-	SubjectToken
-	SubjectParameter
-	SubjectBlacklistEntry
-	SubjectNode
-	SubjectCluster
-	SubjectCall
-	SubjectCalendar
-)
-
-// String returns the kind's name.
-func (k SubjectKind) String() string {
-	names := [...]string{"", "account", "mapping gateway", "routing gateway", "phone", "rate table", "number list", "package",
-		"token", "parameter", "blocked number", "node", "cluster", "call", "calendar"}
-	if k == 0 || int(k) >= len(names) {
-		return "unknown"
-	}
-	return names[k]
-}
-
-// Subject names what a change is about.
-type Subject struct {
-	Kind SubjectKind
-	ID   string
-}
-
-// String returns kind and name, such as: account "acme".
-func (s Subject) String() string { return fmt.Sprintf("%s %q", s.Kind, s.ID) }
-
-func (s Subject) compare(o Subject) int {
-	return cmp.Or(cmp.Compare(s.Kind, o.Kind), strings.Compare(s.ID, o.ID))
-}
-
-func (s *Subject) fields(c *wire.Codec) {
-	wire.Enum(c, &s.Kind, SubjectCalendar)
-	raw(c, &s.ID)
-}
 
 // Audited is one change of the audit trail.
 type Audited struct {
@@ -75,12 +26,14 @@ type Audited struct {
 	By     Author
 	About  Subject
 	Action Kind // the command
-	// Before and After are the record, as [Audited.Records] reads them; empty: it was not
-	// there, or is too long to be kept. Of a command that changes no record, After is the
+	// Before and After are the settings that changed, as [Audited.Records] reads them;
+	// empty: the record was not there. Of a command that changes no record, After is the
 	// command.
 	Before []byte
 	After  []byte
-	Secret bool // a password changed, which is in neither
+	// Withheld are the numbers of settings that changed and are in neither: they are secret,
+	// or too long.
+	Withheld []uint16
 }
 
 func (a *Audited) size() int { return len(a.Before) + len(a.After) }
@@ -88,64 +41,22 @@ func (a *Audited) size() int { return len(a.Before) + len(a.After) }
 // subjectOf says what an administrative command is about; the zero Subject: it is none.
 func subjectOf(b Body) Subject {
 	switch b := b.(type) {
-	case *PutAccount:
-		return Subject{SubjectAccount, b.Account.ID}
-	case *DeleteAccount:
-		return Subject{SubjectAccount, b.ID}
+	case *Put:
+		return b.Record.Subject()
+	case *Delete:
+		return Subject{b.Entity, b.ID}
 	case *TopUp:
 		return Subject{SubjectAccount, b.Account}
 	case *BuyPackage:
 		return Subject{SubjectAccount, b.Account}
-	case *PutMappingGateway:
-		return Subject{SubjectMapping, b.Gateway.ID}
-	case *PutRoutingGateway:
-		return Subject{SubjectRouting, b.Gateway.ID}
-	case *DeleteGateway:
-		if b.Mapping {
-			return Subject{SubjectMapping, b.ID}
-		}
-		return Subject{SubjectRouting, b.ID}
-	case *PutPhone:
-		return Subject{SubjectPhone, b.Phone.Number}
-	case *DeletePhone:
-		return Subject{SubjectPhone, b.Number}
-	case *PutNumberList:
-		return Subject{SubjectNumberList, b.List.Name}
-	case *DeleteNumberList:
-		return Subject{SubjectNumberList, b.Name}
-	}
-	return otherSubject(b)
-}
-
-func otherSubject(b Body) Subject {
-	switch b := b.(type) {
-	case *PutRateTable:
-		return Subject{SubjectRateTable, b.Table.ID}
-	case *DeleteRateTable:
-		return Subject{SubjectRateTable, b.ID}
 	case *ActivateRates:
 		return Subject{SubjectRateTable, b.Table}
 	case *SetRate:
 		return Subject{SubjectRateTable, b.Table}
 	case *RollbackRates:
 		return Subject{SubjectRateTable, b.Table}
-	case *PutCalendar:
-		return Subject{SubjectCalendar, b.Calendar.ID}
-	case *DeleteCalendar:
-		return Subject{SubjectCalendar, b.ID}
-	case *PutPackage:
-		return Subject{SubjectPackage, b.Package.ID}
-	case *DeletePackage:
-		return Subject{SubjectPackage, b.ID}
-	case *PutToken:
-		return Subject{SubjectToken, b.Token.ID}
-	case *DeleteToken:
-		return Subject{SubjectToken, b.ID}
 	case *SetParameter:
-		if p, err := LookupParameter(b.Name); err == nil {
-			return Subject{SubjectParameter, p.Name}
-		}
-		return Subject{SubjectParameter, b.Name}
+		return b.Subject()
 	case *PutBlacklistEntry:
 		return Subject{SubjectBlacklistEntry, b.BlacklistEntry.Number}
 	case *DeleteBlacklistEntry:
@@ -162,132 +73,67 @@ func otherSubject(b Body) Subject {
 	return Subject{}
 }
 
-// recorded returns the record that a subject names, without what is secret, as it is
-// encoded; nil: it is not there, or none that settings make.
-func (s *State) recorded(about Subject) fielder {
-	switch about.Kind {
-	case SubjectAccount:
-		return copied(s.accounts.get(about.ID))
-	case SubjectMapping:
-		return copied(s.mappings.get(about.ID))
-	case SubjectRouting:
-		return copied(s.routings.get(about.ID))
-	case SubjectPhone:
-		return copied(s.phones.get(about.ID))
-	case SubjectRateTable:
-		return copied(s.prices.get(about.ID))
-	case SubjectNumberList:
-		return copied(s.lists.get(about.ID))
-	case SubjectPackage:
-		return copied(s.packages.get(about.ID))
-	case SubjectToken:
-		return copied(s.tokens.get(about.ID))
-	case SubjectCalendar:
-		return copied(s.calendars.get(about.ID))
-	case SubjectParameter:
-		if p := s.params.get(about.ID); p != nil {
-			return &SetParameter{Name: about.ID, Value: p.Value}
-		}
-	}
-	return nil
-}
-
-// copied returns a copy of a record, or nil.
-func copied[V any, P interface {
-	*V
-	fielder
-}](v P) fielder {
-	if v == nil {
-		return nil
-	}
-	c := *v
-	return P(&c)
-}
-
-// conceal takes what is secret out of a record and returns it.
-func conceal(r fielder) (secret []byte) {
-	switch r := r.(type) {
-	case *MappingGateway:
-		secret = encode(nil, &r.Access)
-		r.Access.SHA256, r.Access.MD5 = "", ""
-	case *RoutingGateway:
-		secret = []byte(r.Login.Password)
-		r.Login.Password = ""
-	case *Phone:
-		for _, k := range r.Secrets {
-			secret = append(secret, k.HA1...)
-		}
-		r.Secrets = nil
-	case *Token:
-		secret = r.Hash[:]
-		secret = append([]byte(nil), secret...)
-		r.Hash = [32]byte{}
-	}
-	return secret
-}
-
-// kept returns a record as the trail keeps it, and its secret.
-func kept(r fielder) (record, secret []byte) {
-	if r == nil {
-		return nil, nil
-	}
-	secret = conceal(r)
-	return encode(nil, r), secret
-}
-
 // recording applies an administrative command and writes down who asked for it.
 func (s *State) recording(cmd *Command, by Author, about Subject) Result {
-	if about == (Subject{}) {
-		return s.administer(cmd)
-	}
-	before, was := kept(s.recorded(about))
+	before := s.Record(about)
 	r := s.administer(cmd)
 	if r.Code != OK {
 		return r
 	}
-	after, is := kept(s.recorded(about))
-	secret := before != nil && after != nil && string(was) != string(is)
-	a := Audited{At: s.now, Index: s.index, By: by, About: about, Action: cmd.Body.Kind(), Secret: secret}
-	if isRecord(cmd.Body) {
-		if unaltered(before, after) && !secret {
-			return r
-		}
-		a.Before, a.After = short(before), short(after)
-	} else {
-		a.After = short(encode(nil, cmd.Body.(content)))
+	a := Audited{At: s.now, Index: s.index, By: by, About: about, Action: cmd.Body.Kind()}
+	if !a.Action.changesSettings() {
+		a.After = encode(nil, cmd.Body.(content))
+	} else if !a.compare(before, s.Record(about)) {
+		return r
 	}
-	s.audit(a, isRecord(cmd.Body), after != nil)
+	s.audit(a)
 	return r
 }
 
-// isRecord says whether a command changes the settings of a record.
-func isRecord(b Body) bool {
-	switch b.(type) {
-	case *TopUp, *BuyPackage, *PutBlacklistEntry, *DeleteBlacklistEntry, *SetDrain, *RemoveMember, *AdmitMember, *RaiseFeatureLevel, *Compare, *EndCall, *DropBinding,
-		*SetRate:
-		return false
+// changesSettings says whether commands of a kind give a record another revision.
+func (k Kind) changesSettings() bool { return k == KindPut || k == KindDelete || k == KindSetParameter }
+
+// compare keeps what differs between two copies of a record, of which one may be nil, and
+// reports whether anything does. It clears all else in the copies.
+func (a *Audited) compare(before, after Record) (differs bool) {
+	was, is := schema.Of(cmp.Or(before, a.About.blank())), schema.Of(cmp.Or(after, a.About.blank()))
+	for i := range is {
+		old, next := was[i].Bytes(), is[i].Bytes()
+		if !bytes.Equal(old, next) {
+			differs = true
+			if !is[i].Secret && max(len(old), len(next)) <= maxKeptValue {
+				continue
+			}
+			a.Withheld = append(a.Withheld, is[i].Number)
+		}
+		was[i].Reset()
+		is[i].Reset()
 	}
-	return true
+	if before != nil {
+		a.Before = encode(nil, settingsOf{before})
+	}
+	if after != nil {
+		a.After = encode(nil, settingsOf{after})
+	}
+	return differs || before == nil || after == nil
 }
 
-func short(record []byte) []byte {
-	if len(record) > maxKeptRecord {
-		return nil
-	}
-	return record
-}
+// settingsOf encodes a record without its name and its counters.
+type settingsOf struct{ Record }
+
+func (r settingsOf) fields(c *wire.Codec) { schema.Wire(c, r.Record) }
 
 // audit adds a change to the trail and gives the record its revision.
-func (s *State) audit(a Audited, record, there bool) {
+func (s *State) audit(a Audited) {
 	s.head.Changes++
 	a.Seq = s.head.Changes
 	s.trail.put(a.Seq, a)
 	s.ix.trail += a.size()
 	switch {
-	case record && there:
-		s.revisions.put(a.About, revision{a.Seq})
-	case record:
+	case a.Action == KindDelete:
 		s.revisions.remove(a.About)
+	case a.Action.changesSettings():
+		s.revisions.put(a.About, revision{a.Seq})
 	}
 	for s.trail.count > maxTrail || s.ix.trail > maxTrailBytes {
 		oldest := a.Seq - uint64(s.trail.count) + 1
@@ -299,7 +145,10 @@ func (s *State) audit(a Audited, record, there bool) {
 // revision is the change that made a record what it is.
 type revision struct{ Seq uint64 }
 
-func (r *revision) fields(c *wire.Codec) { c.Uint(&r.Seq) }
+func (r *revision) fields(c *wire.Codec) {
+	c.Uint(&r.Seq)
+	c.Extra().End()
+}
 
 // Revision returns the revision of a record's settings: another one after each change.
 func (s *State) Revision(about Subject) uint64 {
@@ -327,12 +176,13 @@ func (s *State) Trail(before uint64, limit int, match func(*Audited) bool) (out 
 	return out
 }
 
-// Records returns the record before and after a change, as pointers to its type, or
-// nil where it is not there. Of a command that changes no record, after is the command.
-func (a *Audited) Records() (before, after any) {
-	read := func(b []byte) any {
-		r := a.empty()
-		if len(b) == 0 || r == nil || decode(b, r) != nil {
+// Records returns the record before and after a change of settings. Only the settings that
+// changed are set in them, and none where the record was not there. Both are nil for other
+// commands.
+func (a *Audited) Records() (before, after Record) {
+	read := func(b []byte) Record {
+		r := a.About.blank()
+		if !a.Action.changesSettings() || r == nil || len(b) > 0 && decode(b, settingsOf{r}) != nil {
 			return nil
 		}
 		return r
@@ -340,43 +190,13 @@ func (a *Audited) Records() (before, after any) {
 	return read(a.Before), read(a.After)
 }
 
-// empty returns what Before and After are decoded into.
-func (a *Audited) empty() fielder {
+// Command returns the command of a change that is not one of settings, or nil.
+func (a *Audited) Command() Body {
 	body := newBody(a.Action)
-	if body == nil || !isRecord(body) {
-		return body
+	if a.Action.changesSettings() || body == nil || decode(a.After, body) != nil {
+		return nil
 	}
-	switch a.About.Kind {
-	case SubjectAccount:
-		return new(Account)
-	case SubjectMapping:
-		return new(MappingGateway)
-	case SubjectRouting:
-		return new(RoutingGateway)
-	case SubjectPhone:
-		return new(Phone)
-	case SubjectRateTable:
-		return new(RateTable)
-	case SubjectNumberList:
-		return new(NumberList)
-	case SubjectPackage:
-		return new(Package)
-	case SubjectToken:
-		return new(Token)
-	case SubjectCalendar:
-		return new(Calendar)
-	case SubjectParameter:
-		return new(SetParameter)
-	}
-	return nil
-}
-
-func (a *Author) fields(c *wire.Codec) {
-	name(c, &a.Token)
-	name(c, &a.Name)
-	name(c, &a.From)
-	memo(c, &a.Reason)
-	c.Extra().End()
+	return body
 }
 
 func (a *Audited) fields(c *wire.Codec) {
@@ -386,18 +206,8 @@ func (a *Audited) fields(c *wire.Codec) {
 	a.By.fields(c)
 	a.About.fields(c)
 	wire.Enum(c, &a.Action, lastKind)
-	c.Bytes(&a.Before, maxKeptRecord)
-	c.Bytes(&a.After, maxKeptRecord)
-	c.Bool(&a.Secret)
-	c.Extra().End()
-}
-
-func (b *Change) fields(c *wire.Codec) {
-	b.By.fields(c)
-	wire.Enum(c, &b.If, IfCurrent)
-	c.Uint(&b.Revision)
-	c.Bytes(&b.Do, MaxCommand)
-	c.Bytes(&b.Base, MaxCommand)
-	c.Fixed(b.Request[:])
+	c.Bytes(&a.Before, maxTrailBytes)
+	c.Bytes(&a.After, maxTrailBytes)
+	wire.Slice(c, &a.Withheld, maxSettings, (*wire.Codec).U16)
 	c.Extra().End()
 }

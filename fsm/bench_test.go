@@ -30,7 +30,7 @@ func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Ent
 	}
 	apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: 1})
 	for _, t := range []string{"std", "cost"} {
-		apply(&fsm.PutRateTable{Table: fsm.RateTable{ID: t, Currency: "USD"}})
+		apply(&fsm.Put{Record: &fsm.RateTable{ID: t, Currency: "USD"}})
 		const chunk = 1000
 		for i := 0; i < prefixes; i += chunk {
 			rows := make([]fsm.RateRow, min(chunk, prefixes-i))
@@ -41,20 +41,20 @@ func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Ent
 		}
 		apply(&fsm.ActivateRates{Table: t, Version: 1, Rows: uint32(prefixes)})
 	}
-	apply(&fsm.PutAccount{Account: fsm.Account{ID: "vendor", Type: fsm.Vendor, Currency: "USD", RateTable: "cost"}})
+	apply(&fsm.Put{Record: &fsm.Account{ID: "vendor", Type: fsm.Vendor, Currency: "USD", RateTable: "cost"}})
 	for i := range gateways {
-		apply(&fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{
+		apply(&fsm.Put{Record: &fsm.RoutingGateway{
 			ID: fmt.Sprintf("out%d", i), Account: "vendor", Priority: int32(i % 5), Host: "h", Prefixes: []string{fmt.Sprintf("4%d", i%10)},
 		}})
 	}
 	for i := range accounts {
 		id := fmt.Sprintf("a%d", i)
 		apply(
-			&fsm.PutAccount{Account: fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "std"}},
+			&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "std"}},
 			&fsm.TopUp{Account: id, Amount: 1_000_000_000},
 		)
 		if i < 20_000 { // as many ingresses as there may be
-			apply(&fsm.PutMappingGateway{Gateway: fsm.MappingGateway{
+			apply(&fsm.Put{Record: &fsm.MappingGateway{
 				ID: id, Account: id, Addrs: []fsm.Prefix{{IP: ip(i), Bits: 128}},
 			}})
 		}

@@ -1,11 +1,14 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/schema"
 )
 
 // Calendar names hours of the week in a time zone, and says which days count as
@@ -34,29 +37,104 @@ const (
 	maxSpecial   = 1000
 )
 
+var calendarEntity = Entity{
+	Kind: SubjectCalendar, Name: "calendar", Path: "/calendars", Key: "id",
+	Help:  "Named hours of the week and special days, in a time zone",
+	store: storeOf(maxCalendars, validName, func(s *State) *table[string, Calendar] { return s.calendars }),
+}
+
+// Subject implements [Record].
+func (k *Calendar) Subject() Subject { return Subject{SubjectCalendar, k.ID} }
+
+func (k *Calendar) key() *string { return &k.ID }
+
+// Describe implements [Record].
+func (k *Calendar) Describe(d *schema.Description) {
+	d.Group("hours")
+	schema.Add(d, 1, "zone", &k.Zone, timeZone, "Time zone such as Europe/Berlin, or an offset such as +01:00").Common().Default("that of TIME_ZONE")
+	schema.Add(d, 2, "periods", &k.Periods, periodList, "Names for hours of the week, such as peak=mon-fri 08:00-18:00").Common()
+	schema.Add(d, 3, "special", &k.Special, specialDays, "Days that count as another day of the week, such as 2026-12-25,2026-12-26=sat").Common()
+}
+
 func (k *Calendar) fields(c *wire.Codec) {
 	name(c, &k.ID)
-	k.Zone.fields(c)
-	wire.Slice(c, &k.Periods, maxPeriods, each)
-	wire.Slice(c, &k.Special, maxSpecial, each)
+	schema.Wire(c, k)
 	c.Extra().End()
 }
 
-func (p *Period) fields(c *wire.Codec) {
-	name(c, &p.Name)
-	memo(c, &p.Hours)
+func (p *Period) describe(d *schema.Description) {
+	schema.Add(d, 1, "name", &p.Name, nameText, "Name of the period").Required()
+	schema.Add(d, 2, "hours", &p.Hours, weeklyHours, "Such as mon-fri 08:00-18:00; sat 08:00-13:00").Required()
 }
 
-func (d *SpecialDay) fields(c *wire.Codec) {
-	i32(c, &d.Day)
-	c.U8(&d.As)
-	name(c, &d.Name)
+func (s *SpecialDay) describe(d *schema.Description) {
+	schema.Add(d, 1, "date", &s.Day, calendarDate, "Such as 2026-12-25").Required()
+	schema.Add(d, 2, "as", &s.As, dayOfWeek, "The day that it counts as").Default("sun")
+	schema.Add(d, 3, "name", &s.Name, shortText, "Name for people")
+}
+
+var (
+	// People write the name of a zone; the node that is given it adds its table.
+	timeZone = schema.Custom(schema.Shape{Kind: schema.KindString}, each[Zone], func(z *Zone) bool { return z.Name != "" },
+		func(z Zone) string { return z.Name }, func(name string) (Zone, error) { return Zone{Name: name}, nil })
+	calendarDate = schema.Scalar(schema.Shape{Kind: schema.KindString}, i32, printDate, parseDate)
+	dayOfWeek    = schema.Enum[uint8]("", "mon", "tue", "wed", "thu", "fri", "sat", "sun")
+	weeklyHours  = longText.Normalised(normalHours)
+	periodList   = schema.List(schema.Object("Period", "=", 2, (*Period).describe), maxPeriods).Checked(validPeriods)
+	specialDays  = schema.List(schema.Object("SpecialDay", "=", 1, (*SpecialDay).describe), maxSpecial).Normalised(normalDays)
+)
+
+func printDate(n int32) string {
+	if n == 0 {
+		return ""
+	}
+	return time.Unix(int64(n)*day, 0).UTC().Format(time.DateOnly)
+}
+
+func parseDate(text string) (int32, error) {
+	t, err := time.Parse(time.DateOnly, text)
+	if err != nil {
+		return 0, fmt.Errorf("%.*q: want a date such as 2026-12-25", maxName, text)
+	}
+	return int32(t.Unix() / day), nil
+}
+
+func normalHours(text string) (string, error) {
+	h, err := ParseHours(text)
+	if err == nil && len(h.String()) > maxMemo {
+		err = fmt.Errorf("written out these hours have more than %d bytes", maxMemo)
+	}
+	return h.String(), err
+}
+
+func validPeriods(periods []Period) error {
+	for i, p := range periods {
+		if _, err := ParseHours(p.Name); err == nil {
+			return fmt.Errorf("%q is no name: letters, digits and . _ - only, and not a day", p.Name)
+		}
+		if slices.ContainsFunc(periods[:i], func(o Period) bool { return o.Name == p.Name }) {
+			return fmt.Errorf("%q is there twice", p.Name)
+		}
+	}
+	return nil
+}
+
+func normalDays(days []SpecialDay) ([]SpecialDay, error) {
+	const sunday = 7
+	days = slices.SortedFunc(slices.Values(days), func(a, b SpecialDay) int { return cmp.Compare(a.Day, b.Day) })
+	for i := range days {
+		if days[i].As = cmp.Or(days[i].As, sunday); i > 0 && days[i-1].Day == days[i].Day {
+			return nil, fmt.Errorf("%s is there twice", printDate(days[i].Day))
+		}
+	}
+	return days, nil
 }
 
 func (z *Zone) fields(c *wire.Codec) {
 	name(c, &z.Name)
 	wire.Int(c, &z.Offset)
 	wire.Slice(c, &z.Transitions, maxTransitions, each)
+	c.Extra().End()
 }
 
 func (t *Transition) fields(c *wire.Codec) {
@@ -64,56 +142,17 @@ func (t *Transition) fields(c *wire.Codec) {
 	wire.Int(c, &t.Offset)
 }
 
-// putCalendar creates or replaces a calendar. What its periods are called stays while
-// rates may name them.
-func (s *State) putCalendar(k *Calendar) Result {
-	if !isName(k.ID) {
-		return invalid("id", "%q: letters, digits and . _ - only", k.ID)
-	}
+// admit keeps the names of periods while others may use them.
+func (k *Calendar) admit(s *State, old *Calendar) Result {
 	if _, err := ParseZone(k.Zone.String()); k.Zone.Name != "" && err != nil {
 		return invalid("zone", "%v", err)
 	}
-	n := *k
-	if r := n.checkPeriods(); r.Code != OK {
-		return r
-	}
-	for i, d := range n.Special {
-		if d.As < 1 || d.As > 7 || i > 0 && n.Special[i-1].Day >= d.Day {
-			return invalid("special", "day %d: 1 to 7 as the day of the week, each day once and in order", d.Day)
-		}
-	}
-	old := s.calendars.get(n.ID)
-	if old == nil && s.calendars.count >= maxCalendars {
-		return refuse(Full, fmt.Sprintf("%d calendars", maxCalendars))
-	}
-	if old != nil {
+	if user := s.ix.referrers.first(k.Subject(), nil); user != "" && old != nil {
 		for _, p := range old.Periods {
-			if user := s.calendarUser(n.ID); user != "" && n.hours(p.Name) == "" {
-				return refuse(Conflict, fmt.Sprintf("calendar %q is used by %s: its period %q stays, its hours may change", n.ID, user, p.Name))
+			if k.hours(p.Name) == "" {
+				return refuse(Conflict, fmt.Sprintf("calendar %q is used by %s: its period %q stays, its hours may change", k.ID, user, p.Name))
 			}
 		}
-	}
-	s.calendars.put(n.ID, n)
-	s.event(Event{Kind: EventConfig, ID: n.ID})
-	return Result{}
-}
-
-// checkPeriods brings the hours of all periods in their usual form.
-func (k *Calendar) checkPeriods() Result {
-	k.Periods = slices.Clone(k.Periods)
-	for i := range k.Periods {
-		p := &k.Periods[i]
-		if _, err := ParseHours(p.Name); err == nil || !isName(p.Name) {
-			return invalid("periods", "%q is no name: letters, digits and . _ - only, and not a day", p.Name)
-		}
-		if slices.ContainsFunc(k.Periods[:i], func(o Period) bool { return o.Name == p.Name }) {
-			return invalid("periods", "%q is there twice", p.Name)
-		}
-		h, err := ParseHours(p.Hours)
-		if err != nil {
-			return invalid("periods", "%s: %v", p.Name, err)
-		}
-		p.Hours = h.String()
 	}
 	return Result{}
 }
@@ -126,29 +165,6 @@ func (k *Calendar) hours(period string) string {
 		}
 	}
 	return ""
-}
-
-// calendarUser returns a rate table that uses a calendar, or "".
-func (s *State) calendarUser(id string) (user string) {
-	s.prices.each(func(_ string, t *RateTable) {
-		if t.Calendar == id {
-			user = earlier(user, "rate table "+t.ID)
-		}
-	})
-	return user
-}
-
-// deleteCalendar removes a calendar that no rate table uses.
-func (s *State) deleteCalendar(id string) Result {
-	if s.calendars.get(id) == nil {
-		return refuse(NotFound, fmt.Sprintf("calendar %q is not there", id))
-	}
-	if user := s.calendarUser(id); user != "" {
-		return refuse(Conflict, fmt.Sprintf("calendar %q is used by %s", id, user))
-	}
-	s.calendars.remove(id)
-	s.event(Event{Kind: EventConfig, ID: id})
-	return Result{}
 }
 
 // clock tells the time where a calendar is. It may lack one: then the zone is the

@@ -1,10 +1,10 @@
 package fsm
 
 import (
-	"bytes"
 	"encoding/hex"
 	"fmt"
-	"reflect"
+
+	"tandem/cluster/wire"
 )
 
 // Author is who asks for a change, as the audit trail shows him.
@@ -35,22 +35,15 @@ type Change struct {
 	Revision uint64 // for IfCurrent
 	// Do is the command, as [AppendBody] encodes it.
 	Do []byte
-	// Base is Do as it would be if it changed nothing, for a change of single fields:
-	// only those take effect in which Do differs from it. Empty: Do replaces the record.
-	Base []byte
 	// Request is a digest of what was asked for. Do depends on when it was asked, so a
 	// repetition under an idempotency key is known by this. Zero: by Do.
 	Request Hash
 }
 
-// MakeChange makes a change of a command. Base may be nil.
-func MakeChange(by Author, do, base Body) (*Change, error) {
-	c := &Change{By: by}
-	var err error
-	if c.Do, err = AppendBody(nil, "", do); err == nil && base != nil {
-		c.Base, err = AppendBody(nil, "", base)
-	}
-	return c, err
+// MakeChange makes a change of a command.
+func MakeChange(by Author, do Body) (*Change, error) {
+	encoded, err := AppendBody(nil, "", do)
+	return &Change{By: by, Do: encoded}, err
 }
 
 // authored applies a command if its precondition holds.
@@ -69,90 +62,54 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 	if about == (Subject{}) {
 		return refuse(Unsupported, fmt.Sprintf("%s is no change that an operator asks for", do.Kind()))
 	}
-	there := s.recorded(about) != nil
+	there := s.Record(about) != nil
 	switch revision := s.Revision(about); {
 	case c.If == IfNew && there:
 		return refuse(Exists, fmt.Sprintf("%s is there already, with revision %d", about, revision))
-	case (c.If == IfThere || c.If == IfCurrent || len(c.Base) > 0) && !there && about.Kind != SubjectParameter:
+	case (c.If == IfThere || c.If == IfCurrent) && !there && about.Kind != SubjectParameter:
 		return refuse(NotFound, fmt.Sprintf("%s is not there", about))
 	case c.If == IfCurrent && c.Revision != revision:
 		return refuse(Outdated, fmt.Sprintf("%s has changed: it has revision %d, not %d", about, revision, c.Revision))
-	}
-	if len(c.Base) > 0 {
-		_, base, err := DecodeBody(c.Base)
-		if err != nil || base.Kind() != do.Kind() {
-			return refuse(Invalid, "the base of the change is another command")
-		}
-		s.rebase(do, base)
 	}
 	inner := *cmd
 	inner.Body = do
 	return s.recording(&inner, c.By, about)
 }
 
-// rebase makes a command that replaces a record change only the fields in which it
-// differs from base.
-func (s *State) rebase(do, base Body) {
-	switch d := do.(type) {
-	case *PutAccount:
-		rebase(s.accounts.get(d.Account.ID), &base.(*PutAccount).Account, &d.Account)
-	case *PutMappingGateway:
-		rebase(s.mappings.get(d.Gateway.ID), &base.(*PutMappingGateway).Gateway, &d.Gateway)
-	case *PutRoutingGateway:
-		old := s.routings.get(d.Gateway.ID)
-		rebase(old, &base.(*PutRoutingGateway).Gateway, &d.Gateway)
-		if old != nil && d.Gateway.Login.User != old.Login.User && d.Gateway.Login.Password == old.Login.Password {
-			d.Gateway.Login.Password = "" // it was somebody else's
+// Asked returns the administrative command that cmd carries, as it is or within a
+// [Change], kind and name of what it is about, and the id of the token that it was asked for
+// with; empty: none is known.
+func (cmd *Command) Asked() (body Body, object, author string) {
+	if cmd.Key != "" {
+		author = tokenOf(cmd.Key)
+	}
+	body = cmd.Body
+	if c, ok := body.(*Change); ok {
+		author = c.By.Token
+		if _, do, err := DecodeBody(c.Do); err == nil {
+			body = do
 		}
-	case *PutPhone:
-		old := s.phones.get(d.Phone.Number)
-		secrets := d.Phone.Secrets
-		rebase(old, &base.(*PutPhone).Phone, &d.Phone)
-		if len(secrets) == 0 {
-			d.Phone.Secrets = nil // putPhone knows whether the old ones are still good
-		}
-	case *PutRateTable:
-		rebase(s.prices.get(d.Table.ID), &base.(*PutRateTable).Table, &d.Table)
-	case *PutCalendar:
-		rebase(s.calendars.get(d.Calendar.ID), &base.(*PutCalendar).Calendar, &d.Calendar)
-	case *PutNumberList:
-		rebase(s.lists.get(d.List.Name), &base.(*PutNumberList).List, &d.List)
-	case *PutPackage:
-		rebase(s.packages.get(d.Package.ID), &base.(*PutPackage).Package, &d.Package)
 	}
+	if rates, ok := body.(*ImportRates); ok {
+		return body, "rate table " + rates.Table, author
+	}
+	about := subjectOf(body)
+	return body, about.Kind.String() + " " + about.ID, author
 }
 
-// rebase gives next the fields of old in which it does not differ from base.
-func rebase[V any](old, base, next *V) {
-	if old != nil {
-		keep(reflect.ValueOf(old).Elem(), reflect.ValueOf(base).Elem(), reflect.ValueOf(next).Elem())
-	}
+func (a *Author) fields(c *wire.Codec) {
+	name(c, &a.Token)
+	name(c, &a.Name)
+	name(c, &a.From)
+	memo(c, &a.Reason)
+	c.Extra().End()
 }
 
-// keep goes through the fields of a record. A field is a value that is set as a whole:
-// a number, a list, or what checks a gateway's answers, which is made of all its parts.
-func keep(old, base, next reflect.Value) {
-	whole := next.Kind() != reflect.Struct || next.Type() == reflect.TypeFor[Access]() || next.Type() == reflect.TypeFor[Addr]()
-	if !whole {
-		for i := range next.NumField() {
-			keep(old.Field(i), base.Field(i), next.Field(i))
-		}
-		return
-	}
-	if same(base, next) {
-		next.Set(old)
-	}
-}
-
-// same compares two values of a field; a list without elements is like none.
-func same(a, b reflect.Value) bool {
-	if a.Kind() == reflect.Slice && a.Len() == 0 && b.Len() == 0 {
-		return true
-	}
-	return reflect.DeepEqual(a.Interface(), b.Interface())
-}
-
-// unaltered says whether two encoded records are the same.
-func unaltered(before, after []byte) bool {
-	return (before == nil) == (after == nil) && bytes.Equal(before, after)
+func (b *Change) fields(c *wire.Codec) {
+	b.By.fields(c)
+	wire.Enum(c, &b.If, IfCurrent)
+	c.Uint(&b.Revision)
+	c.Bytes(&b.Do, MaxCommand)
+	c.Fixed(b.Request[:])
+	c.Extra().End()
 }

@@ -6,6 +6,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/schema"
 )
 
 // books is a state with one record of each kind.
@@ -19,11 +20,11 @@ func newBooks(t *testing.T) *books {
 	b := &books{t: t, state: fsm.New(fsm.Config{})}
 	for _, body := range []fsm.Body{
 		&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level}, &fsm.RaiseFeatureLevel{Level: fsm.Level},
-		&fsm.PutRateTable{Table: fsm.RateTable{ID: "sell", Currency: "USD"}},
-		&fsm.PutAccount{Account: account("acme", fsm.Client)},
-		&fsm.PutAccount{Account: account("telco", fsm.Vendor)},
-		&fsm.PutMappingGateway{Gateway: mapping()}, &fsm.PutRoutingGateway{Gateway: routing()},
-		&fsm.PutPhone{Phone: phone()}, &fsm.PutPackage{Package: pack()}, &fsm.PutNumberList{List: numbers()}, &fsm.PutToken{Token: token()},
+		&fsm.Put{Record: &fsm.RateTable{ID: "sell", Currency: "USD"}},
+		&fsm.Put{Record: new(account("acme", fsm.Client))},
+		&fsm.Put{Record: new(account("telco", fsm.Vendor))},
+		&fsm.Put{Record: new(mapping())}, &fsm.Put{Record: new(routing())},
+		&fsm.Put{Record: new(phone())}, &fsm.Put{Record: new(pack())}, &fsm.Put{Record: new(numbers())}, &fsm.Put{Record: new(token())},
 	} {
 		b.must(body)
 	}
@@ -69,7 +70,11 @@ func (b *books) must(body fsm.Body) {
 // change is a change of some fields by somebody who saw base.
 func (b *books) change(name string, base, do fsm.Body) *fsm.Change {
 	b.t.Helper()
-	c, err := fsm.MakeChange(fsm.Author{Token: "t1", Name: name, From: "192.0.2.9"}, do, base)
+	if base != nil {
+		next := do.(*fsm.Put).Record
+		do = fsm.Patch(next.Subject(), schema.Of(next).Unlike(schema.Of(base.(*fsm.Put).Record)))
+	}
+	c, err := fsm.MakeChange(fsm.Author{Token: "t1", Name: name, From: "192.0.2.9"}, do)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -87,7 +92,7 @@ func TestChangesOfOneRecord(t *testing.T) {
 	lists := func(change func(*fsm.NumberList)) fsm.Body {
 		l := numbers()
 		change(&l)
-		return &fsm.PutNumberList{List: l}
+		return &fsm.Put{Record: &l}
 	}
 	a, a2, m, m2, r, r2 := account("acme", fsm.Client), account("acme", fsm.Client), mapping(), mapping(), routing(), routing()
 	a.Locked, a2.MaxCPS = true, 403
@@ -101,40 +106,40 @@ func TestChangesOfOneRecord(t *testing.T) {
 	p.LockOut, p2.MaxIn = true, 2
 	k.Price, k2.Priority = 2*billing.Unit, 3
 	v, v2 := fsm.RateTable{ID: "sell", Currency: "USD"}, fsm.RateTable{ID: "sell", Currency: "USD"}
-	v.Rounding.Drop, v2.Rounding.ThresholdMillis = 2, 900
+	v.Split, v2.Rounding.ThresholdMillis = true, 900
 	for _, c := range []pair{
-		{fsm.Subject{Kind: fsm.SubjectAccount, ID: "acme"}, &fsm.PutAccount{Account: account("acme", fsm.Client)}, &fsm.PutAccount{Account: a}, &fsm.PutAccount{Account: a2},
+		{fsm.Subject{Kind: fsm.SubjectAccount, ID: "acme"}, &fsm.Put{Record: new(account("acme", fsm.Client))}, &fsm.Put{Record: &a}, &fsm.Put{Record: &a2},
 			func(s *fsm.State) bool {
 				a, _ := s.Account("acme")
 				return a.Locked && a.MaxCPS == 403 && a.Balance.Credit == 500*billing.Unit
 			}},
-		{fsm.Subject{Kind: fsm.SubjectMapping, ID: "in"}, &fsm.PutMappingGateway{Gateway: mapping()}, &fsm.PutMappingGateway{Gateway: m}, &fsm.PutMappingGateway{Gateway: m2},
+		{fsm.Subject{Kind: fsm.SubjectMapping, ID: "in"}, &fsm.Put{Record: new(mapping())}, &fsm.Put{Record: &m}, &fsm.Put{Record: &m2},
 			func(s *fsm.State) bool {
 				g, _ := s.MappingGateway("in")
 				return g.Profile.Trusted && len(g.Rules.DenyCallee) == 1 && len(g.Addrs) == 1
 			}},
-		{fsm.Subject{Kind: fsm.SubjectRouting, ID: "out"}, &fsm.PutRoutingGateway{Gateway: seen}, &fsm.PutRoutingGateway{Gateway: r}, &fsm.PutRoutingGateway{Gateway: r2},
+		{fsm.Subject{Kind: fsm.SubjectRouting, ID: "out"}, &fsm.Put{Record: &seen}, &fsm.Put{Record: &r}, &fsm.Put{Record: &r2},
 			func(s *fsm.State) bool {
 				g, _ := s.RoutingGateway("out")
 				return g.MaxCalls == 7 && g.Profile.NoFax && g.Login.Password == "sealed"
 			}},
-		{fsm.Subject{Kind: fsm.SubjectPhone, ID: "1001"}, &fsm.PutPhone{Phone: unseen}, &fsm.PutPhone{Phone: p}, &fsm.PutPhone{Phone: p2},
+		{fsm.Subject{Kind: fsm.SubjectPhone, ID: "1001"}, &fsm.Put{Record: &unseen}, &fsm.Put{Record: &p}, &fsm.Put{Record: &p2},
 			func(s *fsm.State) bool {
 				p, _ := s.Phone("1001")
 				return p.LockOut && p.MaxIn == 2 && len(p.Secrets) == 1
 			}},
-		{fsm.Subject{Kind: fsm.SubjectPackage, ID: "p100"}, &fsm.PutPackage{Package: pack()}, &fsm.PutPackage{Package: k}, &fsm.PutPackage{Package: k2},
+		{fsm.Subject{Kind: fsm.SubjectPackage, ID: "p100"}, &fsm.Put{Record: new(pack())}, &fsm.Put{Record: &k}, &fsm.Put{Record: &k2},
 			func(s *fsm.State) bool {
 				p, _ := s.Package("p100")
 				return p.Price == 2*billing.Unit && p.Priority == 3
 			}},
-		{fsm.Subject{Kind: fsm.SubjectNumberList, ID: "vip"}, &fsm.PutNumberList{List: numbers()}, lists(func(l *fsm.NumberList) { l.Memo = "m" }),
+		{fsm.Subject{Kind: fsm.SubjectNumberList, ID: "vip"}, &fsm.Put{Record: new(numbers())}, lists(func(l *fsm.NumberList) { l.Memo = "m" }),
 			lists(func(l *fsm.NumberList) { l.Numbers = []string{"44", "4930123"} }),
 			func(s *fsm.State) bool { l, _ := s.NumberList("vip"); return l.Memo == "m" && len(l.Numbers) == 2 }},
-		{fsm.Subject{Kind: fsm.SubjectRateTable, ID: "sell"}, &fsm.PutRateTable{Table: fsm.RateTable{ID: "sell", Currency: "USD"}}, &fsm.PutRateTable{Table: v}, &fsm.PutRateTable{Table: v2},
+		{fsm.Subject{Kind: fsm.SubjectRateTable, ID: "sell"}, &fsm.Put{Record: &fsm.RateTable{ID: "sell", Currency: "USD"}}, &fsm.Put{Record: &v}, &fsm.Put{Record: &v2},
 			func(s *fsm.State) bool {
 				t, _ := s.RateTable("sell")
-				return t.Rounding.Drop == 2 && t.Rounding.ThresholdMillis == 900
+				return t.Split && t.Rounding.ThresholdMillis == 900
 			}},
 	} {
 		t.Run(c.about.String(), func(t *testing.T) {
@@ -175,7 +180,7 @@ func TestPreconditions(t *testing.T) {
 		{"acme", fsm.IfNew, fsm.Exists}, {"other", fsm.IfThere, fsm.NotFound}, {"other", fsm.IfCurrent, fsm.NotFound},
 		{"other", fsm.IfNew, fsm.OK}, {"acme", fsm.IfThere, fsm.OK}, {"acme", fsm.Anyway, fsm.OK},
 	} {
-		c := b.change("anna", nil, &fsm.PutAccount{Account: account(tt.id, fsm.Client)})
+		c := b.change("anna", nil, &fsm.Put{Record: new(account(tt.id, fsm.Client))})
 		if c.If = tt.cond; b.apply(c).Code != tt.want {
 			t.Errorf("%s, precondition %d: want %v", tt.id, tt.cond, tt.want)
 		}
@@ -187,8 +192,8 @@ func TestRevisionsAreNeverUsedAgain(t *testing.T) {
 	b := newBooks(t)
 	about := fsm.Subject{Kind: fsm.SubjectPackage, ID: "p100"}
 	was := b.state.Revision(about)
-	b.must(&fsm.DeletePackage{ID: "p100"})
-	b.must(&fsm.PutPackage{Package: pack()})
+	b.must(&fsm.Delete{Entity: fsm.SubjectPackage, ID: "p100"})
+	b.must(&fsm.Put{Record: new(pack())})
 	if now := b.state.Revision(about); was == 0 || now == was {
 		t.Errorf("revision %d, then %d", was, now)
 	}
@@ -199,10 +204,10 @@ func TestTrailHasNoSecrets(t *testing.T) {
 	b := newBooks(t)
 	g := routing()
 	g.Login.Password = "another"
-	b.must(&fsm.PutRoutingGateway{Gateway: g})
+	b.must(&fsm.Put{Record: &g})
 	last := b.state.Trail(0, 1, nil)[0]
 	before, after := last.Records()
-	if !last.Secret || before.(*fsm.RoutingGateway).Login.Password != "" || after.(*fsm.RoutingGateway).Login.Password != "" {
+	if len(last.Withheld) != 1 || before.(*fsm.RoutingGateway).Login.Password != "" || after.(*fsm.RoutingGateway).Login.Password != "" {
 		t.Errorf("%+v: %+v, %+v", last, before, after)
 	}
 }
@@ -212,7 +217,7 @@ func TestTrailIsBounded(t *testing.T) {
 	a := account("acme", fsm.Client)
 	for range 20_100 {
 		a.MaxCalls++
-		b.must(&fsm.PutAccount{Account: a})
+		b.must(&fsm.Put{Record: &a})
 	}
 	n, last := 0, uint64(0)
 	for page := b.state.Trail(0, 1000, nil); len(page) > 0; page = b.state.Trail(last, 1000, nil) {
@@ -238,18 +243,18 @@ func TestKeyOfAChange(t *testing.T) {
 	a := account("acme", fsm.Client)
 	a.Locked = true
 	ask := func(from string, base fsm.Body, request fsm.Hash) fsm.Code {
-		c := b.change("anna", base, &fsm.PutAccount{Account: a})
+		c := b.change("anna", base, &fsm.Put{Record: &a})
 		c.By.From, c.Request = from, request
 		b.index++
 		return b.state.Apply(b.index, fsm.Entry{At: fsm.Time(b.index), Commands: []fsm.Command{{Key: "t1/k", Body: c}}}).Results[0].Code
 	}
-	if code := ask("192.0.2.1", &fsm.PutAccount{Account: account("acme", fsm.Client)}, fsm.Hash{1}); code != fsm.OK {
+	if code := ask("192.0.2.1", &fsm.Put{Record: new(account("acme", fsm.Client))}, fsm.Hash{1}); code != fsm.OK {
 		t.Fatal(code)
 	}
-	if code := ask("192.0.2.2", &fsm.PutAccount{Account: a}, fsm.Hash{1}); code != fsm.OK {
+	if code := ask("192.0.2.2", &fsm.Put{Record: &a}, fsm.Hash{1}); code != fsm.OK {
 		t.Errorf("a repetition gets %v", code)
 	}
-	if code := ask("192.0.2.2", &fsm.PutAccount{Account: a}, fsm.Hash{2}); code != fsm.KeyReused {
+	if code := ask("192.0.2.2", &fsm.Put{Record: &a}, fsm.Hash{2}); code != fsm.KeyReused {
 		t.Errorf("another request gets %v", code)
 	}
 }

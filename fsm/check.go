@@ -6,6 +6,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/number"
+	"tandem/fsm/schema"
 )
 
 // ErrInvariant: the books or the counters of a state do not add up.
@@ -140,18 +141,12 @@ func (s *State) verify() error {
 			bad("parameter %s", k)
 		}
 	}
-	for _, id := range s.mappings.keys() {
-		if _, r := s.prepare(&s.mappings.edit(id).Rules, false); r.Code != OK || s.mappings.get(id).ID != id {
-			bad("mapping gateway %s: %s", id, r.Detail)
-		}
-	}
-	for _, id := range s.routings.keys() {
-		g := s.routings.edit(id)
-		_, r := s.prepare(&g.Rules, true)
-		_, err := number.Prefixes(g.Prefixes)
-		if r.Code != OK || err != nil || g.ID != id {
-			bad("routing gateway %s: %s", id, r.Detail)
-		}
+	for _, e := range entities {
+		e.store.each(s, func(id string, r Record) {
+			if err := s.verifyRecord(r); err != nil || r.Subject().ID != id {
+				bad("%s %s: %v", e.Name, id, err)
+			}
+		})
 	}
 	s.verifyNames(bad)
 	for _, k := range s.versions.keys() {
@@ -175,6 +170,26 @@ func (s *State) verify() error {
 	return errors.Join(errs...)
 }
 
+// verifyRecord checks what indexes and calls take for granted in a record's settings.
+func (s *State) verifyRecord(r Record) (err error) {
+	switch r := r.(type) {
+	case *MappingGateway:
+		_, err = compilePlans(&r.Rules, false)
+	case *Phone:
+		_, err = compilePlans(&r.Rules, false)
+	case *RoutingGateway:
+		if _, err = number.Prefixes(r.Prefixes); err == nil {
+			_, err = compilePlans(&r.Rules, true)
+		}
+	}
+	schema.Refs(r, func(entity, id string) {
+		if EntityNamed(entity).store.get(s, id) == nil {
+			err = fmt.Errorf("%s %q is not there", entity, id)
+		}
+	})
+	return err
+}
+
 // verifyNames checks that records are what their keys say.
 func (s *State) verifyNames(bad func(format string, args ...any)) {
 	for _, id := range s.calls.keys() {
@@ -183,20 +198,9 @@ func (s *State) verifyNames(bad func(format string, args ...any)) {
 			bad("call %x", id)
 		}
 	}
-	for _, id := range s.accounts.keys() {
-		if s.accounts.get(id).ID != id {
-			bad("account %s", id)
-		}
-	}
 	for _, k := range s.purchases.keys() {
 		if p := s.purchases.get(k); p.Account != k.Account || p.ID != k.ID || s.accounts.get(k.Account) == nil {
 			bad("purchase %d of account %s", k.ID, k.Account)
-		}
-	}
-	for _, n := range s.phones.keys() {
-		p := s.phones.edit(n)
-		if _, r := s.prepare(&p.Rules, false); r.Code != OK || p.Number != n {
-			bad("phone %s: %s", n, r.Detail)
 		}
 	}
 	for _, k := range s.bindings.keys() {

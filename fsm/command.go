@@ -19,23 +19,14 @@ const (
 	KindBeat
 	KindRefused
 	KindGatewayHealth
-	KindPutAccount
-	KindDeleteAccount
+	KindPut
+	KindDelete
 	KindTopUp
-	KindPutMappingGateway
-	KindPutRoutingGateway
-	KindDeleteGateway
-	KindPutRateTable
-	KindDeleteRateTable
 	KindImportRates
 	KindActivateRates
 	KindSetParameter
 	KindPutBlacklistEntry
 	KindDeleteBlacklistEntry
-	KindPutNumberList
-	KindDeleteNumberList
-	KindPutToken
-	KindDeleteToken
 	KindNodeUp
 	KindNodeDown
 	KindRaiseFeatureLevel
@@ -45,19 +36,13 @@ const (
 	KindRemoveMember
 	KindUpdateLegs
 	KindForgetDays
-	KindPutPackage
-	KindDeletePackage
 	KindBuyPackage
-	KindPutPhone
-	KindDeletePhone
 	KindPutBinding
 	KindDropBinding
 	KindRegistered
 	KindAdmitMember
 	KindSetRate
 	KindRollbackRates
-	KindPutCalendar
-	KindDeleteCalendar
 	KindDivertCall
 	KindReseal
 	KindChange
@@ -220,13 +205,6 @@ type Registered struct {
 	Mark string
 }
 
-// PutAccount creates or replaces an account's settings. Money fields of the
-// record are ignored: they change by TopUp and by calls alone.
-type PutAccount struct{ Account Account }
-
-// DeleteAccount removes an account that has no money, holds, calls or gateways.
-type DeleteAccount struct{ ID string }
-
 // TopUp moves money between house:cash and an account. Negative amounts deduct.
 type TopUp struct {
 	Account string
@@ -235,24 +213,6 @@ type TopUp struct {
 	Memo    string
 	Actor   string // token name, for the ledger
 }
-
-// PutMappingGateway creates or replaces an ingress.
-type PutMappingGateway struct{ Gateway MappingGateway }
-
-// PutRoutingGateway creates or replaces an egress.
-type PutRoutingGateway struct{ Gateway RoutingGateway }
-
-// DeleteGateway removes a gateway; live calls keep what they copied from it.
-type DeleteGateway struct {
-	ID      string
-	Mapping bool
-}
-
-// PutRateTable creates or changes a table's settings; rates come by ImportRates.
-type PutRateTable struct{ Table RateTable }
-
-// DeleteRateTable removes a table that no account or gateway uses.
-type DeleteRateTable struct{ ID string }
 
 // ImportRates stores one chunk of a new version of a table. Rows are sorted by
 // prefix over all chunks. Nothing is used before ActivateRates.
@@ -304,12 +264,6 @@ type RollbackRates struct {
 	Version uint64 // a pending one; 0: back to the version before
 }
 
-// PutCalendar creates or replaces a calendar.
-type PutCalendar struct{ Calendar Calendar }
-
-// DeleteCalendar removes a calendar that no rate table uses.
-type DeleteCalendar struct{ ID string }
-
 // SetParameter changes a system parameter, by its name or an alias.
 type SetParameter struct{ Name, Value string }
 
@@ -329,18 +283,6 @@ type DeleteBlacklistEntry struct {
 	Scope  string // routing gateway id, or empty for the whole cluster
 }
 
-// PutNumberList creates or replaces a list of numbers (full match).
-type PutNumberList struct{ List NumberList }
-
-// DeleteNumberList removes a list.
-type DeleteNumberList struct{ Name string }
-
-// PutPackage creates or replaces a product: seconds of talk to buy ahead.
-type PutPackage struct{ Package Package }
-
-// DeletePackage removes a product. Who has bought it keeps what he has.
-type DeletePackage struct{ ID string }
-
 // BuyPackage charges a package's price to an account and issues its seconds.
 // Result.Count is the number of the purchase.
 type BuyPackage struct {
@@ -349,12 +291,6 @@ type BuyPackage struct {
 	Memo    string
 	Actor   string
 }
-
-// PutPhone creates or replaces a phone. Its contacts and counters stay.
-type PutPhone struct{ Phone Phone }
-
-// DeletePhone removes a phone with its contacts.
-type DeletePhone struct{ Number string }
 
 // PutBinding reports a REGISTER of a phone, which has authenticated: all of its
 // contacts are taken, or none. A registrar proposes it when something changes or
@@ -379,12 +315,6 @@ type DropBinding struct {
 	CSeq   uint32
 	Reason string
 }
-
-// PutToken creates or replaces an API token's record (never the secret).
-type PutToken struct{ Token Token }
-
-// DeleteToken revokes a token.
-type DeleteToken struct{ ID string }
 
 // NodeUp announces a new incarnation of a node: the older one is fenced and the
 // epoch of its calls and addresses is raised. It ends a drain.

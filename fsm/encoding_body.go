@@ -2,69 +2,80 @@ package fsm
 
 import "tandem/cluster/wire"
 
-// lastKind is the newest kind of command that this binary knows.
-const lastKind = KindCompare
+// commands has what is known of each kind of command without one.
+var commands = [...]struct {
+	name           string
+	empty          func() content
+	administrative bool
+}{
+	KindStartCall:            {"StartCall", empty[StartCall], false},
+	KindProgress:             {"Progress", empty[Progress], false},
+	KindAnswerCall:           {"AnswerCall", empty[AnswerCall], false},
+	KindExtendCall:           {"ExtendCall", empty[ExtendCall], false},
+	KindEndCall:              {"EndCall", empty[EndCall], false},
+	KindBeat:                 {"Beat", empty[Beat], false},
+	KindRefused:              {"Refused", empty[Refused], false},
+	KindGatewayHealth:        {"GatewayHealth", empty[GatewayHealth], false},
+	KindPut:                  {"Put", empty[Put], true},
+	KindDelete:               {"Delete", empty[Delete], true},
+	KindTopUp:                {"TopUp", empty[TopUp], true},
+	KindImportRates:          {"ImportRates", empty[ImportRates], true},
+	KindActivateRates:        {"ActivateRates", empty[ActivateRates], true},
+	KindSetParameter:         {"SetParameter", empty[SetParameter], true},
+	KindPutBlacklistEntry:    {"PutBlacklistEntry", empty[PutBlacklistEntry], true},
+	KindDeleteBlacklistEntry: {"DeleteBlacklistEntry", empty[DeleteBlacklistEntry], true},
+	KindNodeUp:               {"NodeUp", empty[NodeUp], false},
+	KindNodeDown:             {"NodeDown", empty[NodeDown], false},
+	KindRaiseFeatureLevel:    {"RaiseFeatureLevel", empty[RaiseFeatureLevel], true},
+	KindTick:                 {"Tick", empty[Tick], false},
+	KindHandOver:             {"HandOver", empty[HandOver], false},
+	KindSetDrain:             {"SetDrain", empty[SetDrain], true},
+	KindRemoveMember:         {"RemoveMember", empty[RemoveMember], true},
+	KindUpdateLegs:           {"UpdateLegs", empty[UpdateLegs], false},
+	KindForgetDays:           {"ForgetDays", empty[ForgetDays], true},
+	KindBuyPackage:           {"BuyPackage", empty[BuyPackage], true},
+	KindPutBinding:           {"PutBinding", empty[PutBinding], false},
+	KindDropBinding:          {"DropBinding", empty[DropBinding], false},
+	KindRegistered:           {"Registered", empty[Registered], false},
+	KindAdmitMember:          {"AdmitMember", empty[AdmitMember], true},
+	KindSetRate:              {"SetRate", empty[SetRate], true},
+	KindRollbackRates:        {"RollbackRates", empty[RollbackRates], true},
+	KindDivertCall:           {"DivertCall", empty[DivertCall], false},
+	KindReseal:               {"Reseal", empty[Reseal], false},
+	KindChange:               {"Change", empty[Change], true},
+	KindCompare:              {"Compare", empty[Compare], true},
+}
 
-// String returns the name of the command's type, as transcripts and errors show
-// it.
+func empty[T any, P interface {
+	*T
+	content
+}]() content {
+	return P(new(T))
+}
+
+// lastKind is the newest kind of command that this binary knows.
+const lastKind = Kind(len(commands) - 1)
+
+func (k Kind) known() bool { return k != 0 && k <= lastKind }
+
+// String returns the name of the command's type, as transcripts and errors show it.
 func (k Kind) String() string {
-	names := [...]string{
-		KindStartCall:            "StartCall",
-		KindProgress:             "Progress",
-		KindAnswerCall:           "AnswerCall",
-		KindExtendCall:           "ExtendCall",
-		KindEndCall:              "EndCall",
-		KindBeat:                 "Beat",
-		KindRefused:              "Refused",
-		KindGatewayHealth:        "GatewayHealth",
-		KindPutAccount:           "PutAccount",
-		KindDeleteAccount:        "DeleteAccount",
-		KindTopUp:                "TopUp",
-		KindPutMappingGateway:    "PutMappingGateway",
-		KindPutRoutingGateway:    "PutRoutingGateway",
-		KindDeleteGateway:        "DeleteGateway",
-		KindPutRateTable:         "PutRateTable",
-		KindDeleteRateTable:      "DeleteRateTable",
-		KindImportRates:          "ImportRates",
-		KindActivateRates:        "ActivateRates",
-		KindSetParameter:         "SetParameter",
-		KindPutBlacklistEntry:    "PutBlacklistEntry",
-		KindDeleteBlacklistEntry: "DeleteBlacklistEntry",
-		KindPutNumberList:        "PutNumberList",
-		KindDeleteNumberList:     "DeleteNumberList",
-		KindPutToken:             "PutToken",
-		KindDeleteToken:          "DeleteToken",
-		KindNodeUp:               "NodeUp",
-		KindNodeDown:             "NodeDown",
-		KindRaiseFeatureLevel:    "RaiseFeatureLevel",
-		KindTick:                 "Tick",
-		KindHandOver:             "HandOver",
-		KindSetDrain:             "SetDrain",
-		KindRemoveMember:         "RemoveMember",
-		KindUpdateLegs:           "UpdateLegs",
-		KindDivertCall:           "DivertCall",
-		KindForgetDays:           "ForgetDays",
-		KindPutPackage:           "PutPackage",
-		KindDeletePackage:        "DeletePackage",
-		KindBuyPackage:           "BuyPackage",
-		KindPutPhone:             "PutPhone",
-		KindDeletePhone:          "DeletePhone",
-		KindPutBinding:           "PutBinding",
-		KindDropBinding:          "DropBinding",
-		KindRegistered:           "Registered",
-		KindAdmitMember:          "AdmitMember",
-		KindSetRate:              "SetRate",
-		KindRollbackRates:        "RollbackRates",
-		KindPutCalendar:          "PutCalendar",
-		KindDeleteCalendar:       "DeleteCalendar",
-		KindReseal:               "Reseal",
-		KindChange:               "Change",
-		KindCompare:              "Compare",
+	if !k.known() {
+		return "unknown"
 	}
-	if int(k) < len(names) && k != 0 {
-		return names[k]
+	return commands[k].name
+}
+
+// Administrative says whether commands of a kind are what operators ask for, and not
+// what nodes report of calls, phones and each other.
+func (k Kind) Administrative() bool { return k.known() && commands[k].administrative }
+
+// newBody returns an empty body of a kind, or nil for a kind that this binary does not know.
+func newBody(k Kind) content {
+	if !k.known() {
+		return nil
 	}
-	return "unknown"
+	return commands[k].empty()
 }
 
 // fielder is a record with an encoding: fields describes it in both directions.
@@ -77,123 +88,6 @@ type fielder interface{ fields(c *wire.Codec) }
 type content interface {
 	Body
 	fielder
-}
-
-// newBody returns an empty body of a kind, or nil for a kind that this binary
-// does not know.
-func newBody(k Kind) content {
-	switch k {
-	case KindStartCall:
-		return new(StartCall)
-	case KindProgress:
-		return new(Progress)
-	case KindAnswerCall:
-		return new(AnswerCall)
-	case KindExtendCall:
-		return new(ExtendCall)
-	case KindEndCall:
-		return new(EndCall)
-	case KindBeat:
-		return new(Beat)
-	case KindRefused:
-		return new(Refused)
-	case KindGatewayHealth:
-		return new(GatewayHealth)
-	case KindRegistered:
-		return new(Registered)
-	case KindTopUp:
-		return new(TopUp)
-	case KindNodeUp:
-		return new(NodeUp)
-	case KindNodeDown:
-		return new(NodeDown)
-	case KindHandOver:
-		return new(HandOver)
-	case KindSetDrain:
-		return new(SetDrain)
-	case KindRemoveMember:
-		return new(RemoveMember)
-	case KindAdmitMember:
-		return new(AdmitMember)
-	case KindReseal:
-		return new(Reseal)
-	case KindRaiseFeatureLevel:
-		return new(RaiseFeatureLevel)
-	case KindTick:
-		return new(Tick)
-	case KindUpdateLegs:
-		return new(UpdateLegs)
-	case KindDivertCall:
-		return new(DivertCall)
-	case KindForgetDays:
-		return new(ForgetDays)
-	}
-	return newSetting(k)
-}
-
-// newSetting is newBody for what operators change.
-func newSetting(k Kind) content {
-	switch k {
-	case KindPutAccount:
-		return new(PutAccount)
-	case KindDeleteAccount:
-		return new(DeleteAccount)
-	case KindPutMappingGateway:
-		return new(PutMappingGateway)
-	case KindPutRoutingGateway:
-		return new(PutRoutingGateway)
-	case KindDeleteGateway:
-		return new(DeleteGateway)
-	case KindPutRateTable:
-		return new(PutRateTable)
-	case KindDeleteRateTable:
-		return new(DeleteRateTable)
-	case KindImportRates:
-		return new(ImportRates)
-	case KindActivateRates:
-		return new(ActivateRates)
-	case KindSetRate:
-		return new(SetRate)
-	case KindRollbackRates:
-		return new(RollbackRates)
-	case KindPutCalendar:
-		return new(PutCalendar)
-	case KindDeleteCalendar:
-		return new(DeleteCalendar)
-	case KindSetParameter:
-		return new(SetParameter)
-	case KindPutBlacklistEntry:
-		return new(PutBlacklistEntry)
-	case KindDeleteBlacklistEntry:
-		return new(DeleteBlacklistEntry)
-	case KindPutNumberList:
-		return new(PutNumberList)
-	case KindDeleteNumberList:
-		return new(DeleteNumberList)
-	case KindPutPhone:
-		return new(PutPhone)
-	case KindDeletePhone:
-		return new(DeletePhone)
-	case KindPutBinding:
-		return new(PutBinding)
-	case KindDropBinding:
-		return new(DropBinding)
-	case KindPutToken:
-		return new(PutToken)
-	case KindDeleteToken:
-		return new(DeleteToken)
-	case KindPutPackage:
-		return new(PutPackage)
-	case KindDeletePackage:
-		return new(DeletePackage)
-	case KindBuyPackage:
-		return new(BuyPackage)
-	case KindChange:
-		return new(Change)
-	case KindCompare:
-		return new(Compare)
-	}
-	return nil
 }
 
 // Kind returns [KindStartCall].
@@ -226,38 +120,11 @@ func (*SetRate) Kind() Kind { return KindSetRate }
 // Kind returns [KindRollbackRates].
 func (*RollbackRates) Kind() Kind { return KindRollbackRates }
 
-// Kind returns [KindPutCalendar].
-func (*PutCalendar) Kind() Kind { return KindPutCalendar }
-
-// Kind returns [KindDeleteCalendar].
-func (*DeleteCalendar) Kind() Kind { return KindDeleteCalendar }
-
 // Kind returns [KindGatewayHealth].
 func (*GatewayHealth) Kind() Kind { return KindGatewayHealth }
 
-// Kind returns [KindPutAccount].
-func (*PutAccount) Kind() Kind { return KindPutAccount }
-
-// Kind returns [KindDeleteAccount].
-func (*DeleteAccount) Kind() Kind { return KindDeleteAccount }
-
 // Kind returns [KindTopUp].
 func (*TopUp) Kind() Kind { return KindTopUp }
-
-// Kind returns [KindPutMappingGateway].
-func (*PutMappingGateway) Kind() Kind { return KindPutMappingGateway }
-
-// Kind returns [KindPutRoutingGateway].
-func (*PutRoutingGateway) Kind() Kind { return KindPutRoutingGateway }
-
-// Kind returns [KindDeleteGateway].
-func (*DeleteGateway) Kind() Kind { return KindDeleteGateway }
-
-// Kind returns [KindPutRateTable].
-func (*PutRateTable) Kind() Kind { return KindPutRateTable }
-
-// Kind returns [KindDeleteRateTable].
-func (*DeleteRateTable) Kind() Kind { return KindDeleteRateTable }
 
 // Kind returns [KindImportRates].
 func (*ImportRates) Kind() Kind { return KindImportRates }
@@ -274,18 +141,6 @@ func (*PutBlacklistEntry) Kind() Kind { return KindPutBlacklistEntry }
 // Kind returns [KindDeleteBlacklistEntry].
 func (*DeleteBlacklistEntry) Kind() Kind { return KindDeleteBlacklistEntry }
 
-// Kind returns [KindPutNumberList].
-func (*PutNumberList) Kind() Kind { return KindPutNumberList }
-
-// Kind returns [KindDeleteNumberList].
-func (*DeleteNumberList) Kind() Kind { return KindDeleteNumberList }
-
-// Kind returns [KindPutToken].
-func (*PutToken) Kind() Kind { return KindPutToken }
-
-// Kind returns [KindDeleteToken].
-func (*DeleteToken) Kind() Kind { return KindDeleteToken }
-
 // Kind returns [KindNodeUp].
 func (*NodeUp) Kind() Kind { return KindNodeUp }
 
@@ -297,12 +152,6 @@ func (*RaiseFeatureLevel) Kind() Kind { return KindRaiseFeatureLevel }
 
 // Kind returns [KindTick].
 func (*Tick) Kind() Kind { return KindTick }
-
-// Kind returns [KindPutPackage].
-func (*PutPackage) Kind() Kind { return KindPutPackage }
-
-// Kind returns [KindDeletePackage].
-func (*DeletePackage) Kind() Kind { return KindDeletePackage }
 
 // Kind returns [KindBuyPackage].
 func (*BuyPackage) Kind() Kind { return KindBuyPackage }

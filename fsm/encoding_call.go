@@ -75,6 +75,7 @@ func (o *Owner) fields(c *wire.Codec) {
 	node(c, &o.Node)
 	wire.Uint(c, &o.Epoch)
 	wire.Int(c, &o.Since)
+	c.Extra().End()
 }
 
 func (a *Attempt) fields(c *wire.Codec) {

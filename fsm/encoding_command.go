@@ -110,45 +110,12 @@ func (b *GatewayHealth) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-func (b *PutAccount) fields(c *wire.Codec) {
-	b.Account.fields(c)
-	c.Extra().End()
-}
-func (b *DeleteAccount) fields(c *wire.Codec) {
-	name(c, &b.ID)
-	c.Extra().End()
-}
-
 func (b *TopUp) fields(c *wire.Codec) {
 	name(c, &b.Account)
 	wire.Int(c, &b.Amount)
 	c.Bool(&b.Adjust)
 	memo(c, &b.Memo)
 	name(c, &b.Actor)
-	c.Extra().End()
-}
-
-func (b *PutMappingGateway) fields(c *wire.Codec) {
-	b.Gateway.fields(c)
-	c.Extra().End()
-}
-func (b *PutRoutingGateway) fields(c *wire.Codec) {
-	b.Gateway.fields(c)
-	c.Extra().End()
-}
-
-func (b *DeleteGateway) fields(c *wire.Codec) {
-	name(c, &b.ID)
-	c.Bool(&b.Mapping)
-	c.Extra().End()
-}
-
-func (b *PutRateTable) fields(c *wire.Codec) {
-	b.Table.fields(c)
-	c.Extra().End()
-}
-func (b *DeleteRateTable) fields(c *wire.Codec) {
-	name(c, &b.ID)
 	c.Extra().End()
 }
 
@@ -185,16 +152,6 @@ func (b *RollbackRates) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-func (b *PutCalendar) fields(c *wire.Codec) {
-	b.Calendar.fields(c)
-	c.Extra().End()
-}
-
-func (b *DeleteCalendar) fields(c *wire.Codec) {
-	name(c, &b.ID)
-	c.Extra().End()
-}
-
 func (b *SetParameter) fields(c *wire.Codec) {
 	name(c, &b.Name)
 	detail(c, &b.Value)
@@ -212,31 +169,6 @@ func (b *DeleteBlacklistEntry) fields(c *wire.Codec) {
 	digits(c, &b.Number)
 	wire.Enum(c, &b.List, Addresses)
 	name(c, &b.Scope)
-	c.Extra().End()
-}
-
-func (b *PutNumberList) fields(c *wire.Codec) {
-	b.List.fields(c)
-	c.Extra().End()
-}
-func (b *DeleteNumberList) fields(c *wire.Codec) {
-	name(c, &b.Name)
-	c.Extra().End()
-}
-func (b *PutPackage) fields(c *wire.Codec) {
-	b.Package.fields(c)
-	c.Extra().End()
-}
-func (b *DeletePackage) fields(c *wire.Codec) {
-	name(c, &b.ID)
-	c.Extra().End()
-}
-func (b *PutToken) fields(c *wire.Codec) {
-	b.Token.fields(c)
-	c.Extra().End()
-}
-func (b *DeleteToken) fields(c *wire.Codec) {
-	name(c, &b.ID)
 	c.Extra().End()
 }
 
@@ -266,8 +198,25 @@ func (b *NodeDown) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-func (b *RaiseFeatureLevel) fields(c *wire.Codec) { c.U16(&b.Level) }
+func (b *RaiseFeatureLevel) fields(c *wire.Codec) {
+	c.U16(&b.Level)
+	c.Extra().End()
+}
 
-func (b *Tick) fields(*wire.Codec) {}
+func (b *Tick) fields(c *wire.Codec) { c.Extra().End() }
 
 func (b *Compare) fields(c *wire.Codec) { c.Extra().End() }
+
+func (i *Identity) fields(c *wire.Codec) {
+	set := *i != Identity{}
+	if c.Bool(&set); !set {
+		return
+	}
+	raw(c, &i.Display)
+	raw(c, &i.RemoteParty)
+	raw(c, &i.Asserted)
+	raw(c, &i.Preferred)
+	raw(c, &i.To)
+	raw(c, &i.Diversion)
+	c.Extra().End()
+}

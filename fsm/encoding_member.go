@@ -42,6 +42,7 @@ func (m *Member) fields(c *wire.Codec) {
 func (p *FencingVote) fields(c *wire.Codec) {
 	node(c, &p.Node)
 	c.Uint(&p.Incarnation)
+	c.Extra().End()
 }
 
 func (o *Orphan) fields(c *wire.Codec) {
@@ -55,6 +56,7 @@ func (o *Orphan) fields(c *wire.Codec) {
 	c.U16(&o.Status)
 	c.U8(&o.Q850)
 	wire.Enum(c, &o.Notified, bothLegs)
+	c.Extra().End()
 }
 
 func (b *HandOver) fields(c *wire.Codec) {

@@ -2,35 +2,11 @@ package fsm
 
 import "tandem/cluster/wire"
 
-func (p *Phone) fields(c *wire.Codec) {
-	digits(c, &p.Number)
-	name(c, &p.User)
-	name(c, &p.Account)
-	wire.Slice(c, &p.Secrets, maxSecrets, each[Secret])
-	c.Bool(&p.LockIn)
-	c.Bool(&p.LockOut)
-	c.U32(&p.MaxIn)
-	c.U32(&p.MaxOut)
-	c.U32(&p.MaxCalls)
-	c.U8(&p.MaxContacts)
-	name(c, &p.RateTable)
-	wire.Slice(c, &p.Routes, maxRoutes, name)
-	c.Bool(&p.DenyRoutes)
-	p.Rules.fields(c)
-	wire.Enum(c, &p.Media, MediaMustOn)
-	wire.Enum(c, &p.Source, SourceAny)
-	c.Bool(&p.NAT)
-	p.Profile.fields(c)
-	c.U32(&p.LiveIn)
-	c.U32(&p.LiveOut)
-	c.Uint(&p.CallsTotal)
-	c.Extra().End()
-}
-
 func (k *Secret) fields(c *wire.Codec) {
 	name(c, &k.Algorithm)
 	raw(c, &k.Realm)
 	c.Bytes(&k.HA1, maxSealed)
+	c.Extra().End()
 }
 
 func (f *Flow) fields(c *wire.Codec) {
@@ -76,15 +52,6 @@ func (k *bindingKey) fields(c *wire.Codec) {
 // bindingID is a URI, or an instance with a number behind it.
 func bindingID(c *wire.Codec, v *string) { c.String(v, maxContact+16) }
 
-func (b *PutPhone) fields(c *wire.Codec) {
-	b.Phone.fields(c)
-	c.Extra().End()
-}
-func (b *DeletePhone) fields(c *wire.Codec) {
-	digits(c, &b.Number)
-	c.Extra().End()
-}
-
 func (b *PutBinding) fields(c *wire.Codec) {
 	digits(c, &b.Number)
 	raw(c, &b.CallID)
@@ -105,12 +72,6 @@ func (b *DropBinding) fields(c *wire.Codec) {
 	memo(c, &b.Reason)
 	c.Extra().End()
 }
-
-// Kind returns [KindPutPhone].
-func (*PutPhone) Kind() Kind { return KindPutPhone }
-
-// Kind returns [KindDeletePhone].
-func (*DeletePhone) Kind() Kind { return KindDeletePhone }
 
 // Kind returns [KindPutBinding].
 func (*PutBinding) Kind() Kind { return KindPutBinding }

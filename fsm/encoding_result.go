@@ -24,6 +24,7 @@ func (g *Grant) fields(c *wire.Codec) {
 	wire.Int(c, &g.Until)
 	wire.Int(c, &g.Next)
 	c.Bool(&g.Last)
+	c.Extra().End()
 }
 
 func (p *Plan) fields(c *wire.Codec) {

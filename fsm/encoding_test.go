@@ -19,18 +19,23 @@ import (
 
 // records is one empty record of each type with an encoding of its own.
 func records() []fielder {
-	return []fielder{
-		new(Account), new(MappingGateway), new(RoutingGateway), new(RateTable), new(RateRow), new(BlacklistEntry),
-		new(NumberList), new(Token), new(Member), new(Transfer), new(Call), new(CDR), new(Attempt), new(Owner),
+	all := []fielder{
+		new(RateRow), new(BlacklistEntry),
+		new(Member), new(Transfer), new(Call), new(CDR), new(Attempt), new(Owner),
 		new(MediaStats), new(Result), new(Plan), new(Grant), &Candidate{Egress: new(Egress)}, new(Skip), new(Addr), new(Prefix),
-		new(Origin), new(NumberRules), new(Transform), new(ServiceAddress), new(Address), new(FencingVote), &Orphan{Call: new(Call)}, new(Day), new(Profile), new(Identity), new(Phone), new(Secret), new(Binding), new(Contact), new(Flow),
-		new(Package), new(Purchase), new(Prepaid), new(Calendar), new(PendingRates), new(rateVersion), new(Audited),
+		new(Origin), new(ServiceAddress), new(Address), new(FencingVote), &Orphan{Call: new(Call)}, new(Day), new(Profile), new(Identity), new(Secret), new(Binding), new(Contact), new(Flow),
+		new(Purchase), new(Prepaid), new(PendingRates), new(rateVersion), new(Audited),
+		new(Zone), new(Removal), new(generation), new(parameter), new(revision), new(adminResult), new(tombstone), new(rateChunk), new(rateChange),
 	}
+	for _, e := range entities {
+		all = append(all, e.New("").(fielder))
+	}
+	return all
 }
 
 // fill gives every exported field below v a value that is not zero, another
 // one each time: small enough for every bound and enumeration.
-func fill(t *testing.T, v reflect.Value, n *int) {
+func fill(t testing.TB, v reflect.Value, n *int) {
 	t.Helper()
 	*n++
 	switch v.Kind() {
@@ -55,6 +60,8 @@ func fill(t *testing.T, v reflect.Value, n *int) {
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(t, v.Elem(), n)
+	case reflect.Interface: // of a Put, which carries settings alone
+		v.Set(reflect.ValueOf(filled(t, new(Calendar))))
 	case reflect.Struct:
 		for i := range v.NumField() {
 			fill(t, v.Field(i), n)
@@ -64,7 +71,7 @@ func fill(t *testing.T, v reflect.Value, n *int) {
 	}
 }
 
-func filled[T fielder](t *testing.T, r T) T {
+func filled[T fielder](t testing.TB, r T) T {
 	t.Helper()
 	n := 0
 	fill(t, reflect.ValueOf(r).Elem(), &n)
@@ -104,7 +111,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 // names as the last: it could not be encoded.
 func TestLastValues(t *testing.T) {
 	for _, next := range []fmt.Stringer{
-		lastKind + 1, lastCode + 1, SubjectCalendar + 1, EndUnacknowledged + 1, ByServer + 1, CallAnswered + 1, House + 1, TransferLapse + 1,
+		lastKind + 1, lastCode + 1, subjectKinds, EndUnacknowledged + 1, ByServer + 1, CallAnswered + 1, House + 1, TransferLapse + 1,
 	} {
 		if next.String() != "unknown" {
 			t.Errorf("%T has %s behind what was the last value", next, next)
@@ -113,7 +120,7 @@ func TestLastValues(t *testing.T) {
 }
 
 // sample returns a command of a kind with all fields set.
-func sample(t *testing.T, k Kind) *Command {
+func sample(t testing.TB, k Kind) *Command {
 	t.Helper()
 	body := newBody(k)
 	if body == nil || body.Kind() != k {
@@ -305,7 +312,7 @@ func fuzzBytes(f *testing.F, seeds [][]byte, again func([]byte) ([]byte, error))
 func FuzzDecodeCommand(f *testing.F) {
 	var seeds [][]byte
 	for k := Kind(1); k <= lastKind; k++ {
-		b, err := AppendCommand(nil, &Command{Body: newBody(k)})
+		b, err := AppendCommand(nil, sample(f, k))
 		if err != nil {
 			f.Fatal(err)
 		}

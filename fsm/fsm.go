@@ -37,14 +37,10 @@ func LevelOf(b Body) uint16 {
 		if b.Ingress != "" {
 			return levelLogins
 		}
-	case *PutMappingGateway:
-		if b.Gateway.Access != (Access{}) {
-			return levelLogins
-		}
-	case *PutRoutingGateway:
-		if b.Gateway.Login != (Login{}) {
-			return levelLogins
-		}
+	case *Put:
+		return b.level()
+	case *Delete:
+		return max(b.Entity.Entity().Since, 1)
 	}
 	return 1
 }

@@ -31,6 +31,7 @@ func (g *generation) fields(c *wire.Codec) {
 	c.U32(&g.Number)
 	c.Uint(&g.CDRs)
 	c.Uint(&g.Transfers)
+	c.Extra().End()
 }
 
 // ErrGenerations means that a cluster was begun anew too often.

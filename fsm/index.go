@@ -14,6 +14,7 @@ import (
 // restored state builds them anew: nothing here may depend on how the records
 // came about.
 type indexes struct {
+	referrers  referrers
 	sources    sourceIndex
 	routes     routeIndex
 	plansIn    map[string]plans  // of mapping gateways
@@ -56,6 +57,7 @@ func byDue[K any](compare func(a, b K) int) func(a, b dueKey[K]) int {
 // reindex builds all indexes from the records.
 func (s *State) reindex() {
 	s.ix = indexes{
+		referrers:  referrers{},
 		sources:    sourceIndex{nets: map[Prefix][]source{}},
 		plansIn:    map[string]plans{},
 		out:        map[string]outlet{},
@@ -77,6 +79,9 @@ func (s *State) reindex() {
 	s.ix.expiring.order = byDue(bindingKey.compare)
 	s.ix.sums = s.sumUp()
 	s.resolve()
+	for _, e := range entities {
+		e.store.each(s, func(_ string, r Record) { s.ix.referrers.add(r) })
+	}
 	s.mappings.each(func(id string, g *MappingGateway) {
 		s.ix.known(g)
 		s.ix.plansIn[id] = mustCompile(&g.Rules, false)
@@ -118,15 +123,6 @@ func (s *State) reindex() {
 	s.purchases.each(func(_ purchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
 	s.reindexFraud()
 	s.calls.each(func(_ CallID, c *Call) { s.ix.add(c) })
-}
-
-// mustCompile compiles plans that were checked when they came.
-func mustCompile(r *NumberRules, sent bool) plans {
-	p, err := compilePlans(r, sent)
-	if err != nil {
-		panic("fsm: stored dial plan: " + err.Error())
-	}
-	return p
 }
 
 // add enters a live call; remove takes it out, and has to see it as add did.

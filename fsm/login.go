@@ -46,51 +46,25 @@ type Registration struct {
 	Marked Time // when Mark was new
 }
 
-// Bounds of registrations (SS_SIP_USER_AGENT_EXPIRE).
-const (
-	minExpires = 20 * time.Second
-	maxExpires = 2 * time.Hour
-	maxSealed  = 512 // a password with what seals it
-)
+// maxSealed bounds a password with what seals it.
+const maxSealed = 512
 
-// checkLogin reports the first field that cannot be used.
-func (s *State) checkLogin(l *Login) Result {
+// admitLogin drops the password and the registration of a former user, and checks the login.
+func (g *RoutingGateway) admitLogin(s *State, old *Login) Result {
+	l := &g.Login
+	if l.User != old.User && l.Password == old.Password {
+		l.Password = ""
+	}
+	if l.User != old.User || !l.Register {
+		g.Registration = Registration{}
+	}
 	switch {
-	case *l == Login{}:
-		return Result{}
-	case s.head.Level < levelLogins:
-		return refuse(Unsupported, fmt.Sprintf("credentials towards gateways: feature level %d, %d is in force", levelLogins, s.head.Level))
 	case l.User == "" && (l.Register || l.Password != "" || l.Realm != ""):
 		return invalid("username", "whom to register and to authenticate as")
-	case l.Expires != 0 && (l.Expires < minExpires || l.Expires > maxExpires):
-		return invalid("expires", "%s: %s to %s are possible", l.Expires, minExpires, maxExpires)
-	case l.ServiceAddr != "" && s.addresses.get(l.ServiceAddr) == nil:
+	case l.ServiceAddr != "" && l.ServiceAddr != old.ServiceAddr && s.addresses.get(l.ServiceAddr) == nil:
 		return invalid("service_address", "%q is no service address", l.ServiceAddr)
-	case l.Ingress != "" && s.mappings.get(l.Ingress) == nil:
-		return invalid("ingress", "mapping gateway %q is not there", l.Ingress)
 	}
 	return Result{}
-}
-
-// keepLogin takes over of a gateway's former settings what nobody has to know to
-// change others: its password, unless we authenticate as somebody else.
-func (g *RoutingGateway) keepLogin(old *RoutingGateway) {
-	if g.Login.Password == "" && g.Login.User == old.Login.User {
-		g.Login.Password = old.Login.Password
-	}
-	if g.Login.Register && old.Login.Register && g.Login.User == old.Login.User {
-		g.Registration = old.Registration
-	}
-}
-
-// registersFor returns a routing gateway whose calls belong to a mapping gateway, or "".
-func (s *State) registersFor(ingress string) (user string) {
-	s.routings.each(func(id string, g *RoutingGateway) {
-		if g.Login.Ingress == ingress {
-			user = earlier(user, id)
-		}
-	})
-	return user
 }
 
 // registered takes how a registration went. What an address says that does not

@@ -121,17 +121,17 @@ func newModel(t *rapid.T) *model {
 	addr := fsm.Prefix{IP: [16]byte{15: 1}, Bits: 128}
 	for _, b := range []fsm.Body{
 		&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: 1},
-		&fsm.PutRateTable{Table: fsm.RateTable{ID: "std", Currency: "USD"}},
+		&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}},
 		&fsm.ImportRates{Table: "std", Version: 1, Rows: rows},
 		&fsm.ActivateRates{Table: "std", Version: 1, Rows: uint32(len(rows))},
-		&fsm.PutAccount{Account: fsm.Account{ID: "a", Type: fsm.Client, Currency: "USD", RateTable: "std"}},
-		&fsm.PutAccount{Account: fsm.Account{ID: "b", Type: fsm.Client, Currency: "USD", RateTable: "std", MaxCalls: 3}},
-		&fsm.PutPackage{Package: fsm.Package{ID: "any", Currency: "USD", Price: 200_000, Time: 25 * time.Second}},
-		&fsm.PutPackage{Package: fsm.Package{ID: "44", Currency: "USD", Time: 90 * time.Second, Prefixes: []string{"44"}, Priority: -1}},
-		&fsm.PutAccount{Account: fsm.Account{ID: "v", Type: fsm.Vendor, Currency: "EUR"}},
-		&fsm.PutMappingGateway{Gateway: fsm.MappingGateway{ID: "a", Account: "a", Addrs: []fsm.Prefix{addr}, Port: 1}},
-		&fsm.PutMappingGateway{Gateway: fsm.MappingGateway{ID: "b", Account: "b", Addrs: []fsm.Prefix{addr}, Port: 2}},
-		&fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{ID: "g", Account: "v", Prefixes: []string{""}, Host: "vendor.example"}},
+		&fsm.Put{Record: &fsm.Account{ID: "a", Type: fsm.Client, Currency: "USD", RateTable: "std"}},
+		&fsm.Put{Record: &fsm.Account{ID: "b", Type: fsm.Client, Currency: "USD", RateTable: "std", MaxCalls: 3}},
+		&fsm.Put{Record: &fsm.Package{ID: "any", Currency: "USD", Price: 200_000, Time: 25 * time.Second}},
+		&fsm.Put{Record: &fsm.Package{ID: "44", Currency: "USD", Time: 90 * time.Second, Prefixes: []string{"44"}, Priority: -1}},
+		&fsm.Put{Record: &fsm.Account{ID: "v", Type: fsm.Vendor, Currency: "EUR"}},
+		&fsm.Put{Record: &fsm.MappingGateway{ID: "a", Account: "a", Addrs: []fsm.Prefix{addr}, Port: 1}},
+		&fsm.Put{Record: &fsm.MappingGateway{ID: "b", Account: "b", Addrs: []fsm.Prefix{addr}, Port: 2}},
+		&fsm.Put{Record: &fsm.RoutingGateway{ID: "g", Account: "v", Prefixes: []string{""}, Host: "vendor.example"}},
 	} {
 		if r := m.do(t, b); r.Code != fsm.OK {
 			t.Fatalf("%T: %s %s", b, r.Code, r.Detail)

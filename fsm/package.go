@@ -9,7 +9,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster/wire"
-	"tandem/fsm/number"
+	"tandem/fsm/schema"
 )
 
 // Package is a product: seconds of talk that an account buys ahead. What
@@ -24,6 +24,48 @@ type Package struct {
 	Validity time.Duration // from the purchase; 0: until it is used up
 	Priority int32         // smaller is used first
 	Created  Time
+}
+
+var packageEntity = Entity{
+	Kind: SubjectPackage, Name: "package", Path: "/packages", Key: "id",
+	Help:  "Talk time that accounts buy ahead; a purchase stays as it was bought",
+	store: storeOf(maxPackages, validName, func(s *State) *table[string, Package] { return s.packages }),
+}
+
+// Subject implements [Record].
+func (p *Package) Subject() Subject { return Subject{SubjectPackage, p.ID} }
+
+func (p *Package) key() *string { return &p.ID }
+
+// Describe implements [Record].
+func (p *Package) Describe(d *schema.Description) {
+	d.Group("product")
+	schema.Add(d, 1, "name", &p.Name, shortText, "Name for people").Common()
+	schema.Add(d, 2, "currency", &p.Currency, currencyCode, "Currency (ISO 4217) of the accounts that can buy it").Required()
+	schema.Add(d, 3, "price", &p.Price, moneyAmount, "Price of one purchase").Common().Default("a gift")
+	schema.Add(d, 4, "time", &p.Time, schema.Duration, "Talk time of one purchase, in whole seconds").Required().Within(1, int64(maxPackageTime/time.Second))
+	schema.Add(d, 5, "prefixes", &p.Prefixes, prefixList, "Callees that it is for").Common().Default("all")
+	schema.Add(d, 6, "validity", &p.Validity, schema.Duration, "Time from the purchase in which it has to be used").Common().Default("no end")
+	schema.Add(d, 7, "priority", &p.Priority, priorityRank, "Smaller is used first; then what ends first, then what was bought first").Common()
+}
+
+func (p *Package) fields(c *wire.Codec) {
+	name(c, &p.ID)
+	schema.Wire(c, p)
+	wire.Int(c, &p.Created)
+	c.Extra().End()
+}
+
+func (p *Package) admit(s *State, old *Package) Result {
+	switch {
+	case len(p.ID) > maxPackageID:
+		return invalid("id", "%q: at most %d letters, digits and . _ -", p.ID, maxPackageID)
+	case p.Time%time.Second != 0:
+		return invalid("time", "%s: want whole seconds", p.Time)
+	case old == nil:
+		p.Created = s.now
+	}
+	return Result{}
 }
 
 // Purchase is what an account has of a package that it bought. Its seconds are a
@@ -61,7 +103,6 @@ const (
 	maxPurchasesEach = 64 // of one account: a call looks at all of them
 	maxPackageTime   = 100_000 * time.Hour
 	maxPackageID     = maxName - len(packageUnit)
-	longestValidity  = 100 * 366 * 24 * time.Hour
 )
 
 // purchaseKey names a purchase.
@@ -77,19 +118,6 @@ func (k purchaseKey) compare(o purchaseKey) int {
 func (k *purchaseKey) fields(c *wire.Codec) {
 	name(c, &k.Account)
 	c.Uint(&k.ID)
-}
-
-func (p *Package) fields(c *wire.Codec) {
-	name(c, &p.ID)
-	name(c, &p.Name)
-	name(c, &p.Currency)
-	wire.Int(c, &p.Price)
-	wire.Int(c, &p.Time)
-	prefixes(c, &p.Prefixes)
-	wire.Int(c, &p.Validity)
-	i32(c, &p.Priority)
-	wire.Int(c, &p.Created)
-	c.Extra().End()
 }
 
 func (p *Purchase) fields(c *wire.Codec) {
@@ -109,13 +137,11 @@ func (p *Prepaid) fields(c *wire.Codec) {
 	name(c, &p.Package)
 	c.Uint(&p.Purchase)
 	wire.Int(c, &p.Time)
+	c.Extra().End()
 }
 
 // Package returns a product.
 func (s *State) Package(id string) (Package, bool) { return one(s.packages, id) }
-
-// Packages returns at most limit products behind an id, by id.
-func (s *State) Packages(after string, limit int) []Package { return list(s.packages, after, limit) }
 
 // Purchases returns what an account has bought, in the order in which it is used.
 // What is used up or over stays for a while.
@@ -125,45 +151,6 @@ func (s *State) Purchases(account string) []Purchase {
 		out = append(out, *s.purchases.get(purchaseKey{account, id}))
 	}
 	return out
-}
-
-// putPackage creates or replaces a product.
-func (s *State) putPackage(p *Package) Result {
-	switch {
-	case !isName(p.ID) || len(p.ID) > maxPackageID:
-		return invalid("id", "%q: at most %d letters, digits and . _ -", p.ID, maxPackageID)
-	case !isCurrency(p.Currency):
-		return invalid("currency", "%q: three capital letters (ISO 4217)", p.Currency)
-	case p.Price < 0:
-		return invalid("price", "%s: negative", p.Price)
-	case p.Time < time.Second || p.Time > maxPackageTime || p.Time%time.Second != 0:
-		return invalid("time", "%s: whole seconds up to %s", p.Time, maxPackageTime)
-	case p.Validity < 0 || p.Validity > longestValidity:
-		return invalid("validity", "%s: 0 to %s", p.Validity, longestValidity)
-	}
-	n := *p
-	var err error
-	if n.Prefixes, err = number.Prefixes(p.Prefixes); err != nil {
-		return invalid("prefixes", "%v", err)
-	}
-	n.Created = s.now
-	if old := s.packages.get(p.ID); old != nil {
-		n.Created = old.Created
-	} else if s.packages.count >= maxPackages {
-		return refuse(Full, fmt.Sprintf("%d packages", maxPackages))
-	}
-	s.packages.put(p.ID, n)
-	s.event(Event{Kind: EventConfig, ID: p.ID})
-	return Result{}
-}
-
-// deletePackage removes a product. Purchases of it stay.
-func (s *State) deletePackage(id string) Result {
-	if !s.packages.remove(id) {
-		return refuse(NotFound, fmt.Sprintf("package %q is not there", id))
-	}
-	s.event(Event{Kind: EventConfig, ID: id})
-	return Result{}
 }
 
 // buyPackage charges the price of a package and issues its seconds, both or none.

@@ -18,7 +18,7 @@ func flatRates(t *testing.T, accounts, each int) (p *story, last fsm.Result) {
 	for i := range accounts {
 		id := fmt.Sprint("a", i)
 		e := fsm.Entry{At: p.now, Commands: []fsm.Command{
-			{Body: &fsm.PutAccount{Account: fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "std"}}},
+			{Body: &fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "std"}}},
 		}}
 		for range each {
 			e.Commands = append(e.Commands, fsm.Command{Body: &fsm.BuyPackage{Account: id, Package: "flat"}})

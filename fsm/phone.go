@@ -1,11 +1,14 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/number"
+	"tandem/fsm/schema"
 )
 
 // Phone is an endpoint that registers: it calls with its own number, after it has
@@ -29,9 +32,63 @@ type Phone struct {
 	Source      SourcePolicy
 	NAT         bool
 	Profile     Profile
-	LiveIn      uint32
-	LiveOut     uint32
-	CallsTotal  uint64 // from it
+
+	// What the state keeps, and no [Put] changes.
+	LiveIn     uint32
+	LiveOut    uint32
+	CallsTotal uint64 // from it
+}
+
+var (
+	contactCount = schema.Integer[uint8]("contacts", 0, maxContacts)
+	phoneSecrets = schema.Secret(func(c *wire.Codec, v *[]Secret) { wire.Slice(c, v, maxSecrets, each) }, func(v *[]Secret) bool { return len(*v) > 0 })
+)
+
+var phoneEntity = Entity{
+	Kind: SubjectPhone, Name: "phone", Path: "/phones", Key: "number",
+	Help:  "An endpoint that registers",
+	store: storeOf(maxPhones, validPhoneNumber, func(s *State) *table[string, Phone] { return s.phones }),
+}
+
+// Subject implements [Record].
+func (p *Phone) Subject() Subject { return Subject{SubjectPhone, p.Number} }
+
+func (p *Phone) key() *string { return &p.Number }
+
+// Describe implements [Record].
+func (p *Phone) Describe(d *schema.Description) {
+	d.Group("who")
+	schema.Add(d, 1, "account", &p.Account, accountRef, "The client that pays for its calls").Required().Billing()
+	schema.Add(d, 2, "rate_table", &p.RateTable, rateTableRef, "What its calls cost").Billing().Default("the account's").VOS("feeRateGroup")
+	schema.Add(d, 3, "user", &p.User, nameText, "Whom it authenticates as").Default("its number")
+	schema.Add(d, 4, "password", &p.Secrets, phoneSecrets, "At least 8 characters, and not its number; only digests for SIP_REALM are kept").Common()
+	d.Group("limits")
+	schema.Add(d, 30, "lock_in", &p.LockIn, schema.Bool, "It cannot be called").Common()
+	schema.Add(d, 31, "lock_out", &p.LockOut, schema.Bool, "It cannot call").Common()
+	schema.Add(d, 32, "max_in", &p.MaxIn, callCount, "Most calls to it at once").Default("no limit")
+	schema.Add(d, 33, "max_out", &p.MaxOut, callCount, "Most calls from it at once").Default("no limit")
+	schema.Add(d, 34, "max_calls", &p.MaxCalls, callCount, "Most calls of both kinds").Default("no limit")
+	schema.Add(d, 35, "max_contacts", &p.MaxContacts, contactCount, "Most registered contacts").Default("10")
+	d.Group("routing")
+	schema.Add(d, 60, "routes", &p.Routes, routingRefs, "Routing gateways that it may use").Default("all")
+	schema.Add(d, 61, "deny_routes", &p.DenyRoutes, schema.Bool, "Routes names those that it may not use")
+	d.Group("media")
+	schema.Add(d, 120, "media", &p.Media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
+	schema.Add(d, 121, "source", &p.Source, sourcePolicy, "Which senders of RTP are believed")
+	schema.Add(d, 122, "nat", &p.NAT, schema.Bool, "Requests within a dialog go to where its messages come from")
+	d.Part(rulesPart)
+	p.Rules.Describe(d)
+	d.Part(profilePart)
+	p.Profile.Describe(d)
+}
+
+func (p *Phone) fields(c *wire.Codec) {
+	name(c, &p.Number)
+	schema.Wire(c, p)
+	c.U32(&p.LiveIn)
+	c.U32(&p.LiveOut)
+	c.Uint(&p.CallsTotal)
+	c.Extra().End()
 }
 
 // Secret is what checks a phone's answer to a challenge: the hash of user, realm
@@ -92,98 +149,50 @@ func (s *State) inside(d *decision) bool {
 	return callee != nil && callee.Account == d.phone.Account
 }
 
-// putPhone creates or replaces a phone. Its contacts stay, and without new ones its
-// secrets, unless it authenticates as somebody else.
-func (s *State) putPhone(p *Phone) Result {
-	if r := s.checkPhone(p); r.Code != OK {
-		return r
+func validPhoneNumber(n string) error {
+	if n == "" || number.Valid(n) != nil {
+		return fmt.Errorf("%q: digits are needed", n)
 	}
-	n := *p
-	plans, r := s.prepare(&n.Rules, false)
-	if r.Code != OK {
-		return r
-	}
-	n.LiveIn, n.LiveOut, n.CallsTotal = 0, 0, 0
-	old := s.phones.get(p.Number)
-	switch {
-	case old != nil:
-		if len(n.Secrets) == 0 && old.user() == n.user() {
-			n.Secrets = old.Secrets // nobody has to know them to change something else
-		}
-		n.LiveIn, n.LiveOut, n.CallsTotal = old.LiveIn, old.LiveOut, old.CallsTotal
-		delete(s.ix.users, old.user())
-	case s.phones.count >= maxPhones:
-		return refuse(Full, fmt.Sprintf("%d phones", maxPhones))
-	default: // calls of a phone that was deleted under them count again
-		id := phonePrefix + p.Number
-		s.calls.each(func(_ CallID, c *Call) {
-			if c.Ingress == id {
-				n.LiveOut++
-			}
-			if c.gateway() == id {
-				n.LiveIn++
-			}
-		})
-	}
-	s.phones.put(n.Number, n)
-	s.ix.users[n.user()] = n.Number
-	s.ix.plansIn[phonePrefix+n.Number] = plans
-	s.event(Event{Kind: EventConfig, ID: n.Number})
-	return Result{}
+	return nil
 }
 
-func (s *State) checkPhone(p *Phone) Result {
-	if err := number.Valid(p.Number); err != nil || p.Number == "" {
-		return invalid("number", "%q: digits are needed", p.Number)
+func (p *Phone) admit(s *State, old *Phone) Result {
+	if r := s.checkPayer(s.accounts.get(p.Account), p.RateTable); r.Code != OK {
+		return r
 	}
-	a := s.accounts.get(p.Account)
-	switch {
-	case p.User != "" && !isName(p.User):
-		return invalid("user", "%q: letters, digits and . _ - only", p.User)
-	case a == nil:
-		return invalid("account", "%q is not there", p.Account)
-	case a.Type != Client:
-		return invalid("account", "%q is no client", p.Account)
-	case p.MaxContacts > maxContacts:
-		return invalid("max_contacts", "%d, at most %d", p.MaxContacts, maxContacts)
-	}
-	if other, there := s.ix.users[p.user()]; there && other != p.Number {
-		return refuse(Conflict, fmt.Sprintf("phone %s authenticates as %q, too", other, p.user()))
-	}
-	if g := s.ix.logins[p.user()]; g != "" {
-		return refuse(Conflict, fmt.Sprintf("mapping gateway %q authenticates as %q, too", g, p.user()))
+	if r := s.checkUsername(p.user(), p.Subject()); r.Code != OK {
+		return r
 	}
 	for _, k := range p.Secrets {
 		if k.Algorithm != "MD5" && k.Algorithm != "SHA-256" || len(k.HA1) == 0 {
-			return invalid("secrets", "%d bytes for %q: want MD5 or SHA-256", len(k.HA1), k.Algorithm)
+			return invalid("password", "%d bytes for %q: want MD5 or SHA-256", len(k.HA1), k.Algorithm)
 		}
 	}
-	if p.RateTable == "" {
-		return Result{}
+	plans, err := compilePlans(&p.Rules, false)
+	if err != nil {
+		return refuse(Invalid, clip(err.Error()))
 	}
-	t := s.prices.get(p.RateTable)
-	switch {
-	case t == nil:
-		return invalid("rate_table", "%q is not there", p.RateTable)
-	case t.Currency != a.Currency:
-		return invalid("rate_table", "%q is in %s, account %q in %s", p.RateTable, t.Currency, a.ID, a.Currency)
+	id := phonePrefix + p.Number
+	if old == nil { // calls of a phone that was deleted under them count again
+		p.LiveOut = s.countCalls(func(c *Call) bool { return c.Ingress == id })
+		p.LiveIn = s.countCalls(func(c *Call) bool { return c.gateway() == id })
+	} else if old.user() != p.user() {
+		if slices.EqualFunc(p.Secrets, old.Secrets, func(a, b Secret) bool { return bytes.Equal(a.HA1, b.HA1) }) {
+			p.Secrets = nil // they were another user's
+		}
+		delete(s.ix.users, old.user())
 	}
+	s.ix.users[p.user()] = p.Number
+	s.ix.plansIn[id] = plans
 	return Result{}
 }
 
-// deletePhone removes a phone with its contacts. Its live calls go on.
-func (s *State) deletePhone(n string) Result {
-	p := s.phones.get(n)
-	if p == nil {
-		return refuse(NotFound, fmt.Sprintf("phone %q is not there", n))
-	}
-	for _, id := range slices.Clone(s.ix.bound[n]) {
-		s.unbind(bindingKey{n, id})
+func (p *Phone) release(s *State) Result {
+	for _, id := range slices.Clone(s.ix.bound[p.Number]) {
+		s.unbind(bindingKey{p.Number, id})
 	}
 	delete(s.ix.users, p.user())
-	delete(s.ix.plansIn, phonePrefix+n)
-	s.phones.remove(n)
-	s.event(Event{Kind: EventConfig, ID: n})
+	delete(s.ix.plansIn, phonePrefix+p.Number)
 	return Result{}
 }
 

@@ -1,12 +1,11 @@
 package fsm
 
 import (
-	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/number"
+	"tandem/fsm/schema"
 )
 
 // Profile says how call control treats the signalling and the media of a
@@ -60,6 +59,78 @@ type Profile struct {
 	// number (RFC 4694); an egress is told it.
 	Porting    Switch
 	CallerName NameMode
+}
+
+var (
+	callerSource  = schema.Enum[CallerSource]("auto", "from", "display", "rpid", "pai", "ppi")
+	calleeSource  = schema.Enum[CalleeSource]("uri", "to", "diversion")
+	identityMode  = schema.Enum[IdentityMode]("auto", "none", "pass", "caller")
+	privacyMode   = schema.Enum[PrivacyMode]("honour", "pass", "id", "none")
+	nameMode      = schema.Enum[NameMode]("auto", "none", "pass")
+	supportMode   = schema.Enum[Support]("auto", "off", "required")
+	redirectMode  = schema.Enum[RedirectMode]("fail", "recurse", "pass")
+	srtpMode      = schema.Enum[SRTPMode]("pass", "off", "on")
+	dtmfMode      = schema.Enum[DTMFMode]("auto", "rtp", "info")
+	interruptMode = schema.Enum[InterruptMode]("both", "none", "here", "there", "either")
+	switchMode    = schema.Enum[Switch]("system", "on", "off")
+
+	contextList = longText.Checked(readBy(number.ParsePlaces))
+	pauseList   = longText.Checked(readBy(ParseResend))
+	causeList   = longText.Checked(readBy(ParseCauses))
+	codecList   = longText.Checked(readBy(ParseCodecs))
+	statusList  = longText.Checked(validErrorCodes)
+	hostName    = longText.Checked(validHostName)
+)
+
+// minSession is the shortest session interval, in seconds (RFC 4028 section 5).
+const minSession = 90
+
+// Describe implements [schema.Record].
+func (p *Profile) Describe(d *schema.Description) {
+	d.Group("identity")
+	schema.Add(d, 1, "trusted", &p.Trusted, schema.Bool, "It may say who calls, and learns it (RFC 3325)")
+	schema.Add(d, 2, "caller_from", &p.CallerFrom, callerSource, "Where an ingress has the caller").Default("From, or P-Asserted-Identity where From is anonymous")
+	schema.Add(d, 3, "callee_from", &p.CalleeFrom, calleeSource, "Where an ingress has the callee").Default("the Request-URI")
+	schema.Add(d, 4, "pai", &p.Asserted, identityMode, "P-Asserted-Identity that an egress gets").Default("between trusted gateways, as it came")
+	schema.Add(d, 5, "ppi", &p.Preferred, identityMode, "P-Preferred-Identity that an egress gets").Default("none")
+	schema.Add(d, 6, "rpid", &p.RemoteParty, identityMode, "Remote-Party-ID that an egress gets").Default("none")
+	schema.Add(d, 7, "privacy", &p.Privacy, privacyMode, "What becomes of a caller's wish to stay anonymous").Default("an untrusted egress learns no caller")
+	schema.Add(d, 8, "caller_name", &p.CallerName, nameMode, "The caller's name that an egress gets").Default("between trusted gateways")
+	schema.Add(d, 9, "contexts", &p.Contexts, contextList, "Prefixes for local numbers by their phone-context (RFC 3966), such as pbx.example=4420").Default("+44 gives 44, a name is refused")
+	schema.Add(d, 10, "routing_number", &p.Porting, switchMode, "Route and price follow the routing number (rn, RFC 4694); an egress gets it").Default("CALL_ROUTING_NUMBER")
+	schema.Add(d, 11, "diversion", &p.Diversion, schema.Bool, "Diversion is passed on")
+	d.Group("SIP")
+	schema.Add(d, 30, "reliable", &p.Reliable, supportMode, "Reliable provisional responses (100rel, RFC 3262)").Default("where the other side wants them")
+	schema.Add(d, 31, "timer", &p.Timer, supportMode, "Session timers (RFC 4028)").Default("where the other side wants them")
+	schema.Add(d, 32, "session_expires", &p.SessionExpires, schema.Duration, "Session interval, at least 90 s").Within(minSession, schema.MaxSeconds).Default("that of the system")
+	schema.Add(d, 33, "redirect", &p.Redirect, redirectMode, "What a 3xx of an egress means").Default("it has failed")
+	schema.Add(d, 34, "progress", &p.Progress, schema.Duration, "Longest wait for a 18x after the 100 of an egress").Default("that for ringing")
+	schema.Add(d, 35, "resend", &p.Resend, pauseList, "Pauses between retransmissions over UDP in ms, such as 500,1000,2000").Default("those of RFC 3261")
+	schema.Add(d, 36, "causes", &p.Causes, causeList, "What failures become, such as 503=480,486=486;17,;34=503")
+	schema.Add(d, 37, "our_name", &p.OurName, hostName, "What our name is in Contact, From and Via, such as that of our certificate").Default("the service address")
+	d.Group("media")
+	schema.Add(d, 60, "codecs", &p.Codecs, codecList, "Allowed codecs, such as PCMA,G729").Default("all")
+	schema.Add(d, 61, "dtmf", &p.DTMF, dtmfMode, "The form in which it gets digits").Default("as they come")
+	schema.Add(d, 62, "srtp", &p.SRTP, srtpMode, "Whether its media is SRTP, whose keys are sent over TLS alone").Default("as the other leg has it")
+	schema.Add(d, 63, "no_fax", &p.NoFax, schema.Bool, "T.38 is refused")
+	schema.Add(d, 64, "interrupt", &p.Interrupt, interruptMode, "Which missing RTP ends a call after RTP_TIMEOUT").Default("that of both sides")
+	d.Group("hunting")
+	schema.Add(d, 90, "after_ring", &p.AfterRing, switchMode, "Hunting goes on after it has rung")
+	schema.Add(d, 91, "after_sdp", &p.AfterSDP, switchMode, "Hunting goes on after it has sent SDP")
+	schema.Add(d, 92, "after_rtp", &p.AfterRTP, switchMode, "Hunting goes on after RTP has come from it")
+	schema.Add(d, 93, "after_busy", &p.AfterBusy, switchMode, "Hunting goes on when it says busy")
+	schema.Add(d, 94, "after_timeout", &p.AfterTimeout, switchMode, "Hunting goes on when it says nothing at all")
+	schema.Add(d, 95, "error_codes", &p.ErrorCodes, statusList, "Further final answers on which hunting goes on, or with a minus not, such as 404,-503")
+}
+
+// fields encodes a profile in a plan or a call. Most profiles say nothing, and each
+// candidate of each call has one, so that case does not run the description.
+func (p *Profile) fields(c *wire.Codec) {
+	d := schema.Coder(c)
+	if d.Pending() || !c.Decoding() && *p != (Profile{}) {
+		p.Describe(&d)
+	}
+	d.End()
 }
 
 // Switch is a yes or no that may be left to the system.
@@ -228,173 +299,4 @@ func (b *StartCall) named(p *Profile) (caller, callee string) {
 		callee = other
 	}
 	return caller, callee
-}
-
-// check reports the first field that cannot be used.
-func (p *Profile) check() Result {
-	if p.SessionExpires != 0 && p.SessionExpires < minSession || p.Progress < 0 {
-		return invalid("profile", "session_expires below %s, or progress below 0", minSession)
-	}
-	if _, err := ParseResend(p.Resend); err != nil {
-		return invalid("profile.resend", "%v", err)
-	}
-	if _, err := ParseCauses(p.Causes); err != nil {
-		return invalid("profile.causes", "%v", err)
-	}
-	if _, err := number.ParsePlaces(p.Contexts); err != nil {
-		return invalid("profile.contexts", "%v", err)
-	}
-	if _, err := ParseCodecs(p.Codecs); err != nil {
-		return invalid("profile.codecs", "%v", err)
-	}
-	if _, _, err := ParseErrorCodes(p.ErrorCodes); err != nil {
-		return invalid("profile.error_codes", "%v", err)
-	}
-	if p.OurName != "" && !IsHostName(p.OurName) {
-		return invalid("profile.our_name", "%q: a host name such as sbc.example.com is possible, without a port", p.OurName)
-	}
-	return Result{}
-}
-
-// IsHostName reports a host name that may stand in a URI (RFC 3261 section 25.1). An
-// address is none.
-func IsHostName(s string) bool {
-	labels := strings.Split(s, ".")
-	for _, l := range labels {
-		if l == "" || len(l) > 63 || strings.Trim(l, "-") != l || strings.ContainsFunc(l, func(r rune) bool {
-			return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-')
-		}) {
-			return false
-		}
-	}
-	top := labels[len(labels)-1]
-	return len(s) <= 253 && (top[0] < '0' || top[0] > '9')
-}
-
-// minSession is the shortest session interval (RFC 4028 section 5).
-const minSession = 90 * time.Second
-
-// Bounds of the lists in a profile.
-const (
-	maxResend = 10 // repetitions
-	maxCauses = 64
-	maxCodecs = 32
-)
-
-// split cuts a list at its commas. Empty parts do not count.
-func split(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
-}
-
-// ParseResend reads the pauses between repetitions of a request over UDP, in
-// milliseconds: "500, 1000, 2000". After the last one the transaction waits for
-// its end. Empty: those of RFC 3261.
-func ParseResend(text string) ([]time.Duration, error) {
-	var pauses []time.Duration
-	for _, part := range split(text) {
-		n, err := strconv.ParseUint(part, 10, 16)
-		if err != nil || n < 100 || n > 32_000 {
-			return nil, fmt.Errorf("pause %q: 100 to 32000 ms are possible", part)
-		}
-		pauses = append(pauses, time.Duration(n)*time.Millisecond)
-	}
-	if len(pauses) > maxResend {
-		return nil, fmt.Errorf("%d pauses, at most %d are possible", len(pauses), maxResend)
-	}
-	return pauses, nil
-}
-
-// Cause is one line of a mapping of failures: what matches, and what is told
-// instead. Zero fields match anything or change nothing.
-type Cause struct {
-	Status, ToStatus uint16 // SIP
-	Q850, ToQ850     uint8
-}
-
-// ParseCauses reads a mapping of failure causes: "503=480, 486=486;17,
-// ;34=503" turns a 503 into a 480, gives 486 the Q.850 cause 17, and turns any
-// failure of cause 34 into a 503. The first line that matches counts.
-func ParseCauses(text string) ([]Cause, error) {
-	var causes []Cause
-	for _, part := range split(text) {
-		from, to, ok := strings.Cut(part, "=")
-		var c Cause
-		var err error
-		if c.Status, c.Q850, err = parseCause(from); err == nil && ok {
-			c.ToStatus, c.ToQ850, err = parseCause(to)
-		}
-		if err != nil || !ok || c.Status|uint16(c.Q850) == 0 || c.ToStatus|uint16(c.ToQ850) == 0 {
-			return nil, fmt.Errorf("cause %q: STATUS=STATUS, STATUS;Q850=STATUS;Q850 and parts of it are possible, 400 to 699 and 1 to 127", part)
-		}
-		causes = append(causes, c)
-	}
-	if len(causes) > maxCauses {
-		return nil, fmt.Errorf("%d causes, at most %d are possible", len(causes), maxCauses)
-	}
-	return causes, nil
-}
-
-func parseCause(text string) (status uint16, cause uint8, err error) {
-	first, second, _ := strings.Cut(text, ";")
-	if first != "" {
-		if status, err = parseFailure(first); err != nil {
-			return 0, 0, err
-		}
-	}
-	if second != "" {
-		n, err := strconv.ParseUint(second, 10, 7)
-		if err != nil || n == 0 {
-			return 0, 0, fmt.Errorf("cause %q", second)
-		}
-		cause = uint8(n)
-	}
-	return status, cause, nil
-}
-
-// parseFailure reads a final status above 3xx.
-func parseFailure(text string) (uint16, error) {
-	n, err := strconv.ParseUint(text, 10, 16)
-	if err != nil || n < 400 || n > 699 {
-		return 0, fmt.Errorf("status %q: 400 to 699 are possible", text)
-	}
-	return uint16(n), nil
-}
-
-// ParseCodecs reads a list of encoding names (RFC 4855): "PCMA, G729, opus".
-// Telephone events and comfort noise follow the codecs and are not named. Empty:
-// all are allowed.
-func ParseCodecs(text string) ([]string, error) {
-	codecs := split(text)
-	for _, name := range codecs {
-		if strings.ContainsFunc(name, func(r rune) bool {
-			return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '.' || r == '_')
-		}) {
-			return nil, fmt.Errorf("codec %q: an encoding name such as PCMA is possible", name)
-		}
-	}
-	if len(codecs) > maxCodecs {
-		return nil, fmt.Errorf("%d codecs, at most %d are possible", len(codecs), maxCodecs)
-	}
-	return codecs, nil
-}
-
-// ParseErrorCodes reads the final answers on which hunting goes on, and those on
-// which it does not.
-func ParseErrorCodes(text string) (on, stop []uint16, err error) {
-	for _, part := range split(text) {
-		number, minus := strings.CutPrefix(part, "-")
-		n, err := parseFailure(number)
-		if err != nil {
-			return nil, nil, err
-		}
-		if minus {
-			stop = append(stop, n)
-		} else {
-			on = append(on, n)
-		}
-	}
-	if len(on)+len(stop) > maxCauses {
-		return nil, nil, fmt.Errorf("%d codes, at most %d are possible", len(on)+len(stop), maxCauses)
-	}
-	return on, stop, nil
 }

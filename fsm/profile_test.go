@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"tandem/fsm/schema"
 )
 
 func TestProfileLists(t *testing.T) {
@@ -40,8 +42,8 @@ func TestProfileRefuses(t *testing.T) {
 		"codec":         {Codecs: "PCMA/8000"},
 		"error code":    {ErrorCodes: "-200"},
 	} {
-		if r := p.check(); r.Code != Invalid {
-			t.Errorf("%s: %s is taken", name, r.Code)
+		if schema.Of(&p).Check() == nil {
+			t.Errorf("%s is taken", name)
 		}
 	}
 }

@@ -133,9 +133,6 @@ func (s *State) RateVersions(table string) (out []RateVersion) {
 // Calendar returns a calendar.
 func (s *State) Calendar(id string) (Calendar, bool) { return one(s.calendars, id) }
 
-// Calendars returns at most limit of them behind an id, by id.
-func (s *State) Calendars(after string, limit int) []Calendar { return list(s.calendars, after, limit) }
-
 // reader returns a shallow copy of the state that may look things up with the
 // code of Apply: what that keeps for later (indexes, scratch) it keeps in the
 // copy.
@@ -159,9 +156,6 @@ func (s *State) ParameterValue(name string) (string, bool) {
 
 // NumberList returns a list of numbers.
 func (s *State) NumberList(name string) (NumberList, bool) { return one(s.lists, name) }
-
-// NumberLists returns at most limit lists behind a name, by name.
-func (s *State) NumberLists(after string, limit int) []NumberList { return list(s.lists, after, limit) }
 
 // Token returns a token's record.
 func (s *State) Token(id string) (Token, bool) { return one(s.tokens, id) }

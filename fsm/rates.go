@@ -77,6 +77,7 @@ func (k *rateChunk) fields(c *wire.Codec) {
 	if c.Decoding() {
 		k.Rows = packed(k.Rows)
 	}
+	c.Extra().End()
 }
 
 // packed returns the rows with all their texts in one: millions of prefixes would
@@ -109,74 +110,6 @@ func packed(rows []RateRow) []RateRow {
 		}
 	}
 	return rows
-}
-
-// putRateTable creates a table, or changes its settings for new calls.
-func (s *State) putRateTable(t *RateTable) Result {
-	if !isName(t.ID) {
-		return invalid("id", "%q: letters, digits and . _ - only", t.ID)
-	}
-	if !isCurrency(t.Currency) {
-		return invalid("currency", "%q: three capital letters (ISO 4217)", t.Currency)
-	}
-	if err := (billing.Rate{Rounding: t.Rounding}).Validate(); err != nil {
-		return invalid("rounding", "%v", err)
-	}
-	if t.Calendar != "" && s.calendars.get(t.Calendar) == nil {
-		return invalid("calendar", "%q is not there", t.Calendar)
-	}
-	n := *t
-	n.Active, n.Rows, n.Previous, n.Pending, n.Changed = 0, 0, 0, nil, 0
-	if old := s.prices.get(t.ID); old != nil {
-		if user := s.rateTableUser(t.ID); user != "" && old.Currency != t.Currency {
-			return refuse(Conflict, fmt.Sprintf("rate table %q is used by %s: its currency stays", t.ID, user))
-		}
-		if old.Calendar != t.Calendar && (old.Active != 0 || len(old.Pending) > 0) && s.calendars.get(old.Calendar) != nil && len(s.calendars.get(old.Calendar).Periods) > 0 {
-			return refuse(Conflict, fmt.Sprintf("rate table %q may have prices by the periods of calendar %q: it stays", t.ID, old.Calendar))
-		}
-		n.Active, n.Rows, n.Previous, n.Pending, n.Changed = old.Active, old.Rows, old.Previous, old.Pending, old.Changed
-	} else if s.prices.count >= maxRateTables {
-		return refuse(Full, fmt.Sprintf("%d rate tables", maxRateTables))
-	}
-	s.prices.put(t.ID, n)
-	s.event(Event{Kind: EventConfig, ID: t.ID})
-	return Result{}
-}
-
-// rateTableUser returns an account or gateway that uses a table, or "".
-func (s *State) rateTableUser(id string) (user string) {
-	s.accounts.each(func(_ string, a *Account) {
-		if a.RateTable == id {
-			user = earlier(user, "account "+a.ID)
-		}
-	})
-	s.mappings.each(func(_ string, g *MappingGateway) {
-		if g.RateTable == id {
-			user = earlier(user, "mapping gateway "+g.ID)
-		}
-	})
-	s.phones.each(func(n string, p *Phone) {
-		if p.RateTable == id {
-			user = earlier(user, "phone "+n)
-		}
-	})
-	return user
-}
-
-// deleteRateTable removes a table that nobody uses, with all of its versions.
-func (s *State) deleteRateTable(id string) Result {
-	if s.prices.get(id) == nil {
-		return refuse(NotFound, fmt.Sprintf("rate table %q is not there", id))
-	}
-	if user := s.rateTableUser(id); user != "" {
-		return refuse(Conflict, fmt.Sprintf("rate table %q is used by %s", id, user))
-	}
-	for _, v := range s.versionsOf(id) {
-		s.dropVersion(v)
-	}
-	s.prices.remove(id)
-	s.event(Event{Kind: EventConfig, ID: id})
-	return Result{}
 }
 
 func (s *State) versionsOf(table string) (found []versionKey) {

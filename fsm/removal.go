@@ -83,6 +83,7 @@ func (s *State) forbidden(cmd *Command) string {
 func (r *Removal) fields(c *wire.Codec) {
 	node(c, &r.Node)
 	wire.Int(c, &r.At)
+	c.Extra().End()
 }
 
 func (b *AdmitMember) fields(c *wire.Codec) {

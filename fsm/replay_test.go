@@ -2,7 +2,6 @@ package fsm_test
 
 import (
 	"bytes"
-	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -27,23 +26,12 @@ func TestReplay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := fsm.New(fsm.Config{HashKey: [16]byte{1}})
 	var got strings.Builder
-	for index := uint64(1); len(b) > 0; index++ {
-		var f wire.Frame
-		if f, b, err = wire.ReadFrame(b, 1); err != nil {
-			t.Fatal(err)
+	replay(t, b, func(s *fsm.State) {
+		if s.Index()%50 == 0 {
+			fmt.Fprintf(&got, "%d %x\n", s.Index(), s.Hash())
 		}
-		e, err := fsm.DecodeEntry(f.Payload)
-		if err != nil {
-			t.Fatalf("entry %d: %v", index, err)
-		}
-		s.Apply(index, e)
-		if index%50 == 0 {
-			h := s.Hash()
-			fmt.Fprintf(&got, "%d %s\n", index, hex.EncodeToString(h[:]))
-		}
-	}
+	})
 	if *update {
 		if err := os.WriteFile(hashes, []byte(got.String()), 0o644); err != nil {
 			t.Fatal(err)
@@ -77,4 +65,22 @@ func record(t *testing.T, file string) {
 	if err := os.WriteFile(file, log.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// replay applies a recorded log, and calls after behind each entry.
+func replay(t *testing.T, log []byte, after func(*fsm.State)) *fsm.State {
+	s := fsm.New(fsm.Config{HashKey: [16]byte{1}})
+	for index := uint64(1); len(log) > 0; index++ {
+		f, rest, err := wire.ReadFrame(log, 1)
+		if log = rest; err != nil {
+			t.Fatal(err)
+		}
+		e, err := fsm.DecodeEntry(f.Payload)
+		if err != nil {
+			t.Fatalf("entry %d: %v", index, err)
+		}
+		s.Apply(index, e)
+		after(s)
+	}
+	return s
 }

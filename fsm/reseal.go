@@ -76,6 +76,7 @@ func (r *Resealed) fields(c *wire.Codec) {
 	name(c, &r.ID)
 	c.String(&r.Old, maxSealed)
 	c.String(&r.New, maxSealed)
+	c.Extra().End()
 }
 
 func (b *Reseal) fields(c *wire.Codec) {

@@ -7,7 +7,7 @@ import "testing"
 func TestResealKeepsChanges(t *testing.T) {
 	s := New(Config{})
 	s.phones.put("1001", Phone{Number: "1001", Secrets: []Secret{{Algorithm: "MD5", HA1: []byte("old")}, {Algorithm: "SHA-256", HA1: []byte("changed")}}})
-	s.mappings.put("in", MappingGateway{ID: "in", Access: Access{User: "in", MD5: "old"}})
+	s.mappings.put("in", MappingGateway{ID: "in", Access: Access{User: "in", Digests: Digests{MD5: "old"}}})
 	s.routings.put("out", RoutingGateway{ID: "out", Login: Login{User: "us", Password: "changed"}})
 	before, _ := s.Phone("1001")
 	r := s.Apply(1, Entry{Commands: []Command{{Body: &Reseal{Secrets: []Resealed{

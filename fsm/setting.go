@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"fmt"
-
-	"tandem/fsm/number"
-)
+import "tandem/fsm/schema"
 
 // setParameter changes a system parameter, from this command on.
 func (s *State) setParameter(b *SetParameter) Result {
@@ -34,90 +30,17 @@ func (s *State) resolve() {
 	s.set, s.rounding = p, p.Rounding()
 }
 
-// putList creates or replaces a list of numbers.
-func (s *State) putList(l *NumberList) Result {
-	if !isName(l.Name) {
-		return invalid("name", "%q: letters, digits and . _ - only", l.Name)
+// Subject implements [Record]: a parameter is known by its own name, not by an alias.
+func (b *SetParameter) Subject() Subject {
+	if p, err := LookupParameter(b.Name); err == nil {
+		return Subject{SubjectParameter, p.Name}
 	}
-	numbers, err := number.List(l.Numbers)
-	if err != nil {
-		return invalid("numbers", "%v", err)
-	}
-	old := s.lists.get(l.Name)
-	kept := 0
-	if old != nil {
-		kept = len(old.Numbers)
-	}
-	switch {
-	case old == nil && s.lists.count >= maxLists:
-		return refuse(Full, fmt.Sprintf("%d lists", maxLists))
-	case s.ix.listed-kept+len(numbers) > maxListed:
-		return refuse(Full, fmt.Sprintf("%d numbers in all lists", maxListed))
-	}
-	s.ix.listed += len(numbers) - kept
-	s.lists.put(l.Name, NumberList{Name: l.Name, Numbers: numbers, Memo: l.Memo})
-	s.event(Event{Kind: EventConfig, ID: l.Name})
-	return Result{Count: uint64(len(numbers))}
+	return Subject{SubjectParameter, b.Name}
 }
 
-// deleteList removes a list that no gateway uses.
-func (s *State) deleteList(name string) Result {
-	l := s.lists.get(name)
-	if l == nil {
-		return refuse(NotFound, fmt.Sprintf("list %q is not there", name))
-	}
-	user := ""
-	uses := func(id string, r *NumberRules) {
-		if r.CallerWhite == name || r.CallerBlack == name || r.CalleeWhite == name || r.CalleeBlack == name {
-			user = earlier(user, id)
-		}
-	}
-	s.mappings.each(func(id string, g *MappingGateway) { uses("mapping gateway "+id, &g.Rules) })
-	s.routings.each(func(id string, g *RoutingGateway) { uses("routing gateway "+id, &g.Rules) })
-	s.phones.each(func(n string, p *Phone) { uses("phone "+n, &p.Rules) })
-	if user != "" {
-		return refuse(Conflict, fmt.Sprintf("list %q is used by %s", name, user))
-	}
-	s.ix.listed -= len(l.Numbers)
-	s.lists.remove(name)
-	s.event(Event{Kind: EventConfig, ID: name})
-	return Result{}
-}
+var parameterValue = schema.Text(maxDetail)
 
-// levelChaos is the feature level from which on tokens may break nodes on purpose.
-const levelChaos uint16 = 4
-
-// putToken creates or replaces a token's record.
-func (s *State) putToken(t *Token) Result {
-	if !isName(t.ID) {
-		return invalid("id", "%q: letters, digits and . _ - only", t.ID)
-	}
-	switch t.Role {
-	case "viewer", "operator", "billing", "routing", "admin":
-	case "chaos":
-		if s.head.Level < levelChaos {
-			return refuse(Unsupported, fmt.Sprintf("the role chaos needs feature level %d, %d is in force", levelChaos, s.head.Level))
-		}
-	default:
-		return invalid("role", "%q: viewer, operator, billing, routing or admin", t.Role)
-	}
-	n := *t
-	n.Created = s.now
-	if old := s.tokens.get(t.ID); old != nil {
-		n.Created = old.Created
-	} else if s.tokens.count >= maxTokens {
-		return refuse(Full, fmt.Sprintf("%d tokens", maxTokens))
-	}
-	s.tokens.put(t.ID, n)
-	s.event(Event{Kind: EventConfig, ID: t.ID})
-	return Result{}
-}
-
-// deleteToken revokes a token.
-func (s *State) deleteToken(id string) Result {
-	if !s.tokens.remove(id) {
-		return refuse(NotFound, fmt.Sprintf("token %q is not there", id))
-	}
-	s.event(Event{Kind: EventConfig, ID: id})
-	return Result{}
+// Describe implements [Record], for the audit trail.
+func (b *SetParameter) Describe(d *schema.Description) {
+	schema.Add(d, 1, "value", &b.Value, parameterValue, "Value of the parameter")
 }

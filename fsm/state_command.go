@@ -203,7 +203,7 @@ func (s *State) setting(cmd *Command) Result {
 	if c, ok := cmd.Body.(*Change); ok {
 		return s.authored(cmd, c)
 	}
-	if !isRecord(cmd.Body) {
+	if !cmd.Body.Kind().changesSettings() {
 		return s.administer(cmd) // such as a ban after wrong passwords
 	}
 	return s.recording(cmd, Author{Name: string(cmd.Origin.Node)}, subjectOf(cmd.Body))
@@ -212,44 +212,22 @@ func (s *State) setting(cmd *Command) Result {
 // administer applies a setting or an order of an operator.
 func (s *State) administer(cmd *Command) Result {
 	switch b := cmd.Body.(type) {
-	case *PutAccount:
-		return s.putAccount(&b.Account)
-	case *DeleteAccount:
-		return s.deleteAccount(b.ID)
+	case *Put:
+		return b.Record.Subject().Kind.Entity().store.put(s, b)
+	case *Delete:
+		return b.Entity.Entity().store.remove(s, b.ID)
 	case *TopUp:
 		return s.topUp(b)
-	case *PutMappingGateway:
-		return s.putMapping(&b.Gateway)
-	case *PutRoutingGateway:
-		return s.putRouting(&b.Gateway)
-	case *DeleteGateway:
-		return s.deleteGateway(b)
 	case *SetParameter:
 		return s.setParameter(b)
 	case *PutBlacklistEntry:
 		return s.putBlacklistEntry(b)
 	case *DeleteBlacklistEntry:
 		return s.deleteBlacklistEntry(b)
-	case *PutNumberList:
-		return s.putList(&b.List)
-	case *DeleteNumberList:
-		return s.deleteList(b.Name)
-	case *PutPhone:
-		return s.putPhone(&b.Phone)
-	case *DeletePhone:
-		return s.deletePhone(b.Number)
 	case *PutBinding:
 		return s.putBinding(cmd, b)
 	case *DropBinding:
 		return s.dropBinding(b)
-	case *PutToken:
-		return s.putToken(&b.Token)
-	case *DeleteToken:
-		return s.deleteToken(b.ID)
-	case *PutPackage:
-		return s.putPackage(&b.Package)
-	case *DeletePackage:
-		return s.deletePackage(b.ID)
 	case *BuyPackage:
 		return s.buyPackage(b)
 	case *SetDrain:
@@ -265,17 +243,6 @@ func (s *State) administer(cmd *Command) Result {
 	case *Compare:
 		s.comparing = true
 		return Result{}
-	}
-	return s.priceList(cmd.Body)
-}
-
-// priceList applies what operators change of prices.
-func (s *State) priceList(body Body) Result {
-	switch b := body.(type) {
-	case *PutRateTable:
-		return s.putRateTable(&b.Table)
-	case *DeleteRateTable:
-		return s.deleteRateTable(b.ID)
 	case *ImportRates:
 		return s.importRates(b)
 	case *ActivateRates:
@@ -284,10 +251,6 @@ func (s *State) priceList(body Body) Result {
 		return s.setRate(b)
 	case *RollbackRates:
 		return s.rollbackRates(b)
-	case *PutCalendar:
-		return s.putCalendar(&b.Calendar)
-	case *DeleteCalendar:
-		return s.deleteCalendar(b.ID)
 	}
 	return refuse(Unsupported, "unknown command")
 }

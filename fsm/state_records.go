@@ -173,7 +173,10 @@ func (k *resultKey) fields(c *wire.Codec) {
 	c.Uint(&k.Seq)
 }
 
-func (p *parameter) fields(c *wire.Codec) { detail(c, &p.Value) }
+func (p *parameter) fields(c *wire.Codec) {
+	detail(c, &p.Value)
+	c.Extra().End()
+}
 
 func (r *adminResult) fields(c *wire.Codec) {
 	wire.Int(c, &r.At)

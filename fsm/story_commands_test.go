@@ -47,7 +47,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.ForgetDays{Before: fsm.DayOf(p.start) + int32(w.number("day", 0))}
 	},
 	"phone": func(_ *story, w words) fsm.Body {
-		return &fsm.PutPhone{Phone: fsm.Phone{
+		return &fsm.Put{Record: &fsm.Phone{
 			Number: w.at(1), Account: w.text("account", ""), User: w.text("user", ""), LockIn: w.has("lock-in"), LockOut: w.has("lock-out"),
 			MaxCalls: uint32(w.number("calls", 0)), MaxContacts: uint8(w.number("contacts", 0)),
 			Secrets: []fsm.Secret{{Algorithm: "MD5", Realm: "tandem", HA1: make([]byte, 16)}},
@@ -77,13 +77,13 @@ var commands = map[string]func(*story, words) fsm.Body{
 	"unregister": func(_ *story, w words) fsm.Body {
 		return &fsm.DropBinding{Number: w.at(1), ID: w.text("id", ""), Reason: w.text("reason", "")}
 	},
-	"account": func(p *story, w words) fsm.Body { return &fsm.PutAccount{Account: p.account(w, fsm.Client)} },
-	"vendor":  func(p *story, w words) fsm.Body { return &fsm.PutAccount{Account: p.account(w, fsm.Vendor)} },
+	"account": func(p *story, w words) fsm.Body { return &fsm.Put{Record: new(p.account(w, fsm.Client))} },
+	"vendor":  func(p *story, w words) fsm.Body { return &fsm.Put{Record: new(p.account(w, fsm.Vendor))} },
 	"topup": func(_ *story, w words) fsm.Body {
 		return &fsm.TopUp{Account: w.at(1), Amount: w.amount(w.at(2)), Memo: w.text("memo", ""), Actor: "ann", Adjust: w.has("adjust")}
 	},
 	"package": func(_ *story, w words) fsm.Body {
-		return &fsm.PutPackage{Package: fsm.Package{
+		return &fsm.Put{Record: &fsm.Package{
 			ID: w.at(1), Currency: w.text("currency", "USD"), Price: w.amount(w.text("price", "0")), Time: w.duration("time"),
 			Prefixes: w.many("prefixes"), Validity: w.duration("valid"), Priority: int32(w.number("priority", 0)),
 		}}
@@ -92,7 +92,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.BuyPackage{Account: w.at(1), Package: w.at(2), Actor: "ann"}
 	},
 	"table": func(_ *story, w words) fsm.Body {
-		return &fsm.PutRateTable{Table: fsm.RateTable{
+		return &fsm.Put{Record: &fsm.RateTable{
 			ID: w.at(1), Currency: w.text("currency", "USD"), Calendar: w.text("calendar", ""), Split: w.has("split"),
 		}}
 	},
@@ -105,8 +105,8 @@ var commands = map[string]func(*story, words) fsm.Body{
 			From: p.later(w, "from"), Since: w.number("since", 0),
 		}
 	},
-	"ingress": func(_ *story, w words) fsm.Body { return &fsm.PutMappingGateway{Gateway: w.ingress()} },
-	"egress":  func(_ *story, w words) fsm.Body { return &fsm.PutRoutingGateway{Gateway: w.egress()} },
+	"ingress": func(_ *story, w words) fsm.Body { return &fsm.Put{Record: new(w.ingress())} },
+	"egress":  func(_ *story, w words) fsm.Body { return &fsm.Put{Record: new(w.egress())} },
 	"registered": func(_ *story, w words) fsm.Body {
 		return &fsm.Registered{Gateway: w.at(1), ServiceAddr: w.text("service", ""), Status: uint16(w.number("status", 200)), Reason: w.text("reason", "")}
 	},
@@ -116,21 +116,21 @@ var commands = map[string]func(*story, words) fsm.Body{
 	"delete": func(_ *story, w words) fsm.Body {
 		switch w.at(1) {
 		case "account":
-			return &fsm.DeleteAccount{ID: w.at(2)}
+			return &fsm.Delete{Entity: fsm.SubjectAccount, ID: w.at(2)}
 		case "ingress":
-			return &fsm.DeleteGateway{ID: w.at(2), Mapping: true}
+			return &fsm.Delete{Entity: fsm.SubjectMapping, ID: w.at(2)}
 		case "egress":
-			return &fsm.DeleteGateway{ID: w.at(2)}
+			return &fsm.Delete{Entity: fsm.SubjectRouting, ID: w.at(2)}
 		case "table":
-			return &fsm.DeleteRateTable{ID: w.at(2)}
+			return &fsm.Delete{Entity: fsm.SubjectRateTable, ID: w.at(2)}
 		case "list":
-			return &fsm.DeleteNumberList{Name: w.at(2)}
+			return &fsm.Delete{Entity: fsm.SubjectNumberList, ID: w.at(2)}
 		case "package":
-			return &fsm.DeletePackage{ID: w.at(2)}
+			return &fsm.Delete{Entity: fsm.SubjectPackage, ID: w.at(2)}
 		case "phone":
-			return &fsm.DeletePhone{Number: w.at(2)}
+			return &fsm.Delete{Entity: fsm.SubjectPhone, ID: w.at(2)}
 		case "token":
-			return &fsm.DeleteToken{ID: w.at(2)}
+			return &fsm.Delete{Entity: fsm.SubjectToken, ID: w.at(2)}
 		}
 		return &fsm.DeleteBlacklistEntry{Number: w.at(2), List: lists[w.at(1)], Scope: w.text("scope", "")}
 	},
@@ -165,13 +165,13 @@ var commands = map[string]func(*story, words) fsm.Body{
 			}
 			k.Periods = append(k.Periods, fsm.Period{Name: name, Hours: strings.ReplaceAll(hours, "_", " ")})
 		}
-		return &fsm.PutCalendar{Calendar: k}
+		return &fsm.Put{Record: &k}
 	},
 	"param": func(_ *story, w words) fsm.Body {
 		return &fsm.SetParameter{Name: w.at(1), Value: strings.Join(w.list[2:], " ")}
 	},
 	"list": func(_ *story, w words) fsm.Body {
-		return &fsm.PutNumberList{List: fsm.NumberList{Name: w.at(1), Numbers: w.list[2:]}}
+		return &fsm.Put{Record: &fsm.NumberList{Name: w.at(1), Numbers: w.list[2:]}}
 	},
 	"block": func(_ *story, w words) fsm.Body {
 		b := fsm.BlacklistEntry{
@@ -181,7 +181,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.PutBlacklistEntry{BlacklistEntry: b, For: w.duration("for"), Forever: w.has("forever")}
 	},
 	"token": func(_ *story, w words) fsm.Body {
-		return &fsm.PutToken{Token: fsm.Token{ID: w.at(1), Role: w.text("role", "viewer")}}
+		return &fsm.Put{Record: &fsm.Token{ID: w.at(1), Role: w.text("role", "viewer")}}
 	},
 	"level": func(_ *story, w words) fsm.Body { return &fsm.RaiseFeatureLevel{Level: uint16(w.number("to", 1))} },
 	"tick":  func(*story, words) fsm.Body { return &fsm.Tick{} },
@@ -282,7 +282,7 @@ func (w words) ingress() fsm.MappingGateway {
 		g.Addrs = append(g.Addrs, w.prefix(ip))
 	}
 	if user := w.text("user", ""); user != "" {
-		g.Access = fsm.Access{User: user, Realm: w.text("realm", "")}
+		g.Access = fsm.Access{User: user, Digests: fsm.Digests{Realm: w.text("realm", "")}}
 	}
 	return g
 }

@@ -150,7 +150,7 @@ func TestNewCallsOfANode(t *testing.T) {
 	const most = 3
 	n := &Node{admission: admission.New(nil), replica: testReplica(t), opts: Options{SIP: SIP{MaxCPS: most}}}
 	apply(t, n.replica, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	apply(t, n.replica, 2, &fsm.PutNumberList{List: fsm.NumberList{Name: "emergency", Numbers: []string{"112"}}})
+	apply(t, n.replica, 2, &fsm.Put{Record: &fsm.NumberList{Name: "emergency", Numbers: []string{"112"}}})
 	n.admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
 	answers, took := calls(t, n, "sip:1@h", 3*most)
 	if refused := within(t, most, answers, took, true); n.admission.Totals()[fsm.EndOverload] != refused {
@@ -169,10 +169,10 @@ func TestNewCallsOverARegistration(t *testing.T) {
 	n := &Node{admission: admission.New(nil), replica: testReplica(t), opts: Options{Secret: make([]byte, minSecret)}}
 	apply(t, n.replica, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.1"}}})
 	apply(t, n.replica, 2, &fsm.RaiseFeatureLevel{Level: fsm.Level},
-		&fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}},
-		&fsm.PutAccount{Account: fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD"}},
-		&fsm.PutMappingGateway{Gateway: fsm.MappingGateway{ID: "in", Account: "acme", MaxCPS: most, Addrs: []fsm.Prefix{{Bits: 128}}}},
-		&fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{ID: "out", Account: "telco", Host: "h", Login: fsm.Login{User: "u", Register: true, Ingress: "in", Anywhere: true}}},
+		&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}},
+		&fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD"}},
+		&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "acme", MaxCPS: most, Addrs: []fsm.Prefix{{Bits: 128}}}},
+		&fsm.Put{Record: &fsm.RoutingGateway{ID: "out", Account: "telco", Host: "h", Login: fsm.Login{User: "u", Register: true, Ingress: "in", Anywhere: true}}},
 		&fsm.Registered{Gateway: "out", ServiceAddr: "10.0.0.1", Mark: "secret"})
 	answers, took := calls(t, n, "sip:u@h;"+contactMark+"="+markOf("out", "secret"), 3*most)
 	if refused := within(t, most, answers, took, false); n.admission.Totals()[fsm.EndCPS] != refused {

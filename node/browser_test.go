@@ -146,7 +146,7 @@ func TestBrowser(t *testing.T) {
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
 	l.announced()
 	const number = "8613900000002"
-	l.do(0, &fsm.PutPhone{Phone: fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
+	l.do(0, &fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
 	var phone *browser

@@ -178,7 +178,7 @@ func TestFlows(t *testing.T) {
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
 	l.announced()
 	const number = "8613900000001"
-	l.do(0, &fsm.PutPhone{Phone: fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
+	l.do(0, &fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
 	phone, caller := newUA(t, "127.0.0.71"), newUA(t, "127.0.0.51")
@@ -220,7 +220,7 @@ func TestFlows(t *testing.T) {
 
 	registrar := newUA(t, "127.0.0.72")
 	at := netip.MustParseAddrPort(strings.TrimPrefix(registrar.Contact("", sip.UDP), "sip:@"))
-	l.do(0, &fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{
+	l.do(0, &fsm.Put{Record: &fsm.RoutingGateway{
 		ID: "reg", Account: "telco", Prefixes: []string{"99"}, Addrs: []fsm.Addr{{IP: at.Addr().As16(), Port: at.Port()}}, NoCheck: true,
 		Login: fsm.Login{User: "4930", Register: true, Ingress: "in"},
 	}})
@@ -276,7 +276,7 @@ func calledByItsAddress(t *testing.T, victim int) {
 	carrier.asks = true
 	at := netip.MustParseAddrPort(strings.TrimPrefix(carrier.Contact("", sip.UDP), "sip:@"))
 	l.do(0, &fsm.SetParameter{Name: "SS_SIP_OPTIONS_CHECK_PERIOD", Value: "10"})
-	l.do(0, &fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{
+	l.do(0, &fsm.Put{Record: &fsm.RoutingGateway{
 		ID: "strict", Account: "telco", Prefixes: []string{"86139"}, Addrs: []fsm.Addr{{IP: at.Addr().As16(), Port: at.Port()}},
 		Login: fsm.Login{User: "4930", Password: l.nodes[0].Seal("strict", "secret"), ServiceAddr: l.sip(1).Addr().String()},
 	}})
@@ -323,7 +323,7 @@ func TestPhoneComesBack(t *testing.T) {
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
 	l.announced()
 	const number = "8613900000001"
-	l.do(0, &fsm.PutPhone{Phone: fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
+	l.do(0, &fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
 	caller := newUA(t, "127.0.0.51")

@@ -237,7 +237,7 @@ func (n *Node) firstToken(ctx context.Context) {
 	if err != nil || r.Code != fsm.OK {
 		n.log.Warn("feature level not raised", "code", r.Code, "detail", r.Detail, "err", err)
 	}
-	r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/"+n.opts.FirstToken.ID, &fsm.PutToken{Token: n.opts.FirstToken})
+	r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/"+n.opts.FirstToken.ID, &fsm.Put{Record: &n.opts.FirstToken})
 	if err != nil || r.Code != fsm.OK {
 		n.log.Warn("first token not stored", "code", r.Code, "detail", r.Detail, "err", err)
 	}

@@ -176,7 +176,7 @@ func TestBlacklistCountsOverAllNodes(t *testing.T) {
 		t.Errorf("the block ended %v after its time, want 0 to 1s", late)
 	}
 
-	l.do(0, &fsm.PutNumberList{List: fsm.NumberList{Name: "whitelist", Numbers: []string{"442079460001"}}})
+	l.do(0, &fsm.Put{Record: &fsm.NumberList{Name: "whitelist", Numbers: []string{"442079460001"}}})
 	if r := attack("442079460001", attempts); r.Answered != attempts {
 		t.Errorf("white-listed: %d of %d answered, refused %v", r.Answered, attempts, r.Refused)
 	}

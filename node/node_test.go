@@ -152,17 +152,17 @@ func price(t *testing.T, s string) billing.Price {
 func (l *lab) objects(carrier netip.AddrPort) {
 	l.t.Helper()
 	for table, p := range map[string]string{"sell": "0.06", "buy": "0.03"} {
-		l.do(0, &fsm.PutRateTable{Table: fsm.RateTable{ID: table, Currency: "USD"}})
+		l.do(0, &fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}})
 		l.do(1, &fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{
 			{Prefix: "86", Price: price(l.t, p), First: 1, Next: 1},
 		}})
 		l.do(2, &fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
-	l.do(0, &fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
-	l.do(1, &fsm.PutAccount{Account: fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
+	l.do(0, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
+	l.do(1, &fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
 	l.do(0, &fsm.TopUp{Account: "acme", Amount: amount(l.t, "100")})
-	l.do(0, &fsm.PutMappingGateway{Gateway: fsm.MappingGateway{ID: "in", Account: "acme", Addrs: []fsm.Prefix{host("127.0.0.51")}}})
-	l.do(0, &fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{
+	l.do(0, &fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "acme", Addrs: []fsm.Prefix{host("127.0.0.51")}}})
+	l.do(0, &fsm.Put{Record: &fsm.RoutingGateway{
 		ID: "out", Account: "telco", Prefixes: []string{"86"},
 		Addrs: []fsm.Addr{{IP: carrier.Addr().As16(), Port: carrier.Port()}},
 	}})

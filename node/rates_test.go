@@ -35,7 +35,7 @@ func TestRatesOfManyChunks(t *testing.T) {
 			log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		}
 		apply(t, n.replica, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-		apply(t, n.replica, 2, &fsm.PutRateTable{Table: fsm.RateTable{ID: "std", Currency: "USD"}})
+		apply(t, n.replica, 2, &fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
 		n.replica.changes.take()
 		for i := range uint32(30) {
 			apply(t, n.replica, uint64(3+i), &fsm.ImportRates{Table: "std", Version: 1, Chunk: i, Rows: []fsm.RateRow{{Prefix: fmt.Sprintf("86%02d", i), First: 1, Next: 1}}})

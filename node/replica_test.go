@@ -62,7 +62,7 @@ func applyAt(t *testing.T, r *replica, index uint64, at time.Duration, bodies ..
 func TestSnapshotIsVerified(t *testing.T) {
 	r := testReplica(t)
 	apply(t, r, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	apply(t, r, 2, &fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
+	apply(t, r, 2, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
 	w, err := r.Snapshot()
 	if err != nil {
 		t.Fatal(err)

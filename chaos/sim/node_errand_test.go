@@ -131,14 +131,14 @@ var phoneAddr = netip.MustParseAddr("10.0.2.3")
 // subscribe gives a customer the phone.
 func (d *day) subscribe() {
 	// Its money is its own: one without any cannot be called.
-	d.do(&fsm.PutAccount{Account: fsm.Account{ID: "home", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
+	d.do(&fsm.Put{Record: &fsm.Account{ID: "home", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
 	d.do(&fsm.TopUp{Account: "home", Amount: billing.Unit, Memo: "home"})
 	d.recorder.TopUp(chaos.TopUp{Key: "home", Account: "client:home", Amount: billing.Unit, Outcome: chaos.Done})
 	p := fsm.Phone{Number: phoneNumber, Account: "home"}
 	for _, a := range []auth.Algorithm{auth.SHA256, auth.MD5} {
 		p.Secrets = append(p.Secrets, fsm.Secret{Algorithm: string(a), Realm: fsm.DefaultParams().Realm, HA1: auth.HA1(phoneNumber, fsm.DefaultParams().Realm, phonePassword, a)})
 	}
-	d.do(&fsm.PutPhone{Phone: p})
+	d.do(&fsm.Put{Record: &p})
 }
 
 // owner switches the phone on, at another node each time, and off.

@@ -35,11 +35,11 @@ func TestSilentGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 1, func(o *node.Options) { o.Names = zone{"carrier.example": carrier} })
 		x.provision(100 * billing.Unit)
-		x.do(&fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{
+		x.do(&fsm.Put{Record: &fsm.RoutingGateway{
 			ID: "silent", Account: "telco", Prefixes: []string{"86"}, Priority: -1,
 			Addrs: []fsm.Addr{{IP: netip.MustParseAddr("10.0.2.77").As16(), Port: 5060}},
 		}})
-		x.do(&fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"86"}, Host: "carrier.example"}})
+		x.do(&fsm.Put{Record: &fsm.RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"86"}, Host: "carrier.example"}})
 		begun := time.Now()
 		report := x.traffic(load.CallersConfig{CPS: 1, Calls: 150, Talk: 5 * time.Second}, nil)
 		if report.Answered != 150 {

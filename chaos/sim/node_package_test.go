@@ -23,7 +23,7 @@ func TestPackageRunsOutInAnElection(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(1) // not enough for a second
-		d.do(&fsm.PutPackage{Package: fsm.Package{ID: "talk", Currency: "USD", Time: bought, Prefixes: []string{"86"}}})
+		d.do(&fsm.Put{Record: &fsm.Package{ID: "talk", Currency: "USD", Time: bought, Prefixes: []string{"86"}}})
 		d.do(&fsm.BuyPackage{Account: "acme", Package: "talk"})
 		d.limits = chaos.Limits{Refusals: []int{402}, Cuts: true}
 		d.run(faults, load.CallersConfig{CPS: 2, Calls: 80, Drain: 5 * time.Minute})

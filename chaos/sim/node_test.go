@@ -237,19 +237,19 @@ func (x *exchange) do(body fsm.Body) {
 func (x *exchange) provision(funds billing.Amount) {
 	x.t.Helper()
 	for table, price := range map[string]billing.Price{"sell": 60_000_000, "buy": 30_000_000} {
-		x.do(&fsm.PutRateTable{Table: fsm.RateTable{ID: table, Currency: "USD"}})
+		x.do(&fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}})
 		x.do(&fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}}})
 		x.do(&fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	x.recorder.Tariff(chaos.Tariff{Table: "sell", Version: 1, Price: 60_000_000, Done: time.Since(x.start)})
-	x.do(&fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
-	x.do(&fsm.PutAccount{Account: fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
+	x.do(&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
+	x.do(&fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
 	x.do(&fsm.TopUp{Account: "acme", Amount: funds, Memo: "first"})
 	x.recorder.TopUp(chaos.TopUp{Key: "first", Account: "client:acme", Amount: funds, Outcome: chaos.Done})
-	x.do(&fsm.PutMappingGateway{Gateway: fsm.MappingGateway{
+	x.do(&fsm.Put{Record: &fsm.MappingGateway{
 		ID: "in", Account: "acme", Addrs: []fsm.Prefix{{IP: customer.As16(), Bits: 128}},
 	}})
-	x.do(&fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{
+	x.do(&fsm.Put{Record: &fsm.RoutingGateway{
 		ID: "out", Account: "telco", Prefixes: []string{"86"}, Addrs: []fsm.Addr{{IP: carrier.As16(), Port: 5060}},
 	}})
 }

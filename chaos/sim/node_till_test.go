@@ -125,7 +125,7 @@ func TestHuntSwarm(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
-		d.do(&fsm.PutAccount{Account: fsm.Account{ID: "till", Type: fsm.Client, Currency: "USD"}})
+		d.do(&fsm.Put{Record: &fsm.Account{ID: "till", Type: fsm.Client, Currency: "USD"}})
 		l := &till{d: d}
 		for i, s := range d.nodes {
 			d.errands = append(d.errands, func(ctx context.Context) { l.cashier(ctx, i, s) })

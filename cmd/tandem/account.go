@@ -10,30 +10,28 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
+	"tandem/fsm"
 	"tandem/node/api/client"
 )
 
 func (a *app) accountCommand() *cobra.Command {
 	list := &cobra.Command{Use: "list", Short: "List accounts", Args: cobra.NoArgs}
 	list.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		items, err := collect(0, client.Each(ctx, client.AccountQuery{Page: page(0)}, c.Accounts))
+		items, err := collect(0, client.Each(ctx, client.ObjectQuery{Page: page(0)}, c.Accounts))
 		if err != nil {
 			return err
 		}
 		return render.List(a.printer(), items, accountColumns())
 	})
-	show := &cobra.Command{Use: "show ID", Short: "Show an account", Args: cobra.ExactArgs(1)}
-	show.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		account, _, err := c.Account(ctx, args[0])
-		if err != nil {
-			return err
-		}
-		return render.Object(a.printer(), account, accountDetails())
+	n := a.noun(fsm.SubjectAccount)
+	show := n.show(func(t target) error {
+		_, err := showObject(a, t, accountStatus())
+		return err
 	})
 	return group("account", "Customers' and vendors' accounts", list, show,
-		a.accountEdit("create", true), a.accountEdit("set", false),
+		n.create(), n.set(),
 		a.accountPay("topup", "Pay money into an account"), a.accountPay("adjust", "Correct an account's balance"),
-		a.accountLock("lock", true), a.accountLock("unlock", false), a.accountLedger(), a.accountRemove())
+		a.accountLock("lock", true), a.accountLock("unlock", false), a.accountLedger(), n.remove())
 }
 
 func accountColumns() []render.Column[client.Account] {
@@ -52,25 +50,17 @@ func accountColumns() []render.Column[client.Account] {
 	}
 }
 
-func accountDetails() []render.Column[client.Account] {
+func accountStatus() []render.Column[client.Account] {
 	type A = client.Account
-	return append(accountColumns(),
-		col("NAME", func(a A) any { return a.Name }),
-		col("ALLOW DEBT", func(a A) any { return a.AllowDebt }),
-		col("EXPIRY", func(a A) any { return a.Expiry }),
-		col("ACCESS IPS", func(a A) any { return a.AccessIPs }),
-		col("MAX CALLS", func(a A) any { return orNone(uint64(a.MaxCalls)) }),
-		col("MAX CPS", func(a A) any { return orNone(uint64(a.MaxCPS)) }),
-		col("MAX DURATION", func(a A) any { return orNothing(a.MaxDuration) }),
-		col("MAX SPEND", func(a A) any { return noMoney(a.MaxSpend) }),
+	return []render.Column[A]{
+		col("BALANCE", func(a A) any { return a.Balance }),
+		col("RESERVED", func(a A) any { return a.Reserved }),
+		col("AVAILABLE", func(a A) any { return a.Available }),
 		col("SPENT TODAY", func(a A) any { return a.Spent }),
-		col("ADVANCE", func(a A) any { return orNothing(a.Advance) }),
-		col("ALLOW CALLEE", func(a A) any { return a.AllowCallee }),
-		col("BLOCK CALLEE", func(a A) any { return a.BlockCallee }),
-		col("LOW BALANCE", func(a A) any { return noMoney(a.LowBalance) }),
+		col("CALLS", func(a A) any { return a.Live }),
 		col("CALLS EVER", func(a A) any { return a.CallsTotal }),
 		col("CREATED", func(a A) any { return a.Created }),
-	)
+	}
 }
 
 // orNothing leaves a length of time out when there is none.
@@ -87,45 +77,6 @@ func noMoney(m billing.Amount) any {
 		return nil
 	}
 	return m
-}
-
-// accountEdit creates an account or changes settings of one.
-func (a *app) accountEdit(use string, create bool) *cobra.Command {
-	cmd := &cobra.Command{Use: use + " ID", Short: "Change settings of an account", Args: cobra.ExactArgs(1)}
-	if create {
-		cmd.Short = "Create an account"
-	}
-	settings.Bind(cmd.Flags(), client.AccountSettings{})
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		id := args[0]
-		old, _, err := c.Account(ctx, id)
-		missing, err := notFound(err, create)
-		switch {
-		case err != nil:
-			return fmt.Errorf("account %q not changed: %w", id, err)
-		case create && !missing:
-			return exists("account", id, "tandem account set "+settings.Quote(id))
-		}
-		next := old.AccountSettings
-		if create {
-			next = client.AccountSettings{Type: client.AccountClient}
-		}
-		if err := settings.Apply(cmd.Flags(), &next); err != nil {
-			return usage(err)
-		}
-		if next.Currency == "" {
-			return badUsage("which currency? --currency USD")
-		}
-		if len(settings.Diff(old.AccountSettings, next)) == 0 {
-			return a.unchanged("account %q", id)
-		}
-		made, r, err := client.Save(ctx, id, old.AccountSettings, next, missing, c.PutAccount, c.PatchAccount)
-		if err != nil {
-			return fmt.Errorf("account %q not written: %w", id, err)
-		}
-		return a.changed(edited("account", id, "tandem account", "", old.AccountSettings, made.AccountSettings, missing, r, made))
-	})
-	return cmd
 }
 
 // accountPay moves money between the house and an account.
@@ -216,27 +167,4 @@ func orNone(n uint64) any {
 		return nil
 	}
 	return n
-}
-
-func (a *app) accountRemove() *cobra.Command {
-	cmd := &cobra.Command{Use: "rm ID", Short: "Remove an account without money and calls", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		id := args[0]
-		if !a.flags.yes {
-			return refused(fmt.Sprintf("remove account %q", id), "its settings are gone then; its CDRs and transfers stay")
-		}
-		old, _, err := c.Account(ctx, id)
-		if err != nil {
-			return fmt.Errorf("account %q not removed: %w", id, err)
-		}
-		done, err := c.DeleteAccount(ctx, id)
-		if err != nil {
-			return fmt.Errorf("account %q not removed: %w", id, err)
-		}
-		return a.changed(change{
-			What: fmt.Sprintf("account %q removed", id), Index: done.Index,
-			Undo: recreate("account", id, old.AccountSettings, client.AccountSettings{}), Object: done,
-		})
-	})
-	return cmd
 }

@@ -10,6 +10,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
+	"tandem/fsm/schema"
 	"tandem/node/api/client"
 )
 
@@ -61,16 +62,23 @@ func until(b client.BlacklistEntry) any {
 
 func (a *app) blacklistAdd() *cobra.Command {
 	cmd := &cobra.Command{Use: "add NUMBER", Short: "Block a number or an IP address, or with --allow never block a number", Args: cobra.ExactArgs(1)}
-	settings.Bind(cmd.Flags(), client.BlacklistEntrySettings{})
+	var s client.BlacklistEntrySettings
+	f := cmd.Flags()
+	f.StringVar(&s.List, "list", "", "malicious, no-answer, concurrent or address; none: malicious, or address for an IP address")
+	f.StringVar(&s.Scope, "scope", "", "routing gateway; none: everywhere")
+	f.StringVar(&s.Account, "account", "", "only for calls of this account")
+	f.Func("for", "`duration` of the entry; none: as SS_SIP_DYNAMIC_BLACKLIST_EXPIRE says", func(text string) error {
+		d, err := schema.ParseDuration(text)
+		s.For = client.Seconds(d)
+		return err
+	})
+	f.BoolVar(&s.Forever, "forever", false, "until it is removed")
+	f.StringVar(&s.Memo, "memo", "", "why, for people")
 	allow := cmd.Flags().Bool("allow", false, "put the number on the white list, which stands above every blacklist")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
 		number := args[0]
 		if *allow {
 			return a.allow(ctx, c, number)
-		}
-		var s client.BlacklistEntrySettings
-		if err := settings.Apply(cmd.Flags(), &s); err != nil {
-			return usage(err)
 		}
 		block, r, err := c.PutBlacklistEntry(ctx, number, s)
 		if err != nil {

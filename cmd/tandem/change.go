@@ -86,25 +86,6 @@ func count[N int | uint64](n N, thing string) string {
 	return render.Group(fmt.Sprint(n)) + " " + thing
 }
 
-// edited describes a PUT: a creation, or the fields that changed.
-func edited(kind, id, command, flags string, before, after any, created bool, r client.Receipt, object any) change {
-	c := change{What: fmt.Sprintf("%s %q changed", kind, id), Index: r.Index, Object: object}
-	if created {
-		c.What, c.Undo = fmt.Sprintf("%s %q created", kind, id), fmt.Sprintf("%s rm %s%s --yes", command, settings.Quote(id), flags)
-		return c
-	}
-	c.Changes = settings.Diff(before, after)
-	if len(c.Changes) > 0 {
-		c.Undo = fmt.Sprintf("%s set %s%s %s", command, settings.Quote(id), flags, settings.Undo(c.Changes))
-	}
-	return c
-}
-
-// recreate is the command that makes an object again that was removed.
-func recreate(command, id string, old, empty any) string {
-	return fmt.Sprintf("tandem %s create %s %s", command, settings.Quote(id), settings.Undo(settings.Diff(old, empty)))
-}
-
 // collect reads all items of a list, at most limit; 0: all.
 func collect[T any](limit int, each func(func(T, error) bool)) ([]T, error) {
 	var out []T

@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"tandem/cmd/tandem/settings"
+	"tandem/fsm"
 	"tandem/node/api/client"
 )
 
@@ -20,13 +22,13 @@ const completionPatience = 2 * time.Second
 // completeNames lets the shell complete what is in the cluster: first arguments, by the
 // group that a command is in, and flags, by their name.
 func (a *app) completeNames(root *cobra.Command) {
-	first := map[string]namer{
-		"account": accountNames, "gateway": gatewayNames, "phone": phoneNames, "node": nodeNames, "members": nodeNames,
-		"rate": tableNames, "package": packageNames, "param": parameterNames,
-	}
-	flags := map[string]namer{
-		"account": accountNames, "rate-table": tableNames, "gateway": gatewayNames, "ingress": gatewayNames,
-		"routes": gatewayNames, "node": nodeNames,
+	gateways := namesOf(fsm.SubjectMapping, fsm.SubjectRouting)
+	first := map[string]namer{"gateway": gateways, "rate": namesOf(fsm.SubjectRateTable), "node": nodeNames, "members": nodeNames, "param": parameterNames}
+	flags := map[string]namer{"account": namesOf(fsm.SubjectAccount), "gateway": gateways, "ingress": gateways, "node": nodeNames}
+	for _, e := range fsm.Entities() {
+		if command, role := client.CommandOf(&e); role == "" {
+			first[command] = namesOf(e.Kind)
+		}
 	}
 	var look func(*cobra.Command, namer)
 	look = func(c *cobra.Command, names namer) {
@@ -43,7 +45,11 @@ func (a *app) completeNames(root *cobra.Command) {
 			}
 		}
 		c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-			if of, ok := flags[f.Name]; ok && f.Value.Type() != "bool" {
+			of := flags[f.Name]
+			if setting, ok := f.Value.(*settings.Flag); ok && setting.Field.Ref != "" {
+				of = namesOf(fsm.EntityNamed(setting.Field.Ref).Kind)
+			}
+			if of != nil && f.Value.Type() != "bool" {
 				// The error says that the flag is not there, or has a function: neither can be.
 				_ = c.RegisterFlagCompletionFunc(f.Name, func(_ *cobra.Command, _ []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
 					return a.suggest(of, begun)
@@ -93,40 +99,24 @@ func described[T any](l client.List[T], err error, name func(T) (id, what string
 	return out, err
 }
 
-func accountNames(ctx context.Context, c *client.Client) ([]cobra.Completion, error) {
-	l, err := c.Accounts(ctx, client.AccountQuery{Page: page(mostSuggested)})
-	return described(l, err, func(a client.Account) (string, string) { return a.ID, a.Name })
-}
-
-func gatewayNames(ctx context.Context, c *client.Client) ([]cobra.Completion, error) {
-	in, err := c.MappingGateways(ctx, client.GatewayQuery{Page: page(mostSuggested)})
-	if err != nil {
-		return nil, err
+// namesOf lists the objects of some entities, each with its first setting.
+func namesOf(kinds ...fsm.SubjectKind) namer {
+	return func(ctx context.Context, c *client.Client) (all []cobra.Completion, _ error) {
+		for _, k := range kinds {
+			l, err := c.Objects(k.Entity())(ctx, client.ObjectQuery{Page: page(mostSuggested)})
+			names, err := described(l, err, func(o client.Object) (string, string) { return o.ID, o.Settings[0].String() })
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, names...)
+		}
+		return all, nil
 	}
-	out, err := c.RoutingGateways(ctx, client.GatewayQuery{Page: page(mostSuggested)})
-	from, err := described(in, err, func(g client.MappingGateway) (string, string) { return g.ID, "mapping, " + g.Account })
-	to, err := described(out, err, func(g client.RoutingGateway) (string, string) { return g.ID, "routing, " + g.Account })
-	return append(from, to...), err
-}
-
-func phoneNames(ctx context.Context, c *client.Client) ([]cobra.Completion, error) {
-	l, err := c.Phones(ctx, client.GatewayQuery{Page: page(mostSuggested)})
-	return described(l, err, func(p client.Phone) (string, string) { return p.Number, p.Account })
 }
 
 func nodeNames(ctx context.Context, c *client.Client) ([]cobra.Completion, error) {
 	l, err := c.Nodes(ctx)
 	return described(l, err, func(n client.Node) (string, string) { return n.Node, "" })
-}
-
-func tableNames(ctx context.Context, c *client.Client) ([]cobra.Completion, error) {
-	l, err := c.RateTables(ctx, client.RateTableQuery{Page: page(mostSuggested)})
-	return described(l, err, func(t client.RateTable) (string, string) { return t.ID, t.Currency })
-}
-
-func packageNames(ctx context.Context, c *client.Client) ([]cobra.Completion, error) {
-	l, err := c.Packages(ctx, client.PackageQuery{Page: page(mostSuggested)})
-	return described(l, err, func(p client.Package) (string, string) { return p.ID, p.Name })
 }
 
 func parameterNames(ctx context.Context, c *client.Client) ([]cobra.Completion, error) {

@@ -1,15 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
+	"tandem/fsm"
 	"tandem/node/api/client"
 )
 
@@ -48,29 +49,23 @@ func (g gateway) common() common {
 }
 
 func (a *app) gatewayCommand() *cobra.Command {
-	c := group("gateway", "Customers' and carriers' gateways", a.gatewayList(), a.gatewayShow(),
-		a.gatewayEdit("create", true), a.gatewayEdit("set", false),
-		a.gatewayDisable("enable", false), a.gatewayDisable("disable", true), a.gatewayRemove())
+	n := a.noun(fsm.SubjectMapping, fsm.SubjectRouting)
+	c := group("gateway", "Customers' and carriers' gateways", a.gatewayList(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
+		n.verb("enable", "Give a %s calls again", a.disableGateway(false)),
+		n.verb("disable", "Give a %s no new calls; live ones go on", a.disableGateway(true)))
 	c.Aliases = []string{"gw"}
 	return c
 }
 
-// roleFlag adds --role to a command.
-func roleFlag(cmd *cobra.Command, help string) *string {
-	return cmd.Flags().String("role", "", help)
-}
-
-const anyRole = "mapping (ingress) or routing (egress); needed only when both have a gateway of this name"
-
 func (a *app) gatewayList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List gateways", Args: cobra.NoArgs}
-	role := roleFlag(cmd, "mapping (ingress) or routing (egress); none: both")
+	role := cmd.Flags().String("role", "", "mapping (ingress) or routing (egress); none: both")
 	account := cmd.Flags().String("account", "", "gateways of this account")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
 		if err := checkRole(*role, true); err != nil {
 			return err
 		}
-		q := client.GatewayQuery{Page: page(0), Account: *account}
+		q := client.ObjectQuery{Page: page(0), Account: *account}
 		var items []gateway
 		if *role != roleRouting {
 			list, err := collect(0, client.Each(ctx, q, c.MappingGateways))
@@ -137,67 +132,29 @@ func prefixes(list []string) []string {
 	return out
 }
 
-func (a *app) gatewayShow() *cobra.Command {
-	cmd := &cobra.Command{Use: "show ID", Short: "Show a gateway", Args: cobra.ExactArgs(1)}
-	role := roleFlag(cmd, anyRole)
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		g, err := findGateway(ctx, c, *role, args[0])
-		if err != nil {
-			return err
-		}
-		p := a.printer()
-		if p.Format != render.Table {
-			if g.Mapping != nil {
-				return render.Object(p, *g.Mapping, nil)
-			}
-			return render.Object(p, *g.Routing, nil)
-		}
-		if err := render.Object(p, g, gatewayColumns()); err != nil {
-			return err
-		}
-		fmt.Fprintln(a.out, "settings")
-		return render.List(p, g.settings(), []render.Column[settings.Change]{
-			col("FIELD", func(c settings.Change) any { return c.Name }),
-			col("VALUE", func(c settings.Change) any { return c.New }),
-		})
+// showGateway reads either kind as a routing gateway, which has all the counters of the other.
+func (a *app) showGateway(t target) error {
+	type G = client.RoutingGateway
+	_, err := showObject(a, t, []render.Column[G]{
+		col("ROLE", func(G) any { return strings.TrimSuffix(t.Name, " gateway") }),
+		col("PASSWORD", func(g G) any { return g.HasPassword }),
+		col("CALLS", func(g G) any { return g.Live }),
+		col("CALLS EVER", func(g G) any { return g.CallsTotal }),
+		col("REGISTERED", func(g G) any { return g.Registration.String() }),
+		col("OUT UNTIL", func(g G) any { return g.OutUntil }),
+		col("OUT BECAUSE", func(g G) any { return g.OutReason }),
 	})
-	return cmd
+	return err
 }
 
-// settings lists what differs from nothing.
-func (g gateway) settings() []settings.Change {
-	var list []settings.Change
-	if g.Mapping != nil {
-		list = settings.Diff(client.MappingSettings{}, g.Mapping.MappingSettings)
-	} else {
-		list = settings.Diff(client.RoutingSettings{}, g.Routing.RoutingSettings)
+func (a *app) disableGateway(disabled bool) func(context.Context, *client.Client, *pflag.FlagSet, target) error {
+	return func(ctx context.Context, c *client.Client, _ *pflag.FlagSet, t target) error {
+		named, err := t.Fields().Import(client.Patch{"disabled": disabled})
+		if err = cmp.Or(t.missing, err); err != nil {
+			return err
+		}
+		return a.save(ctx, c, t, named, nil)
 	}
-	return list
-}
-
-// findGateway looks a gateway up by name, in both roles when none is given.
-func findGateway(ctx context.Context, c *client.Client, role, id string) (gateway, error) {
-	if err := checkRole(role, true); err != nil {
-		return gateway{}, err
-	}
-	m, _, errM := c.MappingGateway(ctx, id)
-	r, _, errR := c.RoutingGateway(ctx, id)
-	missingM, errM := notFound(errM, true)
-	missingR, errR := notFound(errR, true)
-	if err := errors.Join(errM, errR); err != nil {
-		return gateway{}, err
-	}
-	isMapping := !missingM && role != roleRouting
-	isRouting := !missingR && role != roleMapping
-	switch {
-	case isMapping && isRouting:
-		return gateway{}, badUsage("%q is a mapping and a routing gateway: which one? --role mapping or --role routing", id)
-	case isMapping:
-		return gateway{Role: roleMapping, Mapping: &m}, nil
-	case isRouting:
-		return gateway{Role: roleRouting, Routing: &r}, nil
-	}
-	return gateway{}, &failure{Code: exitFailed, What: fmt.Sprintf("gateway %q is not there", id), Next: "tandem gateway list"}
 }
 
 func checkRole(role string, optional bool) error {
@@ -205,132 +162,4 @@ func checkRole(role string, optional bool) error {
 		return nil
 	}
 	return badUsage("--role %q: want mapping (calls come in) or routing (calls go out)", role)
-}
-
-// gatewayEdit creates a gateway or changes settings of one.
-func (a *app) gatewayEdit(use string, create bool) *cobra.Command {
-	cmd := &cobra.Command{Use: use + " ID", Short: "Change settings of a gateway", Args: cobra.ExactArgs(1)}
-	if create {
-		cmd.Short = "Create a gateway"
-	}
-	role := roleFlag(cmd, anyRole)
-	settings.Bind(cmd.Flags(), client.MappingSettings{}, client.RoutingSettings{})
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		id, g := args[0], gateway{Role: *role, Mapping: &client.MappingGateway{}, Routing: &client.RoutingGateway{}}
-		if err := checkRole(*role, !create); err != nil {
-			return err
-		}
-		old, err := findGateway(ctx, c, *role, id)
-		switch {
-		case create && err == nil:
-			return exists(old.Role+" gateway", id, "tandem gateway set "+settings.Quote(id)+" --role "+old.Role)
-		case create && !isNotThere(err), !create && err != nil:
-			return err
-		case !create:
-			g = old
-		}
-		if g.Role == roleMapping {
-			next := g.Mapping.MappingSettings
-			if err := a.applyWithPassword(cmd.Flags(), &next, &next.Password); err != nil {
-				return err
-			}
-			return a.putMapping(ctx, c, id, g.Mapping.MappingSettings, next, create)
-		}
-		next := g.Routing.RoutingSettings
-		if err := a.applyWithPassword(cmd.Flags(), &next, &next.Password); err != nil {
-			return err
-		}
-		return a.putRouting(ctx, c, id, g.Routing.RoutingSettings, next, create)
-	})
-	return cmd
-}
-
-// applyWithPassword copies the flags into settings, and reads a password that is
-// "-" from standard input, where no list of processes shows it.
-func (a *app) applyWithPassword(flags *pflag.FlagSet, next any, password *string) error {
-	if err := settings.Apply(flags, next); err != nil {
-		return usage(err)
-	}
-	if *password != "-" {
-		return nil
-	}
-	var err error
-	*password, err = readPassword(a.in)
-	return err
-}
-
-func (a *app) putMapping(ctx context.Context, c *client.Client, id string, old, next client.MappingSettings, create bool) error {
-	if !create && len(settings.Diff(old, next)) == 0 {
-		return a.unchanged("mapping gateway %q", id)
-	}
-	made, r, err := client.Save(ctx, id, old, next, create, c.PutMappingGateway, c.PatchMappingGateway)
-	if err != nil {
-		return fmt.Errorf("mapping gateway %q not written: %w", id, err)
-	}
-	return a.changed(edited("mapping gateway", id, "tandem gateway", " --role mapping", old, made.MappingSettings, create, r, made))
-}
-
-func (a *app) putRouting(ctx context.Context, c *client.Client, id string, old, next client.RoutingSettings, create bool) error {
-	if !create && len(settings.Diff(old, next)) == 0 {
-		return a.unchanged("routing gateway %q", id)
-	}
-	made, r, err := client.Save(ctx, id, old, next, create, c.PutRoutingGateway, c.PatchRoutingGateway)
-	if err != nil {
-		return fmt.Errorf("routing gateway %q not written: %w", id, err)
-	}
-	return a.changed(edited("routing gateway", id, "tandem gateway", " --role routing", old, made.RoutingSettings, create, r, made))
-}
-
-func (a *app) gatewayDisable(use string, disabled bool) *cobra.Command {
-	cmd := &cobra.Command{Use: use + " ID", Short: "Give a gateway calls again", Args: cobra.ExactArgs(1)}
-	if disabled {
-		cmd.Short = "Give a gateway no new calls; live ones go on"
-	}
-	role := roleFlag(cmd, anyRole)
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		g, err := findGateway(ctx, c, *role, args[0])
-		if err != nil {
-			return err
-		}
-		if g.Mapping != nil {
-			next := g.Mapping.MappingSettings
-			next.Disabled = disabled
-			return a.putMapping(ctx, c, args[0], g.Mapping.MappingSettings, next, false)
-		}
-		next := g.Routing.RoutingSettings
-		next.Disabled = disabled
-		return a.putRouting(ctx, c, args[0], g.Routing.RoutingSettings, next, false)
-	})
-	return cmd
-}
-
-func (a *app) gatewayRemove() *cobra.Command {
-	cmd := &cobra.Command{Use: "rm ID", Short: "Remove a gateway; its live calls go on", Args: cobra.ExactArgs(1)}
-	role := roleFlag(cmd, anyRole)
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		id := args[0]
-		g, err := findGateway(ctx, c, *role, id)
-		if err != nil {
-			return err
-		}
-		if !a.flags.yes {
-			return refused(fmt.Sprintf("remove %s gateway %q", g.Role, id), "its settings are gone then; its live calls go on")
-		}
-		var done client.Done
-		var undo string
-		if g.Mapping != nil {
-			done, err = c.DeleteMappingGateway(ctx, id)
-			undo = recreate("gateway", id, g.Mapping.MappingSettings, client.MappingSettings{})
-		} else {
-			done, err = c.DeleteRoutingGateway(ctx, id)
-			undo = recreate("gateway", id, g.Routing.RoutingSettings, client.RoutingSettings{})
-		}
-		if err != nil {
-			return fmt.Errorf("%s gateway %q not removed: %w", g.Role, id, err)
-		}
-		return a.changed(change{
-			What: fmt.Sprintf("%s gateway %q removed", g.Role, id), Index: done.Index, Undo: undo + " --role " + g.Role, Object: done,
-		})
-	})
-	return cmd
 }

@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -255,7 +256,7 @@ func TestExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(doc.Accounts) != 2 || len(doc.RateTables) != 2 || len(doc.RateTables[0].Rates) == 0 {
+	if len(doc.Objects) != 8 || !slices.ContainsFunc(doc.Objects, func(o objects.Object) bool { return len(o.Rates) > 0 }) {
 		t.Errorf("objects %+v", doc)
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -45,7 +46,7 @@ func rateTableColumns() []render.Column[client.RateTable] {
 func (a *app) rateTableList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List rate tables", Args: cobra.NoArgs}
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		items, err := collect(0, client.Each(ctx, client.RateTableQuery{Page: page(0)}, c.RateTables))
+		items, err := collect(0, client.Each(ctx, client.ObjectQuery{Page: page(0)}, c.RateTables))
 		if err != nil {
 			return err
 		}
@@ -107,7 +108,7 @@ func tableFlags(cmd *cobra.Command) func(*client.RateTableSettings) error {
 	layout := layoutFlags(cmd)
 	return func(s *client.RateTableSettings) error {
 		if f.Changed("decimals") || f.Changed("rounding") || f.Changed("threshold") {
-			s.Rounding = &client.Rounding{Threshold: *threshold, Decimals: *decimals, Mode: *mode}
+			s.Rounding = &client.Rounding{ThresholdMs: *threshold, Decimals: *decimals, Mode: *mode}
 		}
 		if f.Changed("calendar") {
 			s.Calendar = *calendar
@@ -130,21 +131,20 @@ func (a *app) rateTableSet() *cobra.Command {
 	set := tableFlags(cmd)
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
 		id := args[0]
-		old, _, err := c.RateTable(ctx, id)
+		old, seen, err := c.RateTable(ctx, id)
 		if err != nil {
 			return fmt.Errorf("rate table %q not changed: %w", id, err)
 		}
+		before, after := old.Entity().Fields(), old.Entity().Fields()
 		s := old.RateTableSettings
-		if err := set(&s); err != nil {
+		if err := cmp.Or(before.Load(client.PatchOf(s)), set(&s)); err != nil {
 			return err
 		}
-		t, r, err := c.PutRateTable(ctx, id, s)
-		if err != nil {
+		t, r, err := c.PutRateTable(ctx, id, s, client.IfMatch(seen.ETag)) // the flags are parts of settings that were read
+		if err = cmp.Or(err, after.Load(client.PatchOf(t))); err != nil {
 			return fmt.Errorf("rate table %q not changed: %w", id, err)
 		}
-		return a.changed(change{
-			What: fmt.Sprintf("rate table %q changed", id), Index: r.Index, Object: t, Changes: settings.Diff(old.RateTableSettings, t.RateTableSettings),
-		})
+		return a.changed(change{What: fmt.Sprintf("rate table %q changed", id), Index: r.Index, Object: t, Changes: settings.Diff(before, after)})
 	})
 	return cmd
 }

@@ -192,7 +192,7 @@ func TestWindowEncoding(t *testing.T) {
 	for _, at := range []int64{1_700_000_000_000_000, 1_700_000_000_000_000, 1_700_000_001_500_000} {
 		w = w.Add(at, 0)
 	}
-	if got := hex.EncodeToString(encode(w)); got != "038080f2818389850600e0c65b" {
+	if got := hex.EncodeToString(encode(w)); got != "038080f2818389850600e0c65b00" {
 		t.Errorf("the layout changed: %s", got)
 	}
 	for text, want := range map[string]error{
@@ -200,7 +200,7 @@ func TestWindowEncoding(t *testing.T) {
 		"e907":                   wire.ErrTooLong,   // 1001 events
 		"0200":                   wire.ErrTruncated, // one of two
 		"0202ffffffffffffffff7f": wire.ErrMalformed, // beyond the last time
-		"010000":                 wire.ErrMalformed, // one too many
+		"01000000":               wire.ErrMalformed, // one too many
 	} {
 		b, err := hex.DecodeString(text)
 		if err != nil {

@@ -130,6 +130,11 @@ func (w Window) Times() []int64 {
 // Fields describes the window for its encoding: the number of events, the time
 // of the first, and the steps from each to the next.
 func (w *Window) Fields(c *wire.Codec) {
+	w.events(c)
+	c.Extra().End()
+}
+
+func (w *Window) events(c *wire.Codec) {
 	n := uint32(w.Len())
 	c.U32(&n)
 	if n > MaxLimit {

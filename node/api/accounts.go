@@ -2,33 +2,20 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/billing"
 	"tandem/fsm"
 	"tandem/node/api/client"
 )
 
-// Named is an object's name in a path.
-type Named struct {
-	ID string `path:"id" minLength:"1" maxLength:"64"`
-}
-
 func (s *server) addAccounts(api huma.API) {
-	read := func(method, path, id, summary string) huma.Operation {
-		return tagged("accounts", operation(api, method, path, id, summary))
-	}
 	write := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("accounts", operation(api, method, path, id, summary, roles...))
 	}
-	huma.Register(api, read(http.MethodGet, "/accounts", "list-accounts", "List accounts"), s.accounts)
-	huma.Register(api, read(http.MethodGet, "/accounts/{id}", "get-account", "Show an account"), s.account)
-	editing(api, s, "/accounts", "accounts", accountEdit, client.RoleBilling)
-	huma.Register(api, write(http.MethodDelete, "/accounts/{id}", "delete-account",
-		"Delete an account without money and calls", client.RoleBilling), s.deleteAccount)
+	s.accounts().serve(api)
 	huma.Register(api, write(http.MethodPost, "/accounts/{id}/lock", "lock-account",
 		"Refuse all calls of an account", client.RoleOperator, client.RoleBilling), s.lock(true))
 	huma.Register(api, write(http.MethodPost, "/accounts/{id}/unlock", "unlock-account",
@@ -50,47 +37,22 @@ func tagged(tag string, op huma.Operation) huma.Operation {
 	return op
 }
 
-func (s *server) accounts(ctx context.Context, in *Paging) (*page[client.Account], error) {
-	return pageOf(ctx, s, in, (*fsm.State).Accounts, func(a *fsm.Account) string { return a.ID }, nil, showAccount)
-}
+type accountResource = resource[*fsm.Account, client.AccountSettings, client.Account]
 
-type getNamed struct {
-	Named
-	Reading
-}
-
-func accountKind() kind[fsm.Account, client.Account] {
-	return kind[fsm.Account, client.Account]{"account", "tandem account list", (*fsm.State).Account, showAccount, fsm.SubjectAccount}
-}
-
-func (s *server) account(_ context.Context, in *getNamed) (*object[client.Account], error) {
-	return find(s, accountKind(), in.ID)
-}
-
-func accountEdit() editable[client.AccountSettings, fsm.Account, client.Account] {
-	return editable[client.AccountSettings, fsm.Account, client.Account]{
-		kind: accountKind(), settings: func(a *client.Account) *client.AccountSettings { return &a.AccountSettings },
-		command: func(id string, in *client.AccountSettings) (fsm.Body, error) {
-			a, err := readAccount(id, in)
-			return &fsm.PutAccount{Account: a}, err
+func (s *server) accounts() accountResource {
+	return accountResource{
+		server: s, tag: "accounts", roles: []string{client.RoleBilling},
+		status: func(_ *fsm.State, a *fsm.Account, out *client.Account) {
+			out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), a.Spent
+			out.Live, out.CallsTotal, out.Created = a.Live, a.CallsTotal, timeOf(a.Created)
 		},
 	}
-}
-
-type deleteNamed struct {
-	Named
-	Keyed
-}
-
-func (s *server) deleteAccount(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.DeleteAccount{ID: in.ID})
 }
 
 // lock changes one setting of an account.
 func (s *server) lock(locked bool) func(context.Context, *deleteNamed) (*object[client.Account], error) {
 	return func(ctx context.Context, in *deleteNamed) (*object[client.Account], error) {
-		change := &changing{Named: in.Named, Keyed: in.Keyed, Body: map[string]any{"locked": locked}}
-		return amend(ctx, s, accountEdit(), change, func(any) error { return nil })
+		return s.accounts().patch(ctx, &changing{Named: in.Named, Keyed: in.Keyed, Body: fmt.Appendf(nil, `{"locked": %t}`, locked)})
 	}
 }
 
@@ -150,43 +112,4 @@ func actorOf(t fsm.Token) string {
 		return t.Name
 	}
 	return t.ID
-}
-
-func showAccount(a *fsm.Account) client.Account {
-	return client.Account{
-		ID: a.ID,
-		AccountSettings: client.AccountSettings{
-			Name: a.Name, Type: a.Type.String(), Currency: a.Currency, Credit: a.Balance.Credit, AllowDebt: a.AllowDebt,
-			RateTable: a.RateTable, Expiry: timeOf(a.Expiry), Locked: a.Locked, AccessIPs: texts(a.AccessIPs),
-			Advance: client.Seconds(a.Advance), MaxSpend: a.MaxSpend, MaxCalls: a.MaxCalls, MaxCPS: a.MaxCPS,
-			MaxDuration: client.Seconds(a.MaxDuration), AllowCallee: a.AllowCallee, BlockCallee: a.BlockCallee,
-			LowBalance: a.LowBalance,
-		},
-		Balance: a.Balance.Funds, Reserved: a.Balance.Reserved, Available: a.Balance.Available(), Spent: a.Spent,
-		Live: a.Live, CallsTotal: a.CallsTotal, Created: timeOf(a.Created),
-	}
-}
-
-func readAccount(id string, in *client.AccountSettings) (fsm.Account, error) {
-	var f fields
-	a := fsm.Account{
-		ID: id, Name: in.Name, Type: fsm.Client, Currency: in.Currency, Balance: billing.Balance{Credit: in.Credit},
-		Expiry: logTime(in.Expiry), Locked: in.Locked, AccessIPs: f.networks("body.access_ips", in.AccessIPs),
-		RateTable: in.RateTable, AllowDebt: in.AllowDebt, Advance: time.Duration(in.Advance), MaxSpend: in.MaxSpend,
-		MaxCalls: in.MaxCalls, MaxCPS: in.MaxCPS, AllowCallee: in.AllowCallee, BlockCallee: in.BlockCallee,
-		LowBalance: in.LowBalance, MaxDuration: time.Duration(in.MaxDuration),
-	}
-	if in.Type == client.AccountVendor {
-		a.Type = fsm.Vendor
-	}
-	return a, f.err()
-}
-
-// texts prints networks.
-func texts(list []fsm.Prefix) []string {
-	out := make([]string, 0, len(list))
-	for _, p := range list {
-		out = append(out, p.String())
-	}
-	return out
 }

@@ -69,16 +69,16 @@ func TestAccountLifecycle(t *testing.T) {
 func TestBadAccounts(t *testing.T) {
 	w := newWorld(t)
 	tests := []struct{ name, path, body, location, message string }{
-		{"unknown field", "acme", `{"type":"client","currency":"USD","curency":"USD"}`, "body.curency", "unexpected property"},
-		{"missing field", "acme", `{"type":"client"}`, "body", "expected required property currency"},
-		{"money as a number", "acme", `{"type":"client","currency":"USD","credit":5}`, "body.credit", "expected string"},
-		{"decimal comma", "acme", `{"type":"client","currency":"USD","credit":"5,00"}`, "body", `5,00`},
+		{"unknown field", "acme", `{"type":"client","currency":"USD","curency":"USD"}`, "body.curency", "unknown key"},
+		{"missing field", "acme", `{"type":"client"}`, "body.currency", "is required"},
+		{"money as a number", "acme", `{"type":"client","currency":"USD","credit":5}`, "body.credit", "want a string"},
+		{"decimal comma", "acme", `{"type":"client","currency":"USD","credit":"5,00"}`, "body.credit", `5,00`},
 		{"small letters", "acme", `{"type":"client","currency":"usd"}`, "body.currency", "three capital letters"},
 		{"wrong choice", "acme", `{"type":"house","currency":"USD"}`, "body.type", "client, vendor"},
 		{"wrong network", "acme", `{"type":"client","currency":"USD","access_ips":["192.0.2.0/24","x"]}`, "body.access_ips[1]", "not an address"},
 		{"wrong name", "a%20b", `{"type":"client","currency":"USD"}`, "body.id", "letters, digits"},
 		{"unknown table", "acme", `{"type":"client","currency":"USD","rate_table":"gold"}`, "body.rate_table", "not there"},
-		{"too long", "acme", `{"type":"client","currency":"USD","allow_callee":["` + strings.Repeat("1", 70) + `"]}`, "", "too long"},
+		{"too long", "acme", `{"type":"client","currency":"USD","allow_callee":["` + strings.Repeat("1", 70) + `"]}`, "body.allow_callee[0]", "at most 63"},
 		{"no json", "acme", `{"type":`, "body", "unexpected end"},
 	}
 	for _, tt := range tests {
@@ -202,11 +202,11 @@ func TestPages(t *testing.T) {
 	ctx := t.Context()
 	var want []string
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
-		w.must(&fsm.PutAccount{Account: fsm.Account{ID: id, Type: fsm.Client, Currency: "USD"}})
+		w.must(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD"}})
 		want = append(want, id)
 	}
 	var got []string
-	for a, err := range client.Each(ctx, client.AccountQuery{Page: client.Page{Limit: 2}}, w.admin.Accounts) {
+	for a, err := range client.Each(ctx, client.ObjectQuery{Page: client.Page{Limit: 2}}, w.admin.Accounts) {
 		if err != nil {
 			t.Fatal(err)
 		}

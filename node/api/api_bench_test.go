@@ -19,8 +19,8 @@ func BenchmarkGet(b *testing.B) {
 	made := client.NewCredential()
 	p := plain{state: fsm.New(fsm.Config{})}
 	p.state.Apply(1, fsm.Entry{At: 1, Commands: []fsm.Command{
-		{Body: &fsm.PutToken{Token: fsm.Token{ID: made.ID, Role: client.RoleViewer, Hash: made.Hash()}}},
-		{Body: &fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}}},
+		{Body: &fsm.Put{Record: &fsm.Token{ID: made.ID, Role: client.RoleViewer, Hash: made.Hash()}}},
+		{Body: &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}}},
 	}})
 	s := &server{cfg: Config{Node: "n1", State: p}, limits: newLimits()}
 	mux := http.NewServeMux()

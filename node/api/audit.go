@@ -2,8 +2,8 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"reflect"
 	"slices"
@@ -14,6 +14,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/schema"
 	"tandem/node/api/client"
 )
 
@@ -66,31 +67,37 @@ func showAudited(a *fsm.Audited) client.AuditedChange {
 		Seq: a.Seq, At: timeOf(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
 		Kind: a.About.Kind.String(), ID: a.About.ID, Action: actionOf(a), Changes: []client.FieldChange{},
 	}
-	before, after := a.Records()
-	was, is := described(before), described(after)
-	for _, name := range slices.Sorted(keysOf(was, is)) {
-		if was[name] != is[name] {
-			out.Changes = append(out.Changes, client.FieldChange{Field: name, Before: was[name], After: is[name]})
+	if before, after := a.Records(); before != nil && after != nil {
+		out.Changes = append(out.Changes, settingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
+	} else if command := a.Command(); command != nil {
+		said := map[string]string{}
+		parts(said, reflect.ValueOf(command).Elem())
+		for _, name := range slices.Sorted(maps.Keys(said)) {
+			out.Changes = append(out.Changes, client.FieldChange{Field: name, After: said[name]})
 		}
-	}
-	if a.Secret {
-		out.Changes = append(out.Changes, client.FieldChange{Field: "password", Before: "(hidden)", After: "(hidden, another one)"})
 	}
 	return out
 }
 
-func keysOf(maps ...map[string]string) func(func(string) bool) {
-	return func(yield func(string) bool) {
-		seen := map[string]bool{}
-		for _, m := range maps {
-			for k := range m {
-				if !seen[k] && !yield(k) {
-					return
-				}
-				seen[k] = true
-			}
+// settingChanges shows the settings that a change has touched.
+func settingChanges(was, is schema.Fields, withheld []uint16) (out []client.FieldChange) {
+	text := func(f *schema.Field) string {
+		if !f.IsSet() {
+			return ""
+		}
+		return f.String()
+	}
+	for i, f := range is {
+		switch hidden := slices.Contains(withheld, f.Number); {
+		case hidden && f.Secret:
+			out = append(out, client.FieldChange{Field: f.Path(), After: "(changed, hidden)"})
+		case hidden:
+			out = append(out, client.FieldChange{Field: f.Path(), After: "(changed, too long to keep)"})
+		case f.IsSet() || was[i].IsSet():
+			out = append(out, client.FieldChange{Field: f.Path(), Before: text(was[i]), After: text(f)})
 		}
 	}
+	return out
 }
 
 // actionOf is what was done, in a word.
@@ -114,59 +121,6 @@ func actionOf(a *fsm.Audited) string {
 	return words.String()
 }
 
-// described is a record as texts by the names that the API has for its settings. Of a command
-// that changes no record these are the names of its parts.
-func described(record any) map[string]string {
-	out := map[string]string{}
-	switch r := record.(type) {
-	case nil:
-	case *fsm.Account:
-		a := showAccount(r)
-		flatten(out, "", a.AccountSettings)
-	case *fsm.MappingGateway:
-		flatten(out, "", showMapping(r).MappingSettings)
-	case *fsm.RoutingGateway:
-		flatten(out, "", showRouting(r).RoutingSettings)
-	case *fsm.Phone:
-		flatten(out, "", showPhone(r, "").PhoneSettings)
-	case *fsm.RateTable:
-		flatten(out, "", showRateTable(r).RateTableSettings)
-		out["version"] = strconv.FormatUint(r.Active, 10)
-	case *fsm.Calendar:
-		flatten(out, "", showCalendar(r).CalendarSettings)
-	case *fsm.NumberList:
-		flatten(out, "", showNumberList(r).NumberListSettings)
-	case *fsm.Package:
-		flatten(out, "", showPackage(r).PackageSettings)
-	case *fsm.Token:
-		flatten(out, "", showToken(r))
-	case *fsm.SetParameter:
-		out["value"] = r.Value
-	default:
-		parts(out, reflect.ValueOf(record).Elem())
-	}
-	return out
-}
-
-// flatten writes settings as the texts of their JSON, parts of parts behind a dot.
-func flatten(out map[string]string, prefix string, settings any) {
-	b, err := json.Marshal(settings)
-	var all map[string]json.RawMessage
-	if err == nil {
-		err = json.Unmarshal(b, &all)
-	}
-	if err != nil {
-		panic("api: settings that are no object: " + err.Error()) // they are structs of package client
-	}
-	for name, raw := range all {
-		if raw[0] == '{' {
-			flatten(out, prefix+name+".", raw)
-			continue
-		}
-		out[prefix+name] = strings.Trim(string(raw), `"`)
-	}
-}
-
 // parts writes what a command says.
 func parts(out map[string]string, command reflect.Value) {
 	for i := range command.NumField() {
@@ -180,9 +134,9 @@ func parts(out map[string]string, command reflect.Value) {
 		case fsm.CallID, []byte:
 			continue
 		}
-		if v.Kind() == reflect.Struct && name == "block" {
+		if v.Kind() == reflect.Struct {
 			parts(out, v)
-		} else if !v.IsZero() && v.Kind() != reflect.Struct {
+		} else if !v.IsZero() {
 			out[name] = fmt.Sprint(v.Interface())
 		}
 	}

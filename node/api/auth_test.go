@@ -62,7 +62,7 @@ func TestWrongTokens(t *testing.T) {
 	good := w.token(client.RoleViewer)
 	gone := client.NewCredential()
 	old := client.NewCredential()
-	w.must(&fsm.PutToken{Token: fsm.Token{
+	w.must(&fsm.Put{Record: &fsm.Token{
 		ID: old.ID, Name: "old", Role: client.RoleAdmin, Hash: old.Hash(), Expires: epoch.Add(time.Minute),
 	}})
 	w.wait(2 * time.Minute)
@@ -140,7 +140,7 @@ func TestTokenLifecycle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if logged := w.logs.String(); strings.Contains(logged, secret.Secret) || !strings.Contains(logged, "PutToken") {
+	if logged := w.logs.String(); strings.Contains(logged, secret.Secret) || !strings.Contains(logged, `"command":"Put","path":"/api/v1/tokens"`) {
 		t.Error("the log has the secret, or not the change")
 	}
 }
@@ -150,7 +150,7 @@ func TestConsistency(t *testing.T) {
 	ctx := t.Context()
 	token := w.token(client.RoleAdmin)
 	before := w.asked
-	if _, err := w.admin.Accounts(ctx, client.AccountQuery{}); err != nil {
+	if _, err := w.admin.Accounts(ctx, client.ObjectQuery{}); err != nil {
 		t.Fatal(err)
 	}
 	if w.asked != before+1 {
@@ -164,7 +164,7 @@ func TestConsistency(t *testing.T) {
 	}
 
 	w.breakWith(cluster.ErrNoLeader)
-	_, err := w.admin.Accounts(ctx, client.AccountQuery{})
+	_, err := w.admin.Accounts(ctx, client.ObjectQuery{})
 	p := wants(t, err, http.StatusServiceUnavailable, client.CodeNoLeader)
 	if want := "no leader (1 of 3 nodes unreachable: n3)"; p.Detail != want {
 		t.Errorf("detail %q, want %q", p.Detail, want)
@@ -176,7 +176,7 @@ func TestConsistency(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := stale.Accounts(ctx, client.AccountQuery{}); err != nil {
+	if _, err := stale.Accounts(ctx, client.ObjectQuery{}); err != nil {
 		t.Errorf("a stale read without a leader: %v", err)
 	}
 	status, _, err := w.admin.Status(ctx)

@@ -1,31 +1,20 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"net/http"
-	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"tandem/fsm"
+	"tandem/fsm/schema"
 	"tandem/node/api/client"
 )
-
-// editable is a kind of object whose settings operators change.
-type editable[S, E, T any] struct {
-	kind kind[E, T]
-	// settings are those of an object that is shown.
-	settings func(*T) *S
-	// command makes the command that replaces an object by such settings.
-	command func(id string, in *S) (fsm.Body, error)
-	// spends names whose money calls by the object spend, and at which prices. Who
-	// changes that needs the right to; nil: nobody spends by it.
-	spends func(*S) [2]string
-}
 
 // Expecting is what an asker knows of an object that he replaces.
 type Expecting struct {
@@ -40,11 +29,11 @@ type Seen struct {
 }
 
 // replacing is a PUT.
-type replacing[S any] struct {
+type replacing struct {
 	Named
 	Keyed
 	Expecting
-	Body S
+	Body json.RawMessage
 }
 
 // changing is a PATCH.
@@ -52,84 +41,132 @@ type changing struct {
 	Named
 	Keyed
 	Seen
-	Body map[string]any `contentType:"application/merge-patch+json" doc:"The settings that change, as in PUT; null: back to nothing (RFC 7396)"`
+	Body json.RawMessage `contentType:"application/merge-patch+json"`
 }
 
-// editing registers PUT and PATCH of a kind of object. Its description is made for each
-// request: how an object is shown may depend on parameters.
-func editing[S, E, T any](api huma.API, s *server, path, tag string, describe func() editable[S, E, T], roles ...string) {
-	e := describe()
-	name := strings.ReplaceAll(e.kind.name, " ", "-")
-	put := tagged(tag, operation(api, http.MethodPut, path+"/{id}", "put-"+name, "Create a "+e.kind.name+", or replace all its settings", roles...))
-	put.Description = "What is there is replaced only with If-Match or replace=true: whoever wants to change single settings takes PATCH, which leaves the others alone."
-	huma.Register(api, put, func(ctx context.Context, in *replacing[S]) (*object[T], error) {
-		return replace(ctx, s, describe(), in)
-	})
-	patch := tagged(tag, operation(api, http.MethodPatch, path+"/{id}", "patch-"+name, "Change some settings of a "+e.kind.name, roles...))
-	registry := api.OpenAPI().Components.Schemas
-	schema := registry.Schema(reflect.TypeFor[S](), true, "")
-	huma.Register(api, patch, func(ctx context.Context, in *changing) (*object[T], error) {
-		return amend(ctx, s, describe(), in, func(v any) error { return fits(registry, schema, v) })
-	})
+// edit is a request to change a record, on its way to a command.
+type edit struct {
+	about    fsm.Subject
+	old      fsm.Record // as it was read; nil: it is not there
+	revision uint64     // of old
+	next     fsm.Record
+	named    schema.Fields // the settings of next that the request names
+	change   fsm.Change
+	pinned   bool // next was made of more than the request: old must not have changed
 }
 
-// fits says whether settings are as their schema wants them.
-func fits(registry huma.Registry, schema *huma.Schema, v any) error {
-	var found huma.ValidateResult
-	huma.Validate(registry, schema, huma.NewPathBuffer([]byte("body"), 4), huma.ModeWriteToServer, v, &found)
-	var f fields
-	for _, err := range found.Errors {
-		d, ok := err.(*huma.ErrorDetail)
-		if !ok {
-			return err
-		}
-		f.bad(d.Location, shown(d.Value), "%s", d.Message)
-	}
-	return f.err()
-}
-
-// replace puts an object.
-func replace[S, E, T any](ctx context.Context, s *server, e editable[S, E, T], in *replacing[S]) (*object[T], error) {
-	do, err := e.command(in.ID, &in.Body)
-	if err != nil {
+func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], error) {
+	e := x.begin(ctx, in.ID)
+	e.next = x.entity().New(in.ID)
+	if err := cmp.Or(in.expect(&e.change), x.read(e, in.Body), wrongSettings(schema.Of(e.next).Check())); err != nil {
 		return nil, err
 	}
-	change, err := fsm.MakeChange(authorOf(ctx), do, nil)
-	if err != nil {
-		return nil, s.unavailable(err)
-	}
-	if err := in.expect(change); err != nil {
-		return nil, err
-	}
-	change.Request = digest(in.ID, in.Body)
-	if e.spends != nil && !isAccountant(ctx) {
-		now, err := find(s, e.kind, in.ID)
-		if err != nil || e.spends(e.settings(&now.Body)) != e.spends(&in.Body) {
-			return nil, spending(e.kind.name, in.ID)
+	if billed := schema.Of(e.next).Where(isBilling); len(billed) > 0 && !isAccountant(ctx) {
+		if e.old == nil || len(billed.Unlike(schema.Of(e.old))) > 0 {
+			return nil, spending(e.about, billed)
 		}
-		if change.If == fsm.Anyway || change.If == fsm.IfThere { // who pays must not change in between
-			change.If, change.Revision = fsm.IfCurrent, now.revision
-		}
+		e.pinned = true
 	}
-	r, err := s.propose(ctx, in.Key, change)
-	s.note(ctx, do, r, err)
-	if r.Code == fsm.Exists && in.NoneMatch == "" {
-		return nil, problem(http.StatusPreconditionRequired, client.CodeUnconditional, "%s %q is there already, and a PUT would replace all its settings", e.kind.name, in.ID).
+	out, err := x.submit(ctx, in.Key, e, &fsm.Put{Record: e.next})
+	if p, ok := errors.AsType[*refusal](err); ok && p.Code == client.CodeExists && in.NoneMatch == "" {
+		return nil, problem(http.StatusPreconditionRequired, client.CodeUnconditional, "%s is there already, and a PUT would replace all its settings", e.about).
 			hint("change single settings with PATCH; or repeat the PUT with If-Match: ETAG of what you have read, or with ?replace=true")
 	}
-	return stored(s, e.kind, in.ID, r, err)
+	return out, err
 }
 
-// stored answers with an object after a change of it.
-func stored[E, T any](s *server, k kind[E, T], id string, r fsm.Result, err error) (*object[T], error) {
-	if err != nil {
+// patch changes the settings that a request names. Apply leaves the others as they are by
+// then, whatever was read here.
+func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T], error) {
+	e := x.begin(ctx, in.ID)
+	if e.old == nil {
+		return nil, missing(e.about)
+	}
+	if err := cmp.Or(matching(cmp.Or(in.Match, "*"), &e.change), x.read(e, in.Body)); err != nil {
 		return nil, err
 	}
-	out, err := find(s, k, id)
-	if err == nil {
-		out.Index = r.Index
+	if !isAccountant(ctx) {
+		if billed := e.named.Where(isBilling).Unlike(schema.Of(e.old)); len(billed) > 0 {
+			return nil, spending(e.about, billed)
+		}
+		e.named = slices.DeleteFunc(e.named, isBilling)
 	}
-	return out, err
+	if len(e.named) == 0 {
+		return x.find(in.ID, 0)
+	}
+	// A password is sealed for the user that was read, and an object merged with the one that was.
+	e.pinned = slices.ContainsFunc(e.named, func(f *schema.Field) bool { return f.Secret || f.Kind == schema.KindObject && f.Items == 0 })
+	return x.submit(ctx, in.Key, e, fsm.Patch(e.about, e.named))
+}
+
+func (x resource[R, S, T]) begin(ctx context.Context, id string) *edit {
+	e := &edit{about: fsm.Subject{Kind: x.entity().Kind, ID: id}, change: fsm.Change{By: authorOf(ctx)}}
+	x.cfg.State.View(func(st *fsm.State) {
+		e.old, e.next, e.revision = st.Record(e.about), st.Record(e.about), st.Revision(e.about)
+	})
+	return e
+}
+
+// read applies the body of a request to e.next.
+func (x resource[R, S, T]) read(e *edit, body []byte) error {
+	given, err := schema.Decode(body)
+	if err != nil {
+		return badField("body", "", "%v", err)
+	}
+	if e.named, err = schema.Of(e.next).Import(given); err != nil {
+		return wrongSettings(err)
+	}
+	if x.prepare != nil {
+		if err := x.prepare(e.next.(R), given); err != nil {
+			return err
+		}
+	}
+	for _, f := range e.named {
+		if f.Secret {
+			given[f.Name] = true // passwords could be guessed from a digest in the log
+		}
+	}
+	request, err := json.Marshal([]any{e.about, given})
+	sum := sha256.Sum256(request)
+	e.change.Request = fsm.Hash(sum[:])
+	return err
+}
+
+// wrongSettings turns the errors of package schema into a problem, and nil into nil.
+func wrongSettings(err error) error {
+	errs := []error{err}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		errs = joined.Unwrap()
+	}
+	var f fields
+	for _, err := range errs[:min(len(errs), maxWrongSettings)] {
+		if e, ok := errors.AsType[*schema.Error](err); ok {
+			f.bad("body."+shown(e.Path), "", "%s", shown(e.Err))
+		}
+	}
+	return cmp.Or(f.err(), err)
+}
+
+// maxWrongSettings bounds the errors of one answer.
+const maxWrongSettings = 32
+
+// submit commits the command of an edit and answers with the object.
+func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *fsm.Put) (*object[T], error) {
+	var err error
+	if e.change.Do, err = fsm.AppendBody(nil, "", do); err != nil {
+		return nil, x.unavailable(err)
+	}
+	if e.pinned && e.change.If != fsm.IfNew {
+		if e.change.If == fsm.IfCurrent && e.change.Revision != e.revision {
+			e.revision = 0 // no record has both revisions, and none has this one
+		}
+		e.change.If, e.change.Revision = fsm.IfCurrent, e.revision
+	}
+	r, err := x.propose(ctx, key, &e.change)
+	if x.note(ctx, do, r, err); err != nil {
+		return nil, err
+	}
+	return x.find(e.about.ID, r.Index)
 }
 
 // expect reads the preconditions of a PUT (RFC 9110 section 13.1). Without any the
@@ -165,115 +202,22 @@ func matching(tag string, c *fsm.Change) error {
 // etag is how a revision travels.
 func etag(revision uint64) string { return `"` + strconv.FormatUint(revision, 10) + `"` }
 
-// amend changes those settings of an object that a patch names. The state machine
-// leaves the others as they are by then, whatever was read here.
-func amend[S, E, T any](ctx context.Context, s *server, e editable[S, E, T], in *changing, check func(any) error) (*object[T], error) {
-	now, err := find(s, e.kind, in.ID)
-	if err != nil {
-		return nil, err
-	}
-	old := e.settings(&now.Body)
-	next, err := patched(old, in.Body, check)
-	if err != nil {
-		return nil, err
-	}
-	if e.spends != nil && !isAccountant(ctx) && e.spends(old) != e.spends(next) {
-		return nil, spending(e.kind.name, in.ID)
-	}
-	base, err := e.command(in.ID, old)
-	if err != nil {
-		return nil, err
-	}
-	do, err := e.command(in.ID, next)
-	if err != nil {
-		return nil, err
-	}
-	lighten(base, do)
-	change, err := fsm.MakeChange(authorOf(ctx), do, base)
-	if err != nil {
-		return nil, s.unavailable(err)
-	}
-	if in.Match != "" {
-		if err := matching(in.Match, change); err != nil {
-			return nil, err
-		}
-	}
-	change.Request = digest(in.ID, in.Body)
-	r, err := s.propose(ctx, in.Key, change)
-	s.note(ctx, do, r, err)
-	return stored(s, e.kind, in.ID, r, err)
-}
-
-// digest tells requests apart under one idempotency key.
-func digest(id string, body any) fsm.Hash {
-	b, err := json.Marshal([]any{id, body})
-	if err != nil {
-		panic("api: what came as JSON cannot be written as such: " + err.Error())
-	}
-	sum := sha256.Sum256(b)
-	return fsm.Hash(sum[:])
-}
-
-// lighten takes what does not change out of a list of numbers: it may be long.
-func lighten(base, do fsm.Body) {
-	old, ok := base.(*fsm.PutNumberList)
-	next, also := do.(*fsm.PutNumberList)
-	if ok && also && reflect.DeepEqual(old.List.Numbers, next.List.Numbers) {
-		old.List.Numbers, next.List.Numbers = nil, nil
-	}
-}
-
-// patched returns settings with a merge patch applied (RFC 7396).
-func patched[S any](old *S, patch map[string]any, check func(any) error) (*S, error) {
-	b, err := json.Marshal(old)
-	if err != nil {
-		return nil, err
-	}
-	whole := map[string]any{}
-	if err := json.Unmarshal(b, &whole); err != nil {
-		return nil, err
-	}
-	merge(whole, patch)
-	if err := check(whole); err != nil {
-		return nil, err
-	}
-	if b, err = json.Marshal(whole); err != nil {
-		return nil, err
-	}
-	next := new(S)
-	if err := json.Unmarshal(b, next); err != nil {
-		return nil, badField("body", "", "%v", err)
-	}
-	return next, nil
-}
-
-func merge(into, patch map[string]any) {
-	for name, v := range patch {
-		part, isObject := v.(map[string]any)
-		switch {
-		case v == nil:
-			delete(into, name)
-		case isObject:
-			below, ok := into[name].(map[string]any)
-			if !ok {
-				below = map[string]any{}
-				into[name] = below
-			}
-			merge(below, part)
-		default:
-			into[name] = v
-		}
-	}
-}
-
 // isAccountant says whether the asker may decide who pays.
 func isAccountant(ctx context.Context) bool {
 	role := asking(ctx).token.Role
 	return role == client.RoleAdmin || role == client.RoleBilling
 }
 
-// spending refuses who would have somebody else pay.
-func spending(kind, id string) error {
-	return problem(http.StatusForbidden, client.CodeForbidden, "%s %q: whose money its calls spend, and at which prices, is for billing to decide", kind, id).
-		hint("leave account and rate_table as they are, or ask somebody with the role billing or admin")
+func isBilling(f *schema.Field) bool { return f.Billing }
+
+// spending refuses a change of who pays.
+func spending(about fsm.Subject, billed schema.Fields) error {
+	return problem(http.StatusForbidden, client.CodeForbidden, "%s: whose money its calls spend, and at which prices, is for billing to decide", about).
+		hint("leave %s as it is, or ask somebody with the role billing or admin", billed[0].Name)
+}
+
+// passwordOf returns the password that a request gives, or "".
+func passwordOf(given map[string]any) string {
+	password, _ := given["password"].(string)
+	return password
 }

@@ -47,27 +47,6 @@ func (f *fields) err() error {
 	return nil
 }
 
-// network reads networks, address one address, choice one of several names.
-func (f *fields) networks(location string, texts []string) []fsm.Prefix {
-	var out []fsm.Prefix
-	for i, t := range texts {
-		p, err := fsm.ParsePrefix(t)
-		if err != nil {
-			f.bad(location+"["+strconv.Itoa(i)+"]", t, "%v", err)
-		}
-		out = append(out, p)
-	}
-	return out
-}
-
-func (f *fields) address(location, text string) fsm.Addr {
-	a, err := fsm.ParseAddr(text)
-	if err != nil {
-		f.bad(location, text, "%v", err)
-	}
-	return a
-}
-
 // choose returns the place of a name among those that are possible; the empty
 // name is the first.
 func choose(name string, names []string) int {

@@ -41,8 +41,9 @@ func (s *server) register(mux *http.ServeMux) (*document, error) {
 	api := humago.NewWithPrefix(mux, client.Prefix, config)
 	api.UseMiddleware(s.admit)
 	for _, add := range []func(huma.API){
-		s.addAccounts, s.addPackages, s.addLedger, s.addGateways, s.addPhones, s.addRateTables, s.addRates, s.addCalendars, s.addParameters, s.addBlacklist,
+		s.addAccounts, s.addPackages, s.addLedger, s.addGateways, s.addPhones, s.rateTables().serve, s.addRates, s.addCalendars, s.addParameters, s.addBlacklist,
 		s.addNumberLists, s.addCalls, s.addCDRs, s.addTraces, s.addCluster, s.addNodes, s.addBackups, s.addRoutes, s.addTokens, s.addChaos, s.addAudit,
+		s.addSchemas,
 	} {
 		add(api)
 	}
@@ -112,8 +113,6 @@ type object[T any] struct {
 	Index uint64 `header:"X-Tandem-Index" doc:"Log index that the answer is as of"`
 	ETag  string `header:"ETag" doc:"Of an object with settings: another one after each change of them"`
 	Body  T
-
-	revision uint64
 }
 
 // page is an answer with a part of a list.
@@ -169,33 +168,6 @@ func pageOf[E, T any](
 	return listed(ctx, items, next, index), nil
 }
 
-// kind is a kind of object: how it is found by its name and shown.
-type kind[E, T any] struct {
-	name string // in problems
-	list string // command that shows which there are
-	get  func(*fsm.State, string) (E, bool)
-	show func(*E) T
-	is   fsm.SubjectKind // of the state machine; 0: it has no revisions
-}
-
-// find answers with an object.
-func find[E, T any](s *server, k kind[E, T], id string) (*object[T], error) {
-	var out *object[T]
-	s.cfg.State.View(func(st *fsm.State) {
-		if e, ok := k.get(st, id); ok {
-			out = &object[T]{Index: st.Index(), Body: k.show(&e)}
-			if k.is != 0 {
-				out.revision = st.Revision(fsm.Subject{Kind: k.is, ID: id})
-				out.ETag = etag(out.revision)
-			}
-		}
-	})
-	if out == nil {
-		return nil, notThere("%s %q", k.name, id).hint("%s", k.list)
-	}
-	return out, nil
-}
-
 // remove commits a deletion.
 func (s *server) remove(ctx context.Context, key string, body fsm.Body) (*object[client.Done], error) {
 	r, err := s.commit(ctx, key, body)
@@ -213,7 +185,7 @@ func authorOf(ctx context.Context) fsm.Author {
 
 // commit proposes what an operator asked for, with who that is.
 func (s *server) commit(ctx context.Context, key string, body fsm.Body) (fsm.Result, error) {
-	change, err := fsm.MakeChange(authorOf(ctx), body, nil)
+	change, err := fsm.MakeChange(authorOf(ctx), body)
 	if err != nil {
 		return fsm.Result{}, s.unavailable(err)
 	}

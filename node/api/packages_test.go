@@ -26,7 +26,7 @@ func TestPackageLifecycle(t *testing.T) {
 	if diff := cmp.Diff(client.Package{ID: "p100", PackageSettings: settings, Created: p.Created}, p); diff != "" || p.Created.IsZero() {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	list, err := c.Packages(ctx, client.PackageQuery{})
+	list, err := c.Packages(ctx, client.ObjectQuery{})
 	if err != nil || len(list.Items) != 1 || list.Items[0].ID != "p100" {
 		t.Errorf("%+v, %v", list, err)
 	}

@@ -66,7 +66,7 @@ func TestPhones(t *testing.T) {
 	if p, _, err = c.Phone(t.Context(), "1001"); err != nil || len(p.Contacts) != 0 {
 		t.Errorf("contacts %+v, %v", p.Contacts, err)
 	}
-	list, err := c.Phones(t.Context(), client.GatewayQuery{Account: "acme"})
+	list, err := c.Phones(t.Context(), client.ObjectQuery{Account: "acme"})
 	if err != nil || len(list.Items) != 1 {
 		t.Errorf("list %+v, %v", list, err)
 	}

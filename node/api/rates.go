@@ -1,28 +1,42 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
+	"reflect"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/number"
 	"tandem/node/api/client"
 )
 
-func (s *server) addRateTables(api huma.API) {
-	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("rates", operation(api, method, path, id, summary, roles...))
+type rateTableResource = resource[*fsm.RateTable, client.RateTableSettings, client.RateTable]
+
+func (s *server) rateTables() rateTableResource {
+	return rateTableResource{
+		server: s, tag: "rates", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: checkDeck,
+		status: func(_ *fsm.State, t *fsm.RateTable, out *client.RateTable) {
+			out.Version, out.Rows, out.Previous, out.Pending = t.Active, t.Rows, t.Previous, len(t.Pending)
+		},
 	}
-	huma.Register(api, op(http.MethodGet, "/rate-tables", "list-rate-tables", "List rate tables"), s.rateTables)
-	huma.Register(api, op(http.MethodGet, "/rate-tables/{id}", "get-rate-table", "Show a rate table"), s.rateTable)
-	editing(api, s, "/rate-tables", "rates", rateTableEdit, client.RoleBilling, client.RoleRouting)
-	huma.Register(api, op(http.MethodDelete, "/rate-tables/{id}", "delete-rate-table",
-		"Delete a rate table that nobody uses", client.RoleBilling, client.RoleRouting), s.deleteRateTable)
+}
+
+// checkDeck validates the layout of a table's files, which is opaque to the state.
+func checkDeck(t *fsm.RateTable, _ map[string]any) error {
+	text := []byte(cmp.Or(t.Layout, "{}"))
+	var layout any
+	if err := cmp.Or(json.Unmarshal(text, &layout), json.Unmarshal(text, new(client.DeckLayout))); err != nil {
+		return badField("body.deck", "", "%v", err)
+	}
+	if errs := huma.NewModelValidator().Validate(reflect.TypeFor[client.DeckLayout](), layout); len(errs) > 0 {
+		return badField("body.deck", "", "%s", shown(errs[0]))
+	}
+	return nil
 }
 
 func (s *server) addRates(api huma.API) {
@@ -49,53 +63,6 @@ func csvResponse() *huma.Response {
 		Description: "CSV with a header line",
 		Content:     map[string]*huma.MediaType{csvType: {Schema: &huma.Schema{Type: huma.TypeString}}},
 	}
-}
-
-func rateTableKind() kind[fsm.RateTable, client.RateTable] {
-	return kind[fsm.RateTable, client.RateTable]{
-		"rate table", "tandem rate table list", (*fsm.State).RateTable, showRateTable, fsm.SubjectRateTable,
-	}
-}
-
-func (s *server) rateTables(ctx context.Context, in *Paging) (*page[client.RateTable], error) {
-	return pageOf(ctx, s, in, (*fsm.State).RateTables, func(t *fsm.RateTable) string { return t.ID }, nil, showRateTable)
-}
-
-func (s *server) rateTable(_ context.Context, in *getNamed) (*object[client.RateTable], error) {
-	return find(s, rateTableKind(), in.ID)
-}
-
-func rateTableEdit() editable[client.RateTableSettings, fsm.RateTable, client.RateTable] {
-	return editable[client.RateTableSettings, fsm.RateTable, client.RateTable]{
-		kind: rateTableKind(), settings: func(t *client.RateTable) *client.RateTableSettings { return &t.RateTableSettings }, command: readRateTable,
-	}
-}
-
-func readRateTable(id string, in *client.RateTableSettings) (fsm.Body, error) {
-	t := fsm.RateTable{ID: id, Currency: in.Currency, Calendar: in.Calendar, Split: in.Split}
-	if in.Deck != nil {
-		layout, err := json.Marshal(in.Deck)
-		if err != nil {
-			return nil, err
-		}
-		t.Layout = string(layout)
-	}
-	if r := in.Rounding; r != nil {
-		var mode billing.RoundingMode
-		if err := mode.UnmarshalText([]byte(r.Mode)); err != nil {
-			return nil, badField("body.rounding.mode", r.Mode, "%v", err)
-		}
-		var err error
-		t.Rounding, err = billing.NewRounding(int64(r.Threshold), int64(r.Decimals), mode)
-		if err != nil {
-			return nil, badField("body.rounding", "", "%v", err)
-		}
-	}
-	return &fsm.PutRateTable{Table: t}, nil
-}
-
-func (s *server) deleteRateTable(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.DeleteRateTable{ID: in.ID})
 }
 
 // version returns a rate table with the rows of a version; 0: that in force now.
@@ -189,22 +156,6 @@ func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], e
 	out := &object[client.Rate]{Index: index, Body: showRate(&row)}
 	out.Body.Version = version
 	return out, nil
-}
-
-func showRateTable(t *fsm.RateTable) client.RateTable {
-	out := client.RateTable{
-		ID: t.ID, RateTableSettings: client.RateTableSettings{Currency: t.Currency, Calendar: t.Calendar, Split: t.Split},
-		Version: t.Active, Rows: t.Rows, Previous: t.Previous, Pending: len(t.Pending),
-	}
-	if t.Layout != "" {
-		out.Deck = new(client.DeckLayout)
-		_ = json.Unmarshal([]byte(t.Layout), out.Deck) // what putRateTable wrote
-	}
-	if t.Rounding != (billing.Rounding{}) {
-		r := t.Rounding
-		out.Rounding = &client.Rounding{Threshold: r.ThresholdMillis, Decimals: uint8(r.Decimals()), Mode: r.Mode.String()}
-	}
-	return out
 }
 
 func showRate(r *fsm.RateRow) client.Rate {

@@ -197,5 +197,8 @@ type rollbackRates struct {
 
 func (s *server) rollbackRates(ctx context.Context, in *rollbackRates) (*object[client.RateTable], error) {
 	r, err := s.commit(ctx, in.Key, &fsm.RollbackRates{Table: in.ID, Version: in.Body.Version})
-	return stored(s, rateTableKind(), in.ID, r, err)
+	if err != nil {
+		return nil, err
+	}
+	return s.rateTables().find(in.ID, r.Index)
 }

@@ -17,7 +17,7 @@ import (
 func TestRateTableLifecycle(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.as(client.RoleRouting)
-	settings := client.RateTableSettings{Currency: "EUR", Rounding: &client.Rounding{Threshold: 1, Decimals: 4, Mode: "up"}}
+	settings := client.RateTableSettings{Currency: "EUR", Rounding: &client.Rounding{ThresholdMs: 1, Decimals: 4, Mode: "up"}}
 	table, receipt, err := c.PutRateTable(ctx, "gold", settings)
 	if err != nil || receipt.Index != w.index {
 		t.Fatalf("%+v, %v", receipt, err)
@@ -203,7 +203,7 @@ func TestBrokenRates(t *testing.T) {
 func TestImportBounds(t *testing.T) {
 	w := newWorld(t)
 	token := w.token(client.RoleAdmin)
-	w.must(&fsm.PutRateTable{Table: fsm.RateTable{ID: "std", Currency: "USD"}})
+	w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
 	var file strings.Builder
 	file.WriteString("prefix,price\n")
 	for range 3000 {
@@ -228,7 +228,7 @@ func TestImportBounds(t *testing.T) {
 func TestImportRefusesLoss(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.admin
-	w.must(&fsm.PutRateTable{Table: fsm.RateTable{ID: "std", Currency: "USD"}})
+	w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
 	file := "prefix,price\n"
 	for i := 100; i < 150; i++ {
 		file += fmt.Sprintf("%d,1\n", i)

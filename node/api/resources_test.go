@@ -34,7 +34,7 @@ func TestMappingGatewayLifecycle(t *testing.T) {
 	if diff := cmp.Diff(client.MappingGateway{ID: "in2", MappingSettings: settings}, g); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	list, err := c.MappingGateways(ctx, client.GatewayQuery{Account: "acme"})
+	list, err := c.MappingGateways(ctx, client.ObjectQuery{Account: "acme"})
 	if err != nil || len(list.Items) != 2 || list.Items[0].ID != "acme-in" {
 		t.Errorf("%+v, %v", list, err)
 	}
@@ -82,7 +82,7 @@ func TestRoutingGatewayLifecycle(t *testing.T) {
 	if err != nil || got.OutReason != "Retry-After" || got.OutUntil.IsZero() {
 		t.Errorf("%+v, %v", got, err)
 	}
-	list, err := c.RoutingGateways(ctx, client.GatewayQuery{})
+	list, err := c.RoutingGateways(ctx, client.ObjectQuery{})
 	if err != nil || len(list.Items) != 2 {
 		t.Errorf("%+v, %v", list, err)
 	}
@@ -188,7 +188,7 @@ func TestNumberLists(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := client.NumberList{Name: "whitelist", NumberListSettings: client.NumberListSettings{Numbers: []string{"112", "999"}, Memo: "ours"}}
+	want := client.NumberList{Count: 2, Name: "whitelist", NumberListSettings: client.NumberListSettings{Numbers: []string{"112", "999"}, Memo: "ours"}}
 	if diff := cmp.Diff(want, l); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -198,11 +198,11 @@ func TestNumberLists(t *testing.T) {
 	if got, _, err := c.NumberList(ctx, "whitelist"); err != nil || len(got.Numbers) != 2 {
 		t.Errorf("%+v, %v", got, err)
 	}
-	lists, err := c.NumberLists(ctx, client.NumberListQuery{})
+	lists, err := c.NumberLists(ctx, client.ObjectQuery{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]client.NumberListInfo{{Name: "empty"}, {Name: "whitelist", Count: 2, Memo: "ours"}}, lists.Items); diff != "" {
+	if diff := cmp.Diff([]client.NumberList{{Name: "empty"}, {Name: "whitelist", Count: 2, NumberListSettings: client.NumberListSettings{Memo: "ours"}}}, lists.Items); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	_, _, err = c.PutNumberList(ctx, "bad", client.NumberListSettings{Numbers: []string{"12x"}})

@@ -55,7 +55,7 @@ func sourceOf(st *fsm.State, in *client.SimulateRequest) (fsm.Addr, string, erro
 			return a, "", badField("body.source", in.Source, "%v", err)
 		}
 		if a.Port == 0 {
-			a.Port = sipPort
+			a.Port = fsm.SIPPort
 		}
 		return a, "", nil
 	case in.Account != "":
@@ -67,7 +67,7 @@ func sourceOf(st *fsm.State, in *client.SimulateRequest) (fsm.Addr, string, erro
 func sourceOfIngress(g *fsm.MappingGateway) (fsm.Addr, string) {
 	a := fsm.AddrFrom16(g.Addrs[0].IP, g.Port)
 	if a.Port == 0 {
-		a.Port = sipPort
+		a.Port = fsm.SIPPort
 	}
 	return a, g.TechPrefix
 }

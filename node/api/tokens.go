@@ -39,7 +39,7 @@ func (s *server) createToken(ctx context.Context, in *createToken) (*object[clie
 			t.Expires = st.At().Add(time.Duration(in.Body.Expires))
 		}
 	})
-	r, err := s.commit(ctx, "", &fsm.PutToken{Token: t})
+	r, err := s.commit(ctx, "", &fsm.Put{Record: &t})
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (s *server) revokeToken(ctx context.Context, in *deleteNamed) (*object[clie
 		return nil, problem(http.StatusConflict, client.CodeConflict, "token %q is the one that asks", in.ID).
 			hint("revoke it with another administrator's token")
 	}
-	return s.remove(ctx, in.Key, &fsm.DeleteToken{ID: in.ID})
+	return s.remove(ctx, in.Key, &fsm.Delete{Entity: fsm.SubjectToken, ID: in.ID})
 }
 
 func showToken(t *fsm.Token) client.Token {

@@ -120,7 +120,7 @@ func (w *world) token(role string) string {
 	if w.tokens[role].ID == "" {
 		made := client.NewCredential()
 		w.tokens[role] = made
-		w.must(&fsm.PutToken{Token: fsm.Token{ID: made.ID, Name: role, Role: role, Hash: made.Hash()}})
+		w.must(&fsm.Put{Record: &fsm.Token{ID: made.ID, Name: role, Role: role, Hash: made.Hash()}})
 	}
 	return w.tokens[role].String()
 }

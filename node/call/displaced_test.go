@@ -82,7 +82,7 @@ func TestDisplacedMedia(t *testing.T) {
 	bubble(t, "that went past us stays so", "10", func(t *testing.T, w *world) {
 		g, _ := w.ledger.state.RoutingGateway("gw1")
 		g.Media = fsm.MediaOff
-		w.ledger.must(t, &fsm.PutRoutingGateway{Gateway: g})
+		w.ledger.must(t, &fsm.Put{Record: &g})
 		w.connect()
 		w.displace()
 		if moved, _ := w.caller.last(sip.INVITE); string(moved.Body) != w.one.sdp {

@@ -15,7 +15,7 @@ const thirdAddr = "10.2.0.3:5060"
 // registers makes a phone of a number that has three contacts.
 func (w *world) registers() (all []*phone) {
 	w.t.Helper()
-	w.ledger.must(w.t, &fsm.PutPhone{Phone: fsm.Phone{Number: "4420", Account: "c1"}})
+	w.ledger.must(w.t, &fsm.Put{Record: &fsm.Phone{Number: "4420", Account: "c1"}})
 	for i, p := range []*phone{w.one, w.two, w.phone(thirdAddr)} {
 		w.ledger.must(w.t, &fsm.PutBinding{
 			Number: "4420", CallID: p.addr.String(), CSeq: 1, Contacts: []fsm.Contact{{URI: "sip:4420@" + p.addr.String(), Q: uint16(1000 - i), For: time.Hour}},

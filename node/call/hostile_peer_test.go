@@ -197,7 +197,7 @@ func TestLateOfferKeepsTheSourceRule(t *testing.T) {
 	bubble(t, "strict", "10", func(t *testing.T, w *world) {
 		prefix, err := fsm.ParsePrefix("10.1.0.0/16")
 		w.check(err)
-		w.ledger.must(t, &fsm.PutMappingGateway{Gateway: fsm.MappingGateway{
+		w.ledger.must(t, &fsm.Put{Record: &fsm.MappingGateway{
 			ID: "in", Account: "c1", Addrs: []fsm.Prefix{prefix}, Source: fsm.SourceStrict,
 		}})
 		w.caller.ackBody = w.caller.sdp

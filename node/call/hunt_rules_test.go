@@ -15,12 +15,12 @@ func (l *ledger) profile(t testing.TB, id string, change func(*fsm.Profile)) {
 	if id == "" {
 		g, _ := l.state.MappingGateway("in")
 		change(&g.Profile)
-		l.must(t, &fsm.PutMappingGateway{Gateway: g})
+		l.must(t, &fsm.Put{Record: &g})
 		return
 	}
 	g, _ := l.state.RoutingGateway(id)
 	change(&g.Profile)
-	l.must(t, &fsm.PutRoutingGateway{Gateway: g})
+	l.must(t, &fsm.Put{Record: &g})
 }
 
 func (w *world) set(name, value string) {
@@ -129,7 +129,7 @@ func TestTimerC(t *testing.T) {
 	bubble(t, "a gateway that only goes on ringing", "10", func(t *testing.T, w *world) {
 		g, _ := w.ledger.state.RoutingGateway("gw1")
 		g.Ring = 10 * time.Minute
-		w.ledger.must(t, &fsm.PutRoutingGateway{Gateway: g})
+		w.ledger.must(t, &fsm.Put{Record: &g})
 		w.caller.call("4420")
 		settle()
 		w.one.says(180, false)
@@ -255,7 +255,7 @@ func TestAddressDown(t *testing.T) {
 			g, _ := w.ledger.state.RoutingGateway("gw1")
 			two, _ := w.ledger.state.RoutingGateway("gw2")
 			g.Addrs = append(g.Addrs, two.Addrs...)
-			w.ledger.must(t, &fsm.PutRoutingGateway{Gateway: g})
+			w.ledger.must(t, &fsm.Put{Record: &g})
 			w.caller.call("4420")
 			settle()
 			for _, p := range []*phone{w.one, w.two} {

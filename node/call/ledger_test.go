@@ -212,16 +212,16 @@ func (l *ledger) account(t testing.TB, id string) fsm.Account {
 // setUp makes a customer with money, a vendor, an ingress and the gateways.
 func (l *ledger) setUp(t testing.TB, funds string, source string, gateways map[string]string) {
 	t.Helper()
-	l.must(t, &fsm.PutRateTable{Table: fsm.RateTable{ID: "retail", Currency: "EUR"}})
-	l.must(t, &fsm.PutRateTable{Table: fsm.RateTable{ID: "cost", Currency: "EUR"}})
+	l.must(t, &fsm.Put{Record: &fsm.RateTable{ID: "retail", Currency: "EUR"}})
+	l.must(t, &fsm.Put{Record: &fsm.RateTable{ID: "cost", Currency: "EUR"}})
 	for table, price := range map[string]string{"retail": "0.60", "cost": "0.30"} {
 		l.must(t, &fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{
 			{Prefix: "44", Area: "UK", Price: price4(t, price), First: 1, Next: 1},
 		}})
 		l.must(t, &fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
-	l.must(t, &fsm.PutAccount{Account: fsm.Account{ID: "c1", Type: fsm.Client, Currency: "EUR", RateTable: "retail"}})
-	l.must(t, &fsm.PutAccount{Account: fsm.Account{ID: "v1", Type: fsm.Vendor, Currency: "EUR", RateTable: "cost"}})
+	l.must(t, &fsm.Put{Record: &fsm.Account{ID: "c1", Type: fsm.Client, Currency: "EUR", RateTable: "retail"}})
+	l.must(t, &fsm.Put{Record: &fsm.Account{ID: "v1", Type: fsm.Vendor, Currency: "EUR", RateTable: "cost"}})
 	amount, err := billing.ParseAmount(funds)
 	if err != nil {
 		t.Fatal(err)
@@ -233,7 +233,7 @@ func (l *ledger) setUp(t testing.TB, funds string, source string, gateways map[s
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.must(t, &fsm.PutMappingGateway{Gateway: fsm.MappingGateway{ID: "in", Account: "c1", Addrs: []fsm.Prefix{prefix}}})
+	l.must(t, &fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "c1", Addrs: []fsm.Prefix{prefix}}})
 	priority := int32(0)
 	for _, id := range []string{"gw1", "gw2", "gw3"} {
 		where, ok := gateways[id]
@@ -245,7 +245,7 @@ func (l *ledger) setUp(t testing.TB, funds string, source string, gateways map[s
 			t.Fatal(err)
 		}
 		priority++
-		l.must(t, &fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{
+		l.must(t, &fsm.Put{Record: &fsm.RoutingGateway{
 			ID: id, Account: "v1", Prefixes: []string{"44"}, Priority: priority, Addrs: []fsm.Addr{addr},
 		}})
 	}

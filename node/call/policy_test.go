@@ -43,7 +43,7 @@ func TestMediaOff(t *testing.T) {
 	bubble(t, "bypass", "10", func(t *testing.T, w *world) {
 		prefix, err := fsm.ParsePrefix("10.1.0.0/16")
 		w.check(err)
-		w.ledger.must(t, &fsm.PutMappingGateway{Gateway: fsm.MappingGateway{
+		w.ledger.must(t, &fsm.Put{Record: &fsm.MappingGateway{
 			ID: "in", Account: "c1", Addrs: []fsm.Prefix{prefix}, Media: fsm.MediaOff,
 		}})
 		w.connect()
@@ -101,9 +101,9 @@ func TestResolve(t *testing.T) {
 	}
 	named := func(w *world, host string) {
 		for _, id := range []string{"gw1", "gw2"} {
-			w.ledger.must(w.t, &fsm.DeleteGateway{ID: id})
+			w.ledger.must(w.t, &fsm.Delete{Entity: fsm.SubjectRouting, ID: id})
 		}
-		w.ledger.must(w.t, &fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{
+		w.ledger.must(w.t, &fsm.Put{Record: &fsm.RoutingGateway{
 			ID: "named", Account: "v1", Prefixes: []string{"44"}, Host: host,
 		}})
 	}

@@ -258,7 +258,7 @@ func TestMediaModes(t *testing.T) {
 	bubble(t, "off: the SDP goes as it is", "10", func(t *testing.T, w *world) {
 		g, _ := w.ledger.state.RoutingGateway("gw1")
 		g.Media = fsm.MediaOff
-		w.ledger.must(t, &fsm.PutRoutingGateway{Gateway: g})
+		w.ledger.must(t, &fsm.Put{Record: &g})
 		w.connect()
 		req, _ := w.one.last(sip.INVITE)
 		if string(req.Body) != w.caller.sdp || string(w.caller.final().Body) != w.one.sdp {

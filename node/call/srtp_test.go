@@ -116,7 +116,7 @@ func TestSRTP(t *testing.T) {
 	})
 	bubble(t, "no key in the clear to the gateway", "10", func(t *testing.T, w *world) {
 		w.public[gwOneAddr] = true
-		w.ledger.must(t, &fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{ // whatever is wanted of the relay
+		w.ledger.must(t, &fsm.Put{Record: &fsm.RoutingGateway{ // whatever is wanted of the relay
 			ID: "gw1", Account: "v1", Prefixes: []string{"44"}, Addrs: []fsm.Addr{fsmAddr(netipAddr(gwOneAddr))}, Media: fsm.MediaOff,
 		}})
 		w.caller.sdp, _ = secured(t, w.caller.sdp, 1, media.SuiteAES128SHA80)

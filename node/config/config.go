@@ -62,7 +62,7 @@ func Parse(name string, text []byte) (Config, error) {
 	if err := c.Validate(); err != nil {
 		var at *Error
 		if errors.As(err, &at) {
-			at.locate(name, text)
+			at.Locate(name, text)
 		}
 		return Config{}, err
 	}

@@ -45,12 +45,13 @@ func In(path string, err error) error {
 	var at *Error
 	if errors.As(err, &at) && at.File == "" {
 		text, _ := os.ReadFile(path) // without it the key still says where
-		at.locate(path, text)
+		at.Locate(path, text)
 	}
 	return err
 }
 
-func (e *Error) locate(path string, text []byte) {
+// Locate finds the key of the error in the text of its file.
+func (e *Error) Locate(path string, text []byte) {
 	e.File = path
 	e.Line, e.Excerpt = find(string(text), e.Key, max(e.Entry, 1))
 }
@@ -112,10 +113,12 @@ func inWords(said string) string {
 // excerpt with a caret below it. A key that is not written down is missing in its table.
 func find(text, key string, nth int) (int, string) {
 	table, name, _ := strings.Cut(key, ".")
+	name, _, _ = strings.Cut(name, "[")          // an element is found by its list,
+	name = name[strings.LastIndex(name, ".")+1:] // and a key of an inner table by itself
 	in, head := false, 0
 	for i, line := range strings.Split(text, "\n") {
 		trimmed := strings.TrimSpace(line)
-		if strings.HasPrefix(trimmed, "[") {
+		if strings.HasPrefix(trimmed, "[") && !strings.HasPrefix(strings.TrimLeft(trimmed, "["), table+".") {
 			title, _, _ := strings.Cut(trimmed, "#")
 			if in = strings.Trim(title, "[] \t") == table; in {
 				nth--

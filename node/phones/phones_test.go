@@ -51,10 +51,10 @@ func newWorld(t *testing.T, offered ...auth.Algorithm) *world {
 		{Algorithm: "MD5", Realm: "tandem", HA1: auth.HA1("1001", "tandem", "wonder", auth.MD5)},
 	}
 	w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	w.apply(&fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
-	w.apply(&fsm.PutPhone{Phone: fsm.Phone{Number: "1001", Account: "acme", Secrets: secrets, MaxContacts: 2}})
+	w.apply(&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
+	w.apply(&fsm.Put{Record: &fsm.Phone{Number: "1001", Account: "acme", Secrets: secrets, MaxContacts: 2}})
 	for _, number := range []string{"1002", "1003"} {
-		w.apply(&fsm.PutPhone{Phone: fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
+		w.apply(&fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
 			{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 			{Algorithm: "MD5", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.MD5)},
 		}}})

@@ -17,7 +17,7 @@ func TestProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, state: fsm.New(fsm.Config{}), at: fsm.Time(1_700_000_000_000_000)}
 		w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "203.0.113.20"}}})
-		w.apply(&fsm.PutAccount{Account: fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
+		w.apply(&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
 		var mu sync.Mutex
 		asked, answers := map[string]int{}, map[string]int{"1001": 200, "1002": 408, "1003": 503}
 		s, err := New(Config{
@@ -33,7 +33,7 @@ func TestProbe(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, number := range []string{"1001", "1002", "1003"} {
-			w.apply(&fsm.PutPhone{Phone: fsm.Phone{Number: number, Account: "acme"}})
+			w.apply(&fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme"}})
 			r := w.apply(&fsm.PutBinding{
 				Number: number, CallID: "a", CSeq: 1, Contacts: []fsm.Contact{{URI: "sip:" + number + "@192.168.1.7:5060", For: time.Hour}},
 				Flow: fsm.Flow{ServiceAddr: "203.0.113.20", Via: "udp", Peer: fsm.AddrFrom4([4]byte{198, 51, 100, 7}, 33000)},

@@ -131,18 +131,18 @@ func (a *archive) provision(accounts int) {
 	a.l.t.Helper()
 	a.apply(0, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	for table, price := range map[string]billing.Price{"old-sell": 60_000_000, "old-buy": 30_000_000} {
-		a.apply(0, &fsm.PutRateTable{Table: fsm.RateTable{ID: table, Currency: "USD"}},
+		a.apply(0, &fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}},
 			&fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{{Prefix: "7", Price: price, First: 1, Next: 1}}},
 			&fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
-	a.apply(0, &fsm.PutAccount{Account: fsm.Account{ID: "old-carrier", Type: fsm.Vendor, Currency: "USD", RateTable: "old-buy"}},
-		&fsm.PutRoutingGateway{Gateway: fsm.RoutingGateway{ID: "old-carrier", Account: "old-carrier", Prefixes: []string{"7"}, Addrs: []fsm.Addr{source(0)}}})
+	a.apply(0, &fsm.Put{Record: &fsm.Account{ID: "old-carrier", Type: fsm.Vendor, Currency: "USD", RateTable: "old-buy"}},
+		&fsm.Put{Record: &fsm.RoutingGateway{ID: "old-carrier", Account: "old-carrier", Prefixes: []string{"7"}, Addrs: []fsm.Addr{source(0)}}})
 	for i := range accounts {
 		id := fmt.Sprintf("client%06d", i)
-		a.apply(time.Millisecond, &fsm.PutAccount{Account: fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "old-sell"}},
+		a.apply(time.Millisecond, &fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "old-sell"}},
 			&fsm.TopUp{Account: id, Amount: 1000 * billing.Unit, Memo: "first"})
 		if i < archiveTalkers {
-			a.apply(0, &fsm.PutMappingGateway{Gateway: fsm.MappingGateway{ID: id, Account: id, Addrs: []fsm.Prefix{{IP: source(i).IP, Bits: 128}}}})
+			a.apply(0, &fsm.Put{Record: &fsm.MappingGateway{ID: id, Account: id, Addrs: []fsm.Prefix{{IP: source(i).IP, Bits: 128}}}})
 		}
 	}
 }

@@ -210,16 +210,16 @@ func (l *lab) entities() map[string]string {
 		}
 		out[kind+" "+id] = string(b)
 	}
-	for _, a := range all(l.t, client.AccountQuery{}, l.api.Accounts) {
+	for _, a := range all(l.t, client.ObjectQuery{}, l.api.Accounts) {
 		add("account", a.ID, a.AccountSettings, a.Balance, a.Reserved)
 	}
-	for _, g := range all(l.t, client.GatewayQuery{}, l.api.MappingGateways) {
+	for _, g := range all(l.t, client.ObjectQuery{}, l.api.MappingGateways) {
 		add("mapping gateway", g.ID, g.MappingSettings)
 	}
-	for _, g := range all(l.t, client.GatewayQuery{}, l.api.RoutingGateways) {
+	for _, g := range all(l.t, client.ObjectQuery{}, l.api.RoutingGateways) {
 		add("routing gateway", g.ID, g.RoutingSettings)
 	}
-	for _, r := range all(l.t, client.RateTableQuery{}, l.api.RateTables) {
+	for _, r := range all(l.t, client.ObjectQuery{}, l.api.RateTables) {
 		add("rate table", r.ID, r)
 		csv, _, err := l.api.ExportRates(l.t.Context(), r.ID)
 		if err != nil {
@@ -227,7 +227,7 @@ func (l *lab) entities() map[string]string {
 		}
 		add("rates", r.ID, string(csv))
 	}
-	for _, n := range all(l.t, client.NumberListQuery{}, l.api.NumberLists) {
+	for _, n := range all(l.t, client.ObjectQuery{}, l.api.NumberLists) {
 		add("number list", n.Name, n)
 	}
 	params, err := l.api.Parameters(l.t.Context())

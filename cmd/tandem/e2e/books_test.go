@@ -122,7 +122,7 @@ func (l *lab) balanced(b *books) {
 func (l *lab) transfers() map[uint64]client.Transfer {
 	l.t.Helper()
 	out := map[uint64]client.Transfer{}
-	for _, a := range all(l.t, client.AccountQuery{}, l.api.Accounts) {
+	for _, a := range all(l.t, client.ObjectQuery{}, l.api.Accounts) {
 		for _, x := range all(l.t, client.LedgerQuery{Account: a.ID, Page: client.Page{Limit: 1000}}, l.api.Ledger) {
 			if _, twice := out[x.Seq]; twice {
 				l.t.Errorf("transfer %d is there twice", x.Seq)

@@ -128,22 +128,15 @@ func heldBusiness() *objects.Document {
 	rates := []byte("prefix,area,price,first,next\n1,One,0.06,1,1\n2,Two,0.03,1,1\n")
 	doc := &objects.Document{}
 	for _, id := range []string{"sell", "buy"} {
-		doc.RateTables = append(doc.RateTables, objects.RateTable{
-			ID: id, RateTableSettings: client.RateTableSettings{Currency: "USD"}, RatesFile: id + ".csv", Rates: rates,
-		})
+		doc.AddRates(id, "USD", rates)
 	}
-	doc.Accounts = append(doc.Accounts, objects.Account{ID: till, AccountSettings: client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"}})
+	doc.Add(till, client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
 	for i := range 2 {
 		customer, carrier := fmt.Sprintf("customer-%d", i), fmt.Sprintf("carrier-%d", i)
-		doc.Accounts = append(doc.Accounts,
-			objects.Account{ID: customer, AccountSettings: client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"}},
-			objects.Account{ID: carrier, AccountSettings: client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"}})
-		doc.MappingGateways = append(doc.MappingGateways, objects.MappingGateway{ID: customer, MappingSettings: client.MappingSettings{
-			Account: customer, Addrs: []string{heldIP(4 + i).String()},
-		}})
-		doc.RoutingGateways = append(doc.RoutingGateways, objects.RoutingGateway{ID: carrier, RoutingSettings: client.RoutingSettings{
-			Account: carrier, Prefixes: []string{strconv.Itoa(i + 1)}, Addrs: []string{netip.AddrPortFrom(heldIP(6+i), 5060).String()},
-		}})
+		doc.Add(customer, client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
+		doc.Add(carrier, client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+		doc.Add(customer, client.MappingSettings{Account: customer, Addrs: []string{heldIP(4 + i).String()}})
+		doc.Add(carrier, client.RoutingSettings{Account: carrier, Prefixes: []string{strconv.Itoa(i + 1)}, Addrs: []string{netip.AddrPortFrom(heldIP(6+i), 5060).String()}})
 		doc.TopUps = append(doc.TopUps, objects.TopUp{Account: customer, Amount: 100_000 * billing.Unit, Key: "held-" + customer})
 	}
 	return doc

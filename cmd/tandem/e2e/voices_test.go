@@ -70,20 +70,12 @@ func business(customer, carrier string) *objects.Document {
 	rates := []byte("prefix,area,price,first,next\n1,One,0.06,1,1\n")
 	doc := &objects.Document{}
 	for _, id := range []string{"sell", "buy"} {
-		doc.RateTables = append(doc.RateTables, objects.RateTable{
-			ID: id, RateTableSettings: client.RateTableSettings{Currency: "USD"}, RatesFile: id + ".csv", Rates: rates,
-		})
+		doc.AddRates(id, "USD", rates)
 	}
-	doc.Accounts = []objects.Account{
-		{ID: "acme", AccountSettings: client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"}},
-		{ID: "telco", AccountSettings: client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"}},
-	}
-	doc.MappingGateways = []objects.MappingGateway{{ID: "acme", MappingSettings: client.MappingSettings{
-		Account: "acme", Addrs: []string{customer}, NAT: true,
-	}}}
-	doc.RoutingGateways = []objects.RoutingGateway{{ID: "telco", RoutingSettings: client.RoutingSettings{
-		Account: "telco", Prefixes: []string{"1"}, Addrs: []string{carrier + ":5060"},
-	}}}
+	doc.Add("acme", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
+	doc.Add("telco", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+	doc.Add("acme", client.MappingSettings{Account: "acme", Addrs: []string{customer}, NAT: true})
+	doc.Add("telco", client.RoutingSettings{Account: "telco", Prefixes: []string{"1"}, Addrs: []string{carrier + ":5060"}})
 	doc.TopUps = []objects.TopUp{{Account: "acme", Amount: 100_000 * billing.Unit, Key: "first"}}
 	return doc
 }

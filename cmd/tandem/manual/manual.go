@@ -38,7 +38,7 @@ func Pages() []Page {
 	if err != nil {
 		panic("manual: embedded pages: " + err.Error())
 	}
-	var out []Page
+	out := []Page{settingsPage()}
 	for _, f := range found {
 		text, err := files.ReadFile(f.Name())
 		if err != nil {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"tandem/cmd/tandem/settings"
 	"tandem/node/api/client"
@@ -44,45 +42,8 @@ func (d *Document) Apply(ctx context.Context, c *client.Client, o Options) error
 			return fmt.Errorf("parameter %s: %w", p.Name, err)
 		}
 	}
-	for _, l := range d.NumberLists {
-		if err := a.numberList(l); err != nil {
-			return fmt.Errorf("number list %q: %w", l.Name, err)
-		}
-	}
-	for _, k := range d.Calendars {
-		if err := a.calendar(k); err != nil {
-			return fmt.Errorf("calendar %q: %w", k.ID, err)
-		}
-	}
-	for _, t := range d.RateTables {
-		if err := a.rateTable(t); err != nil {
-			return fmt.Errorf("rate table %q: %w", t.ID, err)
-		}
-	}
-	for _, x := range d.Accounts {
-		if err := a.account(x); err != nil {
-			return fmt.Errorf("account %q: %w", x.ID, err)
-		}
-	}
-	for _, g := range d.MappingGateways {
-		if err := a.mapping(g); err != nil {
-			return fmt.Errorf("mapping gateway %q: %w", g.ID, err)
-		}
-	}
-	for _, p := range d.Phones {
-		if err := a.phone(p); err != nil {
-			return fmt.Errorf("phone %q: %w", p.Number, err)
-		}
-	}
-	for _, g := range d.RoutingGateways {
-		if err := a.routing(g); err != nil {
-			return fmt.Errorf("routing gateway %q: %w", g.ID, err)
-		}
-	}
-	for _, p := range d.Packages {
-		if err := a.pack(p); err != nil {
-			return fmt.Errorf("package %q: %w", p.ID, err)
-		}
+	if err := a.objects(d.Objects); err != nil {
+		return err
 	}
 	for _, t := range d.TopUps {
 		if err := a.topUp(t); err != nil {
@@ -113,52 +74,6 @@ func absent(err error) (bool, error) {
 	return false, err
 }
 
-// put writes one object if it is not yet as wanted. get fills in what is there.
-func (a applier) put(kind, id string, have, want any, missing bool, write func() (client.Receipt, error)) error {
-	s := Step{Kind: kind, ID: id, Action: Created}
-	if !missing {
-		s.Action, s.Changes = Unchanged, differences(have, want)
-	}
-	// Nobody can read a password back, to compare it: it is written each time, which
-	// changes nothing if it is the same. It is not for a report.
-	open := len(s.Changes)
-	s.Changes = slices.DeleteFunc(s.Changes, func(c settings.Change) bool { return c.Name == "password" })
-	secret := len(s.Changes) < open
-	if len(s.Changes) > 0 {
-		s.Action = Changed
-	} else if secret {
-		s.Note = "with its password"
-	}
-	if (s.Action != Unchanged || secret) && !a.o.DryRun {
-		r, err := write()
-		if err != nil {
-			return err
-		}
-		s.Index = r.Index
-	}
-	a.report(s)
-	return nil
-}
-
-// differences is [settings.Diff] without what only looks different: a choice
-// that was left open and is at its default, a list in another order or with
-// lengths and ports that go without saying.
-func differences(have, want any) []settings.Change {
-	return slices.DeleteFunc(settings.Diff(have, want), func(c settings.Change) bool {
-		return c.New == "" && c.Default == c.Old || canonical(c.Old) == canonical(c.New)
-	})
-}
-
-func canonical(list string) string {
-	parts := strings.Split(list, ",")
-	for i, p := range parts {
-		p = strings.TrimSuffix(strings.TrimSuffix(p, "/32"), "/128")
-		parts[i] = strings.TrimSuffix(p, ":5060")
-	}
-	slices.Sort(parts)
-	return strings.Join(parts, ",")
-}
-
 func (a applier) parameter(p Parameter) error {
 	old, _, err := a.c.Parameter(a.ctx, p.Name)
 	if err != nil {
@@ -177,78 +92,6 @@ func (a applier) parameter(p Parameter) error {
 	}
 	a.report(s)
 	return nil
-}
-
-func (a applier) numberList(l NumberList) error {
-	old, _, err := a.c.NumberList(a.ctx, l.Name)
-	missing, err := absent(err)
-	if err != nil {
-		return err
-	}
-	return a.put("number list", l.Name, old.NumberListSettings, l.NumberListSettings, missing, func() (client.Receipt, error) {
-		_, r, err := client.Save(a.ctx, l.Name, old.NumberListSettings, l.NumberListSettings, missing, a.c.PutNumberList, a.c.PatchNumberList)
-		return r, err
-	})
-}
-
-func (a applier) pack(p Package) error {
-	old, _, err := a.c.Package(a.ctx, p.ID)
-	missing, err := absent(err)
-	if err != nil {
-		return err
-	}
-	return a.put("package", p.ID, old.PackageSettings, p.PackageSettings, missing, func() (client.Receipt, error) {
-		_, r, err := client.Save(a.ctx, p.ID, old.PackageSettings, p.PackageSettings, missing, a.c.PutPackage, a.c.PatchPackage)
-		return r, err
-	})
-}
-
-func (a applier) account(x Account) error {
-	old, _, err := a.c.Account(a.ctx, x.ID)
-	missing, err := absent(err)
-	if err != nil {
-		return err
-	}
-	return a.put("account", x.ID, old.AccountSettings, x.AccountSettings, missing, func() (client.Receipt, error) {
-		_, r, err := client.Save(a.ctx, x.ID, old.AccountSettings, x.AccountSettings, missing, a.c.PutAccount, a.c.PatchAccount)
-		return r, err
-	})
-}
-
-func (a applier) mapping(g MappingGateway) error {
-	old, _, err := a.c.MappingGateway(a.ctx, g.ID)
-	missing, err := absent(err)
-	if err != nil {
-		return err
-	}
-	return a.put("mapping gateway", g.ID, old.MappingSettings, g.MappingSettings, missing, func() (client.Receipt, error) {
-		_, r, err := client.Save(a.ctx, g.ID, old.MappingSettings, g.MappingSettings, missing, a.c.PutMappingGateway, a.c.PatchMappingGateway)
-		return r, err
-	})
-}
-
-func (a applier) phone(p Phone) error {
-	old, _, err := a.c.Phone(a.ctx, p.Number)
-	missing, err := absent(err)
-	if err != nil {
-		return err
-	}
-	return a.put("phone", p.Number, old.PhoneSettings, p.PhoneSettings, missing, func() (client.Receipt, error) {
-		_, r, err := client.Save(a.ctx, p.Number, old.PhoneSettings, p.PhoneSettings, missing, a.c.PutPhone, a.c.PatchPhone)
-		return r, err
-	})
-}
-
-func (a applier) routing(g RoutingGateway) error {
-	old, _, err := a.c.RoutingGateway(a.ctx, g.ID)
-	missing, err := absent(err)
-	if err != nil {
-		return err
-	}
-	return a.put("routing gateway", g.ID, old.RoutingSettings, g.RoutingSettings, missing, func() (client.Receipt, error) {
-		_, r, err := client.Save(a.ctx, g.ID, old.RoutingSettings, g.RoutingSettings, missing, a.c.PutRoutingGateway, a.c.PatchRoutingGateway)
-		return r, err
-	})
 }
 
 // topUp pays once. The cluster forgets idempotency keys after a day, the ledger

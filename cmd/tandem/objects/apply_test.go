@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -114,11 +115,11 @@ func TestApply(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc.RateTables[0].Rates = []byte("prefix,price\n86,0.0145\n")
+	object(doc, "std").Rates = []byte("prefix,price\n86,0.0145\n")
 	s, c := start(t)
 	first := []string{
 		"parameter SS_RING_TIMEOUT changed", "number list whitelist created", "rate table std created", "account acme created",
-		"mapping gateway in created", "routing gateway out created", "package p100 created", "top-up acme/first created",
+		"routing gateway out created", "mapping gateway in created", "package p100 created", "top-up acme/first created",
 	}
 	if d := cmp.Diff(first, apply(t, c, doc, true)); d != "" || len(s.writes) > 0 {
 		t.Fatalf("dry run wrote %v\n%s", s.writes, d)
@@ -135,8 +136,8 @@ func TestApply(t *testing.T) {
 	if len(s.writes) > 0 {
 		t.Errorf("the second time wrote %v", s.writes)
 	}
-	doc.Accounts[0].Credit++
-	doc.RateTables[0].Rates = []byte("prefix,price\n86,0.0146\n")
+	object(doc, "acme").Settings["credit"] = "500.000001"
+	object(doc, "std").Rates = []byte("prefix,price\n86,0.0146\n")
 	apply(t, c, doc, false)
 	if d := cmp.Diff([]string{"POST /rate-tables/std/imports", "PATCH /accounts/acme"}, s.writes); d != "" {
 		t.Error(d)
@@ -191,10 +192,42 @@ func TestApplyStops(t *testing.T) {
 	_, c := start(t)
 	doc := objects.Document{
 		Parameters: []objects.Parameter{{Name: "SS_NONE", Value: "1"}},
-		Accounts:   []objects.Account{{ID: "acme"}},
 	}
+	doc.Add("acme", client.AccountSettings{})
 	err := doc.Apply(t.Context(), c, objects.Options{})
 	if err == nil || !strings.HasPrefix(err.Error(), "parameter SS_NONE: ") {
 		t.Error(err)
+	}
+}
+
+func object(doc objects.Document, id string) *objects.Object {
+	return &doc.Objects[slices.IndexFunc(doc.Objects, func(o objects.Object) bool { return o.ID == id })]
+}
+
+// A lock and a number that somebody has added by hand outlive the next run.
+func TestApplyLeavesWhatItDoesNotName(t *testing.T) {
+	doc, err := objects.Parse("t.toml", []byte(good))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, c := start(t)
+	apply(t, c, doc, false)
+	s.objects["/accounts/acme"]["locked"] = true
+	s.objects["/number-lists/whitelist"]["numbers"] = []string{"110", "13800138000"}
+	s.writes = nil
+	if apply(t, c, doc, false); len(s.writes) > 0 {
+		t.Errorf("wrote %v", s.writes)
+	}
+}
+
+// Two new gateways may name each other.
+func TestApplyCircle(t *testing.T) {
+	var doc objects.Document
+	doc.Add("in", client.MappingSettings{Account: "acme", Routes: []string{"out"}})
+	doc.Add("out", client.RoutingSettings{Account: "telco", Ingress: "in"})
+	s, c := start(t)
+	apply(t, c, doc, false)
+	if d := cmp.Diff([]string{"PUT /gateways/routing/out", "PUT /gateways/mapping/in", "PATCH /gateways/routing/out"}, s.writes); d != "" {
+		t.Error(d)
 	}
 }

@@ -1,107 +1,102 @@
-// Package objects reads a file of business objects (accounts, gateways, phones,
-// rate tables, packages, number lists, parameters, payments) and brings a cluster to what it
-// says.
+// Package objects reads a file of business objects (any entity, parameters, payments) and
+// brings a cluster to what it says.
 //
-// It never deletes: what the file does not name stays as it is. Applying a file
-// twice changes nothing the second time, payments included, since each of them
-// has a key. The keys of the file are the API's field names.
+// It never deletes: objects and settings that the file does not name stay as they are, and
+// so do numbers that were added to a list by hand. Applying a file twice changes nothing the
+// second time, payments included, since each of them has a key. The keys of the file are
+// the API's field names.
 //
 //	doc, err := objects.Load("objects.toml")
 //	err = doc.Apply(ctx, client, objects.Options{Report: func(s objects.Step) { ... }})
 package objects
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
 	"tandem/billing"
+	"tandem/fsm"
+	"tandem/fsm/schema"
 	"tandem/node/api/client"
 	"tandem/node/config"
 )
 
 // Document is the content of a file, in the order in which it is applied.
 type Document struct {
-	Parameters      []Parameter      `json:"parameter"`
-	NumberLists     []NumberList     `json:"number_list"`
-	Calendars       []Calendar       `json:"calendar"`
-	RateTables      []RateTable      `json:"rate_table"`
-	Accounts        []Account        `json:"account"`
-	MappingGateways []MappingGateway `json:"mapping_gateway"`
-	Phones          []Phone          `json:"phone"`
-	RoutingGateways []RoutingGateway `json:"routing_gateway"`
-	Packages        []Package        `json:"package"`
-	TopUps          []TopUp          `json:"topup"`
+	Parameters []Parameter
+	Objects    []Object
+	TopUps     []TopUp
+}
+
+// Object is an object of an entity with the settings that a document gives it.
+type Object struct {
+	Entity   *fsm.Entity
+	ID       string
+	Settings client.Patch
+	// A rate table gets the rates of a file, whose name is relative to the document;
+	// without one it keeps those that it has.
+	RatesFile string
+	RatesFrom string // when they come into force; empty: now, or at the dates of the rows
+	Rates     []byte // content of RatesFile
 }
 
 // Parameter is a system parameter's value.
-type Parameter struct {
-	Name  string `json:"name"`
-	Value string `json:"value"`
-}
-
-// NumberList is a named list of numbers.
-type NumberList struct {
-	Name string `json:"name"`
-	client.NumberListSettings
-}
-
-// Calendar names hours of the week, for prices.
-type Calendar struct {
-	ID string `json:"id"`
-	client.CalendarSettings
-}
-
-// RateTable is a price list. Its rates are those of the file, whose name is
-// relative to the document; without one the table keeps the rates that it has.
-type RateTable struct {
-	ID string `json:"id"`
-	client.RateTableSettings
-	RatesFile string `json:"rates_file"`
-	RatesFrom string `json:"rates_from"` // when they come into force; empty: now, or at the dates of the rows
-	Rates     []byte `json:"-"`          // content of RatesFile
-}
-
-// Account is a customer's or vendor's account.
-type Account struct {
-	ID string `json:"id"`
-	client.AccountSettings
-}
-
-// MappingGateway is an ingress.
-type MappingGateway struct {
-	ID string `json:"id"`
-	client.MappingSettings
-}
-
-// Phone is an endpoint that registers.
-type Phone struct {
-	Number string `json:"number"`
-	client.PhoneSettings
-}
-
-// RoutingGateway is an egress.
-type RoutingGateway struct {
-	ID string `json:"id"`
-	client.RoutingSettings
-}
-
-// Package is talk to be bought ahead.
-type Package struct {
-	ID string `json:"id"`
-	client.PackageSettings
-}
+type Parameter struct{ Name, Value string }
 
 // TopUp is a payment. The account gets it once for each key.
 type TopUp struct {
-	Account string         `json:"account"`
-	Amount  billing.Amount `json:"amount"`
-	Key     string         `json:"key"`
-	Memo    string         `json:"memo"`
+	Account string
+	Amount  billing.Amount
+	Key     string
+	Memo    string
+}
+
+var (
+	anyText = schema.Text(4096)
+	amount  = schema.Scalar(schema.Shape{Kind: schema.KindAmount}, nil, billing.Amount.String, billing.ParseAmount)
+)
+
+// Describe implements [schema.Record] for the keys that are not settings.
+func (o *Object) Describe(d *schema.Description) {
+	schema.Add(d, 1, o.Entity.Key, &o.ID, anyText, "Name of the object").Required()
+	if o.Entity.Kind == fsm.SubjectRateTable {
+		schema.Add(d, 2, "rates_file", &o.RatesFile, anyText, "Price list")
+		schema.Add(d, 3, "rates_from", &o.RatesFrom, anyText, "When it comes into force")
+	}
+}
+
+// Describe implements [schema.Record].
+func (p *Parameter) Describe(d *schema.Description) {
+	schema.Add(d, 1, "name", &p.Name, anyText, "Name or alias").Required()
+	schema.Add(d, 2, "value", &p.Value, anyText, "Its value")
+}
+
+// Describe implements [schema.Record].
+func (t *TopUp) Describe(d *schema.Description) {
+	schema.Add(d, 1, "key", &t.Key, anyText, "Tells the payment from all others").Required()
+	schema.Add(d, 2, "account", &t.Account, anyText, "Who gets it").Required()
+	schema.Add(d, 3, "amount", &t.Amount, amount, "How much")
+	schema.Add(d, 4, "memo", &t.Memo, anyText, "For the ledger")
+}
+
+// Add adds an object with those of its settings that are not zero.
+func (d *Document) Add(id string, s client.Settings) {
+	d.Objects = append(d.Objects, Object{Entity: s.Entity(), ID: id, Settings: client.PatchOf(s)})
+}
+
+// AddRates adds a rate table with its price list.
+func (d *Document) AddRates(id, currency string, rates []byte) {
+	d.Add(id, client.RateTableSettings{Currency: currency})
+	table := &d.Objects[len(d.Objects)-1]
+	table.RatesFile, table.Rates = id+".csv", rates
 }
 
 // Load reads a document and the rates files that it names. Errors about the
@@ -115,8 +110,8 @@ func Load(path string) (Document, error) {
 	if err != nil {
 		return Document{}, err
 	}
-	for i := range doc.RateTables {
-		t := &doc.RateTables[i]
+	for i := range doc.Objects {
+		t := &doc.Objects[i]
 		if t.RatesFile == "" {
 			continue
 		}
@@ -132,73 +127,54 @@ func Load(path string) (Document, error) {
 }
 
 // Parse is Load for a text without its rates files; name stands in errors.
-func Parse(name string, text []byte) (Document, error) {
-	var doc Document
-	err := decode(text, &doc)
-	if err == nil {
-		err = doc.validate()
-	}
-	if err != nil {
+func Parse(name string, text []byte) (doc Document, _ error) {
+	var tables map[string][]map[string]any
+	if err := toml.Unmarshal(text, &tables); err != nil {
 		return Document{}, config.Located(name, err)
+	}
+	for _, title := range slices.Sorted(maps.Keys(tables)) {
+		seen := map[string]bool{}
+		for i, table := range tables[title] {
+			id, err := doc.read(title, table)
+			if err == nil && seen[id] {
+				err = fmt.Errorf("%q is there twice", id)
+			}
+			if seen[id] = true; err == nil {
+				continue
+			}
+			wrong := &config.Error{Key: title, Entry: i + 1, Problem: err.Error()}
+			if at, ok := errors.AsType[*schema.Error](err); ok {
+				wrong.Key, wrong.Problem = title+"."+at.Path, at.Err.Error()
+			}
+			wrong.Locate(name, text)
+			return Document{}, wrong
+		}
 	}
 	return doc, nil
 }
 
-// validate finds what the API would not: objects without a name, and names that
-// are there twice.
-func (d *Document) validate() error {
-	seen := map[string]bool{}
-	check := func(kind string, n int, id, key string) error {
-		switch {
-		case id == "":
-			return fmt.Errorf("%s %d: %s is missing", kind, n+1, key)
-		case seen[kind+"\x00"+id]:
-			return fmt.Errorf("%s %q is there twice", kind, id)
-		}
-		seen[kind+"\x00"+id] = true
-		return nil
+// read adds one table of a file, and returns what tells it from the others of its title.
+func (d *Document) read(title string, table map[string]any) (id string, _ error) {
+	var own, settings schema.Fields
+	switch e := fsm.EntityNamed(strings.ReplaceAll(title, "_", " ")); {
+	case title == "parameter":
+		own = schema.Of(grow(&d.Parameters, Parameter{}))
+	case title == "topup":
+		own = schema.Of(grow(&d.TopUps, TopUp{}))
+	case e != nil && e.Path != "":
+		own, settings = schema.Of(grow(&d.Objects, Object{Entity: e, Settings: table})), e.Fields()
+	default:
+		return "", schema.ErrUnknown
 	}
-	var errs []error
-	for i, o := range d.Parameters {
-		errs = append(errs, check("parameter", i, o.Name, "name"))
+	_, err := slices.Concat(own, settings).Import(table)
+	for _, f := range own {
+		delete(table, f.Name)
 	}
-	for i, o := range d.NumberLists {
-		errs = append(errs, check("number_list", i, o.Name, "name"))
-	}
-	for i, o := range d.Calendars {
-		errs = append(errs, check("calendar", i, o.ID, "id"))
-	}
-	for i, o := range d.RateTables {
-		errs = append(errs, check("rate_table", i, o.ID, "id"))
-	}
-	for i, o := range d.Accounts {
-		errs = append(errs, check("account", i, o.ID, "id"))
-	}
-	for i, o := range d.MappingGateways {
-		errs = append(errs, check("mapping_gateway", i, o.ID, "id"))
-	}
-	for i, o := range d.Phones {
-		errs = append(errs, check("phone", i, o.Number, "number"))
-	}
-	for i, o := range d.RoutingGateways {
-		errs = append(errs, check("routing_gateway", i, o.ID, "id"))
-	}
-	for i, o := range d.Packages {
-		errs = append(errs, check("package", i, o.ID, "id"))
-	}
-	for i, o := range d.TopUps {
-		errs = append(errs, check("topup", i, o.Key, "key"))
-	}
-	return errors.Join(errs...)
+	return own[0].String(), cmp.Or(err, own.Check())
 }
 
-// decode reads TOML into a struct whose names are in json tags.
-func decode(text []byte, doc *Document) error {
-	shaped := newShape(doc)
-	d := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields()
-	if err := d.Decode(shaped.Interface()); err != nil {
-		return err
-	}
-	fill(shaped.Elem(), doc)
-	return nil
+// grow appends to a list and points to the new element.
+func grow[T any](list *[]T, v T) *T {
+	*list = append(*list, v)
+	return &(*list)[len(*list)-1]
 }

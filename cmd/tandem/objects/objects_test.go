@@ -1,15 +1,14 @@
 package objects_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
-	"tandem/billing"
 	"tandem/cmd/tandem/objects"
-	"tandem/node/api/client"
 )
 
 const good = `
@@ -66,28 +65,25 @@ func TestParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := objects.Document{
-		Parameters:  []objects.Parameter{{Name: "SS_RING_TIMEOUT", Value: "40"}},
-		NumberLists: []objects.NumberList{{Name: "whitelist", NumberListSettings: client.NumberListSettings{Numbers: []string{"13800138000"}}}},
-		RateTables: []objects.RateTable{{ID: "std", RateTableSettings: client.RateTableSettings{
-			Currency: "USD", Rounding: &client.Rounding{Decimals: 4, Mode: "half-up"},
-		}}},
-		Accounts: []objects.Account{{ID: "acme", AccountSettings: client.AccountSettings{
-			Type: "client", Currency: "USD", Credit: 500 * billing.Unit, MaxSpend: 1, RateTable: "std",
-			Advance: client.Seconds(time.Minute), MaxDuration: client.Seconds(2 * time.Hour),
-		}}},
-		MappingGateways: []objects.MappingGateway{{ID: "in", MappingSettings: client.MappingSettings{
-			Account: "acme", Addrs: []string{"127.0.0.51"}, Rules: client.NumberRules{CalleePlan: []client.Transform{{From: "00"}}},
-		}}},
-		RoutingGateways: []objects.RoutingGateway{{ID: "out", RoutingSettings: client.RoutingSettings{
-			Account: "telco", Prefixes: []string{"86"}, MinProfit: -14_500_000,
-		}}},
-		Packages: []objects.Package{{ID: "p100", PackageSettings: client.PackageSettings{
-			Currency: "USD", Price: 9_900_000, Time: client.Seconds(100 * time.Minute),
-		}}},
-		TopUps: []objects.TopUp{{Account: "acme", Amount: 100_000, Key: "first"}},
+	lines := []string{fmt.Sprint(got.Parameters, got.TopUps)}
+	for _, o := range got.Objects {
+		named, err := o.Entity.Fields().Import(o.Settings)
+		text, bad := json.Marshal(named.Export())
+		if err != nil || bad != nil {
+			t.Fatal(err, bad)
+		}
+		lines = append(lines, fmt.Sprintf("%s %s %s", o.Entity.Name, o.ID, text))
 	}
-	if d := cmp.Diff(want, got); d != "" {
+	want := []string{
+		`[{SS_RING_TIMEOUT 40}] [{acme 0.10 first }]`,
+		`account acme {"advance":60,"credit":"500.00","currency":"USD","max_duration":7200,"max_spend":"0.000001","rate_table":"std","type":"client"}`,
+		`mapping gateway in {"account":"acme","addrs":["127.0.0.51"],"rules":{"callee_plan":[{"from":"00"}]}}`,
+		`number list whitelist {"numbers":["13800138000"]}`,
+		`package p100 {"currency":"USD","price":"9.90","time":6000}`,
+		`rate table std {"currency":"USD","rounding":{"decimals":4,"mode":"half-up"}}`,
+		`routing gateway out {"account":"telco","min_profit":"-0.0145","prefixes":["86"]}`,
+	}
+	if d := cmp.Diff(want, lines); d != "" {
 		t.Error(d)
 	}
 }
@@ -99,8 +95,11 @@ func TestBadDocuments(t *testing.T) {
 		{"comma", `"0.000001"`, `"0,000001"`, `t.toml:20`},
 		{"seven decimals", `"0.000001"`, `"0.0000001"`, `t.toml:20`},
 		{"duration", `"1m"`, `"soon"`, `"soon" is not a duration`},
-		{"no id", `id = "in"`, ``, "mapping_gateway 1: id is missing"},
-		{"twice", `name = "whitelist"`, "name = \"a\"\n[[number_list]]\nname = \"a\"", `number_list "a" is there twice`},
+		{"no id", `id = "in"`, ``, "t.toml:25: mapping_gateway.id: is required"},
+		{"twice", `name = "whitelist"`, "name = \"a\"\n[[number_list]]\nname = \"a\"", `number_list: "a" is there twice`},
+		{"inner table", `from = "00"`, `form = "00"`, "t.toml:30: mapping_gateway.rules.callee_plan[0].form: unknown key"},
+		{"inexact money", "credit = 500", "credit = 123456789012.123456", "t.toml:19: account.credit: want a string"},
+		{"digits as a number", `["86"]`, "[86]", "routing_gateway.prefixes[0]: want a string"},
 		{"syntax", `id = "in"`, `id = in`, "t.toml:26"},
 	}
 	for _, tt := range tests {

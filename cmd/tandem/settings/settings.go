@@ -1,144 +1,122 @@
-// Package settings makes flags of the fields of the API's settings, and texts of
-// what changed in them. A field is known by its JSON name: rate_table is the flag
-// --rate-table, and its doc tag is the flag's help.
+// Package settings makes flags of the settings of entities, and texts of what changed in
+// them: the setting rate_table is the flag --rate-table, and its description is the help.
 //
-// It never talks to the API, and it has no list of fields: what the API gains,
+// It never talks to the API, and it has no list of settings: what a description gains,
 // the command line gains.
 //
-//	settings.Bind(cmd.Flags(), client.AccountSettings{})
+//	settings.Bind(cmd.Flags(), entity)
 //	...
-//	next := old
-//	err := settings.Apply(cmd.Flags(), &next)
-//	for _, c := range settings.Diff(old, next) { ... }
+//	named, secrets, err := settings.Given(cmd.Flags(), entity)
 package settings
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"tandem/fsm"
+	"tandem/fsm/schema"
 )
 
-// field is one settable value of a struct.
-type field struct {
-	name  string // as in JSON
-	doc   string
-	enum  string
-	value reflect.Value
-}
-
-func (f field) flag() string { return strings.ReplaceAll(f.name, "_", "-") }
-
-// fields lists the settable values of a struct, those of structs inside it too.
-// Pointers are left out: they are not for flags.
-func fields(v reflect.Value) []field {
-	var out []field
-	for i := range v.NumField() {
-		t := v.Type().Field(i)
-		name, _, _ := strings.Cut(t.Tag.Get("json"), ",")
-		switch {
-		case t.Type.Kind() == reflect.Pointer:
-		case isText(t.Type) || t.Type.Kind() != reflect.Struct:
-			out = append(out, field{name, t.Tag.Get("doc"), t.Tag.Get("enum"), v.Field(i)})
-		default:
-			out = append(out, fields(v.Field(i))...)
-		}
-	}
-	return out
-}
-
-// Bind adds a flag for each field of the given structs. Fields of the same name
-// share one flag and must have the same type.
-func Bind(fs *pflag.FlagSet, structs ...any) {
-	for _, s := range structs {
-		for _, f := range fields(reflect.ValueOf(s)) {
-			if old := fs.Lookup(f.flag()); old != nil {
-				if held, ok := old.Value.(*flagValue); !ok || held.value.Type() != f.value.Type() {
-					panic("settings: flag --" + f.flag() + " has two types")
+// Bind adds a flag for each setting of some entities, in the order of their descriptions.
+// Settings of the same name share one. Those that are whole objects get none.
+func Bind(fs *pflag.FlagSet, entities ...*fsm.Entity) {
+	fs.SortFlags = false
+	for _, e := range entities {
+		for _, f := range e.Fields() {
+			switch old := fs.Lookup(f.Flag()); {
+			case f.Kind == schema.KindObject && f.Items == 0:
+			case old == nil:
+				if added := fs.VarPF(&Flag{Field: f}, f.Flag(), "", usage(f)); f.Kind == schema.KindBoolean {
+					added.NoOptDefVal = "true"
 				}
-				continue
-			}
-			usage := f.doc
-			if f.enum != "" {
-				usage = strings.TrimPrefix(usage+" ("+strings.ReplaceAll(f.enum, ",", ", ")+")", " ")
-			}
-			flag := fs.VarPF(&flagValue{reflect.New(f.value.Type()).Elem()}, f.flag(), "", usage)
-			if f.value.Kind() == reflect.Bool {
-				flag.NoOptDefVal = "true"
+			case old.Usage != usage(f):
+				old.Usage = fmt.Sprintf("%s: %s\n%s: %s", entities[0].Name, old.Usage, e.Name, usage(f))
 			}
 		}
 	}
 }
 
-// Apply copies the flags that were given into the struct that v points to. The
-// error names a flag that the struct has no field for.
-func Apply(fs *pflag.FlagSet, v any) error {
-	known := map[string]reflect.Value{}
-	for _, f := range fields(reflect.ValueOf(v).Elem()) {
-		known[f.flag()] = f.value
+func usage(f *schema.Field) string {
+	switch {
+	case f.Secret:
+		return f.Doc() + " (-: from standard input; new: make one and show it)"
+	case f.Values != nil:
+		return f.Doc() + " (" + strings.Join(f.Values, ", ") + ")"
 	}
-	var err error
-	fs.Visit(func(f *pflag.Flag) {
-		given, ok := f.Value.(*flagValue)
-		if !ok {
-			return
-		}
-		target, ok := known[f.Name]
-		if !ok && err == nil {
-			err = fmt.Errorf("--%s does not belong here", f.Name)
-		}
-		if ok {
-			target.Set(given.value)
-		}
-	})
-	return err
+	return f.Doc()
 }
 
-// flagValue is a flag that holds a value of any field's type.
-type flagValue struct{ value reflect.Value }
-
-// Set implements pflag.Value.
-func (f *flagValue) Set(s string) error { return parse(f.value, s) }
-
-// String implements pflag.Value. The zero value is no default worth showing.
-func (f *flagValue) String() string {
-	if !f.value.IsValid() || f.value.IsZero() {
-		return ""
-	}
-	return text(f.value)
+// Flag is the value of a flag that [Bind] has made. It keeps the text until the entity is known.
+type Flag struct {
+	Field *schema.Field
+	text  string
 }
+
+// Set implements pflag.Value. The flag of a list may be repeated.
+func (f *Flag) Set(text string) error {
+	if f.Field.Items > 0 && f.text != "" {
+		text = f.text + "," + text
+	}
+	f.text = text
+	return nil
+}
+
+// String implements pflag.Value.
+func (f *Flag) String() string { return f.text }
 
 // Type implements pflag.Value: the placeholder in the help.
-func (f *flagValue) Type() string { return placeholder(f.value.Type()) }
+func (f *Flag) Type() string {
+	if f.Field.Items > 0 {
+		return "list"
+	}
+	words := map[schema.Kind]string{schema.KindString: "text", schema.KindEnum: "choice", schema.KindBoolean: "bool", schema.KindInteger: "number"}
+	return cmp.Or(words[f.Field.Kind], string(f.Field.Kind))
+}
 
-// Change is a field whose value is another one.
+// Given returns the settings of an entity that flags name, and apart from them the texts of
+// secrets by name. The error names the first flag that is wrong.
+func Given(fs *pflag.FlagSet, e *fsm.Entity) (named schema.Fields, secrets map[string]string, err error) {
+	fields, secrets := e.Fields(), map[string]string{}
+	fs.VisitAll(func(each *pflag.Flag) {
+		given, ok := each.Value.(*Flag)
+		if !ok || !each.Changed || err != nil {
+			return
+		}
+		switch f := fields.Named(given.Field.Name); {
+		case f == nil:
+			err = fmt.Errorf("--%s is no setting of a %s", each.Name, e.Name)
+		case f.Secret:
+			secrets[f.Name] = given.text
+		default:
+			named = append(named, f)
+			if err = cmp.Or(f.Parse(given.text), f.Check()); err != nil {
+				if at, ok := errors.AsType[*schema.Error](err); ok {
+					err = at.Err
+				}
+				err = fmt.Errorf("--%s: %w", each.Name, err)
+			}
+		}
+	})
+	return named, secrets, err
+}
+
+// Change is a setting whose value is another one.
 type Change struct {
 	Name string `json:"name"`
 	Old  string `json:"old"`
 	New  string `json:"new"`
-	// Default is what the API takes for nothing; only choices have one.
-	Default string `json:"-"`
 }
 
-// Diff lists the fields of two structs of one type that differ, in their order.
-func Diff(before, after any) []Change {
-	was, is := fields(addressable(before)), fields(addressable(after))
-	var out []Change
-	for i, f := range was {
-		if a, b := text(f.value), text(is[i].value); a != b {
-			choice, _, _ := strings.Cut(f.enum, ",")
-			out = append(out, Change{Name: f.name, Old: a, New: b, Default: choice})
-		}
+// Diff lists those of the settings after that were different before.
+func Diff(before, after schema.Fields) (out []Change) {
+	for _, f := range after.Unlike(before) {
+		out = append(out, Change{Name: f.Name, Old: before.Named(f.Name).String(), New: f.String()})
 	}
 	return out
-}
-
-// addressable copies a struct to where its fields can be addressed.
-func addressable(v any) reflect.Value {
-	p := reflect.New(reflect.TypeOf(v)).Elem()
-	p.Set(reflect.ValueOf(v))
-	return p
 }
 
 // Undo returns the flags that bring the old values back.

@@ -1,93 +1,92 @@
 package settings_test
 
 import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
 
-	"tandem/billing"
 	"tandem/cmd/tandem/settings"
-	"tandem/node/api/client"
+	"tandem/fsm"
+	"tandem/fsm/schema"
 )
 
-func parse(t *testing.T, args ...string) *pflag.FlagSet {
+// given reads arguments as the flags of both kinds of gateway, or of another entity.
+func given(t *testing.T, kind fsm.SubjectKind, args ...string) (schema.Fields, error) {
 	t.Helper()
-	fs := pflag.NewFlagSet("t", pflag.ContinueOnError)
-	settings.Bind(fs, client.MappingSettings{}, client.RoutingSettings{})
+	fs := pflag.NewFlagSet("test", pflag.ContinueOnError)
+	settings.Bind(fs, kind.Entity(), fsm.SubjectMapping.Entity())
 	if err := fs.Parse(args); err != nil {
 		t.Fatal(err)
 	}
-	return fs
+	named, _, err := settings.Given(fs, kind.Entity())
+	return named, err
 }
 
-func TestApplySetsWhatWasGiven(t *testing.T) {
-	fs := parse(t, "--account=telco", "--prefixes", "86, 852", "--ring=40", "--min-profit=-0.001",
-		"--callee-plan", "00:,0:86", "--deny-caller=999", "--disabled", "--priority=-3", "--max-calls=10")
-	got := client.RoutingSettings{Account: "old", Host: "gw.example.net", MaxCPS: 7}
-	if err := settings.Apply(fs, &got); err != nil {
-		t.Fatal(err)
-	}
-	want := client.RoutingSettings{
-		Account: "telco", Host: "gw.example.net", MaxCPS: 7, Prefixes: []string{"86", "852"},
-		Ring: client.Seconds(40e9), MinProfit: -1_000_000, Disabled: true, Priority: -3, MaxCalls: 10,
-		Rules: client.NumberRules{
-			DenyCaller: []string{"999"}, CalleePlan: []client.Transform{{From: "00"}, {From: "0", To: "86"}},
-		},
-	}
-	if d := cmp.Diff(want, got); d != "" {
-		t.Error(d)
+func TestFlagsNameTheirSettings(t *testing.T) {
+	named, err := given(t, fsm.SubjectRouting, "--prefixes", "86,any", "--prefixes", "44", "--ring", "45", "--nat", "--max-calls", "0",
+		"--min-profit", "-0.001", "--callee-plan", "00:,0:44,49", "--priority=-3", "--password", "not shown")
+	got, _ := json.Marshal(named.Patch())
+	want := `{"max_calls":null,"min_profit":"-0.001","nat":true,"prefixes":["","44","86"],"priority":-3,"ring":45,` +
+		`"rules":{"callee_plan":[{"from":"00"},{"from":"0","to":"44,49"}]}}`
+	if err != nil || string(got) != want {
+		t.Errorf("%s, %v", got, err)
 	}
 }
 
-func TestApplyRefusesFlagsOfAnotherKind(t *testing.T) {
-	fs := parse(t, "--account=acme", "--prefixes=86")
-	err := settings.Apply(fs, &client.MappingSettings{})
-	if err == nil || err.Error() != "--prefixes does not belong here" {
-		t.Error(err)
-	}
-}
-
-func TestBadValuesNameTheFlag(t *testing.T) {
+func TestBadFlags(t *testing.T) {
 	for arg, want := range map[string]string{
-		"--min-profit=0,0145": "price", "--ring=soon": `not a duration`, "--max-calls=-1": "invalid syntax", "--callee-plan=x": "want FROM:TO",
+		"--tech-prefix=9":  "--tech-prefix is no setting of a routing gateway",
+		"--max-calls=-1":   `--max-calls: "-1": want a whole number, 0 to 4294967295 calls`,
+		"--ring=soon":      `--ring: "soon" is not a duration such as 90s or 1h30m`,
+		"--expires=5":      "--expires: 5s: want 20 to 7200 seconds",
+		"--callee-plan=00": `--callee-plan: "00": want the form FROM:TO`,
+		"--media=maybe":    `--media: "maybe": want one of auto, on, off, must-on`,
+		"--account=":       "--account: is required",
+		"--host=a\r\nVia":  `--host: "a\r\nVia" has a control character`,
 	} {
-		fs := pflag.NewFlagSet("t", pflag.ContinueOnError)
-		settings.Bind(fs, client.RoutingSettings{})
-		err := fs.Parse([]string{arg})
-		flag, _, _ := strings.Cut(arg, "=")
-		if err == nil || !strings.Contains(err.Error(), flag) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", arg, err)
+		if _, err := given(t, fsm.SubjectRouting, arg); err == nil || err.Error() != want {
+			t.Errorf("%s: %v, want %s", arg, err, want)
 		}
 	}
 }
 
-// What a change is undone by brings the old settings back.
+// What a change prints as its undo brings back each setting of each entity, set or not.
 func TestUndo(t *testing.T) {
-	before := client.AccountSettings{
-		Type: "client", Currency: "USD", Credit: 5 * billing.Unit, AllowCallee: []string{"86", "44"}, Name: "Acme & Sons", Advance: client.Seconds(90e9),
+	text, err := os.ReadFile("../../../fsm/testdata/versions/2026-12/settings.json")
+	filled, bad := schema.Decode(text)
+	if err != nil || bad != nil {
+		t.Fatal(err, bad)
 	}
-	after := before
-	after.Credit, after.AllowCallee, after.Name, after.Advance, after.Locked = 0, nil, "", 0, true
-	changes := settings.Diff(before, after)
-	undo := settings.Undo(changes)
-	if want := "--name='Acme & Sons' --credit=5.00 --locked=false --advance=1m30s --allow-callee=86,44"; undo != want {
-		t.Fatalf("undo %s\nwant %s", undo, want)
+	for name, values := range filled {
+		e := fsm.EntityNamed(filepath.Dir(name))
+		optional := func(f *schema.Field) bool { return !f.Required && (f.Kind != schema.KindObject || f.Items > 0) }
+		set, unset := e.Fields().Where(optional), e.Fields().Where(optional)
+		if err := set.Load(values.(map[string]any)); err != nil {
+			t.Fatal(err)
+		}
+		for _, change := range [][2]schema.Fields{{set, unset}, {unset, set}} {
+			changes := settings.Diff(change[0], change[1])
+			args := regexp.MustCompile(`(?:[^ ']|'[^']*')+`).FindAllString(settings.Undo(changes), -1)
+			for i := range args {
+				args[i] = strings.ReplaceAll(args[i], "'", "")
+			}
+			back, err := given(t, e.Kind, args...)
+			if err != nil || len(back) != len(changes) || len(back.Unlike(change[0])) > 0 {
+				t.Errorf("%s: %v is no way back: %v, %v", name, args, settings.Diff(change[0], back), err)
+			}
+		}
 	}
-	fs := pflag.NewFlagSet("t", pflag.ContinueOnError)
-	settings.Bind(fs, client.AccountSettings{})
-	if err := fs.Parse(strings.Split(strings.ReplaceAll(strings.ReplaceAll(undo, "'", ""), "Acme & Sons", "Acme"), " ")); err != nil {
-		t.Fatal(err)
-	}
-	if err := settings.Apply(fs, &after); err != nil {
-		t.Fatal(err)
-	}
-	after.Name = before.Name
-	if d := cmp.Diff(before, after); d != "" {
-		t.Error(d)
-	}
-	if len(settings.Diff(before, before)) != 0 {
-		t.Error("a value differs from itself")
+}
+
+func TestQuote(t *testing.T) {
+	for text, want := range map[string]string{"": "''", "a,b": "a,b", "a b": "'a b'", "it's": `'it'\''s'`} {
+		if got := settings.Quote(text); got != want {
+			t.Errorf("%q: %s", text, got)
+		}
 	}
 }

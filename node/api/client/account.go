@@ -12,28 +12,6 @@ const (
 	AccountVendor = "vendor" // we pay
 )
 
-// AccountSettings is what an operator decides about an account. A PUT replaces
-// all of it.
-type AccountSettings struct {
-	Name        string         `json:"name,omitempty" maxLength:"64" doc:"For people"`
-	Type        string         `json:"type" enum:"client,vendor" doc:"client: pays us; vendor: is paid, the clearing account of routing gateways"`
-	Currency    string         `json:"currency" pattern:"^[A-Z]{3}$" patternDescription:"three capital letters such as USD" doc:"ISO 4217" example:"USD"`
-	Credit      billing.Amount `json:"credit,omitzero" doc:"How far the balance may go below zero" example:"500.00"`
-	AllowDebt   bool           `json:"allow_debt,omitempty" doc:"Turns anti-overdraft off"`
-	RateTable   string         `json:"rate_table,omitempty" doc:"What calls cost; of a vendor: what we pay"`
-	Expiry      Time           `json:"expiry,omitzero" doc:"Calls are refused from then on"`
-	Locked      bool           `json:"locked,omitempty" doc:"All calls are refused"`
-	AccessIPs   []string       `json:"access_ips,omitempty" nullable:"false" doc:"Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1"`
-	Advance     Seconds        `json:"advance,omitzero" doc:"Talk time that a call has to be able to pay for before it starts"`
-	MaxSpend    billing.Amount `json:"max_spend,omitzero" doc:"Most that may be spent in a day"`
-	MaxCalls    uint32         `json:"max_calls,omitempty" doc:"Most calls at once; 0: no limit"`
-	MaxCPS      uint32         `json:"max_cps,omitempty" doc:"Most new calls in a second, over the whole cluster; 0: no limit"`
-	MaxDuration Seconds        `json:"max_duration,omitzero" doc:"Longest call; 0: that of the system"`
-	AllowCallee []string       `json:"allow_callee,omitempty" nullable:"false" doc:"Prefixes that may be called; none: all"`
-	BlockCallee []string       `json:"block_callee,omitempty" nullable:"false" doc:"Prefixes that may not be called"`
-	LowBalance  billing.Amount `json:"low_balance,omitzero" doc:"Balance below which the account is reported"`
-}
-
 // Account is a customer's or vendor's account.
 type Account struct {
 	ID string `json:"id"`
@@ -45,15 +23,6 @@ type Account struct {
 	Live       uint32         `json:"live" doc:"Calls at this moment"`
 	CallsTotal uint64         `json:"calls_total"`
 	Created    Time           `json:"created,omitzero"`
-}
-
-// AccountQuery selects accounts.
-type AccountQuery struct{ Page }
-
-// At returns the query at another cursor.
-func (q AccountQuery) At(cursor string) AccountQuery {
-	q.Cursor = cursor
-	return q
 }
 
 // Payment is money for or from an account.
@@ -107,29 +76,6 @@ type LedgerQuery struct {
 func (q LedgerQuery) At(cursor string) LedgerQuery {
 	q.Cursor = cursor
 	return q
-}
-
-// Accounts returns a page of accounts in order of their ids.
-func (c *Client) Accounts(ctx context.Context, q AccountQuery) (List[Account], error) {
-	return fetch[Account](ctx, c, "/accounts", q.values())
-}
-
-// Account returns one account.
-func (c *Client) Account(ctx context.Context, id string) (a Account, r Receipt, err error) {
-	r, err = c.get(ctx, path("accounts", id), nil, &a)
-	return a, r, err
-}
-
-// PutAccount creates an account, or replaces the settings of one.
-func (c *Client) PutAccount(ctx context.Context, id string, s AccountSettings, on ...Condition) (a Account, r Receipt, err error) {
-	r, err = c.replace(ctx, path("accounts", id), s, &a, on...)
-	return a, r, err
-}
-
-// DeleteAccount removes an account that has no money and no calls.
-func (c *Client) DeleteAccount(ctx context.Context, id string) (d Done, err error) {
-	_, err = c.remove(ctx, path("accounts", id), nil, &d)
-	return d, err
 }
 
 // TopUp pays money into an account. The same key never pays twice; an empty one

@@ -62,28 +62,7 @@ func (q BlacklistQuery) At(cursor string) BlacklistQuery {
 type NumberList struct {
 	Name string `json:"name"`
 	NumberListSettings
-}
-
-// NumberListSettings is the content of a number list. A PUT replaces it.
-type NumberListSettings struct {
-	Numbers []string `json:"numbers" nullable:"false" maxItems:"24576"`
-	Memo    string   `json:"memo,omitempty" maxLength:"256" doc:"For people"`
-}
-
-// NumberListInfo is a number list without its numbers.
-type NumberListInfo struct {
-	Name  string `json:"name"`
-	Count int    `json:"count"`
-	Memo  string `json:"memo,omitempty"`
-}
-
-// NumberListQuery selects number lists.
-type NumberListQuery struct{ Page }
-
-// At returns the query at another cursor.
-func (q NumberListQuery) At(cursor string) NumberListQuery {
-	q.Cursor = cursor
-	return q
+	Count int `json:"count" doc:"Of its numbers, which a page of lists leaves out"`
 }
 
 // BlacklistEntries returns a page of the dynamic blacklist.
@@ -113,31 +92,5 @@ func (c *Client) DeleteBlacklistEntry(ctx context.Context, number, list, scope s
 	q.set("list", list)
 	q.set("scope", scope)
 	_, err = c.remove(ctx, path("blacklist", number), q.Values, &d)
-	return d, err
-}
-
-// NumberLists returns a page of number lists in order of their names.
-func (c *Client) NumberLists(ctx context.Context, q NumberListQuery) (List[NumberListInfo], error) {
-	return fetch[NumberListInfo](ctx, c, "/number-lists", q.values())
-}
-
-// NumberList returns a number list.
-func (c *Client) NumberList(ctx context.Context, name string) (l NumberList, r Receipt, err error) {
-	r, err = c.get(ctx, path("number-lists", name), nil, &l)
-	return l, r, err
-}
-
-// PutNumberList creates a number list, or replaces one.
-func (c *Client) PutNumberList(ctx context.Context, name string, s NumberListSettings, on ...Condition) (l NumberList, r Receipt, err error) {
-	if s.Numbers == nil {
-		s.Numbers = []string{}
-	}
-	r, err = c.replace(ctx, path("number-lists", name), s, &l, on...)
-	return l, r, err
-}
-
-// DeleteNumberList removes a number list that no gateway uses.
-func (c *Client) DeleteNumberList(ctx context.Context, name string) (d Done, err error) {
-	_, err = c.remove(ctx, path("number-lists", name), nil, &d)
 	return d, err
 }

@@ -1,37 +1,12 @@
 package client
 
-import (
-	"context"
-
-	"tandem/billing"
-)
-
-// PackageSettings is what an operator decides about a package: talk that accounts
-// buy ahead. A PUT replaces all of it; what was bought stays as it was bought.
-type PackageSettings struct {
-	Name     string         `json:"name,omitempty" maxLength:"64" doc:"For people"`
-	Currency string         `json:"currency" pattern:"^[A-Z]{3}$" patternDescription:"three capital letters such as USD" doc:"ISO 4217; accounts in another one cannot buy it" example:"USD"`
-	Price    billing.Amount `json:"price,omitzero" doc:"Of one purchase; none: a gift" example:"9.90"`
-	Time     Seconds        `json:"time" doc:"Talk of one purchase, whole seconds" example:"6000"`
-	Prefixes []string       `json:"prefixes,omitempty" nullable:"false" doc:"Of the callees that it is for; none: all"`
-	Validity Seconds        `json:"validity,omitzero" doc:"Time from the purchase in which it has to be used; 0: no end"`
-	Priority int32          `json:"priority,omitempty" doc:"Smaller is used first; then what ends first, then what was bought first"`
-}
+import "context"
 
 // Package is a product.
 type Package struct {
 	ID string `json:"id"`
 	PackageSettings
 	Created Time `json:"created,omitzero"`
-}
-
-// PackageQuery selects packages.
-type PackageQuery struct{ Page }
-
-// At returns the query at another cursor.
-func (q PackageQuery) At(cursor string) PackageQuery {
-	q.Cursor = cursor
-	return q
 }
 
 // Buy asks for a package.
@@ -66,29 +41,6 @@ type PackageUse struct {
 	Package  string  `json:"package"`
 	Purchase uint64  `json:"purchase"`
 	Time     Seconds `json:"time"`
-}
-
-// Packages returns a page of packages in order of their ids.
-func (c *Client) Packages(ctx context.Context, q PackageQuery) (List[Package], error) {
-	return fetch[Package](ctx, c, "/packages", q.values())
-}
-
-// Package returns one package.
-func (c *Client) Package(ctx context.Context, id string) (p Package, r Receipt, err error) {
-	r, err = c.get(ctx, path("packages", id), nil, &p)
-	return p, r, err
-}
-
-// PutPackage creates a package, or replaces the settings of one.
-func (c *Client) PutPackage(ctx context.Context, id string, s PackageSettings, on ...Condition) (p Package, r Receipt, err error) {
-	r, err = c.replace(ctx, path("packages", id), s, &p, on...)
-	return p, r, err
-}
-
-// DeletePackage removes a package. What accounts have bought stays.
-func (c *Client) DeletePackage(ctx context.Context, id string) (d Done, err error) {
-	_, err = c.remove(ctx, path("packages", id), nil, &d)
-	return d, err
 }
 
 // BuyPackage buys a package for an account. The same key never buys twice; an

@@ -10,23 +10,6 @@ import (
 // RateColumns are the columns of an export, in their order.
 var RateColumns = [...]string{"prefix", "area", "price", "connect_fee", "first", "next", "minimum", "free", "from", "until", "period"}
 
-// Rounding says how talk times and fees of a table are rounded.
-type Rounding struct {
-	Threshold uint16 `json:"threshold_ms" minimum:"1" maximum:"999" doc:"Fraction of a second from which the talk time is rounded up; 1: every started second is billed"`
-	Decimals  uint8  `json:"decimals" minimum:"0" maximum:"6" doc:"Decimals of fees"`
-	Mode      string `json:"mode" enum:"half-up,up,down,half-even"`
-}
-
-// RateTableSettings is what an operator decides about a rate table. A PUT
-// replaces all of it and leaves the rates as they are.
-type RateTableSettings struct {
-	Currency string      `json:"currency" pattern:"^[A-Z]{3}$" patternDescription:"three capital letters such as USD" doc:"ISO 4217"`
-	Rounding *Rounding   `json:"rounding,omitempty" doc:"absent: as the system's parameters say"`
-	Calendar string      `json:"calendar,omitempty" maxLength:"64" doc:"Calendar that names periods and has the time zone; empty: TIME_ZONE, no names"`
-	Split    bool        `json:"split,omitempty" doc:"Calls that go on into other hours are charged by parts; else by the price of their start"`
-	Deck     *DeckLayout `json:"deck,omitempty" doc:"How files for this table are to be read, where they do not say it themselves"`
-}
-
 // RateTable is a price list.
 type RateTable struct {
 	ID string `json:"id"`
@@ -35,15 +18,6 @@ type RateTable struct {
 	Rows     uint32 `json:"rows" doc:"Rates of that version"`
 	Previous uint64 `json:"previous,omitempty" doc:"Version before it"`
 	Pending  int    `json:"pending,omitempty" doc:"Versions that are to come"`
-}
-
-// RateTableQuery selects rate tables.
-type RateTableQuery struct{ Page }
-
-// At returns the query at another cursor.
-func (q RateTableQuery) At(cursor string) RateTableQuery {
-	q.Cursor = cursor
-	return q
 }
 
 // Rate is one row of a rate table.
@@ -73,29 +47,6 @@ type RateQuery struct {
 func (q RateQuery) At(cursor string) RateQuery {
 	q.Cursor = cursor
 	return q
-}
-
-// RateTables returns a page of rate tables in order of their ids.
-func (c *Client) RateTables(ctx context.Context, q RateTableQuery) (List[RateTable], error) {
-	return fetch[RateTable](ctx, c, "/rate-tables", q.values())
-}
-
-// RateTable returns one rate table.
-func (c *Client) RateTable(ctx context.Context, id string) (t RateTable, r Receipt, err error) {
-	r, err = c.get(ctx, path("rate-tables", id), nil, &t)
-	return t, r, err
-}
-
-// PutRateTable creates a rate table, or replaces the settings of one.
-func (c *Client) PutRateTable(ctx context.Context, id string, s RateTableSettings, on ...Condition) (t RateTable, r Receipt, err error) {
-	r, err = c.replace(ctx, path("rate-tables", id), s, &t, on...)
-	return t, r, err
-}
-
-// DeleteRateTable removes a rate table that no account or gateway uses.
-func (c *Client) DeleteRateTable(ctx context.Context, id string) (d Done, err error) {
-	_, err = c.remove(ctx, path("rate-tables", id), nil, &d)
-	return d, err
 }
 
 // Rates returns a page of rates in order of their prefixes.

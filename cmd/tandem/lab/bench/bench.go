@@ -15,7 +15,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -134,26 +133,14 @@ func business(signalling bool) objects.Document {
 	if signalling {
 		media = "off"
 	}
-	table := func(id string, price string) objects.RateTable {
-		return objects.RateTable{
-			ID: id, RateTableSettings: client.RateTableSettings{Currency: "USD"}, RatesFile: id + ".csv",
-			Rates: []byte("prefix,price\n86," + price + "\n"),
-		}
-	}
-	account := func(id, kind, table string) objects.Account {
-		return objects.Account{ID: id, AccountSettings: client.AccountSettings{Type: kind, Currency: "USD", RateTable: table}}
-	}
-	return objects.Document{
-		RateTables: []objects.RateTable{table("sell", "0.02"), table("buy", "0.01")},
-		Accounts:   []objects.Account{account("customer", client.AccountClient, "sell"), account("carrier", client.AccountVendor, "buy")},
-		MappingGateways: []objects.MappingGateway{{ID: "in", MappingSettings: client.MappingSettings{
-			Account: "customer", Addrs: []string{customer().String()}, MaxCPS: maxCPS, Media: media,
-		}}},
-		RoutingGateways: []objects.RoutingGateway{{ID: "out", RoutingSettings: client.RoutingSettings{
-			Account: "carrier", Prefixes: []string{"86"}, Addrs: []string{fmt.Sprintf("%s:%d", carrier(), sipPort)}, Media: media,
-		}}},
-		TopUps: []objects.TopUp{{Account: "customer", Amount: 1_000_000 * billing.Unit, Key: "bench"}},
-	}
+	doc := objects.Document{TopUps: []objects.TopUp{{Account: "customer", Amount: 1_000_000 * billing.Unit, Key: "bench"}}}
+	doc.AddRates("sell", "USD", []byte("prefix,price\n86,0.02\n"))
+	doc.AddRates("buy", "USD", []byte("prefix,price\n86,0.01\n"))
+	doc.Add("customer", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
+	doc.Add("carrier", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+	doc.Add("in", client.MappingSettings{Account: "customer", Addrs: []string{customer().String()}, MaxCPS: maxCPS, Media: media})
+	doc.Add("out", client.RoutingSettings{Account: "carrier", Prefixes: []string{"86"}, Addrs: []string{carrier().String()}, Media: media})
+	return doc
 }
 
 // maxCPS lifts the default limit of 200 new calls a second for each gateway and

@@ -26,30 +26,19 @@ func area(n int) string { return fmt.Sprint(firstArea + n) }
 // business is what an operator would have loaded: customers and carriers with
 // their rates and gateways.
 func business(cfg Config) objects.Document {
-	doc := objects.Document{
-		RateTables: []objects.RateTable{
-			{ID: "sell", RateTableSettings: client.RateTableSettings{Currency: "USD"}, RatesFile: "sell.csv", Rates: rates(cfg.Rates, sellBase)},
-			{ID: "buy", RateTableSettings: client.RateTableSettings{Currency: "USD"}, RatesFile: "buy.csv", Rates: rates(cfg.Rates, buyBase)},
-		},
-	}
+	var doc objects.Document
+	doc.AddRates("sell", "USD", rates(cfg.Rates, sellBase))
+	doc.AddRates("buy", "USD", rates(cfg.Rates, buyBase))
 	for i, ip := range cfg.Customers {
 		id := fmt.Sprintf("customer-%d", i+1)
-		doc.Accounts = append(doc.Accounts, objects.Account{ID: id, AccountSettings: client.AccountSettings{
-			Type: client.AccountClient, Currency: "USD", RateTable: "sell",
-		}})
-		doc.MappingGateways = append(doc.MappingGateways, objects.MappingGateway{ID: id, MappingSettings: client.MappingSettings{
-			Account: id, Addrs: []string{ip.String()},
-		}})
+		doc.Add(id, client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
+		doc.Add(id, client.MappingSettings{Account: id, Addrs: []string{ip.String()}})
 		doc.TopUps = append(doc.TopUps, objects.TopUp{Account: id, Amount: prepaid, Key: "demo-" + id})
 	}
 	for i, ip := range cfg.Vendor {
 		id := fmt.Sprintf("carrier-%d", i+1)
-		doc.Accounts = append(doc.Accounts, objects.Account{ID: id, AccountSettings: client.AccountSettings{
-			Type: client.AccountVendor, Currency: "USD", RateTable: "buy",
-		}})
-		doc.RoutingGateways = append(doc.RoutingGateways, objects.RoutingGateway{ID: id, RoutingSettings: client.RoutingSettings{
-			Account: id, Prefixes: share(i), Addrs: []string{fmt.Sprintf("%s:%d", ip, sipPort)},
-		}})
+		doc.Add(id, client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+		doc.Add(id, client.RoutingSettings{Account: id, Prefixes: share(i), Addrs: []string{fmt.Sprintf("%s:%d", ip, sipPort)}})
 	}
 	return doc
 }

@@ -92,7 +92,7 @@ func Run(ctx context.Context, cfg Config) (verdict Verdict, err error) {
 	if err := doc.Apply(ctx, cluster.Client(), objects.Options{Report: func(objects.Step) { count++ }}); err != nil {
 		return Verdict{}, err
 	}
-	show.event("loaded %d objects and %d rates", count, len(doc.RateTables)*cfg.Rates)
+	show.event("loaded %d objects and %d rates", count, 2*cfg.Rates) // to sell and to buy
 	show.event("try: export TANDEM_ADDR=%s TANDEM_TOKEN=%s", cluster.API(0), cluster.Token())
 
 	traffic, err := startTraffic(ctx, cfg, cluster)

@@ -121,7 +121,7 @@ func TestBusiness(t *testing.T) {
 	cfg.complete()
 	doc := business(cfg)
 	priced := map[string]bool{}
-	for line := range strings.SplitSeq(string(doc.RateTables[0].Rates), "\n") {
+	for line := range strings.SplitSeq(string(doc.Objects[0].Rates), "\n") {
 		prefix, _, _ := strings.Cut(line, ",")
 		priced[prefix] = true
 	}
@@ -131,9 +131,10 @@ func TestBusiness(t *testing.T) {
 		if !priced[number[:3]] && !priced[number[:4]] {
 			t.Fatalf("%s has no rate", number)
 		}
-		for _, g := range doc.RoutingGateways {
-			for _, p := range g.Prefixes {
-				if strings.HasPrefix(number, p) {
+		for _, g := range doc.Objects {
+			prefixes, _ := g.Settings["prefixes"].([]any)
+			for _, p := range prefixes {
+				if strings.HasPrefix(number, p.(string)) {
 					served[g.ID]++
 				}
 			}

@@ -142,26 +142,14 @@ func (m *match) say(format string, args ...any) {
 
 // business is one customer with money and one carrier.
 func business(cfg Config) objects.Document {
-	table := func(id, price string) objects.RateTable {
-		return objects.RateTable{
-			ID: id, RateTableSettings: client.RateTableSettings{Currency: "USD"}, RatesFile: id + ".csv",
-			Rates: []byte("prefix,area,price,connect_fee,first,next\n86,China," + price + ",0,1,1\n"),
-		}
-	}
-	return objects.Document{
-		RateTables: []objects.RateTable{table("buy", "0.03"), table("sell", "0.06")},
-		Accounts: []objects.Account{
-			{ID: "customer", AccountSettings: client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"}},
-			{ID: "carrier", AccountSettings: client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"}},
-		},
-		MappingGateways: []objects.MappingGateway{{ID: "customer", MappingSettings: client.MappingSettings{
-			Account: "customer", Addrs: []string{cfg.customer().String()},
-		}}},
-		RoutingGateways: []objects.RoutingGateway{{ID: "carrier", RoutingSettings: client.RoutingSettings{
-			Account: "carrier", Prefixes: []string{"86"}, Addrs: []string{netip.AddrPortFrom(cfg.carrier(), sipPort).String()},
-		}}},
-		TopUps: []objects.TopUp{{Account: "customer", Amount: prepaid, Key: "game"}},
-	}
+	doc := objects.Document{TopUps: []objects.TopUp{{Account: "customer", Amount: prepaid, Key: "game"}}}
+	doc.AddRates("buy", "USD", []byte("prefix,area,price\n86,China,0.03\n"))
+	doc.AddRates("sell", "USD", []byte("prefix,area,price\n86,China,0.06\n"))
+	doc.Add("customer", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
+	doc.Add("carrier", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+	doc.Add("customer", client.MappingSettings{Account: "customer", Addrs: []string{cfg.customer().String()}})
+	doc.Add("carrier", client.RoutingSettings{Account: "carrier", Prefixes: []string{"86"}, Addrs: []string{cfg.carrier().String()}})
+	return doc
 }
 
 // play lets customers call while faults strike, and judges what was seen.

@@ -1,0 +1,111 @@
+package fsm
+
+import (
+	"math"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// MappingGateway is an ingress: who pays us.
+type MappingGateway struct {
+	ID         string
+	Account    string
+	Addrs      []Prefix // signalling sources
+	Port       uint16   // 0: any
+	TechPrefix string   // stripped; tells gateways on one address apart
+	Disabled   bool
+	MaxCalls   uint32 // 0: none
+	MaxCPS     uint32 // per node, before the log; 0: 200
+	Routes     []string
+	DenyRoutes bool // Routes names those that are forbidden, not those allowed
+	Rules      NumberRules
+	Media      MediaMode
+	Source     SourcePolicy
+	NAT        bool
+	RateTable  string // overrides the account's; empty: the account's
+	Profile    Profile
+	Access     Access
+
+	// What the state keeps, and no [Put] changes.
+	Live       uint32
+	CallsTotal uint64
+}
+
+var portNumber = schema.Integer[uint16]("", 0, math.MaxUint16)
+
+var mappingEntity = Entity{
+	Kind: SubjectMapping, Name: "mapping gateway", Path: "/gateways/mapping", Key: "id",
+	Help:  "An ingress: where a customer's calls come from",
+	store: storeOf(maxGateways, validName, func(s *State) *table[string, MappingGateway] { return s.mappings }),
+}
+
+// Subject implements [Record].
+func (g *MappingGateway) Subject() Subject { return Subject{SubjectMapping, g.ID} }
+
+func (g *MappingGateway) key() *string { return &g.ID }
+
+// Describe implements [Record].
+func (g *MappingGateway) Describe(d *schema.Description) {
+	d.Group("who")
+	schema.Add(d, 1, "account", &g.Account, accountRef, "The client that pays for its calls").Required().Billing()
+	schema.Add(d, 2, "rate_table", &g.RateTable, rateTableRef, "What its calls cost").Billing().Default("the account's")
+	schema.Add(d, 3, "addrs", &g.Addrs, networkList, "Networks that its signalling comes from").Common().Default("any, with a password").VOS("remoteIps")
+	schema.Add(d, 4, "port", &g.Port, portNumber, "Port that its signalling comes from").Default("any")
+	schema.Add(d, 5, "username", &g.Access.User, nameText, "It has to authenticate as this user").Default("its address says who calls").Since(levelLogins)
+	schema.Add(d, 6, "password", &g.Access.Digests, sealedDigests, "Password of that user; never shown again").Since(levelLogins)
+	schema.Add(d, 7, "tech_prefix", &g.TechPrefix, digitText, "Stripped from the callee; tells gateways on one address apart")
+	d.Group("limits")
+	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool, "It gets no new calls; live ones go on").Common().VOS("lockType")
+	schema.Add(d, 31, "max_calls", &g.MaxCalls, callCount, "Most calls at once").Common().Default("no limit").VOS("capacity")
+	schema.Add(d, 32, "max_cps", &g.MaxCPS, callCount, "Most new calls in a second on one node").Default("200")
+	d.Group("routing")
+	schema.Add(d, 60, "routes", &g.Routes, routingRefs, "Routing gateways that it may use").Default("all")
+	schema.Add(d, 61, "deny_routes", &g.DenyRoutes, schema.Bool, "Routes names those that it may not use")
+	d.Group("media")
+	schema.Add(d, 120, "media", &g.Media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
+	schema.Add(d, 121, "source", &g.Source, sourcePolicy, "Which senders of RTP are believed")
+	schema.Add(d, 122, "nat", &g.NAT, schema.Bool, "Requests within a dialog go to where its messages come from")
+	d.Part(rulesPart)
+	g.Rules.Describe(d)
+	d.Part(profilePart)
+	g.Profile.Describe(d)
+}
+
+func (g *MappingGateway) fields(c *wire.Codec) {
+	name(c, &g.ID)
+	schema.Wire(c, g)
+	c.U32(&g.Live)
+	c.Uint(&g.CallsTotal)
+	c.Extra().End()
+}
+
+func (g *MappingGateway) admit(s *State, old *MappingGateway) Result {
+	if r := s.checkPayer(s.accounts.get(g.Account), g.RateTable); r.Code != OK {
+		return r
+	}
+	if r := s.checkAccess(g); r.Code != OK {
+		return r
+	}
+	plans, err := compilePlans(&g.Rules, false)
+	if err != nil {
+		return refuse(Invalid, clip(err.Error()))
+	}
+	if old == nil { // calls of a gateway that was deleted under them count again
+		g.Live = s.countCalls(func(c *Call) bool { return c.Ingress == g.ID })
+	} else {
+		if g.Access.User != old.Access.User && g.Access.Digests == old.Access.Digests {
+			g.Access.Digests = Digests{} // they were another user's
+		}
+		s.ix.unknown(old)
+	}
+	s.ix.plansIn[g.ID] = plans
+	s.ix.known(g)
+	return Result{}
+}
+
+func (g *MappingGateway) release(s *State) Result {
+	s.ix.unknown(g)
+	delete(s.ix.plansIn, g.ID)
+	return Result{}
+}

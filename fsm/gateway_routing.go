@@ -1,0 +1,202 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// PrefixMode says whether shorter prefixes are tried when the gateways of the
+// longest cannot deliver.
+type PrefixMode uint8
+
+// The prefix modes.
+const (
+	PrefixContinue PrefixMode = iota
+	PrefixTerminate
+)
+
+// RoutingGateway is an egress: who we pay.
+//
+// MaxCalls bounds what plans send there. A call counts (Live) where its plan
+// begins, and once it has hunted on, where it rings or was answered. Calls that
+// hunt on to a gateway at one time may so pass its limit: a place held for each
+// of them at each of their gateways would refuse others that could be carried.
+type RoutingGateway struct {
+	ID          string
+	Account     string // clearing account; its rate table is our cost
+	Prefixes    []string
+	Mode        PrefixMode
+	Priority    int32 // smaller first
+	Addrs       []Addr
+	Host        string // name, resolved by nodes, when Addrs is empty
+	Via         string // "udp" (default) or "tcp"
+	Disabled    bool
+	MaxCalls    uint32 // at once; 0: no limit
+	MaxCPS      uint32 // in a CPSPeriod; 0: no limit
+	CPSPeriod   time.Duration
+	MaxDuration time.Duration // of a call; 0: no limit
+	Ring        time.Duration
+	FirstTry    time.Duration
+	Rules       NumberRules
+	Standalone  bool // blacklist scope of this gateway alone
+	CheckRate   bool // skip without a clearing rate
+	MinProfit   billing.Price
+	MaxRate     billing.Price // 0: none
+	Source      SourcePolicy
+	NAT         bool
+	Media       MediaMode // of its leg
+	Check       Addr      // where OPTIONS go instead of Addrs; zero: there
+	NoCheck     bool      // it is never checked
+	Profile     Profile
+	Login       Login
+
+	// What the state keeps, and no [Put] changes.
+	Live         uint32
+	CallsTotal   uint64
+	OutUntil     Time // Retry-After
+	OutReason    string
+	SecondWindow Time
+	SecondCalls  uint32
+	Registration Registration
+}
+
+var (
+	prefixMode   = schema.Enum[PrefixMode]("continue", "terminate")
+	sipTransport = schema.OneOf("udp", "tcp", "tls")
+	sipAddresses = schema.List(sipAddress, maxAddrs)
+	sealedText   = schema.Secret(func(c *wire.Codec, v *string) { c.String(v, maxSealed) }, func(v *string) bool { return *v != "" })
+)
+
+var routingEntity = Entity{
+	Kind: SubjectRouting, Name: "routing gateway", Path: "/gateways/routing", Key: "id",
+	Help:  "An egress: where calls go to a vendor",
+	store: storeOf(maxGateways, validName, func(s *State) *table[string, RoutingGateway] { return s.routings }),
+}
+
+// Subject implements [Record].
+func (g *RoutingGateway) Subject() Subject { return Subject{SubjectRouting, g.ID} }
+
+func (g *RoutingGateway) key() *string { return &g.ID }
+
+// Describe implements [Record].
+func (g *RoutingGateway) Describe(d *schema.Description) {
+	d.Group("who")
+	schema.Add(d, 1, "account", &g.Account, accountRef, "The vendor that is paid for its calls").Required().VOS("clearingAccount")
+	schema.Add(d, 2, "addrs", &g.Addrs, sipAddresses, "IP addresses with port, tried in order").Common().VOS("remoteIp")
+	schema.Add(d, 3, "host", &g.Host, longText, "Name that calls are sent to; nodes resolve it when there are no addresses")
+	schema.Add(d, 4, "via", &g.Via, sipTransport, "Transport of its signalling").Default("udp")
+	schema.Add(d, 5, "check", &g.Check, sipAddress, "Where OPTIONS go").Default("to its addresses")
+	schema.Add(d, 6, "no_check", &g.NoCheck, schema.Bool, "It is never checked by OPTIONS")
+	d.Group("limits")
+	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool, "It gets no new calls; live ones go on").Common().VOS("lockType")
+	schema.Add(d, 31, "max_calls", &g.MaxCalls, callCount, "Most calls at once").Common().Default("no limit").VOS("capacity")
+	schema.Add(d, 32, "max_cps", &g.MaxCPS, callCount, "Most new calls in cps_period").Default("no limit")
+	schema.Add(d, 33, "cps_period", &g.CPSPeriod, schema.Duration, "Period of max_cps").Default("a second")
+	schema.Add(d, 34, "max_duration", &g.MaxDuration, schema.Duration, "Longest call").Default("that of the system")
+	schema.Add(d, 35, "ring", &g.Ring, schema.Duration, "Longest ringing").Default("that of the system")
+	schema.Add(d, 36, "first_try", &g.FirstTry, schema.Duration, "Longest wait for a first provisional response").Default("that of the system")
+	d.Group("routing")
+	schema.Add(d, 60, "prefixes", &g.Prefixes, prefixList, "Callees that it takes; the empty prefix (any) is every callee").Common().VOS("prefix")
+	schema.Add(d, 61, "mode", &g.Mode, prefixMode, "Whether shorter prefixes are tried when this one cannot deliver").VOS("prefixStyle")
+	schema.Add(d, 62, "priority", &g.Priority, priorityRank, "Smaller is tried first").Common()
+	schema.Add(d, 63, "standalone", &g.Standalone, schema.Bool, "It has a dynamic blacklist of its own")
+	schema.Add(d, 64, "check_rate", &g.CheckRate, schema.Bool, "Skipped for numbers without a clearing rate")
+	schema.Add(d, 65, "min_profit", &g.MinProfit, signedPrice, "Skipped below this margin per minute, which may be negative")
+	schema.Add(d, 66, "max_rate", &g.MaxRate, minutePrice, "Skipped above this clearing rate").Default("no limit")
+	d.Group("registration")
+	schema.Add(d, 100, "username", &g.Login.User, longText, "Whom we authenticate and register as").Default("we do not").Since(levelLogins)
+	schema.Add(d, 101, "password", &g.Login.Password, sealedText, "Password of that user; never shown again").Since(levelLogins)
+	schema.Add(d, 102, "realm", &g.Login.Realm, longText, "The only realm that gets an answer").Default("the first that asks").Since(levelLogins)
+	schema.Add(d, 103, "register", &g.Login.Register, schema.Bool, "We register there").Since(levelLogins)
+	schema.Add(d, 104, "expires", &g.Login.Expires, schema.Duration, "Length of a registration").Within(20, 7200).Default("an hour").Since(levelLogins)
+	schema.Add(d, 105, "service_address", &g.Login.ServiceAddr, shortText, "Service address that registers, and that calls it").Default("any").Since(levelLogins)
+	schema.Add(d, 106, "ingress", &g.Login.Ingress, mappingRef, "Mapping gateway of the calls that come over the registration").Default("by their source").Since(levelLogins)
+	schema.Add(d, 107, "anywhere", &g.Login.Anywhere, schema.Bool, "Calls over the registration may come from anyone who has seen our Contact").Since(levelLogins)
+	schema.Add(d, 108, "transit", &g.Login.Transit, schema.Bool, "Calls over the registration may go on to gateways, not only to phones").Since(levelLogins)
+	d.Group("media")
+	schema.Add(d, 120, "media", &g.Media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
+	schema.Add(d, 121, "source", &g.Source, sourcePolicy, "Which senders of RTP are believed")
+	schema.Add(d, 122, "nat", &g.NAT, schema.Bool, "Requests within a dialog go to where its messages come from")
+	d.Part(rulesPart)
+	g.Rules.Describe(d)
+	d.Part(profilePart)
+	g.Profile.Describe(d)
+}
+
+func (g *RoutingGateway) fields(c *wire.Codec) {
+	name(c, &g.ID)
+	schema.Wire(c, g)
+	c.U32(&g.Live)
+	c.Uint(&g.CallsTotal)
+	wire.Int(c, &g.OutUntil)
+	memo(c, &g.OutReason)
+	wire.Int(c, &g.SecondWindow)
+	c.U32(&g.SecondCalls)
+	x := c.Extra()
+	wire.Add(&x, 1, &g.Registration, each)
+	x.End()
+}
+
+func (g *RoutingGateway) admit(s *State, old *RoutingGateway) Result {
+	plans, err := compilePlans(&g.Rules, true)
+	switch {
+	case s.accounts.get(g.Account).Type != Vendor:
+		return invalid("account", "%q is no vendor", g.Account)
+	case len(g.Addrs) == 0 && g.Host == "":
+		return invalid("addrs", "an address or a host name")
+	case err != nil:
+		return refuse(Invalid, clip(err.Error()))
+	}
+	if old == nil { // calls of a gateway that was deleted under them count again
+		g.Live, old = s.countCalls(func(c *Call) bool { return c.gateway() == g.ID }), &RoutingGateway{}
+	}
+	if r := g.admitLogin(s, &old.Login); r.Code != OK {
+		return r
+	}
+	s.ix.out[g.ID] = outlet{plans, g.egress()}
+	s.ix.routes.changed()
+	return Result{}
+}
+
+func (g *RoutingGateway) release(s *State) Result {
+	delete(s.ix.out, g.ID)
+	s.ix.routes.changed()
+	return Result{}
+}
+
+// outlet is what follows from the settings of a routing gateway.
+type outlet struct {
+	plans  plans
+	egress *Egress
+}
+
+// egress returns what calls take from a gateway's settings.
+func (g *RoutingGateway) egress() *Egress {
+	return &Egress{
+		Gateway: g.ID, Vendor: g.Account, Addrs: g.Addrs, Host: g.Host, Via: cmp.Or(g.Via, "udp"),
+		Ring: g.Ring, FirstTry: g.FirstTry, Source: g.Source, NAT: g.NAT, Limit: g.MaxDuration,
+		Media: g.Media, Profile: g.Profile,
+	}
+}
+
+// longestOut bounds how long a vendor's Retry-After keeps its gateway out.
+const longestOut = 24 * time.Hour
+
+// gatewayHealth takes a gateway out of plans for a time, or back in.
+func (s *State) gatewayHealth(b *GatewayHealth) Result {
+	g := s.routings.edit(b.Gateway)
+	if g == nil {
+		return refuse(NotFound, fmt.Sprintf("routing gateway %q is not there", b.Gateway))
+	}
+	g.OutUntil, g.OutReason = 0, ""
+	if b.Out > 0 {
+		g.OutUntil, g.OutReason = s.now.Add(min(b.Out, longestOut)), b.Reason
+	}
+	s.event(Event{Kind: EventConfig, ID: b.Gateway})
+	return Result{}
+}

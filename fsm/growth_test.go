@@ -1,0 +1,146 @@
+package fsm
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// growing is every type of record and command that may gain fields, filled.
+func growing(t *testing.T) map[string]fielder {
+	all := map[string]fielder{}
+	for _, r := range records() {
+		switch r.(type) {
+		case *Addr, *Prefix, *Origin: // values that are complete
+		default:
+			all[reflect.TypeOf(r).Elem().Name()] = filled(t, r)
+		}
+	}
+	for k := Kind(1); k <= lastKind; k++ {
+		all["command "+k.String()] = filled(t, newBody(k))
+	}
+	return all
+}
+
+func blankLike(r fielder) fielder { return reflect.New(reflect.TypeOf(r).Elem()).Interface().(fielder) }
+
+// Every record ends in its list of numbered fields. So one more field leaves the bytes that
+// are stored as they are, and a program that does not know the field stops and names it.
+func TestEveryRecordCanGrow(t *testing.T) {
+	for name, r := range growing(t) {
+		old := encode(nil, r)
+		grow := func(value bool) []byte {
+			c := wire.Encoder(slices.Clone(old[:len(old)-1]))
+			x := c.Extra()
+			wire.Add(&x, 999, &value, (*wire.Codec).Bool)
+			x.End()
+			return c.Buffer()
+		}
+		if !bytes.Equal(grow(false), old) {
+			t.Errorf("%s: a new field that is zero changes the bytes", name)
+		}
+		if err := decode(grow(true), blankLike(r)); !errors.Is(err, wire.ErrVersion) || !strings.Contains(err.Error(), "field 999") {
+			t.Errorf("%s with a field of a later version: %v", name, err)
+		}
+	}
+}
+
+// grown is a record as a later version has it, with two more settings.
+type grown struct {
+	Record
+	first, second bool
+}
+
+func (g *grown) Describe(d *schema.Description) {
+	g.Record.Describe(d)
+	schema.Add(d, 998, "first", &g.first, schema.Bool, "")
+	schema.Add(d, 999, "second", &g.second, schema.Bool, "")
+}
+
+// A later version reads today's settings, and its own with only the second of two new ones.
+func TestEveryEntityCanGrow(t *testing.T) {
+	for _, e := range entities {
+		today := filled(t, e.New("").(fielder)).(Record)
+		for _, written := range []Record{today, &grown{Record: today, second: true}} {
+			back := &grown{Record: e.New("")}
+			if err := decode(encode(nil, settingsOf{written}), settingsOf{back}); err != nil {
+				t.Fatalf("%s: %v", e.Name, err)
+			}
+			if lost := schema.Of(written).Unlike(schema.Of(back)); len(lost) > 0 || back.first {
+				t.Errorf("%s: %d settings are lost", e.Name, len(lost))
+			}
+		}
+	}
+}
+
+// Descriptions keep the rules that their readers rely on.
+func TestDescriptions(t *testing.T) {
+	for _, e := range entities {
+		fields := e.Fields()
+		for _, f := range fields {
+			if fields.Named(f.Name) != f || f.Name == e.Key || f.Help == "" || f.Since > Level || f.Ref != "" && EntityNamed(f.Ref) == nil {
+				t.Errorf("%s, %s: want a name of its own, help, and a level and a reference that exist", e.Name, f.Name)
+			}
+		}
+		// Each call makes the state hash its account and gateways again.
+		r, c := e.New("x").(fielder), wire.Encoder(make([]byte, 0, 256))
+		if n := testing.AllocsPerRun(10, func() { c.Reset(c.Buffer()[:0]); r.fields(c) }); n > 1 {
+			t.Errorf("%s: %v allocations to encode it: make types once, at package level", e.Name, n)
+		}
+	}
+}
+
+// The bytes of each record and command of every earlier version are read, and mean the same:
+// they are written back as they were. See TestEarlierVersions for how a version is added.
+func TestEarlierRecords(t *testing.T) {
+	all := growing(t)
+	if dir := flag.Lookup("freeze").Value.String(); dir != "" {
+		samples := map[string][]byte{}
+		for name, r := range all {
+			samples[name] = encode(nil, r)
+		}
+		text, err := json.MarshalIndent(samples, "", " ")
+		if err = errors.Join(err, os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/records.json", text, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	files, _ := filepath.Glob("testdata/versions/*/records.json")
+	if len(files) == 0 {
+		t.Fatal("no earlier version")
+	}
+	for _, file := range files {
+		var samples map[string][]byte
+		text, err := os.ReadFile(file)
+		if err = errors.Join(err, json.Unmarshal(text, &samples)); err != nil {
+			t.Fatal(err)
+		}
+		for name, old := range samples {
+			if all[name] == nil {
+				t.Fatalf("%s: %s is gone", file, name)
+			}
+			r := blankLike(all[name])
+			if err := decode(old, r); err != nil || !bytes.Equal(encode(nil, r), old) {
+				t.Errorf("%s: %s is not read as it was written: %v", file, name, err)
+			}
+		}
+	}
+}
+
+func BenchmarkEncodeGateway(b *testing.B) {
+	g, c := &RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"44", "86"}, MaxCalls: 300}, wire.Encoder(nil)
+	b.ReportAllocs()
+	for b.Loop() {
+		c.Reset(c.Buffer()[:0])
+		g.fields(c)
+	}
+}

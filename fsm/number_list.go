@@ -1,0 +1,56 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// NumberList is a named list of numbers, full match. The names
+// "whitelist" (above every blacklist) and "emergency" are the system's.
+type NumberList struct {
+	Name    string
+	Numbers []string // sorted
+	Memo    string
+}
+
+var numberListEntity = Entity{
+	Kind: SubjectNumberList, Name: "number list", Path: "/number-lists", Key: "name",
+	Help:  "Numbers for the black and white lists of gateways; whitelist and emergency are the system's own",
+	store: storeOf(maxLists, validName, func(s *State) *table[string, NumberList] { return s.lists }),
+}
+
+// Subject implements [Record].
+func (l *NumberList) Subject() Subject { return Subject{SubjectNumberList, l.Name} }
+
+func (l *NumberList) key() *string { return &l.Name }
+
+// Describe implements [Record].
+func (l *NumberList) Describe(d *schema.Description) {
+	d.Group("numbers")
+	schema.Add(d, 1, "numbers", &l.Numbers, numberSet, "Whole numbers").Common().Bulky()
+	schema.Add(d, 10, "memo", &l.Memo, longText, "Free text for people").Common()
+}
+
+func (l *NumberList) fields(c *wire.Codec) {
+	name(c, &l.Name)
+	schema.Wire(c, l)
+	c.Extra().End()
+}
+
+func (l *NumberList) admit(s *State, old *NumberList) Result {
+	return s.growListed(len(l.Numbers) - len(cmp.Or(old, &NumberList{}).Numbers))
+}
+
+func (l *NumberList) release(s *State) Result { return s.growListed(-len(l.Numbers)) }
+
+// growListed counts numbers towards the bound of all lists.
+func (s *State) growListed(n int) Result {
+	if s.ix.listed+n > maxListed {
+		return refuse(Full, fmt.Sprintf("%d numbers in all lists", maxListed))
+	}
+	s.ix.listed += n
+	return Result{}
+}

@@ -1,0 +1,192 @@
+package fsm
+
+import (
+	"fmt"
+
+	"tandem/fsm/schema"
+)
+
+// store is the records of an entity, without their type.
+type store interface {
+	catalogue
+	put(*State, *Put) Result
+	remove(s *State, id string) Result
+}
+
+// catalogue is the part of a store that changes nothing.
+type catalogue interface {
+	blank(id string) Record
+	get(s *State, id string) Record
+	page(s *State, after string, limit int) []Record
+	each(*State, func(id string, r Record))
+}
+
+// stored is what the type of an entity's records adds to its description: its logic.
+type stored[V any] interface {
+	*V
+	Record
+	// key points to the name of the record.
+	key() *string
+	// admit is the last step before the record replaces old, which is nil for a new one.
+	// Each setting has been checked by itself, and what it names is there. It checks what
+	// has to hold between settings and records and, unless it refuses, updates the indexes.
+	admit(s *State, old *V) Result
+}
+
+// releaser is a record with something to check or to clear away before it is removed.
+type releaser interface{ release(*State) Result }
+
+// tableStore implements store.
+type tableStore[V any, P stored[V]] struct {
+	limit int
+	valid func(id string) error
+	table func(*State) *table[string, V]
+}
+
+// storeOf returns the store of at most limit records with valid names.
+func storeOf[V any, P stored[V]](limit int, valid func(string) error, of func(*State) *table[string, V]) store {
+	return tableStore[V, P]{limit, valid, of}
+}
+
+func (t tableStore[V, P]) blank(id string) Record {
+	r := P(new(V))
+	*r.key() = id
+	return r
+}
+
+func (t tableStore[V, P]) get(s *State, id string) Record {
+	if v, ok := one(t.table(s), id); ok {
+		return P(&v)
+	}
+	return nil
+}
+
+func (t tableStore[V, P]) page(s *State, after string, limit int) (out []Record) {
+	page := list(t.table(s), after, limit)
+	for i := range page {
+		out = append(out, P(&page[i]))
+	}
+	return out
+}
+
+func (t tableStore[V, P]) each(s *State, f func(string, Record)) {
+	t.table(s).each(func(id string, v *V) { f(id, P(v)) })
+}
+
+func (t tableStore[V, P]) put(s *State, b *Put) Result {
+	about, records := b.Record.Subject(), t.table(s)
+	if level := b.level(); level > s.head.Level {
+		return refuse(Unsupported, fmt.Sprintf("this needs feature level %d, %d is in force", level, s.head.Level))
+	}
+	if err := t.valid(about.ID); err != nil {
+		return invalid(about.Kind.Entity().Key, "%v", err)
+	}
+	old, next := records.get(about.ID), t.blank(about.ID).(P)
+	switch {
+	case old != nil:
+		*next = *old
+	case len(b.Only) > 0:
+		return notFound(about)
+	case records.count >= t.limit:
+		return refuse(Full, fmt.Sprintf("%d %ss", t.limit, about.Kind))
+	}
+	if err := s.takeSettings(next, b); err != nil {
+		return refuse(Invalid, clip(err.Error()))
+	}
+	if r := next.admit(s, old); r.Code != OK {
+		return r
+	}
+	if old != nil {
+		s.ix.referrers.remove(P(old))
+	}
+	s.ix.referrers.add(next)
+	records.put(about.ID, *next)
+	s.event(Event{Kind: EventConfig, ID: about.ID})
+	return Result{}
+}
+
+// takeSettings gives a record the settings that a command changes, and checks each.
+func (s *State) takeSettings(r Record, b *Put) error {
+	given := schema.Of(b.Record)
+	for i, f := range schema.Of(r) {
+		if !b.changes(given[i]) {
+			continue
+		}
+		f.Take(given[i])
+		err := f.Check()
+		f.Refs(func(entity, id string) {
+			if err == nil && EntityNamed(entity).store.get(s, id) == nil {
+				err = fmt.Errorf("%s: %s %q is not there", f.Path(), entity, id)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t tableStore[V, P]) remove(s *State, id string) Result {
+	r := t.get(s, id)
+	if r == nil {
+		return notFound(t.blank(id).Subject())
+	}
+	if user := s.ix.referrers.first(r.Subject(), nil); user != "" {
+		return refuse(Conflict, fmt.Sprintf("%s is used by %s", r.Subject(), user))
+	}
+	if r, ok := r.(releaser); ok {
+		if result := r.release(s); result.Code != OK {
+			return result
+		}
+	}
+	s.ix.referrers.remove(r)
+	t.table(s).remove(id)
+	s.event(Event{Kind: EventConfig, ID: id})
+	return Result{}
+}
+
+func notFound(about Subject) Result { return refuse(NotFound, fmt.Sprintf("%s is not there", about)) }
+
+// referrers has, for each record that others name in their settings, those others.
+type referrers map[reference]map[Subject]struct{}
+
+type reference struct{ entity, id string }
+
+func (x referrers) add(r Record) {
+	schema.Refs(r, func(entity, id string) {
+		to := reference{entity, id}
+		if x[to] == nil {
+			x[to] = map[Subject]struct{}{}
+		}
+		x[to][r.Subject()] = struct{}{}
+	})
+}
+
+func (x referrers) remove(r Record) {
+	schema.Refs(r, func(entity, id string) {
+		to := reference{entity, id}
+		if delete(x[to], r.Subject()); len(x[to]) == 0 {
+			delete(x, to)
+		}
+	})
+}
+
+// first names the first record in order that refers to another one and that match, which
+// may be nil, accepts; "": there is none.
+func (x referrers) first(to Subject, match func(Subject) bool) string {
+	var first Subject
+	for by := range x[reference{to.Kind.String(), to.ID}] {
+		if (first.Kind == 0 || by.compare(first) < 0) && (match == nil || match(by)) {
+			first = by
+		}
+	}
+	if first.Kind == 0 {
+		return ""
+	}
+	return first.Kind.String() + " " + first.ID
+}
+
+// invalid refuses a field of an administrative command.
+func invalid(field, format string, args ...any) Result {
+	return refuse(Invalid, clip(field+": "+fmt.Sprintf(format, args...)))
+}

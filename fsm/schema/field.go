@@ -1,0 +1,205 @@
+package schema
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tandem/cluster/wire"
+)
+
+// Field is one setting of one record.
+type Field struct {
+	Number uint16
+	Name   string // unique in the record, whatever part it is in
+	Part   Part   // zero: the record's own
+	Group  string
+	Help   string
+	Shape
+
+	Required bool
+	Common   bool   // lists and forms show it first
+	Billing  bool   // changing it takes the right to spend money
+	Bulky    bool   // lists of records leave it out
+	Default  string // what zero means, where that does not go without saying
+	VOS      string // VOS3000's name
+	Since    uint16 // feature level; 0: from the beginning
+
+	value
+}
+
+// value is a variable with its [Type], without the type parameter.
+type value interface {
+	texter
+	// IsSet reports whether the setting is not zero.
+	IsSet() bool
+	// Reset makes the setting zero.
+	Reset()
+	// Refs calls f for each record that the setting names.
+	Refs(f func(entity, id string))
+	// Value returns the setting as the record has it.
+	Value() any
+
+	assign(any)
+	wire(*wire.Codec)
+	check(*Field) error
+}
+
+// texter is a value in the forms that people and programs write.
+type texter interface {
+	// String returns the setting as it is written on a command line.
+	String() string
+	// Parse is the inverse of String.
+	Parse(string) error
+
+	export() any
+	load(any) error
+}
+
+// Path returns the name with that of its part before it: "profile.dtmf".
+func (f *Field) Path() string { return strings.TrimPrefix(f.Part.Name+"."+f.Name, ".") }
+
+// Flag returns the name on a command line, without the dashes before it.
+func (f *Field) Flag() string { return strings.ReplaceAll(f.Name, "_", "-") }
+
+// Doc returns the help with the default.
+func (f *Field) Doc() string {
+	if f.Default == "" {
+		return f.Help
+	}
+	return f.Help + "; default: " + f.Default
+}
+
+// Take gives the setting the value that it has in another record of the same kind.
+func (f *Field) Take(from *Field) { f.assign(from.Value()) }
+
+// Bytes returns the canonical encoding of the value.
+func (f *Field) Bytes() []byte {
+	c := wire.Encoder(nil)
+	f.wire(c)
+	return c.Buffer()
+}
+
+// Check validates the setting and brings it into its normal form, such as a sorted
+// list. It replaces slices and never writes to them. The error is an [*Error].
+func (f *Field) Check() error { return at(f.Path(), f.check(f)) }
+
+// Fields are settings of one record, in the order of their numbers.
+type Fields []*Field
+
+// Named returns the setting of a name, or nil.
+func (fs Fields) Named(name string) *Field {
+	return fs.find(func(f *Field) bool { return f.Name == name })
+}
+
+// Numbered returns the setting of a number, or nil.
+func (fs Fields) Numbered(number uint16) *Field {
+	return fs.find(func(f *Field) bool { return f.Number == number })
+}
+
+func (fs Fields) find(match func(*Field) bool) *Field {
+	if i := slices.IndexFunc(fs, match); i >= 0 {
+		return fs[i]
+	}
+	return nil
+}
+
+// Where returns the settings that keep accepts.
+func (fs Fields) Where(keep func(*Field) bool) Fields {
+	return slices.DeleteFunc(slices.Clone(fs), func(f *Field) bool { return !keep(f) })
+}
+
+// Unlike returns the settings that have another value in a record of the same kind.
+func (fs Fields) Unlike(others Fields) Fields {
+	return fs.Where(func(f *Field) bool { return !bytes.Equal(f.Bytes(), others.Numbered(f.Number).Bytes()) })
+}
+
+// Check is [Field.Check] for each setting, up to the first that is wrong.
+func (fs Fields) Check() error {
+	for _, f := range fs {
+		if err := f.Check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Error says which setting is wrong, and why.
+type Error struct {
+	Path string // such as "rules.caller_plan[2].from"
+	Err  error
+}
+
+// Error returns "path: reason".
+func (e *Error) Error() string { return e.Path + ": " + e.Err.Error() }
+
+// Unwrap returns the reason.
+func (e *Error) Unwrap() error { return e.Err }
+
+// at puts one more step before the path of an error, which may be nil.
+func at(step string, err error) error {
+	inner, ok := errors.AsType[*Error](err)
+	switch {
+	case err == nil:
+		return nil
+	case !ok:
+		return &Error{step, err}
+	case strings.HasPrefix(inner.Path, "["):
+		return &Error{step + inner.Path, inner.Err}
+	}
+	return &Error{step + "." + inner.Path, inner.Err}
+}
+
+// Reasons that callers tell apart.
+var (
+	// ErrMissing: a required setting is not given.
+	ErrMissing = errors.New("is required")
+	// ErrUnknown: the record has no setting of that name.
+	ErrUnknown = errors.New("unknown key")
+)
+
+// bound implements value.
+type bound[T any] struct {
+	v *T
+	t *Type[T]
+}
+
+func (b bound[T]) IsSet() bool        { return b.t.isSet(b.v) }
+func (b bound[T]) Reset()             { *b.v = *new(T) }
+func (b bound[T]) Value() any         { return *b.v }
+func (b bound[T]) String() string     { return b.t.print(*b.v) }
+func (b bound[T]) assign(v any)       { *b.v = v.(T) }
+func (b bound[T]) wire(c *wire.Codec) { b.t.wire(c, b.v) }
+func (b bound[T]) export() any        { return b.t.export(*b.v) }
+func (b bound[T]) load(v any) error   { return b.t.load(b.v, v) }
+
+func (b bound[T]) Refs(f func(entity, id string)) {
+	if b.t.refs != nil {
+		b.t.refs(b.v, f)
+	}
+}
+
+func (b bound[T]) Parse(text string) (err error) {
+	if b.Reset(); text != "" {
+		*b.v, err = b.t.parse(text)
+	}
+	return err
+}
+
+func (b bound[T]) check(f *Field) error {
+	switch {
+	case !f.Required && !b.IsSet():
+		return nil
+	case !b.IsSet() && b.String() == "":
+		return ErrMissing
+	case b.t.within != nil && !b.t.within(*b.v, f.Min, f.Max):
+		return fmt.Errorf("%s: want %s", b.String(), f.Range())
+	}
+	normal, err := b.t.check(*b.v)
+	if err == nil {
+		*b.v = normal
+	}
+	return err
+}

@@ -1,0 +1,199 @@
+package schema
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Export returns the settings that are set or required, for package json to write.
+// Secrets are left out.
+func (fs Fields) Export() map[string]any {
+	return fs.Where(func(f *Field) bool { return f.IsSet() || f.Required }).Patch()
+}
+
+// Patch returns the merge patch (RFC 7396) that gives a record these settings. Secrets
+// are left out.
+func (fs Fields) Patch() map[string]any {
+	out := map[string]any{}
+	for _, f := range fs {
+		if f.Secret {
+			continue
+		}
+		into := out
+		if f.Part.Name != "" {
+			into = below(out, f.Part.Name)
+		}
+		if into[f.Name] = nil; f.IsSet() || f.Required {
+			into[f.Name] = f.export()
+		}
+	}
+	return out
+}
+
+// below returns the object under a key, which it makes if there is none.
+func below(object map[string]any, key string) map[string]any {
+	inner, ok := object[key].(map[string]any)
+	if !ok {
+		inner = map[string]any{}
+		object[key] = inner
+	}
+	return inner
+}
+
+// Import applies a merge patch (RFC 7396), as [Decode] or a reader of TOML returns it, and
+// returns the settings that it names, checked. The error joins an [*Error] for each key
+// that is wrong; all other keys have been applied then.
+func (fs Fields) Import(patch map[string]any) (named Fields, _ error) {
+	var errs []error
+	given := fs.flatten(patch)
+	for _, f := range fs {
+		v, ok := given[f.Path()]
+		if !ok {
+			continue
+		}
+		delete(given, f.Path())
+		named = append(named, f)
+		if v == nil {
+			f.Reset()
+		} else if err := f.load(v); err != nil {
+			errs = append(errs, at(f.Path(), err))
+			continue
+		}
+		errs = append(errs, f.Check())
+	}
+	for _, key := range slices.Sorted(maps.Keys(given)) {
+		errs = append(errs, at(key, ErrUnknown))
+	}
+	return named, errors.Join(errs...)
+}
+
+// flatten returns a patch by the paths of its settings.
+func (fs Fields) flatten(patch map[string]any) map[string]any {
+	flat := maps.Clone(patch)
+	for _, f := range fs {
+		part, given := patch[f.Part.Name]
+		members, isObject := part.(map[string]any)
+		if f.Part.Name == "" || !given || part != nil && !isObject {
+			continue
+		}
+		if part == nil {
+			flat[f.Path()] = nil
+		}
+		if _, first := flat[f.Part.Name]; first {
+			delete(flat, f.Part.Name)
+			for name, v := range members {
+				flat[f.Part.Name+"."+name] = v
+			}
+		}
+	}
+	return flat
+}
+
+// Load reads settings from an object as an API shows it. Keys that are no settings are
+// passed over: they are counters, or settings of a newer version.
+func (fs Fields) Load(object map[string]any) error {
+	given := fs.flatten(object)
+	for _, f := range fs {
+		if v := given[f.Path()]; v != nil {
+			if err := f.load(v); err != nil {
+				return at(f.Path(), err)
+			}
+		}
+	}
+	return nil
+}
+
+var errObject = errors.New("want an object")
+
+// Decode reads a JSON object and keeps its numbers exact.
+func Decode(text []byte) (object map[string]any, _ error) {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	if err := d.Decode(&object); err != nil || object == nil {
+		return nil, errObject
+	}
+	return object, nil
+}
+
+// fromText returns the JSON value of a text.
+func (k Kind) fromText(text string) any {
+	switch k {
+	case KindBoolean:
+		return text == "true"
+	case KindInteger:
+		return json.Number(text)
+	}
+	return text
+}
+
+// exactDigits is how many decimal digits survive a float64.
+const exactDigits = 15
+
+// toText returns the text of a value from JSON or TOML. Money in JSON has to be a string,
+// because most clients would round a number; in TOML a number passes while it is exact.
+func (k Kind) toText(given any) (string, error) {
+	numeric := k == KindInteger || k == KindDuration
+	text, ok := "", false
+	switch v := given.(type) {
+	case string:
+		text, ok = v, k != KindBoolean && k != KindInteger
+	case bool:
+		text, ok = strconv.FormatBool(v), k == KindBoolean
+	case json.Number:
+		text, ok = v.String(), numeric
+	case int64:
+		text, ok = strconv.FormatInt(v, 10), numeric || k == KindAmount
+	case float64:
+		text = strconv.FormatFloat(v, 'f', -1, 64)
+		ok = numeric || k == KindAmount && len(strings.TrimLeft(text, "-0.")) <= exactDigits
+	case interface{ MarshalText() ([]byte, error) }: // TOML's own dates
+		b, err := v.MarshalText()
+		text, ok = string(b), err == nil
+	}
+	switch {
+	case ok:
+		return text, nil
+	case numeric:
+		return "", errors.New("want a number")
+	case k == KindBoolean:
+		return "", errors.New("want true or false")
+	}
+	return "", errors.New("want a string, in quotes")
+}
+
+// Opaque returns the type of a JSON object of at most limit bytes that a record keeps
+// for others to read.
+func Opaque(title string, limit int) *Type[string] {
+	t := Text(limit)
+	t.Shape = Shape{Kind: KindObject, Title: title}
+	t.export = func(text string) any { return json.RawMessage(text) }
+	t.load = func(v *string, given any) error {
+		patch, ok := given.(map[string]any)
+		object, err := Decode([]byte(cmp.Or(*v, "{}")))
+		if !ok || err != nil {
+			return errObject
+		}
+		merge(object, patch)
+		text, err := json.Marshal(object)
+		*v = string(text)
+		return err
+	}
+	return t
+}
+
+// merge is RFC 7396 section 2.
+func merge(object, patch map[string]any) {
+	for key, v := range patch {
+		if inner, ok := v.(map[string]any); ok {
+			merge(below(object, key), inner)
+		} else if object[key] = v; v == nil {
+			delete(object, key)
+		}
+	}
+}

@@ -1,0 +1,260 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"tandem/cluster/wire"
+)
+
+// Kind says how values are written in JSON, and what a form asks for.
+type Kind string
+
+// The kinds.
+const (
+	KindString   Kind = "string"
+	KindEnum     Kind = "enum"
+	KindBoolean  Kind = "boolean"
+	KindInteger  Kind = "integer"
+	KindDuration Kind = "duration" // a number of seconds in JSON
+	KindAmount   Kind = "amount"   // money, a string in JSON
+	KindTime     Kind = "time"     // RFC 3339
+	KindObject   Kind = "object"
+)
+
+// Shape is what is known of a type without a value.
+type Shape struct {
+	Kind     Kind
+	Title    string   // the type of one value in the Go client
+	Items    int      // most elements of a list; 0: it is no list
+	Unit     string   // of an integer or a duration
+	Min, Max int64    // of an integer or a duration; of a string, Max is its length in bytes
+	Values   []string // of an enumeration
+	Ref      string   // the kind of record that a value names
+	Secret   bool     // it is written and never shown
+	Members  Fields   // of an object; to be read only
+}
+
+// Range returns the bounds of an integer or a duration in words.
+func (s *Shape) Range() string {
+	return strings.TrimSpace(fmt.Sprintf("%d to %d %s", s.Min, s.Max, s.Unit))
+}
+
+// Type says how values of a setting are encoded, written, read and checked. Types are
+// immutable and made once, at package level.
+type Type[T any] struct {
+	Shape
+	wire   func(*wire.Codec, *T)
+	isSet  func(*T) bool
+	print  func(T) string
+	parse  func(string) (T, error)
+	check  func(T) (T, error)
+	export func(T) any
+	load   func(*T, any) error
+	within func(v T, low, high int64) bool // nil: no number
+	refs   func(*T, func(entity, id string))
+}
+
+// Scalar returns the type of values that have one text each.
+func Scalar[T comparable](s Shape, code func(*wire.Codec, *T), print func(T) string, parse func(string) (T, error)) *Type[T] {
+	return Custom(s, code, isSet[T], print, parse)
+}
+
+func isSet[T comparable](v *T) bool {
+	var zero T
+	return *v != zero
+}
+
+// Custom is [Scalar] for values that cannot be compared with their zero.
+func Custom[T any](s Shape, code func(*wire.Codec, *T), set func(*T) bool, print func(T) string, parse func(string) (T, error)) *Type[T] {
+	t := &Type[T]{Shape: s, wire: code, isSet: set, print: print, parse: parse}
+	t.check = func(v T) (T, error) { return v, nil }
+	t.export = func(v T) any { return s.Kind.fromText(print(v)) }
+	t.load = func(v *T, given any) error {
+		text, err := s.Kind.toText(given)
+		if err != nil {
+			return err
+		}
+		return bound[T]{v, t}.Parse(text)
+	}
+	return t
+}
+
+// Normalised returns the type with one more check, which may return a value in another form.
+func (t *Type[T]) Normalised(normal func(T) (T, error)) *Type[T] {
+	n := *t
+	n.check = func(v T) (T, error) {
+		v, err := t.check(v)
+		if err != nil {
+			return v, err
+		}
+		return normal(v)
+	}
+	return &n
+}
+
+// Checked returns the type with one more check.
+func (t *Type[T]) Checked(valid func(T) error) *Type[T] {
+	return t.Normalised(func(v T) (T, error) { return v, valid(v) })
+}
+
+// Text returns the type of one line of at most limit bytes. Control characters are
+// refused: settings end up in terminals and in SIP headers.
+func Text(limit int) *Type[string] {
+	t := Scalar(Shape{Kind: KindString, Max: int64(limit)},
+		func(c *wire.Codec, v *string) { c.String(v, limit) },
+		func(s string) string { return s }, func(s string) (string, error) { return s, nil })
+	return t.Checked(func(s string) error {
+		switch {
+		case len(s) > limit:
+			return fmt.Errorf("%d bytes, at most %d", len(s), limit)
+		case strings.ContainsFunc(s, unicode.IsControl):
+			return fmt.Errorf("%q has a control character", s)
+		}
+		return nil
+	})
+}
+
+// maxName bounds names of records and of choices.
+const maxName = 64
+
+// Ref returns the type of the name of another record.
+func Ref(entity string) *Type[string] {
+	t := Text(maxName)
+	t.Ref = entity
+	t.refs = func(id *string, f func(entity, id string)) {
+		if *id != "" {
+			f(entity, *id)
+		}
+	}
+	return t.Checked(func(id string) error {
+		if id == "" {
+			return fmt.Errorf("want the name of a %s", entity)
+		}
+		return nil
+	})
+}
+
+// OneOf returns the type of a choice that is kept as its name.
+func OneOf(names ...string) *Type[string] {
+	t := Text(maxName).Checked(func(s string) error {
+		_, err := choose(names, s)
+		return err
+	})
+	t.Shape = Shape{Kind: KindEnum, Values: names}
+	return t
+}
+
+// Enum returns the type of a choice that is kept as its place among the names. The first
+// is the default; it is empty where a choice has to be made.
+func Enum[T ~uint8](names ...string) *Type[T] {
+	return Scalar(Shape{Kind: KindEnum, Values: offered(names)},
+		func(c *wire.Codec, v *T) { wire.Enum(c, v, T(len(names)-1)) },
+		func(v T) string { return names[v] },
+		func(s string) (T, error) {
+			i, err := choose(names, s)
+			return T(i), err
+		})
+}
+
+func offered(names []string) []string {
+	if names[0] == "" {
+		return names[1:]
+	}
+	return names
+}
+
+func choose(names []string, name string) (int, error) {
+	if i := slices.Index(names, name); i >= 0 {
+		return i, nil
+	}
+	return 0, fmt.Errorf("%.*q: want one of %s", maxName, name, strings.Join(offered(names), ", "))
+}
+
+// Bool is the type of a yes or no.
+var Bool = Scalar(Shape{Kind: KindBoolean, Title: "bool"}, (*wire.Codec).Bool, strconv.FormatBool, func(s string) (bool, error) {
+	b, err := strconv.ParseBool(s)
+	if err != nil {
+		return false, fmt.Errorf("%q: want true or false", s)
+	}
+	return b, nil
+})
+
+// Integer returns the type of a whole number of units between two bounds.
+func Integer[T uint8 | uint16 | uint32 | int32](unit string, low, high T) *Type[T] {
+	s := Shape{Kind: KindInteger, Title: fmt.Sprintf("%T", low), Unit: unit, Min: int64(low), Max: int64(high)}
+	code := func(c *wire.Codec, v *T) {
+		n := int64(*v)
+		if c.Int(&n); int64(T(n)) != n {
+			c.Fail("%d is no %s: %w", n, s.Title, wire.ErrMalformed)
+		} else if c.Decoding() {
+			*v = T(n)
+		}
+	}
+	t := Scalar(s, code, func(v T) string { return strconv.FormatInt(int64(v), 10) }, func(text string) (T, error) {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || int64(T(n)) != n {
+			return 0, fmt.Errorf("%.*q: want a whole number, %s", maxName, text, s.Range())
+		}
+		return T(n), nil
+	})
+	t.within = func(v T, low, high int64) bool { return low <= int64(v) && int64(v) <= high }
+	return t
+}
+
+// Count returns the type of a number of things.
+func Count(unit string) *Type[uint32] { return Integer[uint32](unit, 0, math.MaxUint32) }
+
+// MaxSeconds is the longest duration, a hundred years.
+const MaxSeconds = 100 * 366 * 24 * 3600
+
+// Duration is the type of a length of time that is not negative.
+var Duration = duration()
+
+func duration() *Type[time.Duration] {
+	s := Shape{Kind: KindDuration, Title: "Seconds", Unit: "seconds", Max: MaxSeconds}
+	t := Scalar(s, wire.Int[time.Duration], time.Duration.String, ParseDuration)
+	t.export = func(d time.Duration) any { return d.Seconds() }
+	t.within = func(d time.Duration, low, high int64) bool {
+		return time.Duration(low)*time.Second <= d && d <= time.Duration(high)*time.Second
+	}
+	return t
+}
+
+// ParseDuration reads "90s", "1h30m" or a number of seconds, to the microsecond.
+func ParseDuration(text string) (time.Duration, error) {
+	unit := ""
+	if strings.Trim(text, "-.0123456789") == "" {
+		unit = "s"
+	}
+	d, err := time.ParseDuration(text + unit)
+	if err != nil {
+		return 0, fmt.Errorf("%.*q is not a duration such as 90s or 1h30m", maxName, text)
+	}
+	return d.Round(time.Microsecond), nil
+}
+
+// maxPassword bounds a password, in bytes.
+const maxPassword = 128
+
+// Secret returns the type of what is kept of a password. It is never shown and never
+// read from text: the node that is given the password seals it, and sets the value.
+func Secret[T any](code func(*wire.Codec, *T), set func(*T) bool) *Type[T] {
+	t := Custom(Shape{Kind: KindString, Max: maxPassword, Secret: true}, code, set,
+		func(T) string { return "" }, func(string) (zero T, _ error) { return zero, nil })
+	t.load = func(_ *T, given any) error {
+		if s, ok := given.(string); !ok || len(s) > maxPassword {
+			return errPassword
+		}
+		return nil
+	}
+	return t
+}
+
+var errPassword = errors.New("want a text of at most " + strconv.Itoa(maxPassword) + " bytes")

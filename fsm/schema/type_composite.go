@@ -1,0 +1,191 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"tandem/cluster/wire"
+)
+
+// List returns the type of at most limit values. As text they have commas between them.
+func List[T any](item *Type[T], limit int) *Type[[]T] {
+	l := list[T]{item, limit}
+	t := &Type[[]T]{
+		Shape: item.Shape, print: l.print, parse: l.parse, check: l.check, export: l.export, load: l.load,
+		wire:  func(c *wire.Codec, v *[]T) { wire.Slice(c, v, limit, item.wire) },
+		isSet: func(v *[]T) bool { return len(*v) > 0 },
+	}
+	t.Items = limit
+	if item.refs != nil {
+		t.refs = func(v *[]T, f func(entity, id string)) {
+			for i := range *v {
+				item.refs(&(*v)[i], f)
+			}
+		}
+	}
+	return t
+}
+
+// Blank returns a type of texts in which a word stands for the empty one on command
+// lines, where a list of one empty text could not be told from an empty list.
+func Blank(t *Type[string], word string) *Type[string] {
+	n := *t
+	n.print = func(s string) string {
+		if s == "" {
+			return word
+		}
+		return s
+	}
+	n.parse = func(s string) (string, error) {
+		if s == word {
+			return "", nil
+		}
+		return s, nil
+	}
+	return &n
+}
+
+type list[T any] struct {
+	item  *Type[T]
+	limit int
+}
+
+// convert maps a list, and says in an error which element it is about.
+func convert[A, B any](in []A, f func(A) (B, error)) (out []B, _ error) {
+	for i, a := range in {
+		b, err := f(a)
+		if err != nil {
+			return nil, at(fmt.Sprintf("[%d]", i), err)
+		}
+		out = append(out, b)
+	}
+	return out, nil
+}
+
+func (l list[T]) print(v []T) string {
+	texts := make([]string, len(v))
+	for i := range v {
+		texts[i] = l.item.print(v[i])
+	}
+	return strings.Join(texts, ",")
+}
+
+// parse cuts at commas, but a piece that is no object by itself continues the one before
+// it: "0:44,49,1:2" is two rules, the first with two targets.
+func (l list[T]) parse(text string) ([]T, error) {
+	var texts []string
+	for piece := range strings.SplitSeq(text, ",") {
+		if _, err := l.item.parse(piece); errors.Is(err, errForm) && len(texts) > 0 {
+			texts[len(texts)-1] += "," + piece
+		} else {
+			texts = append(texts, strings.TrimSpace(piece))
+		}
+	}
+	return convert(texts, l.item.parse)
+}
+
+func (l list[T]) check(v []T) ([]T, error) {
+	if len(v) > l.limit {
+		return nil, fmt.Errorf("%d items, at most %d", len(v), l.limit)
+	}
+	return convert(v, l.item.check)
+}
+
+func (l list[T]) export(v []T) any {
+	out := make([]any, len(v))
+	for i := range v {
+		out[i] = l.item.export(v[i])
+	}
+	return out
+}
+
+func (l list[T]) load(v *[]T, given any) (err error) {
+	items, ok := given.([]any)
+	if !ok {
+		return errors.New("want a list")
+	}
+	*v, err = convert(items, func(given any) (item T, _ error) {
+		if given == "" { // unsets a setting, but is not any element
+			return l.item.parse("")
+		}
+		err := l.item.load(&item, given)
+		return item, err
+	})
+	return err
+}
+
+// Object returns the type of a small record that is one value. As text its members have
+// the separator between them, and the first least of them have to be written.
+func Object[T comparable](title, separator string, least int, describe func(*T, *Description)) *Type[T] {
+	o := object[T]{separator, least, describe}
+	return &Type[T]{
+		Shape: Shape{Kind: KindObject, Title: title, Members: o.of(new(T))},
+		isSet: isSet[T], print: o.print, parse: o.parse, load: o.load,
+		export: func(v T) any { return o.of(&v).Export() },
+		check: func(v T) (T, error) {
+			err := o.of(&v).Check()
+			return v, err
+		},
+		wire: func(c *wire.Codec, v *T) {
+			d := Coder(c)
+			describe(v, &d)
+			d.End()
+		},
+		refs: func(v *T, f func(entity, id string)) { describe(v, &Description{refs: f}) },
+	}
+}
+
+type object[T any] struct {
+	separator string
+	least     int
+	describe  func(*T, *Description)
+}
+
+// errForm: a text has too few members for an object.
+var errForm = errors.New("want the form")
+
+func (o object[T]) of(v *T) Fields {
+	var d Description
+	o.describe(v, &d)
+	return d.fields
+}
+
+func (o object[T]) print(v T) string {
+	members := o.of(&v)
+	for len(members) > o.least && !members[len(members)-1].IsSet() {
+		members = members[:len(members)-1]
+	}
+	return o.join(members, (*Field).String)
+}
+
+func (o object[T]) join(members Fields, text func(*Field) string) string {
+	texts := make([]string, len(members))
+	for i, f := range members {
+		texts[i] = text(f)
+	}
+	return strings.Join(texts, o.separator)
+}
+
+func (o object[T]) parse(text string) (v T, _ error) {
+	members := o.of(&v)
+	texts := strings.SplitN(text, o.separator, len(members))
+	if len(texts) < o.least {
+		return v, fmt.Errorf("%q: %w %s", text, errForm, o.join(members, func(f *Field) string { return strings.ToUpper(f.Name) }))
+	}
+	for i, text := range texts {
+		if err := members[i].Parse(text); err != nil {
+			return v, at(members[i].Name, err)
+		}
+	}
+	return v, nil
+}
+
+func (o object[T]) load(v *T, given any) error {
+	members, ok := given.(map[string]any)
+	if !ok {
+		return errObject
+	}
+	_, err := o.of(v).Import(members)
+	return err
+}

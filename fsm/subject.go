@@ -1,0 +1,70 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"tandem/cluster/wire"
+)
+
+// SubjectKind is the kind of record that a change is about.
+type SubjectKind uint8
+
+// The kinds of subjects.
+const (
+	SubjectAccount SubjectKind = 1 + iota
+	SubjectMapping
+	SubjectRouting
+	SubjectPhone
+	SubjectRateTable
+	SubjectNumberList
+	SubjectPackage
+	SubjectToken
+	SubjectParameter
+	SubjectBlacklistEntry
+	SubjectNode
+	SubjectCluster
+	SubjectCall
+	SubjectCalendar
+	subjectKinds // one more than the last
+)
+
+// String returns the kind's name.
+func (k SubjectKind) String() string {
+	if e := k.Entity(); e != nil {
+		return e.Name
+	}
+	return named([]string{
+		SubjectParameter: "parameter", SubjectBlacklistEntry: "blocked number", SubjectNode: "node", SubjectCluster: "cluster", SubjectCall: "call",
+	}, int(k))
+}
+
+// Subject names what a change is about.
+type Subject struct {
+	Kind SubjectKind
+	ID   string
+}
+
+// String returns kind and name, such as: account "acme".
+func (s Subject) String() string { return fmt.Sprintf("%s %q", s.Kind, s.ID) }
+
+func (s Subject) compare(o Subject) int {
+	return cmp.Or(cmp.Compare(s.Kind, o.Kind), strings.Compare(s.ID, o.ID))
+}
+
+func (s *Subject) fields(c *wire.Codec) {
+	wire.Enum(c, &s.Kind, subjectKinds-1)
+	raw(c, &s.ID)
+}
+
+// blank returns the record that a subject names, without settings; nil: it names none.
+func (s Subject) blank() Record {
+	if s.Kind == SubjectParameter {
+		return &SetParameter{Name: s.ID}
+	}
+	if e := s.Kind.Entity(); e != nil {
+		return e.New(s.ID)
+	}
+	return nil
+}

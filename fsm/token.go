@@ -1,0 +1,62 @@
+package fsm
+
+import (
+	"fmt"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// Token is an API token's record; the secret itself is never stored.
+type Token struct {
+	ID      string
+	Name    string
+	Hash    [32]byte // SHA-256 of the secret
+	Role    string   // viewer, operator, billing, routing, admin
+	Expires Time
+	Created Time
+}
+
+var (
+	tokenRole = schema.OneOf("viewer", "operator", "billing", "routing", "chaos", "admin")
+	tokenHash = schema.Secret(func(c *wire.Codec, v *[32]byte) { c.Fixed(v[:]) }, func(v *[32]byte) bool { return *v != [32]byte{} })
+)
+
+var tokenEntity = Entity{
+	Kind: SubjectToken, Name: "token", Key: "id",
+	Help:  "What a program shows to use the API",
+	store: storeOf(maxTokens, validName, func(s *State) *table[string, Token] { return s.tokens }),
+}
+
+// Subject implements [Record].
+func (t *Token) Subject() Subject { return Subject{SubjectToken, t.ID} }
+
+func (t *Token) key() *string { return &t.ID }
+
+// Describe implements [Record].
+func (t *Token) Describe(d *schema.Description) {
+	schema.Add(d, 1, "name", &t.Name, shortText, "Name in the ledger and the audit trail")
+	schema.Add(d, 2, "role", &t.Role, tokenRole, "What it may do").Required()
+	schema.Add(d, 3, "expires", &t.Expires, pointInTime, "It is refused from then on").Default("never")
+	schema.Add(d, 4, "secret", &t.Hash, tokenHash, "Shown once, when the token is made")
+}
+
+func (t *Token) fields(c *wire.Codec) {
+	name(c, &t.ID)
+	schema.Wire(c, t)
+	wire.Int(c, &t.Created)
+	c.Extra().End()
+}
+
+// levelChaos is the feature level from which on tokens may break nodes on purpose.
+const levelChaos uint16 = 4
+
+func (t *Token) admit(s *State, old *Token) Result {
+	if t.Role == "chaos" && s.head.Level < levelChaos {
+		return refuse(Unsupported, fmt.Sprintf("the role chaos needs feature level %d, %d is in force", levelChaos, s.head.Level))
+	}
+	if old == nil {
+		t.Created = s.now
+	}
+	return Result{}
+}

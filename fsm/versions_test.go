@@ -1,0 +1,159 @@
+package fsm_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tandem/cluster/wire"
+	"tandem/fsm"
+	"tandem/fsm/schema"
+)
+
+var freeze = flag.String("freeze", "", "add this version's bytes as a new directory below testdata/versions")
+
+// Each directory of testdata/versions has a log that an earlier version wrote, the snapshot
+// that it led to, and the settings in it as the API shows them. They are never rewritten;
+// a release adds its own:
+//
+//	go test ./fsm -run Earlier -freeze testdata/versions/NAME
+func TestEarlierVersions(t *testing.T) {
+	if *freeze != "" {
+		freezeVersion(t, *freeze)
+	}
+	dirs, _ := filepath.Glob("testdata/versions/*")
+	if len(dirs) == 0 {
+		t.Fatal("no earlier version")
+	}
+	for _, dir := range dirs {
+		t.Run(filepath.Base(dir), func(t *testing.T) {
+			read := func(name string) []byte {
+				b, err := os.ReadFile(filepath.Join(dir, name))
+				if err != nil {
+					t.Fatal(err)
+				}
+				return b
+			}
+			restored, err := fsm.Restore(bytes.NewReader(read("snapshot")))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !bytes.Equal(snapshotBytes(t, restored), read("snapshot")) {
+				t.Error("the snapshot is not written back as it was")
+			}
+			replayed := replay(t, read("log"), func(*fsm.State) {})
+			if err := replayed.Check(); err != nil {
+				t.Error(err)
+			}
+			for _, s := range []*fsm.State{restored, replayed} {
+				if got, want := string(filledSettings(t, s)), string(read("settings.json")); got != want {
+					t.Errorf("settings mean something else\n%s", firstDifference(want, got))
+				}
+			}
+		})
+	}
+}
+
+func snapshotBytes(t *testing.T, s *fsm.State) []byte {
+	v := s.Snapshot()
+	defer v.Release()
+	var b bytes.Buffer
+	if _, err := v.WriteTo(&b); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+// The records with all their settings have one name, but for a second account. It is a
+// number, as that of a phone has to be.
+const filledID, filledVendor = "7700", "7701"
+
+// filledSettings returns the settings of these records, by entity and name.
+func filledSettings(t *testing.T, s *fsm.State) []byte {
+	all := map[string]any{}
+	for _, e := range fsm.Entities() {
+		for _, id := range []string{filledID, filledVendor} {
+			if r := s.Record(fsm.Subject{Kind: e.Kind, ID: id}); r != nil {
+				all[e.Name+"/"+id] = schema.Of(r).Export()
+			}
+		}
+	}
+	text, err := json.MarshalIndent(all, "", " ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+// example returns a value that is not the default.
+func example(e *fsm.Entity, f *schema.Field) string {
+	special := map[string]string{
+		"type": "client", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
+		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "check": "198.51.100.8",
+		"caller_plan": "0:44,49", "callee_plan": "00:", "lengths": "3-15", "contexts": "pbx.example=4420", "resend": "500", "causes": "503=480",
+		"our_name": "sbc.example.com", "host": "sip.example.com", "error_codes": "404", "user": "u",
+		"service_address": "", "ingress": "", // name what is not there yet
+	}
+	if text, ok := special[f.Name]; ok {
+		return text
+	}
+	switch {
+	case f.Name == "account" && e.Kind == fsm.SubjectRouting:
+		return filledVendor
+	case f.Ref != "":
+		return filledID
+	case f.Values != nil:
+		return f.Values[len(f.Values)-1]
+	case f.Kind == schema.KindBoolean:
+		return "true"
+	case f.Kind == schema.KindTime:
+		return "2099-01-02"
+	case f.Kind == schema.KindInteger:
+		return fmt.Sprint(min(int64(f.Number), f.Max))
+	}
+	return fmt.Sprint(7000 + f.Number%200)
+}
+
+func freezeVersion(t *testing.T, dir string) {
+	p := newStory(t)
+	var log bytes.Buffer
+	p.tap = func(entry []byte) { log.Write(wire.AppendFrame(nil, 1, 0, entry)) }
+	p.setUp()
+	must := func(body fsm.Body) {
+		if out := p.apply(fsm.Command{Body: body}); !strings.HasPrefix(out, "ok") {
+			t.Fatalf("%+v: %s", body, out)
+		}
+	}
+	for _, m := range p.state.Members() {
+		p.run(fmt.Sprintf("node %s level=%d", m.Node, fsm.Level))
+	}
+	must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+	must(&fsm.Put{Record: new(account(filledVendor, fsm.Vendor))})
+	must(&fsm.Put{Record: new(token())})
+	for _, e := range fsm.Entities() {
+		r := e.New(filledID)
+		for _, f := range schema.Of(r) {
+			if err := f.Parse(example(&e, f)); err != nil {
+				t.Fatalf("%s, %s: %v: teach example what fits", e.Name, f.Name, err)
+			}
+		}
+		must(&fsm.Put{Record: r})
+	}
+	p.run("topup acme 9")
+	r := rand.New(rand.NewPCG(2026, 12))
+	for range 300 {
+		p.run(draw(r))
+	}
+	for name, b := range map[string][]byte{"log": log.Bytes(), "snapshot": snapshotBytes(t, p.state), "settings.json": filledSettings(t, p.state)} {
+		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name), b, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,467 @@
+// Code generated from the descriptions in package fsm; DO NOT EDIT.
+
+package client
+
+import (
+	"context"
+
+	"tandem/billing"
+	"tandem/fsm"
+)
+
+// NumberListSettings is what operators decide about number lists.
+type NumberListSettings struct {
+	Numbers []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Whole numbers"`
+	Memo    string   `json:"memo,omitzero" maxLength:"256" doc:"Free text for people"`
+}
+
+// Entity implements [Settings].
+func (NumberListSettings) Entity() *fsm.Entity { return fsm.EntityNamed("number list") }
+
+// NumberLists returns a page of number lists in the order of their names.
+func (c *Client) NumberLists(ctx context.Context, q ObjectQuery) (List[NumberList], error) {
+	return fetch[NumberList](ctx, c, "/number-lists", q.values())
+}
+
+// NumberList returns the number list of a name.
+func (c *Client) NumberList(ctx context.Context, id string) (out NumberList, r Receipt, err error) {
+	r, err = c.get(ctx, "/number-lists"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutNumberList creates the number list of a name, or replaces all its settings.
+func (c *Client) PutNumberList(ctx context.Context, id string, s NumberListSettings, on ...Condition) (out NumberList, r Receipt, err error) {
+	r, err = c.replace(ctx, "/number-lists"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchNumberList changes some settings of the number list of a name.
+func (c *Client) PatchNumberList(ctx context.Context, id string, p Patch, on ...Condition) (out NumberList, r Receipt, err error) {
+	r, err = c.patch(ctx, "/number-lists"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteNumberList removes the number list of a name, unless it is in use.
+func (c *Client) DeleteNumberList(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("number list"), id)
+}
+
+// Period is a value of "periods".
+type Period struct {
+	Name  string `json:"name" maxLength:"64" doc:"Name of the period"`
+	Hours string `json:"hours" maxLength:"256" doc:"Such as mon-fri 08:00-18:00; sat 08:00-13:00"`
+}
+
+// SpecialDay is a value of "special".
+type SpecialDay struct {
+	Date string `json:"date" doc:"Such as 2026-12-25"`
+	As   string `json:"as,omitzero" enum:"mon,tue,wed,thu,fri,sat,sun" doc:"The day that it counts as; default: sun"`
+	Name string `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
+}
+
+// CalendarSettings is what operators decide about calendars.
+type CalendarSettings struct {
+	Zone    string       `json:"zone,omitzero" doc:"Time zone such as Europe/Berlin, or an offset such as +01:00; default: that of TIME_ZONE"`
+	Periods []Period     `json:"periods,omitzero" nullable:"false" maxItems:"16" doc:"Names for hours of the week, such as peak=mon-fri 08:00-18:00"`
+	Special []SpecialDay `json:"special,omitzero" nullable:"false" maxItems:"1000" doc:"Days that count as another day of the week, such as 2026-12-25,2026-12-26=sat"`
+}
+
+// Entity implements [Settings].
+func (CalendarSettings) Entity() *fsm.Entity { return fsm.EntityNamed("calendar") }
+
+// Calendars returns a page of calendars in the order of their names.
+func (c *Client) Calendars(ctx context.Context, q ObjectQuery) (List[Calendar], error) {
+	return fetch[Calendar](ctx, c, "/calendars", q.values())
+}
+
+// Calendar returns the calendar of a name.
+func (c *Client) Calendar(ctx context.Context, id string) (out Calendar, r Receipt, err error) {
+	r, err = c.get(ctx, "/calendars"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutCalendar creates the calendar of a name, or replaces all its settings.
+func (c *Client) PutCalendar(ctx context.Context, id string, s CalendarSettings, on ...Condition) (out Calendar, r Receipt, err error) {
+	r, err = c.replace(ctx, "/calendars"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchCalendar changes some settings of the calendar of a name.
+func (c *Client) PatchCalendar(ctx context.Context, id string, p Patch, on ...Condition) (out Calendar, r Receipt, err error) {
+	r, err = c.patch(ctx, "/calendars"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteCalendar removes the calendar of a name, unless it is in use.
+func (c *Client) DeleteCalendar(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("calendar"), id)
+}
+
+// Rounding is a value of "rounding".
+type Rounding struct {
+	ThresholdMs uint16 `json:"threshold_ms,omitzero" minimum:"0" maximum:"999" doc:"Fraction of a second from which a duration is rounded up; 1 bills every started second; default: 50"`
+	Decimals    uint8  `json:"decimals" minimum:"0" maximum:"6" doc:"Decimals of fees"`
+	Mode        string `json:"mode" enum:"half-up,up,down,half-even" doc:"What becomes of further decimals"`
+}
+
+// RateTableSettings is what operators decide about rate tables.
+type RateTableSettings struct {
+	Currency string      `json:"currency" maxLength:"64" doc:"Currency of its prices (ISO 4217), such as USD"`
+	Rounding *Rounding   `json:"rounding,omitzero" doc:"How durations and fees are rounded; default: as the system's parameters say"`
+	Calendar string      `json:"calendar,omitzero" maxLength:"64" doc:"Calendar that names periods and has the time zone; default: TIME_ZONE, no names"`
+	Split    bool        `json:"split,omitzero" doc:"Calls that go on into other hours are charged by parts, not by their start"`
+	Deck     *DeckLayout `json:"deck,omitzero" doc:"How its files are read, where they do not say it themselves"`
+}
+
+// Entity implements [Settings].
+func (RateTableSettings) Entity() *fsm.Entity { return fsm.EntityNamed("rate table") }
+
+// RateTables returns a page of rate tables in the order of their names.
+func (c *Client) RateTables(ctx context.Context, q ObjectQuery) (List[RateTable], error) {
+	return fetch[RateTable](ctx, c, "/rate-tables", q.values())
+}
+
+// RateTable returns the rate table of a name.
+func (c *Client) RateTable(ctx context.Context, id string) (out RateTable, r Receipt, err error) {
+	r, err = c.get(ctx, "/rate-tables"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutRateTable creates the rate table of a name, or replaces all its settings.
+func (c *Client) PutRateTable(ctx context.Context, id string, s RateTableSettings, on ...Condition) (out RateTable, r Receipt, err error) {
+	r, err = c.replace(ctx, "/rate-tables"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchRateTable changes some settings of the rate table of a name.
+func (c *Client) PatchRateTable(ctx context.Context, id string, p Patch, on ...Condition) (out RateTable, r Receipt, err error) {
+	r, err = c.patch(ctx, "/rate-tables"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteRateTable removes the rate table of a name, unless it is in use.
+func (c *Client) DeleteRateTable(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("rate table"), id)
+}
+
+// AccountSettings is what operators decide about accounts.
+type AccountSettings struct {
+	Name        string         `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
+	Type        string         `json:"type" enum:"client,vendor" doc:"A client pays us; a vendor is paid, as the clearing account of routing gateways"`
+	Currency    string         `json:"currency" maxLength:"64" doc:"Currency of its money (ISO 4217), such as USD"`
+	Credit      billing.Amount `json:"credit,omitzero" doc:"How far the balance may go below zero"`
+	AllowDebt   bool           `json:"allow_debt,omitzero" doc:"Calls go on when the money is used up: anti-overdraft is off"`
+	RateTable   string         `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; of a vendor, what we pay"`
+	Advance     Seconds        `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Talk time that a call has to be able to pay for before it starts"`
+	MaxSpend    billing.Amount `json:"max_spend,omitzero" doc:"Most that may be spent in a day; default: no limit"`
+	LowBalance  billing.Amount `json:"low_balance,omitzero" doc:"Balance below which the account is reported"`
+	Locked      bool           `json:"locked,omitzero" doc:"All its calls are refused"`
+	Expiry      Time           `json:"expiry,omitzero" doc:"Its calls are refused from then on; default: never"`
+	AccessIPs   []string       `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1; default: any"`
+	MaxCalls    uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
+	MaxCPS      uint32         `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second, over the whole cluster; default: no limit"`
+	MaxDuration Seconds        `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
+	AllowCallee []string       `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may be called; default: all"`
+	BlockCallee []string       `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may not be called"`
+}
+
+// Entity implements [Settings].
+func (AccountSettings) Entity() *fsm.Entity { return fsm.EntityNamed("account") }
+
+// Accounts returns a page of accounts in the order of their names.
+func (c *Client) Accounts(ctx context.Context, q ObjectQuery) (List[Account], error) {
+	return fetch[Account](ctx, c, "/accounts", q.values())
+}
+
+// Account returns the account of a name.
+func (c *Client) Account(ctx context.Context, id string) (out Account, r Receipt, err error) {
+	r, err = c.get(ctx, "/accounts"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutAccount creates the account of a name, or replaces all its settings.
+func (c *Client) PutAccount(ctx context.Context, id string, s AccountSettings, on ...Condition) (out Account, r Receipt, err error) {
+	r, err = c.replace(ctx, "/accounts"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchAccount changes some settings of the account of a name.
+func (c *Client) PatchAccount(ctx context.Context, id string, p Patch, on ...Condition) (out Account, r Receipt, err error) {
+	r, err = c.patch(ctx, "/accounts"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteAccount removes the account of a name, unless it is in use.
+func (c *Client) DeleteAccount(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("account"), id)
+}
+
+// Transform is a value of "caller_plan".
+type Transform struct {
+	From string `json:"from,omitzero" maxLength:"256" doc:"What the number begins with"`
+	To   string `json:"to,omitzero" maxLength:"256" doc:"What replaces it"`
+}
+
+// NumberRules is the settings under "rules".
+type NumberRules struct {
+	AllowCaller []string    `json:"allow_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callers that pass; default: all"`
+	DenyCaller  []string    `json:"deny_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of callers that are refused"`
+	AllowCallee []string    `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callees that pass; default: all"`
+	DenyCallee  []string    `json:"deny_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of callees that are refused"`
+	CallerPlan  []Transform `json:"caller_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the caller is rewritten, such as 00:,0:44"`
+	CalleePlan  []Transform `json:"callee_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the callee is rewritten, such as 00:,0:44"`
+	CallerWhite string      `json:"caller_white,omitzero" maxLength:"64" doc:"Number list: these callers only"`
+	CallerBlack string      `json:"caller_black,omitzero" maxLength:"64" doc:"Number list: not these callers"`
+	CalleeWhite string      `json:"callee_white,omitzero" maxLength:"64" doc:"Number list: these callees only"`
+	CalleeBlack string      `json:"callee_black,omitzero" maxLength:"64" doc:"Number list: not these callees"`
+	Lengths     string      `json:"lengths,omitzero" doc:"Allowed lengths of the callee, such as 3-15,17; default: all"`
+}
+
+// Profile is the settings under "profile".
+type Profile struct {
+	Trusted        bool    `json:"trusted,omitzero" doc:"It may say who calls, and learns it (RFC 3325)"`
+	CallerFrom     string  `json:"caller_from,omitzero" enum:"auto,from,display,rpid,pai,ppi" doc:"Where an ingress has the caller; default: From, or P-Asserted-Identity where From is anonymous"`
+	CalleeFrom     string  `json:"callee_from,omitzero" enum:"uri,to,diversion" doc:"Where an ingress has the callee; default: the Request-URI"`
+	PAI            string  `json:"pai,omitzero" enum:"auto,none,pass,caller" doc:"P-Asserted-Identity that an egress gets; default: between trusted gateways, as it came"`
+	PPI            string  `json:"ppi,omitzero" enum:"auto,none,pass,caller" doc:"P-Preferred-Identity that an egress gets; default: none"`
+	RPID           string  `json:"rpid,omitzero" enum:"auto,none,pass,caller" doc:"Remote-Party-ID that an egress gets; default: none"`
+	Privacy        string  `json:"privacy,omitzero" enum:"honour,pass,id,none" doc:"What becomes of a caller's wish to stay anonymous; default: an untrusted egress learns no caller"`
+	CallerName     string  `json:"caller_name,omitzero" enum:"auto,none,pass" doc:"The caller's name that an egress gets; default: between trusted gateways"`
+	Contexts       string  `json:"contexts,omitzero" maxLength:"256" doc:"Prefixes for local numbers by their phone-context (RFC 3966), such as pbx.example=4420; default: +44 gives 44, a name is refused"`
+	RoutingNumber  string  `json:"routing_number,omitzero" enum:"system,on,off" doc:"Route and price follow the routing number (rn, RFC 4694); an egress gets it; default: CALL_ROUTING_NUMBER"`
+	Diversion      bool    `json:"diversion,omitzero" doc:"Diversion is passed on"`
+	Reliable       string  `json:"reliable,omitzero" enum:"auto,off,required" doc:"Reliable provisional responses (100rel, RFC 3262); default: where the other side wants them"`
+	Timer          string  `json:"timer,omitzero" enum:"auto,off,required" doc:"Session timers (RFC 4028); default: where the other side wants them"`
+	SessionExpires Seconds `json:"session_expires,omitzero" minimum:"90" maximum:"3162240000" doc:"Session interval, at least 90 s; default: that of the system"`
+	Redirect       string  `json:"redirect,omitzero" enum:"fail,recurse,pass" doc:"What a 3xx of an egress means; default: it has failed"`
+	Progress       Seconds `json:"progress,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest wait for a 18x after the 100 of an egress; default: that for ringing"`
+	Resend         string  `json:"resend,omitzero" maxLength:"256" doc:"Pauses between retransmissions over UDP in ms, such as 500,1000,2000; default: those of RFC 3261"`
+	Causes         string  `json:"causes,omitzero" maxLength:"256" doc:"What failures become, such as 503=480,486=486;17,;34=503"`
+	OurName        string  `json:"our_name,omitzero" maxLength:"256" doc:"What our name is in Contact, From and Via, such as that of our certificate; default: the service address"`
+	Codecs         string  `json:"codecs,omitzero" maxLength:"256" doc:"Allowed codecs, such as PCMA,G729; default: all"`
+	DTMF           string  `json:"dtmf,omitzero" enum:"auto,rtp,info" doc:"The form in which it gets digits; default: as they come"`
+	SRTP           string  `json:"srtp,omitzero" enum:"pass,off,on" doc:"Whether its media is SRTP, whose keys are sent over TLS alone; default: as the other leg has it"`
+	NoFax          bool    `json:"no_fax,omitzero" doc:"T.38 is refused"`
+	Interrupt      string  `json:"interrupt,omitzero" enum:"both,none,here,there,either" doc:"Which missing RTP ends a call after RTP_TIMEOUT; default: that of both sides"`
+	AfterRing      string  `json:"after_ring,omitzero" enum:"system,on,off" doc:"Hunting goes on after it has rung"`
+	AfterSDP       string  `json:"after_sdp,omitzero" enum:"system,on,off" doc:"Hunting goes on after it has sent SDP"`
+	AfterRTP       string  `json:"after_rtp,omitzero" enum:"system,on,off" doc:"Hunting goes on after RTP has come from it"`
+	AfterBusy      string  `json:"after_busy,omitzero" enum:"system,on,off" doc:"Hunting goes on when it says busy"`
+	AfterTimeout   string  `json:"after_timeout,omitzero" enum:"system,on,off" doc:"Hunting goes on when it says nothing at all"`
+	ErrorCodes     string  `json:"error_codes,omitzero" maxLength:"256" doc:"Further final answers on which hunting goes on, or with a minus not, such as 404,-503"`
+}
+
+// RoutingSettings is what operators decide about routing gateways.
+type RoutingSettings struct {
+	Account        string        `json:"account" maxLength:"64" doc:"The vendor that is paid for its calls"`
+	Addrs          []string      `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"IP addresses with port, tried in order"`
+	Host           string        `json:"host,omitzero" maxLength:"256" doc:"Name that calls are sent to; nodes resolve it when there are no addresses"`
+	Via            string        `json:"via,omitzero" enum:"udp,tcp,tls" doc:"Transport of its signalling; default: udp"`
+	Check          string        `json:"check,omitzero" doc:"Where OPTIONS go; default: to its addresses"`
+	NoCheck        bool          `json:"no_check,omitzero" doc:"It is never checked by OPTIONS"`
+	Disabled       bool          `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
+	MaxCalls       uint32        `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
+	MaxCPS         uint32        `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in cps_period; default: no limit"`
+	CPSPeriod      Seconds       `json:"cps_period,omitzero" minimum:"0" maximum:"3162240000" doc:"Period of max_cps; default: a second"`
+	MaxDuration    Seconds       `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
+	Ring           Seconds       `json:"ring,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest ringing; default: that of the system"`
+	FirstTry       Seconds       `json:"first_try,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest wait for a first provisional response; default: that of the system"`
+	Prefixes       []string      `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Callees that it takes; the empty prefix (any) is every callee"`
+	Mode           string        `json:"mode,omitzero" enum:"continue,terminate" doc:"Whether shorter prefixes are tried when this one cannot deliver"`
+	Priority       int32         `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is tried first"`
+	Standalone     bool          `json:"standalone,omitzero" doc:"It has a dynamic blacklist of its own"`
+	CheckRate      bool          `json:"check_rate,omitzero" doc:"Skipped for numbers without a clearing rate"`
+	MinProfit      billing.Price `json:"min_profit,omitzero" doc:"Skipped below this margin per minute, which may be negative"`
+	MaxRate        billing.Price `json:"max_rate,omitzero" doc:"Skipped above this clearing rate; default: no limit"`
+	Username       string        `json:"username,omitzero" maxLength:"256" doc:"Whom we authenticate and register as; default: we do not"`
+	Password       string        `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
+	Realm          string        `json:"realm,omitzero" maxLength:"256" doc:"The only realm that gets an answer; default: the first that asks"`
+	Register       bool          `json:"register,omitzero" doc:"We register there"`
+	Expires        Seconds       `json:"expires,omitzero" minimum:"20" maximum:"7200" doc:"Length of a registration; default: an hour"`
+	ServiceAddress string        `json:"service_address,omitzero" maxLength:"64" doc:"Service address that registers, and that calls it; default: any"`
+	Ingress        string        `json:"ingress,omitzero" maxLength:"64" doc:"Mapping gateway of the calls that come over the registration; default: by their source"`
+	Anywhere       bool          `json:"anywhere,omitzero" doc:"Calls over the registration may come from anyone who has seen our Contact"`
+	Transit        bool          `json:"transit,omitzero" doc:"Calls over the registration may go on to gateways, not only to phones"`
+	Media          string        `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
+	Source         string        `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
+	NAT            bool          `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
+	Rules          NumberRules   `json:"rules,omitzero"`
+	Profile        Profile       `json:"profile,omitzero"`
+}
+
+// Entity implements [Settings].
+func (RoutingSettings) Entity() *fsm.Entity { return fsm.EntityNamed("routing gateway") }
+
+// RoutingGateways returns a page of routing gateways in the order of their names.
+func (c *Client) RoutingGateways(ctx context.Context, q ObjectQuery) (List[RoutingGateway], error) {
+	return fetch[RoutingGateway](ctx, c, "/gateways/routing", q.values())
+}
+
+// RoutingGateway returns the routing gateway of a name.
+func (c *Client) RoutingGateway(ctx context.Context, id string) (out RoutingGateway, r Receipt, err error) {
+	r, err = c.get(ctx, "/gateways/routing"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutRoutingGateway creates the routing gateway of a name, or replaces all its settings.
+func (c *Client) PutRoutingGateway(ctx context.Context, id string, s RoutingSettings, on ...Condition) (out RoutingGateway, r Receipt, err error) {
+	r, err = c.replace(ctx, "/gateways/routing"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchRoutingGateway changes some settings of the routing gateway of a name.
+func (c *Client) PatchRoutingGateway(ctx context.Context, id string, p Patch, on ...Condition) (out RoutingGateway, r Receipt, err error) {
+	r, err = c.patch(ctx, "/gateways/routing"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteRoutingGateway removes the routing gateway of a name, unless it is in use.
+func (c *Client) DeleteRoutingGateway(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("routing gateway"), id)
+}
+
+// MappingSettings is what operators decide about mapping gateways.
+type MappingSettings struct {
+	Account    string      `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
+	RateTable  string      `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
+	Addrs      []string    `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"Networks that its signalling comes from; default: any, with a password"`
+	Port       uint16      `json:"port,omitzero" minimum:"0" maximum:"65535" doc:"Port that its signalling comes from; default: any"`
+	Username   string      `json:"username,omitzero" maxLength:"64" doc:"It has to authenticate as this user; default: its address says who calls"`
+	Password   string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
+	TechPrefix string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Stripped from the callee; tells gateways on one address apart"`
+	Disabled   bool        `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
+	MaxCalls   uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
+	MaxCPS     uint32      `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second on one node; default: 200"`
+	Routes     []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
+	DenyRoutes bool        `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
+	Media      string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
+	Source     string      `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
+	NAT        bool        `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
+	Rules      NumberRules `json:"rules,omitzero"`
+	Profile    Profile     `json:"profile,omitzero"`
+}
+
+// Entity implements [Settings].
+func (MappingSettings) Entity() *fsm.Entity { return fsm.EntityNamed("mapping gateway") }
+
+// MappingGateways returns a page of mapping gateways in the order of their names.
+func (c *Client) MappingGateways(ctx context.Context, q ObjectQuery) (List[MappingGateway], error) {
+	return fetch[MappingGateway](ctx, c, "/gateways/mapping", q.values())
+}
+
+// MappingGateway returns the mapping gateway of a name.
+func (c *Client) MappingGateway(ctx context.Context, id string) (out MappingGateway, r Receipt, err error) {
+	r, err = c.get(ctx, "/gateways/mapping"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutMappingGateway creates the mapping gateway of a name, or replaces all its settings.
+func (c *Client) PutMappingGateway(ctx context.Context, id string, s MappingSettings, on ...Condition) (out MappingGateway, r Receipt, err error) {
+	r, err = c.replace(ctx, "/gateways/mapping"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchMappingGateway changes some settings of the mapping gateway of a name.
+func (c *Client) PatchMappingGateway(ctx context.Context, id string, p Patch, on ...Condition) (out MappingGateway, r Receipt, err error) {
+	r, err = c.patch(ctx, "/gateways/mapping"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteMappingGateway removes the mapping gateway of a name, unless it is in use.
+func (c *Client) DeleteMappingGateway(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("mapping gateway"), id)
+}
+
+// PhoneSettings is what operators decide about phones.
+type PhoneSettings struct {
+	Account     string      `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
+	RateTable   string      `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
+	User        string      `json:"user,omitzero" maxLength:"64" doc:"Whom it authenticates as; default: its number"`
+	Password    string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 8 characters, and not its number; only digests for SIP_REALM are kept"`
+	LockIn      bool        `json:"lock_in,omitzero" doc:"It cannot be called"`
+	LockOut     bool        `json:"lock_out,omitzero" doc:"It cannot call"`
+	MaxIn       uint32      `json:"max_in,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls to it at once; default: no limit"`
+	MaxOut      uint32      `json:"max_out,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls from it at once; default: no limit"`
+	MaxCalls    uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls of both kinds; default: no limit"`
+	MaxContacts uint8       `json:"max_contacts,omitzero" minimum:"0" maximum:"32" doc:"Most registered contacts; default: 10"`
+	Routes      []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
+	DenyRoutes  bool        `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
+	Media       string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
+	Source      string      `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
+	NAT         bool        `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
+	Rules       NumberRules `json:"rules,omitzero"`
+	Profile     Profile     `json:"profile,omitzero"`
+}
+
+// Entity implements [Settings].
+func (PhoneSettings) Entity() *fsm.Entity { return fsm.EntityNamed("phone") }
+
+// Phones returns a page of phones in the order of their names.
+func (c *Client) Phones(ctx context.Context, q ObjectQuery) (List[Phone], error) {
+	return fetch[Phone](ctx, c, "/phones", q.values())
+}
+
+// Phone returns the phone of a name.
+func (c *Client) Phone(ctx context.Context, id string) (out Phone, r Receipt, err error) {
+	r, err = c.get(ctx, "/phones"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutPhone creates the phone of a name, or replaces all its settings.
+func (c *Client) PutPhone(ctx context.Context, id string, s PhoneSettings, on ...Condition) (out Phone, r Receipt, err error) {
+	r, err = c.replace(ctx, "/phones"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchPhone changes some settings of the phone of a name.
+func (c *Client) PatchPhone(ctx context.Context, id string, p Patch, on ...Condition) (out Phone, r Receipt, err error) {
+	r, err = c.patch(ctx, "/phones"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeletePhone removes the phone of a name, unless it is in use.
+func (c *Client) DeletePhone(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("phone"), id)
+}
+
+// PackageSettings is what operators decide about packages.
+type PackageSettings struct {
+	Name     string         `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
+	Currency string         `json:"currency" maxLength:"64" doc:"Currency (ISO 4217) of the accounts that can buy it"`
+	Price    billing.Amount `json:"price,omitzero" doc:"Price of one purchase; default: a gift"`
+	Time     Seconds        `json:"time" minimum:"1" maximum:"360000000" doc:"Talk time of one purchase, in whole seconds"`
+	Prefixes []string       `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Callees that it is for; default: all"`
+	Validity Seconds        `json:"validity,omitzero" minimum:"0" maximum:"3162240000" doc:"Time from the purchase in which it has to be used; default: no end"`
+	Priority int32          `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is used first; then what ends first, then what was bought first"`
+}
+
+// Entity implements [Settings].
+func (PackageSettings) Entity() *fsm.Entity { return fsm.EntityNamed("package") }
+
+// Packages returns a page of packages in the order of their names.
+func (c *Client) Packages(ctx context.Context, q ObjectQuery) (List[Package], error) {
+	return fetch[Package](ctx, c, "/packages", q.values())
+}
+
+// Package returns the package of a name.
+func (c *Client) Package(ctx context.Context, id string) (out Package, r Receipt, err error) {
+	r, err = c.get(ctx, "/packages"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutPackage creates the package of a name, or replaces all its settings.
+func (c *Client) PutPackage(ctx context.Context, id string, s PackageSettings, on ...Condition) (out Package, r Receipt, err error) {
+	r, err = c.replace(ctx, "/packages"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchPackage changes some settings of the package of a name.
+func (c *Client) PatchPackage(ctx context.Context, id string, p Patch, on ...Condition) (out Package, r Receipt, err error) {
+	r, err = c.patch(ctx, "/packages"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeletePackage removes the package of a name, unless it is in use.
+func (c *Client) DeletePackage(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("package"), id)
+}

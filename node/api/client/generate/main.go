@@ -1,0 +1,162 @@
+// Command generate writes the Go types and methods that package client has for entities,
+// from their descriptions in package fsm. The API's OpenAPI document is made of these types.
+//
+// It never decides anything about a setting. Run it by "make generate"; a test fails while
+// the committed file is stale.
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"go/format"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tandem/fsm"
+	"tandem/fsm/schema"
+)
+
+func main() {
+	text, err := source()
+	if err == nil {
+		err = os.WriteFile("entities.go", text, 0o644)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "generate:", err)
+		os.Exit(1)
+	}
+}
+
+const head = `// Code generated from the descriptions in package fsm; DO NOT EDIT.
+
+package client
+
+import (
+	"context"
+
+	"tandem/billing"
+	"tandem/fsm"
+)
+`
+
+// methods takes the type of the object, that of its settings, the entity's name and its path.
+const methods = `
+// Entity implements [Settings].
+func (%[2]s) Entity() *fsm.Entity { return fsm.EntityNamed(%[3]q) }
+
+// %[1]ss returns a page of %[3]ss in the order of their names.
+func (c *Client) %[1]ss(ctx context.Context, q ObjectQuery) (List[%[1]s], error) {
+	return fetch[%[1]s](ctx, c, %[4]q, q.values())
+}
+
+// %[1]s returns the %[3]s of a name.
+func (c *Client) %[1]s(ctx context.Context, id string) (out %[1]s, r Receipt, err error) {
+	r, err = c.get(ctx, %[4]q+path(id), nil, &out)
+	return out, r, err
+}
+
+// Put%[1]s creates the %[3]s of a name, or replaces all its settings.
+func (c *Client) Put%[1]s(ctx context.Context, id string, s %[2]s, on ...Condition) (out %[1]s, r Receipt, err error) {
+	r, err = c.replace(ctx, %[4]q+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// Patch%[1]s changes some settings of the %[3]s of a name.
+func (c *Client) Patch%[1]s(ctx context.Context, id string, p Patch, on ...Condition) (out %[1]s, r Receipt, err error) {
+	r, err = c.patch(ctx, %[4]q+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// Delete%[1]s removes the %[3]s of a name, unless it is in use.
+func (c *Client) Delete%[1]s(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed(%[3]q), id)
+}
+`
+
+// file is the source while it is written.
+type file struct {
+	bytes.Buffer
+	declared map[string]bool
+}
+
+func source() ([]byte, error) {
+	w := file{declared: map[string]bool{}}
+	w.WriteString(head)
+	for _, e := range fsm.Entities() {
+		object := identifier(e.Name)
+		settings := strings.TrimSuffix(object, "Gateway") + "Settings"
+		w.declare(settings, "what operators decide about "+e.Name+"s", e.Fields(), schema.Part{})
+		fmt.Fprintf(&w, methods, object, settings, e.Name, e.Path)
+	}
+	return format.Source(w.Bytes())
+}
+
+// declare writes the struct of a record or of one of its parts, once, behind those that it needs.
+func (w *file) declare(title, doc string, fields schema.Fields, part schema.Part) {
+	if w.declared[title] || len(fields) == 0 {
+		return
+	}
+	w.declared[title] = true
+	var members []string
+	for _, f := range fields {
+		if f.Part != part {
+			w.declare(f.Part.Title, "the settings under "+strconv.Quote(f.Part.Name), fields.Where(func(o *schema.Field) bool { return o.Part == f.Part }), f.Part)
+			members = append(members, fmt.Sprintf("%s %s `json:%q`", identifier(f.Part.Name), f.Part.Title, f.Part.Name+",omitzero"))
+			continue
+		}
+		w.declare(f.Title, "a value of "+strconv.Quote(f.Name), f.Members, schema.Part{})
+		members = append(members, fmt.Sprintf("%s %s `%s`", identifier(f.Name), typeOf(f), tags(f)))
+	}
+	fmt.Fprintf(w, "\n// %s is %s.\ntype %[1]s struct {\n%[3]s\n}\n", title, doc, strings.Join(slices.Compact(members), "\n"))
+}
+
+func typeOf(f *schema.Field) string {
+	name := cmp.Or(f.Title, "string")
+	switch {
+	case f.Items > 0:
+		return "[]" + name
+	case f.Kind == schema.KindObject:
+		return "*" + name
+	}
+	return name
+}
+
+// tags says to package json and to OpenAPI what the description says.
+func tags(f *schema.Field) string {
+	var out []string
+	add := func(when bool, key string, value any) {
+		if when {
+			out = append(out, fmt.Sprintf("%s:%q", key, fmt.Sprint(value)))
+		}
+	}
+	one := f.Items == 0
+	numeric := one && (f.Kind == schema.KindInteger || f.Kind == schema.KindDuration)
+	add(f.Required, "json", f.Name)
+	add(!f.Required, "json", f.Name+",omitzero")
+	add(f.Secret, "writeOnly", true)
+	add(!one, "nullable", false)
+	add(!one, "maxItems", f.Items)
+	add(one && f.Kind == schema.KindString && f.Max > 0, "maxLength", f.Max)
+	add(numeric, "minimum", f.Min)
+	add(numeric, "maximum", f.Max)
+	add(f.Values != nil, "enum", strings.Join(f.Values, ","))
+	add(true, "doc", f.Doc())
+	return strings.Join(out, " ")
+}
+
+var initialisms = strings.Fields("ACD ASR CPS DTMF ID IPs NAT PAI PDD PPI RPID RTP SDP SRTP TOTP URL")
+
+// identifier returns the Go name of "max_cps" or "rate table".
+func identifier(name string) string {
+	words := strings.Fields(strings.ReplaceAll(name, "_", " "))
+	for i, word := range words {
+		words[i] = strings.ToUpper(word[:1]) + word[1:]
+		if j := slices.IndexFunc(initialisms, func(s string) bool { return strings.EqualFold(s, word) }); j >= 0 {
+			words[i] = initialisms[j]
+		}
+	}
+	return strings.Join(words, "")
+}
