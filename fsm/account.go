@@ -40,6 +40,7 @@ type Account struct {
 	BlockCallee []string       // prefixes
 	LowBalance  billing.Amount
 	MaxDuration time.Duration // 0: system
+	Note        string
 
 	// What the state keeps, and no [Put] changes.
 	Created      Time
@@ -70,6 +71,7 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 1, "name", &a.Name, shortText, "Name for people").Common()
 	schema.Add(d, 2, "type", &a.Type, accountType, "A client pays us; a vendor is paid, as the clearing account of routing gateways").Required()
 	schema.Add(d, 3, "currency", &a.Currency, currencyCode, "Currency of its money (ISO 4217), such as USD").Required()
+	schema.Add(d, 19, "note", &a.Note, longText, "Free text for people").Since(levelGroups)
 	d.Group("money")
 	schema.Add(d, 20, "credit", &a.Balance.Credit, moneyAmount, "How far the balance may go below zero").Common().VOS("limitMoney")
 	schema.Add(d, 21, "allow_debt", &a.AllowDebt, schema.Bool, "Calls go on when the money is used up: anti-overdraft is off")

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -202,13 +203,13 @@ const (
 
 func (s *State) listed(list, n string) bool {
 	l := s.lists.get(list)
-	return l != nil && number.Listed(l.Numbers, n)
+	return l != nil && (number.Listed(l.Numbers, n) || slices.ContainsFunc(l.Groups, func(id string) bool { return s.groups.get(id).has(n) }))
 }
 
-// banned is listed for a list of numbers that must not pass.
+// banned is listed for numbers that must not pass: as they are, or without a * or #, which
+// some carriers leave out.
 func (s *State) banned(list, n string) bool {
-	l := s.lists.get(list)
-	return l != nil && number.Banned(l.Numbers, n)
+	return s.listed(list, n) || s.listed(list, number.Bare(n))
 }
 
 // checkBlacklist looks for the numbers in the dynamic blacklist, in the scope of

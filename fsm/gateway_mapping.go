@@ -26,6 +26,7 @@ type MappingGateway struct {
 	RateTable  string // overrides the account's; empty: the account's
 	Profile    Profile
 	Access     Access
+	Note       string
 
 	// What the state keeps, and no [Put] changes.
 	Live       uint32
@@ -55,6 +56,7 @@ func (g *MappingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 5, "username", &g.Access.User, nameText, "It has to authenticate as this user").Default("its address says who calls").Since(levelLogins)
 	schema.Add(d, 6, "password", &g.Access.Digests, sealedDigests, "Password of that user; never shown again").Since(levelLogins)
 	schema.Add(d, 7, "tech_prefix", &g.TechPrefix, digitText, "Stripped from the callee; tells gateways on one address apart")
+	schema.Add(d, 19, "note", &g.Note, longText, "Free text for people").Since(levelGroups)
 	d.Group("limits")
 	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool, "It gets no new calls; live ones go on").Common().VOS("lockType")
 	schema.Add(d, 31, "max_calls", &g.MaxCalls, callCount, "Most calls at once").Common().Default("no limit").VOS("capacity")

@@ -54,6 +54,7 @@ type RoutingGateway struct {
 	NoCheck     bool      // it is never checked
 	Profile     Profile
 	Login       Login
+	Note        string
 
 	// What the state keeps, and no [Put] changes.
 	Live         uint32
@@ -92,6 +93,7 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 4, "via", &g.Via, sipTransport, "Transport of its signalling").Default("udp")
 	schema.Add(d, 5, "check", &g.Check, sipAddress, "Where OPTIONS go").Default("to its addresses")
 	schema.Add(d, 6, "no_check", &g.NoCheck, schema.Bool, "It is never checked by OPTIONS")
+	schema.Add(d, 19, "note", &g.Note, longText, "Free text for people").Since(levelGroups)
 	d.Group("limits")
 	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool, "It gets no new calls; live ones go on").Common().VOS("lockType")
 	schema.Add(d, 31, "max_calls", &g.MaxCalls, callCount, "Most calls at once").Common().Default("no limit").VOS("capacity")

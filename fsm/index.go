@@ -103,6 +103,7 @@ func (s *State) reindex() {
 		}
 	})
 	s.trail.each(func(_ uint64, a *Audited) { s.ix.trail += a.size() })
+	s.groups.each(func(_ string, g *NumberGroup) { s.ix.listed += g.size() })
 	s.lists.each(func(_ string, l *NumberList) { s.ix.listed += len(l.Numbers) })
 	s.ended.each(func(id CallID, t *tombstone) { s.ix.ended.due = append(s.ix.ended.due, dueKey[CallID]{t.At, id}) })
 	slices.SortFunc(s.ix.ended.due, byDue(CallID.compare))

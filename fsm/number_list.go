@@ -13,6 +13,7 @@ import (
 type NumberList struct {
 	Name    string
 	Numbers []string // sorted
+	Groups  []string
 	Memo    string
 }
 
@@ -31,6 +32,7 @@ func (l *NumberList) key() *string { return &l.Name }
 func (l *NumberList) Describe(d *schema.Description) {
 	d.Group("numbers")
 	schema.Add(d, 1, "numbers", &l.Numbers, numberSet, "Whole numbers").Common().Bulky()
+	schema.Add(d, 2, "groups", &l.Groups, groupRefs, "Number groups whose members are on the list, too").Common().Since(levelGroups)
 	schema.Add(d, 10, "memo", &l.Memo, longText, "Free text for people").Common()
 }
 
@@ -41,6 +43,9 @@ func (l *NumberList) fields(c *wire.Codec) {
 }
 
 func (l *NumberList) admit(s *State, old *NumberList) Result {
+	if l.Name == listEmergency && len(l.Groups) > 0 {
+		return invalid("groups", "emergency calls pass without money, so this list names each number itself")
+	}
 	return s.growListed(len(l.Numbers) - len(cmp.Or(old, &NumberList{}).Numbers))
 }
 

@@ -29,6 +29,7 @@ type Entity struct {
 
 // entities stand behind those that they refer to, where that is possible.
 var entities = []Entity{
+	numberGroupEntity,
 	numberListEntity,
 	calendarEntity,
 	rateTableEntity,

@@ -51,6 +51,7 @@ type State struct {
 	versions  *table[versionKey, rateVersion]
 	chunks    *table[chunkKey, rateChunk]
 	lists     *table[string, NumberList]
+	groups    *table[string, NumberGroup]
 	blacklist *table[fraud.Key, BlacklistEntry]
 	windows   *table[fraud.Key, fraud.Window]
 	params    *table[string, parameter]

@@ -44,6 +44,7 @@ const (
 	recordEnd // closes a snapshot: a stream that was cut is not complete without it
 	recordAudited
 	recordRevision
+	recordNumberGroup
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -119,10 +120,12 @@ func (s *State) build() {
 	s.revisions = newTable(shape[Subject, revision]{
 		kind: recordRevision, key: (*Subject).fields, value: (*revision).fields, order: Subject.compare,
 	})
+	s.groups = newTable(text(recordNumberGroup, (*NumberGroup).fields))
 	s.tables = []shelf{
 		s.accounts, s.houses, s.mappings, s.routings, s.prices, s.versions, s.chunks, s.lists, s.blacklist,
 		s.windows, s.params, s.tokens, s.members, s.calls, s.ended, s.results, s.keys,
 		s.addresses, s.days, s.packages, s.purchases, s.phones, s.bindings, s.changes, s.calendars, s.trail, s.revisions,
+		s.groups,
 	}
 }
 

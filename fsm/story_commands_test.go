@@ -125,6 +125,8 @@ var commands = map[string]func(*story, words) fsm.Body{
 			return &fsm.Delete{Entity: fsm.SubjectRateTable, ID: w.at(2)}
 		case "list":
 			return &fsm.Delete{Entity: fsm.SubjectNumberList, ID: w.at(2)}
+		case "group":
+			return &fsm.Delete{Entity: fsm.SubjectNumberGroup, ID: w.at(2)}
 		case "package":
 			return &fsm.Delete{Entity: fsm.SubjectPackage, ID: w.at(2)}
 		case "phone":
@@ -171,7 +173,10 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.SetParameter{Name: w.at(1), Value: strings.Join(w.list[2:], " ")}
 	},
 	"list": func(_ *story, w words) fsm.Body {
-		return &fsm.Put{Record: &fsm.NumberList{Name: w.at(1), Numbers: w.list[2:]}}
+		return &fsm.Put{Record: &fsm.NumberList{Name: w.at(1), Numbers: w.list[2:], Groups: w.many("groups")}}
+	},
+	"group": func(_ *story, w words) fsm.Body {
+		return &fsm.Put{Record: &fsm.NumberGroup{ID: w.at(1), Numbers: w.list[2:], Prefixes: w.many("prefixes")}}
 	},
 	"block": func(_ *story, w words) fsm.Body {
 		b := fsm.BlacklistEntry{
@@ -317,7 +322,7 @@ func (w words) rules() fsm.NumberRules {
 	r := fsm.NumberRules{
 		AllowCaller: w.many("allow-caller"), DenyCaller: w.many("deny-caller"),
 		AllowCallee: w.many("allow-callee"), DenyCallee: w.many("deny-callee"),
-		CallerBlack: w.text("caller-black", ""), CalleeWhite: w.text("callee-white", ""),
+		CallerBlack: w.text("caller-black", ""), CalleeBlack: w.text("callee-black", ""), CalleeWhite: w.text("callee-white", ""),
 	}
 	for _, rule := range w.many("rewrite") {
 		from, to, _ := strings.Cut(rule, ">")

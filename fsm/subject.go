@@ -27,6 +27,7 @@ const (
 	SubjectCluster
 	SubjectCall
 	SubjectCalendar
+	SubjectNumberGroup
 	subjectKinds // one more than the last
 )
 

@@ -107,7 +107,3 @@ func Listed(numbers []string, n string) bool {
 	_, found := slices.BinarySearch(numbers, n)
 	return found
 }
-
-// Banned is Listed for a list of numbers that must not pass: as they are, or with a *
-// or # that some carriers leave out.
-func Banned(numbers []string, n string) bool { return Listed(numbers, n) || Listed(numbers, Bare(n)) }

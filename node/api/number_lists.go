@@ -12,4 +12,7 @@ func (s *server) addNumberLists(api huma.API) {
 		server: s, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting},
 		status: func(_ *fsm.State, l *fsm.NumberList, out *client.NumberList) { out.Count = len(l.Numbers) },
 	}.serve(api)
+	resource[*fsm.NumberGroup, client.NumberGroupSettings, client.NumberGroup]{
+		server: s, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting},
+	}.serve(api)
 }

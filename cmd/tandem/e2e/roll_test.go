@@ -4,6 +4,7 @@ package e2e_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -15,7 +16,10 @@ import (
 	"time"
 
 	"tandem/cmd/tandem/lab/load"
+	"tandem/cmd/tandem/objects"
 	"tandem/cmd/tandem/upgrade"
+	"tandem/fsm"
+	"tandem/fsm/schema"
 	"tandem/node/api/client"
 )
 
@@ -24,12 +28,14 @@ import (
 func TestRoll(t *testing.T) {
 	old, fresh := previous(t), build(t, "../../..", "next")
 	s := newHeld(t, holding{exe: old, voice: length(40, 200), cps: 20})
+	intact := s.fill()
 	churn := s.churn(length(5.0, 20.0))
 	for _, to := range []struct{ exe, version string }{{fresh, "next"}, {old, "previous"}} {
 		begun := time.Now()
 		if err := s.roll(to.exe, to.version); err != nil {
 			t.Fatal(err)
 		}
+		intact()
 		t.Logf("rolled to %s in %v", to.version, time.Since(begun).Round(time.Second))
 	}
 	churn()
@@ -109,6 +115,32 @@ func (s *held) roll(exe, version string) error {
 		Report: func(node, text string) { s.t.Logf("%s  %s", node, text) },
 		Waits:  upgrade.Waits{Hash: length(time.Second, 10*time.Second)},
 	})
+}
+
+// fill creates an object of every entity of the first version, with all its settings, and
+// returns the check that every node still has them.
+func (s *held) fill() (intact func()) {
+	text, err := os.ReadFile("../../../fsm/testdata/versions/2026-12/settings.json")
+	all, bad := schema.Decode(text)
+	var doc objects.Document
+	for name, settings := range all {
+		doc.Objects = append(doc.Objects, objects.Object{Entity: fsm.EntityNamed(filepath.Dir(name)), ID: filepath.Base(name), Settings: settings.(map[string]any)})
+	}
+	if err := errors.Join(err, bad, doc.Apply(s.t.Context(), s.api, objects.Options{})); err != nil {
+		s.t.Fatal(err)
+	}
+	return func() {
+		for i := range s.c.Nodes() {
+			err := doc.Apply(s.t.Context(), s.c.Replica(i), objects.Options{DryRun: true, Report: func(step objects.Step) {
+				if step.Action != objects.Unchanged {
+					s.t.Errorf("%s has lost settings: %+v", s.c.Name(i), step)
+				}
+			}})
+			if err != nil {
+				s.t.Error(err)
+			}
+		}
+	}
 }
 
 // churn places short calls until the function that it returns is called, which

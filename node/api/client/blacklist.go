@@ -94,3 +94,9 @@ func (c *Client) DeleteBlacklistEntry(ctx context.Context, number, list, scope s
 	_, err = c.remove(ctx, path("blacklist", number), q.Values, &d)
 	return d, err
 }
+
+// NumberGroup is a named set of numbers and prefixes, which number lists share.
+type NumberGroup struct {
+	ID string `json:"id"`
+	NumberGroupSettings
+}

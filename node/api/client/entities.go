@@ -9,9 +9,48 @@ import (
 	"tandem/fsm"
 )
 
+// NumberGroupSettings is what operators decide about number groups.
+type NumberGroupSettings struct {
+	Numbers  []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Whole numbers"`
+	Prefixes []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"All numbers that begin with one of these"`
+	Note     string   `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+}
+
+// Entity implements [Settings].
+func (NumberGroupSettings) Entity() *fsm.Entity { return fsm.EntityNamed("number group") }
+
+// NumberGroups returns a page of number groups in the order of their names.
+func (c *Client) NumberGroups(ctx context.Context, q ObjectQuery) (List[NumberGroup], error) {
+	return fetch[NumberGroup](ctx, c, "/number-groups", q.values())
+}
+
+// NumberGroup returns the number group of a name.
+func (c *Client) NumberGroup(ctx context.Context, id string) (out NumberGroup, r Receipt, err error) {
+	r, err = c.get(ctx, "/number-groups"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutNumberGroup creates the number group of a name, or replaces all its settings.
+func (c *Client) PutNumberGroup(ctx context.Context, id string, s NumberGroupSettings, on ...Condition) (out NumberGroup, r Receipt, err error) {
+	r, err = c.replace(ctx, "/number-groups"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchNumberGroup changes some settings of the number group of a name.
+func (c *Client) PatchNumberGroup(ctx context.Context, id string, p Patch, on ...Condition) (out NumberGroup, r Receipt, err error) {
+	r, err = c.patch(ctx, "/number-groups"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteNumberGroup removes the number group of a name, unless it is in use.
+func (c *Client) DeleteNumberGroup(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("number group"), id)
+}
+
 // NumberListSettings is what operators decide about number lists.
 type NumberListSettings struct {
 	Numbers []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Whole numbers"`
+	Groups  []string `json:"groups,omitzero" nullable:"false" maxItems:"16" doc:"Number groups whose members are on the list, too"`
 	Memo    string   `json:"memo,omitzero" maxLength:"256" doc:"Free text for people"`
 }
 
@@ -149,6 +188,7 @@ type AccountSettings struct {
 	Name        string         `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
 	Type        string         `json:"type" enum:"client,vendor" doc:"A client pays us; a vendor is paid, as the clearing account of routing gateways"`
 	Currency    string         `json:"currency" maxLength:"64" doc:"Currency of its money (ISO 4217), such as USD"`
+	Note        string         `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
 	Credit      billing.Amount `json:"credit,omitzero" doc:"How far the balance may go below zero"`
 	AllowDebt   bool           `json:"allow_debt,omitzero" doc:"Calls go on when the money is used up: anti-overdraft is off"`
 	RateTable   string         `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; of a vendor, what we pay"`
@@ -259,6 +299,7 @@ type RoutingSettings struct {
 	Via            string        `json:"via,omitzero" enum:"udp,tcp,tls" doc:"Transport of its signalling; default: udp"`
 	Check          string        `json:"check,omitzero" doc:"Where OPTIONS go; default: to its addresses"`
 	NoCheck        bool          `json:"no_check,omitzero" doc:"It is never checked by OPTIONS"`
+	Note           string        `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
 	Disabled       bool          `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
 	MaxCalls       uint32        `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
 	MaxCPS         uint32        `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in cps_period; default: no limit"`
@@ -329,6 +370,7 @@ type MappingSettings struct {
 	Username   string      `json:"username,omitzero" maxLength:"64" doc:"It has to authenticate as this user; default: its address says who calls"`
 	Password   string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
 	TechPrefix string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Stripped from the callee; tells gateways on one address apart"`
+	Note       string      `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
 	Disabled   bool        `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
 	MaxCalls   uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
 	MaxCPS     uint32      `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second on one node; default: 200"`
