@@ -89,26 +89,26 @@ func (c *Cluster) candidate() candidate {
 
 // succeed lets the best survivor follow a leader that has died. The first
 // survivor sees to it, the next ones in turn if that was in vain.
-func (l *lease) succeed(dead string) {
-	term := l.c.raft.CurrentTerm()
-	info, _ := l.c.leader.get()
-	now := l.c.cfg.Boot()
-	m := l.members()
-	place := slices.Index(l.fresh(now, m, dead), l.c.cfg.ID)
+func (fd *detector) succeed(dead string) {
+	term := fd.c.raft.CurrentTerm()
+	info, _ := fd.c.leader.get()
+	now := fd.c.cfg.Boot()
+	m := fd.lease.members()
+	place := slices.Index(fd.lease.fresh(now, m, dead), fd.c.cfg.ID)
 	if info.id != dead || place < 0 {
 		return
 	}
-	l.mu.Lock()
-	if l.over {
-		l.mu.Unlock()
+	fd.lease.mu.Lock()
+	if fd.lease.over {
+		fd.lease.mu.Unlock()
 		return
 	}
-	l.probing.Add(1)
-	l.mu.Unlock()
+	fd.probing.Add(1)
+	fd.lease.mu.Unlock()
 	go func() {
-		defer l.probing.Done()
-		if (place == 0 || l.rest(time.Duration(place)*turn)) && l.c.leaderless(dead, term) {
-			l.elect(dead, term, m)
+		defer fd.probing.Done()
+		if (place == 0 || fd.rest(time.Duration(place)*turn)) && fd.c.leaderless(dead, term) {
+			fd.elect(dead, term, m)
 		}
 	}()
 }
@@ -120,25 +120,25 @@ func (c *Cluster) leaderless(dead string, term uint64) bool {
 }
 
 // elect compares the survivors' logs and lets the best one campaign.
-func (l *lease) elect(dead string, term uint64, m membership) {
+func (fd *detector) elect(dead string, term uint64, m membership) {
 	ctx, cancel := context.WithTimeout(context.Background(), rankTimeout)
 	defer cancel()
 	var mu sync.Mutex
-	survivors := []candidate{l.c.candidate()}
+	survivors := []candidate{fd.c.candidate()}
 	voters := 0
 	var all sync.WaitGroup
-	for _, s := range l.c.servers() {
+	for _, s := range fd.c.servers() {
 		id := string(s.ID)
 		if s.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		if id == dead || id == l.c.cfg.ID {
+		if id == dead || id == fd.c.cfg.ID {
 			continue
 		}
 		all.Go(func() {
 			var k candidate
-			b, err := l.rpc.call(ctx, string(s.Address), rankName, nil)
+			b, err := fd.lease.rpc.call(ctx, string(s.Address), rankName, nil)
 			if err == nil && decoded(b, k.code) == nil && k.ID == id {
 				mu.Lock()
 				defer mu.Unlock()
@@ -150,13 +150,13 @@ func (l *lease) elect(dead string, term uint64, m membership) {
 	best := choose(survivors, voters)
 	call := summons{Dead: dead, Term: term}
 	var err error
-	switch addr, known := l.c.addrOf(best); {
-	case best == l.c.cfg.ID:
-		err = l.c.campaign(call)
+	switch addr, known := fd.c.addrOf(best); {
+	case best == fd.c.cfg.ID:
+		err = fd.c.campaign(call)
 	case known:
-		_, err = l.rpc.call(ctx, addr, campaignName, encoded(call.code))
+		_, err = fd.lease.rpc.call(ctx, addr, campaignName, encoded(call.code))
 	}
-	l.c.log.Info("leader is dead", "node", dead, "term", term, "campaigns", best, "err", err)
+	fd.c.log.Info("leader is dead", "node", dead, "term", term, "campaigns", best, "err", err)
 }
 
 // serveRank tells what this node would bring to an election.
@@ -190,17 +190,17 @@ var errNoCampaign = errors.New("there is another leader or term, or this node ha
 // campaign makes this node's raft stand for election at once, past the vote
 // before the vote; at most once in a term.
 func (c *Cluster) campaign(s summons) error {
-	l := c.lease
+	fd := c.detector
 	fit := c.raft.State() == raft.Follower && c.leaderless(s.Dead, s.Term)
-	l.mu.Lock()
-	fit = fit && !l.over && l.campaigned < s.Term
+	fd.lease.mu.Lock()
+	fit = fit && !fd.lease.over && fd.campaigned < s.Term
 	if fit {
-		l.campaigned = s.Term
+		fd.campaigned = s.Term
 	}
-	l.mu.Unlock()
+	fd.lease.mu.Unlock()
 	if !fit {
 		return errNoCampaign
 	}
-	l.campaigns.Add(1)
+	fd.campaigns.Add(1)
 	return c.link.campaign()
 }

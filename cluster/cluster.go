@@ -57,6 +57,7 @@ type Cluster struct {
 	pilot     *pilot
 	reports   *reports
 	lease     *lease
+	detector  *detector
 
 	joined                            atomic.Bool
 	clockWrong, diskHangs             atomic.Bool
@@ -101,6 +102,7 @@ func Open(cfg Config) (*Cluster, error) {
 	c.rpc = newRPC(hello{node: cfg.ID, cluster: cfg.ClusterID, generation: cfg.Generation}, cfg.Network, c.log)
 	c.rpc.standing, c.rpc.refusals = cfg.Standing, cfg.Refusals
 	c.lease = newLease(c)
+	c.detector = newDetector(c, c.lease)
 	c.disk = newDiskMonitor(cfg.Log, cfg.Disk, c.fatal)
 	c.replica = &replica{machine: cfg.Machine, clock: c.clock, fatal: c.fatal, self: raft.ServerID(cfg.ID), member: c.becameMember, absent: c.lease.suspend, receive: c.receiving}
 	if err := c.inquire(empty); err != nil {
@@ -149,8 +151,8 @@ func (c *Cluster) assemble() {
 	c.rpc.handle(batchName, NotJoined, c.serveBatch)
 	c.rpc.handle(readName, NotJoined, c.serveRead)
 	c.rpc.handle(pulseName, NotJoined, c.lease.serve)
-	c.rpc.handle(voteName, Witness, c.lease.serveVote)
-	c.rpc.handle(exitedName, Witness, c.lease.serveExited)
+	c.rpc.handle(voteName, Witness, c.detector.serveVote)
+	c.rpc.handle(exitedName, Witness, c.detector.serveExited)
 	c.rpc.handle(rankName, Witness, c.serveRank)
 	c.rpc.handle(campaignName, Witness, c.serveCampaign)
 	close(c.ready)
@@ -233,7 +235,8 @@ func (c *Cluster) Run(ctx context.Context) error {
 	c.gossip.stop(polite)
 	stop()
 	err := c.closeRaft()
-	c.lease.close()
+	c.detector.close()
+	c.lease.rpc.close(nil)
 	c.rpc.close(c.rpcListen)
 	all.Wait()
 	if !polite {

@@ -90,3 +90,37 @@ func each(peers []string, do func(addr string) error) error {
 	all.Wait()
 	return errors.Join(errs...)
 }
+
+// serveExited hears from a member's watchdog that the member's process has ended.
+func (fd *detector) serveExited(_ context.Context, from string, b []byte) ([]byte, error) {
+	var e exited
+	if err := decoded(b, e.code); err != nil {
+		return nil, err
+	}
+	fd.c.Exited(from, e.Incarnation)
+	return nil, nil
+}
+
+// farewell tells all members that this incarnation is over: nothing of it will be sent
+// any more, and nobody has to wait for its lease to run out.
+func (l *lease) farewell() {
+	if l.c.cfg.Peers == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), farewellTimeout)
+	defer cancel()
+	var addrs []string
+	for _, p := range l.members().set {
+		if addr, ok := l.c.addrOf(p.ID); ok && p.Up && p.ID != l.c.cfg.ID {
+			addrs = append(addrs, addr)
+		}
+	}
+	e := exited{Incarnation: l.c.Incarnation()}
+	err := each(addrs, func(addr string) error {
+		_, err := l.rpc.call(ctx, addr, exitedName, encoded(e.code))
+		return err
+	})
+	if err != nil {
+		l.c.log.Debug("farewell", "err", err)
+	}
+}

@@ -21,15 +21,14 @@ import (
 //   - A node pings all members each pingLease. It holds its lease for leaseFor
 //     from the sending of the newest ping that a majority, itself counted, has
 //     answered for this incarnation of it.
-//   - A member that has not answered an incarnation for voteAfter may fencing vote never to
-//     do so again. Any majority and any quorum of fencing votes have a member in common,
-//     so with enough fencing votes the lease has run out, whatever the node believes.
+//   - A member that has not answered an incarnation for voteAfter may cast a fencing
+//     vote: it will never answer it again. Any majority and any quorum of votes share a
+//     member, so with enough votes the lease has run out, whatever the node believes.
 //   - Both are measured on the boot clock, which counts suspension, each on one
 //     machine: clocks are never compared, only their rates matter.
 //
-// An incarnation is a node's name with its incarnation. An incarnation that was voted against
-// or has exited never gets an answer again; the node comes back under a higher
-// incarnation, by a new process or by Renew.
+// An incarnation that was fenced or has exited never gets an answer again; the node
+// comes back under a higher one, by a new process or by Renew.
 const (
 	// leaseFor is how long a lease lasts from the sending of the ping.
 	leaseFor = 800 * time.Millisecond
@@ -65,21 +64,6 @@ type LeaseMember struct {
 	Witness     bool
 }
 
-// FencingVote says that an incarnation of a member will never again answer the pings of
-// another incarnation. It is worth nothing once the giver has begun a new incarnation.
-type FencingVote struct {
-	Node        string
-	Incarnation uint64
-}
-
-// Death is the evidence against one incarnation of a member.
-type Death struct {
-	Node         string
-	Incarnation  uint64
-	FencingVotes []FencingVote
-	Exited       bool // its process has ended for certain: no fencing votes are needed
-}
-
 // lease keeps this node's lease and answers for the others'.
 type lease struct {
 	c     *Cluster
@@ -87,36 +71,30 @@ type lease struct {
 	until atomic.Int64
 	wake  chan struct{} // capacity 1: something happened between two ticks
 
-	quit    chan struct{}  // closed when the node stops
-	probing sync.WaitGroup // what runs beside the loop
+	mu       sync.Mutex // guards what follows; never held while anybody else is asked
+	pingLog  *pingLog
+	voters   int
+	flying   map[string]int           // pings on their way, by member
+	seen     map[string]time.Duration // when a member was heard of last, either way
+	echoed   map[string]time.Duration // when it last answered a ping
+	holds    bool                     // as it was last told
+	fenced   bool                     // EventFenced was told in this incarnation
+	over     bool                     // this incarnation has ended by itself: no lease any more
+	closing  bool                     // and it was the last one: the node is stopping
+	absent   bool                     // the state is being replaced
+	level    time.Duration            // what was committed then has been applied
+	target   uint64                   // what was committed at targetAt, to be applied
+	targetAt time.Duration
 
-	mu         sync.Mutex // guards what follows; never held while anybody else is asked
-	pingLog    *pingLog
-	voters     int
-	flying     map[string]int           // pings on their way, by member
-	seen       map[string]time.Duration // when a member was heard of last, either way
-	echoed     map[string]time.Duration // when it last answered a ping
-	holds      bool                     // as it was last told
-	fenced     bool                     // EventFenced was told in this incarnation
-	over       bool                     // this incarnation has ended by itself: no lease any more
-	closing    bool                     // and it was the last one: the node is stopping
-	absent     bool                     // the state is being replaced
-	level      time.Duration            // what was committed then has been applied
-	target     uint64                   // what was committed at targetAt, to be applied
-	targetAt   time.Duration
-	deaths     map[incarnationID]*death
-	dying      map[string]bool // members whose connection was lost and that are being probed
-	campaigned uint64          // newest term whose leader this node has campaigned against
-
-	lost, sent, answered, refused, given, ungiven, exits, proposed, campaigns atomic.Uint64
+	lost, sent, answered, refused atomic.Uint64
 }
 
 func newLease(c *Cluster) *lease {
 	now := c.cfg.Boot()
-	l := &lease{c: c, rpc: newRPC(c.rpc.self, c.cfg.Network, c.log), wake: make(chan struct{}, 1), quit: make(chan struct{}),
+	l := &lease{c: c, rpc: newRPC(c.rpc.self, c.cfg.Network, c.log), wake: make(chan struct{}, 1),
 		pingLog: newPingLog(incarnationID{c.cfg.ID, c.Incarnation()}, now), level: now, targetAt: now,
-		flying: map[string]int{}, seen: map[string]time.Duration{}, echoed: map[string]time.Duration{}, deaths: map[incarnationID]*death{}, dying: map[string]bool{}}
-	l.rpc.patience, l.rpc.lost = pulsePatience, l.disconnected
+		flying: map[string]int{}, seen: map[string]time.Duration{}, echoed: map[string]time.Duration{}}
+	l.rpc.patience = pulsePatience
 	return l
 }
 
@@ -154,7 +132,7 @@ func (l *lease) run(ctx context.Context) {
 			}
 		}
 		l.publish(now, m)
-		next := min(ping, l.investigateAll(ctx, &all, now, m))
+		next := min(ping, l.c.detector.advance(ctx, &all, now, m))
 		if until := time.Duration(l.until.Load()); until > now {
 			next = min(next, until)
 		}
@@ -206,7 +184,7 @@ func (l *lease) pulse(ctx context.Context, all *sync.WaitGroup, peer string, m m
 }
 
 // ask sends a ping to a member and takes its answer into account. It says which
-// life answered; zero: none.
+// incarnation answered; zero: none.
 func (l *lease) ask(ctx context.Context, peer string, self incarnationID, known membership) (incarnation uint64) {
 	addr, ok := l.c.addrOf(peer)
 	if !ok {

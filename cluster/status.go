@@ -132,7 +132,7 @@ type Counters struct {
 
 // Counters returns the totals.
 func (c *Cluster) Counters() Counters {
-	p, l := c.proposer, c.lease
+	p, l, fd := c.proposer, c.lease, c.detector
 	return Counters{
 		Proposed: p.proposed.Load(), Committed: p.committed.Load(), Busy: p.busy.Load(),
 		TimedOut: p.timedOut.Load(), Retries: p.retries.Load(),
@@ -141,7 +141,7 @@ func (c *Cluster) Counters() Counters {
 		Elections:    c.electing.Load(), HashAlarms: c.hashAlarms.Load(), ClockAlarms: c.clockAlarms.Load(),
 		Mutes: c.link.mutes.Load(), RPCServed: c.rpc.served.Load(), RPCFailed: c.rpc.failed.Load(),
 		LeaseLost: l.lost.Load(), PingsSent: l.sent.Load(), PingsAnswered: l.answered.Load(), PingsRefused: l.refused.Load(),
-		FencingVotesGiven: l.given.Load(), FencingVotesRefused: l.ungiven.Load(), ExitsHeard: l.exits.Load(),
-		DeathsProposed: l.proposed.Load(), Campaigns: l.campaigns.Load(),
+		FencingVotesGiven: fd.given.Load(), FencingVotesRefused: fd.ungiven.Load(), ExitsHeard: fd.exits.Load(),
+		DeathsProposed: fd.proposed.Load(), Campaigns: fd.campaigns.Load(),
 	}
 }
