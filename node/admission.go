@@ -10,6 +10,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/number"
 	"tandem/node/admission"
+	"tandem/node/listener"
+	"tandem/node/phones"
 	"tandem/sip"
 )
 
@@ -35,12 +37,12 @@ const (
 // nobody we know, and everything but INVITEs, to refuse them, while the node may
 // not speak. What it drops is repeated, and finds the owner then. Trusted networks
 // pass: call control answers them.
-func (l *listener) gate(src netip.AddrPort, packet []byte) bool {
-	n := l.host
+func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
+	n := a.n
 	isInvite := bytes.HasPrefix(packet, inviteLine)
-	takes := l.takes.Load()
+	takes := a.listener.Intake()
 	switch {
-	case takes == takesNothing, takes == takesCalls && isInvite:
+	case takes == listener.TakesNothing, takes == listener.TakesCalls && isInvite:
 		return false
 	case !n.Serving() && len(packet) > 0 && !isInvite:
 		return false
@@ -86,14 +88,6 @@ func hasToTag(packet []byte) bool {
 	return false
 }
 
-// permit says whether a message may leave from this listener. What would leave before
-// the address is on this host is lost, and repeated, as on the network: an error of
-// the kernel would end its transaction. From an address that is being handed over
-// nothing leaves, what is still unanswered is not repeated: the failover target does that.
-func (l *listener) permit(status int) bool {
-	return l.present.Load() && l.takes.Load() != takesNothing && l.host.permit(status)
-}
-
 // permit says whether a message may leave. Without a lease only a refusal does,
 // since another node may be about to speak for this one (RULES.md, rule 17);
 // and not even that to what has come while the process slept.
@@ -117,7 +111,8 @@ const leaseIfHeard = 600 * time.Millisecond
 // not in the log (RULES.md, rule 9).
 type admitter struct {
 	n        *Node
-	listener *listener
+	listener *listener.Listener
+	phones   *phones.Listener
 	next     sip.Handler
 }
 
@@ -141,7 +136,7 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 	}
 	if req.Method == sip.REGISTER && tx != nil && a.n.phoned.Load() {
 		if a.n.mayRegister(req.Source) {
-			a.listener.phones.Register(req, tx)
+			a.phones.Register(req, tx)
 		} else {
 			a.drop(req, tx)
 		}
@@ -154,7 +149,7 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		switch {
 		case proven:
 		case !a.n.admission.Known(src.Addr()) && a.n.phoned.Load():
-			if req.User, req.Gateway, proven = a.listener.phones.Caller(req, tx); !proven {
+			if req.User, req.Gateway, proven = a.phones.Caller(req, tx); !proven {
 				return
 			}
 		case !a.n.admission.Known(src.Addr()):
@@ -192,8 +187,8 @@ func (n *Node) hasRoom(now time.Time) bool {
 }
 
 // room says whether the cluster has time for a new call, before it costs anything.
-func (l *listener) room(src netip.AddrPort, req *sip.Request) bool {
-	n, now := l.host, time.Now()
+func (n *Node) room(src netip.AddrPort, req *sip.Request) bool {
+	now := time.Now()
 	if n.throttle.Admit(now, n.cluster.CommitDelay) || n.urgent(req) {
 		return true
 	}
@@ -251,7 +246,7 @@ type refusal struct {
 // refuse answers a call and counts it for the next report.
 func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why fsm.EndReason, with refusal) {
 	a.n.admission.Refused(now, admission.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
-	res := req.Response(with.status, a.listener.endpoint.NewIdentifier())
+	res := req.Response(with.status, a.listener.Endpoint.NewIdentifier())
 	res.Headers.Add("Reason", "Q.850;cause="+strconv.Itoa(with.cause))
 	if with.wait > 0 {
 		res.Headers.Add("Retry-After", strconv.Itoa(with.wait))

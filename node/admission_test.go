@@ -14,6 +14,7 @@ import (
 	"tandem/fsm"
 	"tandem/node/admission"
 	"tandem/node/call"
+	"tandem/node/listener"
 	"tandem/node/phones"
 	"tandem/sip"
 )
@@ -86,14 +87,14 @@ func calls(t *testing.T, n *Node, uri string, count int) (answers []string, took
 		t.Fatal(err)
 	}
 	n.log = slog.New(slog.DiscardHandler)
-	l := new(listener)
-	l.endpoint, err = sip.New(sip.Config{Packet: packet, Handler: &admitter{n: n, listener: l, next: answering{}}})
+	l := new(listener.Listener)
+	l.Endpoint, err = sip.New(sip.Config{Packet: packet, Handler: &admitter{n: n, listener: l, next: answering{}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- l.endpoint.Run(ctx) }()
+	go func() { done <- l.Endpoint.Run(ctx) }()
 	defer func() {
 		stop()
 		if err := <-done; err != nil {

@@ -125,7 +125,7 @@ func (n *Node) diskAlarm(st *cluster.Status) []alarm.Alarm {
 	switch {
 	case st.DiskStalled > diskWarning && st.DiskFull:
 		a.Text = "its disk is full"
-	case st.DiskStalled > diskWarning || n.aside.Load():
+	case st.DiskStalled > diskWarning || n.failover.SteppedAside():
 		a.Text = fmt.Sprintf("its disk hangs: a write has been waiting for %s", st.DiskStalled.Round(time.Second))
 	case n.opts.Room == nil:
 		return nil
@@ -303,4 +303,32 @@ func roomIn(dir string) Room {
 		size := uint64(fs.Bsize)
 		return fs.Bavail * size, fs.Blocks * size, nil
 	}
+}
+
+// unreachable are the service addresses that the state gives to this process and that do
+// not lead to it: the kernel has the last word.
+func (n *Node) unreachable() (out []alarm.Alarm) {
+	if n.calls == nil || !n.Serving() {
+		return nil // another alarm says so
+	}
+	var mine []fsm.Address
+	n.replica.View(func(s *fsm.State) { mine = s.OwnedAddresses(n.id, n.cluster.Incarnation()) })
+	for _, a := range mine {
+		why := "its ports are not open, as the log says"
+		if l := n.listeners.Find(a.IP); l != nil {
+			why = l.Absence()
+		}
+		if why == "" {
+			continue
+		}
+		next := "on " + string(n.id) + ": ip address show; tandem config check FILE"
+		if a.Move == fsm.MoveNetlink {
+			next += "; does another host have " + a.IP + "?"
+		}
+		out = append(out, alarm.Alarm{
+			Kind: alarm.Address, Subject: a.IP, Text: "is given to " + string(n.id) + ", which does not have it: " + why, Next: next,
+			After: addressPatience, For: 3 * alarmsEvery,
+		})
+	}
+	return out
 }

@@ -37,7 +37,7 @@ func (n *Node) openCalls() error {
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: derive(n.opts.Secret, "identifiers"),
 		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n,
-		Serving: n.takesCalls, Refused: n.refused, Confirm: n.confirmer.Confirm, StandIn: n.standIn, PublicHost: n.publicHost,
+		Serving: n.failover.TakesCalls, Refused: n.refused, Confirm: n.confirmer.Confirm, StandIn: n.failover.StandIn, PublicHost: n.publicHost,
 		Down: n.gateways.check.Down, PeerDown: n.gateways.check.PeerDown, Resolve: n.gateways.resolve, Find: n.gateways.find,
 		Belongs: n.gateways.belongs, Reaches: n.reaches, Leaves: n.leaves, Login: n.login, Params: n.gateways.params.Load,
 		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.newBackoffs().take, ReaperDryRun: n.reaperDryRun,
@@ -68,21 +68,6 @@ func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 			Source: k.Source, Reason: fsm.EndUnknownSource, Caller: k.Caller, Callee: k.Callee, Status: 407,
 		})
 	}
-}
-
-// standIn returns the own address on which calls of one that cannot move go on.
-func (n *Node) standIn(ip netip.Addr) (own netip.Addr, ok bool) {
-	var a fsm.Address
-	n.replica.View(func(s *fsm.State) { a, ok = s.Address(ip.String()) })
-	if !ok || a.Move != fsm.MoveReinvite || a.Owner == n.id {
-		return netip.Addr{}, false
-	}
-	for _, l := range n.listeners.all() {
-		if l.address.Home == n.id && l.ip.Is4() == ip.Is4() {
-			return l.ip, true
-		}
-	}
-	return netip.Addr{}, false
 }
 
 // publicHost returns the host by which peers know a service address.

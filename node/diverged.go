@@ -22,7 +22,7 @@ func (n *Node) replaceState(ctx context.Context) error {
 		}
 		var err error
 		if !n.opts.Witness {
-			err = n.Leave(ctx, nil)
+			err = n.failover.Leave(ctx, nil)
 		}
 		if err == nil {
 			err = n.cluster.Reinstall()

@@ -50,15 +50,15 @@ const phoneWait = 5 * time.Second
 // learns nothing.
 func (n *Node) probePhone(to fsm.Binding, done func(status int)) {
 	service, _ := netip.ParseAddr(to.Flow.ServiceAddr)
-	l := n.listeners.get(service)
-	if l == nil || !n.Serving() || !l.permit(0) {
+	l := n.listeners.Get(service)
+	if l == nil || !n.Serving() || !l.CanSend() {
 		done(0)
 		return
 	}
 	via, _ := sip.ParseTransport(to.Flow.Via)
 	peer := addrPort(to.Flow.Peer)
 	conn, _ := strconv.ParseUint(to.Flow.ID, 10, 64) // none: datagrams
-	e := l.endpoint
+	e := l.Endpoint
 	tag := e.NewIdentifier()
 	req := &sip.Request{
 		Method: sip.OPTIONS, URI: to.Contact, Dest: sip.Peer{Transport: via, Addr: peer}, Flow: peer, FlowConn: sip.Conn(conn),

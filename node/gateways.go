@@ -14,6 +14,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/node/health"
+	"tandem/node/listener"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
@@ -216,9 +217,9 @@ func viaOf(g *fsm.RoutingGateway) string {
 // probeGateway sends an OPTIONS request from this node's own service address. A
 // node that may not send learns nothing.
 func (n *Node) probeGateway(to health.Peer, done func(status int)) {
-	var from *listener
-	for _, l := range n.listeners.all() {
-		if l.ip.Is4() == to.Addr.Addr().Is4() && (from == nil || l.address.Home == n.id) {
+	var from *listener.Listener
+	for _, l := range n.listeners.All() {
+		if l.IP.Is4() == to.Addr.Addr().Is4() && (from == nil || l.Address.Home == n.id) {
 			from = l
 		}
 	}
@@ -228,19 +229,19 @@ func (n *Node) probeGateway(to health.Peer, done func(status int)) {
 	}
 	via, _ := sip.ParseTransport(to.Via)
 	dest, route := sip.Peer{Transport: via, Addr: to.Addr}, ""
-	if service := n.leaves(n.gateways.owners.Load().pinned[to.Addr.Addr()]); service.IsValid() && service != from.ip {
-		if l := n.listeners.get(service); l != nil {
+	if service := n.leaves(n.gateways.owners.Load().pinned[to.Addr.Addr()]); service.IsValid() && service != from.IP {
+		if l := n.listeners.Get(service); l != nil {
 			from = l
-		} else if by, first := from.endpoint.Through(service, dest, 0); by != "" {
+		} else if by, first := from.Endpoint.Through(service, dest, 0); by != "" {
 			dest, route = first, by
 		}
 	}
-	req := n.gateways.question(from.endpoint, to.Addr, via)
+	req := n.gateways.question(from.Endpoint, to.Addr, via)
 	req.Dest = dest
 	if route != "" {
 		req.Headers.Add("Route", route)
 	}
-	_, err := from.endpoint.Request(req, sip.Options{FirstResponse: checkWait}, func(res *sip.Response, err error) {
+	_, err := from.Endpoint.Request(req, sip.Options{FirstResponse: checkWait}, func(res *sip.Response, err error) {
 		switch {
 		case err != nil:
 			done(408)

@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/node/health"
+	"tandem/node/listener"
 	"tandem/sip"
 )
 
@@ -76,7 +77,7 @@ func TestCertificatesCarryTheGatewaysName(t *testing.T) {
 		{ID: "unnamed", Addrs: []fsm.Addr{unnamed}, Via: "tls"},
 	}, fsm.DefaultParams())
 	var cfg sip.Config
-	n.listenSecure(&listener{ip: netip.MustParseAddr("192.0.2.1")}, &cfg)
+	n.listenSecure(listener.New(&listener.Config{}, fsm.Address{IP: "192.0.2.1"}), &cfg)
 	for to, want := range map[fsm.Addr]string{named: "sip.telco.example", unnamed: "203.0.113.2"} {
 		if got, err := cfg.TLS.Client(addrPort(to)); err != nil || got.ServerName != want {
 			t.Errorf("the certificate at %s must carry %q, %v, want %q", addrPort(to), got.ServerName, err, want)

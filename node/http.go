@@ -33,7 +33,7 @@ func (n *Node) openAPI() error {
 		Node: string(n.id), Version: n.opts.Version, Witness: n.opts.Witness,
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Traces: n, Vault: n.vault,
 		Authenticated: n.visitors.authenticated,
-		Ready:         n.ready, Alarms: n.Alarms, Metrics: exporter, Logger: n.log,
+		Ready:         n.Ready, Alarms: n.Alarms, Metrics: exporter, Logger: n.log,
 	}
 	if n.opts.Faults != nil {
 		cfg.Chaos = n.opts.Faults
@@ -46,12 +46,16 @@ func (n *Node) openAPI() error {
 func (n *Node) sources() metrics.Sources {
 	s := metrics.Sources{
 		Version: n.opts.Version, Cluster: n.cluster, State: n, Calls: n.calls, Admission: n.admission, CDRs: n.opts.CDRs,
-		SIP: n.listeners.sip, Media: n.listeners.media,
+		SIP: n.listeners.SIPStats, Media: n.listeners.MediaTotals,
 	}
 	s.Broken = n.replica.broken.Load
 	s.Visitors = n.visitors.turnedAway
 	s.Unacknowledged = n.unacked.totals
-	s.Takeover = n.takeover
+	s.Takeover = func() metrics.Takeover {
+		t := n.failover.Stats()
+		t.Conflicts = n.conflicts.Load()
+		return t
+	}
 	s.Certificates = func() map[string]time.Time {
 		ends := map[string]time.Time{}
 		for _, c := range n.Certificates() {
@@ -70,28 +74,6 @@ func (n *Node) sources() metrics.Sources {
 		s.Outbox = n.outbox
 	}
 	return s
-}
-
-// Why a node takes no calls.
-var (
-	errStarting = errors.New("the node is starting: its announcement is not committed yet")
-	errNoLease  = errors.New("the node has no lease: it does not reach a majority of the members")
-	errDraining = errors.New("the node is draining")
-)
-
-// ready says why the node takes no calls.
-func (n *Node) ready() error {
-	switch {
-	case n.aside.Load():
-		return errDisk
-	case !n.announced():
-		return errStarting
-	case !n.leased():
-		return errNoLease
-	case n.draining():
-		return errDraining
-	}
-	return nil
 }
 
 // serveAPI answers HTTP until ctx ends.

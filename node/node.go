@@ -37,8 +37,10 @@ import (
 	"tandem/node/alarm"
 	"tandem/node/call"
 	"tandem/node/cdr"
+	"tandem/node/failover"
 	"tandem/node/faults"
 	"tandem/node/health"
+	"tandem/node/listener"
 	"tandem/node/phones"
 	"tandem/node/trace"
 	"tandem/node/trunks"
@@ -66,7 +68,7 @@ type Options struct {
 	// Proposer, Done and Logger. A witness needs none.
 	Outbox outbox.Config
 
-	Network Network
+	Network listener.Network
 	// Addresses are this node's own. It serves others' as well, when those nodes do
 	// not.
 	Addresses []Address
@@ -163,7 +165,8 @@ type Node struct {
 	proven    chan netip.Addr // with a right password, to be told to the other nodes
 	calls     *call.Control
 	ring      *trace.Ring
-	listeners *listeners
+	listeners *listener.Set
+	failover  *failover.Agent
 	gateways  *gateways
 	trunks    *trunks.Registrations // ours with gateways; nil: a witness
 	indexes   *indexes              // of rate tables, to be made
@@ -171,30 +174,19 @@ type Node struct {
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // service addresses and their public names, with where they are bound
 	leaderless atomic.Bool                               // no leader is known: a UDP caller hears nothing yet
 	refreshing sync.Mutex                                // one refreshAdmission or refreshTrunks at a time: the last one has the newest state
-	movers     func(kind string) (address.Mover, error)
 
 	confirmer *confirmer
-	counters  counters
-	alarms    *alarm.List // what is wrong here
+	conflicts atomic.Uint64 // claims of other hosts to our addresses
+	alarms    *alarm.List   // what is wrong here
 	unacked   *unacknowledged
 	handler   http.Handler   // of the API
 	visitors  *visitors      // of its port
 	opened    []func() error // what Open made, closed after Run
 
-	incarnation  atomic.Uint64      // incarnation whose NodeUp has been applied here; 0: none
-	fenced       chan struct{}      // capacity 1: the present incarnation was declared dead
-	aside        atomic.Bool        // this node has given everything away, until its disk works
-	relapses     relapses           // of that disk
 	awake        awake              // whether what sockets give is new
 	resting      chan chan struct{} // has the reconciliation leave everything
 	pulse        chan chan struct{} // has the reconciliation take a turn
-	moves        chan struct{}      // capacity 1: look whether an address has to move
 	contradicted chan struct{}      // capacity 1: the others agree that this node's state is wrong
-	moving       sync.Mutex         // one hand-over at a time
-
-	// Only the reconciliation touches what follows.
-	former   map[netip.Addr]fsm.NodeID // who had an address before it came here
-	notified map[fsm.CallID]struct{}   // orphans whose legs have been told
 }
 
 // New opens consensus and the sockets. Run must be called once afterwards.
@@ -214,10 +206,9 @@ func New(opts Options) (*Node, error) {
 	}
 	n := &Node{
 		opts: opts, id: fsm.NodeID(opts.Cluster.ID), log: opts.Logger,
-		started: time.Now(), listeners: newListeners(), indexes: newIndexes(),
-		fenced: make(chan struct{}, 1), resting: make(chan chan struct{}), pulse: make(chan chan struct{}), moves: make(chan struct{}, 1),
+		started: time.Now(), listeners: listener.NewSet(), indexes: newIndexes(),
+		resting: make(chan chan struct{}), pulse: make(chan chan struct{}),
 		contradicted: make(chan struct{}, 1),
-		former:       map[netip.Addr]fsm.NodeID{}, notified: map[fsm.CallID]struct{}{},
 	}
 	if n.awake.boot = opts.Cluster.Boot; n.awake.boot == nil {
 		n.awake.boot = sinceBoot
@@ -230,31 +221,30 @@ func New(opts Options) (*Node, error) {
 	}
 	n.keyring.Store(&opts.Keys)
 	n.replica = newReplica([16]byte(derive(opts.Secret, "state hash")), opts.CDRs, n.log)
+	n.failover = n.newFailover()
 	n.replica.applied = n.noteChange
 	opts.Cluster.Machine = n.replica
 	opts.Cluster.Checkpoints = n.replica.Checkpoints
 	opts.Cluster.Notify = n.notice
 	opts.Cluster.Check, opts.Cluster.Standing = checkBody, n.standing
 	opts.Cluster.Build = opts.Version
-	opts.Cluster.Peers, opts.Cluster.Down, opts.Cluster.Witness = n.peers, n.declare, opts.Witness
+	opts.Cluster.Peers, opts.Cluster.Down, opts.Cluster.Witness = n.failover.Peers, n.failover.Declare, opts.Witness
 	if at, err := netip.ParseAddrPort(opts.Cluster.Advertise); err == nil && at.Addr().IsLoopback() && opts.Network != nil {
-		opts.Cluster.Probe = n.probe // all members are on this machine
+		opts.Cluster.Probe = n.failover.Probe // all members are on this machine
 	}
 	var err error
 	if n.cluster, err = cluster.Open(opts.Cluster); err != nil {
 		return nil, err
 	}
-	n.proposer = proposer{n.cluster, n.awaitAnnounced, n.level}
+	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level}
 	if n.vault, err = vault.New(deriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
 	n.proven = make(chan netip.Addr, maxProven)
 	n.admission = admission.New(n.report)
 	n.confirmer = newConfirmer(n.upToDate)
-	n.movers = n.makeMovers()
 	n.ring = trace.New(opts.Trace)
 	n.handleFill()
-	n.handleReady()
 	n.handleMissing()
 	n.handleSources()
 	n.handleTrace()
@@ -264,6 +254,8 @@ func New(opts Options) (*Node, error) {
 	if err := n.openCalls(); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
+	n.listeners.Config = n.listenerConfig()
+	n.failover.Attach(n.cluster, n.calls)
 	if err := n.openAPI(); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
@@ -307,7 +299,7 @@ func (n *Node) Run(ctx context.Context) error {
 	store.run("cdr store", n.opts.CDRs.Run)
 	core.run("cluster", n.cluster.Run)
 	edge.run("awake", n.awake.run)
-	edge.run("incarnation", n.live)
+	edge.run("incarnation", n.failover.Run)
 	edge.run("wrong state", n.replaceState)
 	edge.run("reconciliation", n.reconcile)
 	edge.run("admission control", n.admission.Run)
@@ -328,11 +320,11 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("marks of registrations", n.renewMarks)
 		edge.run("phones", n.phones.Run)
 		edge.run("sealed secrets", n.reseal)
-		edge.run("comparison", n.compare)
+		edge.run("comparison", n.failover.RunAdoption)
 		edge.run("news of sources", n.broadcastProven)
 		edge.run("outbox", n.outbox.Run)
 		edge.run("proof of life", n.beat)
-		edge.run("moves", n.move)
+		edge.run("moves", n.failover.RunMoves)
 	}
 	select {
 	case <-edge.failed():
@@ -341,30 +333,6 @@ func (n *Node) Run(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	return errors.Join(edge.stop(), core.stop(), store.stop(), closeAll(n.opened))
-}
-
-// conflictLasts is how long another host's claim to an address is an alarm: who goes on
-// claiming it is heard again before.
-const conflictLasts = time.Minute
-
-// makeMovers returns what finds the mover of a kind of address.
-func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
-	cfg := n.opts.Moving
-	cfg.Leased, cfg.Moving, cfg.Logger = n.leased, n.handingOver, n.log
-	cfg.Alarm = func(ip netip.Addr, text string) {
-		n.counters.conflicts.Add(1)
-		n.alarms.Raise(alarm.Alarm{Kind: alarm.Address, Subject: ip.String(), Text: "is in conflict: " + text, For: conflictLasts})
-	}
-	if n.opts.Movers != nil {
-		return n.opts.Movers(cfg)
-	}
-	return address.New(cfg)
-}
-
-// handingOver says that an address is on its way to another node.
-func (n *Node) handingOver(ip netip.Addr) bool {
-	l := n.listeners.get(ip)
-	return l == nil || l.takes.Load() == takesNothing
 }
 
 // upToDate returns when everything that was committed before is applied here.
@@ -381,12 +349,12 @@ func (n *Node) notice(e cluster.Event) {
 	case cluster.EventLease:
 		n.replica.changes.lost() // things may have happened that this node could not act on
 	case cluster.EventLeaseLost:
-		for _, l := range n.listeners.all() {
-			l.resetStreams() // peers have to find who speaks for the address now
+		for _, l := range n.listeners.All() {
+			l.ResetStreams() // peers have to find who speaks for the address now
 		}
 	case cluster.EventFenced:
 		if n.announced() {
-			n.fence()
+			n.failover.Fence()
 		}
 	case cluster.EventDiverged:
 		select {

@@ -29,6 +29,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/faults"
 	"tandem/node/health"
+	"tandem/node/listener"
 	"tandem/sip/auth"
 )
 
@@ -154,7 +155,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	}
 	opts := Options{
 		Secret: secret, Keys: keys, Version: version, Zone: o.file.Node.Zone, Witness: o.file.Witness(),
-		Network: SystemNetwork{Signalling: *o.file.SIP.QoS, Voice: *o.file.Media.QoS}, Logger: o.log,
+		Network: listener.SystemNetwork{Signalling: *o.file.SIP.QoS, Voice: *o.file.Media.QoS}, Logger: o.log,
 		SIP: SIP{
 			Port: o.file.SIP.Port, TCP: slices.Contains(o.file.SIP.Transports, "tcp"),
 			CommitWait: time.Duration(o.file.SIP.CommitWait), MaxCalls: o.file.SIP.MaxCalls, MaxCPS: o.file.SIP.MaxCPS,

@@ -104,3 +104,25 @@ func (b box) Put(body fsm.Body, since time.Time) error {
 	}
 	return b.put(encoded, since)
 }
+
+// firstToken puts the administrator's token into a state that has none, and the newest
+// feature level in force there.
+func (n *Node) firstToken(ctx context.Context) {
+	if n.opts.FirstToken.ID == "" || n.opts.Witness {
+		return
+	}
+	var tokens []fsm.Token
+	n.replica.View(func(s *fsm.State) { tokens = s.Tokens("", 1) })
+	if len(tokens) > 0 {
+		return
+	}
+	// A new cluster has nothing that an older program would have to read.
+	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.RaiseFeatureLevel{Level: fsm.Level})
+	if err != nil || r.Code != fsm.OK {
+		n.log.Warn("feature level not raised", "code", r.Code, "detail", r.Detail, "err", err)
+	}
+	r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/"+n.opts.FirstToken.ID, &fsm.Put{Record: &n.opts.FirstToken})
+	if err != nil || r.Code != fsm.OK {
+		n.log.Warn("first token not stored", "code", r.Code, "detail", r.Detail, "err", err)
+	}
+}

@@ -10,9 +10,6 @@ import (
 // pulsePoll is how often a pulse looks whether Apply has come far enough.
 const pulsePoll = 20 * time.Millisecond
 
-// Ready says why the node takes no calls; nil: it does.
-func (n *Node) Ready() error { return n.ready() }
-
 // Pulse returns when the node has shown that it lives: its reconciliation has
 // taken a turn, and its replica has applied what was committed at the call. It
 // says what hangs when ctx ends before. A node without a leader lives.

@@ -18,7 +18,7 @@ const lookEvery = time.Second
 // and what it serves. Events say where to look; when any were lost, after a
 // restore and when the lease has come back, everything is compared.
 func (n *Node) reconcile(ctx context.Context) error {
-	defer n.leaveAll()
+	defer n.listeners.LeaveAll()
 	n.refreshAdmission()
 	look := time.NewTicker(lookEvery)
 	defer look.Stop()
@@ -27,13 +27,13 @@ func (n *Node) reconcile(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case left := <-n.resting:
-			n.leaveAll()
+			n.listeners.LeaveAll()
 			close(left)
 		case turn := <-n.pulse:
 			close(turn)
 		case <-look.C:
-			n.serveListeners(ctx)
-			n.checkIncarnation()
+			n.failover.SyncAddresses(ctx)
+			n.failover.CheckIncarnation()
 		case <-n.replica.changes.wake:
 			events, all := n.replica.changes.take()
 			n.follow(ctx, events, all)
@@ -50,18 +50,18 @@ func (n *Node) follow(ctx context.Context, events []fsm.Event, all bool) {
 		members = members || e.Kind == fsm.EventMember
 	}
 	if members {
-		n.checkIncarnation()
+		n.failover.CheckIncarnation()
 		n.cluster.Expel()
 	}
 	if listeners {
-		n.serveListeners(ctx)
+		n.failover.SyncAddresses(ctx)
 	}
 	for _, e := range events {
 		n.act(e)
 	}
 	if members {
-		n.tellOrphans()
-		n.poke()
+		n.failover.NotifyOrphans()
+		n.failover.Poke()
 	}
 	if config || listeners {
 		n.refreshAdmission()
@@ -72,8 +72,8 @@ func (n *Node) follow(ctx context.Context, events []fsm.Event, all bool) {
 	}
 	if all {
 		n.wantActive()
-		n.compareAll()
-		n.compareServed(ctx)
+		n.failover.AdoptAll()
+		n.failover.CheckServed(ctx)
 	}
 }
 
@@ -98,108 +98,6 @@ func (n *Node) act(e fsm.Event) {
 		}
 	case e.Kind == fsm.EventAccountFunded:
 		n.calls.Funded(e.ID)
-	}
-}
-
-const (
-	// compareEvery is how often the calls that this node owns are compared with
-	// those that it serves, and compareWait how long a comparison waits for a leader.
-	compareEvery = 5 * time.Second
-	compareWait  = 2 * time.Second
-)
-
-// compare looks for calls that the state gives to this node and that it does not
-// serve: a StartCall that committed after its INVITE had been refused holds money
-// that nobody else would release.
-func (n *Node) compare(ctx context.Context) error {
-	t := time.NewTicker(compareEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.C:
-		}
-		if err := n.adoptLost(ctx); err != nil && ctx.Err() == nil {
-			n.log.Debug("calls not compared", "err", err)
-		}
-	}
-}
-
-// adoptLost adopts the calls that are owned and not served. It looks at nothing
-// older than now: what a lagging replica still lists may be over.
-func (n *Node) adoptLost(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, compareWait)
-	defer cancel()
-	if !n.Serving() {
-		return nil
-	}
-	if _, err := n.cluster.ReadIndex(ctx); err != nil {
-		return err
-	}
-	ids, err := n.calls.Served(ctx)
-	if err != nil {
-		return err
-	}
-	served := make(map[fsm.CallID]bool, len(ids))
-	for _, id := range ids {
-		served[id] = true
-	}
-	var lost []fsm.CallID
-	n.replica.View(func(s *fsm.State) {
-		lost = slices.DeleteFunc(s.OwnedCalls(n.id, n.cluster.Incarnation()), func(id fsm.CallID) bool { return served[id] })
-	})
-	n.adopt(lost)
-	return nil
-}
-
-// adopt brings calls of the state to life here.
-func (n *Node) adopt(ids []fsm.CallID) {
-	at := n.LogTime()
-	for _, id := range ids {
-		if record, ok := n.Call(id); ok {
-			n.calls.Adopt(record, at)
-		}
-	}
-}
-
-// compareAll adopts every call that the state gives to this node. Adoption of a
-// call that is served already only refreshes its epoch.
-func (n *Node) compareAll() {
-	if n.calls == nil || !n.Serving() {
-		return
-	}
-	var mine []fsm.CallID
-	n.replica.View(func(s *fsm.State) { mine = s.OwnedCalls(n.id, n.cluster.Incarnation()) })
-	n.adopt(mine)
-	if len(mine) > 0 {
-		n.log.Info("calls adopted", "calls", len(mine))
-	}
-}
-
-// compareServed makes good for events that were lost: calls that are served here, and
-// that are over, moved, or funded in the meantime.
-func (n *Node) compareServed(ctx context.Context) {
-	if n.calls == nil || !n.Serving() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, compareWait)
-	defer cancel()
-	ids, err := n.calls.Served(ctx)
-	if err != nil {
-		return // the node is stopping
-	}
-	for _, id := range ids {
-		record, ok := n.Call(id)
-		switch {
-		case !ok && n.Ended(id):
-			n.calls.Ended(id, fsm.EndNormal)
-		case !ok: // its StartCall is under way
-		case record.Owner != n.id:
-			n.calls.Moved(id)
-		case record.LastGrant:
-			n.calls.Funded(record.Account)
-		}
 	}
 }
 
@@ -264,4 +162,20 @@ func netipPrefix(p fsm.Prefix) netip.Prefix {
 		return netip.PrefixFrom(ip.Unmap(), int(p.Bits)-96)
 	}
 	return netip.PrefixFrom(ip, int(p.Bits))
+}
+
+// rest has the reconciliation leave everything, and waits for that.
+func (n *Node) rest(ctx context.Context) error {
+	left := make(chan struct{})
+	select {
+	case n.resting <- left:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case <-left:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

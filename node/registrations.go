@@ -60,7 +60,7 @@ func (n *Node) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok 
 	} else if found := n.gateways.resolve(g.Host, viaOf(g), 0); len(found) > 0 {
 		t.To = found[0]
 	}
-	l := n.listeners.get(ip)
+	l := n.listeners.Get(ip)
 	if !t.To.IsValid() || l == nil {
 		return t, false
 	}
@@ -80,7 +80,7 @@ func (n *Node) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok 
 	if r.Mark == "" {
 		return t, false // the next change of the state brings it
 	}
-	t.Contact = l.endpoint.Contact(t.As.User, via) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
+	t.Contact = l.Endpoint.Contact(t.As.User, via) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
 	return t, true
 }
 
@@ -161,11 +161,11 @@ func (n *Node) ingressOf(req *sip.Request) (ingress, over string) {
 
 // sendRegister implements trunks.Config.Send.
 func (n *Node) sendRegister(service netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error {
-	l := n.listeners.get(service)
-	if l == nil || !n.Serving() || !l.permit(0) {
+	l := n.listeners.Get(service)
+	if l == nil || !n.Serving() || !l.CanSend() {
 		return trunks.ErrNotHere
 	}
-	_, err := l.endpoint.Request(req, sip.Options{FirstResponse: wait}, func(res *sip.Response, err error) {
+	_, err := l.Endpoint.Request(req, sip.Options{FirstResponse: wait}, func(res *sip.Response, err error) {
 		if err != nil || res.Status >= 200 {
 			done(res, err)
 		}

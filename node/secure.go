@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"tandem/node/config"
+	"tandem/node/listener"
 	"tandem/sip"
 )
 
@@ -37,17 +38,12 @@ func (n *Node) secure() *Secure {
 
 // listenSecure gives an endpoint its listeners besides the TCP one. New connections get the
 // certificates of the moment.
-func (n *Node) listenSecure(l *listener, cfg *sip.Config) {
+func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 	s := n.secure()
 	server := s.server()
 	server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return n.secure().server(), nil }
-	listen := func(port uint16) *streams {
-		more := n.streamsAt(netip.AddrPortFrom(l.ip, port), true)
-		l.secured = append(l.secured, more)
-		return more
-	}
 	if s.TLSPort != 0 {
-		cfg.TLS = sip.TLSConfig{Listener: listen(s.TLSPort), Server: server, Verify: n.vouched, Client: func(dest netip.AddrPort) (*tls.Config, error) {
+		cfg.TLS = sip.TLSConfig{Listener: l.Listen(s.TLSPort), Server: server, Verify: n.vouched, Client: func(dest netip.AddrPort) (*tls.Config, error) {
 			client := n.secure().client(cmp.Or(n.gateways.nameAt(dest.Addr()), dest.Addr().String()), n.trunkAt(dest.Addr(), false))
 			if !n.gateways.isEgress(dest.Addr()) {
 				n.gateways.behind(client)
@@ -56,7 +52,7 @@ func (n *Node) listenSecure(l *listener, cfg *sip.Config) {
 		}}
 	}
 	if s.WebPort != 0 {
-		cfg.WebSocket = sip.WebSocketConfig{Listener: listen(s.WebPort), Origins: s.Origins}
+		cfg.WebSocket = sip.WebSocketConfig{Listener: l.Listen(s.WebPort), Origins: s.Origins}
 		if s.Web {
 			cfg.WebSocket.Server = server
 		}
@@ -117,20 +113,4 @@ func loadSecure(c *config.SIP) (s Secure, err error) {
 		s.clients = all
 	}
 	return s, nil
-}
-
-// cutStreams closes the ports of a listener and all that is connected.
-func (l *listener) cutStreams() {
-	l.streams.Cut()
-	for _, s := range l.secured {
-		s.Cut()
-	}
-}
-
-// resetStreams closes what is connected.
-func (l *listener) resetStreams() {
-	l.streams.Reset()
-	for _, s := range l.secured {
-		s.Reset()
-	}
 }

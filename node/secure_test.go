@@ -21,6 +21,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/node/config"
+	"tandem/node/listener"
 	"tandem/sip"
 )
 
@@ -77,9 +78,9 @@ func TestSecureListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{opts: Options{Network: SystemNetwork{}, SIP: SIP{Secure: secure}}, gateways: new(gateways)}
+	n := &Node{opts: Options{Network: listener.SystemNetwork{}, SIP: SIP{Secure: secure}}, gateways: new(gateways)}
 	n.gateways.params.Store(new(fsm.Params))
-	l := &listener{ip: netip.MustParseAddr("127.0.0.1"), streams: newStreams(SystemNetwork{}, netip.MustParseAddrPort("127.0.0.1:0"), false)}
+	l := listener.New(&listener.Config{Network: n.opts.Network}, fsm.Address{IP: "127.0.0.1"})
 	packet, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +101,7 @@ func TestSecureListener(t *testing.T) {
 		}
 	}()
 
-	at := netip.AddrPortFrom(l.ip, secure.TLSPort).String()
+	at := netip.AddrPortFrom(l.IP, secure.TLSPort).String()
 	ours := secure.client("127.0.0.1", Trunk{})
 	for name, client := range map[string]*tls.Config{"shows ours": ours, "shows none": {RootCAs: ours.RootCAs, ServerName: "127.0.0.1"}} {
 		nc := dialUntil(t, at, client)
@@ -112,17 +113,17 @@ func TestSecureListener(t *testing.T) {
 		}
 		nc.Close()
 	}
-	web := dialUntil(t, netip.AddrPortFrom(l.ip, secure.WebPort).String(), ours)
+	web := dialUntil(t, netip.AddrPortFrom(l.IP, secure.WebPort).String(), ours)
 	defer web.Close()
 	fmt.Fprint(web, "GET / HTTP/1.1\r\nHost: h\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"+
 		"Origin: https://evil.example.com\r\nSec-WebSocket-Protocol: sip\r\nSec-WebSocket-Version: 13\r\n\r\n")
 	if line, err := bufio.NewReader(web).ReadString('\n'); err != nil || !strings.HasPrefix(line, "HTTP/1.1 403 ") {
 		t.Errorf("a foreign page: %q, %v", line, err)
 	}
-	l.cutStreams()
+	l.CloseStreams()
 	if nc, err := tls.Dial("tcp", at, ours); err == nil {
 		nc.Close()
-		t.Error("a line that is cut accepts connections")
+		t.Error("a listener that is cut accepts connections")
 	}
 }
 
@@ -135,7 +136,7 @@ func dialUntil(t *testing.T, at string, cfg *tls.Config) net.Conn {
 		if nc, err = tls.Dial("tcp", at, cfg); err == nil {
 			return nc
 		}
-		time.Sleep(listenAgain)
+		time.Sleep(20 * time.Millisecond)
 	}
 	t.Fatal(err)
 	return nil

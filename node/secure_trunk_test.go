@@ -18,6 +18,7 @@ import (
 	"tandem/fsm"
 	"tandem/node/config"
 	"tandem/node/health"
+	"tandem/node/listener"
 	"tandem/sip"
 )
 
@@ -51,7 +52,7 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 		{ID: "telco", Addrs: []fsm.Addr{telco}}, {ID: "other", Addrs: []fsm.Addr{other}},
 	}, fsm.DefaultParams())
 	var cfg sip.Config
-	n.listenSecure(&listener{ip: netip.MustParseAddr("192.0.2.1")}, &cfg)
+	n.listenSecure(listener.New(&listener.Config{}, fsm.Address{IP: "192.0.2.1"}), &cfg)
 
 	leaf := func(path, key string) *x509.Certificate {
 		pair, err := tls.LoadX509KeyPair(path, key)

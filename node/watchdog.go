@@ -66,8 +66,8 @@ func (n *Node) WatchdogStatus() watchdog.Status {
 	for _, a := range n.opts.Addresses {
 		status.Took = append(status.Took, a.IP.String())
 	}
-	for _, l := range n.listeners.all() { // taken over from others
-		if ip := l.ip.String(); !slices.Contains(status.Took, ip) {
+	for _, l := range n.listeners.All() { // taken over from others
+		if ip := l.IP.String(); !slices.Contains(status.Took, ip) {
 			status.Took = append(status.Took, ip)
 		}
 	}

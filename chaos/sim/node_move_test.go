@@ -15,16 +15,17 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
+	"tandem/node/listener"
 )
 
 // busy is the network of a machine that has other work: opening a socket takes a moment,
 // and what comes meanwhile waits in those that are open.
 type busy struct {
-	node.Network
+	listener.Network
 	opening func(netip.AddrPort) time.Duration
 }
 
-// ListenPacket implements node.Network.
+// ListenPacket implements listener.Network.
 func (b busy) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	conn, err := b.Network.ListenPacket(addr)
 	time.Sleep(b.opening(addr))
@@ -188,11 +189,11 @@ func TestMovesAtEachMoment(t *testing.T) {
 
 // speaking is a network that counts what a node says in signalling.
 type speaking struct {
-	node.Network
+	listener.Network
 	echoes *echoes
 }
 
-// ListenPacket implements node.Network.
+// ListenPacket implements listener.Network.
 func (s speaking) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	conn, err := s.Network.ListenPacket(addr)
 	if err != nil || addr.Port() != 5060 {

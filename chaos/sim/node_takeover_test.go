@@ -12,6 +12,7 @@ import (
 	"tandem/fsm"
 	"tandem/node"
 	"tandem/node/cdr"
+	"tandem/node/failover"
 )
 
 // TestTakeover kills an owner with talking calls: they go on at another node, are
@@ -50,8 +51,8 @@ func TestDrain(t *testing.T) {
 			for i, s := range x.nodes {
 				time.Sleep(8 * time.Second)
 				n := s.running()
-				var last node.DrainStep
-				if err := n.Drain(t.Context(), func(step node.DrainStep) { last = step }); err != nil || !last.Done || last.At > 3*time.Second {
+				var last failover.DrainStep
+				if err := n.Failover().Drain(t.Context(), func(step failover.DrainStep) { last = step }); err != nil || !last.Done || last.At > 3*time.Second {
 					t.Errorf("%s: %v, last %v", n.ID(), err, last)
 				}
 				if i == 0 { // what SIGTERM does: the failover target must not need it any more
@@ -59,7 +60,7 @@ func TestDrain(t *testing.T) {
 					s.Start()
 					continue
 				}
-				if err := n.Undrain(t.Context()); err != nil {
+				if err := n.Failover().Undrain(t.Context()); err != nil {
 					t.Errorf("%s: %v", n.ID(), err)
 				}
 			}

@@ -18,6 +18,7 @@ import (
 	"tandem/cmd/tandem/service"
 	"tandem/node"
 	"tandem/node/config"
+	"tandem/node/failover"
 )
 
 func (a *app) serveCommand() *cobra.Command {
@@ -90,12 +91,12 @@ func runNode(ctx context.Context, n *node.Node, drain time.Duration, log *slog.L
 func leave(ctx context.Context, n *node.Node, within time.Duration, manager *service.Manager, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	err := n.Leave(ctx, func(s node.DrainStep) {
+	err := n.Failover().Leave(ctx, func(s failover.DrainStep) {
 		log.Info("draining", "state", s.String())
 		manager.Status("draining: " + s.String())
 	})
 	switch {
-	case errors.Is(err, node.ErrNoTarget):
+	case errors.Is(err, failover.ErrNoTarget):
 		log.Warn("stopping without a drain", "reason", err)
 	case err != nil:
 		log.Warn("not drained in time; what is left goes to others when this process has ended", "err", err)

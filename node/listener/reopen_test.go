@@ -1,4 +1,4 @@
-package node_test
+package listener_test
 
 import (
 	"net/netip"
@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"tandem/media"
-	"tandem/node"
+	"tandem/node/listener"
 )
 
 // BenchmarkReopen takes over the media of 1,000 calls on system sockets, as the
@@ -15,7 +15,7 @@ func BenchmarkReopen(b *testing.B) {
 	const calls, workers = 1000, 2
 	ip := netip.MustParseAddr("127.0.0.77")
 	for b.Loop() {
-		relay, err := media.New(media.Config{IP: ip, Listen: node.SystemNetwork{}.ListenPacket, Open: node.SystemNetwork{}.Open, Ports: media.PortRange{First: 20000, Last: 39999}})
+		relay, err := media.New(media.Config{IP: ip, Listen: listener.SystemNetwork{}.ListenPacket, Open: listener.SystemNetwork{}.Open, Ports: media.PortRange{First: 20000, Last: 39999}})
 		if err != nil {
 			b.Fatal(err)
 		}

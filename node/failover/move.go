@@ -1,14 +1,13 @@
-package node
+package failover
 
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
-	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/node/listener"
 )
 
 // Planned moves of addresses. Callers notice nothing but one retransmission: an
@@ -40,22 +39,22 @@ const rpcReady = "line.ready" // the name on the wire stays, for rolling upgrade
 
 // handleReady answers whether this node serves and has applied everything that was
 // committed when it was asked.
-func (n *Node) handleReady() {
-	n.cluster.Handle(rpcReady, func(ctx context.Context, _ string, home []byte) ([]byte, error) {
-		if err := n.ready(); err != nil {
+func (f *Agent) handleReady() {
+	f.cluster.Handle(rpcReady, func(ctx context.Context, _ string, home []byte) ([]byte, error) {
+		if err := f.Ready(); err != nil {
 			return nil, err
 		}
-		if len(home) > 0 && !n.relapses.over(time.Now()) {
+		if len(home) > 0 && !f.relapses.over(time.Now()) {
 			return nil, errRelapse
 		}
-		_, err := n.cluster.ReadIndex(ctx)
+		_, err := f.cluster.ReadIndex(ctx)
 		return nil, err
 	})
 }
 
-// move gives addresses away: all of them when the node drains, those of others
+// RunMoves gives addresses away: all of them when the node drains, those of others
 // when their home is back. It runs until ctx ends.
-func (n *Node) move(ctx context.Context) error {
+func (f *Agent) RunMoves(ctx context.Context) error {
 	t := time.NewTicker(moveEvery)
 	defer t.Stop()
 	for {
@@ -63,31 +62,31 @@ func (n *Node) move(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-t.C:
-		case <-n.moves:
+		case <-f.moves:
 		}
-		if n.calls == nil || !n.Serving() {
+		if f.calls == nil || !f.Serving() {
 			continue
 		}
-		if n.draining() {
-			n.empty(ctx)
+		if f.draining() {
+			f.empty(ctx)
 		} else {
-			n.sendHome(ctx)
+			f.sendHome(ctx)
 		}
 	}
 }
 
-// poke has move look at once.
-func (n *Node) poke() {
+// Poke has move look at once.
+func (f *Agent) Poke() {
 	select {
-	case n.moves <- struct{}{}:
+	case f.moves <- struct{}{}:
 	default:
 	}
 }
 
 // draining says that the node is to run empty, as the state has it.
-func (n *Node) draining() (on bool) {
-	n.replica.View(func(s *fsm.State) {
-		m, ok := s.Member(n.id)
+func (f *Agent) draining() (on bool) {
+	f.cfg.State.View(func(s *fsm.State) {
+		m, ok := s.Member(f.id)
 		on = ok && m.Draining
 	})
 	return on
@@ -95,40 +94,40 @@ func (n *Node) draining() (on bool) {
 
 // empty gives leadership and all addresses to others. Without anybody who could
 // take them, calls end by themselves, and new ones are refused.
-func (n *Node) empty(ctx context.Context) {
-	if n.leads() {
-		if err := n.cluster.Transfer(ctx); err != nil {
-			n.log.Warn("leadership not handed over", "err", err)
+func (f *Agent) empty(ctx context.Context) {
+	if f.leads() {
+		if err := f.cluster.Transfer(ctx); err != nil {
+			f.log.Warn("leadership not handed over", "err", err)
 		}
 	}
-	for _, a := range n.served() {
-		to, ok := n.target(ctx)
-		n.calls.Drain(!ok)
+	for _, a := range f.served() {
+		to, ok := f.target(ctx)
+		f.calls.Drain(!ok)
 		if !ok || ctx.Err() != nil {
 			return
 		}
-		if _, err := n.handOver(ctx, a, to); err != nil {
-			n.log.Warn("service address not handed over", "ip", a.IP, "to", to, "err", err)
+		if _, err := f.handOver(ctx, a, to); err != nil {
+			f.log.Warn("service address not handed over", "ip", a.IP, "to", to, "err", err)
 			return
 		}
 	}
 }
 
-func (n *Node) leads() bool { return n.cluster.Status().Leader == string(n.id) }
+func (f *Agent) leads() bool { return f.cluster.Status().Leader == string(f.id) }
 
 // served are the addresses of this process, and those that cannot move but whose
 // calls are here.
-func (n *Node) served() (all []fsm.Address) {
-	n.replica.View(func(s *fsm.State) {
+func (f *Agent) served() (all []fsm.Address) {
+	f.cfg.State.View(func(s *fsm.State) {
 		calls := map[string]bool{}
-		for _, id := range s.OwnedCalls(n.id, n.cluster.Incarnation()) {
+		for _, id := range s.OwnedCalls(f.id, f.cluster.Incarnation()) {
 			if c, ok := s.Call(id); ok {
 				calls[c.ServiceAddr] = true
 			}
 		}
 		for _, a := range s.Addresses() {
 			if a.Move == fsm.MoveReinvite && calls[a.IP] ||
-				a.Move != fsm.MoveReinvite && a.Owner == n.id && a.Incarnation == n.cluster.Incarnation() {
+				a.Move != fsm.MoveReinvite && a.Owner == f.id && a.Incarnation == f.cluster.Incarnation() {
 				all = append(all, a)
 			}
 		}
@@ -138,15 +137,15 @@ func (n *Node) served() (all []fsm.Address) {
 
 // target returns who takes over from a node that drains: of those that say they
 // are ready, the one with the fewest calls, then the first by name.
-func (n *Node) target(ctx context.Context) (fsm.NodeID, bool) {
+func (f *Agent) target(ctx context.Context) (fsm.NodeID, bool) {
 	type candidate struct {
 		id    fsm.NodeID
 		calls int
 	}
 	var all []candidate
-	n.replica.View(func(s *fsm.State) {
+	f.cfg.State.View(func(s *fsm.State) {
 		for _, m := range s.Members() {
-			if m.Up && !m.Witness && !m.Draining && m.Node != n.id {
+			if m.Up && !m.Witness && !m.Draining && m.Node != f.id {
 				all = append(all, candidate{m.Node, len(s.OwnedCalls(m.Node, m.Incarnation))})
 			}
 		}
@@ -155,7 +154,7 @@ func (n *Node) target(ctx context.Context) (fsm.NodeID, bool) {
 		return cmp.Or(cmp.Compare(a.calls, b.calls), cmp.Compare(a.id, b.id))
 	})
 	for _, c := range all {
-		if n.isReady(ctx, c.id, nil) {
+		if f.isReady(ctx, c.id, nil) {
 			return c.id, true
 		}
 	}
@@ -163,25 +162,25 @@ func (n *Node) target(ctx context.Context) (fsm.NodeID, bool) {
 }
 
 // isReady asks a node whether it can take an address over, or home (see rpcReady).
-func (n *Node) isReady(ctx context.Context, node fsm.NodeID, home []byte) bool {
+func (f *Agent) isReady(ctx context.Context, node fsm.NodeID, home []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	_, err := n.cluster.Call(ctx, string(node), rpcReady, home)
+	_, err := f.cluster.Call(ctx, string(node), rpcReady, home)
 	if err != nil {
-		n.log.Debug("node takes nothing over", "node", node, "err", err)
+		f.log.Debug("node takes nothing over", "node", node, "err", err)
 	}
 	return err == nil
 }
 
 // sendHome gives addresses back to those who have them configured.
-func (n *Node) sendHome(ctx context.Context) {
-	n.calls.Drain(false)
-	for _, a := range n.served() {
-		if a.Home == n.id || a.Home == "" || a.Move == fsm.MoveReinvite || !n.settledHome(a.Home) || !n.isReady(ctx, a.Home, []byte(a.IP)) {
+func (f *Agent) sendHome(ctx context.Context) {
+	f.calls.Drain(false)
+	for _, a := range f.served() {
+		if a.Home == f.id || a.Home == "" || a.Move == fsm.MoveReinvite || !f.settledHome(a.Home) || !f.isReady(ctx, a.Home, []byte(a.IP)) {
 			continue
 		}
-		if _, err := n.handOver(ctx, a, a.Home); err != nil {
-			n.log.Warn("service address not given back", "ip", a.IP, "to", a.Home, "err", err)
+		if _, err := f.handOver(ctx, a, a.Home); err != nil {
+			f.log.Warn("service address not given back", "ip", a.IP, "to", a.Home, "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -192,9 +191,9 @@ func (n *Node) sendHome(ctx context.Context) {
 }
 
 // settledHome says that a node has been up for a while and takes calls.
-func (n *Node) settledHome(id fsm.NodeID) (ok bool) {
-	now := n.LogTime()
-	n.replica.View(func(s *fsm.State) {
+func (f *Agent) settledHome(id fsm.NodeID) (ok bool) {
+	now := f.cfg.State.LogTime()
+	f.cfg.State.View(func(s *fsm.State) {
 		m, known := s.Member(id)
 		ok = known && m.Up && !m.Draining && now.Sub(m.Since) >= homeStable
 	})
@@ -203,39 +202,36 @@ func (n *Node) settledHome(id fsm.NodeID) (ok bool) {
 
 // handOver gives an address with its calls to another node. On this side nothing
 // new is taken while it moves; the relay goes on until it has moved.
-func (n *Node) handOver(ctx context.Context, a fsm.Address, to fsm.NodeID) (calls int, err error) {
-	n.moving.Lock()
-	defer n.moving.Unlock()
+func (f *Agent) handOver(ctx context.Context, a fsm.Address, to fsm.NodeID) (calls int, err error) {
+	f.moving.Lock()
+	defer f.moving.Unlock()
 	began := time.Now()
-	l := n.listenerOf(a.IP)
+	l := f.listeners.Find(a.IP)
 	if l != nil {
-		l.takes.Store(takesCalls)
-		n.await(ctx, settleTime, func() (bool, error) { return n.calls.Settled(ctx, l.served) })
-		l.takes.Store(takesNothing)
-		n.calls.Flush(l.served)
-		n.await(ctx, flushTime, func() (bool, error) { return n.calls.Flushed(ctx, l.served) })
+		l.SetIntake(listener.TakesCalls)
+		f.await(ctx, settleTime, func() (bool, error) { return f.calls.Settled(ctx, l.Calls) })
+		l.SetIntake(listener.TakesNothing)
+		f.calls.Flush(l.Calls)
+		f.await(ctx, flushTime, func() (bool, error) { return f.calls.Flushed(ctx, l.Calls) })
 		defer func() {
 			if err != nil {
-				l.takes.Store(takesAll)
+				l.SetIntake(listener.TakesAll)
 			}
 		}()
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	r, err := n.proposer.Propose(ctx, cluster.PriorityUrgent, "", &fsm.HandOver{IP: a.IP, To: to})
+	r, err := f.propose(ctx, &fsm.HandOver{IP: a.IP, To: to})
 	if err != nil {
 		return 0, err
 	}
-	if r.Code != fsm.OK {
-		return 0, fmt.Errorf("%s: %s", r.Code, r.Detail)
-	}
-	n.counters.handedOver.Add(1)
-	n.log.Info("service address handed over", "ip", a.IP, "to", to, "calls", r.Count, "took", time.Since(began))
+	f.counters.handedOver.Add(1)
+	f.log.Info("service address handed over", "ip", a.IP, "to", to, "calls", r.Count, "took", time.Since(began))
 	return int(r.Count), nil
 }
 
 // await polls until ok, for a while.
-func (n *Node) await(ctx context.Context, d time.Duration, ok func() (bool, error)) {
+func (f *Agent) await(ctx context.Context, d time.Duration, ok func() (bool, error)) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		if done, err := ok(); done || err != nil {
 			return

@@ -1,4 +1,4 @@
-package node
+package listener
 
 import (
 	"context"
@@ -38,14 +38,31 @@ func newStreams(network Network, at netip.AddrPort, listens bool) *streams {
 	return &streams{network: network, at: at, listens: listens, closed: make(chan struct{}), conns: map[*stream]struct{}{}}
 }
 
-// streamsAt makes the streams of a port of a service address.
-func (n *Node) streamsAt(at netip.AddrPort, listens bool) *streams {
-	s := newStreams(n.opts.Network, at, listens)
-	s.resets = n.resetsTCP
+// Listen adds a TCP port to the listener, for TLS or WebSocket.
+func (l *Listener) Listen(port uint16) net.Listener { return l.addStreams(port, true) }
+
+func (l *Listener) addStreams(port uint16, listens bool) *streams {
+	s := newStreams(l.cfg.Network, netip.AddrPortFrom(l.IP, port), listens)
+	s.resets = l.cfg.ResetTCP
 	s.busy = func(err error) {
-		n.log.Error("alarm", "kind", "port", "text", fmt.Sprintf("nobody can connect to %s: %v", at, err))
+		l.cfg.Logger.Error("alarm", "kind", "port", "text", fmt.Sprintf("nobody can connect to %s: %v", s.at, err))
 	}
+	l.streams = append(l.streams, s)
 	return s
+}
+
+// CloseStreams closes the TCP ports of the listener and all their connections.
+func (l *Listener) CloseStreams() {
+	for _, s := range l.streams {
+		s.Cut()
+	}
+}
+
+// ResetStreams closes the TCP connections. Peers may connect again.
+func (l *Listener) ResetStreams() {
+	for _, s := range l.streams {
+		s.Reset()
+	}
 }
 
 // Accept implements net.Listener. The port is opened here and not before: the

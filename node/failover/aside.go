@@ -1,4 +1,4 @@
-package node
+package failover
 
 import (
 	"cmp"
@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"tandem/node/listener"
 )
 
 // A node whose disk hangs, or is full, applies nothing any more: its new calls wait in
@@ -67,47 +69,50 @@ func (r *relapses) over(now time.Time) bool {
 
 // isStuck says whether this node has to step aside: its disk hangs, those of a majority
 // work, and there is a failover target.
-func (n *Node) isStuck(ctx context.Context) bool {
-	hangs := func() bool { return n.cluster.DiskStalled() >= diskPatience }
-	if !hangs() || !n.cluster.OthersStore() || n.calls == nil {
+func (f *Agent) isStuck(ctx context.Context) bool {
+	hangs := func() bool { return f.cluster.DiskStalled() >= diskPatience }
+	if !hangs() || !f.cluster.OthersStore() || f.calls == nil {
 		return false
 	}
-	_, ok := n.target(ctx)
+	_, ok := f.target(ctx)
 	return ok && hangs() // it may have come back as the failover target did, on storage that all share
 }
 
-// takesCalls says whether a new call has a chance here. Without a failover target a node with a disk
+// TakesCalls says whether a new call has a chance here. Without a failover target a node with a disk
 // that hangs keeps what it has, and refuses what it would hold in vain.
-func (n *Node) takesCalls() bool {
-	return n.Serving() && n.cluster.DiskStalled() < cmp.Or(n.opts.SIP.CommitWait, 2*diskPatience)
+func (f *Agent) TakesCalls() bool {
+	return f.Serving() && f.cluster.DiskStalled() < cmp.Or(f.cfg.CommitWait, 2*diskPatience)
 }
 
 // stepAside gives everything to the others and returns when the disk works again.
-func (n *Node) stepAside(ctx context.Context) error {
-	n.log.Error("alarm", "kind", "disk", "text", "it hangs or is full: the others take over until it works")
-	n.counters.aside.Add(1)
-	n.aside.Store(true)
-	defer n.aside.Store(false)
-	for _, l := range n.listeners.all() {
-		l.takes.Store(takesNothing)
-		n.calls.Flush(l.served)
+func (f *Agent) stepAside(ctx context.Context) error {
+	f.log.Error("alarm", "kind", "disk", "text", "it hangs or is full: the others take over until it works")
+	f.counters.aside.Add(1)
+	f.aside.Store(true)
+	defer f.aside.Store(false)
+	for _, l := range f.listeners.All() {
+		l.SetIntake(listener.TakesNothing)
+		f.calls.Flush(l.Calls)
 	}
-	n.await(ctx, asideFlush, func() (bool, error) {
-		_, err := n.calls.Served(ctx) // asks every shard, behind the flush
-		return n.cluster.Unanswered() == 0, err
+	f.await(ctx, asideFlush, func() (bool, error) {
+		_, err := f.calls.Served(ctx) // asks every shard, behind the flush
+		return f.cluster.Unanswered() == 0, err
 	})
-	n.incarnation.Store(0)
-	if err := n.rest(ctx); err != nil {
+	f.incarnation.Store(0)
+	if err := f.cfg.LeaveAll(ctx); err != nil {
 		return err
 	}
-	n.cluster.Resign()
-	for n.cluster.DiskStalled() > diskPoll {
+	f.cluster.Resign()
+	for f.cluster.DiskStalled() > diskPoll {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(diskPoll):
 		}
 	}
-	n.log.Info("the disk works again", "addresses stay away for", n.relapses.recovered(time.Now()))
+	f.log.Info("the disk works again", "addresses stay away for", f.relapses.recovered(time.Now()))
 	return nil
 }
+
+// SteppedAside reports whether the node has given everything away because of its disk.
+func (f *Agent) SteppedAside() bool { return f.aside.Load() }

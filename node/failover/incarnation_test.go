@@ -1,4 +1,4 @@
-package node
+package failover
 
 import (
 	"errors"
@@ -11,7 +11,7 @@ import (
 // Who asks a node without an incarnation for a change hears so, however long he would wait.
 func TestChangeWithoutAnIncarnation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if err := new(Node).awaitAnnounced(t.Context()); !errors.Is(err, cluster.ErrUnsent) {
+		if err := new(Agent).AwaitAnnounced(t.Context()); !errors.Is(err, cluster.ErrUnsent) {
 			t.Error(err)
 		}
 	})

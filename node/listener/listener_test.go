@@ -1,4 +1,4 @@
-package node
+package listener
 
 import (
 	"context"
@@ -39,12 +39,12 @@ func (h *slowHook) Remove(context.Context, netip.Addr) error {
 func TestAddressBackDuringItsHook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hook, ip := &slowHook{}, netip.MustParseAddr("203.0.113.20")
-		old := &listener{
-			ip: ip, mover: hook, host: &Node{log: slog.New(slog.DiscardHandler)}, gone: make(chan struct{}),
-			streams: newStreams(nil, netip.AddrPortFrom(ip, 5060), false), unclaim: func() {}, end: func() {},
+		old := &Listener{
+			IP: ip, mover: hook, cfg: &Config{Logger: slog.New(slog.DiscardHandler)}, gone: make(chan struct{}),
+			unclaim: func() {}, end: func() {},
 		}
 		old.leave(false, func() {})
-		again := &listener{former: []*listener{old}}
+		again := &Listener{former: []*Listener{old}}
 		if !again.vacated(t.Context()) {
 			t.Fatal("not vacated")
 		}

@@ -1,0 +1,91 @@
+package node
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/media"
+	"tandem/node/address"
+	"tandem/node/alarm"
+	"tandem/node/call"
+	"tandem/node/failover"
+	"tandem/node/listener"
+	"tandem/sip"
+)
+
+// newFailover makes the agent that follows the ownership of addresses and calls.
+func (n *Node) newFailover() *failover.Agent {
+	self := fsm.NodeUp{Node: n.id, Level: fsm.Level, Version: n.opts.Version, Witness: n.opts.Witness}
+	for _, a := range n.opts.Addresses {
+		if a.Name == "" && a.Public.IsValid() {
+			a.Name = a.Public.String()
+		}
+		self.Addresses = append(self.Addresses, fsm.ServiceAddress{IP: a.IP.String(), Public: a.Name, Move: a.Move})
+	}
+	return failover.New(failover.Config{
+		Self: self, State: n, CommitWait: n.opts.SIP.CommitWait, Opened: n.refreshTrunks, LeaveAll: n.rest, Logger: n.log,
+		Commit: func(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
+			return n.proposer.commit(ctx, class, key, body) // the proposer is made later
+		},
+		Announced: func(ctx context.Context) {
+			n.replica.changes.lost()
+			n.firstToken(ctx)
+		},
+	}, n.listeners)
+}
+
+// Failover returns the node's failover agent, which also drains it.
+func (n *Node) Failover() *failover.Agent { return n.failover }
+
+// Ready says why the node takes no calls, or returns nil if it does.
+func (n *Node) Ready() error { return n.failover.Ready() }
+
+// Serving reports whether the node is announced and holds its lease.
+func (n *Node) Serving() bool { return n.failover.Serving() }
+
+func (n *Node) announced() bool { return n.failover.Announced() }
+func (n *Node) leased() bool    { return n.cluster.Lease() }
+
+func (n *Node) listenerConfig() listener.Config {
+	return listener.Config{
+		Network: n.opts.Network, Port: n.opts.SIP.Port, TCP: n.opts.SIP.TCP, Calls: n.calls, Movers: n.makeMovers(),
+		Media:    media.Config{Ports: n.opts.Media, Ours: n.boundAt, Denied: n.opts.Denied, Logger: n.log},
+		Endpoint: n.newEndpoint, Leased: n.leased, ResetTCP: n.resetsTCP, Logger: n.log,
+	}
+}
+
+// newEndpoint makes the SIP endpoint of a listener, with admission control in front of its calls.
+func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (_ *sip.Endpoint, err error) {
+	a := &admitter{n: n, listener: l, next: l.Calls}
+	if a.phones, err = n.phones.Listener(l.IP, l.Public); err != nil {
+		return nil, err
+	}
+	cfg.Handler, cfg.Gate, cfg.Room, cfg.Supported = a, a.gate, n.room, call.Extensions()
+	cfg.Permit = func(status int) bool { return l.CanSend() && n.permit(status) }
+	cfg.Known = func(src netip.Addr) bool { return n.admission.Known(src) || !n.phones.Unproven(src) }
+	cfg.Relay = sip.Relay{Key: derive(n.opts.Secret, "flows"), Ours: n.serviceAddress, Cipher: n.vault}
+	cfg.Trace, cfg.NoTrying, cfg.Logger = n.record(netip.AddrPortFrom(l.IP, n.opts.SIP.Port)), true, n.log
+	n.listenSecure(l, &cfg)
+	return sip.New(cfg)
+}
+
+// conflictLasts is how long another host's claim to an address is an alarm: who goes on
+// claiming it is heard again before.
+const conflictLasts = time.Minute
+
+// makeMovers returns what finds the mover of a kind of address.
+func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
+	cfg := n.opts.Moving
+	cfg.Leased, cfg.Moving, cfg.Logger = n.leased, n.listeners.Moving, n.log
+	cfg.Alarm = func(ip netip.Addr, text string) {
+		n.conflicts.Add(1)
+		n.alarms.Raise(alarm.Alarm{Kind: alarm.Address, Subject: ip.String(), Text: "is in conflict: " + text, For: conflictLasts})
+	}
+	if n.opts.Movers != nil {
+		return n.opts.Movers(cfg)
+	}
+	return address.New(cfg)
+}

@@ -1,0 +1,210 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm"
+)
+
+const (
+	// announceRetry is the pause between attempts to announce the node while the
+	// cluster has no leader.
+	announceRetry = 500 * time.Millisecond
+	// announceWait bounds one attempt.
+	announceWait = 5 * time.Second
+)
+
+// Run announces the node and keeps it announced: an incarnation that was declared dead,
+// while the process was stopped or cut off, ends with all that it served, and the
+// next one begins (RULES.md, rule 14). So does one whose disk hangs.
+func (f *Agent) Run(ctx context.Context) error {
+	f.clearAddresses(ctx)
+	for {
+		err := f.announce(ctx)
+		if err == nil {
+			err = f.lived(ctx)
+		}
+		switch {
+		case errors.Is(err, errOver):
+			f.incarnation.Store(0)
+			f.log.Error("alarm", "kind", "fenced", "text", "this node was declared dead while it was alive: it begins anew")
+			f.counters.fenced.Add(1)
+			err = f.cfg.LeaveAll(ctx)
+		case errors.Is(err, errDisk):
+			err = f.stepAside(ctx)
+		}
+		if err != nil {
+			return nil // the node is stopping
+		}
+		incarnation, err := f.cluster.Renew()
+		if err != nil {
+			return err
+		}
+		f.log.Info("new incarnation", "incarnation", incarnation)
+	}
+}
+
+// errOver says that an incarnation was declared dead before it had heard that it was
+// announced: its process was held up for too long.
+var errOver = errors.New("this incarnation is over")
+
+// announce commits the node's own NodeUp: until it is applied here, the node
+// serves nothing, since older entries may say anything about it (RULES.md,
+// rule 6). It returns errOver, or an error of ctx when that has ended.
+func (f *Agent) announce(ctx context.Context) error {
+	up := f.cfg.Self
+	up.Incarnation = f.cluster.Incarnation()
+	for {
+		index, err := f.announceOnce(ctx, &up)
+		if err == nil {
+			f.incarnation.Store(up.Incarnation)
+			f.cluster.Announced()
+			f.log.Info("announced", "incarnation", up.Incarnation, "index", index)
+			f.cfg.Announced(ctx)
+			return nil
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		f.log.Warn("not announced yet", "err", err)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(announceRetry):
+		}
+		if errors.Is(err, errOver) {
+			return err
+		}
+	}
+}
+
+// announceOnce commits a NodeUp and waits until everything before a moment behind
+// it is applied. What the node has missed comes first: from its NodeUp on the others
+// expect it to answer (RULES.md, rule 17).
+func (f *Agent) announceOnce(ctx context.Context, up *fsm.NodeUp) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, announceWait)
+	defer cancel()
+	if _, err := f.cluster.ReadIndex(ctx); err != nil {
+		return 0, err
+	}
+	r, err := f.cfg.Commit(ctx, cluster.PriorityUrgent, "", up)
+	switch {
+	case err != nil:
+		return 0, err
+	case r.Code == fsm.StaleCommand:
+		return 0, fmt.Errorf("%w: %s", errOver, r.Detail)
+	case r.Code != fsm.OK:
+		return 0, errors.New(r.Code.String() + ": " + r.Detail)
+	}
+	_, err = f.cluster.ReadIndex(ctx)
+	return r.Index, err
+}
+
+// lived returns when the present incarnation is over: errOver, errDisk, or ctx's error.
+func (f *Agent) lived(ctx context.Context) error {
+	look := time.NewTicker(diskPoll)
+	defer look.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-f.fenced:
+			return errOver
+		case <-look.C:
+			if f.isStuck(ctx) {
+				return errDisk
+			}
+		}
+	}
+}
+
+// Fence ends the present incarnation, from any goroutine.
+func (f *Agent) Fence() {
+	select {
+	case f.fenced <- struct{}{}:
+	default:
+	}
+}
+
+// Announced says that the state knows of the node's present incarnation.
+func (f *Agent) Announced() bool {
+	incarnation := f.incarnation.Load()
+	return incarnation != 0 && incarnation == f.cluster.Incarnation()
+}
+
+// announcedPoll is how often a command looks whether the node is announced.
+const announcedPoll = 20 * time.Millisecond
+
+// AwaitAnnounced returns when the node is announced. It waits no longer than a command does for
+// a leader: a node whose disk hangs may have no incarnation for hours.
+func (f *Agent) AwaitAnnounced(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.DefaultCommitWait)
+	defer cancel()
+	for !f.Announced() {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", errStarting, cluster.ErrUnsent)
+		case <-time.After(announcedPoll):
+		}
+	}
+	return nil
+}
+
+// Serving says whether the node takes new calls and speaks for those that it has:
+// the state knows its present incarnation, and it holds its lease.
+func (f *Agent) Serving() bool { return f.Announced() && f.cluster.Lease() }
+
+// CheckIncarnation begins a new incarnation if the state says that the present one has ended.
+func (f *Agent) CheckIncarnation() {
+	if !f.Announced() {
+		return
+	}
+	var dead bool
+	f.cfg.State.View(func(s *fsm.State) {
+		m, ok := s.Member(f.id)
+		dead = ok && (!m.Up || m.Incarnation != f.cluster.Incarnation())
+	})
+	if dead {
+		f.Fence()
+	}
+}
+
+// Why a node takes no calls.
+var (
+	errStarting = errors.New("the node is starting: its announcement is not committed yet")
+	errNoLease  = errors.New("the node has no lease: it does not reach a majority of the members")
+	errDraining = errors.New("the node is draining")
+)
+
+// Ready says why the node takes no calls.
+func (f *Agent) Ready() error {
+	switch {
+	case f.aside.Load():
+		return errDisk
+	case !f.Announced():
+		return errStarting
+	case !f.cluster.Lease():
+		return errNoLease
+	case f.draining():
+		return errDraining
+	}
+	return nil
+}
+
+// clearAddresses removes from this host what an earlier process left behind.
+func (f *Agent) clearAddresses(ctx context.Context) {
+	for _, a := range f.cfg.Self.Addresses {
+		m, err := f.listeners.Movers(a.Move)
+		if err == nil {
+			err = m.Remove(ctx, netip.MustParseAddr(a.IP))
+		}
+		if err != nil {
+			f.log.Warn("service address of an earlier process not removed", "ip", a.IP, "err", err)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package failover
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm"
+)
+
+// declareWait bounds the commit of a NodeDown. When it fails, the cluster asks
+// again, here or on another survivor.
+const declareWait = time.Second
+
+// Declare commits that an incarnation of a member has ended. It is the one thing that
+// moves calls away from a node without its consent.
+func (f *Agent) Declare(d cluster.Death) {
+	down := &fsm.NodeDown{Node: fsm.NodeID(d.Node), Incarnation: d.Incarnation, Exited: d.Exited}
+	for _, p := range d.FencingVotes {
+		down.FencingVotes = append(down.FencingVotes, fsm.FencingVote{Node: fsm.NodeID(p.Node), Incarnation: p.Incarnation})
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), declareWait)
+	defer cancel()
+	r, err := f.propose(ctx, down)
+	if err != nil {
+		f.log.Warn("node not declared dead", "node", d.Node, "incarnation", d.Incarnation, "err", err)
+		return
+	}
+	f.counters.declared.Add(1)
+	f.log.Warn("node declared dead", "node", d.Node, "incarnation", d.Incarnation,
+		"exited", d.Exited, "votes", len(d.FencingVotes), "index", r.Index)
+}
+
+// Peers are the members as leases need them. Their version is the log time of the
+// newest change, which is the same on every replica, and in every snapshot.
+func (f *Agent) Peers() (set []cluster.LeaseMember, version uint64) {
+	f.cfg.State.View(func(s *fsm.State) {
+		s.EachMember(func(m *fsm.Member) {
+			set = append(set, cluster.LeaseMember{ID: string(m.Node), Incarnation: m.Incarnation, Up: m.Up, Witness: m.Witness})
+			version = max(version, uint64(m.Since))
+		})
+	})
+	slices.SortFunc(set, func(a, b cluster.LeaseMember) int { return strings.Compare(a.ID, b.ID) })
+	return set, version
+}
+
+// probeAfter is how long a process must have owned an address before a free port
+// says anything: a failover target needs a moment to open it.
+const probeAfter = 2 * time.Second
+
+// Probe says whether a member's process has ended for certain: the members share
+// a kernel, and the signalling ports of all addresses that it has had for a while
+// are free (RULES.md, rule 18).
+func (f *Agent) Probe(node string) bool {
+	var ips []netip.Addr
+	at := f.cfg.State.LogTime()
+	f.cfg.State.View(func(s *fsm.State) {
+		m, ok := s.Member(fsm.NodeID(node))
+		if !ok {
+			return
+		}
+		for _, a := range s.OwnedAddresses(m.Node, m.Incarnation) {
+			if ip, err := netip.ParseAddr(a.IP); err == nil && a.Move == fsm.MoveBind && at.Sub(a.Since) > probeAfter {
+				ips = append(ips, ip)
+			}
+		}
+	})
+	for _, ip := range ips {
+		if !f.listeners.Network.Free(netip.AddrPortFrom(ip, f.listeners.Port)) {
+			return false
+		}
+	}
+	return len(ips) > 0
+}
