@@ -27,6 +27,9 @@ import (
 type noun struct {
 	*app
 	entities []*fsm.Entity
+	// shorthands adds flags for parts of settings, and returns what turns them into the flags
+	// of whole settings. It may be nil.
+	shorthands func(*cobra.Command) func(*target) error
 }
 
 func (a *app) noun(kinds ...fsm.SubjectKind) noun {
@@ -53,7 +56,8 @@ type target struct {
 	*fsm.Entity
 	id      string
 	old     client.Object
-	missing error // why it is not there; nil: it is
+	missing error              // why it is not there; nil: it is
+	on      []client.Condition // of a change
 }
 
 func (t target) String() string { return fmt.Sprintf("%s %q", t.Name, t.id) }
@@ -98,7 +102,7 @@ func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t ta
 		case err != nil:
 			return t, err
 		case t.Entity == nil || t.missing != nil:
-			t = target{e, id, old, missing}
+			t = target{Entity: e, id: id, old: old, missing: missing}
 		case missing == nil:
 			return t, badUsage("%q is a %s and a %s: which one? --role mapping or --role routing", id, t.Name, e.Name)
 		}
@@ -194,7 +198,11 @@ func (n noun) set() *cobra.Command {
 
 // editing makes a command that has the settings as flags, and saves them if allow agrees.
 func (n noun) editing(use, short string, allow func(target) error) *cobra.Command {
+	expand := func(*target) error { return nil }
 	cmd := n.verb(use, short, func(ctx context.Context, c *client.Client, flags *pflag.FlagSet, t target) error {
+		if err := expand(&t); err != nil {
+			return err
+		}
 		named, secrets, err := settings.Given(flags, t.Entity)
 		if err != nil {
 			return usage(err)
@@ -205,6 +213,9 @@ func (n noun) editing(use, short string, allow func(target) error) *cobra.Comman
 		return n.save(ctx, c, t, named, secrets)
 	})
 	settings.Bind(cmd.Flags(), n.entities...)
+	if n.shorthands != nil {
+		expand = n.shorthands(cmd)
+	}
 	return cmd
 }
 
@@ -257,7 +268,7 @@ func createObject(ctx context.Context, c *client.Client, t target, patch client.
 }
 
 func patchObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made client.Object, _ change, err error) {
-	if made, err = c.PatchObject(ctx, t.Entity, t.id, patch); err != nil {
+	if made, err = c.PatchObject(ctx, t.Entity, t.id, patch, t.on...); err != nil {
 		err = fmt.Errorf("%s not written: %w", t, err)
 	}
 	return made, change{What: t.String() + " changed", Changes: settings.Diff(t.old.Settings, made.Settings)}, err

@@ -3,17 +3,22 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
+	"tandem/fsm"
 	"tandem/node/api/client"
 )
 
 func (a *app) rateCommand() *cobra.Command {
-	table := group("table", "Rate tables", a.rateTableList(), a.rateTableShow(), a.rateTableCreate(), a.rateTableSet(), a.rateTableRemove())
+	n := a.noun(fsm.SubjectRateTable)
+	n.shorthands = tableShorthands
+	table := group("table", "Rate tables", a.rateTableList(), a.rateTableShow(), n.create(), n.set(), a.rateTableRemove())
 	return group("rate", "What calls cost", table, a.rateList(), a.rateGet(), a.rateAt(), a.rateSet(), a.rateClose(),
 		a.rateImport(), a.rateExport(), a.rateVersions(), a.rateDiff(), a.rateRollback())
 }
@@ -67,86 +72,37 @@ func (a *app) rateTableShow() *cobra.Command {
 	return cmd
 }
 
-func (a *app) rateTableCreate() *cobra.Command {
-	cmd := &cobra.Command{Use: "create ID", Short: "Create a rate table", Args: cobra.ExactArgs(1)}
-	currency := cmd.Flags().String("currency", "", "ISO 4217, such as USD")
-	set := tableFlags(cmd)
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		id := args[0]
-		_, _, err := c.RateTable(ctx, id)
-		switch missing, err := notFound(err, true); {
-		case err != nil:
-			return err
-		case !missing:
-			return exists("rate table", id, "tandem rate import "+settings.Quote(id)+" FILE.csv")
-		}
-		s := client.RateTableSettings{Currency: *currency}
-		if err := set(&s); err != nil {
-			return err
-		}
-		t, r, err := c.PutRateTable(ctx, id, s, client.IfNew)
-		if err != nil {
-			return fmt.Errorf("rate table %q not created: %w", id, err)
-		}
-		return a.changed(change{
-			What: fmt.Sprintf("rate table %q created", id), Index: r.Index, Object: t,
-			Undo: "tandem rate table rm " + settings.Quote(id) + " --yes",
-		})
-	})
-	return cmd
-}
-
-// tableFlags adds the settings of a rate table that may change, and applies those that
-// were given.
-func tableFlags(cmd *cobra.Command) func(*client.RateTableSettings) error {
+// tableShorthands adds a flag for each part of a table's rounding and of the layout of its
+// files. The parts that are not given stay as they were read, unless the table changes meanwhile.
+func tableShorthands(cmd *cobra.Command) func(*target) error {
 	f := cmd.Flags()
-	decimals := f.Uint8("decimals", 6, "of fees, 0 to 6")
-	mode := f.String("rounding", "half-up", "of fees: half-up, up, down or half-even")
-	threshold := f.Uint16("threshold", 50, "ms from which a started second counts; 0: any")
-	calendar := f.String("calendar", "", "calendar that names hours and has the time zone")
-	split := f.Bool("split", false, "charge calls by parts that go on into other hours, not by their start")
+	rounding := f.Lookup("rounding")
+	rounding.Usage = "`mode` of rounding fees: half-up, up, down or half-even; or THRESHOLD/DECIMALS/MODE; '': as the system's parameters say"
+	decimals := f.String("decimals", "", "`number` of decimals of fees, 0 to 6")
+	threshold := f.String("threshold", "", "`ms` from which a started second counts; 1: any")
 	layout := layoutFlags(cmd)
-	return func(s *client.RateTableSettings) error {
-		if f.Changed("decimals") || f.Changed("rounding") || f.Changed("threshold") {
-			s.Rounding = &client.Rounding{ThresholdMs: *threshold, Decimals: *decimals, Mode: *mode}
+	return func(t *target) error {
+		expand := func(flag, whole string) error {
+			t.on = []client.Condition{client.IfMatch(t.old.ETag)}
+			return f.Set(flag, whole)
 		}
-		if f.Changed("calendar") {
-			s.Calendar = *calendar
+		if mode := rounding.Value.String(); *threshold+*decimals != "" || mode != "" && !strings.Contains(mode, "/") {
+			old := strings.Split(cmp.Or(t.old.Settings.Named("rounding").String(), "50/6/half-up"), "/")
+			if err := expand("rounding", cmp.Or(*threshold, old[0])+"/"+cmp.Or(*decimals, old[1])+"/"+cmp.Or(mode, old[2])); err != nil {
+				return err
+			}
 		}
-		if f.Changed("split") {
-			s.Split = *split
-		}
-		var err error
-		s.Deck, err = layout(s.Deck)
-		return err
-	}
-}
-
-func (a *app) rateTableSet() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "set ID", Short: "Change a rate table's settings", Args: cobra.ExactArgs(1),
-		Long: "Changes a rate table's settings; what is not given stays. Sheet, separator, dates, columns and so on\n" +
-			"are how price lists for this table are read, where a file does not say it itself.",
-	}
-	set := tableFlags(cmd)
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		id := args[0]
-		old, seen, err := c.RateTable(ctx, id)
-		if err != nil {
-			return fmt.Errorf("rate table %q not changed: %w", id, err)
-		}
-		before, after := old.Entity().Fields(), old.Entity().Fields()
-		s := old.RateTableSettings
-		if err := cmp.Or(before.Load(client.PatchOf(s)), set(&s)); err != nil {
+		var old client.DeckLayout
+		if err := json.Unmarshal([]byte(cmp.Or(t.old.Settings.Named("deck").String(), "{}")), &old); err != nil {
 			return err
 		}
-		t, r, err := c.PutRateTable(ctx, id, s, client.IfMatch(seen.ETag)) // the flags are parts of settings that were read
-		if err = cmp.Or(err, after.Load(client.PatchOf(t))); err != nil {
-			return fmt.Errorf("rate table %q not changed: %w", id, err)
+		next, err := layout(new(old))
+		if next = cmp.Or(next, new(client.DeckLayout)); err != nil || *next == old {
+			return err
 		}
-		return a.changed(change{What: fmt.Sprintf("rate table %q changed", id), Index: r.Index, Object: t, Changes: settings.Diff(before, after)})
-	})
-	return cmd
+		text, err := json.Marshal(next)
+		return cmp.Or(err, expand("deck", string(text)))
+	}
 }
 
 func (a *app) rateTableRemove() *cobra.Command {

@@ -169,11 +169,17 @@ type bound[T any] struct {
 func (b bound[T]) IsSet() bool        { return b.t.isSet(b.v) }
 func (b bound[T]) Reset()             { *b.v = *new(T) }
 func (b bound[T]) Value() any         { return *b.v }
-func (b bound[T]) String() string     { return b.t.print(*b.v) }
 func (b bound[T]) assign(v any)       { *b.v = v.(T) }
 func (b bound[T]) wire(c *wire.Codec) { b.t.wire(c, b.v) }
 func (b bound[T]) export() any        { return b.t.export(*b.v) }
 func (b bound[T]) load(v any) error   { return b.t.load(b.v, v) }
+
+func (b bound[T]) String() string {
+	if b.t.Kind == KindObject && !b.IsSet() {
+		return ""
+	}
+	return b.t.print(*b.v)
+}
 
 func (b bound[T]) Refs(f func(entity, id string)) {
 	if b.t.refs != nil {

@@ -48,7 +48,8 @@ func below(object map[string]any, key string) map[string]any {
 
 // Import applies a merge patch (RFC 7396), as [Decode] or a reader of TOML returns it, and
 // returns the settings that it names, checked. The error joins an [*Error] for each key
-// that is wrong; all other keys have been applied then.
+// that is wrong; all other keys have been applied then. A setting that is an object is one
+// value, as a list is, and is replaced whole.
 func (fs Fields) Import(patch map[string]any) (named Fields, _ error) {
 	var errs []error
 	given := fs.flatten(patch)
@@ -174,26 +175,18 @@ func Opaque(title string, limit int) *Type[string] {
 	t.Shape = Shape{Kind: KindObject, Title: title}
 	t.export = func(text string) any { return json.RawMessage(text) }
 	t.load = func(v *string, given any) error {
-		patch, ok := given.(map[string]any)
-		object, err := Decode([]byte(cmp.Or(*v, "{}")))
-		if !ok || err != nil {
+		object, ok := given.(map[string]any)
+		if !ok {
 			return errObject
 		}
-		merge(object, patch)
 		text, err := json.Marshal(object)
 		*v = string(text)
 		return err
 	}
-	return t
-}
-
-// merge is RFC 7396 section 2.
-func merge(object, patch map[string]any) {
-	for key, v := range patch {
-		if inner, ok := v.(map[string]any); ok {
-			merge(below(object, key), inner)
-		} else if object[key] = v; v == nil {
-			delete(object, key)
-		}
+	t.parse = func(text string) (v string, _ error) {
+		object, err := Decode([]byte(text))
+		err = cmp.Or(err, t.load(&v, object))
+		return v, err
 	}
+	return t
 }

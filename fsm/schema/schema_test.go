@@ -52,7 +52,7 @@ func (t *trunk) Describe(d *schema.Description) {
 // patches are applied to a trunk with a password, a layout and fax.
 var patches = []struct{ patch, want string }{
 	{`{"ring":1.5,"layout":null,"media":{"mode":"on"}}`, `{"account":"a","media":{"fax":true,"mode":"on"},"ring":1.5}`},
-	{`{"media":null,"layout":{"y":{"z":2}},"password":"x"}`, `{"account":"a","layout":{"x":1,"y":{"z":2}}}`},
+	{`{"media":null,"layout":{"y":{"z":2}},"password":"x"}`, `{"account":"a","layout":{"y":{"z":2}}}`},
 	{`{"account":null}`, "account: is required"},
 	{`{"calls":1,"ring":-1}`, "calls: 1: want 2 to 9 calls\nring: -1s: want 0 to 3162240000 seconds"},
 	{`{"calls":"3"}`, "calls: want a number"},

@@ -186,6 +186,7 @@ func (o object[T]) load(v *T, given any) error {
 	if !ok {
 		return errObject
 	}
+	*v = *new(T)
 	_, err := o.of(v).Import(members)
 	return err
 }

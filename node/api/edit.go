@@ -94,8 +94,8 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 	if len(e.named) == 0 {
 		return x.find(in.ID, 0)
 	}
-	// A password is sealed for the user that was read, and an object merged with the one that was.
-	e.pinned = slices.ContainsFunc(e.named, func(f *schema.Field) bool { return f.Secret || f.Kind == schema.KindObject && f.Items == 0 })
+	// A password is sealed for the user that was read.
+	e.pinned = slices.ContainsFunc(e.named, func(f *schema.Field) bool { return f.Secret })
 	return x.submit(ctx, in.Key, e, fsm.Patch(e.about, e.named))
 }
 

@@ -96,19 +96,16 @@ func (a applier) object(o Object, first bool) error {
 // over returns the settings that o names, as they are to be in the object that is there. A
 // number list keeps its numbers, on the condition that nobody changes them meanwhile.
 func (o Object) over(old client.Object) (named schema.Fields, on []client.Condition, err error) {
-	fields, given := o.Entity.Fields(), maps.Clone(o.Settings)
-	for i, f := range fields {
-		f.Take(old.Settings[i])
-	}
+	given := maps.Clone(o.Settings)
 	if numbers, ok := given["numbers"].([]any); ok && o.Entity.Kind == fsm.SubjectNumberList {
 		all := map[any]bool{}
-		kept, _ := fields.Export()["numbers"].([]any)
+		kept, _ := old.Settings.Export()["numbers"].([]any)
 		for _, n := range slices.Concat(numbers, kept) {
 			all[n] = true
 		}
 		given["numbers"], on = slices.Collect(maps.Keys(all)), []client.Condition{client.IfMatch(old.ETag)}
 	}
-	named, err = fields.Import(given)
+	named, err = o.Entity.Fields().Import(given)
 	return named, on, err
 }
 

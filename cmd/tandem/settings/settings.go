@@ -22,13 +22,12 @@ import (
 )
 
 // Bind adds a flag for each setting of some entities, in the order of their descriptions.
-// Settings of the same name share one. Those that are whole objects get none.
+// Settings of the same name share one.
 func Bind(fs *pflag.FlagSet, entities ...*fsm.Entity) {
 	fs.SortFlags = false
 	for _, e := range entities {
 		for _, f := range e.Fields() {
 			switch old := fs.Lookup(f.Flag()); {
-			case f.Kind == schema.KindObject && f.Items == 0:
 			case old == nil:
 				if added := fs.VarPF(&Flag{Field: f}, f.Flag(), "", usage(f)); f.Kind == schema.KindBoolean {
 					added.NoOptDefVal = "true"

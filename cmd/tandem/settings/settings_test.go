@@ -64,7 +64,7 @@ func TestUndo(t *testing.T) {
 	}
 	for name, values := range filled {
 		e := fsm.EntityNamed(filepath.Dir(name))
-		optional := func(f *schema.Field) bool { return !f.Required && (f.Kind != schema.KindObject || f.Items > 0) }
+		optional := func(f *schema.Field) bool { return !f.Required }
 		set, unset := e.Fields().Where(optional), e.Fields().Where(optional)
 		if err := set.Load(values.(map[string]any)); err != nil {
 			t.Fatal(err)
