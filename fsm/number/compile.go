@@ -27,9 +27,6 @@ func compile(source Rule, plus bool) (rule, error) {
 		}
 		r.targets = append(r.targets, target)
 	}
-	if last := strings.LastIndexByte(r.head, anySymbol); last >= 0 && !r.star {
-		r.restates = len(r.head) - last - 1
-	}
 	return r, nil
 }
 

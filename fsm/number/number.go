@@ -5,8 +5,7 @@
 // A number in its normal form is a string over 0-9, * and #. Everything here is
 // a pure function of its arguments: the random digits of a dial plan come from
 // a seed that the caller derives from the call, so that every replica rewrites
-// alike. Nothing allocates unless a number changes, and no regular expression is
-// evaluated.
+// alike. Nothing allocates unless a number changes.
 //
 // The package owns no lists and no plans; the state machine keeps them, in the
 // sorted or compiled form that [Prefixes], [List] and [Compile] return.

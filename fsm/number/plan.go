@@ -21,18 +21,22 @@ import (
 //
 // On both sides \* and \# are the symbols themselves, and visual separators
 // mean nothing, so that "-" is empty.
+//
+// A From that begins with ~ is a regular expression (RE2) for the whole number, and To
+// is then the whole result, with $1 to $9 for the groups. Such rules come before all
+// others, in the order in which they are written.
 type Rule struct{ From, To string }
 
 // Plan is a compiled dial plan. It is immutable; the zero Plan changes nothing.
 type Plan struct {
-	rules []rule // the first that matches is the one that counts
+	expressions []expression
+	rules       []rule // the first that matches is the one that counts
 }
 
 // rule is a compiled Rule.
 type rule struct {
 	pattern
-	targets  []string
-	restates int // digits behind the last ? of head; see Plan.Apply
+	targets []string
 }
 
 // pattern is the compiled From of a rule.
@@ -63,10 +67,16 @@ func CompileSent[R ~struct{ From, To string }](rules []R) (Plan, error) {
 }
 
 func compileAll[R ~struct{ From, To string }](rules []R, plus bool) (Plan, error) {
-	compiled := make([]rule, len(rules))
+	var p Plan
 	first := make(map[pattern]int, len(rules))
 	for i := range rules {
 		source := Rule(rules[i])
+		if strings.HasPrefix(source.From, "~") {
+			if err := p.addExpression(source, plus); err != nil {
+				return Plan{}, fmt.Errorf("rule %d, %q to %q: %w", i+1, source.From, source.To, err)
+			}
+			continue
+		}
 		r, err := compile(source, plus)
 		if err != nil {
 			return Plan{}, fmt.Errorf("rule %d, %q to %q: %w", i+1, source.From, source.To, err)
@@ -74,10 +84,10 @@ func compileAll[R ~struct{ From, To string }](rules []R, plus bool) (Plan, error
 		if before, taken := first[r.pattern]; taken {
 			return Plan{}, fmt.Errorf("rule %d, %q to %q: rule %d is for the same numbers", i+1, source.From, source.To, before+1)
 		}
-		compiled[i], first[r.pattern] = r, i
+		p.rules, first[r.pattern] = append(p.rules, r), i
 	}
-	slices.SortStableFunc(compiled, prefer)
-	return Plan{rules: compiled}, nil
+	slices.SortStableFunc(p.rules, prefer)
+	return p, nil
 }
 
 // prefer orders rules that may match one number: longer patterns first,
@@ -134,11 +144,12 @@ func begins(n, pattern string) bool {
 // Apply rewrites a number by the rule with the longest pattern that matches it,
 // and reports whether there was one. Random choices follow from seed alone (see
 // [Seed]). A result never has more than MaxDigits symbols; the end is cut.
-//
-// A plain target that begins with the digits behind the last ? of its pattern
-// restates them and may go on with the digits that follow in the number; those
-// are not doubled: 0??84 to 8431 makes 84316146 of 02584316146.
 func (p Plan) Apply(n string, seed uint64) (string, bool) {
+	for _, e := range p.expressions {
+		if groups := e.from.FindStringSubmatch(n); groups != nil {
+			return e.rewrite(groups), true
+		}
+	}
 	for i := range p.rules {
 		r := &p.rules[i]
 		if end, star, ok := r.match(n); ok {
@@ -154,9 +165,6 @@ func (r *rule) rewrite(n string, end int, star string, seed uint64) string {
 	target := r.targets[0]
 	if len(r.targets) > 1 {
 		target = r.targets[dice.below(uint64(len(r.targets)))]
-	}
-	if at := end - r.restates; at < end && len(target) >= r.restates && strings.HasPrefix(n[at:], target) {
-		return n[at:]
 	}
 	var buf [MaxDigits]byte
 	out := buf[:0]
