@@ -69,61 +69,75 @@ func (s *State) counter(list BlacklistKind, scope, account, n string) fraud.Key 
 
 const uncounted = FlagEmergency | FlagWhite | FlagUncounted
 
-// countAttempt counts an INVITE in the windows of its caller. The attempt that
+// countAttempt counts an INVITE in the windows of its caller, as the customer sent it: a
+// dial plan may give all callers one number, or each call another. The attempt that
 // trips a rule is refused, whatever else was decided about it.
-func (s *State) countAttempt(d *decision, by NodeID, b *StartCall) {
+func (s *State) countAttempt(d *decision) {
 	if d.account == nil || d.flags&uncounted != 0 || d.code == CallerBlocked || d.code == CalleeBlocked {
 		return
 	}
 	if rule := (fraud.Rule{Limit: s.set.ConcurrentLimit}); d.code == OK {
-		k := s.counter(Concurrent, "", d.account.ID, d.caller)
+		k := s.counter(Concurrent, "", d.account.ID, d.givenCaller)
 		if e, tripped := s.ix.watch.live.Check(k, rule, int64(s.now)); tripped {
-			s.blockNumber(k, e, s.set.ConcurrentExpire, by, d.callee)
-			d.refuse(CallerLimit, "caller %q: %d calls at once", d.caller, e.Count)
+			if !d.dryRun {
+				s.blockNumber(k, e, s.set.ConcurrentExpire, d.node, d.callee)
+			}
+			d.refuse(CallerLimit, "caller %q: %d calls at once", d.givenCaller, e.Count)
 			return
 		}
 	}
 	if s.set.MaliciousLimit == 0 {
 		return
 	}
-	rule := fraud.Rule{Limit: s.set.MaliciousLimit, Within: s.set.MaliciousWindow}
 	// A gateway that keeps a list of its own counts what would come to it, and
 	// loses only itself.
 	for d.code == OK && d.standing[0] {
-		k := s.counter(Malicious, d.routes[0].Gateway, d.account.ID, d.caller)
-		e, tripped := s.ix.watch.malicious.Count(windowStore{s.windows}, k, rule, int64(s.now))
+		gateway := d.routes[0].Gateway
+		e, tripped := s.countMalicious(d, gateway)
 		if !tripped {
 			return
 		}
-		s.blockNumber(k, e, s.set.MaliciousExpire, by, d.callee)
-		d.skipped = append(d.skipped, Skip{Gateway: k.Scope, Reason: "caller blacklisted"})
+		d.skipped = append(d.skipped, Skip{Gateway: gateway, Reason: "caller blacklisted"})
 		d.routes = d.routes[1:]
 		copy(d.standing[:], d.standing[1:])
 		if len(d.routes) == 0 {
-			d.hit = k
-			d.refuse(CallerBlocked, "caller %q: %d attempts in %s", d.caller, e.Count, e.Within)
+			d.refuse(CallerBlocked, "caller %q: %d attempts in %s", d.givenCaller, e.Count, e.Within)
 			return
 		}
 	}
-	k := s.counter(Malicious, "", d.account.ID, d.caller)
-	if e, tripped := s.ix.watch.malicious.Count(windowStore{s.windows}, k, rule, int64(s.now)); tripped {
-		s.blockNumber(k, e, s.set.MaliciousExpire, by, d.callee)
-		d.hit = k
-		d.refuse(CallerBlocked, "caller %q: %d attempts in %s", d.caller, e.Count, e.Within)
+	if e, tripped := s.countMalicious(d, ""); tripped {
+		d.refuse(CallerBlocked, "caller %q: %d attempts in %s", d.givenCaller, e.Count, e.Within)
 	}
+}
+
+// countMalicious counts an attempt in one scope, and blocks the caller there at the limit.
+func (s *State) countMalicious(d *decision, scope string) (fraud.Evidence, bool) {
+	k := s.counter(Malicious, scope, d.account.ID, d.givenCaller)
+	rule := fraud.Rule{Limit: s.set.MaliciousLimit, Within: s.set.MaliciousWindow}
+	if d.dryRun {
+		before, _ := one(s.windows, k)
+		_, e, tripped := rule.Try(before, int64(s.now))
+		return e, tripped
+	}
+	e, tripped := s.ix.watch.malicious.Count(windowStore{s.windows}, k, rule, int64(s.now))
+	if tripped {
+		s.blockNumber(k, e, s.set.MaliciousExpire, d.node, d.callee)
+		d.hits = append(d.hits, k)
+	}
+	return e, tripped
 }
 
 // watchStart counts a live call of its caller, watchEnd no longer.
 func (s *State) watchStart(c *Call) {
 	if s.set.ConcurrentLimit > 0 && c.Flags&uncounted == 0 {
-		s.ix.watch.live.Start(s.counter(Concurrent, "", c.Account, c.Caller))
+		s.ix.watch.live.Start(s.counter(Concurrent, "", c.Account, c.givenCaller()))
 	}
 }
 
 // watchEnd also counts calls in a row that the callee did not answer.
 func (s *State) watchEnd(c *Call, e ending) {
 	if s.set.ConcurrentLimit > 0 && c.Flags&uncounted == 0 {
-		s.ix.watch.live.End(s.counter(Concurrent, "", c.Account, c.Caller))
+		s.ix.watch.live.End(s.counter(Concurrent, "", c.Account, c.givenCaller()))
 	}
 	if s.set.NoAnswerLimit == 0 || c.Flags&(FlagEmergency|FlagWhite) != 0 || !fraud.Countable(c.Callee) {
 		return
@@ -133,11 +147,12 @@ func (s *State) watchEnd(c *Call, e ending) {
 		scope = g.ID
 	}
 	k := s.counter(NoAnswer, scope, c.Account, c.Callee)
-	rang := c.Ringing != 0 && (e.reason == EndCanceled || e.reason == EndTimeout)
+	// A 480 without ringing says something about the carrier, not about the callee.
+	rang := c.Ringing != 0 && (e.reason == EndCanceled || e.reason == EndTimeout || e.reason == EndNoAnswer)
 	switch {
 	case c.Answered != 0:
 		s.ix.watch.noAnswer.Reset(windowStore{s.windows}, k)
-	case rang || e.reason == EndNoAnswer:
+	case rang:
 		rule := fraud.Rule{Limit: s.set.NoAnswerLimit, Within: s.set.NoAnswerWindow}
 		if ev, tripped := s.ix.watch.noAnswer.Count(windowStore{s.windows}, k, rule, int64(s.now)); tripped {
 			s.blockNumber(k, ev, s.set.NoAnswerExpire, e.node, c.Caller)

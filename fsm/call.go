@@ -70,6 +70,7 @@ type Call struct {
 	Prepaid     []Prepaid // what it holds of packages: the beginning of Granted, before Reserved
 	RatePeriod  string    // hours that the rate is for; empty: all. Changes of the rate count from Started until the answer
 	Ported      Porting
+	GivenCaller string // before the dial plan of the ingress, if that changed it
 }
 
 // CallFlags are properties of a call fixed at its start.
@@ -241,4 +242,5 @@ type CDR struct {
 	RatePeriod   string    // hours that the rates are for; empty: all
 	CostPeriod   string
 	Ported       Porting
+	Skipped      []Skip // the first gateways that matched and were left out of the plan
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"tandem/chaos/plant"
+	"tandem/fsm/route"
 )
 
 // gone answers a command about a call that is not live.
@@ -40,10 +41,10 @@ func (s *State) progress(cmd *Command, b *Progress) Result {
 	}
 	c = s.calls.edit(b.Call)
 	at := s.eventTime(cmd, c.Started)
-	if c.Ringing == 0 || c.Candidate != b.Candidate {
+	if c.State != CallRinging || c.Candidate != b.Candidate {
 		c.Ringing = at
 	}
-	s.tryCandidate(c, b.Candidate)
+	s.tryCandidate(c, b.Candidate, b.Attempts)
 	c.State = CallRinging
 	c.Alive = max(c.Alive, at)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
@@ -51,15 +52,6 @@ func (s *State) progress(cmd *Command, b *Progress) Result {
 		c.Attempts = b.Attempts
 	}
 	return Result{Grant: c.grant(c.Granted)}
-}
-
-// tryCandidate moves a call from one candidate's gateway to another's.
-func (s *State) tryCandidate(c *Call, candidate uint8) {
-	if c.Candidate != candidate {
-		s.leave(c)
-		c.Candidate = candidate
-		s.enter(c)
-	}
 }
 
 // dialogs replaces what has changed. Nil is unchanged.
@@ -112,7 +104,8 @@ func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 		return invalid("candidate", "%d of %d", b.Candidate, len(c.Candidates))
 	}
 	c = s.calls.edit(b.Call)
-	s.tryCandidate(c, b.Candidate)
+	s.tryCandidate(c, b.Candidate, b.Attempts)
+	s.measureAttempt(c, c.candidate(), route.Answered, lastAttempt(b.Attempts, c.gateway()))
 	c.State = CallAnswered
 	c.Answered = s.eventTime(cmd, max(c.Started, c.Ringing))
 	c.Alive = max(c.Alive, c.Answered)

@@ -19,6 +19,8 @@ type decision struct {
 	code      Code
 	detail    string
 	call      CallID
+	node      NodeID          // that will dial
+	dryRun    bool            // nothing is counted
 	ingress   *MappingGateway // nil: unknown source
 	phone     *Phone          // that calls; ingress stands for it
 	account   *Account
@@ -27,14 +29,14 @@ type decision struct {
 	caller    string
 	callee    string
 	ported    Porting
-	// Both as they were before the dial plan of the ingress, if it has one: who is blocked
-	// by that number stays so under any other. Feature level 6.
+	// Both before the dial plan of the ingress. Lists see a number in both forms.
 	givenCaller, givenCallee string
 
 	flags     CallFlags
-	hit       fraud.Key // the blacklist's entry that refused, if code says so
+	hits      []fraud.Key // entries of the blacklist that refused the call, or kept it from a gateway
 	price     priced
 	free      bool // emergency: nothing has a price
+	order     route.Order
 	routes    []Candidate
 	skipped   []Skip
 	standing  [route.MaxCandidates]bool // of routes: keeps a blacklist of its own
@@ -46,14 +48,15 @@ func (d *decision) refuse(c Code, format string, args ...any) {
 	d.code, d.detail = c, clip(fmt.Sprintf(format, args...))
 }
 
-// decide runs the whole decision. The first reason to refuse ends it; the order
+// decide runs the whole decision and, unless it is a dry run, counts the attempt.
+// The first reason to refuse ends it; the order
 // is that of cost and of what may be told to whom. The result is valid until the
 // next decision.
-func (s *State) decide(b *StartCall) *decision {
+func (s *State) decide(b *StartCall, node NodeID, dryRun bool) *decision {
 	d := &s.decision
-	*d = decision{call: b.Call}
+	*d = decision{call: b.Call, node: node, dryRun: dryRun}
 	steps := [...]func(*decision, *StartCall){
-		s.findIngress, s.checkEntry, s.checkIngressRules, s.checkBlacklist, s.checkDestination,
+		s.findIngress, s.applyDialPlan, s.checkEntry, s.checkIngressRules, s.checkBlacklist, s.checkDestination,
 		s.checkLimits, s.checkPrice, s.findRoutes, s.findMoney,
 	}
 	for _, step := range steps {
@@ -61,6 +64,7 @@ func (s *State) decide(b *StartCall) *decision {
 			break
 		}
 	}
+	s.countAttempt(d)
 	return d
 }
 
@@ -101,6 +105,7 @@ func (s *State) findIngress(d *decision, b *StartCall) {
 	}
 	d.callee = strings.TrimPrefix(d.callee, d.ingress.TechPrefix)
 	err = cmp.Or(err, s.complete(d, caller, callee))
+	d.givenCaller, d.givenCallee = d.caller, d.callee
 	if !fraud.Countable(d.caller) {
 		d.flags |= FlagUncounted
 	}
@@ -118,11 +123,11 @@ func (s *State) findIngress(d *decision, b *StartCall) {
 // checkEntry applies what does not depend on the number, after finding out
 // whether the number is above that.
 func (s *State) checkEntry(d *decision, b *StartCall) {
-	if s.listed(listEmergency, d.callee) {
+	if s.eitherListed(listEmergency, d.givenCallee, d.callee) {
 		d.flags |= FlagEmergency
 		return
 	}
-	if s.listed(listWhite, d.caller) || s.listed(listWhite, d.callee) {
+	if s.eitherListed(listWhite, d.givenCaller, d.caller) || s.eitherListed(listWhite, d.givenCallee, d.callee) {
 		d.flags |= FlagWhite
 	}
 	a := d.account
@@ -136,63 +141,6 @@ func (s *State) checkEntry(d *decision, b *StartCall) {
 	case s.set.CheckAccessIP && len(a.AccessIPs) > 0 && !contains(a.AccessIPs, b.Source):
 		d.refuse(WrongAddress, "account %q may not call from there", a.ID)
 	}
-}
-
-// checkIngressRules applies the rules and the dial plan of the ingress.
-func (s *State) checkIngressRules(d *decision, _ *StartCall) {
-	r := &d.ingress.Rules
-	if d.flags&FlagEmergency == 0 {
-		switch s.checkNumbers(r, d, d.flags&FlagWhite != 0) {
-		case route.CallerForbidden:
-			d.refuse(CallerForbidden, "caller %q by gateway %q", d.caller, d.ingress.ID)
-			return
-		case route.CalleeForbidden:
-			d.refuse(CalleeForbidden, "callee %q%s by gateway %q", d.callee, d.ported, d.ingress.ID)
-			return
-		case route.LengthForbidden:
-			d.refuse(BadNumber, "callee %q: %d digits", d.callee, len(d.callee))
-			return
-		}
-		if !s.set.CallerLengths.Allow(d.caller) && d.caller != "" {
-			d.refuse(CallerForbidden, "caller %q: %d digits", d.caller, len(d.caller))
-			return
-		}
-	}
-	if len(r.CallerPlan)+len(r.CalleePlan) == 0 {
-		return
-	}
-	if s.head.Level >= levelBlocks {
-		d.givenCaller, d.givenCallee = d.caller, d.callee
-	}
-	p := s.ix.plansIn[d.ingress.ID]
-	d.caller, _ = p.caller.Apply(d.caller, number.Seed(d.call[:], "ingress caller"))
-	d.callee, _ = p.callee.Apply(d.callee, number.Seed(d.call[:], "ingress callee"))
-	if d.ported.Routing != "" {
-		d.ported.Routing, _ = p.callee.Apply(d.ported.Routing, number.Seed(d.call[:], "ingress callee"))
-	}
-	if d.callee == "" {
-		d.refuse(BadNumber, "callee: no digits are left by the dial plan of gateway %q", d.ingress.ID)
-	}
-}
-
-// checkNumbers applies the rules of a gateway. The system's white list is above
-// black lists, not above prefixes that a gateway cannot carry. A ported number may
-// neither be what is forbidden nor lead there.
-func (s *State) checkNumbers(r *NumberRules, d *decision, white bool) route.Reason {
-	caller, callee := d.caller, d.callee
-	switch {
-	case !number.Permitted(r.AllowCaller, r.DenyCaller, caller),
-		r.CallerWhite != "" && !s.listed(r.CallerWhite, caller),
-		r.CallerBlack != "" && !white && s.banned(r.CallerBlack, caller):
-		return route.CallerForbidden
-	case !number.Permitted(r.AllowCallee, r.DenyCallee, callee), !number.Permitted(r.AllowCallee, r.DenyCallee, d.routed()),
-		r.CalleeWhite != "" && !s.listed(r.CalleeWhite, callee),
-		r.CalleeBlack != "" && !white && (s.banned(r.CalleeBlack, callee) || s.banned(r.CalleeBlack, d.routed())):
-		return route.CalleeForbidden
-	case !number.Lengths(r.Lengths).Allow(callee):
-		return route.LengthForbidden
-	}
-	return route.Usable
 }
 
 // The names of the system's lists.
@@ -219,10 +167,10 @@ func (s *State) checkBlacklist(d *decision, _ *StartCall) {
 		return
 	}
 	if k, ok := s.callerBlock(d, ""); ok {
-		d.hit = k
+		d.hits = append(d.hits, k)
 		d.refuse(CallerBlocked, "caller %q is on the %s list", k.Number, BlacklistKind(k.List))
 	} else if k, ok := s.calleeBlock(d, ""); ok {
-		d.hit = k
+		d.hits = append(d.hits, k)
 		d.refuse(CalleeBlocked, "callee %q is on the %s list", k.Number, BlacklistKind(k.List))
 	}
 }
@@ -315,8 +263,12 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 		return
 	}
 	w := &s.routing
-	*w = routing{s: s, d: d, chosen: w.chosen[:0]}
-	s.routeIndex().Select(&s.selection, d.routed(), w)
+	*w = routing{s: s, d: d, chosen: w.chosen[:0], revenue: route.PerMinute(d.price.rate, s.set.ExpectedDuration)}
+	if m := s.members.get(d.node); m != nil {
+		w.unreachable = m.Unreachable
+	}
+	d.order = s.set.RouteOrder
+	s.routeIndex().Select(&s.selection, route.Query{Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun}, w)
 	d.routes, d.standing = w.candidates(s.selection.Candidates), w.standing
 	for _, k := range s.selection.Skipped {
 		d.skipped = append(d.skipped, Skip{Gateway: k.ID, Reason: k.Reason.String()})

@@ -61,7 +61,7 @@ func (s *State) divertCall(b *DivertCall) Result {
 func (s *State) diversion(c *Call, b *DivertCall) *decision {
 	d := &s.decision
 	*d = decision{
-		call: c.ID, account: s.accounts.get(c.Account), ingress: s.mappings.get(c.Ingress),
+		call: c.ID, node: c.Owner, account: s.accounts.get(c.Account), ingress: s.mappings.get(c.Ingress),
 		rawCaller: c.RawCaller, rawCallee: b.Callee, caller: c.Caller, flags: c.Flags & (FlagWhite | FlagInbound),
 	}
 	if p := s.phoneNamed(c.Ingress); p != nil {
@@ -71,12 +71,13 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 	if err == nil {
 		d.callee, err = callee.Whole(nil) // local to a place: not the number with the same digits
 	}
+	d.givenCaller, d.givenCallee = c.givenCaller(), d.callee
 	switch {
 	case d.account == nil || d.ingress == nil:
 		d.refuse(UnknownSource, "ingress %q or its account is gone", c.Ingress)
 	case err != nil || d.callee == "":
 		d.refuse(BadNumber, "callee %q", b.Callee)
-	case s.checkNumbers(&d.ingress.Rules, d, d.flags&FlagWhite != 0) != route.Usable:
+	case s.checkNumbers(&d.ingress.Rules, d, d.givenCaller, d.callee) != route.Usable:
 		d.refuse(CalleeForbidden, "callee %q by gateway %q", d.callee, d.ingress.ID)
 	}
 	for _, step := range [...]func(*decision, *StartCall){s.checkBlacklist, s.checkDestination, s.checkPrice} {

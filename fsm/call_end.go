@@ -86,6 +86,7 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	if p := s.phoneNamed(c.Ingress); p != nil && p.LiveOut > 0 {
 		p.LiveOut--
 	}
+	s.measureEnd(c, &r)
 	s.leave(c)
 	s.ix.remove(c)
 	s.watchEnd(c, e)
@@ -164,6 +165,9 @@ func (r *CDR) note(text string) {
 	r.Detail = clip(text)
 }
 
+// maxRecordedSkips bounds the skipped gateways that a CDR names: it is kept for a year.
+const maxRecordedSkips = 8
+
 // cdr returns the record of a call that ends, without money.
 func (c *Call) cdr(e ending) CDR {
 	k := c.candidate()
@@ -179,6 +183,7 @@ func (c *Call) cdr(e ending) CDR {
 		CostPrefix: k.CostPrefix, CostVersion: k.CostVer, CostRate: k.Cost,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail,
+		Skipped: c.Skipped[:min(len(c.Skipped), maxRecordedSkips)],
 	}
 	if len(e.attempts) > 0 {
 		r.Attempts = e.attempts
@@ -197,11 +202,9 @@ func (c *Call) cdr(e ending) CDR {
 
 // tried takes from the last attempt at a gateway what was sent there.
 func (r *CDR) tried(gateway string) {
-	for i := len(r.Attempts) - 1; i >= 0; i-- {
-		if t := &r.Attempts[i]; t.Gateway == gateway && t.Skipped == "" {
-			r.EgressAddr, r.SIPCallIDB, r.PDD = t.Address, t.CallID, t.PDD
-			return
-		}
+	if t := lastAttempt(r.Attempts, gateway); t != nil {
+		r.EgressAddr, r.SIPCallIDB, r.PDD = t.Address, t.CallID, t.PDD
+		return
 	}
 	if r.Ringing != 0 {
 		r.PDD = r.Ringing.Sub(r.Started)

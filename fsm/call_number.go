@@ -2,8 +2,10 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 
 	"tandem/fsm/number"
+	"tandem/fsm/route"
 )
 
 // Porting is what an INVITE says of a number that may have moved to another network
@@ -62,4 +64,67 @@ func (s *State) plainPrice(table, dialled, prefix string) bool {
 	}
 	p, ok := s.price(table, prefix+number.Bare(rest))
 	return ok && p.prefix == prefix
+}
+
+// applyDialPlan rewrites both numbers by the dial plan of the ingress.
+func (s *State) applyDialPlan(d *decision, _ *StartCall) {
+	if r := &d.ingress.Rules; len(r.CallerPlan)+len(r.CalleePlan) == 0 {
+		return
+	}
+	p := s.ix.plansIn[d.ingress.ID]
+	d.caller, _ = p.caller.Apply(d.caller, number.Seed(d.call[:], "ingress caller"))
+	d.callee, _ = p.callee.Apply(d.callee, number.Seed(d.call[:], "ingress callee"))
+	if d.ported.Routing != "" {
+		d.ported.Routing, _ = p.callee.Apply(d.ported.Routing, number.Seed(d.call[:], "ingress callee"))
+	}
+	if d.callee == "" {
+		d.refuse(BadNumber, "callee: no digits are left by the dial plan of gateway %q", d.ingress.ID)
+	}
+}
+
+// checkIngressRules applies the number rules of the ingress.
+func (s *State) checkIngressRules(d *decision, _ *StartCall) {
+	if d.flags&FlagEmergency != 0 {
+		return
+	}
+	caller, callee := d.givenCaller, d.givenCallee
+	switch reason := s.checkNumbers(&d.ingress.Rules, d, caller, callee); {
+	case reason == route.CallerForbidden:
+		d.refuse(CallerForbidden, "caller %q by gateway %q", caller, d.ingress.ID)
+	case reason == route.CalleeForbidden:
+		d.refuse(CalleeForbidden, "callee %q%s by gateway %q", callee, d.ported, d.ingress.ID)
+	case reason == route.LengthForbidden:
+		d.refuse(BadNumber, "callee %q: %d digits", callee, len(callee))
+	case caller != "" && !s.set.CallerLengths.Allow(caller):
+		d.refuse(CallerForbidden, "caller %q: %d digits", caller, len(caller))
+	}
+}
+
+// checkNumbers applies the rules of a gateway to a call that reaches it with these
+// numbers. What is forbidden in one form of a number is so in all: as dialled, as
+// rewritten, and as ported. The system's white list is above black lists, not above
+// prefixes that a gateway cannot carry.
+func (s *State) checkNumbers(r *NumberRules, d *decision, caller, callee string) route.Reason {
+	black := func(list string, forms ...string) bool {
+		return list != "" && d.flags&FlagWhite == 0 && slices.ContainsFunc(forms, func(n string) bool { return s.banned(list, n) })
+	}
+	switch {
+	case !number.Permitted(r.AllowCaller, r.DenyCaller, caller),
+		r.CallerWhite != "" && !s.eitherListed(r.CallerWhite, d.givenCaller, d.caller),
+		black(r.CallerBlack, d.givenCaller, d.caller):
+		return route.CallerForbidden
+	case !number.PermittedAs(r.AllowCallee, r.DenyCallee, callee, d.callee),
+		d.ported.Routing != "" && !number.Permitted(r.AllowCallee, r.DenyCallee, d.ported.Routing),
+		r.CalleeWhite != "" && !s.eitherListed(r.CalleeWhite, d.givenCallee, d.callee),
+		black(r.CalleeBlack, d.givenCallee, d.callee, d.routed()):
+		return route.CalleeForbidden
+	case !number.Lengths(r.Lengths).Allow(callee):
+		return route.LengthForbidden
+	}
+	return route.Usable
+}
+
+// eitherListed reports whether a list has a number before or after the dial plan.
+func (s *State) eitherListed(list, given, rewritten string) bool {
+	return s.listed(list, given) || rewritten != given && s.listed(list, rewritten)
 }

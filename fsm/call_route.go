@@ -1,6 +1,10 @@
 package fsm
 
 import (
+	"math"
+	"slices"
+
+	"tandem/billing"
 	"tandem/fsm/fraud"
 	"tandem/fsm/number"
 	"tandem/fsm/route"
@@ -9,37 +13,70 @@ import (
 // routing answers package route for the gateways of one call, and collects
 // those that are chosen.
 type routing struct {
-	s        *State
-	d        *decision
-	chosen   []choice
-	standing [route.MaxCandidates]bool
+	s           *State
+	d           *decision
+	chosen      []choice
+	standing    [route.MaxCandidates]bool
+	unreachable []string      // from the node that will dial, sorted
+	revenue     billing.Price // a minute
 
 	vendor *Account // looked up last
 	asked  bool     // table was looked up, with this outcome
 	table  string
 	cost   priced
+	paid   billing.Price // a minute of cost
 	rated  bool
 }
 
 // Facts returns the state of a gateway.
 func (w *routing) Facts(id string) route.Facts {
 	g := w.s.routings.get(id)
-	in := w.d.ingress
-	f := route.Facts{Priority: g.Priority, Live: g.Live, Lines: g.MaxCalls, History: g.CallsTotal}
-	emergency := w.d.flags&FlagEmergency != 0
-	switch {
+	return route.Facts{Priority: g.Priority, Live: g.Live, Lines: g.MaxCalls, Skip: w.unavailable(g)}
+}
+
+// unavailable says why a gateway takes no call of this ingress now, whatever its numbers.
+func (w *routing) unavailable(g *RoutingGateway) route.Reason {
+	switch in := w.d.ingress; {
 	case g.Disabled:
-		f.Skip = route.Disabled
-	case !route.Allowed(in.Routes, in.DenyRoutes, id):
-		f.Skip = route.NotAllowed
-	case g.OutUntil != 0 && w.s.now < g.OutUntil:
-		f.Skip = route.Out
-	case emergency:
-		f.Lines = 0
-	case g.MaxCPS > 0 && rateWindow{g.SecondWindow, g.SecondCalls}.after(w.s.now, g.CPSPeriod).calls > g.MaxCPS:
-		f.Skip = route.CPSReached
+		return route.Disabled
+	case !route.Allowed(in.Routes, in.DenyRoutes, g.ID):
+		return route.NotAllowed
 	}
-	return f
+	if limit := w.s.limitReached(g, nil); limit != route.Usable && w.d.flags&FlagEmergency == 0 {
+		return limit
+	}
+	if w.s.now < g.OutUntil {
+		return route.Out
+	}
+	if _, down := slices.BinarySearch(w.unreachable, g.ID); down {
+		return route.Unreachable
+	}
+	return route.Usable
+}
+
+// Score ranks a gateway by its cost or quality. An unknown cost ranks last.
+func (w *routing) Score(id string, key route.Key) int64 {
+	if key != route.ByCost {
+		counts := w.s.quality(id, w.d.routed())
+		if counts.Attempts() < w.s.set.QualityCalls {
+			return route.Unmeasured
+		}
+		return counts.Score(key)
+	}
+	if cost, known := w.costOf(w.s.routings.get(id)); known {
+		return int64(cost)
+	}
+	return math.MaxInt64
+}
+
+// costOf returns what a minute at a gateway costs in the caller's currency, if that is known.
+func (w *routing) costOf(g *RoutingGateway) (billing.Price, bool) {
+	vendor := w.account(g.Account)
+	if vendor == nil || vendor.Currency != w.d.account.Currency {
+		return 0, false
+	}
+	_, rated := w.clearing(vendor.RateTable)
+	return w.paid, rated
 }
 
 // Refuse says why a gateway must not be chosen; one that is usable is taken.
@@ -47,15 +84,17 @@ func (w *routing) Refuse(id string) route.Reason {
 	s, d, g := w.s, w.d, w.s.routings.get(id)
 	above := d.flags&(FlagEmergency|FlagWhite) != 0
 	if d.flags&FlagEmergency == 0 {
-		if r := s.checkNumbers(&g.Rules, d, above); r != route.Usable {
+		if r := s.checkNumbers(&g.Rules, d, d.caller, d.callee); r != route.Usable {
 			return r
 		}
 	}
 	if (g.Standalone || s.head.Level >= levelBlocks) && !above && s.blacklist.count > 0 {
-		if _, ok := s.callerBlock(d, id); ok {
+		if k, ok := s.callerBlock(d, id); ok {
+			d.hits = append(d.hits, k)
 			return route.CallerBlocked
 		}
-		if _, ok := s.calleeBlock(d, id); ok {
+		if k, ok := s.calleeBlock(d, id); ok {
+			d.hits = append(d.hits, k)
 			return route.CalleeBlocked
 		}
 	}
@@ -65,7 +104,7 @@ func (w *routing) Refuse(id string) route.Reason {
 	}
 	cost, rated := w.clearing(vendor.RateTable)
 	demand := route.Price{Check: g.CheckRate, MinProfit: g.MinProfit, Max: g.MaxRate}
-	revenue, paid := route.FirstMinute(d.price.rate), route.FirstMinute(cost.rate)
+	revenue, paid := w.revenue, w.paid
 	if vendor.Currency != d.account.Currency {
 		// Prices in two currencies do not compare.
 		revenue, demand.MinProfit = paid, min(demand.MinProfit, 0)
@@ -84,6 +123,7 @@ func (w *routing) Refuse(id string) route.Reason {
 func (w *routing) clearing(table string) (priced, bool) {
 	if !w.asked || w.table != table {
 		w.cost, w.rated = w.s.price(table, w.d.routed())
+		w.paid = route.PerMinute(w.cost.rate, w.s.set.ExpectedDuration)
 		w.asked, w.table = true, table
 	}
 	return w.cost, w.rated
@@ -140,10 +180,12 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 // callerBlock returns the entry that blocks a caller in a scope.
 func (s *State) callerBlock(d *decision, scope string) (fraud.Key, bool) {
 	for _, list := range [...]BlacklistKind{Malicious, Concurrent} {
-		for _, n := range [...]string{d.caller, d.givenCaller} {
-			if k, ok := s.block(list, scope, d.account.ID, n); ok {
-				return k, true
-			}
+		if k, ok := s.block(list, scope, d.account.ID, d.givenCaller); ok {
+			return k, true
+		}
+		// A dial plan may give a whole trunk one number. Only an operator blocks them all.
+		if k, ok := s.block(list, scope, d.account.ID, d.caller); ok && s.blacklist.get(k).Manual {
+			return k, true
 		}
 	}
 	return fraud.Key{}, false

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"time"
 
 	"tandem/billing"
@@ -29,9 +30,14 @@ func (s *State) startCall(cmd *Command, b *StartCall) Result {
 		// caller's next INVITE, and must find nothing here.
 		return refuse(StaleCommand, a.served())
 	}
-	d := s.decide(b)
-	s.countAttempt(d, cmd.Origin.Node, b)
+	d := s.decide(b, cmd.Origin.Node, false)
 	at := s.eventTime(cmd, 0)
+	for _, k := range d.hits {
+		if entry := s.blacklist.edit(k); entry != nil {
+			entry.Hits++
+			entry.LastCall, entry.Node = at, cmd.Origin.Node
+		}
+	}
 	if d.code != OK {
 		return s.refuseCall(cmd, b, d, at)
 	}
@@ -73,6 +79,10 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.now}}, Flags: d.flags, Profile: in.Profile,
 		ServiceAddr: b.ServiceAddr, Ported: d.ported,
 	})
+	if d.givenCaller != d.caller {
+		c.GivenCaller = d.givenCaller
+	}
+	s.head.Calls++
 	s.reservePrepaid(c, d.quota.prepaid)
 	s.enter(c)
 	s.ix.add(c)
@@ -108,6 +118,9 @@ func (c *Call) gateway() string { return c.candidate().Gateway }
 
 func (c *Call) candidate() *Candidate { return &c.Candidates[c.Candidate] }
 
+// givenCaller returns the caller as the customer sent it.
+func (c *Call) givenCaller() string { return cmp.Or(c.GivenCaller, c.Caller) }
+
 // plan returns the plan that StartCall gave, for the present owner.
 func (c *Call) plan() *Plan {
 	return &Plan{
@@ -120,12 +133,6 @@ func (c *Call) plan() *Plan {
 // refuseCall writes the CDR of a call that was refused, and
 // remembers the answer for retransmissions.
 func (s *State) refuseCall(cmd *Command, b *StartCall, d *decision, at Time) Result {
-	if d.hit.Number != "" {
-		if k := s.blacklist.edit(d.hit); k != nil {
-			k.Hits++
-			k.LastCall, k.Node = at, cmd.Origin.Node
-		}
-	}
 	refusal := d.code.Refusal()
 	r := CDR{
 		Call: b.Call, Mode: ModeNone, Source: b.Source, CallerMedia: b.MediaAddr, SIPCallIDA: b.SIPCallID,

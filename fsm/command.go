@@ -47,6 +47,7 @@ const (
 	KindReseal
 	KindChange
 	KindCompare
+	KindSeizeGateway
 )
 
 // Origin says who proposes a command, so that a retry or a duplicate changes
@@ -171,7 +172,13 @@ type UpdateLegs struct {
 // Beat is a node's proof of life for its calls, every 5 s.
 type Beat struct {
 	Silent []CallID // calls of this node whose RTP has stopped in both directions
+	// Unreachable are the routing gateways that do not answer this node's OPTIONS, at most
+	// MaxUnreachable. Its calls are planned without them.
+	Unreachable []string
 }
+
+// MaxUnreachable bounds the gateways that a [Beat] reports; the others count as alive.
+const MaxUnreachable = 1024
 
 // Refused reports calls that a node refused by itself, aggregated: at most one
 // a second and source once a source passes 50 a second (RULES.md, rule 9).

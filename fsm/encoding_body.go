@@ -43,6 +43,7 @@ var commands = [...]struct {
 	KindDivertCall:           {"DivertCall", empty[DivertCall], false},
 	KindReseal:               {"Reseal", empty[Reseal], false},
 	KindChange:               {"Change", empty[Change], true},
+	KindSeizeGateway:         {"SeizeGateway", empty[SeizeGateway], false},
 	KindCompare:              {"Compare", empty[Compare], true},
 }
 

@@ -63,6 +63,7 @@ func (l *Call) fields(c *wire.Codec) {
 	wire.Add(&x, 1, &l.RatePeriod, name)
 	wire.AddSlice(&x, 2, &l.Rate.Changes, billing.MaxChanges, priceChange)
 	wire.Add(&x, 3, &l.Ported, porting)
+	wire.Add(&x, 4, &l.GivenCaller, digits)
 	x.End()
 }
 
@@ -132,6 +133,7 @@ func (r *CDR) fields(c *wire.Codec) {
 	wire.Add(&x, 3, &r.CostPeriod, name)
 	wire.AddSlice(&x, 4, &r.CostRate.Changes, billing.MaxChanges, priceChange)
 	wire.Add(&x, 5, &r.Ported, porting)
+	wire.AddSlice(&x, 6, &r.Skipped, maxRecordedSkips, each[Skip])
 	x.End()
 }
 

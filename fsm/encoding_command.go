@@ -76,7 +76,9 @@ func (b *EndCall) fields(c *wire.Codec) {
 
 func (b *Beat) fields(c *wire.Codec) {
 	wire.Slice(c, &b.Silent, maxCallIDs, callID)
-	c.Extra().End()
+	x := c.Extra()
+	wire.AddSlice(&x, 1, &b.Unreachable, MaxUnreachable, name)
+	x.End()
 }
 
 func (b *Refused) fields(c *wire.Codec) {

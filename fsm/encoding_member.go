@@ -36,7 +36,9 @@ func (m *Member) fields(c *wire.Codec) {
 	c.Bool(&m.Draining)
 	name(c, &m.DrainBy)
 	memo(c, &m.DrainReason)
-	c.Extra().End()
+	x := c.Extra()
+	wire.AddSlice(&x, 1, &m.Unreachable, MaxUnreachable, name)
+	x.End()
 }
 
 func (p *FencingVote) fields(c *wire.Codec) {

@@ -75,6 +75,7 @@ func (d *Candidate) fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &d.CostPeriod, name)
 	wire.AddSlice(&x, 2, &d.Cost.Changes, billing.MaxChanges, priceChange)
+	wire.Add(&x, 3, &d.Limited, (*wire.Codec).Bool)
 	x.End()
 }
 

@@ -20,6 +20,7 @@ func (s *State) expire() {
 		s.forgetKey(due)
 		return s.keys.count < n
 	})
+	expireFrom(&s.ix.meters, s.now, s.reviewMeter)
 	expireFrom(&s.ix.lapses, s.now, s.lapsePurchase)
 	expireFrom(&s.ix.activation, s.now, s.activatePending)
 	expireFrom(&s.ix.blacklist, s.now, func(due dueKey[fraud.Key]) bool {

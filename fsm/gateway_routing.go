@@ -21,11 +21,6 @@ const (
 )
 
 // RoutingGateway is an egress: who we pay.
-//
-// MaxCalls bounds what plans send there. A call counts (Live) where its plan
-// begins, and once it has hunted on, where it rings or was answered. Calls that
-// hunt on to a gateway at one time may so pass its limit: a place held for each
-// of them at each of their gateways would refuse others that could be carried.
 type RoutingGateway struct {
 	ID          string
 	Account     string // clearing account; its rate table is our cost
@@ -182,7 +177,7 @@ func (g *RoutingGateway) egress() *Egress {
 	return &Egress{
 		Gateway: g.ID, Vendor: g.Account, Addrs: g.Addrs, Host: g.Host, Via: cmp.Or(g.Via, "udp"),
 		Ring: g.Ring, FirstTry: g.FirstTry, Source: g.Source, NAT: g.NAT, Limit: g.MaxDuration,
-		Media: g.Media, Profile: g.Profile,
+		Media: g.Media, Profile: g.Profile, Limited: g.MaxCalls > 0 || g.MaxCPS > 0,
 	}
 }
 

@@ -41,7 +41,8 @@ type indexes struct {
 	bound      map[string][]string                            // ids of bindings by number, in order
 	expiring   schedule[dueKey[bindingKey], struct{}]
 	watch      watch
-	trail      int // bytes of records in the audit trail
+	meters     schedule[dueKey[meterKey], struct{}] // each once, by its review
+	trail      int                                  // bytes of records in the audit trail
 }
 
 // dueKey orders a schedule by time, then by key.
@@ -123,6 +124,7 @@ func (s *State) reindex() {
 	})
 	s.purchases.each(func(_ purchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
 	s.reindexFraud()
+	s.reindexMeters()
 	s.calls.each(func(_ CallID, c *Call) { s.ix.add(c) })
 }
 

@@ -45,6 +45,7 @@ type Member struct {
 	Draining    bool   // gets nothing new: see SetDrain
 	DrainBy     string // who asked for that, and why
 	DrainReason string
+	Unreachable []string // routing gateways that do not answer its OPTIONS, sorted
 }
 
 // FencingVote says that a member's process has not answered a silent incarnation for

@@ -12,6 +12,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/number"
+	"tandem/fsm/route"
 )
 
 // ErrParameter: there is no system parameter of a name.
@@ -31,6 +32,7 @@ const (
 	ParameterNetworks                          // networks, with commas between them
 	ParameterZone                              // a time zone, see ParseZone
 	ParameterName                              // letters, digits and . _ -
+	ParameterOrder                             // keys of routing, see route.ParseOrder
 )
 
 // None is the value of a parameter that is off.
@@ -97,6 +99,7 @@ type parsed struct {
 	n        int64 // flag, count, time, amount, lengths, index of the choice
 	networks []Prefix
 	zone     Zone
+	order    route.Order
 }
 
 func (p *Parameter) parse(value string) (parsed, error) {
@@ -125,6 +128,9 @@ func (p *Parameter) parse(value string) (parsed, error) {
 	case ParameterZone:
 		z, err := ParseZone(value)
 		return parsed{text: z.String(), zone: z}, err
+	case ParameterOrder:
+		o, err := route.ParseOrder(value)
+		return parsed{text: o.String(), order: o}, err
 	case ParameterName:
 		if !isName(value) || strings.EqualFold(value, None) {
 			return parsed{}, errors.New(p.Range() + " are possible")
@@ -154,6 +160,8 @@ func (p *Parameter) Range() string {
 		s = "networks, such as 192.0.2.0/24, 2001:db8::/32"
 	case ParameterZone:
 		s = "a time zone with its offsets"
+	case ParameterOrder:
+		s = "keys with commas between them: " + strings.Join(route.KeyNames(), ", ")
 	case ParameterName:
 		s = fmt.Sprintf("letters, digits and . _ -, at most %d of them", maxName)
 	default:
@@ -252,6 +260,8 @@ func (p *Parameter) assign(params *Params, v parsed) {
 		*f = number.Lengths(v.n)
 	case *[]Prefix:
 		*f = v.networks
+	case *route.Order:
+		*f = v.order
 	case *Zone:
 		*f = v.zone
 	case *string:

@@ -12,7 +12,7 @@ import (
 // aliases and the vendor's defaults are those of VOS3000; names
 // without SS_ or SERVER_ are ours.
 func Registry() []Parameter {
-	all := slices.Concat(billingParameters(), callParameters(), sipParameters(), securityParameters(), blacklistParameters(), clusterParameters())
+	all := slices.Concat(billingParameters(), callParameters(), routingParameters(), sipParameters(), securityParameters(), blacklistParameters(), clusterParameters())
 	slices.SortFunc(all, func(a, b Parameter) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
@@ -119,7 +119,7 @@ func callParameters() []Parameter {
 			"no failover once RTP came from the gateway",
 			func(p *Params) any { return &p.StopAfterRTP }),
 		onOff("SS_GATEWAY_SWITCH_UNTIL_CONNECT", "0", "0",
-			"failover goes on through ringing and busy until a gateway answers",
+			"failover goes on through ringing, busy and every refusal until a gateway answers",
 			func(p *Params) any { return &p.SwitchUntilAnswer }),
 		onOff("SS_SIP_STOP_SWITCH_AFTER_SDP", "0", "",
 			"no failover once a gateway sent SDP",

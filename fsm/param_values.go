@@ -5,6 +5,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/number"
+	"tandem/fsm/route"
 )
 
 // Params is the values of the system parameters, parsed once when one changes
@@ -43,6 +44,12 @@ type Params struct {
 	RTPTimeout        time.Duration
 	RTPAlarm          time.Duration
 	LivenessCheck     time.Duration // CALL_LIVENESS_CHECK
+
+	RouteOrder        route.Order
+	ExpectedDuration  time.Duration // ROUTE_EXPECTED_DURATION
+	Quality           route.Window  // SS_GATEWAY_ASR_RESERVE_TIME and _SEPARATE
+	QualityCalls      uint32        // ROUTE_QUALITY_CALLS
+	DestinationDigits uint32        // ROUTE_DESTINATION_DIGITS
 
 	SessionExpires  time.Duration // SS_SIP_SESSION_TTL
 	MinSE           time.Duration // SIP_SESSION_MIN_SE

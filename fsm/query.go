@@ -3,7 +3,6 @@ package fsm
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"tandem/billing"
 	"tandem/fsm/route"
@@ -293,47 +292,4 @@ func (s *State) Counts() Counts {
 		Members: s.members.count, Phones: s.phones.count, Bindings: s.bindings.count, CDRs: s.head.CDRs, Transfers: s.head.Transfers,
 		Evicted: s.ix.watch.malicious.Evicted() + s.ix.watch.noAnswer.Evicted(),
 	}
-}
-
-// Explanation is how StartCall would decide, without doing it.
-type Explanation struct {
-	Code       Code
-	Refusal    Refusal
-	Detail     string
-	Ingress    string
-	Account    string
-	Caller     string // normalised and rewritten by the ingress
-	Callee     string
-	Emergency  bool
-	White      bool
-	RateTable  string
-	RateVer    uint64
-	RatePrefix string
-	Area       string
-	RatePeriod string
-	Rate       billing.Rate
-	Candidates []Candidate
-	Skipped    []Skip // with the reason
-	Reserved   billing.Amount
-	Talk       time.Duration // covered by the first quota
-	Prepaid    time.Duration // the beginning of it, by packages
-	MaxLength  time.Duration
-	Ported     Porting
-}
-
-// Simulate runs the decision of StartCall without any effect, as of the last
-// entry's log time. Counts of the dynamic blacklist stay as they are.
-func (s *State) Simulate(b StartCall) Explanation {
-	d := s.reader().decide(&b)
-	x := Explanation{
-		Code: d.code, Refusal: d.code.Refusal(), Detail: d.detail, Caller: d.caller, Callee: d.callee,
-		Emergency: d.flags&FlagEmergency != 0, White: d.flags&FlagWhite != 0,
-		RateTable: d.price.table, RateVer: d.price.version, RatePrefix: d.price.prefix, Area: d.price.area, RatePeriod: d.price.period, Rate: d.price.rate,
-		Candidates: d.routes, Skipped: d.skipped, Reserved: d.quota.reserved, Talk: d.quota.granted, Prepaid: d.quota.prepaid, MaxLength: d.maxLength,
-		Ported: d.ported,
-	}
-	if d.ingress != nil {
-		x.Ingress, x.Account = d.ingress.ID, d.ingress.Account
-	}
-	return x
 }

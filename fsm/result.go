@@ -121,6 +121,7 @@ type Egress struct {
 	Source   SourcePolicy
 	NAT      bool
 	Limit    time.Duration // conversation limit; 0: none
+	Limited  bool          // a call that hunts on to it has to ask first: see SeizeGateway
 	// Of a phone: its contact (the Request-URI), the way to it, and the flow that it
 	// registered by, which some node can use (State.FlowOwner).
 	Contact string

@@ -54,6 +54,7 @@ type State struct {
 	groups    *table[string, NumberGroup]
 	blacklist *table[fraud.Key, BlacklistEntry]
 	windows   *table[fraud.Key, fraud.Window]
+	meters    *table[meterKey, meter]
 	params    *table[string, parameter]
 	tokens    *table[string, Token]
 	members   *table[NodeID, Member]
@@ -101,6 +102,7 @@ type header struct {
 	// Removals are the names that are kept out, sorted; replaced as a whole.
 	Removals []Removal
 	Changes  uint64 // sequence of the last one in the audit trail
+	Calls    uint64 // ever started
 }
 
 // shelf is a table without its types.

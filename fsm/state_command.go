@@ -175,6 +175,8 @@ func (s *State) body(cmd *Command) Result {
 		return s.updateLegs(cmd, b)
 	case *DivertCall:
 		return s.divertCall(b)
+	case *SeizeGateway:
+		return s.seizeGateway(b)
 	case *Beat:
 		return s.beat(cmd, b)
 	case *Refused:

@@ -262,6 +262,7 @@ func (s *State) beat(cmd *Command, b *Beat) Result {
 			s.ix.silent.remove(m.Node, id)
 		}
 	}
+	m.Unreachable = slices.Sorted(slices.Values(b.Unreachable))
 	m.LastBeat = s.eventTime(cmd, m.LastBeat)
 	return Result{Count: uint64(len(silent))}
 }

@@ -45,6 +45,7 @@ const (
 	recordAudited
 	recordRevision
 	recordNumberGroup
+	recordMeter
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -73,6 +74,7 @@ func (s *State) build() {
 	s.windows = newTable(shape[fraud.Key, fraud.Window]{
 		kind: recordWindow, key: numberKey, value: (*fraud.Window).Fields, order: fraud.Key.Compare,
 	})
+	s.meters = newTable(shape[meterKey, meter]{kind: recordMeter, key: (*meterKey).fields, value: (*meter).fields, order: meterKey.compare})
 	s.params = newTable(text(recordParameter, (*parameter).fields))
 	s.tokens = newTable(text(recordToken, (*Token).fields))
 	s.members = newTable(shape[NodeID, Member]{
@@ -126,6 +128,7 @@ func (s *State) build() {
 		s.windows, s.params, s.tokens, s.members, s.calls, s.ended, s.results, s.keys,
 		s.addresses, s.days, s.packages, s.purchases, s.phones, s.bindings, s.changes, s.calendars, s.trail, s.revisions,
 		s.groups,
+		s.meters,
 	}
 }
 
@@ -156,6 +159,7 @@ func (h *header) fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.AddSlice(&x, 1, &h.Removals, maxRemovals, each[Removal])
 	wire.Add(&x, 2, &h.Changes, (*wire.Codec).Uint)
+	wire.Add(&x, 3, &h.Calls, (*wire.Codec).Uint)
 	x.End()
 }
 

@@ -201,8 +201,11 @@ var commands = map[string]func(*story, words) fsm.Body{
 	"ring": func(p *story, w words) fsm.Body {
 		return &fsm.Progress{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Status: 180}
 	},
+	"seize": func(p *story, w words) fsm.Body {
+		return &fsm.SeizeGateway{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Attempts: w.attempts()}
+	},
 	"answer": func(p *story, w words) fsm.Body {
-		return &fsm.AnswerCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Codec: "PCMA"}
+		return &fsm.AnswerCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Codec: "PCMA", Attempts: w.attempts()}
 	},
 	"extend": func(p *story, w words) fsm.Body {
 		c, _ := p.state.Call(call(w.at(1)))
@@ -211,8 +214,8 @@ var commands = map[string]func(*story, words) fsm.Body{
 	"end": func(p *story, w words) fsm.Body {
 		return &fsm.EndCall{
 			Call: call(w.at(1)), Epoch: p.epoch(w), By: parties[w.text("by", "caller")], SIPStatus: uint16(w.number("status", 0)),
-			How:      map[string]fsm.EndKind{"fact": fsm.EndFact, "decision": fsm.EndDecision, "void": fsm.EndVoid}[w.text("how", "fact")],
-			Reason:   reason(w.text("reason", "normal")),
+			How:    map[string]fsm.EndKind{"fact": fsm.EndFact, "decision": fsm.EndDecision, "void": fsm.EndVoid}[w.text("how", "fact")],
+			Reason: reason(w.text("reason", "normal")), Attempts: w.attempts(),
 			Notified: map[string]fsm.Legs{"a": fsm.LegA, "b": fsm.LegB, "both": fsm.LegA | fsm.LegB}[w.text("notified", "")],
 		}
 	},
@@ -223,7 +226,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.DivertCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("candidate", 0)), Callee: w.text("to", "")}
 	},
 	"beat": func(_ *story, w words) fsm.Body {
-		b := &fsm.Beat{}
+		b := &fsm.Beat{Unreachable: w.many("unreachable")}
 		for _, c := range w.many("silent") {
 			b.Silent = append(b.Silent, call(c))
 		}
@@ -249,6 +252,15 @@ func reason(name string) fsm.EndReason {
 		}
 	}
 	return 0
+}
+
+// attempts reads such as tried=a:503,b:200:2, where b rang after 2 s.
+func (w words) attempts() (all []fsm.Attempt) {
+	for _, text := range w.many("tried") {
+		parts := strings.Split(text+":0", ":")
+		all = append(all, fsm.Attempt{Gateway: parts[0], Status: uint16(atoi(w, parts[1])), PDD: time.Duration(atoi(w, parts[2])) * time.Second})
+	}
+	return all
 }
 
 // epoch is the one that the call has, unless the line says another.

@@ -207,12 +207,15 @@ var shows = map[string]func(*story, words) string{
 		}
 		return b.String()
 	},
-	"simulate": func(p *story, w words) string {
-		before := p.state.Hash()
-		x := p.state.Simulate(*commands["start"](p, w).(*fsm.StartCall))
-		if p.state.Hash() != before {
-			p.t.Error("simulation changed the state")
+	"quality": func(p *story, w words) string {
+		var b strings.Builder
+		for _, q := range p.state.Qualities(w.text("of", ""), p.now) {
+			fmt.Fprintf(&b, "%s %q: %v, ASR %d%%, ACD %s, PDD %s\n", q.Gateway, q.Destination, q.Outcomes, q.ASR(), q.ACD(), q.PDD())
 		}
+		return cmp.Or(b.String(), "none\n")
+	},
+	"simulate": func(p *story, w words) string {
+		x := p.state.Simulate(*commands["start"](p, w).(*fsm.StartCall), fsm.NodeID(w.text("node", "n1")), p.now)
 		var b strings.Builder
 		fmt.Fprintf(&b, "%s %s\n  by %s for %s: %s -> %s, rate %s of %s v%d, reserved %s for %s\n", x.Code, x.Detail,
 			x.Ingress, x.Account, x.Caller, x.Callee, x.Rate.Price, x.RateTable, x.RateVer, x.Reserved, x.Talk)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -250,7 +252,9 @@ func (p *story) apply(cmd fsm.Command) string {
 		p.t.Fatal(err)
 	}
 	p.index++
+	verify := p.predict(&cmd)
 	out := p.state.Apply(p.index, e)
+	verify(&out.Results[0])
 	if err := p.state.Check(); err != nil {
 		p.t.Errorf("after %+v: %v", cmd.Body, err)
 	}
@@ -258,6 +262,29 @@ func (p *story) apply(cmd fsm.Command) string {
 	p.transfers = append(p.transfers, out.Transfers...)
 	p.events = append(p.events, out.Events...)
 	return p.result(&out.Results[0])
+}
+
+// predict simulates each new call of each story, random ones included, and returns the
+// check that Apply has decided the same.
+func (p *story) predict(cmd *fsm.Command) func(*fsm.Result) {
+	start, ok := cmd.Body.(*fsm.StartCall)
+	if !ok {
+		return func(*fsm.Result) {}
+	}
+	_, ended := p.state.Ended(start.Call)
+	before := p.state.Hash()
+	x := p.state.Simulate(*start, cmd.Origin.Node, p.now)
+	if p.state.Hash() != before {
+		p.t.Error("simulation changed the state")
+	}
+	return func(r *fsm.Result) {
+		if ended || r.Index != p.index || slices.Contains([]fsm.Code{fsm.CallExists, fsm.StaleCommand, fsm.Conflict, fsm.Full}, r.Code) {
+			return // a repetition, or refused as a command
+		}
+		if x.Code != r.Code || x.Detail != r.Detail || r.Plan != nil && (!reflect.DeepEqual(x.Candidates, r.Plan.Candidates) || x.Talk != r.Grant.For) {
+			p.t.Errorf("simulated %+v\napplied %s", x, p.result(r))
+		}
+	}
 }
 
 // since shows a log time as seconds since the story began.

@@ -38,7 +38,7 @@ func (n *Node) openCalls() error {
 		Node: n.id, Key: derive(n.opts.Secret, "identifiers"),
 		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n,
 		Serving: n.failover.TakesCalls, Refused: n.refused, Confirm: n.confirmer.Confirm, StandIn: n.failover.StandIn, PublicHost: n.publicHost,
-		Down: n.gateways.check.Down, PeerDown: n.gateways.check.PeerDown, Resolve: n.gateways.resolve, Find: n.gateways.find,
+		PeerDown: n.gateways.check.PeerDown, Resolve: n.gateways.resolve, Find: n.gateways.find,
 		Belongs: n.gateways.belongs, Reaches: n.reaches, Leaves: n.leaves, Login: n.login, Params: n.gateways.params.Load,
 		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.newBackoffs().take, ReaperDryRun: n.reaperDryRun,
 		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Alarm: n.callAlarm, Unacknowledged: n.unacked.add, Logger: n.log,
@@ -146,7 +146,7 @@ const (
 )
 
 // beat commits the node's proof of life for its calls, but for those whose RTP
-// has stopped (RULES.md, rule 12).
+// has stopped (RULES.md, rule 12), and which gateways do not answer it.
 func (n *Node) beat(ctx context.Context) error {
 	t := time.NewTicker(beatEvery)
 	defer t.Stop()
@@ -155,14 +155,15 @@ func (n *Node) beat(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-t.C:
-			if !n.Serving() || n.calls.Live() == 0 {
+			unreachable, changed := n.unreachableGateways()
+			if !n.Serving() || n.calls.Live() == 0 && !changed {
 				continue
 			}
 			silent, err := n.calls.Silent(ctx, beatEvery)
 			if err != nil {
 				continue // the node is stopping
 			}
-			body := &fsm.Beat{Silent: silent[:min(len(silent), maxSilent)]}
+			body := &fsm.Beat{Silent: silent[:min(len(silent), maxSilent)], Unreachable: unreachable}
 			n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
 		}
 	}

@@ -173,6 +173,18 @@ func (g *gateways) configure(mappings []fsm.MappingGateway, routings []fsm.Routi
 	return peers
 }
 
+// unreachableGateways returns the gateways that do not answer this node's OPTIONS, and
+// whether the state says otherwise.
+func (n *Node) unreachableGateways() (ids []string, changed bool) {
+	ids = n.gateways.check.AllDown()
+	ids = ids[:min(len(ids), fsm.MaxUnreachable)]
+	n.replica.View(func(s *fsm.State) {
+		m, _ := s.Member(n.id)
+		changed = !slices.Equal(m.Unreachable, ids)
+	})
+	return ids, changed
+}
+
 // resetsTCP follows SS_TCP_CLOSE_RESET.
 func (n *Node) resetsTCP() bool { return n.gateways.params.Load().ResetTCP }
 

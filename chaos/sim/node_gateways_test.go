@@ -54,15 +54,15 @@ func TestSilentGateway(t *testing.T) {
 		for _, r := range rows {
 			late := r.Started.Std().Sub(begun) > 100*time.Second // three misses at 30 s, and the dice
 			switch {
-			case len(r.Attempts) != 2 || r.Egress != "out":
-				t.Errorf("attempts: %+v", r.Attempts)
-			case r.Attempts[0].Skipped == "":
+			case len(r.Attempts)+len(r.Skipped) != 2 || r.Egress != "out":
+				t.Errorf("attempts: %+v, skipped: %+v", r.Attempts, r.Skipped)
+			case len(r.Skipped) == 0:
 				tried++
 				if late {
 					t.Errorf("a call after %s was sent to a gateway that is down", r.Started.Std().Sub(begun))
 				}
-			case r.Attempts[0].Skipped != "down":
-				t.Errorf("skipped: %q", r.Attempts[0].Skipped)
+			case r.Skipped[0].Reason != "does not answer OPTIONS":
+				t.Errorf("skipped: %+v", r.Skipped)
 			}
 		}
 		if tried == 0 || len(rows) != 150 {

@@ -20,14 +20,14 @@ import (
 	"time"
 )
 
-// Bounds of what is kept (RULES.md, rule 9). Beyond them the windows that were idle for
-// the longest time are dropped, and counted: "exact to the attempt" holds below.
+// Bounds of what is kept (RULES.md, rule 9). Below them counting is exact to the attempt.
+// At a bound the account with the most windows loses the one that was idle longest, so a
+// flood of random callers pushes out only its own. The error is one-sided: nobody is
+// blocked early, and a caller is forgotten only if more other numbers than his account's
+// share of the bound have called between two of his attempts.
 const (
 	// MaxWindows is how many windows one list has.
 	MaxWindows = 200_000
-	// MaxPerAccount is how many of them one ingress account has, so that a flood
-	// of random callers pushes out only its own.
-	MaxPerAccount = 2_000
 	// MaxEvents is how many event times one list has in all its windows.
 	MaxEvents = 2_000_000
 	// MaxLimit is the highest limit of a rule, and the size of a full window.
@@ -92,3 +92,12 @@ func (r Rule) limit() uint32 { return min(r.Limit, MaxLimit) }
 
 // trips reports whether a count reaches the limit. Without a limit none does.
 func (r Rule) trips(count int) bool { return r.Limit > 0 && count >= int(r.limit()) }
+
+// Try returns a window with one more event, and whether and why that trips the rule.
+func (r Rule) Try(before Window, at int64) (Window, Evidence, bool) {
+	w := before.Add(at, r.start(max(at, before.Last())))
+	if !r.trips(w.Len()) {
+		return w, Evidence{}, false
+	}
+	return w, Evidence{Limit: r.limit(), Count: uint32(w.Len()), Within: r.Within, First: w.First(), Last: w.Last()}, true
+}

@@ -229,7 +229,7 @@ func TestTrackerInLockStep(t *testing.T) {
 	rule := fraud.Rule{Limit: 6, Within: 20 * time.Microsecond}
 	rapid.Check(t, func(t *rapid.T) {
 		s, tracker := empty()
-		tracker.SetBounds(8, 3, 20)
+		tracker.SetBounds(8, 20)
 		now := int64(0)
 		for range rapid.IntRange(1, 120).Draw(t, "events") {
 			now += rapid.SampledFrom([]int64{0, 0, 0, 1, 2, 30}).Draw(t, "step")
@@ -240,7 +240,7 @@ func TestTrackerInLockStep(t *testing.T) {
 			}
 			other := maps.Clone(s)
 			fresh := restored(other)
-			fresh.SetBounds(8, 3, 20)
+			fresh.SetBounds(8, 20)
 			expected := model(s, k, rule, now)
 
 			e, tripped := tracker.Count(s, k, rule, now)
@@ -300,31 +300,43 @@ func model(before store, k fraud.Key, r fraud.Rule, at int64) store {
 			delete(s, o)
 		}
 	}
-	if own := order(mine); k.Account != "" && len(own) > 3 {
-		delete(s, own[0])
-	}
 	for f := statsOf(s); f[0] > 8 || f[1] > 20; f = statsOf(s) {
-		delete(s, order(func(fraud.Key) bool { return true })[0])
+		var most []fraud.Key
+		for _, account := range []string{"", "a", "b", "c"} {
+			if own := order(func(o fraud.Key) bool { return o.Account == account }); len(own) > len(most) {
+				most = own
+			}
+		}
+		delete(s, most[0])
 	}
 	return s
 }
 
-// TestFlood: random callers of one customer push out only their own windows.
+// TestFlood: random callers of one customer push out only their own windows, and do not
+// hide a caller among them who keeps trying.
 func TestFlood(t *testing.T) {
+	const flood, between = fraud.MaxWindows + 50_000, 60_000
 	s, tracker := empty()
-	rule := fraud.Rule{Limit: 100, Within: time.Hour}
+	rule := fraud.Rule{Limit: 5, Within: time.Hour}
 	countAll(tracker, s, caller("honest", 1), rule, 0)
-	for i := range 3 * fraud.MaxPerAccount {
-		tracker.Count(s, caller("flood", i), rule, second(1)+int64(i))
+	var trips []int
+	for i := range flood {
+		k := caller("flood", i)
+		if i%between == 0 {
+			k = caller("flood", 0)
+		}
+		if _, tripped := tracker.Count(s, k, rule, second(1)+int64(i)); tripped {
+			trips = append(trips, i)
+		}
 	}
-	if len(s) != fraud.MaxPerAccount+1 || tracker.Evicted() != 2*fraud.MaxPerAccount {
+	if !slices.Equal(trips, []int{4 * between}) {
+		t.Errorf("tripped at %v, want at the fifth attempt of one caller", trips)
+	}
+	if len(s) != fraud.MaxWindows || tracker.Evicted() == 0 {
 		t.Errorf("%d windows, %d evicted", len(s), tracker.Evicted())
 	}
 	if _, kept := s[caller("honest", 1)]; !kept {
 		t.Error("another customer's window is gone")
-	}
-	if _, kept := s[caller("flood", 3*fraud.MaxPerAccount-1)]; !kept {
-		t.Error("the newest window is gone")
 	}
 }
 
@@ -388,8 +400,7 @@ func BenchmarkCountFull(b *testing.B) {
 	}
 }
 
-// BenchmarkCountFlood counts callers that are never seen again, at the bound of
-// the account.
+// BenchmarkCountFlood counts callers that are never seen again, at the bound.
 func BenchmarkCountFlood(b *testing.B) {
 	s, tracker := empty()
 	rule := fraud.Rule{Limit: 30, Within: time.Hour}

@@ -18,7 +18,7 @@ type Tracker struct {
 }
 
 // bounds is how much a tracker keeps.
-type bounds struct{ windows, perAccount, events int }
+type bounds struct{ windows, events int }
 
 // queue is the windows of one account in order of eviction. A window has a slot
 // for each of its events; all but the one of its last event are stale, and are
@@ -39,7 +39,7 @@ func compareSlots(a, b slot) int {
 
 // NewTracker returns a tracker for the windows that a list has, in any order.
 func NewTracker(windows iter.Seq2[Key, Window]) *Tracker {
-	t := &Tracker{accounts: map[string]*queue{}, bounds: bounds{MaxWindows, MaxPerAccount, MaxEvents}}
+	t := &Tracker{accounts: map[string]*queue{}, bounds: bounds{MaxWindows, MaxEvents}}
 	for k, w := range windows {
 		q := t.queue(k.Account)
 		q.slots = append(q.slots, slot{w.Last(), k})
@@ -67,9 +67,8 @@ const sweep = 2
 // It may also drop windows that are idle or beyond the bounds.
 func (t *Tracker) Count(ws Windows, k Key, r Rule, at int64) (Evidence, bool) {
 	before, known := ws.Window(k)
-	w := before.Add(at, r.start(max(at, before.Last())))
-	if r.trips(w.Len()) {
-		e := Evidence{Limit: r.limit(), Count: uint32(w.Len()), Within: r.Within, First: w.First(), Last: w.Last()}
+	w, e, tripped := r.Try(before, at)
+	if tripped {
 		t.Reset(ws, k)
 		return e, true
 	}
@@ -101,24 +100,19 @@ func (t *Tracker) trim(ws Windows, q *queue, idle int64) {
 		}
 		t.dropOldest(ws, q)
 	}
-	// Windows without an account belong to all: only the whole list bounds them.
-	for q != t.accounts[""] && q.windows > t.bounds.perAccount {
-		t.dropOldest(ws, q)
-		t.evicted++
-	}
 	for t.windows > t.bounds.windows || t.events > t.bounds.events {
-		t.dropOldest(ws, t.oldest(ws))
+		t.dropOldest(ws, t.largest())
 		t.evicted++
 	}
 }
 
-// oldest returns the queue whose first window is the oldest of all.
-func (t *Tracker) oldest(ws Windows) *queue {
+// largest returns the queue with the most windows; of equals, the first by name.
+func (t *Tracker) largest() *queue {
 	var found *queue
-	var first slot
-	for _, q := range t.accounts { // the least of all, in whatever order they come
-		if s, ok := q.oldest(ws); ok && (found == nil || compareSlots(s, first) < 0) {
-			found, first = q, s
+	var name string
+	for account, q := range t.accounts {
+		if found == nil || q.windows > found.windows || q.windows == found.windows && account < name {
+			found, name = q, account
 		}
 	}
 	return found

@@ -85,6 +85,23 @@ func Permitted(allow, deny []string, n string) bool {
 	return !isDenied || permitted(allow, deny, bare)
 }
 
+// PermittedAs is [Permitted] for a number that a dial plan has rewritten: one of its two
+// forms has to pass, and neither may be denied.
+func PermittedAs(allow, deny []string, dialled, rewritten string) bool {
+	if dialled == rewritten {
+		return Permitted(allow, deny, dialled)
+	}
+	passes := false
+	for _, n := range [...]string{dialled, rewritten} {
+		if Permitted(allow, deny, n) {
+			passes = true
+		} else if !Permitted(nil, deny, n) {
+			return false
+		}
+	}
+	return passes
+}
+
 // Bare returns n without each * and #: the number that it may be for others.
 func Bare(n string) string {
 	if !strings.ContainsAny(n, "*#") {

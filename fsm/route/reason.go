@@ -1,6 +1,12 @@
 package route
 
-import "tandem/billing"
+import (
+	"math"
+	"math/bits"
+	"time"
+
+	"tandem/billing"
+)
 
 // Reason says why a gateway is not a candidate.
 type Reason uint8
@@ -8,10 +14,10 @@ type Reason uint8
 // The reasons, in the order in which they are found out.
 const (
 	Usable Reason = iota
-	Absent
 	Disabled
 	NotAllowed
 	Out
+	Unreachable
 	LinesBusy
 	CPSReached
 	CallerForbidden
@@ -31,14 +37,14 @@ func (r Reason) String() string {
 	switch r {
 	case Usable:
 		return "usable"
-	case Absent:
-		return "not there"
 	case Disabled:
 		return "disabled"
 	case NotAllowed:
 		return "not allowed for this ingress"
 	case Out:
 		return "out of service"
+	case Unreachable:
+		return "does not answer OPTIONS"
 	case LinesBusy:
 		return "all lines busy"
 	case CPSReached:
@@ -67,6 +73,12 @@ func (r Reason) String() string {
 	return "unknown"
 }
 
+// suspends reports whether a gateway is only believed not to work.
+func (r Reason) suspends() bool { return r == Out || r == Unreachable }
+
+// AtLimit reports whether a gateway works but has no room for another call.
+func (r Reason) AtLimit() bool { return r == LinesBusy || r == CPSReached }
+
 // Price is what a gateway demands of the prices of a call.
 type Price struct {
 	Check     bool          // a clearing rate has to exist
@@ -74,11 +86,26 @@ type Price struct {
 	Max       billing.Price // highest cost of such a call; 0: none
 }
 
-// FirstMinute returns what a call of one minute costs, its connect fee included: what
-// prices are compared by.
-func FirstMinute(r billing.Rate) billing.Price {
+// PerMinute returns what a call of the expected length costs for each of its minutes,
+// with connect fee, minimum and increments. Prices are compared by it. Free seconds and
+// the rounding of fees are left out: they would hide small differences.
+func PerMinute(r billing.Rate, expected time.Duration) billing.Price {
 	const perAmount = 1000 // prices are billionths, amounts millionths
-	return r.Price + billing.Price(r.ConnectFee)*perAmount
+	r.Free = 0
+	seconds := int64(expected / time.Second)
+	return Scale(r.Price, int64(r.Billed(expected)/time.Second), seconds) + Scale(billing.Price(r.ConnectFee), 60*perAmount, seconds)
+}
+
+// Scale returns p × by / over for arguments that are not negative. It saturates low
+// enough for results to be added and subtracted.
+func Scale(p billing.Price, by, over int64) billing.Price {
+	const most = math.MaxInt64 / 4
+	hi, lo := bits.Mul64(uint64(p), uint64(by))
+	if hi >= uint64(over) {
+		return most
+	}
+	scaled, _ := bits.Div64(hi, lo, uint64(over))
+	return billing.Price(min(scaled, most))
 }
 
 // Refuse compares what the caller pays for a minute with what the gateway costs, if

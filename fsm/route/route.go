@@ -1,13 +1,13 @@
 // Package route chooses the routing gateways for a call and their order.
 //
-// An [Index] finds gateways by the prefixes of the callee, longest first. What
-// changes with every call (live calls, limits) and what costs something to find
-// out (number rules, blacklist, clearing rate) the state machine tells through
-// [Switch] when it is asked. The result is a pure function of both: the order is
-// total, ties end at the gateway's id.
+// An [Index] finds gateways by the prefixes of the callee, and an [Order] ranks them.
+// What changes with every call (live calls, limits) and what is expensive to find out
+// (prices, quality, number rules) the state machine supplies through [Switch] when it is
+// asked. The result is a pure function of both.
 //
-// The package holds no state of gateways, rates no call and knows nothing of
-// accounts; see [Price] for the one rule on money.
+// A [Meter] measures a gateway over a sliding window and a [Guard] notices when it
+// turns bad. Both are plain values that the state machine keeps in its records: the
+// package holds no state and knows nothing of accounts.
 package route
 
 import (
@@ -42,9 +42,9 @@ type Facts struct {
 	Priority int32  // smaller first
 	Live     uint32 // calls now
 	Lines    uint32 // most calls at once; 0: no limit
-	History  uint64 // calls ever
-	// Skip says why the gateway is no candidate, if that is known already:
-	// Absent, Disabled, NotAllowed, Out. [Select] finds LinesBusy itself.
+	Weight   uint32 // its share among gateways of equal rank; 0 counts as 1
+	Demoted  bool   // it ranks behind all gateways that are not
+	// Skip says why the gateway is no candidate, if that is known already.
 	Skip Reason
 }
 
@@ -53,6 +53,9 @@ type Switch interface {
 	// Facts returns the state of a gateway. It is called once for each that
 	// matches, and has to be cheap.
 	Facts(id string) Facts
+	// Score ranks a gateway by ByCost, ByASR, ByACD or ByPDD; smaller is better. It is
+	// called only for gateways that the keys before have left tied.
+	Score(id string, key Key) int64
 	// Refuse says why a gateway that could be chosen must not be, or [Usable]:
 	// number rules, blacklist, rates. It is called in the order of choice until
 	// there are enough candidates.
@@ -64,6 +67,7 @@ type Candidate struct {
 	ID       string
 	Prefix   string // by which it was found
 	Priority int32
+	Despite  Reason // why it would be skipped if the number had another gateway
 }
 
 // Skip is a gateway that was found and not chosen.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
@@ -18,10 +19,13 @@ import (
 type board struct {
 	facts   map[string]route.Facts
 	refuse  map[string]route.Reason
-	refused []string // which were asked for, in order
+	scores  map[string][4]int64 // from ByCost on
+	refused []string            // which were asked for, in order
 }
 
 func (b *board) Facts(id string) route.Facts { return b.facts[id] }
+
+func (b *board) Score(id string, k route.Key) int64 { return b.scores[id][k-route.ByCost] }
 
 func (b *board) Refuse(id string) route.Reason {
 	b.refused = append(b.refused, id)
@@ -51,6 +55,14 @@ func index(t testing.TB, lines ...string) *route.Index {
 	return x
 }
 
+func query(callee, order string) route.Query {
+	o, err := route.ParseOrder(order)
+	if err != nil {
+		panic(err)
+	}
+	return route.Query{Callee: callee, Order: o, Explain: true}
+}
+
 // show prints a selection: candidates with their prefixes, then who was skipped.
 func show(s *route.Selection) string {
 	var words []string
@@ -77,10 +89,15 @@ func TestSelect(t *testing.T) {
 		{"terminate", []string{"a: 90080", "b!: 900", "c: 9"}, nil, nil, "90080001", "a/90080 b/900"},
 		{"terminate at the longest", []string{"a!: 90080", "b: 900", "c: 9"}, nil, nil, "90080001", "a/90080"},
 		{"one of several terminates", []string{"a: 900", "b!: 900", "c: 9"}, nil, nil, "90080001", "a/900 b/900"},
-		{"busy terminates too", []string{"a!: 900", "c: 9"}, map[string]route.Facts{"a": {Live: 5, Lines: 5}}, nil,
+		{"busy terminates too", []string{"a!: 900", "c: 9"}, map[string]route.Facts{"a": {Skip: route.LinesBusy}}, nil,
 			"90080001", "-a(all lines busy)"},
 		{"out terminates too", []string{"a!: 900", "c: 9"}, map[string]route.Facts{"a": {Skip: route.Out}}, nil,
-			"90080001", "-a(out of service)"},
+			"90080001", "a/900"},
+		{"one last resort", []string{"a: 9", "b: 9"}, map[string]route.Facts{"a": {Skip: route.Out}, "b": {Skip: route.Unreachable}}, nil,
+			"90080001", "a/9 -b(does not answer OPTIONS)"},
+		{"no overflow to a suspended gateway", []string{"a: 9", "b: 9"}, map[string]route.Facts{"a": {Skip: route.Out}, "b": {Skip: route.LinesBusy}}, nil,
+			"90080001", "-b(all lines busy) -a(out of service)"},
+		{"demoted behind shorter prefixes", []string{"a: 900", "b: 9"}, map[string]route.Facts{"a": {Demoted: true}}, nil, "90080001", "b/9 a/900"},
 		{"disabled terminates nothing", []string{"a!: 900", "c: 9"}, map[string]route.Facts{"a": {Skip: route.Disabled}}, nil,
 			"90080001", "c/9 -a(disabled)"},
 		{"not allowed terminates nothing", []string{"a!: 900", "c: 9"}, map[string]route.Facts{"a": {Skip: route.NotAllowed}}, nil,
@@ -96,11 +113,8 @@ func TestSelect(t *testing.T) {
 		{"priority", []string{"a: 44", "b: 44", "c: 44"}, map[string]route.Facts{"a": {Priority: 2}, "b": {Priority: -1}}, nil,
 			"4420", "b/44 c/44 a/44"},
 		{"load", []string{"a: 44", "b: 44", "c: 44"},
-			map[string]route.Facts{"a": {Live: 2, Lines: 3}, "b": {Live: 6, Lines: 10}, "c": {Live: 7, Lines: 0, History: 1}}, nil,
+			map[string]route.Facts{"a": {Live: 2, Lines: 3}, "b": {Live: 6, Lines: 10}, "c": {Live: 7, Lines: 0}}, nil,
 			"4420", "c/44 b/44 a/44"},
-		{"equal load, then history", []string{"a: 44", "b: 44"},
-			map[string]route.Facts{"a": {Live: 1, Lines: 3, History: 9}, "b": {Live: 2, Lines: 6, History: 8}}, nil,
-			"4420", "b/44 a/44"},
 		{"then id", []string{"b: 44", "a: 44"}, nil, nil, "4420", "a/44 b/44"},
 		{"longer prefix before priority", []string{"a: 44", "b: 4"}, map[string]route.Facts{"a": {Priority: 9}}, nil,
 			"4420", "a/44 b/4"},
@@ -109,12 +123,12 @@ func TestSelect(t *testing.T) {
 			map[string]route.Reason{"a": route.NoClearingRate, "c": route.CalleeForbidden},
 			"4420", "b/44 -a(no clearing rate) -c(callee forbidden)"},
 		{"nine", []string{"a: 4", "b: 4", "c: 4", "d: 4", "e: 4", "f: 4", "g: 4", "h: 4", "i: 4", "j: -"}, nil, nil,
-			"4420", "a/4 b/4 c/4 d/4 e/4 f/4 g/4 h/4 -i(enough candidates before it)"},
+			"4420", "a/4 b/4 c/4 d/4 e/4 f/4 g/4 h/4 -i(enough candidates before it) -j(enough candidates before it)"},
 	}
 	var s route.Selection // reused: nothing of one search may be left in the next
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			index(t, tt.index...).Select(&s, tt.callee, &board{facts: tt.facts, refuse: tt.refuse})
+			index(t, tt.index...).Select(&s, query(tt.callee, "prefix,priority,load"), &board{facts: tt.facts, refuse: tt.refuse})
 			if got := show(&s); got != tt.want {
 				t.Errorf("%s: %q, want %q", tt.callee, got, tt.want)
 			}
@@ -125,7 +139,7 @@ func TestSelect(t *testing.T) {
 func TestSelectAsksInOrder(t *testing.T) {
 	b := &board{facts: map[string]route.Facts{"a": {Priority: 1}, "d": {Skip: route.Disabled}}}
 	var s route.Selection
-	index(t, "a: 44", "b: 44", "c: 4", "d: 4").Select(&s, "4420", b)
+	index(t, "a: 44", "b: 44", "c: 4", "d: 4").Select(&s, query("4420", ""), b)
 	if diff := gocmp.Diff([]string{"b", "a", "c"}, b.refused); diff != "" {
 		t.Error(diff)
 	}
@@ -136,14 +150,14 @@ func TestBounds(t *testing.T) {
 	facts := map[string]route.Facts{}
 	for i := range gateways {
 		gateways[i] = route.Gateway{ID: fmt.Sprintf("g%04d", i), Prefixes: []string{"4"}}
-		facts[gateways[i].ID] = route.Facts{Skip: route.Out}
+		facts[gateways[i].ID] = route.Facts{Skip: route.LinesBusy}
 	}
 	x, err := route.NewIndex(gateways)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var s route.Selection
-	x.Select(&s, "44", &board{facts: facts})
+	x.Select(&s, query("44", ""), &board{facts: facts})
 	if len(s.Candidates) != 0 || len(s.Skipped) != route.MaxSkipped {
 		t.Errorf("%d candidates, %d skipped", len(s.Candidates), len(s.Skipped))
 	}
@@ -164,7 +178,7 @@ func TestNewIndexErrors(t *testing.T) {
 func TestSelectAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		digits := rapid.StringMatching("[12]{0,4}")
-		b := &board{facts: map[string]route.Facts{}, refuse: map[string]route.Reason{}}
+		b := &board{facts: map[string]route.Facts{}, refuse: map[string]route.Reason{}, scores: map[string][4]int64{}}
 		var gateways []route.Gateway
 		for i := range rapid.IntRange(0, 12).Draw(t, "gateways") {
 			id := string(rune('a' + i))
@@ -173,9 +187,10 @@ func TestSelectAgainstModel(t *testing.T) {
 			})
 			b.facts[id] = route.Facts{
 				Priority: rapid.Int32Range(0, 1).Draw(t, "priority"), Live: rapid.Uint32Range(0, 3).Draw(t, "live"),
-				Lines: rapid.Uint32Range(0, 4).Draw(t, "lines"), History: rapid.Uint64Range(0, 1).Draw(t, "history"),
-				Skip: rapid.SampledFrom([]route.Reason{0, 0, 0, route.Disabled, route.Out}).Draw(t, "skip"),
+				Lines: rapid.Uint32Range(0, 4).Draw(t, "lines"), Demoted: rapid.Bool().Draw(t, "demoted"),
+				Skip: rapid.SampledFrom([]route.Reason{0, 0, 0, route.Disabled, route.LinesBusy}).Draw(t, "skip"),
 			}
+			b.scores[id] = [4]int64(rapid.SliceOfN(rapid.Int64Range(0, 1), 4, 4).Draw(t, "scores"))
 			b.refuse[id] = rapid.SampledFrom([]route.Reason{0, 0, route.NoClearingRate}).Draw(t, "refuse")
 		}
 		callee := digits.Draw(t, "callee")
@@ -184,19 +199,20 @@ func TestSelectAgainstModel(t *testing.T) {
 			t.Fatal(err)
 		}
 		var s route.Selection
-		x.Select(&s, callee, b)
+		keys := rapid.Permutation(route.KeyNames()[1:]).Draw(t, "order")
+		x.Select(&s, query(callee, strings.Join(keys, ",")), b)
 		var got []string
 		for _, c := range s.Candidates {
 			got = append(got, c.ID)
 		}
-		if diff := gocmp.Diff(model(gateways, b, callee), got); diff != "" {
+		if diff := gocmp.Diff(model(gateways, b, callee, keys), got); diff != "" {
 			t.Errorf("callee %q: %s", callee, diff)
 		}
 	})
 }
 
 // model is Select without an index.
-func model(gateways []route.Gateway, b *board, callee string) (ids []string) {
+func model(gateways []route.Gateway, b *board, callee string, keys []string) (ids []string) {
 	depth := map[string]int{} // length of the longest matching prefix
 	floor := 0
 	for _, g := range gateways {
@@ -213,7 +229,7 @@ func model(gateways []route.Gateway, b *board, callee string) (ids []string) {
 	}
 	for id, n := range depth {
 		f := b.facts[id]
-		if n >= floor && f.Skip == route.Usable && (f.Lines == 0 || f.Live < f.Lines) && b.refuse[id] == route.Usable {
+		if n >= floor && f.Skip == route.Usable && b.refuse[id] == route.Usable {
 			ids = append(ids, id)
 		}
 	}
@@ -223,11 +239,19 @@ func model(gateways []route.Gateway, b *board, callee string) (ids []string) {
 		}
 		return float64(f.Live) / float64(f.Lines)
 	}
-	slices.SortFunc(ids, func(x, y string) int {
-		a, b := b.facts[x], b.facts[y]
-		return cmp.Or(cmp.Compare(depth[y], depth[x]), cmp.Compare(a.Priority, b.Priority),
-			cmp.Compare(load(a), load(b)), cmp.Compare(a.History, b.History), cmp.Compare(x, y))
-	})
+	rank := func(id string) []float64 {
+		f, s := b.facts[id], b.scores[id]
+		by := map[string]float64{
+			"prefix": -float64(depth[id]), "priority": float64(f.Priority), "load": load(f),
+			"cost": float64(s[0]), "asr": float64(s[1]), "acd": float64(s[2]), "pdd": float64(s[3]),
+		}
+		all := []float64{map[bool]float64{true: 1}[f.Demoted]}
+		for _, k := range keys {
+			all = append(all, by[k])
+		}
+		return all
+	}
+	slices.SortFunc(ids, func(x, y string) int { return cmp.Or(slices.Compare(rank(x), rank(y)), cmp.Compare(x, y)) })
 	return ids[:min(len(ids), route.MaxCandidates)]
 }
 
@@ -259,10 +283,71 @@ func TestPrice(t *testing.T) {
 	}
 }
 
-func TestFirstMinute(t *testing.T) {
-	if got := route.FirstMinute(billing.Rate{Price: 10_000_000, ConnectFee: 5 * billing.Unit, First: 30, Next: 6}); got.String() != "5.01" {
-		t.Errorf("a minute at 0.01 with 5.00 for the connection: %s", got)
+func TestPerMinute(t *testing.T) {
+	rate := billing.Rate{Price: 10_000_000, ConnectFee: 5 * billing.Unit, First: 30, Next: 6}
+	for expected, want := range map[time.Duration]string{time.Minute: "5.01", 15 * time.Second: "20.02", 10 * time.Minute: "0.51"} {
+		if got := route.PerMinute(rate, expected); got.String() != want {
+			t.Errorf("a call of %s: %s a minute, want %s", expected, got, want)
+		}
 	}
+}
+
+// TestShares: any hundred calls in a row are divided by weight, and so are the calls of a
+// gateway that is refused.
+func TestShares(t *testing.T) {
+	x := index(t, "a: 4", "b: 4", "c: 4", "d: 4")
+	b := &board{
+		facts:  map[string]route.Facts{"a": {Weight: 6}, "b": {Weight: 5}, "c": {Weight: 3}},
+		refuse: map[string]route.Reason{"b": route.NoClearingRate},
+	}
+	var s route.Selection
+	q := query("44", "")
+	for range 100 {
+		first := map[string]int{}
+		for range 100 {
+			x.Select(&s, q, b)
+			first[s.Candidates[0].ID]++
+			q.Serial++
+		}
+		for id, want := range map[string]int{"a": 60, "c": 30, "d": 10} {
+			if first[id] < want-3 || first[id] > want+3 {
+				t.Fatalf("the hundred calls before %d: %v", q.Serial, first)
+			}
+		}
+	}
+}
+
+func TestParseOrder(t *testing.T) {
+	for text, want := range map[string]string{
+		"": "prefix,priority,share", "Cost, asr": "cost,asr,prefix,priority,share", "cost,share": "cost,share",
+		"cost,cost": "cost is named twice", "share,asr": "asr has no effect behind share, which leaves no ties",
+		"price": `"price" is no key: share, prefix, priority, cost, asr, acd, pdd, load are possible`,
+	} {
+		o, err := route.ParseOrder(text)
+		if err == nil && o.String() != want || err != nil && err.Error() != want {
+			t.Errorf("%q: %s, %v; want %s", text, o, err, want)
+		}
+	}
+}
+
+// TestMeterAgainstModel compares a meter with the list of all events.
+func TestMeterAgainstModel(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		segments := rapid.Int64Range(2, route.MaxSegments).Draw(t, "segments")
+		w := route.Window{Length: time.Duration(segments) * 10 * time.Microsecond, Segments: uint32(segments)}
+		var m route.Meter
+		var events []int64
+		var now int64
+		for _, step := range rapid.SliceOf(rapid.Int64Range(0, 150)).Draw(t, "steps") {
+			now += step
+			events = slices.DeleteFunc(events, func(at int64) bool { return now/10-at/10 >= segments })
+			if got := m.Sum(w, now).Ended; int(got) != len(events) {
+				t.Fatalf("at %d: %d, want %v", now, got, events)
+			}
+			m.Add(w, now, &route.Counts{Ended: 1})
+			events = append(events, now)
+		}
+	})
 }
 
 func TestAllowed(t *testing.T) {
@@ -305,9 +390,10 @@ func BenchmarkSelect(b *testing.B) {
 	}
 	sw := &fixed{facts}
 	var s route.Selection
+	q := query("442079460000", "")
 	b.ReportAllocs()
 	for b.Loop() {
-		x.Select(&s, "442079460000", sw)
+		x.Select(&s, q, sw)
 	}
 	if len(s.Candidates) != route.MaxCandidates {
 		b.Errorf("%d candidates", len(s.Candidates))
@@ -317,5 +403,6 @@ func BenchmarkSelect(b *testing.B) {
 // fixed is a board that refuses nobody.
 type fixed struct{ facts map[string]route.Facts }
 
-func (f *fixed) Facts(id string) route.Facts { return f.facts[id] }
-func (f *fixed) Refuse(string) route.Reason  { return route.Usable }
+func (f *fixed) Facts(id string) route.Facts   { return f.facts[id] }
+func (f *fixed) Score(string, route.Key) int64 { return 0 }
+func (f *fixed) Refuse(string) route.Reason    { return route.Usable }

@@ -1,11 +1,22 @@
 package route
 
 import (
-	"cmp"
+	"math"
+	"math/bits"
 	"slices"
 
 	"tandem/fsm/number"
 )
+
+// Query is the call that gateways are selected for.
+type Query struct {
+	Callee string
+	Order  Order
+	// Serial numbers the calls. It decides whose turn it is among gateways of equal rank.
+	Serial uint64
+	// Explain also lists, as skipped, the gateways that rank behind a full plan.
+	Explain bool
+}
 
 // Selection is the result of a search. Its zero value is ready; it may be
 // reused, and then a search allocates nothing.
@@ -13,110 +24,195 @@ type Selection struct {
 	Candidates []Candidate // in the order in which they are to be tried
 	Skipped    []Skip      // at most MaxSkipped
 
-	level []match // usable gateways of the prefix at hand
-	seen  []int32 // gateways that were looked at
+	query   Query
+	sw      Switch
+	room    int     // how many candidates are wanted
+	point   uint64  // the call's position in [0, 1) for dividing by weight
+	matches []match // every gateway that was looked at
+	seen    []bool  // by position in the index; all false between searches
+	busy    bool    // some gateway is at a limit
+
+	// Positions in matches, by standing.
+	good, demoted, suspended []uint16
+	behind                   []uint16 // scratch of bestFirst
 }
 
-// match is a gateway that was found by the prefix at hand.
+// match is a gateway whose prefix matches the callee.
 type match struct {
-	id    string
-	facts Facts
+	id     string
+	at     int32 // position in the index
+	length int32 // of the prefix
+	score  int64 // by the key at hand
+	facts  Facts
 }
 
-// Select finds the candidates for a callee: the gateways of the longest prefix
-// by priority, load, history and id, then those of shorter prefixes, until a
-// prefix has a gateway on terminate or there are enough. A gateway that is
-// disabled, or that this ingress may not use, terminates nothing; one that is
-// merely busy or out of service does.
-func (x *Index) Select(s *Selection, callee string, sw Switch) {
-	s.Candidates, s.Skipped, s.seen = s.Candidates[:0], s.Skipped[:0], s.seen[:0]
-	for n := min(len(callee), number.MaxDigits); n >= 0; n-- {
-		if x.lengths>>n&1 == 0 {
-			continue
-		}
-		prefix := callee[:n]
-		terminate := x.collect(s, prefix, sw)
-		s.choose(prefix, sw)
-		if terminate || len(s.Candidates) == MaxCandidates || len(s.seen) == MaxMatched {
-			return
+// goldenRatio is the fractional part of the golden ratio, times 2^64. Its multiples
+// spread over [0, 1) as evenly as any sequence can. Shares therefore hold over any run
+// of calls without a counter per gateway, and a new gateway has nothing to catch up on.
+const goldenRatio = 0x9e3779b97f4a7c15
+
+// Select finds the candidates for a call: the gateways of all matching prefixes, down to
+// the first prefix that has a gateway on terminate, ranked by the query's order. A
+// gateway that is disabled, or that this ingress may not use, terminates nothing; one
+// that is merely busy or out of service does.
+//
+// If every gateway of the number is suspended, the best one of them is the only
+// candidate: it may be back, and the call has nothing to lose. It does not get the
+// overflow of gateways that are busy.
+func (x *Index) Select(s *Selection, q Query, sw Switch) {
+	*s = Selection{
+		Candidates: s.Candidates[:0], Skipped: s.Skipped[:0], query: q, sw: sw, room: MaxCandidates, point: q.Serial * goldenRatio,
+		matches: s.matches[:0], seen: s.seen, good: s.good[:0], demoted: s.demoted[:0], suspended: s.suspended[:0], behind: s.behind,
+	}
+	if len(s.seen) < len(x.gateways) {
+		s.seen = make([]bool, len(x.gateways))
+	}
+	for n := min(len(q.Callee), number.MaxDigits); n >= 0; n-- {
+		if x.lengths>>n&1 != 0 && x.collect(s, q.Callee[:n]) {
+			break
 		}
 	}
+	for i := range s.matches {
+		s.seen[s.matches[i].at] = false
+	}
+	s.rank(s.good, q.Order[:])
+	s.rank(s.demoted, q.Order[:])
+	s.room = 0
+	if len(s.Candidates) == 0 && !s.busy {
+		s.room = 1
+	}
+	s.rank(s.suspended, q.Order[:])
 }
 
-// collect fills the level with the gateways of one prefix and reports whether
-// the search ends with them.
-func (x *Index) collect(s *Selection, prefix string, sw Switch) (terminate bool) {
-	s.level = s.level[:0]
-	for _, i := range x.prefixes[prefix] {
-		if slices.Contains(s.seen, i) { // by a longer prefix
+// collect adds the gateways of one prefix and reports whether the search ends with them.
+func (x *Index) collect(s *Selection, prefix string) (terminate bool) {
+	for _, at := range x.prefixes[prefix] {
+		if s.seen[at] { // by a longer prefix
 			continue
 		}
-		if len(s.seen) == MaxMatched {
+		if len(s.matches) == MaxMatched {
 			return true
 		}
-		s.seen = append(s.seen, i)
-		g := &x.gateways[i]
-		facts := sw.Facts(g.ID)
-		if facts.Skip == Usable && facts.Lines > 0 && facts.Live >= facts.Lines {
-			facts.Skip = LinesBusy
-		}
-		switch facts.Skip {
-		case Absent, Disabled, NotAllowed:
-			s.skip(g.ID, facts.Skip)
-			continue
-		case Usable:
-			s.level = append(s.level, match{g.ID, facts})
+		s.seen[at] = true
+		g, i := &x.gateways[at], uint16(len(s.matches))
+		s.matches = append(s.matches, match{id: g.ID, at: at, length: int32(len(prefix)), facts: s.sw.Facts(g.ID)})
+		f := &s.matches[i].facts
+		switch {
+		case f.Skip == Usable && f.Demoted:
+			s.demoted = append(s.demoted, i)
+		case f.Skip == Usable:
+			s.good = append(s.good, i)
+		case f.Skip.suspends():
+			s.suspended = append(s.suspended, i)
 		default:
-			s.skip(g.ID, facts.Skip)
+			s.skip(g.ID, f.Skip)
+			s.busy = s.busy || f.Skip.AtLimit()
 		}
-		terminate = terminate || g.Terminate
+		terminate = terminate || g.Terminate && f.Skip != Disabled && f.Skip != NotAllowed
 	}
-	slices.SortFunc(s.level, prefer)
 	return terminate
 }
 
-// choose appends those of the level that are not refused.
-func (s *Selection) choose(prefix string, sw Switch) {
-	for _, m := range s.level {
-		reason := PlanFull
-		if len(s.Candidates) < MaxCandidates {
-			reason = sw.Refuse(m.id)
-		}
-		if reason != Usable {
-			s.skip(m.id, reason)
+// rank offers tied gateways in the order of keys until the plan is full. It sorts no
+// further than that, so an expensive key is evaluated only where it decides something.
+func (s *Selection) rank(tied []uint16, keys []Key) {
+	scored := false
+	for len(tied) > 0 && len(s.Candidates) < s.room {
+		if len(tied) == 1 || keys[0] == ByShare {
+			s.turnFirst(tied)
+			s.offer(&s.matches[tied[0]])
+			tied = tied[1:]
 			continue
 		}
-		s.Candidates = append(s.Candidates, Candidate{m.id, prefix, m.facts.Priority})
+		if !scored {
+			s.score(tied, keys[0])
+			scored = true
+		}
+		n := s.bestFirst(tied)
+		s.rank(tied[:n], keys[1:])
+		tied = tied[n:]
 	}
+	for _, i := range tied {
+		if m := &s.matches[i]; m.facts.Skip != Usable {
+			s.skip(m.id, m.facts.Skip)
+		} else if s.query.Explain {
+			s.skip(m.id, PlanFull)
+		}
+	}
+}
+
+func (s *Selection) score(tied []uint16, key Key) {
+	for _, i := range tied {
+		switch m := &s.matches[i]; key {
+		case ByPrefix:
+			m.score = -int64(m.length)
+		case ByPriority:
+			m.score = int64(m.facts.Priority)
+		case ByLoad:
+			m.score = 0 // a gateway without a limit is never loaded
+			if m.facts.Lines > 0 {
+				m.score = int64(m.facts.Live) << 31 / int64(m.facts.Lines)
+			}
+		default:
+			m.score = s.sw.Score(m.id, key)
+		}
+	}
+}
+
+// bestFirst moves the gateways with the best score to the front, keeping the order
+// within both parts, and returns how many they are.
+func (s *Selection) bestFirst(tied []uint16) int {
+	best := int64(math.MaxInt64)
+	for _, i := range tied {
+		best = min(best, s.matches[i].score)
+	}
+	front, behind := tied[:0], slices.Grow(s.behind[:0], len(tied))
+	for _, i := range tied {
+		if s.matches[i].score == best {
+			front = append(front, i)
+		} else {
+			behind = append(behind, i)
+		}
+	}
+	copy(tied[len(front):], behind)
+	s.behind = behind
+	return len(front)
+}
+
+// turnFirst moves the gateway whose turn it is to the front. The weights divide [0, 1)
+// into intervals, and the call's point lies in one of them. That interval is stretched
+// to [0, 1) for the next choice, so what one gateway fails is shared by weight again.
+func (s *Selection) turnFirst(tied []uint16) {
+	var total uint64
+	for _, i := range tied {
+		total += s.matches[i].weight()
+	}
+	whole, fraction := bits.Mul64(s.point, total)
+	for at, i := range tied {
+		weight := s.matches[i].weight()
+		if whole < weight {
+			s.point, _ = bits.Div64(whole, fraction, weight)
+			copy(tied[1:], tied[:at])
+			tied[0] = i
+			return
+		}
+		whole -= weight
+	}
+}
+
+func (m *match) weight() uint64 { return uint64(max(m.facts.Weight, 1)) }
+
+// offer makes a gateway the next candidate unless the switch refuses it.
+func (s *Selection) offer(m *match) {
+	if reason := s.sw.Refuse(m.id); reason != Usable {
+		s.skip(m.id, reason)
+		return
+	}
+	s.Candidates = append(s.Candidates, Candidate{m.id, s.query.Callee[:m.length], m.facts.Priority, m.facts.Skip})
 }
 
 func (s *Selection) skip(id string, r Reason) {
 	if len(s.Skipped) < MaxSkipped {
 		s.Skipped = append(s.Skipped, Skip{id, r})
 	}
-}
-
-// prefer is the base sort chain: priority, load, history, id.
-func prefer(a, b match) int {
-	return cmp.Or(
-		cmp.Compare(a.facts.Priority, b.facts.Priority),
-		compareLoad(a.facts, b.facts),
-		cmp.Compare(a.facts.History, b.facts.History),
-		cmp.Compare(a.id, b.id),
-	)
-}
-
-// compareLoad compares live calls per line without a division. A gateway
-// without a limit of lines is never loaded.
-func compareLoad(a, b Facts) int {
-	live, lines := a.load()
-	otherLive, otherLines := b.load()
-	return cmp.Compare(live*otherLines, otherLive*lines)
-}
-
-func (f Facts) load() (live, lines uint64) {
-	if f.Lines == 0 {
-		return 0, 1
-	}
-	return uint64(f.Live), uint64(f.Lines)
 }

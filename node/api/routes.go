@@ -29,7 +29,7 @@ func (s *server) simulate(_ context.Context, in *simulate) (*object[client.Simul
 		if source, prefix, err = sourceOf(st, &in.Body); err != nil {
 			return
 		}
-		x := st.Simulate(fsm.StartCall{Source: source, SourceVia: "udp", Caller: in.Body.Caller, Callee: prefix + in.Body.Callee})
+		x := st.Simulate(fsm.StartCall{Source: source, SourceVia: "udp", Caller: in.Body.Caller, Callee: prefix + in.Body.Callee}, fsm.NodeID(s.cfg.Node), st.At())
 		out = &object[client.Simulation]{Index: st.Index(), Body: showSimulation(st, &x)}
 	})
 	if err != nil {

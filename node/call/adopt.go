@@ -139,7 +139,7 @@ func (c *Call) adopt(now time.Time, ev adopted) {
 	case rec.State == fsm.CallRinging && b.dialog.CallID != "":
 		c.adoptRinging(now, ev)
 	default:
-		c.adoptStarting(now)
+		c.adoptStarting(now, rec)
 	}
 }
 
@@ -265,7 +265,7 @@ func (c *Call) adoptRinging(now time.Time, ev adopted) {
 	nm, ok := c.kit.names.parse(c.legs[media.B].dialog.LocalTag)
 	last := len(rec.Attempts) - 1 // it rings
 	if !ok || int(nm.candidate) >= len(c.plan.Candidates) || last < 0 {
-		c.adoptStarting(now)
+		c.adoptStarting(now, rec)
 		return
 	}
 	if c.forks() {
@@ -278,7 +278,7 @@ func (c *Call) adoptRinging(now time.Time, ev adopted) {
 	}
 	t := c.adoptAttempt(now, nm.candidate, nm.attempt, c.legs[media.B].dialog.InviteSeq, netAddr(rec.Attempts[last].Address))
 	if t == nil {
-		c.adoptStarting(now)
+		c.adoptStarting(now, rec)
 		return
 	}
 	t.rang, t.cdr = true, rec.Attempts[last]
@@ -352,12 +352,18 @@ func (c *Call) triedBefore(now time.Time, ev unmatched) *attempt {
 }
 
 // adoptStarting takes over a call of which nobody knows whom it rings: it is run
-// again from its first candidate. The names of legs are the same on every node, so
-// that an INVITE which is out already is only repeated, and its answer comes to us
+// again from the candidate that has room for it. The names of legs are the same on every
+// node, so that an INVITE which is out already is only repeated, and its answer comes to us
 // (RULES.md, rule 5): nobody rings twice, and nobody rings alone.
-func (c *Call) adoptStarting(now time.Time) {
+func (c *Call) adoptStarting(now time.Time, rec *fsm.Call) {
 	c.phase, c.inherited = hunting, true
 	c.dialogA() // he may have had a 18x, and send a PRACK
 	c.legs[media.B] = leg{}
+	if rec.State == fsm.CallStarting {
+		c.seized, c.next = int(rec.Candidate), place{candidate: int(rec.Candidate)}
+		for _, cdr := range rec.Attempts {
+			c.attempts = append(c.attempts, &attempt{done: true, cdr: cdr})
+		}
+	}
 	c.hunt(now)
 }

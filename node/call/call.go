@@ -50,7 +50,7 @@ type Call struct {
 	legs      [2]leg
 	attempts  []*attempt
 	next      place           // where hunting goes on
-	fallback  bool            // it is at the gateways that were down from here
+	seized    int             // candidate at which the cluster has made room for the call
 	best      outcome         // best final answer so far
 	redirects []redirection   // places that gateways have named
 	followed  int             // how many were dialled
@@ -229,6 +229,8 @@ func (c *Call) committed(now time.Time, ev committed) {
 		c.legsKept(now, ev)
 	case *fsm.DivertCall:
 		c.diverted(now, body, ev)
+	case *fsm.SeizeGateway:
+		c.seizeDecided(now, body, ev)
 	case *fsm.Progress:
 		// Not waited for: a lost race or a stale epoch shows at the answer.
 	}

@@ -23,9 +23,30 @@ const endRetry = time.Second
 
 // fail ends a call that was not answered. The caller learns it after the commit.
 func (c *Call) fail(now time.Time, reason fsm.EndReason, status int, cause uint8) {
+	c.failBy(now, partyOf(reason), reason, status, cause)
+}
+
+// failWith ends a call whose hunting has ended with an outcome.
+func (c *Call) failWith(now time.Time, o outcome) {
+	reason := o.endReason()
+	by := partyOf(reason)
+	switch {
+	case o.timedOut:
+		by = fsm.ByServer
+		c.count(NoAnswerCalls)
+	case by == fsm.ByCallee:
+		c.count(Rejected)
+	default:
+		c.count(Failed)
+	}
+	status, cause := o.forCaller()
+	c.failBy(now, by, reason, status, cause)
+}
+
+func (c *Call) failBy(now time.Time, by fsm.Party, reason fsm.EndReason, status int, cause uint8) {
 	status, cause = mapped(&c.plan.Profile, status, cause)
 	c.finish(now, &fsm.EndCall{
-		How: fsm.EndDecision, Reason: reason, By: partyOf(reason),
+		How: fsm.EndDecision, Reason: reason, By: by,
 		SIPStatus: uint16(status), Q850: cmp.Or(cause, causeOf(status)), // what the caller is told
 	}, now)
 }
@@ -54,7 +75,7 @@ func (c *Call) finish(now time.Time, end *fsm.EndCall, since time.Time) {
 	}
 	end.Detail = cmp.Or(end.Detail, c.words)
 	c.end, c.endSince = end, since
-	c.dropQueued(fsm.KindProgress, fsm.KindExtendCall)
+	c.dropQueued(fsm.KindProgress, fsm.KindSeizeGateway, fsm.KindExtendCall)
 	if end.How != fsm.EndDecision || !c.legs[media.A].open {
 		c.closeMedia() // media that a decision ends goes on until the commit, within the grant
 	}

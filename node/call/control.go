@@ -95,8 +95,6 @@ type Config struct {
 	// Unacknowledged hears of each call that ends because its caller never acknowledged the
 	// answer. It must not block. It may be nil.
 	Unacknowledged func(ingress string)
-	// Down says whether a gateway does not answer from here. nil: none is down.
-	Down func(gateway string) bool
 	// PeerDown says whether one of several addresses of a gateway does not answer
 	// from here. nil: none is down.
 	PeerDown func(addr netip.AddrPort, via string) bool

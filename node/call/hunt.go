@@ -30,24 +30,14 @@ func (c *Call) hunt(now time.Time) {
 		}
 		return
 	}
-	if !c.fallback { // a gateway that missed its checks may be back since, and there is no other
-		c.fallback, c.next = true, place{}
-		if c.dialNext(now) {
-			return
-		}
-	}
-	status, cause := c.best.forCaller()
-	c.count(Failed)
-	c.fail(now, c.best.endReason(), status, cause)
+	c.failWith(now, c.best)
 }
 
-// dialNext dials the next address of the plan and reports whether there was one.
+// dialNext dials the next address of the plan, or asks for room there, and reports
+// whether there was one.
 func (c *Call) dialNext(now time.Time) bool {
 	for ; c.next.candidate < len(c.plan.Candidates) && len(c.attempts) < maxAttempts; c.next = (place{candidate: c.next.candidate + 1}) {
 		candidate := &c.plan.Candidates[c.next.candidate]
-		if c.next.address == 0 && c.skipped(candidate) {
-			continue
-		}
 		addrs := c.addresses(candidate)
 		if len(addrs) == 0 {
 			c.skip(candidate, "unresolved")
@@ -55,6 +45,10 @@ func (c *Call) dialNext(now time.Time) bool {
 		}
 		if c.next.address == 0 && candidate.Contact == "" && !c.mayTurn() {
 			break
+		}
+		if c.next.address == 0 && candidate.Limited && c.next.candidate != c.seized {
+			c.seize(now)
+			return true
 		}
 		for c.next.address < len(addrs) {
 			number := c.next.address
@@ -95,29 +89,6 @@ func (c *Call) mayTurn() bool {
 	return last < 0 || turns < c.params().SwitchLimit
 }
 
-// skipped reports that a candidate is down from here and another one is not. If
-// all are down the first is tried. When all others have failed, those that were
-// skipped get their turn.
-func (c *Call) skipped(candidate *fsm.Candidate) bool {
-	if c.fallback {
-		return !slices.ContainsFunc(c.attempts, func(t *attempt) bool {
-			return t.cdr.Skipped == skippedDown && t.cdr.Gateway == candidate.Gateway
-		})
-	}
-	down := c.kit.cfg.Down
-	if down == nil || !down(candidate.Gateway) {
-		return false
-	}
-	for i := range c.plan.Candidates {
-		if !down(c.plan.Candidates[i].Gateway) {
-			c.count(SkippedDown)
-			c.skip(candidate, skippedDown)
-			return true
-		}
-	}
-	return false
-}
-
 // passOver reports that one address of a gateway is down, and that one behind it
 // is not.
 func (c *Call) passOver(candidate *fsm.Candidate, addrs []netip.AddrPort, number int) bool {
@@ -132,9 +103,6 @@ func (c *Call) passOver(candidate *fsm.Candidate, addrs []netip.AddrPort, number
 	}
 	return false
 }
-
-// skippedDown says in an [fsm.Attempt] that the gateway did not answer OPTIONS.
-const skippedDown = "down"
 
 // skip records a candidate that is not tried. Its line has no request.
 func (c *Call) skip(candidate *fsm.Candidate, reason string) {

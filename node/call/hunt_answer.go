@@ -84,17 +84,8 @@ func (c *Call) failed(now time.Time, t *attempt, res *sip.Response) {
 	if c.forks() && c.best.better(o) {
 		o = c.best // of another contact
 	}
-	decided := verdictOn(profile, res.Status) == stopHunting
-	switch {
-	case decided && !(isBusy(res.Status) && c.mayGoOn(t, onBusy)):
-		c.count(Rejected)
-		status, cause := o.forCaller()
-		c.fail(now, o.endReason(), status, cause)
-		return
-	case !decided && !c.mayGoOn(t, onFailure):
-		c.count(Failed)
-		status, cause := o.forCaller()
-		c.fail(now, o.endReason(), status, cause)
+	if !c.huntsOn(t, res.Status, o) {
+		c.failWith(now, o)
 		return
 	}
 	if o.better(c.best) {
@@ -173,12 +164,12 @@ func (c *Call) ringTimeout(now time.Time) {
 		}
 	}
 	c.hush(sip.Header{Name: "Reason", Value: "Q.850;cause=102"})
+	o := outcome{status: 480, cause: 19, timedOut: true}
 	if rang && !c.mayGoOn(t, onRinging) {
-		c.count(NoAnswerCalls)
-		c.fail(now, fsm.EndNoAnswer, 480, 19)
+		c.failWith(now, o)
 		return
 	}
-	if o := (outcome{status: 480, cause: 19}); rang && o.better(c.best) {
+	if rang && o.better(c.best) {
 		c.best = o
 	}
 	c.next = c.behind(t)

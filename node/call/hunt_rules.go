@@ -14,7 +14,7 @@ const (
 	onFailure turn = 1 + iota // it said that it cannot
 	onBusy                    // the callee is busy
 	onSilence                 // it said nothing at all
-	onRinging                 // it rang too long
+	onRinging                 // it rang, too long or until the callee declined
 )
 
 // mayGoOn reports whether hunting goes on after an attempt. How far the attempt
@@ -42,19 +42,26 @@ func (c *Call) heardFrom(t *attempt) bool {
 	return c.session != nil && c.session.Stats().From[media.B].Packets > t.heard
 }
 
-// verdictOn decides about a final answer of a gateway.
-func verdictOn(p *fsm.Profile, status int) verdict {
-	if p.ErrorCodes != "" {
-		on, stop, err := fsm.ParseErrorCodes(p.ErrorCodes)
-		switch {
-		case err != nil: // it was checked when it was set
-		case slices.Contains(on, uint16(status)):
-			return tryNext
-		case slices.Contains(stop, uint16(status)):
-			return stopHunting
-		}
+// huntsOn reports whether the next gateway is tried after a final answer. Before anything
+// rang, a refusal is one carrier's opinion of the number; after that it is the callee's.
+func (c *Call) huntsOn(t *attempt, status int, o outcome) bool {
+	profile := &c.plan.Candidates[t.candidate].Profile
+	on, stop, _ := fsm.ParseErrorCodes(profile.ErrorCodes) // checked when it was set
+	switch {
+	case slices.Contains(stop, uint16(status)):
+		return false
+	case slices.Contains(on, uint16(status)), judge(status) == tryNext, o.congested():
+		return c.mayGoOn(t, onFailure)
+	case status == 482, status == 483: // a loop would multiply with each gateway
+		return false
+	case status == 607, status == 608: // the call is unwanted by any route (RFC 8197, RFC 8688)
+		return false
+	case isBusy(status):
+		return c.mayGoOn(t, onBusy)
+	case t.rang:
+		return c.params().SwitchUntilAnswer && c.mayGoOn(t, onRinging)
 	}
-	return judge(status)
+	return c.mayGoOn(t, onFailure)
 }
 
 // isBusy reports the answers of a callee who is there and does not want to be

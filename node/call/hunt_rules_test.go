@@ -70,7 +70,9 @@ func TestHuntingRules(t *testing.T) {
 		"silence":                       {nil, silent, true},
 		"silence, stop":                 {param(silence, "1"), silent, false},
 		"silence, gateway's own":        {with(func(p *fsm.Profile) { p.AfterTimeout = fsm.SwitchOff }), silent, false},
-		"error list":                    {with(func(p *fsm.Profile) { p.ErrorCodes = "404" }), says(404), true},
+		"error list":                    {with(func(p *fsm.Profile) { p.ErrorCodes = "404" }), then(ringing, 404), true},
+		"declined after ringing":        {nil, then(ringing, 603), false},
+		"declined, until connect":       {param(connect, "1"), then(ringing, 603), true},
 		"error list with a minus":       {with(func(p *fsm.Profile) { p.ErrorCodes = "-503" }), says(503), false},
 		"no ringing in time (progress)": {with(func(p *fsm.Profile) { p.Progress = 10 * time.Second }), func(w *world) { w.one.says(100, false); pause(11 * time.Second) }, true},
 	} {
@@ -155,6 +157,8 @@ func TestCauses(t *testing.T) {
 		w.caller.call("4420")
 		settle()
 		w.one.says(404, false, header("Reason", "Q.850;cause=3"))
+		settle()
+		w.two.says(503, false)
 		settle()
 		w.caller.want(100, 484)
 		if got := w.caller.final().Headers.Get("Reason"); got != "Q.850;cause=28" {

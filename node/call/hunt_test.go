@@ -19,7 +19,7 @@ func bubble(t *testing.T, name, funds string, body func(t *testing.T, w *world),
 }
 
 func TestFailOver(t *testing.T) {
-	for status, want := range map[int]int{408: 2, 500: 2, 502: 2, 503: 2, 504: 2, 302: 2, 407: 2, 403: 2, 488: 2, 606: 2, 505: 2, 404: 1, 480: 1, 484: 1, 486: 1, 600: 1, 603: 1} {
+	for status, want := range map[int]int{408: 2, 500: 2, 502: 2, 503: 2, 504: 2, 302: 2, 407: 2, 403: 2, 488: 2, 606: 2, 505: 2, 404: 2, 480: 2, 484: 2, 603: 2, 482: 1, 486: 1, 600: 1, 607: 1} {
 		bubble(t, sip.ReasonPhrase(status), "10", func(t *testing.T, w *world) {
 			w.caller.call("4420")
 			settle()
@@ -96,45 +96,42 @@ func TestHunting(t *testing.T) {
 		}
 		w.over()
 	})
-	bubble(t, "down gateway is skipped", "10", func(t *testing.T, w *world) {
-		w.caller.call("4420")
-		settle()
-		if w.one.count(sip.INVITE) != 0 || w.two.count(sip.INVITE) != 1 {
-			t.Error("the gateway that is down was not skipped")
-		}
-		w.two.says(486, false)
-		settle()
-		cdr := w.ledger.lastCDR(t)
-		if cdr.Reason != fsm.EndBusy || len(cdr.Attempts) != 2 || cdr.Attempts[0].Skipped != "down" {
-			t.Errorf("cdr: %+v", cdr)
-		}
-		w.over()
-	}, func(c *Config) { c.Down = func(gateway string) bool { return gateway == "gw1" } })
-	bubble(t, "down gateway is tried when the others have failed", "10", func(t *testing.T, w *world) {
+	bubble(t, "down gateway costs the caller no time", "10", func(t *testing.T, w *world) {
+		w.ledger.must(t, &fsm.Beat{Unreachable: []string{"gw1"}})
 		w.caller.call("4420")
 		settle()
 		w.two.says(503, false)
 		settle()
-		if w.one.count(sip.INVITE) != 1 || w.two.count(sip.INVITE) != 1 {
-			t.Error("the gateway that was skipped did not get its turn")
+		w.caller.want(100, 503)
+		if cdr := w.ledger.lastCDR(t); w.one.count(sip.INVITE) != 0 || len(cdr.Skipped) != 1 || cdr.Skipped[0].Gateway != "gw1" {
+			t.Errorf("cdr: %+v", cdr)
 		}
+		w.over()
+	})
+	bubble(t, "all down: only the first is tried", "10", func(t *testing.T, w *world) {
+		w.ledger.must(t, &fsm.Beat{Unreachable: []string{"gw1", "gw2"}})
+		w.caller.call("4420")
+		settle()
 		w.one.says(503, false)
 		settle()
 		w.caller.want(100, 503)
-		if n := w.one.count(sip.INVITE) + w.two.count(sip.INVITE); n != 2 {
-			t.Errorf("%d INVITEs", n)
-		}
 		w.over()
-	}, func(c *Config) { c.Down = func(gateway string) bool { return gateway == "gw1" } })
-	bubble(t, "all down: the first is tried", "10", func(t *testing.T, w *world) {
+	})
+	bubble(t, "congestion is not the callee's", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")
 		settle()
-		if w.one.count(sip.INVITE) != 1 {
-			t.Error("nothing was tried")
+		req, tx := w.one.last(sip.INVITE)
+		res := req.Response(480, "x")
+		res.Headers.Add("Reason", "Q.850;cause=34")
+		w.one.reply(tx, res)
+		settle()
+		w.two.says(503, false)
+		settle()
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndFailed {
+			t.Errorf("cdr: %+v", cdr)
 		}
-		w.one.says(486, false)
 		w.over()
-	}, func(c *Config) { c.Down = func(string) bool { return true } })
+	})
 	bubble(t, "gateway's Retry-After", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")
 		settle()
@@ -164,7 +161,7 @@ func TestRinging(t *testing.T) {
 		if w.one.count(sip.CANCEL) != 1 || w.two.count(sip.INVITE) != 0 {
 			t.Error("callee was not cancelled, or another one tried")
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndNoAnswer || cdr.Q850 != 19 {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndNoAnswer || cdr.Q850 != 19 || cdr.EndedBy != fsm.ByServer {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()

@@ -26,7 +26,7 @@ const (
 	Unanswerable                   // AnswerCall did not commit in time
 	Attempts                       // INVITEs sent
 	Proofs                         // requests sent again with our credentials, as a gateway asked
-	SkippedDown                    // candidates skipped because they are down from here
+	SkippedFull                    // candidates that had no room when a call hunted on to them
 	Extended                       // slices granted
 	ExtendRefused                  // no funds left
 	CutCredit                      // ended because held money was used up

@@ -15,7 +15,7 @@ import (
 type verdict uint8
 
 const (
-	stopHunting verdict = iota // the callee's side has decided
+	stopHunting verdict = iota // it speaks of the callee: see huntsOn
 	tryNext                    // this gateway cannot deliver; another may
 )
 
@@ -36,9 +36,14 @@ func judge(status int) verdict {
 
 // outcome is how an attempt ended: what the caller may be told.
 type outcome struct {
-	status int // 0: nothing was answered
-	cause  uint8
+	status   int // 0: nothing was answered
+	cause    uint8
+	timedOut bool // we gave up while it rang
 }
+
+// congested reports a Q.850 cause of the class "resource unavailable". Carriers send it
+// with 480, 486 and others, but it is about their network and not about the callee.
+func (o outcome) congested() bool { return o.cause >= 34 && o.cause <= 47 }
 
 // rank orders the outcomes of failed candidates: the most telling answer goes to
 // the caller, silence and 503 last.
@@ -91,6 +96,8 @@ func (o outcome) forCaller() (status int, cause uint8) {
 // endReason is the CDR's word for an unanswered call that ended with o.
 func (o outcome) endReason() fsm.EndReason {
 	switch {
+	case o.congested():
+		return fsm.EndFailed
 	case o.status == 486, o.status == 600:
 		return fsm.EndBusy
 	case o.status == 480:

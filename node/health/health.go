@@ -4,8 +4,8 @@
 // A [Checker] sends OPTIONS to the addresses of all routing gateways; a
 // [Resolver] keeps the addresses of their names in a cache (RFC 3263). Both
 // answer call control at once, from what they know: neither ever makes a call
-// wait. What they find is this node's alone and never enters the replicated
-// state; the owner of a call skips what is down from here.
+// wait. What they find holds for this node alone: it tells the state machine which
+// gateways are down from here, and its calls are planned without them.
 //
 //	names := health.NewResolver(health.ResolverConfig{Lookup: lookup})
 //	check, err := health.New(health.Config{Probe: probe, Resolve: names.Resolve})

@@ -52,8 +52,8 @@ func event(c call.Counter) string {
 		return "try"
 	case call.Proofs:
 		return "proof"
-	case call.SkippedDown:
-		return "skipped-down"
+	case call.SkippedFull:
+		return "skipped-full"
 	case call.Extended:
 		return "extended"
 	case call.ExtendRefused:

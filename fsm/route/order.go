@@ -1,0 +1,66 @@
+package route
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Key is one criterion by which gateways are ranked.
+type Key uint8
+
+// The keys.
+const (
+	ByShare    Key = iota // calls are divided by weight; it leaves no ties, so it ends every order
+	ByPrefix              // longest matching prefix first
+	ByPriority            // smallest number first
+	ByCost                // cheapest first
+	ByASR                 // highest answer-seizure ratio first
+	ByACD                 // longest average call duration first
+	ByPDD                 // shortest post-dial delay first
+	ByLoad                // smallest fraction of busy lines first
+	keyCount
+)
+
+// KeyNames returns the names of the keys, indexed by [Key].
+func KeyNames() []string {
+	return []string{"share", "prefix", "priority", "cost", "asr", "acd", "pdd", "load"}
+}
+
+// Order is a chain of keys, each of which breaks the ties of those before it.
+type Order [keyCount]Key
+
+// ParseOrder reads keys separated by commas, such as "cost,asr". Ties that they leave
+// go by prefix, priority and share, which is also what the empty text means.
+func ParseOrder(text string) (Order, error) {
+	var keys []Key
+	for _, name := range strings.Fields(strings.ReplaceAll(strings.ToLower(text), ",", " ")) {
+		i := slices.Index(KeyNames(), name)
+		switch {
+		case i < 0:
+			return Order{}, fmt.Errorf("%.32q is no key: %s are possible", name, strings.Join(KeyNames(), ", "))
+		case slices.Contains(keys, Key(i)):
+			return Order{}, fmt.Errorf("%s is named twice", name)
+		case slices.Contains(keys, ByShare):
+			return Order{}, fmt.Errorf("%s has no effect behind share, which leaves no ties", name)
+		}
+		keys = append(keys, Key(i))
+	}
+	for _, k := range [...]Key{ByPrefix, ByPriority} {
+		if !slices.Contains(keys, k) && !slices.Contains(keys, ByShare) {
+			keys = append(keys, k)
+		}
+	}
+	var o Order
+	copy(o[:], keys)
+	return o, nil
+}
+
+// String returns the whole chain in the form that [ParseOrder] reads.
+func (o Order) String() string {
+	var names []string
+	for _, k := range o[:slices.Index(o[:], ByShare)+1] {
+		names = append(names, KeyNames()[k])
+	}
+	return strings.Join(names, ",")
+}
