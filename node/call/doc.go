@@ -9,6 +9,9 @@
 // changes the call and returns actions, and the shard executes them. Neither
 // ever blocks: commits, sends and fsyncs report back by events.
 //
+// A [Call] is made of parts, each in the files of its name: setup, hunt, leg, media,
+// offers, credit, liveness, teardown, journal and takeover.
+//
 // It never decides about money, numbers or routes (the plan of StartCall does),
 // never parses SIP or SDP beyond what packages sip and media offer, and never
 // ends a call that it does not own: a decision carries the call's epoch.

@@ -65,8 +65,8 @@ type committed struct {
 // stored: the outbox has taken the end of the call, or has not.
 type stored struct{ err error }
 
-// timeUp: a timer of the call has run out.
-type timeUp struct{ timer timer }
+// timeUp: a deadline of the call has passed.
+type timeUp struct{}
 
 // mediaEvent comes from the call's media session.
 type mediaEvent struct{ event media.Event }

@@ -12,166 +12,191 @@ import (
 )
 
 // response takes what an attempt brought. Late ones find their call in any phase.
-func (c *Call) response(now time.Time, ev response) {
+func (h *hunt) response(now time.Time, ev response) {
 	t := ev.attempt
 	if ev.res != nil {
 		unpack(&ev.res.Headers, &ev.res.Body)
 	}
 	switch {
 	case ev.err != nil:
-		c.unreached(now, t, ev.err)
+		h.unreached(now, t, ev.err)
 	case ev.res.Status < 200:
-		c.provisional(now, t, ev.res)
+		h.provisional(now, t, ev.res)
 	case ev.res.Status < 300:
-		c.accepted(now, t, ev.res)
+		h.accepted(now, t, ev.res)
 	default:
-		c.failed(now, t, ev.res)
+		h.failed(now, t, ev.res)
 	}
 }
 
 // unreached: no answer came in time, or the message could not be sent. Another
 // address of the same gateway may do better.
-func (c *Call) unreached(now time.Time, t *attempt, err error) {
+func (h *hunt) unreached(now time.Time, t *attempt, err error) {
 	silent := errors.Is(err, sip.ErrTimeout)
 	if silent {
 		t.cdr.Status = 408
 	}
-	mine := c.waits(t)
+	mine := h.waits(t)
 	t.done = true
 	if !mine {
 		return
 	}
-	c.note(slog.LevelInfo, "gateway does not answer", "gateway", t.cdr.Gateway, "err", err)
-	if c.leaves(now, outcome{}) {
+	h.note(slog.LevelInfo, "gateway does not answer", "gateway", t.cdr.Gateway, "err", err)
+	if h.contactRefused(now, outcome{}) {
 		return
 	}
-	c.timers.stop(timerRing, timerC)
-	if silent && !c.mayGoOn(t, onSilence) {
-		c.count(Failed)
-		c.fail(now, fsm.EndFailed, 504, 102)
+	h.stopTimers()
+	if silent && !h.mayGoOn(t, onSilence) {
+		h.teardown.abandon(now, fsm.EndFailed, 504, 102)
 		return
 	}
-	c.hunt(now)
+	h.proceed(now)
 }
 
 // failed takes a final response above 2xx.
-func (c *Call) failed(now time.Time, t *attempt, res *sip.Response) {
-	mine := c.waits(t)
+func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
+	mine := h.waits(t)
 	t.done = true
 	if !t.canceled || t.cdr.Status == 0 { // else its record says why we have cancelled it
 		t.cdr.Status = uint16(res.Status)
-		c.refusedMedia(t, res.Status)
+		h.refusedMedia(t, res.Status)
 		t.cdr.Q850 = cmp.Or(peerCause(res.Headers), causeOf(res.Status))
 	}
 	if wait := retryAfter(res.Headers); res.Status == 503 && wait > 0 {
-		c.do(backoff{gateway: t.cdr.Gateway, wait: wait})
+		h.do(backoff{gateway: t.cdr.Gateway, wait: wait})
 	}
 	switch {
 	case !mine,
-		(res.Status == 401 || res.Status == 407) && c.prove(now, t, res),
-		res.Status == 422 && c.longerSession(now, t, res):
+		(res.Status == 401 || res.Status == 407) && h.authenticate(now, t, res),
+		res.Status == 422 && h.longerSession(now, t, res):
 		return
 	}
-	profile := &c.plan.Candidates[t.candidate].Profile
+	profile := &h.plan.Candidates[t.candidate].Profile
 	o := failureOf(profile, res)
-	if c.leaves(now, o) {
+	if h.contactRefused(now, o) {
 		return
 	}
-	c.timers.stop(timerRing, timerC)
-	if res.Status < 400 && c.redirected(now, t, res) {
+	h.stopTimers()
+	if res.Status < 400 && h.redirected(now, t, res) {
 		return
 	}
-	if c.forks() && c.best.better(o) {
-		o = c.best // of another contact
+	if h.forks() && h.best.better(o) {
+		o = h.best // of another contact
 	}
-	if !c.huntsOn(t, res.Status, o) {
-		c.failWith(now, o)
+	if !h.huntsOn(t, res.Status, o) {
+		h.teardown.failWith(now, o)
 		return
 	}
-	if o.better(c.best) {
-		c.best = o
+	if o.better(h.best) {
+		h.best = o
 	}
-	c.next = c.behind(t)
-	c.hunt(now)
+	h.next = h.after(t)
+	h.proceed(now)
 }
 
 // provisional takes a 1xx. Every 18x goes on to the caller at once; the first
 // one of a candidate is committed, and nobody waits for that.
-func (c *Call) provisional(now time.Time, t *attempt, res *sip.Response) {
-	if !c.waits(t) {
+func (h *hunt) provisional(now time.Time, t *attempt, res *sip.Response) {
+	if !h.waits(t) {
 		return
 	}
-	c.timers.set(timerC, now.Add(c.params().TimerC)) // RFC 3261 section 16.7, step 2
+	h.timerC.set(now.Add(h.params().TimerC)) // RFC 3261 section 16.7, step 2
 	if res.Status == 100 {
 		return
 	}
-	prack, ok := c.earlyDialog(t, res)
+	prack, ok := h.earlyDialog(t, res)
 	if !ok || res.Status == 199 { // RFC 6228: one fork has ended, and not the caller's dialog with us
-		c.actions = append(c.actions, prack...)
+		h.actions = append(h.actions, prack...)
 		return
 	}
-	before := c.legs[media.B].received
-	c.passProgress(now, t, res)
-	if t.rang && c.legs[media.B].received != before {
-		c.tell(now, prack...) // after the PRACK he need never send this SDP again
+	before := h.legs[media.B].received
+	h.passProgress(now, t, res)
+	if t.rang && h.legs[media.B].received != before {
+		h.journal.afterCommit(now, prack...) // after the PRACK he need never send this SDP again
 		return
 	}
-	c.actions = append(c.actions, prack...)
+	h.actions = append(h.actions, prack...)
 	if t.rang {
 		return
 	}
 	t.rang = true
 	t.cdr.PDD = now.Sub(t.started)
-	c.timers.set(timerRing, now.Add(c.ringTime(&c.plan.Candidates[t.candidate])))
-	c.commitProgress(now, t, res.Status)
+	h.ringBy.set(now.Add(h.ringTime(&h.plan.Candidates[t.candidate])))
+	h.commitProgress(now, t, res.Status)
 }
 
 // passProgress passes a 18x on to the caller, and opens its early media.
-func (c *Call) passProgress(now time.Time, t *attempt, res *sip.Response) {
-	c.face(t)
-	out := c.invite.Response(res.Status)
-	if isSDP(res.Headers, res.Body) && (!c.late || c.offersEarly()) {
+func (h *hunt) passProgress(now time.Time, t *attempt, res *sip.Response) {
+	h.selectCallee(t)
+	out := h.setup.invite.Response(res.Status)
+	if isSDP(res.Headers, res.Body) && (!h.setup.late || h.setup.offersEarly()) {
 		t.sdp = true
-		carry := c.carry
-		if c.late {
-			carry = c.carryOffer
-		}
-		if body, err := carry(media.B, res.Body, res.Source.Addr.Addr(), c.sourceOf(t)); err == nil {
+		if body, err := h.media.carrySDP(h.setup.late, media.B, res.Body, res.Source.Addr.Addr(), h.media.sourceOf(t)); err == nil {
 			out.SetBody(sdpType, body)
 		} else {
-			c.note(slog.LevelWarn, "early sdp is unusable", "gateway", t.cdr.Gateway, "err", err)
+			h.note(slog.LevelWarn, "early sdp is unusable", "gateway", t.cdr.Gateway, "err", err)
 		}
 	}
-	c.dialogA()
-	c.addContact(out)
+	h.setup.dialogA()
+	h.setup.addContact(out)
 	out.Headers.Add("Allow", sip.Allow)
-	if t.rang || len(out.Body) > 0 || !c.someRing() { // else he knows
-		c.tellProgress(now, out)
+	if t.rang || len(out.Body) > 0 || !h.someRing() { // else he knows
+		h.setup.sendProgress(now, out)
 	}
 }
 
 // ringTimeout gives up on the present attempt. One that rang was no answer; one that
 // only said 100 is a gateway that cannot deliver.
-func (c *Call) ringTimeout(now time.Time) {
-	t := c.current()
+func (h *hunt) ringTimeout(now time.Time) {
+	t := h.current()
 	if t == nil {
 		return
 	}
 	rang := false
-	for _, t := range c.attempts {
-		if c.waits(t) {
+	for _, t := range h.attempts {
+		if h.waits(t) {
 			t.cdr.Status, rang = 408, rang || t.rang
 		}
 	}
-	c.hush(sip.Header{Name: "Reason", Value: "Q.850;cause=102"})
+	h.cancelPending(sip.Header{Name: "Reason", Value: "Q.850;cause=102"})
 	o := outcome{status: 480, cause: 19, timedOut: true}
-	if rang && !c.mayGoOn(t, onRinging) {
-		c.failWith(now, o)
+	if rang && !h.mayGoOn(t, onRinging) {
+		h.teardown.failWith(now, o)
 		return
 	}
-	if rang && o.better(c.best) {
-		c.best = o
+	if rang && o.better(h.best) {
+		h.best = o
 	}
-	c.next = c.behind(t)
-	c.hunt(now)
+	h.next = h.after(t)
+	h.proceed(now)
+}
+
+// longerSession sends an INVITE that was refused with a 422 again, with the
+// interval that the gateway wants (RFC 4028 section 7.3).
+func (h *hunt) longerSession(now time.Time, t *attempt, res *sip.Response) bool {
+	wanted := minSE(res.Headers)
+	number, ok := h.number(int(t.candidate))
+	if !ok || wanted <= max(h.params().MinSE, t.interval) {
+		return false
+	}
+	return h.dial(now, dialing{
+		place: place{int(t.candidate), number}, addr: netAddr(t.cdr.Address), callee: t.cdr.Callee, interval: wanted,
+	})
+}
+
+// refusedMedia keeps that a gateway did not take what it was offered.
+func (h *hunt) refusedMedia(t *attempt, status int) {
+	if t.req == nil { // another contact has answered the call meanwhile
+		return
+	}
+	switch status {
+	case 415, 488, 606:
+		codecs := "no SDP"
+		if d, err := media.Parse(t.req.Body); err == nil {
+			if audio, err := d.Audio(); err == nil {
+				codecs = audio.Codec
+			}
+		}
+		h.teardown.explain("gateway %s did not accept the codecs that it was offered (%d), first of all %s", t.cdr.Gateway, status, codecs)
+	}
 }

@@ -19,11 +19,11 @@ const (
 
 // mayGoOn reports whether hunting goes on after an attempt. How far the attempt
 // has got counts first, then what has ended it.
-func (c *Call) mayGoOn(t *attempt, why turn) bool {
-	profile, params := &c.plan.Candidates[t.candidate].Profile, c.params()
+func (h *hunt) mayGoOn(t *attempt, why turn) bool {
+	profile, params := &h.plan.Candidates[t.candidate].Profile, h.params()
 	switch {
 	case t.sdp && !profile.AfterSDP.Or(!params.StopAfterSDP),
-		c.heardFrom(t) && !profile.AfterRTP.Or(!params.StopAfterRTP):
+		h.heardFrom(t) && !profile.AfterRTP.Or(!params.StopAfterRTP):
 		return false
 	}
 	switch why {
@@ -38,30 +38,30 @@ func (c *Call) mayGoOn(t *attempt, why turn) bool {
 }
 
 // heardFrom reports that RTP has come from the callee's side during an attempt.
-func (c *Call) heardFrom(t *attempt) bool {
-	return c.session != nil && c.session.Stats().From[media.B].Packets > t.heard
+func (h *hunt) heardFrom(t *attempt) bool {
+	return h.media.session != nil && h.media.session.Stats().From[media.B].Packets > t.heard
 }
 
 // huntsOn reports whether the next gateway is tried after a final answer. Before anything
 // rang, a refusal is one carrier's opinion of the number; after that it is the callee's.
-func (c *Call) huntsOn(t *attempt, status int, o outcome) bool {
-	profile := &c.plan.Candidates[t.candidate].Profile
+func (h *hunt) huntsOn(t *attempt, status int, o outcome) bool {
+	profile := &h.plan.Candidates[t.candidate].Profile
 	on, stop, _ := fsm.ParseErrorCodes(profile.ErrorCodes) // checked when it was set
 	switch {
 	case slices.Contains(stop, uint16(status)):
 		return false
 	case slices.Contains(on, uint16(status)), judge(status) == tryNext, o.congested():
-		return c.mayGoOn(t, onFailure)
+		return h.mayGoOn(t, onFailure)
 	case status == 482, status == 483: // a loop would multiply with each gateway
 		return false
 	case status == 607, status == 608: // the call is unwanted by any route (RFC 8197, RFC 8688)
 		return false
 	case isBusy(status):
-		return c.mayGoOn(t, onBusy)
+		return h.mayGoOn(t, onBusy)
 	case t.rang:
-		return c.params().SwitchUntilAnswer && c.mayGoOn(t, onRinging)
+		return h.params().SwitchUntilAnswer && h.mayGoOn(t, onRinging)
 	}
-	return c.mayGoOn(t, onFailure)
+	return h.mayGoOn(t, onFailure)
 }
 
 // isBusy reports the answers of a callee who is there and does not want to be

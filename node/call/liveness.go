@@ -15,50 +15,59 @@ import (
 // hold or muted answers that. One that leaves all questions unanswered ends the call, which
 // is charged to the last that came from there (RULES.md, rule 12).
 
-// sign is when the last sign of life came from a side; zero: none has come to this owner.
-func (c *Call) sign(side media.Side) time.Time {
-	seen := c.legs[side].seen
-	if c.session != nil {
-		seen = later(seen, c.session.Heard(side))
-	}
-	return seen
+// liveness finds the parties that have vanished without a BYE.
+type liveness struct {
+	*Call
+	watched time.Time // since when the legs are watched
+	probe   probe
+
+	checkAt deadline // silent legs are asked
+	probeAt deadline // an adopted call asks its legs
 }
 
-// watchLiveness begins to watch an answered call.
-func (c *Call) watchLiveness(now time.Time) {
-	if every := c.params().LivenessCheck; every > 0 {
-		c.timers.set(timerLiveness, now.Add(every))
+func (lv *liveness) advance(now time.Time) {
+	switch {
+	case lv.checkAt.passed(now):
+		lv.check(now)
+	case lv.probeAt.passed(now):
+		lv.probeDue(now)
 	}
-	c.watched = now
 }
 
-// livenessDue asks the sides that have been silent for long, and ends the call of one that
+// start begins to watch an answered call.
+func (lv *liveness) start(now time.Time) {
+	if every := lv.params().LivenessCheck; every > 0 {
+		lv.checkAt.set(now.Add(every))
+	}
+	lv.watched = now
+}
+
+// check asks the sides that have been silent for long, and ends the call of one that
 // has not answered.
-func (c *Call) livenessDue(now time.Time) {
-	every := c.params().LivenessCheck
-	if c.phase != talking || every == 0 {
+func (lv *liveness) check(now time.Time) {
+	every := lv.params().LivenessCheck
+	if lv.phase != talking || every == 0 {
 		return
 	}
 	next := now.Add(every)
-	for i := range c.legs {
-		side, l := media.Side(i), &c.legs[i]
-		due := later(c.sign(side), c.watched).Add(every)
+	for i := range lv.legs {
+		side, l := media.Side(i), &lv.legs[i]
+		due := later(lv.legs[side].lastHeard(), lv.watched).Add(every)
 		switch {
 		case l.closed || !l.acked:
 		case now.Before(due):
 			l.asked = 0
 			next = sooner(next, due)
 		case l.asked >= maxProbes:
-			c.vanished(now, side)
+			lv.vanished(now, side)
 			return
 		default:
 			l.asked++
 			next = sooner(next, now.Add(probeEvery))
-			c.asks++
-			c.do(ask{leg: side, to: forLiveness, req: l.dialog.Request(sip.OPTIONS), patience: probeWait})
+			lv.sendRequest(ask{leg: side, to: forLiveness, req: l.dialog.Request(sip.OPTIONS), patience: probeWait})
 		}
 	}
-	c.timers.set(timerLiveness, next)
+	lv.checkAt.set(next)
 }
 
 func sooner(a, b time.Time) time.Time {
@@ -69,26 +78,26 @@ func sooner(a, b time.Time) time.Time {
 }
 
 // vanished ends a call one of whose sides is there no more, as of the last that came from it.
-func (c *Call) vanished(now time.Time, side media.Side) {
-	if c.phase != talking { // the answer to a question has crossed the end
+func (lv *liveness) vanished(now time.Time, side media.Side) {
+	if lv.phase != talking { // the answer to a question has crossed the end
 		return
 	}
-	if wait := c.listener.control.reaper.ask(now); wait > 0 {
-		c.timers.set(timerLiveness, now.Add(wait))
+	if wait := lv.listener.control.reaper.ask(now); wait > 0 {
+		lv.checkAt.set(now.Add(wait))
 		return
 	}
-	since := c.sign(side)
-	c.note(slog.LevelInfo, "a side has vanished", "leg", side, "since", now.Sub(later(since, c.since)).Round(time.Second))
-	c.count(Vanished)
-	c.abortUpdate()
+	since := lv.legs[side].lastHeard()
+	lv.note(slog.LevelInfo, "a side has vanished", "leg", side, "since", now.Sub(later(since, lv.credit.answeredAt)).Round(time.Second))
+	lv.count(Vanished)
+	lv.offers.abort()
 	end := &fsm.EndCall{
 		How: fsm.EndDecision, Reason: fsm.EndReaped, By: fsm.ByCaller + fsm.Party(side), Dated: !since.IsZero(),
 		Detail: "the " + partyName(side) + " has vanished: nothing came from there any more, and no answer to three questions",
 	}
-	if since = later(since, c.since); !end.Dated {
+	if since = later(since, lv.credit.answeredAt); !end.Dated {
 		since = now
 	}
-	c.finish(now, end, since)
+	lv.teardown.finish(now, end, since)
 }
 
 // partyName is a side in words.

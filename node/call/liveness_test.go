@@ -198,10 +198,10 @@ func TestQuestionCrossesTheEnd(t *testing.T) {
 	for _, words := range []string{"invite", "commit", "200", "commit", "ack"} {
 		b.happen(words)
 	}
-	b.call.timers.stop(timerLiveness)
 	b.now = b.now.Add(2 * time.Minute)
 	var question *sip.Request
-	for _, a := range b.call.step(b.now, timeUp{timer: timerLiveness}) {
+	b.call.liveness.advance(b.now)
+	for _, a := range b.call.actions {
 		if a, ok := a.(ask); ok && a.to == forLiveness && a.leg == media.A {
 			question = a.req
 		}

@@ -81,33 +81,6 @@ func wireAddr(c *wire.Codec, a *netip.Addr) {
 	}
 }
 
-// record is what the state keeps of the call beyond its own fields: both dialogs
-// and the media session. t is the attempt that rings or answers, nil once answered.
-func (c *Call) record(t *attempt) (dialogA, dialogB, session []byte) {
-	session = c.mediaRecord()
-	if t != nil && c.legs[media.B].dialog.CallID == "" {
-		return c.legRecord(media.A), nil, session
-	}
-	return c.legRecord(media.A), c.legRecord(media.B), session
-}
-
-func (c *Call) legRecord(side media.Side) []byte {
-	l := &c.legs[side]
-	l.dialog.SDPSent, l.dialog.SDPReceived = l.version, l.received
-	r := legRecord{dialog: l.dialog, listener: c.listener.ip, acked: l.acked, sent: l.sent, update: l.update, device: l.device}
-	if t := &l.timing; !t.probing {
-		r.interval, r.ours = t.interval, t.ours
-	}
-	e := wire.Encoder(nil)
-	if r.wire(e); e.Err() == nil && e.Len() <= maxDialog {
-		return e.Buffer()
-	}
-	r.sent = nil
-	e = wire.Encoder(nil)
-	r.wire(e)
-	return e.Buffer()
-}
-
 func readLeg(b []byte) (legRecord, error) {
 	var r legRecord
 	d := wire.Decoder(b)
@@ -165,19 +138,6 @@ func (r *inviteRecord) wire(c *wire.Codec) {
 			c.Fail("%w", err)
 		}
 	}
-}
-
-// inviteRecord returns nil when the INVITE cannot be kept.
-func (c *Call) inviteRecord() []byte {
-	r := inviteRecord{listener: c.listener.ip, pass: c.pass, invite: c.invite, ports: c.ports, salt: c.salt}
-	for _, s := range c.secondary {
-		r.secondary = append(r.secondary, media.StreamState{Section: s.section, State: media.State{Port: s.ports}})
-	}
-	e := wire.Encoder(nil)
-	if r.wire(e); e.Err() != nil {
-		return nil
-	}
-	return e.Buffer()
 }
 
 func readInvite(b []byte) (inviteRecord, error) {

@@ -119,7 +119,7 @@ func (s *shard) run(ctx context.Context) {
 // close leaves the calls as the cluster's records have them.
 func (s *shard) close() {
 	for id, e := range s.calls {
-		e.call.closeMedia()
+		e.call.media.close()
 		s.forget(id, e)
 	}
 }
@@ -247,8 +247,8 @@ func (s *shard) addAdopted(ev adopted) *entry {
 		s.control.reap(&ev.record)
 		return nil
 	}
-	if call.mayWait(&ev.record, ev.at) {
-		if call.tx, err = call.listener.endpoint.Load().Restore(call.invite); err != nil {
+	if call.takeover.mayWait(&ev.record, ev.at) {
+		if call.setup.tx, err = call.listener.endpoint.Load().Restore(call.setup.invite); err != nil {
 			s.control.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
 		}
 	}
@@ -272,28 +272,27 @@ func (s *shard) step(id fsm.CallID, e *entry, ev event) {
 	for _, a := range e.call.step(now, ev) {
 		s.execute(e.call, a)
 	}
-	s.hold(e, e.call.phase == starting)
+	s.countPending(e, e.call.phase == starting)
 	if e.call.idle() {
 		s.forget(id, e)
 		return
 	}
-	_, at, on := e.call.timers.first()
-	s.alarms.update(e, at, on)
+	s.alarms.update(e, e.call.nextDeadline())
 }
 
 func (s *shard) forget(id fsm.CallID, e *entry) {
-	s.alarms.update(e, time.Time{}, false)
-	s.hold(e, false)
-	e.call.free()
+	s.alarms.update(e, time.Time{})
+	s.countPending(e, false)
+	e.call.media.free()
 	delete(s.calls, id)
 	s.control.live.Add(-1)
 }
 
-// hold counts a call among those that wait for their first commit, or not.
-func (s *shard) hold(e *entry, pending bool) {
+// countPending counts a call among those that wait for their first commit, or not.
+func (s *shard) countPending(e *entry, pending bool) {
 	switch {
 	case pending && !e.pending:
-		e.from = e.call.invite.Source.Addr.Addr()
+		e.from = e.call.setup.invite.Source.Addr.Addr()
 		s.control.pending.add(e.from, 1)
 	case !pending && e.pending:
 		s.control.pending.add(e.from, -1)
@@ -305,12 +304,7 @@ func (s *shard) hold(e *entry, pending bool) {
 func (s *shard) fire(now time.Time) {
 	for len(s.alarms) > 0 && !s.alarms[0].at.After(now) {
 		e := s.alarms[0]
-		which, at, _ := e.call.timers.first()
-		if at.After(now) {
-			panic("call: the heap is not in line with the timers")
-		}
-		e.call.timers.stop(which)
-		s.step(e.call.id, e, timeUp{timer: which})
+		s.step(e.call.id, e, timeUp{})
 		s.settle()
 	}
 }
@@ -382,7 +376,7 @@ func (s *shard) dial(call *Call, a dial) {
 
 func (s *shard) ask(call *Call, a ask) {
 	id, listener := call.id, call.listener
-	call.pursue(time.Now(), a.leg, a.req)
+	call.legs[a.leg].routeToBinding(time.Now(), a.req)
 	brought := func(res *sip.Response, err error) item {
 		return item{id: id, listener: listener, sure: true, ev: reply{leg: a.leg, to: a.to, req: a.req, peer: a.peer, res: res, err: err}}
 	}
@@ -429,8 +423,8 @@ func (h *alarms) Pop() any {
 }
 
 // update keeps the heap in line with the earliest timer of a call.
-func (h *alarms) update(e *entry, at time.Time, on bool) {
-	switch {
+func (h *alarms) update(e *entry, at time.Time) {
+	switch on := !at.IsZero(); {
 	case on && e.slot < 0:
 		e.at = at
 		heap.Push(h, e)

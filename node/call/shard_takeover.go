@@ -95,8 +95,8 @@ func (s *shard) addOrphan(ev orphaned) *entry {
 		c.log.Warn("legs of an ended call are not told", "call", idText(o.Call.ID), "err", err)
 		return nil
 	}
-	if o.Notified&fsm.LegA == 0 && call.mayWait(o.Call, ev.at) {
-		if call.tx, err = call.listener.endpoint.Load().Restore(call.invite); err != nil {
+	if o.Notified&fsm.LegA == 0 && call.takeover.mayWait(o.Call, ev.at) {
+		if call.setup.tx, err = call.listener.endpoint.Load().Restore(call.setup.invite); err != nil {
 			c.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
 		}
 	}
@@ -124,21 +124,6 @@ func (s *shard) confirm(it item, ev request) {
 	})
 }
 
-// learned: the relay has locked a side's source, or the counters of its SRTP have
-// moved on. A new owner needs a source where the SDP does not say it, and counters
-// always: an index used twice gives the key away.
-func (c *Call) learned(now time.Time, side media.Side) {
-	c.legs[side].changed = true
-	for s := range c.openStreams {
-		state := s.session.State()
-		source := state.Learned[side].RTP
-		if state.Remote[side].Crypto.Suite != media.SuiteNone || source.IsValid() && source != s.remote[side].RTP {
-			c.save(now)
-			return
-		}
-	}
-}
-
 // flushListener has the calls on a listener commit what has changed.
 func (s *shard) flushListener(ev flush) {
 	for id, e := range s.calls {
@@ -146,25 +131,4 @@ func (s *shard) flushListener(ev flush) {
 			s.step(id, e, ev)
 		}
 	}
-}
-
-// flush commits what has changed, without regard to the last time.
-func (c *Call) flush(now time.Time) {
-	if c.legs[media.A].changed || c.legs[media.B].changed {
-		c.timers.stop(timerSave)
-		c.save(now)
-	}
-}
-
-// movable says that a new owner would know as much of the call as this one.
-func (c *Call) movable() bool {
-	switch c.phase {
-	case starting, answering, ending:
-		return false
-	case hunting:
-		return c.someRing() && c.inflight == nil
-	case talking:
-		return c.update == nil
-	}
-	return true
 }

@@ -60,7 +60,7 @@ func TestStep(t *testing.T) {
 		},
 		"plan after the hold": {
 			"invite: submit StartCall",
-			"timer hold: A 504, report 504",
+			"timer start: A 504, report 504",
 			"commit: submit EndCall void commit-timeout",
 			"commit:",
 		},
@@ -172,6 +172,8 @@ func TestStep(t *testing.T) {
 			"200: submit AnswerCall",
 			"commit: A 200, B ACK",
 			"ack:",
+			"timer extend: submit ExtendCall",
+			"commit NoFunds:",
 			"timer cut: submit EndCall decision credit",
 			"fail:",
 			"timer end: submit EndCall decision credit",
@@ -183,6 +185,8 @@ func TestStep(t *testing.T) {
 			"200: submit AnswerCall",
 			"commit: A 200, B ACK",
 			"ack:",
+			"timer extend: submit ExtendCall",
+			"commit NoFunds:",
 			"timer cut: submit EndCall decision credit",
 			"bye A: B BYE",
 			"fail: submit EndCall fact normal",
@@ -330,7 +334,7 @@ func (b *bench) happen(words string) string {
 	case "unstored":
 		ev = stored{err: errDisk}
 	case "timer":
-		ev = timeUp{timer: b.timer(rest)}
+		b.now, ev = b.deadline(rest), timeUp{}
 	case "timeout":
 		ev = response{attempt: b.attempt, err: sip.ErrTimeout}
 	case "ack":
@@ -348,20 +352,16 @@ func (b *bench) happen(words string) string {
 	return b.words(b.call.step(b.now, ev))
 }
 
-func (b *bench) timer(name string) timer {
-	which, ok := map[string]timer{
-		"hold": timerStart, "ring": timerRing, "answer": timerAnswer, "extend": timerExtend, "cut": timerCut,
-		"end": timerEnd, "ack": timerAck,
+func (b *bench) deadline(name string) time.Time {
+	c := b.call
+	d := map[string]deadline{
+		"start": c.setup.startBy, "ring": c.hunt.ringBy, "answer": c.setup.answerBy, "extend": c.credit.extendAt, "cut": c.credit.cutAt,
+		"end": c.teardown.endBy, "ack": c.setup.ackBy,
 	}[name]
-	if !ok {
-		b.t.Fatalf("unknown timer %q", name)
+	if d.IsZero() {
+		b.t.Fatalf("deadline %s is unknown or off", name)
 	}
-	if b.call.timers[which].IsZero() {
-		b.t.Fatalf("timer %s is off", name)
-	}
-	b.now = b.call.timers[which]
-	b.call.timers.stop(which)
-	return which
+	return d.Time
 }
 
 func (b *bench) result(code string) fsm.Result {
@@ -369,10 +369,10 @@ func (b *bench) result(code string) fsm.Result {
 		"": fsm.OK, "LostRace": fsm.LostRace, "StaleEpoch": fsm.StaleEpoch, "NoMoney": fsm.NoMoney,
 		"NoFunds": fsm.NoFunds, "CallEnded": fsm.CallEnded, "CallExists": fsm.CallExists,
 	}[code]}
-	if b.call.inflight == nil {
+	if b.call.journal.inflight == nil {
 		return r
 	}
-	switch b.call.inflight.Body.(type) {
+	switch b.call.journal.inflight.Body.(type) {
 	case *fsm.StartCall:
 		plan := fsm.Plan{Call: b.call.id, Epoch: 1, Account: "c1", Caller: "4930", Callee: "4420", Media: b.media}
 		for i, gw := range []string{gwOneAddr, gwTwoAddr} {

@@ -73,9 +73,9 @@ func (c *Control) Silent(ctx context.Context, quiet time.Duration) ([]fsm.CallID
 	since := time.Now().Add(-quiet)
 	var ids []fsm.CallID
 	_, err := c.gather(ctx, func(call *Call) {
-		stopped := call.session != nil && call.relayed && call.session.Silence() >= quiet &&
+		stopped := call.media.session != nil && call.media.relayed && call.media.session.Silence() >= quiet &&
 			call.legs[0].seen.Before(since) && call.legs[1].seen.Before(since) // an answer is proof of life as well
-		if call.phase == talking && (stopped || call.unproven()) {
+		if call.phase == talking && (stopped || call.liveness.unproven()) {
 			ids = append(ids, call.id)
 		}
 	})
@@ -110,7 +110,7 @@ func (c *Control) Flushed(ctx context.Context, l *Listener) (bool, error) {
 	flushed := true
 	_, err := c.gather(ctx, func(call *Call) {
 		if call.listener == l && call.phase < over {
-			flushed = flushed && call.inflight == nil && len(call.queue) == 0
+			flushed = flushed && call.journal.drained()
 		}
 	})
 	return flushed, err

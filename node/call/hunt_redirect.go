@@ -26,20 +26,20 @@ type redirection struct {
 
 // redirected takes a 3xx by the gateway's profile. It reports whether it has dealt
 // with it; if not, the gateway has failed.
-func (c *Call) redirected(now time.Time, t *attempt, res *sip.Response) bool {
-	switch c.plan.Candidates[t.candidate].Profile.Redirect {
+func (h *hunt) redirected(now time.Time, t *attempt, res *sip.Response) bool {
+	switch h.plan.Candidates[t.candidate].Profile.Redirect {
 	case fsm.RedirectPass:
-		c.count(Failed)
-		c.redirects = nil
-		c.contacts = res.Headers.List("Contact")
-		c.fail(now, fsm.EndRejected, res.Status, 23)
+		h.count(Failed)
+		h.redirects = nil
+		h.contacts = res.Headers.List("Contact")
+		h.teardown.fail(now, fsm.EndRejected, res.Status, 23)
 		return true
 	case fsm.RedirectRecurse:
-		c.redirects = append(c.redirects, c.namedBy(t, res)...)
-		if len(c.redirects) == 0 {
-			return c.divert(now, t, res)
+		h.redirects = append(h.redirects, h.namedBy(t, res)...)
+		if len(h.redirects) == 0 {
+			return h.divert(now, t, res)
 		}
-		c.hunt(now)
+		h.proceed(now)
 		return true
 	}
 	return false
@@ -47,8 +47,8 @@ func (c *Call) redirected(now time.Time, t *attempt, res *sip.Response) bool {
 
 // divert asks the state machine for the way to another number that a gateway has named:
 // it was not rated, may be forbidden, or cost more than the one that was dialled.
-func (c *Call) divert(now time.Time, t *attempt, res *sip.Response) bool {
-	if c.followed >= maxRedirects {
+func (h *hunt) divert(now time.Time, t *attempt, res *sip.Response) bool {
+	if h.followed >= maxRedirects {
 		return false
 	}
 	sent := digitsOf(t.cdr.Callee)
@@ -61,9 +61,9 @@ func (c *Call) divert(now time.Time, t *attempt, res *sip.Response) bool {
 		if len(callee) > maxRaw || digitsOf(callee) == "" || digitsOf(callee) == sent {
 			continue
 		}
-		c.followed++
-		body := &fsm.DivertCall{Call: c.id, Epoch: c.epoch, Candidate: t.candidate, Callee: callee}
-		c.propose(cluster.PriorityExtend, body, now, now.Add(c.kit.cfg.CommitWait))
+		h.followed++
+		body := &fsm.DivertCall{Call: h.id, Epoch: h.epoch, Candidate: t.candidate, Callee: callee}
+		h.journal.commit(now, cluster.PriorityExtend, body)
 		return true
 	}
 	return false
@@ -71,34 +71,34 @@ func (c *Call) divert(now time.Time, t *attempt, res *sip.Response) bool {
 
 // diverted goes on at the gateways of the other number, or, where the call may not go
 // there, as after any failure of the one that has named it.
-func (c *Call) diverted(now time.Time, body *fsm.DivertCall, ev committed) {
-	if c.phase != hunting {
+func (h *hunt) diverted(now time.Time, body *fsm.DivertCall, ev committed) {
+	if h.phase != hunting {
 		return
 	}
-	c.next = place{candidate: int(body.Candidate) + 1}
+	h.next = place{candidate: int(body.Candidate) + 1}
 	switch {
 	case ev.err == nil && ev.result.Code == fsm.StaleEpoch:
-		c.drop()
+		h.drop()
 		return
 	case ev.err != nil || ev.result.Code != fsm.OK || ev.result.Plan == nil:
-		c.note(slog.LevelInfo, "redirection is not followed", "callee", body.Callee, "code", ev.result.Code, "why", ev.result.Detail, "err", ev.err)
+		h.note(slog.LevelInfo, "redirection is not followed", "callee", body.Callee, "code", ev.result.Code, "why", ev.result.Detail, "err", ev.err)
 	default:
-		c.plan.Candidates, c.plan.Ported = ev.result.Plan.Candidates, ev.result.Plan.Ported
+		h.plan.Candidates, h.plan.Ported = ev.result.Plan.Candidates, ev.result.Plan.Ported
 	}
-	c.hunt(now)
+	h.proceed(now)
 }
 
 // namedBy reads the Contacts of a 3xx, best first. A gateway may say where it wants
 // the call, and not whom: the number was rated, and another one was not.
-func (c *Call) namedBy(t *attempt, res *sip.Response) (list []redirection) {
-	candidate := &c.plan.Candidates[t.candidate]
+func (h *hunt) namedBy(t *attempt, res *sip.Response) (list []redirection) {
+	candidate := &h.plan.Candidates[t.candidate]
 	for _, value := range res.Headers.List("Contact") {
 		a, err := sip.ParseAddress(value)
 		if err != nil || digitsOf(a.URI.User) == "" || digitsOf(a.URI.User) != digitsOf(candidate.Callee) {
 			continue
 		}
-		addr, ok := c.kit.locate(a.URI.String(), res.Source)
-		if !ok || c.listener.relay.Check(addr) != nil || !c.kit.reaches(candidate.Gateway, false, addr.Addr().Unmap()) || c.wasTried(t.candidate, addr) {
+		addr, ok := h.kit.locate(a.URI.String(), res.Source)
+		if !ok || h.listener.relay.Check(addr) != nil || !h.kit.reaches(candidate.Gateway, false, addr.Addr().Unmap()) || h.wasTried(t.candidate, addr) {
 			continue
 		}
 		r := redirection{candidate: int(t.candidate), addr: addr, callee: candidate.Callee, q: 1000}
@@ -112,32 +112,32 @@ func (c *Call) namedBy(t *attempt, res *sip.Response) (list []redirection) {
 		list = append(list, r)
 	}
 	slices.SortStableFunc(list, func(a, b redirection) int { return cmp.Compare(b.q, a.q) })
-	left := max(maxRedirects-c.followed-len(c.redirects), 0)
+	left := max(maxRedirects-h.followed-len(h.redirects), 0)
 	return list[:min(len(list), left)]
 }
 
 // wasTried reports a place where the call has been, so that two gateways cannot
 // send it to and fro.
-func (c *Call) wasTried(candidate uint8, addr netip.AddrPort) bool {
-	for _, t := range c.attempts {
+func (h *hunt) wasTried(candidate uint8, addr netip.AddrPort) bool {
+	for _, t := range h.attempts {
 		if t.req != nil && t.candidate == candidate && netAddr(t.cdr.Address) == addr {
 			return true
 		}
 	}
-	return slices.ContainsFunc(c.redirects, func(r redirection) bool { return r.addr == addr })
+	return slices.ContainsFunc(h.redirects, func(r redirection) bool { return r.addr == addr })
 }
 
 // followRedirect dials the best place that a gateway has named.
-func (c *Call) followRedirect(now time.Time) bool {
-	for len(c.redirects) > 0 {
-		r := c.redirects[0]
-		c.redirects = c.redirects[1:]
-		number, ok := c.number(r.candidate)
+func (h *hunt) followRedirect(now time.Time) bool {
+	for len(h.redirects) > 0 {
+		r := h.redirects[0]
+		h.redirects = h.redirects[1:]
+		number, ok := h.number(r.candidate)
 		if !ok {
 			return false
 		}
-		c.followed++
-		if c.dial(now, dialing{place: place{r.candidate, number}, addr: r.addr, callee: r.callee}) {
+		h.followed++
+		if h.dial(now, dialing{place: place{r.candidate, number}, addr: r.addr, callee: r.callee}) {
 			return true
 		}
 	}

@@ -39,29 +39,21 @@ func literal(uri string) (netip.AddrPort, bool) {
 }
 
 // aim is the same for a dialog of a leg of the call.
-func (c *Call) aim(side media.Side, d *sip.Dialog) {
-	gateway := c.plan.Ingress
-	if side == media.B {
-		gateway = c.egress()
+func (l *leg) aim(d *sip.Dialog) {
+	gateway := l.plan.Ingress
+	if l.side == media.B {
+		gateway = l.hunt.egress()
 	}
-	c.kit.aim(d, gateway, side == media.A)
-}
-
-// egress is the gateway that was tried last.
-func (c *Call) egress() string {
-	if len(c.attempts) == 0 {
-		return ""
-	}
-	return c.attempts[len(c.attempts)-1].cdr.Gateway
+	l.kit.aim(d, gateway, l.side == media.A)
 }
 
 // answeredBy takes a 2xx to a request of ours inside a dialog: it may have moved the
 // peer to another Contact (RFC 3261 section 12.2.1.2).
-func (c *Call) answeredBy(side media.Side, res *sip.Response) {
-	d := &c.legs[side].dialog
+func (l *leg) answeredBy(res *sip.Response) {
+	d := &l.dialog
 	before := d.RemoteTarget
 	if d.Answered(res); d.RemoteTarget != before {
-		c.legs[side].changed = true
-		c.aim(side, d)
+		l.changed = true
+		l.aim(d)
 	}
 }

@@ -19,14 +19,14 @@ const (
 	maxTurns     = 4
 )
 
-// prove answers the 401 or 407 of a gateway that we have credentials for, with an
+// authenticate answers the 401 or 407 of a gateway that we have credentials for, with an
 // INVITE of the same dialog (RFC 3261 section 22.2). Its name follows from the call
 // as that of the first one, so that a survivor can go on with it.
-func (c *Call) prove(now time.Time, t *attempt, res *sip.Response) bool {
+func (h *hunt) authenticate(now time.Time, t *attempt, res *sip.Response) bool {
 	if t.turn+1 >= maxTurns || t.proved && !refusalOf(res).Stale() {
 		return false
 	}
-	proof, ok := c.proof(t.cdr.Gateway, t.req, res)
+	proof, ok := h.proof(t.cdr.Gateway, t.req, res)
 	if !ok {
 		return false
 	}
@@ -34,92 +34,92 @@ func (c *Call) prove(now time.Time, t *attempt, res *sip.Response) bool {
 	t.proved = true
 	t.done, t.restored, t.cdr.Status, t.cdr.Q850 = false, false, 0, 0
 	t.req = withProof(t.req, uint32(t.turn)+1, proof)
-	t.req.Branch = c.kit.names.branch(c.id, t.candidate, t.number, t.turn)
-	c.count(Proofs)
-	c.sendInvite(now, t)
+	t.req.Branch = h.kit.names.branch(h.id, t.candidate, t.number, t.turn)
+	h.count(Proofs)
+	h.sendInvite(now, t)
 	return true
 }
 
-// anew prepares the INVITE of a failover target to a gateway that may have asked for proof. One
+// skipUsedTurns prepares the INVITE of a failover target to a gateway that may have asked for proof. One
 // of the turns before may ring, of another one a repetition would be absorbed: they
 // are cancelled, and the gateway is invited under a name that it has not heard.
-func (c *Call) anew(now time.Time, t *attempt) {
-	login := c.kit.cfg.Login
-	if !c.inherited || login == nil {
+func (h *hunt) skipUsedTurns(now time.Time, t *attempt) {
+	login := h.kit.cfg.Login
+	if !h.inherited || login == nil {
 		return
 	}
 	if _, proves := login(t.cdr.Gateway); proves {
-		c.cancelTurns(now, t.candidate, t.number, netAddr(t.cdr.Address), takeoverTurn)
+		h.cancelTurns(now, t.candidate, t.number, netAddr(t.cdr.Address), takeoverTurn)
 		t.turn = takeoverTurn
 	}
 }
 
 // cancelTurns cancels the first turns of an INVITE that another node may have sent.
-func (c *Call) cancelTurns(now time.Time, candidate, number uint8, addr netip.AddrPort, turns uint32) {
-	for seq := uint32(1); seq <= turns && len(c.attempts) < maxAttempts; seq++ {
-		if t := c.adoptAttempt(now, candidate, number, seq, addr); t != nil {
-			c.cancelAttempt(t)
+func (h *hunt) cancelTurns(now time.Time, candidate, number uint8, addr netip.AddrPort, turns uint32) {
+	for seq := uint32(1); seq <= turns && len(h.attempts) < maxAttempts; seq++ {
+		if t := h.takeover.adoptAttempt(now, candidate, number, seq, addr); t != nil {
+			h.cancelAttempt(t)
 		}
 	}
 }
 
-// proveAgain does the same for a request inside the callee's dialog, once. A BYE is
+// authenticateInDialog does the same for a request inside the callee's dialog, once. A BYE is
 // not worth an answer: who wants our digest would only have to let a call end.
-func (c *Call) proveAgain(ev reply) bool {
+func (h *hunt) authenticateInDialog(ev reply) bool {
 	status := ev.status()
-	if status != 401 && status != 407 || ev.leg != media.B || ev.req.Method == sip.BYE || len(c.attempts) == 0 || c.legs[media.B].closed {
+	if status != 401 && status != 407 || ev.leg != media.B || ev.req.Method == sip.BYE || len(h.attempts) == 0 || h.legs[media.B].closed {
 		return false
 	}
 	if ev.req.Headers.Get("Authorization")+ev.req.Headers.Get("Proxy-Authorization") != "" {
 		return false
 	}
-	proof, ok := c.proof(c.attempts[len(c.attempts)-1].cdr.Gateway, ev.req, ev.res)
+	proof, ok := h.proof(h.attempts[len(h.attempts)-1].cdr.Gateway, ev.req, ev.res)
 	if !ok {
 		return false
 	}
-	c.count(Proofs)
-	c.do(ask{leg: ev.leg, to: ev.to, req: withProof(ev.req, c.requestTo(ev.leg, ev.req.Method).CSeq, proof), peer: ev.peer, update: c.passedBy(ev)})
+	h.count(Proofs)
+	h.do(ask{leg: ev.leg, to: ev.to, req: withProof(ev.req, h.legs[ev.leg].requestTo(ev.req.Method).CSeq, proof), peer: ev.peer, update: h.passedBy(ev)})
 	return true
 }
 
 // proof answers a challenge that comes from the gateway itself: from nobody who is
 // called through it, nor from where it has sent the call on.
-func (c *Call) proof(gateway string, req *sip.Request, res *sip.Response) (auth.Proof, bool) {
-	login, from := c.kit.cfg.Login, res.Source.Addr.Addr().Unmap()
-	if behind := c.legs[media.B].behind; behind.IsValid() {
+func (h *hunt) proof(gateway string, req *sip.Request, res *sip.Response) (auth.Proof, bool) {
+	login, from := h.kit.cfg.Login, res.Source.Addr.Addr().Unmap()
+	if behind := h.legs[media.B].behind; behind.IsValid() {
 		from = behind
 	}
-	if login == nil || !c.isGateway(gateway, from) {
+	if login == nil || !h.isGateway(gateway, from) {
 		return auth.Proof{}, false
 	}
 	as, ok := login(gateway)
 	if !ok {
 		return auth.Proof{}, false
 	}
-	p, err := c.kit.trunks.Answer(gateway, as, refusalOf(res), string(req.Method), req.URI)
+	p, err := h.kit.trunks.Answer(gateway, as, refusalOf(res), string(req.Method), req.URI)
 	return p, err == nil
 }
 
 // proofAhead is for an INVITE to a gateway that has asked before.
-func (c *Call) proofAhead(gateway string, to netip.Addr, req *sip.Request) {
-	login := c.kit.cfg.Login
-	if login == nil || !c.isGateway(gateway, to) {
+func (h *hunt) proofAhead(gateway string, to netip.Addr, req *sip.Request) {
+	login := h.kit.cfg.Login
+	if login == nil || !h.isGateway(gateway, to) {
 		return
 	}
 	if as, ok := login(gateway); ok {
-		if p, ok := c.kit.trunks.Ahead(gateway, as, string(req.Method), req.URI); ok {
+		if p, ok := h.kit.trunks.Ahead(gateway, as, string(req.Method), req.URI); ok {
 			req.Headers.Add(p.Name, p.Value)
 		}
 	}
 }
 
 // isGateway says whether an address is one of a routing gateway's own.
-func (c *Call) isGateway(gateway string, ip netip.Addr) bool {
-	if belongs := c.kit.cfg.Belongs; belongs != nil && belongs(gateway, false, ip) {
+func (h *hunt) isGateway(gateway string, ip netip.Addr) bool {
+	if belongs := h.kit.cfg.Belongs; belongs != nil && belongs(gateway, false, ip) {
 		return true
 	}
-	for i := range c.plan.Candidates {
-		if candidate := &c.plan.Candidates[i]; candidate.Gateway == gateway {
+	for i := range h.plan.Candidates {
+		if candidate := &h.plan.Candidates[i]; candidate.Gateway == gateway {
 			for _, a := range candidate.Addrs {
 				if netAddr(a).Addr() == ip {
 					return true
@@ -150,9 +150,9 @@ func withProof(req *sip.Request, seq uint32, p auth.Proof) *sip.Request {
 }
 
 // passedBy is the update that a request of ours passes on, if it does.
-func (c *Call) passedBy(ev reply) *update {
+func (h *hunt) passedBy(ev reply) *update {
 	if ev.to != forUpdate {
 		return nil
 	}
-	return c.update
+	return h.offers.pending
 }

@@ -18,57 +18,56 @@ const maxKeys = 1
 
 // setTones tells the relay how digits travel, once both gateways are known: where
 // the other side wants INFO, events are taken out of a side's stream.
-func (c *Call) setTones() {
-	if c.session == nil || c.legs[media.B].profile == nil {
+func (mp *mediaPath) setTones() {
+	if mp.session == nil || mp.legs[media.B].settings == nil {
 		return
 	}
-	for i := range c.legs {
+	for i := range mp.legs {
 		side := media.Side(i)
-		take := c.profile(side.Other()).DTMF == fsm.DTMFInfo
-		c.session.SetTones(side, media.Tones{Payload: c.legs[i].events, Take: take})
+		take := mp.legs[side.Other()].profile().DTMF == fsm.DTMFInfo
+		mp.session.SetTones(side, media.Tones{Payload: mp.legs[i].events, Take: take})
 	}
 }
 
 // retune is setTones for an adopted call: what a side has said of its events stands
 // in the SDP that the other side was sent.
-func (c *Call) retune() {
-	for i := range c.legs {
-		d, err := media.Parse(c.legs[1-i].sent)
+func (mp *mediaPath) retune() {
+	for i := range mp.legs {
+		d, err := media.Parse(mp.legs[1-i].sent)
 		if err != nil {
 			continue
 		}
 		if audio, err := d.Audio(); err == nil {
-			c.legs[i].events = audio.Events
+			mp.legs[i].events = audio.Events
 		}
 	}
-	c.setTones()
+	mp.setTones()
 }
 
 // pressed sends a digit of one side to the other as INFO.
-func (c *Call) pressed(from media.Side, d media.Digit) {
+func (mp *mediaPath) pressed(from media.Side, d media.Digit) {
 	to := from.Other()
-	other := &c.legs[to]
-	if c.phase != talking || other.closed || !other.acked {
+	other := &mp.legs[to]
+	if mp.phase != talking || other.closed || !other.acked {
 		return
 	}
 	req := other.dialog.Request(sip.INFO)
 	req.SetBody(dtmfType, []byte("Signal="+string(d.Key)+"\r\nDuration="+strconv.FormatInt(d.Duration.Milliseconds(), 10)+"\r\n"))
-	c.asks++
-	c.do(ask{leg: to, to: forDigit, req: req})
+	mp.sendRequest(ask{leg: to, to: forDigit, req: req})
 }
 
 // pressInfo sends the digit of an INFO as an event into the other side's stream,
 // if that is how it wants them and can have them. It reports whether it has.
-func (c *Call) pressInfo(ev request) bool {
+func (mp *mediaPath) pressInfo(ev request) bool {
 	to := ev.leg.Other()
-	if c.session == nil || c.profile(to).DTMF != fsm.DTMFRTP {
+	if mp.session == nil || mp.legs[to].profile().DTMF != fsm.DTMFRTP {
 		return false
 	}
 	d, ok := readDigit(ev.req.Headers.Get("Content-Type"), string(ev.req.Body))
-	if !ok || c.session.SendDigit(to, d) != nil {
+	if !ok || mp.session.SendDigit(to, d) != nil {
 		return false
 	}
-	c.do(respond{ev.tx, ev.req.Response(200, "")})
+	mp.do(respond{ev.tx, ev.req.Response(200, "")})
 	return true
 }
 

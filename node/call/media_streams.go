@@ -26,8 +26,8 @@ type stream struct {
 }
 
 // secondaryAt returns the secondary stream of a section, or nil.
-func (c *Call) secondaryAt(section int) *stream {
-	for _, s := range c.secondary {
+func (mp *mediaPath) secondaryAt(section int) *stream {
+	for _, s := range mp.secondary {
 		if s.section == section {
 			return s
 		}
@@ -38,22 +38,22 @@ func (c *Call) secondaryAt(section int) *stream {
 // streamAt returns the stream that relays a section of a description whose first open
 // audio is in section audio, or nil. The voice keeps its ports when it moves to a new
 // section, as it does when a call turns to T.38.
-func (c *Call) streamAt(section, audio int) *stream {
-	if s := c.secondaryAt(section); s != nil {
+func (mp *mediaPath) streamAt(section, audio int) *stream {
+	if s := mp.secondaryAt(section); s != nil {
 		return s
 	}
-	if section == audio || section == c.section && c.secondaryAt(audio) != nil {
-		return &c.stream
+	if section == audio || section == mp.section && mp.secondaryAt(audio) != nil {
+		return &mp.stream
 	}
 	return nil
 }
 
 // openStreams yields the streams that have a session, the voice first.
-func (c *Call) openStreams(yield func(*stream) bool) {
-	if c.session == nil || !yield(&c.stream) {
+func (mp *mediaPath) openStreams(yield func(*stream) bool) {
+	if mp.session == nil || !yield(&mp.stream) {
 		return
 	}
-	for _, s := range c.secondary {
+	for _, s := range mp.secondary {
 		if s.session != nil && !yield(s) {
 			return
 		}
@@ -72,11 +72,11 @@ func parseAudio(body []byte) (media.Description, media.Media, error) {
 
 // reserveSecondary chooses ports for the streams of an offer that have none, and reports
 // whether there were any.
-func (c *Call) reserveSecondary(from media.Side, offer []byte) (added bool) {
+func (mp *mediaPath) reserveSecondary(from media.Side, offer []byte) (added bool) {
 	if !media.SeveralStreams(offer) {
 		return false
 	}
-	offer, err := c.usable(from, offer)
+	offer, err := mp.usable(from, offer)
 	if err != nil {
 		return false // whoever passes the offer on refuses it
 	}
@@ -85,68 +85,68 @@ func (c *Call) reserveSecondary(from media.Side, offer []byte) (added bool) {
 		return false
 	}
 	for _, m := range d.Media {
-		if !m.Relayable() || c.streamAt(m.Section, audio.Section) != nil {
+		if !m.Relayable() || mp.streamAt(m.Section, audio.Section) != nil {
 			continue
 		}
-		if len(c.secondary) < maxSecondary {
-			if ports, err := c.listener.relay.ReserveSecondary(); err == nil {
-				c.secondary, added = append(c.secondary, &stream{section: m.Section, ports: ports}), true
+		if len(mp.secondary) < maxSecondary {
+			if ports, err := mp.listener.relay.ReserveSecondary(); err == nil {
+				mp.secondary, added = append(mp.secondary, &stream{section: m.Section, ports: ports}), true
 				continue
 			}
 		}
-		c.count(StreamsRefused)
+		mp.count(StreamsRefused)
 	}
 	return added
 }
 
 // openSecondary opens the ports that secondary streams have reserved.
-func (c *Call) openSecondary() {
-	c.closeSecondary(func(s *stream) bool {
+func (mp *mediaPath) openSecondary() {
+	mp.closeSecondary(func(s *stream) bool {
 		if s.session != nil {
 			return false
 		}
 		var err error
-		s.session, err = c.listener.relay.OpenReserved(c.secondaryConfig(), s.ports)
+		s.session, err = mp.listener.relay.OpenReserved(mp.secondaryConfig(), s.ports)
 		s.ports = [2]uint16{}
-		return c.streamFailed(s, err)
+		return mp.streamFailed(s, err)
 	})
 }
 
 // addSecondary opens the streams that an offer adds to a call.
-func (c *Call) addSecondary(from media.Side, offer []byte) {
-	if c.relayed && c.reserveSecondary(from, offer) {
-		c.openSecondary()
+func (mp *mediaPath) addSecondary(from media.Side, offer []byte) {
+	if mp.relayed && mp.reserveSecondary(from, offer) {
+		mp.openSecondary()
 		// A former owner may have passed the same offer on with other ports.
-		c.legs[from.Other()].version += uint64(c.epoch - firstEpoch)
+		mp.legs[from.Other()].version += uint64(mp.epoch - firstEpoch)
 	}
 }
 
 // secondaryConfig has no limit on silence: video and text may pause as long as they like.
-func (c *Call) secondaryConfig() media.SessionConfig {
-	cfg := c.sessionConfig()
+func (mp *mediaPath) secondaryConfig() media.SessionConfig {
+	cfg := mp.sessionConfig()
 	cfg.Timeout = media.Timeout{Alarm: -1}
 	return cfg
 }
 
 // streamFailed counts and logs the error of a secondary stream, and reports whether there was one.
-func (c *Call) streamFailed(s *stream, err error) bool {
+func (mp *mediaPath) streamFailed(s *stream, err error) bool {
 	if err != nil {
-		c.count(StreamsRefused)
-		c.note(slog.LevelInfo, "stream is not relayed", "section", s.section, "err", err)
+		mp.count(StreamsRefused)
+		mp.note(slog.LevelInfo, "stream is not relayed", "section", s.section, "err", err)
 	}
 	return err != nil
 }
 
 // closeSecondary removes the secondary streams for which drop returns true.
-func (c *Call) closeSecondary(drop func(*stream) bool) {
-	c.secondary = slices.DeleteFunc(c.secondary, func(s *stream) bool {
+func (mp *mediaPath) closeSecondary(drop func(*stream) bool) {
+	mp.secondary = slices.DeleteFunc(mp.secondary, func(s *stream) bool {
 		switch {
 		case !drop(s):
 			return false
 		case s.session != nil:
 			s.session.Close() //nolint:errcheck // nothing follows from it
 		case s.ports != [2]uint16{}:
-			c.listener.relay.Free(s.ports)
+			mp.listener.relay.Free(s.ports)
 		}
 		return true
 	})
@@ -154,33 +154,33 @@ func (c *Call) closeSecondary(drop func(*stream) bool) {
 
 // closeRefused frees the ports of secondary streams that either side has refused. While
 // the call hunts they stay, since the next gateway may take them.
-func (c *Call) closeRefused() {
-	if len(c.secondary) == 0 || c.phase == hunting {
+func (mp *mediaPath) closeRefused() {
+	if len(mp.secondary) == 0 || mp.phase == hunting {
 		return
 	}
-	for side := range c.legs {
-		if d, err := media.Parse(c.legs[side].sent); err == nil {
-			c.closeSecondary(func(s *stream) bool { return s.section >= len(d.Media) || !d.Media[s.section].Relayable() })
+	for side := range mp.legs {
+		if d, err := media.Parse(mp.legs[side].sent); err == nil {
+			mp.closeSecondary(func(s *stream) bool { return s.section >= len(d.Media) || !d.Media[s.section].Relayable() })
 		}
 	}
 }
 
 // chooseVoice makes the stream of a section the voice: a peer may refuse the first audio
 // stream and take the second.
-func (c *Call) chooseVoice(section int) {
-	if s := c.secondaryAt(section); s != nil && s.session != nil {
-		c.stream, *s = *s, c.stream
-		c.session.SetTimeout(c.sessionConfig().Timeout)
-		s.session.SetTimeout(c.secondaryConfig().Timeout)
+func (mp *mediaPath) chooseVoice(section int) {
+	if s := mp.secondaryAt(section); s != nil && s.session != nil {
+		mp.stream, *s = *s, mp.stream
+		mp.session.SetTimeout(mp.sessionConfig().Timeout)
+		s.session.SetTimeout(mp.secondaryConfig().Timeout)
 	}
-	c.section = section
+	mp.section = section
 }
 
 // pointStream tells the session of a stream where one side has it.
-func (c *Call) pointStream(s *stream, from media.Side, body []byte, m media.Media, signalling netip.Addr, rule media.Source) (err error) {
+func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m media.Media, signalling netip.Addr, rule media.Source) (err error) {
 	remote := m.Remote(signalling)
 	remote.Source = rule
-	if remote.Crypto, err = c.keysOf(s, from, body, m); err != nil {
+	if remote.Crypto, err = mp.keysOf(s, from, body, m); err != nil {
 		return err
 	}
 	if err := s.session.SetRemote(from, remote); err != nil {
@@ -196,17 +196,17 @@ func (c *Call) pointStream(s *stream, from media.Side, body []byte, m media.Medi
 }
 
 // forgetCallee drops what a callee has said about his media, before another one is heard.
-func (c *Call) forgetCallee() {
-	for s := range c.openStreams {
+func (mp *mediaPath) forgetCallee() {
+	for s := range mp.openStreams {
 		s.remote[media.B] = media.Remote{}
 	}
 }
 
 // localize gives each relayed stream of a description its encryption towards a leg, and
 // returns our ports for media.Rewriting.
-func (c *Call) localize(to media.Side, body []byte) (_ []byte, ports []uint16, err error) {
-	rekey, err := c.rekeys(to, body)
-	if err != nil || !rekey && len(c.secondary) == 0 {
+func (mp *mediaPath) localize(to media.Side, body []byte) (_ []byte, ports []uint16, err error) {
+	rekey, err := mp.rekeys(to, body)
+	if err != nil || !rekey && len(mp.secondary) == 0 {
 		return body, nil, err
 	}
 	d, audio, err := parseAudio(body)
@@ -215,7 +215,7 @@ func (c *Call) localize(to media.Side, body []byte) (_ []byte, ports []uint16, e
 	}
 	ports = make([]uint16, len(d.Media))
 	for i, m := range d.Media {
-		s := c.streamAt(i, audio.Section)
+		s := mp.streamAt(i, audio.Section)
 		// Where we choose the profile, the voice in a second profile would be the same offer twice.
 		twin := rekey && i != audio.Section && m.Type == audio.Type && m.RTP == audio.RTP
 		if s == nil || s.session == nil || !m.Relayable() || twin {
@@ -223,7 +223,7 @@ func (c *Call) localize(to media.Side, body []byte) (_ []byte, ports []uint16, e
 		}
 		ports[i] = s.session.Local(to).Port()
 		if rekey && !m.Fax() {
-			if body, err = media.WithCrypto(body, i, c.keyLines(s, to, i)...); err != nil {
+			if body, err = media.WithCrypto(body, i, mp.keyLines(s, to, i)...); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -231,13 +231,13 @@ func (c *Call) localize(to media.Side, body []byte) (_ []byte, ports []uint16, e
 	return body, ports, nil
 }
 
-// mediaRecord encodes the state of all streams; it is nil while none is open.
-func (c *Call) mediaRecord() []byte {
-	if c.session == nil {
+// record encodes the state of all streams; it is nil while none is open.
+func (mp *mediaPath) record() []byte {
+	if mp.session == nil {
 		return nil
 	}
 	states := make([]media.StreamState, 0, 1+maxSecondary)
-	for s := range c.openStreams {
+	for s := range mp.openStreams {
 		states = append(states, media.StreamState{Section: s.section, State: s.session.State()})
 	}
 	return media.AppendStreams(nil, states)
@@ -245,20 +245,20 @@ func (c *Call) mediaRecord() []byte {
 
 // restoreStreams opens the streams of a former owner, the first of which is the voice.
 // Only the voice's failure is an error.
-func (c *Call) restoreStreams(states []media.StreamState, open func(media.SessionConfig, media.State) (*media.Session, error)) error {
+func (mp *mediaPath) restoreStreams(states []media.StreamState, open func(media.SessionConfig, media.State) (*media.Session, error)) error {
 	voice := states[0]
-	session, err := open(c.sessionConfig(), voice.State)
+	session, err := open(mp.sessionConfig(), voice.State)
 	if err != nil {
 		return err
 	}
-	c.stream = stream{section: voice.Section, session: session, remote: voice.Remote}
-	for side := range c.legs {
-		c.legs[side].source = voice.Remote[side].Source
+	mp.stream = stream{section: voice.Section, session: session, remote: voice.Remote}
+	for side := range mp.legs {
+		mp.legs[side].source = voice.Remote[side].Source
 	}
 	for _, state := range states[1:] {
 		s := &stream{section: state.Section, remote: state.Remote}
-		if s.session, err = open(c.secondaryConfig(), state.State); !c.streamFailed(s, err) {
-			c.secondary = append(c.secondary, s)
+		if s.session, err = open(mp.secondaryConfig(), state.State); !mp.streamFailed(s, err) {
+			mp.secondary = append(mp.secondary, s)
 		}
 	}
 	return nil

@@ -189,8 +189,8 @@ func digitsOf(user string) string {
 
 // present makes what an egress is told about the caller: From, and the headers that
 // its profile wants.
-func (c *Call) present(candidate *fsm.Candidate) (sender string, headers sip.Headers) {
-	id, in, out := readIdentity(c.invite.From, c.invite.To, c.pass), &c.plan.Profile, &candidate.Profile
+func (h *hunt) present(candidate *fsm.Candidate) (sender string, headers sip.Headers) {
+	id, in, out := readIdentity(h.setup.invite.From, h.setup.invite.To, h.setup.pass), &h.plan.Profile, &candidate.Profile
 	hide := id.private
 	switch out.Privacy {
 	case fsm.PrivacyID:
@@ -199,18 +199,18 @@ func (c *Call) present(candidate *fsm.Candidate) (sender string, headers sip.Hea
 		hide = false
 	}
 	disclose := out.Trusted || !hide || out.Privacy == fsm.PrivacyPass // who it is
-	host := c.domain(candidate)
+	host := h.domain(candidate)
 	places, _ := number.ParsePlaces(in.Contexts) // it was checked when it was set
 	named := in.Trusted && out.Trusted || isPhone(candidate.Gateway)
 	if out.CallerName == fsm.NameNone || out.CallerName == fsm.NameAuto && !named {
 		id.unname()
 	}
-	sender = from(id.display, cmp.Or(candidate.Caller, c.lettered()), host)
+	sender = from(id.display, cmp.Or(candidate.Caller, h.namedCaller()), host)
 	if hide && out.Privacy != fsm.PrivacyPass {
 		sender = from("", "", host)
 	}
 	if disclose {
-		headers = c.identities(&id, candidate, host, places, hide)
+		headers = h.identities(&id, candidate, host, places, hide)
 	}
 	switch {
 	case out.Privacy == fsm.PrivacyPass && id.privacy != "":
@@ -223,7 +223,7 @@ func (c *Call) present(candidate *fsm.Candidate) (sender string, headers sip.Hea
 			headers.Add("Diversion", d.header(host, places, out.Trusted))
 		}
 	}
-	if vector := c.pass.Get(chargingVector); vector != "" && in.Trusted && out.Trusted {
+	if vector := h.setup.pass.Get(chargingVector); vector != "" && in.Trusted && out.Trusted {
 		headers.Add("P-Charging-Vector", vector)
 	}
 	// The signature is over these two numbers and the time; it stands as long as they
@@ -245,13 +245,13 @@ func (id *identity) unname() {
 }
 
 // identities are the headers that name the caller.
-func (c *Call) identities(id *identity, candidate *fsm.Candidate, host string, places []number.Place, hide bool) (headers sip.Headers) {
+func (h *hunt) identities(id *identity, candidate *fsm.Candidate, host string, places []number.Place, hide bool) (headers sip.Headers) {
 	out := &candidate.Profile
 	auto := fsm.IdentityNone
-	if out.Trusted && c.plan.Profile.Trusted {
+	if out.Trusted && h.plan.Profile.Trusted {
 		auto = fsm.IdentityPass
 	}
-	if !c.plan.Profile.Trusted {
+	if !h.plan.Profile.Trusted {
 		// RFC 3325 section 5: what he says of himself must not go on as if we vouched for it.
 		id.asserted, id.remoteParty = nil, nil
 	}
@@ -281,11 +281,11 @@ func (c *Call) identities(id *identity, candidate *fsm.Candidate, host string, p
 	return headers
 }
 
-// lettered is the caller of an INVITE whose From has a name for a number, as offices give
+// namedCaller is the caller of an INVITE whose From has a name for a number, as offices give
 // to their rooms: it says more than nobody. No number rules apply to it.
-func (c *Call) lettered() string {
-	a, err := sip.ParseAddress(c.invite.From)
-	if err != nil || c.plan.Caller != "" || anonymous(a.URI) || len(a.URI.User) > maxRaw {
+func (h *hunt) namedCaller() string {
+	a, err := sip.ParseAddress(h.setup.invite.From)
+	if err != nil || h.plan.Caller != "" || anonymous(a.URI) || len(a.URI.User) > maxRaw {
 		return ""
 	}
 	name, _, _ := strings.Cut(a.URI.User, ";")

@@ -8,42 +8,25 @@ import (
 
 	"tandem/fsm"
 	"tandem/media"
-	"tandem/sip"
 )
-
-// encrypts reports that what a side is told cannot be read on the way: only then may it
-// be told a key (RFC 4568 section 9).
-func (c *Call) encrypts(to media.Side) bool {
-	at := c.legs[media.B].at
-	if to == media.A {
-		at = c.invite.Source
-		if d := &c.legs[media.A].dialog; d.CallID != "" {
-			at = sip.Peer{Transport: d.Transport, Addr: d.Peer}
-		}
-	}
-	if encrypted := c.kit.cfg.Encrypted; encrypted != nil {
-		return encrypted(at)
-	}
-	return at.Transport == sip.TLS || at.Transport == sip.WSS
-}
 
 // endsSRTP reports that encryption ends at the relay, because one of the two
 // gateways has it its own way or must not be told a key. Otherwise keys pass from side to
 // side in the SDP.
-func (c *Call) endsSRTP() bool {
-	return c.relayed && (c.profile(media.A).SRTP != fsm.SRTPPass || c.profile(media.B).SRTP != fsm.SRTPPass ||
-		!c.encrypts(media.A) || !c.encrypts(media.B))
+func (mp *mediaPath) endsSRTP() bool {
+	return mp.relayed && (mp.legs[media.A].profile().SRTP != fsm.SRTPPass || mp.legs[media.B].profile().SRTP != fsm.SRTPPass ||
+		!mp.legs[media.A].encrypts() || !mp.legs[media.B].encrypts())
 }
 
 // needsRelay reports a caller under SRTP whose key the callee must not be told: the two
 // can only talk through us.
-func (c *Call) needsRelay() bool {
-	return media.HasSRTP(c.offer) && c.encrypts(media.A) && !c.encrypts(media.B)
+func (mp *mediaPath) needsRelay() bool {
+	return media.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts()
 }
 
 // usable is an offer without the streams that could only be answered with a key in the clear.
-func (c *Call) usable(from media.Side, body []byte) ([]byte, error) {
-	if !media.HasSRTP(body) || c.encrypts(from) {
+func (mp *mediaPath) usable(from media.Side, body []byte) ([]byte, error) {
+	if !media.HasSRTP(body) || mp.legs[from].encrypts() {
 		return body, nil
 	}
 	return media.WithoutSRTP(body)
@@ -51,12 +34,12 @@ func (c *Call) usable(from media.Side, body []byte) ([]byte, error) {
 
 // keysOf takes a side's keys out of its SDP. Ours to it are kept while the suite
 // stays: those that the relay has, or those that it was sent.
-func (c *Call) keysOf(s *stream, from media.Side, body []byte, m media.Media) (media.Crypto, error) {
-	if !c.endsSRTP() || m.Fax() {
+func (mp *mediaPath) keysOf(s *stream, from media.Side, body []byte, m media.Media) (media.Crypto, error) {
+	if !mp.endsSRTP() || m.Fax() {
 		return media.Crypto{}, nil
 	}
 	if !strings.HasPrefix(strings.ToUpper(m.Proto), "RTP/SAVP") {
-		if c.profile(from).SRTP == fsm.SRTPOn {
+		if mp.legs[from].profile().SRTP == fsm.SRTPOn {
 			return media.Crypto{}, fmt.Errorf("%s is not encrypted: %w", m.Proto, media.ErrNoAudio)
 		}
 		return media.Crypto{}, nil
@@ -70,12 +53,12 @@ func (c *Call) keysOf(s *stream, from media.Side, body []byte, m media.Media) (m
 	}
 	keys := media.Crypto{Suite: lines[0].Suite, Theirs: lines[0].Key}
 	s.keyTag[from] = lines[0].Tag
-	if sent := sentKey(&c.legs[from], m.Section); s.remote[from].Crypto.Suite == keys.Suite {
+	if sent := sentKey(&mp.legs[from], m.Section); s.remote[from].Crypto.Suite == keys.Suite {
 		keys.Ours = s.remote[from].Crypto.Ours
 	} else if sent.Suite == keys.Suite {
 		keys.Ours = sent.Key
 	} else {
-		keys.Ours = c.keying(s, from, keys.Suite)
+		keys.Ours = mp.keying(s, from, keys.Suite)
 	}
 	return keys, nil
 }
@@ -83,12 +66,12 @@ func (c *Call) keysOf(s *stream, from media.Side, body []byte, m media.Media) (m
 // keying is our key towards a side. It follows from the call and, on the callee's side,
 // from the attempt: the failover target of a call has to encrypt as the SDP says that is out already.
 // A secondary stream adds its port, so that no two streams share a key.
-func (c *Call) keying(s *stream, to media.Side, suite media.Suite) media.Keying {
-	use := c.legs[to].tried[:]
-	if s != &c.stream {
+func (mp *mediaPath) keying(s *stream, to media.Side, suite media.Suite) media.Keying {
+	use := mp.legs[to].tried[:]
+	if s != &mp.stream {
 		use = binary.BigEndian.AppendUint16(use, s.session.Local(to).Port())
 	}
-	return media.NewKeying(suite, c.kit.names.secret(c.salt, to, use))
+	return media.NewKeying(suite, mp.kit.names.secret(mp.salt, to, use))
 }
 
 // sentKey is the key in the newest SDP that a leg was sent; the zero line: none.
@@ -101,30 +84,30 @@ func sentKey(l *leg, section int) media.CryptoLine {
 }
 
 // rekeys reports that a description must get profiles and keys of ours before it goes to a leg.
-func (c *Call) rekeys(to media.Side, body []byte) (bool, error) {
-	if c.profile(to).SRTP == fsm.SRTPOn && !c.encrypts(to) {
+func (mp *mediaPath) rekeys(to media.Side, body []byte) (bool, error) {
+	if mp.legs[to].profile().SRTP == fsm.SRTPOn && !mp.legs[to].encrypts() {
 		return false, fmt.Errorf("srtp is on for a gateway without tls: %w", media.ErrNoAudio)
 	}
-	return c.endsSRTP() && (c.wantsSRTP(to) || media.HasSRTP(body)), nil
+	return mp.endsSRTP() && (mp.wantsSRTP(to) || media.HasSRTP(body)), nil
 }
 
 // wantsSRTP reports that a leg is offered new streams encrypted: its gateway demands it, or its voice is.
-func (c *Call) wantsSRTP(to media.Side) bool {
-	return c.profile(to).SRTP == fsm.SRTPOn || c.remote[to].Crypto.Suite != media.SuiteNone
+func (mp *mediaPath) wantsSRTP(to media.Side) bool {
+	return mp.legs[to].profile().SRTP == fsm.SRTPOn || mp.remote[to].Crypto.Suite != media.SuiteNone
 }
 
 // keyLines returns the a=crypto line of a stream towards a leg, or none for plain RTP: as
 // the leg has the stream, or as it wants it while nothing has come from there.
-func (c *Call) keyLines(s *stream, to media.Side, section int) []media.CryptoLine {
+func (mp *mediaPath) keyLines(s *stream, to media.Side, section int) []media.CryptoLine {
 	const suite = media.SuiteAES128SHA80 // the one that everybody has (RFC 4568 section 6.2.1)
-	key := sentKey(&c.legs[to], section)
+	key := sentKey(&mp.legs[to], section)
 	switch remote := &s.remote[to]; {
 	case remote.Crypto.Suite != media.SuiteNone:
 		key = media.CryptoLine{Tag: cmp.Or(s.keyTag[to], key.Tag), Suite: remote.Crypto.Suite, Key: remote.Crypto.Ours}
-	case remote.RTP.IsValid() || !c.wantsSRTP(to):
+	case remote.RTP.IsValid() || !mp.wantsSRTP(to):
 		return nil
 	case key.Suite == media.SuiteNone:
-		key = media.CryptoLine{Tag: 1, Suite: suite, Key: c.keying(s, to, suite)}
+		key = media.CryptoLine{Tag: 1, Suite: suite, Key: mp.keying(s, to, suite)}
 	}
 	return []media.CryptoLine{key}
 }

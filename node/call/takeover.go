@@ -31,6 +31,19 @@ const (
 	probeAgain = 30 * time.Second
 )
 
+// takeover rebuilds a call from the record that its former owner has committed.
+type takeover struct {
+	*Call
+	displaced *displacement // nil unless its service address is on no node
+	moveAt    deadline      // a displaced call invites its legs to this node
+}
+
+func (tk *takeover) advance(now time.Time) {
+	if tk.moveAt.passed(now) {
+		tk.moveDue(now)
+	}
+}
+
 // probe is what the probes of an adopted call have found.
 type probe struct {
 	since time.Time // of the adoption
@@ -59,9 +72,9 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 		return nil, fmt.Errorf("%w: %s", errNotHere, ip)
 	}
 	c := newCall(rec.ID, k, l)
-	c.invite, c.pass, c.offer, c.replied = r.invite, r.pass, rec.Offer, true
-	c.late = len(rec.Offer) == 0
-	c.epoch, c.salt = rec.Epoch, r.salt
+	c.setup.invite, c.setup.pass, c.setup.offer, c.setup.replied = r.invite, r.pass, rec.Offer, true
+	c.setup.late = len(rec.Offer) == 0
+	c.epoch, c.media.salt = rec.Epoch, r.salt
 	c.plan = fsm.Plan{
 		Call: rec.ID, Epoch: rec.Epoch, Ingress: rec.Ingress, Account: rec.Account, Caller: rec.Caller, Callee: rec.Callee,
 		Candidates: rec.Candidates, Skipped: rec.Skipped, MaxDuration: rec.MaxLength,
@@ -81,20 +94,20 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 		if r.dialog.RemoteSeq > 0 {
 			r.dialog.RemoteSeq-- // its last request comes again, if nobody has answered it
 		}
-		c.legs[side] = leg{
+		c.legs[side].reset(leg{
 			dialog: r.dialog, acked: r.acked, sent: r.sent,
 			version: r.dialog.SDPSent, received: r.dialog.SDPReceived,
 			timing: timing{interval: r.interval, ours: r.ours}, update: r.update, device: r.device,
-		}
+		})
 	}
-	if b := &c.legs[media.B]; c.late && b.sent != nil { // the caller has answered the callee's offer
-		c.late, c.settled18x, c.offer = false, true, b.sent
+	if b := &c.legs[media.B]; c.setup.late && b.sent != nil { // the caller has answered the callee's offer
+		c.setup.late, c.setup.settled18x, c.setup.offer = false, true, b.sent
 		if rec.State == fsm.CallAnswered && b.dialog.InviteSeq <= maxTurns {
 			b.inAck = b.dialog.InviteSeq
 		}
 	}
 	if ip != l.ip {
-		c.displaced = &displacement{from: ip, media: rec.Media}
+		c.takeover.displaced = &displacement{from: ip, media: rec.Media}
 	}
 	return c, nil
 }
@@ -116,30 +129,30 @@ func (c *Control) reap(rec *fsm.Call) {
 
 // adopt brings a call of a record to life under its new epoch. From here on the
 // same code serves it as if it had begun here.
-func (c *Call) adopt(now time.Time, ev adopted) {
-	if c.phase != 0 { // served already
-		c.epoch = max(c.epoch, ev.record.Epoch)
+func (tk *takeover) adopt(now time.Time, ev adopted) {
+	if tk.phase != 0 { // served already
+		tk.epoch = max(tk.epoch, ev.record.Epoch)
 		return
 	}
 	rec := &ev.record
-	c.arrived = now.Add(-ev.at.Sub(rec.Started))
-	if c.displaced == nil {
-		c.reopenMedia(rec)
+	tk.setup.arrived = now.Add(-ev.at.Sub(rec.Started))
+	if tk.displaced == nil {
+		tk.reopenMedia(rec)
 	}
-	for i := range c.legs {
+	for i := range tk.legs {
 		// The requests of former owners stay below ours (RFC 3261 section 12.2.2).
-		c.legs[i].dialog.Jump(uint32(min(rec.Epoch-1, maxJumps)))
+		tk.legs[i].dialog.Jump(uint32(min(rec.Epoch-1, maxJumps)))
 	}
-	b := &c.legs[media.B]
+	b := &tk.legs[media.B]
 	switch {
 	case rec.State == fsm.CallAnswered && b.dialog.CallID != "":
-		c.adoptAnswered(now, ev)
-	case c.displaced != nil:
-		c.restartSetup(now)
+		tk.adoptAnswered(now, ev)
+	case tk.displaced != nil:
+		tk.restartSetup(now)
 	case rec.State == fsm.CallRinging && b.dialog.CallID != "":
-		c.adoptRinging(now, ev)
+		tk.adoptRinging(now, ev)
 	default:
-		c.adoptStarting(now, rec)
+		tk.adoptStarting(now, rec)
 	}
 }
 
@@ -147,17 +160,17 @@ func (c *Call) adopt(now time.Time, ev adopted) {
 const maxJumps = 1 << 20
 
 // reopenMedia opens the ports that the two sides were told, or may have been.
-func (c *Call) reopenMedia(rec *fsm.Call) {
+func (tk *takeover) reopenMedia(rec *fsm.Call) {
 	states, err := announcedStreams(rec)
 	if err == nil && len(states) > 0 {
-		err = c.restoreStreams(states, c.listener.relay.Reopen)
+		err = tk.media.restoreStreams(states, tk.listener.relay.Reopen)
 	}
 	if err != nil {
 		// The call goes on: its signalling and its money do not depend on the relay.
-		c.note(slog.LevelError, "media cannot be reopened", "err", err)
+		tk.note(slog.LevelError, "media cannot be reopened", "err", err)
 		return
 	}
-	c.relayed = len(rec.Media) > 0
+	tk.media.relayed = len(rec.Media) > 0
 }
 
 // announcedStreams returns the streams of a record: those that were committed open, or else
@@ -174,8 +187,8 @@ func announcedStreams(rec *fsm.Call) ([]media.StreamState, error) {
 }
 
 // mayWait reports that the caller may still wait for a final response.
-func (c *Call) mayWait(rec *fsm.Call, at fsm.Time) bool {
-	return rec.State != fsm.CallAnswered || !c.legs[media.A].acked && at.Sub(rec.Answered) < ackTime
+func (tk *takeover) mayWait(rec *fsm.Call, at fsm.Time) bool {
+	return rec.State != fsm.CallAnswered || !tk.legs[media.A].acked && at.Sub(rec.Answered) < ackTime
 }
 
 // ackAgain is how long a failover target waits for the ACK to a 200 that he repeats: he says it four
@@ -186,72 +199,70 @@ const ackAgain = 4 * time.Second
 // rule 5). The ACK's absence ends nothing, since it may have gone to that owner. A BYE waits
 // for it, or it could overtake the 200: the caller would pay for a call of which he never
 // heard. In a stream nothing overtakes, and the one that the 200 belongs to may be gone.
-func (c *Call) repeatAnswer(now time.Time) {
-	a := &c.legs[media.A]
-	res := c.invite.Response(200)
+func (tk *takeover) repeatAnswer(now time.Time) {
+	a := &tk.legs[media.A]
+	res := tk.setup.invite.Response(200)
 	res.Headers.Add("Allow", sip.Allow)
-	c.addContact(res)
-	c.grantSession(now, media.A, c.pass, res) // or he would not know that he has to refresh it
+	tk.setup.addContact(res)
+	a.grantSession(now, tk.setup.pass, res) // or he would not know that he has to refresh it
 	if a.sent != nil {
 		res.SetBody(sdpType, a.sent)
 	}
-	c.do(respond{c.tx, res})
-	if a.acked = c.invite.Source.Transport != sip.UDP && !c.late; !a.acked {
-		c.timers.set(timerAck, now.Add(ackAgain))
+	tk.do(respond{tk.setup.tx, res})
+	if a.acked = tk.setup.invite.Source.Transport != sip.UDP && !tk.setup.late; !a.acked {
+		tk.setup.ackBy.set(now.Add(ackAgain))
 	}
 }
 
-func (c *Call) adoptAnswered(now time.Time, ev adopted) {
+func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	rec := &ev.record
-	c.phase, c.final = talking, true
-	c.since = now.Add(-ev.at.Sub(rec.Answered))
-	a, b := &c.legs[media.A], &c.legs[media.B]
+	tk.phase, tk.setup.final = talking, true
+	tk.credit.answeredAt = now.Add(-ev.at.Sub(rec.Answered))
+	a, b := &tk.legs[media.A], &tk.legs[media.B]
 	a.open, b.open = true, true
 	a.acked, b.acked = true, true
-	if c.tx != nil {
-		c.repeatAnswer(now)
+	if tk.setup.tx != nil {
+		tk.repeatAnswer(now)
 	}
-	c.late = c.late && !a.acked // his ACK has the answer, for which the callee waits as well
-	b.acked = !c.late
-	c.attempts = []*attempt{{candidate: rec.Candidate, done: true}}
-	c.winner = c.attempts[0]
-	c.keepAttempts(rec.Attempts)
+	tk.setup.late = tk.setup.late && !a.acked // his ACK has the answer, for which the callee waits as well
+	b.acked = !tk.setup.late
+	tk.hunt.attempts = []*attempt{{candidate: rec.Candidate, done: true}}
+	tk.hunt.winner = tk.hunt.attempts[0]
+	tk.keepAttempts(rec.Attempts)
 	if int(rec.Candidate) < len(rec.Candidates) {
-		c.limit(&rec.Candidates[rec.Candidate])
+		tk.credit.limit(&rec.Candidates[rec.Candidate])
 	}
-	c.setGrant(fsm.Grant{QuotaSeq: rec.QuotaSeq, For: rec.Granted, Last: rec.LastGrant})
-	if c.displaced != nil {
-		c.timers.set(timerMove, c.listener.control.invites.next(now))
+	tk.credit.setGrant(fsm.Grant{QuotaSeq: rec.QuotaSeq, For: rec.Granted, Last: rec.LastGrant})
+	if tk.displaced != nil {
+		tk.moveAt.set(tk.listener.control.invites.next(now))
 	}
-	if end := c.since.Add(rec.Granted); end.Before(now.Add(c.kit.cfg.CommitWait)) {
-		c.endAt(now.Add(c.kit.cfg.CommitWait)) // the extension decides first (RULES.md, rule 3)
+	if end := tk.credit.answeredAt.Add(rec.Granted); end.Before(now.Add(tk.kit.cfg.CommitWait)) {
+		tk.credit.endAt(now.Add(tk.kit.cfg.CommitWait)) // the extension decides first (RULES.md, rule 3)
 	}
 	if int(rec.Candidate) < len(rec.Candidates) {
-		c.treat(media.B, &rec.Candidates[rec.Candidate].Profile)
-		if addrs := c.addresses(&rec.Candidates[rec.Candidate]); len(addrs) > 0 {
-			c.know(&rec.Candidates[rec.Candidate], addrs[0])
+		tk.legs[media.B].setProfile(&rec.Candidates[rec.Candidate].Profile)
+		if addrs := tk.hunt.addresses(&rec.Candidates[rec.Candidate]); len(addrs) > 0 {
+			tk.hunt.noteCallee(&rec.Candidates[rec.Candidate], addrs[0])
 		}
 	}
-	c.rearm(now)
-	c.retune()
-	c.probe.since = now
-	c.watchLiveness(now)
-	c.timers.set(timerProbe, now.Add(spread(c.id)))
-	c.forgetSetup()
+	tk.rearm(now)
+	tk.media.retune()
+	tk.liveness.probe.since = now
+	tk.liveness.start(now)
+	tk.liveness.probeAt.set(now.Add(spread(tk.id)))
+	tk.setup.forget()
 	// Also of a last grant: the account may have been funded while nobody was here.
-	c.extend(now)
+	tk.credit.extend(now)
 }
 
 // keepAttempts restores the CDR's lines of what was tried before.
-func (c *Call) keepAttempts(records []fsm.Attempt) {
+func (tk *takeover) keepAttempts(records []fsm.Attempt) {
 	if len(records) == 0 {
 		return
 	}
-	c.attempts = c.attempts[:0]
-	for _, cdr := range records {
-		c.attempts = append(c.attempts, &attempt{done: true, cdr: cdr})
-	}
-	c.winner = c.attempts[len(c.attempts)-1]
+	tk.hunt.attempts = tk.hunt.attempts[:0]
+	tk.hunt.restore(records)
+	tk.hunt.winner = tk.hunt.attempts[len(tk.hunt.attempts)-1]
 }
 
 // spread paces the probes of many calls that are adopted at once.
@@ -260,94 +271,92 @@ func spread(id fsm.CallID) time.Duration {
 }
 
 // adoptRinging takes a call over whose callee rings: both transactions go on.
-func (c *Call) adoptRinging(now time.Time, ev adopted) {
+func (tk *takeover) adoptRinging(now time.Time, ev adopted) {
 	rec := &ev.record
-	nm, ok := c.kit.names.parse(c.legs[media.B].dialog.LocalTag)
+	nm, ok := tk.kit.names.parse(tk.legs[media.B].dialog.LocalTag)
 	last := len(rec.Attempts) - 1 // it rings
-	if !ok || int(nm.candidate) >= len(c.plan.Candidates) || last < 0 {
-		c.adoptStarting(now, rec)
+	if !ok || int(nm.candidate) >= len(tk.plan.Candidates) || last < 0 {
+		tk.adoptStarting(now, rec)
 		return
 	}
-	if c.forks() {
-		c.adoptForks(now, ev)
+	if tk.hunt.forks() {
+		tk.adoptForks(now, ev)
 		return
 	}
-	c.phase = hunting
-	for _, cdr := range rec.Attempts[:last] {
-		c.attempts = append(c.attempts, &attempt{done: true, cdr: cdr})
-	}
-	t := c.adoptAttempt(now, nm.candidate, nm.attempt, c.legs[media.B].dialog.InviteSeq, netAddr(rec.Attempts[last].Address))
+	tk.phase = hunting
+	tk.hunt.restore(rec.Attempts[:last])
+	t := tk.adoptAttempt(now, nm.candidate, nm.attempt, tk.legs[media.B].dialog.InviteSeq, netAddr(rec.Attempts[last].Address))
 	if t == nil {
-		c.adoptStarting(now, rec)
+		tk.adoptStarting(now, rec)
 		return
 	}
 	t.rang, t.cdr = true, rec.Attempts[last]
-	b := &c.legs[media.B]
+	b := &tk.legs[media.B]
 	t.forks = map[string]*fork{b.dialog.RemoteTag: {dialog: b.dialog, update: b.update}}
-	c.next = place{candidate: int(nm.candidate), address: int(nm.attempt) + 1}
-	ring := c.ringTime(&c.plan.Candidates[nm.candidate])
-	c.timers.set(timerRing, now.Add(ring-ev.at.Sub(rec.Ringing)))
+	tk.hunt.next = place{candidate: int(nm.candidate), address: int(nm.attempt) + 1}
+	ring := tk.hunt.ringTime(&tk.plan.Candidates[nm.candidate])
+	tk.hunt.ringBy.set(now.Add(ring - ev.at.Sub(rec.Ringing)))
 }
 
 // adoptAttempt takes over the INVITE that the former owner sent to an address of a
 // candidate, or may have sent, with its CSeq. It returns nil if there can be none. The
 // address is the former owner's: a name may have others by now, or none here.
-func (c *Call) adoptAttempt(now time.Time, candidate, number uint8, seq uint32, addr netip.AddrPort) *attempt {
-	cand := &c.plan.Candidates[candidate]
+func (tk *takeover) adoptAttempt(now time.Time, candidate, number uint8, seq uint32, addr netip.AddrPort) *attempt {
+	cand := &tk.plan.Candidates[candidate]
 	if seq == 0 || seq > maxTurns {
 		return nil
 	}
 	t := &attempt{candidate: candidate, number: number, turn: uint8(seq - 1), restored: true, started: now, cdr: fsm.Attempt{
 		Gateway: cand.Gateway, Address: fsmAddr(addr), Callee: cand.Callee, Caller: cand.Caller,
 	}}
-	req, err := c.inviteTo(t, cand, addr)
+	req, err := tk.hunt.inviteTo(t, cand, addr)
 	if err != nil {
-		c.note(slog.LevelWarn, "try cannot be adopted", "gateway", cand.Gateway, "err", err)
+		tk.note(slog.LevelWarn, "try cannot be adopted", "gateway", cand.Gateway, "err", err)
 		return nil
 	}
-	if c.displaced != nil && cand.Profile.OurName == "" {
-		c.listener.endpoint.Load().SentBy(req, c.formerHost())
+	if tk.displaced != nil && cand.Profile.OurName == "" {
+		tk.listener.endpoint.Load().SentBy(req, tk.formerHost())
 	}
 	t.req, t.cdr.CallID = req, req.CallID
-	c.know(cand, addr)
-	c.attempts = append(c.attempts, t)
-	c.do(dial{attempt: t})
+	tk.hunt.noteCallee(cand, addr)
+	tk.hunt.attempts = append(tk.hunt.attempts, t)
+	tk.do(dial{attempt: t})
 	return t
 }
 
 // triedBefore returns the attempt of a response to an INVITE of a former owner. He may have
 // gone on to another gateway since he told the cluster of the one that rang: the call is
 // there, and goes on from there.
-func (c *Call) triedBefore(now time.Time, ev unmatched) *attempt {
-	current, at := c.current(), ev.to
-	if current == nil || c.epoch == firstEpoch || c.displaced != nil || at.leg() != media.B || int(at.candidate) >= len(c.plan.Candidates) ||
-		len(c.attempts) >= maxAttempts {
+func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
+	current, at := tk.hunt.current(), ev.to
+	if current == nil || tk.epoch == firstEpoch || tk.displaced != nil || at.leg() != media.B || int(at.candidate) >= len(tk.plan.Candidates) ||
+		len(tk.hunt.attempts) >= maxAttempts {
 		return nil
 	}
-	for _, t := range c.attempts {
+	for _, t := range tk.hunt.attempts {
 		switch {
 		case t.cdr.CallID != ev.res.CallID:
-		case c.waits(t) && t.req.CSeq == ev.res.CSeq:
+		case tk.hunt.waits(t) && t.req.CSeq == ev.res.CSeq:
 			return t // its transaction is about to be here
 		default:
 			return nil // he had gone on from it
 		}
 	}
 	addr := ev.res.Source.Addr
-	if addrs := c.addresses(&c.plan.Candidates[at.candidate]); int(at.attempt) < len(addrs) {
+	if addrs := tk.hunt.addresses(&tk.plan.Candidates[at.candidate]); int(at.attempt) < len(addrs) {
 		addr = addrs[at.attempt]
 	}
-	if c.forks() {
-		return c.adoptAttempt(now, at.candidate, at.attempt, ev.res.CSeq, addr)
+	if tk.hunt.forks() {
+		return tk.adoptAttempt(now, at.candidate, at.attempt, ev.res.CSeq, addr)
 	}
-	c.legs[media.B] = leg{}
-	t := c.adoptAttempt(now, at.candidate, at.attempt, ev.res.CSeq, addr)
+	tk.legs[media.B].reset(leg{})
+	t := tk.adoptAttempt(now, at.candidate, at.attempt, ev.res.CSeq, addr)
 	if t == nil {
 		return nil
 	}
-	c.cancelAttempt(current)
-	c.next = place{candidate: int(at.candidate), address: int(at.attempt) + 1}
-	c.timers.set(timerRing, now.Add(c.ringTime(&c.plan.Candidates[at.candidate])))
+	tk.hunt.cancelAttempt(current)
+	tk.hunt.next = place{candidate: int(at.candidate), address: int(at.attempt) + 1}
+	tk.hunt.ringBy.set(now.Add(tk.hunt.ringTime(&tk.plan.Candidates[at.candidate])))
 	return t
 }
 
@@ -355,15 +364,57 @@ func (c *Call) triedBefore(now time.Time, ev unmatched) *attempt {
 // again from the candidate that has room for it. The names of legs are the same on every
 // node, so that an INVITE which is out already is only repeated, and its answer comes to us
 // (RULES.md, rule 5): nobody rings twice, and nobody rings alone.
-func (c *Call) adoptStarting(now time.Time, rec *fsm.Call) {
-	c.phase, c.inherited = hunting, true
-	c.dialogA() // he may have had a 18x, and send a PRACK
-	c.legs[media.B] = leg{}
+func (tk *takeover) adoptStarting(now time.Time, rec *fsm.Call) {
+	tk.phase, tk.hunt.inherited = hunting, true
+	tk.setup.dialogA() // he may have had a 18x, and send a PRACK
+	tk.legs[media.B].reset(leg{})
 	if rec.State == fsm.CallStarting {
-		c.seized, c.next = int(rec.Candidate), place{candidate: int(rec.Candidate)}
-		for _, cdr := range rec.Attempts {
-			c.attempts = append(c.attempts, &attempt{done: true, cdr: cdr})
+		tk.hunt.seized, tk.hunt.next = int(rec.Candidate), place{candidate: int(rec.Candidate)}
+		tk.hunt.restore(rec.Attempts)
+	}
+	tk.hunt.proceed(now)
+}
+
+// adoptForks takes over a call to a phone: what the former owner has sent to its contacts
+// goes on, and those that he had not come to are called now.
+func (tk *takeover) adoptForks(now time.Time, ev adopted) {
+	rec := &ev.record
+	tk.phase = hunting
+	early := tk.legs[media.B].dialog
+	for _, cdr := range rec.Attempts {
+		nm, ok := tk.kit.names.parse(cdr.CallID)
+		if !ok || cdr.Status != 0 || int(nm.candidate) >= len(tk.plan.Candidates) {
+			tk.hunt.attempts = append(tk.hunt.attempts, &attempt{done: true, cdr: cdr})
+			continue
+		}
+		tk.hunt.next = place{candidate: int(nm.candidate) + 1}
+		t := tk.adoptAttempt(now, nm.candidate, nm.attempt, 1, netAddr(cdr.Address))
+		if t == nil {
+			continue
+		}
+		t.cdr, t.rang = cdr, cdr.PDD > 0
+		if early.CallID == cdr.CallID {
+			t.forks = map[string]*fork{early.RemoteTag: {dialog: early, update: tk.legs[media.B].update}}
 		}
 	}
-	c.hunt(now)
+	for tk.hunt.dialNext(now) && tk.phase == hunting {
+	}
+	if tk.hunt.current() == nil && tk.phase == hunting {
+		tk.hunt.proceed(now)
+		return
+	}
+	ring := tk.hunt.ringTime(&tk.plan.Candidates[0])
+	tk.hunt.ringBy.set(now.Add(ring - ev.at.Sub(rec.Ringing)))
+}
+
+// rearm starts the clocks of an adopted call. When the former owner last refreshed
+// is not known, but it was due once more after at least half the interval.
+func (tk *takeover) rearm(now time.Time) {
+	for i := range tk.legs {
+		side, t := media.Side(i), &tk.legs[i].timing
+		tk.legs[side].arm(now)
+		if t.interval > 0 && t.ours {
+			tk.legs[side].sessionAt.set(now.Add(t.interval/4 + spread(tk.id)))
+		}
+	}
 }

@@ -41,44 +41,32 @@ func (p *paths) add(at path) {
 }
 
 // callerPath is that of the caller as his offer has it.
-func (c *Call) callerPath() path {
-	return path{signalling: c.invite.Source.Addr.Addr().Unmap(), voice: c.rtp[media.A].Addr().Unmap()}
+func (mp *mediaPath) callerPath() path {
+	return path{signalling: mp.setup.invite.Source.Addr.Addr().Unmap(), voice: mp.rtp[media.A].Addr().Unmap()}
 }
 
 // withhold keeps the voice for a caller from an address that may not be his.
-func (c *Call) withhold() {
-	at, belongs := c.callerPath(), c.kit.cfg.Belongs
-	proven := c.invite.Source.Transport != sip.UDP || c.listener.control.paths.has(at) ||
-		belongs != nil && belongs(c.plan.Ingress, true, at.voice)
-	for s := range c.openStreams {
+func (mp *mediaPath) withhold() {
+	at, belongs := mp.callerPath(), mp.kit.cfg.Belongs
+	proven := mp.setup.invite.Source.Transport != sip.UDP || mp.listener.control.paths.has(at) ||
+		belongs != nil && belongs(mp.plan.Ingress, true, at.voice)
+	for s := range mp.openStreams {
 		// A secondary stream may name another address than the voice, for which nothing vouches.
-		if !proven || c.invite.Source.Transport == sip.UDP && s.remote[media.A].RTP.Addr().Unmap() != at.voice {
-			c.claimed = at
+		if !proven || mp.setup.invite.Source.Transport == sip.UDP && s.remote[media.A].RTP.Addr().Unmap() != at.voice {
+			mp.claimed = at
 			s.session.Withhold(media.A, true)
 		}
 	}
 }
 
 // proven: the caller has answered what only he has got.
-func (c *Call) proven() {
-	if c.claimed == (path{}) {
+func (mp *mediaPath) proven() {
+	if mp.claimed == (path{}) {
 		return
 	}
-	c.listener.control.paths.add(c.claimed)
-	c.claimed = path{}
-	for s := range c.openStreams {
+	mp.listener.control.paths.add(mp.claimed)
+	mp.claimed = path{}
+	for s := range mp.openStreams {
 		s.session.Withhold(media.A, false)
 	}
-}
-
-// callerHeard reports whether the caller has sent anything since his INVITE. Voice counts
-// only from an address that is known to be his: a forger can name his own in the SDP.
-func (c *Call) callerHeard() bool {
-	return !c.legs[media.A].seen.IsZero() || c.claimed == (path{}) && c.session != nil && !c.session.Heard(media.A).IsZero()
-}
-
-// mayBeForged reports whether one datagram is all that speaks for the caller. The ACK of an
-// adopted call may have gone to its former owner.
-func (c *Call) mayBeForged() bool {
-	return c.invite.Source.Transport == sip.UDP && !c.legs[media.A].acked && c.probe.since.IsZero() && !c.callerHeard()
 }

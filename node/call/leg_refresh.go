@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/media"
 	"tandem/sip"
 )
 
@@ -35,44 +34,9 @@ type timing struct {
 	least    time.Duration // what the peer's 422 has asked for
 }
 
-// profile is that of a leg's gateway.
-func (c *Call) profile(side media.Side) *fsm.Profile {
-	if p := c.legs[side].profile; p != nil {
-		return p
-	}
-	return &c.plan.Profile
-}
-
 // wantedInterval is our own Session-Expires for a leg.
-func (c *Call) wantedInterval(p *fsm.Profile) time.Duration {
-	return max(cmp.Or(p.SessionExpires, c.params().SessionExpires), c.params().MinSE)
-}
-
-// extensions are the headers with which an INVITE offers what we can do.
-func (c *Call) extensions(t *attempt, candidate *fsm.Candidate) (headers sip.Headers) {
-	p := &candidate.Profile
-	var supported, required []string
-	if p.Timer != fsm.SupportOff {
-		supported = append(supported, tagTimer)
-	}
-	if p.Reliable != fsm.SupportOff && (!c.late || c.offersEarly()) { // a late offer needs an answer in the PRACK
-		supported = append(supported, sip.Tag100rel)
-		if p.Reliable == fsm.SupportRequired {
-			required = append(required, sip.Tag100rel)
-		}
-	}
-	if len(supported) > 0 {
-		headers.Add("Supported", strings.Join(supported, ", "))
-	}
-	if len(required) > 0 {
-		headers.Add("Require", strings.Join(required, ", "))
-	}
-	if p.Timer != fsm.SupportOff {
-		minimum := max(c.params().MinSE, t.interval)
-		headers.Add("Session-Expires", seconds(max(c.wantedInterval(p), minimum)))
-		headers.Add("Min-SE", seconds(minimum))
-	}
-	return headers
+func (k *kit) wantedInterval(p *fsm.Profile) time.Duration {
+	return max(cmp.Or(p.SessionExpires, k.cfg.Params().SessionExpires), k.cfg.Params().MinSE)
 }
 
 func seconds(d time.Duration) string { return strconv.FormatInt(int64(d/time.Second), 10) }
@@ -105,44 +69,31 @@ func deltaSeconds(text string) time.Duration {
 
 // tooSmall reports a session interval below ours, which gets a 422 with our own
 // (RFC 4028 section 8.1). Only a peer that knows timers understands that.
-func (c *Call) tooSmall(headers sip.Headers, p *fsm.Profile) bool {
+func (k *kit) tooSmall(headers sip.Headers, p *fsm.Profile) bool {
 	asked, _ := sessionExpires(headers)
-	return p.Timer != fsm.SupportOff && asked > 0 && asked < c.params().MinSE && headers.HasTag("Supported", tagTimer)
-}
-
-// longerSession sends an INVITE that was refused with a 422 again, with the
-// interval that the gateway wants (RFC 4028 section 7.3).
-func (c *Call) longerSession(now time.Time, t *attempt, res *sip.Response) bool {
-	wanted := minSE(res.Headers)
-	number, ok := c.number(int(t.candidate))
-	if !ok || wanted <= max(c.params().MinSE, t.interval) {
-		return false
-	}
-	return c.dial(now, dialing{
-		place: place{int(t.candidate), number}, addr: netAddr(t.cdr.Address), callee: t.cdr.Callee, interval: wanted,
-	})
+	return p.Timer != fsm.SupportOff && asked > 0 && asked < k.cfg.Params().MinSE && headers.HasTag("Supported", tagTimer)
 }
 
 // grantSession answers a peer's INVITE or UPDATE as far as its session timer goes:
 // it writes the headers of the 2xx and starts the clock (RFC 4028 section 9).
-func (c *Call) grantSession(now time.Time, side media.Side, asked sip.Headers, res *sip.Response) {
-	p, t := c.profile(side), &c.legs[side].timing
+func (l *leg) grantSession(now time.Time, asked sip.Headers, res *sip.Response) {
+	p, t := l.profile(), &l.timing
 	if p.Timer == fsm.SupportOff {
-		c.arm(now, side)
+		l.arm(now)
 		return
 	}
 	knows := asked.HasTag("Supported", tagTimer) || asked.HasTag("Require", tagTimer)
 	if !knows && p.Timer != fsm.SupportRequired {
 		t.interval = 0
-		c.arm(now, side)
+		l.arm(now)
 		return
 	}
 	interval, refresher := sessionExpires(asked)
-	wanted := c.wantedInterval(p)
+	wanted := l.kit.wantedInterval(p)
 	if interval == 0 || interval > wanted {
 		interval = max(wanted, minSE(asked))
 	}
-	t.interval, t.ours, t.probing = max(interval, c.params().MinSE), !knows || refresher != "uac", false
+	t.interval, t.ours, t.probing = max(interval, l.params().MinSE), !knows || refresher != "uac", false
 	who := "uac"
 	if t.ours {
 		who = "uas"
@@ -151,29 +102,29 @@ func (c *Call) grantSession(now time.Time, side media.Side, asked sip.Headers, r
 	}
 	res.Headers.Add("Supported", tagTimer)
 	res.Headers.Add("Session-Expires", seconds(t.interval)+";refresher="+who)
-	c.arm(now, side)
+	l.arm(now)
 }
 
 // keepSession takes what a 2xx to a request of ours says about the session.
-func (c *Call) keepSession(now time.Time, side media.Side, res *sip.Response) {
-	p, t := c.profile(side), &c.legs[side].timing
+func (l *leg) keepSession(now time.Time, res *sip.Response) {
+	p, t := l.profile(), &l.timing
 	t.probing = false
 	if interval, refresher := sessionExpires(res.Headers); interval > 0 && p.Timer != fsm.SupportOff {
-		t.interval, t.ours = max(interval, c.params().MinSE), refresher != "uas"
+		t.interval, t.ours = max(interval, l.params().MinSE), refresher != "uas"
 	} else if p.Timer == fsm.SupportRequired {
-		t.interval, t.ours = c.wantedInterval(p), true // the peer lets us do it alone
+		t.interval, t.ours = l.kit.wantedInterval(p), true // the peer lets us do it alone
 	} else {
 		t.interval = 0
 	}
 	if res.Headers.Get("Allow") != "" {
-		c.legs[side].update = res.Headers.HasTag("Allow", "UPDATE")
+		l.update = res.Headers.HasTag("Allow", "UPDATE")
 	}
-	c.arm(now, side)
+	l.arm(now)
 }
 
 // askSession adds the session timer of a leg to a re-INVITE or UPDATE of ours.
-func (c *Call) askSession(side media.Side, req *sip.Request) {
-	t := &c.legs[side].timing
+func (l *leg) askSession(req *sip.Request) {
+	t := &l.timing
 	if t.interval == 0 || t.probing {
 		return
 	}
@@ -183,67 +134,53 @@ func (c *Call) askSession(side media.Side, req *sip.Request) {
 	}
 	req.Headers.Add("Supported", tagTimer)
 	req.Headers.Add("Session-Expires", seconds(t.interval)+";refresher="+who)
-	req.Headers.Add("Min-SE", seconds(max(c.params().MinSE, t.least))) // RFC 4028 section 7.4
+	req.Headers.Add("Min-SE", seconds(max(l.params().MinSE, t.least))) // RFC 4028 section 7.4
 }
 
 // arm starts a leg's clock anew: towards our refresh, or towards the end of a
 // session that the peer should refresh.
-func (c *Call) arm(now time.Time, side media.Side) {
-	t, params := &c.legs[side].timing, c.params()
+func (l *leg) arm(now time.Time) {
+	t, params := &l.timing, l.params()
 	t.since = now
 	if t.interval == 0 || t.probing {
 		if params.ProbeInterval == 0 {
-			c.timers.stop(timerSession(side))
+			l.sessionAt.stop()
 			return
 		}
 		t.interval, t.ours, t.probing = 2*params.ProbeInterval, true, true
 	}
 	if t.ours {
-		c.timers.set(timerSession(side), now.Add(t.interval/time.Duration(max(params.SessionSegments, 2))))
+		l.sessionAt.set(now.Add(t.interval / time.Duration(max(params.SessionSegments, 2))))
 		return
 	}
-	c.timers.set(timerSession(side), now.Add(t.interval-c.margin(t)))
+	l.sessionAt.set(now.Add(t.interval - l.kit.margin(t)))
 }
 
-func (c *Call) margin(t *timing) time.Duration {
-	return max(min(expiryMargin, t.interval/3), min(c.params().SessionGrace, t.interval/2))
-}
-
-// rearm starts the clocks of an adopted call. When the former owner last refreshed
-// is not known, but it was due once more after at least half the interval.
-func (c *Call) rearm(now time.Time) {
-	for i := range c.legs {
-		side, t := media.Side(i), &c.legs[i].timing
-		c.arm(now, side)
-		if t.interval > 0 && t.ours {
-			c.timers.set(timerSession(side), now.Add(t.interval/4+spread(c.id)))
-		}
-	}
+func (k *kit) margin(t *timing) time.Duration {
+	return max(min(expiryMargin, t.interval/3), min(k.cfg.Params().SessionGrace, t.interval/2))
 }
 
 // sessionDue refreshes a leg's session, or ends the call of a peer that did not.
-func (c *Call) sessionDue(now time.Time, side media.Side) {
-	l := &c.legs[side]
+func (l *leg) sessionDue(now time.Time) {
 	t := &l.timing
 	switch {
-	case c.phase != talking || t.interval == 0 || l.closed:
-	case !now.Before(t.since.Add(t.interval - c.margin(t))):
-		c.count(SessionTimeouts)
-		c.note(slog.LevelInfo, "session expired", "leg", side)
-		c.decide(now, fsm.EndTimeout)
+	case l.phase != talking || t.interval == 0 || l.closed:
+	case !now.Before(t.since.Add(t.interval - l.kit.margin(t))):
+		l.count(SessionTimeouts)
+		l.note(slog.LevelInfo, "session expired", "leg", l.side)
+		l.teardown.decide(now, fsm.EndTimeout)
 	case !t.ours:
-		c.arm(t.since, side) // a peer's refresh came between
-	case t.pending || c.update != nil || !l.acked:
-		c.timers.set(timerSession(side), now.Add(refreshLater)) // one request at a time in a direction
+		l.arm(t.since) // a peer's refresh came between
+	case t.pending || l.offers.pending != nil || !l.acked:
+		l.sessionAt.set(now.Add(refreshLater)) // one request at a time in a direction
 	default:
-		c.refresh(now, side)
+		l.refresh(now)
 	}
 }
 
 // refresh tells a peer that we are there, by UPDATE or else by a re-INVITE with the
 // SDP that it has.
-func (c *Call) refresh(now time.Time, side media.Side) {
-	l := &c.legs[side]
+func (l *leg) refresh(now time.Time) {
 	method := sip.UPDATE
 	if !l.update && l.sent != nil {
 		method = sip.INVITE
@@ -252,50 +189,48 @@ func (c *Call) refresh(now time.Time, side media.Side) {
 	if method == sip.INVITE {
 		req.SetBody(sdpType, l.sent)
 	}
-	c.askSession(side, req)
+	l.askSession(req)
 	l.timing.pending = true
-	c.timers.set(timerSession(side), l.timing.since.Add(l.timing.interval-c.margin(&l.timing)))
-	c.count(Refreshes)
-	c.asks++
-	c.do(ask{leg: side, to: forRefresh, req: req})
+	l.sessionAt.set(l.timing.since.Add(l.timing.interval - l.kit.margin(&l.timing)))
+	l.count(Refreshes)
+	l.sendRequest(ask{leg: l.side, to: forRefresh, req: req})
 }
 
 // refreshed takes the answer to a refresh.
-func (c *Call) refreshed(now time.Time, ev reply) {
-	l := &c.legs[ev.leg]
+func (l *leg) refreshed(now time.Time, ev reply) {
 	t := &l.timing
 	status := ev.status()
 	if status/100 == 2 && ev.req.Method == sip.INVITE && !l.closed {
-		c.do(send{l.ackTo(ev.res)})
+		l.do(send{l.ackTo(ev.res)})
 	}
-	if !t.pending || c.phase != talking {
+	if !t.pending || l.phase != talking {
 		return
 	}
 	t.pending = false
 	switch {
 	case status/100 == 2:
-		c.answeredBy(ev.leg, ev.res)
+		l.answeredBy(ev.res)
 		if t.probing {
-			c.arm(now, ev.leg)
+			l.arm(now)
 			return
 		}
-		c.keepSession(now, ev.leg, ev.res)
+		l.keepSession(now, ev.res)
 	case status == 481 || status == 408:
-		c.gone(now, ev.leg)
+		l.teardown.gone(now, l.side)
 	case status == 491:
-		c.count(Glares)
-		c.timers.set(timerSession(ev.leg), now.Add(glareWait(&l.dialog)))
+		l.count(Glares)
+		l.sessionAt.set(now.Add(glareWait(&l.dialog)))
 	case status == 422 && minSE(ev.res.Headers) > t.interval:
 		t.least = minSE(ev.res.Headers)
 		t.interval = t.least
-		c.refresh(now, ev.leg)
+		l.refresh(now)
 	case ev.req.Method == sip.UPDATE && (status == 405 || status == 501) && l.sent != nil:
 		l.update = false
-		c.refresh(now, ev.leg)
+		l.refresh(now)
 	case t.probing && status/100 == 4: // it is there, and that was the question
-		c.arm(now, ev.leg)
+		l.arm(now)
 	default: // the session goes on to its end, and is tried again before
-		c.timers.set(timerSession(ev.leg), now.Add(max(t.interval/8, refreshLater)))
+		l.sessionAt.set(now.Add(max(t.interval/8, refreshLater)))
 	}
 }
 
@@ -308,10 +243,31 @@ func glareWait(d *sip.Dialog) time.Duration {
 	return rand.N(2 * time.Second)
 }
 
-// timerSession is the clock of a leg's session.
-func timerSession(side media.Side) timer {
-	if side == media.A {
-		return timerSessionA
+// accept2xx completes our 2xx to a re-INVITE or UPDATE.
+func (l *leg) accept2xx(now time.Time, req *sip.Request, res *sip.Response) {
+	if req.Method == sip.INVITE {
+		l.answered = req.CSeq
 	}
-	return timerSessionB
+	if l.phase == talking {
+		l.grantSession(now, req.Headers, res)
+	}
+}
+
+// answerRefresh answers a refresh from here.
+func (l *leg) answerRefresh(now time.Time, ev request, body []byte) {
+	res := ev.req.Response(200, "")
+	before := l.timing
+	l.accept2xx(now, ev.req, res)
+	res.Headers.Add("Contact", "<"+l.dialog.Contact+">")
+	res.Headers.Add("Allow", sip.Allow)
+	if body != nil {
+		res.SetBody(sdpType, body)
+	}
+	l.do(respond{ev.tx, res})
+	if l.timing.interval != before.interval || l.timing.ours != before.ours {
+		l.changed = true // a new owner has to know who refreshes
+	}
+	if l.changed {
+		l.journal.save(now)
+	}
 }

@@ -22,77 +22,77 @@ var errShare = errors.New("ringing calls of the account have taken their share o
 
 // reserve chooses the ports of a call that begins here. There may be none: what that
 // means is known with the plan, since the media of some calls goes past us.
-func (c *Call) reserve() {
-	if ports, err := c.listener.relay.Reserve(); err == nil {
-		c.ports = ports
-		c.reserveSecondary(media.A, c.offer)
+func (mp *mediaPath) reserve() {
+	if ports, err := mp.listener.relay.Reserve(); err == nil {
+		mp.ports = ports
+		mp.reserveSecondary(media.A, mp.setup.offer)
 	}
 }
 
 // keepPorts opens the ports with which the call began in another life of this node, in
 // place of those that were chosen now.
-func (c *Call) keepPorts() {
-	c.free()
-	if rec, ok := c.kit.cfg.Records.Call(c.id); ok {
+func (mp *mediaPath) keepPorts() {
+	mp.free()
+	if rec, ok := mp.kit.cfg.Records.Call(mp.id); ok {
 		if r, err := readInvite(rec.Invite); err == nil {
-			c.salt = r.salt
+			mp.salt = r.salt
 		}
-		c.reopenMedia(&rec)
+		mp.takeover.reopenMedia(&rec)
 	}
 }
 
 // free gives back what the call does not need any more: ports that were never opened,
 // and its place among those that ring.
-func (c *Call) free() {
-	if c.ports != [2]uint16{} {
-		c.listener.relay.Free(c.ports)
-		c.ports = [2]uint16{}
+func (mp *mediaPath) free() {
+	if mp.ports != [2]uint16{} {
+		mp.listener.relay.Free(mp.ports)
+		mp.ports = [2]uint16{}
 	}
-	c.closeSecondary(func(s *stream) bool { return s.session == nil })
-	if c.rings {
-		c.rings = false
-		c.listener.ringing.leave(c.plan.Account)
+	mp.closeSecondary(func(s *stream) bool { return s.session == nil })
+	if mp.rings {
+		mp.rings = false
+		mp.listener.ringing.leave(mp.plan.Account)
 	}
 }
 
 // openSession opens the reserved ports.
-func (c *Call) openSession(now time.Time) (*media.Session, error) {
-	if c.ports == [2]uint16{} {
+func (mp *mediaPath) openSession(now time.Time) (*media.Session, error) {
+	if mp.ports == [2]uint16{} {
 		return nil, media.ErrNoPorts
 	}
-	if !c.listener.ringing.enter(c.plan.Account, c.listener.relay.Room()) {
+	if !mp.listener.ringing.enter(mp.plan.Account, mp.listener.relay.Room()) {
 		return nil, errShare
 	}
-	c.rings = true
-	ports := c.ports
-	c.ports = [2]uint16{}
-	session, err := c.listener.relay.OpenReserved(c.sessionConfig(), ports)
+	mp.rings = true
+	ports := mp.ports
+	mp.ports = [2]uint16{}
+	session, err := mp.listener.relay.OpenReserved(mp.sessionConfig(), ports)
 	if err == nil {
 		return session, nil
 	}
 	// Another program has one of them: a failover target has to know the others.
-	c.note(slog.LevelWarn, "reserved media ports cannot be opened", "err", err)
-	if session, err = c.listener.relay.Open(c.sessionConfig()); err != nil {
+	mp.note(slog.LevelWarn, "reserved media ports cannot be opened", "err", err)
+	if session, err = mp.listener.relay.Open(mp.sessionConfig()); err != nil {
 		return nil, err
 	}
 	state, _ := session.State().AppendBinary(nil) // it never fails
-	c.propose(cluster.PriorityUrgent, &fsm.UpdateLegs{Call: c.id, Epoch: c.epoch, Media: state}, now, now.Add(c.kit.cfg.CommitWait))
+	mp.journal.commit(now, cluster.PriorityUrgent, &fsm.UpdateLegs{Call: mp.id, Epoch: mp.epoch, Media: state})
 	return session, nil
 }
 
 // withoutMedia ends a call that nobody would hear: past us the two sides might not
 // reach each other, and would see each other's addresses.
-func (c *Call) withoutMedia(now time.Time, err error) {
-	c.note(slog.LevelError, "no media session", "err", err)
-	c.count(NoPorts)
-	c.listener.control.noPorts.raise(now, c.listener.control, alarm.Ports, "refuses calls for want of media ports: "+err.Error())
-	c.count(Failed)
-	wait := c.kit.cfg.RetryAfter
+func (mp *mediaPath) withoutMedia(now time.Time, err error) {
+	mp.note(slog.LevelError, "no media session", "err", err)
+	mp.count(NoPorts)
+	mp.listener.control.noPorts.raise(now, mp.listener.control, alarm.Ports, "refuses calls for want of media ports: "+err.Error())
+	mp.count(Failed)
+	wait := mp.kit.cfg.RetryAfter
 	if errors.Is(err, errShare) {
 		wait = 0 // of this customer alone: his trunk is to stay in use
 	}
-	c.refuse(503, 34, wait)
-	c.fail(now, fsm.EndOverload, 503, 34)
+	mp.setup.refuse(503, 34, wait)
+	mp.teardown.fail(now, fsm.EndOverload, 503, 34)
 }
 
 // ringing counts the calls of each account that have ports and were not answered: they

@@ -42,147 +42,145 @@ type displacement struct {
 // restartSetup takes over a displaced call that has no answer. The callee would answer to the
 // lost address, so he is cancelled and called again from here. The caller's transaction
 // goes on, since a response is matched by its Via and not by its source (RFC 3261 section 17.1.3).
-func (c *Call) restartSetup(now time.Time) {
-	c.phase = hunting
-	c.cancelPlan(now)
-	c.attempts = nil // they are no attempts of the CDR: most of them were never made
-	if early := &c.legs[media.B].dialog; early.CallID != "" {
+func (tk *takeover) restartSetup(now time.Time) {
+	tk.phase = hunting
+	tk.cancelPlan(now)
+	tk.hunt.attempts = nil // they are no attempts of the CDR: most of them were never made
+	if early := &tk.legs[media.B].dialog; early.CallID != "" {
 		// Unlike the CANCEL, this also ends a call that he has answered meanwhile.
-		c.asks++
-		c.do(ask{leg: media.B, to: forBye, req: early.Request(sip.BYE)})
+		tk.sendRequest(ask{leg: media.B, to: forBye, req: early.Request(sip.BYE)})
 	}
 	// The caller may have one SDP more than was committed. The next callee will know no other address.
-	c.legs = [2]leg{media.A: {version: c.legs[media.A].version + 2}, media.B: {moved: true}}
-	c.displaced.media = nil
-	if c.settled18x { // of the caller's answer only the copy with the lost address is left
-		c.count(Failed)
-		c.fail(now, fsm.EndInternal, 503, 41)
+	tk.legs[media.A].reset(leg{version: tk.legs[media.A].version + 2})
+	tk.legs[media.B].reset(leg{moved: true})
+	tk.displaced.media = nil
+	if tk.setup.settled18x { // of the caller's answer only the copy with the lost address is left
+		tk.teardown.abandon(now, fsm.EndInternal, 503, 41)
 		return
 	}
-	c.reserve()
-	c.timers.set(timerMove, c.listener.control.invites.next(now).Add(redialAfter))
+	tk.media.reserve()
+	tk.moveAt.set(tk.listener.control.invites.next(now).Add(redialAfter))
 }
 
 // firstNumber is the number of the attempt to a candidate's first address.
-func (c *Call) firstNumber() int {
-	if c.displaced == nil {
+func (tk *takeover) firstNumber() int {
+	if tk.displaced == nil {
 		return 0
 	}
-	return numbersPerOwner * (1 + int(c.epoch%ownerRanges))
+	return numbersPerOwner * (1 + int(tk.epoch%ownerRanges))
 }
 
 // formerHost is the host that the Via of the former owner had. A CANCEL has to repeat it
 // (RFC 3261 section 17.2.3).
-func (c *Call) formerHost() string {
-	if public := c.kit.cfg.PublicHost; public != nil {
-		return public(c.displaced.from)
+func (tk *takeover) formerHost() string {
+	if public := tk.kit.cfg.PublicHost; public != nil {
+		return public(tk.displaced.from)
 	}
-	return c.displaced.from.String()
+	return tk.displaced.from.String()
 }
 
 // moveDue invites both legs to this node, or dials again if nobody had answered.
-func (c *Call) moveDue(now time.Time) {
+func (tk *takeover) moveDue(now time.Time) {
 	switch {
-	case c.displaced == nil:
-	case c.phase == hunting:
-		c.hunt(now)
-	case c.phase != talking:
-	case !c.openHere(), c.update != nil, !c.legs[media.B].acked: // no ports, or an offer is open
-		c.timers.set(timerMove, now.Add(moveRetry))
+	case tk.displaced == nil:
+	case tk.phase == hunting:
+		tk.hunt.proceed(now)
+	case tk.phase != talking:
+	case !tk.openHere(), tk.offers.pending != nil, !tk.legs[media.B].acked: // no ports, or an offer is open
+		tk.moveAt.set(now.Add(moveRetry))
 	default:
-		c.inviteHere(media.A)
-		c.inviteHere(media.B)
+		tk.inviteHere(media.A)
+		tk.inviteHere(media.B)
 	}
 }
 
 // openHere opens the call's media on the new address, pointed at where both sides were. It
 // reports whether the media is ready.
-func (c *Call) openHere() bool {
-	if len(c.displaced.media) == 0 {
+func (tk *takeover) openHere() bool {
+	if len(tk.displaced.media) == 0 {
 		return true
 	}
-	states, err := media.ReadStreams(c.displaced.media)
+	states, err := media.ReadStreams(tk.displaced.media)
 	if err == nil {
-		err = c.restoreStreams(states, c.listener.relay.Relocate)
+		err = tk.media.restoreStreams(states, tk.listener.relay.Relocate)
 	}
 	if err != nil {
-		c.note(slog.LevelError, "no media session", "err", err)
+		tk.note(slog.LevelError, "no media session", "err", err)
 		return false
 	}
-	c.displaced.media, c.relayed = nil, true
-	c.setTones()
+	tk.displaced.media, tk.media.relayed = nil, true
+	tk.media.setTones()
 	return true
 }
 
 // inviteHere sends a re-INVITE with our new Contact and media.
-func (c *Call) inviteHere(side media.Side) {
-	l := &c.legs[side]
+func (tk *takeover) inviteHere(side media.Side) {
+	l := &tk.legs[side]
 	if l.closed || l.moved || l.moving {
 		return
 	}
-	user := c.kit.names.contactA(c.id)
+	user := tk.kit.names.contactA(tk.id)
 	if side == media.B {
-		nm, _ := c.kit.names.parse(l.dialog.LocalTag)
-		user = c.kit.names.legB(c.id, nm.candidate, nm.attempt).contact
+		nm, _ := tk.kit.names.parse(l.dialog.LocalTag)
+		user = tk.kit.names.legB(tk.id, nm.candidate, nm.attempt).contact
 	}
-	l.dialog.Contact = c.listener.contact(c.profile(side).OurName, user, l.dialog.Transport)
-	l.dialog.LocalAddr = netip.AddrPortFrom(c.listener.ip, 0)
+	l.dialog.Contact = tk.listener.contact(l.profile().OurName, user, l.dialog.Transport)
+	l.dialog.LocalAddr = netip.AddrPortFrom(tk.listener.ip, 0)
 	req := l.dialog.Request(sip.INVITE)
 	if l.sent != nil {
-		body, err := c.rewrite(side, l.sent)
+		body, err := tk.media.rewrite(side, l.sent)
 		if err != nil {
-			c.note(slog.LevelWarn, "media cannot be offered anew", "leg", side, "err", err)
+			tk.note(slog.LevelWarn, "media cannot be offered anew", "leg", side, "err", err)
 			return
 		}
 		req.SetBody(sdpType, body)
 	}
 	l.moving = true
 	l.moves++
-	c.asks++
-	c.count(Displaced)
-	c.do(ask{leg: side, to: forMove, req: req})
+	tk.count(Displaced)
+	tk.sendRequest(ask{leg: side, to: forMove, req: req})
 }
 
 // moveReply takes a leg's answer to our re-INVITE.
-func (c *Call) moveReply(now time.Time, ev reply) {
-	l := &c.legs[ev.leg]
+func (tk *takeover) moveReply(now time.Time, ev reply) {
+	l := &tk.legs[ev.leg]
 	l.moving = false
 	status := ev.status()
 	switch {
 	case status/100 == 2:
 		first := !l.moved
-		c.answeredBy(ev.leg, ev.res)
-		c.do(send{l.ackTo(ev.res)})
+		l.answeredBy(ev.res)
+		tk.do(send{l.ackTo(ev.res)})
 		if !first {
 			return // repeated: our ACK was lost
 		}
 		l.moved = true
 		if isSDP(ev.res.Headers, ev.res.Body) {
-			if err := c.point(ev.leg, ev.res.Body, ev.res.Source.Addr.Addr(), l.source); err != nil {
-				c.note(slog.LevelWarn, "answer is unusable", "leg", ev.leg, "err", err)
+			if err := tk.media.point(ev.leg, ev.res.Body, ev.res.Source.Addr.Addr(), l.source); err != nil {
+				tk.note(slog.LevelWarn, "answer is unusable", "leg", ev.leg, "err", err)
 			}
 		}
-		c.arrivedHere(now)
+		tk.arrivedHere(now)
 	case status == 481, status == 408:
-		c.gone(now, ev.leg)
+		tk.teardown.gone(now, ev.leg)
 	default:
 		if l.moves < maxMoves {
-			c.timers.set(timerMove, now.Add(moveRetry))
+			tk.moveAt.set(now.Add(moveRetry))
 		}
 		if status != 491 && (l.moves == 1 || l.moves == maxMoves) {
-			c.note(slog.LevelWarn, "leg does not follow to the new address", "leg", ev.leg, "status", status, "tries", l.moves)
+			tk.note(slog.LevelWarn, "leg does not follow to the new address", "leg", ev.leg, "status", status, "tries", l.moves)
 		}
 	}
 }
 
 // arrivedHere commits where the call is now, once both legs have followed.
-func (c *Call) arrivedHere(now time.Time) {
-	if c.phase != talking || !c.legs[media.A].moved || !c.legs[media.B].moved {
+func (tk *takeover) arrivedHere(now time.Time) {
+	if tk.phase != talking || !tk.legs[media.A].moved || !tk.legs[media.B].moved {
 		return
 	}
-	c.displaced = nil
-	body := &fsm.UpdateLegs{Call: c.id, Epoch: c.epoch, ServiceAddr: c.listener.ip.String()}
-	body.DialogA, body.DialogB, body.Media = c.record(nil)
-	c.changed()
-	c.propose(cluster.PriorityExtend, body, now, now.Add(c.kit.cfg.CommitWait))
+	tk.displaced = nil
+	body := &fsm.UpdateLegs{Call: tk.id, Epoch: tk.epoch, ServiceAddr: tk.listener.ip.String()}
+	body.DialogA, body.DialogB, body.Media = tk.journal.record(nil)
+	tk.journal.changed()
+	tk.journal.commit(now, cluster.PriorityExtend, body)
 }

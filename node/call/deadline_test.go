@@ -1,0 +1,44 @@
+package call
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+)
+
+// A deadline that is not listed would never wake the shard, and one that no part acts on
+// would keep it spinning.
+func TestEveryDeadlineIsServed(t *testing.T) {
+	var count func(reflect.Type) int
+	count = func(of reflect.Type) (n int) {
+		switch {
+		case of == reflect.TypeFor[deadline]():
+			return 1
+		case of.Kind() == reflect.Array:
+			return of.Len() * count(of.Elem())
+		case of.Kind() == reflect.Struct:
+			for f := range of.Fields() {
+				n += count(f.Type)
+			}
+		}
+		return n
+	}
+	c := newCall(fsm.CallID{}, &kit{cfg: &Config{Params: func() *fsm.Params { return &fsm.Params{} }}}, nil)
+	c.phase = over
+	now, listed := time.Now(), map[*deadline]bool{}
+	for i, d := range c.deadlines() {
+		listed[d] = true
+		d.set(now)
+		if c.advance(now.Add(-1)); !c.nextDeadline().Equal(now) {
+			t.Errorf("deadline %d passed early", i)
+		}
+		if c.advance(now); !c.nextDeadline().IsZero() {
+			t.Fatalf("no part acts on deadline %d", i)
+		}
+	}
+	if want := count(reflect.TypeFor[Call]()); len(listed) != want {
+		t.Errorf("%d of %d deadlines are listed", len(listed), want)
+	}
+}

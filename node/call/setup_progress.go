@@ -1,0 +1,207 @@
+package call
+
+import (
+	"log/slog"
+	"strconv"
+	"time"
+
+	"tandem/fsm"
+	"tandem/media"
+	"tandem/sip"
+)
+
+const (
+	// t1 is RFC 3261's estimate of the round trip, from which reliable provisional
+	// responses are repeated (RFC 3262 section 3).
+	t1 = sip.DefaultT1
+	// maxProgress bounds the 18x that wait for the PRACK of the one before them.
+	maxProgress = 4
+)
+
+// offersEarly reports a caller who has made no offer and takes reliable responses: the
+// first of them has the callee's, and his PRACK the answer (RFC 3262 section 5).
+func (s *setup) offersEarly() bool { return s.late && s.wantsReliable() }
+
+// answerEarly takes the caller's answer to the callee's offer out of his PRACK. From then
+// on the call is as if he had made the offer himself.
+func (s *setup) answerEarly(now time.Time, ev request) {
+	a, err := &s.legs[media.A], error(media.ErrNoAudio)
+	var body []byte
+	if isSDP(ev.req.Headers, ev.req.Body) {
+		body, err = s.media.carry(media.A, ev.req.Body, ev.req.Source.Addr.Addr(), a.source)
+	}
+	if err != nil {
+		s.note(slog.LevelWarn, "answer in prack is unusable", "err", err)
+		s.deny(ev, sdpStatus(err))
+		s.teardown.decide(now, fsm.EndMalformed)
+		return
+	}
+	s.late, s.settled18x, s.offer = false, true, ev.req.Body
+	b, then := &s.legs[media.B], []action{respond{ev.tx, ev.req.Response(200, "")}}
+	if f := s.hunt.owing(); f != nil {
+		then = append(then, s.hunt.acknowledge(f, f.offer, body)...)
+		f.offer, f.agreed = nil, true
+		if b.dialog.RemoteTag == f.dialog.RemoteTag {
+			b.dialog = f.dialog
+		}
+	}
+	if b.open { // his 200 has come meanwhile
+		b.inAck = b.dialog.InviteSeq
+	}
+	if s.phase == talking {
+		b.acked = true
+		then = append(then, send{b.ack()})
+	}
+	s.journal.afterCommit(now, then...)
+}
+
+// progress is what the caller has been told reliably, and not acknowledged.
+type progress struct {
+	on    bool   // reliable responses are for him
+	seq   uint32 // RSeq of the last one
+	out   *sip.Response
+	queue []*sip.Response // behind it
+	pause time.Duration
+	until time.Time
+	held  bool // the 200 waits for the PRACK
+}
+
+// wantsReliable decides whether the caller gets reliable provisional responses: he
+// demands them, or takes them and his gateway's profile asks for them.
+func (s *setup) wantsReliable() bool {
+	mode := s.plan.Profile.Reliable
+	demands := s.pass.HasTag("Require", sip.Tag100rel)
+	return demands || mode == fsm.SupportRequired && s.pass.HasTag("Supported", sip.Tag100rel)
+}
+
+// sendProgress passes a 18x on to the caller.
+func (s *setup) sendProgress(now time.Time, out *sip.Response) {
+	if s.tx == nil || s.final {
+		return
+	}
+	s.replied = true
+	p := &s.progress
+	if p.seq == 0 {
+		p.on = s.epoch == firstEpoch && s.wantsReliable() // a survivor knows no RSeq
+		if s.offersEarly() {
+			// The first reliable response must have the offer, so every owner knows its RSeq.
+			p.on = len(out.Body) > 0
+		}
+	}
+	switch {
+	case !p.on:
+		s.do(respond{s.tx, out})
+	case p.out == nil:
+		s.sendReliably(now, out)
+	case len(p.queue) < maxProgress:
+		// RFC 3262 section 3: the second one waits until the first is acknowledged.
+		p.queue = append(p.queue, out)
+	}
+}
+
+func (s *setup) sendReliably(now time.Time, out *sip.Response) {
+	p := &s.progress
+	p.seq++
+	out.Headers.Add("Require", sip.Tag100rel)
+	out.Headers.Add("RSeq", strconv.FormatUint(uint64(p.seq), 10))
+	p.out, p.pause, p.until = out, t1, now.Add(64*t1)
+	s.resendAt.set(now.Add(t1))
+	s.do(respond{s.tx, out})
+}
+
+// retransmit repeats a reliable response until its PRACK. A caller who demands
+// what he does not acknowledge is not there (RFC 3262 section 3).
+func (s *setup) retransmit(now time.Time) {
+	p := &s.progress
+	switch {
+	case p.out == nil || s.tx == nil:
+	case now.Before(p.until):
+		if p.pause *= 2; p.pause > p.until.Sub(now) {
+			p.pause = p.until.Sub(now)
+		}
+		s.resendAt.set(now.Add(p.pause))
+		s.do(respond{s.tx, p.out})
+	case p.held: // he has never heard of the answer, and does not pay for it
+		p.held, s.final = false, false
+		s.refuse(504, 102, 0)
+		s.legs[media.A].closed = true
+		s.teardown.fail(now, fsm.EndCommitTimeout, 504, 102)
+	default:
+		s.hunt.cancelPending()
+		s.teardown.abandon(now, fsm.EndTimeout, 504, 102)
+	}
+}
+
+// prack takes a PRACK of the caller.
+func (s *setup) prack(now time.Time, ev request) {
+	p := &s.progress
+	rack, err := sip.ParseRAck(ev.req.Headers.Get("RAck"))
+	switch {
+	case err != nil:
+		s.deny(ev, 400)
+		return
+	case ev.leg == media.A && p.seq == 0 && s.epoch != firstEpoch: // of what a former owner has said
+		s.answerPrack(now, ev)
+		return
+	case ev.leg != media.A || p.out == nil || rack != sip.RAck{RSeq: p.seq, CSeq: s.invite.CSeq, Method: sip.INVITE}:
+		s.deny(ev, 481)
+		return
+	}
+	p.out = nil
+	s.resendAt.stop()
+	s.answerPrack(now, ev)
+	switch {
+	case p.held:
+		s.releaseAnswer(now)
+	case len(p.queue) > 0 && !s.final:
+		next := p.queue[0]
+		p.queue = p.queue[1:]
+		s.sendReliably(now, next)
+	}
+}
+
+// answerPrack answers a PRACK. A new offer in it would have to go on to a callee
+// who may be any of several forks: it is refused, and the session stays.
+func (s *setup) answerPrack(now time.Time, ev request) {
+	l := &s.legs[media.A]
+	switch {
+	case s.late && s.phase < ending:
+		s.answerEarly(now, ev)
+	case !isSDP(ev.req.Headers, ev.req.Body):
+		s.do(respond{ev.tx, ev.req.Response(200, "")})
+	case s.settled18x && l.unchanged(ev.req.Body): // his answer, repeated to a new owner
+		s.do(respond{ev.tx, ev.req.Response(200, "")})
+	case l.unchanged(ev.req.Body):
+		res := ev.req.Response(200, "")
+		res.SetBody(sdpType, l.sent)
+		s.do(respond{ev.tx, res})
+	default:
+		s.deny(ev, 488)
+	}
+}
+
+// releaseAnswer sends the 200 that waits for a PRACK. It waits no longer when the call
+// ends, or the caller gives up: he has to hear it before he is hung up on, or can hang up.
+func (s *setup) releaseAnswer(now time.Time) {
+	p := &s.progress
+	if !p.held {
+		return
+	}
+	p.held, p.out = false, nil
+	s.resendAt.stop()
+	s.sendAnswer(now)
+	s.forget()
+}
+
+// answerWaits reports that the 200 has to wait for the PRACK of a 18x with SDP
+// (RFC 3262 section 3).
+func (s *setup) answerWaits() bool {
+	p := &s.progress
+	p.queue = nil
+	p.held = p.out != nil && len(p.out.Body) > 0 && s.tx != nil
+	if !p.held {
+		p.out = nil
+		s.resendAt.stop()
+	}
+	return p.held
+}

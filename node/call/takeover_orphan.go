@@ -1,0 +1,69 @@
+package call
+
+import (
+	"net/netip"
+	"time"
+
+	"tandem/fsm"
+	"tandem/media"
+)
+
+// endOrphan tells the legs of a call that it is over, in place of an owner who died
+// between the commit and his BYE (RULES.md, rule 1).
+func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
+	if tk.phase != 0 {
+		return
+	}
+	o := &ev.orphan
+	tk.phase, tk.setup.final = over, true
+	bits := [2]fsm.Legs{media.A: fsm.LegA, media.B: fsm.LegB}
+	for i := range tk.legs {
+		l := &tk.legs[i]
+		l.dialog.Jump(uint32(min(o.Call.Epoch-1, maxJumps)))
+		answered := o.Call.State == fsm.CallAnswered && l.dialog.CallID != ""
+		l.open, l.acked, l.closed = answered, true, o.Notified&bits[i] != 0
+	}
+	if o.Call.State == fsm.CallAnswered {
+		if tk.setup.tx != nil {
+			tk.repeatAnswer(now)
+		}
+		tk.teardown.byeBoth(reasonHeader(o.Reason))
+		tk.setup.forget()
+	} else {
+		tk.refuseOrphan(now, o)
+	}
+	tk.asks++ // it stays for as long as the node may repeat itself, or the legs would hear it again
+	tk.teardown.linger(now)
+}
+
+// refuseOrphan ends an unanswered call: whoever may ring is cancelled, and the
+// caller gets his answer.
+func (tk *takeover) refuseOrphan(now time.Time, o *fsm.Orphan) {
+	if o.Notified&fsm.LegB == 0 {
+		tk.cancelPlan(now)
+	}
+	if o.Notified&fsm.LegA == 0 && tk.setup.tx != nil && o.Status >= 300 {
+		tk.do(respond{tk.setup.tx, refusalTo(&tk.setup.invite, int(o.Status), o.Q850, 0)})
+	}
+}
+
+// cancelPlan cancels the INVITEs that a former owner may have sent to any address of the plan.
+func (tk *takeover) cancelPlan(now time.Time) {
+	for i := range tk.plan.Candidates {
+		for n, addr := range tk.hunt.addresses(&tk.plan.Candidates[i]) {
+			tk.cancelAll(now, uint8(i), uint8(n), addr)
+		}
+	}
+}
+
+// cancelAll cancels an INVITE to one address, and those with our credentials if its
+// gateway may have asked for them.
+func (tk *takeover) cancelAll(now time.Time, candidate, number uint8, addr netip.AddrPort) {
+	turns := uint32(1)
+	if login := tk.kit.cfg.Login; login != nil {
+		if _, proves := login(tk.plan.Candidates[candidate].Gateway); proves {
+			turns = maxTurns
+		}
+	}
+	tk.hunt.cancelTurns(now, candidate, number, addr, turns)
+}
