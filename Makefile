@@ -111,6 +111,10 @@ wiped: build ## a node with 100,000 accounts and 1,000,000 records that has lost
 network: build ## hosts on one Ethernet as init sets them up, each killed and restarted twice, with and without service addresses
 	@.ci/timed network env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -timeout 20m -run "TestAddressesMove|TestAddressesStay" ./cmd/tandem/e2e
 
+.PHONY: siege
+siege: ## attacks, all floods at once with the leader killed, and rotation of keys, at full length; needs root
+	@.ci/timed siege env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -run 'TestIntrusions|TestFloods|TestRotation' ./cmd/tandem/e2e
+
 .PHONY: soak
 soak: build ## SOAK=2h of calls with a fault every 20 s: nothing is lost, nothing piles up
 	@.ci/timed soak env TANDEM_E2E_FULL=1 SOAK=$(SOAK) go test -tags e2e -count=1 -v -timeout 4h -run 'TestSoak' ./cmd/tandem/e2e

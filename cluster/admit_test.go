@@ -1,9 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"log/slog"
 	"net"
+	"slices"
 	"testing"
+
+	"github.com/hashicorp/memberlist"
 )
 
 // certified is a connection whose other end has proven its name.
@@ -32,5 +36,63 @@ func TestNobodySpeaksForAnother(t *testing.T) {
 		if (err == nil) != c.ok || c.ok && from != c.peer {
 			t.Errorf("certificate of %s, hello %+v: %q, %v", c.peer, c.says, from, err)
 		}
+	}
+}
+
+// directory is a network that says whose certificate is shown at each address.
+type directory struct {
+	Network
+	at map[string]string
+}
+
+func (d directory) Dial(_ context.Context, addr string, _ Proto) (net.Conn, error) {
+	conn, _ := net.Pipe()
+	return certified{conn, d.at[addr]}, nil
+}
+
+// A removed node keeps the gossip key, and can say that a member is anywhere.
+func TestGossipAloneMovesNobody(t *testing.T) {
+	c := &Cluster{
+		gossip: &gossip{members: map[string]member{}, notify: func(Event) {}},
+		door: &door{
+			Network:  directory{at: map[string]string{"10.0.0.3:1": "n3", "10.0.0.4:1": "n2"}},
+			standing: func(string) Standing { return Full },
+		},
+	}
+	for i, want := range []string{"10.0.0.2:1", "10.0.0.2:1", "10.0.0.4:1"} {
+		said := &memberlist.Node{Name: "n2", Addr: net.IPv4(10, 0, 0, byte(2+i)), Port: 1}
+		c.gossip.NotifyUpdate(said)
+		c.checkRumors()
+		if got, _ := c.addrOf("n2"); got != want {
+			t.Errorf("gossip says %s: n2 is called at %s, want %s", said.Address(), got, want)
+		}
+	}
+}
+
+// backlog is a listener with one connection of each of some nodes.
+type backlog struct {
+	net.Listener
+	peers []string
+}
+
+func (b *backlog) Accept() (net.Conn, error) {
+	if len(b.peers) == 0 {
+		return nil, net.ErrClosed
+	}
+	conn, _ := net.Pipe()
+	next := certified{conn, b.peers[0]}
+	b.peers = b.peers[1:]
+	return next, nil
+}
+
+func TestRemovedNodeLeavesPlacesForMembers(t *testing.T) {
+	d := &door{guests: map[*guest]bool{}, standing: func(string) Standing { return Removed }}
+	l := &doorListener{Listener: &backlog{peers: slices.Repeat([]string{"n3"}, maxPeers)}, door: d, proto: ProtoRPC}
+	accepted := 0
+	for _, err := l.Accept(); err == nil; _, err = l.Accept() {
+		accepted++
+	}
+	if accepted != maxRemovedConns {
+		t.Errorf("%d connections, want %d", accepted, maxRemovedConns)
 	}
 }

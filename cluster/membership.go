@@ -54,11 +54,7 @@ func (p *pilot) step() {
 	c.gossip.update(meta{Expect: c.cfg.Expect, Empty: len(servers) == 0 && c.raft.LastIndex() == 0,
 		Joined: c.joined.Load(), Voter: !c.cfg.Nonvoter})
 	p.forget(servers)
-	for _, m := range c.gossip.all() {
-		if m.alive && m.rumored != "" && c.door.finds(m.id, m.rumored) {
-			c.gossip.confirm(m.id, m.rumored)
-		}
-	}
+	c.checkRumors()
 	if len(servers) == 0 {
 		p.bootstrap()
 		return
@@ -78,6 +74,15 @@ func (p *pilot) step() {
 	}
 	p.promote(servers)
 	p.yield()
+}
+
+// checkRumors follows the members that show their certificate where gossip says they have moved.
+func (c *Cluster) checkRumors() {
+	for _, m := range c.gossip.all() {
+		if m.alive && m.rumored != "" && c.door.finds(m.id, m.rumored) {
+			c.gossip.confirm(m.id, m.rumored)
+		}
+	}
 }
 
 // forget drops members that died long ago and are not raft's.

@@ -27,7 +27,10 @@ import (
 //	office := e.office("office", "10.0.0.40") // phones at 192.168.1.10 and above
 //	conn, err := office.listen(netip.MustParseAddrPort("192.168.1.10:5060"))
 //	c := e.install("--service", "n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23")
-type ethernet struct{ t *testing.T }
+type ethernet struct {
+	t    *testing.T
+	edit func(string) string // changes the configuration files that install makes; may be nil
+}
 
 // host is a machine, or what stands for one: a network namespace.
 type host struct {

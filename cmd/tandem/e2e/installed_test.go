@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/netip"
 	"os"
@@ -33,6 +34,8 @@ type installed struct {
 	dir   string
 	env   []string // of the command line
 	exe   string
+	token string // of the administrator
+	web   *http.Client
 }
 
 // install makes a cluster with further arguments of "tandem init" and starts it. Its nodes
@@ -45,35 +48,73 @@ func (e *ethernet) install(args ...string) *installed {
 		e.t.Fatal(err)
 	}
 	var nodes, apis []string
-	var members []local.Member
 	for i := range 3 {
 		h := e.host(fmt.Sprintf("n%d", i+1), fmt.Sprintf("10.0.0.%d", 11+i))
 		s.hosts = append(s.hosts, h)
 		nodes = append(nodes, fmt.Sprintf("n%d=%s", i+1, h.ip))
 		apis = append(apis, h.ip.String()+":8443")
 	}
-	token := strings.TrimSpace(s.tandem(append([]string{"init", "--quiet", "--dir", s.dir, "--nodes", strings.Join(nodes, ",")}, args...)...))
-	ca := filepath.Join(s.dir, "cluster", "pki", "ca.pem")
-	s.env = []string{"TANDEM_TOKEN=" + token, "TANDEM_ADDR=" + strings.Join(apis, ","), "TANDEM_CA=" + ca}
+	s.token = strings.TrimSpace(s.tandem(append([]string{"init", "--quiet", "--dir", s.dir, "--nodes", strings.Join(nodes, ",")}, args...)...))
+	s.env = []string{"TANDEM_TOKEN=" + s.token, "TANDEM_ADDR=" + strings.Join(apis, ","), "TANDEM_CA=" + s.ca()}
 	for i := range s.hosts {
+		if e.edit != nil {
+			text, err := os.ReadFile(s.file(i))
+			succeeds(e.t, errors.Join(err, os.WriteFile(s.file(i), []byte(e.edit(string(text))), 0o600)))
+		}
 		file, err := config.Load(s.file(i))
 		if err != nil {
 			e.t.Fatal(err)
 		}
 		s.sip = append(s.sip, netip.AddrPortFrom(netip.MustParseAddr(file.Address[0].IP), file.SIP.Port))
 		s.start(i)
-		members = append(members, local.Member{Name: fmt.Sprintf("n%d", i+1), API: apis[i], SIP: s.sip[i]})
 	}
-	pool, pem := x509.NewCertPool(), []byte(nil)
-	if pem, err = os.ReadFile(ca); err != nil || !pool.AppendCertsFromPEM(pem) {
-		e.t.Fatalf("%s: %v", ca, err)
-	}
-	s.Cluster = local.Attach(members, token, &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{
-		DialContext: s.desk.dial, TLSClientConfig: &tls.Config{RootCAs: pool},
-	}})
-	s.api = s.Client()
+	s.connect()
 	s.serving()
 	return s
+}
+
+func (s *installed) ca() string { return filepath.Join(s.dir, "cluster", "pki", "ca.pem") }
+
+// connect makes the clients of the API, which trust the cluster's present CA.
+func (s *installed) connect() {
+	s.t.Helper()
+	var members []local.Member
+	for i, h := range s.hosts {
+		members = append(members, local.Member{Name: fmt.Sprintf("n%d", i+1), API: h.ip.String() + ":8443", SIP: s.sip[i]})
+	}
+	pool := x509.NewCertPool()
+	if pem, err := os.ReadFile(s.ca()); err != nil || !pool.AppendCertsFromPEM(pem) {
+		s.t.Fatalf("%s: %v", s.ca(), err)
+	}
+	s.web = &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{
+		DialContext: s.desk.dial, TLSClientConfig: &tls.Config{RootCAs: pool},
+	}}
+	s.Cluster = local.Attach(members, s.token, s.web)
+	s.api = s.Client()
+}
+
+// get asks a node for a page. Status 0 comes with the text of an error.
+func (s *installed) get(i int, path, token string) (status int, body string) {
+	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, "https://"+s.hosts[i].ip.String()+":8443"+path, nil)
+	if err != nil {
+		return 0, err.Error()
+	}
+	req.Header.Set("Authorization", "Bearer "+token)
+	res, err := s.web.Do(req)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer res.Body.Close()
+	text, err := io.ReadAll(res.Body)
+	if err != nil {
+		return 0, err.Error()
+	}
+	return res.StatusCode, string(text)
+}
+
+func (s *installed) metrics(i int) string {
+	_, text := s.get(i, "/metrics", s.token)
+	return text
 }
 
 // file is the configuration file of a node.
