@@ -437,7 +437,7 @@ func (g gossipLog) Write(b []byte) (int, error) {
 	}
 	_, text, _ = strings.Cut(text, "] ")
 	// A line about a bad message ends with its source. What comes before may quote the sender.
-	if i := strings.LastIndex(text, "from="); i >= 0 {
+	if i := strings.LastIndex(text, "from="); i >= 0 && level == slog.LevelWarn {
 		if at, err := netip.ParseAddrPort(text[i+len("from="):]); err == nil {
 			g.refusals.Note(at.Addr(), strings.TrimSpace(text[:i]))
 			return len(b), nil

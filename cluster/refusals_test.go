@@ -16,6 +16,7 @@ func TestRefusalsAreCountedNotLogged(t *testing.T) {
 		var text strings.Builder
 		refusals := NewRefusals(slog.New(slog.NewTextHandler(&text, nil)))
 		log := newGossipLogger(refusals.log, refusals)
+		log.Print("[DEBUG] memberlist: Stream connection from=10.0.0.2:4711") // of a member
 		for range 3000 {
 			log.Printf("[ERR] memberlist: discarding packet with unacceptable label %q: from=192.0.2.9:4711", "from=x")
 		}

@@ -28,8 +28,9 @@ type RoutingGateway struct {
 	Mode        PrefixMode
 	Priority    int32 // smaller first
 	Addrs       []Addr
-	Host        string // name, resolved by nodes, when Addrs is empty
-	Via         string // "udp" (default) or "tcp"
+	Sources     []Prefix // its requests may come from there, too
+	Host        string   // name, resolved by nodes, when Addrs is empty
+	Via         string   // "udp" (default) or "tcp"
 	Disabled    bool
 	MaxCalls    uint32 // at once; 0: no limit
 	MaxCPS      uint32 // in a CPSPeriod; 0: no limit
@@ -88,6 +89,7 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 4, "via", &g.Via, sipTransport, "Transport of its signalling").Default("udp")
 	schema.Add(d, 5, "check", &g.Check, sipAddress, "Where OPTIONS go").Default("to its addresses")
 	schema.Add(d, 6, "no_check", &g.NoCheck, schema.Bool, "It is never checked by OPTIONS")
+	schema.Add(d, 9, "sources", &g.Sources, networkList, "Further networks that its requests come from; no calls are sent there").Since(levelGroups)
 	schema.Add(d, 19, "note", &g.Note, longText, "Free text for people").Since(levelGroups)
 	d.Group("limits")
 	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool, "It gets no new calls; live ones go on").Common().VOS("lockType")
@@ -112,9 +114,9 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 103, "register", &g.Login.Register, schema.Bool, "We register there").Since(levelLogins)
 	schema.Add(d, 104, "expires", &g.Login.Expires, schema.Duration, "Length of a registration").Within(20, 7200).Default("an hour").Since(levelLogins)
 	schema.Add(d, 105, "service_address", &g.Login.ServiceAddr, shortText, "Service address that registers, and that calls it").Default("any").Since(levelLogins)
-	schema.Add(d, 106, "ingress", &g.Login.Ingress, mappingRef, "Mapping gateway of the calls that come over the registration").Default("by their source").Since(levelLogins)
-	schema.Add(d, 107, "anywhere", &g.Login.Anywhere, schema.Bool, "Calls over the registration may come from anyone who has seen our Contact").Since(levelLogins)
-	schema.Add(d, 108, "transit", &g.Login.Transit, schema.Bool, "Calls over the registration may go on to gateways, not only to phones").Since(levelLogins)
+	schema.Add(d, 106, "ingress", &g.Login.Ingress, mappingRef, "Mapping gateway of the calls that come over the registration").Default("by their source").Since(levelLogins).Billing()
+	schema.Add(d, 107, "anywhere", &g.Login.Anywhere, schema.Bool, "Calls over the registration may come from anyone who has seen our Contact").Since(levelLogins).Billing()
+	schema.Add(d, 108, "transit", &g.Login.Transit, schema.Bool, "Calls over the registration may go on to gateways, not only to phones").Since(levelLogins).Billing()
 	d.Group("media")
 	schema.Add(d, 120, "media", &g.Media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
 	schema.Add(d, 121, "source", &g.Source, sourcePolicy, "Which senders of RTP are believed")

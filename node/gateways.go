@@ -160,6 +160,9 @@ func (g *gateways) configure(mappings []fsm.MappingGateway, routings []fsm.Routi
 				own.pinned[addr.Addr()] = r.ID
 			}
 		}
+		for _, p := range r.Sources {
+			own.egress[r.ID] = append(own.egress[r.ID], netipPrefix(p))
+		}
 		peers = append(peers, own.egress[r.ID]...)
 		if !r.NoCheck && !r.Disabled {
 			targets = append(targets, t)

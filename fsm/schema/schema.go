@@ -114,7 +114,7 @@ func (s Setting) Required() Setting {
 // Common marks a setting that most operators touch.
 func (s Setting) Common() Setting { return s.with(func(f *Field) { f.Common = true }) }
 
-// Billing marks a setting that decides whose money is spent, or at which prices.
+// Billing marks a setting that decides whose money is spent, by whom, or at which prices.
 func (s Setting) Billing() Setting { return s.with(func(f *Field) { f.Billing = true }) }
 
 // Bulky marks a setting that is too long for lists of records.

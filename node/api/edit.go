@@ -62,10 +62,13 @@ func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], 
 		return nil, err
 	}
 	if billed := schema.Of(e.next).Where(isBilling); len(billed) > 0 && !isAccountant(ctx) {
-		if e.old == nil || len(billed.Unlike(schema.Of(e.old))) > 0 {
+		billed = billed.Where(func(f *schema.Field) bool { return !f.Secret || f.IsSet() }) // one that is left out stays
+		if billed = unlike(billed, cmp.Or(e.old, x.entity().New(in.ID))); len(billed) > 0 {
 			return nil, spending(e.about, billed)
 		}
-		e.pinned = true
+		if e.pinned = true; e.old == nil && in.Match == "" {
+			e.change.If = fsm.IfNew
+		}
 	}
 	out, err := x.submit(ctx, in.Key, e, &fsm.Put{Record: e.next})
 	if p, ok := errors.AsType[*refusal](err); ok && p.Code == client.CodeExists && in.NoneMatch == "" {
@@ -86,7 +89,7 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 		return nil, err
 	}
 	if !isAccountant(ctx) {
-		if billed := e.named.Where(isBilling).Unlike(schema.Of(e.old)); len(billed) > 0 {
+		if billed := unlike(e.named.Where(isBilling), e.old); len(billed) > 0 {
 			return nil, spending(e.about, billed)
 		}
 		e.named = slices.DeleteFunc(e.named, isBilling)
@@ -210,9 +213,15 @@ func isAccountant(ctx context.Context) bool {
 
 func isBilling(f *schema.Field) bool { return f.Billing }
 
+// unlike returns the settings that would change a record. A secret counts in any case, or
+// the answer would tell whether it was guessed.
+func unlike(settings schema.Fields, old fsm.Record) schema.Fields {
+	return slices.Concat(settings.Unlike(schema.Of(old)), settings.Where(func(f *schema.Field) bool { return f.Secret }))
+}
+
 // spending refuses a change of who pays.
 func spending(about fsm.Subject, billed schema.Fields) error {
-	return problem(http.StatusForbidden, client.CodeForbidden, "%s: whose money its calls spend, and at which prices, is for billing to decide", about).
+	return problem(http.StatusForbidden, client.CodeForbidden, "%s: who may call at whose expense, and at which prices, is for billing to decide", about).
 		hint("leave %s as it is, or ask somebody with the role billing or admin", billed[0].Name)
 }
 

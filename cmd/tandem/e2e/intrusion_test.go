@@ -76,10 +76,17 @@ func (x *intrusion) stolenMark(t *testing.T) {
 		t.Errorf("from elsewhere: %.40q", got)
 	}
 	succeeds(t, x.attacker.forge(registrar.at, x.sip[0], sipRequest("INVITE", uri, registrar.at, "10.0.0.66:4000")))
-	registrar.await("^SIP/2.0 4")
+	registrar.await("^SIP/2.0 503") // no route
 	if strings.Contains(carrier.during(100*time.Millisecond), "15550001") {
 		t.Error("the carrier was called")
 	}
+	x.tandem("gateway", "set", "reg1", "--sources", "10.0.0.64/30")
+	within(t, 5*time.Second, "a source network counts as the carrier", func() (bool, string) {
+		own.send(x.sip[0], sipRequest("INVITE", uri, own.at, "10.0.0.66:4000"))
+		got := own.during(300 * time.Millisecond)
+		return strings.Contains(got, "SIP/2.0 503"), got
+	})
+	x.tandem("gateway", "rm", "reg1", "--yes")
 }
 
 // INVITEs in a customer's name cost him nothing, aim neither voice nor connections at
@@ -197,7 +204,7 @@ func (x *intrusion) silencing(t *testing.T) {
 		}
 		return found(answer, `(?s).*nonce="([^"]+)"`)
 	}
-	attackers := nonceOf(x.attacker.socket(t, "10.0.0.66:5060"))
+	attackers := nonceOf(x.attacker.socket(t, "10.0.0.66:5061"))
 	for range 20 {
 		succeeds(t, x.attacker.forge(phone.at, x.sip[0], sipRequest("REGISTER", "sip:2001@x", phone.at, "")))
 		succeeds(t, x.attacker.forge(phone.at, x.sip[0], register(attackers, "wrong")))
@@ -221,6 +228,9 @@ func (x *intrusion) secretsAndRights(t *testing.T) {
 	for _, command := range []string{
 		"phone create 2999 --account acme --password long-enough-2",
 		"phone set 2001 --rate-table buy",
+		"phone set 2001 --password long-enough-2",
+		"gateway set acme --addrs 10.0.0.66",
+		"gateway set telco --transit",
 	} {
 		if _, err := x.run(append(strings.Fields(command), "--token", routing)...); err == nil || !strings.Contains(err.Error(), "billing") {
 			t.Errorf("%s by the role routing: %v", command, err)
@@ -294,7 +304,7 @@ func (x *intrusion) removedNode(t *testing.T) {
 		x.tandem("token", "list", "--addr", h.ip.String()+":8443") // it has applied the removal after a read
 		for seq, body := range []fsm.Body{
 			&fsm.NodeUp{Node: "n3", Incarnation: incarnation, Level: fsm.Level},
-			&fsm.PutToken{Token: fsm.Token{ID: ghost.ID, Name: "ghost", Role: "admin", Hash: ghost.Hash()}},
+			&fsm.Put{Record: &fsm.Token{ID: ghost.ID, Name: "ghost", Role: "admin", Hash: ghost.Hash()}},
 		} {
 			command, err := fsm.AppendCommand(nil, &fsm.Command{Origin: fsm.Origin{Node: "n3", Incarnation: incarnation, Seq: uint64(seq + 1), Low: 1}, Body: body})
 			succeeds(t, err)
