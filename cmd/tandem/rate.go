@@ -188,16 +188,3 @@ func (a *app) rateGet() *cobra.Command {
 	})
 	return cmd
 }
-
-func (a *app) rateExport() *cobra.Command {
-	cmd := &cobra.Command{Use: "export TABLE", Short: "Print the rates in force as CSV"}
-	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
-		csv, _, err := c.ExportRates(ctx, table)
-		if err != nil {
-			return err
-		}
-		_, err = a.out.Write(csv)
-		return err
-	})
-	return cmd
-}

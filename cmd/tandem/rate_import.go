@@ -22,6 +22,13 @@ import (
 // codes need some seconds.
 const importTimeout = 3 * time.Minute
 
+// allowTimeForFiles is the PreRun of commands that work through large files.
+func (a *app) allowTimeForFiles(*cobra.Command, []string) {
+	if !a.flags.set.Changed("timeout") {
+		a.flags.timeout = importTimeout
+	}
+}
+
 func (a *app) rateImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import TABLE FILE", Short: "Bring a price list into a table",
@@ -39,11 +46,7 @@ func (a *app) rateImport() *cobra.Command {
 	f.StringVar(&q.From, "from", "", "day, or day and time, from which all of it counts; else now, or the dates of the rows")
 	f.StringVar(&q.Key, "key", "", "imports once, however often the command is repeated")
 	layout := layoutFlags(cmd)
-	cmd.PreRun = func(*cobra.Command, []string) {
-		if !a.flags.set.Changed("timeout") {
-			a.flags.timeout = importTimeout
-		}
-	}
+	cmd.PreRun = a.allowTimeForFiles
 	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
 		file := args[0]
 		text, err := a.read(file)
@@ -93,15 +96,20 @@ func (a *app) imported(table string, done client.Import) error {
 	return a.changed(change{What: what + fmt.Sprintf(", version %d", done.Version), Index: done.Index, Undo: undo, Object: done})
 }
 
-// preview says how a file was read, and what is worth a look.
-func preview(done client.Import) string {
-	var b strings.Builder
-	r := &done.Reading
+// readBy says which columns of a file were taken for what.
+func readBy(r *client.DeckReading) string {
 	var columns []string
 	for _, c := range r.Columns {
 		columns = append(columns, fmt.Sprintf("%s = %q", c.Field, c.Title))
 	}
-	fmt.Fprintf(&b, "read by row %d: %s\n", r.Heading, strings.Join(columns, ", "))
+	return fmt.Sprintf("read by row %d: %s\n", r.Heading, strings.Join(columns, ", "))
+}
+
+// preview says how a file was read, and what is worth a look.
+func preview(done client.Import) string {
+	var b strings.Builder
+	r := &done.Reading
+	b.WriteString(readBy(r))
 	if r.Notes > 0 {
 		fmt.Fprintf(&b, "left out: %s without code and price\n", count(r.Notes, "row"))
 	}

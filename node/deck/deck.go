@@ -2,7 +2,8 @@
 // What a file does not say by itself (which column is the price, whether 1/2/2026 is in
 // January) is never guessed when it could be something else: the reader says what it
 // lacks, and a stored layout answers. It knows no rate tables; [Merge] says what a deck
-// makes of one.
+// makes of one. [ReadCalls] reads a carrier's calls from the same formats, and [Offer] makes
+// the list that a customer gets.
 //
 //	d, err := deck.Read(file, deck.Options{Layout: layout, Zone: zone, Now: now})
 //	if len(d.Problems) > 0 { ... }         // each with its row and column
@@ -79,7 +80,7 @@ type table func(yield func(line int, cells []string) bool) error
 // Read reads a price list. An error is about the file as a whole; what is wrong with
 // single rows is in the deck.
 func Read(file []byte, o Options) (*Deck, error) {
-	source, head, err := open(file, finder{&o.Layout, o.CodesOnly})
+	source, head, err := open(file, finder{DeckLayout: &o.Layout, codesOnly: o.CodesOnly})
 	if err != nil {
 		return nil, err
 	}

@@ -34,12 +34,17 @@ const (
 	peak    // price of the period of that name, as offPeak and weekend
 	offPeak //
 	weekend //
-	fields  // how many there are
+	caller  // of a file of calls, as the next four
+	callee
+	clock
+	duration
+	callID
+	fields // how many there are
 )
 
 // aliases are what carriers call the columns, without spaces, signs and units.
 func aliases() [fields]string {
-	return [...]string{
+	return [fields]string{
 		code: "code codes prefix prefixes dialcode dialcodes dialingcode dialingcodes diallingcode dialledcode dialprefix destinationcode " +
 			"numberprefix numberrange phonecode telephonecode digits e164 e164code codelist npanxx dialedprefix callprefix vorwahl indicatif prefijo prefisso",
 		country:  "countrycode countrycodes cc countryprefix ctrycode countrydialcode isdcode",
@@ -72,6 +77,7 @@ func aliases() [fields]string {
 type finder struct {
 	*client.DeckLayout
 	codesOnly bool
+	calls     *CallOptions // nil: it is a price list
 }
 
 // ownColumns is how many columns an export of ours has at least.
@@ -110,12 +116,15 @@ func (h *heading) name(f field) string {
 // findHeading looks for the first row that names a code and a price.
 func findHeading(t table, l finder) (found heading, err error) {
 	var titles []string
-	seen := 0
+	seen, read := 0, readHeading
+	if l.calls != nil {
+		read = readCallHeading
+	}
 	failed := t(func(line int, cells []string) bool {
 		if l.Heading != 0 && line < l.Heading {
 			return true
 		}
-		h, problem := readHeading(line, cells, l)
+		h, problem := read(line, cells, l)
 		if h.score > found.score || found.titles == nil {
 			found, err = h, problem
 		}
@@ -278,10 +287,10 @@ func chosen(l *client.DeckLayout, f field) bool { return chosenColumns(l)[f] != 
 
 func chosenColumns(l *client.DeckLayout) [fields]string {
 	c := &l.Columns
-	return [...]string{
+	return [fields]string{
 		code: c.Code, country: c.CountryCode, areaCode: c.AreaCode, name: c.Name, price: c.Price, connectFee: c.ConnectFee,
 		increments: c.Increments, first: c.First, next: c.Next, minimum: c.Minimum, free: c.Free, from: c.From, until: c.Until,
-		period: c.Period, change: c.Change, weekend: "",
+		period: c.Period, change: c.Change,
 	}
 }
 
