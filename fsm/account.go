@@ -39,7 +39,9 @@ type Account struct {
 	AllowCallee []string       // prefixes; empty: all
 	BlockCallee []string       // prefixes
 	LowBalance  billing.Amount
-	MaxDuration time.Duration // 0: system
+	Prepaid     bool           // of a vendor: we may owe him nothing
+	MaxOwed     billing.Amount // of a vendor; 0: no limit, unless Prepaid
+	MaxDuration time.Duration  // 0: system
 	Note        string
 
 	// What the state keeps, and no [Put] changes.
@@ -79,6 +81,8 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 23, "advance", &a.Advance, schema.Duration, "Talk time that a call has to be able to pay for before it starts")
 	schema.Add(d, 24, "max_spend", &a.MaxSpend, moneyAmount, "Most that may be spent in a day").Default("no limit")
 	schema.Add(d, 25, "low_balance", &a.LowBalance, signedAmount, "Balance below which the account is reported")
+	schema.Add(d, 30, "prepaid", &a.Prepaid, schema.Bool, "We pay this vendor ahead: his gateways are skipped when that is used up").Since(levelGroups)
+	schema.Add(d, 31, "max_owed", &a.MaxOwed, moneyAmount, "The gateways of this vendor are skipped when we owe him so much").Default("no limit").Since(levelGroups)
 	d.Group("limits")
 	schema.Add(d, 50, "locked", &a.Locked, schema.Bool, "All its calls are refused").Common().VOS("lockType")
 	schema.Add(d, 51, "expiry", &a.Expiry, pointInTime, "Its calls are refused from then on").Default("never").VOS("validTime")
@@ -111,6 +115,9 @@ func (a *Account) admit(s *State, old *Account) Result {
 	if t := s.prices.get(a.RateTable); t != nil && t.Currency != a.Currency {
 		return invalid("rate_table", "%q is in %s, the account in %s", a.RateTable, t.Currency, a.Currency)
 	}
+	if a.capped() && a.Type != Vendor {
+		return invalid("type", "prepaid and max_owed are for vendors; a client has credit")
+	}
 	if old == nil {
 		a.Created, old = s.now, &Account{Type: a.Type, Currency: a.Currency}
 	}
@@ -123,13 +130,24 @@ func (a *Account) admit(s *State, old *Account) Result {
 		}
 	}
 	var err error
-	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt); err != nil {
+	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt || a.capped()); err != nil {
 		return invalid("credit", "%v", err)
 	}
 	if a.Balance.Available() > old.Balance.Available() || a.Balance.Overdraft || a.MaxSpend != old.MaxSpend {
 		s.funded(a.ID)
 	}
 	return Result{}
+}
+
+// capped reports whether there is a limit to what we may owe a vendor. Such a vendor can be
+// paid ahead, which takes his balance below zero.
+func (a *Account) capped() bool { return a.Prepaid || a.MaxOwed > 0 }
+
+// Headroom returns what calls through a vendor may still cost, and whether that is limited.
+// Calls count when they end.
+func (a *Account) Headroom() (billing.Amount, bool) {
+	left, ok := a.MaxOwed.Sub(a.Balance.Funds)
+	return left, ok && a.capped()
 }
 
 // levelCurrencies is the feature level from which on an account keeps the type and the

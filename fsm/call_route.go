@@ -102,6 +102,9 @@ func (w *routing) Refuse(id string) route.Reason {
 	if vendor == nil || s.set.VerifyClearing && !s.creditworthy(vendor) {
 		return route.NoClearingAccount
 	}
+	if left, capped := vendor.Headroom(); capped && left <= 0 && d.flags&FlagEmergency == 0 {
+		return route.VendorExhausted
+	}
 	cost, rated := w.clearing(vendor.RateTable)
 	demand := route.Price{Check: g.CheckRate, MinProfit: g.MinProfit, Max: g.MaxRate}
 	revenue, paid := w.revenue, w.paid

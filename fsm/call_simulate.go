@@ -28,6 +28,7 @@ type Explanation struct {
 	Skipped    []Skip // with the reason
 	Reserved   billing.Amount
 	Talk       time.Duration // covered by the first quota
+	Affords    time.Duration // how long it could last if no other call took any more
 	Prepaid    time.Duration // the beginning of it, by packages
 	MaxLength  time.Duration
 	Ported     Porting
@@ -63,6 +64,9 @@ func (s *State) Simulate(b StartCall, node NodeID, at Time) Explanation {
 			m.Cost, m.Priced = s.routing.costOf(s.routings.get(c.ID))
 			x.Merits = append(x.Merits, m)
 		}
+	}
+	if d.code == OK {
+		x.Affords = s.talkTime(d)
 	}
 	if d.ingress != nil {
 		x.Ingress, x.Account = d.ingress.ID, d.ingress.Account

@@ -219,6 +219,11 @@ type TopUp struct {
 	Adjust  bool // an adjustment, not a payment (type of the transfer)
 	Memo    string
 	Actor   string // token name, for the ledger
+
+	Type      PaymentType // 0: by Adjust and the sign. A zeroing and a reversal ignore Amount
+	Method    string
+	Reference string // a second payment with it is refused
+	Undoes    uint64 // the payment that a reversal is for
 }
 
 // ImportRates stores one chunk of a new version of a table. Rows are sorted by

@@ -118,7 +118,12 @@ func (b *TopUp) fields(c *wire.Codec) {
 	c.Bool(&b.Adjust)
 	memo(c, &b.Memo)
 	name(c, &b.Actor)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Type, paymentType)
+	wire.Add(&x, 2, &b.Method, name)
+	wire.Add(&x, 3, &b.Reference, name)
+	wire.Add(&x, 4, &b.Undoes, (*wire.Codec).Uint)
+	x.End()
 }
 
 func (b *ImportRates) fields(c *wire.Codec) {

@@ -40,6 +40,10 @@ func LevelOf(b Body) uint16 {
 		if b.Ingress != "" {
 			return levelLogins
 		}
+	case *TopUp:
+		if b.Type != 0 || b.Method != "" || b.Reference != "" || b.Undoes != 0 {
+			return levelGroups
+		}
 	case *Put:
 		return b.level()
 	case *Delete:

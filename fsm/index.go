@@ -26,8 +26,10 @@ type indexes struct {
 	listed     int                 // numbers in all lists
 	purchases  map[string][]uint64 // of an account, in order of use
 	lapses     schedule[dueKey[purchaseKey], struct{}]
-	owned      callSets
-	silent     callSets
+	owned      callSets[NodeID]
+	paidBy     callSets[string] // by account
+	payments   paymentIndex
+	silent     callSets[NodeID]
 	sums       sums
 	lastGrants map[string]int // live calls of an account whose grant is the last
 	ended      tombstoneQueue
@@ -64,8 +66,10 @@ func (s *State) reindex() {
 		out:        map[string]outlet{},
 		rates:      map[versionKey]*Rates{},
 		changed:    map[versionKey]*changed{},
-		owned:      callSets{},
-		silent:     callSets{},
+		owned:      callSets[NodeID]{},
+		paidBy:     callSets[string]{},
+		payments:   paymentIndex{references: map[paymentReference]uint64{}},
+		silent:     callSets[NodeID]{},
 		purchases:  map[string][]uint64{},
 		lastGrants: map[string]int{},
 		logins:     map[string]string{},
@@ -123,6 +127,7 @@ func (s *State) reindex() {
 		}
 	})
 	s.purchases.each(func(_ purchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
+	s.payments.each(s.ix.payments.add)
 	s.reindexFraud()
 	s.reindexMeters()
 	s.calls.each(func(_ CallID, c *Call) { s.ix.add(c) })
@@ -131,6 +136,7 @@ func (s *State) reindex() {
 // add enters a live call; remove takes it out, and has to see it as add did.
 func (x *indexes) add(c *Call) {
 	x.owned.add(c.Owner, c.ID)
+	x.paidBy.add(c.Account, c.ID)
 	if c.LastGrant {
 		x.lastGrants[c.Account]++
 	}
@@ -141,6 +147,7 @@ func (x *indexes) add(c *Call) {
 
 func (x *indexes) remove(c *Call) {
 	x.owned.remove(c.Owner, c.ID)
+	x.paidBy.remove(c.Account, c.ID)
 	if c.LastGrant {
 		decrement(x.lastGrants, c.Account)
 	}
@@ -170,24 +177,24 @@ func (x *indexes) addKey(key string, at Time) {
 	x.keys.push(due, struct{}{})
 }
 
-// callSets are sets of calls by owner.
-type callSets map[NodeID]map[CallID]struct{}
+// callSets are sets of calls by owner or by account.
+type callSets[K comparable] map[K]map[CallID]struct{}
 
-func (s callSets) add(n NodeID, id CallID) {
+func (s callSets[K]) add(n K, id CallID) {
 	if s[n] == nil {
 		s[n] = map[CallID]struct{}{}
 	}
 	s[n][id] = struct{}{}
 }
 
-func (s callSets) remove(n NodeID, id CallID) {
+func (s callSets[K]) remove(n K, id CallID) {
 	if delete(s[n], id); len(s[n]) == 0 {
 		delete(s, n)
 	}
 }
 
 // of returns the calls of an owner in order.
-func (s callSets) of(n NodeID) []CallID { return slices.SortedFunc(maps.Keys(s[n]), CallID.compare) }
+func (s callSets[K]) of(n K) []CallID { return slices.SortedFunc(maps.Keys(s[n]), CallID.compare) }
 
 // sourceIndex finds the ingress of an address: the most specific network first,
 // in it the gateways of that port before those of any port, and of them the one

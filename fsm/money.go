@@ -50,37 +50,6 @@ func (s *State) transfer(t Transfer, debit, credit *billing.Balance) (uint64, er
 	return t.Seq, nil
 }
 
-// topUp moves money between the house's cash and an account.
-func (s *State) topUp(b *TopUp) Result {
-	a := s.accounts.edit(b.Account)
-	if a == nil {
-		return refuse(NotFound, fmt.Sprintf("account %q is not there", b.Account))
-	}
-	if b.Amount == 0 {
-		return refuse(Invalid, "amount 0.00: nothing to move")
-	}
-	t := Transfer{Kind: TransferPayment, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
-	if b.Adjust {
-		t.Kind = TransferAdjustment
-	}
-	cash := s.house(houseCash, a.Currency)
-	var err error
-	if b.Amount > 0 {
-		t.Debit, t.Credit, t.Amount = houseCash, a.ledger(), b.Amount
-		_, err = s.transfer(t, cash, &a.Balance)
-	} else {
-		t.Debit, t.Credit, t.Amount = a.ledger(), houseCash, -b.Amount
-		_, err = s.transfer(t, &a.Balance, cash)
-	}
-	if err != nil {
-		return refuse(Invalid, clip(err.Error()))
-	}
-	if b.Amount > 0 {
-		s.funded(b.Account)
-	}
-	return Result{}
-}
-
 // funded tells the owners of an account's last grants that money came in.
 func (s *State) funded(account string) {
 	if s.ix.lastGrants[account] > 0 {

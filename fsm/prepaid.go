@@ -197,3 +197,20 @@ func (s *State) giveBack(r *CDR, part Prepaid, d time.Duration) {
 		s.funded(p.Account)
 	}
 }
+
+// talkTime returns how long the means of its account let a call last that is answered now.
+func (s *State) talkTime(d *decision) time.Duration {
+	longest := d.maxLength
+	if len(d.routes) > 0 && d.routes[0].Limit > 0 {
+		longest = min(longest, d.routes[0].Limit)
+	}
+	m := s.means(d.account, d.routed(), 0)
+	if d.free || d.flags&FlagEmergency != 0 || !m.limited {
+		return longest
+	}
+	var prepaid time.Duration
+	if m.seconds > 0 {
+		prepaid = quota{}.afford(d.price.rate.Prepaid(), m.seconds, longest)
+	}
+	return prepaid + quota{}.afford(d.price.rate.Since(prepaid), m.money, longest-prepaid)
+}

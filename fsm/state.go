@@ -50,6 +50,7 @@ type State struct {
 	prices    *table[string, RateTable]
 	versions  *table[versionKey, rateVersion]
 	chunks    *table[chunkKey, rateChunk]
+	payments  *table[uint64, Payment]
 	lists     *table[string, NumberList]
 	groups    *table[string, NumberGroup]
 	blacklist *table[fraud.Key, BlacklistEntry]

@@ -46,6 +46,7 @@ const (
 	recordRevision
 	recordNumberGroup
 	recordMeter
+	recordPayment
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -123,12 +124,17 @@ func (s *State) build() {
 		kind: recordRevision, key: (*Subject).fields, value: (*revision).fields, order: Subject.compare,
 	})
 	s.groups = newTable(text(recordNumberGroup, (*NumberGroup).fields))
+	s.payments = newTable(shape[uint64, Payment]{
+		kind: recordPayment, value: (*Payment).fields, order: cmp.Compare[uint64],
+		key: func(n *uint64, c *wire.Codec) { c.Uint(n) },
+	})
 	s.tables = []shelf{
 		s.accounts, s.houses, s.mappings, s.routings, s.prices, s.versions, s.chunks, s.lists, s.blacklist,
 		s.windows, s.params, s.tokens, s.members, s.calls, s.ended, s.results, s.keys,
 		s.addresses, s.days, s.packages, s.purchases, s.phones, s.bindings, s.changes, s.calendars, s.trail, s.revisions,
 		s.groups,
 		s.meters,
+		s.payments,
 	}
 }
 

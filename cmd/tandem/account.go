@@ -31,7 +31,9 @@ func (a *app) accountCommand() *cobra.Command {
 	return group("account", "Customers' and vendors' accounts", list, show,
 		n.create(), n.set(),
 		a.accountPay("topup", "Pay money into an account"), a.accountPay("adjust", "Correct an account's balance"),
-		a.accountLock("lock", true), a.accountLock("unlock", false), a.accountLedger(), n.remove())
+		a.accountPay("debit", "Pay money out: to a vendor, or back to a client"),
+		a.counterEntry("zero ID", "Make an account's balance zero", (*client.Client).ZeroAccount),
+		a.accountLock("lock", true), a.accountLock("unlock", false), a.accountLedger(), a.accountTime(), n.remove())
 }
 
 func accountColumns() []render.Column[client.Account] {
@@ -85,7 +87,13 @@ func (a *app) accountPay(use, short string) *cobra.Command {
 	if use == "adjust" {
 		cmd.Long = short + ". A negative amount needs \"--\" before it: tandem account adjust acme -- -5.00"
 	}
-	memo := cmd.Flags().String("memo", "", "for the ledger")
+	var p client.Payment
+	cmd.Flags().StringVar(&p.Memo, "memo", "", "for the ledger")
+	cmd.Flags().StringVar(&p.Method, "method", "", "how it was paid, such as bank, card or cash")
+	cmd.Flags().StringVar(&p.Reference, "reference", "", "of the bank or the invoice; an account takes each one once")
+	if use != "adjust" {
+		cmd.Flags().BoolVar(&p.Opening, "opening", false, "it is the balance that the account brings along")
+	}
 	key := cmd.Flags().String("key", "", "pays once, however often the command is repeated")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
 		id := args[0]
@@ -94,20 +102,60 @@ func (a *app) accountPay(use, short string) *cobra.Command {
 			return usage(err)
 		}
 		pay, done := c.TopUp, "topped up by"
-		if use == "adjust" {
+		switch p.Amount = amount; use {
+		case "adjust":
 			pay, done = c.Adjust, "adjusted by"
+		case "debit":
+			p.Amount, done = -amount, "debited with"
 		}
 		*key = cmp.Or(*key, client.NewKey())
-		posted, err := pay(ctx, id, client.Payment{Amount: amount, Memo: *memo}, *key)
+		posted, err := pay(ctx, id, p, *key)
 		if err != nil {
-			again := fmt.Sprintf("tandem account %s %s%s -- %s", use, settings.Quote(id), once(*key, *memo), amount)
+			again := fmt.Sprintf("tandem account %s %s%s -- %s", use, settings.Quote(id), once(*key, p.Memo)+paymentFlags(p), amount)
 			return unpaid(fmt.Sprintf("account %q not %s %s", id, done, amount), err, again)
 		}
-		undo := fmt.Sprintf("tandem account adjust %s --memo 'undo of index %d' -- %s", settings.Quote(id), posted.Index, -amount)
+		undo := fmt.Sprintf("tandem account adjust %s --memo 'undo of index %d' -- %s", settings.Quote(id), posted.Index, -p.Amount)
+		if posted.Number != 0 {
+			undo = fmt.Sprint("tandem payment undo ", posted.Number)
+		}
 		return a.changed(change{
-			What:  fmt.Sprintf("account %q %s %s %s", id, done, posted.Amount, posted.Currency),
+			What:  fmt.Sprintf("account %q %s %s %s", id, done, amount, posted.Currency),
 			Index: posted.Index, Undo: undo, Object: posted,
 		})
+	})
+	return cmd
+}
+
+// paymentFlags repeats what was said about a payment beside amount and memo.
+func paymentFlags(p client.Payment) (flags string) {
+	if p.Method != "" {
+		flags += " --method " + settings.Quote(p.Method)
+	}
+	if p.Reference != "" {
+		flags += " --reference " + settings.Quote(p.Reference)
+	}
+	if p.Opening {
+		flags += " --opening"
+	}
+	return flags
+}
+
+func (a *app) accountTime() *cobra.Command {
+	cmd := &cobra.Command{Use: "time ID NUMBER", Short: "Print how many seconds an account could talk to a number now, or why not", Args: cobra.ExactArgs(2)}
+	caller := cmd.Flags().String("caller", "", "who calls")
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		s, _, err := c.Simulate(ctx, client.SimulateRequest{Account: args[0], Callee: args[1], Caller: *caller})
+		if err != nil {
+			return err
+		}
+		if s.SIPStatus != 0 {
+			return &failure{
+				Code: exitFailed, What: fmt.Sprintf("the call would get %d (%s)", s.SIPStatus, s.Code), Why: s.Detail,
+				Next: fmt.Sprintf("tandem route simulate %s --account %s", settings.Quote(args[1]), settings.Quote(args[0])),
+			}
+		}
+		_, err = fmt.Fprintln(a.out, int(s.Affords.Duration().Seconds()))
+		return err
 	})
 	return cmd
 }

@@ -183,6 +183,8 @@ func (a *app) root() *cobra.Command {
 		a.entityCommand(fsm.SubjectNumberList), a.entityCommand(fsm.SubjectNumberGroup),
 		a.packageCommand(), a.paramCommand(), a.tokenCommand(), a.auditCommand())
 	add("calls", a.callsCommand(), a.cdrCommand(), a.routeCommand(), a.blacklistCommand())
+	add("objects", a.paymentCommand())
+	add("calls", a.reconcileCommand())
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())
 	add("node", a.clusterCommand())
 	root.AddCommand(a.watchdogCommand(), a.manCommand())

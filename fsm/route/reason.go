@@ -26,6 +26,7 @@ const (
 	CallerBlocked
 	CalleeBlocked
 	NoClearingAccount
+	VendorExhausted
 	NoClearingRate
 	RateTooHigh
 	ProfitTooLow
@@ -61,6 +62,8 @@ func (r Reason) String() string {
 		return "callee blacklisted"
 	case NoClearingAccount:
 		return "no clearing account"
+	case VendorExhausted:
+		return "money with the vendor used up"
 	case NoClearingRate:
 		return "no clearing rate"
 	case RateTooHigh:

@@ -16,6 +16,7 @@ func (s *server) addAccounts(api huma.API) {
 		return tagged("accounts", operation(api, method, path, id, summary, roles...))
 	}
 	s.accounts().serve(api)
+	s.addPayments(api)
 	huma.Register(api, write(http.MethodPost, "/accounts/{id}/lock", "lock-account",
 		"Refuse all calls of an account", client.RoleOperator, client.RoleBilling), s.lock(true))
 	huma.Register(api, write(http.MethodPost, "/accounts/{id}/unlock", "unlock-account",
@@ -78,7 +79,12 @@ func (s *server) pay(adjust bool) func(context.Context, *payment) (*object[clien
 		if err != nil {
 			return nil, err
 		}
+		var typ fsm.PaymentType
+		if in.Body.Opening {
+			typ = fsm.PaymentOpening
+		}
 		r, err := s.commit(ctx, in.Key, &fsm.TopUp{
+			Type: typ, Method: in.Body.Method, Reference: in.Body.Reference,
 			Account: in.ID, Amount: in.Body.Amount, Adjust: adjust, Memo: in.Body.Memo, Actor: actorOf(asking(ctx).token),
 		})
 		if err != nil {
@@ -86,7 +92,7 @@ func (s *server) pay(adjust bool) func(context.Context, *payment) (*object[clien
 		}
 		return &object[client.Posted]{Index: r.Index, Body: client.Posted{
 			Account: in.ID, Kind: kind.String(), Amount: in.Body.Amount, Currency: currency, Memo: in.Body.Memo,
-			Index: r.Index, At: timeOf(r.At),
+			Number: r.Count, Index: r.Index, At: timeOf(r.At),
 		}}, nil
 	}
 }

@@ -99,9 +99,7 @@ func showSimulation(st *fsm.State, x *fsm.Explanation) client.Simulation {
 	}
 	if a, ok := st.Account(x.Account); ok {
 		out.Currency, out.Available = a.Currency, a.Balance.Available()
-		if talk, ok := x.Rate.Affords(out.Available); ok && x.RateTable != "" {
-			out.Affords = client.Seconds(talk)
-		}
+		out.Affords = client.Seconds(x.Affords)
 	}
 	if x.RateTable != "" {
 		out.Rate = showCallRate(x.RateTable, x.RateVer, x.RatePrefix, x.Area, x.RatePeriod, x.Rate)

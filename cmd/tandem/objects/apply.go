@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"tandem/billing"
 	"tandem/cmd/tandem/settings"
 	"tandem/node/api/client"
 )
@@ -94,35 +95,27 @@ func (a applier) parameter(p Parameter) error {
 	return nil
 }
 
-// topUp pays once. The cluster forgets idempotency keys after a day, the ledger
-// does not forget memos: so the memo carries the key, and a payment that the
-// ledger shows is not made again.
+// topUp pays once. The cluster forgets idempotency keys after a day, but not the memos of
+// payments: so the memo carries the key.
 func (a applier) topUp(t TopUp) error {
 	memo := "key " + t.Key
 	if t.Memo != "" {
 		memo = t.Memo + " (" + memo + ")"
 	}
 	s := Step{Kind: "top-up", ID: t.Account + "/" + t.Key, Action: Unchanged}
-	for transfer, err := range client.Each(a.ctx, client.LedgerQuery{Page: client.Page{Limit: ledgerPage}, Account: t.Account}, a.whole) {
-		missing, err := absent(err)
-		if err != nil {
-			return err
-		}
-		if missing && !a.o.DryRun {
-			return fmt.Errorf("account %q is not there", t.Account)
-		}
-		if !missing && transfer.Memo == memo {
-			if transfer.Amount != t.Amount {
-				return fmt.Errorf("top-up %s/%s: paid %s already, not %s; give another payment another key",
-					t.Account, t.Key, transfer.Amount, t.Amount)
-			}
-			a.report(s)
-			return nil
-		}
+	switch paid, err := a.paid(t.Account, memo); {
+	case err != nil:
+		return err
+	case paid == 0:
+	case paid != max(t.Amount, -t.Amount):
+		return fmt.Errorf("top-up %s: paid %s already, not %s; give another payment another key", s.ID, paid, t.Amount)
+	default:
+		a.report(s)
+		return nil
 	}
 	s.Action, s.Note = Created, t.Amount.String()
 	if !a.o.DryRun {
-		posted, err := a.c.TopUp(a.ctx, t.Account, client.Payment{Amount: t.Amount, Memo: memo}, "apply/"+t.Account+"/"+t.Key)
+		posted, err := a.c.TopUp(a.ctx, t.Account, client.Payment{Amount: t.Amount, Memo: memo, Method: t.Method, Reference: t.Reference}, "apply/"+t.Account+"/"+t.Key)
 		if err != nil {
 			return err
 		}
@@ -130,6 +123,27 @@ func (a applier) topUp(t TopUp) error {
 	}
 	a.report(s)
 	return nil
+}
+
+// paid returns how much money has moved under a memo, in either direction. The record of a
+// payment outlives the days of the ledger; one from before there were records is there alone.
+func (a applier) paid(account, memo string) (billing.Amount, error) {
+	page := client.Page{Limit: ledgerPage}
+	for p, err := range client.Each(a.ctx, client.PaymentQuery{Page: page, Account: account}, a.c.Payments) {
+		if _, err := absent(err); err != nil || p.Memo == memo {
+			return max(p.Amount, -p.Amount), err
+		}
+	}
+	for transfer, err := range client.Each(a.ctx, client.LedgerQuery{Page: page, Account: account}, a.whole) {
+		missing, err := absent(err)
+		if missing && !a.o.DryRun {
+			return 0, fmt.Errorf("account %q is not there", account)
+		}
+		if err != nil || transfer.Memo == memo {
+			return transfer.Amount, err
+		}
+	}
+	return 0, nil
 }
 
 // errPartial: the ledger of the asked node may lack the payment that is looked for.

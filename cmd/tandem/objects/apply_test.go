@@ -19,11 +19,12 @@ import (
 // server keeps what is PUT, rates and payments, and normalises as a node does: a
 // choice that was left open comes back as its default, an address with a mask.
 type server struct {
-	objects map[string]map[string]any
-	rates   map[string]string
-	ledger  []client.Transfer
-	partial bool // transfers may be missing
-	writes  []string
+	objects  map[string]map[string]any
+	rates    map[string]string
+	ledger   []client.Transfer
+	payments []client.PaymentRecord
+	partial  bool // transfers may be missing
+	writes   []string
 }
 
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -49,6 +50,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		json.NewEncoder(w).Encode(out)
 	case strings.HasSuffix(path, "/export"):
 		io.WriteString(w, s.rates[parts[2]])
+	case path == "/payments" && s.payments != nil:
+		json.NewEncoder(w).Encode(client.List[client.PaymentRecord]{Items: s.payments})
 	case strings.HasSuffix(path, "/ledger"):
 		json.NewEncoder(w).Encode(client.List[client.Transfer]{Items: s.ledger, Partial: s.partial})
 	case strings.HasSuffix(path, "/topups"):
@@ -174,6 +177,14 @@ func TestApplyOtherAmount(t *testing.T) {
 	err := doc.Apply(t.Context(), c, objects.Options{})
 	if err == nil || !strings.Contains(err.Error(), "top-up acme/first: paid 0.10 already, not 0.100001") {
 		t.Errorf("error %v", err)
+	}
+}
+
+func TestApplyAfterTheLedgerHasExpired(t *testing.T) {
+	s, c := start(t)
+	s.payments = []client.PaymentRecord{{Amount: 100_000, Memo: "key first"}}
+	if apply(t, c, objects.Document{TopUps: []objects.TopUp{{Account: "acme", Amount: 100_000, Key: "first"}}}, false); len(s.writes) > 0 {
+		t.Errorf("paid again: %v", s.writes)
 	}
 }
 

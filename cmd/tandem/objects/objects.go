@@ -53,10 +53,12 @@ type Parameter struct{ Name, Value string }
 
 // TopUp is a payment. The account gets it once for each key.
 type TopUp struct {
-	Account string
-	Amount  billing.Amount
-	Key     string
-	Memo    string
+	Account   string
+	Amount    billing.Amount
+	Key       string
+	Memo      string
+	Method    string
+	Reference string
 }
 
 var (
@@ -85,6 +87,8 @@ func (t *TopUp) Describe(d *schema.Description) {
 	schema.Add(d, 2, "account", &t.Account, anyText, "Who gets it").Required()
 	schema.Add(d, 3, "amount", &t.Amount, amount, "How much")
 	schema.Add(d, 4, "memo", &t.Memo, anyText, "For the ledger")
+	schema.Add(d, 5, "method", &t.Method, anyText, "How it was paid")
+	schema.Add(d, 6, "reference", &t.Reference, anyText, "Of the bank or the invoice")
 }
 
 // Add adds an object with those of its settings that are not zero.

@@ -75,7 +75,7 @@ func TestParse(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("%s %s %s", o.Entity.Name, o.ID, text))
 	}
 	want := []string{
-		`[{SS_RING_TIMEOUT 40}] [{acme 0.10 first }]`,
+		`[{SS_RING_TIMEOUT 40}] [{acme 0.10 first   }]`,
 		`account acme {"advance":60,"credit":"500.00","currency":"USD","max_duration":7200,"max_spend":"0.000001","rate_table":"std","type":"client"}`,
 		`mapping gateway in {"account":"acme","addrs":["127.0.0.51"],"rules":{"callee_plan":[{"from":"00"}]}}`,
 		`number list whitelist {"numbers":["13800138000"]}`,

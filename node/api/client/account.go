@@ -27,13 +27,17 @@ type Account struct {
 
 // Payment is money for or from an account.
 type Payment struct {
-	Amount   billing.Amount `json:"amount" doc:"Negative amounts deduct" example:"100.00"`
-	Currency string         `json:"currency,omitempty" doc:"When given, it has to be the account's"`
-	Memo     string         `json:"memo,omitempty" maxLength:"256" doc:"Kept in the ledger"`
+	Amount    billing.Amount `json:"amount" doc:"Negative amounts deduct" example:"100.00"`
+	Currency  string         `json:"currency,omitempty" doc:"When given, it has to be the account's"`
+	Memo      string         `json:"memo,omitempty" maxLength:"256" doc:"Kept in the ledger"`
+	Method    string         `json:"method,omitempty" maxLength:"64" example:"bank"`
+	Reference string         `json:"reference,omitempty" maxLength:"64" doc:"Of the bank or the invoice; an account takes each one once"`
+	Opening   bool           `json:"opening,omitempty" doc:"It is the balance that the account brings along"`
 }
 
 // Posted is the answer to a payment: the first one, however often it is asked.
 type Posted struct {
+	Number   uint64         `json:"number,omitempty" doc:"Of the payment"`
 	Account  string         `json:"account"`
 	Kind     string         `json:"kind" enum:"payment,adjustment"`
 	Amount   billing.Amount `json:"amount"`

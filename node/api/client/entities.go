@@ -195,6 +195,8 @@ type AccountSettings struct {
 	Advance     Seconds        `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Talk time that a call has to be able to pay for before it starts"`
 	MaxSpend    billing.Amount `json:"max_spend,omitzero" doc:"Most that may be spent in a day; default: no limit"`
 	LowBalance  billing.Amount `json:"low_balance,omitzero" doc:"Balance below which the account is reported"`
+	Prepaid     bool           `json:"prepaid,omitzero" doc:"We pay this vendor ahead: his gateways are skipped when that is used up"`
+	MaxOwed     billing.Amount `json:"max_owed,omitzero" doc:"The gateways of this vendor are skipped when we owe him so much; default: no limit"`
 	Locked      bool           `json:"locked,omitzero" doc:"All its calls are refused"`
 	Expiry      Time           `json:"expiry,omitzero" doc:"Its calls are refused from then on; default: never"`
 	AccessIPs   []string       `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1; default: any"`
@@ -299,6 +301,7 @@ type RoutingSettings struct {
 	Via            string        `json:"via,omitzero" enum:"udp,tcp,tls" doc:"Transport of its signalling; default: udp"`
 	Check          string        `json:"check,omitzero" doc:"Where OPTIONS go; default: to its addresses"`
 	NoCheck        bool          `json:"no_check,omitzero" doc:"It is never checked by OPTIONS"`
+	Sources        []string      `json:"sources,omitzero" nullable:"false" maxItems:"32" doc:"Further networks that its requests come from; no calls are sent there"`
 	Note           string        `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
 	Disabled       bool          `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
 	MaxCalls       uint32        `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`

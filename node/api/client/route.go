@@ -29,7 +29,7 @@ type Simulation struct {
 	Currency   string         `json:"currency,omitempty"`
 	Rate       *CallRate      `json:"rate,omitempty" doc:"What the client would pay"`
 	Available  billing.Amount `json:"available"`
-	Affords    Seconds        `json:"affords" doc:"Talk time that the available money pays for"`
+	Affords    Seconds        `json:"affords" doc:"Talk time that money, packages and limits allow"`
 	Quota      Seconds        `json:"quota" doc:"Talk time that would be reserved first"`
 	Prepaid    Seconds        `json:"prepaid,omitzero" doc:"The beginning of it, paid by packages"`
 	Candidates []Candidate    `json:"candidates" nullable:"false" doc:"In the order in which they would be tried"`

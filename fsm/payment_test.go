@@ -1,0 +1,53 @@
+package fsm_test
+
+import (
+	"slices"
+	"testing"
+
+	"tandem/fsm"
+)
+
+func TestOldestPaymentIsForgotten(t *testing.T) {
+	s := fsm.New(fsm.Config{})
+	apply := func(b fsm.Body, times int) fsm.Code {
+		return s.Apply(s.Index()+1, fsm.Entry{At: 1, Commands: slices.Repeat([]fsm.Command{{Body: b}}, times)}).Results[0].Code
+	}
+	apply(&fsm.RaiseFeatureLevel{Level: fsm.Level}, 1)
+	apply(&fsm.Put{Record: &fsm.Account{ID: "a", Type: fsm.Client, Currency: "USD"}}, 1)
+	first := &fsm.TopUp{Account: "a", Amount: 1, Reference: "first"}
+	apply(first, 1)
+	for range fsm.MaxPayments / 100 {
+		if code := apply(first, 1); code != fsm.Conflict {
+			t.Fatalf("the reference again, after %d payments: %v", s.NewestPayment(), code)
+		}
+		apply(&fsm.TopUp{Account: "a", Amount: 1}, 100)
+	}
+	if _, kept := s.Payment(1); kept || apply(first, 1) != fsm.OK {
+		t.Errorf("kept: %t, or its reference is", kept)
+	}
+}
+
+// A call that keeps asking is granted the time that was foretold.
+func TestAvailableTime(t *testing.T) {
+	for _, lines := range [][]string{
+		{"topup acme 7.005"},
+		{"topup acme 1000"},
+		{"topup acme 7", "package p time=100s", "buy acme p"},
+		{"topup acme 7", "import std version=2 49:0.60/60/6", "activate std version=2 rows=1", "package p time=100s", "buy acme p"},
+	} {
+		p := newStory(t)
+		p.setUp()
+		for _, line := range lines {
+			p.run(line)
+		}
+		foretold := p.state.Simulate(fsm.StartCall{Ingress: "acme-in", Callee: "4930"}, "n1", p.now).Affords
+		p.run("start c callee=4930")
+		p.run("answer c")
+		for range 100 {
+			p.run("extend c")
+		}
+		if g, _ := p.state.Grant(call("c")); g.For != foretold || foretold == 0 {
+			t.Errorf("%q: %v were foretold, %v granted", lines, foretold, g.For)
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+
+	"tandem/billing"
+)
+
+// PaymentRecord is a payment that was made.
+type PaymentRecord struct {
+	Number    uint64         `json:"number"`
+	At        Time           `json:"at"`
+	Account   string         `json:"account"`
+	Type      string         `json:"type" enum:"recharge,debit,opening,adjustment,zeroing,reversal"`
+	Amount    billing.Amount `json:"amount" doc:"Added to the balance"`
+	Currency  string         `json:"currency"`
+	Method    string         `json:"method,omitempty"`
+	Reference string         `json:"reference,omitempty"`
+	Memo      string         `json:"memo,omitempty"`
+	Actor     string         `json:"actor,omitempty" doc:"Who made it"`
+	Undoes    uint64         `json:"undoes,omitempty" doc:"Number of the payment that it reverses"`
+	UndoneBy  uint64         `json:"undone_by,omitempty"`
+}
+
+// Remark says why something is done.
+type Remark struct {
+	Memo string `json:"memo,omitempty" maxLength:"256" doc:"Kept in the ledger"`
+}
+
+// PaymentQuery selects payments. Empty fields select all.
+type PaymentQuery struct {
+	Page
+	Account, Type, Method, Reference, Actor string
+}
+
+// At returns the query at another cursor.
+func (q PaymentQuery) At(cursor string) PaymentQuery {
+	q.Cursor = cursor
+	return q
+}
+
+// Payments returns a page of payments, newest first.
+func (c *Client) Payments(ctx context.Context, q PaymentQuery) (List[PaymentRecord], error) {
+	v := q.values()
+	v.set("account", q.Account)
+	v.set("type", q.Type)
+	v.set("method", q.Method)
+	v.set("reference", q.Reference)
+	v.set("actor", q.Actor)
+	return fetch[PaymentRecord](ctx, c, "/payments", v)
+}
+
+// UndoPayment makes the counter-entry of a payment. Key is as in TopUp.
+func (c *Client) UndoPayment(ctx context.Context, number uint64, memo, key string) (out PaymentRecord, r Receipt, err error) {
+	r, err = c.post(ctx, path("payments", strconv.FormatUint(number, 10), "undo"), cmp.Or(key, NewKey()), Remark{memo}, &out)
+	return out, r, err
+}
+
+// ZeroAccount makes an account's balance zero. Key is as in TopUp.
+func (c *Client) ZeroAccount(ctx context.Context, id, memo, key string) (out PaymentRecord, r Receipt, err error) {
+	r, err = c.post(ctx, path("accounts", id, "zero"), cmp.Or(key, NewKey()), Remark{memo}, &out)
+	return out, r, err
+}

@@ -1,0 +1,121 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+func (s *server) addPayments(api huma.API) {
+	post := func(path, id, summary string) huma.Operation {
+		return once(tagged("payments", operation(api, http.MethodPost, path, id, summary, client.RoleBilling)))
+	}
+	huma.Register(api, tagged("payments", operation(api, http.MethodGet, "/payments", "list-payments", "Search payments, newest first")), s.payments)
+	huma.Register(api, post("/payments/{number}/undo", "undo-payment", "Undo a payment by a counter-entry"), s.undoPayment)
+	huma.Register(api, post("/accounts/{id}/zero", "zero-account", "Make an account's balance zero"), s.zeroAccount)
+}
+
+// maxScannedPayments bounds what one page looks at, since Apply waits meanwhile. A page that
+// reaches it is short, and has a cursor.
+const maxScannedPayments = 20_000
+
+type searchPayments struct {
+	Paging
+	Account   string `query:"account" maxLength:"64"`
+	Type      string `query:"type" enum:"recharge,debit,opening,adjustment,zeroing,reversal"`
+	Method    string `query:"method" maxLength:"64"`
+	Reference string `query:"reference" maxLength:"64"`
+	Actor     string `query:"actor" maxLength:"64" doc:"Who made it"`
+}
+
+func (q *searchPayments) match(p *fsm.Payment) bool {
+	is := func(want, have string) bool { return want == "" || want == have }
+	return is(q.Account, p.Account) && is(q.Type, p.Type.String()) && is(q.Method, p.Method) && is(q.Reference, p.Reference) && is(q.Actor, p.Actor)
+}
+
+func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
+	next, err := in.sequence()
+	if err != nil {
+		return nil, err
+	}
+	items, index := []client.PaymentRecord{}, uint64(0)
+	s.cfg.State.View(func(st *fsm.State) {
+		if index = st.Index(); in.Account != "" && in.Reference != "" {
+			if p, ok := st.Payment(st.PaymentWith(in.Account, in.Reference)); ok && in.match(&p) {
+				items = append(items, showPayment(&p))
+			}
+			next = 0
+			return
+		}
+		next = cmp.Or(next, st.NewestPayment())
+		for scanned := 0; scanned < maxScannedPayments && len(items) < in.Limit; scanned++ {
+			p, ok := st.Payment(next)
+			if !ok {
+				next = 0
+				return
+			}
+			if next--; in.match(&p) {
+				items = append(items, showPayment(&p))
+			}
+		}
+	})
+	return listed(ctx, items, sequenceKey(next), index), nil
+}
+
+type undoPayment struct {
+	Number uint64 `path:"number" minimum:"1"`
+	Keyed
+	Body client.Remark
+}
+
+func (s *server) undoPayment(ctx context.Context, in *undoPayment) (*object[client.PaymentRecord], error) {
+	was, err := s.payment(in.Number)
+	if err != nil {
+		return nil, err
+	}
+	return s.counterEntry(ctx, in.Key, &fsm.TopUp{Account: was.Account, Type: fsm.PaymentReversal, Undoes: in.Number, Memo: in.Body.Memo})
+}
+
+type zeroAccount struct {
+	Named
+	Keyed
+	Body client.Remark
+}
+
+func (s *server) zeroAccount(ctx context.Context, in *zeroAccount) (*object[client.PaymentRecord], error) {
+	return s.counterEntry(ctx, in.Key, &fsm.TopUp{Account: in.ID, Type: fsm.PaymentZeroing, Memo: in.Body.Memo})
+}
+
+// counterEntry commits a payment whose amount the state machine works out.
+func (s *server) counterEntry(ctx context.Context, key string, b *fsm.TopUp) (*object[client.PaymentRecord], error) {
+	if err := needKey(key); err != nil {
+		return nil, err
+	}
+	b.Actor = actorOf(asking(ctx).token)
+	r, err := s.commit(ctx, key, b)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.payment(r.Count)
+	return &object[client.PaymentRecord]{Index: r.Index, Body: showPayment(&p)}, err
+}
+
+func (s *server) payment(number uint64) (p fsm.Payment, err error) {
+	found := false
+	if s.cfg.State.View(func(st *fsm.State) { p, found = st.Payment(number) }); !found {
+		return p, notThere("payment %d", number).hint("the newest %d are kept: tandem payment list", fsm.MaxPayments)
+	}
+	return p, nil
+}
+
+func showPayment(p *fsm.Payment) client.PaymentRecord {
+	return client.PaymentRecord{
+		Number: p.Number, At: timeOf(p.At), Account: p.Account, Type: p.Type.String(), Amount: p.Amount, Currency: p.Currency,
+		Method: p.Method, Reference: p.Reference, Memo: p.Memo, Actor: p.Actor, Undoes: p.Undoes, UndoneBy: p.UndoneBy,
+	}
+}

@@ -1,0 +1,84 @@
+package api
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+func TestPaymentsAreFoundAndUndone(t *testing.T) {
+	w := newWorld(t)
+	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+	ctx, c := t.Context(), w.as(client.RoleBilling)
+	w.must(&fsm.Put{Record: &fsm.Account{ID: "blue", Type: fsm.Client, Currency: "USD"}})
+	wired := client.Payment{Amount: 30 * billing.Unit, Method: "bank", Reference: "R-1"}
+	for _, p := range []client.Payment{{Amount: 5 * billing.Unit, Opening: true}, wired, {Amount: -billing.Unit, Method: "cash"}} {
+		if _, err := c.TopUp(ctx, "blue", p, ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := c.TopUp(ctx, "blue", wired, "")
+	wants(t, err, http.StatusConflict, client.CodeConflict)
+	for range 2 { // the second is a retry
+		if p, _, err := c.UndoPayment(ctx, 2, "bounced", "k"); err != nil || p.Number != 4 || p.Amount != -wired.Amount {
+			t.Fatalf("undo: %+v, %v", p, err)
+		}
+	}
+	_, _, err = c.UndoPayment(ctx, 2, "", "")
+	wants(t, err, http.StatusConflict, client.CodeConflict)
+	if _, _, err := c.UndoPayment(ctx, 1, "", ""); err == nil {
+		t.Error("5.00 were taken back from 4.00")
+	}
+	if p, _, err := c.ZeroAccount(ctx, "blue", "", ""); err != nil || p.Amount != -4*billing.Unit {
+		t.Errorf("zero: %+v, %v", p, err)
+	}
+	for q, want := range map[client.PaymentQuery][]string{
+		{Actor: client.RoleBilling}:         {"zeroing", "reversal", "debit", "recharge", "opening"},
+		{Method: "bank"}:                    {"reversal", "recharge"},
+		{Account: "blue", Reference: "R-1"}: {"recharge"},
+		{Type: "debit"}:                     {"debit"},
+		{Account: "red"}:                    nil,
+	} {
+		var got []string
+		q.Limit = 2
+		for p, err := range client.Each(ctx, q, c.Payments) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, p.Type)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%+v: %v, want %v", q, got, want)
+		}
+	}
+}
+
+func TestPrepaidVendor(t *testing.T) {
+	w := newWorld(t)
+	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+	w.business()
+	for _, step := range []struct {
+		change  client.Patch
+		amount  billing.Amount
+		skipped bool
+	}{
+		{client.Patch{"prepaid": true}, -5 * billing.Unit, false},
+		{client.Patch{}, 5 * billing.Unit, true},
+		{client.Patch{"prepaid": false, "max_owed": "10"}, 9 * billing.Unit, false},
+		{client.Patch{}, billing.Unit, true},
+	} {
+		if _, _, err := w.admin.PatchAccount(t.Context(), "telco", step.change); err != nil {
+			t.Fatal(err)
+		}
+		w.must(&fsm.TopUp{Account: "telco", Amount: step.amount})
+		s, _, err := w.admin.Simulate(t.Context(), client.SimulateRequest{Account: "acme", Callee: "442079460000"})
+		skipped := len(s.Skipped) > 0 && s.Skipped[0].Reason == "money with the vendor used up"
+		if err != nil || skipped != step.skipped || (len(s.Candidates) == 0) != skipped {
+			t.Errorf("%+v: %+v, %v", step, s, err)
+		}
+	}
+}
