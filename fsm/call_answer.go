@@ -114,6 +114,7 @@ func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 	if len(c.Rate.Changes) > 0 {
 		s.answerAtHours(c)
 	}
+	s.markLast(c, c.LastGrant && len(s.surpluses(c)) == 0)
 	return Result{Grant: c.grant(c.Granted)}
 }
 
@@ -153,22 +154,28 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	if b.QuotaSeq == c.QuotaSeq {
 		return Result{Grant: c.grant(min(c.Granted, longestQuota))}
 	}
-	a := s.accounts.get(c.Account)
+	a := s.accounts.edit(c.Account)
 	now := quota{granted: c.Granted, prepaid: c.prepaid(), reserved: c.Reserved, last: c.LastGrant}
-	next, ok := now.follow(c.Rate, s.means(a, c.Ported.routed(c.Callee), a.Live-1), c.MaxLength)
+	follow := func() (quota, bool) {
+		return now.follow(c.Rate, s.means(a, c.Ported.routed(c.Callee), a.Live-1), c.MaxLength)
+	}
+	next, ok := follow()
+	if !ok {
+		s.reclaimFor(c)
+		next, ok = follow()
+	}
 	if ok {
 		var err error
 		next, err = s.raise(c.Account, now, next)
 		ok = err == nil
 	}
-	s.ix.remove(c)
-	c.LastGrant = !ok || next.last
-	s.ix.add(c)
 	if !ok {
+		s.markLast(c, true)
 		return Result{Code: NoFunds, Grant: c.grant(0)}
 	}
 	c.QuotaSeq, c.Granted, c.Reserved = b.QuotaSeq, next.granted, next.reserved
 	s.reservePrepaid(c, next.prepaid)
+	s.markLast(c, next.last && len(s.surpluses(c)) == 0)
 	return Result{Grant: c.grant(next.granted - now.granted)}
 }
 

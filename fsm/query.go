@@ -225,8 +225,11 @@ func (s *State) Grant(id CallID) (Grant, bool) {
 	if c == nil {
 		return Grant{}, false
 	}
-	return c.grant(min(c.Granted, longestQuota)), true
+	return c.Grant(), true
 }
+
+// Grant returns what the owner of a call may do with its present reservation.
+func (c *Call) Grant() Grant { return c.grant(min(c.Granted, longestQuota)) }
 
 // Ended returns the CDR's sequence of a call that ended a short while ago.
 func (s *State) Ended(id CallID) (cdr uint64, ok bool) {

@@ -152,7 +152,8 @@ const (
 	EventRates  // ID, Version: chunks are complete (build the index) or active
 	// EventAddress: the service address ID has a new owner, Node; empty: nobody.
 	EventAddress
-	EventBinding // ID: the phone of this number has other contacts
+	EventBinding        // ID: the phone of this number has other contacts
+	EventGrantShortened // Call, Node (owner): another call has needed some of its money
 )
 
 // Event is a consequence of Apply that concerns what nodes serve.

@@ -336,6 +336,8 @@ func eventText(e *fsm.Event) string {
 		return fmt.Sprintf("call %s of %s ended: %s", callName(e.Call), e.Node, e.Reason)
 	case fsm.EventCallMoved:
 		return fmt.Sprintf("call %s moved to %s", callName(e.Call), e.Node)
+	case fsm.EventGrantShortened:
+		return fmt.Sprintf("call %s has a shorter grant", callName(e.Call))
 	case fsm.EventAccountFunded:
 		return "account " + e.ID + " is funded"
 	case fsm.EventBlocked:

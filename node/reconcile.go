@@ -86,6 +86,8 @@ func (n *Node) act(e fsm.Event) {
 		n.phones.Follow(e.ID)
 	case n.calls == nil || !n.announced():
 		return
+	case e.Kind == fsm.EventGrantShortened && e.Node == n.id:
+		n.calls.Shortened(e.Call)
 	case e.Kind == fsm.EventCallMoved && e.Node != n.id:
 		n.calls.Moved(e.Call)
 	case !n.leased(): // everything is compared when the lease is back

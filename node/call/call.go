@@ -105,6 +105,8 @@ func (c *Call) step(now time.Time, ev event) []action {
 		c.takeover.endOrphan(now, ev)
 	case moved:
 		c.drop()
+	case shortened:
+		c.credit.shorten()
 	case funded:
 		c.credit.funded(now, ev.account)
 	case hangup:

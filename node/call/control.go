@@ -288,6 +288,11 @@ func (c *Control) Orphan(o fsm.Orphan, at fsm.Time) {
 	c.shard(o.Call.ID).post(item{id: o.Call.ID, ev: orphaned{orphan: o, at: at}, sure: true})
 }
 
+// Shortened tells that the state has taken a part of a call's grant back.
+func (c *Control) Shortened(id fsm.CallID) {
+	c.shard(id).post(item{id: id, ev: shortened{}, sure: true})
+}
+
 // Funded tells that an account has money again: its calls may ask for more.
 func (c *Control) Funded(account string) {
 	for _, s := range c.shards {

@@ -28,6 +28,7 @@ type credit struct {
 	answeredAt time.Time // when the winner's 200 came: the call is charged from there
 	grant      fsm.Grant
 	last       bool // the grant is the last until the account is funded
+	shortened  bool // the state has taken a part of some grant back
 	cutDue     bool // the grant ends while ExtendCall is under way
 
 	extendAt deadline // the next quota is requested
@@ -53,6 +54,11 @@ func (cr *credit) advance(now time.Time) {
 // setGrant takes the talk time that the state machine has granted. Its times are
 // log time; what counts here is the distance to the answer, on our own clock.
 func (cr *credit) setGrant(g fsm.Grant) {
+	if cr.shortened { // a result may come after the event that has made it obsolete
+		if rec, ok := cr.kit.cfg.Records.Call(cr.id); ok && rec.Granted < g.For {
+			g = rec.Grant()
+		}
+	}
 	cr.grant, cr.last, cr.cutDue = g, g.Last, false
 	end := cr.answeredAt.Add(g.For)
 	cr.extendAt.stop()
@@ -60,6 +66,13 @@ func (cr *credit) setGrant(g fsm.Grant) {
 	cr.endAt(end)
 	if !g.Last && g.Next != 0 {
 		cr.extendAt.set(end.Add(-g.Until.Sub(g.Next)))
+	}
+}
+
+// shorten follows the state, in which another call has got some of this one's money.
+func (cr *credit) shorten() {
+	if cr.shortened = true; cr.phase == talking {
+		cr.setGrant(cr.grant)
 	}
 }
 

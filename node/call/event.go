@@ -85,6 +85,7 @@ type (
 	moved        struct{}
 	listenerGone struct{ listener *Listener } // of all calls on it
 	flush        struct{ listener *Listener } // of all calls on it
+	shortened    struct{}
 	funded       struct{ account string }
 	hangup       struct{ reason fsm.EndReason }
 )

@@ -83,7 +83,7 @@ func (mp *mediaPath) openSession(now time.Time) (*media.Session, error) {
 // withoutMedia ends a call that nobody would hear: past us the two sides might not
 // reach each other, and would see each other's addresses.
 func (mp *mediaPath) withoutMedia(now time.Time, err error) {
-	mp.note(slog.LevelError, "no media session", "err", err)
+	mp.note(slog.LevelDebug, "no media session", "err", err) // the alarm tells once a minute
 	mp.count(NoPorts)
 	mp.listener.control.noPorts.raise(now, mp.listener.control, alarm.Ports, "refuses calls for want of media ports: "+err.Error())
 	mp.count(Failed)

@@ -29,3 +29,22 @@ func TestCall(t *testing.T) {
 		w.over()
 	})
 }
+
+// The first call has reserved half of the money. It gives some back, and ends with the others.
+func TestShortenedGrant(t *testing.T) {
+	bubble(t, "five calls, money for 400 s", "4", func(t *testing.T, w *world) {
+		w.ledger.must(t, &fsm.RaiseFeatureLevel{Level: fsm.Level})
+		for range 5 {
+			w.caller.call("4420")
+			settle()
+			w.one.says(200, true)
+			settle()
+		}
+		pause(77 * time.Second)
+		before := len(w.ledger.live())
+		pause(6 * time.Second)
+		if after := len(w.ledger.live()); before != 5 || after != 0 {
+			t.Errorf("%d calls after 77 s, %d after 83 s", before, after)
+		}
+	})
+}

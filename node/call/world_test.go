@@ -110,6 +110,8 @@ func dispatch(c *Control, out fsm.Applied) {
 		switch ev.Kind {
 		case fsm.EventCallEnded:
 			c.Ended(ev.Call, ev.Reason)
+		case fsm.EventGrantShortened:
+			c.Shortened(ev.Call)
 		case fsm.EventAccountFunded:
 			c.Funded(ev.ID)
 		}
