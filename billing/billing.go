@@ -1,7 +1,6 @@
 // Package billing is the arithmetic of money: amounts and prices, what a call
 // costs and how long funds last (Rate), which row of a rate table prices a
-// number (Tariff), and what may be reserved, settled and moved (Balance, Transfer,
-// Book).
+// number (Tariff), and what may be reserved, settled and moved (Balance).
 //
 // Everything here is a pure function of values: no clock, no I/O, no floating
 // point, no package state. Sums never wrap: operations report overflow, and a

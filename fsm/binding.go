@@ -291,15 +291,6 @@ func (s *State) PhoneOf(user string) (Phone, bool) { return one(s.phones, s.ix.u
 // Phones returns at most limit phones behind a number, by number.
 func (s *State) Phones(after string, limit int) []Phone { return list(s.phones, after, limit) }
 
-// MayRegister says whether a phone may register from an address; NotFound: there is
-// no such phone. Apply asks the same of what it takes.
-func (s *State) MayRegister(n string, from Addr) Code {
-	if p := s.phones.get(n); p != nil {
-		return s.mayRegister(p, from)
-	}
-	return NotFound
-}
-
 // Bindings returns all contacts of a phone that have not expired, best first:
 // those that can be reached now, then the others.
 func (s *State) Bindings(n string) []Binding {

@@ -50,21 +50,7 @@ const (
 // Room says how much of the data directory's file system is free.
 type Room func() (free, total uint64, err error)
 
-// watchAlarms looks for what is wrong with this node and what it sees of the others,
-// until ctx ends. Parts that know by themselves raise their alarms directly.
-func (n *Node) watchAlarms(ctx context.Context) error {
-	t := time.NewTicker(alarmsEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.C:
-			n.lookForAlarms()
-		}
-	}
-}
-
+// lookForAlarms reports what is wrong with this node and what it sees of the others.
 func (n *Node) lookForAlarms() {
 	st := n.cluster.Status()
 	self := string(n.id)

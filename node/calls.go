@@ -147,24 +147,15 @@ const (
 
 // beat commits the node's proof of life for its calls, but for those whose RTP
 // has stopped (RULES.md, rule 12), and which gateways do not answer it.
-func (n *Node) beat(ctx context.Context) error {
-	t := time.NewTicker(beatEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.C:
-			unreachable, changed := n.unreachableGateways()
-			if !n.Serving() || n.calls.Live() == 0 && !changed {
-				continue
-			}
-			silent, err := n.calls.Silent(ctx, beatEvery)
-			if err != nil {
-				continue // the node is stopping
-			}
-			body := &fsm.Beat{Silent: silent[:min(len(silent), maxSilent)], Unreachable: unreachable}
-			n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
-		}
+func (n *Node) beat(ctx context.Context) {
+	unreachable, changed := n.unreachableGateways()
+	if !n.Serving() || n.calls.Live() == 0 && !changed {
+		return
 	}
+	silent, err := n.calls.Silent(ctx, beatEvery)
+	if err != nil {
+		return // the node is stopping
+	}
+	body := &fsm.Beat{Silent: silent[:min(len(silent), maxSilent)], Unreachable: unreachable}
+	n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
 }

@@ -64,20 +64,6 @@ func (n *Node) handleFill() {
 	})
 }
 
-// fillGaps asks peers for the rows that this node knows to miss.
-func (n *Node) fillGaps(ctx context.Context) error {
-	t := time.NewTicker(fillEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.C:
-			n.fillAll(ctx)
-		}
-	}
-}
-
 // fillAll fills gap after gap until there is none or the peers do not help.
 func (n *Node) fillAll(ctx context.Context) {
 	n.expire()

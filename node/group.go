@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 )
 
 // group runs goroutines that live and die together: when one returns, the
@@ -32,6 +33,20 @@ func (g *group) run(name string, part func(context.Context) error) {
 			g.mu.Lock()
 			g.err = errors.Join(g.err, fmt.Errorf("%s: %w", name, err))
 			g.mu.Unlock()
+		}
+	})
+}
+
+// every starts a part that does its work once in each period.
+func (g *group) every(period time.Duration, work func(context.Context)) {
+	g.wg.Go(func() {
+		for tick := time.Tick(period); ; {
+			select {
+			case <-g.ctx.Done():
+				return
+			case <-tick:
+				work(g.ctx)
+			}
 		}
 	})
 }

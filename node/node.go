@@ -304,11 +304,13 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.run("reconciliation", n.reconcile)
 	edge.run("admission control", n.admission.Run)
 	edge.run("rate indexes", n.makeIndexes)
-	edge.run("cdr gaps", n.fillGaps)
+	edge.every(fillEvery, n.fillAll)
 	edge.run("cdr retention", n.retain)
 	edge.run("api", n.serveAPI)
-	edge.run("keys and certificates", n.watchFiles)
-	edge.run("alarms", n.watchAlarms)
+	if n.files != nil {
+		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })
+	}
+	edge.every(alarmsEvery, func(context.Context) { n.lookForAlarms() })
 	edge.run("confirmation", n.confirmer.run)
 	if n.calls != nil {
 		edge.run("calls", n.calls.Run)
@@ -317,13 +319,13 @@ func (n *Node) Run(ctx context.Context) error {
 			edge.run("gateway names", n.gateways.names.Run)
 		}
 		edge.run("registrations", n.trunks.Run)
-		edge.run("marks of registrations", n.renewMarks)
+		edge.every(marksEvery, func(context.Context) { n.refreshTrunks() })
 		edge.run("phones", n.phones.Run)
-		edge.run("sealed secrets", n.reseal)
+		edge.every(resealEvery, n.reseal)
 		edge.run("comparison", n.failover.RunAdoption)
 		edge.run("news of sources", n.broadcastProven)
 		edge.run("outbox", n.outbox.Run)
-		edge.run("proof of life", n.beat)
+		edge.every(beatEvery, n.beat)
 		edge.run("moves", n.failover.RunMoves)
 	}
 	select {

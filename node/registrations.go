@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"encoding/base32"
@@ -113,20 +112,6 @@ func (n *Node) renewMark(gateway, service string) {
 			n.log.Warn("registration has no new mark", "gateway", gateway, "code", r.Code, "err", err)
 		}
 	})
-}
-
-// renewMarks looks for marks that are too old until ctx ends.
-func (n *Node) renewMarks(ctx context.Context) error {
-	t := time.NewTicker(marksEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.C:
-			n.refreshTrunks()
-		}
-	}
 }
 
 // ingressOf returns the mapping gateway that a call over a registration of ours belongs

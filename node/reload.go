@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -47,22 +46,6 @@ func (n *Node) Reload(c config.Config) error {
 	s := &f.o.file.SIP
 	s.Certificate, s.Key, s.Peers, s.Trunks = c.SIP.Certificate, c.SIP.Key, c.SIP.Peers, c.SIP.Trunks
 	return n.reload(time.Now())
-}
-
-// watchFiles reloads keys and certificates when they have changed, until ctx ends.
-func (n *Node) watchFiles(ctx context.Context) error {
-	t := time.NewTicker(filesEvery)
-	defer t.Stop()
-	for n.files != nil {
-		select {
-		case <-ctx.Done():
-			return nil
-		case now := <-t.C:
-			n.lookAtFiles(now)
-		}
-	}
-	<-ctx.Done()
-	return nil
 }
 
 // lookAtFiles reloads if a file has changed, if the node's own certificate is old, or if

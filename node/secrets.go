@@ -37,27 +37,18 @@ func (n *Node) keys() [][]byte { return *n.keyring.Load() }
 // of the cluster.
 const resealEvery = 10 * time.Second
 
-// reseal has the state sealed with the newest key, once it is another one, until ctx ends.
-func (n *Node) reseal(ctx context.Context) error {
-	t := time.NewTicker(resealEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.C:
+// reseal has the state sealed with the newest key, once it is another one.
+func (n *Node) reseal(ctx context.Context) {
+	if len(n.keys()) < 2 || !n.Serving() || n.cluster.Status().Leader != string(n.id) {
+		return
+	}
+	for stale := n.staleSecrets(fsm.MaxResealed); len(stale) > 0 && ctx.Err() == nil; stale = n.staleSecrets(fsm.MaxResealed) {
+		r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.Reseal{Secrets: stale})
+		if err != nil || r.Code != fsm.OK {
+			n.log.Warn("secrets not sealed anew", "code", r.Code, "detail", r.Detail, "err", err)
+			break
 		}
-		if len(n.keys()) < 2 || !n.Serving() || n.cluster.Status().Leader != string(n.id) {
-			continue
-		}
-		for stale := n.staleSecrets(fsm.MaxResealed); len(stale) > 0 && ctx.Err() == nil; stale = n.staleSecrets(fsm.MaxResealed) {
-			r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.Reseal{Secrets: stale})
-			if err != nil || r.Code != fsm.OK {
-				n.log.Warn("secrets not sealed anew", "code", r.Code, "detail", r.Detail, "err", err)
-				break
-			}
-			n.log.Info("secrets sealed with the new key", "count", r.Count)
-		}
+		n.log.Info("secrets sealed with the new key", "count", r.Count)
 	}
 }
 

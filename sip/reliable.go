@@ -50,13 +50,6 @@ func (r *Response) Reliable() (rseq uint32, ok bool) {
 	return parseRSeq(r.Headers.Get("RSeq"))
 }
 
-// Accepts100rel reports whether the sender of an INVITE takes reliable
-// provisional responses, and whether it demands them.
-func (r *Request) Accepts100rel() (accepts, demands bool) {
-	demands = r.Headers.HasTag("Require", Tag100rel)
-	return demands || r.Headers.HasTag("Supported", Tag100rel), demands
-}
-
 // Prack makes the PRACK for a reliable provisional response of this (early)
 // dialog. Whoever keeps the dialogs of a fork apart knows by the RSeq which
 // responses are repeated, or came before their time (RFC 3262 section 4).

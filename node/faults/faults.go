@@ -49,10 +49,6 @@ var lasting = []chaos.Kind{
 	chaos.SlowDisk, chaos.HangDisk, chaos.FailDisk, chaos.FullDisk, chaos.Clock,
 }
 
-// Lasting says whether a game may contain a fault of this kind. The others happen
-// once, by [Faults.Strike] or from outside; a game may name them to be shown.
-func Lasting(k chaos.Kind) bool { return slices.Contains(lasting, k) }
-
 // Faults is the seam of one node.
 type Faults struct {
 	node string
