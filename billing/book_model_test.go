@@ -175,7 +175,7 @@ func (b *Book) Check() error {
 		balance := b.accounts[name]
 		sum += balance.Funds
 		if balance.Reserved != reserved[name] {
-			faults = append(faults, fmt.Errorf("account %q holds %s, its reservations sum up to %s", name, balance.Reserved, reserved[name]))
+			faults = append(faults, fmt.Errorf("account %q has reserved %s, its reservations sum up to %s", name, balance.Reserved, reserved[name]))
 		}
 		if !balance.Overdraft && balance.Available() < 0 {
 			faults = append(faults, fmt.Errorf("account %q has %s available", name, balance.Available()))

@@ -39,7 +39,7 @@ func (r Rate) Prepaid() Rate {
 	return Rate{Price: minute * Price(Unit) * pricesPerAmount, Rounding: Rounding{ThresholdMillis: r.Rounding.ThresholdMillis}}
 }
 
-// pricesPerAmount: prices are billionths, amounts millionths.
+// pricesPerAmount converts prices, which are billionths, to amounts, which are millionths.
 const pricesPerAmount = 1000
 
 // SecondsOf returns the time that an amount of prepaid seconds is, and AmountOf

@@ -94,7 +94,7 @@ func (r *Reading) where() string {
 	return fmt.Sprintf("%s at index %d, %v", r.Node, r.Index, r.At)
 }
 
-// checkConservation: money is neither made nor lost. Funds sum to zero in each
+// checkConservation verifies that money is neither made nor lost. Funds sum to zero in each
 // currency at every index, and in the end are what the transfers say.
 func checkConservation(h *History, bad report) {
 	for r := range h.readings {
@@ -126,7 +126,8 @@ func checkConservation(h *History, bad report) {
 	}
 }
 
-// checkLimits: no account that must not overdraw ever does, holds included.
+// checkLimits verifies that no account that must not overdraw ever does, reservations
+// included.
 func checkLimits(h *History, bad report) {
 	for r := range h.readings {
 		for _, a := range r.Accounts {
@@ -138,18 +139,18 @@ func checkLimits(h *History, bad report) {
 	}
 }
 
-// checkReservations: when all calls are over nothing is reserved.
+// checkReservations verifies that when all calls are over nothing is reserved.
 func checkReservations(h *History, bad report) {
 	for _, f := range h.Finals {
 		for _, a := range f.Accounts {
 			if a.Balance.Reserved != 0 {
-				bad("%s: %s still holds %v", f.Node, a.Name, a.Balance.Reserved)
+				bad("%s: %s has still reserved %v", f.Node, a.Name, a.Balance.Reserved)
 			}
 		}
 	}
 }
 
-// checkSequence: CDRs and transfers are numbered from 1 without a gap.
+// checkSequence verifies that CDRs and transfers are numbered from 1 without a gap.
 func checkSequence(h *History, bad report) {
 	for _, f := range h.Finals {
 		for i, c := range f.CDRs {
@@ -177,7 +178,7 @@ func (f *Final) originals() map[string][]fsm.CDR {
 	return byCall
 }
 
-// checkCDRs: an answered call has exactly one CDR, which says so; a refused one
+// checkCDRs verifies that an answered call has exactly one CDR, which says so; a refused one
 // at most one, which does not; and there is no CDR without a call.
 func checkCDRs(h *History, bad report) {
 	for _, f := range h.Finals {
@@ -202,8 +203,8 @@ func checkCDRs(h *History, bad report) {
 	}
 }
 
-// checkDurations: a CDR's duration is what the wire saw: from the callee's 200 to the
-// first BYE that reached a node.
+// checkDurations verifies that a CDR's duration is what the wire saw: from the callee's 200 to
+// the first BYE that reached a node.
 func checkDurations(h *History, bad report) {
 	for _, f := range h.Finals {
 		byCall := f.originals()
@@ -241,7 +242,7 @@ func (h *History) pickedUp(call Call) time.Duration {
 	return at
 }
 
-// checkCharges: each CDR charges the client and pays the vendor once, by its
+// checkCharges verifies that each CDR charges the client and pays the vendor once, by its
 // rates, and nothing else does. Talk time beyond the grant is not charged.
 func checkCharges(h *History, bad report) {
 	for _, f := range h.Finals {
@@ -296,7 +297,7 @@ func checkCharge(f *Final, c fsm.CDR, charged, paid billing.Amount, bad report) 
 	}
 }
 
-// checkTopUps: an acknowledged payment is there once, a refused one is not, and
+// checkTopUps verifies that an acknowledged payment is there once, a refused one is not, and
 // one in doubt is there once or not at all.
 func checkTopUps(h *History, bad report) {
 	for _, f := range h.Finals {

@@ -7,8 +7,8 @@ import (
 	"tandem/fsm"
 )
 
-// checkAgreement: all nodes have the same state at the same index, and in the
-// end the same records.
+// checkAgreement verifies that all nodes have the same state at the same index, and in the end
+// the same records.
 func checkAgreement(h *History, bad report) {
 	first := map[uint64]*Reading{}
 	for r := range h.readings {

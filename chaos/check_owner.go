@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// checkOwners: a service address has one owner at any time. Nobody sends SIP from
-// an address that is granted to another node, by true time and from the moment on
-// at which some node knew of it for sure; and an epoch never has two owners.
+// checkOwners verifies that a service address has one owner at any time. Nobody sends SIP from
+// an address that is granted to another node, by true time and from the moment on at which
+// some node knew of it for sure; and an epoch never has two owners.
 func checkOwners(h *History, bad report) {
 	grants := map[string][]Grant{}
 	for _, g := range h.Grants {
@@ -44,9 +44,9 @@ func checkOwners(h *History, bad report) {
 	}
 }
 
-// checkSurvival: an answered call is never cut and its BYE is answered, whichever
-// node dies, unless there was no majority for longer than money is held or a BYE
-// is repeated.
+// checkSurvival verifies that an answered call is never cut and its BYE is answered, whichever
+// node dies, unless there was no majority for longer than money is reserved or a BYE is
+// repeated.
 func checkSurvival(h *History, bad report) {
 	long := func(atLeast time.Duration) func(Window) bool {
 		return func(w Window) bool { return w.Lost && w.To-w.From > atLeast }
@@ -71,7 +71,7 @@ const (
 	legLinger       = 32 * time.Second // from the caller's end to the callee's
 )
 
-// checkGaps: nobody is silent for longer than the scenario allows.
+// checkGaps verifies that nobody is silent for longer than the scenario allows.
 func checkGaps(h *History, bad report) {
 	if h.Limits.Gap == 0 {
 		return
@@ -84,7 +84,7 @@ func checkGaps(h *History, bad report) {
 	}
 }
 
-// checkLegs: no leg rings or talks when its caller is long gone, and nobody talks
+// checkLegs verifies that no leg rings or talks when its caller is long gone, and nobody talks
 // to two callees.
 func checkLegs(h *History, bad report) {
 	calls := map[string]Call{}
@@ -116,8 +116,7 @@ func checkLegs(h *History, bad report) {
 	}
 }
 
-// checkLiveness: in peace every call is answered, and peace is back when a window
-// ends.
+// checkLiveness verifies that every call is answered outside the windows of faults.
 func checkLiveness(h *History, bad report) {
 	if h.Windows == nil {
 		return
@@ -143,7 +142,7 @@ const silentAtMost = 40 * time.Second
 // after it lost it.
 const minorityAnswers = time.Second
 
-// checkMinority: where no majority is, nodes that live say so within a second.
+// checkMinority verifies that running nodes without a majority refuse calls within a second.
 func checkMinority(h *History, bad report) {
 	for _, c := range h.Calls {
 		w, ok := h.within(c.Began, c.Began, func(w Window) bool { return w.Lost && w.Alive })

@@ -16,7 +16,8 @@ const (
 	Registered
 )
 
-// Term is a time for which a client wanted something for a number, as he knows it.
+// Term is the period for which a client has blocked or registered a number, as the client saw
+// it.
 type Term struct {
 	Wish         Wish
 	Number       string
@@ -70,10 +71,9 @@ func (h *History) held(w Wish, number string, begin, end time.Duration) (surely,
 	return surely, perhaps
 }
 
-// checkTerms: who is blocked gets through nowhere, whatever dies, and who is not any
-// more is not refused; a phone is reached while it is registered, and not when it has
-// gone. What goes through the log holds from its acknowledgement on; a refusal may
-// come from a node that has not heard the news yet.
+// checkTerms verifies that a number is refused exactly while it is blocked, and that a phone
+// is reached exactly while it is registered, whatever dies. What goes through the log holds
+// from its acknowledgement on; a refusal may come from a node that has not applied it yet.
 func checkTerms(h *History, bad report) {
 	known := func(w Wish, number string) bool {
 		return slices.ContainsFunc(h.Terms, func(t Term) bool { return t.Wish == w && t.Number == number })
@@ -98,8 +98,8 @@ func checkTerms(h *History, bad report) {
 	}
 }
 
-// checkTariffs: a call is priced by the version that was in force when it began, by
-// the order in which activations were asked for and acknowledged.
+// checkTariffs verifies that a call is priced by the version that was in force when it began,
+// by the order in which activations were asked for and acknowledged.
 func checkTariffs(h *History, bad report) {
 	for _, f := range h.Finals {
 		byCall := f.originals()

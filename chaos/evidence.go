@@ -80,8 +80,7 @@ func (r *Recorder) Speech(s Speech) {
 	r.h.Speeches = append(r.h.Speeches, s)
 }
 
-// Grant records an owner, if it is news: the first node that has applied it
-// counts.
+// Grant records a change of owner, as of the first node that has applied it.
 func (r *Recorder) Grant(g Grant) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

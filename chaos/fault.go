@@ -22,7 +22,7 @@ const (
 	Vanish    Kind = "vanish"    // the machine falls silent; started again after For
 	Pause     Kind = "pause"     // SIGSTOP, and SIGCONT after For
 	Suspend   Kind = "suspend"   // the machine sleeps and then goes on where it was
-	Partition Kind = "partition" // between groups: n1|n2,n3; who is in two of them is a bridge
+	Partition Kind = "partition" // between groups: n1|n2,n3; a node in two of them is a bridge
 	Cut       Kind = "cut"       // one way: n1>n2
 	Loss      Kind = "loss"      // chance for packets from and to the nodes
 	Dup       Kind = "dup"       // chance for datagrams to arrive twice
@@ -78,9 +78,8 @@ type Fault struct {
 	For    time.Duration // 0: to the end of the run
 }
 
-// Between says whether the fault lies on the way from one node to another. Groups
-// must have names, not roles. Who is in two groups of a partition is a bridge: it
-// and its company still see each other.
+// Between says whether the fault lies on the way from one node to another. Groups must have
+// names, not roles. A node in two groups of a partition is a bridge: it still reaches both.
 func (f Fault) Between(from, to string) bool {
 	if from == to {
 		return false

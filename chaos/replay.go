@@ -28,10 +28,10 @@ func (r *Recorder) Answer(a Answer) {
 // checkEvery is how many entries a replay goes without a look at the books.
 const checkEvery = 16
 
-// Replay feeds entries to a state machine, from the one behind its index to last,
-// and compares what comes out with what clients were told. Entry returns the
-// entry at an index; ok is false for one that is not a command's. Answers from
-// before the state's index cannot be compared and do not count.
+// Replay feeds entries to a state machine, from the one behind its index to last, and compares
+// what comes out with the replies that clients got. Entry returns the entry at an index; ok is
+// false for one that is not a command's. Answers from before the state's index cannot be
+// compared and do not count.
 func Replay(state *fsm.State, entry func(index uint64) (e fsm.Entry, ok bool, err error), last uint64, replies []Answer) []Violation {
 	var found []Violation
 	bad := func(format string, args ...any) {
@@ -74,7 +74,7 @@ func same(a, b *fsm.Result) bool {
 	return bytes.Equal(fsm.AppendResult(nil, a), fsm.AppendResult(nil, b))
 }
 
-// checkOrder: a command that was asked for after another had been answered stands
+// checkOrder verifies that a command that was asked for after another had been answered stands
 // behind it in the log.
 func checkOrder(replies []Answer, bad report) {
 	byEnd := slices.SortedFunc(slices.Values(replies), func(a, b Answer) int { return cmp.Compare(a.Ended, b.Ended) })

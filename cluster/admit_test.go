@@ -18,7 +18,7 @@ type certified struct {
 
 func (c certified) Peer() string { return c.name }
 
-// TestNobodySpeaksForAnother: the news of a node's exit, and all else, is taken
+// TestNobodySpeaksForAnother: the report of a node's exit, and all else, is taken
 // only from a connection with that node's certificate.
 func TestNobodySpeaksForAnother(t *testing.T) {
 	r := newRPC(hello{node: "n3", cluster: "c", generation: 2}, nil, slog.New(slog.DiscardHandler))

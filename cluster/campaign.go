@@ -14,10 +14,10 @@ import (
 	"tandem/cluster/wire"
 )
 
-// A leader that has died for certain is replaced without waiting for the
-// election timeout: one survivor is told to campaign at once, which takes 1.3 ms
-// instead of 0.8 s. It must be one, since two split the vote, and the best,
-// since voters refuse who lacks entries that they have.
+// A leader that has died for certain is replaced without waiting for the election timeout: one
+// survivor is asked to campaign at once, which takes 1.3 ms instead of 0.8 s. It must be one,
+// since two split the vote, and the best, since voters refuse who lacks entries that they
+// have.
 const (
 	rankName     = "cluster.rank"
 	campaignName = "cluster.campaign"

@@ -200,9 +200,8 @@ func (c *Cluster) openRaft(empty bool) error {
 }
 
 const (
-	// commitTimeout, or up to twice as long, is when followers learn what raft has
-	// committed for itself, and when it tries again after a failure; followers are told
-	// of everything else by hints.
+	// commitTimeout, or up to twice as long, is when followers learn what raft has committed for
+	// itself, and when it tries again after a failure; followers learn everything else by hints.
 	commitTimeout = 100 * time.Millisecond
 	// snapshotCheck is how often raft looks whether enough entries have gathered.
 	snapshotCheck = 30 * time.Second

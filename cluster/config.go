@@ -88,7 +88,7 @@ type Config struct {
 	// Timing is raft's and gossip's clockwork; the zero value is the default.
 	Timing Timing
 
-	// Refusals counts what strangers send to the cluster port; nil: the cluster makes one.
+	// Refusals counts unauthorized traffic to the cluster port; nil: the cluster makes one.
 	Refusals *Refusals
 	// Logger may be nil.
 	Logger *slog.Logger

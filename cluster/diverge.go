@@ -143,8 +143,8 @@ func (c *Cluster) reinstall() error {
 	return c.empty(asked)
 }
 
-// empty throws the state away. If it differs from the others', both are kept for
-// who looks into it.
+// empty throws the state away. If it differs from the others', both are kept for later
+// analysis.
 func (c *Cluster) empty(differs bool) error {
 	err := c.clearLog()
 	if err == nil {

@@ -34,8 +34,8 @@ type ExitNotifierConfig struct {
 	Logger  *slog.Logger // nil discards
 }
 
-// ExitNotifier is the voice of a node's watchdog: it keeps a connection to each
-// peer, so that the news of the node's death costs no handshake.
+// ExitNotifier lets a watchdog report the exit of its node. It keeps a connection to each
+// peer, so that the report needs no handshake.
 type ExitNotifier struct {
 	rpc *rpc
 }

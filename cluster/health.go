@@ -38,7 +38,7 @@ func (p *pilot) yield() {
 	rep, _ := c.reports.get(string(to.ID))
 	fewer := rep.Reach != 0 && (int(rep.Reach) < heard || rep.at.Before(p.led)) // what it heard before says nothing
 	if fewer && !c.diverged.Load() {
-		return // somebody would lose his leader
+		return // a member would lose its leader
 	}
 	p.yielded = time.Now()
 	if err := c.raft.LeadershipTransferToServer(to.ID, to.Address).Error(); err != nil {

@@ -14,9 +14,8 @@ import (
 	"tandem/cluster/wire"
 )
 
-// A lease is a node's permission to speak to the outside. It comes from a
-// majority of the members and not from the leader, so that an election costs
-// nobody his lease:
+// A lease is a node's permission to speak to the outside. It comes from a majority of the
+// members and not from the leader, so that an election costs no node its lease:
 //
 //   - A node pings all members each pingLease. It holds its lease for leaseFor
 //     from the sending of the newest ping that a majority, itself counted, has
@@ -77,8 +76,8 @@ type lease struct {
 	flying   map[string]int           // pings on their way, by member
 	seen     map[string]time.Duration // when a member was heard of last, either way
 	echoed   map[string]time.Duration // when it last answered a ping
-	holds    bool                     // as it was last told
-	fenced   bool                     // EventFenced was told in this incarnation
+	holds    bool                     // as last reported
+	fenced   bool                     // EventFenced was reported in this incarnation
 	over     bool                     // this incarnation has ended by itself: no lease any more
 	closing  bool                     // and it was the last one: the node is stopping
 	absent   bool                     // the state is being replaced

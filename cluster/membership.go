@@ -23,7 +23,7 @@ const (
 	changeTimeout = 5 * time.Second
 )
 
-// pilot keeps raft's configuration in step with who is there. All of it but
+// pilot keeps raft's configuration in step with the members that are present. All of it but
 // bootstrap is done by the leader.
 type pilot struct {
 	c       *Cluster

@@ -11,7 +11,7 @@ import (
 // The model: some members with their own clocks and their own, late view of the
 // state, pings and answers that take as long as they like, pauses, restarts, new
 // members, and a state machine that counts fencing votes as package fsm does. In it the
-// product's tally must never let an incarnation have its lease after it was declared
+// product's ping log must never let an incarnation have its lease after it was declared
 // dead.
 
 // modelNode is a member of the model.

@@ -13,8 +13,8 @@ const (
 	// maxOpen bounds the span of unanswered sequence numbers: the state machine
 	// keeps as many results per node (RULES.md, rule 4).
 	maxOpen = 4096
-	// maxStart bounds PriorityStart while there is no leader: a node holds at most
-	// 1,000 INVITEs.
+	// maxStart bounds PriorityStart while there is no leader: at most 1,000 INVITEs wait on a
+	// node.
 	maxStart = 1000
 	// maxStartAge bounds PriorityStart while there is a leader: 250 ms of the
 	// measured throughput is what waits behind an item of that age.

@@ -230,11 +230,11 @@ func (l *raftLink) campaign() error {
 	return l.NetworkTransport.TimeoutNow(l.self, l.addr, &req, &raft.TimeoutNowResponse{})
 }
 
-// A commit hint tells a follower what the leader has committed. Raft tells it with
-// the next entry or after CommitTimeout; the node that waits for the result of its
-// own command is told now, and all are when no entry has followed for quietAfter. The
-// hint is an ordinary, empty AppendEntries of the leader's term: the follower checks
-// that it has the entry at that index and moves its commit index there.
+// A commit hint tells a follower what the leader has committed. Raft tells it with the next
+// entry or after CommitTimeout; the node that waits for the result of its own command is
+// notified now, and all are when no entry has followed for quietAfter. The hint is an
+// ordinary, empty AppendEntries of the leader's term: the follower checks that it has the
+// entry at that index and moves its commit index there.
 type commitHint struct {
 	newest committed
 	busy   bool // somebody sends it
@@ -243,8 +243,8 @@ type commitHint struct {
 // committed is the place of an entry in the log.
 type committed struct{ term, index uint64 }
 
-// A follower that was not among the majority does not have the entry yet: it is told
-// again after hintPause, then after twice as long, until lastPause.
+// A follower that was not among the majority does not have the entry yet: it is notified again
+// after hintPause, then after twice as long, until lastPause.
 const (
 	hintPause = time.Millisecond
 	lastPause = 128 * time.Millisecond

@@ -25,9 +25,9 @@ func newRaftLogger(l *slog.Logger) hclog.Logger {
 
 type raftLog struct{ *slog.Logger }
 
-// Accept implements hclog.SinkAdapter. What raft tells of its own steps is for
-// debugging: who leads and who is away is told by the cluster's events. Raft
-// calls every lost connection an error; for an operator it is a warning at most.
+// Accept implements hclog.SinkAdapter. Raft's own log is for debugging: the cluster's events
+// report the leader and absent members. Raft calls every lost connection an error; for an
+// operator it is a warning at most.
 func (r raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	if level >= hclog.Warn && !routine(msg) {
@@ -45,9 +45,9 @@ func (r raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	r.Log(context.Background(), to, "raft: "+msg, args...)
 }
 
-// routine tells the warnings that come several times a second while a node is
-// away, or whenever one comes back. A lost node is told by "failed to contact",
-// a lost leader by the event.
+// routine tells the warnings that come several times a second while a node is away, or
+// whenever one comes back. A lost node is reported by "failed to contact", a lost leader by
+// the event.
 func routine(msg string) bool {
 	for _, prefix := range []string{
 		"heartbeat timeout reached, starting election",

@@ -7,10 +7,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A link between two members may be broken while the others hear both. Then nobody
-// is dead, but whoever does not hear the leader cannot commit anything: he refuses
-// new calls, and those that he has end with the money that is held for them. So a
-// leader that misses a member gives way to one that does not.
+// A link between two members may be broken while the others hear both. Then no node is dead,
+// but one that does not hear the leader cannot commit anything: it refuses new calls, and its
+// calls end when their reservations do. So a leader that misses a member gives way to one that
+// does not.
 
 const (
 	// shortFor is how long a member must have been silent towards the leader: by then

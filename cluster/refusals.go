@@ -12,13 +12,13 @@ const (
 	// refusalsEvery is how often the log tells of one source that is refused again and
 	// again: what anybody may send must not fill a disk.
 	refusalsEvery = time.Minute
-	// maxRefused bounds the sources that are told apart; all others are one. Sources of
+	// maxRefused bounds the sources that are distinguished; all others are one. Sources of
 	// datagrams can be forged, so it also bounds the lines of a minute.
 	maxRefused = 64
 )
 
-// Refusals counts what comes to the cluster port from who does not belong here, and
-// writes one line a minute and source. It is safe for concurrent use.
+// Refusals counts unauthorized traffic on the cluster port, and writes one line a minute and
+// source. It is safe for concurrent use.
 type Refusals struct {
 	log   *slog.Logger
 	total atomic.Uint64
@@ -29,8 +29,8 @@ type Refusals struct {
 
 // refused is what is known of one source.
 type refused struct {
-	reported time.Time // when the log was told last
-	since    uint64    // refusals that it was not told of
+	reported time.Time // when it was last logged
+	since    uint64    // refusals since then
 }
 
 // NewRefusals returns a count of nothing.

@@ -64,7 +64,7 @@ type rpc struct {
 	refusals *Refusals // counts who is refused; nil: the log tells of each
 	log      *slog.Logger
 	patience time.Duration     // how long a connection may be silent while calls time out
-	lost     func(addr string) // told of each connection to a peer that ends; may be nil
+	lost     func(addr string) // called for each connection to a peer that ends; may be nil
 	all      sync.WaitGroup
 
 	mu      sync.Mutex // guards what follows

@@ -108,7 +108,7 @@ func (c *Cluster) whoLeads() leaderInfo {
 	return info
 }
 
-// differs says whether a difference at this index is news.
+// differs says whether a difference at this index has not been reported yet.
 func (c *Cluster) differs(node string, index uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

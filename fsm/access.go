@@ -40,7 +40,7 @@ func (a *Access) Secret(algorithm, realm string) (sealed string, ok bool) {
 	return "", false
 }
 
-// checkAccess refuses a gateway whose calls could not be told from those of others.
+// checkAccess refuses a gateway whose calls could not be distinguished from those of others.
 func (s *State) checkAccess(g *MappingGateway) Result {
 	switch other := s.ix.sources.tie(g); {
 	case g.Access.User != "":

@@ -219,12 +219,13 @@ func (c *Call) vendor(account string) bool {
 	return false
 }
 
-// spendable returns what calls of an account may still hold today, and whether
-// that is limited at all.
+// spendable returns what calls of an account may still reserve today, and whether that is
+// limited at all.
 func (s *State) spendable(a *Account) (billing.Amount, bool) {
 	free, limited := a.Balance.Available(), !a.Balance.Overdraft
 	if a.MaxSpend > 0 {
-		// What may be spent in a day counts holds too, so that parallel calls cannot pass it together.
+		// What may be spent in a day counts reservations too, so that parallel calls cannot pass it
+		// together.
 		left, ok := a.MaxSpend.Sub(s.spentToday(a))
 		if !ok {
 			left = 0

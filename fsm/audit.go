@@ -8,8 +8,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Bounds of the audit trail: the oldest changes go. Who has to keep them for longer
-// exports them.
+// Bounds of the audit trail: the oldest changes go. Export them to keep them longer.
 const (
 	maxTrail      = 20_000
 	maxTrailBytes = 32 << 20

@@ -166,13 +166,13 @@ func (s *State) watchEnd(c *Call, e ending) {
 const levelBlocks = 6
 
 // blockNumber puts a number on a list, with the evidence.
-func (s *State) blockNumber(k fraud.Key, e fraud.Evidence, incarnation time.Duration, by NodeID, sample string) {
-	old, until := s.blacklist.get(k), s.now.Add(incarnation)
+func (s *State) blockNumber(k fraud.Key, e fraud.Evidence, lifetime time.Duration, by NodeID, sample string) {
+	old, until := s.blacklist.get(k), s.now.Add(lifetime)
 	switch {
 	case old == nil && s.blacklist.count >= maxBlacklistEntries:
 		return // a full list blocks no more; what is on it expires
 	case old != nil && s.head.Level >= levelBlocks && (old.Until == 0 || old.Until > until):
-		return // an operator's, mostly: who is refused for something else is counted, too
+		return // an operator's, mostly: a call that is refused for something else is counted, too
 	}
 	b := BlacklistEntry{
 		Number: k.Number, List: BlacklistKind(k.List), Scope: k.Scope, Account: k.Account,

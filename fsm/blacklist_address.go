@@ -7,8 +7,8 @@ import (
 	"tandem/fsm/fraud"
 )
 
-// maxBlockedAddresses bounds the addresses that nodes have blocked for wrong passwords: who has
-// many addresses must not fill the list that numbers are on.
+// maxBlockedAddresses bounds the addresses that nodes have blocked for wrong passwords: an
+// attacker with many addresses must not fill the list that numbers are on.
 const maxBlockedAddresses = 20_000
 
 // putAddress blocks an address, or one user there.

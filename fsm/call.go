@@ -66,8 +66,8 @@ type Call struct {
 	Owners      []Owner
 	Flags       CallFlags
 	Profile     Profile   // of the ingress
-	ServiceAddr string    // service address that its Contacts and SDP carry; empty: not told
-	Prepaid     []Prepaid // what it holds of packages: the beginning of Granted, before Reserved
+	ServiceAddr string    // service address that its Contacts and SDP carry; empty: unknown
+	Prepaid     []Prepaid // what it has reserved of packages: the beginning of Granted, before Reserved
 	RatePeriod  string    // hours that the rate is for; empty: all. Changes of the rate count from Started until the answer
 	Ported      Porting
 	GivenCaller string // before the dial plan of the ingress, if that changed it
@@ -85,7 +85,7 @@ const (
 	FlagInbound                         // came over a registration of ours: reaches phones alone
 )
 
-// Owner is one line of a call's owner history.
+// Owner is one entry of a call's owner history.
 type Owner struct {
 	Node  NodeID
 	Epoch Epoch
@@ -138,12 +138,12 @@ const (
 	EndOverload
 	EndOffline  // the phone that was called is not registered
 	EndRestored // it was live in a state that a new generation began with (estimated)
-	// EndUnacknowledged: its caller never showed that he heard of the answer. Whoever sent
-	// the INVITE may not be who he said, so that nobody is charged.
+	// EndUnacknowledged means that the caller never confirmed the answer. The INVITE may have been
+	// forged, so nobody is charged.
 	EndUnacknowledged
 )
 
-// Attempt is one try of one candidate (a CDR field).
+// Attempt is one INVITE to one candidate (a CDR field).
 type Attempt struct {
 	Gateway string
 	Address Addr
@@ -157,7 +157,7 @@ type Attempt struct {
 	CallID  string // SIP Call-ID of the leg
 }
 
-// MediaStats are the figures of one direction of RTP.
+// MediaStats are the statistics of one direction of RTP.
 type MediaStats struct {
 	Packets uint64
 	Bytes   uint64

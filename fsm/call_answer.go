@@ -66,8 +66,8 @@ func (c *Call) dialogs(a, b, media []byte) {
 	}
 }
 
-// updateLegs replaces what has changed in a call's legs. A line is one of the
-// owner's: calls follow their address.
+// updateLegs replaces what has changed in a call's legs. The service address must be one of
+// the owner's: calls follow their address.
 func (s *State) updateLegs(cmd *Command, b *UpdateLegs) Result {
 	c, r := s.present(b.Call, b.Epoch)
 	if c == nil {
@@ -133,8 +133,8 @@ func (s *State) answerAtHours(c *Call) {
 	s.funded(c.Account)
 }
 
-// extendCall holds the next quota. Asked for a quota that it has, a call gets
-// the same answer again.
+// extendCall reserves the next quota. Asked for a quota that it has, a call gets the same
+// answer again.
 func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	c, r := s.present(b.Call, b.Epoch)
 	if c == nil {

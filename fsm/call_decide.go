@@ -48,10 +48,9 @@ func (d *decision) refuse(c Code, format string, args ...any) {
 	d.code, d.detail = c, clip(fmt.Sprintf(format, args...))
 }
 
-// decide runs the whole decision and, unless it is a dry run, counts the attempt.
-// The first reason to refuse ends it; the order
-// is that of cost and of what may be told to whom. The result is valid until the
-// next decision.
+// decide runs the whole decision and, unless it is a dry run, counts the attempt. The first
+// reason to refuse ends it; the order is that of cost and of what may be disclosed. The result
+// is valid until the next decision.
 func (s *State) decide(b *StartCall, node NodeID, dryRun bool) *decision {
 	d := &s.decision
 	*d = decision{call: b.Call, node: node, dryRun: dryRun}
@@ -294,7 +293,7 @@ func reasons(skipped []Skip) string {
 // quota: a change of its price until then is reserved for as if it had come already.
 const longestSetUp = time.Hour
 
-// findMoney holds the first quota.
+// findMoney reserves the first quota.
 func (s *State) findMoney(d *decision, _ *StartCall) {
 	a := d.account
 	if d.flags&FlagEmergency != 0 {
@@ -328,7 +327,7 @@ func (s *State) findMoney(d *decision, _ *StartCall) {
 	d.quota = next
 }
 
-// emergencyQuota covers the whole call and holds what there is for it.
+// emergencyQuota covers the whole call and reserves what there is for it.
 func (s *State) emergencyQuota(d *decision) quota {
 	q := quota{granted: d.maxLength, last: true}
 	if d.free {

@@ -29,9 +29,9 @@ func (b *DivertCall) fields(c *wire.Codec) {
 // Kind returns [KindDivertCall].
 func (*DivertCall) Kind() Kind { return KindDivertCall }
 
-// divertCall plans a call anew for another number. What forbids a number to the caller
-// forbids this one. He pays for the one that he has dialled, since nobody would have told
-// him of another price: so it may not cost him more, nor us more than he pays.
+// divertCall plans a call anew for another number. What forbids a number to the caller forbids
+// this one. The caller pays for the number that was dialled, knowing no other price: so the
+// new number may not be dearer, nor cost us more than the caller pays.
 func (s *State) divertCall(b *DivertCall) Result {
 	c, r := s.present(b.Call, b.Epoch)
 	switch {
@@ -94,7 +94,7 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 			return d
 		}
 	}
-	d.price.rate = c.Rate // what a gateway may cost follows from what he pays
+	d.price.rate = c.Rate // what a gateway may cost follows from what the caller pays
 	s.findRoutes(d, nil)
 	return d
 }

@@ -39,9 +39,9 @@ func (s *State) endCall(cmd *Command, b *EndCall) Result {
 		}
 	}
 	if (e.reason == EndCommitTimeout || e.reason == EndUnacknowledged) && b.How == EndDecision {
-		// AnswerCall came after its owner had given it up, told the caller 504 and
-		// released the callee: for both of them the call was never answered. Nor was it for
-		// a caller who never heard of it.
+		// AnswerCall came after its owner had given it up, sent the caller 504 and released the
+		// callee: for both of them the call was never answered. Nor was it for a caller who never
+		// heard of it.
 		c = s.calls.edit(c.ID)
 		c.Answered = 0
 	}

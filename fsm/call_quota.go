@@ -6,7 +6,7 @@ import (
 	"tandem/billing"
 )
 
-// Lengths of slices (RULES.md, rule 3).
+// Lengths of quotas (RULES.md, rule 3).
 const (
 	shortestQuota = 15 * time.Second // longer than a failover, unless less money is left
 	longestQuota  = 300 * time.Second
@@ -26,10 +26,9 @@ type quota struct {
 // many other calls the account has; no call needs more than most. It is false
 // when the money pays for no further increment.
 //
-// A rich account's slices take a share of what is available, so that calls do
-// not come back often and leave enough for others; at least shortestQuota when
-// every live call could have as much. A poorer account's money is shared
-// equally, to the last increment.
+// A rich account's quotas take a share of what is available, so that calls do not come back
+// often and leave enough for others; at least shortestQuota when every live call could have as
+// much. A poorer account's money is shared equally, to the last increment.
 func (q quota) next(r billing.Rate, free billing.Amount, limited bool, others uint32, most time.Duration) (quota, bool) {
 	most = r.Through(most)
 	if q.granted >= most {
@@ -49,7 +48,7 @@ func (q quota) next(r billing.Rate, free billing.Amount, limited bool, others ui
 			to = q.afford(r, free/shares, longest)
 		}
 	}
-	if to <= q.granted { // the last increments go to who asks first
+	if to <= q.granted { // the last increments go to the call that asks first
 		to = q.step(r)
 	}
 	n := quota{granted: to, reserved: r.Cost(to)}

@@ -45,7 +45,7 @@ func (s *State) startCall(cmd *Command, b *StartCall) Result {
 	return Result{Plan: c.plan(), Grant: c.grant(c.Granted)}
 }
 
-// open holds the first quota and makes the record of the call.
+// open reserves the first quota and makes the record of the call.
 func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 	a := s.accounts.edit(d.account.ID)
 	reserved, err := a.Balance.Reserve(d.quota.reserved)
@@ -204,7 +204,7 @@ func (s *State) addTombstone(id CallID, t tombstone) {
 	}
 }
 
-// dropTombstone drops a tombstone. If it has legs to be told, it is also the next of
+// dropTombstone drops a tombstone. If it has legs to be notified, it is also the next of
 // those: both queues have the same order.
 func (s *State) dropTombstone(due dueKey[CallID]) {
 	if s.ix.orphans.len() > 0 && s.ix.orphans.top() == due {

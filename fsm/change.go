@@ -7,12 +7,12 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Author is who asks for a change, as the audit trail shows him.
+// Author identifies the origin of a change in the audit trail.
 type Author struct {
-	Token  string // id of his API token; empty: a node by itself
+	Token  string // id of the API token; empty: a node by itself
 	Name   string // of the token, or of the node
 	From   string // IP address
-	Reason string // what for, if he says so
+	Reason string // the purpose, if one was given
 }
 
 // Precondition is what a record has to be like for a change.
@@ -26,9 +26,9 @@ const (
 	IfCurrent              // it must have the revision that the author has seen
 )
 
-// Change is an administrative command with its author and with what he has seen, so
-// that two who change one record at the same time both get what they asked for, or
-// one of them hears of the other.
+// Change is an administrative command with its author and the values that the author has seen.
+// Two concurrent changes of one record either both take effect, or one is refused as a
+// conflict.
 type Change struct {
 	By       Author
 	If       Precondition

@@ -12,10 +12,10 @@ import (
 // ErrInvariant: the books or the counters of a state do not add up.
 var ErrInvariant = errors.New("broken invariant")
 
-// Check verifies what has to hold at every index: in each currency all balances
-// sum up to zero; what accounts hold is the sum of their live calls' holds;
-// counters of live calls are right; no account that may not owe has less than
-// nothing available; and addresses are served by members. Its cost is that of the whole state: it is for tests,
+// Check verifies what has to hold at every index: in each currency all balances sum up to
+// zero; what accounts have reserved is the sum of their live calls' reservations; counters of
+// live calls are right; no account that may not owe has less than nothing available; and
+// addresses are served by members. Its cost is that of the whole state: it is for tests,
 // checkers and restores.
 func (s *State) Check() error {
 	if err := s.checkSums(); err != nil {
@@ -61,7 +61,7 @@ func (s *State) checkAccounts(reserved map[string]billing.Amount, live map[strin
 		b := a.Balance
 		switch {
 		case b.Reserved != reserved[id]:
-			first = earlier(first, fmt.Sprintf("account %s holds %s, its calls %s", id, b.Reserved, reserved[id]))
+			first = earlier(first, fmt.Sprintf("account %s has reserved %s, its calls %s", id, b.Reserved, reserved[id]))
 		case a.Live != live[id]:
 			first = earlier(first, fmt.Sprintf("account %s counts %d calls, there are %d", id, a.Live, live[id]))
 		case !b.Overdraft && b.Available() < 0:
@@ -79,8 +79,8 @@ func (s *State) checkAccounts(reserved map[string]billing.Amount, live map[strin
 	return nil
 }
 
-// checkPurchases verifies that what is reserved of packages is what live calls hold,
-// and that none is overdrawn.
+// checkPurchases verifies that what is reserved of packages is the sum over live calls, and
+// that none is overdrawn.
 func (s *State) checkPurchases() error {
 	reserved := map[purchaseKey]billing.Amount{}
 	s.calls.each(func(_ CallID, c *Call) {
@@ -91,12 +91,12 @@ func (s *State) checkPurchases() error {
 	first := ""
 	s.purchases.each(func(k purchaseKey, p *Purchase) {
 		if p.Balance.Reserved != reserved[k] || p.Balance.Available() < 0 || p.Balance.Overdraft {
-			first = earlier(first, fmt.Sprintf("account %s holds %s of %s of package %s, its calls %s", k.Account, p.Balance.Reserved, p.Balance.Funds, p.Package, reserved[k]))
+			first = earlier(first, fmt.Sprintf("account %s has reserved %s of %s of package %s, its calls %s", k.Account, p.Balance.Reserved, p.Balance.Funds, p.Package, reserved[k]))
 		}
 		delete(reserved, k)
 	})
 	for k := range reserved {
-		first = earlier(first, fmt.Sprintf("a live call of account %s holds of purchase %d, which is not there", k.Account, k.ID))
+		first = earlier(first, fmt.Sprintf("a live call of account %s has reserved of purchase %d, which is not there", k.Account, k.ID))
 	}
 	if first != "" {
 		return fmt.Errorf("%s: %w", first, ErrInvariant)

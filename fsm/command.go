@@ -71,9 +71,9 @@ type Command struct {
 // Body is the content of a command: one of the types below.
 type Body interface{ Kind() Kind }
 
-// StartCall reports an INVITE that opens a call. Apply finds the ingress,
-// checks lists, limits and money, rates the number, orders the candidates and
-// holds the first quota; its Result carries the [Plan] or the refusal.
+// StartCall reports an INVITE that opens a call. Apply finds the ingress, checks lists, limits
+// and money, rates the number, orders the candidates and reserves the first quota; its Result
+// carries the [Plan] or the refusal.
 type StartCall struct {
 	Call        CallID
 	Source      Addr   // where the INVITE came from
@@ -383,8 +383,8 @@ type ForgetDays struct {
 // RaiseFeatureLevel raises the level once every member can apply it.
 type RaiseFeatureLevel struct{ Level uint16 }
 
-// Compare has all replicas take the hash of their state at this entry, for who does not
-// want to wait until they do so by themselves. Result.Index names the place.
+// Compare has all replicas take the hash of their state at this entry, ahead of the next
+// regular comparison. Result.Index names the place.
 type Compare struct{}
 
 // Tick lets log time pass when nothing else happens.

@@ -42,10 +42,9 @@ const (
 // ErrKind: an intact command of a kind that this binary does not know.
 var ErrKind = errors.New("unknown kind of command")
 
-// AppendBody appends a command's body with its administrative idempotency key:
-// version, kind, key, fields. It is the part of a command that its author
-// knows; who carries it adds origin, age and deadline. The error names the type
-// and what is too long.
+// AppendBody appends a command's body with its administrative idempotency key: version, kind,
+// key, fields. It is the part of a command that its author knows; the proposer adds origin,
+// age and deadline. The error names the type and what is too long.
 func AppendBody(dst []byte, key string, body Body) ([]byte, error) {
 	b, ok := body.(content)
 	if !ok {

@@ -33,9 +33,8 @@ const (
 	Malicious  BlacklistKind = 1 // caller; too many attempts in a window
 	NoAnswer   BlacklistKind = 2 // callee; consecutive unanswered calls
 	Concurrent BlacklistKind = 3 // caller; too many calls at once
-	// Addresses holds IP addresses in place of numbers: of who has given wrong passwords,
-	// and what an operator wants refused. Scope is the user whose password it was, or
-	// empty: everybody there.
+	// Addresses holds IP addresses in place of numbers: those banned for wrong passwords, or by an
+	// operator. Scope is the user whose password it was, or empty: everybody there.
 	Addresses BlacklistKind = 4
 )
 

@@ -9,8 +9,8 @@ import (
 // tombstoneLifetime is how long an ended call is remembered (RULES.md, rule 4).
 const tombstoneLifetime = 60 * time.Second
 
-// expire clears away what is past its time, in bounded steps: whoever reads a
-// record looks at its time himself, so nothing depends on when it goes.
+// expire clears away what is past its time, in bounded steps: every reader checks a record's
+// time itself, so nothing depends on when it goes.
 func (s *State) expire() {
 	s.expireOrphans()
 	s.expireEnded()

@@ -1,13 +1,12 @@
 // Package fsm is the replicated state machine: everything that costs money or
 // blocks a call is decided here, and nowhere else.
 //
-// [State] holds accounts and their balances, rate tables, gateways, number
-// lists, the dynamic blacklist with its counters, system parameters, live calls
-// with their holds, members and the feature level. [State.Apply] takes one
-// committed log [Entry] and returns what it decided. It is total and
-// deterministic: no clock, no randomness, no input or output, no map order.
-// Log time comes with the entry. A refusal is a result code, not a Go error,
-// because refusals replicate too.
+// [State] holds accounts and their balances, rate tables, gateways, number lists, the dynamic
+// blacklist with its counters, system parameters, live calls with their reservations, members
+// and the feature level. [State.Apply] takes one committed log [Entry] and returns what it
+// decided. It is total and deterministic: no clock, no randomness, no input or output, no map
+// order. Log time comes with the entry. A refusal is a result code, not a Go error, because
+// refusals replicate too.
 //
 // Apply has no side effects: CDRs, transfers and events are returned in
 // [Applied], and package node acts on the difference between what the state

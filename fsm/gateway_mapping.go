@@ -7,7 +7,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-// MappingGateway is an ingress: who pays us.
+// MappingGateway is an ingress: a customer's gateway.
 type MappingGateway struct {
 	ID         string
 	Account    string

@@ -53,11 +53,10 @@ func (s *State) BeginGeneration(number uint32) error {
 	return nil
 }
 
-// Serials make the numbers by which the outside knows CDRs and transfers. Within
-// the state their sequences are dense; outside, a number that was once given out
-// must never mean something else, so the generation is its high part: whoever
-// keeps what he has seen by its number misses nothing after a restore
-// (RULES.md, rule 19).
+// Serials make the numbers by which the outside knows CDRs and transfers. Within the state
+// their sequences are dense; outside, a number that was once given out must never mean
+// something else, so the generation is its high part: a consumer that tracks records by number
+// misses nothing after a restore (RULES.md, rule 19).
 type Serials struct{ begun []generation }
 
 // Serials returns the serial numbers of this state's rows.

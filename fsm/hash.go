@@ -54,7 +54,7 @@ func (h *hasher) body(cmd *Command) Hash {
 	if !ok {
 		return Hash{}
 	}
-	if c, ok := b.(*Change); ok { // who repeats himself may come from elsewhere, and see more
+	if c, ok := b.(*Change); ok { // a retry may come from another address, and have seen newer values
 		b = &Change{Do: c.Do, Request: c.Request}
 		if c.Request != (Hash{}) {
 			b = &Change{Request: c.Request}

@@ -33,7 +33,7 @@ type indexes struct {
 	sums       sums
 	lastGrants map[string]int // live calls of an account whose grant is the last
 	ended      tombstoneQueue
-	orphans    tombstoneQueue // those of them that may have legs to be told
+	orphans    tombstoneQueue // those of them that may have legs to be notified
 	blacklist  schedule[dueKey[fraud.Key], struct{}]
 	addresses  int // blocked ones, not numbers
 	keys       schedule[dueKey[string], struct{}]
@@ -230,7 +230,7 @@ func (x *sourceIndex) remove(g *MappingGateway) {
 	}
 }
 
-// tie returns another gateway that g could not be told apart from.
+// tie returns another gateway that g could not be distinguished from.
 func (x *sourceIndex) tie(g *MappingGateway) (other string) {
 	for _, p := range distinct(g.Addrs) {
 		for _, s := range x.nets[p] {

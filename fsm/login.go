@@ -39,8 +39,8 @@ type Registration struct {
 	ServiceAddr string // service address that registers
 	Node        NodeID // that said so
 	Since       Time   // of this status
-	// Mark is in our Contact there: who calls it comes over the registration. It is random
-	// and changes; Former is the one before, by which calls may still be on their way.
+	// Mark is in our Contact there: a call to it has come over the registration. It is random and
+	// changes; Former is the one before, by which calls may still be on their way.
 	Mark   string
 	Former string
 	Marked Time // when Mark was new
@@ -87,10 +87,10 @@ func (s *State) registered(cmd *Command, b *Registered) Result {
 	return Result{}
 }
 
-// Registrant returns the service address that registers with a gateway, and so the
-// one node that does: who owns it. Without a choice of the operator it is one that
-// can reach the gateway and that some node serves, by a hash of both names, so that
-// many gateways spread and one more address moves few of them.
+// Registrant returns the service address that registers with a gateway, and so the one node
+// that does: its owner. Without a choice of the operator it is one that can reach the gateway
+// and that some node serves, by a hash of both names, so that many gateways spread and one
+// more address moves few of them.
 func (s *State) Registrant(g *RoutingGateway) (Address, bool) {
 	if !g.Login.Register || g.Disabled {
 		return Address{}, false

@@ -56,9 +56,9 @@ type FencingVote struct {
 	Incarnation uint64
 }
 
-// Orphan is an ended call whose owner died so soon afterwards that its legs may
-// not have heard of the end. Who has inherited it tells them, by BYE or by a
-// final answer to the INVITE, and commits nothing.
+// Orphan is an ended call whose owner died so soon afterwards that its legs may not have heard
+// of the end. The failover target notifies them, by BYE or by a final answer to the INVITE,
+// and commits nothing.
 type Orphan struct {
 	// Call is the record as the call ended, without offer, media, attempts and
 	// history; it never changes. Owner, Incarnation and Epoch are those of the failover target.

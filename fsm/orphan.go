@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// OrphanLifetime is how long the legs of an ended call may still have to be told: as
-// long as a peer repeats its BYE (RFC 3261 section 17.1.2.2, Timer F), and less
-// than the incarnation of a tombstone.
+// OrphanLifetime is how long the legs of an ended call may still have to be notified: as long
+// as a peer repeats its BYE (RFC 3261 section 17.1.2.2, Timer F), and less than the lifetime
+// of a tombstone.
 const OrphanLifetime = 32 * time.Second
 
 // legacy returns what telling the legs of a call takes that ends, or nil when
@@ -50,8 +50,8 @@ func (s *State) expireOrphans() {
 }
 
 // inheritOrphans gives to a failover target the calls that ended a moment before their owner
-// died, or handed their service address over: it may repeat no BYE then. An empty
-// line stands for all addresses.
+// died, or handed their service address over: it may repeat no BYE then. An empty service
+// address stands for all addresses.
 func (s *State) inheritOrphans(from NodeID, to *Member, service string) {
 	for id, t := range s.endedLately() {
 		if t.Last.Call.Owner != from || service != "" && t.Last.Call.ServiceAddr != service {
@@ -66,8 +66,8 @@ func (s *State) inheritOrphans(from NodeID, to *Member, service string) {
 	}
 }
 
-// endedLately returns the calls that ended within OrphanLifetime and may have legs to
-// be told, in no order.
+// endedLately returns the calls that ended within OrphanLifetime and may have legs to be
+// notified, in no order.
 func (s *State) endedLately() iter.Seq2[CallID, *tombstone] {
 	since := s.head.At.Add(-OrphanLifetime)
 	return func(yield func(CallID, *tombstone) bool) {

@@ -68,9 +68,9 @@ func (p *Package) admit(s *State, old *Package) Result {
 	return Result{}
 }
 
-// Purchase is what an account has of a package that it bought. Its seconds are a
-// balance of the ledger in a unit of their own, which calls hold and take as they
-// do money: no two calls get the same second.
+// Purchase is what an account has of a package that it bought. Its seconds are a balance of
+// the ledger in a unit of their own, which calls reserve and take as they do money: no two
+// calls get the same second.
 type Purchase struct {
 	ID       uint64 // of the transfer that issued the seconds
 	Account  string
@@ -83,7 +83,7 @@ type Purchase struct {
 	Balance  billing.Balance
 }
 
-// Prepaid is how much of a purchase a live call holds, or an ended one has taken.
+// Prepaid is how much of a purchase a live call has reserved, or an ended one has taken.
 type Prepaid struct {
 	Package  string
 	Purchase uint64
@@ -213,12 +213,12 @@ func (p *Purchase) seconds(kind TransferKind, a billing.Amount) Transfer {
 	return Transfer{Kind: kind, Debit: "client:" + p.Account, Amount: a, Currency: PackageUnit(p.Package)}
 }
 
-// over reports whether no call may hold any of it any more.
+// over reports whether no call may reserve any of it any more.
 func (p *Purchase) over(now Time) bool { return p.Until != 0 && now >= p.Until }
 
-// lapse ends a purchase whose time is over: the house gets back what no call
-// holds. It is called again when a call has ended, and forgets the purchase when
-// nothing is left. It reports whether anything changed.
+// lapse ends a purchase whose time is over: the house gets back what no call has reserved. It
+// is called again when a call has ended, and forgets the purchase when nothing is left. It
+// reports whether anything changed.
 func (s *State) lapse(p *Purchase) bool {
 	if !p.over(s.now) {
 		return false

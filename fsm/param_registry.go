@@ -95,7 +95,7 @@ func callParameters() []Parameter {
 			About: "longest call", field: func(p *Params) any { return &p.MaxCallTime },
 		},
 		onOff("CALL_ROUTING_NUMBER", "0", "",
-			"route and price of a ported number follow its routing number (rn, RFC 4694), and carriers are told it; gateways may say otherwise",
+			"route and price of a ported number follow its routing number (rn, RFC 4694), and carriers receive it; gateways may say otherwise",
 			func(p *Params) any { return &p.RoutePorted }),
 		onOff("SS_ENABLE_CALL_LIMIT", "1", "1",
 			"accounts may have a longest call of their own",

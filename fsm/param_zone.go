@@ -11,9 +11,9 @@ import (
 // maxTransitions bounds a zone's table: 50 years of two changes a year.
 const maxTransitions = 100
 
-// Zone is a time zone as data: its offset from UTC and when that changes. The
-// state never asks a time zone database, whose versions differ between nodes;
-// who sets the zone proposes its table.
+// Zone is a time zone as data: its offset from UTC and when that changes. The state never asks
+// a time zone database, whose versions differ between nodes; the node that sets the zone
+// proposes its table.
 type Zone struct {
 	Name        string        // for people
 	Offset      time.Duration // east of UTC, before the first transition

@@ -48,11 +48,10 @@ func (s *State) usable(account, callee string) func(yield func(*Purchase) bool) 
 	}
 }
 
-// follow returns the quota that follows, as next does, of everything that the
-// account has: of prepaid seconds as long as there are any, then of money. Once a
-// call holds money its prepaid seconds stay what they are, so that the order in
-// which it takes them is that of its grants (RULES.md, rule 3). A call
-// that costs nothing takes none.
+// follow returns the quota that follows, as next does, of everything that the account has: of
+// prepaid seconds as long as there are any, then of money. Once a call has reserved money its
+// prepaid seconds stay what they are, so that the order in which it takes them is that of its
+// grants (RULES.md, rule 3). A call that costs nothing takes none.
 func (q quota) follow(r billing.Rate, m means, most time.Duration) (quota, bool) {
 	n := q
 	if q.granted == q.prepaid && m.seconds > 0 && r.Cost(billing.Unlimited) > 0 {
@@ -74,8 +73,7 @@ func (q quota) follow(r billing.Rate, m means, most time.Duration) (quota, bool)
 	return quota{granted: n.prepaid + paid.granted, prepaid: n.prepaid, reserved: paid.reserved, last: paid.last}, true
 }
 
-// reservePrepaid holds for a call the seconds that it has not yet of those that its
-// quota says.
+// reservePrepaid reserves the prepaid seconds of a call's quota that are not reserved yet.
 func (s *State) reservePrepaid(c *Call, quota time.Duration) {
 	wanted := quota - c.prepaid()
 	if wanted <= 0 {
@@ -110,8 +108,7 @@ func addPrepaid(parts []Prepaid, p Prepaid) []Prepaid {
 	return append(parts, p)
 }
 
-// reserve changes what calls hold of a purchase by a time, which is negative for
-// less.
+// reserve adds a time, which may be negative, to what is reserved of a purchase.
 func (s *State) reserve(p *Purchase, d time.Duration) {
 	var err error
 	a := billing.AmountOf(d)
@@ -142,8 +139,8 @@ func (c *Call) Cover() billing.Cover { return billing.Cover{Prepaid: c.prepaid()
 // Cover is how the call of a CDR was paid for, up to the length that it has.
 func (r *CDR) Cover() billing.Cover { return billing.Cover{Prepaid: total(r.Prepaid), Rate: r.Rate} }
 
-// settlePrepaid frees what a call holds of packages, and takes from them what it
-// has talked of that: the first seconds first.
+// settlePrepaid frees what a call has reserved of packages, and takes from them what it has
+// talked of that: the first seconds first.
 func (s *State) settlePrepaid(c *Call, talked time.Duration, r *CDR) {
 	for _, part := range c.Prepaid {
 		p := s.purchases.edit(purchaseKey{c.Account, part.Purchase})

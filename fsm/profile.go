@@ -55,8 +55,8 @@ type Profile struct {
 	// Contexts says what numbers get that are local to a place (RFC 3966 section 5.1.5),
 	// see number.ParsePlaces. Ingress.
 	Contexts string
-	// Porting: at an ingress, route and price follow the routing number of a ported
-	// number (RFC 4694); an egress is told it.
+	// Porting: at an ingress, route and price follow the routing number of a ported number (RFC
+	// 4694); an egress receives it.
 	Porting    Switch
 	CallerName NameMode
 }
@@ -190,13 +190,13 @@ type PrivacyMode uint8
 
 // The privacy modes.
 const (
-	PrivacyHonour PrivacyMode = iota // an untrusted gateway is told nobody
+	PrivacyHonour PrivacyMode = iota // an untrusted gateway gets no identity
 	PrivacyPass                      // the header goes on, the identity too
 	PrivacyID                        // always asked for
 	PrivacyNone                      // never asked for
 )
 
-// NameMode says whether an egress is told the caller's name.
+// NameMode says whether an egress receives the caller's name.
 type NameMode uint8
 
 // The name modes.
@@ -259,9 +259,8 @@ const (
 	InterruptEither // from one of the two
 )
 
-// Identity is who calls and who is called in the other words of an INVITE: user
-// parts as received, empty where a header is missing. Which of them counts is the
-// ingress's choice.
+// Identity names caller and callee as in the other headers of an INVITE: user parts as
+// received, empty where a header is missing. Which of them counts is the ingress's choice.
 type Identity struct {
 	Display     string // of From
 	RemoteParty string

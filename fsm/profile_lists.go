@@ -52,8 +52,8 @@ func ParseResend(text string) ([]time.Duration, error) {
 	return pauses, nil
 }
 
-// Cause is one line of a mapping of failures: what matches, and what is told
-// instead. Zero fields match anything or change nothing.
+// Cause is one line of a mapping of failures: what matches, and what is sent instead. Zero
+// fields match anything or change nothing.
 type Cause struct {
 	Status, ToStatus uint16 // SIP
 	Q850, ToQ850     uint8

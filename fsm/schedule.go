@@ -1,11 +1,11 @@
 package fsm
 
-// schedule is a binary heap: what comes first by order is on top. Keys that are
-// equal by order must not be told apart by what is done with them, so that an
-// schedule that was rebuilt from records after a restore acts like the old one.
+// schedule is a binary heap: what comes first by order is on top. Keys that are equal by order
+// must not be distinguished by what is done with them, so that a schedule that was rebuilt
+// from records after a restore acts like the old one.
 //
-// Entries are never removed from the middle. An entry whose record has changed
-// since is stale; who pops it has to see that, and must count it as nothing.
+// Entries are never removed from the middle. An entry whose record has changed since is stale;
+// the caller of pop must detect and ignore it.
 type schedule[K, V any] struct {
 	order   func(a, b K) int
 	entries []scheduleEntry[K, V]

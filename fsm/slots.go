@@ -15,9 +15,8 @@ type slots[K comparable, V any] struct {
 	count int
 }
 
-// slot is a record with the hash of its key. An empty one is zero. In the old
-// table it keeps its hash without its record, when that has left: who probes has
-// to go on behind it.
+// slot is a record with the hash of its key. An empty one is zero. In the old table it keeps
+// its hash without its record, when that has left: a probe has to continue past it.
 type slot[K comparable, V any] struct {
 	hash   uint64
 	record *record[K, V]

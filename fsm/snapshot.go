@@ -22,7 +22,7 @@ type View struct {
 	index    uint64
 	head     header
 	tables   []frozenTable
-	released chan struct{} // takes one value, of who releases it first
+	released chan struct{} // takes one value, from the first release
 }
 
 // frozenTable is a table of a view.

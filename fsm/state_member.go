@@ -73,9 +73,9 @@ func (s *State) nodeDown(b *NodeDown) Result {
 	return Result{}
 }
 
-// failOver gives what dead nodes own to a survivor, each node's estate to one:
-// calls on one service address cannot be served apart. Without a survivor it
-// waits for the next node that comes up.
+// failOver gives what dead nodes own to a survivor, all of one node to the same survivor:
+// calls on one service address cannot be served apart. Without a survivor it waits for the
+// next node that comes up.
 func (s *State) failOver() {
 	for _, id := range s.members.keys() {
 		m := s.members.get(id)
@@ -95,9 +95,9 @@ func (s *State) failOver() {
 	s.sweepAddresses()
 }
 
-// strictFor is how long every member that is up has to fencing vote after the cluster
-// grew: a node that has not heard of a new member still counts its lease by the
-// smaller majority.
+// strictFor is how long every member that is up has to cast a fencing vote after the cluster
+// grew: a node that has not heard of a new member still counts its lease by the smaller
+// majority.
 const strictFor = 10 * time.Second
 
 // votesNeeded returns how many others must have stopped answering a node

@@ -24,7 +24,7 @@ type table[K comparable, V any] struct {
 	dirty   []K             // records that were written since; may name some twice, or removed ones
 	viewed  bool            // a view may be reading dirty: only append to it
 	ranks   *ranks[K]       // nil unless the shape is paged
-	removed []*record[K, V] // in this entry, with no view to see them: spare when it is over
+	removed []*record[K, V] // in this entry, with no view to see them: free when it is over
 	free    []*record[K, V] // at most maxFree, to be used again
 }
 

@@ -179,7 +179,7 @@ func newEpollLoop(now func() time.Duration, log *slog.Logger) (*epollLoop, error
 	return l, nil
 }
 
-// run serves the sockets until it is told to stop.
+// run serves the sockets until it is stopped.
 func (l *epollLoop) run() {
 	var events [maxEvents]syscall.EpollEvent
 	var refs [maxEvents]socketRef
@@ -230,7 +230,7 @@ func (l *epollLoop) resolve(events []syscall.EpollEvent, refs []socketRef) (doom
 	return doomed, l.stopping
 }
 
-// ready returns how many sockets are readable, waiting for the first if told so.
+// ready returns how many sockets are readable, waiting for the first if asked to.
 func (l *epollLoop) ready(events []syscall.EpollEvent, wait bool) int {
 	if wait {
 		n, err := syscall.EpollWait(l.epoll, events, -1)

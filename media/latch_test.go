@@ -374,7 +374,7 @@ func TestAnySourceRTCPFollows(t *testing.T) {
 		reports := w.peer(carrier + ":5001")
 		w.peer(rogue+":4001").raw(s.Local(A).Port()+1, rtcpPacket(1))
 		if reports.got() != 0 {
-			t.Error("rtcp of a stranger passed")
+			t.Error("rtcp of an unknown source passed")
 		}
 		real := w.peer("198.51.100.7:4000")
 		real.rtp(s.Local(A).Port(), 1)

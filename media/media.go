@@ -16,7 +16,7 @@
 //	body, err = media.Rewrite(body, media.Rewriting{Local: s.Local(media.B), SessionID: id, Version: 1})
 //	...                             // the same for B's answer
 //	state := s.State()              // replicate it
-//	stats := s.Stats()              // the CDR's figures
+//	stats := s.Stats()              // the CDR's statistics
 //	err = s.Close()
 //
 // After a takeover [Relay.Reopen] makes the same session, on the same ports, on

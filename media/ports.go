@@ -139,7 +139,7 @@ func (p *ports) release(port uint16, now time.Duration) {
 	p.resting = append(p.resting, resting{pair: pair, until: now + quarantine})
 }
 
-// putBack frees a held pair at once: nobody was told of it.
+// putBack frees a held pair at once: no SDP has named it.
 func (p *ports) putBack(port uint16) {
 	pair := uint16((uint32(port) - p.base) / 2)
 	if p.place[pair] != pairHeld {

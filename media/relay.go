@@ -113,10 +113,10 @@ func New(cfg Config) (*Relay, error) {
 	return r, nil
 }
 
-// Reserve chooses the ports of a session that may come, so that they can be stored
-// before anybody is told of them: whoever has to go on with the call then opens the
-// same. It binds nothing and costs next to nothing. A part of the range is left for
-// calls that are up. It returns ErrNoPorts when there are no others.
+// Reserve chooses the ports of a session that may come, so that they can be stored before an
+// SDP names them: a failover target then opens the same. It binds nothing and costs next to
+// nothing. A part of the range is left for calls that are up. It returns ErrNoPorts when there
+// are no others.
 func (r *Relay) Reserve() (ports [2]uint16, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -208,7 +208,7 @@ func (r *Relay) Reopen(cfg SessionConfig, state State) (*Session, error) {
 // to addr. The unspecified address passes: it means hold (RFC 3264 section 8.4).
 func (r *Relay) Check(addr netip.AddrPort) error { return r.checkDestination(addr) }
 
-// Totals are a relay's figures for metrics. Counters include closed sessions.
+// Totals are a relay's statistics for metrics. Counters include closed sessions.
 type Totals struct {
 	Sessions         int                 // open now
 	PortsInUse       int                 // single ports, RTP and RTCP

@@ -45,7 +45,7 @@ func TestCallThatComesBack(t *testing.T) {
 				w.setRemote(third, B, here(second, A))
 				w.peer(rogue+":4000").rtp(third.Local(A).Port(), 10)
 				if n := b.got(); n != 0 {
-					t.Errorf("%d packets of a stranger", n)
+					t.Errorf("%d packets of an unknown source", n)
 				}
 			})
 		})

@@ -7,10 +7,10 @@ import (
 )
 
 // Match judges an answer by its offer and returns it as the offerer has to get it: with as
-// many m= sections as he has offered, in the same order (RFC 3264 section 6). What the
-// answer leaves out is there with port 0, and so is what it must not say: a stream that
-// was not offered, one of another kind, or one that has no encoding in common with the
-// offer. Errors wrap ErrSDP.
+// many m= sections as were offered, in the same order (RFC 3264 section 6). What the answer
+// leaves out is there with port 0, and so is what it must not say: a stream that was not
+// offered, one of another kind, or one that has no encoding in common with the offer. Errors
+// wrap ErrSDP.
 func Match(offer, answer []byte) ([]byte, error) {
 	offered, err := sectionsOf(offer)
 	if err != nil {

@@ -16,9 +16,9 @@ type SessionConfig struct {
 	ID string
 	// Timeout is the policy for silent peers.
 	Timeout Timeout
-	// Notify, if set, is told what happens to the session. It is called from
-	// one goroutine of the relay, must not block, and may close the session. A
-	// call to it may still be under way when Close returns.
+	// Notify, if set, is called with what happens to the session. It is called from one goroutine
+	// of the relay, must not block, and may close the session. A call to it may still be under way
+	// when Close returns.
 	Notify func(Event)
 }
 
@@ -134,7 +134,7 @@ type Session struct {
 	policy    Timeout
 	legs      [2]leg
 	anySource bool
-	raised    [2]uint8 // events to be told, a bit for each kind, by side
+	raised    [2]uint8 // events to be reported, a bit for each kind, by side
 	queued    bool     // the session is in the relay's list of such
 	ended     bool     // closed: nothing is relayed any more
 	inherited bool     // another node had it before
@@ -205,7 +205,7 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 	return nil
 }
 
-// Stats returns the figures of both directions, also after Close.
+// Stats returns the statistics of both directions, also after Close.
 func (s *Session) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -288,9 +288,9 @@ func (s *Session) Close() error {
 	return s.err
 }
 
-// route judges one datagram and says on which component and where to send what; nothing
-// when it is dropped. It is the packet path: no I/O, and no allocation without SRTP.
-// b is changed in place when a side has SRTP; it needs srtpOverhead spare bytes.
+// route judges one datagram and says on which component and where to send what; nothing when
+// it is dropped. It is the packet path: no I/O, and no allocation without SRTP. b is changed
+// in place when a side has SRTP; it needs srtpOverhead bytes of extra capacity.
 func (s *Session) route(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
 	side := at.side()
 	s.mu.Lock()
@@ -489,7 +489,7 @@ func (s *Session) unsent(at component, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended {
-		return // the figures are final
+		return // the statistics are final
 	}
 	c := &s.legs[at.side()].flow.counts
 	c.Relayed--

@@ -210,7 +210,7 @@ func plainOf(b []byte, err error) []byte {
 	return b
 }
 
-// mind keeps a stranger from filling the context with SSRCs.
+// mind keeps an attacker from filling the context with SSRCs.
 func (s *secure) mind(ssrc uint32, err error) {
 	if err == nil || ssrc == s.heard.SSRC {
 		return
@@ -225,8 +225,8 @@ func (s *secure) mind(ssrc uint32, err error) {
 	s.in, s.strange, s.resumed[0] = fresh, 0, true
 }
 
-// seal encrypts a packet to the side in place; b needs srtpOverhead spare bytes. It
-// returns nil when the packet cannot be sealed; wrapped means that its ROC has changed.
+// seal encrypts a packet to the side in place; b needs srtpOverhead bytes of extra capacity.
+// It returns nil when the packet cannot be sealed; wrapped means that its ROC has changed.
 func (s *secure) seal(b []byte) (sealed []byte, wrapped bool) {
 	if isRTCP(b) {
 		ssrc := binary.BigEndian.Uint32(b[4:])

@@ -157,7 +157,7 @@ func TestSRTPRefusesWhatIsNotAuthentic(t *testing.T) {
 	}
 }
 
-// A stranger who shows ever new SSRCs from the right address neither fills the
+// An unknown source who shows ever new SSRCs from the right address neither fills the
 // memory nor stops the stream.
 func TestSRTPStrangeSSRCs(t *testing.T) {
 	c := secureCall(t, SuiteAES128SHA80)
@@ -175,7 +175,7 @@ func TestSRTPStrangeSSRCs(t *testing.T) {
 	}
 	plain := rtpPacket(7, sequence+1, 0)
 	if got := c.send(plain, 0); !bytes.Equal(got, plain) {
-		t.Errorf("got %x after the strangers, want %x", got, plain)
+		t.Errorf("got %x after the unknown sources, want %x", got, plain)
 	}
 }
 

@@ -216,7 +216,7 @@ func (d *stateReader) crypto(c *Crypto, heard, said *Rollover) {
 
 func (d *stateReader) uint32() uint32 { return binary.BigEndian.Uint32(d.bytes(4)) }
 
-// copy fills to, which may be longer than the reader's spare zeros.
+// copy fills to, which may be longer than the reader's padding zeros.
 func (d *stateReader) copy(to []byte) {
 	if len(d.rest) < len(to) {
 		d.bad, d.rest = true, nil

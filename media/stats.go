@@ -43,7 +43,7 @@ type Flow struct {
 	First, Last  time.Time           // RTP arrival; zero before the first packet
 }
 
-// Stats are the figures of a session for its CDR. They begin at Open or Reopen.
+// Stats are the statistics of a session for its CDR. They begin at Open or Reopen.
 type Stats struct {
 	From      [2]Flow // by Side: what A sent, what B sent
 	AnySource bool    // a source was believed without proof (SourceAny)

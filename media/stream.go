@@ -85,7 +85,7 @@ func (s *Stream) TakeGap() (time.Duration, bool) {
 	return gap, true
 }
 
-// Report returns the figures so far.
+// Report returns the statistics so far.
 func (s *Stream) Report() StreamReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()

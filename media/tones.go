@@ -16,8 +16,8 @@ const digits = "0123456789*#ABCD"
 
 // Bounds of digits.
 const (
-	// maxDigits wait at a side, to be sent or to be told: more than anybody types
-	// while nothing moves.
+	// maxDigits wait at a side, to be sent or to be reported: more than anybody types while
+	// nothing moves.
 	maxDigits = 32
 	// volume of what we send, in dBm0 below zero (RFC 4733 section 2.3.3).
 	volume = 10
@@ -49,8 +49,8 @@ type Tones struct {
 // tones is the state of a side's digits.
 type tones struct {
 	Tones
-	taken    []Digit // to be told
-	stamp    uint32  // timestamp of the event that was told last
+	taken    []Digit // to be reported
+	stamp    uint32  // timestamp of the event that was reported last
 	reported bool    // stamp is valid
 	queue    []Digit // to be sent to the side
 	active   sending
@@ -92,8 +92,8 @@ func (s *Session) SendDigit(to Side, d Digit) error {
 	return nil
 }
 
-// takeDigit looks at a packet of the side and reports whether it is an event that
-// is not to be relayed. An event is told once, at its first end packet.
+// takeDigit looks at a packet of the side and reports whether it is an event that is not to be
+// relayed. An event is reported once, at its first end packet.
 func (t *tones) takeDigit(b []byte, h header, clock uint32) (taken, ended bool) {
 	if !t.Take || t.Payload == 0 || h.payloadType != t.Payload {
 		return false, false

@@ -153,7 +153,7 @@ func TestOpaqueStreamsPassUnread(t *testing.T) {
 		t.Errorf("got %x, want %x", out, fax)
 	}
 	if out := route(netip.MustParseAddrPort("203.0.113.77:4000")); out != nil {
-		t.Error("a stranger's datagram was relayed")
+		t.Error("an unknown source's datagram was relayed")
 	}
 	var state State
 	b, err := s.State().MarshalBinary()

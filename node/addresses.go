@@ -72,8 +72,8 @@ func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (_ *sip.Endpoin
 	return sip.New(cfg)
 }
 
-// conflictLasts is how long another host's claim to an address is an alarm: who goes on
-// claiming it is heard again before.
+// conflictLasts is how long another host's claim to an address stays an alarm. A lasting
+// conflict renews it in time.
 const conflictLasts = time.Minute
 
 // makeMovers returns what finds the mover of a kind of address.

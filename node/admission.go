@@ -15,7 +15,7 @@ import (
 	"tandem/sip"
 )
 
-// How requests begin that are told apart before they are parsed.
+// The beginnings by which messages are recognised before they are parsed.
 var (
 	inviteLine   = []byte("INVITE ")
 	optionsLine  = []byte("OPTIONS ")
@@ -59,9 +59,9 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 	return false
 }
 
-// hears says whether a packet from no gateway may be a phone's. Scanners ask with
-// OPTIONS and get nothing, nor does who begins with anything but a REGISTER or a call.
-// What may belong to a call passes.
+// hears says whether a packet from no gateway may be a phone's. Scanners ask with OPTIONS and
+// get nothing, nor does a source that begins with anything but a REGISTER or a call. What may
+// belong to a call passes.
 func (n *Node) hears(src netip.Addr, packet []byte) bool {
 	switch {
 	case len(packet) == 0: // a connection that has said nothing yet
@@ -88,12 +88,11 @@ func hasToTag(packet []byte) bool {
 	return false
 }
 
-// permit says whether a message may leave. Without a lease only a refusal does,
-// since another node may be about to speak for this one (RULES.md, rule 17);
-// and not even that to what has come while the process slept.
-// Without a leader and a majority there is no 100: a caller who has it stops
-// repeating his INVITE, and if this node dies now, nobody else has ever heard of it. Over
-// UDP that is about changes of a call: a new one gets its 100 after the commit.
+// permit says whether a message may leave. Without a lease only a refusal does, since another
+// node may be about to speak for this one (RULES.md, rule 17); and not even that to what has
+// come while the process slept. Without a leader and a majority there is no 100: a caller who
+// has it stops repeating its INVITE, and if this node dies now, nobody else has ever heard of
+// it. Over UDP that is about changes of a call: a new one gets its 100 after the commit.
 func (n *Node) permit(status int) bool {
 	if !n.leased() {
 		return status == 503 && n.awake.fresh()
@@ -101,9 +100,9 @@ func (n *Node) permit(status int) bool {
 	return status != 100 || !n.leaderless.Load() && n.cluster.LeaseLeft() > leaseIfHeard
 }
 
-// leaseIfHeard is what is left of a lease whose holder has been answered by a
-// majority within the last 200 ms, the time after which the endpoint says 100 by
-// itself: who has not may have been cut off, and the call with him.
+// leaseIfHeard is what is left of a lease whose holder has been answered by a majority within
+// the last 200 ms, the time after which the endpoint says 100 by itself: a node with less may
+// have been cut off.
 const leaseIfHeard = 600 * time.Millisecond
 
 // admitter stands before call control: it takes one token of the ingress for
@@ -214,8 +213,8 @@ func (n *Node) urgent(req *sip.Request) (urgent bool) {
 	return urgent
 }
 
-// mayCall takes a token of who is known by more than his address: a phone or a mapping
-// gateway that has shown a password, or a gateway that calls where we have registered.
+// mayCall takes a token of a sender that is known by more than its address: a phone or a
+// mapping gateway that has shown a password, or a gateway that calls where we have registered.
 func (n *Node) mayCall(now time.Time, req *sip.Request) bool {
 	if req.Gateway == "" {
 		return n.admission.Within(now, admission.Sender{Name: "phone " + req.User}, callsOfPhone)

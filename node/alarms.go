@@ -150,7 +150,7 @@ func quorumAlarm(st *cluster.Status) []alarm.Alarm {
 	case voters < 3 || up > majority:
 		return nil
 	case up < majority:
-		a.Meaning = "nothing can be committed: no new calls and no changes, and calls end with the money that is held for them"
+		a.Meaning = "nothing can be committed: no new calls and no changes, and calls end with the money that is reserved for them"
 	}
 	return []alarm.Alarm{a}
 }

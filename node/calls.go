@@ -61,7 +61,7 @@ func (n *Node) openCalls() error {
 	return err
 }
 
-// noteUnproven reports the calls of a stranger who has shown no password.
+// noteUnproven reports the calls of an unproven source that has shown no password.
 func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 	for range k.Count {
 		n.admission.Refused(time.Now(), admission.Refusal{
@@ -93,7 +93,7 @@ func (n *Node) refused(r fsm.Refused) {
 
 // causes returns what the ingress of a refused call makes of failures.
 func (n *Node) causes(refused *fsm.StartCall) (causes string) {
-	callee, _ := number.Normalise(refused.Callee) // none: gateways of one address are not told apart
+	callee, _ := number.Normalise(refused.Callee) // none: gateways of one address are not distinguished
 	n.replica.View(func(s *fsm.State) {
 		g, ok := s.MappingGateway(refused.Ingress)
 		if !ok && refused.Phone == "" {
@@ -116,7 +116,7 @@ func (n *Node) Call(id fsm.CallID) (record fsm.Call, ok bool) {
 	return record, ok
 }
 
-// answers says whether who is no peer of a call gets a refusal of so many bytes.
+// answers says whether a source that is no peer of a call gets a refusal of so many bytes.
 func (n *Node) answers(req *sip.Request, size int) bool { return n.phones.Answers(req, size) }
 
 // bindings returns the contacts of a phone.

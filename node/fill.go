@@ -267,5 +267,5 @@ func (n *Node) verified(ctx context.Context, before fsm.Hash, gap cdr.Span, rows
 	return rows, nil
 }
 
-// errMissing: a row that must be there is not.
+// errMissing says that a row that must be there is not.
 var errMissing = errors.New("missing")

@@ -17,7 +17,7 @@ func lagging(t *testing.T, has ...uint64) (*Node, []fsm.CDR) {
 	t.Helper()
 	full := testReplica(t)
 	apply(t, full, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	for i := range uint64(8) { // each refusal of a stranger is a row
+	for i := range uint64(8) { // each refusal of an unknown source is a row
 		apply(t, full, 2+i, &fsm.Refused{Reason: fsm.EndUnknownSource, Count: 1, Status: 403, Callee: "86138"})
 	}
 	page, err := full.cdrs.Search(t.Context(), cdr.Query{})

@@ -25,8 +25,8 @@ func (n *Node) boundAt(ip netip.Addr) netip.Addr {
 	return (*ours)[ip]
 }
 
-// serviceAddresses are all of them, with what they are known as outside. From now on
-// they are told from others.
+// serviceAddresses are all of them, with what they are known as outside. From now on they are
+// distinguished from others.
 func (n *Node) serviceAddresses() (all []netip.Prefix) {
 	ours := map[netip.Addr]netip.Addr{}
 	n.replica.View(func(s *fsm.State) {

@@ -255,7 +255,7 @@ func TestFlows(t *testing.T) {
 		t.Errorf("a call over the registration: %d %s", res.Status, res.Reason)
 	}
 	if res := newUA(t, "127.0.0.73").invite(uri, first.Source.Addr); res.Status != 407 {
-		t.Errorf("a stranger who has seen our Contact: %d %s", res.Status, res.Reason)
+		t.Errorf("an unknown source who has seen our Contact: %d %s", res.Status, res.Reason)
 	}
 }
 

@@ -269,8 +269,8 @@ func (n *Node) probeGateway(to health.Peer, done func(status int)) {
 	}
 }
 
-// question is the OPTIONS request by which a gateway is checked. Some answer only who
-// names them, and himself, as his certificate does.
+// question is the OPTIONS request by which a gateway is checked. Some answer only if it has
+// their host name, and ours as in our certificate.
 func (g *gateways) question(e *sip.Endpoint, to netip.AddrPort, via sip.Transport) *sip.Request {
 	known := g.owners.Load()
 	uri := "sip:" + to.String()

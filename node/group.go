@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// group runs goroutines that live and die together: when one returns, the
-// others are told to stop, and stop waits for all.
+// group runs goroutines that live and die together: when one returns, the others are
+// cancelled, and stop waits for all.
 type group struct {
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -262,7 +262,7 @@ func TestHostilePeers(t *testing.T) {
 		vendor.send(to, wrong)
 		vendor.send(to, within("BYE", ok, a+"x", b, vendor.addr(), 4))
 		if text, _ := unknown.next("SIP/2.0", 300*time.Millisecond); text != "" {
-			t.Errorf("a stranger got %.40q", text)
+			t.Errorf("an unknown source got %.40q", text)
 		}
 		if text, _ := vendor.next("BYE", 300*time.Millisecond); text != "" {
 			t.Error("a spoofed BYE ended the call")
@@ -275,12 +275,12 @@ func TestHostilePeers(t *testing.T) {
 		vendor.send(from, vendor.answer(bye, "200 OK", "v", ""))
 	})
 
-	// A stranger hears nothing, one in a trusted network why.
+	// An unknown source hears nothing, one in a trusted network why.
 	t.Run("unauthorised", func(t *testing.T) {
 		invite := unknown.invite("nobody")
 		unknown.send(to, invite)
 		if got := unknown.final(invite, 300*time.Millisecond); got != "" {
-			t.Errorf("a stranger got %.40q", got)
+			t.Errorf("an unknown source got %.40q", got)
 		}
 		l.do(0, &fsm.SetParameter{Name: "TRUSTED_NETWORKS", Value: "127.0.0.96/28"})
 		got, tries := "", 0
@@ -292,7 +292,7 @@ func TestHostilePeers(t *testing.T) {
 			return got != ""
 		})
 		if !strings.HasPrefix(got, "SIP/2.0 403") {
-			t.Errorf("a trusted stranger got %.40q", got)
+			t.Errorf("a trusted unknown source got %.40q", got)
 		}
 	})
 

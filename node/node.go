@@ -162,7 +162,7 @@ type Node struct {
 	throttle  admission.Throttle
 	phones    *phones.Service // nil: a witness
 	phoned    atomic.Bool     // there are phones
-	proven    chan netip.Addr // with a right password, to be told to the other nodes
+	proven    chan netip.Addr // with a right password, to be sent to the other nodes
 	calls     *call.Control
 	ring      *trace.Ring
 	listeners *listener.Set
@@ -323,7 +323,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("phones", n.phones.Run)
 		edge.every(resealEvery, n.reseal)
 		edge.run("comparison", n.failover.RunAdoption)
-		edge.run("news of sources", n.broadcastProven)
+		edge.run("proven sources", n.broadcastProven)
 		edge.run("outbox", n.outbox.Run)
 		edge.every(beatEvery, n.beat)
 		edge.run("moves", n.failover.RunMoves)

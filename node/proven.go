@@ -10,14 +10,14 @@ import (
 
 const (
 	rpcProven = "phones.proven"
-	// tellWait bounds the wait for a peer that is told of a source.
+	// tellWait bounds the wait for a peer that is notified of a source.
 	tellWait = time.Second
-	// maxProven sources wait to be told.
+	// maxProven sources wait to be broadcast.
 	maxProven = 256
 )
 
-// spreadProven takes a source that has shown a right password, to tell the other nodes. Of
-// a flood of them some are not told: every node makes its own experience.
+// spreadProven takes a source that has shown a right password, to tell the other nodes. In a
+// flood some are dropped; each node then finds out by itself.
 func (n *Node) spreadProven(source netip.Addr) {
 	select {
 	case n.proven <- source:
@@ -54,7 +54,7 @@ func (n *Node) tellPeers(ctx context.Context, failed slog.Level, method string, 
 		}
 		all.Go(func() {
 			if _, err := n.cluster.Call(ctx, m.ID, method, body); err != nil {
-				n.log.Log(ctx, failed, "peer not told of a source", "node", m.ID, "method", method, "err", err)
+				n.log.Log(ctx, failed, "peer not notified of a source", "node", m.ID, "method", method, "err", err)
 			}
 		})
 	}

@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// reaches says whether signalling may go to an address that a peer has named in a
-// Contact or a Record-Route and does not talk from: to one of his gateway, and else only
-// to a public one. None leads to the cluster itself: whoever could have us connect to
-// wherever he likes would reach what only we can.
+// reaches says whether signalling may go to an address that a peer has named in a Contact or a
+// Record-Route and does not talk from: to one of its gateway, and else only to a public one.
+// None leads to the cluster itself: a peer that could choose our destinations would reach what
+// only we can.
 func (n *Node) reaches(gateway string, ingress bool, to netip.Addr) bool {
 	to = to.Unmap()
 	switch {

@@ -179,7 +179,7 @@ func (n *Node) registered(r trunks.Report) {
 	})
 }
 
-// registeredWait is how long the news of a registration waits for a leader.
+// registeredWait is how long the outcome of a registration waits for a leader.
 const registeredWait = 10 * time.Second
 
 // clipped bounds a reason phrase of a peer.

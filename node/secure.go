@@ -59,8 +59,8 @@ func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 	}
 }
 
-// server is the configuration of accepted connections. A certificate that is shown
-// must be good; who shows none is known by his address or his password.
+// server is the configuration of accepted connections. A certificate that is shown must be
+// good; a peer that shows none is known by its address or its password.
 func (s *Secure) server() *tls.Config {
 	cfg := &tls.Config{Certificates: []tls.Certificate{s.Certificate}, MinVersion: tls.VersionTLS12}
 	if s.clients != nil {
@@ -69,8 +69,8 @@ func (s *Secure) server() *tls.Config {
 	return cfg
 }
 
-// client is the configuration of a connection to a peer. His certificate has to carry
-// the name that his gateway has here, or his address if it has none (RFC 5922).
+// client is the configuration of a connection to a peer. Its certificate has to carry the name
+// that its gateway has here, or its address if it has none (RFC 5922).
 func (s *Secure) client(name string, t Trunk) *tls.Config {
 	return &tls.Config{
 		Certificates: []tls.Certificate{*cmp.Or(t.Certificate, &s.Certificate)}, RootCAs: cmp.Or(t.Peers, s.Peers),

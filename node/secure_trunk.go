@@ -67,8 +67,8 @@ func (n *Node) trunkAt(ip netip.Addr, ingress bool) Trunk {
 	return Trunk{}
 }
 
-// vouched refuses who connects from the address of a mapping gateway without a
-// certificate of its authorities, if it has any.
+// vouched refuses a connection from the address of a mapping gateway without a certificate of
+// its authorities, if it has any.
 func (n *Node) vouched(src netip.AddrPort, state tls.ConnectionState) error {
 	roots, shown := n.trunkAt(src.Addr(), true).Peers, state.PeerCertificates
 	switch {

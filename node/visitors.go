@@ -101,7 +101,7 @@ func (v *visitors) add(in *visitor) (out *visitor) {
 	return out
 }
 
-// authenticated keeps the connection of a request whose sender has proven who he is.
+// authenticated keeps the connection of an authenticated request.
 func (v *visitors) authenticated(request context.Context) {
 	if c, ok := request.Value(visitorKey{}).(*visitor); ok {
 		v.mu.Lock()

@@ -112,7 +112,7 @@ func (e *Endpoint) afford(src Peer, cost int) bool {
 	return all
 }
 
-// Network is the address that a source is known by: who has an IPv6 address has 2^64.
+// Network is the address that a source is known by: an IPv6 host controls a whole /64.
 func Network(src netip.Addr) netip.Addr {
 	if src.Is4() || src.Is4In6() {
 		return src.Unmap()
@@ -132,9 +132,8 @@ const (
 	friendFor = 4 * time.Hour
 )
 
-// friends are the sources of answered calls: who pays for one call may ask for the
-// end of it in the middle of a flood. A slot holds half of the address's hash and
-// the second at which it ends.
+// friends are the sources of answered calls: a paying caller must be able to hang up in the
+// middle of a flood. A slot holds half of the address's hash and the second at which it ends.
 type friends [friendSlots]atomic.Uint64
 
 func (e *Endpoint) befriend(src netip.Addr) {

@@ -130,7 +130,7 @@ func TestDropsAllocateNothing(t *testing.T) {
 	}
 }
 
-// A shard that is behind refuses new calls, those of strangers first, and still
+// A shard that is behind refuses new calls, those of unknown sources first, and still
 // takes what belongs to calls.
 func TestOverload(t *testing.T) {
 	trunk := netip.MustParseAddr("192.0.2.7")
@@ -148,7 +148,7 @@ func TestOverload(t *testing.T) {
 	waiting := func() int { return e.shards[0].queue.len() }
 	send("198.51.100.1:5060", 1000, INVITE, "")
 	if got := waiting(); got != packetBound/8 {
-		t.Errorf("%d calls of strangers wait", got)
+		t.Errorf("%d calls of unknown sources wait", got)
 	}
 	send("192.0.2.7:5060", 3000, INVITE, "")
 	if got := waiting(); got != packetBound/2 {

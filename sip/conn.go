@@ -32,7 +32,7 @@ var (
 // frame is one message in the queue of a connection.
 type frame struct {
 	raw  []byte
-	fail func(error) // told when the message was not written; may be nil
+	fail func(error) // called when the message was not written; may be nil
 }
 
 // conn is one connection.
@@ -217,9 +217,8 @@ func (t *connTable) byFlow(out packet) *conn {
 	return c
 }
 
-// byDest finds a connection to the destination. Where that is the far end of the
-// flow, the connection of the flow is gone: who has connected from the same
-// address since is somebody else.
+// byDest finds a connection to the destination. Where that is the far end of the flow, the
+// connection of the flow is gone: a newer connection from the same address is another peer.
 func (t *connTable) byDest(out packet) *conn {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -17,9 +17,9 @@ const (
 	dialTimeout  = 4 * time.Second // as long as the first response may take
 	writeTimeout = 5 * time.Second // a peer that takes nothing for so long is gone
 
-	// messageTimeout is how long a peer may take for a message once it has begun, and
-	// an accepted connection for its first one: who sends a byte now and then must not
-	// keep places that others need.
+	// messageTimeout is how long a peer may take for a message once it has begun, and an accepted
+	// connection for its first one: a peer that sends a byte now and then must not keep places
+	// that others need.
 	messageTimeout = 5 * time.Second
 )
 

@@ -17,14 +17,13 @@
 //
 // # What a message passes
 //
-// A datagram, read with others in one system call, is first weighed: what unknown
-// sources (Config.Known) send beyond Config.Budget is dropped, then what
-// Config.Gate refuses. Up to there nothing is allocated. A repetition, byte for
-// byte, is answered from the stored bytes of its transaction. Only then is it
-// parsed, and refused with a status or in silence where RFC 3261 and RFC 4475 say
-// so; no datagram costs more than 256 kB. A shard that is behind refuses new
-// calls with 503, those of strangers first, and takes the rest of what belongs to
-// calls. Each of these ends counts once in [Stats].
+// A datagram, read with others in one system call, is first weighed: what unknown sources
+// (Config.Known) send beyond Config.Budget is dropped, then what Config.Gate refuses. Up to
+// there nothing is allocated. A repetition, byte for byte, is answered from the stored bytes
+// of its transaction. Only then is it parsed, and refused with a status or in silence where
+// RFC 3261 and RFC 4475 say so; no datagram costs more than 256 kB. A shard that is behind
+// refuses new calls with 503, those of unknown sources first, and takes the rest of what
+// belongs to calls. Each of these ends counts once in [Stats].
 //
 // On a stream a request inside a dialog goes to the first of its route set, else to the
 // peer's Contact: on the connection of the dialog, by name ([Conn]), if that ends there,

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// check refuses a request that may not leave: every text is looked at here, so
-// no caller can slip a line of his own into a message.
+// check refuses a request that may not leave: every text is looked at here, so no caller can
+// slip a line of its own into a message.
 func (r *Request) check() error {
 	switch {
 	case !isToken(string(r.Method)):

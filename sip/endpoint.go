@@ -22,7 +22,7 @@ import (
 const (
 	DefaultT1 = 500 * time.Millisecond // round-trip estimate
 	DefaultT2 = 4 * time.Second        // longest retransmission interval
-	DefaultT4 = 5 * time.Second        // longest life of a message in the network
+	DefaultT4 = 5 * time.Second        // longest lifetime of a message in the network
 )
 
 // DefaultShards is the number of shards when none is configured, or that of CPUs if
@@ -41,7 +41,8 @@ var (
 	ErrTransport = errors.New("sip: transport")
 	// ErrBusy: a queue of the endpoint is at its bound, or the endpoint has stopped.
 	ErrBusy = errors.New("sip: busy")
-	// ErrMessage: the message may not be sent: a field is missing, too long, or holds a control character.
+	// ErrMessage says that the message may not be sent: a field is missing, too long, or holds a
+	// control character.
 	ErrMessage = errors.New("sip: bad message")
 )
 
@@ -104,10 +105,10 @@ type Config struct {
 	// Trace is shown every message that has passed Gate, and every one that is about to
 	// leave. It must not keep raw. nil: nobody looks.
 	Trace func(sent bool, peer Peer, raw []byte)
-	// NoTrying leaves an INVITE that opens a dialog over UDP without the 100 that it would
-	// get after 200 ms (RFC 3261 section 17.2.1), until the handler answers. So its sender
-	// repeats it: if the address has moved meanwhile, to who has it now. One inside of a
-	// dialog gets its 100 after 4 s.
+	// NoTrying leaves an INVITE that opens a dialog over UDP without the 100 that it would get
+	// after 200 ms (RFC 3261 section 17.2.1), until the handler answers. So its sender repeats it:
+	// if the address has moved meanwhile, to its new owner. One inside of a dialog gets its 100
+	// after 4 s.
 	NoTrying bool
 	// Supported lists the option tags that a request may Require; others get 420.
 	Supported []string

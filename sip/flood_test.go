@@ -46,7 +46,7 @@ func flood(ctx context.Context, b *testing.B, to netip.AddrPort) (sent int) {
 }
 
 // BenchmarkFlood makes whole calls over real sockets, 20 at a time, while 30,000
-// packets a second come from strangers. It reports how many calls failed.
+// packets a second come from unknown sources. It reports how many calls failed.
 func BenchmarkFlood(b *testing.B) {
 	friend := netip.MustParseAddr("127.0.0.1")
 	caller := realAgent(b, nil)

@@ -46,8 +46,8 @@ func listensAt(sentBy string, from Peer) netip.AddrPort {
 	return at
 }
 
-// nameIn returns host and port of a Contact of ours if the host is a name, for the Via
-// beside it: who knows us by a name wants to see it in both.
+// nameIn returns host and port of a Contact of ours if the host is a name, for the Via beside
+// it: a peer that knows us by a name wants to see it in both.
 func nameIn(contact string) string {
 	at := strings.TrimPrefix(contact[strings.LastIndexByte(contact, '@')+1:], "sip:")
 	if end := strings.IndexAny(at, ";?>"); end >= 0 {

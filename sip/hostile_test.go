@@ -51,7 +51,7 @@ func TestTCPAcceptSurvivesWantOfFiles(t *testing.T) {
 	})
 }
 
-// Strangers get no connection, since there are only so many.
+// Unknown sources get no connection, since there are only so many.
 func TestTCPGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -68,7 +68,7 @@ func TestTCPGate(t *testing.T) {
 	})
 }
 
-// A handshake costs a stranger ten messages of his budget, and a known peer none.
+// A handshake costs an unknown source ten messages of his budget, and a known peer none.
 func TestConnectionsCostBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -156,7 +156,7 @@ func TestServerTransactionsOfOneAddressAreBounded(t *testing.T) {
 	})
 }
 
-// However many strangers connect, trunks still can: some of the places are theirs.
+// However many unknown sources connect, trunks still can: some of the places are theirs.
 func TestUnknownSourcesLeaveConnectionsToTrunks(t *testing.T) {
 	const all, ofUnknown, ofHost = 4096, 3072, 64
 	synctest.Test(t, func(t *testing.T) {
@@ -175,7 +175,7 @@ func TestUnknownSourcesLeaveConnectionsToTrunks(t *testing.T) {
 			return b.Stats().Conns.Load()
 		}
 		if got := connect("198.51.100.", ofUnknown/ofHost+2); got != ofUnknown {
-			t.Errorf("strangers have %d connections, want %d", got, ofUnknown)
+			t.Errorf("unknown sources have %d connections, want %d", got, ofUnknown)
 		}
 		if got := connect("192.0.2.", (all-ofUnknown)/ofHost+2); got != all {
 			t.Errorf("%d connections with those of trunks, want %d", got, all)

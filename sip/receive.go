@@ -166,9 +166,9 @@ func (e *Endpoint) stateless(req *Request, status int, extra ...Header) (out pac
 	return out, len(out.raw) <= req.Size || req.Source.Transport.Stream() || e.known(req.Source.Addr.Addr())
 }
 
-// alias lets later requests to the address where an authenticated peer says he
-// listens use his connection (RFC 5923 section 5). The address must be his own: a
-// certificate does not say which addresses its owner has.
+// alias lets later requests to the address where an authenticated peer says it listens use its
+// connection (RFC 5923 section 5). The address must be the peer's own: a certificate does not
+// say which addresses its owner has.
 func (e *Endpoint) alias(req *Request, c *conn) {
 	if _, wants := param(req.viaParams, "alias"); !wants {
 		return

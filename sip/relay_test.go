@@ -124,7 +124,7 @@ func TestNoRelay(t *testing.T) {
 		gone, _ := call.Through(edge.addr.Addr(), sip.Peer{Transport: sip.TCP, Addr: unknown.addr}, 77)
 		try(call, unknown, gone).want(t, 430)
 		if victim.events() != "" || unknown.events() != "" {
-			t.Errorf("the victim got %q, the stranger %q", victim.events(), unknown.events())
+			t.Errorf("the victim got %q, the unknown source %q", victim.events(), unknown.events())
 		}
 	})
 }

@@ -125,7 +125,7 @@ func (e *Endpoint) sent(out packet, err error) {
 // outgoing is a datagram in a shard's batch.
 type outgoing struct {
 	packet
-	fail func(error) // told of the socket's error; may be nil
+	fail func(error) // called with the socket's error; may be nil
 }
 
 // send sends one message. A datagram leaves with the shard's batch, behind the
@@ -186,7 +186,7 @@ func (s *shard) flush() {
 	}
 }
 
-// tell tells of failures, in order. What is told may send, and fail, again.
+// tell tells of failures, in order. A callback may send, and fail, again.
 func (s *shard) tell() {
 	for len(s.failed) > 0 {
 		f := s.failed[0]

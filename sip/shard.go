@@ -171,7 +171,7 @@ func (s *shard) request(req *Request, now time.Time) {
 		return
 	}
 	if req.Method == BYE {
-		// Who ends a session has seen its 2xx, even if the ACK was lost.
+		// A peer that ends a session has seen its 2xx, even if the ACK was lost.
 		if tx := s.answers[answerKey{req.CallID, req.ToTag}]; tx != nil {
 			tx.acked()
 		}

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// handshakeTimeout bounds a TLS handshake: who starts one and lets it hang must
-// not keep a place that others need.
+// handshakeTimeout bounds a TLS handshake: a peer that starts one and lets it hang must not
+// keep a place that others need.
 const handshakeTimeout = 5 * time.Second
 
-// errPeerRefused: the peer's certificate was not accepted by TLSConfig.Verify.
+// errPeerRefused says that the peer's certificate was not accepted by TLSConfig.Verify.
 var errPeerRefused = errors.New("peer is refused")
 
 // TLSConfig says how an endpoint speaks SIP over TLS. The zero value: not at all.

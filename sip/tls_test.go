@@ -225,7 +225,7 @@ func TestStreamNeverUsesAnothersConnection(t *testing.T) {
 		b.Endpoint.Request(d.Request(sip.BYE), sip.Options{}, nil)
 		synctest.Wait()
 		if len(atSecond) != 0 {
-			t.Errorf("the stranger got %q", <-atSecond)
+			t.Errorf("the unknown source got %q", <-atSecond)
 		}
 		nc, err := contact.Accept()
 		if err != nil {
@@ -245,7 +245,7 @@ func TestStreamNeverUsesAnothersConnection(t *testing.T) {
 		b.Endpoint.Request(d.Request(sip.BYE), sip.Options{}, out.on)
 		synctest.Wait()
 		if len(atSecond) != 0 || len(out.errs) != 1 || !errors.Is(out.errs[0], sip.ErrTransport) {
-			t.Errorf("stranger got %d messages, errors %v", len(atSecond), out.errs)
+			t.Errorf("unknown source got %d messages, errors %v", len(atSecond), out.errs)
 		}
 	})
 }

@@ -260,8 +260,8 @@ func (tx *ClientTx) provisional(res *Response, now time.Time) {
 	}
 }
 
-// lateAnswers passes on what still concerns a caller that was told of a timeout:
-// a 2xx, which has to be ACKed and ended.
+// lateAnswers passes on what still concerns a caller that was notified of a timeout: a 2xx,
+// which has to be ACKed and ended.
 func lateAnswers(on ResponseFunc) ResponseFunc {
 	if on == nil {
 		return nil

@@ -74,9 +74,9 @@ func (tx *ServerTx) Respond(res *Response) error {
 	return tx.shard.command(func(now time.Time) { tx.respond(status, tag, raw, now) })
 }
 
-// Once sends a final response a single time and ends the transaction, as a stateless
-// server does (RFC 3261 section 8.2.7): a repetition is a new request. Nobody can have
-// more sent to an address than he sends in its name.
+// Once sends a final response a single time and ends the transaction, as a stateless server
+// does (RFC 3261 section 8.2.7): a repetition is a new request. An attacker cannot have more
+// sent to an address than was sent in its name.
 func (tx *ServerTx) Once(res *Response) error {
 	if err := res.check(); err != nil {
 		return err
@@ -206,7 +206,7 @@ func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 		tx.state = serverProceeding
 	case tx.method != INVITE:
 		if tx.method == REGISTER && status < 300 {
-			tx.shard.e.befriend(tx.out.dest.Addr.Addr()) // he has shown his password
+			tx.shard.e.befriend(tx.out.dest.Addr.Addr()) // the sender has authenticated
 		}
 		tx.state = serverCompleted
 		tx.linger(now, 64*cfg.T1) // timer J

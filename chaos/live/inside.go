@@ -9,7 +9,7 @@ import (
 	"tandem/chaos"
 )
 
-// tellEvery is how often nodes are told again what they do to themselves.
+// tellEvery is how often the nodes are sent their faults again.
 const tellEvery = time.Second
 
 // inside has the nodes apply a fault to themselves.
@@ -57,7 +57,7 @@ func (d *Driver) keepTelling(ctx context.Context) {
 		if answer != nil {
 			answer <- d.cfg.Inside(all)
 		} else if len(all) > 0 {
-			_ = d.cfg.Inside(all) // a node that is away now is told in a second
+			_ = d.cfg.Inside(all) // a node that is away now gets them in a second
 		}
 	}
 }

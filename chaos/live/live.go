@@ -78,7 +78,7 @@ type Driver struct {
 	struck []chaos.Struck
 	cuts   map[cut]int         // how many faults hold each cut
 	within map[int]chaos.Fault // in force inside the nodes
-	tell   chan chan error     // have the nodes told of within
+	tell   chan chan error     // sends the faults of within to the nodes
 }
 
 // simulated are the kinds that need a machine or a clock of their own.
@@ -133,8 +133,8 @@ func New(cfg Config) *Driver {
 	}
 }
 
-// Run applies a schedule and returns when its last fault is over, or ctx is. It
-// leaves nothing broken. What struck is told with the names that roles had then.
+// Run applies a schedule and returns when its last fault is over, or ctx is. It leaves nothing
+// broken. Faults are reported with the nodes that had their roles at that time.
 func (d *Driver) Run(ctx context.Context, s chaos.Schedule) (struck []chaos.Struck, err error) {
 	if err := d.possible(s); err != nil {
 		return nil, err

@@ -4,7 +4,7 @@ package plant
 
 import "os"
 
-// planted is read once: a bug is there for the whole incarnation of the process.
+// planted is read once: a bug is there for the whole lifetime of the process.
 var planted = Bug(os.Getenv("TANDEM_PLANT"))
 
 // On says whether a bug is planted.

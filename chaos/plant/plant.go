@@ -17,7 +17,7 @@ const (
 	DoubleApply     Bug = "double-apply"     // a repeated command is applied again
 	NoFencing       Bug = "no-fencing"       // a node without a lease goes on
 	StaleRead       Bug = "stale-read"       // a node reads its own copy without asking the leader
-	LostReservation Bug = "lost-reservation" // a call whose owner crashed keeps its money held
+	LostReservation Bug = "lost-reservation" // a call whose owner crashed keeps its money reserved
 	TwiceCDR        Bug = "twice-cdr"        // after a snapshot install the last CDR's number is given again
 	NoEpoch         Bug = "no-epoch"         // a call's former owner may still decide
 	WallClock       Bug = "wall-clock"       // log time follows the wall clock at once

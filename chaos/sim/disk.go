@@ -106,7 +106,7 @@ func (d *Disk) Crash() (lost int) {
 	return lost
 }
 
-// Format removes everything, as somebody does who puts an empty disk in.
+// Format removes everything, as if the disk had been replaced.
 func (d *Disk) Format() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"tandem/chaos"
 )
 
-// errNobody: a fault asks for a leader or a follower while there is none.
+// errNobody says that a fault asks for a leader or a follower while there is none.
 var errNobody = errors.New("nobody has that role")
 
 // strike lets one fault happen and returns what ends it.
@@ -172,8 +172,8 @@ func (w *World) strikeStored(f chaos.Fault, m *Machine) (undo func()) {
 	return anew
 }
 
-// strikeReach cuts groups apart, or one host's way to another. Who is in two
-// groups is a bridge: it and its company still see each other.
+// strikeReach cuts groups apart, or one host's way to another. A node in two groups is a
+// bridge: it still reaches both.
 func (w *World) strikeReach(f chaos.Fault, groups [][]*Machine) (undo func()) {
 	set := func(cut bool) {
 		for i, from := range groups {

@@ -11,9 +11,9 @@ import (
 	"tandem/chaos"
 )
 
-// Program is what runs on a machine: it serves until ctx ends and returns after
-// its goroutines have. Its sockets come from incarnation.Process, its stores from
-// life.Volume. An error that it returns while it should serve is its crash.
+// Program is what runs on a machine: it serves until ctx ends and returns after its goroutines
+// have. Its sockets come from the incarnation's Process, its stores from its Volume. An error
+// that it returns while it should serve is its crash.
 type Program func(ctx context.Context, inc *Incarnation) error
 
 // Incarnation is one run of a program, from its start to its death.

@@ -33,7 +33,7 @@ func TestNodeStories(t *testing.T) {
 		{"one link", oneLink},
 		// The cut node gives calls up that commit when it is back: they held money for ever.
 		{"late starts", `10s partition leader|n1,n2,n3 for 5s`},
-		// So are answers: they were charged to callers who had been told 504.
+		// So are answers: they were charged to callers who had got 504.
 		{"late answers", `
 			10s  hangdisk leader for 6s
 			30s  hangdisk all for 6s`},

@@ -12,7 +12,7 @@ import (
 	"tandem/fsm"
 )
 
-// This file is what a stranger sees of an exchange: the wire, the phones, and who
+// This file is what an outsider sees of an exchange: the wire, the phones, and who
 // owns which address.
 
 // at returns the node whose own service address that is.

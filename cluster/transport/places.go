@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// maxUnknown bounds the handshakes of who calls from an address that is no
-	// member's, and maxPerUnknown those of one such address. Beyond it a call is closed
-	// at once: who waits in a queue would keep others waiting.
+	// maxUnknown bounds the handshakes from addresses of non-members, and maxPerUnknown those of
+	// one such address. Beyond it a connection is closed at once, since a queue would delay the
+	// members.
 	maxUnknown    = 64
 	maxPerUnknown = 4
 	// maxOfMember is the same for the address of a member. Nobody else can take these.

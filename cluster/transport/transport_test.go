@@ -138,7 +138,7 @@ func TestOnlyMembersGetIn(t *testing.T) {
 	}
 }
 
-// TestAMemberChecksTheServer: a member does not talk to a stranger either.
+// TestAMemberChecksTheServer: a member does not talk to an unknown source either.
 func TestAMemberChecksTheServer(t *testing.T) {
 	unknown, addr := open(t, issue(t, newCA(t, "c1"), "n1"), 1)
 	echo(t, unknown)

@@ -18,7 +18,7 @@ func (a *app) benchCommand() *cobra.Command {
 		Long: "Starts three nodes on 127.0.0.21 to 23, places calls at each rate and prints what they cost: CPU of all\n" +
 			"nodes for each call, set-up times, committed entries, and the memory of calls that are held.\n" +
 			"With --events it measures the log instead: commands that change nothing, spread over the nodes.\n" +
-			"Callers and carrier are not counted, but share the machine: leave them cores of their own for real figures.",
+			"Callers and carrier are not counted, but share the machine: leave them cores of their own for real results.",
 	}
 	f := cmd.Flags()
 	cps := f.Float64Slice("cps", []float64{50, 200}, "steps, new calls a second")
@@ -26,7 +26,7 @@ func (a *app) benchCommand() *cobra.Command {
 	talk := f.Duration("talk", time.Second, "talk time of each call")
 	rtp := f.Bool("rtp", false, "with voice")
 	rates := f.Float64Slice("events", nil, "measure commands without calls at these rates, such as 300,1000,3000")
-	held := f.Int("held", 1000, "calls held at once for the figure of memory; 0: none")
+	held := f.Int("held", 1000, "calls held at once to measure memory; 0: none")
 	signalling := f.Bool("signalling", false, "media passes by the nodes, so that tens of thousands of calls can be held")
 	one := f.Bool("one-node", false, "place all calls at the first node")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

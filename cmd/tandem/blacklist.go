@@ -99,8 +99,8 @@ func (a *app) blacklistAdd() *cobra.Command {
 // maxTries is how often a change of the white list is tried while others change it.
 const maxTries = 20
 
-// rewrite changes the numbers of the white list; edit returns false when there is nothing
-// to do. Nobody else's number is lost: who was overtaken looks again.
+// rewrite changes the numbers of the white list; edit returns false when there is nothing to
+// do. A concurrent change is not lost: on a conflict the list is read again.
 func rewrite(ctx context.Context, c *client.Client, edit func([]string) ([]string, bool)) (l client.NumberList, r client.Receipt, changed bool, err error) {
 	for range maxTries {
 		l, r, err = c.NumberList(ctx, whitelist)

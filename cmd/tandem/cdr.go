@@ -26,7 +26,7 @@ func cdrColumns() []render.Column[client.CDR] {
 		col("ACCOUNT", func(r R) any { return r.Account }),
 		col("CALLER", func(r R) any { return r.Caller }),
 		col("CALLEE", func(r R) any { return r.Callee }),
-		col("INGRESS", func(r R) any { return cmp.Or(r.Ingress, r.Source) }), // of a stranger, its address
+		col("INGRESS", func(r R) any { return cmp.Or(r.Ingress, r.Source) }), // the address, if the source is unknown
 		col("EGRESS", func(r R) any { return r.Egress }),
 		col("DURATION", func(r R) any { return r.Duration }),
 		col("BILLED", func(r R) any { return r.Billed }),

@@ -101,8 +101,7 @@ func collect[T any](limit int, each func(func(T, error) bool)) ([]T, error) {
 	return out, nil
 }
 
-// listing prints a list of at most limit items; 0: all. People are told when it
-// may go on.
+// listing prints a list of at most limit items; 0: all. The user is shown when it may go on.
 func listing[T any](a *app, items []T, limit int, columns []render.Column[T]) error {
 	err := render.List(a.printer(), items, columns)
 	if err == nil && limit > 0 && len(items) == limit && a.flags.format == render.Table {

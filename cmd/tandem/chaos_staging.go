@@ -113,7 +113,7 @@ func (a *app) strikable(ctx context.Context, port uint16) ([]local.Member, error
 	}
 	for _, n := range all.Items {
 		if !slices.ContainsFunc(members, func(m local.Member) bool { return m.Name == n.Node }) {
-			return nil, badUsage("no --addr for %s: each node is told by itself what is broken, also when it is cut off", n.Node)
+			return nil, badUsage("no --addr for %s: each node is sent its faults directly, also when it is cut off", n.Node)
 		}
 	}
 	slices.SortFunc(members, func(a, b local.Member) int { return strings.Compare(a.Name, b.Name) })

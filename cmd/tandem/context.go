@@ -90,7 +90,7 @@ func (p *places) save(file string) error {
 func (g *globals) fromContext(env func(string) string) error {
 	given := func(name string) bool { return g.set.Changed(name) }
 	if g.context == "" && (given("addr") || given("token")) {
-		return nil // who names a cluster does not mean the saved one, and its token goes nowhere else
+		return nil // an explicit cluster overrides the saved one, whose token must not be sent elsewhere
 	}
 	p, _, err := loadPlaces(env)
 	if errors.Is(err, errNoHome) && g.context == "" {

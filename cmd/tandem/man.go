@@ -13,7 +13,7 @@ import (
 	"tandem/cmd/tandem/manual"
 )
 
-// manCommand writes what "man" shows, for who makes packages.
+// manCommand writes the man pages, for packagers.
 func (a *app) manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "man DIR", Args: cobra.ExactArgs(1), Hidden: true,

@@ -36,7 +36,7 @@ type globals struct {
 	utc     bool
 
 	format render.Format
-	lost   error // why there is no saved context: of interest to who needs a cluster
+	lost   error // why there is no saved context: shown by commands that need a cluster
 }
 
 const (

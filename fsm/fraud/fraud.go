@@ -20,11 +20,11 @@ import (
 	"time"
 )
 
-// Bounds of what is kept (RULES.md, rule 9). Below them counting is exact to the attempt.
-// At a bound the account with the most windows loses the one that was idle longest, so a
-// flood of random callers pushes out only its own. The error is one-sided: nobody is
-// blocked early, and a caller is forgotten only if more other numbers than his account's
-// share of the bound have called between two of his attempts.
+// Bounds of what is kept (RULES.md, rule 9). Below them counting is exact to the attempt. At a
+// bound the account with the most windows loses the one that was idle longest, so a flood of
+// random callers pushes out only its own. The error is one-sided: nobody is blocked early, and
+// a caller is forgotten only if more other numbers than its account's share of the bound have
+// called between two of its attempts.
 const (
 	// MaxWindows is how many windows one list has.
 	MaxWindows = 200_000

@@ -54,8 +54,8 @@ func NewTracker(windows iter.Seq2[Key, Window]) *Tracker {
 // Len returns how many windows and events there are.
 func (t *Tracker) Len() (windows, events int) { return t.windows, t.events }
 
-// Evicted returns how many windows this tracker has dropped to keep within the
-// bounds. It is a figure of this replica, not of the state.
+// Evicted returns how many windows this tracker has dropped to keep within the bounds. It
+// belongs to this replica, not to the state.
 func (t *Tracker) Evicted() uint64 { return t.evicted }
 
 // sweep is how many idle windows of the same account one event drops at most, so

@@ -61,8 +61,8 @@ func (c *Counts) ACD() time.Duration { return c.Talk / time.Duration(max(c.Ended
 // PDD returns the average post-dial delay.
 func (c *Counts) PDD() time.Duration { return c.Delay / time.Duration(max(c.Rang, 1)) }
 
-// Quality is ranked in bands. Exact figures would never tie, so noise would decide and
-// the next key never would.
+// Quality is ranked in bands. Exact values would never tie, so noise would decide and the next
+// key never would.
 const (
 	asrBand = 10 // percent
 	acdBand = 30 * time.Second

@@ -111,8 +111,8 @@ func Scale(p billing.Price, by, over int64) billing.Price {
 	return billing.Price(min(scaled, most))
 }
 
-// Refuse compares what the caller pays for a minute with what the gateway costs, if
-// that is known. Who wants a profit gets no gateway of which nobody knows the price.
+// Refuse compares what the caller pays for a minute with what the gateway costs, if that is
+// known. If a profit is required, a gateway with an unknown price is not used.
 func (p Price) Refuse(revenue, cost billing.Price, rated bool) Reason {
 	checked := p.Check || p.MinProfit != 0
 	switch {

@@ -27,8 +27,8 @@ func List[T any](item *Type[T], limit int) *Type[[]T] {
 	return t
 }
 
-// Blank returns a type of texts in which a word stands for the empty one on command
-// lines, where a list of one empty text could not be told from an empty list.
+// Blank returns a type of texts in which a word stands for the empty one on command lines,
+// where a list of one empty text could not be distinguished from an empty list.
 func Blank(t *Type[string], word string) *Type[string] {
 	n := *t
 	n.print = func(s string) string {
@@ -142,7 +142,7 @@ type object[T any] struct {
 	describe  func(*T, *Description)
 }
 
-// errForm: a text has too few members for an object.
+// errForm says that a text has too few members for an object.
 var errForm = errors.New("want the form")
 
 func (o object[T]) of(v *T) Fields {

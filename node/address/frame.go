@@ -67,8 +67,8 @@ func probe(ip netip.Addr, mac net.HardwareAddr) []byte {
 	return discovery(mac, netip.IPv6Unspecified(), solicitedNode(ip), body)
 }
 
-// claim reads a frame: mac says that ip is his. Frames of any other meaning, and
-// those that are cut short, are none.
+// claim reads from a frame which mac claims which ip. Frames of any other meaning, and those
+// that are cut short, are none.
 func claim(frame []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	if len(frame) < etherSize {
 		return ip, nil, false
@@ -83,8 +83,8 @@ func claim(frame []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	return ip, nil, false
 }
 
-// claimARP: whoever sends from an address has it, whether he asks or answers. A
-// probe has no sender address.
+// claimARP takes the sender of a request or a reply as claiming its source address. A probe
+// has no sender address.
 func claimARP(b []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	if len(b) < arpSize || b[4] != 6 || b[5] != 4 {
 		return ip, nil, false

@@ -101,7 +101,7 @@ func (l *link) probe(ctx context.Context, ip netip.Addr, name string) error {
 	return nil
 }
 
-// renew adds the address or extends its life in the kernel.
+// renew adds the address or extends its lifetime in the kernel.
 func (l *link) renew(ip netip.Addr, name string) error {
 	dev, err := netlink.LinkByName(name)
 	if err != nil {
@@ -238,7 +238,7 @@ func (h *holding) pause(now time.Time) time.Duration {
 	return max(d, time.Millisecond)
 }
 
-// contested: another host claims the address. It is defended once in a while; when
+// contested runs when another host claims the address. It is defended once in a while; when
 // our lease is in doubt the other one is right (RULES.md, rule 20).
 func (h *holding) contested(ctx context.Context, mac net.HardwareAddr) error {
 	if !h.leased() {

@@ -38,7 +38,7 @@ func TestKnown(t *testing.T) {
 	v.AnswerAll = true
 	g.Configure(v, time.Time{})
 	if !g.Trusted(netip.MustParseAddr("11.1.1.1")) || g.Known(netip.MustParseAddr("11.1.1.1")) {
-		t.Error("strangers are to be answered, and stay strangers")
+		t.Error("unknown sources are to be answered, and stay unknown sources")
 	}
 }
 

@@ -9,8 +9,8 @@
 //	list.Raise(alarm.Alarm{Kind: alarm.Certificate, Subject: "n1", Text: "ends in 5 days"})
 //	list.Clear(alarm.Certificate, "n1")
 //
-// Who looks at a state again and again reports all that is wrong of a kind instead,
-// and what is missing from the report is cleared:
+// A part that polls a state reports all that is wrong of a kind instead, and what is missing
+// from the report is cleared:
 //
 //	list.Report(alarm.Gateway, down...)
 package alarm

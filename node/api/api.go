@@ -63,7 +63,7 @@ type Traces interface {
 type Config struct {
 	Node     string // name of this node
 	Version  string // of the build
-	Witness  bool   // it changes nothing: who asks for that is sent to another node
+	Witness  bool   // it changes nothing: such requests are sent to another node
 	Proposer Proposer
 	State    State
 	Cluster  Cluster
@@ -78,7 +78,7 @@ type Config struct {
 	Ready func() error
 	// Alarms returns what is wrong, as all nodes see it; nil: nobody knows.
 	Alarms func(ctx context.Context) []alarm.Alarm
-	// Authenticated hears of each request whose sender has proven who he is. It may be nil.
+	// Authenticated hears of each request that is authenticated. It may be nil.
 	Authenticated func(request context.Context)
 	// Metrics answers /metrics; nil: 404.
 	Metrics http.Handler

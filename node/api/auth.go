@@ -23,7 +23,7 @@ type asker struct {
 	token  fsm.Token
 	url    url.URL
 	from   string // IP address
-	reason string // what for, if he says so
+	reason string // the purpose, if one was given
 }
 
 type askerKey struct{}

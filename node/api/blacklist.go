@@ -112,7 +112,7 @@ func (s *server) why(ctx context.Context, in *getBlacklistEntries) (*page[client
 }
 
 // blockable returns the normal form of a number or IP address in a path. An IPv6 address
-// stands for its network, as wherever sources are told apart.
+// stands for its network, as wherever sources are distinguished.
 func blockable(text string) (string, error) {
 	if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
 		return sip.Network(ip).String(), nil

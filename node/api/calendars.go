@@ -27,8 +27,8 @@ func resolveZone(k *fsm.Calendar, given map[string]any) (err error) {
 	return nil
 }
 
-// yearsAhead is how far the changes of a zone's clocks are written down. Who sets the
-// zone again gets them from then on.
+// yearsAhead is how far the changes of a zone's clocks are written down. Setting the zone
+// again renews them.
 const yearsAhead = 25
 
 // zoneNamed returns a time zone as data: by its name, or as package fsm reads it.

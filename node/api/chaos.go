@@ -39,7 +39,7 @@ func (s *server) game(context.Context, *Reading) (*object[client.Game], error) {
 	return &object[client.Game]{Body: s.showGame()}, nil
 }
 
-// showGame is the game that this node was told of, if any.
+// showGame is the game that this node has received, if any.
 func (s *server) showGame() client.Game {
 	out := client.Game{Faults: []string{}}
 	if s.cfg.Chaos == nil {

@@ -28,8 +28,8 @@ func (s *server) addCluster(api huma.API) {
 	huma.Register(api, op("/raft/hashes", "list-hashes", "List this node's state hashes, newest first"), s.hashes)
 }
 
-// silentAfter is how long a voter may say nothing before it counts as away: nodes
-// compare notes each second, and a lost answer is no news.
+// silentAfter is how long a voter may say nothing before it counts as away: nodes compare
+// notes each second, and a lost answer means nothing.
 const silentAfter = 3 * time.Second
 
 // isSilent reports whether this node does not hear a peer. Gossip is quicker to

@@ -16,14 +16,14 @@ import (
 	"tandem/node/api/client"
 )
 
-// Expecting is what an asker knows of an object that he replaces.
+// Expecting is what a client knows of an object that it replaces.
 type Expecting struct {
 	Match     string `header:"If-Match" maxLength:"64" doc:"ETag of what you have read: refused with 412 when somebody has changed it since; *: it has to be there"`
 	NoneMatch string `header:"If-None-Match" maxLength:"8" doc:"*: refused with 412 when it is there already"`
 	Replace   bool   `query:"replace" doc:"Replace all settings of what is there, whatever they are"`
 }
 
-// Seen is what an asker knows of an object of which he changes some settings.
+// Seen is what a client knows of an object of which it changes some settings.
 type Seen struct {
 	Match string `header:"If-Match" maxLength:"64" doc:"ETag of what you have read: refused with 412 when somebody has changed it since"`
 }

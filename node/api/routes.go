@@ -38,8 +38,8 @@ func (s *server) simulate(_ context.Context, in *simulate) (*object[client.Simul
 	return out, nil
 }
 
-// sourceOf returns where an INVITE of the simulated call would come from, and
-// the tech prefix by which its ingress is told from others there.
+// sourceOf returns where an INVITE of the simulated call would come from, and the tech prefix
+// by which its ingress is distinguished from others there.
 func sourceOf(st *fsm.State, in *client.SimulateRequest) (fsm.Addr, string, error) {
 	switch {
 	case in.Ingress != "":

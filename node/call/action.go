@@ -19,7 +19,7 @@ type respond struct {
 	res *sip.Response
 }
 
-// rebuff refuses a request of who is no peer of the call.
+// rebuff refuses a request from a source that is no peer of the call.
 type rebuff struct {
 	req    *sip.Request
 	tx     *sip.ServerTx

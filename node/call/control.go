@@ -109,14 +109,14 @@ type Config struct {
 	// Belongs says whether an address is one of a gateway's, an ingress or an egress:
 	// its in-dialog requests may come from there. nil: of none.
 	Belongs func(gateway string, ingress bool, ip netip.Addr) bool
-	// Answers says whether who is no peer of a call gets a refusal of so many bytes: the
-	// address may be forged. nil: he does.
+	// Answers says whether a source that is no peer of a call gets a refusal of so many bytes: the
+	// address may be forged. nil: it does.
 	Answers func(req *sip.Request, size int) bool
 	// Bindings returns the contacts of a phone as they are now. nil: phones stay where
 	// their calls have found them.
 	Bindings func(number string) []fsm.Binding
-	// Reaches says whether signalling may go to an address that a peer has named and
-	// does not talk from, by the gateway that he belongs to. nil: to any.
+	// Reaches says whether signalling may go to an address that a peer has named and does not talk
+	// from, by the gateway that it belongs to. nil: to any.
 	Reaches func(gateway string, ingress bool, to netip.Addr) bool
 	// Leaves returns the service address by which a routing gateway is called,
 	// and none if any will do. nil: any.
@@ -126,8 +126,8 @@ type Config struct {
 	// Params returns the system parameters, which must not be changed. nil: the
 	// defaults.
 	Params func() *fsm.Params
-	// Encrypted reports that nobody can read on the way what a peer is told. nil: over TLS
-	// and secure WebSockets.
+	// Encrypted reports that the signalling to a peer is encrypted. nil: over TLS and secure
+	// WebSockets.
 	Encrypted func(sip.Peer) bool
 	// Causes returns what the ingress of a call that the state machine refused makes of
 	// failures, see fsm.ParseCauses. nil, and "": nothing.
@@ -282,8 +282,8 @@ func (c *Control) Moved(id fsm.CallID) {
 	c.shard(id).post(item{id: id, ev: moved{}, sure: true})
 }
 
-// Orphan takes over the end of a call whose owner died before both legs knew of
-// it: they are told, and nothing is committed. The caller may repeat itself.
+// Orphan takes over the end of a call whose owner died before both legs knew of it: they are
+// notified, and nothing is committed. The caller may repeat itself.
 func (c *Control) Orphan(o fsm.Orphan, at fsm.Time) {
 	c.shard(o.Call.ID).post(item{id: o.Call.ID, ev: orphaned{orphan: o, at: at}, sure: true})
 }

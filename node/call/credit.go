@@ -152,8 +152,8 @@ func (cr *credit) extended(now time.Time, ev committed) {
 	}
 }
 
-// cut ends the call because its held money is used up. While an ExtendCall is
-// under way its answer decides.
+// cut ends the call because its reservation is used up. While an ExtendCall is under way its
+// answer decides.
 func (cr *credit) cut(now time.Time) {
 	if cr.phase != talking {
 		return
@@ -166,7 +166,7 @@ func (cr *credit) cut(now time.Time) {
 	cr.teardown.decide(now, fsm.EndCredit)
 }
 
-// grantOver: nothing is held any more. Media stops, whether the end could be
+// grantOver runs when the granted time has passed. Media stops, whether the end could be
 // committed or not; without a quorum the BYE has to wait (RULES.md, rule 1).
 func (cr *credit) grantOver() {
 	if cr.phase == talking || cr.phase == ending {
@@ -174,9 +174,9 @@ func (cr *credit) grantOver() {
 	}
 }
 
-// funded: an account has money again, so a call that had its last grant asks. All
-// calls of the account hear of it each time that one of them gives something back,
-// so they ask within a while, and only where the grant is nearly over at once.
+// funded lets a call on its last grant ask again, since its account has received money. All
+// calls of the account hear of it each time that one of them gives something back, so they ask
+// within a while, and only where the grant is nearly over at once.
 func (cr *credit) funded(now time.Time, account string) {
 	if cr.phase != talking || !cr.last || cr.plan.Account != account {
 		return

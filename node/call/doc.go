@@ -2,12 +2,11 @@
 // two legs of a call, lets the state machine decide whether it may be placed and
 // go on, and tells the outside only what has been committed.
 //
-// A [Control] owns a few shards. A shard is one goroutine that owns many calls;
-// a call belongs to the shard that its identifier names, for life. Everything
-// that concerns a call (SIP messages, timers, results of commits, media and
-// cluster events) comes to its shard as an event; the call's step function
-// changes the call and returns actions, and the shard executes them. Neither
-// ever blocks: commits, sends and fsyncs report back by events.
+// A [Control] owns a few shards. A shard is one goroutine that owns many calls; a call belongs
+// to the shard that its identifier names, until it ends. Everything that concerns a call (SIP
+// messages, timers, results of commits, media and cluster events) comes to its shard as an
+// event; the call's step function changes the call and returns actions, and the shard executes
+// them. Neither ever blocks: commits, sends and fsyncs report back by events.
 //
 // A [Call] is made of parts, each in the files of its name: setup, hunt, leg, media,
 // offers, credit, liveness, teardown, journal and takeover.

@@ -15,10 +15,10 @@ type invite struct {
 	tx  *sip.ServerTx
 }
 
-// canceled: the caller gave up before the final response.
+// canceled says that the caller gave up before the final response.
 type canceled struct{ cancel *sip.Request }
 
-// withdrawn: a leg has cancelled its re-INVITE.
+// withdrawn says that a leg has cancelled its re-INVITE.
 type withdrawn struct {
 	leg    media.Side
 	cancel *sip.Request
@@ -62,10 +62,10 @@ type committed struct {
 	err    error
 }
 
-// stored: the outbox has taken the end of the call, or has not.
+// stored says that the outbox has taken the end of the call, or has not.
 type stored struct{ err error }
 
-// timeUp: a deadline of the call has passed.
+// timeUp says that a deadline of the call has passed.
 type timeUp struct{}
 
 // mediaEvent comes from the call's media session.

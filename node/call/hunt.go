@@ -122,7 +122,7 @@ func (h *hunt) passOver(candidate *fsm.Candidate, addrs []netip.AddrPort, number
 	return false
 }
 
-// skip records a candidate that is not tried. Its line has no request.
+// skip records a candidate that is not tried. Its attempt has no request.
 func (h *hunt) skip(candidate *fsm.Candidate, reason string) {
 	h.attempts = append(h.attempts, &attempt{done: true, cdr: fsm.Attempt{Gateway: candidate.Gateway, Skipped: reason}})
 }
@@ -145,10 +145,10 @@ func (h *hunt) ringTime(candidate *fsm.Candidate) time.Duration {
 	return cmp.Or(candidate.Ring, h.kit.cfg.Ring, h.params().RingTime)
 }
 
-// dial sends the INVITE of a new try. It returns false if it cannot be made.
+// dial sends the INVITE of a new attempt. It returns false if it cannot be made.
 func (h *hunt) dial(now time.Time, d dialing) bool {
 	candidate := &h.plan.Candidates[d.candidate]
-	// Another try is another peer: nothing is known of it, and it gets keys of its own.
+	// Another attempt is another peer: nothing is known of it, and it gets keys of its own.
 	h.legs[media.B].sent = nil
 	h.media.forgetCallee()
 	h.legs[media.B].setProfile(&candidate.Profile)
@@ -169,7 +169,7 @@ func (h *hunt) dial(now time.Time, d dialing) bool {
 		h.note(slog.LevelWarn, "invite cannot be made", "gateway", candidate.Gateway, "err", err)
 		if o := (outcome{status: 488, cause: 88}); errors.Is(err, media.ErrNoAudio) && o.better(h.best) {
 			h.best = o // no codec that both gateways allow
-			h.teardown.explain("no codec that the caller offers (%s first) is allowed at gateway %s and at his own", h.media.codec, candidate.Gateway)
+			h.teardown.explain("no codec that the caller offers (%s first) is allowed at gateway %s and at its own", h.media.codec, candidate.Gateway)
 		}
 		t.done, t.cdr.Skipped = true, "invalid"
 		h.attempts = append(h.attempts, t)
@@ -231,7 +231,7 @@ func (h *hunt) cancelAttempt(t *attempt, headers ...sip.Header) {
 	h.do(cancel{attempt: t, headers: headers})
 }
 
-// records are the lines of the CDR.
+// records returns the attempts as the CDR lists them.
 func (h *hunt) records() []fsm.Attempt {
 	records := make([]fsm.Attempt, 0, len(h.attempts))
 	for _, t := range h.attempts {

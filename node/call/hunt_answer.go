@@ -29,7 +29,7 @@ func (h *hunt) response(now time.Time, ev response) {
 	}
 }
 
-// unreached: no answer came in time, or the message could not be sent. Another
+// unreached runs when no answer came in time, or the message could not be sent. Another
 // address of the same gateway may do better.
 func (h *hunt) unreached(now time.Time, t *attempt, err error) {
 	silent := errors.Is(err, sip.ErrTimeout)
@@ -112,7 +112,7 @@ func (h *hunt) provisional(now time.Time, t *attempt, res *sip.Response) {
 	before := h.legs[media.B].received
 	h.passProgress(now, t, res)
 	if t.rang && h.legs[media.B].received != before {
-		h.journal.afterCommit(now, prack...) // after the PRACK he need never send this SDP again
+		h.journal.afterCommit(now, prack...) // after the PRACK the callee need never send this SDP again
 		return
 	}
 	h.actions = append(h.actions, prack...)
@@ -140,7 +140,7 @@ func (h *hunt) passProgress(now time.Time, t *attempt, res *sip.Response) {
 	h.setup.dialogA()
 	h.setup.addContact(out)
 	out.Headers.Add("Allow", sip.Allow)
-	if t.rang || len(out.Body) > 0 || !h.someRing() { // else he knows
+	if t.rang || len(out.Body) > 0 || !h.someRing() { // else the caller hears ringing already
 		h.setup.sendProgress(now, out)
 	}
 }

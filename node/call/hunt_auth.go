@@ -64,7 +64,7 @@ func (h *hunt) cancelTurns(now time.Time, candidate, number uint8, addr netip.Ad
 }
 
 // authenticateInDialog does the same for a request inside the callee's dialog, once. A BYE is
-// not worth an answer: who wants our digest would only have to let a call end.
+// not worth an answer: an attacker who wants our digest would only have to let a call end.
 func (h *hunt) authenticateInDialog(ev reply) bool {
 	status := ev.status()
 	if status != 401 && status != 407 || ev.leg != media.B || ev.req.Method == sip.BYE || len(h.attempts) == 0 || h.legs[media.B].closed {

@@ -82,7 +82,7 @@ func (h *hunt) contactRefused(now time.Time, o outcome) bool {
 	if o.better(h.best) {
 		h.best = o
 	}
-	for _, t := range h.attempts { // a failover target must not wait for who has refused
+	for _, t := range h.attempts { // a failover target must not wait for a contact that has refused
 		if h.waits(t) && t.rang {
 			h.commitProgress(now, t, 180)
 			break

@@ -22,7 +22,7 @@ const (
 // the other leg as it came: what goes there is made anew of numbers,
 // so that no header, however it is spelt or folded, takes names or addresses along.
 type identity struct {
-	private     bool   // he asks not to be shown
+	private     bool   // the caller asks not to be shown
 	privacy     string // how
 	asserted    []person
 	preferred   []person
@@ -187,8 +187,8 @@ func digitsOf(user string) string {
 	return whole
 }
 
-// present makes what an egress is told about the caller: From, and the headers that
-// its profile wants.
+// present makes what an egress learns about the caller: From, and the headers that its profile
+// wants.
 func (h *hunt) present(candidate *fsm.Candidate) (sender string, headers sip.Headers) {
 	id, in, out := readIdentity(h.setup.invite.From, h.setup.invite.To, h.setup.pass), &h.plan.Profile, &candidate.Profile
 	hide := id.private
@@ -226,8 +226,8 @@ func (h *hunt) present(candidate *fsm.Candidate) (sender string, headers sip.Hea
 	if vector := h.setup.pass.Get(chargingVector); vector != "" && in.Trusted && out.Trusted {
 		headers.Add("P-Charging-Vector", vector)
 	}
-	// The signature is over these two numbers and the time; it stands as long as they
-	// do (RFC 8224 section 4.1), and the world is told no more by it than by From.
+	// The signature is over these two numbers and the time; it stands as long as they do (RFC 8224
+	// section 4.1), and it discloses no more than From.
 	if len(id.signed) > 0 && !hide && id.from != "" && id.from == digitsOf(candidate.Caller) && id.to == digitsOf(candidate.Callee) {
 		headers = append(headers, id.signed...)
 	}
@@ -252,7 +252,7 @@ func (h *hunt) identities(id *identity, candidate *fsm.Candidate, host string, p
 		auto = fsm.IdentityPass
 	}
 	if !h.plan.Profile.Trusted {
-		// RFC 3325 section 5: what he says of himself must not go on as if we vouched for it.
+		// RFC 3325 section 5: an untrusted caller's claim must not go on as if we vouched for it.
 		id.asserted, id.remoteParty = nil, nil
 	}
 	add := func(name string, mode, auto fsm.IdentityMode, came []person, params string) {
@@ -295,8 +295,8 @@ func (h *hunt) namedCaller() string {
 	return safeUser(a.URI.User)
 }
 
-// header is the forwarding for a gateway, which is told that there was one and, unless it
-// is trusted, not by whom if he does not want that (RFC 5806 section 7).
+// header is the Diversion header for a gateway. If the diverting party wants privacy, an
+// untrusted gateway does not learn its number (RFC 5806 section 7).
 func (d diversion) header(host string, places []number.Place, trusted bool) string {
 	text := "<" + person{user: d.user}.uri(host, places) + ">"
 	if text == "<>" || d.privacy != "" && !strings.EqualFold(d.privacy, "off") && !trusted {

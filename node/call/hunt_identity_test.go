@@ -86,7 +86,7 @@ func TestNothingLeaks(t *testing.T) {
 	}
 }
 
-// TestIdentity: who is told who calls.
+// TestIdentity: which caller identity a gateway gets.
 func TestIdentity(t *testing.T) {
 	const (
 		pai       = "P-Asserted-Identity: \"Alice\" <sip:4930999@core.example>, <tel:+4930999>"

@@ -23,7 +23,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *fsm.Candidate, addr netip.AddrPor
 	from, identity := h.present(candidate)
 	callee, host, hostPort := userPart(cmp.Or(t.cdr.Callee, candidate.Callee)), hostOf(addr.Addr()), addr.String()
 	if candidate.Host != "" && slices.Contains(h.addresses(candidate), addr) { // and not where it has sent us on to
-		// Who serves several domains at one address tells them apart by this name.
+		// A gateway that serves several domains at one address tells them apart by this name.
 		hostPort = candidate.Host
 		host, _, _ = strings.Cut(hostPort, ":")
 	}
@@ -92,8 +92,8 @@ func from(name, caller, host string) string {
 	return quoted(name) + "<sip:" + userPart(caller) + "@" + host + ">"
 }
 
-// portedTo is what a gateway is told of a ported number, behind the number, so that it need
-// not ask the database again (RFC 4694 section 5).
+// portedTo is the URI parameters of a ported number, so that the gateway need not ask the
+// database again (RFC 4694 section 5).
 func (h *hunt) portedTo(candidate *fsm.Candidate) (parameters string) {
 	if !candidate.Profile.Porting.Or(h.params().RoutePorted) {
 		return ""

@@ -9,9 +9,9 @@ import (
 	"tandem/media"
 )
 
-// What two sides have agreed on in the middle of a call is committed before they hear that
-// it is agreed: a failover target that knew nothing of it would send their voice to where they are
-// no more. Until then one repeats his request, and the other one his 200.
+// What two sides have agreed on in the middle of a call is committed before they hear that it
+// is agreed: a failover target that knew nothing of it would send their voice to where they
+// are no more. Until then one repeats its request, and the other one its 200.
 
 const (
 	// saveEvery is the least time between two commits of changed media.
@@ -19,8 +19,8 @@ const (
 	// maxWithhold is how long they wait for the commit: longer than an election. Without a
 	// majority nobody could take the call over.
 	maxWithhold = 2 * time.Second
-	// maxBurst changes one after the other are committed so, and one a second from then on.
-	// Who changes more often is told at once, and the state hears of it with the next save.
+	// maxBurst changes one after the other are committed so, and one a second from then on. Faster
+	// changes are confirmed at once, and committed with the next save.
 	maxBurst = 4
 )
 

@@ -150,8 +150,8 @@ func (l *leg) record() []byte {
 	return e.Buffer()
 }
 
-// encrypts reports that what a side is told cannot be read on the way: only then may it
-// be told a key (RFC 4568 section 9).
+// encrypts reports that the leg's signalling is encrypted: only then may it be sent a key (RFC
+// 4568 section 9).
 func (l *leg) encrypts() bool {
 	at := l.legs[media.B].at
 	if l.side == media.A {

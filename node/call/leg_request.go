@@ -47,7 +47,7 @@ func (l *leg) request(now time.Time, ev request) {
 		return
 	}
 	if d.RemoteTarget != before {
-		l.changed = true // a survivor has to find him there
+		l.changed = true // a survivor has to find the peer there
 		l.aim(d)
 	}
 	if d.RemoteTag == l.dialog.RemoteTag {
@@ -116,7 +116,7 @@ func isHost(uri string, ip netip.Addr) bool {
 	return ok && at.Addr() == ip
 }
 
-// takeAck: a leg has our 2xx. Its SDP is the answer to an offer that we passed on in
+// takeAck takes the ACK of our 2xx. Its SDP is the answer to an offer that we passed on in
 // that 2xx, and the ACK that the other leg waits for carries it on.
 func (l *leg) takeAck(now time.Time, ev request) {
 	other := l.other()
@@ -124,7 +124,7 @@ func (l *leg) takeAck(now time.Time, ev request) {
 		return // to another INVITE
 	}
 	late := l.side == media.A && l.phase == talking && !l.acked && l.setup.late
-	silent := late // until his answer has come
+	silent := late // until the caller's answer has come
 	l.acked = true
 	if u := l.offers.pending; u != nil && u.from == l.side && u.lateOffer && u.answered {
 		l.offers.pending = nil
@@ -140,7 +140,7 @@ func (l *leg) takeAck(now time.Time, ev request) {
 				ack.SetBody(sdpType, body)
 				other.inAck, silent = ack.CSeq, false
 				l.media.closeRefused()
-				l.journal.save(now) // no earlier commit says where his media is
+				l.journal.save(now) // no earlier commit says where this leg's media is
 			}
 		}
 		other.acked = true

@@ -8,9 +8,9 @@ import (
 )
 
 // aim looks at where a dialog leads. Its peer names the next hop, in a Contact or a
-// Record-Route, and whoever may have us send to any place reaches what only we can
-// reach. A next hop counts if the peer talks from there or his gateway has that address,
-// and else if it is public (Config.Reaches); what is for another one goes to the peer.
+// Record-Route, and whoever may have us send to any place reaches what only we can reach. A
+// next hop counts if the peer talks from there or its gateway has that address, and else if it
+// is public (Config.Reaches); what is for another one goes to the peer.
 func (k *kit) aim(d *sip.Dialog, gateway string, ingress bool) {
 	d.Unreachable, d.Resolved = false, netip.AddrPort{}
 	uri := d.NextHop()

@@ -206,8 +206,8 @@ func (l *Listener) answer(tx *sip.ServerTx, res *sip.Response) {
 	}
 }
 
-// rebuff refuses who is no peer of a call here. He hears it once, and again only when he
-// asks again: what a stranger sends must not make us send more (RFC 3261 section 26.3.2.4).
+// rebuff refuses a source that is no peer of a call here. The refusal is not retransmitted, so
+// that forged requests are not amplified (RFC 3261 section 26.3.2.4).
 func (l *Listener) rebuff(req *sip.Request, tx *sip.ServerTx, status int) {
 	res := req.Response(status, "")
 	send := func() error { return tx.Once(res) }
@@ -247,8 +247,8 @@ func (l *Listener) byeOnly(res *sip.Response) {
 	}
 }
 
-// maxUnmatched bounds the BYEs to answers of unknown calls that are under way: many
-// after a takeover, while nobody can have us send without end to a place of his.
+// maxUnmatched bounds the BYEs to answers of unknown calls that are under way: many after a
+// takeover, but an attacker must not make us send without limit.
 const maxUnmatched = 1024
 
 var _ sip.Handler = (*Listener)(nil)

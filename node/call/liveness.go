@@ -9,11 +9,11 @@ import (
 	"tandem/sip"
 )
 
-// Nothing says that a party has vanished: its BYE never comes, and the call would be
-// charged until its money is gone. So a side from which neither RTP nor RTCP nor SIP has
-// come for a while is asked (OPTIONS in its dialog), whatever the other one does; who is on
-// hold or muted answers that. One that leaves all questions unanswered ends the call, which
-// is charged to the last that came from there (RULES.md, rule 12).
+// Nothing says that a party has vanished: its BYE never comes, and the call would be charged
+// until its money is gone. So a side from which neither RTP nor RTCP nor SIP has come for a
+// while is asked (OPTIONS in its dialog), whatever the other one does; a party that is on hold
+// or muted answers that. One that leaves all questions unanswered ends the call, which is
+// charged to the last that came from there (RULES.md, rule 12).
 
 // liveness finds the parties that have vanished without a BYE.
 type liveness struct {

@@ -8,7 +8,7 @@ import (
 	"tandem/sip"
 )
 
-// probeDue asks the legs that have not shown any life whether they are there.
+// probeDue asks the legs that have not answered yet whether they are there.
 func (lv *liveness) probeDue(now time.Time) {
 	if lv.phase != talking {
 		return
@@ -62,8 +62,8 @@ func (lv *liveness) unproven() bool {
 	return !p.since.IsZero() && !(p.alive[media.A] && p.alive[media.B]) && lv.media.silentSince(p.since)
 }
 
-// missed: a leg is over and was so before the adoption, or since: its BYE came
-// while nobody was here. The call is charged to its last proof of life (RULES.md, rule 12).
+// missed runs when a leg is over and was so before the adoption, or since: its BYE came while
+// nobody was here. The call is charged to its last proof of life (RULES.md, rule 12).
 func (lv *liveness) missed(now time.Time, side media.Side) {
 	if lv.phase != talking {
 		return

@@ -38,9 +38,9 @@ func relays(a, b fsm.MediaMode) bool {
 	return has(fsm.MediaMustOn) || has(fsm.MediaOn) || !has(fsm.MediaOff)
 }
 
-// open opens the relay session and points it at the caller. It returns
-// false when it has ended the call. Once the caller has been told our address the
-// media stays here, whatever the next gateway wants.
+// open opens the relay session and points it at the caller. It returns false when it has ended
+// the call. Once the caller has been sent our address the media stays here, whatever the next
+// gateway wants.
 func (mp *mediaPath) open(now time.Time, candidate *fsm.Candidate) bool {
 	wanted := relays(mp.plan.Media, candidate.Media) || mp.needsRelay()
 	if mp.relayed && (mp.legs[media.A].sent != nil || wanted) {
@@ -63,8 +63,8 @@ func (mp *mediaPath) open(now time.Time, candidate *fsm.Candidate) bool {
 	return mp.pointCaller(now)
 }
 
-// pointCaller points the relay at the caller, as the gateway that is dialled wants
-// his media treated.
+// pointCaller points the relay at the caller, as the gateway that is dialled wants the media
+// treated.
 func (mp *mediaPath) pointCaller(now time.Time) bool {
 	if mp.setup.late {
 		return true
@@ -93,7 +93,7 @@ func (mp *mediaPath) sessionConfig() media.SessionConfig {
 	return media.SessionConfig{ID: idText(mp.id), Timeout: timeout, Notify: mp.listener.mediaNotify(mp.id)}
 }
 
-// close stops the relay. The session stays, for its last figures.
+// close stops the relay. The session stays, for its last statistics.
 func (mp *mediaPath) close() {
 	mp.free()
 	for s := range mp.openStreams {
@@ -336,9 +336,9 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 	}
 }
 
-// learned: the relay has locked a side's source, or the counters of its SRTP have
-// moved on. A new owner needs a source where the SDP does not say it, and counters
-// always: an index used twice gives the key away.
+// learned runs when the relay has locked a side's source, or the counters of its SRTP have
+// moved on. A new owner needs a source where the SDP does not say it, and counters always: an
+// index used twice gives the key away.
 func (mp *mediaPath) learned(now time.Time, side media.Side) {
 	mp.legs[side].changed = true
 	for s := range mp.openStreams {

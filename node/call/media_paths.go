@@ -12,13 +12,13 @@ import (
 // more, they are learnt anew.
 const maxPaths = 4096
 
-// path is where a caller's signalling comes from, and where he wants his voice.
+// path is where a caller's signalling comes from, and where its RTP is to go.
 type path struct{ signalling, voice netip.Addr }
 
-// paths are those that some caller has proven: he has acknowledged what was sent to one,
-// and had named the other. An INVITE over UDP can come in anybody's name, and could aim
-// a voice at whoever it likes: it goes where it is wanted once that is proven, or once
-// voice has come from there.
+// paths are those that some caller has proven: it has acknowledged what was sent to one, and
+// had named the other. An INVITE over UDP can come in anybody's name, and could aim a voice at
+// whoever it likes: it goes where it is wanted once that is proven, or once voice has come
+// from there.
 type paths struct {
 	mu    sync.Mutex // guards known
 	known map[path]struct{}
@@ -40,12 +40,12 @@ func (p *paths) add(at path) {
 	p.known[at] = struct{}{}
 }
 
-// callerPath is that of the caller as his offer has it.
+// callerPath is that of the caller as its offer has it.
 func (mp *mediaPath) callerPath() path {
 	return path{signalling: mp.setup.invite.Source.Addr.Addr().Unmap(), voice: mp.rtp[media.A].Addr().Unmap()}
 }
 
-// withhold keeps the voice for a caller from an address that may not be his.
+// withhold keeps the voice for a caller from an address that may not be its own.
 func (mp *mediaPath) withhold() {
 	at, belongs := mp.callerPath(), mp.kit.cfg.Belongs
 	proven := mp.setup.invite.Source.Transport != sip.UDP || mp.listener.control.paths.has(at) ||
@@ -59,7 +59,8 @@ func (mp *mediaPath) withhold() {
 	}
 }
 
-// proven: the caller has answered what only he has got.
+// proven releases the withheld media: the caller has replied to a message that only it
+// received.
 func (mp *mediaPath) proven() {
 	if mp.claimed == (path{}) {
 		return

@@ -12,10 +12,10 @@ import (
 	"tandem/node/alarm"
 )
 
-// The ports of a call are chosen before its first commit, which stores them, and are
-// opened when an SDP names them. So whoever goes on with the call opens what the two
-// sides were told, however little was committed since: a gateway that has the INVITE
-// takes that of the failover target for a repetition, and keeps to the SDP that it has.
+// The ports of a call are chosen before its first commit, which stores them, and are opened
+// when an SDP names them. So a failover target opens the ports that the two sides know,
+// however little was committed since: a gateway that has the INVITE takes that of the failover
+// target for a repetition, and keeps to the SDP that it has.
 
 // errShare says that a customer's ringing calls have their share of the ports.
 var errShare = errors.New("ringing calls of the account have taken their share of the media ports")
@@ -29,7 +29,7 @@ func (mp *mediaPath) reserve() {
 	}
 }
 
-// keepPorts opens the ports with which the call began in another life of this node, in
+// keepPorts opens the ports with which the call began in another incarnation of this node, in
 // place of those that were chosen now.
 func (mp *mediaPath) keepPorts() {
 	mp.free()
@@ -89,7 +89,7 @@ func (mp *mediaPath) withoutMedia(now time.Time, err error) {
 	mp.count(Failed)
 	wait := mp.kit.cfg.RetryAfter
 	if errors.Is(err, errShare) {
-		wait = 0 // of this customer alone: his trunk is to stay in use
+		wait = 0 // of this customer alone: its trunk is to stay in use
 	}
 	mp.setup.refuse(503, 34, wait)
 	mp.teardown.fail(now, fsm.EndOverload, 503, 34)
@@ -129,7 +129,7 @@ func (r *ringing) leave(account string) {
 // alarmEvery is the pause between two alarms that say the same.
 const alarmEvery = time.Minute
 
-// repeatedAlarm is raised for each of many calls, and told once a minute.
+// repeatedAlarm is raised for each of many calls, and reported once a minute.
 type repeatedAlarm struct{ pace pace }
 
 func (a *repeatedAlarm) raise(now time.Time, c *Control, kind alarm.Kind, text string) {

@@ -10,16 +10,15 @@ import (
 	"tandem/media"
 )
 
-// endsSRTP reports that encryption ends at the relay, because one of the two
-// gateways has it its own way or must not be told a key. Otherwise keys pass from side to
-// side in the SDP.
+// endsSRTP reports that encryption ends at the relay, because one of the two gateways has it
+// its own way or must not be sent a key. Otherwise keys pass from side to side in the SDP.
 func (mp *mediaPath) endsSRTP() bool {
 	return mp.relayed && (mp.legs[media.A].profile().SRTP != fsm.SRTPPass || mp.legs[media.B].profile().SRTP != fsm.SRTPPass ||
 		!mp.legs[media.A].encrypts() || !mp.legs[media.B].encrypts())
 }
 
-// needsRelay reports a caller under SRTP whose key the callee must not be told: the two
-// can only talk through us.
+// needsRelay reports a caller under SRTP whose key the callee must not be sent: the two can
+// only talk through us.
 func (mp *mediaPath) needsRelay() bool {
 	return media.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts()
 }

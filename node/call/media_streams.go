@@ -8,10 +8,10 @@ import (
 	"tandem/media"
 )
 
-// Each relayed m= section of a call is a stream with a media session of its own. The voice
-// is the first audio stream that is open, or else the fax: digits, signs of life and the
-// CDR's figures are taken from it, and the call fails without it. All others (video, text,
-// more audio) are secondary: one that cannot be relayed is refused with port 0.
+// Each relayed m= section of a call is a stream with a media session of its own. The voice is
+// the first audio stream that is open, or else the fax: digits, signs of life and the CDR's
+// statistics are taken from it, and the call fails without it. All others (video, text, more
+// audio) are secondary: one that cannot be relayed is refused with port 0.
 
 // maxSecondary bounds the secondary streams of a call.
 const maxSecondary = 3
@@ -195,7 +195,7 @@ func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m medi
 	return nil
 }
 
-// forgetCallee drops what a callee has said about his media, before another one is heard.
+// forgetCallee drops what a callee has said about its media, before another one is heard.
 func (mp *mediaPath) forgetCallee() {
 	for s := range mp.openStreams {
 		s.remote[media.B] = media.Remote{}

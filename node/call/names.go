@@ -56,9 +56,8 @@ const (
 	labelLast   label = 'r' // and the one behind that
 )
 
-// macBytes of a name prove that we made it: 48 bits, to be guessed over the network
-// within a call's life. The whole name has 25 bytes, which are 40 letters without a
-// bit left over.
+// macBytes of a name prove that we made it: 48 bits, to be guessed over the network within a
+// call's duration. The whole name has 25 bytes, which are 40 letters without a bit left over.
 const (
 	macBytes  = 6
 	nameBytes = 16 + 3

@@ -52,7 +52,7 @@ func (ex *offerExchange) receive(now time.Time, ev request) {
 	case ev.req.Method == sip.UPDATE && !hasSDP:
 		ex.legs[ev.leg].answerRefresh(now, ev, nil) // a new Contact or a session timer, of this leg alone
 	case ex.phase == hunting && ev.req.Method == sip.INVITE:
-		ex.glare(ev, 500) // RFC 3261 section 14.2: his first INVITE has no answer yet
+		ex.glare(ev, 500) // RFC 3261 section 14.2: the first INVITE has no answer yet
 	case ex.pending != nil && ex.pending.from == ev.leg:
 		ex.glare(ev, 500) // RFC 3261 section 14.2: one offer after the other
 	case ex.pending != nil || l.offering() || other.offering():
@@ -95,9 +95,9 @@ func (ex *offerExchange) earlyUpdate(now time.Time, ev request) {
 	}
 }
 
-// acceptHere answers an offer of the callee's side for a caller who cannot be asked before
-// his INVITE is answered. His own offer says what he takes, and the relay moves to where
-// the callee wants his media: the caller hears him from the same place as before.
+// acceptHere answers an offer of the callee's side for a caller who cannot be asked before its
+// INVITE is answered. The answer is made from the caller's own offer. The relay follows the
+// callee to its new address, so nothing changes for the caller.
 func (ex *offerExchange) acceptHere(now time.Time, ev request) {
 	if ev.leg == media.A || !ex.media.relayed || ex.setup.offer == nil {
 		ex.deny(ev, 488) // the session stays as it is
@@ -161,8 +161,8 @@ func (ex *offerExchange) pass(ev request, hasSDP bool) {
 		req.SetBody(sdpType, body)
 	}
 	if ev.req.Method == sip.INVITE && ev.req.Source.Transport != sip.UDP {
-		// Over UDP the endpoint says so much later, and until then the peer repeats
-		// himself, to a survivor as well.
+		// Over UDP the endpoint sends the 100 much later, and until then the peer retransmits, to a
+		// survivor as well.
 		ex.do(respond{ev.tx, ev.req.Response(100, "")})
 	}
 	if ex.phase == talking {
@@ -172,8 +172,8 @@ func (ex *offerExchange) pass(ev request, hasSDP bool) {
 	ex.sendRequest(ask{leg: side, to: forUpdate, req: req, update: u})
 }
 
-// withdraw takes the CANCEL of a re-INVITE. The other leg is told, and its answer counts:
-// it may have agreed already (RFC 3261 section 9.1).
+// withdraw takes the CANCEL of a re-INVITE. It is passed on to the other leg, whose answer
+// counts: it may have agreed already (RFC 3261 section 9.1).
 func (ex *offerExchange) withdraw(ev withdrawn) {
 	u := ex.pending
 	switch {

@@ -61,8 +61,8 @@ func subscriber(u sip.URI) string {
 	return user
 }
 
-// worldwide is a user part that names the same number everywhere, or nothing if that
-// cannot be told.
+// worldwide is a user part that names the same number everywhere, or nothing if that cannot be
+// determined.
 func worldwide(user string, places []number.Place) string {
 	n, err := number.Normalise(user)
 	if err != nil || n.Context == "" {
@@ -76,7 +76,7 @@ func worldwide(user string, places []number.Place) string {
 	return "+" + whole
 }
 
-// uri is the person as a URI of ours; empty: it cannot be told who it is.
+// uri is the person as a URI of ours; empty: the number is ambiguous.
 func (p person) uri(host string, places []number.Place) string {
 	user := safeUser(worldwide(p.user, places))
 	switch {

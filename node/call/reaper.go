@@ -12,7 +12,7 @@ import (
 // there. It works slowly, so that somebody can look at it: when many calls seem
 // dead at once, it is rather the network that is.
 const (
-	// reapsPerSecond bounds the calls that a node ends for want of life.
+	// reapsPerSecond bounds the calls that a node ends as dead.
 	reapsPerSecond = 50
 	// reapWindow is the time over which they are counted for the alarm, and
 	// reapShare the part of the live calls, in percent, beyond which it is raised.
@@ -20,7 +20,7 @@ const (
 	reapShare  = 5
 	// minReaped is the number below which a share says nothing.
 	minReaped = 10
-	// dryRunPause is the pause before a spared call is probed again.
+	// dryRunPause is the pause before a call is probed again that a dry run did not end.
 	dryRunPause = time.Minute
 )
 
@@ -68,7 +68,7 @@ func (r *reaper) note(now time.Time) {
 	r.alarmed = r.alarmed || raise
 	r.mu.Unlock()
 	if raise {
-		r.control.alarm(alarm.Reaper, fmt.Sprintf("%d of %d calls showed no life within %v", n, live+n, reapWindow))
+		r.control.alarm(alarm.Reaper, fmt.Sprintf("%d of %d calls gave no sign of life within %v", n, live+n, reapWindow))
 	}
 }
 

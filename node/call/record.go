@@ -91,8 +91,7 @@ func readLeg(b []byte) (legRecord, error) {
 	return r, nil
 }
 
-// inviteRecord is what any node needs to answer or refuse the caller, and to send
-// his call on.
+// inviteRecord is what any node needs to answer or refuse the caller, and to send its call on.
 type inviteRecord struct {
 	listener  netip.Addr
 	pass      sip.Headers

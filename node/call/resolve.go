@@ -126,8 +126,8 @@ func (s *shard) resolve(id fsm.CallID, m received, mayWait bool) bool {
 	return true
 }
 
-// find returns the address of a name that a peer has written: his own if the name has that
-// one, since a dialog lives on one host of a pool, and else the best of his family.
+// find returns the address of a name that a peer has written: the peer's own if the name has
+// that one, since a dialog lives on one host of a pool, and else the best of its family.
 func (k *kit) find(name string, by sip.Transport, peer netip.Addr, done func()) (at netip.AddrPort, pending bool) {
 	if k.cfg.Find == nil {
 		return at, false

@@ -67,7 +67,7 @@ func (s *setup) advance(now time.Time) {
 // open takes the INVITE: what can be seen without the state machine is refused
 // here, everything else is its decision (commit 1).
 func (s *setup) open(now time.Time, ev invite) {
-	if s.phase != 0 { // repeated: his transaction was lost with a former owner
+	if s.phase != 0 { // repeated: the transaction was lost with a former owner
 		if s.tx == nil && !s.final {
 			s.tx = ev.tx
 		}
@@ -202,9 +202,9 @@ func calleeOf(req *sip.Request) string {
 	return subscriber(uri)
 }
 
-// trying tells the caller that we have his INVITE. Over UDP he does not hear it before
-// the commit, however long that takes: until then he has to repeat it, or nobody would
-// have it when this node is gone.
+// trying tells the caller that we have its INVITE. Over UDP it waits for the commit, however
+// long that takes: the caller must keep retransmitting until then, or the INVITE would be lost
+// with this node.
 func (s *setup) trying() {
 	if !s.replied && !s.final && s.tx != nil {
 		s.replied = true
@@ -215,7 +215,7 @@ func (s *setup) trying() {
 // started takes the outcome of StartCall.
 func (s *setup) started(now time.Time, start *fsm.StartCall, ev committed) {
 	s.startBy.stop()
-	late := s.phase != starting // cancelled or held too long: never dialled
+	late := s.phase != starting // cancelled or timed out: never dialled
 	switch {
 	case ev.err != nil:
 		if !late {
@@ -273,8 +273,8 @@ func (s *setup) notStarted(err error) {
 	s.refuseHere(503, fsm.EndOverload, nil)
 }
 
-// refusedByState answers a caller whom the state machine refused, in his ingress's
-// words. The CDR has been written with the refusal.
+// refusedByState answers a caller whom the state machine refused, with the status that its
+// ingress maps that to. The CDR has been written with the refusal.
 func (s *setup) refusedByState(start *fsm.StartCall, r fsm.Result) {
 	s.count(RefusedState)
 	answer := refusal(r.Code)
@@ -302,9 +302,9 @@ func (s *setup) commitTimedOut(now time.Time) {
 // firstEpoch is that of a call in its first owner's hands.
 const firstEpoch fsm.Epoch = 1
 
-// unheard ends a call whose StartCall may have committed without our learning it:
-// its money would be held for ever. A StartCall that comes later than this end
-// does not count: its number is below those that still may (RULES.md, rule 4).
+// unheard ends a call whose StartCall may have committed without our learning it: its money
+// would be reserved for ever. A StartCall that comes later than this end does not count: its
+// number is below those that still may (RULES.md, rule 4).
 func (s *setup) unheard(now time.Time) {
 	if s.teardown.end == nil {
 		s.teardown.giveUp(now, fsm.EndCommitTimeout, 504, 102)

@@ -11,15 +11,15 @@ import (
 	"tandem/sip"
 )
 
-// ackSoon is how long a caller may take over UDP of whom nothing has shown that he is
-// there: our 200 has gone out five times by then.
+// ackSoon is how long an ACK over UDP may take if nothing else has come from the caller: our
+// 200 has gone out five times by then.
 const ackSoon = 8 * time.Second
 
 // ackTime is how long the caller may take to acknowledge our 200: 64*T1.
 const ackTime = 32 * time.Second
 
-// win takes the 200 that answers the call. Its media path opens at once; the
-// caller is told after the commit, and until then B repeats its 200.
+// win takes the 200 that answers the call. Its media path opens at once; the caller gets its
+// 200 after the commit, and until then B repeats its 200.
 func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	t.done = true
 	s.hunt.cancelPending(elsewhere())
@@ -67,8 +67,8 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	s.proposeAnswer(now, t)
 }
 
-// answerBody is the SDP of the 200 for the caller: B's, or what we told the
-// caller in an 18x when B does not repeat it (RFC 3261 section 13.2.1).
+// answerBody is the SDP of the 200 for the caller: B's, or what we sent the caller in an 18x
+// when B does not repeat it (RFC 3261 section 13.2.1).
 func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 	if s.hunt.owedAnswer(t, res) != nil {
 		s.legs[media.B].inAck = res.CSeq
@@ -81,7 +81,7 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 			return nil, nil
 		}
 		sent := s.legs[media.A].sent
-		if s.media.session != nil && (len(sent) == 0 || !s.media.remote[media.B].RTP.IsValid()) { // he would pay for silence
+		if s.media.session != nil && (len(sent) == 0 || !s.media.remote[media.B].RTP.IsValid()) { // the caller would pay for silence
 			return nil, media.ErrNoAudio
 		}
 		return sent, nil
@@ -165,15 +165,15 @@ func (s *setup) sendAnswer(now time.Time) {
 	}
 }
 
-// forget drops what an answered call needs no more: most calls spend most of
-// their life idle, and there are many of them.
+// forget drops what an answered call needs no more: most calls spend most of their time idle,
+// and there are many of them.
 func (s *setup) forget() {
 	s.tx, s.answer, s.pass, s.offer = nil, nil, nil, nil
 	s.invite = sip.InviteState{}
 	s.hunt.forget()
 }
 
-// lostAnswer: the call was ended or won by another candidate before our commit.
+// lostAnswer runs when the call was ended or won by another candidate before our commit.
 func (s *setup) lostAnswer(now time.Time, code fsm.Code) {
 	s.note(slog.LevelInfo, "answer came too late", "code", code)
 	s.count(Failed)
@@ -185,8 +185,8 @@ func (s *setup) lostAnswer(now time.Time, code fsm.Code) {
 	s.teardown.linger(now)
 }
 
-// answerTimedOut: AnswerCall did not commit in time. The callee is released, the
-// caller told, nothing charged (RULES.md, Telling the outside).
+// answerTimedOut runs when AnswerCall did not commit in time. The callee is released, the
+// caller refused, nothing charged (RULES.md, Telling the outside).
 func (s *setup) answerTimedOut(now time.Time) {
 	if s.phase != answering {
 		return
@@ -198,8 +198,8 @@ func (s *setup) answerTimedOut(now time.Time) {
 	s.teardown.fail(now, fsm.EndCommitTimeout, 504, 102)
 }
 
-// callerCanceled takes the caller's CANCEL. Once B's 200 is here the answer wins:
-// the caller gets it and hangs up (RFC 3261 section 9.1 tells him to expect that).
+// callerCanceled takes the caller's CANCEL. Once B's 200 is here the answer wins: the caller
+// gets it and hangs up (RFC 3261 section 9.1 tells it to expect that).
 func (s *setup) callerCanceled(now time.Time, ev canceled) {
 	switch s.phase {
 	case starting:
@@ -242,8 +242,8 @@ func (s *setup) addContact(res *sip.Response) {
 	res.Headers.Add("Contact", "<"+s.contactA()+">")
 }
 
-// ackMissing: the caller never acknowledged our 200; the session ends with a BYE
-// (RFC 3261 section 13.3.1.4).
+// ackMissing runs when the caller never acknowledged our 200; the session ends with a BYE (RFC
+// 3261 section 13.3.1.4).
 func (s *setup) ackMissing(now time.Time) {
 	a := &s.legs[media.A]
 	if a.acked {
@@ -261,7 +261,7 @@ func (s *setup) ackMissing(now time.Time) {
 		return
 	}
 	if !s.liveness.probe.since.IsZero() { // of an adopted call: it may have gone to the former owner
-		s.legs[media.B].acked = true // by him, if the caller's ACK had the answer
+		s.legs[media.B].acked = true // by the former owner, if the caller's ACK had the answer
 		s.offers.ackCame(now)
 		return
 	}
@@ -276,8 +276,8 @@ func (s *setup) ackMissing(now time.Time) {
 	s.teardown.finish(now, unacknowledged(), now)
 }
 
-// callerHeard reports whether the caller has sent anything since his INVITE. Voice counts
-// only from an address that is known to be his: a forger can name his own in the SDP.
+// callerHeard reports whether the caller has sent anything since its INVITE. Voice counts only
+// from an address that is known to be the caller's: a forger can name any in the SDP.
 func (s *setup) callerHeard() bool {
 	return !s.legs[media.A].seen.IsZero() || s.media.claimed == (path{}) && s.media.session != nil && !s.media.session.Heard(media.A).IsZero()
 }

@@ -18,12 +18,12 @@ const (
 	maxProgress = 4
 )
 
-// offersEarly reports a caller who has made no offer and takes reliable responses: the
-// first of them has the callee's, and his PRACK the answer (RFC 3262 section 5).
+// offersEarly reports a caller who has made no offer and takes reliable responses: the first
+// of them has the callee's, and the caller's PRACK the answer (RFC 3262 section 5).
 func (s *setup) offersEarly() bool { return s.late && s.wantsReliable() }
 
-// answerEarly takes the caller's answer to the callee's offer out of his PRACK. From then
-// on the call is as if he had made the offer himself.
+// answerEarly takes the caller's answer to the callee's offer out of its PRACK. From then on
+// the call is as if the caller had made the offer.
 func (s *setup) answerEarly(now time.Time, ev request) {
 	a, err := &s.legs[media.A], error(media.ErrNoAudio)
 	var body []byte
@@ -45,7 +45,7 @@ func (s *setup) answerEarly(now time.Time, ev request) {
 			b.dialog = f.dialog
 		}
 	}
-	if b.open { // his 200 has come meanwhile
+	if b.open { // the callee's 200 has come meanwhile
 		b.inAck = b.dialog.InviteSeq
 	}
 	if s.phase == talking {
@@ -55,9 +55,9 @@ func (s *setup) answerEarly(now time.Time, ev request) {
 	s.journal.afterCommit(now, then...)
 }
 
-// progress is what the caller has been told reliably, and not acknowledged.
+// progress holds the reliable provisional responses that the caller has not acknowledged.
 type progress struct {
-	on    bool   // reliable responses are for him
+	on    bool   // the caller gets reliable responses
 	seq   uint32 // RSeq of the last one
 	out   *sip.Response
 	queue []*sip.Response // behind it
@@ -66,8 +66,8 @@ type progress struct {
 	held  bool // the 200 waits for the PRACK
 }
 
-// wantsReliable decides whether the caller gets reliable provisional responses: he
-// demands them, or takes them and his gateway's profile asks for them.
+// wantsReliable decides whether the caller gets reliable provisional responses: it demands
+// them, or takes them and its gateway's profile asks for them.
 func (s *setup) wantsReliable() bool {
 	mode := s.plan.Profile.Reliable
 	demands := s.pass.HasTag("Require", sip.Tag100rel)
@@ -109,8 +109,8 @@ func (s *setup) sendReliably(now time.Time, out *sip.Response) {
 	s.do(respond{s.tx, out})
 }
 
-// retransmit repeats a reliable response until its PRACK. A caller who demands
-// what he does not acknowledge is not there (RFC 3262 section 3).
+// retransmit repeats a reliable response until its PRACK. A caller that never sends the PRACK
+// is taken to be gone (RFC 3262 section 3).
 func (s *setup) retransmit(now time.Time) {
 	p := &s.progress
 	switch {
@@ -121,7 +121,7 @@ func (s *setup) retransmit(now time.Time) {
 		}
 		s.resendAt.set(now.Add(p.pause))
 		s.do(respond{s.tx, p.out})
-	case p.held: // he has never heard of the answer, and does not pay for it
+	case p.held: // the caller has never heard of the answer, and does not pay for it
 		p.held, s.final = false, false
 		s.refuse(504, 102, 0)
 		s.legs[media.A].closed = true
@@ -169,7 +169,7 @@ func (s *setup) answerPrack(now time.Time, ev request) {
 		s.answerEarly(now, ev)
 	case !isSDP(ev.req.Headers, ev.req.Body):
 		s.do(respond{ev.tx, ev.req.Response(200, "")})
-	case s.settled18x && l.unchanged(ev.req.Body): // his answer, repeated to a new owner
+	case s.settled18x && l.unchanged(ev.req.Body): // the caller's answer, repeated to a new owner
 		s.do(respond{ev.tx, ev.req.Response(200, "")})
 	case l.unchanged(ev.req.Body):
 		res := ev.req.Response(200, "")
@@ -180,8 +180,8 @@ func (s *setup) answerPrack(now time.Time, ev request) {
 	}
 }
 
-// releaseAnswer sends the 200 that waits for a PRACK. It waits no longer when the call
-// ends, or the caller gives up: he has to hear it before he is hung up on, or can hang up.
+// releaseAnswer sends the 200 that waits for a PRACK. It waits no longer when the call ends,
+// or the caller gives up: neither side can send a BYE before the 200.
 func (s *setup) releaseAnswer(now time.Time) {
 	p := &s.progress
 	if !p.held {

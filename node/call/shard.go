@@ -223,8 +223,7 @@ func (s *shard) unknown(it item, ev request) *entry {
 		s.confirm(it, ev)
 		return nil
 	case ev.req.Method == sip.BYE && c.cfg.Records.Ended(it.id):
-		// His BYE ended the call before this process began; the 200 was lost with the
-		// one before.
+		// This BYE ended the call before this process began; the 200 was lost with the one before.
 		it.listener.answer(ev.tx, ev.req.Response(200, ""))
 		return nil
 	}
@@ -361,7 +360,7 @@ func (s *shard) execute(call *Call, a action) {
 func (s *shard) dial(call *Call, a dial) {
 	id, listener, t := call.id, call.listener, a.attempt
 	opts := sip.Options{FirstResponse: a.first, Restored: t.restored, Resend: a.resend}
-	ended := false // of the endpoint's shard: an answer that is repeated is no news
+	ended := false // of the endpoint's shard: a retransmitted answer may be dropped
 	tx, err := listener.endpoint.Load().Request(t.req, opts, func(res *sip.Response, err error) {
 		final := err != nil || res.Status >= 200
 		s.post(item{id: id, listener: listener, ev: response{attempt: t, res: res, err: err}, sure: final && !ended})

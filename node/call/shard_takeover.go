@@ -86,13 +86,13 @@ func (s *shard) dropListener(l *Listener) {
 	}
 }
 
-// addOrphan makes the rest of a call whose legs have to be told of its end.
+// addOrphan makes the rest of a call whose legs have to be notified of its end.
 func (s *shard) addOrphan(ev orphaned) *entry {
 	c := s.control
 	o := &ev.orphan
 	call, err := fromRecord(o.Call, &s.kit, c.listenerFor)
 	if err != nil {
-		c.log.Warn("legs of an ended call are not told", "call", idText(o.Call.ID), "err", err)
+		c.log.Warn("legs of an ended call are not notified", "call", idText(o.Call.ID), "err", err)
 		return nil
 	}
 	if o.Notified&fsm.LegA == 0 && call.takeover.mayWait(o.Call, ev.at) {
@@ -104,9 +104,9 @@ func (s *shard) addOrphan(ev orphaned) *entry {
 	return s.add(call)
 }
 
-// confirm asks the cluster whether a call is unknown, or only to this replica: it
-// may have been moved here a moment ago. Nothing is said meanwhile, and nothing at
-// all when the cluster does not answer: the peer repeats himself.
+// confirm asks the cluster whether a call is unknown, or only to this replica: it may have
+// been moved here a moment ago. Nothing is said meanwhile, and nothing at all when the cluster
+// does not answer: the peer retransmits.
 func (s *shard) confirm(it item, ev request) {
 	c := s.control
 	if c.asking.Add(1) > maxAsking {

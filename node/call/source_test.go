@@ -47,10 +47,10 @@ func TestUnknownSources(t *testing.T) {
 			}
 		}
 		if w.caller.count(sip.BYE)+w.one.count(sip.BYE)+w.one.count(sip.INVITE)+w.caller.count(sip.INVITE) != 1 {
-			t.Error("a stranger's request was passed on")
+			t.Error("an unknown source's request was passed on")
 		}
 		if w.stat(WrongSource) != 12 {
-			t.Errorf("%d strangers counted", w.stat(WrongSource))
+			t.Errorf("%d unknown sources counted", w.stat(WrongSource))
 		}
 		w.caller.sendBye()
 		settle()

@@ -27,9 +27,9 @@ const (
 	Attempts                       // INVITEs sent
 	Proofs                         // requests sent again with our credentials, as a gateway asked
 	SkippedFull                    // candidates that had no room when a call hunted on to them
-	Extended                       // slices granted
+	Extended                       // quotas granted
 	ExtendRefused                  // no funds left
-	CutCredit                      // ended because held money was used up
+	CutCredit                      // ended because the reservation was used up
 	CutLimit                       // ended at the longest call
 	MediaTimeouts                  // ended because RTP stopped
 	NoPorts                        // calls refused because there were no media ports for them
@@ -39,10 +39,10 @@ const (
 	Adoptions                      // calls taken over
 	Reaped                         // adopted calls without any proof of life
 	Vanished                       // ended because a side was there no more
-	Unacknowledged                 // ended because the caller never showed that he heard of the answer
+	Unacknowledged                 // ended because the caller never confirmed the answer
 	ReapSkipped                    // the same, not ended because a parameter says so
 	Displaced                      // re-INVITEs of calls whose address could not move
-	Orphaned                       // calls whose legs were told of an end in place of a dead owner
+	Orphaned                       // calls whose legs were notified of an end in place of a dead owner
 	Refreshes                      // session refreshes sent
 	SessionTimeouts                // ended because a session was not refreshed
 	WrongSource                    // in-dialog requests from where the peer is not

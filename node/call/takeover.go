@@ -55,9 +55,8 @@ type probe struct {
 // about to come, or to go, and the calls on it are adopted or dropped with it.
 var errNotHere = errors.New("service address is not here")
 
-// fromRecord makes the call of a record as far as the record goes; the adopted
-// event then brings it to life. listener finds what serves an address, nil if nothing
-// here does.
+// fromRecord makes the call of a record as far as the record goes; the adopted event then
+// resumes it. listener finds what serves an address, nil if nothing here does.
 func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Call, error) {
 	r, err := readInvite(rec.Invite)
 	if err != nil {
@@ -89,7 +88,7 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 			return nil, err
 		}
 		if r.listener != l.ip {
-			ip = r.listener // a former owner had begun to move the call to his address
+			ip = r.listener // a former owner had begun to move the call to its address
 		}
 		if r.dialog.RemoteSeq > 0 {
 			r.dialog.RemoteSeq-- // its last request comes again, if nobody has answered it
@@ -112,8 +111,8 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 	return c, nil
 }
 
-// reap ends a call that is ours and whose record cannot be read. It is charged to its last proof of life (RULES.md, rule 12),
-// and the money that it holds is free again.
+// reap ends a call that is ours and whose record cannot be read. It is charged to its last
+// proof of life (RULES.md, rule 12), and its reservation is released.
 func (c *Control) reap(rec *fsm.Call) {
 	now := time.Now()
 	end := &fsm.EndCall{
@@ -127,8 +126,8 @@ func (c *Control) reap(rec *fsm.Call) {
 	})
 }
 
-// adopt brings a call of a record to life under its new epoch. From here on the
-// same code serves it as if it had begun here.
+// adopt resumes the call of a record under its new epoch. From here on the same code serves it
+// as if it had begun here.
 func (tk *takeover) adopt(now time.Time, ev adopted) {
 	if tk.phase != 0 { // served already
 		tk.epoch = max(tk.epoch, ev.record.Epoch)
@@ -159,7 +158,7 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 // maxJumps bounds the raises of CSeq: 31 bits have room for two million epochs.
 const maxJumps = 1 << 20
 
-// reopenMedia opens the ports that the two sides were told, or may have been.
+// reopenMedia opens the ports that the two sides were sent, or may have been.
 func (tk *takeover) reopenMedia(rec *fsm.Call) {
 	states, err := announcedStreams(rec)
 	if err == nil && len(states) > 0 {
@@ -191,20 +190,20 @@ func (tk *takeover) mayWait(rec *fsm.Call, at fsm.Time) bool {
 	return rec.State != fsm.CallAnswered || !tk.legs[media.A].acked && at.Sub(rec.Answered) < ackTime
 }
 
-// ackAgain is how long a failover target waits for the ACK to a 200 that he repeats: he says it four
-// times until then (RFC 3261 section 13.3.1.4).
+// ackAgain is how long a failover target waits for the ACK to a 200 that it repeats, four
+// times in all (RFC 3261 section 13.3.1.4).
 const ackAgain = 4 * time.Second
 
-// repeatAnswer says 200 to a caller who may not have got the former owner's (RULES.md,
-// rule 5). The ACK's absence ends nothing, since it may have gone to that owner. A BYE waits
-// for it, or it could overtake the 200: the caller would pay for a call of which he never
-// heard. In a stream nothing overtakes, and the one that the 200 belongs to may be gone.
+// repeatAnswer says 200 to a caller who may not have got the former owner's (RULES.md, rule
+// 5). The ACK's absence ends nothing, since it may have gone to that owner. A BYE waits for
+// it, or it could overtake the 200: the caller would pay for a call that it never saw
+// answered. In a stream nothing overtakes, and the one that the 200 belongs to may be gone.
 func (tk *takeover) repeatAnswer(now time.Time) {
 	a := &tk.legs[media.A]
 	res := tk.setup.invite.Response(200)
 	res.Headers.Add("Allow", sip.Allow)
 	tk.setup.addContact(res)
-	a.grantSession(now, tk.setup.pass, res) // or he would not know that he has to refresh it
+	a.grantSession(now, tk.setup.pass, res) // or the caller would not know that it has to refresh it
 	if a.sent != nil {
 		res.SetBody(sdpType, a.sent)
 	}
@@ -224,7 +223,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	if tk.setup.tx != nil {
 		tk.repeatAnswer(now)
 	}
-	tk.setup.late = tk.setup.late && !a.acked // his ACK has the answer, for which the callee waits as well
+	tk.setup.late = tk.setup.late && !a.acked // the caller's ACK has the answer, for which the callee waits as well
 	b.acked = !tk.setup.late
 	tk.hunt.attempts = []*attempt{{candidate: rec.Candidate, done: true}}
 	tk.hunt.winner = tk.hunt.attempts[0]
@@ -255,7 +254,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	tk.credit.extend(now)
 }
 
-// keepAttempts restores the CDR's lines of what was tried before.
+// keepAttempts restores the CDR's earlier attempts.
 func (tk *takeover) keepAttempts(records []fsm.Attempt) {
 	if len(records) == 0 {
 		return
@@ -311,7 +310,7 @@ func (tk *takeover) adoptAttempt(now time.Time, candidate, number uint8, seq uin
 	}}
 	req, err := tk.hunt.inviteTo(t, cand, addr)
 	if err != nil {
-		tk.note(slog.LevelWarn, "try cannot be adopted", "gateway", cand.Gateway, "err", err)
+		tk.note(slog.LevelWarn, "attempt cannot be adopted", "gateway", cand.Gateway, "err", err)
 		return nil
 	}
 	if tk.displaced != nil && cand.Profile.OurName == "" {
@@ -324,9 +323,9 @@ func (tk *takeover) adoptAttempt(now time.Time, candidate, number uint8, seq uin
 	return t
 }
 
-// triedBefore returns the attempt of a response to an INVITE of a former owner. He may have
-// gone on to another gateway since he told the cluster of the one that rang: the call is
-// there, and goes on from there.
+// triedBefore returns the attempt of a response to an INVITE of a former owner. That owner may
+// have gone on to another gateway since it committed the one that rang: the call is there, and
+// goes on from there.
 func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 	current, at := tk.hunt.current(), ev.to
 	if current == nil || tk.epoch == firstEpoch || tk.displaced != nil || at.leg() != media.B || int(at.candidate) >= len(tk.plan.Candidates) ||
@@ -339,7 +338,7 @@ func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 		case tk.hunt.waits(t) && t.req.CSeq == ev.res.CSeq:
 			return t // its transaction is about to be here
 		default:
-			return nil // he had gone on from it
+			return nil // the former owner had gone on from it
 		}
 	}
 	addr := ev.res.Source.Addr
@@ -366,7 +365,7 @@ func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 // (RULES.md, rule 5): nobody rings twice, and nobody rings alone.
 func (tk *takeover) adoptStarting(now time.Time, rec *fsm.Call) {
 	tk.phase, tk.hunt.inherited = hunting, true
-	tk.setup.dialogA() // he may have had a 18x, and send a PRACK
+	tk.setup.dialogA() // the caller may have had a 18x, and send a PRACK
 	tk.legs[media.B].reset(leg{})
 	if rec.State == fsm.CallStarting {
 		tk.hunt.seized, tk.hunt.next = int(rec.Candidate), place{candidate: int(rec.Candidate)}
@@ -375,8 +374,8 @@ func (tk *takeover) adoptStarting(now time.Time, rec *fsm.Call) {
 	tk.hunt.proceed(now)
 }
 
-// adoptForks takes over a call to a phone: what the former owner has sent to its contacts
-// goes on, and those that he had not come to are called now.
+// adoptForks takes over a call to a phone: what the former owner has sent to its contacts goes
+// on, and those that it had not come to are called now.
 func (tk *takeover) adoptForks(now time.Time, ev adopted) {
 	rec := &ev.record
 	tk.phase = hunting

@@ -26,7 +26,7 @@ const (
 	// maxMoves bounds the re-INVITEs to a leg that refuses them: a trunk that is busy, or
 	// that counts them as new calls, takes a later one.
 	maxMoves = 20
-	// redialAfter gives a callee the time to end the cancelled call, or he would be busy.
+	// redialAfter gives a callee the time to end the cancelled call, or it would be busy.
 	redialAfter = 200 * time.Millisecond
 	// Each owner of a displaced call numbers its attempts in a range of its own, so that a
 	// gateway cannot take them for retransmissions. The ranges fill a byte.
@@ -40,14 +40,14 @@ type displacement struct {
 }
 
 // restartSetup takes over a displaced call that has no answer. The callee would answer to the
-// lost address, so he is cancelled and called again from here. The caller's transaction
-// goes on, since a response is matched by its Via and not by its source (RFC 3261 section 17.1.3).
+// lost address, so it is cancelled and called again from here. The caller's transaction goes
+// on, since a response is matched by its Via and not by its source (RFC 3261 section 17.1.3).
 func (tk *takeover) restartSetup(now time.Time) {
 	tk.phase = hunting
 	tk.cancelPlan(now)
 	tk.hunt.attempts = nil // they are no attempts of the CDR: most of them were never made
 	if early := &tk.legs[media.B].dialog; early.CallID != "" {
-		// Unlike the CANCEL, this also ends a call that he has answered meanwhile.
+		// Unlike the CANCEL, this also ends a call that it has answered meanwhile.
 		tk.sendRequest(ask{leg: media.B, to: forBye, req: early.Request(sip.BYE)})
 	}
 	// The caller may have one SDP more than was committed. The next callee will know no other address.

@@ -8,8 +8,8 @@ import (
 	"tandem/media"
 )
 
-// endOrphan tells the legs of a call that it is over, in place of an owner who died
-// between the commit and his BYE (RULES.md, rule 1).
+// endOrphan tells the legs of a call that it is over, in place of an owner who died between
+// the commit and its BYE (RULES.md, rule 1).
 func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 	if tk.phase != 0 {
 		return
@@ -36,8 +36,8 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 	tk.teardown.linger(now)
 }
 
-// refuseOrphan ends an unanswered call: whoever may ring is cancelled, and the
-// caller gets his answer.
+// refuseOrphan ends an unanswered call: whoever may ring is cancelled, and the caller gets its
+// answer.
 func (tk *takeover) refuseOrphan(now time.Time, o *fsm.Orphan) {
 	if o.Notified&fsm.LegB == 0 {
 		tk.cancelPlan(now)

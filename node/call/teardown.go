@@ -11,8 +11,8 @@ import (
 	"tandem/sip"
 )
 
-// lingerTime is how long a finished call waits for what is still under way: longer
-// than 64*T1, the life of the longest transaction.
+// lingerTime is how long a finished call waits for what is still under way: longer than 64*T1,
+// the lifetime of the longest transaction.
 const lingerTime = 34 * time.Second
 
 // endRetry is the pause before an end that could not be committed or stored is
@@ -73,7 +73,7 @@ func (td *teardown) failBy(now time.Time, by fsm.Party, reason fsm.EndReason, st
 	status, cause = mapped(&td.plan.Profile, status, cause)
 	td.finish(now, &fsm.EndCall{
 		How: fsm.EndDecision, Reason: reason, By: by,
-		SIPStatus: uint16(status), Q850: cmp.Or(cause, causeOf(status)), // what the caller is told
+		SIPStatus: uint16(status), Q850: cmp.Or(cause, causeOf(status)), // what the caller receives
 	}, now)
 }
 
@@ -139,7 +139,7 @@ func (td *teardown) ended(now time.Time, body *fsm.EndCall, ev committed) {
 		td.endLate(now)
 		return
 	case ev.result.Code == fsm.StaleEpoch:
-		// The call has another owner, which was told nothing by us yet.
+		// The call has another owner, and the legs have heard nothing from us yet.
 		td.drop()
 		return
 	}
@@ -147,7 +147,7 @@ func (td *teardown) ended(now time.Time, body *fsm.EndCall, ev committed) {
 	td.settled(now)
 }
 
-// endLate: the end did not commit in time. A fact goes to the durable outbox; a
+// endLate runs when the end did not commit in time. A fact goes to the durable outbox; a
 // decision is proposed again, since it may not outlive this owner.
 func (td *teardown) endLate(now time.Time) {
 	td.endBy.stop()
@@ -167,7 +167,7 @@ func (td *teardown) endLate(now time.Time) {
 	}
 }
 
-// endStored: the fact is safe on the disk, so it may be told.
+// endStored takes the outbox's reply. Once the end is on the disk, the legs may hear of it.
 func (td *teardown) endStored(now time.Time, ev stored) {
 	if ev.err != nil {
 		td.note(slog.LevelError, "outbox does not take the end of the call", "err", ev.err)
@@ -179,7 +179,7 @@ func (td *teardown) endStored(now time.Time, ev stored) {
 	td.settled(now)
 }
 
-// settled: the end of the call is durable. Everybody may know.
+// settled releases the legs, now that the end is durable. Everybody may know.
 func (td *teardown) settled(now time.Time) {
 	decision := td.end.How == fsm.EndDecision
 	if td.legs[media.A].open {
@@ -254,7 +254,7 @@ func (td *teardown) bye(now time.Time, ev request) {
 }
 
 // hungUp ends an answered call by the BYE of one leg. That of the callee waits until the
-// caller has shown that he is there: otherwise the owner of a dear number could forge an
+// caller has shown that it is there: otherwise the owner of a dear number could forge an
 // INVITE, answer it, and hang up before the ACK is missed.
 func (td *teardown) hungUp(now time.Time, ev request) {
 	switch {
@@ -293,7 +293,7 @@ func (td *teardown) byeEnd(ev request) *fsm.EndCall {
 	}
 }
 
-// gone: a leg says that it knows no such call (481), or does not answer any more
+// gone runs when a leg says that it knows no such call (481), or does not answer any more
 // (408). That is a fact, like a BYE (RFC 3261 section 12.2.1.2).
 func (td *teardown) gone(now time.Time, side media.Side) {
 	if td.phase != talking {
@@ -305,7 +305,7 @@ func (td *teardown) gone(now time.Time, side media.Side) {
 	td.finish(now, &fsm.EndCall{How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller + fsm.Party(side)}, now)
 }
 
-// endedElsewhere: a command of another node ended the call (an earlier fact, an
+// endedElsewhere runs when a command of another node ended the call (an earlier fact, an
 // operator). What is left of it gets a BYE.
 func (td *teardown) endedElsewhere(now time.Time) {
 	switch td.phase {

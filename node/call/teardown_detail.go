@@ -17,7 +17,7 @@ func sdpDetail(who string, err error) string {
 	case errors.Is(err, media.ErrSDP):
 		return "the SDP of the " + who + " is malformed: " + err.Error()
 	case errors.Is(err, media.ErrDestination):
-		return "the " + who + " wants his voice at an address that is not allowed: " + err.Error()
+		return "the " + who + " wants its RTP at an address that is not allowed: " + err.Error()
 	case errors.Is(err, media.ErrNoAudio):
 		return "the SDP of the " + who + " has no voice that can be relayed: " + err.Error()
 	}
@@ -44,11 +44,11 @@ func (td *teardown) explainSilence(stats *media.Stats) {
 	}
 }
 
-// unacknowledged is the end of a call whose caller has not shown that he heard of the
-// answer: his INVITE may have come in somebody else's name.
+// unacknowledged is the end of a call whose caller has not confirmed the answer: the INVITE
+// may have been forged.
 func unacknowledged() *fsm.EndCall {
 	return &fsm.EndCall{
 		How: fsm.EndDecision, Reason: fsm.EndUnacknowledged, By: fsm.ByServer, SIPStatus: 408, Q850: 102,
-		Detail: "the caller never acknowledged the answer and sent no voice: if this happens often, somebody forges his address",
+		Detail: "the caller never acknowledged the answer and sent no voice: if this happens often, somebody forges its address",
 	}
 }

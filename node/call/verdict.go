@@ -34,7 +34,7 @@ func judge(status int) verdict {
 	return stopHunting
 }
 
-// outcome is how an attempt ended: what the caller may be told.
+// outcome is how an attempt ended: what the caller may receive.
 type outcome struct {
 	status   int // 0: nothing was answered
 	cause    uint8
@@ -78,7 +78,7 @@ func betweenUs(status int) bool {
 // better reports whether o should replace best.
 func (o outcome) better(best outcome) bool { return rank(o.status) < rank(best.status) }
 
-// forCaller is what the caller is told after hunting has ended with o.
+// forCaller is what the caller receives after hunting has ended with o.
 func (o outcome) forCaller() (status int, cause uint8) {
 	switch {
 	case o.status == 0, o.status == 503: // no candidate left
@@ -108,8 +108,8 @@ func (o outcome) endReason() fsm.EndReason {
 	return fsm.EndFailed
 }
 
-// refusal is how the caller is told of a code of the state machine, whether it is
-// a refusal of the call or a failure of the command.
+// refusal is the caller's response for a code of the state machine, whether it is a refusal of
+// the call or a failure of the command.
 func refusal(code fsm.Code) fsm.Refusal {
 	if r := code.Refusal(); r.Status != 0 {
 		return r

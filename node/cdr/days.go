@@ -96,8 +96,8 @@ func note(known map[string]Span, day string, r Span) {
 	known[day] = r
 }
 
-// keySpans reads the ranges of a bucket's keys. A bucket without a hole, which
-// is nearly every one, is told by its ends and its count.
+// keySpans reads the ranges of a bucket's keys. A bucket without a hole, which is nearly every
+// one, is recognised by its ends and its count.
 func keySpans(b *bolt.Bucket) spans {
 	c := b.Cursor()
 	k, _ := c.First()
@@ -125,7 +125,7 @@ func (d *days) db(day string) (*bolt.DB, error) {
 	return d.get(day)
 }
 
-// errDeleted: a day was deleted after it was listed.
+// errDeleted says that a day was deleted after it was listed.
 var errDeleted = errors.New("day deleted")
 
 // listed is db for a reader, who makes no file.

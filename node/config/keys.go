@@ -21,7 +21,7 @@ type Node struct {
 	Zone    string    `toml:"zone" doc:"The room, rack or zone that can fail as a whole; shown only"`
 	DataDir string    `toml:"data_dir" default:"/var/lib/tandem" doc:"The directory that \"tandem init\" has made for this node: keys, log, records"`
 	Role    string    `toml:"role" default:"full" doc:"\"full\", or \"witness\": it votes and stores, and has no calls and no service address"`
-	Drain   *Duration `toml:"drain" default:"30s" doc:"How long a node that is told to stop (SIGTERM) may take to give its calls and addresses to others; \"0s\": it stops at once"`
+	Drain   *Duration `toml:"drain" default:"30s" doc:"How long a node that is asked to stop (SIGTERM) may take to give its calls and addresses to others; \"0s\": it stops at once"`
 }
 
 // Cluster says how the members find each other.

@@ -53,8 +53,8 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 	}
 }
 
-// movedOn says that an address has another owner to whom it was handed over. Who
-// was declared dead lets go at once.
+// movedOn says that an address has another owner to whom it was handed over. A node that was
+// declared dead lets go at once.
 func (f *Agent) movedOn(ip netip.Addr) (moved bool) {
 	f.cfg.State.View(func(s *fsm.State) {
 		a, ok := s.Address(ip.String())
@@ -64,8 +64,8 @@ func (f *Agent) movedOn(ip netip.Addr) (moved bool) {
 	return moved
 }
 
-// handedOver says that an address comes from an owner who lives, so that he lets
-// go of it when he sees it here.
+// handedOver says that an address comes from a running owner, which lets go of it on seeing it
+// here.
 func (f *Agent) handedOver(ip netip.Addr) (handed bool) {
 	from := f.former[ip]
 	if from == "" || from == f.id {
@@ -78,7 +78,7 @@ func (f *Agent) handedOver(ip netip.Addr) (handed bool) {
 	return handed
 }
 
-// takeListener opens a service address and brings its calls to life.
+// takeListener opens a service address and adopts its calls.
 func (f *Agent) takeListener(ctx context.Context, a fsm.Address) {
 	began := time.Now()
 	calls, handed := 0, f.handedOver(netip.MustParseAddr(a.IP))

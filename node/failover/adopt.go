@@ -17,9 +17,9 @@ const (
 	compareWait  = 2 * time.Second
 )
 
-// RunAdoption looks for calls that the state gives to this node and that it does not
-// serve: a StartCall that committed after its INVITE had been refused holds money
-// that nobody else would release.
+// RunAdoption looks for calls that the state gives to this node and that it does not serve: a
+// StartCall that committed after its INVITE had been refused has reserved money that nobody
+// else would release.
 func (f *Agent) RunAdoption(ctx context.Context) error {
 	t := time.NewTicker(compareEvery)
 	defer t.Stop()
@@ -62,7 +62,7 @@ func (f *Agent) adoptLost(ctx context.Context) error {
 	return nil
 }
 
-// adopt brings calls of the state to life here.
+// adopt resumes calls of the state on this node.
 func (f *Agent) adopt(ids []fsm.CallID) {
 	at := f.cfg.State.LogTime()
 	for _, id := range ids {
@@ -112,8 +112,8 @@ func (f *Agent) CheckServed(ctx context.Context) {
 	}
 }
 
-// adoptListener brings the calls of a service address to life and ends those that a
-// dead owner did not get to end. It returns how many calls there are.
+// adoptListener adopts the calls of a service address and ends those that a dead owner did not
+// get to end. It returns how many calls there are.
 func (f *Agent) adoptListener(l *listener.Listener) int {
 	var mine []fsm.Call
 	f.cfg.State.View(func(s *fsm.State) {
@@ -151,12 +151,12 @@ func (f *Agent) serves(ip string) bool {
 	return ok
 }
 
-// tellsWithin is how long an owner who lives had to tell both legs of an end, in four
-// attempts over UDP, before he gave his address away.
+// tellsWithin is how long a running owner had to tell both legs of an end, in four attempts
+// over UDP, before it gave its address away.
 const tellsWithin = 4 * time.Second
 
-// NotifyOrphans tells the legs of calls that a former owner had ended, and perhaps not
-// told. Each is told once.
+// NotifyOrphans ends the legs of calls whose end a former owner committed but may not have
+// signalled. Each is notified once.
 func (f *Agent) NotifyOrphans() {
 	var left []fsm.Orphan
 	f.cfg.State.View(func(s *fsm.State) { left = s.Orphans(f.id, f.cluster.Incarnation()) })

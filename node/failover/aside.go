@@ -15,7 +15,7 @@ import (
 // that it serves, tells them that this incarnation is over, and they inherit everything as from a
 // process that has died. It is back when its disk is.
 const (
-	// diskPatience is how long a write may hang before that. An INVITE is held for longer.
+	// diskPatience is how long a write may hang before that. An INVITE waits longer.
 	diskPatience = 2 * time.Second
 	// diskPoll is how often it is looked at.
 	diskPoll = 250 * time.Millisecond

@@ -1,11 +1,10 @@
 // Package faults breaks a node on purpose, from inside: its disk, its links to the
 // other members, its wall clock, its process.
 //
-// It is the one seam for injected faults, and exists only with "[chaos] enabled".
-// A [Game] says what is broken in the whole cluster; every node gets all of it,
-// applies what concerns itself and can tell operators the rest. A game has an end,
-// and who plays has to extend it again and again: when the tool dies, or a node is
-// cut off from it, the node heals by itself.
+// It is the one seam for injected faults, and exists only with "[chaos] enabled". A [Game]
+// says what is broken in the whole cluster; every node gets all of it, applies what concerns
+// itself and can tell operators the rest. A game has an end, and the tool has to extend it
+// again and again: when the tool dies, or a node is cut off from it, the node heals by itself.
 //
 // It never decides what goes wrong, and leaves calls, media and customers alone.
 //

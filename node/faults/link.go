@@ -22,9 +22,8 @@ type way struct {
 	delay              time.Duration
 }
 
-// to returns the way to a peer, and a channel that is closed when it may be
-// another one. Each node spoils what it sends; who cuts a way in both directions
-// tells both ends.
+// to returns the way to a peer, and a channel that is closed when it may be another one. Each
+// node spoils what it sends; a cut in both directions needs both ends.
 func (f *Faults) to(peer string) (w way, changed <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 // yes.
 const answerFirst = 100 * time.Millisecond
 
-// FreezeCommand is what this program is called with to stop a process for a while
-// from outside: who is frozen cannot thaw himself.
+// FreezeCommand is what this program is called with to stop a process for a while from
+// outside: a frozen process cannot thaw itself.
 func FreezeCommand(pid int, d time.Duration) []string {
 	return []string{"chaos", "freeze", strconv.Itoa(pid), d.String()}
 }

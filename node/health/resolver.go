@@ -59,8 +59,7 @@ type ResolverConfig struct {
 	Lookup Lookup
 	// IPv4 and IPv6 say which addresses this node can reach; both false: all.
 	IPv4, IPv6 bool
-	// Changed is told that a name has other addresses. It may call Configure. nil:
-	// nobody is told.
+	// Changed is called when a name has other addresses. It may call Configure. It may be nil.
 	Changed func()
 	Logger  *slog.Logger // nil discards
 }

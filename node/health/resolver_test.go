@@ -128,7 +128,7 @@ func TestResolve(t *testing.T) {
 	})
 }
 
-// TestExpiry: answers live as long as they say, bad news shortly, and silence of
+// TestExpiry: answers live as long as they say, negative ones shortly, and silence of
 // the name servers changes nothing.
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -167,7 +167,7 @@ func (l *Listener) start(ctx context.Context) {
 	}()
 }
 
-// callsOpen waits until the calls of the address have been brought to life here.
+// callsOpen waits until the calls of the address have been adopted here.
 func (l *Listener) callsOpen(ctx context.Context) error {
 	select {
 	case <-l.adopted:

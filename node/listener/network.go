@@ -90,8 +90,8 @@ func (s SystemNetwork) Dial(ctx context.Context, from netip.Addr, network, addr 
 	return d.DialContext(ctx, network, addr)
 }
 
-// Free binds the address without SO_REUSEADDR: the kernel knows whether anybody
-// else has it, be he stopped or not.
+// Free binds the address without SO_REUSEADDR: the kernel knows whether another process has
+// it, even a stopped one.
 func (SystemNetwork) Free(addr netip.AddrPort) bool {
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
 	if err != nil {

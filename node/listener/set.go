@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// listenerGrace is how long the sockets of an address that was handed over stay open
-	// at least: its new owner may not have opened his own yet.
+	// listenerGrace is how long the sockets of an address that was handed over stay open at least:
+	// its new owner may not have opened its own yet.
 	listenerGrace = time.Second
 	// listenerPoll is how often it is looked whether they are still needed.
 	listenerPoll = 100 * time.Millisecond

@@ -16,9 +16,9 @@ const listenAgain = 20 * time.Millisecond
 // busyAfter is how long that is normal. Then somebody else has the port.
 const busyAfter = 5 * time.Second
 
-// streams is the TCP side of a service address. A connection does not move with
-// the address: who loses it has to drop what is open, so that peers dial the new
-// owner. It is the listener and the dialler of a listener's endpoint.
+// streams is the TCP side of a service address. A connection does not move with the address:
+// the node that loses it has to drop what is open, so that peers dial the new owner. It is the
+// listener and the dialler of a listener's endpoint.
 type streams struct {
 	network Network
 	at      netip.AddrPort

@@ -1,6 +1,5 @@
-// Package metrics shows the figures of a node to Prometheus: it owns the names
-// (names.go) and reads, at each scrape, the plain counters that the other
-// packages keep.
+// Package metrics shows the statistics of a node to Prometheus: it owns the names (names.go)
+// and reads, at each scrape, the plain counters that the other packages keep.
 //
 // It never counts anything itself, and no other package knows Prometheus. A
 // part that a node does not have, such as call control on a witness, is left
@@ -32,7 +31,7 @@ import (
 	"tandem/sip"
 )
 
-// Sources is where the figures come from. A nil field is left out.
+// Sources is where the statistics come from. A nil field is left out.
 type Sources struct {
 	Version   string // of the build
 	Cluster   *cluster.Cluster
@@ -54,8 +53,8 @@ type Sources struct {
 	Broken         func() uint64            // snapshots whose records do not hash to what was kept
 }
 
-// Handler returns what answers /metrics: the node's figures, those of the Go
-// runtime and those of the process.
+// Handler returns what answers /metrics: the node's statistics, those of the Go runtime and
+// those of the process.
 func Handler(s Sources) (http.Handler, error) {
 	r := prometheus.NewRegistry()
 	for _, c := range []prometheus.Collector{
@@ -142,7 +141,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// scrape is one reading of all figures.
+// scrape is one reading of all statistics.
 type scrape struct {
 	*collector
 	out chan<- prometheus.Metric

@@ -139,8 +139,7 @@ const (
 	CommandsTotal = "tandem_commands_total"
 	// ClockAlarmsTotal counts how often this node's wall clock was off the median.
 	ClockAlarmsTotal = "tandem_clock_alarms_total"
-	// ClusterRefusedTotal counts connections and datagrams to the cluster port from who does
-	// not belong there.
+	// ClusterRefusedTotal counts unauthorized connections and datagrams to the cluster port.
 	ClusterRefusedTotal = "tandem_cluster_refused_total"
 	// CertificateEnds is when a certificate that this node shows or relies on ends, in seconds
 	// since 1970, by name.

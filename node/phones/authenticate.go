@@ -103,7 +103,7 @@ func (l *Listener) demand(req *sip.Request, how challenge, stale bool) *sip.Resp
 	return res
 }
 
-// once answers who has not shown who he is: a repetition is judged anew.
+// once answers an unauthenticated request: a repetition is judged anew.
 func (l *Listener) once(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
 	if err := tx.Once(res); err != nil {
 		l.s.log.Debug("answer not sent", "to", req.Source, "status", res.Status, "err", err)
@@ -136,9 +136,9 @@ const (
 	barredAddress     // somebody there tries many users
 )
 
-// barred says whether a user's answers from an address are looked at. Those from where he
-// has registered, or shown his password, are, whoever fails behind the same address; and
-// of the others one now and then, since a right one may be among them.
+// barred says whether a user's answers from an address are looked at. Those from where the
+// user has registered or authenticated always are; of the others one is checked now and then,
+// since a right one may be among them.
 func (s *Service) barred(from netip.AddrPort, user string) bar {
 	now := time.Now()
 	his, all, at := false, false, false

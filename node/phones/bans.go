@@ -23,7 +23,7 @@ type Stats struct {
 	Refreshed   atomic.Uint64 // REGISTERs that changed nothing
 	Limited     atomic.Uint64 // REGISTERs that came too soon after others of the phone
 	Uncommitted atomic.Uint64 // REGISTERs that found no leader
-	Refused     atomic.Uint64 // requests of who has shown his password: for somebody else, too short, too many contacts
+	Refused     atomic.Uint64 // authenticated requests: for somebody else, too short, too many contacts
 	Probes      atomic.Uint64 // OPTIONS to phones
 	Lost        atomic.Uint64 // contacts that did not answer them
 }
@@ -41,12 +41,12 @@ type limits struct {
 const (
 	maxSources = 50_000
 	maxUsers   = 64 // of one source
-	// maxGuesses are the wrong answers for one user from everywhere, within
-	// guessesFor: beyond them others are heard slowly than who has registered as this user.
+	// maxGuesses are the wrong answers for one user from everywhere, within guessesFor: beyond
+	// them all sources are slowed down but those where the user has registered.
 	maxGuesses = 30
 	guessesFor = time.Minute
-	// lookEvery is how often an answer for a user is looked at all the same, from where his
-	// password was given wrongly too often: his own phone may be behind the same address.
+	// lookEvery is how often an answer for a user is looked at all the same, from where the
+	// password was given wrongly too often: the user's own phone may be behind the same address.
 	lookEvery = 30 * time.Second
 	// forgetAfter is how long failures count.
 	forgetAfter = time.Hour
@@ -61,15 +61,15 @@ type bans struct {
 	old     map[netip.Addr]*source // of the generation before: what is not seen again is dropped with it
 	guesses map[string]int         // wrong answers by user, since minute
 	minute  time.Time
-	missed  [2]map[uint64]struct{}        // requests of strangers without an answer, this generation and the one before
-	calls   map[netip.Addr]*unprovenCalls // of strangers, that may still be proven
+	missed  [2]map[uint64]struct{}        // requests of unproven sources without an answer, this generation and the one before
+	calls   map[netip.Addr]*unprovenCalls // of unproven sources, that may still be proven
 }
 
 // source is what is known of an address; of IPv6, of a network.
 type source struct {
 	proven time.Time // when a right password came from there
 	spread time.Time // when the other nodes heard of that
-	next   time.Time // when it gets another answer while it is a stranger's
+	next   time.Time // when it gets another answer while it is unproven
 	looked time.Time // when an answer was last looked at in spite of a block
 	credit int       // bytes that it has sent beyond those that it got
 	users  map[string]*attempts

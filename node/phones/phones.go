@@ -1,11 +1,11 @@
 // Package phones serves what registers: it authenticates phones, takes their
 // REGISTERs into the replicated state, and says whose a call is.
 //
-// It decides nothing that costs money: a call of a phone that has authenticated goes
-// to call control with the phone's number, and the state machine decides. It never
-// tells an unknown user from a wrong password. Who keeps failing is blocked as this user
-// at this address, on all nodes, where everybody can see it; whoever proves himself is
-// heard, whatever comes from his neighbours or in his name.
+// It decides nothing that costs money: a call of a phone that has authenticated goes to call
+// control with the phone's number, and the state machine decides. It never tells an unknown
+// user from a wrong password. Repeated failures ban the user at that address, on all nodes and
+// visibly in the blacklist; a phone that has authenticated is still served, whatever its
+// neighbours or forgers send.
 package phones
 
 import (
@@ -45,11 +45,11 @@ type Config struct {
 	// Tell takes a source that has shown a right password, to tell the other nodes. It must
 	// not block. nil: there are no others.
 	Tell func(source netip.Addr)
-	// Unknown hears of calls of strangers who have shown no password. It must not block.
+	// Unknown hears of calls of unproven sources that have shown no password. It must not block.
 	// nil: nobody does.
 	Unknown func(UnprovenCalls)
-	// Known says that a source is no stranger, whatever it has shown: a gateway, or
-	// somebody in a trusted network. nil: nobody is.
+	// Known says that a source counts as proven, whatever it has shown: a gateway, or somebody in
+	// a trusted network. nil: nobody is.
 	Known func(source netip.Addr) bool
 	// Within says whether a phone may register now, or has done it too often.
 	// nil: always.
@@ -105,8 +105,8 @@ func New(cfg Config) (*Service, error) {
 	}, nil
 }
 
-// Listener is the service for one service address. Nonces of another time or place are
-// not good here, so each line that is opened asks its phones once.
+// Listener is the service for one service address. Nonces of another time or place are not
+// good here, so each listener that is opened asks its phones once.
 type Listener struct {
 	s      *Service
 	ip     netip.Addr

@@ -8,21 +8,21 @@ import (
 	"tandem/sip"
 )
 
-// A stranger is an address that has shown no right password within provenFor, on any
+// An unproven source is an address that has shown no right password within provenFor, on any
 // node, and at which no phone is registered. It is either new here or looking for users.
-// Anybody can send datagrams in its name, so that two things must not happen: that they
-// make us send more to it than they are, and that its own are not heard because of them.
+// Anybody can send datagrams in its name, so that two things must not happen: that they make
+// us send more to it than they are, and that its own are not heard because of them.
 const (
-	// askedEvery is the pause between two answers to a stranger. Who sends the same request
-	// again, as phones do and scanners do not, gets his answer in any case.
+	// askedEvery is the pause between two answers to an unproven source. A retransmission, which
+	// phones send and scanners do not, is always answered.
 	askedEvery = 3 * time.Second
-	// maxAdvance is what a stranger may get beyond what he has sent, once, in bytes: a short
-	// REGISTER is smaller than its challenge.
+	// maxAdvance is what an unproven source may get beyond what it has sent, once, in bytes: a
+	// short REGISTER is smaller than its challenge.
 	maxAdvance = 512
-	// maxCredit bounds what a stranger has sent in vain and still counts, in bytes.
+	// maxCredit bounds what an unproven source has sent in vain and still counts, in bytes.
 	maxCredit = 8 << 10
 	// maxMissed bounds the requests that are known when they come again, in each of two
-	// generations: at the most that strangers may send, they last for two seconds.
+	// generations: at the most that unproven sources may send, they last for two seconds.
 	maxMissed = 8192
 
 	provenFor = 24 * time.Hour
@@ -30,8 +30,8 @@ const (
 	provenAgain = time.Hour
 )
 
-// maySend says whether a stranger gets an answer of so many bytes, and whether he has sent
-// the request before.
+// maySend says whether an unproven source gets an answer of so many bytes, and whether it has
+// sent the request before.
 func (b *bans) maySend(req *sip.Request, size int, now time.Time) (may, again bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -71,7 +71,8 @@ func (b *bans) missedBefore(req *sip.Request) bool {
 	return false
 }
 
-// Answers says whether a request of who has no call here gets an answer of so many bytes.
+// Answers says whether a request from a source that has no call here gets an answer of so many
+// bytes.
 func (s *Service) Answers(req *sip.Request, size int) bool {
 	if !s.Unproven(req.Source.Addr.Addr()) {
 		return true
@@ -90,7 +91,7 @@ func (s *Service) Proven(source netip.Addr) {
 	k.spread = k.proven
 }
 
-// resident reports whether a source is no stranger, whatever it has shown here.
+// resident reports whether a source counts as proven, whatever it has shown here.
 func (s *Service) resident(source netip.Addr) bool {
 	return s.watch.registeredAt(source) || s.cfg.Known != nil && s.cfg.Known(source)
 }
@@ -109,14 +110,14 @@ func (b *bans) proven(a netip.Addr, now time.Time) bool {
 }
 
 const (
-	// proofWait is how long a stranger who calls may take to show his password, before
-	// his call is one from an unknown source.
+	// proofWait is how long an unproven source that calls may take to show its password, before
+	// its call is one from an unknown source.
 	proofWait = 5 * time.Second
 	// maxUnproven bounds the addresses whose calls wait for that.
 	maxUnproven = 4096
 )
 
-// UnprovenCalls are calls of a stranger who has shown no password.
+// UnprovenCalls are calls of an unproven source that has shown no password.
 type UnprovenCalls struct {
 	Source         netip.AddrPort
 	Caller, Callee string // of the first one
@@ -128,7 +129,7 @@ type unprovenCalls struct {
 	since time.Time
 }
 
-// noteUnproven notes a call of a stranger that was not allowed.
+// noteUnproven notes a call of an unproven source that was not allowed.
 func (b *bans) noteUnproven(req *sip.Request, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

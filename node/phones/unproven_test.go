@@ -47,7 +47,7 @@ func TestUnknownSources(t *testing.T) {
 	default:
 	}
 	if over := w.service.bans.overdue(time.Now().Add(proofWait)); len(over) != 1 || over[0].Count != 15 || over[0].Callee != "tandem" && over[0].Caller != "2001" {
-		t.Errorf("calls of strangers: %+v", over)
+		t.Errorf("calls of unproven sources: %+v", over)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestForgedSources(t *testing.T) {
 	office := netip.MustParseAddr("198.51.100.7")
 	w.service.Proven(office)
 	if w.service.Unproven(office) {
-		t.Error("who has shown a password to another node is a stranger")
+		t.Error("who has shown a password to another node is an unproven source")
 	}
 }
 
@@ -115,7 +115,7 @@ func TestPhonesThatGiveUp(t *testing.T) {
 	}
 }
 
-// An address where a phone is registered is no stranger's on any node, and is one again
+// An address where a phone is registered is no unproven source's on any node, and is one again
 // when the phone has gone.
 func TestHomes(t *testing.T) {
 	w := newWorld(t)
@@ -131,7 +131,7 @@ func TestHomes(t *testing.T) {
 		w.service.Follow("1001")
 	}
 	if w.service.Unproven(home) || !w.service.Unproven(netip.MustParseAddr("198.51.100.8")) {
-		t.Error("the wrong address is a stranger's")
+		t.Error("the wrong address is an unproven source's")
 	}
 	w.apply(&fsm.DropBinding{Number: "1001", CallID: "a", CSeq: 2})
 	w.service.Follow("1001")

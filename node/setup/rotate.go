@@ -76,7 +76,7 @@ func Rotate(dir string, now time.Time) (*Rotation, error) {
 	if r.new, err = loadAuthority(next); err != nil {
 		return nil, fmt.Errorf("%s: %w", next, err)
 	}
-	// Who asks the API meets nodes of both.
+	// API clients meet nodes of both.
 	return r, replace(filepath.Join(r.root, node.FileCA), slices.Concat(r.old.ca.CertPEM, r.new.ca.CertPEM))
 }
 

@@ -136,8 +136,8 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 	return made, nil
 }
 
-// check finds what is wrong before anything is made: a cluster that was half
-// made would have a token that nobody was told.
+// check finds what is wrong before anything is made: a cluster that was half made would have a
+// token that nobody has seen.
 func (cfg *Config) check(old []string) error {
 	full := func(n Node) bool { return !n.Witness }
 	if len(old) == 0 && !slices.ContainsFunc(cfg.Nodes, full) {

@@ -1,10 +1,10 @@
 // Package trunks registers with gateways that want us registered: RFC 3261
 // section 10.2, with digest.
 //
-// It is told which registrations are this node's, one for each gateway in the whole
-// cluster, and keeps each of them: refreshed at half of its time, tried again after
-// a failure, and taken back when it is not wanted any more. One that another node
-// goes on with is left alone: its contact is the same there.
+// It is given the registrations that are this node's, one for each gateway in the whole
+// cluster, and keeps each of them: refreshed at half of its time, tried again after a failure,
+// and taken back when it is not wanted any more. One that another node goes on with is left
+// alone: its contact is the same there.
 //
 // It decides nothing, and what it knows of a registration it reports.
 //

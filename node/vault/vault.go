@@ -1,8 +1,8 @@
-// Package vault seals the secrets of the replicated state: passwords towards gateways,
-// which the cluster has to be able to say again, and the digests that check those of
-// phones and customers. Everybody reads the state, its snapshots and its backups; only
-// who has the cluster's key reads what is sealed there. SIP that one node passes on for
-// another is sealed with it, too.
+// Package vault seals the secrets of the replicated state: passwords towards gateways, which
+// the cluster has to be able to say again, and the digests that check those of phones and
+// customers. Everybody reads the state, its snapshots and its backups; only a holder of the
+// cluster's key reads what is sealed there. SIP that one node passes on for another is sealed
+// with it, too.
 //
 // Equal secrets of one owner are sealed alike on every node, so that a request that
 // is repeated says the same. It never keeps a secret, and never logs one.

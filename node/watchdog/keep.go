@@ -16,8 +16,8 @@ import (
 
 // KeepConfig says how a node runs its watchdog.
 type KeepConfig struct {
-	// Command makes the watchdog's command: a program that calls [Watch] with its
-	// standard input as the news, after it has printed [Watching].
+	// Command makes the watchdog's command: a program that calls [Watch] with its standard input
+	// as the source of [Status], after it has printed [Watching].
 	Command func() *exec.Cmd
 	// Status returns what the watchdog has to know at the moment.
 	Status func() Status
@@ -28,10 +28,10 @@ type KeepConfig struct {
 const Watching = "watching"
 
 const (
-	// statusEvery is how often the node looks whether there is news for its watchdog.
+	// statusEvery is how often the node looks whether its status has changed.
 	statusEvery = 500 * time.Millisecond
-	// writeTimeout is how long a watchdog may leave its news unread: it does nothing
-	// but read them, so it hangs.
+	// writeTimeout is how long a watchdog may leave a status unread: it does nothing but read
+	// them, so it hangs.
 	writeTimeout = time.Second
 	// firstPause and maxPause bound the rate at which guards are started that die;
 	// one that lived for steadyAfter died of something else than its start.

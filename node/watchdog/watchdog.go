@@ -1,4 +1,4 @@
-// Package watchdog is the watchdog of a node and the node's hold on it.
+// Package watchdog is the process that reports a node's exit, and the code that keeps it running.
 //
 // A process that was killed cannot say so, and nobody else can tell its death
 // from silence in less than a lease. So each node keeps a second, tiny process
@@ -6,10 +6,9 @@
 // kernel says that the node has ended, the watchdog takes its service addresses off
 // the machine and tells the peers. That is proof of death, within milliseconds.
 //
-// The watchdog decides nothing: what follows from a death is for the peers. It never
-// outlives its node for longer than that news takes, ignores every signal that
-// asks a process to end, and is never proof by its own death: the node starts
-// another one.
+// The watchdog decides nothing: what follows from a death is for the peers. It never outlives
+// its node for longer than that report takes, ignores every signal that asks a process to end,
+// and is never proof by its own death: the node starts another one.
 //
 //	err := watchdog.Watch(ctx, watchdog.Config{PID: os.Getppid(), ...}) // in the watchdog
 //	err := watchdog.Keep(ctx, watchdog.KeepConfig{Command: watchdog, ...}) // in the node
@@ -59,8 +58,8 @@ const (
 	// greetEvery is how often the connections to the peers are tried; a greeting
 	// that takes as long has failed.
 	greetEvery = time.Second
-	// releaseTimeout bounds the wait for the addresses: the peers are told all
-	// the same, since they have proof and the kernel drops addresses by itself.
+	// releaseTimeout bounds the wait for the addresses: the peers are notified all the same, since
+	// they have proof and the kernel drops addresses by itself.
 	releaseTimeout = 200 * time.Millisecond
 	// withdrawTimeout ends before an address comes home to the node's next incarnation, 5 s after
 	// its start: what is withdrawn later would take it away again.
@@ -167,7 +166,7 @@ func (g *watcher) greet(ctx context.Context) Status {
 	}
 }
 
-// tell brings the news of the death.
+// tell reports the death to the peers.
 func (g *watcher) tell(ctx context.Context, last Status) {
 	start := time.Now()
 	if g.cfg.Release != nil && len(last.Took) > 0 {

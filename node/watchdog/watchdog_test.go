@@ -162,7 +162,7 @@ func (s *stage) hears(prefix string) string {
 	}
 }
 
-// watching waits for a watchdog with its news and returns its process id.
+// watching waits for a watchdog with its status and returns its process id.
 func (s *stage) watching() int {
 	s.t.Helper()
 	pid, err := strconv.Atoi(s.hears("watchdog "))

@@ -33,9 +33,9 @@ type Refusal struct {
 // Proof is the header that a request needs.
 type Proof struct{ Name, Value string }
 
-// Answer makes the proof that a refusal asks for. Where the credentials name no
-// realm, the first one that a peer has asked for is the only one from then on:
-// somebody behind it may send a challenge of his own. The error is ErrChallenge.
+// Answer makes the proof that a refusal asks for. Where the credentials name no realm, the
+// first one that a peer has asked for is the only one from then on: somebody behind it may
+// send a challenge of its own. The error is ErrChallenge.
 func (t *Trunks) Answer(peer string, as Credentials, r Refusal, method, uri string) (Proof, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package registrar reads and answers REGISTER (RFC 3261 section 10, RFC 3327,
-// RFC 5626): which contacts a phone asks for, for how long, and what it is told.
+// Package registrar reads and answers REGISTER (RFC 3261 section 10, RFC 3327, RFC 5626):
+// which contacts a phone asks for, for how long, and what the reply says.
 //
 // It keeps nothing and commits nothing: who may register, and where bindings live,
 // is the caller's.

@@ -168,7 +168,7 @@ func (l *lab) spoofed(t *testing.T) {
 	}
 }
 
-// flooded makes calls while strangers send all kinds of packets to all nodes.
+// flooded makes calls while unknown sources send all kinds of packets to all nodes.
 func (l *lab) flooded(t *testing.T) {
 	const sources = 60
 	rate, seconds := length(10_000, 30_000), length(4, 60)

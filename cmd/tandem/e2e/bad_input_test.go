@@ -56,7 +56,7 @@ func TestBadInput(t *testing.T) {
 		l.must("account", "unlock", "acme")
 	})
 	t.Run("unknown source", func(t *testing.T) { l.unknown(t, "wrong-source") })
-	t.Run("unknown source, malformed sdp", func(t *testing.T) { l.unknown(t, "mad stranger", malformed()...) })
+	t.Run("unknown source, malformed sdp", func(t *testing.T) { l.unknown(t, "mad unknown source", malformed()...) })
 	t.Run("rates", l.brokenRates)
 	t.Run("token", l.wrongToken)
 	t.Run("configuration", l.unknownKey)

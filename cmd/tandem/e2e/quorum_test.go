@@ -170,7 +170,7 @@ func (s *held) reads(paid billing.Amount) {
 }
 
 // Two nodes of five are lost, then a third: who is left takes no new calls and says
-// so at once, its calls talk on with the money that is held for them, and nothing is
+// so at once, its calls talk on with the money that is reserved for them, and nothing is
 // granted. When one comes back, everything goes on.
 func TestQuorumLost(t *testing.T) {
 	s := newHeld(t, holding{voice: length(20, 100), cps: 20, nodes: 5})

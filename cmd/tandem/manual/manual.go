@@ -6,7 +6,7 @@
 // the order of the page, against the cluster of deploy/examples/three-nodes; those marked
 // "console" need other machines, and a test checks that they exist with all their flags.
 //
-// The package never prints anything: who asks for a page does.
+// The package never prints anything: its caller does.
 package manual
 
 import (

@@ -146,7 +146,7 @@ func (a applier) paid(account, memo string) (billing.Amount, error) {
 	return 0, nil
 }
 
-// errPartial: the ledger of the asked node may lack the payment that is looked for.
+// errPartial says that the ledger of the asked node may lack the payment that is looked for.
 var errPartial = errors.New("the node is still filling gaps in its ledger: nobody knows whether it was paid; wait, or ask another one with --addr")
 
 // whole is a page of a ledger of which nothing is missing.

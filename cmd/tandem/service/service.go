@@ -32,7 +32,7 @@ type Manager struct {
 	log *slog.Logger
 	// notify sends a message; false: there is no systemd.
 	notify func(state string) (bool, error)
-	// interval is within which systemd wants to hear of life; 0: it does not.
+	// interval is how often systemd expects a keep-alive; 0: never.
 	interval func() (time.Duration, error)
 }
 
@@ -104,7 +104,7 @@ func (m *Manager) feed(ctx context.Context, p Process, within time.Duration) {
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
-		m.log.Error("no sign of life for the watchdog", "err", err)
+		m.log.Error("no keep-alive for systemd's watchdog", "err", err)
 	default:
 		m.send(daemon.SdNotifyWatchdog)
 	}
@@ -115,11 +115,11 @@ func (m *Manager) Stopping(within time.Duration) {
 	m.send(fmt.Sprintf("%s\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%d", daemon.SdNotifyStopping, (within + margin).Microseconds()))
 }
 
-// Status shows a line to who asks for the service's status.
+// Status sets the line that "systemctl status" shows.
 func (m *Manager) Status(text string) { m.send("STATUS=" + text) }
 
 func (m *Manager) send(state string) {
 	if _, err := m.notify(state); err != nil {
-		m.log.Warn("systemd not told", "state", state, "err", err)
+		m.log.Warn("systemd not notified", "state", state, "err", err)
 	}
 }

@@ -36,7 +36,7 @@ type Call struct {
 	Cost      billing.Amount `json:"cost" doc:"So far"`
 	Reserved  billing.Amount `json:"reserved"`
 	Granted   Seconds        `json:"granted" doc:"Talk time that is paid for"`
-	Packages  []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Talk of packages that it holds: the beginning of what is granted"`
+	Packages  []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Talk of packages that it has reserved: the beginning of what is granted"`
 	Last      bool           `json:"last,omitempty" doc:"The reserved money was the account's last"`
 	Silent    bool           `json:"silent,omitempty" doc:"No RTP arrives"`
 	Owners    []Owner        `json:"owners,omitempty" nullable:"false"`
@@ -88,7 +88,7 @@ type Attempt struct {
 	CallID  string  `json:"call_id,omitempty" doc:"SIP Call-ID"`
 }
 
-// Media are the figures of one direction of RTP.
+// Media are the statistics of one direction of RTP.
 type Media struct {
 	Packets uint64  `json:"packets"`
 	Bytes   uint64  `json:"bytes"`

@@ -24,7 +24,7 @@ type StrikeRequest struct {
 	For    Seconds `json:"for,omitzero" doc:"Of a pause"`
 }
 
-// Game returns what is broken on purpose, as far as the asked node was told.
+// Game returns what is broken on purpose, as far as the asked node knows.
 func (c *Client) Game(ctx context.Context) (g Game, r Receipt, err error) {
 	r, err = c.get(ctx, "/chaos", nil, &g)
 	return g, r, err

@@ -161,7 +161,7 @@ type request struct {
 	header http.Header // others
 }
 
-// maxThrottled is how often a request that was told to slow down is repeated.
+// maxThrottled is how often a request that was throttled is repeated.
 const maxThrottled = 10
 
 // send makes a request and returns the answer's body. The request goes to the

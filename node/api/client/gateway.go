@@ -2,7 +2,7 @@ package client
 
 import "fmt"
 
-// MappingGateway is an ingress: who pays us.
+// MappingGateway is an ingress: a customer's gateway.
 type MappingGateway struct {
 	ID string `json:"id"`
 	MappingSettings

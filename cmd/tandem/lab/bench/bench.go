@@ -35,7 +35,7 @@ type Config struct {
 	Each  time.Duration // of each step
 	Talk  time.Duration
 	RTP   bool
-	Held  int // calls that are held at once for the figure of memory; 0: none
+	Held  int // calls that stay up at once to measure memory; 0: none
 	// Signalling lets media pass by the nodes, which then need no ports for it.
 	Signalling bool
 	// OneNode places all calls at the first node.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// healAfter is when a node heals that is not told again what is broken.
+	// healAfter is when a node heals itself unless its faults are renewed.
 	healAfter = 10 * time.Second
 	askNode   = 2 * time.Second
 	// endsWithin is what a process may take to end by itself, or to refuse to start.

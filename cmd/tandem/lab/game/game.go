@@ -1,5 +1,5 @@
-// Package game plays a game day: a scenario of faults against a cluster of real
-// processes under calls, and a verdict that a stranger can read.
+// Package game plays a game day: a scenario of faults against a cluster of real processes
+// under calls, and a verdict that anyone can read.
 //
 // It owns the scenario's run from the first process to the last: cluster, callers
 // and carriers, the faults (package chaos/live), what was seen, the thresholds and

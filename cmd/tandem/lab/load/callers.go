@@ -117,7 +117,7 @@ func (c *Callers) Run(ctx context.Context) (Report, error) {
 	return c.Report(), err
 }
 
-// Report returns the figures so far.
+// Report returns the statistics so far.
 func (c *Callers) Report() Report { return c.report.snapshot(int(c.placed.Load()), c.Live()) }
 
 // place starts calls at the rate.
@@ -155,8 +155,8 @@ func (c *Callers) drain() {
 	}
 }
 
-// giveUp reports the calls that nobody has answered and nobody has refused: a
-// caller who has heard a 100 does not repeat himself.
+// giveUp reports the calls that nobody has answered and nobody has refused: a caller stops
+// retransmitting after a 100.
 func (c *Callers) giveUp() {
 	var waiting []string
 	c.mu.Lock()

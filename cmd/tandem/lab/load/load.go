@@ -72,7 +72,7 @@ func (s *stream) start(body []byte) error {
 	return nil
 }
 
-// stop ends the voice and returns its figures.
+// stop ends the voice and returns its statistics.
 func (s *stream) stop() media.StreamReport {
 	if s == nil {
 		return media.StreamReport{}
@@ -174,7 +174,7 @@ func (p *phone) close() {
 	}
 }
 
-// stop ends the timers and the voice of a call and returns its figures.
+// stop ends the timers and the voice of a call and returns its statistics.
 func (l *leg) stop() media.StreamReport {
 	for _, t := range []*time.Timer{l.timer, l.again} {
 		if t != nil {

@@ -56,7 +56,7 @@ type Cluster struct {
 	spent time.Duration
 }
 
-// process is one life of a node.
+// process is one run of a node.
 type process struct {
 	cmd  *exec.Cmd
 	log  *os.File
