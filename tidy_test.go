@@ -102,6 +102,7 @@ func inspect(t *testing.T, root string) []finding {
 	}
 	h.checkFolders()
 	h.checkReasons()
+	h.checkDocuments()
 	pure := h.reach("billing", "fsm")
 	for path, p := range h.packages {
 		h.checkComment(p)
@@ -113,6 +114,7 @@ func inspect(t *testing.T, root string) []finding {
 		for _, f := range p.files {
 			h.checkFile(f)
 			h.checkFuncs(f)
+			h.checkWords(f)
 		}
 	}
 	slices.SortFunc(h.findings, func(a, b finding) int {

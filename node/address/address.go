@@ -3,7 +3,7 @@
 // neighbour advertisements, and the operator's hook scripts.
 //
 // It never decides who owns an address: the replicated state does, and package
-// node acts on it. It never opens a service socket: those are open before the
+// failover acts on it. It never opens a service socket: those are open before the
 // address comes (IP_FREEBIND), so that the first packet finds them.
 //
 //	movers := address.New(address.Config{Leased: cluster.Lease})
