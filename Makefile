@@ -99,6 +99,10 @@ matrix: ## the rules of signalling over UDP and TCP, part of e2e; ROW=hold: the 
 survive: build ## 1,000 calls, 20 kills of nodes that own them, with the watchdog and without
 	@.ci/timed survive env TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 40m -run 'TestSurvive' ./cmd/tandem/e2e
 
+.PHONY: routing
+routing: ## ten simulated minutes of least-cost routing against a model; a carrier that turns bad; toll fraud
+	@.ci/timed routing env TANDEM_E2E_FULL=1 go test -count=1 -v -timeout 20m -run 'TestLeastCost|TestPoorCarrier|TestTollFraud' ./chaos/sim
+
 .PHONY: roll
 roll: build ## roll a live cluster from the commit before (TANDEM_E2E_FROM=COMMIT) and back, restart all nodes
 	@.ci/timed roll env TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 20m -run 'TestRoll' ./cmd/tandem/e2e

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -52,6 +53,7 @@ type Account struct {
 	CallsTotal   uint64
 	SecondWindow Time // start of the current second of the CPS counter
 	SecondCalls  uint32
+	InvalidCalls uint32 // in a row
 }
 
 var accountType = schema.Enum[AccountType]("", "client", "vendor")
@@ -108,7 +110,9 @@ func (a *Account) fields(c *wire.Codec) {
 	c.Uint(&a.CallsTotal)
 	wire.Int(c, &a.SecondWindow)
 	c.U32(&a.SecondCalls)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &a.InvalidCalls, (*wire.Codec).U32)
+	x.End()
 }
 
 func (a *Account) admit(s *State, old *Account) Result {
@@ -187,6 +191,7 @@ func (a *Account) release(s *State) Result {
 		return refuse(Conflict, fmt.Sprintf("account %q is used by a live call", a.ID))
 	}
 	s.dropPurchases(a.ID)
+	s.unwatch(a.ID)
 	return Result{}
 }
 
@@ -277,4 +282,21 @@ func (w rateWindow) after(now Time, period time.Duration) rateWindow {
 	}
 	w.calls++
 	return w
+}
+
+// LowBalances looks at a page of accounts behind an id. It calls f for each customer whose
+// balance is below his own threshold or the system's, and returns where to go on, or "".
+func (s *State) LowBalances(after string, f func(*Account)) (next string) {
+	seen := 0
+	s.accounts.ranks.above(&after, func(id string) bool {
+		a := s.accounts.get(id)
+		if least := cmp.Or(a.LowBalance, s.set.LowBalance); least != 0 && a.Type == Client && !a.Locked && a.Balance.Funds < least {
+			f(a)
+		}
+		if seen++; seen == MaxPage {
+			next = id
+		}
+		return next == ""
+	})
+	return next
 }

@@ -46,6 +46,10 @@ func subjectOf(b Body) Subject {
 		return Subject{b.Entity, b.ID}
 	case *TopUp:
 		return Subject{SubjectAccount, b.Account}
+	case *ClearIncidents:
+		return Subject{SubjectAccount, b.Account}
+	case *GatewayHealth:
+		return Subject{SubjectRouting, b.Gateway}
 	case *BuyPackage:
 		return Subject{SubjectAccount, b.Account}
 	case *ActivateRates:

@@ -69,10 +69,11 @@ func ip(i int) [16]byte {
 // traffic is calls that start, and end 64 entries later, in batches as group
 // commit makes them.
 type traffic struct {
-	state   *fsm.State
-	entry   *fsm.Entry
-	seq     uint64
-	started int
+	state    *fsm.State
+	entry    *fsm.Entry
+	seq      uint64
+	started  int
+	attempts []fsm.Attempt // of each call
 }
 
 const callsABatch = 64
@@ -90,7 +91,7 @@ func (t *traffic) next(b *testing.B) {
 			Caller: "442079460001", Callee: fmt.Sprintf("4%06d12345", i*7919%100_000), SIPCallID: "x",
 		})
 		if before := i - 64*callsABatch; before >= 0 {
-			t.add(&fsm.EndCall{Call: callID(before), Epoch: 1, How: fsm.EndFact, By: fsm.ByCaller, Reason: fsm.EndCanceled})
+			t.add(&fsm.EndCall{Call: callID(before), Epoch: 1, How: fsm.EndFact, By: fsm.ByCaller, Reason: fsm.EndCanceled, Attempts: t.attempts})
 		}
 	}
 	for _, r := range t.state.Apply(t.state.Index()+1, *e).Results {
@@ -115,7 +116,7 @@ func callID(i int) (id fsm.CallID) {
 // will. One operation is a batch of them; calls/s is the figure.
 func BenchmarkStartEnd(b *testing.B) {
 	s, e := large(b, 100_000, 100_000, 50)
-	t := traffic{state: s, entry: e}
+	t := traffic{state: s, entry: e, attempts: []fsm.Attempt{{Gateway: "out0", PDD: time.Second}}}
 	for range 200_000 / callsABatch {
 		t.next(b)
 	}
@@ -126,6 +127,31 @@ func BenchmarkStartEnd(b *testing.B) {
 	calls := float64(b.N * callsABatch)
 	b.ReportMetric(calls/b.Elapsed().Seconds(), "calls/s")
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/calls, "ns/call")
+}
+
+// BenchmarkManyGateways starts and ends calls with 500 gateways of as many vendors, 200 of
+// which match.
+func BenchmarkManyGateways(b *testing.B) {
+	for _, order := range []string{"priority", "priority,cost,asr", "cost"} {
+		b.Run(order, func(b *testing.B) {
+			s, e := large(b, 20_000, 100_000, 0)
+			t := traffic{state: s, entry: e}
+			t.add(&fsm.SetParameter{Name: "ROUTE_ORDER", Value: order})
+			for i := range 500 {
+				id := fmt.Sprint("out", i)
+				t.add(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Vendor, Currency: "USD", RateTable: "cost"}})
+				t.add(&fsm.Put{Record: &fsm.RoutingGateway{ID: id, Account: id, Priority: int32(i % 10), Host: "h", Prefixes: []string{fmt.Sprint(4 + i/200)}}})
+			}
+			s.Apply(s.Index()+1, *e)
+			for range 100 {
+				t.next(b)
+			}
+			for b.Loop() {
+				t.next(b)
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*callsABatch), "ns/call")
+		})
+	}
 }
 
 // BenchmarkSnapshot takes a view of a million accounts: the time that Apply is

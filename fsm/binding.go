@@ -116,7 +116,7 @@ func (s *State) mayRegister(p *Phone, from Addr) Code {
 		return Locked
 	case a.Expiry != 0 && s.head.At >= a.Expiry:
 		return Expired
-	case s.set.CheckAccessIP && len(a.AccessIPs) > 0 && !contains(a.AccessIPs, from):
+	case s.set.CheckAccessIP && len(a.AccessIPs) > 0 && !contains(a.AccessIPs, from), s.fencedOut(a.ID, from) != "":
 		return WrongAddress
 	}
 	return OK

@@ -70,7 +70,9 @@ type Call struct {
 	Prepaid     []Prepaid // what it has reserved of packages: the beginning of Granted, before Reserved
 	RatePeriod  string    // hours that the rate is for; empty: all. Changes of the rate count from Started until the answer
 	Ported      Porting
-	GivenCaller string // before the dial plan of the ingress, if that changed it
+	GivenCaller string         // before the dial plan of the ingress, if that changed it
+	FraudRules  []string       // that count it
+	Screened    billing.Amount // what they have counted of its fee
 }
 
 // CallFlags are properties of a call fixed at its start.

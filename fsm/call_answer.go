@@ -154,6 +154,9 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	if b.QuotaSeq == c.QuotaSeq {
 		return Result{Grant: c.grant(min(c.Granted, longestQuota))}
 	}
+	if !s.screenTalk(c) {
+		return s.gone(b.Call)
+	}
 	a := s.accounts.edit(c.Account)
 	now := quota{granted: c.Granted, prepaid: c.prepaid(), reserved: c.Reserved, last: c.LastGrant}
 	follow := func() (quota, bool) {

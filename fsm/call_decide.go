@@ -23,6 +23,7 @@ type decision struct {
 	dryRun    bool            // nothing is counted
 	ingress   *MappingGateway // nil: unknown source
 	phone     *Phone          // that calls; ingress stands for it
+	timed     *TimeRule       // of the ingress; nil: none applies
 	account   *Account
 	rawCaller string // as received, where the ingress looks for it
 	rawCallee string
@@ -34,6 +35,7 @@ type decision struct {
 
 	flags     CallFlags
 	hits      []fraud.Key // entries of the blacklist that refused the call, or kept it from a gateway
+	fraud     screening
 	price     priced
 	free      bool // emergency: nothing has a price
 	order     route.Order
@@ -56,7 +58,7 @@ func (s *State) decide(b *StartCall, node NodeID, dryRun bool) *decision {
 	*d = decision{call: b.Call, node: node, dryRun: dryRun}
 	steps := [...]func(*decision, *StartCall){
 		s.findIngress, s.applyDialPlan, s.checkEntry, s.checkIngressRules, s.checkBlacklist, s.checkDestination,
-		s.checkLimits, s.checkPrice, s.findRoutes, s.findMoney,
+		s.checkLimits, s.checkPrice, s.checkFraud, s.findRoutes, s.findMoney,
 	}
 	for _, step := range steps {
 		if step(d, b); d.code != OK {
@@ -130,13 +132,17 @@ func (s *State) checkEntry(d *decision, b *StartCall) {
 		d.flags |= FlagWhite
 	}
 	a := d.account
-	switch {
+	switch fence := s.fencedOut(a.ID, b.Source); {
 	case d.ingress.Disabled:
 		d.refuse(Locked, "gateway %q is disabled", d.ingress.ID)
+	case d.timed != nil && d.timed.Closed:
+		d.refuse(Locked, "gateway %q is closed by time rule %q", d.ingress.ID, d.timed.ID)
 	case a.Locked:
 		d.refuse(Locked, "account %q is locked", a.ID)
 	case a.Expiry != 0 && s.now >= a.Expiry:
 		d.refuse(Expired, "account %q expired", a.ID)
+	case fence != "":
+		d.refuse(WrongAddress, "account %q may not call from there: network list %q", a.ID, fence)
 	case s.set.CheckAccessIP && len(a.AccessIPs) > 0 && !contains(a.AccessIPs, b.Source):
 		d.refuse(WrongAddress, "account %q may not call from there", a.ID)
 	}
@@ -196,6 +202,7 @@ func (s *State) checkLimits(d *decision, _ *StartCall) {
 	if d.flags&FlagEmergency != 0 {
 		return
 	}
+	lines := d.timed.lines(g.MaxCalls)
 	second := rateWindow{a.SecondWindow, a.SecondCalls}.after(s.now, time.Second)
 	switch {
 	case a.MaxCPS > 0 && second.calls > a.MaxCPS:
@@ -204,7 +211,9 @@ func (s *State) checkLimits(d *decision, _ *StartCall) {
 		d.refuse(AccountLimit, "account %q: %d calls", a.ID, a.Live)
 	case d.phone != nil && d.phone.full():
 		d.refuse(GatewayLimit, "phone %s: %d calls", d.phone.Number, d.phone.LiveIn+d.phone.LiveOut)
-	case g.MaxCalls > 0 && g.Live >= g.MaxCalls:
+	case g.MaxCPS > 0 && rateWindow{g.SecondWindow, g.SecondCalls}.after(s.now, time.Second).calls > g.MaxCPS:
+		d.refuse(CPSLimit, "gateway %q: %d calls a second", g.ID, g.MaxCPS)
+	case lines > 0 && g.Live >= lines:
 		d.refuse(GatewayLimit, "gateway %q: %d calls", g.ID, g.Live)
 	case s.set.MaxCalls > 0 && s.calls.count >= int(s.set.MaxCalls):
 		d.refuse(AccountLimit, "system: %d calls", s.calls.count)
@@ -266,7 +275,7 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 	if m := s.members.get(d.node); m != nil {
 		w.unreachable = m.Unreachable
 	}
-	d.order = s.set.RouteOrder
+	d.order = cmp.Or(d.ingress.Order, s.set.RouteOrder)
 	s.routeIndex().Select(&s.selection, route.Query{Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun}, w)
 	d.routes, d.standing = w.candidates(s.selection.Candidates), w.standing
 	for _, k := range s.selection.Skipped {

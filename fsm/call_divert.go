@@ -77,10 +77,10 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 		d.refuse(UnknownSource, "ingress %q or its account is gone", c.Ingress)
 	case err != nil || d.callee == "":
 		d.refuse(BadNumber, "callee %q", b.Callee)
-	case s.checkNumbers(&d.ingress.Rules, d, d.givenCaller, d.callee) != route.Usable:
+	case s.checkGatewayNumbers(&d.ingress.Rules, s.timeRule(d.ingress.TimeRules), d, d.givenCaller, d.callee) != route.Usable:
 		d.refuse(CalleeForbidden, "callee %q by gateway %q", d.callee, d.ingress.ID)
 	}
-	for _, step := range [...]func(*decision, *StartCall){s.checkBlacklist, s.checkDestination, s.checkPrice} {
+	for _, step := range [...]func(*decision, *StartCall){s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkFraud} {
 		if d.code == OK {
 			step(d, nil)
 		}

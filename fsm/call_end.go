@@ -87,6 +87,7 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 		p.LiveOut--
 	}
 	s.measureEnd(c, &r)
+	s.screenEnd(c, &r)
 	s.leave(c)
 	s.ix.remove(c)
 	s.watchEnd(c, e)

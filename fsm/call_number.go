@@ -68,17 +68,21 @@ func (s *State) plainPrice(table, dialled, prefix string) bool {
 
 // applyDialPlan rewrites both numbers by the dial plan of the ingress.
 func (s *State) applyDialPlan(d *decision, _ *StartCall) {
-	if r := &d.ingress.Rules; len(r.CallerPlan)+len(r.CalleePlan) == 0 {
-		return
+	if r := &d.ingress.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
+		d.rewrite(s.ix.plansIn[d.ingress.ID], "ingress")
 	}
-	p := s.ix.plansIn[d.ingress.ID]
-	d.caller, _ = p.caller.Apply(d.caller, number.Seed(d.call[:], "ingress caller"))
-	d.callee, _ = p.callee.Apply(d.callee, number.Seed(d.call[:], "ingress callee"))
-	if d.ported.Routing != "" {
-		d.ported.Routing, _ = p.callee.Apply(d.ported.Routing, number.Seed(d.call[:], "ingress callee"))
+	if d.timed = s.timeRule(d.ingress.TimeRules); d.timed != nil {
+		d.rewrite(s.ix.plansTimed[d.timed.ID], d.timed.ID)
 	}
 	if d.callee == "" {
 		d.refuse(BadNumber, "callee: no digits are left by the dial plan of gateway %q", d.ingress.ID)
+	}
+}
+
+func (d *decision) rewrite(p plans, owner string) {
+	d.caller, d.callee = p.apply(d.call, owner, d.caller, d.callee)
+	if d.ported.Routing != "" {
+		_, d.ported.Routing = p.apply(d.call, owner, "", d.ported.Routing)
 	}
 }
 
@@ -88,7 +92,7 @@ func (s *State) checkIngressRules(d *decision, _ *StartCall) {
 		return
 	}
 	caller, callee := d.givenCaller, d.givenCallee
-	switch reason := s.checkNumbers(&d.ingress.Rules, d, caller, callee); {
+	switch reason := s.checkGatewayNumbers(&d.ingress.Rules, d.timed, d, caller, callee); {
 	case reason == route.CallerForbidden:
 		d.refuse(CallerForbidden, "caller %q by gateway %q", caller, d.ingress.ID)
 	case reason == route.CalleeForbidden:
@@ -98,6 +102,14 @@ func (s *State) checkIngressRules(d *decision, _ *StartCall) {
 	case caller != "" && !s.set.CallerLengths.Allow(caller):
 		d.refuse(CallerForbidden, "caller %q: %d digits", caller, len(caller))
 	}
+}
+
+// checkGatewayNumbers applies a gateway's own rules and those of its time rule, if any.
+func (s *State) checkGatewayNumbers(own *NumberRules, timed *TimeRule, d *decision, caller, callee string) route.Reason {
+	if r := s.checkNumbers(own, d, caller, callee); r != route.Usable || timed == nil {
+		return r
+	}
+	return s.checkNumbers(&timed.Rules, d, caller, callee)
 }
 
 // checkNumbers applies the rules of a gateway to a call that reaches it with these

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -18,31 +19,40 @@ type routing struct {
 	chosen      []choice
 	standing    [route.MaxCandidates]bool
 	unreachable []string      // from the node that will dial, sorted
-	revenue     billing.Price // a minute
+	revenue     billing.Price // by route.PerMinute
 
-	vendor *Account // looked up last
-	asked  bool     // table was looked up, with this outcome
-	table  string
-	cost   priced
-	paid   billing.Price // a minute of cost
-	rated  bool
+	// The vendor that was looked up last, and his price. His gateways mostly stand together.
+	vendor *Account
+	price  priced
+	cost   route.Cost
 }
 
 // Facts returns the state of a gateway.
 func (w *routing) Facts(id string) route.Facts {
 	g := w.s.routings.get(id)
-	return route.Facts{Priority: g.Priority, Live: g.Live, Lines: g.MaxCalls, Skip: w.unavailable(g)}
+	timed := w.s.timeRule(g.TimeRules)
+	f := route.Facts{Priority: g.Priority, Live: g.Live, Lines: timed.lines(g.MaxCalls), Weight: g.Weight, Skip: w.unavailable(g, timed)}
+	if timed != nil {
+		f.Priority = cmp.Or(timed.Priority, g.Priority)
+	}
+	if f.Skip == route.Usable && w.s.now < g.NextProbe {
+		if g.SuspendPoor {
+			f.Skip = g.tripped()
+		}
+		f.Demoted = g.tripped() != route.Usable
+	}
+	return f
 }
 
 // unavailable says why a gateway takes no call of this ingress now, whatever its numbers.
-func (w *routing) unavailable(g *RoutingGateway) route.Reason {
-	switch in := w.d.ingress; {
+func (w *routing) unavailable(g *RoutingGateway, timed *TimeRule) route.Reason {
+	switch {
 	case g.Disabled:
 		return route.Disabled
-	case !route.Allowed(in.Routes, in.DenyRoutes, g.ID):
+	case !w.d.ingress.mayUse(g):
 		return route.NotAllowed
 	}
-	if limit := w.s.limitReached(g, nil); limit != route.Usable && w.d.flags&FlagEmergency == 0 {
+	if limit := w.s.limitReached(g, timed, nil); limit != route.Usable && w.d.flags&FlagEmergency == 0 {
 		return limit
 	}
 	if w.s.now < g.OutUntil {
@@ -54,6 +64,15 @@ func (w *routing) unavailable(g *RoutingGateway) route.Reason {
 	return route.Usable
 }
 
+// mayUse reports whether the calls of an ingress may go to a gateway.
+func (g *MappingGateway) mayUse(to *RoutingGateway) bool {
+	if len(g.Routes)+len(g.RouteGroups) == 0 {
+		return true
+	}
+	named := slices.Contains(g.Routes, to.ID) || slices.Contains(g.RouteGroups, to.Group)
+	return named != g.DenyRoutes
+}
+
 // Score ranks a gateway by its cost or quality. An unknown cost ranks last.
 func (w *routing) Score(id string, key route.Key) int64 {
 	if key != route.ByCost {
@@ -63,81 +82,78 @@ func (w *routing) Score(id string, key route.Key) int64 {
 		}
 		return counts.Score(key)
 	}
-	if cost, known := w.costOf(w.s.routings.get(id)); known {
-		return int64(cost)
+	if cost := w.costOf(w.s.routings.get(id)); cost.Unknown == route.Usable {
+		return int64(cost.Caller)
 	}
 	return math.MaxInt64
 }
 
-// costOf returns what a minute at a gateway costs in the caller's currency, if that is known.
-func (w *routing) costOf(g *RoutingGateway) (billing.Price, bool) {
-	vendor := w.account(g.Account)
-	if vendor == nil || vendor.Currency != w.d.account.Currency {
-		return 0, false
+// costOf looks up the vendor of a gateway and his price for the call.
+func (w *routing) costOf(g *RoutingGateway) route.Cost {
+	if w.vendor != nil && w.vendor.ID == g.Account {
+		return w.cost
 	}
-	_, rated := w.clearing(vendor.RateTable)
-	return w.paid, rated
+	w.vendor, w.cost = w.s.accounts.get(g.Account), route.Cost{Unknown: route.NoClearingRate}
+	if w.vendor == nil {
+		return w.cost
+	}
+	var known bool
+	if w.price, known = w.s.price(w.vendor.RateTable, w.d.routed()); !known {
+		return w.cost
+	}
+	w.cost = route.Cost{Vendor: route.PerMinute(w.price.rate, w.s.set.ExpectedDuration)}
+	if w.cost.Caller, known = w.s.convert(w.cost.Vendor, w.vendor.Currency, w.d.account.Currency); !known {
+		w.cost.Unknown = route.NoExchangeRate
+	}
+	return w.cost
 }
 
 // Refuse says why a gateway must not be chosen; one that is usable is taken.
 func (w *routing) Refuse(id string) route.Reason {
-	s, d, g := w.s, w.d, w.s.routings.get(id)
-	above := d.flags&(FlagEmergency|FlagWhite) != 0
-	if d.flags&FlagEmergency == 0 {
-		if r := s.checkNumbers(&g.Rules, d, d.caller, d.callee); r != route.Usable {
+	s, g := w.s, w.s.routings.get(id)
+	cost, pooled := w.costOf(g), ""
+	if w.vendor == nil || s.set.VerifyClearing && !s.creditworthy(w.vendor) {
+		return route.NoClearingAccount
+	}
+	if w.d.flags&FlagEmergency == 0 { // which also keeps its caller, to be called back
+		if left, capped := w.vendor.Headroom(); capped && left <= 0 {
+			return route.VendorExhausted
+		}
+		demand := route.Price{Check: g.CheckRate, AllowLoss: g.AllowLoss, MinProfit: g.MinProfit, MinMargin: g.MinMargin, Max: g.MaxRate}
+		if s.head.Level < levelGroups { // nobody can allow a loss yet
+			demand.AllowLoss = !g.CheckRate
+		}
+		if r := cmp.Or(w.refuseNumbers(g), demand.Refuse(w.revenue, cost)); r != route.Usable {
 			return r
 		}
+		if g.Pool.List != "" {
+			if pooled = s.poolNumber(g, w.d.call); pooled == "" {
+				return route.PoolBusy
+			}
+		}
 	}
-	if (g.Standalone || s.head.Level >= levelBlocks) && !above && s.blacklist.count > 0 {
-		if k, ok := s.callerBlock(d, id); ok {
+	w.standing[len(w.chosen)] = g.Standalone
+	w.chosen = append(w.chosen, choice{g, w.price, pooled})
+	return route.Usable
+}
+
+// refuseNumbers applies a gateway's number rules and its own blacklist.
+func (w *routing) refuseNumbers(g *RoutingGateway) route.Reason {
+	s, d := w.s, w.d
+	if r := s.checkGatewayNumbers(&g.Rules, s.timeRule(g.TimeRules), d, d.caller, d.callee); r != route.Usable {
+		return r
+	}
+	if (g.Standalone || s.head.Level >= levelBlocks) && d.flags&FlagWhite == 0 && s.blacklist.count > 0 {
+		if k, ok := s.callerBlock(d, g.ID); ok {
 			d.hits = append(d.hits, k)
 			return route.CallerBlocked
 		}
-		if k, ok := s.calleeBlock(d, id); ok {
+		if k, ok := s.calleeBlock(d, g.ID); ok {
 			d.hits = append(d.hits, k)
 			return route.CalleeBlocked
 		}
 	}
-	vendor := w.account(g.Account)
-	if vendor == nil || s.set.VerifyClearing && !s.creditworthy(vendor) {
-		return route.NoClearingAccount
-	}
-	if left, capped := vendor.Headroom(); capped && left <= 0 && d.flags&FlagEmergency == 0 {
-		return route.VendorExhausted
-	}
-	cost, rated := w.clearing(vendor.RateTable)
-	demand := route.Price{Check: g.CheckRate, MinProfit: g.MinProfit, Max: g.MaxRate}
-	revenue, paid := w.revenue, w.paid
-	if vendor.Currency != d.account.Currency {
-		// Prices in two currencies do not compare.
-		revenue, demand.MinProfit = paid, min(demand.MinProfit, 0)
-	}
-	if d.flags&FlagEmergency == 0 {
-		if r := demand.Refuse(revenue, paid, rated); r != route.Usable {
-			return r
-		}
-	}
-	w.take(g, cost)
 	return route.Usable
-}
-
-// clearing returns what a table says about the callee. Gateways of one vendor,
-// which mostly stand together, share the answer.
-func (w *routing) clearing(table string) (priced, bool) {
-	if !w.asked || w.table != table {
-		w.cost, w.rated = w.s.price(table, w.d.routed())
-		w.paid = route.PerMinute(w.cost.rate, w.s.set.ExpectedDuration)
-		w.asked, w.table = true, table
-	}
-	return w.cost, w.rated
-}
-
-// account returns a clearing account; gateways of one vendor share it, too.
-func (w *routing) account(id string) *Account {
-	if w.vendor == nil || w.vendor.ID != id {
-		w.vendor = w.s.accounts.get(id)
-	}
-	return w.vendor
 }
 
 // creditworthy reports whether a clearing account may be used.
@@ -150,12 +166,7 @@ func (s *State) creditworthy(a *Account) bool {
 type choice struct {
 	gateway *RoutingGateway
 	cost    priced
-}
-
-// take appends a gateway to those chosen.
-func (w *routing) take(g *RoutingGateway, cost priced) {
-	w.standing[len(w.chosen)] = g.Standalone
-	w.chosen = append(w.chosen, choice{g, cost})
+	pooled  string
 }
 
 // candidates returns what was chosen, with the numbers as they are sent.
@@ -166,18 +177,24 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	all := make([]Candidate, len(found))
 	for i := range all {
 		g, cost, c := w.chosen[i].gateway, &w.chosen[i].cost, &all[i]
-		out := w.s.ix.out[g.ID]
 		*c = Candidate{
-			Egress: out.egress, Caller: w.d.caller, Callee: w.d.callee, Prefix: found[i].Prefix, Priority: found[i].Priority,
+			Egress: w.s.ix.out[g.ID].egress, Prefix: found[i].Prefix, Priority: found[i].Priority, Pooled: w.chosen[i].pooled,
 			Cost: cost.rate, CostVer: cost.version, CostPrefix: cost.prefix, CostPeriod: cost.period,
 		}
-		if len(g.Rules.CallerPlan)+len(g.Rules.CalleePlan) > 0 {
-			p, call := &out.plans, w.d.call[:]
-			c.Caller, _ = p.caller.Apply(c.Caller, number.Seed(call, g.ID+" caller"))
-			c.Callee, _ = p.callee.Apply(c.Callee, number.Seed(call, g.ID+" callee"))
-		}
+		c.Caller, c.Callee = w.s.sentTo(g, w.d.call, cmp.Or(c.Pooled, w.d.caller), w.d.callee)
 	}
 	return all
+}
+
+// sentTo returns two numbers as the dial plans of a routing gateway rewrite them.
+func (s *State) sentTo(g *RoutingGateway, call CallID, caller, callee string) (string, string) {
+	if timed := s.timeRule(g.TimeRules); timed != nil {
+		caller, callee = s.ix.plansTimed[timed.ID].apply(call, timed.ID, caller, callee)
+	}
+	if len(g.Rules.CallerPlan)+len(g.Rules.CalleePlan) > 0 {
+		caller, callee = s.ix.out[g.ID].plans.apply(call, g.ID, caller, callee)
+	}
+	return caller, callee
 }
 
 // callerBlock returns the entry that blocks a caller in a scope.

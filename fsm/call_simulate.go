@@ -33,16 +33,14 @@ type Explanation struct {
 	MaxLength  time.Duration
 	Ported     Porting
 	Order      route.Order
-	Revenue    billing.Price // a minute of a call of the expected duration
-	Merits     []Merit       // of each candidate that is a gateway
+	Merits     []Merit // of each candidate that is a gateway
 }
 
 // Merit is what a candidate was ranked by.
 type Merit struct {
-	Cost    billing.Price // as Explanation.Revenue, and in its currency
-	Priced  bool          // Cost is known
-	Quality route.Counts
-	Despite route.Reason // why it would be skipped if the number had another gateway
+	Profit  *billing.Price // a minute of a call of the expected duration, in the caller's currency; nil: unknown
+	Quality Quality
+	Trouble string // why it is demoted, on trial, or the last resort
 }
 
 // Simulate returns how the next StartCall would be decided if it came from a node at a
@@ -56,13 +54,11 @@ func (s *State) Simulate(b StartCall, node NodeID, at Time) Explanation {
 		Emergency: d.flags&FlagEmergency != 0, White: d.flags&FlagWhite != 0,
 		RateTable: d.price.table, RateVer: d.price.version, RatePrefix: d.price.prefix, Area: d.price.area, RatePeriod: d.price.period, Rate: d.price.rate,
 		Candidates: d.routes, Skipped: d.skipped, Reserved: d.quota.reserved, Talk: d.quota.granted, Prepaid: d.quota.prepaid, MaxLength: d.maxLength,
-		Ported: d.ported, Order: d.order, Revenue: route.PerMinute(d.price.rate, s.set.ExpectedDuration),
+		Ported: d.ported, Order: d.order,
 	}
 	if chosen := s.selection.Candidates; len(chosen) > 0 {
 		for _, c := range chosen[len(chosen)-len(d.routes):] { // the blacklist strikes out from the front
-			m := Merit{Quality: s.quality(c.ID, d.routed()), Despite: c.Despite}
-			m.Cost, m.Priced = s.routing.costOf(s.routings.get(c.ID))
-			x.Merits = append(x.Merits, m)
+			x.Merits = append(x.Merits, s.routing.merit(c))
 		}
 	}
 	if d.code == OK {
@@ -72,4 +68,16 @@ func (s *State) Simulate(b StartCall, node NodeID, at Time) Explanation {
 		x.Ingress, x.Account = d.ingress.ID, d.ingress.Account
 	}
 	return x
+}
+
+func (w *routing) merit(c route.Candidate) Merit {
+	g := w.s.routings.get(c.ID)
+	m := Merit{Quality: Quality{Gateway: c.ID, Counts: w.s.quality(c.ID, w.d.routed())}, Trouble: g.Poor()}
+	if c.Despite != route.Usable {
+		m.Trouble = c.Despite.String()
+	}
+	if cost := w.costOf(g); cost.Unknown == route.Usable {
+		m.Profit = new(w.revenue - cost.Caller)
+	}
+	return m
 }

@@ -38,6 +38,7 @@ func (s *State) startCall(cmd *Command, b *StartCall) Result {
 			entry.LastCall, entry.Node = at, cmd.Origin.Node
 		}
 	}
+	s.recordScreening(d)
 	if d.code != OK {
 		return s.refuseCall(cmd, b, d, at)
 	}
@@ -56,6 +57,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 	s.ix.sums.of(a.Currency).Reserved += d.quota.reserved
 	a.Live++
 	a.CallsTotal++
+	a.InvalidCalls = 0
 	w := rateWindow{a.SecondWindow, a.SecondCalls}.after(s.now, time.Second)
 	a.SecondWindow, a.SecondCalls = w.start, w.calls
 	in := d.ingress
@@ -66,6 +68,10 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		in = s.mappings.edit(in.ID)
 		in.Live++
 		in.CallsTotal++
+		if s.head.Level >= levelGroups {
+			w := rateWindow{in.SecondWindow, in.SecondCalls}.after(s.now, time.Second)
+			in.SecondWindow, in.SecondCalls = w.start, w.calls
+		}
 	}
 	c := s.calls.put(b.Call, Call{
 		ID: b.Call, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1, State: CallStarting,
@@ -77,7 +83,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		MaxLength: d.maxLength, MediaMode: in.Media, Policy: in.Source, NAT: in.NAT,
 		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.now}}, Flags: d.flags, Profile: in.Profile,
-		ServiceAddr: b.ServiceAddr, Ported: d.ported,
+		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.rules,
 	})
 	if d.givenCaller != d.caller {
 		c.GivenCaller = d.givenCaller
@@ -100,7 +106,15 @@ func (s *State) enter(c *Call) {
 		g.CallsTotal++
 		w := rateWindow{g.SecondWindow, g.SecondCalls}.after(s.now, g.CPSPeriod)
 		g.SecondWindow, g.SecondCalls = w.start, w.calls
+		if g.MinASR > 0 || g.MinACD > 0 {
+			g.NextProbe = s.now.Add(s.set.ProbeEvery)
+		}
+		if group := s.groupOf(g); group != nil {
+			w := rateWindow{group.SecondWindow, group.SecondCalls}.after(s.now, time.Second)
+			group.Live, group.SecondWindow, group.SecondCalls = group.Live+1, w.start, w.calls
+		}
 	}
+	s.ix.usePooled(c)
 }
 
 func (s *State) leave(c *Call) {
@@ -109,6 +123,12 @@ func (s *State) leave(c *Call) {
 	}
 	if g := s.routings.edit(c.gateway()); g != nil && g.Live > 0 {
 		g.Live--
+		if group := s.groupOf(g); group != nil {
+			group.Live--
+		}
+	}
+	if n := c.candidate().Pooled; n != "" {
+		decrement(s.ix.pooled, n)
 	}
 }
 

@@ -111,9 +111,16 @@ func (s *State) checkGateways(ingresses, egresses map[string]uint32) error {
 			first = earlier(first, fmt.Sprintf("mapping gateway %s counts %d calls, there are %d", id, g.Live, ingresses[id]))
 		}
 	})
+	grouped := map[string]uint32{}
 	s.routings.each(func(id string, g *RoutingGateway) {
+		grouped[g.Group] += g.Live
 		if g.Live != egresses[id] {
 			first = earlier(first, fmt.Sprintf("routing gateway %s counts %d calls, there are %d", id, g.Live, egresses[id]))
+		}
+	})
+	s.gatewayGroups.each(func(id string, g *GatewayGroup) {
+		if g.Live != grouped[id] {
+			first = earlier(first, fmt.Sprintf("gateway group %s counts %d calls, there are %d", id, g.Live, grouped[id]))
 		}
 	})
 	s.phones.each(func(n string, p *Phone) {
@@ -174,6 +181,8 @@ func (s *State) verify() error {
 func (s *State) verifyRecord(r Record) (err error) {
 	switch r := r.(type) {
 	case *MappingGateway:
+		_, err = compilePlans(&r.Rules, false)
+	case *TimeRule:
 		_, err = compilePlans(&r.Rules, false)
 	case *Phone:
 		_, err = compilePlans(&r.Rules, false)

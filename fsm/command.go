@@ -48,6 +48,7 @@ const (
 	KindChange
 	KindCompare
 	KindSeizeGateway
+	KindClearIncidents
 )
 
 // Origin says who proposes a command, so that a retry or a duplicate changes

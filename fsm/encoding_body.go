@@ -44,6 +44,7 @@ var commands = [...]struct {
 	KindReseal:               {"Reseal", empty[Reseal], false},
 	KindChange:               {"Change", empty[Change], true},
 	KindSeizeGateway:         {"SeizeGateway", empty[SeizeGateway], false},
+	KindClearIncidents:       {"ClearIncidents", empty[ClearIncidents], true},
 	KindCompare:              {"Compare", empty[Compare], true},
 }
 

@@ -64,6 +64,8 @@ func (l *Call) fields(c *wire.Codec) {
 	wire.AddSlice(&x, 2, &l.Rate.Changes, billing.MaxChanges, priceChange)
 	wire.Add(&x, 3, &l.Ported, porting)
 	wire.Add(&x, 4, &l.GivenCaller, digits)
+	wire.AddSlice(&x, 5, &l.FraudRules, maxFraudRules, name)
+	wire.Add(&x, 6, &l.Screened, wire.Int)
 	x.End()
 }
 

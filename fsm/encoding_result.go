@@ -76,6 +76,7 @@ func (d *Candidate) fields(c *wire.Codec) {
 	wire.Add(&x, 1, &d.CostPeriod, name)
 	wire.AddSlice(&x, 2, &d.Cost.Changes, billing.MaxChanges, priceChange)
 	wire.Add(&x, 3, &d.Limited, (*wire.Codec).Bool)
+	wire.Add(&x, 4, &d.Pooled, digits)
 	x.End()
 }
 

@@ -29,6 +29,8 @@ const levelGroups = 7
 // stand in the log: programs below it could not even read it.
 func LevelOf(b Body) uint16 {
 	switch b := b.(type) {
+	case *ClearIncidents:
+		return levelGroups
 	case *Registered:
 		return levelLogins
 	case *Change:

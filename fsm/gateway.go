@@ -5,6 +5,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/number"
+	"tandem/fsm/route"
 	"tandem/fsm/schema"
 )
 
@@ -59,6 +60,7 @@ var (
 var (
 	mediaMode     = schema.Enum[MediaMode]("auto", "on", "off", "must-on")
 	sourcePolicy  = schema.Enum[SourcePolicy]("auto", "strict", "any")
+	routeOrder    = schema.Scalar(schema.Shape{Kind: schema.KindString}, route.WireOrder, route.Order.String, route.ParseOrder)
 	dialPlan      = schema.List(schema.Object("Transform", ":", 2, (*Transform).describe), maxRules)
 	numberLengths = schema.Scalar(schema.Shape{Kind: schema.KindString}, wire.Uint, number.Lengths.String, number.ParseLengths)
 )
@@ -86,6 +88,13 @@ func (t *Transform) describe(d *schema.Description) {
 
 // plans are a gateway's compiled dial plans.
 type plans struct{ caller, callee number.Plan }
+
+// apply rewrites two numbers. Random choices follow from the call and the plans' owner.
+func (p plans) apply(call CallID, owner, caller, callee string) (string, string) {
+	caller, _ = p.caller.Apply(caller, number.Seed(call[:], owner+" caller"))
+	callee, _ = p.callee.Apply(callee, number.Seed(call[:], owner+" callee"))
+	return caller, callee
+}
 
 // compilePlans compiles the dial plans of an ingress, or of an egress, whose
 // numbers are sent.

@@ -4,33 +4,39 @@ import (
 	"math"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/route"
 	"tandem/fsm/schema"
 )
 
 // MappingGateway is an ingress: a customer's gateway.
 type MappingGateway struct {
-	ID         string
-	Account    string
-	Addrs      []Prefix // signalling sources
-	Port       uint16   // 0: any
-	TechPrefix string   // stripped; tells gateways on one address apart
-	Disabled   bool
-	MaxCalls   uint32 // 0: none
-	MaxCPS     uint32 // per node, before the log; 0: 200
-	Routes     []string
-	DenyRoutes bool // Routes names those that are forbidden, not those allowed
-	Rules      NumberRules
-	Media      MediaMode
-	Source     SourcePolicy
-	NAT        bool
-	RateTable  string // overrides the account's; empty: the account's
-	Profile    Profile
-	Access     Access
-	Note       string
+	ID          string
+	Account     string
+	Addrs       []Prefix // signalling sources
+	Port        uint16   // 0: any
+	TechPrefix  string   // stripped; tells gateways on one address apart
+	Disabled    bool
+	MaxCalls    uint32 // 0: none
+	MaxCPS      uint32 // 0: 200 on each node
+	Routes      []string
+	DenyRoutes  bool // Routes names those that are forbidden, not those allowed
+	Rules       NumberRules
+	Media       MediaMode
+	Source      SourcePolicy
+	NAT         bool
+	RateTable   string // overrides the account's; empty: the account's
+	Profile     Profile
+	Access      Access
+	Note        string
+	RouteGroups []string    // as Routes, for whole groups
+	Order       route.Order // zero: ROUTE_ORDER
+	TimeRules   []string
 
 	// What the state keeps, and no [Put] changes.
-	Live       uint32
-	CallsTotal uint64
+	Live         uint32
+	CallsTotal   uint64
+	SecondWindow Time
+	SecondCalls  uint32
 }
 
 var portNumber = schema.Integer[uint16]("", 0, math.MaxUint16)
@@ -60,10 +66,13 @@ func (g *MappingGateway) Describe(d *schema.Description) {
 	d.Group("limits")
 	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool, "It gets no new calls; live ones go on").Common().VOS("lockType")
 	schema.Add(d, 31, "max_calls", &g.MaxCalls, callCount, "Most calls at once").Common().Default("no limit").VOS("capacity")
-	schema.Add(d, 32, "max_cps", &g.MaxCPS, callCount, "Most new calls in a second on one node").Default("200")
+	schema.Add(d, 32, "max_cps", &g.MaxCPS, callCount, "Most new calls in a second").Default("200 on each node")
+	schema.Add(d, 39, "time_rules", &g.TimeRules, timeRuleRefs, "What is different at some hours; the first that applies counts").Since(levelGroups)
 	d.Group("routing")
 	schema.Add(d, 60, "routes", &g.Routes, routingRefs, "Routing gateways that it may use").Default("all")
 	schema.Add(d, 61, "deny_routes", &g.DenyRoutes, schema.Bool, "Routes names those that it may not use")
+	schema.Add(d, 62, "route_groups", &g.RouteGroups, gatewayGroupRefs, "Gateway groups whose members count as named in routes").Since(levelGroups)
+	schema.Add(d, 63, "route_order", &g.Order, routeOrder, "Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share").Default("ROUTE_ORDER").Since(levelGroups)
 	d.Group("media")
 	schema.Add(d, 120, "media", &g.Media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
 	schema.Add(d, 121, "source", &g.Source, sourcePolicy, "Which senders of RTP are believed")
@@ -79,7 +88,10 @@ func (g *MappingGateway) fields(c *wire.Codec) {
 	schema.Wire(c, g)
 	c.U32(&g.Live)
 	c.Uint(&g.CallsTotal)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &g.SecondWindow, wire.Int)
+	wire.Add(&x, 2, &g.SecondCalls, (*wire.Codec).U32)
+	x.End()
 }
 
 func (g *MappingGateway) admit(s *State, old *MappingGateway) Result {

@@ -7,6 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster/wire"
+	"tandem/fsm/route"
 	"tandem/fsm/schema"
 )
 
@@ -51,6 +52,16 @@ type RoutingGateway struct {
 	Profile     Profile
 	Login       Login
 	Note        string
+	Group       string
+	Reserve     uint32 // lines of the group that it leaves to others
+	TimeRules   []string
+	Weight      uint32
+	MinMargin   int32 // percent
+	AllowLoss   bool
+	MinASR      uint32 // percent
+	MinACD      time.Duration
+	SuspendPoor bool
+	Pool        CallerPool
 
 	// What the state keeps, and no [Put] changes.
 	Live         uint32
@@ -60,10 +71,15 @@ type RoutingGateway struct {
 	SecondWindow Time
 	SecondCalls  uint32
 	Registration Registration
+	ASRBreaker   route.Breaker
+	ACDBreaker   route.Breaker
+	NextProbe    Time // when it gets its rank back for one call, if a breaker has tripped
 }
 
 var (
 	prefixMode   = schema.Enum[PrefixMode]("continue", "terminate")
+	shareWeight  = schema.Integer[uint32]("", 0, 1_000_000)
+	profitMargin = schema.Integer[int32]("percent", -10_000, 100)
 	sipTransport = schema.OneOf("udp", "tcp", "tls")
 	sipAddresses = schema.List(sipAddress, maxAddrs)
 	sealedText   = schema.Secret(func(c *wire.Codec, v *string) { c.String(v, maxSealed) }, func(v *string) bool { return *v != "" })
@@ -99,6 +115,9 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 34, "max_duration", &g.MaxDuration, schema.Duration, "Longest call").Default("that of the system")
 	schema.Add(d, 35, "ring", &g.Ring, schema.Duration, "Longest ringing").Default("that of the system")
 	schema.Add(d, 36, "first_try", &g.FirstTry, schema.Duration, "Longest wait for a first provisional response").Default("that of the system")
+	schema.Add(d, 37, "group", &g.Group, gatewayGroupRef, "Gateway group whose limits it shares").VOS("gatewayGroups").Since(levelGroups)
+	schema.Add(d, 38, "reserve", &g.Reserve, callCount, "Lines of its group that it leaves free for the other gateways").Since(levelGroups)
+	schema.Add(d, 39, "time_rules", &g.TimeRules, timeRuleRefs, "What is different at some hours; the first that applies counts").Since(levelGroups)
 	d.Group("routing")
 	schema.Add(d, 60, "prefixes", &g.Prefixes, prefixList, "Callees that it takes; the empty prefix (any) is every callee").Common().VOS("prefix")
 	schema.Add(d, 61, "mode", &g.Mode, prefixMode, "Whether shorter prefixes are tried when this one cannot deliver").VOS("prefixStyle")
@@ -107,6 +126,15 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 64, "check_rate", &g.CheckRate, schema.Bool, "Skipped for numbers without a clearing rate")
 	schema.Add(d, 65, "min_profit", &g.MinProfit, signedPrice, "Skipped below this margin per minute, which may be negative")
 	schema.Add(d, 66, "max_rate", &g.MaxRate, minutePrice, "Skipped above this clearing rate").Default("no limit")
+	schema.Add(d, 67, "min_margin", &g.MinMargin, profitMargin, "Skipped below this margin in percent of the selling price, which may be negative").Since(levelGroups)
+	schema.Add(d, 68, "allow_loss", &g.AllowLoss, schema.Bool, "It also takes calls that cost more than the customer pays").Since(levelGroups)
+	schema.Add(d, 69, "weight", &g.Weight, shareWeight, "Its share of the calls among gateways of equal rank").Default("1").Since(levelGroups)
+	schema.Add(d, 70, "min_asr", &g.MinASR, percentage, "Demoted while fewer of its calls are answered").Since(levelGroups)
+	schema.Add(d, 71, "min_acd", &g.MinACD, schema.Duration, "Demoted while its calls are shorter on average").Since(levelGroups)
+	schema.Add(d, 72, "suspend_poor", &g.SuspendPoor, schema.Bool, "Below min_asr or min_acd it is skipped, and not tried last").Since(levelGroups)
+	schema.Add(d, 80, "caller_pool", &g.Pool.List, listRef, "Number list whose numbers are sent in place of the caller's").Since(levelGroups)
+	schema.Add(d, 81, "pool_random", &g.Pool.Random, schema.Bool, "Numbers of the pool are drawn at random, not in turn").Since(levelGroups)
+	schema.Add(d, 82, "pool_max_calls", &g.Pool.MaxCalls, callCount, "Most calls at once with one number of the pool").Default("no limit").Since(levelGroups)
 	d.Group("registration")
 	schema.Add(d, 100, "username", &g.Login.User, longText, "Whom we authenticate and register as").Default("we do not").Since(levelLogins)
 	schema.Add(d, 101, "password", &g.Login.Password, sealedText, "Password of that user; never shown again").Since(levelLogins)
@@ -138,6 +166,9 @@ func (g *RoutingGateway) fields(c *wire.Codec) {
 	c.U32(&g.SecondCalls)
 	x := c.Extra()
 	wire.Add(&x, 1, &g.Registration, each)
+	wire.Add(&x, 2, &g.ASRBreaker, route.WireBreaker)
+	wire.Add(&x, 3, &g.ACDBreaker, route.WireBreaker)
+	wire.Add(&x, 4, &g.NextProbe, wire.Int)
 	x.End()
 }
 
@@ -157,12 +188,17 @@ func (g *RoutingGateway) admit(s *State, old *RoutingGateway) Result {
 	if r := g.admitLogin(s, &old.Login); r.Code != OK {
 		return r
 	}
+	if g.MinASR != old.MinASR || g.MinACD != old.MinACD {
+		g.resetBreakers()
+	}
+	s.regroup(old, g)
 	s.ix.out[g.ID] = outlet{plans, g.egress()}
 	s.ix.routes.changed()
 	return Result{}
 }
 
 func (g *RoutingGateway) release(s *State) Result {
+	s.regroup(g, &RoutingGateway{})
 	delete(s.ix.out, g.ID)
 	s.ix.routes.changed()
 	return Result{}
@@ -179,7 +215,8 @@ func (g *RoutingGateway) egress() *Egress {
 	return &Egress{
 		Gateway: g.ID, Vendor: g.Account, Addrs: g.Addrs, Host: g.Host, Via: cmp.Or(g.Via, "udp"),
 		Ring: g.Ring, FirstTry: g.FirstTry, Source: g.Source, NAT: g.NAT, Limit: g.MaxDuration,
-		Media: g.Media, Profile: g.Profile, Limited: g.MaxCalls > 0 || g.MaxCPS > 0,
+		Media: g.Media, Profile: g.Profile,
+		Limited: g.MaxCalls > 0 || g.MaxCPS > 0 || g.Group != "" || len(g.TimeRules) > 0 || g.Pool.MaxCalls > 0,
 	}
 }
 
@@ -195,7 +232,13 @@ func (s *State) gatewayHealth(b *GatewayHealth) Result {
 	g.OutUntil, g.OutReason = 0, ""
 	if b.Out > 0 {
 		g.OutUntil, g.OutReason = s.now.Add(min(b.Out, longestOut)), b.Reason
+	} else {
+		g.resetBreakers()
 	}
 	s.event(Event{Kind: EventConfig, ID: b.Gateway})
 	return Result{}
+}
+
+func (g *RoutingGateway) resetBreakers() {
+	g.ASRBreaker, g.ACDBreaker = route.Breaker{}, route.Breaker{}
 }

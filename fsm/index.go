@@ -19,6 +19,9 @@ type indexes struct {
 	routes     routeIndex
 	plansIn    map[string]plans  // of mapping gateways
 	out        map[string]outlet // of routing gateways
+	plansTimed map[string]plans  // of time rules
+	pooled     map[string]int    // live calls by their number of a caller pool
+	watched    map[watchKey]int  // live calls that a fraud rule counts
 	rates      map[versionKey]*Rates
 	changed    map[versionKey]*changed
 	activation schedule[dueKey[string], struct{}] // of pending versions, by table
@@ -129,14 +132,25 @@ func (s *State) reindex() {
 	s.purchases.each(func(_ purchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
 	s.payments.each(s.ix.payments.add)
 	s.reindexFraud()
-	s.reindexMeters()
+	s.reindexRouting()
 	s.calls.each(func(_ CallID, c *Call) { s.ix.add(c) })
+}
+
+func (s *State) reindexRouting() {
+	s.ix.plansTimed, s.ix.pooled, s.ix.watched = map[string]plans{}, map[string]int{}, map[watchKey]int{}
+	s.timeRules.each(func(id string, t *TimeRule) { s.ix.plansTimed[id] = mustCompile(&t.Rules, false) })
+	s.calls.each(func(_ CallID, c *Call) { s.ix.usePooled(c) })
+	s.ix.meters.order = byDue(meterKey.compare)
+	s.meters.each(func(k meterKey, m *meter) { s.ix.meters.push(dueKey[meterKey]{m.Review, k}, struct{}{}) })
 }
 
 // add enters a live call; remove takes it out, and has to see it as add did.
 func (x *indexes) add(c *Call) {
 	x.owned.add(c.Owner, c.ID)
 	x.paidBy.add(c.Account, c.ID)
+	for _, rule := range c.FraudRules {
+		x.watched[watchKey{rule, c.Account}]++
+	}
 	if c.LastGrant {
 		x.lastGrants[c.Account]++
 	}
@@ -148,6 +162,9 @@ func (x *indexes) add(c *Call) {
 func (x *indexes) remove(c *Call) {
 	x.owned.remove(c.Owner, c.ID)
 	x.paidBy.remove(c.Account, c.ID)
+	for _, rule := range c.FraudRules {
+		decrement(x.watched, watchKey{rule, c.Account})
+	}
 	if c.LastGrant {
 		decrement(x.lastGrants, c.Account)
 	}

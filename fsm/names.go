@@ -12,7 +12,7 @@ func (c Code) String() string {
 		StaleEpoch: "stale-epoch", StaleCommand: "stale-command", LostRace: "lost-race", NoFunds: "no-funds",
 		NotFound: "not-found", Conflict: "conflict", Invalid: "invalid", Unsupported: "unsupported", Full: "full",
 		KeyReused: "key-reused", CalleeOffline: "callee-offline", CalleeBusy: "callee-busy",
-		Exists: "exists", Outdated: "outdated",
+		Exists: "exists", Outdated: "outdated", FraudSuspected: "fraud-suspected",
 	}
 	return named(names[:], int(c))
 }

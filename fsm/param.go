@@ -53,12 +53,8 @@ type Parameter struct {
 	About    string
 
 	none  int64             // what None is in Params
-	field func(*Params) any // where its value goes; nil: see Pending
+	field func(*Params) any // where its value goes
 }
-
-// Pending reports that the parameter is kept and shown, for those who bring
-// their settings along, while nothing reads it yet.
-func (p *Parameter) Pending() bool { return p.field == nil }
 
 // LookupParameter returns a parameter by its name or an alias, in any case of
 // letters. The error wraps [ErrParameter].
@@ -242,9 +238,6 @@ func (p Params) With(name, value string) (Params, error) {
 
 // assign stores a value in the field that belongs to the parameter.
 func (p *Parameter) assign(params *Params, v parsed) {
-	if p.field == nil {
-		return
-	}
 	switch f := p.field(params).(type) {
 	case *bool:
 		*f = v.n == 1

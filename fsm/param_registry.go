@@ -74,7 +74,8 @@ func billingParameters() []Parameter {
 		},
 		Parameter{
 			Name: "SERVER_ALARM_CUSTOMER_BALANCE_MAX_SIZE", Kind: ParameterCount, Unit: "accounts", Min: 1, Max: 1_000_000,
-			Default: "1000", Vendor: "1000", About: "accounts that the balance alarm watches at most",
+			Default: "1000", Vendor: "1000", About: "accounts with a low balance that the alarm keeps track of at most",
+			field: func(p *Params) any { return &p.LowBalances },
 		},
 		Parameter{
 			Name: "TIME_ZONE", Kind: ParameterZone, Default: "UTC",

@@ -34,5 +34,14 @@ func routingParameters() []Parameter {
 			About: "first digits of a callee that make a destination",
 			field: func(p *Params) any { return &p.DestinationDigits },
 		},
+		Parameter{
+			Name: "ROUTE_PROBE_INTERVAL", Kind: ParameterTime, Unit: "s", Min: 1, Max: 3600, Default: "5",
+			About: "how often a gateway that was demoted for its quality is tried with one call",
+			field: func(p *Params) any { return &p.ProbeEvery },
+		},
+		Parameter{
+			Name: "BASE_CURRENCY", Kind: ParameterName, Default: "USD",
+			About: "the currency in which exchange rates are given", field: func(p *Params) any { return &p.BaseCurrency },
+		},
 	)
 }

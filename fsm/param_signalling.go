@@ -53,12 +53,14 @@ func sipParameters() []Parameter {
 			"close TCP connections by RST instead of FIN",
 			func(p *Params) any { return &p.ResetTCP }),
 		Parameter{
-			Name: "SS_MAPPING_GATEWAY_TIMEOUT", Kind: ParameterTime, Unit: "s", Min: 1, Max: 300, Default: "10",
-			About: "longest wait for an answer of a mapping gateway",
+			Name: "SS_MAPPING_GATEWAY_TIMEOUT", Kind: ParameterTime, Unit: "s", Min: 1, Max: 10, Default: "5", Vendor: "10",
+			About: "longest wait for a caller to answer the OPTIONS that ask whether his call is alive",
+			field: func(p *Params) any { return &p.IngressTimeout },
 		},
 		Parameter{
 			Name: "MAPPING_GATEWAY_IDLE_TIMEOUT", Kind: ParameterTime, Unit: "s", Min: 10, Max: day, Default: "300",
-			About: "idle time after which a mapping gateway is shown as away",
+			About: "time without a call after which a mapping gateway is shown as idle",
+			field: func(p *Params) any { return &p.IngressIdle },
 		},
 		Parameter{
 			Name: "SIP_REALM", Kind: ParameterName, Default: "tandem",
@@ -113,7 +115,8 @@ func securityParameters() []Parameter {
 		},
 		Parameter{
 			Name: "SS_CALLAUTH_INVALID_COUNT", Kind: ParameterCount, Unit: "calls", Min: 1, Max: 1000, Optional: true,
-			Default: None, Vendor: None, About: "invalid calls that lock an account",
+			Default: None, Vendor: None, About: "calls in a row to invalid, forbidden or unpriced numbers that block an account until `tandem fraud clear`",
+			field: func(p *Params) any { return &p.InvalidLimit },
 		},
 	)
 }

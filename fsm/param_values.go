@@ -25,6 +25,7 @@ type Params struct {
 	VerifyCallee      bool          // SERVER_PHONE_AS_CALLEE_MONEY_VERIFY
 	StripTechPrefix   bool          // SERVER_BILLING_GATEWAY_ROUTE_PREFIX
 	LowBalance        billing.Amount
+	LowBalances       uint32 // SERVER_ALARM_CUSTOMER_BALANCE_MAX_SIZE
 	Zone              Zone
 	CDRDays           uint32
 
@@ -50,6 +51,8 @@ type Params struct {
 	Quality           route.Window  // SS_GATEWAY_ASR_RESERVE_TIME and _SEPARATE
 	QualityCalls      uint32        // ROUTE_QUALITY_CALLS
 	DestinationDigits uint32        // ROUTE_DESTINATION_DIGITS
+	ProbeEvery        time.Duration // ROUTE_PROBE_INTERVAL
+	BaseCurrency      string
 
 	SessionExpires  time.Duration // SS_SIP_SESSION_TTL
 	MinSE           time.Duration // SIP_SESSION_MIN_SE
@@ -57,6 +60,8 @@ type Params struct {
 	SessionGrace    time.Duration // SS_SIP_SESSION_TIMEOUT_EARLY_HANGUP
 	ProbeInterval   time.Duration // SS_SIP_NO_TIMER_REINVITE_INTERVAL
 	OptionsPeriod   time.Duration // SS_SIP_OPTIONS_CHECK_PERIOD
+	IngressTimeout  time.Duration // SS_MAPPING_GATEWAY_TIMEOUT
+	IngressIdle     time.Duration // MAPPING_GATEWAY_IDLE_TIMEOUT
 	OptionsMisses   uint32
 	ReplyUnknown    bool // SS_REPLY_UNAUTHORIZED
 	TrustedNetworks []Prefix
@@ -71,7 +76,8 @@ type Params struct {
 	AuthFailures    uint32        // SS_REG_FAIL_BLACKLIST_COUNT
 	AuthBan         time.Duration // SS_REG_FAIL_BLACKLIST_TIME
 
-	CheckAccessIP    bool // SS_ACCESS_IP_CHECK
+	CheckAccessIP    bool   // SS_ACCESS_IP_CHECK
+	InvalidLimit     uint32 // SS_CALLAUTH_INVALID_COUNT
 	MaliciousLimit   uint32
 	MaliciousWindow  time.Duration
 	MaliciousExpire  time.Duration

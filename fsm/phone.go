@@ -8,6 +8,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/number"
+	"tandem/fsm/route"
 	"tandem/fsm/schema"
 )
 
@@ -32,6 +33,9 @@ type Phone struct {
 	Source      SourcePolicy
 	NAT         bool
 	Profile     Profile
+	RouteGroups []string    // as Routes, for whole groups
+	Order       route.Order // zero: ROUTE_ORDER
+	TimeRules   []string
 
 	// What the state keeps, and no [Put] changes.
 	LiveIn     uint32
@@ -69,9 +73,12 @@ func (p *Phone) Describe(d *schema.Description) {
 	schema.Add(d, 33, "max_out", &p.MaxOut, callCount, "Most calls from it at once").Default("no limit")
 	schema.Add(d, 34, "max_calls", &p.MaxCalls, callCount, "Most calls of both kinds").Default("no limit")
 	schema.Add(d, 35, "max_contacts", &p.MaxContacts, contactCount, "Most registered contacts").Default("10")
+	schema.Add(d, 39, "time_rules", &p.TimeRules, timeRuleRefs, "What is different at some hours; the first that applies counts").Since(levelGroups)
 	d.Group("routing")
 	schema.Add(d, 60, "routes", &p.Routes, routingRefs, "Routing gateways that it may use").Default("all")
 	schema.Add(d, 61, "deny_routes", &p.DenyRoutes, schema.Bool, "Routes names those that it may not use")
+	schema.Add(d, 62, "route_groups", &p.RouteGroups, gatewayGroupRefs, "Gateway groups whose members count as named in routes").Since(levelGroups)
+	schema.Add(d, 63, "route_order", &p.Order, routeOrder, "Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share").Default("ROUTE_ORDER").Since(levelGroups)
 	d.Group("media")
 	schema.Add(d, 120, "media", &p.Media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
 	schema.Add(d, 121, "source", &p.Source, sourcePolicy, "Which senders of RTP are believed")
@@ -131,7 +138,8 @@ func (p *Phone) user() string {
 func (p *Phone) ingress() *MappingGateway {
 	return &MappingGateway{
 		ID: phonePrefix + p.Number, Account: p.Account, Disabled: p.LockOut, MaxCalls: p.MaxOut, Live: p.LiveOut,
-		Routes: p.Routes, DenyRoutes: p.DenyRoutes, Rules: p.Rules, RateTable: p.RateTable,
+		Routes: p.Routes, DenyRoutes: p.DenyRoutes,
+		RouteGroups: p.RouteGroups, Order: p.Order, TimeRules: p.TimeRules, Rules: p.Rules, RateTable: p.RateTable,
 		Media: p.Media, Source: p.Source, NAT: p.NAT, Profile: p.Profile,
 	}
 }

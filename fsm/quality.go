@@ -91,6 +91,7 @@ func (s *State) measure(c *Call, k *Candidate, counts *route.Counts) {
 	if k.Contact != "" {
 		return
 	}
+	s.judgeGateway(c, k.Gateway, counts)
 	for _, destination := range [...]string{"", s.destination(c.Ported.routed(c.Callee))} {
 		key := meterKey{k.Gateway, destination}
 		m := s.meters.edit(key)
@@ -105,14 +106,39 @@ func (s *State) measure(c *Call, k *Candidate, counts *route.Counts) {
 	}
 }
 
+// judgeGateway shows one attempt, or the end of one call, to the breakers of a gateway.
+func (s *State) judgeGateway(c *Call, id string, counts *route.Counts) {
+	switch g := s.routings.get(id); {
+	case g == nil:
+	case counts.Ended > 0 && g.MinACD > 0:
+		s.routings.edit(id).ACDBreaker.Observe(int64(counts.Talk), int64(g.MinACD), s.set.QualityCalls, int64(s.now))
+	case counts.Ended == 0 && g.MinASR > 0 && int64(c.Started) >= g.ASRBreaker.Since: // older calls say nothing about a recovery
+		s.routings.edit(id).ASRBreaker.Observe(int64(counts.ASR()), int64(g.MinASR), s.set.QualityCalls, int64(s.now))
+	}
+}
+
+// Poor says in words why a gateway is demoted or suspended, or "".
+func (g *RoutingGateway) Poor() string {
+	if g.tripped() == route.Usable {
+		return ""
+	}
+	return g.tripped().String()
+}
+
+// tripped says by which breaker a gateway is demoted or suspended, or Usable.
+func (g *RoutingGateway) tripped() route.Reason {
+	switch {
+	case g.ASRBreaker.Tripped():
+		return route.LowASR
+	case g.ACDBreaker.Tripped():
+		return route.LowACD
+	}
+	return route.Usable
+}
+
 func (s *State) scheduleReview(k meterKey, m *meter) {
 	m.Review = s.now.Add(s.set.Quality.Length)
 	s.ix.meters.push(dueKey[meterKey]{m.Review, k}, struct{}{})
-}
-
-func (s *State) reindexMeters() {
-	s.ix.meters.order = byDue(meterKey.compare)
-	s.meters.each(func(k meterKey, m *meter) { s.ix.meters.push(dueKey[meterKey]{m.Review, k}, struct{}{}) })
 }
 
 // reviewMeter drops a meter whose window has run empty.

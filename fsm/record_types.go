@@ -22,6 +22,7 @@ var (
 	currencyCode = shortText.Checked(validCurrency)
 
 	callCount    = schema.Count("calls")
+	percentage   = schema.Integer[uint32]("percent", 0, 100)
 	priorityRank = schema.Integer[int32]("", math.MinInt32, math.MaxInt32)
 
 	signedAmount = schema.Scalar(schema.Shape{Kind: schema.KindAmount, Title: "billing.Amount"}, wire.Int, billing.Amount.String, billing.ParseAmount)
@@ -32,7 +33,8 @@ var (
 
 	prefixList  = schema.List(schema.Blank(digitText, "any"), maxPrefixes).Normalised(number.Prefixes)
 	numberSet   = schema.List(digitText, maxNumbers).Normalised(number.List)
-	networkList = schema.List(schema.Scalar(schema.Shape{Kind: schema.KindString}, each[Prefix], Prefix.String, ParsePrefix), maxAddrs)
+	ipNetwork   = schema.Scalar(schema.Shape{Kind: schema.KindString}, each[Prefix], Prefix.String, ParsePrefix)
+	networkList = schema.List(ipNetwork, maxAddrs)
 	sipAddress  = schema.Scalar(schema.Shape{Kind: schema.KindString}, each[Addr], printSIPAddr, parseSIPAddr)
 
 	accountRef   = schema.Ref("account")

@@ -26,7 +26,7 @@ func (c Code) Refusal() Refusal {
 		return Refusal{Status: 403, Q850: 21, Reason: EndWrongAddress}
 	case CallerForbidden, CalleeForbidden:
 		return Refusal{Status: 403, Q850: 21, Reason: EndForbidden}
-	case CallerBlocked, CalleeBlocked:
+	case CallerBlocked, CalleeBlocked, FraudSuspected:
 		return Refusal{Status: 403, Q850: 21, Reason: EndBlocked}
 	case BadNumber:
 		return Refusal{Status: 484, Q850: 28, Reason: EndBadNumber}

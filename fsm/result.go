@@ -31,27 +31,28 @@ const (
 	CallerLimit // concurrent abuse
 	CPSLimit
 	DailySpend
-	CallExists    // another node's retransmission: the first plan is in the result
-	UnknownCall   // ended long ago, or never seen
-	CallEnded     // ended; Result.CDR names its record
-	StaleEpoch    // the call has another owner
-	StaleCommand  // below the node's window, from a fenced incarnation, or past its deadline
-	LostRace      // another candidate won, or the call was cancelled
-	NoFunds       // ExtendCall: nothing left; the grant stands until it ends
-	NotFound      // administrative: the object is not there
-	Conflict      // administrative: in use, duplicate, tie; Detail says with what
-	Invalid       // administrative: Detail names field and reason
-	Unsupported   // needs a higher feature level
-	Full          // a bound of the state is reached; Detail says which
-	KeyReused     // an idempotency key came back with another body
-	CalleeOffline // the phone that is called is not registered
-	CalleeBusy    // it has as many calls as it may
-	Exists        // administrative: it is there already, and was to be created
-	Outdated      // administrative: it has changed since the author saw it
+	CallExists     // another node's retransmission: the first plan is in the result
+	UnknownCall    // ended long ago, or never seen
+	CallEnded      // ended; Result.CDR names its record
+	StaleEpoch     // the call has another owner
+	StaleCommand   // below the node's window, from a fenced incarnation, or past its deadline
+	LostRace       // another candidate won, or the call was cancelled
+	NoFunds        // ExtendCall: nothing left; the grant stands until it ends
+	NotFound       // administrative: the object is not there
+	Conflict       // administrative: in use, duplicate, tie; Detail says with what
+	Invalid        // administrative: Detail names field and reason
+	Unsupported    // needs a higher feature level
+	Full           // a bound of the state is reached; Detail says which
+	KeyReused      // an idempotency key came back with another body
+	CalleeOffline  // the phone that is called is not registered
+	CalleeBusy     // it has as many calls as it may
+	Exists         // administrative: it is there already, and was to be created
+	Outdated       // administrative: it has changed since the author saw it
+	FraudSuspected // a fraud rule refuses the call
 )
 
 // lastCode is the newest code.
-const lastCode = Outdated
+const lastCode = FraudSuspected
 
 // Result is the answer to one command. Fields that do not belong to the
 // command are zero.
@@ -106,6 +107,7 @@ type Candidate struct {
 	CostPrefix string // that priced it
 	CostPeriod string // hours that the cost is for; empty: all
 	Priority   int32
+	Pooled     string // number of the gateway's caller pool that Caller is made of
 }
 
 // Egress is how calls are sent to a routing gateway or a phone, as it was when a

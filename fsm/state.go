@@ -73,7 +73,16 @@ type State struct {
 	calendars *table[string, Calendar]
 	trail     *table[uint64, Audited]
 	revisions *table[Subject, revision]
-	tables    []shelf // all of them, in order of their kinds
+
+	gatewayGroups *table[string, GatewayGroup]
+	timeRules     *table[string, TimeRule]
+	exchangeRates *table[string, ExchangeRate]
+	fraudRules    *table[string, FraudRule]
+	networkLists  *table[string, NetworkList]
+	activities    *table[watchKey, fraud.Activity]
+	incidents     *table[watchKey, Incident]
+
+	tables []shelf // all of them, in order of their kinds
 
 	ix          indexes
 	set         Params // as params has them

@@ -218,6 +218,8 @@ func (s *State) administer(cmd *Command) Result {
 		return b.Record.Subject().Kind.Entity().store.put(s, b)
 	case *Delete:
 		return b.Entity.Entity().store.remove(s, b.ID)
+	case *ClearIncidents:
+		return s.clearIncidents(b)
 	case *TopUp:
 		return s.topUp(b)
 	case *SetParameter:

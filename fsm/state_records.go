@@ -47,6 +47,13 @@ const (
 	recordNumberGroup
 	recordMeter
 	recordPayment
+	recordGatewayGroup
+	recordTimeRule
+	recordExchangeRate
+	recordFraudRule
+	recordActivity
+	recordIncident
+	recordNetworkList
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -136,6 +143,22 @@ func (s *State) build() {
 		s.meters,
 		s.payments,
 	}
+	s.buildRouting()
+}
+
+func (s *State) buildRouting() {
+	s.gatewayGroups = newTable(text(recordGatewayGroup, (*GatewayGroup).fields))
+	s.timeRules = newTable(text(recordTimeRule, (*TimeRule).fields))
+	s.exchangeRates = newTable(text(recordExchangeRate, (*ExchangeRate).fields))
+	s.fraudRules = newTable(text(recordFraudRule, (*FraudRule).fields))
+	s.activities = newTable(shape[watchKey, fraud.Activity]{
+		kind: recordActivity, key: (*watchKey).fields, value: (*fraud.Activity).Fields, order: watchKey.compare,
+	})
+	s.incidents = newTable(shape[watchKey, Incident]{
+		kind: recordIncident, key: (*watchKey).fields, value: (*Incident).fields, order: watchKey.compare,
+	})
+	s.networkLists = newTable(text(recordNetworkList, (*NetworkList).fields))
+	s.tables = append(s.tables, s.gatewayGroups, s.timeRules, s.exchangeRates, s.fraudRules, s.activities, s.incidents, s.networkLists)
 }
 
 // text is the shape of records that are known by a name.

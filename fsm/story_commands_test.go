@@ -1,11 +1,13 @@
 package fsm_test
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/schema"
 )
 
 // commands make the body of a command from a line.
@@ -201,6 +203,16 @@ var commands = map[string]func(*story, words) fsm.Body{
 	"ring": func(p *story, w words) fsm.Body {
 		return &fsm.Progress{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Status: 180}
 	},
+	// "set gateway-group big max_calls=2" changes the named settings, or creates the record.
+	"set": func(p *story, w words) fsm.Body {
+		e := fsm.EntityNamed(strings.ReplaceAll(w.at(1), "-", " "))
+		r := cmp.Or(p.state.Record(fsm.Subject{Kind: e.Kind, ID: w.at(2)}), e.New(w.at(2)))
+		for name := range w.named {
+			w.check(schema.Of(r).Named(name).Parse(w.text(name, "")))
+		}
+		return &fsm.Put{Record: r}
+	},
+	"clear": func(_ *story, w words) fsm.Body { return &fsm.ClearIncidents{Account: w.at(1)} },
 	"seize": func(p *story, w words) fsm.Body {
 		return &fsm.SeizeGateway{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Attempts: w.attempts()}
 	},

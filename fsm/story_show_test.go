@@ -207,6 +207,13 @@ var shows = map[string]func(*story, words) string{
 		}
 		return b.String()
 	},
+	"incidents": func(p *story, _ words) string {
+		var b strings.Builder
+		for _, i := range p.state.Incidents(p.now) {
+			fmt.Fprintf(&b, "%s by %s until %s: %s; %d ended, %d refused\n", i.Account, i.Rule, p.since(i.Until), i.Evidence, i.Ended, i.Refused)
+		}
+		return cmp.Or(b.String(), "none\n")
+	},
 	"quality": func(p *story, w words) string {
 		var b strings.Builder
 		for _, q := range p.state.Qualities(w.text("of", ""), p.now) {

@@ -28,6 +28,11 @@ const (
 	SubjectCall
 	SubjectCalendar
 	SubjectNumberGroup
+	SubjectGatewayGroup
+	SubjectTimeRule
+	SubjectExchangeRate
+	SubjectFraudRule
+	SubjectNetworkList
 	subjectKinds // one more than the last
 )
 

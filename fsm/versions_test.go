@@ -79,7 +79,7 @@ const filledID, filledVendor = "7700", "7701"
 func filledSettings(t *testing.T, s *fsm.State) []byte {
 	all := map[string]any{}
 	for _, e := range fsm.Entities() {
-		for _, id := range []string{filledID, filledVendor} {
+		for _, id := range []string{filledID, filledVendor, "EUR"} {
 			if r := s.Record(fsm.Subject{Kind: e.Kind, ID: id}); r != nil {
 				all[e.Name+"/"+id] = schema.Of(r).Export()
 			}
@@ -99,6 +99,7 @@ func example(e *fsm.Entity, f *schema.Field) string {
 		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "check": "198.51.100.8",
 		"caller_plan": "0:44,49", "callee_plan": "00:", "lengths": "3-15", "contexts": "pbx.example=4420", "resend": "500", "causes": "503=480",
 		"our_name": "sbc.example.com", "host": "sip.example.com", "error_codes": "404", "user": "u",
+		"networks": "203.0.113.0/24", "hours": "peak", "route_order": "cost,asr",
 		"service_address": "", "ingress": "", // name what is not there yet
 	}
 	if text, ok := special[f.Name]; ok {
@@ -139,6 +140,9 @@ func freezeVersion(t *testing.T, dir string) {
 	must(&fsm.Put{Record: new(token())})
 	for _, e := range fsm.Entities() {
 		r := e.New(filledID)
+		if e.Kind == fsm.SubjectExchangeRate {
+			r = e.New("EUR")
+		}
 		for _, f := range schema.Of(r) {
 			if err := f.Parse(example(&e, f)); err != nil {
 				t.Fatalf("%s, %s: %v: teach example what fits", e.Name, f.Name, err)

@@ -52,6 +52,7 @@ type Room func() (free, total uint64, err error)
 
 // lookForAlarms reports what is wrong with this node and what it sees of the others.
 func (n *Node) lookForAlarms() {
+	n.lookAtBusiness(&n.balances)
 	st := n.cluster.Status()
 	self := string(n.id)
 	n.alarms.Report(alarm.Disk, n.diskAlarm(&st)...)

@@ -173,6 +173,7 @@ type Node struct {
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // service addresses and their public names, with where they are bound
 	leaderless atomic.Bool                               // no leader is known: a UDP caller hears nothing yet
+	balances   balanceScan                               // belongs to lookForAlarms
 	refreshing sync.Mutex                                // one refreshAdmission or refreshTrunks at a time: the last one has the newest state
 
 	confirmer *confirmer

@@ -135,11 +135,22 @@ func (n *Node) refreshAdmission() {
 		proven = proven || routings[i].Login.Register && routings[i].Login.Ingress != ""
 	}
 	if n.gateways != nil {
+		n.followCompaction(n.gateways.params.Load(), &params)
 		view.Peers = n.gateways.configure(mappings, routings, params)
 	}
 	view.Peers = append(view.Peers, n.serviceAddresses()...) // they pass on what is for phones
 	n.admission.Configure(view, time.Now())
 	n.replica.View(func(s *fsm.State) { n.phoned.Store(n.phones != nil && (proven || len(s.Phones("", 1)) > 0)) })
+}
+
+// followCompaction passes a change of SNAPSHOT_ENTRIES or TRAILING_LOGS on to the log.
+func (n *Node) followCompaction(old, params *fsm.Params) {
+	if old.SnapshotEntries == params.SnapshotEntries && old.TrailingLogs == params.TrailingLogs {
+		return
+	}
+	if err := n.cluster.SetCompaction(uint64(params.SnapshotEntries), uint64(params.TrailingLogs)); err != nil {
+		n.log.Error("compaction of the log stays as it was", "err", err)
+	}
 }
 
 // everything joins the pages of a listing by id.

@@ -50,7 +50,7 @@ func (g gateway) common() common {
 
 func (a *app) gatewayCommand() *cobra.Command {
 	n := a.noun(fsm.SubjectMapping, fsm.SubjectRouting)
-	c := group("gateway", "Customers' and carriers' gateways", a.gatewayList(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
+	c := group("gateway", "Customers' and carriers' gateways", a.gatewayList(), a.gatewayResume(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
 		n.verb("enable", "Give a %s calls again", a.disableGateway(false)),
 		n.verb("disable", "Give a %s no new calls; live ones go on", a.disableGateway(true)))
 	c.Aliases = []string{"gw"}
@@ -113,6 +113,12 @@ func gatewayColumns() []render.Column[gateway] {
 		col("DISABLED", func(g G) any { return g.common().disabled }),
 		col("REGISTERED", routing(func(r *client.RoutingGateway) any { return r.Registration.String() })),
 		col("OUT UNTIL", routing(func(r *client.RoutingGateway) any { return r.OutUntil })),
+		col("IDLE", func(g G) any {
+			if g.Mapping == nil {
+				return nil
+			}
+			return g.Mapping.Idle
+		}),
 	}
 }
 

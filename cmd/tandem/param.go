@@ -66,7 +66,6 @@ func (a *app) paramGet() *cobra.Command {
 			col("RANGE", func(p P) any { return p.Range }),
 			col("GROUP", func(p P) any { return p.Group }),
 			col("ALIASES", func(p P) any { return p.Aliases }),
-			col("NOT READ YET", func(p P) any { return p.Pending }),
 			col("ABOUT", func(p P) any { return p.About }),
 		})
 	})

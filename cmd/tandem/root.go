@@ -180,11 +180,13 @@ func (a *app) root() *cobra.Command {
 	}
 	add("node", a.initCommand(), a.serveCommand(), a.statusCommand(), a.membersCommand(), a.nodeCommand(), a.raftCommand(), a.upgradeCommand(), a.backupCommand(), a.recoverCommand(), a.configCommand())
 	add("objects", a.applyCommand(), a.accountCommand(), a.gatewayCommand(), a.phoneCommand(), a.rateCommand(), a.calendarCommand(),
+		a.entityCommand(fsm.SubjectGatewayGroup), a.entityCommand(fsm.SubjectTimeRule), a.entityCommand(fsm.SubjectExchangeRate),
 		a.entityCommand(fsm.SubjectNumberList), a.entityCommand(fsm.SubjectNumberGroup),
 		a.packageCommand(), a.paramCommand(), a.tokenCommand(), a.auditCommand())
 	add("calls", a.callsCommand(), a.cdrCommand(), a.routeCommand(), a.blacklistCommand())
 	add("objects", a.paymentCommand())
 	add("calls", a.reconcileCommand())
+	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList))
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())
 	add("node", a.clusterCommand())
 	root.AddCommand(a.watchdogCommand(), a.manCommand())

@@ -13,57 +13,64 @@ import (
 )
 
 func (a *app) routeCommand() *cobra.Command {
-	return group("route", "Where a call would go", a.routeSimulate())
+	return group("route", "Where calls go, and why", a.routeSimulate(), a.routeBatch(), a.routeExplain(), a.routeQuality())
 }
 
-func (a *app) routeSimulate() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "simulate NUMBER", Args: cobra.ExactArgs(1), Short: "Show what would become of a call that is not made",
-		Example: "  tandem route simulate 8613800138000 --account acme --caller 442071234567",
-	}
+// simulation adds the flags that say whose call it is, and runs a command with them.
+func (a *app) simulation(cmd *cobra.Command, run func(context.Context, *client.Client, client.SimulateRequest, string) error) *cobra.Command {
 	var s client.SimulateRequest
 	f := cmd.Flags()
 	f.StringVar(&s.Account, "account", "", "whose call it is: the first mapping gateway of this account")
 	f.StringVar(&s.Source, "from", "", "whose call it is: the address that the INVITE comes from")
-	f.StringVar(&s.Ingress, "ingress", "", "whose call it is: this mapping gateway")
+	f.StringVar(&s.Ingress, "ingress", "", "whose call it is: this mapping gateway, or phone:NUMBER")
 	f.StringVar(&s.Caller, "caller", "", "the caller's number")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
 		if s.Account == "" && s.Source == "" && s.Ingress == "" {
 			return badUsage("whose call is it? --account, --from or --ingress")
 		}
-		s.Callee = args[0]
-		sim, _, err := c.Simulate(ctx, s)
-		if err != nil {
-			return err
-		}
-		p := a.printer()
-		if p.Format != render.Table {
-			return render.Object(p, sim, []render.Column[client.Simulation]{
-				col("CODE", func(s client.Simulation) any { return s.Code }),
-				col("ACCOUNT", func(s client.Simulation) any { return s.Account }),
-				col("CALLEE", func(s client.Simulation) any { return s.Callee }),
-			})
-		}
-		if _, err := fmt.Fprint(a.out, simulated(p, sim)); err != nil {
-			return err
-		}
-		tried := candidates(sim)
-		if len(tried) == 0 {
-			return nil
-		}
-		return render.List(p, tried, []render.Column[candidate]{
-			col("TRY", func(c candidate) any { return c.place }),
-			col("GATEWAY", func(c candidate) any { return c.Gateway }),
-			col("VENDOR", func(c candidate) any { return c.Vendor }),
-			col("PREFIX", func(c candidate) any { return c.Prefix }),
-			col("PRI", func(c candidate) any { return c.unless(c.Priority) }),
-			col("BUY", func(c candidate) any { return c.unless(c.Cost) }),
-			col("CH", func(c candidate) any { return channels(c) }),
-			col("SENT CALLEE", func(c candidate) any { return c.Callee }),
-			col("VERDICT", func(c candidate) any { return c.verdict }),
-		})
+		return run(ctx, c, s, args[0])
 	})
 	return cmd
+}
+
+func (a *app) routeSimulate() *cobra.Command {
+	return a.simulation(&cobra.Command{
+		Use: "simulate NUMBER", Args: cobra.ExactArgs(1), Short: "Show what would become of a call that is not made",
+		Example: "  tandem route simulate 8613800138000 --account acme --caller 442071234567",
+	}, a.simulate)
+}
+
+func (a *app) simulate(ctx context.Context, c *client.Client, s client.SimulateRequest, callee string) error {
+	s.Callee = callee
+	sim, _, err := c.Simulate(ctx, s)
+	if err != nil {
+		return err
+	}
+	p := a.printer()
+	if p.Format != render.Table {
+		return render.Object(p, sim, []render.Column[client.Simulation]{
+			col("CODE", func(s client.Simulation) any { return s.Code }),
+			col("ACCOUNT", func(s client.Simulation) any { return s.Account }),
+			col("CALLEE", func(s client.Simulation) any { return s.Callee }),
+		})
+	}
+	tried := candidates(sim)
+	if _, err := fmt.Fprint(a.out, simulated(p, sim)); err != nil || len(tried) == 0 {
+		return err
+	}
+	return render.List(p, tried, []render.Column[candidate]{
+		col("TRY", func(c candidate) any { return c.place }),
+		col("GATEWAY", func(c candidate) any { return c.Gateway }),
+		col("VENDOR", func(c candidate) any { return c.Vendor }),
+		col("PREFIX", func(c candidate) any { return c.Prefix }),
+		col("PRI", func(c candidate) any { return c.unless(c.Priority) }),
+		col("BUY", func(c candidate) any { return c.unless(c.Cost) }),
+		col("PROFIT", func(c candidate) any { return knownPrice(c.Profit) }),
+		col("ASR", func(c candidate) any { return answerRatio(c.Quality) }),
+		col("CH", func(c candidate) any { return channels(c) }),
+		col("SENT CALLEE", func(c candidate) any { return c.Callee }),
+		col("VERDICT", func(c candidate) any { return c.verdict }),
+	})
 }
 
 // candidate is a row of the simulation: a gateway that would be tried, or one
@@ -79,6 +86,9 @@ func candidates(sim client.Simulation) []candidate {
 		verdict := "then"
 		if i == 0 {
 			verdict = "try first"
+		}
+		if c.Trouble != "" {
+			verdict += ", although: " + c.Trouble
 		}
 		out = append(out, candidate{c, fmt.Sprint(i + 1), verdict})
 	}
@@ -127,6 +137,9 @@ func simulated(p render.Printer, s client.Simulation) string {
 		if s.Prepaid != 0 {
 			line("packages", "%s of the first quota", p.Text(s.Prepaid))
 		}
+	}
+	if len(s.Candidates) > 1 && s.Order != "" {
+		line("order", "%s", s.Order)
 	}
 	verdict := p.Good("the call would be tried")
 	if s.Code != "ok" {

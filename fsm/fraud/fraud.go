@@ -11,6 +11,9 @@
 // keeps windows as records, and blocks as records of its own. What this package
 // keeps beside them, the order of eviction ([Tracker]) and the calls at once
 // ([Live]), is no part of the state: it follows from the records.
+//
+// Toll fraud changes its callers and callees at will, so it is found by customer: an
+// [Activity] is checked against [Limits], live or in a [Replay] of past calls.
 package fraud
 
 import (

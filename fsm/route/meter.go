@@ -50,6 +50,12 @@ func (c *Counts) Attempts() (n uint32) {
 	return n
 }
 
+// ByOutcome returns the attempts of each outcome.
+func (c *Counts) ByOutcome() (answered, busy, noAnswer, rejected, failed uint32) {
+	o := &c.Outcomes
+	return o[Answered], o[Busy], o[NoAnswer], o[Rejected], o[Failed]
+}
+
 // ASR returns the answer-seizure ratio in whole percent.
 func (c *Counts) ASR() uint32 {
 	return uint32(100 * uint64(c.Outcomes[Answered]) / uint64(max(c.Attempts(), 1)))

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"tandem/cluster/wire"
 )
 
 // Key is one criterion by which gateways are ranked.
@@ -28,6 +30,7 @@ func KeyNames() []string {
 }
 
 // Order is a chain of keys, each of which breaks the ties of those before it.
+// [ParseOrder] never returns the zero Order, which may therefore stand for none.
 type Order [keyCount]Key
 
 // ParseOrder reads keys separated by commas, such as "cost,asr". Ties that they leave
@@ -47,7 +50,7 @@ func ParseOrder(text string) (Order, error) {
 		keys = append(keys, Key(i))
 	}
 	for _, k := range [...]Key{ByPrefix, ByPriority} {
-		if !slices.Contains(keys, k) && !slices.Contains(keys, ByShare) {
+		if !slices.Contains(keys, k) {
 			keys = append(keys, k)
 		}
 	}
@@ -58,9 +61,21 @@ func ParseOrder(text string) (Order, error) {
 
 // String returns the whole chain in the form that [ParseOrder] reads.
 func (o Order) String() string {
+	if o == (Order{}) {
+		return ""
+	}
 	var names []string
-	for _, k := range o[:slices.Index(o[:], ByShare)+1] {
-		names = append(names, KeyNames()[k])
+	for _, k := range o {
+		if names = append(names, KeyNames()[k]); k == ByShare {
+			break
+		}
 	}
 	return strings.Join(names, ",")
+}
+
+// WireOrder describes an order for its encoding.
+func WireOrder(c *wire.Codec, o *Order) {
+	for i := range o {
+		wire.Enum(c, &o[i], keyCount-1)
+	}
 }

@@ -5,7 +5,7 @@
 // (prices, quality, number rules) the state machine supplies through [Switch] when it is
 // asked. The result is a pure function of both.
 //
-// A [Meter] measures a gateway over a sliding window and a [Guard] notices when it
+// A [Meter] measures a gateway over a sliding window and a [Breaker] notices when it
 // turns bad. Both are plain values that the state machine keeps in its records: the
 // package holds no state and knows nothing of accounts.
 package route

@@ -264,20 +264,27 @@ func TestPrice(t *testing.T) {
 		rated         bool
 		want          route.Reason
 	}{
-		{"no demands", route.Price{}, cent, 9 * cent, true, route.Usable},
+		{"loss allowed", route.Price{AllowLoss: true}, cent, 9 * cent, true, route.Usable},
+		{"at the margin", route.Price{MinMargin: 20}, 10 * cent, 8 * cent, true, route.Usable},
+		{"below the margin", route.Price{MinMargin: 20}, 10 * cent, 8*cent + 1, true, route.ProfitTooLow},
+		{"negative margin", route.Price{MinMargin: -10}, 10 * cent, 11 * cent, true, route.Usable},
 		{"no rate, no check", route.Price{Max: cent}, cent, 0, false, route.Usable},
 		{"no rate, a profit is wanted", route.Price{MinProfit: cent}, cent, 0, false, route.NoClearingRate},
 		{"a profit without a check", route.Price{MinProfit: cent}, 2 * cent, 2 * cent, true, route.ProfitTooLow},
 		{"no rate", route.Price{Check: true}, cent, 0, false, route.NoClearingRate},
-		{"loss", route.Price{Check: true}, cent, cent + 1, true, route.ProfitTooLow},
+		{"loss", route.Price{}, cent, cent + 1, true, route.Loss},
 		{"no profit, none wanted", route.Price{Check: true}, cent, cent, true, route.Usable},
 		{"small loss allowed", route.Price{Check: true, MinProfit: -cent}, cent, 2 * cent, true, route.Usable},
 		{"larger loss", route.Price{Check: true, MinProfit: -cent}, cent, 2*cent + 1, true, route.ProfitTooLow},
-		{"at the cap", route.Price{Max: cent}, 0, cent, true, route.Usable},
+		{"at the cap", route.Price{Max: cent}, cent, cent, true, route.Usable},
 		{"above the cap", route.Price{Max: cent}, 0, cent + 1, true, route.RateTooHigh},
 	}
 	for _, tt := range tests {
-		if got := tt.price.Refuse(tt.revenue, tt.cost, tt.rated); got != tt.want {
+		cost := route.Cost{Vendor: tt.cost, Caller: tt.cost}
+		if !tt.rated {
+			cost.Unknown = route.NoClearingRate
+		}
+		if got := tt.price.Refuse(tt.revenue, cost); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
 		}
 	}
@@ -350,22 +357,10 @@ func TestMeterAgainstModel(t *testing.T) {
 	})
 }
 
-func TestAllowed(t *testing.T) {
-	for _, tt := range []struct {
-		routes string
-		deny   bool
-		want   bool
-	}{{"", false, true}, {"", true, true}, {"a b", false, true}, {"b c", false, false}, {"a b", true, false}, {"b c", true, true}} {
-		if got := route.Allowed(strings.Fields(tt.routes), tt.deny, "a"); got != tt.want {
-			t.Errorf("list %q, deny %v: %v", tt.routes, tt.deny, got)
-		}
-	}
-}
-
 func TestReasons(t *testing.T) {
 	seen := map[string]bool{}
 	for r := route.Usable; r <= route.PlanFull; r++ {
-		if seen[r.String()] || r.String() == "unknown" {
+		if seen[r.String()] || r.String() == "" {
 			t.Errorf("reason %d: %q", r, r)
 		}
 		seen[r.String()] = true

@@ -53,7 +53,7 @@ const goldenRatio = 0x9e3779b97f4a7c15
 
 // Select finds the candidates for a call: the gateways of all matching prefixes, down to
 // the first prefix that has a gateway on terminate, ranked by the query's order. A
-// gateway that is disabled, or that this ingress may not use, terminates nothing; one
+// gateway that is disabled or closed, or that this ingress may not use, terminates nothing; one
 // that is merely busy or out of service does.
 //
 // If every gateway of the number is suspended, the best one of them is the only
@@ -106,9 +106,9 @@ func (x *Index) collect(s *Selection, prefix string) (terminate bool) {
 			s.suspended = append(s.suspended, i)
 		default:
 			s.skip(g.ID, f.Skip)
-			s.busy = s.busy || f.Skip.AtLimit()
+			s.busy = s.busy || f.Skip.atLimit()
 		}
-		terminate = terminate || g.Terminate && f.Skip != Disabled && f.Skip != NotAllowed
+		terminate = terminate || g.Terminate && f.Skip != Disabled && f.Skip != NotAllowed && f.Skip != Closed
 	}
 	return terminate
 }
@@ -118,7 +118,7 @@ func (x *Index) collect(s *Selection, prefix string) (terminate bool) {
 func (s *Selection) rank(tied []uint16, keys []Key) {
 	scored := false
 	for len(tied) > 0 && len(s.Candidates) < s.room {
-		if len(tied) == 1 || keys[0] == ByShare {
+		if len(tied) == 1 || len(keys) == 0 || keys[0] == ByShare {
 			s.turnFirst(tied)
 			s.offer(&s.matches[tied[0]])
 			tied = tied[1:]

@@ -21,6 +21,9 @@ const (
 	Ports        Kind = "ports"        // calls are refused for want of media ports; subject: the node
 	Reaper       Kind = "reaper"       // many calls have lost a side at once; subject: the node
 	NoACK        Kind = "no-ack"       // callers do not acknowledge answers; subject: their gateway
+	Fraud        Kind = "fraud"        // a customer has broken a fraud rule; subject: account/rule
+	Quality      Kind = "quality"      // a routing gateway is below its ASR or ACD; subject: its name
+	Balance      Kind = "balance"      // a customer's balance is low; subject: the account
 	Backup       Kind = "backup"       // the newest backup is too old; subject: "cluster"
 )
 
@@ -51,6 +54,9 @@ func Kinds() []About {
 		{Ports, Critical, "new calls get 503 until others have ended", "widen ports in the section [media] of all nodes, or limit the customer: tandem account set NAME --max-calls N"},
 		{Reaper, Warning, "these calls are ended and charged to their last sign of life", "look at the network to the peers: tandem cdr search --reason reaped"},
 		{NoACK, Warning, "somebody forges its address, or our answers do not reach it; the customer pays nothing, but carriers bill these calls", "tandem cdr search --reason unacknowledged; give the gateway a password"},
+		{Fraud, Warning, "somebody may be calling at this customer's expense", "tandem fraud list; ask the customer, then tandem fraud clear ACCOUNT"},
+		{Quality, Warning, "other gateways get its calls until a few trial calls go well", "tandem route quality"},
+		{Balance, Warning, "calls are refused when the money and the credit are used up", "tell the customer; tandem account topup ACCOUNT AMOUNT"},
 		{Backup, Warning, "what was changed since would be lost with the cluster", "tandem backup create FILE"},
 	}
 }

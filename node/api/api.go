@@ -73,6 +73,8 @@ type Config struct {
 	Traces   Traces       // nil: no messages are kept
 	Chaos    Breaker      // nil: this node is not to be broken on purpose
 	Vault    *vault.Vault // seals passwords towards gateways
+	// Now returns the present log time; nil: that of the last entry.
+	Now func() fsm.Time
 	// Ready says why the node takes no calls at the moment; nil: it does. A nil
 	// func is always ready.
 	Ready func() error

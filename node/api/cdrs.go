@@ -168,7 +168,7 @@ func showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
 		PDD: client.Seconds(r.PDD), Duration: client.Seconds(r.Duration), Billed: client.Seconds(r.Billed),
 		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, MediaA: showMedia(r.MediaA), MediaB: showMedia(r.MediaB),
 		Currency: r.Currency, CostCurrency: r.CostCurrency, Fee: r.Fee, Cost: r.Cost, Reserved: r.Reserved, OverGrant: client.Seconds(r.OverGrant),
-		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Owners: showOwners(r.Owners), Node: string(r.Node),
+		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Skipped: showSkipped(r.Skipped), Owners: showOwners(r.Owners), Node: string(r.Node),
 		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
 	}
 	if r.EndedBy != 0 {

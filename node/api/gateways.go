@@ -10,14 +10,15 @@ import (
 
 func (s *server) addGateways(api huma.API) {
 	resource[*fsm.MappingGateway, client.MappingSettings, client.MappingGateway]{
-		server: s, tag: "gateways", roles: []string{client.RoleRouting, client.RoleBilling}, status: mappingStatus, prepare: s.sealMapping,
+		server: s, tag: "gateways", roles: []string{client.RoleRouting, client.RoleBilling}, status: s.mappingStatus, prepare: s.sealMapping,
 	}.serve(api)
 	resource[*fsm.RoutingGateway, client.RoutingSettings, client.RoutingGateway]{
 		server: s, tag: "gateways", roles: []string{client.RoleRouting}, status: routingStatus, prepare: s.sealRouting,
 	}.serve(api)
 }
 
-func mappingStatus(_ *fsm.State, g *fsm.MappingGateway, out *client.MappingGateway) {
+func (s *server) mappingStatus(st *fsm.State, g *fsm.MappingGateway, out *client.MappingGateway) {
+	out.Idle = g.Live == 0 && s.logTime(st).Sub(g.SecondWindow) > st.Params().IngressIdle
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Access.Realm != ""
 }
 

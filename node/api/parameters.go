@@ -93,6 +93,5 @@ func showParameter(st *fsm.State, p *fsm.Parameter) client.Parameter {
 	return client.Parameter{
 		Name: p.Name, Value: value, Default: p.Default, Changed: value != p.Default, Vendor: p.Vendor, Group: p.Group,
 		Kind: nameOf(parameterKinds(), int(p.Kind)), Unit: p.Unit, Range: p.Range(), About: p.About, Aliases: p.Aliases,
-		Pending: p.Pending(),
 	}
 }

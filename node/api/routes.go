@@ -1,8 +1,13 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -11,91 +16,156 @@ import (
 )
 
 func (s *server) addRoutes(api huma.API) {
-	op := tagged("routes", operation(api, http.MethodPost, "/routes/simulate", "simulate-route",
-		"Say what would become of a call, without making it"))
-	huma.Register(api, op, s.simulate)
+	op := func(method, path, id, summary string, roles ...string) huma.Operation {
+		return tagged("routes", operation(api, method, path, id, summary, roles...))
+	}
+	huma.Register(api, op(http.MethodPost, "/routes/simulate", "simulate-route", "Say what would become of a call, without making it"), s.simulate)
+	huma.Register(api, op(http.MethodGet, "/routes/quality", "list-quality", "Compare routing gateways by their recent calls"), s.quality)
+	huma.Register(api, op(http.MethodPost, "/gateways/routing/{id}/resume", "resume-routing-gateway",
+		"End a Retry-After or a demotion for poor quality", client.RoleOperator, client.RoleRouting), s.resume)
+	routing := []string{client.RoleRouting}
+	resource[*fsm.GatewayGroup, client.GatewayGroupSettings, client.GatewayGroup]{
+		server: s, tag: "routes", roles: routing,
+		status: func(_ *fsm.State, g *fsm.GatewayGroup, out *client.GatewayGroup) { out.Live = g.Live },
+	}.serve(api)
+	resource[*fsm.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s, tag: "routes", roles: routing}.serve(api)
+	resource[*fsm.ExchangeRate, client.ExchangeRateSettings, client.ExchangeRate]{server: s, tag: "routes", roles: []string{client.RoleBilling}}.serve(api)
+}
+
+// logTime returns the present log time, which in an idle cluster is later than the state's.
+func (s *server) logTime(st *fsm.State) fsm.Time {
+	if s.cfg.Now == nil {
+		return st.At()
+	}
+	return max(s.cfg.Now(), st.At())
+}
+
+func (s *server) resume(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+	return s.remove(ctx, in.Key, &fsm.GatewayHealth{Gateway: in.ID})
+}
+
+type listQuality struct {
+	Reading
+	Gateway string `query:"gateway" maxLength:"64" doc:"This gateway by destination, in place of all gateways"`
+}
+
+func (s *server) quality(ctx context.Context, in *listQuality) (out *page[client.Quality], err error) {
+	s.cfg.State.View(func(st *fsm.State) {
+		now := s.logTime(st)
+		if _, ok := st.RoutingGateway(in.Gateway); !ok && in.Gateway != "" {
+			err = missing(fsm.Subject{Kind: fsm.SubjectRouting, ID: in.Gateway})
+			return
+		}
+		var items []client.Quality
+		for _, q := range st.Qualities(in.Gateway, now) {
+			if g, ok := st.RoutingGateway(q.Gateway); ok {
+				items = append(items, client.Quality{Gateway: g.ID, Destination: q.Destination, Trouble: troubleOf(st, &g, now), Measured: showMeasured(&q)})
+			}
+		}
+		out = listed(ctx, items, "", st.Index())
+	})
+	return out, err
+}
+
+// troubleOf says why a gateway does not have its usual rank, or "".
+func troubleOf(st *fsm.State, g *fsm.RoutingGateway, now fsm.Time) string {
+	var nodes []string
+	st.EachMember(func(m *fsm.Member) {
+		if m.Up && slices.Contains(m.Unreachable, g.ID) {
+			nodes = append(nodes, string(m.Node))
+		}
+	})
+	switch slices.Sort(nodes); {
+	case now < g.OutUntil:
+		return fmt.Sprintf("%s, %s left", g.OutReason, g.OutUntil.Sub(now).Round(time.Second))
+	case len(nodes) > 0:
+		return "does not answer OPTIONS of " + strings.Join(nodes, ", ")
+	}
+	return g.Poor()
+}
+
+func showMeasured(q *fsm.Quality) client.Measured {
+	m := client.Measured{
+		Attempts: q.Attempts(), ASR: q.ASR(), ACD: client.Seconds(q.ACD().Round(time.Second)), PDD: client.Seconds(q.PDD().Round(time.Millisecond)),
+	}
+	m.Answered, m.Busy, m.NoAnswer, m.Rejected, m.Failed = q.ByOutcome()
+	return m
 }
 
 type simulate struct{ Body client.SimulateRequest }
 
-// simulate runs the state machine's own decision. The call comes from where one
-// of the asked ingress would.
-func (s *server) simulate(_ context.Context, in *simulate) (*object[client.Simulation], error) {
-	var out *object[client.Simulation]
-	var err error
+// simulate runs the state machine's own decision, for a call that arrives at this node now.
+func (s *server) simulate(_ context.Context, in *simulate) (out *object[client.Simulation], err error) {
 	s.cfg.State.View(func(st *fsm.State) {
-		var source fsm.Addr
-		var prefix string
-		if source, prefix, err = sourceOf(st, &in.Body); err != nil {
-			return
+		now := s.logTime(st)
+		start := fsm.StartCall{SourceVia: "udp", Caller: in.Body.Caller, Callee: in.Body.Callee}
+		if err = identify(st, &in.Body, &start); err == nil {
+			x := st.Simulate(start, fsm.NodeID(s.cfg.Node), now)
+			out = &object[client.Simulation]{Index: st.Index(), Body: showSimulation(st, &x)}
 		}
-		x := st.Simulate(fsm.StartCall{Source: source, SourceVia: "udp", Caller: in.Body.Caller, Callee: prefix + in.Body.Callee}, fsm.NodeID(s.cfg.Node), st.At())
-		out = &object[client.Simulation]{Index: st.Index(), Body: showSimulation(st, &x)}
 	})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
+	return out, err
 }
 
-// sourceOf returns where an INVITE of the simulated call would come from, and the tech prefix
-// by which its ingress is distinguished from others there.
-func sourceOf(st *fsm.State, in *client.SimulateRequest) (fsm.Addr, string, error) {
-	switch {
-	case in.Ingress != "":
-		g, ok := st.MappingGateway(in.Ingress)
-		if !ok {
-			return fsm.Addr{}, "", notThere("mapping gateway %q", in.Ingress).hint("tandem gateway list --role mapping")
-		}
-		addr, prefix := sourceOfIngress(&g)
-		return addr, prefix, nil
-	case in.Source != "":
+// identify makes a simulated call come from where one of the asked ingress would.
+func identify(st *fsm.State, in *client.SimulateRequest, start *fsm.StartCall) error {
+	if in.Source != "" {
 		a, err := fsm.ParseAddr(in.Source)
 		if err != nil {
-			return a, "", badField("body.source", in.Source, "%v", err)
+			return badField("body.source", in.Source, "%v", err)
 		}
-		if a.Port == 0 {
-			a.Port = fsm.SIPPort
-		}
-		return a, "", nil
-	case in.Account != "":
-		return sourceOfAccount(st, in.Account)
+		start.Source = fsm.Addr{IP: a.IP, Port: cmp.Or(a.Port, fsm.SIPPort)}
 	}
-	return fsm.Addr{}, "", badField("body.ingress", "", "ingress, source or account is needed")
+	if phone, ok := strings.CutPrefix(in.Ingress, "phone:"); ok {
+		start.Phone = phone
+		return nil
+	}
+	if in.Ingress == "" && in.Source != "" {
+		return nil
+	}
+	g, err := ingressOf(st, in)
+	if err != nil {
+		return err
+	}
+	start.Ingress = g.ID
+	if in.Source == "" && len(g.Addrs) > 0 {
+		start.Source = fsm.AddrFrom16(g.Addrs[0].IP, cmp.Or(g.Port, fsm.SIPPort))
+	}
+	if callee := strings.TrimPrefix(start.Callee, "+"); !strings.HasPrefix(callee, g.TechPrefix) {
+		start.Callee = g.TechPrefix + callee
+	}
+	return nil
 }
 
-func sourceOfIngress(g *fsm.MappingGateway) (fsm.Addr, string) {
-	a := fsm.AddrFrom16(g.Addrs[0].IP, g.Port)
-	if a.Port == 0 {
-		a.Port = fsm.SIPPort
+// ingressOf returns the mapping gateway that a request names, or the first of its account.
+func ingressOf(st *fsm.State, in *client.SimulateRequest) (*fsm.MappingGateway, error) {
+	if g, ok := st.MappingGateway(in.Ingress); ok {
+		return &g, nil
 	}
-	return a, g.TechPrefix
-}
-
-func sourceOfAccount(st *fsm.State, account string) (fsm.Addr, string, error) {
-	if _, ok := st.Account(account); !ok {
-		return fsm.Addr{}, "", notThere("account %q", account).hint("tandem account list")
+	switch _, ok := st.Account(in.Account); {
+	case in.Ingress != "":
+		return nil, missing(fsm.Subject{Kind: fsm.SubjectMapping, ID: in.Ingress})
+	case in.Account == "":
+		return nil, badField("body.ingress", "", "ingress, source or account is needed")
+	case !ok:
+		return nil, missing(fsm.Subject{Kind: fsm.SubjectAccount, ID: in.Account})
 	}
-	for after, more := "", true; more; {
-		gateways := st.MappingGateways(after, fsm.MaxPage)
-		for i := range gateways {
-			after = gateways[i].ID
-			if gateways[i].Account == account {
-				addr, prefix := sourceOfIngress(&gateways[i])
-				return addr, prefix, nil
+	for page := st.MappingGateways("", fsm.MaxPage); len(page) > 0; page = st.MappingGateways(page[len(page)-1].ID, fsm.MaxPage) {
+		for i := range page {
+			if page[i].Account == in.Account {
+				return &page[i], nil
 			}
 		}
-		more = len(gateways) == fsm.MaxPage
 	}
-	return fsm.Addr{}, "", problem(http.StatusConflict, client.CodeConflict, "account %q has no mapping gateway: its calls come from nowhere", account).
-		hint("tandem gateway create --role mapping --account %s", account)
+	return nil, problem(http.StatusConflict, client.CodeConflict, "account %q has no mapping gateway: its calls come from nowhere", in.Account).
+		hint("tandem gateway create --role mapping --account %s", in.Account)
 }
 
 func showSimulation(st *fsm.State, x *fsm.Explanation) client.Simulation {
 	out := client.Simulation{
 		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, Ingress: x.Ingress, Account: x.Account,
 		Caller: x.Caller, Callee: x.Callee, Routing: x.Ported.Routing, Quota: client.Seconds(x.Talk), Prepaid: client.Seconds(x.Prepaid),
-		Candidates: []client.Candidate{}, Skipped: []client.Skipped{},
+		Candidates: []client.Candidate{}, Skipped: showSkipped(x.Skipped), Order: x.Order.String(),
 	}
 	if a, ok := st.Account(x.Account); ok {
 		out.Currency, out.Available = a.Currency, a.Balance.Available()
@@ -114,12 +184,19 @@ func showSimulation(st *fsm.State, x *fsm.Explanation) client.Simulation {
 			shown.Addrs = append(shown.Addrs, a.String())
 		}
 		if g, ok := st.RoutingGateway(c.Gateway); ok {
-			shown.Live, shown.MaxCalls = g.Live, g.MaxCalls
+			m := &x.Merits[i]
+			shown.Live, shown.MaxCalls, shown.Quality = g.Live, g.MaxCalls, showMeasured(&m.Quality)
+			shown.Profit, shown.Trouble = m.Profit, m.Trouble
 		}
 		out.Candidates = append(out.Candidates, shown)
 	}
-	for _, k := range x.Skipped {
-		out.Skipped = append(out.Skipped, client.Skipped{Gateway: k.Gateway, Reason: k.Reason})
+	return out
+}
+
+func showSkipped(list []fsm.Skip) []client.Skipped {
+	out := make([]client.Skipped, len(list))
+	for i, k := range list {
+		out[i] = client.Skipped(k)
 	}
 	return out
 }

@@ -22,6 +22,9 @@ func (h *hunt) seizeDecided(now time.Time, body *fsm.SeizeGateway, ev committed)
 		h.drop()
 	case ev.err == nil && ev.result.Code == fsm.OK:
 		h.seized = int(body.Candidate)
+		if plan := ev.result.Plan; plan != nil {
+			h.plan.Candidates = plan.Candidates
+		}
 		h.proceed(now)
 	case ev.err == nil && ev.result.Code == fsm.GatewayLimit:
 		h.count(SkippedFull)

@@ -64,7 +64,7 @@ func (lv *liveness) check(now time.Time) {
 		default:
 			l.asked++
 			next = sooner(next, now.Add(probeEvery))
-			lv.sendRequest(ask{leg: side, to: forLiveness, req: l.dialog.Request(sip.OPTIONS), patience: probeWait})
+			lv.sendRequest(ask{leg: side, to: forLiveness, req: l.dialog.Request(sip.OPTIONS), patience: lv.patience(side)})
 		}
 	}
 	lv.checkAt.set(next)

@@ -22,7 +22,7 @@ func (lv *liveness) probeDue(now time.Time) {
 		}
 		p.sent[side]++
 		again = true
-		lv.sendRequest(ask{leg: media.Side(side), to: forProbe, req: l.dialog.Request(sip.OPTIONS), patience: probeWait})
+		lv.sendRequest(ask{leg: media.Side(side), to: forProbe, req: l.dialog.Request(sip.OPTIONS), patience: lv.patience(media.Side(side))})
 	}
 	lively := p.alive[media.A] || p.alive[media.B]
 	switch {
@@ -86,4 +86,12 @@ func (lv *liveness) reapLater(now time.Time, end func()) {
 	}
 	lv.probe.sent = [2]int{}
 	lv.probeAt.set(now.Add(wait))
+}
+
+// patience is how long a side has to answer an OPTIONS.
+func (lv *liveness) patience(side media.Side) time.Duration {
+	if side == media.A {
+		return lv.params().IngressTimeout
+	}
+	return probeWait
 }

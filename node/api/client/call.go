@@ -169,6 +169,7 @@ type CDR struct {
 	Estimated    bool           `json:"estimated,omitempty" doc:"Ended without a message; charged to the last proof of life"`
 	Aggregate    uint32         `json:"aggregate,omitempty" doc:"Refused attempts that this record stands for"`
 	Attempts     []Attempt      `json:"attempts,omitempty" nullable:"false"`
+	Skipped      []Skipped      `json:"skipped,omitempty" nullable:"false" doc:"The first 8 gateways that matched and were left out"`
 	Owners       []Owner        `json:"owners,omitempty" nullable:"false"`
 	Node         string         `json:"node,omitempty" doc:"That proposed the end"`
 	Detail       string         `json:"detail,omitempty"`

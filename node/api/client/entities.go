@@ -238,6 +238,172 @@ func (c *Client) DeleteAccount(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("account"), id)
 }
 
+// ExchangeRateSettings is what operators decide about exchange rates.
+type ExchangeRateSettings struct {
+	Value billing.Price `json:"value" doc:"One unit of it in BASE_CURRENCY"`
+}
+
+// Entity implements [Settings].
+func (ExchangeRateSettings) Entity() *fsm.Entity { return fsm.EntityNamed("exchange rate") }
+
+// ExchangeRates returns a page of exchange rates in the order of their names.
+func (c *Client) ExchangeRates(ctx context.Context, q ObjectQuery) (List[ExchangeRate], error) {
+	return fetch[ExchangeRate](ctx, c, "/exchange-rates", q.values())
+}
+
+// ExchangeRate returns the exchange rate of a name.
+func (c *Client) ExchangeRate(ctx context.Context, id string) (out ExchangeRate, r Receipt, err error) {
+	r, err = c.get(ctx, "/exchange-rates"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutExchangeRate creates the exchange rate of a name, or replaces all its settings.
+func (c *Client) PutExchangeRate(ctx context.Context, id string, s ExchangeRateSettings, on ...Condition) (out ExchangeRate, r Receipt, err error) {
+	r, err = c.replace(ctx, "/exchange-rates"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchExchangeRate changes some settings of the exchange rate of a name.
+func (c *Client) PatchExchangeRate(ctx context.Context, id string, p Patch, on ...Condition) (out ExchangeRate, r Receipt, err error) {
+	r, err = c.patch(ctx, "/exchange-rates"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteExchangeRate removes the exchange rate of a name, unless it is in use.
+func (c *Client) DeleteExchangeRate(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("exchange rate"), id)
+}
+
+// FraudRuleSettings is what operators decide about fraud rules.
+type FraudRuleSettings struct {
+	Disabled      bool           `json:"disabled,omitzero" doc:"It has no effect, but can be tried on past calls"`
+	Accounts      []string       `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"Customers that it watches; default: all"`
+	Except        []string       `json:"except,omitzero" nullable:"false" maxItems:"256" doc:"Customers that it does not watch"`
+	Prefixes      []string       `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"It watches callees with these prefixes; any is every callee"`
+	List          string         `json:"list,omitzero" maxLength:"64" doc:"It watches the callees of this number list"`
+	MinPrice      billing.Price  `json:"min_price,omitzero" doc:"It watches callees whose first minute costs the customer at least this"`
+	HighRisk      bool           `json:"high_risk,omitzero" doc:"It watches the built-in high-risk codes, as does a rule that names no callees"`
+	Hours         string         `json:"hours,omitzero" maxLength:"256" doc:"When it applies: such as mon-fri 08:00-18:00, or a period of the calendar; default: always"`
+	Calendar      string         `json:"calendar,omitzero" maxLength:"64" doc:"Has the time zone, holidays and periods; default: TIME_ZONE, no holidays"`
+	Window        Seconds        `json:"window,omitzero" minimum:"60" maximum:"2678400" doc:"Sliding window of the limits; default: an hour"`
+	MaxParallel   uint32         `json:"max_parallel,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: 10 if no limit is set"`
+	MaxAttempts   uint32         `json:"max_attempts,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls in the window; default: 100 if no limit is set"`
+	MaxSpend      billing.Amount `json:"max_spend,omitzero" doc:"Most money in the window, in the customer's currency; default: 25 if no limit is set"`
+	MaxShort      uint32         `json:"max_short,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls shorter than 10 s in the window"`
+	MaxUnanswered uint32         `json:"max_unanswered,omitzero" minimum:"0" maximum:"100" doc:"Highest share of unanswered calls in the window, from 20 calls on"`
+	MaxSequential uint32         `json:"max_sequential,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls in a row to numbers that differ only in their last two digits"`
+	Learn         Seconds        `json:"learn,omitzero" minimum:"0" maximum:"3162240000" doc:"After watching a customer for so long, a destination that he has never called breaks the rule"`
+	Action        string         `json:"action,omitzero" enum:"block,alarm,limit,block-account,forbid" doc:"What follows from a broken limit; forbid refuses every call"`
+	Lasts         Seconds        `json:"lasts,omitzero" minimum:"0" maximum:"3162240000" doc:"How long a block and its alarm last; default: a day"`
+}
+
+// Entity implements [Settings].
+func (FraudRuleSettings) Entity() *fsm.Entity { return fsm.EntityNamed("fraud rule") }
+
+// FraudRules returns a page of fraud rules in the order of their names.
+func (c *Client) FraudRules(ctx context.Context, q ObjectQuery) (List[FraudRule], error) {
+	return fetch[FraudRule](ctx, c, "/fraud-rules", q.values())
+}
+
+// FraudRule returns the fraud rule of a name.
+func (c *Client) FraudRule(ctx context.Context, id string) (out FraudRule, r Receipt, err error) {
+	r, err = c.get(ctx, "/fraud-rules"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutFraudRule creates the fraud rule of a name, or replaces all its settings.
+func (c *Client) PutFraudRule(ctx context.Context, id string, s FraudRuleSettings, on ...Condition) (out FraudRule, r Receipt, err error) {
+	r, err = c.replace(ctx, "/fraud-rules"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchFraudRule changes some settings of the fraud rule of a name.
+func (c *Client) PatchFraudRule(ctx context.Context, id string, p Patch, on ...Condition) (out FraudRule, r Receipt, err error) {
+	r, err = c.patch(ctx, "/fraud-rules"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteFraudRule removes the fraud rule of a name, unless it is in use.
+func (c *Client) DeleteFraudRule(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("fraud rule"), id)
+}
+
+// NetworkListSettings is what operators decide about network lists.
+type NetworkListSettings struct {
+	Networks []string `json:"networks" nullable:"false" maxItems:"16384" doc:"Addresses and networks, such as 203.0.113.0/24"`
+	Allow    bool     `json:"allow,omitzero" doc:"It is a geofence: what is on no such list is refused"`
+	Accounts []string `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"Customers that it watches; default: all"`
+	Expires  Time     `json:"expires,omitzero" doc:"It has no effect from then on; default: never"`
+}
+
+// Entity implements [Settings].
+func (NetworkListSettings) Entity() *fsm.Entity { return fsm.EntityNamed("network list") }
+
+// NetworkLists returns a page of network lists in the order of their names.
+func (c *Client) NetworkLists(ctx context.Context, q ObjectQuery) (List[NetworkList], error) {
+	return fetch[NetworkList](ctx, c, "/network-lists", q.values())
+}
+
+// NetworkList returns the network list of a name.
+func (c *Client) NetworkList(ctx context.Context, id string) (out NetworkList, r Receipt, err error) {
+	r, err = c.get(ctx, "/network-lists"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutNetworkList creates the network list of a name, or replaces all its settings.
+func (c *Client) PutNetworkList(ctx context.Context, id string, s NetworkListSettings, on ...Condition) (out NetworkList, r Receipt, err error) {
+	r, err = c.replace(ctx, "/network-lists"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchNetworkList changes some settings of the network list of a name.
+func (c *Client) PatchNetworkList(ctx context.Context, id string, p Patch, on ...Condition) (out NetworkList, r Receipt, err error) {
+	r, err = c.patch(ctx, "/network-lists"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteNetworkList removes the network list of a name, unless it is in use.
+func (c *Client) DeleteNetworkList(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("network list"), id)
+}
+
+// GatewayGroupSettings is what operators decide about gateway groups.
+type GatewayGroupSettings struct {
+	MaxCalls uint32 `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
+	MaxCPS   uint32 `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second; default: no limit"`
+}
+
+// Entity implements [Settings].
+func (GatewayGroupSettings) Entity() *fsm.Entity { return fsm.EntityNamed("gateway group") }
+
+// GatewayGroups returns a page of gateway groups in the order of their names.
+func (c *Client) GatewayGroups(ctx context.Context, q ObjectQuery) (List[GatewayGroup], error) {
+	return fetch[GatewayGroup](ctx, c, "/gateway-groups", q.values())
+}
+
+// GatewayGroup returns the gateway group of a name.
+func (c *Client) GatewayGroup(ctx context.Context, id string) (out GatewayGroup, r Receipt, err error) {
+	r, err = c.get(ctx, "/gateway-groups"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutGatewayGroup creates the gateway group of a name, or replaces all its settings.
+func (c *Client) PutGatewayGroup(ctx context.Context, id string, s GatewayGroupSettings, on ...Condition) (out GatewayGroup, r Receipt, err error) {
+	r, err = c.replace(ctx, "/gateway-groups"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchGatewayGroup changes some settings of the gateway group of a name.
+func (c *Client) PatchGatewayGroup(ctx context.Context, id string, p Patch, on ...Condition) (out GatewayGroup, r Receipt, err error) {
+	r, err = c.patch(ctx, "/gateway-groups"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteGatewayGroup removes the gateway group of a name, unless it is in use.
+func (c *Client) DeleteGatewayGroup(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("gateway group"), id)
+}
+
 // Transform is a value of "caller_plan".
 type Transform struct {
 	From string `json:"from,omitzero" maxLength:"256" doc:"What the number begins with"`
@@ -257,6 +423,47 @@ type NumberRules struct {
 	CalleeWhite string      `json:"callee_white,omitzero" maxLength:"64" doc:"Number list: these callees only"`
 	CalleeBlack string      `json:"callee_black,omitzero" maxLength:"64" doc:"Number list: not these callees"`
 	Lengths     string      `json:"lengths,omitzero" doc:"Allowed lengths of the callee, such as 3-15,17; default: all"`
+}
+
+// TimeRuleSettings is what operators decide about time rules.
+type TimeRuleSettings struct {
+	Hours    string      `json:"hours" maxLength:"256" doc:"When it applies: such as mon-fri 08:00-18:00, or a period of the calendar"`
+	Calendar string      `json:"calendar,omitzero" maxLength:"64" doc:"Has the time zone, holidays and periods; default: TIME_ZONE, no holidays"`
+	Closed   bool        `json:"closed,omitzero" doc:"The gateway takes no new calls"`
+	MaxCalls uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: the gateway's"`
+	Priority int32       `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is tried first; default: the gateway's"`
+	Rules    NumberRules `json:"rules,omitzero"`
+}
+
+// Entity implements [Settings].
+func (TimeRuleSettings) Entity() *fsm.Entity { return fsm.EntityNamed("time rule") }
+
+// TimeRules returns a page of time rules in the order of their names.
+func (c *Client) TimeRules(ctx context.Context, q ObjectQuery) (List[TimeRule], error) {
+	return fetch[TimeRule](ctx, c, "/time-rules", q.values())
+}
+
+// TimeRule returns the time rule of a name.
+func (c *Client) TimeRule(ctx context.Context, id string) (out TimeRule, r Receipt, err error) {
+	r, err = c.get(ctx, "/time-rules"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutTimeRule creates the time rule of a name, or replaces all its settings.
+func (c *Client) PutTimeRule(ctx context.Context, id string, s TimeRuleSettings, on ...Condition) (out TimeRule, r Receipt, err error) {
+	r, err = c.replace(ctx, "/time-rules"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchTimeRule changes some settings of the time rule of a name.
+func (c *Client) PatchTimeRule(ctx context.Context, id string, p Patch, on ...Condition) (out TimeRule, r Receipt, err error) {
+	r, err = c.patch(ctx, "/time-rules"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteTimeRule removes the time rule of a name, unless it is in use.
+func (c *Client) DeleteTimeRule(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("time rule"), id)
 }
 
 // Profile is the settings under "profile".
@@ -310,6 +517,9 @@ type RoutingSettings struct {
 	MaxDuration    Seconds       `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
 	Ring           Seconds       `json:"ring,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest ringing; default: that of the system"`
 	FirstTry       Seconds       `json:"first_try,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest wait for a first provisional response; default: that of the system"`
+	Group          string        `json:"group,omitzero" maxLength:"64" doc:"Gateway group whose limits it shares"`
+	Reserve        uint32        `json:"reserve,omitzero" minimum:"0" maximum:"4294967295" doc:"Lines of its group that it leaves free for the other gateways"`
+	TimeRules      []string      `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
 	Prefixes       []string      `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Callees that it takes; the empty prefix (any) is every callee"`
 	Mode           string        `json:"mode,omitzero" enum:"continue,terminate" doc:"Whether shorter prefixes are tried when this one cannot deliver"`
 	Priority       int32         `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is tried first"`
@@ -317,6 +527,15 @@ type RoutingSettings struct {
 	CheckRate      bool          `json:"check_rate,omitzero" doc:"Skipped for numbers without a clearing rate"`
 	MinProfit      billing.Price `json:"min_profit,omitzero" doc:"Skipped below this margin per minute, which may be negative"`
 	MaxRate        billing.Price `json:"max_rate,omitzero" doc:"Skipped above this clearing rate; default: no limit"`
+	MinMargin      int32         `json:"min_margin,omitzero" minimum:"-10000" maximum:"100" doc:"Skipped below this margin in percent of the selling price, which may be negative"`
+	AllowLoss      bool          `json:"allow_loss,omitzero" doc:"It also takes calls that cost more than the customer pays"`
+	Weight         uint32        `json:"weight,omitzero" minimum:"0" maximum:"1000000" doc:"Its share of the calls among gateways of equal rank; default: 1"`
+	MinASR         uint32        `json:"min_asr,omitzero" minimum:"0" maximum:"100" doc:"Demoted while fewer of its calls are answered"`
+	MinACD         Seconds       `json:"min_acd,omitzero" minimum:"0" maximum:"3162240000" doc:"Demoted while its calls are shorter on average"`
+	SuspendPoor    bool          `json:"suspend_poor,omitzero" doc:"Below min_asr or min_acd it is skipped, and not tried last"`
+	CallerPool     string        `json:"caller_pool,omitzero" maxLength:"64" doc:"Number list whose numbers are sent in place of the caller's"`
+	PoolRandom     bool          `json:"pool_random,omitzero" doc:"Numbers of the pool are drawn at random, not in turn"`
+	PoolMaxCalls   uint32        `json:"pool_max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once with one number of the pool; default: no limit"`
 	Username       string        `json:"username,omitzero" maxLength:"256" doc:"Whom we authenticate and register as; default: we do not"`
 	Password       string        `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
 	Realm          string        `json:"realm,omitzero" maxLength:"256" doc:"The only realm that gets an answer; default: the first that asks"`
@@ -366,24 +585,27 @@ func (c *Client) DeleteRoutingGateway(ctx context.Context, id string) (Done, err
 
 // MappingSettings is what operators decide about mapping gateways.
 type MappingSettings struct {
-	Account    string      `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
-	RateTable  string      `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
-	Addrs      []string    `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"Networks that its signalling comes from; default: any, with a password"`
-	Port       uint16      `json:"port,omitzero" minimum:"0" maximum:"65535" doc:"Port that its signalling comes from; default: any"`
-	Username   string      `json:"username,omitzero" maxLength:"64" doc:"It has to authenticate as this user; default: its address says who calls"`
-	Password   string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
-	TechPrefix string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Stripped from the callee; tells gateways on one address apart"`
-	Note       string      `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
-	Disabled   bool        `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
-	MaxCalls   uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
-	MaxCPS     uint32      `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second on one node; default: 200"`
-	Routes     []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
-	DenyRoutes bool        `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
-	Media      string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
-	Source     string      `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
-	NAT        bool        `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
-	Rules      NumberRules `json:"rules,omitzero"`
-	Profile    Profile     `json:"profile,omitzero"`
+	Account     string      `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
+	RateTable   string      `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
+	Addrs       []string    `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"Networks that its signalling comes from; default: any, with a password"`
+	Port        uint16      `json:"port,omitzero" minimum:"0" maximum:"65535" doc:"Port that its signalling comes from; default: any"`
+	Username    string      `json:"username,omitzero" maxLength:"64" doc:"It has to authenticate as this user; default: its address says who calls"`
+	Password    string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
+	TechPrefix  string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Stripped from the callee; tells gateways on one address apart"`
+	Note        string      `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+	Disabled    bool        `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
+	MaxCalls    uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
+	MaxCPS      uint32      `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second; default: 200 on each node"`
+	TimeRules   []string    `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
+	Routes      []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
+	DenyRoutes  bool        `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
+	RouteGroups []string    `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
+	RouteOrder  string      `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
+	Media       string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
+	Source      string      `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
+	NAT         bool        `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
+	Rules       NumberRules `json:"rules,omitzero"`
+	Profile     Profile     `json:"profile,omitzero"`
 }
 
 // Entity implements [Settings].
@@ -429,8 +651,11 @@ type PhoneSettings struct {
 	MaxOut      uint32      `json:"max_out,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls from it at once; default: no limit"`
 	MaxCalls    uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls of both kinds; default: no limit"`
 	MaxContacts uint8       `json:"max_contacts,omitzero" minimum:"0" maximum:"32" doc:"Most registered contacts; default: 10"`
+	TimeRules   []string    `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
 	Routes      []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
 	DenyRoutes  bool        `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
+	RouteGroups []string    `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
+	RouteOrder  string      `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
 	Media       string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
 	Source      string      `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
 	NAT         bool        `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`

@@ -8,6 +8,7 @@ type MappingGateway struct {
 	MappingSettings
 	Live        uint32 `json:"live" doc:"Calls at this moment"`
 	CallsTotal  uint64 `json:"calls_total"`
+	Idle        bool   `json:"idle,omitempty" doc:"It has had no call for MAPPING_GATEWAY_IDLE_TIMEOUT"`
 	HasPassword bool   `json:"has_password,omitempty"`
 }
 

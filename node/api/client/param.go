@@ -15,7 +15,6 @@ type Parameter struct {
 	Range   string   `json:"range" doc:"Values that are possible"`
 	About   string   `json:"about"`
 	Aliases []string `json:"aliases,omitempty" nullable:"false"`
-	Pending bool     `json:"pending,omitempty" doc:"Kept and shown; nothing reads it yet"`
 }
 
 // ParameterValue is the new value of a parameter.

@@ -11,7 +11,7 @@ import (
 type SimulateRequest struct {
 	Callee  string `json:"callee" minLength:"1" maxLength:"256" doc:"As the caller would dial it"`
 	Caller  string `json:"caller,omitempty" maxLength:"256"`
-	Ingress string `json:"ingress,omitempty" doc:"Mapping gateway"`
+	Ingress string `json:"ingress,omitempty" doc:"Mapping gateway, whose tech prefix is added unless the callee has it; or phone:NUMBER"`
 	Source  string `json:"source,omitempty" doc:"Address that the INVITE would come from" example:"192.0.2.10:5060"`
 	Account string `json:"account,omitempty" doc:"The first mapping gateway of this account"`
 }
@@ -32,23 +32,27 @@ type Simulation struct {
 	Affords    Seconds        `json:"affords" doc:"Talk time that money, packages and limits allow"`
 	Quota      Seconds        `json:"quota" doc:"Talk time that would be reserved first"`
 	Prepaid    Seconds        `json:"prepaid,omitzero" doc:"The beginning of it, paid by packages"`
+	Order      string         `json:"order,omitempty" doc:"Keys by which the gateways were ranked"`
 	Candidates []Candidate    `json:"candidates" nullable:"false" doc:"In the order in which they would be tried"`
 	Skipped    []Skipped      `json:"skipped" nullable:"false"`
 }
 
 // Candidate is a routing gateway that would be tried.
 type Candidate struct {
-	Gateway  string        `json:"gateway"`
-	Vendor   string        `json:"vendor"`
-	Prefix   string        `json:"prefix" doc:"By which it was found"`
-	Priority int32         `json:"priority"`
-	Caller   string        `json:"caller" doc:"As it would be sent"`
-	Callee   string        `json:"callee" doc:"As it would be sent"`
-	Addrs    []string      `json:"addrs,omitempty" nullable:"false"`
-	Host     string        `json:"host,omitempty"`
-	Cost     billing.Price `json:"cost" doc:"Per minute"`
-	Live     uint32        `json:"live"`
-	MaxCalls uint32        `json:"max_calls,omitempty"`
+	Gateway  string         `json:"gateway"`
+	Vendor   string         `json:"vendor"`
+	Prefix   string         `json:"prefix" doc:"By which it was found"`
+	Priority int32          `json:"priority"`
+	Caller   string         `json:"caller" doc:"As it would be sent"`
+	Callee   string         `json:"callee" doc:"As it would be sent"`
+	Addrs    []string       `json:"addrs,omitempty" nullable:"false"`
+	Host     string         `json:"host,omitempty"`
+	Cost     billing.Price  `json:"cost" doc:"Per minute"`
+	Live     uint32         `json:"live"`
+	MaxCalls uint32         `json:"max_calls,omitempty"`
+	Profit   *billing.Price `json:"profit,omitempty" doc:"Per minute of a call of ROUTE_EXPECTED_DURATION, in the caller's currency; absent: unknown"`
+	Quality  Measured       `json:"quality" doc:"For this destination if it had enough calls, else for all"`
+	Trouble  string         `json:"trouble,omitempty" doc:"Why it is demoted, on trial, or the last resort"`
 }
 
 // Skipped is a routing gateway that would not be tried.
@@ -61,4 +65,57 @@ type Skipped struct {
 func (c *Client) Simulate(ctx context.Context, s SimulateRequest) (out Simulation, r Receipt, err error) {
 	r, err = c.post(ctx, "/routes/simulate", "", s, &out)
 	return out, r, err
+}
+
+// Measured is what a gateway did with its calls within SS_GATEWAY_ASR_RESERVE_TIME.
+type Measured struct {
+	Attempts uint32  `json:"attempts"`
+	ASR      uint32  `json:"asr" doc:"Answered attempts, in percent"`
+	ACD      Seconds `json:"acd" doc:"Average call duration"`
+	PDD      Seconds `json:"pdd" doc:"Average post-dial delay"`
+	Answered uint32  `json:"answered"`
+	Busy     uint32  `json:"busy"`
+	NoAnswer uint32  `json:"no_answer" doc:"It rang in vain, or the caller gave up"`
+	Rejected uint32  `json:"rejected" doc:"4xx and 6xx without ringing"`
+	Failed   uint32  `json:"failed" doc:"5xx, or silence"`
+}
+
+// Quality is the figures by which a routing gateway is ranked.
+type Quality struct {
+	Gateway     string `json:"gateway"`
+	Destination string `json:"destination,omitempty" doc:"First digits of the callees; absent: all"`
+	Trouble     string `json:"trouble,omitempty" doc:"Why the gateway does not have its usual rank"`
+	Measured
+}
+
+// Quality returns the figures of all routing gateways, or of one by destination.
+func (c *Client) Quality(ctx context.Context, gateway string) (List[Quality], error) {
+	q := Page{}.values()
+	q.set("gateway", gateway)
+	return fetch[Quality](ctx, c, "/routes/quality", q)
+}
+
+// ResumeGateway ends a routing gateway's Retry-After or its demotion for poor quality.
+func (c *Client) ResumeGateway(ctx context.Context, id string) (d Done, err error) {
+	_, err = c.post(ctx, path("gateways", "routing", id, "resume"), "", nil, &d)
+	return d, err
+}
+
+// GatewayGroup is routing gateways with common limits.
+type GatewayGroup struct {
+	ID string `json:"id"`
+	GatewayGroupSettings
+	Live uint32 `json:"live" doc:"Calls at all its gateways"`
+}
+
+// TimeRule is what is different about gateways during some hours.
+type TimeRule struct {
+	ID string `json:"id"`
+	TimeRuleSettings
+}
+
+// ExchangeRate is what a currency is worth.
+type ExchangeRate struct {
+	ID string `json:"id"`
+	ExchangeRateSettings
 }

@@ -18,6 +18,9 @@ type CarrierConfig struct {
 	Ring   time.Duration // from the 18x to the 200; 0: at once
 	Early  bool          // the 18x is a 183 with a description, and voice begins
 	RTP    bool          // send and receive voice
+	// Refuse returns the status with which a call is not answered: 180 rings for ever, 0 and
+	// nil answer it.
+	Refuse func(callee string) int
 	// Talk says when the carrier hangs up a call, after its answer; 0 and nil: never.
 	Talk func(callee string) time.Duration
 	// OnEnd hears of each leg when it is over. It may be called from several
@@ -104,6 +107,14 @@ func (c *Carrier) invite(req *sip.Request, tx *sip.ServerTx) {
 	state := req.Invite(c.endpoint.NewIdentifier())
 	l := &leg{id: req.CallID, tx: tx, state: state, version: 1}
 	l.far = LegOutcome{CallID: req.CallID, Start: time.Now(), Callee: user(req.URI)}
+	refusal := 0
+	if c.cfg.Refuse != nil {
+		refusal = c.cfg.Refuse(l.far.Callee)
+	}
+	if refusal >= 300 {
+		tx.Respond(state.Response(refusal))
+		return
+	}
 	if c.cfg.RTP {
 		var err error
 		if l.voice, err = openStream(c.listen, c.addr.Addr(), 0x0b000000+c.ssrc.Add(1)); err != nil {
@@ -115,7 +126,9 @@ func (c *Carrier) invite(req *sip.Request, tx *sip.ServerTx) {
 	body := req.Body
 	c.after(l, c.cfg.Think, func() {
 		c.alert(l, body)
-		c.after(l, c.cfg.Ring, func() { c.answer(l, body) })
+		if refusal == 0 {
+			c.after(l, c.cfg.Ring, func() { c.answer(l, body) })
+		}
 	})
 }
 

@@ -1,0 +1,8 @@
+package cluster
+
+// SetCompaction changes [Timing.SnapshotEntries] and [Timing.TrailingLogs] of a node that runs.
+func (c *Cluster) SetCompaction(snapshotEntries, trailingLogs uint64) error {
+	cfg := c.raft.ReloadableConfig()
+	cfg.SnapshotThreshold, cfg.TrailingLogs = snapshotEntries, trailingLogs
+	return c.raft.ReloadConfig(cfg)
+}

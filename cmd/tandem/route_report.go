@@ -1,0 +1,156 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tandem/billing"
+	"tandem/cmd/tandem/render"
+	"tandem/node/api/client"
+)
+
+func (a *app) routeQuality() *cobra.Command {
+	cmd := &cobra.Command{Use: "quality [GATEWAY]", Args: cobra.MaximumNArgs(1), Short: "Compare gateways by their recent calls, or the destinations of one"}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		list, err := c.Quality(ctx, cmp.Or(args...))
+		if err != nil {
+			return err
+		}
+		type Q = client.Quality
+		return render.List(a.printer(), list.Items, []render.Column[Q]{
+			col("GATEWAY", func(q Q) any { return q.Gateway }),
+			col("TO", func(q Q) any { return cmp.Or(q.Destination, "all") }),
+			col("ATTEMPTS", func(q Q) any { return q.Attempts }),
+			col("ASR", func(q Q) any { return answerRatio(q.Measured) }),
+			col("ACD", func(q Q) any { return orNothing(q.ACD) }),
+			col("PDD", func(q Q) any { return orNothing(q.PDD) }),
+			col("BUSY", func(q Q) any { return q.Busy }),
+			col("NO ANSWER", func(q Q) any { return q.NoAnswer }),
+			col("REJECTED", func(q Q) any { return q.Rejected }),
+			col("FAILED", func(q Q) any { return q.Failed }),
+			col("TROUBLE", func(q Q) any { return q.Trouble }),
+		})
+	})
+	return cmd
+}
+
+func answerRatio(m client.Measured) any {
+	if m.Attempts == 0 {
+		return nil
+	}
+	return fmt.Sprintf("%d%%", m.ASR)
+}
+
+func knownPrice(p *billing.Price) any {
+	if p == nil {
+		return nil
+	}
+	return *p
+}
+
+func (a *app) gatewayResume() *cobra.Command {
+	cmd := &cobra.Command{Use: "resume ID", Args: cobra.ExactArgs(1), Short: "End a carrier's Retry-After, or its demotion for poor quality"}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		done, err := c.ResumeGateway(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return a.changed(change{What: fmt.Sprintf("routing gateway %q resumed", args[0]), Index: done.Index})
+	})
+	return cmd
+}
+
+func (a *app) routeExplain() *cobra.Command {
+	cmd := &cobra.Command{Use: "explain CDR", Args: cobra.ExactArgs(1), Short: "Show where a past call went, and where it would go now"}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		seq, err := parseSeq(args[0])
+		if err != nil {
+			return err
+		}
+		r, _, err := c.CDR(ctx, seq)
+		if err != nil {
+			return err
+		}
+		p := a.printer()
+		if p.Format != render.Table {
+			return render.Object(p, r, cdrDetails())
+		}
+		then := fmt.Sprintf("then      %s: %s called %s: %s, SIP %d\n", p.Text(r.Started), cmp.Or(r.Caller, "anonymous"), r.Callee, r.Reason, r.SIPStatus)
+		if r.Detail != "" {
+			then += fmt.Sprintf("because   %s\n", p.Text(r.Detail))
+		}
+		for _, k := range r.Skipped {
+			then += fmt.Sprintf("skipped   %s: %s\n", k.Gateway, k.Reason)
+		}
+		if err := cmp.Or(a.say("%s", then), a.attempts(r.Attempts)); err != nil || r.RawCallee == "" {
+			return err
+		}
+		if err := a.say("\nnow\n"); err != nil {
+			return err
+		}
+		return a.simulate(ctx, c, client.SimulateRequest{Ingress: r.Ingress, Source: r.Source, Caller: r.RawCaller}, r.RawCallee)
+	})
+	return cmd
+}
+
+// routed is one line of a batch: a number and the gateway that would be tried first.
+type routed struct {
+	Number  string         `json:"number"`
+	Code    string         `json:"code"`
+	Gateway string         `json:"gateway,omitempty"`
+	Sell    *billing.Price `json:"sell,omitempty"`
+	Profit  *billing.Price `json:"profit,omitempty"`
+}
+
+func (a *app) routeBatch() *cobra.Command {
+	return a.simulation(&cobra.Command{
+		Use: "batch FILE", Args: cobra.ExactArgs(1), Short: "Show first gateway and profit a minute for each number of a file, one a line",
+		Example: "  tandem route batch numbers.txt --account acme -o csv",
+	}, a.simulateFile)
+}
+
+func (a *app) simulateFile(ctx context.Context, c *client.Client, s client.SimulateRequest, file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	var rows []routed
+	var sum billing.Price
+	priced, currency := 0, ""
+	for line := range strings.Lines(string(text)) {
+		if s.Callee = strings.TrimSpace(line); s.Callee == "" {
+			continue
+		}
+		sim, _, err := c.Simulate(ctx, s)
+		if err != nil {
+			return fmt.Errorf("number %.64q: %w", s.Callee, err)
+		}
+		row := routed{Number: s.Callee, Code: sim.Code}
+		if sim.Rate != nil {
+			row.Sell = &sim.Rate.Price
+		}
+		if sim.Code == "ok" {
+			row.Gateway, row.Profit = sim.Candidates[0].Gateway, sim.Candidates[0].Profit
+		}
+		if rows = append(rows, row); row.Profit != nil {
+			sum, priced, currency = sum+*row.Profit, priced+1, sim.Currency
+		}
+	}
+	p := a.printer()
+	err = render.List(p, rows, []render.Column[routed]{
+		col("NUMBER", func(r routed) any { return r.Number }),
+		col("VERDICT", func(r routed) any { return r.Code }),
+		col("GATEWAY", func(r routed) any { return r.Gateway }),
+		col("SELL", func(r routed) any { return knownPrice(r.Sell) }),
+		col("PROFIT", func(r routed) any { return knownPrice(r.Profit) }),
+	})
+	if err != nil || priced == 0 || p.Format != render.Table {
+		return err
+	}
+	return a.say("%d of %d numbers have a route with a known price; expected profit %s %s a minute on average\n", priced, len(rows), sum/billing.Price(priced), currency)
+}

@@ -1,0 +1,161 @@
+package fsm
+
+import (
+	"fmt"
+
+	"tandem/billing"
+	"tandem/fsm/fraud"
+)
+
+// maxActivities bounds the pairs of customer and fraud rule that are counted, at about 450
+// bytes each. Beyond it a further pair is held only to the limit of calls at once.
+const maxActivities = 500_000
+
+// invalidCallsRule names the incidents of SS_CALLAUTH_INVALID_COUNT.
+const invalidCallsRule = "invalid-calls"
+
+// screening is what the fraud rules make of a new call.
+type screening struct {
+	rules     []string // that count it
+	breaches  []breach
+	refusedBy string
+}
+
+type breach struct {
+	rule     *FraudRule
+	evidence string
+}
+
+// checkFraud applies the fraud rules in the order of their names.
+func (s *State) checkFraud(d *decision, _ *StartCall) {
+	if s.fraudRules.count+s.incidents.count == 0 || d.flags&FlagEmergency != 0 {
+		return
+	}
+	if i := s.incidents.get(watchKey{invalidCallsRule, d.account.ID}); i != nil {
+		d.suspect(i.Rule, i.Evidence)
+		return
+	}
+	s.fraudRules.ranks.above(nil, func(id string) bool {
+		if r := s.fraudRules.get(id); !r.Disabled && r.watchesAccount(d.account.ID) {
+			s.screen(d, r)
+		}
+		return true
+	})
+}
+
+func (s *State) screen(d *decision, r *FraudRule) {
+	k := watchKey{r.ID, d.account.ID}
+	watched := s.watchesCallee(r, d.callee, d.ported, d.price.rate)
+	if i := s.incidents.get(k); i.Open(s.now) && (i.Action == fraud.BlockAccount || i.Action == fraud.Block && watched) {
+		d.suspect(r.ID, i.Evidence)
+		return
+	}
+	if !watched || !s.watchesAt(r, s.now) {
+		return
+	}
+	if r.Action == fraud.Forbid {
+		d.suspect(r.ID, fraud.Forbidden)
+		return
+	}
+	d.fraud.rules = append(d.fraud.rules, r.ID)
+	activity, _ := one(s.activities, k)
+	if evidence := activity.Breach(new(r.limits()), int64(s.now), d.callee, s.ix.watched[k]); evidence != "" {
+		d.fraud.breaches = append(d.fraud.breaches, breach{r, evidence})
+		if r.Action != fraud.Alarm {
+			d.suspect(r.ID, evidence)
+		}
+	}
+}
+
+// suspect refuses a call by the first rule that wants to.
+func (d *decision) suspect(rule, evidence string) {
+	if d.code == OK {
+		d.code, d.detail, d.fraud.refusedBy = FraudSuspected, fraudDetail(rule, evidence), rule
+	}
+}
+
+// recordScreening carries out what checkFraud has found.
+func (s *State) recordScreening(d *decision) {
+	if d.account == nil {
+		return
+	}
+	account := d.account.ID
+	for _, b := range d.fraud.breaches {
+		s.openIncident(b.rule, Incident{Account: account, Evidence: b.evidence, Caller: d.givenCaller, Callee: d.callee}, d.node)
+	}
+	switch d.code {
+	case OK:
+		s.eachActivity(account, d.fraud.rules, func(r *FraudRule, a *fraud.Activity) { a.Start(new(r.limits()), int64(s.now), d.callee) })
+	case FraudSuspected:
+		if i := s.incidents.edit(watchKey{d.fraud.refusedBy, account}); i != nil {
+			i.Refused++
+		}
+	case BadNumber, CallerForbidden, CalleeForbidden, NoRate:
+		s.countInvalid(d)
+	}
+}
+
+// countInvalid blocks an account after too many invalid calls in a row, which is how an
+// intruder searches for a prefix that lets him out.
+func (s *State) countInvalid(d *decision) {
+	k := watchKey{invalidCallsRule, d.account.ID}
+	if s.set.InvalidLimit == 0 || s.head.Level < levelGroups || s.incidents.get(k) != nil {
+		return
+	}
+	a := s.accounts.edit(k.Account)
+	if a.InvalidCalls++; a.InvalidCalls >= s.set.InvalidLimit {
+		s.incidents.put(k, Incident{
+			Rule: k.Rule, Account: k.Account, Action: fraud.BlockAccount, Since: s.now,
+			Evidence: fmt.Sprintf("%d invalid calls in a row", a.InvalidCalls), Caller: d.givenCaller, Callee: d.callee,
+		})
+		a.InvalidCalls = 0
+	}
+}
+
+// screenTalk counts what a live call has cost since it was last looked at, and reports
+// whether it may go on. A few long calls break no other limit than that of money.
+func (s *State) screenTalk(c *Call) bool {
+	if len(c.FraudRules) == 0 {
+		return true
+	}
+	s.countSpend(c, c.Cover().Cost(min(s.now.Sub(c.Answered), c.Granted)))
+	s.eachActivity(c.Account, c.FraudRules, func(r *FraudRule, a *fraud.Activity) {
+		if evidence := a.Overspent(new(r.limits()), int64(s.now)); evidence != "" {
+			s.openIncident(r, Incident{Account: c.Account, Evidence: evidence, Caller: c.givenCaller(), Callee: c.Callee}, c.Owner)
+		}
+	})
+	return s.calls.get(c.ID) != nil
+}
+
+// screenEnd counts the end of a call.
+func (s *State) screenEnd(c *Call, cdr *CDR) {
+	s.eachActivity(c.Account, c.FraudRules, func(r *FraudRule, a *fraud.Activity) {
+		limits := r.limits()
+		a.Spend(&limits, int64(s.now), cdr.Fee-c.Screened)
+		a.End(&limits, int64(s.now), cdr.Duration)
+	})
+}
+
+func (s *State) countSpend(c *Call, total billing.Amount) {
+	s.eachActivity(c.Account, c.FraudRules, func(r *FraudRule, a *fraud.Activity) { a.Spend(new(r.limits()), int64(s.now), total-c.Screened) })
+	c.Screened = total
+}
+
+// eachActivity calls f for those of the rules that still watch an account.
+func (s *State) eachActivity(account string, rules []string, f func(*FraudRule, *fraud.Activity)) {
+	for _, id := range rules {
+		if r := s.fraudRules.get(id); r != nil && !r.Disabled && r.watchesAccount(account) {
+			if a := s.activity(watchKey{id, account}); a != nil {
+				f(r, a)
+			}
+		}
+	}
+}
+
+// activity returns an activity to be changed, or nil if there is no room for it.
+func (s *State) activity(k watchKey) *fraud.Activity {
+	if a := s.activities.edit(k); a != nil || s.activities.count >= maxActivities {
+		return a
+	}
+	return s.activities.put(k, fraud.Activity{})
+}

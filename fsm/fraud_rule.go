@@ -1,0 +1,163 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/fraud"
+	"tandem/fsm/number"
+	"tandem/fsm/route"
+	"tandem/fsm/schema"
+)
+
+// FraudRule limits what each customer, counted by himself, does with a class of
+// destinations. A rule without any setting stops the usual toll fraud.
+type FraudRule struct {
+	ID       string
+	Disabled bool
+	Accounts []string
+	Except   []string
+	Prefixes []string
+	List     string
+	MinPrice billing.Price
+	HighRisk bool
+	Hours    string
+	Calendar string
+	Limits   fraud.Limits
+	Action   fraud.Action
+	Lasts    time.Duration
+}
+
+// Bounds of fraud rules, all of which are looked at for every call.
+const (
+	maxFraudRules   = 32
+	maxRuleAccounts = 256
+)
+
+var (
+	ruleAccounts = schema.List(accountRef, maxRuleAccounts)
+	fraudAction  = schema.Enum[fraud.Action](fraud.ActionNames()...)
+)
+
+var fraudRuleEntity = Entity{
+	Kind: SubjectFraudRule, Name: "fraud rule", Path: "/fraud-rules", Key: "id", Since: levelGroups,
+	Help:  "Limits on each customer's calls to risky destinations",
+	store: storeOf(maxFraudRules, validName, func(s *State) *table[string, FraudRule] { return s.fraudRules }),
+}
+
+// Subject implements [Record].
+func (r *FraudRule) Subject() Subject { return Subject{SubjectFraudRule, r.ID} }
+
+func (r *FraudRule) key() *string { return &r.ID }
+
+// Describe implements [Record].
+func (r *FraudRule) Describe(d *schema.Description) {
+	d.Group("who")
+	schema.Add(d, 1, "disabled", &r.Disabled, schema.Bool, "It has no effect, but can be tried on past calls").Common()
+	schema.Add(d, 2, "accounts", &r.Accounts, ruleAccounts, "Customers that it watches").Default("all")
+	schema.Add(d, 3, "except", &r.Except, ruleAccounts, "Customers that it does not watch")
+	d.Group("numbers")
+	schema.Add(d, 20, "prefixes", &r.Prefixes, prefixList, "It watches callees with these prefixes; any is every callee").Common()
+	schema.Add(d, 21, "list", &r.List, listRef, "It watches the callees of this number list")
+	schema.Add(d, 22, "min_price", &r.MinPrice, minutePrice, "It watches callees whose first minute costs the customer at least this").Common()
+	schema.Add(d, 23, "high_risk", &r.HighRisk, schema.Bool, "It watches the built-in high-risk codes, as does a rule that names no callees")
+	d.Group("when")
+	schema.Add(d, 40, "hours", &r.Hours, longText, "When it applies: such as mon-fri 08:00-18:00, or a period of the calendar").Default("always")
+	schema.Add(d, 41, "calendar", &r.Calendar, calendarRef, "Has the time zone, holidays and periods").Default("TIME_ZONE, no holidays")
+	d.Group("limits")
+	schema.Add(d, 60, "window", &r.Limits.Window, schema.Duration, "Sliding window of the limits").Within(60, 31*day).Default("an hour")
+	schema.Add(d, 61, "max_parallel", &r.Limits.Parallel, callCount, "Most calls at once").Common().Default("10 if no limit is set")
+	schema.Add(d, 62, "max_attempts", &r.Limits.Calls, callCount, "Most calls in the window").Default("100 if no limit is set")
+	schema.Add(d, 63, "max_spend", &r.Limits.Spend, moneyAmount, "Most money in the window, in the customer's currency").Common().Default("25 if no limit is set")
+	schema.Add(d, 64, "max_short", &r.Limits.Short, callCount, "Most calls shorter than 10 s in the window")
+	schema.Add(d, 65, "max_unanswered", &r.Limits.Unanswered, percentage, "Highest share of unanswered calls in the window, from 20 calls on")
+	schema.Add(d, 66, "max_sequential", &r.Limits.Sequential, callCount, "Most calls in a row to numbers that differ only in their last two digits")
+	schema.Add(d, 67, "learn", &r.Limits.Learn, schema.Duration, "After watching a customer for so long, a destination that he has never called breaks the rule")
+	d.Group("action")
+	schema.Add(d, 80, "action", &r.Action, fraudAction, "What follows from a broken limit; forbid refuses every call").Common()
+	schema.Add(d, 81, "lasts", &r.Lasts, schema.Duration, "How long a block and its alarm last").Default("a day")
+}
+
+func (r *FraudRule) fields(c *wire.Codec) {
+	name(c, &r.ID)
+	schema.Wire(c, r)
+	c.Extra().End()
+}
+
+func (r *FraudRule) admit(s *State, _ *FraudRule) Result {
+	if r.ID == invalidCallsRule {
+		return invalid("id", "%q names the incidents of SS_CALLAUTH_INVALID_COUNT", r.ID)
+	}
+	return s.checkHours(r.Calendar, r.Hours)
+}
+
+func (r *FraudRule) release(s *State) Result {
+	for _, k := range s.activities.keys() {
+		if k.Rule == r.ID {
+			s.activities.remove(k)
+			s.incidents.remove(k)
+		}
+	}
+	return Result{}
+}
+
+// limits returns the limits with their defaults.
+func (r *FraudRule) limits() fraud.Limits {
+	l := r.Limits
+	if l == (fraud.Limits{Window: l.Window}) {
+		l.Parallel, l.Calls, l.Spend = 10, 100, 25*billing.Unit
+	}
+	l.Window = cmp.Or(l.Window, time.Hour)
+	return l
+}
+
+func (r *FraudRule) lasts() time.Duration { return cmp.Or(r.Lasts, 24*time.Hour) }
+
+// watchesAccount reports whether the rule is about a customer.
+func (r *FraudRule) watchesAccount(id string) bool {
+	return (len(r.Accounts) == 0 || slices.Contains(r.Accounts, id)) && !slices.Contains(r.Except, id)
+}
+
+// watchesAt reports whether a rule counts calls that start at a time.
+func (s *State) watchesAt(r *FraudRule, at Time) bool {
+	return r.Hours == "" || s.within(r.Calendar, r.Hours, at)
+}
+
+// watchesCallee reports whether a callee is in a rule's class of destinations. A caller on
+// the white list is not exempt, since anybody can send his number; a callee on it is.
+func (s *State) watchesCallee(r *FraudRule, callee string, ported Porting, rate billing.Rate) bool {
+	template := r.HighRisk || len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0
+	has := func(n string) bool {
+		return !number.Permitted(nil, r.Prefixes, n) || r.List != "" && s.banned(r.List, n) || template && highRisk(n)
+	}
+	dear := r.MinPrice > 0 && route.PerMinute(rate, time.Minute) >= r.MinPrice
+	return (dear || has(callee) || ported.Routing != "" && has(ported.Routing)) && !s.listed(listWhite, callee)
+}
+
+// highRisk reports whether an international number has a code that is known for
+// revenue-share fraud: North American premium and Caribbean codes, Congo, Diego Garcia,
+// satellite and international networks, and the international premium rate service.
+func highRisk(n string) bool {
+	codes := [...]string{"1242", "1246", "1473", "1809", "1829", "1849", "1876", "1900", "242", "246", "870", "881", "882", "883", "979"}
+	_, found := number.Longest(codes[:], strings.TrimPrefix(number.Bare(n), "00"))
+	return found
+}
+
+// Watches reports whether a rule would have counted a past call.
+func (s *State) Watches(r *FraudRule, c *CDR) bool {
+	return c.Egress != "" && c.Amends == 0 && r.watchesAccount(c.Account) && s.watchesAt(r, c.Started) &&
+		s.watchesCallee(r, c.Callee, c.Ported, c.Rate) && !s.listed(listEmergency, c.Callee)
+}
+
+// PastCall is what a fraud rule needs to know of a call that is over.
+type PastCall = fraud.PastCall
+
+// Replay returns what the rule would have done to those past calls of one customer that
+// it [State.Watches].
+func (r *FraudRule) Replay(calls []PastCall) fraud.Finding {
+	return fraud.Replay(new(r.limits()), r.Action, r.lasts(), calls)
+}

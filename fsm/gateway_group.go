@@ -1,0 +1,88 @@
+package fsm
+
+import (
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// GatewayGroup is routing gateways that share limits, such as the trunks of one carrier.
+// The gateways name their group.
+type GatewayGroup struct {
+	ID       string
+	MaxCalls uint32
+	MaxCPS   uint32
+
+	// What the state keeps, and no [Put] changes.
+	Live         uint32
+	SecondWindow Time
+	SecondCalls  uint32
+}
+
+var (
+	gatewayGroupRef  = schema.Ref("gateway group")
+	gatewayGroupRefs = schema.List(gatewayGroupRef, maxRoutes)
+)
+
+var gatewayGroupEntity = Entity{
+	Kind: SubjectGatewayGroup, Name: "gateway group", Path: "/gateway-groups", Key: "id", Since: levelGroups,
+	Help:  "Routing gateways with common limits",
+	store: storeOf(maxGateways, validName, func(s *State) *table[string, GatewayGroup] { return s.gatewayGroups }),
+}
+
+// Subject implements [Record].
+func (g *GatewayGroup) Subject() Subject { return Subject{SubjectGatewayGroup, g.ID} }
+
+func (g *GatewayGroup) key() *string { return &g.ID }
+
+// Describe implements [Record].
+func (g *GatewayGroup) Describe(d *schema.Description) {
+	d.Group("limits")
+	schema.Add(d, 1, "max_calls", &g.MaxCalls, callCount, "Most calls at once").Common().Default("no limit").VOS("capacity")
+	schema.Add(d, 2, "max_cps", &g.MaxCPS, callCount, "Most new calls in a second").Common().Default("no limit")
+}
+
+func (g *GatewayGroup) fields(c *wire.Codec) {
+	name(c, &g.ID)
+	schema.Wire(c, g)
+	c.U32(&g.Live)
+	wire.Int(c, &g.SecondWindow)
+	c.U32(&g.SecondCalls)
+	c.Extra().End()
+}
+
+func (*GatewayGroup) admit(*State, *GatewayGroup) Result { return Result{} }
+
+// groupFull reports whether the group of a gateway has no room for one more call there.
+// from is the gateway that the call leaves for it, or nil.
+func (s *State) groupFull(g, from *RoutingGateway) bool {
+	group := s.gatewayGroups.get(g.Group)
+	if group == nil {
+		return false
+	}
+	taken := uint64(group.Live) + uint64(g.Reserve)
+	if from != nil && from.Group == g.Group {
+		taken--
+	}
+	return group.MaxCalls > 0 && taken >= uint64(group.MaxCalls) ||
+		group.MaxCPS > 0 && rateWindow{group.SecondWindow, group.SecondCalls}.after(s.now, time.Second).calls > group.MaxCPS
+}
+
+// groupOf returns the group of a gateway to be changed, or nil.
+func (s *State) groupOf(g *RoutingGateway) *GatewayGroup {
+	if g.Group == "" {
+		return nil
+	}
+	return s.gatewayGroups.edit(g.Group)
+}
+
+// regroup takes the live calls of a gateway along when its settings change.
+func (s *State) regroup(old, g *RoutingGateway) {
+	if group := s.groupOf(old); group != nil {
+		group.Live -= old.Live
+	}
+	if group := s.groupOf(g); group != nil {
+		group.Live += g.Live
+	}
+}

@@ -1,0 +1,64 @@
+package node
+
+import (
+	"fmt"
+
+	"tandem/fsm"
+	"tandem/node/alarm"
+)
+
+// maxShownOfKind is how many customers or carriers have an alarm of their own.
+const maxShownOfKind = 50
+
+// balanceScan goes through the accounts a page at a time, since Apply waits meanwhile.
+type balanceScan struct {
+	after string
+	found []alarm.Alarm
+}
+
+// lookAtBusiness reports fraud, poor carriers and customers who run out of money.
+func (n *Node) lookAtBusiness(scan *balanceScan) {
+	var incidents, poor []alarm.Alarm
+	now := n.LogTime()
+	n.replica.View(func(s *fsm.State) {
+		incidents, poor = fraudAlarms(s.Incidents(now)), qualityAlarms(s)
+		most := int(s.Params().LowBalances)
+		scan.after = s.LowBalances(scan.after, func(a *fsm.Account) {
+			if len(scan.found) < most {
+				scan.found = append(scan.found, alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency)})
+			}
+		})
+	})
+	n.alarms.Report(alarm.Fraud, firstAlarms(incidents)...)
+	n.alarms.Report(alarm.Quality, firstAlarms(poor)...)
+	if scan.after == "" {
+		n.alarms.Report(alarm.Balance, firstAlarms(scan.found)...)
+		scan.found = nil
+	}
+}
+
+func fraudAlarms(incidents []fsm.Incident) (out []alarm.Alarm) {
+	for _, i := range incidents {
+		text := fmt.Sprintf("%s, such as to %s (action: %s)", i.Evidence, i.Callee, i.Action)
+		out = append(out, alarm.Alarm{Subject: i.Account + "/" + i.Rule, Text: text})
+	}
+	return out
+}
+
+func qualityAlarms(s *fsm.State) (out []alarm.Alarm) {
+	for page := s.RoutingGateways("", fsm.MaxPage); len(page) > 0; page = s.RoutingGateways(page[len(page)-1].ID, fsm.MaxPage) {
+		for i := range page {
+			if g := &page[i]; g.Poor() != "" && !g.Disabled {
+				out = append(out, alarm.Alarm{Subject: g.ID, Text: g.Poor(), Next: "tandem route quality " + g.ID})
+			}
+		}
+	}
+	return out
+}
+
+func firstAlarms(all []alarm.Alarm) []alarm.Alarm {
+	if len(all) <= maxShownOfKind {
+		return all
+	}
+	return append(all[:maxShownOfKind], alarm.Alarm{Subject: "others", Text: fmt.Sprintf("%d more", len(all)-maxShownOfKind)})
+}

@@ -1,0 +1,105 @@
+package api
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/cdr"
+)
+
+// maxDryRun bounds the records that a dry run reads, newest first.
+const maxDryRun = 500_000
+
+func (s *server) addFraud(api huma.API) {
+	roles := []string{client.RoleOperator, client.RoleRouting}
+	op := func(method, path, id, summary string, roles ...string) huma.Operation {
+		return tagged("fraud", operation(api, method, path, id, summary, roles...))
+	}
+	resource[*fsm.FraudRule, client.FraudRuleSettings, client.FraudRule]{server: s, tag: "fraud", roles: roles}.serve(api)
+	resource[*fsm.NetworkList, client.NetworkListSettings, client.NetworkList]{server: s, tag: "fraud", roles: roles}.serve(api)
+	huma.Register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Try a fraud rule on the calls of the last day", roles...), s.dryRun)
+	huma.Register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have broken a fraud rule"), s.incidents)
+	huma.Register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Lift all incidents of an account", roles...), s.clearIncidents)
+}
+
+func (s *server) incidents(ctx context.Context, _ *Reading) (out *page[client.Incident], _ error) {
+	s.cfg.State.View(func(st *fsm.State) {
+		now := s.logTime(st)
+		var items []client.Incident
+		for _, i := range st.Incidents(now) {
+			items = append(items, client.Incident{
+				Account: i.Account, Rule: i.Rule, Action: i.Action.String(), Since: timeOf(i.Since), Until: timeOf(i.Until),
+				Evidence: i.Evidence, Caller: i.Caller, Callee: i.Callee, Refused: i.Refused, Ended: i.Ended,
+			})
+		}
+		out = listed(ctx, items, "", st.Index())
+	})
+	return out, nil
+}
+
+func (s *server) clearIncidents(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+	return s.remove(ctx, in.Key, &fsm.ClearIncidents{Account: in.ID})
+}
+
+func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRun], error) {
+	about := fsm.Subject{Kind: fsm.SubjectFraudRule, ID: in.ID}
+	out := &object[client.DryRun]{Body: client.DryRun{Findings: []client.Finding{}}}
+	var rule *fsm.FraudRule
+	s.cfg.State.View(func(st *fsm.State) {
+		rule, _ = st.Record(about).(*fsm.FraudRule)
+		out.Index = st.Index()
+	})
+	if rule == nil {
+		return nil, missing(about)
+	}
+	calls, err := s.watchedCalls(ctx, rule, &out.Body)
+	if err != nil {
+		return nil, s.unavailable(err)
+	}
+	for _, account := range slices.Sorted(maps.Keys(calls)) {
+		out.Body.Watched += len(calls[account])
+		if f := rule.Replay(calls[account]); f.At != 0 {
+			out.Body.Findings = append(out.Body.Findings, client.Finding{
+				Account: account, At: timeOf(fsm.Time(f.At)), Evidence: f.Evidence, Callee: f.Callee, Refused: f.Refused, Fees: f.Fees,
+			})
+		}
+	}
+	return out, nil
+}
+
+// watchedCalls returns, by account, the calls of the last day that a rule counts, and
+// notes in run how far it has read.
+func (s *server) watchedCalls(ctx context.Context, rule *fsm.FraudRule, run *client.DryRun) (map[string][]fsm.PastCall, error) {
+	calls := map[string][]fsm.PastCall{}
+	q := cdr.Query{Limit: cdr.MaxLimit}
+	s.cfg.State.View(func(st *fsm.State) { q.From = s.logTime(st).Add(-24 * time.Hour) })
+	for run.Records < maxDryRun {
+		page, err := s.cfg.CDRs.Search(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		s.cfg.State.View(func(st *fsm.State) {
+			for i := range page.CDRs {
+				r := &page.CDRs[i]
+				if run.Since = timeOf(r.Ended); st.Watches(rule, r) {
+					calls[r.Account] = append(calls[r.Account], fsm.PastCall{
+						Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: r.Fee,
+					})
+				}
+			}
+		})
+		run.Records += len(page.CDRs)
+		if q.Before, q.Day = page.Next, page.Day; page.Next == 0 {
+			run.Since = timeOf(q.From)
+			break
+		}
+	}
+	return calls, nil
+}
