@@ -167,6 +167,9 @@ func outlive(nodes []setup.MadeNode) string {
 	switch {
 	case len(nodes) == 1 && !nodes[0].Joined:
 		return "" // nobody else could go on with its calls
+	case len(nodes) == 2 && !nodes[0].Joined:
+		return "calls come to " + all + ". Two nodes survive NO failure, since one alone is no majority: add a third, or one that only votes\n" +
+			"  tandem init --witness w1=IP, with the same --dir\n"
 	case move == address.Netlink:
 		return "calls come to " + all + ": customers and carriers need these, and when a node dies, another one has its address\n"
 	case move == address.Reinvite:

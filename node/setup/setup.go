@@ -14,6 +14,7 @@
 package setup
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -73,7 +74,7 @@ type MadeNode struct {
 	File   string // configuration file
 	API    string // host:port
 	Joined bool   // added to a cluster that was there
-	Calls  string // where calls come in; empty: it takes none
+	Calls  string // where peers send calls; empty: it takes none
 	Move   string // how they outlive the node: address.Netlink, ...
 }
 
@@ -97,11 +98,11 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 	if len(cfg.Nodes) == 0 {
 		return Made{}, errors.New("no nodes")
 	}
-	old, err := members(dir)
+	nodes, old, err := members(dir)
 	if err != nil {
 		return Made{}, err
 	}
-	if err := cfg.check(old); err != nil {
+	if err := cfg.check(nodes, old); err != nil {
 		return Made{}, err
 	}
 	var begun []string
@@ -136,15 +137,12 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 	return made, nil
 }
 
-// check finds what is wrong before anything is made: a cluster that was half made would have a
-// token that nobody has seen.
-func (cfg *Config) check(old []string) error {
+// check finds what is wrong before anything is made: a cluster that was half
+// made would have a token that nobody has seen.
+func (cfg *Config) check(there []Node, old []string) error {
 	full := func(n Node) bool { return !n.Witness }
 	if len(old) == 0 && !slices.ContainsFunc(cfg.Nodes, full) {
 		return errors.New("a cluster of witnesses takes no calls: it needs a full node")
-	}
-	if err := cfg.checkService(); err != nil {
-		return err
 	}
 	names := map[string]bool{}
 	for _, n := range cfg.Nodes {
@@ -159,6 +157,13 @@ func (cfg *Config) check(old []string) error {
 		if _, err := os.Lstat(dir); err == nil {
 			return fmt.Errorf("%s: %w", dir, ErrExists)
 		}
+	}
+	all := append(there, cfg.Nodes...)
+	if err := cmp.Or(checkHosts(all), checkService(all)); err != nil {
+		return err
+	}
+	for _, n := range cfg.Nodes {
+		dir := filepath.Join(cfg.Dir, n.Name)
 		if _, err := config.Parse(filepath.Join(dir, fileConfig), cfg.text(n, dir, old)); err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}
@@ -166,16 +171,33 @@ func (cfg *Config) check(old []string) error {
 	return nil
 }
 
+// checkHosts wants hosts that can reach each other, each with an address of its own.
+func checkHosts(nodes []Node) error {
+	for i, n := range nodes {
+		for _, other := range nodes[:i] {
+			switch {
+			case n.IP == other.IP:
+				return fmt.Errorf("nodes %s and %s both have %s: each needs an address of its own; if one replaces the other, remove the old directory first", other.Name, n.Name, n.IP)
+			case n.Public.IsValid() && n.Public == other.Public:
+				return fmt.Errorf("nodes %s and %s both have the public address %s: a NAT can lead it to only one of them", other.Name, n.Name, n.Public)
+			case n.IP.Is4() != other.IP.Is4() || n.IP.IsLoopback() != other.IP.IsLoopback():
+				return fmt.Errorf("node %s at %s cannot reach node %s at %s: use one kind of address for all hosts", n.Name, n.IP, other.Name, other.IP)
+			}
+		}
+	}
+	return nil
+}
+
 // checkService wants addresses that move for all nodes or for none, and none of them twice.
-func (cfg *Config) checkService() error {
+func checkService(nodes []Node) error {
 	taken, without := map[netip.Addr]string{}, ""
-	for _, n := range cfg.Nodes {
+	for _, n := range nodes {
 		taken[n.IP] = n.Name
 		if !n.Witness && !n.Service.IsValid() {
 			without = n.Name
 		}
 	}
-	for _, n := range cfg.Nodes {
+	for _, n := range nodes {
 		switch other, double := taken[n.Service]; {
 		case !n.Service.IsValid():
 		case n.Witness:
@@ -190,21 +212,24 @@ func (cfg *Config) checkService() error {
 	return nil
 }
 
-// members returns the cluster addresses of the nodes that are there already.
-func members(dir string) ([]string, error) {
+// members returns the nodes that are there already, and their cluster addresses.
+func members(dir string) (nodes []Node, addrs []string, err error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*", fileConfig))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var out []string
 	for _, f := range files {
 		c, err := config.Load(f)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		out = append(out, c.Advertise())
+		n := Node{Name: c.Node.Name, IP: netip.MustParseAddr(c.Cluster.Bind), Witness: c.Witness()} // Load has validated it
+		if len(c.Address) > 0 && c.Address[0].IP != c.Cluster.Bind {
+			n.Service = netip.MustParseAddr(c.Address[0].IP)
+		}
+		nodes, addrs = append(nodes, n), append(addrs, c.Advertise())
 	}
-	return out, nil
+	return nodes, addrs, nil
 }
 
 // found makes a cluster: its CA, keys and first token.
@@ -302,7 +327,7 @@ func (cfg *Config) issue(ca pki.CA, shared map[string][]byte, n Node, old []stri
 	}
 	m := MadeNode{Name: n.Name, File: file, API: parsed.HTTP.Listen, Joined: len(old) > 0}
 	if !n.Witness {
-		m.Calls, m.Move = parsed.Address[0].IP, parsed.Address[0].Move
+		m.Calls, m.Move = parsed.Address[0].Public, parsed.Address[0].Move
 	}
 	return m, write(dir, files)
 }

@@ -141,7 +141,7 @@ func TestServiceAddresses(t *testing.T) {
 				t.Fatal(err)
 			}
 			tt.want.HookTimeout = file.Address[0].HookTimeout
-			if got := file.Address[0]; got != tt.want || made.Nodes[0].Calls != got.IP || made.Nodes[0].Move != got.Move {
+			if got := file.Address[0]; got != tt.want || made.Nodes[0].Calls != got.Public || made.Nodes[0].Move != got.Move {
 				t.Errorf("%+v, made %+v", got, made.Nodes[0])
 			}
 		})
@@ -154,6 +154,10 @@ func TestServiceAddresses(t *testing.T) {
 		{"node n2 has none", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.21")}, {Name: "n2", IP: ip("10.0.0.12")}}},
 		{"is an address of node n2", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.12")}, {Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.22")}}},
 		{"is an address of node n1", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.21")}, {Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.21")}}},
+		{"both have 10.0.0.11", []setup.Node{{Name: "n1", IP: ip("10.0.0.11")}, {Name: "n2", IP: ip("10.0.0.11")}}},
+		{"both have the public", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Public: ip("203.0.113.1")}, {Name: "n2", IP: ip("10.0.0.12"), Public: ip("203.0.113.1")}}},
+		{"cannot reach", []setup.Node{{Name: "n1", IP: ip("127.0.0.1")}, {Name: "n2", IP: ip("10.0.0.12")}}},
+		{"cannot reach", []setup.Node{{Name: "n1", IP: ip("fd00::1")}, {Name: "n2", IP: ip("10.0.0.12")}}},
 		{"is a witness", []setup.Node{{Name: "n1", IP: ip("10.0.0.11")}, {Name: "w1", IP: ip("10.0.0.12"), Witness: true, Service: ip("10.0.0.22")}}},
 	} {
 		if _, err := setup.Run(setup.Config{Dir: t.TempDir(), Nodes: tt.nodes}, time.Now()); err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -283,5 +287,26 @@ func TestAddNodeAfterRestore(t *testing.T) {
 	}
 	if err != nil || id.Generation != 2 {
 		t.Errorf("generation %d, %v", id.Generation, err)
+	}
+}
+
+// A further node is checked against those that are there.
+func TestAddedNodeMustFit(t *testing.T) {
+	ip, dir := netip.MustParseAddr, t.TempDir()
+	add := func(n setup.Node) error {
+		_, err := setup.Run(setup.Config{Dir: dir, Nodes: []setup.Node{n}}, time.Now())
+		return err
+	}
+	if err := add(setup.Node{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.21")}); err != nil {
+		t.Fatal(err)
+	}
+	for want, n := range map[string]setup.Node{
+		"node n2 has none":         {Name: "n2", IP: ip("10.0.0.12")},
+		"is an address of node n1": {Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.21")},
+		"is an address of node n2": {Name: "n2", IP: ip("10.0.0.21"), Service: ip("10.0.0.22")},
+	} {
+		if err := add(n); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v, want %s", n, err, want)
+		}
 	}
 }
