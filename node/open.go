@@ -145,6 +145,9 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 		return Options{}, err
 	}
 	o.creds = creds
+	if err := o.followGeneration(&id, creds); err != nil {
+		return Options{}, err
+	}
 	gossip, err := ReadKeys(o.path(FileGossipKey))
 	if err != nil {
 		return Options{}, err

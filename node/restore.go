@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"log/slog"
 	"math"
 	"os"
-	"path/filepath"
 	"time"
 
 	"tandem/cluster"
@@ -176,13 +174,13 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 }
 
 // used returns the path of data that a node has left, or nothing.
-func (r *recovery) used() (string, error) {
+func (o *opening) used() (string, error) {
 	for _, name := range []string{fileOutbox, dirCDRs} {
-		if _, err := os.Lstat(r.path(name)); !errors.Is(err, fs.ErrNotExist) {
-			return r.path(name), err
+		if _, err := os.Lstat(o.path(name)); !errors.Is(err, fs.ErrNotExist) {
+			return o.path(name), err
 		}
 	}
-	return store.Used(r.file.Node.DataDir)
+	return store.Used(o.file.Node.DataDir)
 }
 
 // begun says whether an earlier attempt was interrupted, whose traces are there. Those of
@@ -236,23 +234,10 @@ func (r *recovery) rows(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
 // commit writes the new generation down: from now on the node starts with it.
 func (r *recovery) commit() error {
 	r.id.Generation = r.out.Generation
-	b, err := json.MarshalIndent(r.id, "", "  ")
-	if err != nil {
+	if err := r.writeIdentity(r.id); err != nil {
 		return err
 	}
-	fresh := r.path(FileCluster) + ".new"
-	f, err := os.OpenFile(fresh, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(append(b, '\n'))
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(fresh, r.path(FileCluster)); err != nil {
-		return err
-	}
-	return errors.Join(os.Remove(r.path(fileBegun)), syncDir(filepath.Dir(fresh)))
+	return errors.Join(os.Remove(r.path(fileBegun)), syncDir(r.file.Node.DataDir))
 }
 
 // syncDir puts a directory's names on the disk.

@@ -141,18 +141,46 @@ func NewDialer(cfg Config) (*Network, error) {
 
 // alpn is the name of a protocol of this cluster and generation: peers of
 // another one fail in the handshake.
-func (n *Network) alpn(p cluster.Proto) string {
-	return fmt.Sprintf("tandem-%s/1/%s/%d", p, n.cfg.Credentials.ClusterID, n.cfg.Generation)
+func (n *Network) alpn(p cluster.Proto) string { return n.alpnOf(p, n.cfg.Generation) }
+
+func (n *Network) alpnOf(p cluster.Proto, generation uint32) string {
+	return fmt.Sprintf("tandem-%s/1/%s/%d", p, n.cfg.Credentials.ClusterID, generation)
 }
 
 // Dial implements cluster.Network.
 func (n *Network) Dial(ctx context.Context, addr string, proto cluster.Proto) (net.Conn, error) {
+	conn, err := n.dial(ctx, addr, n.alpn(proto))
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
+
+// maxGenerationsAhead bounds the restores that Generation can see past.
+const maxGenerationsAhead = 64
+
+// Generation returns the generation of the node at an address, if that is ours or a later
+// one. The handshake offers them all, and the node chooses its own.
+func (n *Network) Generation(ctx context.Context, addr string) (uint32, error) {
+	var offered []string
+	for ahead := range uint32(maxGenerationsAhead) {
+		offered = append(offered, n.alpnOf(cluster.ProtoRPC, n.cfg.Generation+ahead))
+	}
+	conn, err := n.dial(ctx, addr, offered...)
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	return n.cfg.Generation + uint32(max(slices.Index(offered, conn.ConnectionState().NegotiatedProtocol), 0)), nil
+}
+
+func (n *Network) dial(ctx context.Context, addr string, protos ...string) (*Conn, error) {
 	raw, err := n.dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
 	cfg := n.tls.Load().Clone()
-	cfg.NextProtos = []string{n.alpn(proto)}
+	cfg.NextProtos = protos
 	conn := tls.Client(raw, cfg)
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()

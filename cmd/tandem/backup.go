@@ -143,7 +143,7 @@ func (a *app) backupRestore() *cobra.Command {
 		if err != nil {
 			return unrecovered("nothing restored", c, err)
 		}
-		return a.showRecovered(c, *file, r)
+		return a.showRecovered(*file, r)
 	}
 	return cmd
 }
@@ -170,7 +170,7 @@ func (a *app) recoverCommand() *cobra.Command {
 		if err != nil {
 			return unrecovered("nothing recovered", c, err)
 		}
-		return a.showRecovered(c, *file, r)
+		return a.showRecovered(*file, r)
 	}
 	return cmd
 }
@@ -198,7 +198,7 @@ func unrecovered(what string, c config.Config, err error) error {
 }
 
 // showRecovered says what the new generation begins with and what to do next.
-func (a *app) showRecovered(c config.Config, file string, r node.Recovered) error {
+func (a *app) showRecovered(file string, r node.Recovered) error {
 	p := a.printer()
 	type R = node.Recovered
 	if a.flags.quiet {
@@ -226,9 +226,7 @@ func (a *app) showRecovered(c config.Config, file string, r node.Recovered) erro
 		}
 	}
 	return a.say("next: tandem serve --config %s\n"+
-		"then each other node, with an empty data_dir but for pki/ and this cluster.json:\n  %s\n"+
-		"copy it into the directory cluster of tandem init as well: further nodes are made with it\n",
-		file, filepath.Join(c.Node.DataDir, node.FileCluster))
+		"when it runs, start each other node with a data_dir that is empty but for pki/ and %s\n", file, node.FileCluster)
 }
 
 func spans(r node.Recovered) any {

@@ -73,7 +73,6 @@ func (l *lab) aged(accounts, calls int) {
 	l.must("backup", "restore", "archive.backup", "--config", l.nodes[0].file())
 	for _, m := range l.nodes {
 		if m != l.nodes[0] {
-			l.join(m, l.nodes[0])
 		}
 		home := filepath.Join(l.dir, "cluster", m.name, "cdr")
 		if err := os.RemoveAll(home); err != nil {

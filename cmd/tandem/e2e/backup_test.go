@@ -34,18 +34,6 @@ func (l *lab) emptied(m *member) (old string) {
 	return old
 }
 
-// join gives a node the identity of the new generation.
-func (l *lab) join(m, of *member) {
-	l.t.Helper()
-	b, err := os.ReadFile(filepath.Join(l.dir, "cluster", of.name, "cluster.json"))
-	if err == nil {
-		err = os.WriteFile(filepath.Join(l.dir, "cluster", m.name, "cluster.json"), b, 0o600)
-	}
-	if err != nil {
-		l.t.Fatal(err)
-	}
-}
-
 // begun is a cluster with a call that goes on and calls that are over.
 func begun(t *testing.T) (l *lab, over uint64) {
 	t.Helper()
@@ -121,7 +109,6 @@ func (l *lab) generation(over uint64) {
 	l.nodes[1].proc.kill()
 	for _, m := range l.nodes[1:] {
 		l.emptied(m)
-		l.join(m, first)
 		l.start(m)
 	}
 	l.ready()
