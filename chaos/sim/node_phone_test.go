@@ -2,7 +2,10 @@ package sim_test
 
 import (
 	"context"
+	"fmt"
+	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tandem/billing"
@@ -47,4 +50,53 @@ func TestPhoneThatFallsSilent(t *testing.T) {
 			t.Errorf("%d calls were answered and %d refused, want some of both", answered, refused)
 		}
 	})
+}
+
+// TestEachMomentOfRegistration kills a phone's registrar at each step of a registration and
+// of its removal. The phone only retransmits and answers challenges; it must get its 200, and a
+// call through another node must find what it was promised. With -v it prints the moments.
+func TestEachMomentOfRegistration(t *testing.T) {
+	const steps = 12 // more than there are messages and commits
+	synctest.Test(t, func(t *testing.T) {
+		d := newDay(t, 1, wires[0].link)
+		d.provision(100 * billing.Unit)
+		d.subscribe()
+		d.withPhone(t.Context(), func(phone *load.Carrier) {
+			time.Sleep(time.Second)
+			d.register(phone, 0, time.Hour) // an unknown source has to ask twice, which would distort the timing
+			asked, acked := d.register(phone, 0, 0)
+			for step := range steps + 1 {
+				after := (acked - asked) * time.Duration(step) / steps
+				for _, length := range []time.Duration{time.Hour, 0} {
+					lost := d.registerThroughKill(phone, length, after)
+					if t.Logf("%3d  %-45s lost: %s", step, fmt.Sprintf("%v after REGISTER for %v", after, length), lost); lost != "nothing" {
+						t.Fail()
+					}
+				}
+			}
+		})
+	})
+}
+
+// registerThroughKill kills n1 a while after the phone has begun to register there, and says what was lost.
+func (d *day) registerThroughKill(phone *load.Carrier, length, after time.Duration) (lost string) {
+	registered := make(chan error, 1)
+	go func() {
+		registered <- phone.Register(d.t.Context(), load.Registration{Registrar: at(services[0], 5060), Number: phoneNumber, Password: phonePassword, For: length})
+	}()
+	time.Sleep(after)
+	d.nodes[0].Kill()
+	defer time.Sleep(10 * time.Second) // its address comes home
+	defer d.nodes[0].Start()
+	if err := <-registered; err != nil {
+		return err.Error()
+	}
+	d.call(load.CallersConfig{
+		Listen: d.Net.Host("customer", customer).Start().ListenPacket, Addr: at(customer, 5060), Targets: []netip.AddrPort{at(services[1], 5060)},
+		CPS: 1, Calls: 1, Talk: time.Second, Callee: func(int) string { return phoneNumber },
+	})
+	if got := d.outcomes[len(d.outcomes)-1].Status; length > 0 && got != 200 || length == 0 && got != 480 {
+		return fmt.Sprint("a call got ", got)
+	}
+	return "nothing"
 }

@@ -151,7 +151,7 @@ func (f *voices) finish(gap time.Duration) {
 		leg := f.legs[o.Callee]
 		here, there = append(here, o.Gap()), append(there, leg.Gap)
 		switch {
-		case !o.Answered() && f.unheard(o.Target, o.Start):
+		case (o.Status == 0 || o.Later != "") && f.unheard(o.Target, o.Start): // a trunk then tries the next node
 			unheard++
 			continue
 		case !o.Answered():
