@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/fsm/number"
 )
 
 // startCall opens a call, or refuses it. A call that is known already, from a
@@ -185,6 +186,9 @@ func (s *State) record(r CDR) uint64 {
 	return r.Seq
 }
 
+// levelRefusedNumbers is the feature level from which on a refusal by a node has its numbers in the CDR.
+const levelRefusedNumbers = 7
+
 // refusedCalls records calls that a node refused by itself, in bulk (RULES.md, rule 9).
 func (s *State) refusedCalls(cmd *Command, b *Refused) Result {
 	if b.Count == 0 {
@@ -202,6 +206,10 @@ func (s *State) refusedCalls(cmd *Command, b *Refused) Result {
 	}
 	if illegal {
 		r.Mode = ModeIllegal
+	} else if s.head.Level >= levelRefusedNumbers { // support looks for a customer's call by its numbers; those that are none stay empty
+		caller, _ := number.Normalise(b.Caller)
+		callee, _ := number.Normalise(b.Callee)
+		r.Caller, r.Callee = caller.Digits, callee.Digits
 	}
 	if in := s.mappings.get(s.ix.sources.find(b.Source, "")); in != nil {
 		r.Ingress, r.Account = in.ID, in.Account

@@ -101,7 +101,7 @@ func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {
 		}
 	}
 	for number, at := range where {
-		out = append(out, alarm.Alarm{Subject: number, Text: "gave a wrong password too often at " + strings.Join(at[:min(len(at), 3)], ", ")})
+		out = append(out, alarm.Alarm{Subject: number, Next: "tandem phone show " + number, Text: "gave a wrong password too often at " + strings.Join(at[:min(len(at), 3)], ", ")})
 	}
 	return out
 }

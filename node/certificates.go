@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/node/alarm"
+	"tandem/node/api/client"
 	"tandem/node/config"
 )
 
@@ -35,6 +36,14 @@ func (n *Node) Certificates() (all []Certificate) {
 		if ca, own, err := creds.Ends(); err == nil {
 			all = append(all, Certificate{"cluster ca", ca}, Certificate{"cluster node", own})
 		}
+	}
+	return all
+}
+
+// showCertificates is Certificates for the API.
+func (n *Node) showCertificates() (all []client.Certificate) {
+	for _, c := range n.Certificates() {
+		all = append(all, client.Certificate{Name: c.Name, Ends: client.Time{Time: c.Ends.UTC()}})
 	}
 	return all
 }

@@ -33,7 +33,7 @@ func (n *Node) openAPI() error {
 		Node: string(n.id), Version: n.opts.Version, Witness: n.opts.Witness,
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Traces: n, Vault: n.vault,
 		Authenticated: n.visitors.authenticated,
-		Ready:         n.Ready, Now: n.LogTime, Alarms: n.Alarms, Metrics: exporter, Logger: n.log,
+		Ready:         n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
 	if n.opts.Faults != nil {
 		cfg.Chaos = n.opts.Faults

@@ -84,6 +84,8 @@ func benchColumns() []render.Column[bench.Result] {
 		col("CALLS/S", func(r R) any { return uint32(r.CPS) }),
 		col("CALLS", func(r R) any { return r.Calls }),
 		col("FAILED", func(r R) any { return r.Failed }),
+		col("WITH 503", func(r R) any { return r.Shed }),
+		col("SERVED/S", func(r R) any { return uint32(r.Served) }),
 		col("SETUP P50", func(r R) any { return micros(r.SetupP50) }),
 		col("P99", func(r R) any { return micros(r.SetupP99) }),
 		col("MAX", func(r R) any { return micros(r.SetupMax) }),

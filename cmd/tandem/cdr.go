@@ -96,7 +96,7 @@ func (a *app) cdrSearch() *cobra.Command {
 	f.StringVar(&q.Gateway, "gateway", "", "ingress or egress")
 	f.StringVar(&q.Reason, "reason", "", "end reason, such as normal or no-money")
 	f.BoolVar(&q.Answered, "answered", false, "answered calls only")
-	limit := f.Int("limit", 50, "most records; 0: all")
+	limit := f.Int("limit", 50, "most records; 0: all, which is the default of -o csv")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
 		now := time.Now()
 		var err error
@@ -105,6 +105,9 @@ func (a *app) cdrSearch() *cobra.Command {
 		}
 		if q.To, err = a.moment(*to, now); err != nil {
 			return badUsage("--to: %v", err)
+		}
+		if a.flags.format == render.CSV && !f.Changed("limit") {
+			*limit = 0 // a bill must not lack calls
 		}
 		q.Page = page(*limit)
 		partial := false

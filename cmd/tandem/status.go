@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -99,6 +100,13 @@ func summary(p render.Printer, s client.Status) string {
 		line("nodes", "%s", p.Warn(text))
 	}
 	line("asked", "%s", asked)
+	var ends []string
+	for _, c := range s.Certificates {
+		ends = append(ends, c.Name+" until "+c.Ends.Format(time.DateOnly))
+	}
+	if len(ends) > 0 {
+		line("tls", "%s", strings.Join(ends, "   "))
+	}
 	b.WriteString(alarmLines(p, s.Alarms))
 	return b.String()
 }

@@ -26,6 +26,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/node/alarm"
+	"tandem/node/api/client"
 	"tandem/node/cdr"
 	"tandem/node/trace"
 	"tandem/node/vault"
@@ -78,6 +79,8 @@ type Config struct {
 	// Ready says why the node takes no calls at the moment; nil: it does. A nil
 	// func is always ready.
 	Ready func() error
+	// Certificates returns those that this node shows or relies on; nil: none.
+	Certificates func() []client.Certificate
 	// Alarms returns what is wrong, as all nodes see it; nil: nobody knows.
 	Alarms func(ctx context.Context) []alarm.Alarm
 	// Authenticated hears of each request that is authenticated. It may be nil.

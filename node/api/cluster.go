@@ -52,6 +52,7 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 		Cluster: st.ClusterID, Node: s.cfg.Node, Version: s.cfg.Version, Leader: st.Leader,
 		Term: st.Term, Commit: st.Commit, Applied: st.Applied, Ready: true,
 	}
+	stalled := 0
 	for i := range st.Peers {
 		p := &st.Peers[i]
 		if !p.Voter {
@@ -60,6 +61,9 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 		out.Voters++
 		if !isSilent(&st, p) {
 			out.VotersUp++
+			if p.DiskStalled > time.Second {
+				stalled++
+			}
 			if p.Lag <= readyLag {
 				out.InStep++
 			}
@@ -75,7 +79,13 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 	default:
 		out.Health = client.Healthy
 	}
-	out.Survives = max(out.VotersUp-out.Voters/2-1, 0)
+	// A voter may answer and be of no use, as with a full disk. The alarm of any node knows that.
+	if !slices.ContainsFunc(out.Alarms, func(a client.Alarm) bool { return a.Kind == string(alarm.Quorum) }) {
+		out.Survives = max(out.VotersUp-stalled-out.Voters/2-1, 0)
+	}
+	if s.cfg.Certificates != nil {
+		out.Certificates = s.cfg.Certificates()
+	}
 	if err := s.ready(); err != nil {
 		out.Ready, out.NotReady = false, err.Error()
 	}

@@ -14,6 +14,12 @@ const (
 	NoQuorum = "no-quorum" // nothing can be committed
 )
 
+// Certificate says when a certificate ends.
+type Certificate struct {
+	Name string `json:"name" doc:"What it is for: sip, trunk ID, cluster ca, cluster node"`
+	Ends Time   `json:"ends"`
+}
+
 // Status is a one-screen summary, as the asked node sees it.
 type Status struct {
 	Cluster   string `json:"cluster" doc:"Identifier of the cluster"`
@@ -41,11 +47,12 @@ type Status struct {
 	Ready     bool   `json:"ready" doc:"The answering node takes calls"`
 	NotReady  string `json:"not_ready,omitempty" doc:"Why not"`
 
-	Alarms   []Alarm          `json:"alarms" nullable:"false" doc:"What is wrong at this moment, the gravest first"`
-	Down     []string         `json:"down,omitempty" nullable:"false" doc:"Nodes that have been declared dead"`
-	Draining []Node           `json:"draining,omitempty" nullable:"false" doc:"Nodes that run empty"`
-	Away     []ServiceAddress `json:"away,omitempty" nullable:"false" doc:"Service addresses that are not at home"`
-	Game     *Game            `json:"game,omitempty" doc:"What is broken on purpose just now"`
+	Alarms       []Alarm          `json:"alarms" nullable:"false" doc:"What is wrong at this moment, the gravest first"`
+	Certificates []Certificate    `json:"certificates,omitempty" nullable:"false" doc:"That the answering node shows or relies on"`
+	Down         []string         `json:"down,omitempty" nullable:"false" doc:"Nodes that have been declared dead"`
+	Draining     []Node           `json:"draining,omitempty" nullable:"false" doc:"Nodes that run empty"`
+	Away         []ServiceAddress `json:"away,omitempty" nullable:"false" doc:"Service addresses that are not at home"`
+	Game         *Game            `json:"game,omitempty" doc:"What is broken on purpose just now"`
 }
 
 // Alarm is something that is wrong at this moment.

@@ -51,6 +51,8 @@ type Result struct {
 	CPS       float64       `json:"cps"`
 	Calls     int           `json:"calls"`
 	Failed    int           `json:"failed"`
+	Shed      int           `json:"shed"` // of the failed ones: refused at once with 503
+	Served    float64       `json:"served_per_second"`
 	SetupP50  time.Duration `json:"setup_p50_ns"`
 	SetupP99  time.Duration `json:"setup_p99_ns"`
 	SetupMax  time.Duration `json:"setup_max_ns"`
@@ -231,6 +233,7 @@ func step(ctx context.Context, cfg Config, c *local.Cluster, cps float64) (Resul
 	}
 	return Result{
 		CPS: cps, Calls: report.Placed, Failed: report.Failed() + report.Cut + report.ByesLost,
+		Shed: report.Refused[503], Served: float64(report.Answered) / cfg.Each.Seconds(),
 		SetupP50: report.SetupP50, SetupP99: report.SetupP99, SetupMax: report.SetupMax,
 		CPU: spent.Seconds() / took.Seconds(), CPUPer: spent / time.Duration(max(1, report.Completed)),
 		Events: eventsPerCall * float64(report.Completed) / took.Seconds(), Entries: float64(after-before) / took.Seconds(),
