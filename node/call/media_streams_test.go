@@ -88,15 +88,21 @@ func (w *world) relayAt(body []byte, section int) netip.AddrPort {
 // passes checks that a packet from one address to a relay port arrives at another.
 func (w *world) passes(from string, relay netip.AddrPort, to string) {
 	w.t.Helper()
+	w.passesAs(8, from, relay, to)
+}
+
+func (w *world) passesAs(payload byte, from string, relay netip.AddrPort, to string) {
+	w.t.Helper()
 	out, err := w.net.listen(netipAddr(from))
 	w.check(err)
 	defer out.Close()
 	in, err := w.net.listen(netipAddr(to))
 	w.check(err)
 	timeout := time.AfterFunc(time.Second, func() { in.Close() })
-	_, err = out.WriteTo([]byte{0x80, 8, 0, 1, 0, 0, 0, 0, 0, 0, 0, 7, 1}, udpAddr(relay))
+	_, err = out.WriteTo([]byte{0x80, payload, 0, 1, 0, 0, 0, 0, 0, 0, 0, 7, 5, 10, 0, 160}, udpAddr(relay))
 	w.check(err)
-	if _, _, err := in.ReadFrom(make([]byte, 100)); err != nil {
+	got := make([]byte, 100)
+	if _, _, err := in.ReadFrom(got); err != nil || got[1] != payload {
 		w.t.Errorf("what %s sends to %s does not arrive at %s", from, relay, to)
 	}
 	if timeout.Stop() {
@@ -216,6 +222,41 @@ func TestSeveralStreams(t *testing.T) {
 			t.Errorf("the video needs a key of its own under its tag: %v\n%s", err, answer)
 		}
 		w.passes("10.2.0.1:40004", w.relayAt(offer.Body, 1), "10.1.0.1:40004")
+		w.caller.sendBye()
+		w.over()
+	})
+}
+
+// TestHoldOutlastsMediaTimeout: missing RTP ends a call only after it has been resumed.
+func TestHoldOutlastsMediaTimeout(t *testing.T) {
+	for _, direction := range []string{"inactive", "sendonly"} {
+		bubble(t, direction, "10", func(t *testing.T, w *world) {
+			w.connect()
+			caller, callee := w.caller.sdp, w.one.sdp
+			w.reinvite(strings.Replace(caller, "sendrecv", direction, 1), strings.Replace(callee, "sendrecv", "inactive", 1))
+			if pause(5 * time.Minute); !w.caller.inDialog() {
+				t.Fatal("the held call was ended")
+			}
+			w.reinvite(caller, callee)
+			if pause(15 * time.Second); w.caller.inDialog() {
+				t.Error("the silent call goes on")
+			}
+			w.over()
+		}, func(c *Config) { c.Media.End = 10 * time.Second })
+	}
+}
+
+// TestDigitsUnderTwoNumbers: each side learns the payload type under which the other wants
+// its digits (RFC 3264 section 6.1), and the relay passes packets as they are.
+func TestDigitsUnderTwoNumbers(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.caller.sdp = strings.ReplaceAll(w.caller.sdp, "101", "96")
+		w.connect()
+		offer, _ := w.one.last(sip.INVITE)
+		contains(t, string(offer.Body), "a=rtpmap:96 telephone-event")
+		contains(t, string(w.caller.final().Body), "a=rtpmap:101 telephone-event")
+		w.passesAs(101, "10.1.0.1:40000", w.relayAt(w.caller.final().Body, 0), "10.2.0.1:40000")
+		w.passesAs(96, "10.2.0.1:40000", w.relayAt(offer.Body, 0), "10.1.0.1:40000")
 		w.caller.sendBye()
 		w.over()
 	})

@@ -76,3 +76,19 @@ func TestAddressesNeedNoLookup(t *testing.T) {
 		t.Errorf("a message without names costs %v allocations", n)
 	}
 }
+
+// A carrier's element that we have never dialled is known by the tag that it repeats.
+func TestOurTagsAreRecognised(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.connect()
+		req, _ := w.one.last(sip.INVITE)
+		for tag, want := range map[string]bool{req.FromTag: true, req.FromTag[1:] + "a": false, "": false} {
+			bye := "BYE sip:x SIP/2.0\r\nFrom: <sip:a@b>;tag=1\r\nTo: <sip:c@d>;tag=" + tag + "\r\n\r\n"
+			if w.node.control.InDialog([]byte(bye)) != want {
+				t.Errorf("tag %q: want %v", tag, want)
+			}
+		}
+		w.caller.sendBye()
+		w.over()
+	})
+}

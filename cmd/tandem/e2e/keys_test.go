@@ -46,6 +46,9 @@ func TestKeysChangeUnderCalls(t *testing.T) {
 	l.shows("first", 5*time.Second)
 	l.file("sip.crt", "%s", crt)
 	l.shows("second", 20*time.Second)
+	if status := l.must("status"); !strings.Contains(status, "sip until ") {
+		t.Errorf("status does not say when the certificate ends:\n%s", status)
+	}
 
 	t.Log(l.must("cluster", "rotate", "--dir", "cluster"))
 	phones := l.finish(customers, 90*time.Second)

@@ -73,6 +73,9 @@ func (p *deskPhone) Request(req *sip.Request, tx *sip.ServerTx) {
 			what, direction = "hold", "recvonly"
 		}
 		if req.ToTag == "" {
+			if !strings.HasPrefix(req.From, `"Desk"`) {
+				p.t.Errorf("%s is not shown the caller's name: %s", p.number, req.From)
+			}
 			var err error
 			if p.dialog, err = state.Dialog(p.Contact(p.number, sip.UDP)); err != nil {
 				p.t.Error(err)
@@ -161,7 +164,7 @@ func (p *deskPhone) register() int {
 func (p *deskPhone) call(number string) int {
 	uri := "sip:" + number + "@" + p.at.Addr().String()
 	req, err := sip.NewInvite(sip.InviteSpec{
-		URI: uri, Dest: sip.Peer{Addr: p.at}, From: "<sip:" + p.number + "@tandem>", To: "<" + uri + ">", CallID: p.NewIdentifier(), FromTag: "a",
+		URI: uri, Dest: sip.Peer{Addr: p.at}, From: `"Desk" <sip:` + p.number + "@tandem>", To: "<" + uri + ">", CallID: p.NewIdentifier(), FromTag: "a",
 		Contact: p.Contact(p.number, sip.UDP), MaxForwards: 70, ContentType: "application/sdp", Body: fmt.Appendf(nil, officeSDP, 1, p.ip, "sendrecv"),
 	})
 	if err != nil {
@@ -255,6 +258,13 @@ func TestOffice(t *testing.T) {
 		if status := p.register(); status != 200 {
 			t.Fatalf("phone %s registers: %d", p.number, status)
 		}
+		check := &sip.Request{
+			Method: sip.OPTIONS, URI: "sip:tandem", Dest: sip.Peer{Addr: p.at}, MaxForwards: 70,
+			From: "<sip:" + p.number + "@tandem>;tag=a", FromTag: "a", To: "<sip:tandem>", CallID: p.NewIdentifier(), CSeq: 1,
+		}
+		if p.ask(check) == nil {
+			t.Errorf("phone %s checks its registrar and gets no answer", p.number)
+		}
 		phones = append(phones, p)
 	}
 	calls, registered := 0, time.Now()
@@ -286,6 +296,9 @@ func TestOffice(t *testing.T) {
 	}
 	if calls < 3 {
 		t.Errorf("%d calls", calls)
+	}
+	if rows := strings.Count(s.tandem("cdr", "search", "--answered", "-o", "csv"), "\n") - 1; rows != calls {
+		t.Errorf("the export has %d of %d calls", rows, calls)
 	}
 	if why := s.tandem("blacklist", "why", "10.0.0.40"); !strings.Contains(why, "2004") {
 		t.Errorf("the phone with the wrong password is not listed:\n%s", why)
