@@ -12,6 +12,7 @@ FUZZ        ?= ./...
 SEEDS       ?= 300
 HUNT        ?= 200
 RUNS        ?= 5000
+CAPACITY    ?= 600
 SOAK        ?= 2h
 FROM        ?= 1
 E2E         ?= .
@@ -118,6 +119,14 @@ network: build ## hosts on one Ethernet as init sets them up, each killed and re
 .PHONY: siege
 siege: ## attacks, all floods at once with the leader killed, and rotation of keys, at full length; needs root
 	@.ci/timed siege env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -run 'TestIntrusions|TestFloods|TestRotation' ./cmd/tandem/e2e
+
+.PHONY: office
+office: build ## five phones behind one NAT for ten minutes, two of them without a good password
+	@.ci/timed office env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -timeout 20m -run TestOffice ./cmd/tandem/e2e
+
+.PHONY: overload
+overload: build ## half, once, twice and four times CAPACITY=600 calls a second
+	bin/tandem bench --split-cores --held 0 --each 60s --cps $$(($(CAPACITY) / 2)),$(CAPACITY),$$(($(CAPACITY) * 2)),$$(($(CAPACITY) * 4))
 
 .PHONY: soak
 soak: build ## SOAK=2h of calls with a fault every 20 s: nothing is lost, nothing piles up

@@ -186,9 +186,9 @@ func (n *Node) hasRoom(now time.Time) bool {
 }
 
 // room says whether the cluster has time for a new call, before it costs anything.
-func (n *Node) room(src netip.AddrPort, req *sip.Request) bool {
+func (n *Node) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 	now := time.Now()
-	if n.throttle.Admit(now, n.cluster.CommitDelay) || n.urgent(req) {
+	if n.throttle.Admit(now, queued+n.calls.Pending(), n.cluster.CommitDelay) || n.urgent(req) {
 		return true
 	}
 	n.admission.Refused(now, admission.Refusal{Source: src, Reason: fsm.EndOverload, Status: 503})

@@ -174,7 +174,7 @@ func TestNoRoom(t *testing.T) {
 	out, asked := &recorder{}, 0
 	e := still(t, func(c *Config) {
 		c.Packet = out
-		c.Room = func(src netip.AddrPort, req *Request) bool {
+		c.Room = func(src netip.AddrPort, req *Request, _ int) bool {
 			asked++
 			return src.Port() != 5060 || req.Method != INVITE
 		}

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -93,8 +94,9 @@ type Config struct {
 	Known func(src netip.Addr) bool
 	// Room is asked for each INVITE of a known source that would open a dialog. When it
 	// says no, the answer is a 503 with Retry-After and without a transaction, the
-	// cheapest refusal there is. It is called from the socket readers. nil: there is room.
-	Room   func(src netip.AddrPort, req *Request) bool
+	// cheapest refusal there is. It is called from the socket readers, with the number of such
+	// INVITEs that the handler has not been given yet. nil: there is room.
+	Room   func(src netip.AddrPort, req *Request, queued int) bool
 	Budget Budget
 	// Relay says what is passed on for other endpoints of the cluster.
 	Relay Relay
@@ -144,6 +146,8 @@ func isHostPort(s string) bool {
 
 // Endpoint is one service address. Create it with New, then call Run.
 type Endpoint struct {
+	queued atomic.Int64 // INVITEs in the shards' queues that would open a dialog
+
 	cfg    Config
 	public [lastTransport + 1]string // host:port of Via and Contact
 	log    *slog.Logger

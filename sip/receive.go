@@ -105,11 +105,13 @@ func (e *Endpoint) request(req *Request, from arrival, known bool) {
 	if from.authentic {
 		e.alias(req, from.conn)
 	}
-	e.push(s, event{req: req}, packetBound)
+	if call := req.opensCall(); e.push(s, event{req: req}, packetBound) && call {
+		e.queued.Add(1)
+	}
 }
 
 func (e *Endpoint) room(req *Request, from arrival) bool {
-	return e.cfg.Room == nil || req.Method != INVITE || e.cfg.Room(from.peer.Addr, req)
+	return e.cfg.Room == nil || req.Method != INVITE || e.cfg.Room(from.peer.Addr, req, int(e.queued.Load()))
 }
 
 // overloadRetry is the Retry-After, in seconds, of calls refused for want of time:
@@ -129,10 +131,14 @@ func newCallBound(known bool) int {
 // opens reports a request outside of any dialog that makes work.
 func (r *Request) opens() bool { return r.ToTag == "" && r.Method != ACK && r.Method != CANCEL }
 
-func (e *Endpoint) push(s *shard, ev event, bound int) {
-	if !s.queue.push(ev, bound) {
+func (r *Request) opensCall() bool { return r.ToTag == "" && r.Method == INVITE }
+
+func (e *Endpoint) push(s *shard, ev event, bound int) bool {
+	ok := s.queue.push(ev, bound)
+	if !ok {
 		e.stats.DroppedFull.Add(1)
 	}
+	return ok
 }
 
 // answer refuses a request through its shard.

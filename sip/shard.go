@@ -139,6 +139,9 @@ func (s *shard) handle(ev event, now time.Time) {
 	case ev.out != nil:
 		s.send(*ev.out, nil)
 	default:
+		if ev.req.opensCall() {
+			s.e.queued.Add(-1)
+		}
 		s.request(ev.req, now)
 	}
 }

@@ -18,7 +18,7 @@ func (a *app) benchCommand() *cobra.Command {
 		Long: "Starts three nodes on 127.0.0.21 to 23, places calls at each rate and prints what they cost: CPU of all\n" +
 			"nodes for each call, set-up times, committed entries, and the memory of calls that are held.\n" +
 			"With --events it measures the log instead: commands that change nothing, spread over the nodes.\n" +
-			"Callers and carrier are not counted, but share the machine: leave them cores of their own for real results.",
+			"Callers and carrier are not counted, but share the machine: to measure overload, give --split-cores.",
 	}
 	f := cmd.Flags()
 	cps := f.Float64Slice("cps", []float64{50, 200}, "steps, new calls a second")
@@ -29,6 +29,7 @@ func (a *app) benchCommand() *cobra.Command {
 	held := f.Int("held", 1000, "calls held at once to measure memory; 0: none")
 	signalling := f.Bool("signalling", false, "media passes by the nodes, so that tens of thousands of calls can be held")
 	one := f.Bool("one-node", false, "place all calls at the first node")
+	split := f.Bool("split-cores", false, "the nodes get half of the cores, callers and carrier the others")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		exe, err := os.Executable()
 		if err != nil {
@@ -40,7 +41,7 @@ func (a *app) benchCommand() *cobra.Command {
 		var results []bench.Result
 		p := a.printer()
 		err = bench.Run(cmd.Context(), bench.Config{
-			Exe: exe, Steps: *cps, Each: *each, Talk: *talk, RTP: *rtp, Held: *held, Signalling: *signalling, OneNode: *one,
+			Exe: exe, Steps: *cps, Each: *each, Talk: *talk, RTP: *rtp, Held: *held, Signalling: *signalling, OneNode: *one, SplitCores: *split,
 			Report: func(r bench.Result) {
 				if results = append(results, r); r.CPS == 0 {
 					return

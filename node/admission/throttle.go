@@ -7,83 +7,107 @@ import (
 
 const (
 	// MinThrottled is the rate of new calls a second that no throttle goes below: less
-	// is no load, and what makes commits slow then is none of the callers' doing.
+	// is no load, and what makes set-up slow then is none of the callers' doing.
 	MinThrottled = 100
-	// throttleEvery is how often the throttle looks at the delay.
-	throttleEvery = 50 * time.Millisecond
-	// wantedDelay is what commits may take under full load.
-	wantedDelay = 50 * time.Millisecond
-	// How much more of the calls is refused for each second that the delay is too long,
-	// and for each by which it grew (alpha and beta of RFC 8033 section 4.2).
-	ofDelay, ofGrowth = 0.2, 2.5
-	// stale is the age of a look that says nothing about the present load.
-	stale = 2 * time.Second
-	// easing is what is left of the refused share after a look at a short delay.
-	easing = 0.95
+	// queueTarget is how much longer a call may wait under full load than on an idle cluster.
+	queueTarget = 30 * time.Millisecond
+	// maxBaseDelay bounds what counts as the delay of an idle cluster.
+	maxBaseDelay = 200 * time.Millisecond
+	// minWindow calls may always wait, and maxBurst more as long as the node is not overloaded.
+	minWindow, maxBurst = 8, 100
+	// standingAfter is how long a queue must last to be an overload and not a slow write, and
+	// how long an overload must refuse nobody to be over.
+	standingAfter = time.Second
+	// sampleEvery is how often rates are measured, smoothOver the time that they are averaged over.
+	sampleEvery, smoothOver = 50 * time.Millisecond, 400 * time.Millisecond
 )
 
 // Throttle keeps a node from taking more new calls than the cluster can set up. Beyond
-// its capacity every call would wait for all others, until callers repeat what was heard
-// long ago and leases are lost; so the surplus is refused at the door, where that is
-// cheap, and the rest is served as before. It is the controller of RFC 8033 (PIE) with
-// the delay of commits in place of a packet queue's. The zero value refuses nothing.
+// its capacity every call would wait for all others, until callers retransmit and leases
+// are lost; so the surplus is refused at the socket, where that is cheap.
+//
+// It bounds the calls that wait, in whichever queue, by a window: as many as the node serves
+// within the wanted delay (Little's law). The window grows while calls wait less than that,
+// and needs no time to react when the load jumps. As in CoDel (RFC 8289), a queue counts only
+// once it stands: a burst, a slow write or an election refuses nobody. The zero value is ready.
 type Throttle struct {
-	mu     sync.Mutex    // guards what follows
-	share  float64       // of new calls that is refused, 0 to 1
-	owed   float64       // refusals that are due: whole ones are made
-	seen   time.Duration // by the last look
-	delay  time.Duration // the shorter one of the last two: one slow write is no load
-	looked time.Time
-	free   bucket // what is always taken
+	mu       sync.Mutex    // guards what follows
+	rate     float64       // calls served a second
+	base     time.Duration // of a commit on the idle cluster
+	standing time.Duration // for how long the window has been full while commits were made
+	burst    float64       // calls taken beyond the window and the usual rate
+	refused  time.Time     // when the last call was
+	share    float64       // of new calls that is refused, 0 to 1
+	free     bucket        // what is always taken
+
+	// The present sample.
+	sampled           time.Time
+	waiting           int // at its beginning
+	offered, admitted int
 }
 
-// Admit says whether there is room for a new call. It asks for the present delay of
-// commits, if one is known, at most every 50 ms.
-func (t *Throttle) Admit(now time.Time, delay func() (d time.Duration, ok bool)) bool {
+// Admit says whether there is room for a new call beside those that wait for their first
+// commit. It asks for the present delay of commits, if one is known, at most every 50 ms.
+func (t *Throttle) Admit(now time.Time, waiting int, delay func() (d time.Duration, ok bool)) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if gone := now.Sub(t.looked); gone >= throttleEvery {
-		if d, ok := delay(); ok || gone > stale {
-			t.look(d, gone)
-			t.looked = now
-		}
-	}
 	if t.free.rate == 0 {
-		t.free = bucket{rate: MinThrottled, tokens: 1, last: now}
+		t.free.rate = MinThrottled
 	}
-	if t.free.take(now) || t.share == 0 {
-		return true
+	if now.Sub(t.sampled) >= sampleEvery {
+		t.sample(now, waiting, delay)
 	}
-	if t.owed += t.share; t.owed < 1 {
-		return true
+	t.offered++
+	switch free := t.free.take(now); {
+	case !t.full(waiting):
+		t.standing, t.burst = 0, 0
+	case !t.overloaded(now) && t.standing < standingAfter && t.burst < maxBurst:
+		t.burst++
+	case !free:
+		t.refused = now
+		return false
 	}
-	t.owed--
-	return false
+	t.admitted++
+	return true
 }
 
 // Share returns the part of new calls that is refused now, 0 to 1.
 func (t *Throttle) Share(now time.Time) float64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now.Sub(t.looked) > stale {
+	if !t.overloaded(now) {
 		return 0
 	}
 	return t.share
 }
 
-// look corrects the share. Called with mu held.
-func (t *Throttle) look(delay, gone time.Duration) {
-	old := t.delay
-	t.delay, t.seen = min(delay, t.seen), delay
-	if gone > stale {
-		t.share, t.delay, old = 0, 0, 0
+func (t *Throttle) overloaded(now time.Time) bool { return now.Sub(t.refused) < standingAfter }
+
+func (t *Throttle) full(waiting int) bool {
+	return float64(waiting) >= max(minWindow, t.rate*(t.base+queueTarget).Seconds())
+}
+
+// sample brings the measurements up to date. Called with mu held.
+func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duration, bool)) {
+	elapsed := now.Sub(t.sampled)
+	weight := min(float64(elapsed)/float64(smoothOver), 1)
+	served := max(float64(t.admitted+t.waiting-waiting), 0) / elapsed.Seconds()
+	// A stall must not make the node forget the rate that it has kept up with.
+	if served > t.rate || !t.full(waiting) || t.overloaded(now) {
+		t.rate += weight * (served - t.rate)
 	}
-	if t.delay < wantedDelay/2 || t.share == 0 && t.delay < wantedDelay {
-		if t.share *= easing; t.share < 0.001 {
-			t.share = 0
+	t.share += weight * (float64(t.offered-t.admitted)/float64(max(t.offered, 1)) - t.share)
+	if d, committing := delay(); committing {
+		t.standing += elapsed
+		if d < t.base {
+			t.base = d
+		} else if idle := t.rate < 1.2*MinThrottled; idle {
+			t.base += time.Duration(weight * float64(min(d, maxBaseDelay)-t.base))
 		}
-		return
+	} else if served == 0 {
+		// Nothing commits, as after a leader's death. His callers come here as well.
+		t.burst -= t.rate * elapsed.Seconds()
 	}
-	t.share += ofDelay*(t.delay-wantedDelay).Seconds() + ofGrowth*(t.delay-old).Seconds()
-	t.share = min(max(t.share, 0), 1)
+	t.burst = max(t.burst-t.rate*elapsed.Seconds(), 0)
+	t.sampled, t.waiting, t.offered, t.admitted = now, waiting, 0, 0
 }

@@ -180,6 +180,7 @@ type Control struct {
 	writer    *writer
 	drain     atomic.Bool
 	pending   pending      // INVITEs that wait for their first commit
+	mailed    atomic.Int64 // INVITEs that wait for their shard
 	live      atomic.Int64 // calls in the shards
 	unmatched atomic.Int64 // BYEs under way to answers of unknown calls
 	asking    atomic.Int64 // requests of unknown dialogs that wait for the cluster's word
@@ -242,7 +243,7 @@ func (c *Control) Stats() *Stats { return &c.stats }
 func (c *Control) Live() int { return int(c.live.Load()) }
 
 // Pending is the number of INVITEs that wait for their first commit.
-func (c *Control) Pending() int { return c.pending.all() }
+func (c *Control) Pending() int { return c.pending.all() + int(c.mailed.Load()) }
 
 // InDialog reports whether a message that has not been parsed carries a tag of ours, which
 // only the peers of a call can know.

@@ -73,7 +73,9 @@ func (s *shard) post(it item) bool {
 		s.mu.Unlock()
 		return false
 	}
-	s.mail = append(s.mail, it)
+	if s.mail = append(s.mail, it); it.fresh {
+		s.control.mailed.Add(1)
+	}
 	s.mu.Unlock()
 	if n == 0 {
 		select {
@@ -126,6 +128,9 @@ func (s *shard) close() {
 
 // handle gives an event to its call, and then those that it brings about.
 func (s *shard) handle(it item) {
+	if it.fresh {
+		defer s.control.mailed.Add(-1)
+	}
 	s.deliver(it)
 	s.settle()
 }

@@ -40,6 +40,8 @@ type Config struct {
 	Signalling bool
 	// OneNode places all calls at the first node.
 	OneNode bool
+	// SplitCores gives half of the cores to the nodes and the others to callers and carrier.
+	SplitCores bool
 	// Report is called with each result as it is there. The first is that of a
 	// cluster that rests: 0 calls a second.
 	Report func(Result)
@@ -98,6 +100,11 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Stop()) }()
+	if cfg.SplitCores {
+		if err := c.SplitCores(); err != nil {
+			return err
+		}
+	}
 	doc := business(cfg.Signalling)
 	if err := doc.Apply(ctx, c.Client(), objects.Options{}); err != nil {
 		return err

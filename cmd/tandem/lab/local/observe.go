@@ -249,14 +249,8 @@ const clockTick = 10 * time.Millisecond
 func (c *Cluster) CPU() time.Duration {
 	c.mu.Lock()
 	sum := c.spent
-	var pids []int
-	for _, p := range c.procs {
-		if p != nil {
-			pids = append(pids, p.cmd.Process.Pid)
-		}
-	}
 	c.mu.Unlock()
-	for _, pid := range pids {
+	for _, pid := range c.pids() {
 		b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 		if err != nil {
 			continue // it has just ended
