@@ -163,14 +163,14 @@ func (d *days) get(day string) (*bolt.DB, error) {
 func prepare(db *bolt.DB) error {
 	ready := false
 	err := db.View(func(tx *bolt.Tx) error {
-		ready = tx.Bucket(bucketLedger) != nil
+		ready = tx.Bucket(bucketTraffic) != nil
 		return nil
 	})
 	if err != nil || ready {
 		return err
 	}
 	return db.Update(func(tx *bolt.Tx) error {
-		for _, b := range [][]byte{bucketCDR, bucketAccount, bucketNumber, bucketGateway, bucketTransfer, bucketLedger} {
+		for _, b := range [][]byte{bucketCDR, bucketAccount, bucketNumber, bucketGateway, bucketTransfer, bucketLedger, bucketTraffic} {
 			if _, err := tx.CreateBucketIfNotExists(b); err != nil {
 				return err
 			}
@@ -277,6 +277,9 @@ func (d *days) writeDay(day string, p *part) error {
 			}
 			keys.add(bucketLedger, r.Debit, r.Seq)
 			keys.add(bucketLedger, r.Credit, r.Seq)
+		}
+		if err := putTraffic(tx, p.cdrs); err != nil {
+			return err
 		}
 		return keys.put(tx)
 	})

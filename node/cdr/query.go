@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -30,7 +31,7 @@ type Query struct {
 	From, To fsm.Time // of the end: From <= Ended < To; 0: open
 	Account  string   // client or vendor
 	Number   string   // normalised caller or callee
-	Part     string   // of a caller or callee, as it came, was normalised or was sent
+	Part     string   // of a caller or callee, as it came, was normalised or was sent; or a whole call id or SIP Call-ID
 	Gateway  string   // ingress or egress
 	Reason   fsm.EndReason
 	Answered bool   // answered calls only
@@ -165,10 +166,15 @@ func (q *Query) match(r *fsm.CDR) bool {
 		(q.To == 0 || r.Ended < q.To) &&
 		(q.Account == "" || r.Account == q.Account || r.Vendor == q.Account) &&
 		(q.Number == "" || r.Caller == q.Number || r.Callee == q.Number) &&
-		(q.Part == "" || strings.Contains(strings.Join([]string{r.Caller, r.Callee, r.RawCaller, r.RawCallee, r.SentCaller, r.SentCallee}, " "), q.Part)) &&
+		(q.Part == "" || hasPart(r, q.Part)) &&
 		(q.Gateway == "" || r.Ingress == q.Gateway || r.Egress == q.Gateway) &&
 		(q.Reason == 0 || r.Reason == q.Reason) &&
 		(!q.Answered || r.Answered != 0)
+}
+
+func hasPart(r *fsm.CDR, part string) bool {
+	numbers := strings.Join([]string{r.Caller, r.Callee, r.RawCaller, r.RawCallee, r.SentCaller, r.SentCallee}, " ")
+	return strings.Contains(numbers, part) || part == r.SIPCallIDA || part == r.SIPCallIDB || part == hex.EncodeToString(r.Call[:])
 }
 
 // Get returns one CDR by its sequence.
