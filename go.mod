@@ -4,10 +4,12 @@ go 1.26.0
 
 require (
 	github.com/anishathalye/porcupine v1.3.1 // tests: linearizability
+	github.com/chromedp/chromedp v0.24.8 // tests: the console in Chromium
 	github.com/coreos/go-systemd/v22 v22.7.0 // readiness and watchdog
 	github.com/cpuguy83/go-md2man/v2 v2.0.6 // man pages
 	github.com/danielgtaylor/huma/v2 v2.37.2 // HTTP API, OpenAPI 3.1
 	github.com/emiago/sipgo v1.7.2 // SIP URIs (its parser)
+	github.com/evanw/esbuild v0.28.2 // bundles the console; not in the program
 	github.com/gaissmai/bart v0.30.0 // CIDR look-up of sources
 	github.com/google/go-cmp v0.7.0 // tests
 	github.com/hashicorp/go-hclog v1.6.3 // raft's log, as slog
@@ -27,6 +29,7 @@ require (
 	github.com/xuri/excelize/v2 v2.11.1 // price lists in workbooks
 	go.etcd.io/bbolt v1.5.0 // log, outbox, CDRs
 	go.uber.org/goleak v1.3.0 // tests
+	golang.org/x/crypto v0.58.0 // argon2id
 	golang.org/x/sys v0.49.0 // socket options, boot time, epoll
 	golang.org/x/time v0.16.0 // request rates of the API
 	pgregory.net/rapid v1.3.0 // tests: properties
@@ -35,7 +38,9 @@ require (
 require (
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/chromedp/cdproto v0.161.4 // indirect
 	github.com/fatih/color v1.13.0 // indirect
+	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
 	github.com/gobwas/httphead v0.1.0 // indirect
 	github.com/gobwas/pool v0.2.1 // indirect
 	github.com/gobwas/ws v1.3.2 // indirect
@@ -66,7 +71,6 @@ require (
 	github.com/vishvananda/netns v0.0.5 // indirect
 	github.com/xuri/efp v0.0.3-0.20260924042702-217b81952dec // indirect
 	github.com/xuri/nfp v0.0.2-0.20250530014748-2ddeb826f9a9 // indirect
-	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/net v0.62.0 // indirect
 	golang.org/x/sync v0.24.0 // indirect
 	golang.org/x/text v0.43.0 // indirect

@@ -59,7 +59,7 @@ var homes = map[string][]string{
 // testLibraries are for tests alone.
 var testLibraries = []string{
 	"github.com/google/go-cmp", "pgregory.net/rapid", "go.uber.org/goleak",
-	"github.com/shopspring/decimal", "github.com/anishathalye/porcupine",
+	"github.com/shopspring/decimal", "github.com/anishathalye/porcupine", "github.com/chromedp",
 }
 
 // impure is what rule 8 keeps out of the pure packages, sub-packages included.

@@ -231,7 +231,7 @@ func (s *State) spendable(a *Account) (billing.Amount, bool) {
 	if a.MaxSpend > 0 {
 		// What may be spent in a day counts reservations too, so that parallel calls cannot pass it
 		// together.
-		left, ok := a.MaxSpend.Sub(s.spentToday(a))
+		left, ok := a.MaxSpend.Sub(s.SpentToday(a))
 		if !ok {
 			left = 0
 		}
@@ -246,7 +246,8 @@ func (s *State) spendable(a *Account) (billing.Amount, bool) {
 	return max(free, 0), limited
 }
 
-func (s *State) spentToday(a *Account) billing.Amount {
+// SpentToday returns what an account has been charged since midnight.
+func (s *State) SpentToday(a *Account) billing.Amount {
 	if a.SpentDay != s.day() {
 		return 0
 	}

@@ -33,6 +33,7 @@ type Audited struct {
 	// Withheld are the numbers of settings that changed and are in neither: they are secret,
 	// or too long.
 	Withheld []uint16
+	Previous [32]byte // the [Audited.Hash] of the change before
 }
 
 func (a *Audited) size() int { return len(a.Before) + len(a.After) }
@@ -128,6 +129,9 @@ func (r settingsOf) fields(c *wire.Codec) { schema.Wire(c, r.Record) }
 
 // audit adds a change to the trail and gives the record its revision.
 func (s *State) audit(a Audited) {
+	if last := s.trail.get(s.head.Changes); last != nil && s.head.Level >= levelUsers {
+		a.Previous = last.Hash()
+	}
 	s.head.Changes++
 	a.Seq = s.head.Changes
 	s.trail.put(a.Seq, a)
@@ -212,5 +216,7 @@ func (a *Audited) fields(c *wire.Codec) {
 	c.Bytes(&a.Before, maxTrailBytes)
 	c.Bytes(&a.After, maxTrailBytes)
 	wire.Slice(c, &a.Withheld, maxSettings, (*wire.Codec).U16)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &a.Previous, func(c *wire.Codec, hash *[32]byte) { c.Fixed(hash[:]) })
+	x.End()
 }

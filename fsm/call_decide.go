@@ -251,8 +251,8 @@ func (s *State) checkPrice(d *decision, _ *StartCall) {
 		d.refuse(BadNumber, "callee %q: without its * and # it has another price than that of %q", dialled, p.prefix)
 		return
 	}
-	if a := d.account; a.MaxSpend > 0 && s.spentToday(a) >= a.MaxSpend {
-		d.refuse(DailySpend, "account %q spent %s today", a.ID, s.spentToday(a))
+	if a := d.account; a.MaxSpend > 0 && s.SpentToday(a) >= a.MaxSpend {
+		d.refuse(DailySpend, "account %q spent %s today", a.ID, s.SpentToday(a))
 	}
 }
 

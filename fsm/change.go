@@ -56,6 +56,8 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 	switch b := do.(type) { // what nodes do all the time, and operators now and then
 	case *EndCall:
 		about = Subject{SubjectCall, hex.EncodeToString(b.Call[:])}
+	case userCommand:
+		about = b.user()
 	case *DropBinding:
 		about = Subject{SubjectPhone, b.Number}
 	}

@@ -49,6 +49,11 @@ const (
 	KindCompare
 	KindSeizeGateway
 	KindClearIncidents
+	KindSignIn
+	KindTouchSession
+	KindEndSession
+	KindEnrolTOTP
+	KindUnlockUser
 )
 
 // Origin says who proposes a command, so that a retry or a duplicate changes

@@ -46,6 +46,11 @@ var commands = [...]struct {
 	KindSeizeGateway:         {"SeizeGateway", empty[SeizeGateway], false},
 	KindClearIncidents:       {"ClearIncidents", empty[ClearIncidents], true},
 	KindCompare:              {"Compare", empty[Compare], true},
+	KindSignIn:               {"SignIn", empty[SignIn], true},
+	KindTouchSession:         {"TouchSession", empty[TouchSession], true},
+	KindEndSession:           {"EndSession", empty[EndSession], true},
+	KindEnrolTOTP:            {"EnrolTOTP", empty[EnrolTOTP], true},
+	KindUnlockUser:           {"UnlockUser", empty[UnlockUser], true},
 }
 
 func empty[T any, P interface {

@@ -213,6 +213,11 @@ func (s *State) Calls(f CallFilter, after CallID, limit int) []Call {
 	})
 }
 
+// EachCall visits all live calls in no particular order. They must not be changed or kept.
+func (s *State) EachCall(visit func(*Call)) {
+	s.calls.each(func(_ CallID, c *Call) { visit(c) })
+}
+
 // OwnedCalls returns the ids of all live calls of a node's incarnation, in
 // order: what that node has to serve.
 func (s *State) OwnedCalls(n NodeID, incarnation uint64) []CallID {

@@ -44,6 +44,7 @@ var entities = []Entity{
 	phoneEntity,
 	packageEntity,
 	tokenEntity,
+	userEntity,
 }
 
 // Entities returns the entities that have a collection in the API, in an order in which
@@ -87,6 +88,24 @@ func (s *State) Record(about Subject) Record {
 // Records returns copies of at most limit records of an entity behind a name, by name.
 func (s *State) Records(e *Entity, after string, limit int) []Record {
 	return e.store.page(s, after, limit)
+}
+
+// RecordsOf is [State.Records] for those that are an account, or name it.
+func (s *State) RecordsOf(account string, e *Entity, after string, limit int) (out []Record) {
+	var ids []string
+	if e.Kind == SubjectAccount && account > after && s.accounts.get(account) != nil {
+		ids = append(ids, account)
+	}
+	for by := range s.ix.referrers[reference{SubjectAccount.String(), account}] {
+		if by.Kind == e.Kind && by.ID > after {
+			ids = append(ids, by.ID)
+		}
+	}
+	slices.Sort(ids)
+	for _, id := range ids[:min(len(ids), limit)] {
+		out = append(out, e.store.get(s, id))
+	}
+	return out
 }
 
 // Put creates a record or changes its settings. What the state counts in the record stays,

@@ -18,6 +18,7 @@ const (
 	KeeperPhone   Keeper = 1 + iota // the digests of a phone
 	KeeperMapping                   // those of a mapping gateway
 	KeeperRouting                   // our password with a routing gateway
+	KeeperUser                      // the key of a user's authenticator
 )
 
 // Resealed is a secret that was opened and sealed again, with the cluster's new key.
@@ -63,6 +64,10 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 			swap(&g.Access.SHA256)
 			swap(&g.Access.MD5)
 		}
+	case KeeperUser:
+		if u := s.users.edit(r.ID); u != nil {
+			swap(&u.TOTP)
+		}
 	case KeeperRouting:
 		if g := s.routings.edit(r.ID); g != nil {
 			swap(&g.Login.Password)
@@ -72,7 +77,7 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 }
 
 func (r *Resealed) fields(c *wire.Codec) {
-	wire.Enum(c, &r.Keeper, KeeperRouting)
+	wire.Enum(c, &r.Keeper, KeeperUser)
 	name(c, &r.ID)
 	c.String(&r.Old, maxSealed)
 	c.String(&r.New, maxSealed)

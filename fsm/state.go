@@ -71,6 +71,7 @@ type State struct {
 	bindings  *table[bindingKey, Binding]
 	changes   *table[changeKey, rateChange]
 	calendars *table[string, Calendar]
+	users     *table[string, User]
 	trail     *table[uint64, Audited]
 	revisions *table[Subject, revision]
 

@@ -220,6 +220,8 @@ func (s *State) administer(cmd *Command) Result {
 		return b.Entity.Entity().store.remove(s, b.ID)
 	case *ClearIncidents:
 		return s.clearIncidents(b)
+	case userCommand:
+		return s.changeUser(b)
 	case *TopUp:
 		return s.topUp(b)
 	case *SetParameter:

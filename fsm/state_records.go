@@ -54,6 +54,7 @@ const (
 	recordActivity
 	recordIncident
 	recordNetworkList
+	recordUser
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -123,6 +124,7 @@ func (s *State) build() {
 		kind: recordRateChange, key: (*changeKey).fields, value: (*rateChange).fields, order: changeKey.compare,
 	})
 	s.calendars = newTable(text(recordCalendar, (*Calendar).fields))
+	s.users = newTable(text(recordUser, (*User).fields))
 	s.trail = newTable(shape[uint64, Audited]{
 		kind: recordAudited, value: (*Audited).fields, order: cmp.Compare[uint64],
 		key: func(n *uint64, c *wire.Codec) { c.Uint(n) },
@@ -142,6 +144,7 @@ func (s *State) build() {
 		s.groups,
 		s.meters,
 		s.payments,
+		s.users,
 	}
 	s.buildRouting()
 }

@@ -33,6 +33,7 @@ const (
 	SubjectExchangeRate
 	SubjectFraudRule
 	SubjectNetworkList
+	SubjectUser
 	subjectKinds // one more than the last
 )
 

@@ -18,7 +18,7 @@ type Token struct {
 }
 
 var (
-	tokenRole = schema.OneOf("viewer", "operator", "billing", "routing", "chaos", "admin")
+	tokenRole = schema.OneOf(staffRoles...)
 	tokenHash = schema.Secret(func(c *wire.Codec, v *[32]byte) { c.Fixed(v[:]) }, func(v *[32]byte) bool { return *v != [32]byte{} })
 )
 
@@ -54,6 +54,9 @@ const levelChaos uint16 = 4
 func (t *Token) admit(s *State, old *Token) Result {
 	if t.Role == "chaos" && s.head.Level < levelChaos {
 		return refuse(Unsupported, fmt.Sprintf("the role chaos needs feature level %d, %d is in force", levelChaos, s.head.Level))
+	}
+	if t.Role == "auditor" && s.head.Level < levelUsers {
+		return refuse(Unsupported, fmt.Sprintf("the role auditor needs feature level %d, %d is in force", levelUsers, s.head.Level))
 	}
 	if old == nil {
 		t.Created = s.now

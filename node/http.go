@@ -32,8 +32,8 @@ func (n *Node) openAPI() error {
 	cfg := api.Config{
 		Node: string(n.id), Version: n.opts.Version, Witness: n.opts.Witness,
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Traces: n, Vault: n.vault,
-		Authenticated: n.visitors.authenticated,
-		Ready:         n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
+		Authenticated: n.visitors.authenticated, RefusedSignIns: &n.refusedSignIns, DataDir: n.opts.DataDir,
+		Ready: n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
 	if n.opts.Faults != nil {
 		cfg.Chaos = n.opts.Faults
@@ -49,6 +49,7 @@ func (n *Node) sources() metrics.Sources {
 		SIP: n.listeners.SIPStats, Media: n.listeners.MediaTotals,
 	}
 	s.Broken = n.replica.broken.Load
+	s.RefusedSignIns = n.refusedSignIns.Load
 	s.Visitors = n.visitors.turnedAway
 	s.Unacknowledged = n.unacked.totals
 	s.Takeover = func() metrics.Takeover {

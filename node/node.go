@@ -99,6 +99,10 @@ type Options struct {
 	// FirstToken is the administrator's token that is put into a state without
 	// tokens. Empty ID: none.
 	FirstToken fsm.Token
+	// FirstPassword is the hashed password of the user admin, who is made with that token. Empty: no user.
+	FirstPassword string
+	// DataDir is where the API looks for a rescue token. Empty: nowhere.
+	DataDir string
 
 	Logger *slog.Logger // nil discards
 }
@@ -183,6 +187,8 @@ type Node struct {
 	handler   http.Handler   // of the API
 	visitors  *visitors      // of its port
 	opened    []func() error // what Open made, closed after Run
+
+	refusedSignIns atomic.Uint64
 
 	awake        awake              // whether what sockets give is new
 	resting      chan chan struct{} // has the reconciliation leave everything

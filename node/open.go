@@ -54,6 +54,8 @@ type Identity struct {
 	ClusterID  string     `json:"cluster_id"`
 	Generation uint32     `json:"generation"`
 	AdminToken AdminToken `json:"admin_token"`
+	// AdminPassword is the hash of the first password of the user admin.
+	AdminPassword string `json:"admin_password,omitempty"`
 }
 
 // AdminToken is the first administrator's token, without its secret.
@@ -168,6 +170,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if o.file.Chaos.Enabled {
 		opts.Faults = faults.New(o.file.Node.Name, o.log)
 	}
+	opts.FirstPassword, opts.DataDir = id.AdminPassword, o.file.Node.DataDir
 	if opts.FirstToken, err = id.token(); err != nil {
 		return Options{}, err
 	}

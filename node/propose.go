@@ -105,7 +105,7 @@ func (b box) Put(body fsm.Body, since time.Time) error {
 	return b.put(encoded, since)
 }
 
-// firstToken puts the administrator's token into a state that has none, and the newest
+// firstToken puts the administrator's token and user into a state without tokens, and the newest
 // feature level in force there.
 func (n *Node) firstToken(ctx context.Context) {
 	if n.opts.FirstToken.ID == "" || n.opts.Witness {
@@ -120,6 +120,12 @@ func (n *Node) firstToken(ctx context.Context) {
 	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.RaiseFeatureLevel{Level: fsm.Level})
 	if err != nil || r.Code != fsm.OK {
 		n.log.Warn("feature level not raised", "code", r.Code, "detail", r.Detail, "err", err)
+	}
+	if n.opts.FirstPassword != "" {
+		admin := &fsm.User{ID: "admin", Role: "admin", Password: n.opts.FirstPassword}
+		if r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/user", &fsm.Put{Record: admin}); err != nil || r.Code != fsm.OK {
+			n.log.Warn("first user not stored", "code", r.Code, "detail", r.Detail, "err", err)
+		}
 	}
 	r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/"+n.opts.FirstToken.ID, &fsm.Put{Record: &n.opts.FirstToken})
 	if err != nil || r.Code != fsm.OK {

@@ -80,6 +80,11 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 	n.replica.View(func(s *fsm.State) {
 		mappings, routings = everything(s.MappingGateways, gatewayID), everything(s.RoutingGateways, routeID)
 	})
+	var users []fsm.User
+	n.replica.View(func(s *fsm.State) { users = everything(s.Users, func(u fsm.User) string { return u.ID }) })
+	for _, u := range users {
+		look(fsm.KeeperUser, u.ID, "user "+u.ID, u.TOTP)
+	}
 	for _, g := range mappings {
 		look(fsm.KeeperMapping, g.ID, "customer "+g.ID, g.Access.SHA256)
 		look(fsm.KeeperMapping, g.ID, "customer "+g.ID, g.Access.MD5)

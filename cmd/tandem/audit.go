@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,7 +15,7 @@ import (
 )
 
 func (a *app) auditCommand() *cobra.Command {
-	return group("audit", "Who changed what", a.auditSearch())
+	return group("audit", "Who changed what", a.auditSearch(), a.auditUndo(), a.auditVerify())
 }
 
 func (a *app) auditSearch() *cobra.Command {
@@ -69,4 +70,37 @@ func fieldChanges(list []client.FieldChange) string {
 		}
 	}
 	return strings.Join(parts, ", ")
+}
+
+func (a *app) auditUndo() *cobra.Command {
+	cmd := &cobra.Command{Use: "undo SEQ", Short: "Give the settings of a change their old values back", Args: cobra.ExactArgs(1)}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		seq, err := strconv.ParseUint(args[0], 10, 64)
+		if err != nil {
+			return badUsage("%q is not the number of a change: tandem audit search", args[0])
+		}
+		done, err := c.Undo(ctx, seq)
+		if err != nil {
+			return fmt.Errorf("change %d not undone: %w", seq, err)
+		}
+		return a.changed(change{What: fmt.Sprintf("change %d undone", seq), Index: done.Index, Object: done})
+	})
+	return cmd
+}
+
+func (a *app) auditVerify() *cobra.Command {
+	cmd := &cobra.Command{Use: "verify", Short: "Check the chain of hashes over all changes", Args: cobra.NoArgs}
+	contains := cmd.Flags().String("contains", "", "a hash that you noted down earlier: the trail up to it has to be what it was")
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+		chain, err := c.VerifyAudit(ctx, *contains)
+		if err != nil {
+			return fmt.Errorf("audit trail not verified: %w", err)
+		}
+		type C = client.AuditChain
+		return render.Object(a.printer(), chain, []render.Column[C]{
+			col("VERIFIED", func(c C) any { return c.Changes }),
+			col("HASH", func(c C) any { return c.Hash }),
+		})
+	})
+	return cmd
 }

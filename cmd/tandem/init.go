@@ -144,10 +144,12 @@ func (a *app) initialized(dir string, made setup.Made) error {
 		fmt.Fprintf(&b, "next: copy the directories to their machines and start the nodes, they join by themselves\n")
 	} else {
 		fmt.Fprintf(&b, "administrator's token, shown this once:\n  export TANDEM_TOKEN=%s TANDEM_ADDR=%s", made.Token, apis(made.Nodes))
+		scheme := "http"
 		if !(config.HTTP{Listen: made.Nodes[0].API}).Loopback() {
+			scheme = "https"
 			fmt.Fprintf(&b, " TANDEM_CA=%s", settings.Quote(filepath.Join(dir, "cluster", node.FileCA)))
 		}
-		fmt.Fprintln(&b)
+		fmt.Fprintf(&b, "\nconsole: %s://%s/ user admin, password %s\n", scheme, made.Nodes[0].API, made.Password)
 		fmt.Fprintf(&b, "next: start the nodes, then: tandem status\n")
 	}
 	_, err := fmt.Fprint(a.out, b.String())

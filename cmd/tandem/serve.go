@@ -116,7 +116,7 @@ func greeting(c config.Config) string {
 	for _, s := range c.Address {
 		fmt.Fprintf(&b, "  sip      %s:%d %s, media %s\n", s.IP, c.SIP.Port, strings.Join(c.SIP.Transports, "+"), c.Media.Ports)
 	}
-	fmt.Fprintf(&b, "  api      %s://%s\n", scheme, c.HTTP.Listen)
+	fmt.Fprintf(&b, "  api      %s://%s, and the console\n", scheme, c.HTTP.Listen)
 	fmt.Fprintf(&b, "next: tandem status --addr %s\n", c.HTTP.Listen)
 	return b.String()
 }

@@ -17,7 +17,7 @@ func (a *app) tokenCommand() *cobra.Command {
 
 func (a *app) tokenCreate() *cobra.Command {
 	cmd := &cobra.Command{Use: "create NAME", Short: "Make a token; it is shown once", Args: cobra.ExactArgs(1)}
-	role := cmd.Flags().String("role", client.RoleViewer, "viewer, operator, billing, routing, chaos or admin")
+	role := cmd.Flags().String("role", client.RoleViewer, "viewer, auditor, operator, billing, routing, chaos or admin")
 	lifetime := cmd.Flags().Duration("expires", 0, "lifetime from now; 0: until it is revoked")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
 		t, r, err := c.CreateToken(ctx, client.TokenSettings{Name: args[0], Role: *role, Expires: client.Seconds(*lifetime)})

@@ -43,8 +43,8 @@ type accountResource = resource[*fsm.Account, client.AccountSettings, client.Acc
 func (s *server) accounts() accountResource {
 	return accountResource{
 		server: s, tag: "accounts", roles: []string{client.RoleBilling},
-		status: func(_ *fsm.State, a *fsm.Account, out *client.Account) {
-			out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), a.Spent
+		status: func(st *fsm.State, a *fsm.Account, out *client.Account) {
+			out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), st.SpentToday(a)
 			out.Live, out.CallsTotal, out.Created = a.Live, a.CallsTotal, timeOf(a.Created)
 		},
 	}

@@ -1,6 +1,6 @@
 // Package api is a node's HTTP API: resources below /api/v1, described by an
 // OpenAPI 3.1 document that is made from the Go types, and beside them /metrics,
-// /healthz and /readyz.
+// /healthz, /readyz and the console.
 //
 // It translates. A mutation becomes a command of the state machine, whose
 // refusal becomes a problem (RFC 9457); a read looks at the local replica, by
@@ -21,13 +21,19 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"golang.org/x/time/rate"
 
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/node/alarm"
 	"tandem/node/api/client"
 	"tandem/node/cdr"
+	"tandem/node/console"
 	"tandem/node/trace"
 	"tandem/node/vault"
 )
@@ -85,6 +91,10 @@ type Config struct {
 	Alarms func(ctx context.Context) []alarm.Alarm
 	// Authenticated hears of each request that is authenticated. It may be nil.
 	Authenticated func(request context.Context)
+	// RefusedSignIns counts passwords that were wrong, locked out or too many. It may be nil.
+	RefusedSignIns *atomic.Uint64
+	// DataDir is where [Rescue] leaves its token; empty: there is none.
+	DataDir string
 	// Metrics answers /metrics; nil: 404.
 	Metrics http.Handler
 	Logger  *slog.Logger // nil discards
@@ -111,13 +121,22 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// server is the API of one node. It has no state of its own but the tokens'
-// request rates.
+// server is the API of one node. It has no state of its own but request rates.
 type server struct {
-	cfg       Config
-	log       *slog.Logger
-	limits    *limits
-	importing chan struct{} // capacity 1: one price list is read at a time
+	cfg          Config
+	log          *slog.Logger
+	limits       *limits       // of tokens and users
+	portalLimits *limits       // of accounts
+	importing    chan struct{} // capacity 1: one price list is read at a time
+
+	signIns       *rate.Limiter
+	sourceSignIns *limits
+	ownChanges    *limits
+	hashing       sync.Mutex // one password is checked at a time
+
+	// Filled while the operations are registered.
+	operations []*huma.Operation
+	patchers   map[fsm.SubjectKind]patcher
 }
 
 // New returns the handler of the API.
@@ -128,10 +147,20 @@ func New(cfg Config) (http.Handler, error) {
 	if cfg.Authenticated == nil {
 		cfg.Authenticated = func(context.Context) {}
 	}
+	if cfg.RefusedSignIns == nil {
+		cfg.RefusedSignIns = new(atomic.Uint64)
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &server{cfg: cfg, log: cfg.Logger, limits: newLimits(), importing: make(chan struct{}, 1)}
+	s := &server{
+		cfg: cfg, log: cfg.Logger, importing: make(chan struct{}, 1), patchers: map[fsm.SubjectKind]patcher{},
+		limits:        newLimits(maxRate, maxBurst),
+		portalLimits:  newLimits(portalRate, portalBurst),
+		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
+		sourceSignIns: newLimits(rate.Every(sourceSignInEvery), signInBurst),
+		ownChanges:    newLimits(rate.Every(ownChangeEvery), signInBurst),
+	}
 	mux := http.NewServeMux()
 	document, err := s.register(mux)
 	if err != nil {
@@ -143,8 +172,11 @@ func New(cfg Config) (http.Handler, error) {
 	if cfg.Metrics != nil {
 		mux.HandleFunc("GET /metrics", s.metrics)
 	}
+	if err := console.Register(mux, s.origins); err != nil {
+		return nil, fmt.Errorf("api: %w", err)
+	}
 	mux.HandleFunc("/", s.notFound(mux))
-	return s.outer(mux), nil
+	return s.outer(s.crossOrigin(mux)), nil
 }
 
 // outer is around every request: headers that all answers have.

@@ -22,7 +22,7 @@ func BenchmarkGet(b *testing.B) {
 		{Body: &fsm.Put{Record: &fsm.Token{ID: made.ID, Role: client.RoleViewer, Hash: made.Hash()}}},
 		{Body: &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}}},
 	}})
-	s := &server{cfg: Config{Node: "n1", State: p}, limits: newLimits()}
+	s := &server{cfg: Config{Node: "n1", State: p}, limits: newLimits(maxRate, maxBurst)}
 	mux := http.NewServeMux()
 	if _, err := s.register(mux); err != nil {
 		b.Fatal(err)

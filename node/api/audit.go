@@ -20,9 +20,13 @@ import (
 
 func (s *server) addAudit(api huma.API) {
 	op := tagged("cluster", operation(api, http.MethodGet, "/audit", "list-changes", "List who changed what, newest first",
-		client.RoleBilling, client.RoleRouting, client.RoleOperator))
+		client.RoleBilling, client.RoleRouting, client.RoleOperator, client.RoleAuditor))
 	op.Description = "The last 20,000 changes are kept; whoever needs them for longer exports them."
 	huma.Register(api, op, s.audit)
+	huma.Register(api, tagged("cluster", operation(api, http.MethodGet, "/audit/chain", "verify-changes",
+		"Check the chain of hashes over all changes", client.RoleAuditor)), s.verifyAudit)
+	huma.Register(api, tagged("cluster", operation(api, http.MethodPost, "/audit/{seq}/undo", "undo-change",
+		"Give the settings of a change their old values back", client.RoleBilling, client.RoleRouting, client.RoleOperator)), s.undo)
 }
 
 type auditQuery struct {
@@ -53,7 +57,7 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	s.cfg.State.View(func(st *fsm.State) { found, index = st.Trail(before, in.Limit, in.match), st.Index() })
 	items := make([]client.AuditedChange, 0, len(found))
 	for i := range found {
-		items = append(items, showAudited(&found[i]))
+		items = append(items, s.showAudited(&found[i]))
 	}
 	next := ""
 	if len(found) == in.Limit {
@@ -62,10 +66,11 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	return listed(ctx, items, next, index), nil
 }
 
-func showAudited(a *fsm.Audited) client.AuditedChange {
+func (s *server) showAudited(a *fsm.Audited) client.AuditedChange {
 	out := client.AuditedChange{
 		Seq: a.Seq, At: timeOf(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
 		Kind: a.About.Kind.String(), ID: a.About.ID, Action: actionOf(a), Changes: []client.FieldChange{},
+		Hash: hashOf(a), Undoable: len(s.undoable(a)) > 0,
 	}
 	if before, after := a.Records(); before != nil && after != nil {
 		out.Changes = append(out.Changes, settingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
@@ -113,7 +118,7 @@ func actionOf(a *fsm.Audited) string {
 	}
 	var words strings.Builder
 	for i, r := range name {
-		if i > 0 && r >= 'A' && r <= 'Z' {
+		if i > 0 && r >= 'A' && r <= 'Z' && name[i-1] >= 'a' {
 			words.WriteByte(' ')
 		}
 		words.WriteString(strings.ToLower(string(r)))

@@ -5,13 +5,13 @@ import (
 	"crypto/subtle"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"golang.org/x/time/rate"
 
 	"tandem/fsm"
@@ -20,10 +20,17 @@ import (
 
 // asker is who makes a request.
 type asker struct {
-	token  fsm.Token
-	url    url.URL
-	from   string // IP address
-	reason string // the purpose, if one was given
+	token    fsm.Token // a user has one that is made of name and role
+	signedIn *signedIn // nil: an API token asks
+	request  *http.Request
+	from     string // IP address
+	reason   string // the purpose, if one was given
+}
+
+func askerOf(r *http.Request) asker {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // none on a connection without addresses, in a test
+	reason := strings.ToValidUTF8(r.Header.Get(client.HeaderReason), "")
+	return asker{request: r, from: host, reason: reason[:min(len(reason), maxReason)]}
 }
 
 type askerKey struct{}
@@ -44,47 +51,78 @@ const (
 // maxReason bounds what is kept of a reason.
 const maxReason = 256
 
-// admit lets a request through whose token exists, has the role that the
+// admit is where rights are checked, for console, command line and programs alike. Only
+// signing in is open to everybody.
+func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
+	request, _ := humago.Unwrap(ctx)
+	who := askerOf(request)
+	if ctx.Operation().Security != nil {
+		if p := s.check(ctx, &who); p != nil {
+			s.refuse(ctx, p)
+			return
+		}
+		s.cfg.Authenticated(ctx.Context())
+	}
+	next(huma.WithValue(ctx, askerKey{}, who))
+}
+
+// check lets a request through whose token or session exists, has the role that the
 // operation needs, and is within its rate. Unless the asker is content with a
 // stale answer it then waits until the local replica has everything that was
-// acknowledged before, and looks at the token again: one that was revoked
+// acknowledged before, and looks at the asker again: what was revoked
 // anywhere is refused here (RULES.md, rule 13).
-func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
-	roles, _ := ctx.Operation().Metadata[metaRoles].([]string)
-	token, p := s.authenticate(ctx.Header("Authorization"))
-	if p == nil {
-		p = authorize(token, ctx.Operation(), roles)
+func (s *server) check(ctx huma.Context, who *asker) *refusal {
+	if p := s.identify(who, ctx.Operation()); p != nil {
+		return p
 	}
-	if p == nil && !s.limits.allow(token.ID, time.Now()) {
-		p = problem(http.StatusTooManyRequests, client.CodeRateLimited, "token %q makes more than %d requests a second", token.ID, maxRate).
+	if !s.limits.allow(who.token.ID, time.Now()) {
+		p := problem(http.StatusTooManyRequests, client.CodeRateLimited, "token %q makes more than %d requests a second", who.token.ID, maxRate).
 			hint("slow down")
 		p.RetryAfter = time.Second
+		return p
 	}
-	if p == nil && s.cfg.Witness && ctx.Method() != http.MethodGet && !isStale(ctx) {
-		p = problem(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s is a witness: it changes nothing", s.cfg.Node).
-			hint("ask a full node: --addr HOST:PORT (TANDEM_ADDR takes several)")
-	}
-	if p == nil && !isStale(ctx) {
-		wait, cancel := context.WithTimeout(ctx.Context(), readTimeout)
-		_, err := s.cfg.Cluster.ReadIndex(wait)
-		cancel()
-		if err != nil {
-			p = s.unavailable(err)
-		} else if token, p = s.authenticate(ctx.Header("Authorization")); p == nil {
-			p = authorize(token, ctx.Operation(), roles)
+	if !isStale(ctx) {
+		if p := s.catchUp(ctx.Context(), ctx.Method()); p != nil {
+			return p
+		}
+		if p := s.identify(who, ctx.Operation()); p != nil {
+			return p
 		}
 	}
+	return s.confine(ctx, *who)
+}
+
+// catchUp waits until this node has all that the cluster has acknowledged. A witness
+// does that for reads only.
+func (s *server) catchUp(ctx context.Context, method string) *refusal {
+	if s.cfg.Witness && method != http.MethodGet {
+		return problem(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s is a witness: it changes nothing", s.cfg.Node).
+			hint("ask a full node: --addr HOST:PORT (TANDEM_ADDR takes several)")
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if _, err := s.cfg.Cluster.ReadIndex(ctx); err != nil {
+		return s.unavailable(err)
+	}
+	return nil
+}
+
+// identify finds out who asks, and whether their role may use an operation.
+func (s *server) identify(who *asker, op *huma.Operation) (p *refusal) {
+	header := who.request.Header.Get("Authorization")
+	cookies := who.request.CookiesNamed(cookieName)
+	switch ticket, isTicket := strings.CutPrefix(header, "Bearer "+ticketPrefix); {
+	case isTicket:
+		p = s.bySession(who, s.openTicket(ticket, who.from))
+	case header == "" && len(cookies) > 0 && op.Metadata[metaCookie] == true:
+		p = s.bySession(who, cookies[0].Value)
+	default:
+		who.token, p = s.authenticate(header)
+	}
 	if p != nil {
-		s.refuse(ctx, p)
-		return
+		return p
 	}
-	s.cfg.Authenticated(ctx.Context())
-	host, _, err := net.SplitHostPort(ctx.RemoteAddr())
-	if err != nil {
-		host = "" // a connection without addresses, in a test
-	}
-	reason := strings.ToValidUTF8(ctx.Header(client.HeaderReason), "")
-	next(huma.WithValue(ctx, askerKey{}, asker{token: token, url: ctx.URL(), from: host, reason: reason[:min(len(reason), maxReason)]}))
+	return authorize(who.token, op)
 }
 
 // isStale reports whether the asker is content with what this node knows.
@@ -130,6 +168,9 @@ func (s *server) authenticate(header string) (fsm.Token, *refusal) {
 		token, found = st.Token(given.ID)
 		now = st.At()
 	})
+	if given.ID == rescueID {
+		token, found = s.rescueToken()
+	}
 	hash := given.Hash()
 	same := subtle.ConstantTimeCompare(hash[:], token.Hash[:]) == 1
 	switch {
@@ -148,12 +189,24 @@ func (s *server) authenticate(header string) (fsm.Token, *refusal) {
 	return token, nil
 }
 
-// authorize refuses a token whose role is not among those of the operation. No
-// roles: any may.
-func authorize(t fsm.Token, op *huma.Operation, roles []string) *refusal {
-	if len(roles) == 0 || t.Role == client.RoleAdmin || slices.Contains(roles, t.Role) {
+// permitted reports whether a role may use an operation. One without roles is for all staff.
+func permitted(role string, op *huma.Operation) bool {
+	if role == fsm.RolePortal {
+		return portalOperations[op.OperationID] != 0
+	}
+	roles, _ := op.Metadata[metaRoles].([]string)
+	return len(roles) == 0 || role == client.RoleAdmin || slices.Contains(roles, role)
+}
+
+// authorize refuses a token whose role may not use an operation, and says which may.
+func authorize(t fsm.Token, op *huma.Operation) *refusal {
+	if permitted(t.Role, op) {
 		return nil
 	}
+	if t.Role == fsm.RolePortal {
+		return problem(http.StatusForbidden, client.CodeForbidden, "%s %s is not part of the portal", op.Method, client.Prefix+op.Path).hint("ask your provider")
+	}
+	roles, _ := op.Metadata[metaRoles].([]string)
 	return problem(http.StatusForbidden, client.CodeForbidden, "token %q has the role %s; %s %s needs %s",
 		t.ID, t.Role, op.Method, client.Prefix+op.Path, strings.Join(roles, " or ")).
 		hint("an administrator makes one that may: tandem token create NAME --role %s", roles[0])
@@ -164,19 +217,22 @@ func authorize(t fsm.Token, op *huma.Operation, roles []string) *refusal {
 const (
 	maxRate  = 500
 	maxBurst = 1000
-	// maxLimited bounds the tokens whose rate is remembered. Only tokens that
-	// exist get here, so it is reached by their number alone; then all are
-	// forgotten.
+	// maxLimited bounds the rates that are remembered. Beyond it all are forgotten.
 	maxLimited = 10_000
 )
 
-// limits are the request rates of tokens on this node.
+// limits are the request rates of tokens, users or sources on this node.
 type limits struct {
+	rate  rate.Limit
+	burst int
+
 	mu sync.Mutex // of
 	of map[string]*rate.Limiter
 }
 
-func newLimits() *limits { return &limits{of: map[string]*rate.Limiter{}} }
+func newLimits(r rate.Limit, burst int) *limits {
+	return &limits{rate: r, burst: burst, of: map[string]*rate.Limiter{}}
+}
 
 // allow takes one request from a token's share.
 func (l *limits) allow(token string, now time.Time) bool {
@@ -187,7 +243,7 @@ func (l *limits) allow(token string, now time.Time) bool {
 		if len(l.of) >= maxLimited {
 			clear(l.of)
 		}
-		one = rate.NewLimiter(maxRate, maxBurst)
+		one = rate.NewLimiter(l.rate, l.burst)
 		l.of[token] = one
 	}
 	return one.AllowN(now, 1)

@@ -17,6 +17,7 @@ import (
 // the document names pass, and the administrator.
 func TestRoleMatrix(t *testing.T) {
 	w := newWorld(t)
+	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	_, text := w.request(http.MethodGet, "/api/v1/openapi.json", "", "")
 	var doc struct {
 		Paths map[string]map[string]struct {
@@ -27,10 +28,13 @@ func TestRoleMatrix(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill := strings.NewReplacer("{id}", "ghost", "{number}", "1", "{seq}", "1")
-	roles := []string{client.RoleViewer, client.RoleOperator, client.RoleBilling, client.RoleRouting, client.RoleAdmin}
+	roles := []string{client.RoleViewer, client.RoleAuditor, client.RoleChaos, client.RoleOperator, client.RoleBilling, client.RoleRouting, client.RoleAdmin}
 	asked := 0
 	for path, operations := range doc.Paths {
 		for method, op := range operations {
+			if method == "post" && path == "/session" {
+				continue // the one operation that is open to everybody
+			}
 			allowed := op.Security[0]["token"]
 			method, path := strings.ToUpper(method), "/api/v1"+fill.Replace(path)
 			if res, _ := w.request(method, path, "", ""); res.StatusCode != http.StatusUnauthorized {
@@ -214,7 +218,7 @@ func TestPaymentOnItsWay(t *testing.T) {
 }
 
 func TestRateLimit(t *testing.T) {
-	l := newLimits()
+	l := newLimits(maxRate, maxBurst)
 	now := time.Now()
 	for range maxBurst {
 		if !l.allow("a", now) {

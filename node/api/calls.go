@@ -16,6 +16,7 @@ func (s *server) addCalls(api huma.API) {
 		return tagged("calls", operation(api, method, path, id, summary, roles...))
 	}
 	huma.Register(api, op(http.MethodGet, "/calls", "list-calls", "List live calls"), s.calls)
+	huma.Register(api, op(http.MethodGet, "/calls/search", "search-calls", "Search live calls, oldest first"), s.searchCalls)
 	huma.Register(api, op(http.MethodGet, "/calls/{id}", "get-call", "Show a live call"), s.call)
 	huma.Register(api, op(http.MethodDelete, "/calls/{id}", "end-call",
 		"End a live call", client.RoleOperator), s.endCall)
@@ -147,6 +148,9 @@ func showCall(c *fsm.Call, at fsm.Time) client.Call {
 		Source: c.Source.String(), SIPCallID: c.SIPCallID, Codec: c.Codec, Started: timeOf(c.Started), Ringing: timeOf(c.Ringing),
 		Answered: timeOf(c.Answered), Currency: c.Currency, Price: c.Rate.Price, Prefix: c.RatePrefix, Area: c.Area, Reserved: c.Reserved,
 		Granted: client.Seconds(c.Granted), Packages: showPrepaid(c.Prepaid), Last: c.LastGrant, Silent: c.Flags&fsm.FlagSilent != 0, Owners: showOwners(c.Owners),
+	}
+	if out.Egress != "" {
+		out.VendorPrice = c.Candidates[c.Candidate].Cost.Price
 	}
 	if c.Answered != 0 {
 		talk := max(at.Sub(c.Answered), 0)

@@ -22,6 +22,7 @@ func (s *server) addCDRs(api huma.API) {
 	huma.Register(api, op(http.MethodGet, "/cdrs", "search-cdrs", "Search call detail records, newest first"), s.cdrs)
 	huma.Register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a call detail record"), s.cdr)
 	huma.Register(api, op(http.MethodGet, "/carried-calls", "search-carried-calls", "Search answered calls as their vendors see them"), s.carriedCalls)
+	s.addTraffic(api)
 }
 
 type searchCDRs struct {
@@ -30,7 +31,7 @@ type searchCDRs struct {
 	To       time.Time `query:"to" doc:"Ended before"`
 	Account  string    `query:"account" maxLength:"64" doc:"Client or vendor"`
 	Number   string    `query:"number" maxLength:"63" doc:"Normalised caller or callee"`
-	Part     string    `query:"part" minLength:"3" maxLength:"63" doc:"Part of a caller or callee, as it came or was sent"`
+	Part     string    `query:"part" minLength:"3" maxLength:"256" doc:"Part of a caller or callee, as it came or was sent; or a whole call id or SIP Call-ID"`
 	Gateway  string    `query:"gateway" maxLength:"64" doc:"Ingress or egress"`
 	Reason   string    `query:"reason" maxLength:"32" doc:"End reason" example:"no-answer"`
 	Answered bool      `query:"answered" doc:"Answered calls only"`

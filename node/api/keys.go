@@ -45,7 +45,7 @@ func (s *server) putKeys(ctx context.Context, in *putKeys) (*object[client.NodeK
 		return nil, err
 	}
 	who := asking(ctx)
-	s.log.Info("change", "command", "keys", "path", who.url.Path, "token", who.token.ID, "name", who.token.Name)
+	s.log.Info("change", "command", "keys", "path", who.request.URL.Path, "token", who.token.ID, "name", who.token.Name)
 	return s.keysOf(s.cfg.Keyring.SetKeys(ctx, in.ID, in.Body))
 }
 

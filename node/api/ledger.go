@@ -16,7 +16,7 @@ func (s *server) addLedger(api huma.API) {
 	huma.Register(api, tagged("accounts", operation(api, http.MethodGet, "/accounts/{id}/ledger", "account-ledger",
 		"List an account's transfers, newest first")), s.ledger)
 	huma.Register(api, tagged("accounts", operation(api, http.MethodGet, "/ledger", "ledger-sums",
-		"Sum up all accounts, by currency", client.RoleOperator, client.RoleBilling, client.RoleRouting, client.RoleChaos)), s.ledgerSums)
+		"Sum up all accounts, by currency", client.RoleOperator, client.RoleBilling, client.RoleRouting, client.RoleChaos, client.RoleAuditor)), s.ledgerSums)
 }
 
 type listNamed struct {

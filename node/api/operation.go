@@ -21,8 +21,9 @@ import (
 // What an operation's metadata says: the roles that may use it, and that its
 // answer is this node's own view, for which the leader need not be asked.
 const (
-	metaRoles = "roles"
-	metaLocal = "local"
+	metaRoles  = "roles"
+	metaLocal  = "local"
+	metaCookie = "cookie" // the cookie of a session is proof enough
 )
 
 // register adds all operations to mux and returns their document.
@@ -31,7 +32,8 @@ func (s *server) register(mux *http.ServeMux) (*document, error) {
 	config.Info.Description = "The API of a Tandem cluster. Any node answers; money is text, times are RFC 3339, durations are seconds."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", "" // huma's docs page loads its viewer from a CDN
 	config.CreateHooks = nil                                             // no $schema in answers
-	config.Transformers = []huma.Transformer{s.finish}
+	config.Transformers = []huma.Transformer{s.finish, redact}
+	config.OnAddOperation = append(config.OnAddOperation, func(_ *huma.OpenAPI, op *huma.Operation) { s.operations = append(s.operations, op) })
 	config.RejectUnknownQueryParameters = true
 	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[client.Time](), reflect.TypeFor[time.Time]())
 	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[client.Seconds](), reflect.TypeFor[float64]())
@@ -43,7 +45,7 @@ func (s *server) register(mux *http.ServeMux) (*document, error) {
 	for _, add := range []func(huma.API){
 		s.addAccounts, s.addPackages, s.addLedger, s.addGateways, s.addPhones, s.rateTables().serve, s.addRates, s.addCalendars, s.addParameters, s.addBlacklist,
 		s.addNumberLists, s.addCalls, s.addCDRs, s.addTraces, s.addCluster, s.addNodes, s.addBackups, s.addRoutes, s.addFraud, s.addTokens, s.addChaos, s.addAudit,
-		s.addSchemas,
+		s.addSchemas, s.addUsers, s.addSession,
 	} {
 		add(api)
 	}
@@ -131,7 +133,7 @@ func listed[T any](ctx context.Context, items []T, next string, index uint64) *p
 	p := &page[T]{Index: index, Body: client.List[T]{Items: items, Index: index}}
 	if next != "" {
 		p.Body.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
-		u := asking(ctx).url
+		u := *asking(ctx).request.URL
 		q := u.Query()
 		q.Set("cursor", p.Body.Next)
 		u.RawQuery = q.Encode()
@@ -168,7 +170,7 @@ func pageOf[E, T any](
 	return listed(ctx, items, next, index), nil
 }
 
-// remove commits a deletion.
+// remove commits a deletion, or another change that leaves no object to show.
 func (s *server) remove(ctx context.Context, key string, body fsm.Body) (*object[client.Done], error) {
 	r, err := s.commit(ctx, key, body)
 	if err != nil {
@@ -197,7 +199,7 @@ func (s *server) commit(ctx context.Context, key string, body fsm.Body) (fsm.Res
 // note writes a change into this node's log; the audit trail is in the state.
 func (s *server) note(ctx context.Context, body fsm.Body, r fsm.Result, err error) {
 	who := asking(ctx)
-	log := s.log.With("command", body.Kind().String(), "path", who.url.Path, "token", who.token.ID, "name", who.token.Name)
+	log := s.log.With("command", body.Kind().String(), "path", who.request.URL.Path, "token", who.token.ID, "name", who.token.Name)
 	if err != nil {
 		log.Info("change refused", "err", err)
 	} else {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -22,8 +21,9 @@ import (
 // functions, any of which may be nil, are for what is not a plain setting.
 type resource[R fsm.Record, S client.Settings, T any] struct {
 	*server
-	tag   string   // of its operations in OpenAPI
-	roles []string // who may change it
+	tag     string   // of its operations in OpenAPI
+	roles   []string // who may change it
+	readers []string // who may see it; empty: all staff
 	// status shows what the state counts, detail what is too much for a list.
 	status, detail func(*fsm.State, R, *T)
 	// prepare does for a changed record what Apply cannot, such as sealing a password.
@@ -72,10 +72,14 @@ func (x resource[R, S, T]) serve(api huma.API) {
 	patch.RequestBody = bodyOf("application/merge-patch+json", &huma.Schema{
 		Type: huma.TypeObject, Description: "The settings that change, as in PUT; null: back to the default (RFC 7396)",
 	})
-	huma.Register(api, op(http.MethodGet, e.Path, "list-%ss", "List %ss"), x.list)
-	huma.Register(api, op(http.MethodGet, one, "get-%s", "Show one %s"), x.get)
+	huma.Register(api, op(http.MethodGet, e.Path, "list-%ss", "List %ss", x.readers...), x.list)
+	huma.Register(api, op(http.MethodGet, one, "get-%s", "Show one %s", x.readers...), x.get)
 	huma.Register(api, put, x.put)
 	huma.Register(api, patch, x.patch)
+	x.patchers[e.Kind] = patcher{&patch, func(ctx context.Context, in *changing) error {
+		_, err := x.patch(ctx, in)
+		return err
+	}}
 	huma.Register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls go on", x.roles...), x.delete)
 }
 
@@ -93,10 +97,14 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 	var index uint64
 	next := ""
 	x.cfg.State.View(func(st *fsm.State) {
-		if records, index = st.Records(x.entity(), after, in.Limit), st.Index(); len(records) == in.Limit {
+		if in.Account == "" {
+			records = st.Records(x.entity(), after, in.Limit)
+		} else { // chosen before the page is cut, or its cursor would name an object of another account
+			records = st.RecordsOf(in.Account, x.entity(), after, in.Limit)
+		}
+		if index = st.Index(); len(records) == in.Limit {
 			next = records[len(records)-1].Subject().ID
 		}
-		records = slices.DeleteFunc(records, func(r fsm.Record) bool { return in.Account != "" && !belongs(r, in.Account) })
 		for _, r := range records {
 			items = append(items, shownBy(st, r.(R), x.status))
 		}
@@ -107,13 +115,6 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 		}
 	}
 	return listed(ctx, items, next, index), nil
-}
-
-// belongs reports whether a record is an account, or names it.
-func belongs(r fsm.Record, account string) bool {
-	found := r.Subject() == fsm.Subject{Kind: fsm.SubjectAccount, ID: account}
-	schema.Refs(r, func(entity, id string) { found = found || entity == "account" && id == account })
-	return found
 }
 
 func shownBy[R, T any](st *fsm.State, r R, shows ...func(*fsm.State, R, *T)) (out T) {

@@ -29,7 +29,7 @@ func (s *server) addTraces(api huma.API) {
 
 type getTrace struct {
 	ID   string `path:"id" pattern:"^([0-9a-f]{32}|[0-9]{1,19})$" patternDescription:"a call's id or a cdr's number"`
-	Form string `query:"form" enum:"ladder,text,pcap" default:"ladder"`
+	Form string `query:"form" enum:"ladder,text,json,pcap" default:"ladder"`
 	Reading
 }
 
@@ -43,6 +43,7 @@ func traceForms() []traceForm {
 	return []traceForm{
 		{"ladder", "text/plain", "", trace.Ladder},
 		{"text", "text/plain", "", trace.Text},
+		{"json", "application/json", "", trace.JSON},
 		{"pcap", "application/vnd.tcpdump.pcap", "binary", trace.PCAP},
 	}
 }

@@ -34,12 +34,14 @@ var epoch = fsm.Time(time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC).UnixMicro())
 // world is the API over a real state machine, behind a cluster of one node that
 // applies commands directly.
 type world struct {
-	t     *testing.T
-	url   string
-	cdrs  *cdr.Store
-	admin *client.Client
-	logs  *bytes.Buffer
-	kept  ring // SIP messages
+	t       *testing.T
+	url     string
+	handler http.Handler
+	dataDir string
+	cdrs    *cdr.Store
+	admin   *client.Client
+	logs    *bytes.Buffer
+	kept    ring // SIP messages
 
 	mu     sync.Mutex // the fields below
 	state  *fsm.State
@@ -75,7 +77,7 @@ func newWorld(t *testing.T) *world {
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan error, 1)
 	go func() { stopped <- store.Run(ctx) }()
-	w.cdrs = store
+	w.cdrs, w.dataDir = store, t.TempDir()
 	v, err := vault.New(make([]byte, 16))
 	if err != nil {
 		t.Fatal(err)
@@ -85,13 +87,14 @@ func newWorld(t *testing.T) *world {
 		Chaos:   faults.New("n1", slog.New(slog.DiscardHandler)),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "tandem_calls_active 7") }),
 		Vault:   v,
+		DataDir: w.dataDir,
 		Logger:  slog.New(slog.NewJSONHandler(w.logs, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := httptest.NewServer(handler)
-	w.url = server.URL
+	w.url, w.handler = server.URL, handler
 	t.Cleanup(func() {
 		server.Close()
 		http.DefaultClient.CloseIdleConnections()

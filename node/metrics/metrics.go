@@ -48,6 +48,7 @@ type Sources struct {
 	Outbox         interface{ Len() int } // settlements that wait
 	Takeover       func() Takeover
 	Alarms         func() []alarm.Alarm
+	RefusedSignIns func() uint64
 	Visitors       func() uint64            // HTTP connections that were refused
 	Unacknowledged func() map[string]uint64 // calls, by ingress
 	Broken         func() uint64            // snapshots whose records do not hash to what was kept
@@ -117,6 +118,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		for gateway, n := range c.from.Unacknowledged() {
 			s.add(CallsUnacknowledgedTotal, float64(n), gateway)
 		}
+	}
+	if c.from.RefusedSignIns != nil {
+		s.add(SignInsRefusedTotal, float64(c.from.RefusedSignIns()))
 	}
 	if c.from.Visitors != nil {
 		s.add(HTTPRefusedTotal, float64(c.from.Visitors()))

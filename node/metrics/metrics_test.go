@@ -60,8 +60,9 @@ func sources(t *testing.T) Sources {
 		t.Fatal(err)
 	}
 	return Sources{
-		Visitors: func() uint64 { return 1 },
-		Version:  "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, CDRs: store, Outbox: box(7),
+		RefusedSignIns: func() uint64 { return 1 },
+		Visitors:       func() uint64 { return 1 },
+		Version:        "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, CDRs: store, Outbox: box(7),
 		SIP: func() []*sip.Stats { return []*sip.Stats{endpoint, endpoint} },
 		Alarms: func() []alarm.Alarm {
 			return []alarm.Alarm{{Kind: alarm.Gateway, Subject: "out", Severity: alarm.Critical}}

@@ -28,6 +28,8 @@ const (
 	CallsUnacknowledgedTotal = "tandem_calls_unacknowledged_total"
 	// HTTPRefusedTotal counts connections to the API beyond a bound.
 	HTTPRefusedTotal = "tandem_http_refused_total"
+	// SignInsRefusedTotal counts passwords of users that were not accepted.
+	SignInsRefusedTotal = "tandem_sign_ins_refused_total"
 
 	// SIPRequestsTotal counts requests, by method and direction.
 	SIPRequestsTotal = "tandem_sip_requests_total"
@@ -188,6 +190,7 @@ func all() []metric {
 		{RefusedEarlyTotal, "Calls and packets refused before the log.", counter, []string{"reason"}},
 
 		{CallsUnacknowledgedTotal, "Calls whose caller never acknowledged the answer.", counter, []string{"gateway"}},
+		{SignInsRefusedTotal, "Sign-ins to the console that were wrong, locked out or too many.", counter, nil},
 		{HTTPRefusedTotal, "Connections to the API that were too many, of one source or in all.", counter, nil},
 
 		{SIPRequestsTotal, "SIP requests.", counter, []string{"method", "dir"}},

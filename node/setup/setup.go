@@ -30,6 +30,7 @@ import (
 	"tandem/node"
 	"tandem/node/api/client"
 	"tandem/node/config"
+	"tandem/node/login"
 )
 
 // Node is a node to be set up.
@@ -65,6 +66,7 @@ type Ports struct {
 type Made struct {
 	ClusterID string
 	Token     string // the administrator's, in clear; empty when nodes were added
+	Password  string // of the user admin, likewise
 	Nodes     []MadeNode
 }
 
@@ -117,7 +119,8 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 	root := filepath.Join(dir, dirCluster)
 	if _, err := os.Lstat(root); errors.Is(err, fs.ErrNotExist) {
 		begun = append(begun, root)
-		if made.Token, err = found(root, now); err != nil {
+		made.Password = client.NewPassword()
+		if made.Token, err = found(root, made.Password, now); err != nil {
 			return Made{}, err
 		}
 	}
@@ -232,8 +235,8 @@ func members(dir string) (nodes []Node, addrs []string, err error) {
 	return nodes, addrs, nil
 }
 
-// found makes a cluster: its CA, keys and first token.
-func found(root string, now time.Time) (token string, err error) {
+// found makes a cluster: its CA, keys, first token and first user.
+func found(root, password string, now time.Time) (token string, err error) {
 	ca, err := pki.CreateCA(pki.NewClusterID(), now)
 	if err != nil {
 		return "", err
@@ -241,7 +244,7 @@ func found(root string, now time.Time) (token string, err error) {
 	credential := client.NewCredential()
 	hash := credential.Hash()
 	identity, err := json.MarshalIndent(node.Identity{
-		ClusterID: ca.ClusterID, Generation: 1,
+		ClusterID: ca.ClusterID, Generation: 1, AdminPassword: login.Hash(password),
 		AdminToken: node.AdminToken{ID: credential.ID, SHA256: hex.EncodeToString(hash[:])},
 	}, "", "  ")
 	if err != nil {

@@ -19,7 +19,7 @@ type Account struct {
 	Balance    billing.Amount `json:"balance" doc:"What the account has; negative is what it owes"`
 	Reserved   billing.Amount `json:"reserved" doc:"What live calls have set aside"`
 	Available  billing.Amount `json:"available" doc:"Balance and credit, less what is reserved"`
-	Spent      billing.Amount `json:"spent" doc:"Of the day of the last call"`
+	Spent      billing.Amount `json:"spent" doc:"Today"`
 	Live       uint32         `json:"live" doc:"Calls at this moment"`
 	CallsTotal uint64         `json:"calls_total"`
 	Created    Time           `json:"created,omitzero"`

@@ -4,17 +4,19 @@ import "context"
 
 // AuditedChange is one change of the audit trail.
 type AuditedChange struct {
-	Seq     uint64        `json:"seq" doc:"Dense, never given out again"`
-	At      Time          `json:"at"`
-	Index   uint64        `json:"index" doc:"Log index at which it took effect"`
-	By      string        `json:"by" doc:"Name of the token that asked for it, or of the node that did it by itself"`
-	Token   string        `json:"token,omitempty" doc:"Its id; absent: a node did it by itself"`
-	From    string        `json:"from,omitempty" doc:"IP address that asked"`
-	Reason  string        `json:"reason,omitempty" doc:"What for, as X-Tandem-Reason said"`
-	Action  string        `json:"action" example:"change"`
-	Kind    string        `json:"kind" doc:"Of what was changed" example:"account"`
-	ID      string        `json:"id" doc:"Of what was changed" example:"acme"`
-	Changes []FieldChange `json:"changes" nullable:"false" doc:"What was, and what is since"`
+	Seq      uint64        `json:"seq" doc:"Dense, never given out again"`
+	At       Time          `json:"at"`
+	Index    uint64        `json:"index" doc:"Log index at which it took effect"`
+	By       string        `json:"by" doc:"Name of the token that asked for it, or of the node that did it by itself"`
+	Token    string        `json:"token,omitempty" doc:"Its id; absent: a node did it by itself"`
+	From     string        `json:"from,omitempty" doc:"IP address that asked"`
+	Reason   string        `json:"reason,omitempty" doc:"What for, as X-Tandem-Reason said"`
+	Action   string        `json:"action" example:"change"`
+	Kind     string        `json:"kind" doc:"Of what was changed" example:"account"`
+	ID       string        `json:"id" doc:"Of what was changed" example:"acme"`
+	Changes  []FieldChange `json:"changes" nullable:"false" doc:"What was, and what is since"`
+	Undoable bool          `json:"undoable,omitempty" doc:"The old values are known"`
+	Hash     string        `json:"hash" doc:"SHA-256 of this change, which includes that of the one before"`
 }
 
 // FieldChange is one setting before and after a change.
@@ -53,4 +55,25 @@ func (q AuditQuery) values() query {
 // Audit returns a page of who changed what.
 func (c *Client) Audit(ctx context.Context, q AuditQuery) (List[AuditedChange], error) {
 	return fetch[AuditedChange](ctx, c, "/audit", q.values())
+}
+
+// AuditChain is the end of an audit trail whose hashes are right.
+type AuditChain struct {
+	Changes int    `json:"changes" doc:"That are kept, and were checked"`
+	Hash    string `json:"hash" doc:"Of the newest; note it down outside the cluster"`
+}
+
+// VerifyAudit checks the chain of the audit trail, and that it contains a hash that was
+// noted down earlier, unless that is empty.
+func (c *Client) VerifyAudit(ctx context.Context, contains string) (chain AuditChain, err error) {
+	v := Page{}.values()
+	v.set("contains", contains)
+	_, err = c.get(ctx, "/audit/chain", v.Values, &chain)
+	return chain, err
+}
+
+// Undo gives the settings that a change has touched their old values back.
+func (c *Client) Undo(ctx context.Context, seq uint64) (d Done, err error) {
+	_, err = c.post(ctx, path("audit", formatUint(seq), "undo"), NewKey(), nil, &d)
+	return d, err
 }

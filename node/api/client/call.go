@@ -40,6 +40,8 @@ type Call struct {
 	Last      bool           `json:"last,omitempty" doc:"The reserved money was the account's last"`
 	Silent    bool           `json:"silent,omitempty" doc:"No RTP arrives"`
 	Owners    []Owner        `json:"owners,omitempty" nullable:"false"`
+
+	VendorPrice billing.Price `json:"vendor_price,omitzero" doc:"Per minute, of the routing gateway that rings or answered"`
 }
 
 // Owner is one line of a call's owner history.
@@ -255,4 +257,11 @@ func (c *Client) Trace(ctx context.Context, id, form string) ([]byte, error) {
 		method: http.MethodGet, path: path("traces", id), query: url.Values{"form": {form}}, accept: accept,
 	})
 	return body, err
+}
+
+// CallWindow is a part of the live calls that match a search, oldest first.
+type CallWindow struct {
+	Total  int    `json:"total" doc:"Calls that match"`
+	Offset int    `json:"offset" doc:"How many of them come before the items"`
+	Items  []Call `json:"items" nullable:"false"`
 }

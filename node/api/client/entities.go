@@ -735,3 +735,46 @@ func (c *Client) PatchPackage(ctx context.Context, id string, p Patch, on ...Con
 func (c *Client) DeletePackage(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("package"), id)
 }
+
+// UserSettings is what operators decide about users.
+type UserSettings struct {
+	Name         string   `json:"name,omitzero" maxLength:"64" doc:"Full name"`
+	Role         string   `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,portal" doc:"What the user may do; portal: see one account and nothing else"`
+	Account      string   `json:"account,omitzero" maxLength:"64" doc:"With the role portal: the customer or carrier that the user belongs to"`
+	Password     string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 12 characters; a new one ends the user's sessions"`
+	Disabled     bool     `json:"disabled,omitzero" doc:"The user cannot sign in"`
+	Networks     []string `json:"networks,omitzero" nullable:"false" maxItems:"32" doc:"Addresses or networks that the user may come from; default: anywhere"`
+	IdleLimit    Seconds  `json:"idle_limit,omitzero" minimum:"300" maximum:"2592000" doc:"A session ends after so long without a key or a click; default: 30m"`
+	SessionLimit Seconds  `json:"session_limit,omitzero" minimum:"300" maximum:"2592000" doc:"A session ends after so long in any case; default: 12h"`
+}
+
+// Entity implements [Settings].
+func (UserSettings) Entity() *fsm.Entity { return fsm.EntityNamed("user") }
+
+// Users returns a page of users in the order of their names.
+func (c *Client) Users(ctx context.Context, q ObjectQuery) (List[User], error) {
+	return fetch[User](ctx, c, "/users", q.values())
+}
+
+// User returns the user of a name.
+func (c *Client) User(ctx context.Context, id string) (out User, r Receipt, err error) {
+	r, err = c.get(ctx, "/users"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutUser creates the user of a name, or replaces all its settings.
+func (c *Client) PutUser(ctx context.Context, id string, s UserSettings, on ...Condition) (out User, r Receipt, err error) {
+	r, err = c.replace(ctx, "/users"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchUser changes some settings of the user of a name.
+func (c *Client) PatchUser(ctx context.Context, id string, p Patch, on ...Condition) (out User, r Receipt, err error) {
+	r, err = c.patch(ctx, "/users"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteUser removes the user of a name, unless it is in use.
+func (c *Client) DeleteUser(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("user"), id)
+}

@@ -6,6 +6,7 @@ import "context"
 // change their own part, admin everything.
 const (
 	RoleViewer   = "viewer"
+	RoleAuditor  = "auditor"  // also reads the audit trail, users and sessions
 	RoleOperator = "operator" // calls, blacklist, locks
 	RoleBilling  = "billing"  // accounts, payments, rates
 	RoleRouting  = "routing"  // gateways, number lists, vendors' rates
@@ -17,7 +18,7 @@ const (
 type Token struct {
 	ID      string `json:"id"`
 	Name    string `json:"name,omitempty"`
-	Role    string `json:"role" enum:"viewer,operator,billing,routing,chaos,admin"`
+	Role    string `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin"`
 	Expires Time   `json:"expires,omitzero"`
 	Created Time   `json:"created,omitzero"`
 	Secret  string `json:"token,omitempty" doc:"The token itself, tandem_<id>_<secret>: shown once, when it is made"`
@@ -26,7 +27,7 @@ type Token struct {
 // TokenSettings describes a token to be made.
 type TokenSettings struct {
 	Name    string  `json:"name" minLength:"1" maxLength:"64" doc:"For the ledger and for people"`
-	Role    string  `json:"role" enum:"viewer,operator,billing,routing,chaos,admin"`
+	Role    string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin"`
 	Expires Seconds `json:"expires,omitzero" doc:"Life from now; absent: for ever"`
 }
 

@@ -1,0 +1,185 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// Bounds of users.
+const (
+	maxUsers    = 100_000
+	maxUserName = 48 // with a prefix it has to fit where the id of a token does
+)
+
+// levelUsers is the feature level of users, auditors and the chain of the audit trail.
+const levelUsers = 7
+
+// RolePortal is the role of a customer's or carrier's own people.
+const RolePortal = "portal"
+
+// staffRoles are the roles of tokens, and of users who belong to no account.
+var staffRoles = []string{"viewer", "auditor", "operator", "billing", "routing", "chaos", "admin"}
+
+// User is a person who signs in to the console.
+type User struct {
+	ID           string
+	Name         string
+	Role         string
+	Account      string // with RolePortal: the only one that the user sees
+	Password     string // argon2id, hashed by the node that was given it
+	Disabled     bool
+	Networks     []Prefix // empty: anywhere
+	IdleLimit    time.Duration
+	SessionLimit time.Duration
+
+	// What the state keeps, and no [Put] changes.
+	TOTP       string // the authenticator's key, sealed; empty: no second factor
+	TOTPStep   uint64 // of the last code that was accepted
+	LastSignIn Time
+	LastSource string
+	Sessions   []Session // oldest first
+	Failures   []SignInFailures
+}
+
+var userEntity = Entity{
+	Kind: SubjectUser, Name: "user", Path: "/users", Key: "id", Since: levelUsers,
+	Help:  "People who sign in to the console",
+	store: storeOf(maxUsers, validUserName, func(s *State) *table[string, User] { return s.users }),
+}
+
+var (
+	userRole     = schema.OneOf(slices.Concat(staffRoles, []string{RolePortal})...)
+	passwordHash = schema.Secret(memo, func(hash *string) bool { return *hash != "" })
+)
+
+// Subject implements [Record].
+func (u *User) Subject() Subject { return Subject{SubjectUser, u.ID} }
+
+func (u *User) key() *string { return &u.ID }
+
+// Describe implements [Record].
+func (u *User) Describe(d *schema.Description) {
+	const shortest, longest = 5 * 60, 30 * 24 * 3600
+	d.Group("who")
+	schema.Add(d, 1, "name", &u.Name, shortText, "Full name").Common()
+	schema.Add(d, 2, "role", &u.Role, userRole, "What the user may do; portal: see one account and nothing else").Required()
+	schema.Add(d, 3, "account", &u.Account, accountRef, "With the role portal: the customer or carrier that the user belongs to").Common()
+	schema.Add(d, 4, "password", &u.Password, passwordHash, "At least 12 characters; a new one ends the user's sessions").Common()
+	schema.Add(d, 5, "disabled", &u.Disabled, schema.Bool, "The user cannot sign in").Common()
+	d.Group("limits")
+	schema.Add(d, 20, "networks", &u.Networks, networkList, "Addresses or networks that the user may come from").Default("anywhere")
+	schema.Add(d, 21, "idle_limit", &u.IdleLimit, schema.Duration, "A session ends after so long without a key or a click").Default("30m").Within(shortest, longest)
+	schema.Add(d, 22, "session_limit", &u.SessionLimit, schema.Duration, "A session ends after so long in any case").Default("12h").Within(shortest, longest)
+}
+
+func (u *User) fields(c *wire.Codec) {
+	name(c, &u.ID)
+	schema.Wire(c, u)
+	c.String(&u.TOTP, maxSealed)
+	c.Uint(&u.TOTPStep)
+	wire.Int(c, &u.LastSignIn)
+	name(c, &u.LastSource)
+	wire.Slice(c, &u.Sessions, maxSessions, each[Session])
+	wire.Slice(c, &u.Failures, maxFailingSources+1, each[SignInFailures])
+	c.Extra().End()
+}
+
+func validUserName(id string) error {
+	if len(id) > maxUserName {
+		return fmt.Errorf("%d bytes, at most %d", len(id), maxUserName)
+	}
+	return validName(id)
+}
+
+func (u *User) admit(_ *State, old *User) Result {
+	if (u.Role == RolePortal) != (u.Account != "") {
+		return invalid("account", "the role portal needs one, and no other role is limited to one")
+	}
+	if old != nil && (u.Disabled || u.Password != old.Password) {
+		u.Sessions, u.Failures = nil, nil
+	}
+	return Result{}
+}
+
+// MayComeFrom reports whether an IP address is among the user's networks.
+func (u *User) MayComeFrom(ip string) bool {
+	addr, err := ParseAddr(ip)
+	return len(u.Networks) == 0 || err == nil && contains(u.Networks, addr)
+}
+
+// User returns a user.
+func (s *State) User(id string) (User, bool) { return one(s.users, id) }
+
+// Users returns at most limit users behind a name, by name.
+func (s *State) Users(after string, limit int) []User { return list(s.users, after, limit) }
+
+// userCommand is a command that changes what the state keeps of one user. Snapshots share
+// the record's slices, so it replaces them and never writes to them.
+type userCommand interface {
+	user() Subject
+	apply(*State, *User) Result
+}
+
+func (s *State) changeUser(b userCommand) Result {
+	u := s.users.edit(b.user().ID)
+	if u == nil {
+		return notFound(b.user())
+	}
+	return b.apply(s, u)
+}
+
+// EnrolTOTP gives a user a second factor.
+type EnrolTOTP struct {
+	User string
+	Key  []byte // sealed
+	Step uint64 // of the code that has confirmed it
+}
+
+// Kind returns [KindEnrolTOTP].
+func (*EnrolTOTP) Kind() Kind { return KindEnrolTOTP }
+
+func (b *EnrolTOTP) user() Subject { return Subject{SubjectUser, b.User} }
+
+func (b *EnrolTOTP) apply(_ *State, u *User) Result {
+	if u.TOTP != "" {
+		return refuse(Conflict, "there is an authenticator already, which only an administrator can remove")
+	}
+	u.TOTP, u.TOTPStep = string(b.Key), b.Step
+	return Result{}
+}
+
+func (b *EnrolTOTP) fields(c *wire.Codec) {
+	name(c, &b.User)
+	c.Bytes(&b.Key, maxSealed)
+	c.Uint(&b.Step)
+	c.Extra().End()
+}
+
+// UnlockUser forgets a user's failed sign-ins, and perhaps a lost authenticator.
+type UnlockUser struct {
+	User       string
+	RemoveTOTP bool
+}
+
+// Kind returns [KindUnlockUser].
+func (*UnlockUser) Kind() Kind { return KindUnlockUser }
+
+func (b *UnlockUser) user() Subject { return Subject{SubjectUser, b.User} }
+
+func (b *UnlockUser) apply(_ *State, u *User) Result {
+	u.Failures = nil
+	if b.RemoveTOTP {
+		u.TOTP, u.TOTPStep = "", 0
+	}
+	return Result{}
+}
+
+func (b *UnlockUser) fields(c *wire.Codec) {
+	name(c, &b.User)
+	c.Bool(&b.RemoveTOTP)
+	c.Extra().End()
+}

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+// Each portal user tries every operation on every object. No answer has anything of the
+// other side of a call or of another customer, and nothing changes.
+func TestPortalSeesOnlyItsOwn(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	w.must(&fsm.Put{Record: &fsm.Account{ID: "rival", Type: fsm.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1001", Account: "acme"}})
+	ended, live := w.place(1, "8613800138000"), w.place(2, "8613800138001")
+	w.wait(time.Minute)
+	w.owned(&fsm.EndCall{Call: ended, Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller})
+	if err := w.cdrs.SyncAll(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	var everything client.Identity
+	_, text := w.request(http.MethodGet, "/api/v1/session", w.token(client.RoleAdmin), "")
+	if err := json.Unmarshal([]byte(text), &everything); err != nil {
+		t.Fatal(err)
+	}
+	requests := map[string]bool{"GET /cdrs?account=acme": true, "GET /phones?account=acme&limit=1": true, "GET /traffic?by=egress": true, "GET /calls/search?account=acme": true}
+	for _, op := range everything.Operations {
+		for _, id := range []string{"acme", "telco", "retail", "wholesale", "1001", "telco-out", callID(live)} {
+			requests[strings.NewReplacer("{id}", id, "{seq}", "1", "{number}", "44").Replace(op)] = true
+		}
+	}
+	own := regexp.MustCompile(`^\w+ /(session\b|schemas)`)
+
+	for account, c := range map[string]struct{ shown, hidden string }{
+		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London`, `telco|wholesale|rival|203\.0\.113|cost_rate|vendor_price|"cost":\{`},
+		"telco": {`cost_rate "cost":{ 8613800138000 London`, `acme|retail|rival|192\.0\.2|442071234567|"revenue"|"fee":"0\.01`},
+		"rival": {`"items":[]`, `acme|telco|8613|London|attempts|"next"`},
+	} {
+		v := w.user("of-"+account, client.Patch{"role": fsm.RolePortal, "account": account})
+		v.ip = "127.0.0.1" // where w.request comes from
+		v.signIn(200, "of-"+account, userPassword, "")
+		seen := ""
+		for request := range requests {
+			if own.MatchString(request) {
+				continue
+			}
+			switch answer := v.send(request, ""); {
+			case answer.Code == http.StatusOK && strings.HasPrefix(request, "GET"):
+				seen += answer.Body.String()
+				if leak := regexp.MustCompile(c.hidden).FindString(answer.Body.String()); leak != "" {
+					t.Errorf("%s shows %s %q", request, account, leak)
+				}
+			case answer.Code != http.StatusForbidden && answer.Code != http.StatusNotFound:
+				t.Errorf("%s as %s: %d %s", request, account, answer.Code, answer.Body)
+			}
+		}
+		for text := range strings.FieldsSeq(c.shown) {
+			if !strings.Contains(seen, text) {
+				t.Errorf("%s is not shown %s", account, text)
+			}
+		}
+		if found := v.gets(200, "GET /calls/search?q=telco", "").Body.String(); !strings.Contains(found, `"total":0`) {
+			t.Errorf("%s can find out the carrier: %s", account, found)
+		}
+		if res, _ := w.request(http.MethodGet, "/metrics", v.ticket, ""); res.StatusCode == http.StatusOK {
+			t.Errorf("%s reads the metrics", account)
+		}
+	}
+}

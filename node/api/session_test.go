@@ -1,0 +1,216 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/login"
+)
+
+const userPassword = "seven lazy herons"
+
+// visitor is a browser at an IP address.
+type visitor struct {
+	*world
+	ip, ticket string
+	cookie     *http.Cookie
+}
+
+// user creates a user, and returns a browser that has not signed in yet.
+func (w *world) user(id string, settings client.Patch) *visitor {
+	w.t.Helper()
+	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+	settings["password"] = userPassword
+	if _, err := w.admin.CreateObject(w.t.Context(), fsm.SubjectUser.Entity(), id, settings); err != nil {
+		w.t.Fatal(err)
+	}
+	return &visitor{world: w, ip: "192.0.2.1"}
+}
+
+func (v *visitor) send(request, body string) *httptest.ResponseRecorder {
+	method, path, _ := strings.Cut(request, " ")
+	answer, r := httptest.NewRecorder(), httptest.NewRequest(method, "https://n1"+client.Prefix+path, strings.NewReader(body))
+	r.RemoteAddr = v.ip + ":40000"
+	if v.ticket != "" {
+		r.Header.Set("Authorization", "Bearer "+v.ticket)
+	}
+	if v.cookie != nil {
+		r.AddCookie(v.cookie)
+	}
+	v.handler.ServeHTTP(answer, r)
+	return answer
+}
+
+func (v *visitor) gets(status int, request, body string) *httptest.ResponseRecorder {
+	v.t.Helper()
+	answer := v.send(request, body)
+	if answer.Code != status {
+		v.t.Fatalf("%s from %s: %d %s, want %d", request, v.ip, answer.Code, answer.Body, status)
+	}
+	return answer
+}
+
+func (v *visitor) signIn(status int, user, password, code string) string {
+	v.t.Helper()
+	answer := v.gets(status, "POST /session", fmt.Sprintf(`{"user": %q, "password": %q, "code": %q}`, user, password, code))
+	var me client.Identity
+	if json.Unmarshal(answer.Body.Bytes(), &me) == nil && me.Ticket != "" {
+		v.ticket, v.cookie = me.Ticket, answer.Result().Cookies()[0]
+	}
+	return answer.Body.String()
+}
+
+func TestCookieAndTicket(t *testing.T) {
+	w := newWorld(t)
+	v := w.user("olga", client.Patch{"role": "viewer"})
+	body := v.signIn(200, "olga", userPassword, "")
+	if c := v.cookie; !c.HttpOnly || !c.Secure || c.SameSite != http.SameSiteStrictMode || strings.Contains(body, c.Value[:32]) {
+		t.Errorf("cookie %s with %s", c, body)
+	}
+	v.gets(200, "GET /accounts", "")
+	v.gets(403, "GET /users", "")
+	(&visitor{world: w, ip: "192.0.2.2", ticket: v.ticket}).gets(401, "GET /accounts", "")
+
+	reloaded := &visitor{world: w, ip: v.ip, cookie: v.cookie}
+	reloaded.gets(200, "GET /session", "")
+	reloaded.gets(401, "DELETE /session", "")
+	reloaded.cookie.Value = "0" + reloaded.cookie.Value
+	reloaded.gets(401, "GET /session", "")
+}
+
+func TestSessionsEnd(t *testing.T) {
+	change := func(request, body string) func(*visitor) {
+		return func(v *visitor) {
+			(&visitor{world: v.world, ip: v.ip, ticket: v.token(client.RoleAdmin)}).gets(200, request, body)
+		}
+	}
+	for name, end := range map[string]func(*visitor){
+		"signed out":    func(v *visitor) { v.gets(200, "DELETE /session", "") },
+		"disabled":      change("PATCH /users/olga", `{"disabled": true}`),
+		"other network": change("PATCH /users/olga", `{"networks": ["10.0.0.0/8"]}`),
+		"removed":       change("DELETE /users/olga", ""),
+		"ended": func(v *visitor) {
+			list, err := v.admin.Sessions(v.t.Context(), client.Page{})
+			if err != nil || len(list.Items) != 1 {
+				v.t.Fatal(list, err)
+			}
+			change("DELETE /sessions/"+list.Items[0].ID, "")(v)
+		},
+		"new password": func(v *visitor) {
+			v.gets(422, "PUT /session/password", `{"password": "a guess", "new": "eight busy cranes"}`)
+			v.gets(422, "PUT /session/password", `{"password": "seven lazy herons", "new": "nine geese"}`)
+			v.gets(200, "PUT /session/password", `{"password": "seven lazy herons", "new": "eight busy cranes"}`)
+		},
+		"idle, although the screen refreshes": func(v *visitor) {
+			v.wait(29 * time.Minute)
+			v.gets(200, "GET /accounts", "")
+			v.wait(time.Minute)
+		},
+		"busy for twelve hours": func(v *visitor) {
+			for range 36 {
+				v.gets(204, "POST /session/activity", "")
+				v.wait(20 * time.Minute)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := newWorld(t).user("olga", client.Patch{"role": "viewer", "networks": []string{"192.0.2.0/24"}})
+			v.signIn(200, "olga", userPassword, "")
+			end(v)
+			v.gets(401, "GET /accounts", "")
+		})
+	}
+}
+
+func TestLockOut(t *testing.T) {
+	w := newWorld(t)
+	v := w.user("olga", client.Patch{"role": "viewer"})
+	unknown := v.signIn(401, "nobody", "a guess", "")
+	for range 5 {
+		v.signIn(401, "olga", "a guess", "")
+	}
+	if locked := v.signIn(401, "olga", userPassword, ""); locked != unknown {
+		t.Errorf("the answers differ:\n%s%s", locked, unknown)
+	}
+	(&visitor{world: w, ip: "192.0.2.2"}).signIn(200, "olga", userPassword, "")
+	w.wait(30 * time.Minute)
+	v.signIn(200, "olga", userPassword, "")
+	for tries := 0; v.send("POST /session", `{"user": "x", "password": "y"}`).Code != http.StatusTooManyRequests; tries++ {
+		if tries > 10*signInBurst {
+			t.Fatal("one source may try without end")
+		}
+	}
+}
+
+// Guessing from many addresses closes the door to new ones, but not to the user's own.
+func TestGuessingFromEverywhere(t *testing.T) {
+	w := newWorld(t)
+	office, hotel := w.user("olga", client.Patch{"role": "viewer"}), &visitor{world: w, ip: "192.0.2.2"}
+	office.signIn(200, "olga", userPassword, "")
+	for i := range 100 {
+		w.apply("", &fsm.SignIn{User: "olga", Source: fmt.Sprint("203.0.113.", i)})
+	}
+	hotel.signIn(401, "olga", userPassword, "")
+	office.signIn(200, "olga", userPassword, "")
+	if _, err := w.admin.UnlockUser(t.Context(), "olga", client.Unlock{}); err != nil {
+		t.Fatal(err)
+	}
+	hotel.signIn(200, "olga", userPassword, "")
+}
+
+func TestSecondFactor(t *testing.T) {
+	w := newWorld(t)
+	v := w.user("olga", client.Patch{"role": "admin"})
+	v.signIn(200, "olga", userPassword, "")
+	secret, now := login.NewSecret(), time.Now()
+	used, next := login.Code(secret, now), login.Code(secret, now.Add(30*time.Second))
+	v.gets(200, "PUT /session/totp", fmt.Sprintf(`{"password": %q, "secret": %q, "code": %q}`, userPassword, secret, used))
+	v.signIn(401, "olga", userPassword, "")
+	v.signIn(401, "olga", userPassword, used)
+	v.signIn(401, "olga", "a guess", next)
+	v.signIn(200, "olga", userPassword, next)
+	v.signIn(401, "olga", userPassword, next)
+	v.gets(200, "POST /users/olga/unlock", `{"remove_totp": true}`)
+	v.signIn(200, "olga", userPassword, "")
+	shown := v.gets(200, "GET /audit", "").Body.String() + v.gets(200, "GET /users/olga", "").Body.String()
+	for _, hidden := range []string{secret, userPassword, "argon2"} {
+		if strings.Contains(shown, hidden) {
+			t.Errorf("%q is shown: %s", hidden, shown)
+		}
+	}
+}
+
+func TestRescue(t *testing.T) {
+	w := newWorld(t)
+	token, err := Rescue(w.dataDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	(&visitor{world: w, ticket: token + "0"}).gets(401, "GET /users", "")
+	root := &visitor{world: w, ticket: token}
+	root.gets(200, "GET /users", "")
+	if err := os.Chtimes(filepath.Join(w.dataDir, rescueFile), time.Time{}, time.Now().Add(-RescueLifetime-time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	root.gets(401, "GET /users", "")
+}
+
+func TestCrossOrigin(t *testing.T) {
+	w := newWorld(t)
+	member := strings.Replace(w.url, "127.0.0.1", "10.0.0.12", 1)
+	for origin, want := range map[string]int{member: 200, "http://10.0.0.12:1": 403, "https://evil.example": 403, "null": 403} {
+		res, _ := w.request(http.MethodPost, "/api/v1/raft/compare", w.token(client.RoleAdmin), "", "Origin", origin)
+		if readable := res.Header.Get("Access-Control-Allow-Origin") != ""; res.StatusCode != want || readable != (want == 200) {
+			t.Errorf("%s: %s, %v", origin, res.Status, res.Header)
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/login"
+)
+
+func (s *server) addUsers(api huma.API) {
+	op := func(method, path, id, summary string, roles ...string) huma.Operation {
+		return tagged("users", operation(api, method, path, id, summary, roles...))
+	}
+	resource[*fsm.User, client.UserSettings, client.User]{
+		server: s, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor}, status: userStatus,
+		prepare: func(u *fsm.User, given map[string]any) error {
+			if password := passwordOf(given); password != "" {
+				return setPassword(u, password)
+			}
+			return nil
+		},
+	}.serve(api)
+	huma.Register(api, op(http.MethodPost, "/users/{id}/unlock", "unlock-user", "Forget a user's failed sign-ins", client.RoleAdmin), s.unlockUser)
+	huma.Register(api, op(http.MethodGet, "/sessions", "list-sessions", "List who is signed in", client.RoleAuditor), s.sessions)
+	huma.Register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
+}
+
+func userStatus(st *fsm.State, u *fsm.User, out *client.User) {
+	out.HasPassword, out.HasTOTP, out.LastSignIn = u.Password != "", u.TOTP != "", timeOf(u.LastSignIn)
+	for _, f := range u.Failures {
+		if f.Until > st.At() && f.Count >= st.Params().LoginTries {
+			out.LockedOut = append(out.LockedOut, f.Source)
+		}
+	}
+}
+
+// minUserPassword is the shortest password of a user, in characters.
+const minUserPassword = 12
+
+func setPassword(u *fsm.User, password string) error {
+	if utf8.RuneCountInString(password) < minUserPassword {
+		return badField("body.password", "", "is too short: at least %d characters", minUserPassword)
+	}
+	if why := client.WeakPassword(password, u.ID); why != "" {
+		return badField("body.password", "", "%s", why)
+	}
+	u.Password = login.Hash(password)
+	return nil
+}
+
+type unlockUser struct {
+	Named
+	Keyed
+	Body client.Unlock
+}
+
+func (s *server) unlockUser(ctx context.Context, in *unlockUser) (*object[client.Done], error) {
+	return s.remove(ctx, in.Key, &fsm.UnlockUser{User: in.ID, RemoveTOTP: in.Body.RemoveTOTP})
+}
+
+// sessions pages by users, so a page may have more or fewer items than its limit.
+func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session], error) {
+	after, err := in.after()
+	if err != nil {
+		return nil, err
+	}
+	var users []fsm.User
+	var at fsm.Time
+	var index uint64
+	s.cfg.State.View(func(st *fsm.State) { users, at, index = st.Users(after, in.Limit), st.At(), st.Index() })
+	var items []client.Session
+	for _, u := range users {
+		for _, one := range u.LiveSessions(at) {
+			items = append(items, client.Session{
+				ID: sessionName(u.ID, one.ID), User: u.ID, From: one.From, Agent: one.Agent,
+				Started: timeOf(one.Started), Expires: timeOf(u.Expiry(one)),
+			})
+		}
+	}
+	next := ""
+	if len(users) == in.Limit {
+		next = users[len(users)-1].ID
+	}
+	return listed(ctx, items, next, index), nil
+}
+
+func (s *server) endSession(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+	user, session, _ := strings.Cut(in.ID, ":")
+	return s.remove(ctx, in.Key, &fsm.EndSession{User: user, Session: session})
+}

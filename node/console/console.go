@@ -1,0 +1,93 @@
+// Package console is the web console: a page that every node serves at "/", and the
+// policy that the browser holds it to.
+//
+// The page is a client of the HTTP API like any other, so this package knows no data
+// and checks no rights. README.md describes the sources in src.
+//
+//	err := console.Register(mux, origins)
+package console
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"embed"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+//go:generate go run ./bundle
+
+//go:embed dist
+var dist embed.FS
+
+// policy allows our own files and nothing else. Trusted Types without any policy make
+// the browser refuse every assignment of text to markup, so that a display name from a
+// SIP header can never become a script.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; " +
+	"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self' "
+
+// Register adds the console's files to mux. Origins returns those of the cluster's
+// nodes, which the page may turn to when its own node is gone.
+func Register(mux *http.ServeMux, origins func(*http.Request) []string) error {
+	entries, err := dist.ReadDir("dist")
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		f, err := load(entry.Name())
+		if err != nil {
+			return err
+		}
+		if f.name != "index.html" {
+			mux.Handle("GET /"+f.name, f)
+			continue
+		}
+		mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Security-Policy", policy+strings.Join(origins(r), " "))
+			w.Header().Set("Cross-Origin-Opener-Policy", "same-origin")
+			f.ServeHTTP(w, r)
+		})
+	}
+	return nil
+}
+
+// file is one file of the console. It is compressed when it is first asked for, so
+// that the start of a node does not wait for that.
+type file struct {
+	name, etag string
+	plain      []byte
+	compressed func() []byte
+}
+
+func load(name string) (*file, error) {
+	plain, err := dist.ReadFile("dist/" + name)
+	if err != nil {
+		return nil, err
+	}
+	compress := func() []byte {
+		var out bytes.Buffer
+		w := gzip.NewWriter(&out)
+		_, _ = w.Write(plain) // a buffer takes everything
+		_ = w.Close()
+		return out.Bytes()
+	}
+	return &file{name: name, etag: fmt.Sprintf(`W/"%.12x"`, sha256.Sum256(plain)), plain: plain, compressed: sync.OnceValue(compress)}, nil
+}
+
+// ServeHTTP lets browsers keep the file but has them revalidate it, so that an upgrade
+// shows with the next reload.
+func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h, body := w.Header(), f.plain
+	h.Set("Cache-Control", "no-cache")
+	h.Set("ETag", f.etag)
+	h.Add("Vary", "Accept-Encoding")
+	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		h.Set("Content-Encoding", "gzip")
+		body = f.compressed()
+	}
+	http.ServeContent(w, r, f.name, time.Time{}, bytes.NewReader(body))
+}

@@ -1,0 +1,103 @@
+// Reading from the API, again and again while a screen is visible.
+import { useLayoutEffect, useState } from "preact/hooks";
+import { ask, commits, type List, Refusal, send } from "./api";
+import { type Query, withQuery } from "./route";
+import { Store, useStore } from "./store";
+import type { Status } from "./types";
+
+/** How often things are read again, in milliseconds. */
+export const pace = { live: 2_000, normal: 10_000, once: Infinity };
+const retryPause = 500;
+
+/** status is the cluster's summary, which the frame around all screens keeps fresh. */
+export const status = new Store<Status | undefined>(undefined);
+
+/** overdue has, for each reading that fails at present, the time of its last success. */
+export const overdue = new Store(new Map<string, number>());
+
+function setOverdue(key: string, since?: number) {
+  if (overdue.value.get(key) === since) return;
+  const next = new Map(overdue.value);
+  if (since) next.set(key, since);
+  else next.delete(key);
+  overdue.set(next);
+}
+
+export type Loaded<T> = { data?: T; error?: Error };
+
+/** useLoad calls load whenever key changes, after each commit, and at a pace. The last data stays while nodes fail. */
+export function useLoad<T>(key: string | false, load: () => Promise<T>, every = pace.normal): Loaded<T> {
+  const [loaded, setLoaded] = useState<Loaded<T>>({});
+  useLayoutEffect(() => {
+    if (!key) return setLoaded({});
+    let timer: number;
+    let round = 0; // only the newest request counts
+    let fresh = Date.now();
+
+    const refresh = async () => {
+      clearTimeout(timer);
+      if (document.hidden) return;
+      const mine = ++round;
+      const result: Loaded<T> = await load().then(
+        (data) => ({ data }),
+        (error) => ({ error }),
+      );
+      if (mine !== round) return;
+      const failing = result.error instanceof Refusal && result.error.transient;
+      if (!failing) {
+        fresh = Date.now();
+        setLoaded(result);
+      }
+      setOverdue(key, failing ? fresh : undefined);
+      if (failing || every !== pace.once) timer = setTimeout(refresh, failing ? retryPause : every);
+    };
+
+    refresh();
+    document.addEventListener("visibilitychange", refresh);
+    return () => {
+      round++;
+      clearTimeout(timer);
+      setOverdue(key);
+      document.removeEventListener("visibilitychange", refresh);
+    };
+  }, [key, useStore(commits)]);
+  return loaded;
+}
+
+// Without a quorum no read can be confirmed. A node then shows what it has, under a banner that says so.
+const reading = (path: string, query?: Query) =>
+  withQuery(path, { ...query, consistency: status.value?.health === "no-quorum" && "stale" });
+
+export const get = <T>(path: string, query?: Query) => ask<T>("GET", reading(path, query));
+
+/** useGet follows an answer of the API. A path of false reads nothing. */
+export const useGet = <T>(path: string | false, query?: Query, every?: number) =>
+  useLoad(path && withQuery(path, query), () => get<T>(path as string, query), every);
+
+export const useList = <T>(path: string | false, query?: Query, every?: number) => useGet<List<T>>(path, query, every);
+
+/** useObject follows an object with its revision. */
+export const useObject = <T>(path: string) =>
+  useLoad(path, async () => {
+    const response = await send("GET", reading(path));
+    return { object: (await response.json()) as T, etag: response.headers.get("ETag") ?? undefined };
+  });
+
+/** getPages reads pages until it has at least so many items, or all. */
+export async function getPages<T>(path: string, query: Query, wanted: number): Promise<List<T>> {
+  let list: List<T> = { items: [] };
+  do {
+    const page = await get<List<T>>(path, { ...query, cursor: list.next, limit: Math.min(wanted, 1000) });
+    list = { items: list.items.concat(page.items), next: page.next, partial: list.partial || page.partial };
+  } while (list.next && list.items.length < wanted);
+  return list;
+}
+
+export type Paged<T> = Loaded<List<T>> & { more?: () => void };
+
+/** usePages follows a list that grows by a page whenever the user asks for more. */
+export function usePages<T>(path: string, query: Query = {}, size = 100, every?: number): Paged<T> {
+  const [limit, setLimit] = useState(size);
+  const loaded = useLoad(withQuery(path, { ...query, limit }), () => getPages<T>(path, query, limit), every);
+  return { ...loaded, more: loaded.data?.next ? () => setLimit(limit + size) : undefined };
+}

@@ -1,0 +1,64 @@
+// Entities as the API describes them, and their settings as the texts of a form.
+import { Store } from "./store";
+import { dateTime, instant, label } from "./text";
+import type { EntitySchema, FieldSchema } from "./types";
+
+export type Entity = EntitySchema;
+export type Field = FieldSchema;
+
+/** Item is an object of any entity. */
+export type Item = Record<string, unknown>;
+
+export const entities = new Store<Entity[]>([]);
+
+export const titleOf = (entity: Entity) => label(`${entity.name}s`);
+export const idOf = (item: Item) => String(item.id ?? item.number ?? item.name);
+
+/** pathOfRef is the collection whose names a setting takes. */
+export const pathOfRef = (field: Field) => entities.value.find((e) => e.name === field.ref)?.path;
+
+/** valueOf follows a dotted name, such as "profile.dtmf". */
+export const valueOf = (item: Item, field: Field) =>
+  field.name.split(".").reduce<unknown>((part, name) => (part as Item | undefined)?.[name], item);
+
+/** toText writes a value for its input. In a list "any" stands for the empty prefix, as on the command line. */
+export function toText(field: Field, value: unknown): string {
+  if (value === undefined || value === null || value === false) return "";
+  if (field.type === "object") return JSON.stringify(value);
+  if (Array.isArray(value)) return value.map((element) => element || "any").join(", ");
+  return field.type === "time" ? dateTime(value as string) : String(value);
+}
+
+/** fromText is the inverse of toText. Null restores the default. The API judges all values, and reads "90s" or "1h". */
+export function fromText(field: Field, text: string): unknown {
+  if (text === "") return null;
+  if (field.type === "object") return JSON.parse(text);
+  if (field.list)
+    return text
+      .split(/[\s,]+/)
+      .filter(Boolean)
+      .map((element) => (element === "any" && !field.ref ? "" : fromText({ ...field, list: false }, element)));
+  if (field.type === "boolean") return true;
+  if (field.type === "integer") return Number(text);
+  return field.type === "time" ? instant(text) : text;
+}
+
+export type Edit = { field: Field; text: string };
+
+/** patchOf makes the merge patch (RFC 7396) that applies edits to an object. */
+export function patchOf(item: Item, edits: Edit[]): Item {
+  const patch: Item = {};
+  for (const { field, text } of edits) {
+    const [name, part] = field.name.split(".").reverse();
+    const into = part ? ((patch[part] ??= {}) as Item) : patch;
+    into[name] = replacing(valueOf(item, field), fromText(field, text));
+  }
+  return patch;
+}
+
+/** replacing adds the nulls without which a merge patch would keep an object's old members. */
+function replacing(old: unknown, next: unknown): unknown {
+  const isObject = (value: unknown): value is Item => value?.constructor === Object;
+  if (!isObject(old) || !isObject(next)) return next ?? null;
+  return Object.fromEntries(Object.keys({ ...old, ...next }).map((name) => [name, replacing(old[name], next[name])]));
+}

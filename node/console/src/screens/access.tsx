@@ -1,0 +1,210 @@
+// Who may come in: users, their sessions, tokens, and the user's own login.
+import { useState } from "preact/hooks";
+import { ask, change, identity, refresh } from "../lib/api";
+import { usePages } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { child } from "../lib/route";
+import { entities } from "../lib/schema";
+import { resume } from "../lib/session";
+import { useStore } from "../lib/store";
+import { clock, label, t } from "../lib/text";
+import type { Authenticator, Session, Token, User } from "../lib/types";
+import { Task, toast } from "../ui/feedback";
+import { Action, Form, Input, type Values } from "../ui/form";
+import { Badge, Card, Dialog, Facts, Page } from "../ui/layout";
+import { Table } from "../ui/table";
+import { type Extras, Ref } from "./entities";
+
+export const users: Extras<User> = {
+  columns: () => [
+    [t("Name"), (u) => u.name],
+    [t("Role"), (u) => label(u.role)],
+    [t("Account"), (u) => <Ref path="/accounts" id={u.account} />],
+    [t("State"), (u) => <State of={u} />],
+    [t("One-time code"), (u) => (u.has_totp ? t("Yes") : t("No"))],
+    [t("Last sign-in"), (u) => clock(u.last_sign_in)],
+  ],
+  actions: (u) => (
+    <Action
+      title={t("Unlock")}
+      subject={u.id}
+      needs="POST /users/{id}/unlock"
+      run={({ totp }, key) => change("POST", `${child("/users", u.id)}/unlock`, { key, body: { remove_totp: !!totp } })}
+    >
+      <p>{t("Wrong passwords of this user are forgotten.")}</p>
+      {u.has_totp && <Input name="totp" type="checkbox" title={t("Also remove the authenticator app")} />}
+    </Action>
+  ),
+};
+
+function State({ of }: { of: User }) {
+  if (of.disabled || !of.has_password) return <Badge tone="plain">{t("Disabled")}</Badge>;
+  return of.locked_out ? (
+    <Badge tone="bad">
+      {t("Locked")}: {of.locked_out.join(", ")}
+    </Badge>
+  ) : (
+    <Badge tone="good">{t("Active")}</Badge>
+  );
+}
+
+export function Sessions() {
+  const end = (s: Session) =>
+    s.id === identity.value?.session ? (
+      <Badge tone="good">{t("This session")}</Badge>
+    ) : (
+      <Action
+        title={t("End")}
+        subject={s.user}
+        needs="DELETE /sessions/{id}"
+        danger
+        run={() => change("DELETE", child("/sessions", s.id))}
+      />
+    );
+  return (
+    <Page title={t("Sessions")} command={command("user sessions")} curl={curl("/sessions")}>
+      <Card>
+        <Table
+          list={usePages<Session>("/sessions", {}, 1000)}
+          columns={[
+            [t("User"), (s) => s.user],
+            [t("Address"), (s) => s.from],
+            [t("Device"), (s) => <small>{s.agent}</small>, "wrap"],
+            [t("Since"), (s) => clock(s.started)],
+            [t("Until"), (s) => clock(s.expires)],
+            ["", end, "number"],
+          ]}
+        />
+      </Card>
+    </Page>
+  );
+}
+
+export function Tokens() {
+  const [made, setMade] = useState<Token>();
+  const roles = entities.value.find((e) => e.path === "/users")?.fields.find((f) => f.name === "role")?.values ?? [];
+
+  // This request is not repeated through a failover: each one would make another token.
+  async function create({ days, ...rest }: Values) {
+    setMade(await ask<Token>("POST", "/tokens", { body: { ...rest, expires: Number(days ?? 0) * 86_400 } }));
+    refresh();
+  }
+
+  const actions = (
+    <Action title={t("New")} primary needs="POST /tokens" run={create}>
+      <Input name="name" title={t("Name")} required />
+      <Input
+        name="role"
+        title={t("Role")}
+        options={roles.filter((role) => role !== "portal").map((role) => [role, label(role)])}
+      />
+      <Input name="days" title={t("Valid for days")} type="number" min={1} />
+    </Action>
+  );
+  return (
+    <Page title={t("Tokens")} actions={actions} command={command("token list")} curl={curl("/tokens")}>
+      {made && (
+        <p class="notice good">
+          {t("Copy it now. It is not shown again:")} <code class="secret">{made.token}</code>
+        </p>
+      )}
+      <Card>
+        <Table
+          list={usePages<Token>("/tokens")}
+          columns={[
+            [t("Name"), (k) => k.name],
+            ["ID", (k) => <code>{k.id}</code>],
+            [t("Role"), (k) => label(k.role)],
+            [t("Since"), (k) => clock(k.created)],
+            [t("Until"), (k) => clock(k.expires)],
+            [
+              "",
+              (k) => (
+                <Action
+                  title={t("Revoke")}
+                  subject={k.name}
+                  needs="DELETE /tokens/{id}"
+                  danger
+                  run={() => change("DELETE", child("/tokens", k.id))}
+                />
+              ),
+              "number",
+            ],
+          ]}
+        />
+      </Card>
+    </Page>
+  );
+}
+
+const CurrentPassword = () => (
+  <Input name="password" title={t("Current password")} type="password" autocomplete="current-password" required />
+);
+
+export function Profile() {
+  const me = useStore(identity);
+  if (!me) return null;
+  const actions = me.session && (
+    <>
+      <Action
+        title={t("Change password")}
+        needs="PUT /session/password"
+        run={(body) => ask("PUT", "/session/password", { body }).then(() => identity.set(null))}
+      >
+        <CurrentPassword />
+        <Input
+          name="new"
+          title={t("New password")}
+          type="password"
+          autocomplete="new-password"
+          help={t("At least 12 characters. You then sign in again.")}
+          required
+        />
+      </Action>
+      {!me.has_totp && <Enrol />}
+    </>
+  );
+  return (
+    <Page title={t("Your login")} actions={actions}>
+      <Card>
+        <Facts
+          of={[
+            [t("User"), me.name],
+            [t("Role"), label(me.role)],
+            [t("Account"), me.account],
+            [t("One-time code"), me.has_totp ? t("Yes") : t("No")],
+          ]}
+        />
+      </Card>
+    </Page>
+  );
+}
+
+function Enrol() {
+  const [offer, setOffer] = useState<Authenticator>();
+  const title = t("Set up an authenticator app");
+
+  async function confirm(values: Values) {
+    await ask("PUT", "/session/totp", { body: { ...values, secret: offer!.secret } });
+    toast(t("Done: {0}", title));
+    await resume();
+  }
+
+  return (
+    <>
+      <Task title={title} run={() => ask<Authenticator>("POST", "/session/totp").then(setOffer)} />
+      {offer && (
+        <Dialog title={title} onClose={() => setOffer(undefined)}>
+          <p>{t("Enter this key in the app, then the code that it shows.")}</p>
+          <a href={offer.uri}>
+            <code class="secret">{offer.secret.replace(/.{4}/g, "$& ")}</code>
+          </a>
+          <Form submit={t("Confirm")} run={confirm}>
+            <Input name="code" title={t("One-time code")} pattern="\d{6}" required />
+            <CurrentPassword />
+          </Form>
+        </Dialog>
+      )}
+    </>
+  );
+}

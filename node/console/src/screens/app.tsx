@@ -1,0 +1,166 @@
+// The frame around all screens: navigation, banners and keys.
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
+import { identity } from "../lib/api";
+import { overdue, pace, status, useGet, useList } from "../lib/data";
+import { go, to, useRoute } from "../lib/route";
+import { type Entity, entities } from "../lib/schema";
+import { may, signOut } from "../lib/session";
+import { preference, useStore } from "../lib/store";
+import { clock, label, language, t } from "../lib/text";
+import type { Identity, Status } from "../lib/types";
+import { Task, Toast } from "../ui/feedback";
+import { Badge, Page } from "../ui/layout";
+import { healthTone } from "./cluster";
+import { menu, screens } from "./menu";
+import { Palette } from "./palette";
+import { SignIn } from "./sign-in";
+
+const theme = preference("theme", "light dark");
+
+export function App() {
+  const user = useStore(identity);
+  const [lang, scheme] = [useStore(language), useStore(theme)];
+  useLayoutEffect(() => {
+    document.documentElement.lang = lang;
+    document.documentElement.style.colorScheme = scheme;
+  }, [lang, scheme]);
+  return (
+    <div key={lang}>
+      {user && <Frame user={user} />}
+      {user === null && (
+        <SignIn>
+          <Preferences />
+        </SignIn>
+      )}
+      <Toast />
+    </div>
+  );
+}
+
+function Frame({ user }: { user: Identity }) {
+  const { path } = useRoute();
+  const [palette, setPalette] = useState(false);
+  const [menuOpen, setMenuOpen] = useState(false);
+  const described = useList<Entity>("/schemas", {}, pace.once).data;
+  useStore(entities);
+  useLayoutEffect(() => entities.set(described?.items ?? []), [described]);
+  useKeys(() => setPalette(true));
+
+  const screen = screens().find((s) => s.path === path);
+  return (
+    <div class="frame">
+      <nav class={menuOpen ? "open" : ""} onClick={() => setMenuOpen(false)}>
+        <a class="brand" href={to("/")}>
+          <img src="/icon.svg" alt="" /> Tandem
+        </a>
+        {menu().map(([title, items]) => (
+          <div hidden={!items.length}>
+            <small>{title}</small>
+            {items.map((item) => (
+              <a href={to(item.path)} aria-current={item.path === path && "page"}>
+                {item.title}
+              </a>
+            ))}
+          </div>
+        ))}
+      </nav>
+      <header>
+        <button class="menu" aria-expanded={menuOpen} onClick={() => setMenuOpen(!menuOpen)}>
+          {t("Menu")}
+        </button>
+        <button class="find" onClick={() => setPalette(true)}>
+          {t("Find anything")} <kbd>Ctrl K</kbd>
+        </button>
+        <Health />
+        <Preferences />
+        <a href={to("/profile")}>{user.name}</a>
+        <Task quiet title={t("Sign out")} run={signOut} />
+      </header>
+      <main class="stack" key={path}>
+        <Banners />
+        {screen?.content ?? (described && <Page title={t("There is no such screen for you.")} />)}
+      </main>
+      {palette && <Palette onClose={() => setPalette(false)} />}
+    </div>
+  );
+}
+
+/** Health shows the cluster's status, and keeps it fresh for all screens. */
+function Health() {
+  const { data } = useGet<Status>(may("GET /status") && "/status", {}, pace.live);
+  const unknown = useStore(overdue).has("/status");
+  useLayoutEffect(() => status.set(data), [data]);
+  if (!data) return null;
+  return (
+    <a href={to("/cluster")}>
+      <Badge tone={unknown ? "plain" : healthTone[data.health]}>
+        {unknown ? t("No answer") : t("{0} · via {1}", label(data.health), data.node)}
+      </Badge>
+    </a>
+  );
+}
+
+function Banners() {
+  const cluster = useStore(status);
+  const late = useStore(overdue);
+  return (
+    <div class="banners" role="status">
+      {late.size > 0 && (
+        <p class="notice warn">
+          {t("No answer. What you see is from {0}. Trying the other nodes…", clock(Math.min(...late.values())))}
+        </p>
+      )}
+      {cluster?.health === "no-quorum" && (
+        <p class="notice bad">
+          {t("No quorum: nothing can be changed. You see what {0} knew at {1}.", cluster.node, clock(cluster.at))}
+        </p>
+      )}
+      {cluster?.game && (
+        <p class="notice warn">{t("Faults are being injected by {0}: {1}", cluster.game.by, cluster.game.faults.join(", "))}</p>
+      )}
+    </div>
+  );
+}
+
+function Preferences() {
+  const english = language.value === "en";
+  return (
+    <span class="row">
+      <select class="quiet" aria-label={t("Theme")} value={theme.value} onChange={(e) => theme.set(e.currentTarget.value)}>
+        <option value="light dark">{t("Auto")}</option>
+        <option value="light">{t("Light")}</option>
+        <option value="dark">{t("Dark")}</option>
+      </select>
+      <button class="quiet" onClick={() => language.set(english ? "zh-CN" : "en")}>
+        {english ? "中文" : "English"}
+      </button>
+    </span>
+  );
+}
+
+/** useKeys handles the keys that the help screen lists. */
+function useKeys(openPalette: () => void) {
+  useEffect(() => {
+    function onKey(event: KeyboardEvent) {
+      const scope = [...document.querySelectorAll("main, dialog[open]")].at(-1)!;
+      const stepRow = (by: number) => {
+        const rows = [...scope.querySelectorAll<HTMLElement>(".linked td:first-child a")];
+        rows[rows.indexOf(document.activeElement as HTMLElement) + by]?.focus();
+      };
+      const keys: Record<string, () => void> = {
+        "Ctrl-k": openPalette,
+        "/": () => scope.querySelector<HTMLElement>("input[type=search], form input")?.focus(),
+        "?": () => go(to("/help")),
+        j: () => stepRow(1),
+        k: () => stepRow(-1),
+      };
+      const control = event.ctrlKey || event.metaKey;
+      const action = keys[control ? `Ctrl-${event.key}` : event.key];
+      if (!action || (!control && (event.target as Element).matches("input, select, textarea"))) return;
+      event.preventDefault();
+      action();
+    }
+    addEventListener("keydown", onKey);
+    return () => removeEventListener("keydown", onKey);
+  }, []);
+}

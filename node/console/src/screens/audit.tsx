@@ -1,0 +1,98 @@
+import { change } from "../lib/api";
+import { get, usePages } from "../lib/data";
+import { command, curl, exportList } from "../lib/export";
+import { go, type Query, to, useRoute, withQuery } from "../lib/route";
+import { may } from "../lib/session";
+import { clock, count, label, t } from "../lib/text";
+import type { AuditChain, AuditedChange } from "../lib/types";
+import { Task, toast } from "../ui/feedback";
+import { Action, Form, Input } from "../ui/form";
+import { Card, Page } from "../ui/layout";
+import { Table } from "../ui/table";
+
+async function verify() {
+  const chain = await get<AuditChain>("/audit/chain");
+  toast(t("The chain of {0} changes is intact. It ends in {1}.", count(chain.changes), chain.hash));
+}
+
+export function Audit() {
+  const { by, kind, id } = useRoute().query;
+  const search = { by, kind, id };
+  const path = withQuery("/audit", search);
+  const actions = (
+    <>
+      {may("GET /audit/chain") && <Task title={t("Verify")} run={verify} />}
+      <Task title={t("Export CSV")} run={() => exportList("/audit", search, "audit.csv")} />
+    </>
+  );
+  return (
+    <Page title={t("Audit trail")} actions={actions} command={command("audit search", [], search)} curl={curl(path)}>
+      <Form key={path} inline submit={t("Search")} run={(values) => go(to("/audit", values))}>
+        <Input name="id" title="ID" value={id} />
+        <Input name="kind" title={t("Kind")} value={kind} placeholder="account" />
+        <Input name="by" title={t("By")} value={by} />
+      </Form>
+      <History search={search} />
+    </Page>
+  );
+}
+
+/** History lists changes with who made them, before and after. */
+export function History({ search }: { search: Query }) {
+  return (
+    <Card>
+      <Table
+        list={usePages<AuditedChange>("/audit", search, 50)}
+        columns={[
+          [t("Time"), (c) => clock(c.at)],
+          [
+            t("By"),
+            (c) => (
+              <>
+                {c.by} <small>{c.from}</small>
+              </>
+            ),
+          ],
+          [t("Action"), (c) => label(c.action)],
+          !(search.kind && search.id) && [
+            t("What"),
+            (c) => (
+              <>
+                <small>{label(c.kind)}</small> {c.id}
+              </>
+            ),
+          ],
+          [t("Change"), (c) => <Difference of={c} />, "wrap"],
+          ["", (c) => c.undoable && <Undo of={c} />, "number"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Difference({ of }: { of: AuditedChange }) {
+  return (
+    <div class="difference">
+      {of.changes.map(({ field, before, after }) => (
+        <span>
+          <small>{label(field)}</small> {before && <del>{before}</del>} {after && <ins>{after}</ins>}
+        </span>
+      ))}
+      {of.reason && <i>{of.reason}</i>}
+    </div>
+  );
+}
+
+function Undo({ of }: { of: AuditedChange }) {
+  return (
+    <Action
+      title={t("Undo")}
+      subject={of.id}
+      needs="POST /audit/{seq}/undo"
+      run={(_, key) => change("POST", `/audit/${of.seq}/undo`, { key })}
+    >
+      <p>{t("These settings get their old values back:")}</p>
+      <Difference of={of} />
+    </Action>
+  );
+}

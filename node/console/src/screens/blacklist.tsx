@@ -1,0 +1,90 @@
+import { change } from "../lib/api";
+import { usePages } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { child, to, useRoute, withQuery } from "../lib/route";
+import { clock, contains, count, duration, label, t } from "../lib/text";
+import type { BlacklistEntry } from "../lib/types";
+import { Action, Input, type Values } from "../ui/form";
+import { Badge, Card, Filter, Page } from "../ui/layout";
+import { Table } from "../ui/table";
+
+const evidence = (e: BlacklistEntry) =>
+  e.manual
+    ? `${t("By hand")}${e.memo ? `: ${e.memo}` : ""}`
+    : t("{0} counted between {1} and {2}; the limit is {3}", count(e.count), clock(e.first), clock(e.last_call), count(e.limit));
+
+const timeLeft = (e: BlacklistEntry) =>
+  e.until ? duration(Math.max(Date.parse(e.until) - Date.now(), 0) / 1000) : t("Until it is lifted");
+
+export function Blacklist() {
+  const { q = "" } = useRoute().query;
+  const list = usePages<BlacklistEntry>("/blacklist", {}, 500);
+  const lift = (e: BlacklistEntry) =>
+    change("DELETE", withQuery(child("/blacklist", e.number), { list: e.list, scope: e.scope }));
+  const actions = (
+    <>
+      <a class="button" href={to("/params", { q: "black list" })}>
+        {t("Rules")}
+      </a>
+      <Add />
+    </>
+  );
+  return (
+    <Page title={t("Blacklist")} actions={actions} command={command("blacklist list")} curl={curl("/blacklist")}>
+      <Filter />
+      <Card>
+        <Table
+          list={list}
+          rows={list.data?.items.filter((e) => contains(q, e.number, e.list, e.account, e.memo))}
+          empty={t("No entries.")}
+          columns={[
+            [t("Number or address"), (e) => <a href={to("/cdrs", { part: e.number })}>{e.number}</a>],
+            [t("List"), (e) => <Badge tone={e.manual ? "plain" : "warn"}>{label(e.list)}</Badge>],
+            [t("Applies to"), (e) => e.scope ?? e.account ?? t("All")],
+            [t("Evidence"), evidence, "wrap"],
+            [t("Since"), (e) => clock(e.since)],
+            [t("Time left"), timeLeft, "number"],
+            [t("Refused"), (e) => count(e.hits), "number"],
+            [
+              "",
+              (e) => <Action title={t("Lift")} subject={e.number} needs="DELETE /blacklist/{number}" run={() => lift(e)} />,
+              "number",
+            ],
+          ]}
+        />
+      </Card>
+    </Page>
+  );
+}
+
+function Add() {
+  const add = ({ number, seconds, ...rest }: Values, key: string) =>
+    change("PUT", child("/blacklist", number), {
+      key,
+      body: { ...rest, ...(seconds ? { for: Number(seconds) } : { forever: true }) },
+    });
+  return (
+    <Action title={t("Block")} primary needs="PUT /blacklist/{number}" run={add}>
+      <Input name="number" title={t("Number or address")} required />
+      <Input
+        name="list"
+        title={t("Calls")}
+        options={[
+          ["", t("From it")],
+          ["no-answer", t("To it")],
+        ]}
+      />
+      <Input
+        name="seconds"
+        title={t("Duration")}
+        options={[
+          ["", t("Until it is lifted")],
+          ["3600", t("1 h")],
+          ["86400", t("24 h")],
+        ]}
+      />
+      <Input name="account" title={t("Account")} placeholder={t("All")} suggest="/accounts" />
+      <Input name="memo" title={t("Memo")} />
+    </Action>
+  );
+}

@@ -1,0 +1,114 @@
+// Live calls. The node filters and sorts them; the page holds only the rows around those in view.
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { change, Refusal } from "../lib/api";
+import { pace, useGet } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { child, here, to, useRoute, withQuery } from "../lib/route";
+import { isStaff } from "../lib/session";
+import { aligned, clock, count, duration, label, money, t } from "../lib/text";
+import type { Call, CallWindow } from "../lib/types";
+import { Failure } from "../ui/feedback";
+import { Action } from "../ui/form";
+import { Badge, Card, Drawer, Facts, Filter, Page } from "../ui/layout";
+import { type Column, Rows } from "../ui/table";
+import { Ref } from "./entities";
+import { Ladder } from "./ladder";
+import { SimulateLink } from "./simulator";
+
+const rowHeight = 34; // as in table.css
+const margin = 15; // rows above and below the view, so that scrolling finds them there
+
+const State = ({ of }: { of: Call }) =>
+  of.silent ? (
+    <Badge tone="bad">{t("No audio")}</Badge>
+  ) : (
+    <Badge tone={of.state === "answered" ? "good" : "warn"}>{label(of.state)}</Badge>
+  );
+
+const columns = (): (Column<Call> | false)[] => [
+  [t("Caller"), (c) => c.caller],
+  [t("Callee"), (c) => c.callee],
+  [t("Area"), (c) => c.area],
+  [t("State"), (c) => <State of={c} />],
+  [t("Account"), (c) => c.account],
+  isStaff() && [t("Routing gateway"), (c) => c.egress],
+  [t("Duration"), (c) => duration(c.duration), "number"],
+  [t("Charged"), (c) => aligned(c.cost, c.currency), "number"],
+];
+
+export function Calls() {
+  const { q, open } = useRoute().query;
+  const [offset, setOffset] = useState(0);
+  const view = useRef<HTMLDivElement>(null);
+  const limit = Math.ceil(innerHeight / rowHeight) + 2 * margin;
+  const { data, error } = useGet<CallWindow>("/calls/search", { q, offset, limit }, pace.live);
+  const onScroll = () => setOffset(Math.max(Math.floor(view.current!.scrollTop / rowHeight / margin) - 1, 0) * margin);
+  useLayoutEffect(() => view.current!.scrollTo(0, 0), [q]);
+  return (
+    <Page title={t("Live calls")} command={command("calls list")} curl={curl(withQuery("/calls/search", { q }))}>
+      <div class="row">
+        <Filter hint={t("Number, account, gateway or node")} />
+        <span id="total">{data && t("{0} calls", count(data.total))}</span>
+      </div>
+      <Failure error={error} />
+      <div class="card window" tabIndex={0} ref={view} onScroll={onScroll}>
+        {data && (
+          <div style={{ paddingTop: `${data.offset * rowHeight}px`, height: `${(data.total + 1) * rowHeight}px` }}>
+            <Rows rows={data.items} columns={columns()} link={(c) => here({ open: c.id })} />
+          </div>
+        )}
+        {data?.total === 0 && <p class="empty">{t("No live calls.")}</p>}
+      </div>
+      {open && <LiveCall key={open} id={open} />}
+    </Page>
+  );
+}
+
+function LiveCall({ id }: { id: string }) {
+  const path = child("/calls", id);
+  const { data: call, error } = useGet<Call>(path, {}, pace.live);
+  const ended = error instanceof Refusal && error.problem.status === 404;
+  const actions = call && (
+    <>
+      <SimulateLink call={call} />
+      <Action title={t("Hang up")} needs="DELETE /calls/{id}" danger run={() => change("DELETE", path)}>
+        <p>{t("Both sides are disconnected. The call is charged up to now.")}</p>
+      </Action>
+    </>
+  );
+  return (
+    <Drawer title={call ? `${call.caller} → ${call.callee}` : t("Call")} actions={actions}>
+      {ended ? (
+        <p class="notice plain">
+          {t("This call has ended.")} <a href={to("/cdrs", { part: id })}>{t("Find its record")}</a>
+        </p>
+      ) : (
+        <Failure error={error} />
+      )}
+      {call && (
+        <Card>
+          <Facts
+            of={[
+              [t("State"), <State of={call} />],
+              [t("Started"), clock(call.started)],
+              [t("Duration"), duration(call.duration)],
+              [t("Area"), `${call.prefix ?? ""} ${call.area ?? ""}`],
+              [t("Price a minute"), money(call.price, call.currency)],
+              [t("Charged"), money(call.cost, call.currency)],
+              [t("Reserved"), money(call.reserved, call.currency)],
+              [t("Carrier's price a minute"), call.vendor_price && money(call.vendor_price)],
+              [t("Account"), <Ref path="/accounts" id={call.account} />],
+              [t("Mapping gateway"), <Ref path="/gateways/mapping" id={call.ingress} />],
+              [t("Routing gateway"), call.egress && <Ref path="/gateways/routing" id={call.egress} />],
+              [t("Source"), call.source],
+              [t("Node"), call.owners?.map((owner) => owner.node).join(" → ") || call.node],
+              [t("Codec"), call.codec],
+              ["Call-ID", call.sip_call_id],
+            ]}
+          />
+        </Card>
+      )}
+      <Ladder key={call?.state} id={id} />
+    </Drawer>
+  );
+}

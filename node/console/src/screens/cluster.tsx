@@ -1,0 +1,149 @@
+import { ask, change, download } from "../lib/api";
+import { pace, status, useList } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { child } from "../lib/route";
+import { may } from "../lib/session";
+import { useStore } from "../lib/store";
+import { clock, count, delay, label, t } from "../lib/text";
+import type { Checkpoint, Node, Peer, ServiceAddress, Status } from "../lib/types";
+import { Task } from "../ui/feedback";
+import { Action, Input } from "../ui/form";
+import { Badge, Card, type Content, Page, Tile } from "../ui/layout";
+import { Table } from "../ui/table";
+
+export const healthTone = { healthy: "good", degraded: "warn", "no-quorum": "bad" } as const;
+
+/** Tolerance says the one thing that matters most about a cluster. */
+export function Tolerance({ of, children }: { of: Status; children?: Content }) {
+  const texts = [t("The cluster survives no further node failure"), t("The cluster survives the failure of any one node")];
+  const text =
+    of.health === "no-quorum"
+      ? t("The cluster has no quorum and takes no new calls")
+      : (texts[of.survives] ?? t("The cluster survives {0} node failures", of.survives));
+  return (
+    <div class={`card tolerance ${of.health === "healthy" && !of.survives ? "warn" : healthTone[of.health]}`}>
+      <strong>{text}</strong>
+      {children}
+    </div>
+  );
+}
+
+export function Cluster() {
+  const cluster = useStore(status);
+  const addresses = useList<ServiceAddress>("/addresses");
+  const hashes = useList<Checkpoint>("/raft/hashes");
+  const actions = (
+    <>
+      <Action title={t("Change leader")} needs="POST /raft/transfer" run={() => ask("POST", "/raft/transfer")}>
+        <p>{t("Another node takes the lead. Calls go on.")}</p>
+      </Action>
+      {may("GET /backup") && <Task title={t("Download backup")} run={() => download("/backup", "tandem.backup")} />}
+    </>
+  );
+  const compare = (
+    <Action title={t("Compare now")} needs="POST /raft/compare" run={() => change("POST", "/raft/compare")}>
+      <p>{t("All nodes compare their states. A difference raises an alarm.")}</p>
+    </Action>
+  );
+  return (
+    <Page title={t("Cluster")} actions={actions} command={command("node list")} curl={curl("/nodes")}>
+      {cluster && <Tolerance of={cluster} />}
+      {cluster && (
+        <div class="tiles">
+          <Tile title={t("Leader")} value={cluster.leader ?? "–"} note={t("election term {0}", cluster.term)} />
+          <Tile
+            title={t("Voters up")}
+            value={`${cluster.voters_up} / ${cluster.voters}`}
+            note={t("{0} caught up", cluster.in_step)}
+          />
+          <Tile title={t("Log index")} value={count(cluster.commit)} />
+          <Tile title={t("Call records")} value={count(cluster.cdrs)} />
+        </div>
+      )}
+      <Nodes />
+      <div class="columns">
+        <Card title={t("Service addresses")}>
+          <Table
+            list={addresses}
+            columns={[
+              [t("Address"), (a) => a.ip],
+              [t("Home"), (a) => a.home],
+              [t("Served by"), (a) => <Badge tone={a.owner === a.home ? "good" : "warn"}>{a.owner ?? "–"}</Badge>],
+              [t("Since"), (a) => clock(a.since)],
+            ]}
+          />
+        </Card>
+        <Card title={t("State hashes")} actions={compare}>
+          <Table
+            list={hashes}
+            rows={hashes.data?.items.slice(0, 3)}
+            columns={[
+              [t("Log index"), (h) => count(h.index)],
+              [t("Hash"), (h) => <code>{h.hash}</code>],
+            ]}
+          />
+        </Card>
+      </div>
+    </Page>
+  );
+}
+
+function Nodes() {
+  const nodes = useList<Node>("/nodes", {}, pace.live);
+  const peers = useList<Peer>("/raft/peers", {}, pace.live).data?.items;
+  const peer = (n: Node) => peers?.find((p) => p.node === n.node);
+  return (
+    <Card title={t("Nodes")}>
+      <Table
+        list={nodes}
+        columns={[
+          [t("Node"), (n) => <b>{n.node}</b>],
+          [t("State"), (n) => <State of={n} />],
+          [t("Role"), (n) => `${label(peer(n)?.state ?? "")}${n.witness ? ` · ${t("Witness")}` : ""}`],
+          [t("Address"), (n) => peer(n)?.address],
+          [t("Version"), (n) => n.version],
+          [t("Since"), (n) => clock(n.since)],
+          [t("Live calls"), (n) => count(n.calls), "number"],
+          [t("Lag"), (n) => peer(n)?.lag, "number"],
+          [t("Clock offset"), (n) => delay(peer(n)?.wall_offset), "number"],
+          ["", (n) => <Drain node={n} />, "number"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function State({ of }: { of: Node }) {
+  if (!of.up) return <Badge tone="bad">{t("Down")}</Badge>;
+  if (of.draining)
+    return (
+      <Badge tone="warn">
+        {of.drained ? t("Drained") : t("Draining")} {of.drain_reason}
+      </Badge>
+    );
+  return <Badge tone="good">{t("Up")}</Badge>;
+}
+
+function Drain({ node }: { node: Node }) {
+  const path = child("/nodes", node.node);
+  if (node.draining)
+    return (
+      <Action
+        title={t("Undrain")}
+        subject={node.node}
+        needs="POST /nodes/{id}/undrain"
+        run={() => change("POST", `${path}/undrain`)}
+      />
+    );
+  return (
+    <Action
+      title={t("Drain")}
+      subject={node.node}
+      needs="POST /nodes/{id}/drain"
+      run={(body) => change("POST", `${path}/drain`, { body })}
+    >
+      <p>{t("The node hands its calls and addresses to the others. No call drops.")}</p>
+      <Input name="reason" title={t("Reason")} />
+    </Action>
+  );
+}

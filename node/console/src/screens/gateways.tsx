@@ -1,0 +1,106 @@
+// What gateways have beside their settings.
+import { change } from "../lib/api";
+import { status, useList, usePages } from "../lib/data";
+import { child, to } from "../lib/route";
+import { may } from "../lib/session";
+import { useStore } from "../lib/store";
+import { count, t } from "../lib/text";
+import type { Account, MappingGateway, RoutingGateway, Traffic } from "../lib/types";
+import { Bar } from "../ui/chart";
+import { Action } from "../ui/form";
+import { Badge, Card, Facts } from "../ui/layout";
+import { type Column, Table } from "../ui/table";
+import { Records } from "./cdrs";
+import { type Extras, Ref } from "./entities";
+import { Quality, qualityColumns } from "./traffic";
+
+type Gateway = MappingGateway & RoutingGateway;
+
+export function Load({ of }: { of: { live: number; max_calls?: number } }) {
+  return of.max_calls ? (
+    <>
+      {count(of.live)} / {count(of.max_calls)} <Bar share={of.live / of.max_calls} />
+    </>
+  ) : (
+    count(of.live)
+  );
+}
+
+function State({ of, routing }: { of: Gateway; routing: boolean }) {
+  const alarm = useStore(status)?.alarms.some((a) => a.kind === "gateway" && a.subject === of.id);
+  if (of.disabled) return <Badge tone="plain">{t("Out of service")}</Badge>;
+  if (routing && alarm) return <Badge tone="bad">{t("Down")}</Badge>;
+  if (of.out_until && Date.parse(of.out_until) > Date.now()) return <Badge tone="warn">{of.out_reason}</Badge>;
+  return <Badge tone="good">{t("In service")}</Badge>;
+}
+
+const basics = (routing: boolean): Column<Gateway>[] => [
+  [t("State"), (g) => <State of={g} routing={routing} />],
+  [t("Account"), (g) => <Ref path="/accounts" id={g.account} />],
+  [t("Address"), (g) => g.host ?? g.addrs?.join(", ")],
+  [t("Live calls"), (g) => <Load of={g} />, "number"],
+];
+
+function useRecentQuality(by: string): Column<Gateway>[] {
+  const recent = new Map(useList<Traffic>("/traffic", { by, minutes: 15 }).data?.items.map((row) => [row.name, row]));
+  return qualityColumns().map(([title, cell, style], i) => [
+    i ? title : `${title} · ${t("15 min")}`,
+    (g) => recent.has(g.id) && cell(recent.get(g.id)!),
+    style,
+  ]);
+}
+
+const gateways = (path: string, by: "ingress" | "egress"): Extras<Gateway> => ({
+  columns: () => [...basics(by === "egress"), ...useRecentQuality(by)],
+  summary: (g) => (
+    <Card>
+      <Facts of={basics(by === "egress").map(([title, cell]) => [title, cell(g)])} />
+    </Card>
+  ),
+  actions: (g) => (
+    <>
+      <a class="button" href={to("/calls", { q: g.id })}>
+        {t("Live calls")}
+      </a>
+      {by === "ingress" && (
+        <a class="button" href={to("/simulator", { ingress: g.id })}>
+          {t("Simulate")}
+        </a>
+      )}
+      <Action
+        title={g.disabled ? t("Put in service") : t("Take out of service")}
+        subject={g.id}
+        needs={`PATCH ${path}/{id}`}
+        run={(_, key) => change("PATCH", child(path, g.id), { key, body: { disabled: !g.disabled } })}
+      >
+        <p>{t("This is for new calls. Calls in progress go on.")}</p>
+      </Action>
+    </>
+  ),
+  tabs: (g) => [
+    { name: "traffic", title: t("Traffic"), content: <Quality by={by} name={g.id} /> },
+    { name: "cdrs", title: t("Calls"), content: <Records search={{ gateway: g.id }} /> },
+  ],
+});
+
+export const mappingGateways = gateways("/gateways/mapping", "ingress");
+export const routingGateways = gateways("/gateways/routing", "egress");
+
+export function GatewaysOf({ account }: { account: Account }) {
+  const routing = account.type === "vendor";
+  const path = routing ? "/gateways/routing" : "/gateways/mapping";
+  const add = may(`PUT ${path}/{id}`) && (
+    <a class="button" href={to(path, { create: true, account: account.id })}>
+      {t("Add gateway")}
+    </a>
+  );
+  return (
+    <Card title={t("Gateways")} actions={add}>
+      <Table
+        list={usePages<Gateway>(path, { account: account.id })}
+        link={(g) => to(path, { open: g.id })}
+        columns={[["ID", (g) => g.id], ...basics(routing)]}
+      />
+    </Card>
+  );
+}

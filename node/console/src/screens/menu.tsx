@@ -1,0 +1,77 @@
+// Which screens there are. A new screen is one line here; a new entity of the API needs none.
+import { entities, titleOf } from "../lib/schema";
+import { isStaff, may } from "../lib/session";
+import { t } from "../lib/text";
+import type { Content } from "../ui/layout";
+import { Profile, Sessions, Tokens, users } from "./access";
+import { accounts, phones } from "./accounts";
+import { Audit } from "./audit";
+import { Blacklist } from "./blacklist";
+import { Calls } from "./calls";
+import { CDRs } from "./cdrs";
+import { Cluster } from "./cluster";
+import { Entities, type Extras } from "./entities";
+import { mappingGateways, routingGateways } from "./gateways";
+import { Help } from "./help";
+import { Overview } from "./overview";
+import { Parameters } from "./parameters";
+import { OwnLedger, OwnPrices } from "./portal";
+import { rateTables } from "./rates";
+import { Simulator } from "./simulator";
+
+type Screen = { path: string; title: string; content: Content };
+
+function screen(path: string, title: string, content: Content, needs = `GET ${path}`): Screen[] {
+  return may(needs) ? [{ path, title, content }] : [];
+}
+
+function entity<T>(path: string, extras: Extras<T> = {}): Screen[] {
+  const described = entities.value.find((e) => e.path === path);
+  return described ? screen(path, titleOf(described), <Entities entity={described} extras={extras} />) : [];
+}
+
+/** menu returns the screens that the user may see, under their headings. */
+export function menu(): [string, Screen[]][] {
+  const traffic = [
+    screen("/", t("Overview"), <Overview />, "GET /traffic"),
+    screen("/calls", t("Live calls"), <Calls />, "GET /calls/search"),
+    screen("/cdrs", t("Call records"), <CDRs />),
+    screen("/simulator", t("Route simulator"), <Simulator />, "POST /routes/simulate"),
+    screen("/blacklist", t("Blacklist"), <Blacklist />),
+  ].flat();
+  const business = [
+    isStaff()
+      ? []
+      : [
+          { path: "/ledger", title: t("Ledger"), content: <OwnLedger /> },
+          { path: "/prices", title: t("Prices"), content: <OwnPrices /> },
+        ],
+    entity("/accounts", accounts),
+    entity("/gateways/mapping", mappingGateways),
+    entity("/gateways/routing", routingGateways),
+    entity("/phones", phones),
+    entity("/rate-tables", rateTables),
+  ].flat();
+  const system = [
+    screen("/cluster", t("Cluster"), <Cluster />, "GET /nodes"),
+    screen("/params", t("Parameters"), <Parameters />),
+    screen("/audit", t("Audit trail"), <Audit />),
+    entity("/users", users),
+    screen("/sessions", t("Sessions"), <Sessions />),
+    screen("/tokens", t("Tokens"), <Tokens />),
+    screen("/help", t("Help"), <Help />, "GET /session"),
+  ].flat();
+  const placed = new Set([...traffic, ...business, ...system].map((s) => s.path));
+  const others = entities.value.flatMap((e) => (placed.has(e.path) ? [] : entity(e.path)));
+  return [
+    [t("Traffic"), traffic],
+    [t("Business"), business],
+    [t("Rules and lists"), others],
+    [t("System"), system],
+  ];
+}
+
+export const screens = () => [
+  ...menu().flatMap(([, items]) => items),
+  ...screen("/profile", t("Your login"), <Profile />, "GET /session"),
+];

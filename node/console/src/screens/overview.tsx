@@ -1,0 +1,151 @@
+import { pace, status, useList } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { to } from "../lib/route";
+import { isStaff } from "../lib/session";
+import { useStore } from "../lib/store";
+import { clock, count, delay, duration, label, percent, t } from "../lib/text";
+import type { Alarm, Member, Status, Traffic } from "../lib/types";
+import { Badge, Card, Page, Tile } from "../ui/layout";
+import { Table } from "../ui/table";
+import { Balance } from "./accounts";
+import { Tolerance } from "./cluster";
+import { useOwnAccount } from "./portal";
+import { Causes, Charts, currenciesOf, Periods, qualityColumns, type Subject, sumOf, usePeriod, useTotals } from "./traffic";
+
+export function Overview() {
+  const cluster = useStore(status);
+  const { minutes } = usePeriod();
+  const total = useTotals({}).data?.items[0];
+  const own = useOwnAccount();
+  return (
+    <Page
+      title={t("Overview")}
+      actions={<Periods />}
+      command={command("traffic", [], { last: `${minutes}m` })}
+      curl={curl(`/traffic?minutes=${minutes}`)}
+    >
+      {cluster && (
+        <Tolerance of={cluster}>
+          <Nodes down={cluster.down ?? []} />
+        </Tolerance>
+      )}
+      {cluster && cluster.alarms.length > 0 && <Alarms alarms={cluster.alarms} />}
+      {cluster?.cdrs === 0 && <FirstSteps />}
+      {own && <Balance of={own} />}
+      <Figures cluster={cluster} total={total} />
+      <Charts />
+      <div class="columns">
+        {isStaff() && <Busiest title={t("Busiest routing gateways")} by="egress" path="/gateways/routing" />}
+        {isStaff() && <Busiest title={t("Busiest customers")} by="account" path="/accounts" />}
+        <Causes of={total} />
+      </div>
+    </Page>
+  );
+}
+
+function Nodes({ down }: { down: string[] }) {
+  const members = useList<Member>("/members", {}, pace.normal / 2).data?.items ?? [];
+
+  return members.map(({ node, role, calls }) =>
+    down.includes(node) ? (
+      <Badge tone="bad">
+        {node} · {t("Down")}
+      </Badge>
+    ) : (
+      <Badge tone="good">
+        {node} · {role === "leader" && `${t("Leader")} · `}
+        {t("{0} calls", count(calls))}
+      </Badge>
+    ),
+  );
+}
+
+function Alarms({ alarms }: { alarms: Alarm[] }) {
+  const screens: Record<string, string> = { gateway: "/gateways/routing", registration: "/gateways/routing", phone: "/phones" };
+  return (
+    <Card title={t("Needs attention")}>
+      <Table
+        rows={alarms}
+        link={(a) => (screens[a.kind] ? to(screens[a.kind], { open: a.subject }) : to("/cluster"))}
+        columns={[
+          [t("Severity"), (a) => <Badge tone={a.severity === "critical" ? "bad" : "warn"}>{label(a.severity)}</Badge>],
+          [
+            t("What"),
+            (a) => (
+              <>
+                {a.text}
+                <br />
+                <small>{a.meaning}</small>
+              </>
+            ),
+            "wrap",
+          ],
+          [t("Next step"), (a) => a.next, "wrap"],
+          [t("Since"), (a) => clock(a.since)],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function FirstSteps() {
+  const steps = {
+    "/rate-tables": t("Make a rate table and import prices"),
+    "/accounts": t("Open accounts for a customer and a carrier"),
+    "/gateways/mapping": t("Say where the customer's calls come from"),
+    "/gateways/routing": t("Say where the carrier takes calls"),
+    "/simulator": t("See where a call would go"),
+  };
+  return (
+    <Card title={t("Five steps to the first call")}>
+      <ol>
+        {Object.entries(steps).map(([path, text]) => (
+          <li>
+            <a href={to(path)}>{text}</a>
+          </li>
+        ))}
+      </ol>
+    </Card>
+  );
+}
+
+function Figures({ cluster, total }: { cluster?: Status; total?: Traffic }) {
+  return (
+    <div class="tiles">
+      {cluster && <Tile title={t("Live calls")} value={<a href={to("/calls")}>{count(cluster.calls)}</a>} note={t("now")} />}
+      <Tile title={t("Calls a second")} value={count(total?.cps)} note={t("{0} attempts", count(total?.attempts))} />
+      <Tile title="ASR" value={total ? percent(total.asr) : "–"} note={t("{0} answered", count(total?.answered))} />
+      <Tile title="ACD" value={total?.acd ? duration(total.acd) : "–"} note={t("average call duration")} />
+      <Tile title="PDD" value={total?.pdd ? delay(total.pdd) : "–"} note={t("post-dial delay")} />
+      {total &&
+        currenciesOf(total).map((currency, _, all) => {
+          const [revenue, cost] = [sumOf(total.revenue, currency), sumOf(total.cost, currency)];
+          // Between currencies there is no margin without an exchange rate.
+          const note = all.length === 1 ? t("margin {0}", percent(100 * (1 - cost / revenue))) : `${t("Cost")} ${count(cost)}`;
+          return (
+            <Tile
+              title={`${revenue ? t("Charged") : t("Cost")} · ${currency}`}
+              value={count(revenue || cost)}
+              note={revenue > 0 && isStaff() && note}
+            />
+          );
+        })}
+    </div>
+  );
+}
+
+function Busiest({ title, by, path }: Subject & { title: string; path: string }) {
+  const list = useTotals({ by });
+  const rows = list.data?.items.toSorted((a, b) => b.attempts - a.attempts).slice(0, 8);
+  return (
+    <Card title={title}>
+      <Table
+        list={list}
+        rows={rows}
+        empty={t("No calls in this period.")}
+        link={(row) => to(path, { open: row.name, tab: "traffic" })}
+        columns={[[t("Name"), (row) => row.name], ...qualityColumns()]}
+      />
+    </Card>
+  );
+}

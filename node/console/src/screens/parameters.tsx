@@ -1,0 +1,83 @@
+import { change } from "../lib/api";
+import { useList } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { child, to, useRoute } from "../lib/route";
+import { contains, label, t } from "../lib/text";
+import type { Parameter } from "../lib/types";
+import { Failure } from "../ui/feedback";
+import { Action, Input } from "../ui/form";
+import { Badge, Card, Facts, Filter, Page } from "../ui/layout";
+import { Table } from "../ui/table";
+
+export function Parameters() {
+  const { q = "" } = useRoute().query;
+  const { data, error } = useList<Parameter>("/params");
+  const matching = data?.items.filter((p) => contains(q, p.name, p.aliases, p.about, p.changed ? t("Changed") : "")) ?? [];
+  return (
+    <Page title={t("Parameters")} command={command("param list")} curl={curl("/params")}>
+      <Filter />
+      <Failure error={error} />
+      {[...Map.groupBy(matching, (p) => p.group)].map(([group, rows]) => (
+        <Card title={label(group)} key={group}>
+          <Table
+            rows={rows}
+            columns={[
+              [
+                t("Name"),
+                (p) => (
+                  <>
+                    <code>{p.name}</code>
+                    <br />
+                    <small>{p.about}</small>
+                  </>
+                ),
+                "wrap",
+              ],
+              [
+                t("Value"),
+                (p) => (
+                  <>
+                    <b>{p.value}</b> <small>{p.unit}</small>
+                  </>
+                ),
+                "number",
+              ],
+              [t("Origin"), (p) => <Origin of={p} />, "number"],
+              ["", (p) => <Edit parameter={p} />, "number"],
+            ]}
+          />
+        </Card>
+      ))}
+    </Page>
+  );
+}
+
+function Origin({ of }: { of: Parameter }) {
+  return of.changed ? (
+    <a href={to("/audit", { id: of.name })}>
+      <Badge tone="warn">{t("Changed")}</Badge>
+    </a>
+  ) : (
+    <small>{t("Default")}</small>
+  );
+}
+
+function Edit({ parameter: p }: { parameter: Parameter }) {
+  return (
+    <Action
+      title={t("Edit")}
+      subject={p.name}
+      needs="PUT /params/{id}"
+      run={({ value = "" }, key) => change("PUT", child("/params", p.name), { key, body: { value } })}
+    >
+      <Input name="value" title={t("Value")} value={p.value} help={p.about} />
+      <Facts
+        of={[
+          [t("Range"), p.range],
+          [t("Default"), p.default],
+          ["VOS3000", p.vendor],
+        ]}
+      />
+    </Action>
+  );
+}

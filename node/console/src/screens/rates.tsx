@@ -1,0 +1,142 @@
+// The prices and versions of a rate table.
+import { change, download } from "../lib/api";
+import { useGet, useList, usePages } from "../lib/data";
+import { child, useRoute, withQuery } from "../lib/route";
+import { may } from "../lib/session";
+import { aligned, clock, count, dateTime, instant, label, t } from "../lib/text";
+import type { Rate, RateTable, RateVersion } from "../lib/types";
+import { Task } from "../ui/feedback";
+import { Action, Input, type Values } from "../ui/form";
+import { Badge, Card, Filter } from "../ui/layout";
+import { Table } from "../ui/table";
+import type { Extras } from "./entities";
+import { ImportWizard } from "./rates-import";
+
+const pathOf = (table: RateTable) => child("/rate-tables", table.id);
+
+export const rateTables: Extras<RateTable> = {
+  columns: () => [
+    [t("Currency"), (table) => table.currency],
+    [t("Calendar"), (table) => table.calendar],
+    [t("Version"), (table) => table.version, "number"],
+    [t("Prices"), (table) => count(table.rows), "number"],
+  ],
+  actions: (table) => <Task title={t("Export CSV")} run={() => download(`${pathOf(table)}/export`, `${table.id}.csv`)} />,
+  tabs: (table) => [
+    { name: "prices", title: t("Prices"), content: <Prices of={table} /> },
+    may("POST /rate-tables/{id}/imports") && {
+      name: "import",
+      title: t("Import"),
+      content: <ImportWizard path={pathOf(table)} />,
+    },
+    may("GET /rate-tables/{id}/versions") && { name: "versions", title: t("Versions"), content: <Versions of={table} /> },
+  ],
+};
+
+export function Prices({ of: table }: { of: RateTable }) {
+  const path = `${pathOf(table)}/rates`;
+  const prefix = useRoute().query.number?.replace(/\D/g, "");
+  const list = usePages<Rate>(path, { prefix });
+  const match = useGet<Rate>(!!prefix && child(path, prefix)).data;
+  const shorter = match && match.prefix !== prefix ? [match] : [];
+  return (
+    <>
+      <div class="row">
+        <Filter name="number" hint={t("Number or prefix")} />
+        <SetPrice path={path} title={t("Add price")} />
+      </div>
+      <Card>
+        <Table
+          list={list}
+          rows={list.data && [...shorter, ...list.data.items]}
+          empty={t("No prices.")}
+          columns={[
+            [t("Prefix"), (r) => r.prefix],
+            [t("Area"), (r) => r.area],
+            [
+              t("When"),
+              (r) =>
+                [r.period, r.from && `${t("From")} ${clock(r.from)}`, r.until && `${t("Until")} ${clock(r.until)}`].join(" "),
+            ],
+            [t("Increments"), (r) => `${r.first}/${r.next}`, "number"],
+            [t("Connect fee"), (r) => r.connect_fee && aligned(r.connect_fee), "number"],
+            [t("Price a minute"), (r) => <b>{aligned(r.price, table.currency)}</b>, "number"],
+            ["", (r) => <SetPrice path={path} title={t("Edit")} rate={r} />, "number"],
+          ]}
+        />
+      </Card>
+    </>
+  );
+}
+
+function SetPrice({ path, title, rate }: { path: string; title: string; rate?: Rate }) {
+  const run = ({ prefix, from, ...rest }: Values, key: string) =>
+    change("PUT", child(path, prefix), { key, body: { ...rest, from: instant(from), period: rate?.period } });
+  const scheduled = rate?.from && Date.parse(rate.from) > Date.now() ? dateTime(rate.from) : "";
+  return (
+    <Action title={title} needs="PUT /rate-tables/{id}/rates/{number}" run={run}>
+      <Input name="prefix" title={t("Prefix")} value={rate?.prefix} required />
+      <Input name="area" title={t("Area")} value={rate?.area} />
+      <Input name="price" title={t("Price a minute")} value={rate?.price} required />
+      <Input
+        name="from"
+        title={t("In force from")}
+        type="datetime-local"
+        value={scheduled}
+        help={t("Your local time. Empty: at once.")}
+      />
+    </Action>
+  );
+}
+
+function Versions({ of: table }: { of: RateTable }) {
+  const path = pathOf(table);
+  const list = useList<RateVersion>(`${path}/versions`);
+  const tones = { "in-force": "good", "to-come": "warn", before: "plain", unfinished: "bad" } as const;
+
+  function undo({ version, state }: RateVersion) {
+    const scheduled = state === "to-come";
+    return (
+      (scheduled || (state === "in-force" && table.previous)) && (
+        <Action
+          title={t("Undo")}
+          subject={`${t("Version")} ${version}`}
+          needs="POST /rate-tables/{id}/rollback"
+          run={(_, key) => change("POST", `${path}/rollback`, { key, body: scheduled ? { version } : {} })}
+        >
+          <p>
+            {scheduled
+              ? t("This version will not come into force.")
+              : t("Version {0} is in force again at once.", table.previous)}
+          </p>
+        </Action>
+      )
+    );
+  }
+
+  const save = ({ version }: RateVersion) => download(withQuery(`${path}/export`, { version }), `${table.id}-${version}.csv`);
+  return (
+    <Card>
+      <Table
+        list={list}
+        rows={list.data?.items.toReversed()}
+        columns={[
+          [t("Version"), (v) => v.version],
+          [t("State"), (v) => <Badge tone={tones[v.state]}>{label(v.state)}</Badge>],
+          [t("In force from"), (v) => dateTime(v.from ?? v.imported)],
+          [t("Memo"), (v) => v.memo, "wrap"],
+          [t("Prices"), (v) => count(v.rows), "number"],
+          [
+            "",
+            (v) => (
+              <>
+                {undo(v)} <Task title="CSV" run={() => save(v)} />
+              </>
+            ),
+            "number",
+          ],
+        ]}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,158 @@
+// "Where would this call go?": the state machine's own decision, step by step.
+import { ask } from "../lib/api";
+import { useLoad } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { go, to, useRoute } from "../lib/route";
+import { may } from "../lib/session";
+import { duration, label, money, t } from "../lib/text";
+import type { Call, CDR, Simulation } from "../lib/types";
+import { Failure } from "../ui/feedback";
+import { Form, Input } from "../ui/form";
+import { Card, type Content, Page } from "../ui/layout";
+import { Table } from "../ui/table";
+import { rateText } from "./cdrs";
+import { Ref } from "./entities";
+
+/** SimulateLink asks what would become of the same INVITE now. */
+export function SimulateLink({ call }: { call: Call | CDR }) {
+  const link = to("/simulator", { callee: call.raw_callee ?? call.callee, caller: call.raw_caller, source: call.source });
+  return (
+    may("POST /routes/simulate") &&
+    !call.ingress?.startsWith("phone:") && (
+      <a class="button" href={link}>
+        {t("Simulate")}
+      </a>
+    )
+  );
+}
+
+export function Simulator() {
+  const { callee = "", caller, account, ingress, source } = useRoute().query;
+  const flags = { caller, account, ingress, source };
+  const body = { callee, ...flags };
+  const key = JSON.stringify(body);
+  const complete = Boolean(callee && (account || ingress || source));
+  const { data, error } = useLoad(complete && key, () => ask<Simulation>("POST", "/routes/simulate", { body }));
+  return (
+    <Page
+      title={t("Where would this call go?")}
+      command={command("route simulate", [callee], flags)}
+      curl={curl("/routes/simulate", "POST", body)}
+    >
+      <Form key={key} inline submit={t("Simulate")} run={(values) => go(to("/simulator", values))}>
+        <Input name="callee" title={t("Callee")} value={callee} required />
+        <Input name="caller" title={t("Caller")} value={caller} />
+        <Input name="account" title={t("Account")} value={account} suggest="/accounts" />
+        <Input name="ingress" title={t("or mapping gateway")} value={ingress} suggest="/gateways/mapping" />
+        <Input name="source" title={t("or source address")} value={source} />
+      </Form>
+      <Failure error={error} />
+      {!complete && <p class="empty">{t("Give a number and say who calls. No call is made and nothing is charged.")}</p>}
+      {data && <Decision of={data} dialled={callee} />}
+    </Page>
+  );
+}
+
+/** stepsOf lists the checks in the order in which the state machine makes them, with the refusals of each. */
+function stepsOf(s: Simulation, dialled: string): { title: string; refusals: string[]; passed?: Content; facts?: Content }[] {
+  const account = <Ref path="/accounts" id={s.account} />;
+  return [
+    {
+      title: t("Who calls"),
+      refusals: ["unknown-source", "unknown-account", "locked", "expired", "wrong-address"],
+      facts: s.ingress && (
+        <>
+          {t("Mapping gateway")} <Ref path="/gateways/mapping" id={s.ingress} /> · {t("Account")} {account}
+        </>
+      ),
+    },
+    {
+      title: t("Numbers"),
+      refusals: ["bad-number", "caller-forbidden", "callee-forbidden"],
+      passed: `${dialled} → ${s.routing_number ?? s.callee}`,
+    },
+    { title: t("Blacklist"), refusals: ["caller-blocked", "callee-blocked"], passed: t("Neither number is blocked.") },
+    {
+      title: t("Limits"),
+      refusals: ["account-limit", "gateway-limit", "caller-limit", "cps-limit"],
+      passed: t("There is room for another call."),
+    },
+    {
+      title: t("Rate"),
+      refusals: ["no-rate"],
+      passed: s.rate && (
+        <>
+          <Ref path="/rate-tables" id={s.rate.table} /> · {s.rate.area} · {rateText(s.rate, s.currency)}
+        </>
+      ),
+    },
+    { title: t("Routes"), refusals: ["no-route", "callee-offline", "callee-busy"], facts: <Routes of={s} /> },
+    {
+      title: t("Money"),
+      refusals: ["no-money", "daily-spend"],
+      facts: (
+        <>
+          {account} · {t("{0} available, enough for {1}", money(s.available, s.currency), duration(s.affords))}
+        </>
+      ),
+    },
+  ];
+}
+
+function Decision({ of: s, dialled }: { of: Simulation; dialled: string }) {
+  const steps = stepsOf(s, dialled);
+  const ok = s.code === "ok";
+  const stop = ok ? steps.length : steps.findIndex((step) => step.refusals.includes(s.code));
+  return (
+    <>
+      <p class={`notice ${ok ? "good" : "bad"}`}>
+        <strong>
+          {ok
+            ? t("The call would go to {0}.", s.candidates[0]?.gateway)
+            : t("The call would be refused: {0} {1}.", s.sip_status, label(s.code))}
+        </strong>{" "}
+        {s.detail}
+      </p>
+      <Card>
+        <ol class="steps">
+          {steps.map((step, i) => (
+            <li class={i < stop ? "good" : i === stop ? "bad" : "plain"}>
+              <strong>{step.title}</strong>
+              <div>
+                {i < stop && step.passed}
+                {i === stop && <p>{s.detail}</p>}
+                {i <= stop ? step.facts : <small>{t("Not reached")}</small>}
+              </div>
+            </li>
+          ))}
+        </ol>
+      </Card>
+    </>
+  );
+}
+
+function Routes({ of: s }: { of: Simulation }) {
+  return (
+    <>
+      {s.candidates.length > 0 && (
+        <Table
+          rows={s.candidates}
+          link={(c) => to("/gateways/routing", { open: c.gateway })}
+          columns={[
+            [t("Routing gateway"), (c) => `${s.candidates.indexOf(c) + 1}. ${c.gateway}`],
+            [t("Prefix"), (c) => c.prefix || t("All")],
+            [t("Sent as"), (c) => c.callee],
+            [t("Priority"), (c) => c.priority, "number"],
+            [t("Price a minute"), (c) => money(c.cost), "number"],
+            [t("Live calls"), (c) => c.live, "number"],
+          ]}
+        />
+      )}
+      {s.skipped.map((k) => (
+        <p>
+          <Ref path="/gateways/routing" id={k.gateway} /> <small>{t("skipped: {0}", k.reason)}</small>
+        </p>
+      ))}
+    </>
+  );
+}

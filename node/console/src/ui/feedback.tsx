@@ -1,0 +1,65 @@
+// Telling the user how something went.
+import { useEffect, useRef } from "preact/hooks";
+import { Refusal } from "../lib/api";
+import { Store, useStore } from "../lib/store";
+import { t } from "../lib/text";
+
+const message = new Store<{ text: string } | undefined>(undefined);
+const toastTime = 5_000;
+
+export const toast = (text: string) => message.set({ text });
+
+/** Toast is a popover, because nothing else can lie above an open dialog. */
+export function Toast() {
+  const shown = useStore(message);
+  const box = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    box.current!.togglePopover(false);
+    if (!shown) return;
+    box.current!.showPopover();
+    const timer = setTimeout(() => message.set(undefined), toastTime);
+    return () => clearTimeout(timer);
+  }, [shown]);
+  return (
+    <div ref={box} class="toast" popover="manual" role="status">
+      {shown?.text}
+    </div>
+  );
+}
+
+/** Failure says what was refused, why, and what to do next. */
+export function Failure({ error }: { error?: Error }) {
+  if (!error) return null;
+  const problem = error instanceof Refusal ? error.problem : undefined;
+  const details = problem?.errors?.filter((e) => !error.message.includes(e.message));
+  return (
+    <div class="notice bad" role="alert">
+      <strong>{error.message}</strong>
+      {details?.map((e) => (
+        <div>
+          {e.location}: {e.message}
+        </div>
+      ))}
+      <div>{problem?.hint}</div>
+    </div>
+  );
+}
+
+/** Task is a button for something that needs no confirmation. */
+export function Task({ title, run, quiet }: { title: string; run: () => Promise<unknown>; quiet?: boolean }) {
+  return (
+    <button type="button" class={quiet ? "quiet" : ""} onClick={() => run().catch((error) => toast(error.message))}>
+      {title}
+    </button>
+  );
+}
+
+export function Copy({ command, curl }: { command?: string; curl?: string }) {
+  const copy = (text: string) => () => navigator.clipboard.writeText(text).then(() => toast(t("Copied: {0}", text)));
+  return (
+    <span class="copy">
+      {command && <Task quiet title={t("Copy as command")} run={copy(command)} />}
+      {curl && <Task quiet title={t("Copy as curl")} run={copy(curl)} />}
+    </span>
+  );
+}

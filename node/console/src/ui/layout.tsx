@@ -1,0 +1,138 @@
+// The parts that screens are laid out with.
+import type { ComponentChildren } from "preact";
+import { useEffect, useId, useLayoutEffect, useRef } from "preact/hooks";
+import { go, here, refine, useRoute } from "../lib/route";
+import { isStaff } from "../lib/session";
+import { t } from "../lib/text";
+import { Copy } from "./feedback";
+
+export type Content = ComponentChildren;
+type Section = { title: string; actions?: Content; children?: Content };
+
+/** Page is a screen, with the command and the request that show the same. */
+export function Page({ title, actions, command, curl, children }: Section & { command?: string; curl?: string }) {
+  useEffect(() => void (document.title = `${title} · Tandem`), [title]);
+  return (
+    <>
+      <div class="heading">
+        <h1>{title}</h1>
+        {isStaff() && <Copy command={command} curl={curl} />}
+        {actions}
+      </div>
+      {children}
+    </>
+  );
+}
+
+export function Card({ title, actions, children }: Partial<Section>) {
+  return (
+    <section class="card">
+      {title && (
+        <div class="heading">
+          <h2>{title}</h2>
+          {actions}
+        </div>
+      )}
+      {children}
+    </section>
+  );
+}
+
+/** Dialog is modal: the browser keeps the focus inside and closes it on Escape. */
+export function Dialog({ title, actions, kind, onClose, children }: Section & { kind?: "drawer"; onClose: () => void }) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const id = useId();
+  useLayoutEffect(() => {
+    const opener = document.activeElement as HTMLElement;
+    dialog.current!.showModal();
+    // The first button might hang up a call, so the focus goes to the first field or the title.
+    (dialog.current!.querySelector<HTMLElement>("input, select") ?? document.getElementById(id))?.focus();
+    return () => queueMicrotask(() => opener.focus());
+  }, []);
+  return (
+    <dialog ref={dialog} class={kind} aria-labelledby={id} onClose={onClose}>
+      <div class="heading">
+        <h2 id={id} tabIndex={-1}>
+          {title}
+        </h2>
+        {actions}
+        <button class="quiet close" aria-label={t("Close")} onClick={onClose}>
+          ✕
+        </button>
+      </div>
+      {children}
+    </dialog>
+  );
+}
+
+/** Drawer shows the object that the address names as "open". */
+export const Drawer = (props: Section) => (
+  <Dialog kind="drawer" onClose={() => go(here({ open: "", tab: "", create: "" }))} {...props} />
+);
+
+export type Tab = { name: string; title: string; content: Content };
+
+/** Tabs shows the tab that the address names, or the first. */
+export function Tabs({ tabs }: { tabs: (Tab | false)[] }) {
+  const { query } = useRoute();
+  const offered = tabs.filter((tab) => tab !== false);
+  const current = offered.find((tab) => tab.name === query.tab) ?? offered[0];
+  return (
+    <>
+      <div class="tabs">
+        {offered.map((tab) => (
+          <a href={here({ tab: tab.name })} aria-current={tab === current}>
+            {tab.title}
+          </a>
+        ))}
+      </div>
+      <div class="stack" key={current.name}>
+        {current.content}
+      </div>
+    </>
+  );
+}
+
+/** Facts lists names with values, and leaves out those without. */
+export function Facts({ of }: { of: [string, Content][] }) {
+  return (
+    <dl class="facts">
+      {of
+        .filter(([, value]) => value)
+        .map(([name, value]) => (
+          <div>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+    </dl>
+  );
+}
+
+export function Tile({ title, value, note }: { title: string; value: Content; note?: Content }) {
+  return (
+    <div class="card tile">
+      <span>{title}</span>
+      <strong>{value}</strong>
+      <small>{note}</small>
+    </div>
+  );
+}
+
+export type Tone = "good" | "warn" | "bad" | "plain";
+
+export const Badge = ({ tone, children }: { tone: Tone; children: Content }) => <span class={`badge ${tone}`}>{children}</span>;
+
+/** Filter edits a value of the address as the user types. The key "/" leads here. */
+export function Filter({ hint = t("Filter"), name = "q" }: { hint?: string; name?: string }) {
+  const value = useRoute().query[name] ?? "";
+  return (
+    <input
+      type="search"
+      aria-label={hint}
+      placeholder={`${hint}  /`}
+      value={value}
+      onInput={(e) => refine({ [name]: e.currentTarget.value })}
+    />
+  );
+}

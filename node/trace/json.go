@@ -1,0 +1,26 @@
+package trace
+
+import (
+	"encoding/json"
+	"io"
+	"net/netip"
+	"time"
+)
+
+// JSON writes messages as an array, for programs that draw their own ladder.
+func JSON(w io.Writer, messages []Message) error {
+	type shown struct {
+		At      time.Time      `json:"at"`
+		From    netip.AddrPort `json:"from"`
+		To      netip.AddrPort `json:"to"`
+		Summary string         `json:"summary"`
+		Text    string         `json:"text"`
+	}
+	out := make([]shown, len(messages))
+	for i := range messages {
+		m := &messages[i]
+		from, to := ends(m)
+		out[i] = shown{m.At.UTC(), from, to, Summary(m.Raw), string(m.Raw)}
+	}
+	return json.NewEncoder(w).Encode(out)
+}
