@@ -24,6 +24,13 @@ type BackupHead struct {
 	At    int64  // log time of that entry, in microseconds since 1970
 }
 
+// Bytes returns the head as [ReadBackup] reads it.
+func (h BackupHead) Bytes() []byte {
+	b := binary.BigEndian.AppendUint32(nil, snapshotMagic)
+	b = binary.BigEndian.AppendUint64(b, h.Index)
+	return binary.BigEndian.AppendUint64(b, uint64(h.At))
+}
+
 // ReadBackup reads the head of a backup; the machine's bytes follow in r.
 func ReadBackup(r io.Reader) (BackupHead, error) {
 	var head [snapshotHead]byte

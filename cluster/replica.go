@@ -3,7 +3,6 @@ package cluster
 import (
 	"container/heap"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"sync"
@@ -166,10 +165,7 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("snapshot at %d: %w", index, err)
 	}
-	head := binary.BigEndian.AppendUint32(nil, snapshotMagic)
-	head = binary.BigEndian.AppendUint64(head, index)
-	head = binary.BigEndian.AppendUint64(head, uint64(r.clock.lastAt()))
-	return &snapshot{head: head, view: w}, nil
+	return &snapshot{head: BackupHead{Index: index, At: r.clock.lastAt()}.Bytes(), view: w}, nil
 }
 
 // Restore implements raft.FSM.

@@ -23,7 +23,8 @@ func (a *app) demoCommand() *cobra.Command {
 	cps := f.Float64("cps", 10, "new calls a second")
 	talk := f.Duration("talk", 4*time.Second, "talk time of each call")
 	rates := f.Int("rates", 2000, "rows in each rate table")
-	keep := f.String("keep", "", "keep the nodes' files below this directory")
+	keep := f.Bool("keep", false, "kill nothing and stay up until Ctrl-C, with a simulated day of history for the console")
+	dir := f.String("dir", "", "keep the nodes' files below this directory")
 	assert := f.Bool("assert", false, "exit with 5 when the promise was broken")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *duration < minDemo {
@@ -35,11 +36,14 @@ func (a *app) demoCommand() *cobra.Command {
 		}
 		p := a.printer()
 		cfg := demo.Config{
-			Exe: exe, Duration: *duration, CPS: *cps, Talk: *talk, Rates: *rates, Keep: *keep,
+			Exe: exe, Duration: *duration, CPS: *cps, Talk: *talk, Rates: *rates, Dir: *dir,
 			Live: a.terminal && p.Format == render.Table, Unicode: a.unicode, Out: a.out, Printer: p,
 		}
 		if p.Format != render.Table {
 			cfg.Out = a.errOut
+		}
+		if *keep {
+			return demo.Showcase(cmd.Context(), cfg)
 		}
 		verdict, err := demo.Run(cmd.Context(), cfg)
 		if err != nil {
@@ -66,7 +70,7 @@ func (a *app) verdict(v demo.Verdict, assert bool) error {
 		})
 	}
 	if err == nil && assert && !v.Kept() {
-		return &failure{Code: exitBreached, What: "the promise was broken", Why: "see the failed lines above", Next: "repeat with --keep DIR and look at the nodes' logs"}
+		return &failure{Code: exitBreached, What: "the promise was broken", Why: "see the failed lines above", Next: "repeat with --dir DIR and look at the nodes' logs"}
 	}
 	return err
 }

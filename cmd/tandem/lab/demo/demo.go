@@ -24,6 +24,7 @@ import (
 	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/objects"
 	"tandem/cmd/tandem/render"
+	"tandem/node/config"
 )
 
 // Config says how long and how hard.
@@ -34,7 +35,7 @@ type Config struct {
 	CPS      float64       // new calls a second
 	Talk     time.Duration // of each call
 	Rates    int           // rows in each rate table
-	Keep     string        // keep the nodes' files in this directory; empty: remove them
+	Dir      string        // keep the nodes' files in this directory; empty: remove them
 	Live     bool          // Out is a terminal: redraw the last line
 	Unicode  bool
 	Out      io.Writer
@@ -55,7 +56,6 @@ const (
 )
 
 func (c *Config) complete() {
-	loopback := func(last byte) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, last}) }
 	if c.Nodes == nil {
 		c.Nodes = []netip.Addr{loopback(11), loopback(12), loopback(13)}
 	}
@@ -71,21 +71,13 @@ func (c *Config) complete() {
 // kept is in the verdict.
 func Run(ctx context.Context, cfg Config) (verdict Verdict, err error) {
 	cfg.complete()
-	dir, err := os.MkdirTemp(cfg.Keep, "tandem-demo-")
+	show := newShow(cfg)
+	defer show.end()
+	cluster, stop, err := start(ctx, cfg, show, nil)
 	if err != nil {
 		return Verdict{}, err
 	}
-	if cfg.Keep == "" {
-		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	}
-	show := newShow(cfg)
-	defer show.end()
-	show.event("starting three nodes on %s", join(cfg.Nodes))
-	cluster, err := local.Start(ctx, local.Config{Exe: cfg.Exe, Env: cfg.Env, Dir: dir, IPs: cfg.Nodes})
-	if err != nil {
-		return Verdict{}, occupied(err, cfg)
-	}
-	defer func() { err = errors.Join(err, cluster.Stop()) }()
+	defer func() { err = errors.Join(err, stop()) }()
 
 	doc := business(cfg)
 	count := 0
@@ -93,7 +85,6 @@ func Run(ctx context.Context, cfg Config) (verdict Verdict, err error) {
 		return Verdict{}, err
 	}
 	show.event("loaded %d objects and %d rates", count, 2*cfg.Rates) // to sell and to buy
-	show.event("try: export TANDEM_ADDR=%s TANDEM_TOKEN=%s", cluster.API(0), cluster.Token())
 
 	traffic, err := startTraffic(ctx, cfg, cluster)
 	if err != nil {
@@ -114,6 +105,29 @@ func Run(ctx context.Context, cfg Config) (verdict Verdict, err error) {
 	last, cancel := context.WithTimeout(ctx, verdictTime)
 	defer cancel()
 	return judge(last, cluster, traffic, fault)
+}
+
+// start starts the nodes and says how to reach them. Stop also removes their files, unless
+// they are to be kept.
+func start(ctx context.Context, cfg Config, show *show, seed func(config.Config) error) (_ *local.Cluster, stop func() error, _ error) {
+	dir, err := os.MkdirTemp(cfg.Dir, "tandem-demo-")
+	if err != nil {
+		return nil, nil, err
+	}
+	clean := func() error {
+		if cfg.Dir != "" {
+			return nil
+		}
+		return os.RemoveAll(dir)
+	}
+	show.event("starting three nodes on %s", join(cfg.Nodes))
+	cluster, err := local.Start(ctx, local.Config{Exe: cfg.Exe, Env: cfg.Env, Dir: dir, IPs: cfg.Nodes, Seed: seed})
+	if err != nil {
+		return nil, nil, errors.Join(occupied(err, cfg), clean())
+	}
+	show.event("console: http://%s/ user admin, password %s", cluster.API(0), cluster.Password())
+	show.event("try: export TANDEM_ADDR=%s TANDEM_TOKEN=%s", cluster.API(0), cluster.Token())
+	return cluster, func() error { return errors.Join(cluster.Stop(), clean()) }, nil
 }
 
 // fault is what was done to the cluster.

@@ -36,10 +36,6 @@ func startTraffic(ctx context.Context, cfg Config, c *local.Cluster) (*traffic, 
 		duration: time.Duration(trafficShare * float64(cfg.Duration)),
 		errs:     make(chan error, len(cfg.Customers)+len(cfg.Vendor)),
 	}
-	var nodes []netip.AddrPort
-	for i := range c.Nodes() {
-		nodes = append(nodes, c.SIP(i))
-	}
 	for _, ip := range cfg.Vendor {
 		carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listen, Addr: netip.AddrPortFrom(ip, sipPort), Ring: ring, RTP: true})
 		if err != nil {
@@ -50,7 +46,7 @@ func startTraffic(ctx context.Context, cfg Config, c *local.Cluster) (*traffic, 
 	for i, ip := range cfg.Customers {
 		offset := i * 1_000_000 // other numbers for each customer
 		callers, err := load.NewCallers(load.CallersConfig{
-			Listen: listen, Addr: netip.AddrPortFrom(ip, sipPort), Targets: nodes,
+			Listen: listen, Addr: netip.AddrPortFrom(ip, sipPort), Targets: targets(c),
 			CPS: cfg.CPS / float64(len(cfg.Customers)), Talk: cfg.Talk, RTP: true,
 			Callee: func(n int) string { return callee(n+offset, cfg.Rates) },
 			OnEnd:  t.ended,
@@ -62,6 +58,13 @@ func startTraffic(ctx context.Context, cfg Config, c *local.Cluster) (*traffic, 
 	}
 	t.run(ctx)
 	return t, nil
+}
+
+func targets(c *local.Cluster) (nodes []netip.AddrPort) {
+	for i := range c.Nodes() {
+		nodes = append(nodes, c.SIP(i))
+	}
+	return nodes
 }
 
 func (t *traffic) run(ctx context.Context) {

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"tandem/node/api/client"
+	"tandem/node/config"
 	"tandem/node/setup"
 )
 
@@ -40,6 +41,8 @@ type Config struct {
 	// Witnesses is how many of the nodes, the last ones, only vote and store.
 	Witnesses int
 	Chaos     bool // the nodes may be broken from inside
+	// Seed fills the data directory of the first node before it starts. May be nil.
+	Seed func(config.Config) error
 }
 
 // Cluster is a cluster of processes.
@@ -81,6 +84,15 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	made, err := setup.Run(setup.Config{Dir: cfg.Dir, Nodes: nodes, Ports: cfg.Ports, Chaos: cfg.Chaos}, time.Now())
 	if err != nil {
 		return nil, err
+	}
+	if cfg.Seed != nil {
+		first, err := config.Load(made.Nodes[0].File)
+		if err == nil {
+			err = cfg.Seed(first)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, keptConns
@@ -189,6 +201,9 @@ func (c *Cluster) SIP(i int) netip.AddrPort {
 
 // Token is the administrator's token.
 func (c *Cluster) Token() string { return c.token }
+
+// Password is that of the user admin.
+func (c *Cluster) Password() string { return c.made.Password }
 
 // LogFile is where a node's output goes.
 func (c *Cluster) LogFile(i int) string { return filepath.Join(c.cfg.Dir, c.Name(i), "log") }

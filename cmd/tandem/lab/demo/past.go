@@ -1,0 +1,110 @@
+package demo
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"tandem/fsm"
+)
+
+// pastNode is the node that the records of simulated calls name.
+const pastNode = "simulated"
+
+const day = 24 * time.Hour
+
+// past plays a day of calls into a state machine, in log time and without SIP. Routes,
+// prices, records and the ledger are therefore the switch's own work, and agree.
+type past struct {
+	apply   func(fsm.Entry) (fsm.Applied, error)
+	now     time.Time
+	seq     uint64
+	pending map[int64][]fsm.Body // answers and ends, by their second
+	err     error
+}
+
+func playPast(apply func(fsm.Entry) (fsm.Applied, error)) error {
+	end := time.Now()
+	p := &past{apply: apply, now: end.Add(-day - time.Hour), pending: map[int64][]fsm.Body{}}
+	p.must(&fsm.NodeUp{Node: pastNode, Incarnation: 1, Level: fsm.Level}, &fsm.RaiseFeatureLevel{Level: fsm.Level})
+	p.must(founding()...)
+	for ; !p.now.After(end) && p.err == nil; p.now = p.now.Add(time.Second) {
+		p.must(p.pending[p.now.Unix()]...)
+		delete(p.pending, p.now.Unix())
+		left := end.Sub(p.now)
+		load := 0.56 + 0.44*math.Cos(2*math.Pi*left.Seconds()/day.Seconds()) // the busy hour is now
+		for _, c := range customers {
+			if rand.Float64() >= c.cps*load {
+				continue
+			}
+			if callee := anyCallee(0); answerAfter+talk(callee) <= left {
+				p.call(c, callee)
+			}
+		}
+	}
+	p.must(&fsm.NodeDown{Node: pastNode, Incarnation: 1, Exited: true})
+	_, err := apply(p.entry(fsm.Command{Body: &fsm.RemoveMember{Node: pastNode, Welcome: true}}))
+	return cmp.Or(p.err, err)
+}
+
+// answerAfter is how long after its start a call is answered or refused.
+const answerAfter = 6 * time.Second
+
+// call starts a call, hunts through its plan and schedules how it goes on.
+func (p *past) call(from customer, callee string) {
+	var id fsm.CallID
+	binary.BigEndian.PutUint64(id[:], p.seq)
+	plan := p.do(&fsm.StartCall{
+		Call: id, Source: sipAddr(from.ip), SourceVia: "udp", Caller: anyCaller(0), Callee: callee, SIPCallID: fmt.Sprintf("%d@%s", p.seq, from.id),
+	}).Plan
+	if plan == nil {
+		return // refused, with a record
+	}
+	end := &fsm.EndCall{Call: id, Epoch: plan.Epoch, How: fsm.EndFact, By: fsm.ByCallee}
+	for i, candidate := range plan.Candidates {
+		via := carriers[slices.IndexFunc(carriers, func(c carrier) bool { return c.id == candidate.Gateway })]
+		end.SIPStatus = uint16(cmp.Or(via.refusal(callee), 200))
+		end.Reason = cmp.Or(endReasons[end.SIPStatus], fsm.EndRejected)
+		end.Attempts = append(end.Attempts, fsm.Attempt{Gateway: via.id, Address: sipAddr(via.ip), Callee: callee, Status: end.SIPStatus})
+		if end.Reason == fsm.EndNormal {
+			end.Attempts[i].PDD = via.pdd
+			p.after(answerAfter, &fsm.AnswerCall{Call: id, Epoch: plan.Epoch, Candidate: uint8(i), Codec: "PCMA", Attempts: end.Attempts})
+			p.after(answerAfter+talk(callee), end)
+			return
+		}
+		if end.Reason != fsm.EndFailed {
+			break
+		}
+	}
+	p.after(answerAfter, end)
+}
+
+var endReasons = map[uint16]fsm.EndReason{200: fsm.EndNormal, 480: fsm.EndNoAnswer, 486: fsm.EndBusy, 503: fsm.EndFailed}
+
+func (p *past) after(d time.Duration, body fsm.Body) {
+	second := p.now.Add(d).Unix()
+	p.pending[second] = append(p.pending[second], body)
+}
+
+func (p *past) entry(c fsm.Command) fsm.Entry {
+	return fsm.Entry{At: fsm.Time(p.now.UnixMicro()), Commands: []fsm.Command{c}}
+}
+
+func (p *past) do(body fsm.Body) fsm.Result {
+	p.seq++
+	applied, err := p.apply(p.entry(fsm.Command{Origin: fsm.Origin{Node: pastNode, Incarnation: 1, Seq: p.seq, Low: p.seq}, Body: body}))
+	p.err = cmp.Or(p.err, err)
+	return applied.Results[0]
+}
+
+func (p *past) must(bodies ...fsm.Body) {
+	for _, body := range bodies {
+		if r := p.do(body); r.Code != fsm.OK && p.err == nil {
+			p.err = fmt.Errorf("simulate %s: %s: %s", body.Kind(), r.Code, r.Detail)
+		}
+	}
+}
