@@ -33,8 +33,8 @@ build: ## static bin/tandem with its version in it, and its bill of materials
 	@bin/tandem version --sbom >bin/tandem.cdx.json
 
 .PHONY: generate
-generate: ## what follows from the descriptions of settings: the client's types, openapi.json
-	go generate ./node/api/client
+generate: ## what follows from the descriptions of settings: the client's types, openapi.json; and the console's bundle
+	go generate ./node/api/client ./node/console
 	go test ./node/api -run TestDocument -update
 
 .PHONY: deb
@@ -42,8 +42,21 @@ deb: build ## bin/tandem.deb: binary, unit, user, man pages, completions
 	@deploy/debian/build bin/tandem $(VERSION) bin/tandem.deb
 
 .PHONY: demo
-demo: build ## three nodes on loopback, traffic, the leader killed, a verdict
-	bin/tandem demo
+demo: build ## three nodes on loopback, traffic, the leader killed, a verdict; KEEP=1: stays up for the console
+	bin/tandem demo $(if $(KEEP),--keep)
+
+node/console/node_modules: node/console/package.json
+	@.ci/need npm npm
+	@cd node/console && npm install --silent --no-package-lock --ignore-scripts && touch node_modules
+
+.PHONY: console-full
+console-full: ## the console at all widths, and its budgets with 20,000 live calls
+	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=ConsoleScreens
+	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=ConsoleBudgets
+
+.PHONY: console
+console: node/console/node_modules ## the sources of the console: types, against those of the API, and format
+	@.ci/timed console npm --prefix node/console --silent run check
 
 # What computes goes first, two targets at a time, since some of it has one thread;
 # what has real time in it comes after that, alone.
@@ -77,7 +90,8 @@ race-sim: ## a part of the simulator under the race detector
 	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -timeout 10m ./chaos/sim -seeds 1 -skip 'Stories|Rejoin|TopUps|MoneyRunsOut|EachMoment|PowerCuts'
 
 .PHONY: e2e
-e2e: ## acceptance: real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp
+e2e: console ## acceptance: real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp
+	@.ci/need chromium chromium
 	@.ci/need sipp sip-tester
 	@.ci/need baresip baresip-core
 	@.ci/need linphonec linphone-cli

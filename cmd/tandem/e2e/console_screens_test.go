@@ -1,0 +1,193 @@
+//go:build e2e
+
+package e2e_test
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"tandem/cmd/tandem/lab/load"
+)
+
+// consoleScreens has the address of each screen, and a text that shows that its data has come.
+var consoleScreens = []struct{ name, address, text string }{
+
+	{"records", "/cdrs", "northwind"},
+	{"record", "/cdrs?open=500", "Customer's side"},
+	{"simulator", "/simulator?callee=861380013800&account=bluebird", "would go to pacific"},
+	{"blacklist", "/blacklist", "By hand: wangiri"},
+	{"accounts", "/accounts", "Harbour Hotels"},
+	{"account", "/accounts?open=harbour", "Call record "},
+	{"gateways", "/gateways/routing", " %"},
+	{"gateway", "/gateways/routing?open=pacific", "Service Unavailable"},
+	{"settings", "/gateways/routing?open=pacific&tab=settings", "Prefixes"},
+	{"rates", "/rate-tables?open=retail", "Nigeria Mobile"},
+	{"cluster", "/cluster", "Follower"},
+	{"parameters", "/params?q=login", "SS_MAX_LOGIN_FAILED"},
+	{"audit", "/audit", "wangiri"},
+	{"users", "/users", "Portal"},
+	{"sessions", "/sessions", "This session"},
+	{"tokens", "/tokens", "Revoke"},
+	{"help", "/help", "VOS3000"},
+	{"overview", "/?minutes=1440", "USD a minute"},
+	{"calls", "/calls", "Answered"},
+}
+
+// Every screen of "tandem demo --keep" has data, fits a phone, and passes axe.
+func TestConsoleScreens(t *testing.T) {
+	b, password := showcase(t)
+	axe, err := os.ReadFile("../../../node/console/node_modules/axe-core/axe.min.js")
+	if err != nil {
+		t.Fatalf("%v: run make console", err)
+	}
+	b.run(string(axe))
+	b.click("Blacklist", "Block")
+	b.fill("Number or address", "22455501", "Memo", "wangiri")
+	b.click("Confirm")
+	b.sees("By hand")
+	for _, s := range consoleScreens {
+		b.run(`location.hash = args[0]`, s.address)
+		b.sees(s.text)
+		b.inspect(s.name)
+	}
+	b.press("j\r") // the first call, by keyboard
+	b.sees("INVITE")
+	b.inspect("call")
+
+	b.open("Overview", "Screen")
+	b.click("中文")
+	b.sees("当前通话", "eurolink")
+	b.picture("chinese")
+	b.click("English", "Sign out")
+
+	b.signIn("northwind", password)
+	for screen, text := range map[string]string{"Overview": "USD a minute", "Call records": "Normal", "Ledger": "Call record ", "Prices": "Nigeria", "Live calls": "Duration"} {
+		b.click(screen)
+		b.sees(text)
+		b.picture("portal " + screen)
+		if leak := regexp.MustCompile(`eurolink|bluebird|Cost|margin|has the role`).FindString(b.text()); leak != "" {
+			t.Errorf("%s shows a customer %q", screen, leak)
+		}
+	}
+}
+
+// showcase runs the demo, and signs in as it says.
+func showcase(t *testing.T) (_ *browser, password string) {
+	program, err := binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	demo := start(t, dir, "demo", program, "demo", "--keep", "--dir", dir)
+	t.Cleanup(func() { demo.signal(syscall.SIGINT, time.Minute) })
+	var printed string
+	within(t, 3*time.Minute, "the demo runs", func() (bool, string) {
+		printed = tail(demo.log)
+		return strings.Contains(printed, "calls are flowing") || !demo.running(), printed
+	})
+	said := regexp.MustCompile(`console: (\S+) user (\w+), password (\S+)`).FindStringSubmatch(printed)
+	if said == nil || !demo.running() {
+		t.Fatal(printed)
+	}
+	return newBrowser(t, said[1], said[2], said[3]), said[3]
+}
+
+// inspect looks at the screen in both themes and at several widths.
+func (b *browser) inspect(name string) {
+	b.t.Helper()
+	type look struct {
+		theme         string
+		width, height int64
+	}
+	looks := []look{{"dark", 390, 844}, {"light", 1440, 900}}
+	for _, l := range append(length(nil, []look{{"light", 390, 844}, {"dark", 1440, 900}, {"light", 2560, 1440}, {"dark", 2560, 1440}}), looks...) {
+		b.do(chromedp.EmulateViewport(l.width, l.height))
+		findings := eval[[]string](b, `
+			document.documentElement.style.colorScheme = args[0];
+			const alike = "tbody tr:nth-child(n+9)"; // further rows cost time and tell nothing new
+			const { violations } = await axe.run({ include: top, exclude: alike }, { preload: false, resultTypes: ["violations"] });
+			const serious = violations.filter((v) => ["serious", "critical"].includes(v.impact));
+			const wide = [...document.querySelectorAll("html, main, dialog")].filter((e) => e.scrollWidth > e.clientWidth);
+			return [...serious.map((v) => v.help + ": " + v.nodes[0].html), ...wide.map((e) => e.tagName + " scrolls sideways")]`, l.theme)
+		title := fmt.Sprint(name, " ", l.theme, " ", l.width)
+		for _, finding := range findings {
+			b.t.Errorf("%s: %s", title, finding)
+		}
+		b.picture(title)
+	}
+}
+
+// The list of live calls stays quick and small with 20,000 real calls. Times are judged at
+// full length only, when the test has the machine to itself.
+func TestConsoleBudgets(t *testing.T) {
+	calls := length(300, 20_000)
+	d := newDesk(t, "1000000")
+	paint := eval[float64](d.browser, `
+		return new Promise((done) => new PerformanceObserver((list) => done(list.getEntries().at(-1).startTime)).observe({ type: "paint", buffered: true }))`)
+	d.lab.must("gateway", "set", "acme", "--role", "mapping", "--media", "off", "--max-cps", "1000")
+	d.lab.must("gateway", "set", "carrier", "--role", "routing", "--media", "off")
+	d.dial(customerIP, "4930", load.CallersConfig{CPS: length(100.0, 500), MaxLive: calls, Drain: time.Millisecond})
+	within(t, 3*time.Minute, "all calls are up", func() (bool, string) {
+		status, _, err := d.lab.api.Status(t.Context())
+		return status.Calls >= calls, fmt.Sprint(status.Calls, err)
+	})
+
+	d.click("Live calls")
+	d.sees(length("300 calls", "20,000 calls"))
+	d.until("the last rows are in view", `
+		const view = top.querySelector(".window");
+		view.scrollTop = view.scrollHeight;
+		const last = view.querySelector("tbody tr:last-child").getBoundingClientRect();
+		return last.top > 0 && last.bottom <= innerHeight && view.querySelectorAll("tr").length < 100`)
+	filter := eval[float64](d.browser, `
+		const [input, total, times] = [top.querySelector("[type=search]"), top.querySelector("#total"), []];
+		for (let i = 0; i < 21; i++) {
+			await new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)));
+			const start = performance.now();
+			input.value = i % 2 ? "4930" : "4930001";
+			input.dispatchEvent(new Event("input"));
+			await new Promise((shown) => new MutationObserver(shown).observe(total, { subtree: true, characterData: true }));
+			times.push(performance.now() - start);
+		}
+		return times.sort((a, b) => a - b)[10]`)
+	heap := eval[float64](d.browser, `return performance.memory.totalJSHeapSize / 1e6`)
+	cost := d.costOfWatching()
+	t.Logf("first paint %.0f ms; with %d calls: filter %.0f ms (median), heap %.0f MB, %.2f %% of a core", paint, calls, filter, heap, cost)
+	if heap > 200 || full() && (paint > 300 || filter > 50 || cost > 0.5) {
+		t.Error("the budgets are 300 ms, 50 ms, 200 MB and 0.5 %")
+	}
+}
+
+// costOfWatching returns the percentage of a core that the node spends on the unfiltered
+// list. It has the page refresh back to back, since one refresh is too little to measure.
+func (d *desk) costOfWatching() float64 {
+	const refreshes, secondsBetween = 100, 2
+	hundredths := func() (sum int) { // of a second, in user and kernel mode
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.home.proc.cmd.Process.Pid))
+		if err != nil {
+			d.t.Fatal(err)
+		}
+		for _, field := range strings.Fields(string(stat))[13:15] {
+			n, _ := strconv.Atoi(field)
+			sum += n
+		}
+		return sum
+	}
+	d.click("Live calls")
+	before := hundredths()
+	d.run(`const real = fetch, sent = [];
+		window.fetch = (...request) => sent[sent.push(real(...request)) - 1];
+		for (let i = 0; i < args[0]; i++) {
+			document.dispatchEvent(new Event("visibilitychange"));
+			await Promise.all(sent);
+		}`, refreshes)
+	return float64(hundredths()-before) / (refreshes * secondsBetween)
+}

@@ -1,0 +1,324 @@
+//go:build e2e
+
+package e2e_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"tandem/cmd/tandem/lab/load"
+	"tandem/node/login"
+)
+
+const (
+	deskPassword = "seven lazy herons"
+	newCustomer  = "127.0.0.73"
+	otherVendor  = "127.0.0.74"
+)
+
+// desk is an operator at the console of a lab's leader.
+type desk struct {
+	*browser
+	lab   *lab
+	home  *member // has served the page
+	peers sync.WaitGroup
+}
+
+func newDesk(t *testing.T, funds string) *desk {
+	l := newLab(t, funds, "")
+	l.must("user", "create", "olga", "--role", "admin", "--password", deskPassword)
+	d := &desk{lab: l, home: l.leader()}
+	t.Cleanup(d.peers.Wait)
+	d.answerAt(vendorIP)
+	d.browser = newBrowser(t, "http://"+d.home.http(), "olga", deskPassword)
+	return d
+}
+
+func listenUDP(a netip.AddrPort) (net.PacketConn, error) {
+	return net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
+}
+
+func (d *desk) answerAt(ip string) {
+	t := d.lab.t
+	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(ip), vendorPort)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.peers.Go(func() { _ = carrier.Run(t.Context()) }) // calls that it does not answer show on the screen
+}
+
+// dial makes calls in the background, until stop is called.
+func (d *desk) dial(ip, callee string, cfg load.CallersConfig) (stop func()) {
+	cfg.Listen, cfg.Addr = listenUDP, netip.AddrPortFrom(netip.MustParseAddr(ip), customerPort)
+	cfg.Callee = func(n int) string { return fmt.Sprintf("%s%05d", callee, n) }
+	for _, m := range d.lab.nodes {
+		cfg.Targets = append(cfg.Targets, netip.MustParseAddrPort(m.sip()))
+	}
+	callers, err := load.NewCallers(cfg)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(d.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _, _ = callers.Run(ctx) })
+	d.peers.Go(running.Wait)
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// An operator's jobs, from start to end, with nothing but the console.
+func TestConsoleJobs(t *testing.T) {
+	d := newDesk(t, "100")
+	d.picture("job first steps")
+	d.newCustomer()
+	d.whyRefused()
+	d.firstCall()
+	d.deckForMonday()
+	d.badCarrier()
+	d.editAgainstAColleague()
+	d.dialPlan()
+	d.copyCommands()
+	d.hostileCall()
+	d.secondFactor()
+	d.payWhileTheLeaderDies()
+}
+
+func (d *desk) create(screen string, fields ...string) {
+	d.t.Helper()
+	d.open(screen, "Screen")
+	d.click("New")
+	d.fill(fields...)
+	d.click("Create")
+	d.sees("History")
+}
+
+func (d *desk) upload(deck string) {
+	d.t.Helper()
+	d.lab.file("deck.csv", "%s", deck)
+	d.click("Import")
+	d.do(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{filepath.Join(d.lab.dir, "deck.csv")}))
+}
+
+func (d *desk) newCustomer() {
+	d.create("Rate tables", "ID", "gold", "Currency", "USD")
+	d.upload("Destination,Code,Rate,Increments\nGermany,49,0.25,60/60\nFrance,33,0.10,60/60\n")
+	d.click("Import 2 codes")
+	d.sees("deck.csv", "Version")
+	d.create("Accounts", "ID", "blue", "Type", "client", "Currency", "USD", "Rate table", "gold")
+	d.click("Gateways", "Add gateway")
+	d.fill("ID", "blue-sbc", "Addresses", newCustomer)
+	d.click("Create")
+	d.sees("In service")
+}
+
+// findRecord searches until the record of a call is there, and opens it.
+func (d *desk) findRecord(callee string) {
+	d.t.Helper()
+	d.open(callee, "Call records")
+	d.until("the record of "+callee, `
+		if (top.innerText.includes("No records match")) find("button", "Search")?.click();
+		return !!find("td", args[0])`, callee)
+	d.click(callee)
+}
+
+func (d *desk) whyRefused() {
+	defer d.dial(newCustomer, "49301", load.CallersConfig{CPS: 10, Calls: 1})()
+	d.findRecord("4930100000")
+	d.sees("402 No money")
+	d.click("Simulate")
+	d.sees("The call would be refused: 402", "0.00 USD available")
+	d.picture("job refused")
+	d.click("blue", "Payment")
+	d.fill("Amount (USD)", "20")
+	d.click("Confirm")
+	d.sees("+20.00 USD")
+}
+
+func (d *desk) firstCall() {
+	defer d.dial(newCustomer, "49302", load.CallersConfig{CPS: 10, Calls: 1, Talk: time.Minute})()
+	d.open("Live calls", "Screen")
+	d.sees("Answered", "0:0", "0.25 USD")
+	d.click("4930200000")
+	d.sees("INVITE", "ACK")
+	d.click("Hang up", "Confirm", "Find its record", "4930200000")
+	d.sees("Operator", "Charged\n0.25 USD")
+	d.picture("job record")
+	d.click("blue")
+	d.sees("19.75")
+}
+
+func (d *desk) deckForMonday() {
+	priceIs := func(want string) {
+		d.t.Helper()
+		if got := d.lab.must("rate", "at", "gold", "4930", "2090-01-04"); !strings.Contains(got, want) {
+			d.t.Errorf("want the price %s:\n%s", want, got)
+		}
+	}
+	d.open("gold", "Rate table")
+	d.upload("Destination,Code,Rate,Increments\nGermany,49,0.35,60/60\nFrance,33,0.10,60/60\n")
+	d.sees("Raised\n1", "40.0 %")
+	d.fill("In force from", "2090-01-02T00:00")
+	d.picture("job import")
+	d.click("Import 2 codes")
+	d.sees("To come")
+	priceIs("0.35")
+	d.click("Undo", "Confirm")
+	d.sees("In force")
+	d.seesNo("To come")
+	priceIs("0.25")
+}
+
+func (d *desk) badCarrier() {
+	d.answerAt(otherVendor)
+	d.create("Routing gateways", "ID", "reserve", "Account", "carrier", "Addresses", otherVendor, "Prefixes", "any", "Priority", "9")
+	defer d.dial(customerIP, "33", load.CallersConfig{CPS: 5, Talk: time.Second})()
+	d.open("Live calls", "Screen")
+	d.sees("carrier")
+	d.open("carrier", "Routing gateway")
+	d.click("Take out of service", "Confirm")
+	d.sees("Out of service")
+	d.open("Live calls", "Screen")
+	d.sees("reserve")
+	d.seesNo("carrier")
+	d.open("carrier", "Routing gateway")
+	d.click("History", "Undo", "Confirm")
+	d.sees("In service", "olga", "undo of change")
+}
+
+func (d *desk) editAgainstAColleague() {
+	d.open("blue", "Account")
+	d.click("Settings")
+	d.fill("Name", "Blue Ltd")
+	d.lab.must("account", "set", "blue", "--name", "Blue GmbH")
+	d.click("Save")
+	d.sees(`account "blue" has changed`)
+	d.click("Discard")
+	d.until("the colleague's name", `return find("label", "Name").control.value === "Blue GmbH"`)
+	d.fill("Name", "Blue SE")
+	d.click("Save", "History")
+	d.sees("Blue GmbH Blue SE")
+}
+
+func (d *desk) dialPlan() {
+	d.open("blue-sbc", "Mapping gateway")
+	d.click("Settings", "Numbers")
+	d.run(`top.querySelector("[aria-label='Callee plan'] .members input").focus()`)
+	d.press("0\t49")
+	d.picture("job dial plan")
+	d.click("Save")
+	d.seesNo("Discard")
+	d.click("Simulate")
+	d.fill("Callee", "030123")
+	d.click("Simulate")
+	d.sees("030123 → 4930123")
+}
+
+// What "Copy as command" copies, the program understands.
+func (d *desk) copyCommands() {
+	d.run(`navigator.clipboard.writeText = async (text) => (window.copied = text)`)
+	try := func() string {
+		d.click("Copy as command")
+		return d.lab.must(strings.Fields(eval[string](d.browser, `return copied.replaceAll("'", "")`))[1:]...)
+	}
+	try()
+	for _, screen := range []string{"Overview", "Live calls", "Blacklist", "Routing gateways", "Rate tables", "Number groups", "Audit trail", "Sessions"} {
+		d.click(screen)
+		try()
+	}
+	d.run(`location.hash = "/cdrs?part=49302&account=blue&answered=true&from=2020-01-01T00:00:00Z"`)
+	d.sees("4930200000")
+	if out := try(); !strings.Contains(out, "4930200000") {
+		d.t.Errorf("the command finds other records:\n%s", out)
+	}
+	d.open("reserve", "Routing gateway")
+	d.click("Settings")
+	d.fill("Prefixes", "44, 49", "Priority", "")
+	try()
+	d.click("History")
+	d.sees("any 44,49")
+}
+
+func (d *desk) hostileCall() {
+	const markup = "<img src=x onerror=faults.push(1)><script>faults.push(2)</script>"
+	conn, err := listenUDP(netip.AddrPortFrom(netip.MustParseAddr(customerIP), 0))
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	defer conn.Close()
+	invite := fmt.Appendf(nil, "INVITE sip:99900@%[1]s SIP/2.0\r\nVia: SIP/2.0/UDP %[2]s;branch=z9hG4bKx\r\nMax-Forwards: 70\r\n"+
+		"From: \"%[3]s\" <sip:%%3Cimg%%3E@%[2]s>;tag=1\r\nTo: <sip:99900@%[1]s>\r\nCall-ID: <img/src>\r\nCSeq: 1 INVITE\r\n"+
+		"Contact: <sip:x@%[2]s>\r\nUser-Agent: %[3]s\r\nContent-Length: 0\r\n\r\n", d.home.sip(), conn.LocalAddr(), markup)
+	if _, err := conn.WriteTo(invite, net.UDPAddrFromAddrPort(netip.MustParseAddrPort(d.home.sip()))); err != nil {
+		d.t.Fatal(err)
+	}
+	d.findRecord("99900")
+	d.click("INVITE")
+	d.sees("Call-ID\n<img/src>", "User-Agent: "+markup)
+	if eval[bool](d.browser, `return !!document.querySelector("main img, main script")`) {
+		d.t.Error("a SIP header has become markup")
+	}
+}
+
+func (d *desk) secondFactor() {
+	d.open("Your login", "Screen")
+	d.click("Set up an authenticator app")
+	d.sees("Enter this key")
+	secret := eval[string](d.browser, `return top.querySelector("code").innerText.replaceAll(" ", "")`)
+	d.fill("One-time code", login.Code(secret, time.Now()), "Current password", deskPassword)
+	d.click("Confirm", "Sign out")
+	d.fill("User", "olga", "Password", deskPassword)
+	d.click("Sign in")
+	d.sees("password or code is wrong")
+	d.picture("job sign in")
+	d.fill("One-time code", login.Code(secret, time.Now().Add(30*time.Second)))
+	d.signIn("olga", deskPassword)
+}
+
+// The worst moment: the payment is committed, and the node that leads and has served the
+// page dies before the page hears of it.
+func (d *desk) payWhileTheLeaderDies() {
+	d.open("blue", "Account")
+	d.run(`const real = fetch;
+		window.fetch = async (url, options) => {
+			const response = await real(url, options);
+			if (!url.endsWith("/topups") || window.loseAnswer) return response;
+			return new Promise((_, reject) => (window.loseAnswer = reject));
+		}`)
+	d.click("Payment")
+	d.fill("Amount (USD)", "500")
+	d.click("Confirm")
+	d.until("the payment is committed", `return !!window.loseAnswer`)
+	d.sees("Waiting for the cluster")
+	d.home.proc.kill()
+	killed := time.Now()
+	d.run(`loseAnswer(new TypeError("connection reset"))`)
+	d.sees("Ledger", "+500.00 USD", "519.75")
+	d.t.Logf("the payment was shown %v after the kill", time.Since(killed).Round(time.Millisecond))
+	if account, _, err := d.lab.api.Account(d.t.Context(), "blue"); err != nil || account.Balance != 519_750_000 {
+		d.t.Errorf("balance %s, %v", account.Balance, err)
+	}
+	d.open("Overview", "Screen")
+	d.sees("survives no further node failure", d.home.name+" · Down")
+	d.picture("job failover")
+
+	d.lab.leader().proc.kill()
+	d.open("Accounts", "Screen")
+	d.sees("No quorum", "519.75")
+	for _, m := range d.lab.nodes {
+		if m.proc.running() {
+			m.proc.kill()
+		}
+	}
+	d.sees("What you see is from", "519.75")
+}
