@@ -180,7 +180,7 @@ func TestBrokenConn(t *testing.T) {
 	})
 }
 
-// Sessions come and go while others carry media; no packet foreign packets.
+// Sessions come and go while others carry media; no packet reaches the wrong one.
 func TestEpollChurn(t *testing.T) {
 	r := loopback(t, PortRange{22000, 22399}, asIs)
 	steady, a, b := realCall(t, r)

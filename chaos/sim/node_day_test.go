@@ -108,7 +108,7 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	d.promise()
 	d.finish()
 	d.judge()
-	d.t.Logf("an incarnation of %v", time.Since(d.start))
+	d.t.Logf("a run of %v", time.Since(d.start))
 	if d.t.Failed() {
 		d.t.Logf("repeat with: go test ./chaos/sim -run '%s' -from %d -seeds 1\nthe schedule:\n%v", d.t.Name(), d.seed, s)
 		d.keep(s)

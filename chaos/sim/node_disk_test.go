@@ -54,7 +54,7 @@ func TestDiskOfAll(t *testing.T) {
 			t.Errorf("of 100 calls %d were answered: %+v", report.Answered, report)
 		}
 		if now := x.incarnations(); now != incarnations {
-			t.Errorf("lives were %v, now they are %v", incarnations, now)
+			t.Errorf("incarnations were %v, now they are %v", incarnations, now)
 		}
 		x.finish()
 	})
@@ -75,7 +75,7 @@ func TestNoDiskAtAll(t *testing.T) {
 	})
 }
 
-// incarnations are the incarnations of all members.
+// incarnations returns those of all members.
 func (x *exchange) incarnations() (all [3]uint64) {
 	x.nodes[0].running().View(func(s *fsm.State) {
 		for i, m := range s.Members() {

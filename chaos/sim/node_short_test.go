@@ -9,7 +9,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 )
 
-// TestShortSwarm plays a cluster's incarnation of half a minute with one to three faults:
+// TestShortSwarm runs a cluster for half a minute with one to three faults:
 // most bugs need no more, and so cheap a seed can be played by the hundred. Beside
 // the calls prices change, payments come in, a caller is blocked and let go, and a
 // phone registers and goes. With one seed in four the customer has hardly any money.
