@@ -42,6 +42,7 @@ var checkers = []struct {
 	{"one CDR per call", checkCDRs},
 	{"duration", checkDurations},
 	{"charges", checkCharges},
+	{"bookings", checkBookings},
 	{"top-ups", checkTopUps},
 	{"agreement", checkAgreement},
 	{"one owner", checkOwners},
@@ -171,7 +172,7 @@ func checkSequence(h *History, bad report) {
 func (f *Final) originals() map[string][]fsm.CDR {
 	byCall := map[string][]fsm.CDR{}
 	for _, c := range f.CDRs {
-		if c.Amends == 0 && c.SIPCallIDA != "" {
+		if c.Amends == 0 && c.SIPCallIDA != "" && c.Mode != fsm.ModeExternal {
 			byCall[c.SIPCallIDA] = append(byCall[c.SIPCallIDA], c)
 		}
 	}
@@ -240,61 +241,6 @@ func (h *History) pickedUp(call Call) time.Duration {
 		return at - slackAnswer
 	}
 	return at
-}
-
-// checkCharges verifies that each CDR charges the client and pays the vendor once, by its
-// rates, and nothing else does. Talk time beyond the grant is not charged.
-func checkCharges(h *History, bad report) {
-	for _, f := range h.Finals {
-		charged, paid := map[uint64]billing.Amount{}, map[uint64]billing.Amount{}
-		for _, t := range f.Transfers {
-			var sums map[uint64]billing.Amount
-			switch t.Kind {
-			case fsm.TransferCharge:
-				sums = charged
-			case fsm.TransferCost:
-				sums = paid
-			default:
-				continue
-			}
-			if _, twice := sums[t.CDR]; twice {
-				bad("%s: transfer %d moves money for CDR %d again", f.Node, t.Seq, t.CDR)
-			}
-			sums[t.CDR] += t.Amount
-		}
-		for _, c := range f.CDRs {
-			if c.Amends == 0 {
-				checkCharge(&f, c, charged[c.Seq], paid[c.Seq], bad)
-			}
-			delete(charged, c.Seq)
-			delete(paid, c.Seq)
-		}
-		for _, seq := range slices.Concat(slices.Sorted(maps.Keys(charged)), slices.Sorted(maps.Keys(paid))) {
-			bad("%s: money moved for CDR %d, which is not there", f.Node, seq)
-		}
-	}
-}
-
-func checkCharge(f *Final, c fsm.CDR, charged, paid billing.Amount, bad report) {
-	if charged != c.Fee || paid != c.Cost {
-		bad("%s: CDR %d has fee %v and cost %v, moved were %v and %v", f.Node, c.Seq, c.Fee, c.Cost, charged, paid)
-	}
-	if c.Answered == 0 {
-		if c.Fee != 0 || c.Cost != 0 {
-			bad("%s: CDR %d was not answered, its fee is %v and its cost %v", f.Node, c.Seq, c.Fee, c.Cost)
-		}
-		return
-	}
-	fee, cost := c.Cover().Cost(c.Duration), c.CostRate.Cost(c.Duration)
-	if c.Fee > fee || c.OverGrant == 0 && c.Fee != fee {
-		bad("%s: CDR %d has fee %v, %v at its rate cost %v", f.Node, c.Seq, c.Fee, c.Duration, fee)
-	}
-	if c.Cost != cost {
-		bad("%s: CDR %d has cost %v, %v at the vendor's rate cost %v", f.Node, c.Seq, c.Cost, c.Duration, cost)
-	}
-	if c.Fee > c.Reserved {
-		bad("%s: CDR %d has fee %v, reserved were %v", f.Node, c.Seq, c.Fee, c.Reserved)
-	}
 }
 
 // checkTopUps verifies that an acknowledged payment is there once, a refused one is not, and

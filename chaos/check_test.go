@@ -33,7 +33,7 @@ func healthy() chaos.History {
 				{Seq: 3, Debit: "house:cost", Credit: "vendor:fast", Amount: paid, Currency: "EUR", Kind: fsm.TransferCost, CDR: 1},
 			},
 			CDRs: []fsm.CDR{
-				{Seq: 1, SIPCallIDA: "call-1", Answered: 1, Duration: time.Minute, RateTable: "sell", RateVersion: 1, Rate: rate, CostRate: cost, Fee: fee, Cost: paid, Reserved: fee},
+				{Seq: 1, Account: "acme", Vendor: "fast", SIPCallIDA: "call-1", Answered: 1, Duration: time.Minute, RateTable: "sell", RateVersion: 1, Rate: rate, CostRate: cost, Fee: fee, Cost: paid, Reserved: fee},
 				{Seq: 2, SIPCallIDA: "call-2", SIPStatus: 402},
 			},
 		}
@@ -121,6 +121,20 @@ func TestCheckersFind(t *testing.T) {
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Fee++ }) }, "charges", "has fee 0.060001"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].CostRate.Price *= 2 }) }, "charges", "at the vendor's rate cost 0.06"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Reserved-- }) }, "charges", "reserved were"},
+		{func(h *chaos.History) { h.Finals[0].CDRs[0].TaxRate = billing.Whole }, "charges", "client:acme:-0.12"},
+		{func(h *chaos.History) {
+			h.Finals[0].CDRs[0].Agents = []fsm.Share{{Account: "north", Rate: h.Finals[0].CDRs[0].Rate}}
+		}, "charges", "has fee 0.00 for north"},
+		{func(h *chaos.History) {
+			h.Finals[0].CDRs[0].Agents = []fsm.Share{{Account: "north", Commission: billing.Whole}}
+		}, "charges", "a commission of 0.00"},
+		{func(h *chaos.History) {
+			h.Finals[0].CDRs = append(h.Finals[0].CDRs, fsm.CDR{Seq: 3, Amends: 1, Account: "acme", Answered: 1})
+		}, "charges", "CDR 3 has fee 0.00"},
+		{func(h *chaos.History) {
+			rent := fsm.Transfer{Kind: fsm.TransferRent, Memo: "May"}
+			h.Finals[0].Transfers = append(h.Finals[0].Transfers, rent, rent)
+		}, "bookings", "the rent of May again"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs = f.CDRs[1:] }) }, "charges", "CDR 1, which is not there"},
 		{func(h *chaos.History) { h.TopUps[1].Outcome = chaos.Done }, "top-ups", "p2 of 1.00 to client:acme was acknowledged and is lost"},
 		{func(h *chaos.History) { h.TopUps[0].Outcome = chaos.Refused }, "top-ups", "p1 was refused and is there"},

@@ -25,9 +25,6 @@ func (r *Recorder) Answer(a Answer) {
 	r.h.Answers = append(r.h.Answers, a)
 }
 
-// checkEvery is how many entries a replay goes without a look at the books.
-const checkEvery = 16
-
 // Replay feeds entries to a state machine, from the one behind its index to last, and compares
 // what comes out with the replies that clients got. Entry returns the entry at an index; ok is
 // false for one that is not a command's. Answers from before the state's index cannot be
@@ -57,9 +54,6 @@ func Replay(state *fsm.State, entry func(index uint64) (e fsm.Entry, ok bool, er
 			if !slices.ContainsFunc(applied.Results, func(r fsm.Result) bool { return same(&r, &a.Result) }) {
 				bad("index %d: %s told a client %+v at %v, the log says otherwise: %+v", i, a.Node, a.Result, a.Ended, applied.Results)
 			}
-		}
-		if i%checkEvery != 0 && i != last {
-			continue
 		}
 		if err := state.Check(); err != nil {
 			bad("index %d: %v", i, err)

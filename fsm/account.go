@@ -44,9 +44,14 @@ type Account struct {
 	MaxOwed     billing.Amount // of a vendor; 0: no limit, unless Prepaid
 	MaxDuration time.Duration  // 0: system
 	Note        string
+	Taxes       []Tax
+	Agent       string // whose customer it is; empty: the house's
+	IsAgent     bool
+	Commission  billing.Percent // of an agent; 0: it resells
 
 	// What the state keeps, and no [Put] changes.
 	Created      Time
+	Arrears      billing.Amount // came due and could not be paid yet
 	Spent        billing.Amount // of the day that SpentDay names
 	SpentDay     int32
 	Live         uint32 // live calls
@@ -85,6 +90,11 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 25, "low_balance", &a.LowBalance, signedAmount, "Balance below which the account is reported")
 	schema.Add(d, 30, "prepaid", &a.Prepaid, schema.Bool, "We pay this vendor ahead: his gateways are skipped when that is used up").Since(levelGroups)
 	schema.Add(d, 31, "max_owed", &a.MaxOwed, moneyAmount, "The gateways of this vendor are skipped when we owe him so much").Default("no limit").Since(levelGroups)
+	schema.Add(d, 35, "taxes", &a.Taxes, taxList, "Taxes on top of its prices, as PERCENT or PERCENT:CALLS").Since(levelGroups)
+	d.Group("agents")
+	schema.Add(d, 40, "agent", &a.Agent, accountRef, "The agent whose customer it is").Default("none").VOS("agentAccount").Since(levelGroups)
+	schema.Add(d, 41, "is_agent", &a.IsAgent, schema.Bool, "It may have customers, and pays for their calls by its own rate table").Since(levelGroups)
+	schema.Add(d, 42, "commission", &a.Commission, exactPercent, "The agent does not pay for its customers' calls, but earns so many percent of their fees").Since(levelGroups)
 	d.Group("limits")
 	schema.Add(d, 50, "locked", &a.Locked, schema.Bool, "All its calls are refused").Common().VOS("lockType")
 	schema.Add(d, 51, "expiry", &a.Expiry, pointInTime, "Its calls are refused from then on").Default("never").VOS("validTime")
@@ -112,6 +122,7 @@ func (a *Account) fields(c *wire.Codec) {
 	c.U32(&a.SecondCalls)
 	x := c.Extra()
 	wire.Add(&x, 1, &a.InvalidCalls, (*wire.Codec).U32)
+	wire.Add(&x, 10, &a.Arrears, wire.Int)
 	x.End()
 }
 
@@ -126,12 +137,15 @@ func (a *Account) admit(s *State, old *Account) Result {
 		a.Created, old = s.now, &Account{Type: a.Type, Currency: a.Currency}
 	}
 	if old.Type != a.Type || old.Currency != a.Currency {
-		if old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0 {
+		if old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0 || old.Arrears != 0 {
 			return refuse(Conflict, fmt.Sprintf("account %q has money or calls: type and currency stay", a.ID))
 		}
 		if user := s.misfit(a); user != "" && s.head.Level >= levelCurrencies {
 			return refuse(Conflict, fmt.Sprintf("account %q is used by %s, which its new type or currency does not fit", a.ID, user))
 		}
+	}
+	if r := s.admitBranch(a, old); r.Code != OK {
+		return r
 	}
 	var err error
 	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt || a.capped()); err != nil {
@@ -165,6 +179,8 @@ func (s *State) misfit(a *Account) string {
 		switch by.Kind {
 		case SubjectMapping:
 			return s.checkPayer(a, s.mappings.get(by.ID).RateTable).Code != OK
+		case SubjectSubscription:
+			return a.Type != Client || a.Currency != s.packages.get(s.subscriptions.get(by.ID).Package).Currency
 		case SubjectPhone:
 			return s.checkPayer(a, s.phones.get(by.ID).RateTable).Code != OK
 		}
@@ -180,12 +196,15 @@ func (s *State) checkPayer(a *Account, table string) Result {
 	if t := s.prices.get(table); t != nil && t.Currency != a.Currency {
 		return invalid("rate_table", "%q is in %s, account %q in %s", table, t.Currency, a.ID, a.Currency)
 	}
-	return Result{}
+	return s.checkOwnPrices(a, table)
 }
 
 func (a *Account) release(s *State) Result {
 	if a.Balance.Funds != 0 || a.Balance.Reserved != 0 {
 		return refuse(Conflict, fmt.Sprintf("account %q has %s, of which %s are reserved", a.ID, a.Balance.Funds, a.Balance.Reserved))
+	}
+	if a.Arrears != 0 {
+		return refuse(Conflict, fmt.Sprintf("account %q has arrears of %s: a payment or an adjustment settles them", a.ID, a.Arrears))
 	}
 	if s.countCalls(func(c *Call) bool { return c.Account == a.ID || c.vendor(a.ID) }) > 0 {
 		return refuse(Conflict, fmt.Sprintf("account %q is used by a live call", a.ID))
@@ -194,6 +213,8 @@ func (a *Account) release(s *State) Result {
 	s.unwatch(a.ID)
 	return Result{}
 }
+
+func (a *Account) expired(at Time) bool { return a.Expiry != 0 && at >= a.Expiry }
 
 // countCalls counts the live calls that match.
 func (s *State) countCalls(match func(*Call) bool) (n uint32) {
@@ -227,7 +248,7 @@ func (c *Call) vendor(account string) bool {
 // spendable returns what calls of an account may still reserve today, and whether that is
 // limited at all.
 func (s *State) spendable(a *Account) (billing.Amount, bool) {
-	free, limited := a.Balance.Available(), !a.Balance.Overdraft
+	free, limited := a.Balance.Available().Plus(-a.Arrears), !a.Balance.Overdraft
 	if a.MaxSpend > 0 {
 		// What may be spent in a day counts reservations too, so that parallel calls cannot pass it
 		// together.

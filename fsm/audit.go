@@ -51,6 +51,8 @@ func subjectOf(b Body) Subject {
 		return Subject{SubjectAccount, b.Account}
 	case *GatewayHealth:
 		return Subject{SubjectRouting, b.Gateway}
+	case *ChargeExternal:
+		return Subject{SubjectAccount, b.Account}
 	case *BuyPackage:
 		return Subject{SubjectAccount, b.Account}
 	case *ActivateRates:

@@ -70,9 +70,11 @@ type Call struct {
 	Prepaid     []Prepaid // what it has reserved of packages: the beginning of Granted, before Reserved
 	RatePeriod  string    // hours that the rate is for; empty: all. Changes of the rate count from Started until the answer
 	Ported      Porting
-	GivenCaller string         // before the dial plan of the ingress, if that changed it
-	FraudRules  []string       // that count it
-	Screened    billing.Amount // what they have counted of its fee
+	GivenCaller string          // before the dial plan of the ingress, if that changed it
+	FraudRules  []string        // that count it
+	Screened    billing.Amount  // what they have counted of its fee
+	TaxRate     billing.Percent // the account has reserved it on top of Reserved
+	Agents      []Share
 }
 
 // CallFlags are properties of a call fixed at its start.
@@ -172,10 +174,11 @@ type BillingMode int8
 
 // The billing modes.
 const (
-	ModeNone    BillingMode = -1
-	ModePhone   BillingMode = 0
-	ModeMapping BillingMode = 1
-	ModeIllegal BillingMode = 9 // our sub-code for illegal calls
+	ModeNone     BillingMode = -1
+	ModePhone    BillingMode = 0
+	ModeMapping  BillingMode = 1
+	ModeExternal BillingMode = 8 // carried by another switch
+	ModeIllegal  BillingMode = 9 // our sub-code for illegal calls
 )
 
 // CDR is the record of one call or refused attempt, written once. Times are log
@@ -243,6 +246,9 @@ type CDR struct {
 	Prepaid      []Prepaid // what it took of packages; Fee is for the rest
 	RatePeriod   string    // hours that the rates are for; empty: all
 	CostPeriod   string
+	TaxRate      billing.Percent // on Fee
+	CostTaxRate  billing.Percent // on Cost
+	Agents       []Share
 	Ported       Porting
 	Skipped      []Skip // the first gateways that matched and were left out of the plan
 }

@@ -114,7 +114,8 @@ func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 	if len(c.Rate.Changes) > 0 {
 		s.answerAtHours(c)
 	}
-	s.markLast(c, c.LastGrant && len(s.surpluses(c)) == 0)
+	s.answerAgents(c)
+	s.markLast(c, c.LastGrant && !s.canReclaim(c))
 	return Result{Grant: c.grant(c.Granted)}
 }
 
@@ -126,7 +127,7 @@ func (s *State) answerAtHours(c *Call) {
 	if needed >= c.Reserved {
 		return
 	}
-	s.release(s.accounts.edit(c.Account), c.Reserved-needed)
+	s.release(s.accounts.edit(c.Account), c.TaxRate.Gross(c.Reserved)-c.TaxRate.Gross(needed))
 	s.ix.remove(c)
 	c.Reserved, c.LastGrant = needed, c.LastGrant && c.Granted >= c.MaxLength
 	s.ix.add(c)
@@ -160,7 +161,9 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	a := s.accounts.edit(c.Account)
 	now := quota{granted: c.Granted, prepaid: c.prepaid(), reserved: c.Reserved, last: c.LastGrant}
 	follow := func() (quota, bool) {
-		return now.follow(c.Rate, s.means(a, c.Ported.routed(c.Callee), a.Live-1), c.MaxLength)
+		next, ok := now.follow(c.Rate, s.means(a, c, s.now), c.MaxLength)
+		next, short := s.limitByAgents(c, next)
+		return next, ok && short == ""
 	}
 	next, ok := follow()
 	if !ok {
@@ -169,7 +172,7 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	}
 	if ok {
 		var err error
-		next, err = s.raise(c.Account, now, next)
+		next, err = s.raise(c, now, next)
 		ok = err == nil
 	}
 	if !ok {
@@ -177,18 +180,19 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 		return Result{Code: NoFunds, Grant: c.grant(0)}
 	}
 	c.QuotaSeq, c.Granted, c.Reserved = b.QuotaSeq, next.granted, next.reserved
-	s.reservePrepaid(c, next.prepaid)
-	s.markLast(c, next.last && len(s.surpluses(c)) == 0)
+	s.reservePrepaid(c, next.prepaid, s.now)
+	s.reserveAgents(c)
+	s.markLast(c, next.last && !s.canReclaim(c))
 	return Result{Grant: c.grant(next.granted - now.granted)}
 }
 
 // raise puts the reservation of the next quota in the place of the present one.
-func (s *State) raise(account string, now, next quota) (quota, error) {
-	a := s.accounts.edit(account)
-	reserved, err := a.Balance.Extend(now.reserved, next.reserved)
+func (s *State) raise(c *Call, now, next quota) (quota, error) {
+	a, from, to := s.accounts.edit(c.Account), c.TaxRate.Gross(now.reserved), c.TaxRate.Gross(next.reserved)
+	reserved, err := a.Balance.Extend(from, to)
 	if err == nil {
 		a.Balance = reserved
-		s.ix.sums.of(a.Currency).Reserved += next.reserved - now.reserved
+		s.ix.sums.of(a.Currency).Reserved += to - from
 	}
 	return next, err
 }

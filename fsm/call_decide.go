@@ -37,6 +37,8 @@ type decision struct {
 	hits      []fraud.Key // entries of the blacklist that refused the call, or kept it from a gateway
 	fraud     screening
 	price     priced
+	tax       billing.Percent
+	agents    []Share
 	free      bool // emergency: nothing has a price
 	order     route.Order
 	routes    []Candidate
@@ -58,7 +60,7 @@ func (s *State) decide(b *StartCall, node NodeID, dryRun bool) *decision {
 	*d = decision{call: b.Call, node: node, dryRun: dryRun}
 	steps := [...]func(*decision, *StartCall){
 		s.findIngress, s.applyDialPlan, s.checkEntry, s.checkIngressRules, s.checkBlacklist, s.checkDestination,
-		s.checkLimits, s.checkPrice, s.checkFraud, s.findRoutes, s.findMoney,
+		s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud, s.findRoutes, s.findMoney,
 	}
 	for _, step := range steps {
 		if step(d, b); d.code != OK {
@@ -139,7 +141,7 @@ func (s *State) checkEntry(d *decision, b *StartCall) {
 		d.refuse(Locked, "gateway %q is closed by time rule %q", d.ingress.ID, d.timed.ID)
 	case a.Locked:
 		d.refuse(Locked, "account %q is locked", a.ID)
-	case a.Expiry != 0 && s.now >= a.Expiry:
+	case a.expired(s.now):
 		d.refuse(Expired, "account %q expired", a.ID)
 	case fence != "":
 		d.refuse(WrongAddress, "account %q may not call from there: network list %q", a.ID, fence)
@@ -234,11 +236,8 @@ func (s *State) checkPrice(d *decision, _ *StartCall) {
 	if !s.set.StripTechPrefix {
 		dialled = d.ingress.TechPrefix + dialled
 	}
-	p, ok := s.price(table, dialled)
-	if p.rate.Free == 0 { // the house's present to its customers: carriers know nothing of it
-		p.rate.Free = billing.Seconds(s.set.FreeTime / time.Second)
-	}
-	d.price = p
+	p, ok := s.sellingPrice(d.account, table, dialled, s.now)
+	d.price, d.tax = p, s.taxRate(d.account, d.callee)
 	if d.flags&FlagEmergency != 0 {
 		d.free = !ok
 		return
@@ -247,7 +246,7 @@ func (s *State) checkPrice(d *decision, _ *StartCall) {
 		d.refuse(NoRate, "rate table %q has no rate for %q", table, dialled)
 		return
 	}
-	if !s.plainPrice(table, dialled, p.prefix) {
+	if !s.plainPrice(p.table, dialled, p.prefix) {
 		d.refuse(BadNumber, "callee %q: without its * and # it has another price than that of %q", dialled, p.prefix)
 		return
 	}
@@ -271,7 +270,7 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 		return
 	}
 	w := &s.routing
-	*w = routing{s: s, d: d, chosen: w.chosen[:0], revenue: route.PerMinute(d.price.rate, s.set.ExpectedDuration)}
+	*w = routing{s: s, d: d, chosen: w.chosen[:0], revenue: route.PerMinute(d.houseRate(), s.set.ExpectedDuration)}
 	if m := s.members.get(d.node); m != nil {
 		w.unreachable = m.Unreachable
 	}
@@ -313,7 +312,8 @@ func (s *State) findMoney(d *decision, _ *StartCall) {
 		d.quota = quota{granted: d.maxLength, last: true}
 		return
 	}
-	m := s.means(a, d.routed(), a.Live)
+	c := d.prospect()
+	m := s.means(a, &c, s.now)
 	free, rate := m.money, d.price.rate.Ceiling(longestSetUp)
 	advance := max(a.Advance, s.set.Advance)
 	if paid := max(advance-billing.SecondsOf(m.seconds), 0); m.limited && rate.Cost(paid) > free {
@@ -321,7 +321,11 @@ func (s *State) findMoney(d *decision, _ *StartCall) {
 		return
 	}
 	next, ok := quota{}.follow(rate, m, d.maxLength)
-	if !ok && a.MaxSpend > 0 && free < a.Balance.Available() {
+	if left, limited := s.leftOfMonth(&c); !ok && limited && left == free {
+		d.refuse(DailySpend, "phone %s: %s left to spend this month", d.phone.Number, left)
+		return
+	}
+	if !ok && a.MaxSpend > 0 && free < d.tax.Net(a.Balance.Available()) {
 		d.refuse(DailySpend, "account %q: %s left to spend today", a.ID, free)
 		return
 	}
@@ -329,11 +333,22 @@ func (s *State) findMoney(d *decision, _ *StartCall) {
 		d.refuse(NoMoney, "account %q: %s available", a.ID, free)
 		return
 	}
-	if _, err := a.Balance.Reserve(next.reserved); err != nil {
+	if _, err := a.Balance.Reserve(d.tax.Gross(next.reserved)); err != nil {
 		d.refuse(NoMoney, "account %q: %v", a.ID, err)
 		return
 	}
-	d.quota = next
+	var short string
+	if d.quota, short = s.limitByAgents(&c, next); short != "" {
+		d.refuse(NoMoney, "agent %q cannot pay for it", short)
+	}
+}
+
+// prospect returns as much of the call that is being decided as its money depends on.
+func (d *decision) prospect() Call {
+	return Call{
+		ID: d.call, Account: d.account.ID, Ingress: d.ingress.ID, Callee: d.callee, Ported: d.ported,
+		Rate: d.price.rate, TaxRate: d.tax, Agents: d.agents, MaxLength: d.maxLength,
+	}
 }
 
 // emergencyQuota covers the whole call and reserves what there is for it.
@@ -345,9 +360,9 @@ func (s *State) emergencyQuota(d *decision) quota {
 	free, limited := s.spendable(d.account)
 	q.reserved = d.price.rate.Ceiling(longestSetUp).Cost(longestQuota)
 	if limited {
-		q.reserved = min(q.reserved, free)
+		q.reserved = min(q.reserved, d.tax.Net(free))
 	}
-	if _, err := d.account.Balance.Reserve(q.reserved); err != nil {
+	if _, err := d.account.Balance.Reserve(d.tax.Gross(q.reserved)); err != nil {
 		q.reserved = 0
 	}
 	return q

@@ -80,7 +80,7 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 	case s.checkGatewayNumbers(&d.ingress.Rules, s.timeRule(d.ingress.TimeRules), d, d.givenCaller, d.callee) != route.Usable:
 		d.refuse(CalleeForbidden, "callee %q by gateway %q", d.callee, d.ingress.ID)
 	}
-	for _, step := range [...]func(*decision, *StartCall){s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkFraud} {
+	for _, step := range [...]func(*decision, *StartCall){s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkAgents, s.checkFraud} {
 		if d.code == OK {
 			step(d, nil)
 		}
@@ -89,12 +89,13 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 		return d
 	}
 	for _, length := range [...]time.Duration{time.Second, time.Minute, time.Hour} {
-		if d.price.rate.Cost(length) > c.Rate.Cost(length) {
+		cheaper := func(next, now Share) bool { return next.Rate.Cost(length) <= now.Rate.Cost(length) }
+		if d.price.rate.Cost(length) > c.Rate.Cost(length) || !d.free && !slices.EqualFunc(d.agents, c.Agents, cheaper) {
 			d.refuse(CalleeForbidden, "%q costs more than %q, which the caller has dialled", d.callee, c.Callee)
 			return d
 		}
 	}
-	d.price.rate = c.Rate // what a gateway may cost follows from what the caller pays
+	d.price.rate, d.agents = c.Rate, c.Agents // what a gateway may cost follows from what the caller pays
 	s.findRoutes(d, nil)
 	return d
 }

@@ -72,13 +72,15 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	r.Seq, r.Index, r.At = s.head.CDRs+1, s.index, s.now
 	a := s.accounts.edit(c.Account)
 	if len(c.Owners) < 2 || !plant.On(plant.LostReservation) {
-		s.release(a, c.Reserved)
+		for payer, reserved := range c.payers {
+			s.release(s.accounts.edit(payer), reserved)
+		}
 	}
 	a.Live--
 	covered, _ := c.Cover().Split(r.Duration) // nothing of a call that was not answered
 	s.settlePrepaid(c, covered, &r)
 	if c.Answered != 0 {
-		s.settle(c, a, &r)
+		s.settle(c, &r)
 	}
 	if in := s.mappings.edit(c.Ingress); in != nil && in.Live > 0 {
 		in.Live--
@@ -108,54 +110,14 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	s.addTombstone(c.ID, t)
 	s.event(Event{Kind: EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})
 	if r.Fee < c.Reserved || covered < c.prepaid() {
-		s.funded(c.Account)
+		s.replenished(c.Account)
+	}
+	for i := range r.Agents {
+		if h := &r.Agents[i]; h.Fee < h.Reserved || h.Earned > 0 {
+			s.replenished(h.Account)
+		}
 	}
 	return t.CDR, r.Fee
-}
-
-// settle charges an answered call. The client pays no more than was reserved:
-// what a longer call costs is the loss of the house. The vendor is owed what its
-// own rate says about the whole call.
-func (s *State) settle(c *Call, a *Account, r *CDR) {
-	cover := c.Cover()
-	cost := cover.Cost(r.Duration)
-	r.Fee = min(cost, c.Reserved)
-	r.OverGrant = max(r.Duration-c.Granted, 0)
-	r.Billed = cover.Billed(min(r.Duration, c.Granted))
-	revenue := s.house(houseRevenue, c.Currency)
-	charge := Transfer{
-		Kind: TransferCharge, Debit: a.ledger(), Credit: houseRevenue, Amount: r.Fee,
-		Currency: c.Currency, Call: c.ID, CDR: r.Seq,
-	}
-	var err error
-	if r.ChargeSeq, err = s.transfer(charge, &a.Balance, revenue); err != nil {
-		r.note("charge: " + err.Error())
-		r.Fee = 0
-	}
-	s.spend(a, r.Fee)
-	if cost > r.Fee {
-		loss := Transfer{
-			Kind: TransferLoss, Debit: houseLoss, Credit: houseRevenue, Amount: cost - r.Fee,
-			Currency: c.Currency, Call: c.ID, CDR: r.Seq,
-		}
-		if _, err = s.transfer(loss, s.house(houseLoss, c.Currency), revenue); err != nil {
-			r.note("loss: " + err.Error())
-		}
-	}
-	v := s.accounts.edit(r.Vendor)
-	if v == nil {
-		return
-	}
-	r.CostCurrency = v.Currency
-	r.Cost = r.CostRate.Cost(r.Duration)
-	owed := Transfer{
-		Kind: TransferCost, Debit: houseCost, Credit: v.ledger(), Amount: r.Cost,
-		Currency: v.Currency, Call: c.ID, CDR: r.Seq,
-	}
-	if r.CostSeq, err = s.transfer(owed, s.house(houseCost, v.Currency), &v.Balance); err != nil {
-		r.note("cost: " + err.Error())
-		r.Cost = 0
-	}
 }
 
 // note adds to the detail of a CDR what could not be done.
@@ -179,7 +141,7 @@ func (c *Call) cdr(e ending) CDR {
 		SentCaller: k.Caller, SentCallee: k.Callee,
 		Started: c.Started, Ringing: c.Ringing, Answered: c.Answered, Ended: e.at,
 		EndedBy: e.by, Reason: e.reason, SIPStatus: e.status, Q850: e.q850, Codec: c.Codec,
-		MediaA: e.mediaA, MediaB: e.mediaB,
+		MediaA: e.mediaA, MediaB: e.mediaB, TaxRate: c.TaxRate, Agents: c.Agents,
 		RateTable: c.RateTable, RateVersion: c.RateVer, RatePrefix: c.RatePrefix, Area: c.Area, Rate: c.Rate,
 		CostPrefix: k.CostPrefix, CostVersion: k.CostVer, CostRate: k.Cost,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
@@ -222,88 +184,4 @@ func (s *State) endedAlready(cmd *Command, b *EndCall) Result {
 		}
 	}
 	return s.gone(b.Call)
-}
-
-// amend writes an amending CDR with an earlier end, and moves the difference
-// back.
-func (s *State) amend(b *EndCall, was *CDR, at Time) {
-	r := *was
-	r.Seq, r.Index, r.At, r.Amends = s.head.CDRs+1, s.index, s.now, was.Seq
-	if was.Amends != 0 {
-		r.Amends = was.Amends
-	}
-	r.Ended, r.EndedBy, r.Reason, r.Estimated = at, b.By, b.Reason, false
-	r.Duration = at.Sub(r.Answered)
-	cover := was.Cover()
-	r.Billed = cover.Billed(min(r.Duration, was.Duration-was.OverGrant))
-	r.OverGrant = max(was.OverGrant-(was.Duration-r.Duration), 0)
-	r.ChargeSeq, r.CostSeq = 0, 0
-	covered, _ := cover.Split(r.Duration)
-	s.refundPrepaid(&r, covered)
-	cost := cover.Cost(r.Duration)
-	r.Fee = min(cost, was.Fee)
-	s.refund(&r, was)
-	s.recoverLoss(&r, cover.Cost(was.Duration)-was.Fee-(cost-r.Fee))
-	s.reclaim(&r, was)
-	s.write(&r)
-	t := s.ended.edit(b.Call)
-	t.Final, t.Fee = &r, r.Fee
-}
-
-// refund gives the client back what the shorter call did not cost.
-func (s *State) refund(r, was *CDR) {
-	a := s.accounts.edit(r.Account)
-	if a == nil || a.Currency != r.Currency {
-		r.Fee = was.Fee
-		return
-	}
-	back := Transfer{
-		Kind: TransferAmendment, Debit: houseRevenue, Credit: a.ledger(), Amount: was.Fee - r.Fee,
-		Currency: r.Currency, Call: r.Call, CDR: r.Seq,
-	}
-	var err error
-	if r.ChargeSeq, err = s.transfer(back, s.house(houseRevenue, r.Currency), &a.Balance); err != nil {
-		r.note("refund: " + err.Error())
-		r.Fee = was.Fee
-		return
-	}
-	if a.SpentDay == s.day() {
-		a.Spent = max(a.Spent-back.Amount, 0)
-	}
-	if back.Amount > 0 {
-		s.funded(a.ID)
-	}
-}
-
-// recoverLoss takes back what was booked as loss and never happened.
-func (s *State) recoverLoss(r *CDR, amount billing.Amount) {
-	if amount <= 0 {
-		return
-	}
-	back := Transfer{
-		Kind: TransferAmendment, Debit: houseRevenue, Credit: houseLoss, Amount: amount,
-		Currency: r.Currency, Call: r.Call, CDR: r.Seq,
-	}
-	if _, err := s.transfer(back, s.house(houseRevenue, r.Currency), s.house(houseLoss, r.Currency)); err != nil {
-		r.note("loss: " + err.Error())
-	}
-}
-
-// reclaim takes from the vendor what the shorter call did not cost.
-func (s *State) reclaim(r, was *CDR) {
-	v := s.accounts.edit(r.Vendor)
-	r.Cost = min(r.CostRate.Cost(r.Duration), was.Cost)
-	if v == nil || v.Currency != r.CostCurrency {
-		r.Cost = was.Cost
-		return
-	}
-	back := Transfer{
-		Kind: TransferAmendment, Debit: v.ledger(), Credit: houseCost, Amount: was.Cost - r.Cost,
-		Currency: r.CostCurrency, Call: r.Call, CDR: r.Seq,
-	}
-	var err error
-	if r.CostSeq, err = s.transfer(back, &v.Balance, s.house(houseCost, r.CostCurrency)); err != nil {
-		r.note("cost: " + err.Error()) // the vendor was paid out meanwhile
-		r.Cost = was.Cost
-	}
 }

@@ -22,60 +22,86 @@ type surplus struct {
 	needs time.Duration // the part of its grant that stays in any case
 }
 
-// surpluses returns those of the calls that share their account with an answered call.
-func (s *State) surpluses(poor *Call) (all []surplus) {
+// surpluses returns those of the calls that share a payer, the client or a reseller, with an
+// answered call.
+func (s *State) surpluses(poor *Call, payer string) (all []surplus) {
 	if s.head.Level < levelGroups || poor.Granted >= poor.MaxLength {
 		return nil
 	}
 	horizon := max(poor.Answered.Add(poor.Granted), s.now).Add(reclaimNotice)
-	for id := range s.ix.paidBy[poor.Account] {
+	for id := range s.ix.paidBy[payer] {
 		c := s.calls.get(id)
 		needs := horizon.Sub(cmp.Or(c.Answered, s.now))
-		if needs < c.Granted && c.Flags&FlagEmergency == 0 && c.shortened(needs).reserved < c.Reserved {
+		if needs >= c.Granted || c.Flags&FlagEmergency != 0 {
+			continue
+		}
+		if _, freed := c.resized(payer, needs); freed > 0 {
 			all = append(all, surplus{c, needs})
 		}
 	}
 	return all
 }
 
-// shortened returns the least quota of a call that covers a talk time. Prepaid seconds stay.
-func (c *Call) shortened(talk time.Duration) quota {
-	rate, prepaid := c.Rate, c.prepaid()
-	if c.Answered == 0 {
-		rate = rate.Ceiling(longestSetUp)
+// canReclaim reports whether other calls have anything to give to this one.
+func (s *State) canReclaim(poor *Call) bool {
+	for payer := range poor.payers {
+		if len(s.surpluses(poor, payer)) > 0 {
+			return true
+		}
 	}
-	rate = rate.Since(prepaid)
+	return false
+}
+
+// resized returns the least grant that covers a talk time by the increments of one payer,
+// and how much less that payer would reserve for it. Prepaid seconds stay.
+func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration, freed billing.Amount) {
+	prepaid := c.prepaid()
+	for i := range c.Agents {
+		if h := &c.Agents[i]; h.Account == payer {
+			rate := c.reservingRate(h.Rate)
+			granted = rate.Through(max(talk, prepaid, time.Second))
+			return granted, h.TaxRate.Gross(h.Reserved) - h.TaxRate.Gross(rate.Cost(granted))
+		}
+	}
+	rate := c.reservingRate(c.Rate).Since(prepaid)
 	paid := rate.Through(max(talk-prepaid, time.Second))
-	return quota{granted: prepaid + paid, prepaid: prepaid, reserved: rate.Cost(paid)}
+	return prepaid + paid, c.TaxRate.Gross(c.Reserved) - c.TaxRate.Gross(rate.Cost(paid))
 }
 
 // reclaimFor frees money until the next increment of a call can be paid. The calls that are
 // furthest ahead give first: half of their lead if that is enough, else all of it.
 func (s *State) reclaimFor(poor *Call) {
-	all := s.surpluses(poor)
-	slices.SortFunc(all, func(a, b surplus) int {
-		return cmp.Or(cmp.Compare(b.call.Granted-b.needs, a.call.Granted-a.needs), a.call.ID.compare(b.call.ID))
-	})
-	free, _ := s.spendable(s.accounts.get(poor.Account))
-	lacks := poor.shortened(poor.Granted+time.Second).reserved - poor.Reserved - free
-	for i := 0; i < len(all) && lacks > 0; i++ {
-		c := s.calls.edit(all[i].call.ID)
-		to := c.shortened((all[i].needs + c.Granted) / 2)
-		if c.Reserved-to.reserved < lacks {
-			to = c.shortened(all[i].needs)
+	for payer := range poor.payers {
+		free, limited := s.spendable(s.accounts.get(payer))
+		_, change := poor.resized(payer, poor.Granted+time.Second)
+		lacks := -change - free
+		if lacks <= 0 || !limited {
+			continue
 		}
-		lacks -= s.shorten(c, to)
+		all := s.surpluses(poor, payer)
+		slices.SortFunc(all, func(a, b surplus) int {
+			return cmp.Or(cmp.Compare(b.call.Granted-b.needs, a.call.Granted-a.needs), a.call.ID.compare(b.call.ID))
+		})
+		for i := 0; i < len(all) && lacks > 0; i++ {
+			c := s.calls.edit(all[i].call.ID)
+			to, freed := c.resized(payer, (all[i].needs+c.Granted)/2)
+			if freed < lacks {
+				to, freed = c.resized(payer, all[i].needs)
+			}
+			s.shorten(c, min(to, c.Granted))
+			lacks -= freed
+		}
 	}
 }
 
-// shorten gives a call a smaller quota, tells its owner, and returns what has become free.
-func (s *State) shorten(c *Call, to quota) billing.Amount {
-	freed := c.Reserved - to.reserved
-	s.release(s.accounts.edit(c.Account), freed)
-	c.Granted, c.Reserved = to.granted, to.reserved
+// shorten gives a call a smaller quota and tells its owner.
+func (s *State) shorten(c *Call, granted time.Duration) {
+	reserved := min(billing.Cover{Prepaid: c.prepaid(), Rate: c.reservingRate(c.Rate)}.Cost(granted), c.Reserved)
+	s.release(s.accounts.edit(c.Account), c.TaxRate.Gross(c.Reserved)-c.TaxRate.Gross(reserved))
+	c.Granted, c.Reserved = granted, reserved
+	s.reserveAgents(c)
 	s.markLast(c, false)
 	s.event(Event{Kind: EventGrantShortened, Call: c.ID, Node: c.Owner})
-	return freed
 }
 
 // markLast notes whether the owner of a call may stop asking for more.

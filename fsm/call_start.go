@@ -50,12 +50,7 @@ func (s *State) startCall(cmd *Command, b *StartCall) Result {
 // open reserves the first quota and makes the record of the call.
 func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 	a := s.accounts.edit(d.account.ID)
-	reserved, err := a.Balance.Reserve(d.quota.reserved)
-	if err != nil {
-		panic("fsm: a quota is above what is available: " + err.Error())
-	}
-	a.Balance = reserved
-	s.ix.sums.of(a.Currency).Reserved += d.quota.reserved
+	s.setAside(a, d.tax.Gross(d.quota.reserved))
 	a.Live++
 	a.CallsTotal++
 	a.InvalidCalls = 0
@@ -81,6 +76,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		Candidates: d.routes, Skipped: d.skipped,
 		Rate: d.price.rate.Since(at.Sub(s.now)), RatePeriod: d.price.period, RateTable: d.price.table, RateVer: d.price.version, RatePrefix: d.price.prefix, Area: d.price.area,
 		Currency: a.Currency, Reserved: d.quota.reserved, QuotaSeq: 1, Granted: d.quota.granted, LastGrant: d.quota.last,
+		TaxRate: d.tax, Agents: d.agents,
 		MaxLength: d.maxLength, MediaMode: in.Media, Policy: in.Source, NAT: in.NAT,
 		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.now}}, Flags: d.flags, Profile: in.Profile,
@@ -90,7 +86,9 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		c.GivenCaller = d.givenCaller
 	}
 	s.head.Calls++
-	s.reservePrepaid(c, d.quota.prepaid)
+	s.reservePrepaid(c, d.quota.prepaid, s.now)
+	s.reserveAgents(c)
+	c.Agents = sharesSince(c.Agents, at.Sub(s.now))
 	s.enter(c)
 	s.ix.add(c)
 	s.watchStart(c)
@@ -239,6 +237,16 @@ func (s *State) dropTombstone(due dueKey[CallID]) {
 		s.ix.orphans.pop()
 	}
 	s.ended.remove(due.key)
+}
+
+// setAside reserves money that is known to be available.
+func (s *State) setAside(a *Account, amount billing.Amount) {
+	after, err := a.Balance.Reserve(amount)
+	if err != nil {
+		panic("fsm: a quota is above what is available: " + err.Error())
+	}
+	a.Balance = after
+	s.ix.sums.of(a.Currency).Reserved += amount
 }
 
 // release frees what is left of an account's reservation and tells who waits for it.

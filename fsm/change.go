@@ -13,6 +13,7 @@ type Author struct {
 	Name   string // of the token, or of the node
 	From   string // IP address
 	Reason string // the purpose, if one was given
+	Agent  string // to whose branch the token is confined; empty: it is not
 }
 
 // Precondition is what a record has to be like for a change.
@@ -64,6 +65,11 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 	if about == (Subject{}) {
 		return refuse(Unsupported, fmt.Sprintf("%s is no change that an operator asks for", do.Kind()))
 	}
+	if c.By.Agent != "" {
+		if why := s.beyondAgent(c.By.Agent, do, about); why != "" {
+			return refuse(Forbidden, clip(fmt.Sprintf("agent %q: %s", c.By.Agent, why)))
+		}
+	}
 	there := s.Record(about) != nil
 	switch revision := s.Revision(about); {
 	case c.If == IfNew && there:
@@ -104,7 +110,9 @@ func (a *Author) fields(c *wire.Codec) {
 	name(c, &a.Name)
 	name(c, &a.From)
 	memo(c, &a.Reason)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &a.Agent, name)
+	x.End()
 }
 
 func (b *Change) fields(c *wire.Codec) {

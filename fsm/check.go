@@ -24,12 +24,14 @@ func (s *State) Check() error {
 	reserved := map[string]billing.Amount{}
 	accounts, ingresses, egresses := map[string]uint32{}, map[string]uint32{}, map[string]uint32{}
 	s.calls.each(func(_ CallID, c *Call) {
-		reserved[c.Account] += c.Reserved
+		for payer, amount := range c.payers {
+			reserved[payer] += amount
+		}
 		accounts[c.Account]++
 		ingresses[c.Ingress]++
 		egresses[c.gateway()]++
 	})
-	return errors.Join(s.checkAccounts(reserved, accounts), s.checkPurchases(), s.checkGateways(ingresses, egresses), s.checkOwners())
+	return errors.Join(s.checkAccounts(reserved, accounts), s.checkSellers(), s.checkPurchases(), s.checkGateways(ingresses, egresses), s.checkOwners())
 }
 
 // checkOwners verifies that each address is served by a process that the members

@@ -54,6 +54,7 @@ const (
 	KindEndSession
 	KindEnrolTOTP
 	KindUnlockUser
+	KindChargeExternal
 )
 
 // Origin says who proposes a command, so that a retry or a duplicate changes

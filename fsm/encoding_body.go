@@ -33,6 +33,7 @@ var commands = [...]struct {
 	KindRemoveMember:         {"RemoveMember", empty[RemoveMember], true},
 	KindUpdateLegs:           {"UpdateLegs", empty[UpdateLegs], false},
 	KindForgetDays:           {"ForgetDays", empty[ForgetDays], true},
+	KindChargeExternal:       {"ChargeExternal", empty[ChargeExternal], true},
 	KindBuyPackage:           {"BuyPackage", empty[BuyPackage], true},
 	KindPutBinding:           {"PutBinding", empty[PutBinding], false},
 	KindDropBinding:          {"DropBinding", empty[DropBinding], false},

@@ -66,6 +66,8 @@ func (l *Call) fields(c *wire.Codec) {
 	wire.Add(&x, 4, &l.GivenCaller, digits)
 	wire.AddSlice(&x, 5, &l.FraudRules, maxFraudRules, name)
 	wire.Add(&x, 6, &l.Screened, wire.Int)
+	wire.Add(&x, 10, &l.TaxRate, percent)
+	wire.AddSlice(&x, 11, &l.Agents, maxAgents, each[Share])
 	x.End()
 }
 
@@ -136,6 +138,9 @@ func (r *CDR) fields(c *wire.Codec) {
 	wire.AddSlice(&x, 4, &r.CostRate.Changes, billing.MaxChanges, priceChange)
 	wire.Add(&x, 5, &r.Ported, porting)
 	wire.AddSlice(&x, 6, &r.Skipped, maxRecordedSkips, each[Skip])
+	wire.Add(&x, 10, &r.TaxRate, percent)
+	wire.AddSlice(&x, 11, &r.Agents, maxAgents, each[Share])
+	wire.Add(&x, 12, &r.CostTaxRate, percent)
 	x.End()
 }
 

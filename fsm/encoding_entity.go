@@ -65,7 +65,7 @@ func (t *Transfer) fields(c *wire.Codec) {
 	raw(c, &t.Credit)
 	wire.Int(c, &t.Amount)
 	name(c, &t.Currency)
-	wire.Enum(c, &t.Kind, TransferLapse)
+	wire.Enum(c, &t.Kind, TransferArrears)
 	callID(c, &t.Call)
 	c.Uint(&t.CDR)
 	memo(c, &t.Memo)

@@ -24,7 +24,7 @@ func records() []fielder {
 		new(Member), new(Transfer), new(Call), new(CDR), new(Attempt), new(Owner),
 		new(MediaStats), new(Result), new(Plan), new(Grant), &Candidate{Egress: new(Egress)}, new(Skip), new(Addr), new(Prefix),
 		new(Origin), new(ServiceAddress), new(Address), new(FencingVote), &Orphan{Call: new(Call)}, new(Day), new(Profile), new(Identity), new(Secret), new(Binding), new(Contact), new(Flow),
-		new(Purchase), new(Prepaid), new(PendingRates), new(rateVersion), new(Audited),
+		new(Share), new(Usage), new(external), new(Purchase), new(Prepaid), new(PendingRates), new(rateVersion), new(Audited),
 		new(Zone), new(Removal), new(generation), new(parameter), new(revision), new(adminResult), new(tombstone), new(rateChunk), new(rateChange),
 	}
 	for _, e := range entities {
@@ -111,7 +111,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 // names as the last: it could not be encoded.
 func TestLastValues(t *testing.T) {
 	for _, next := range []fmt.Stringer{
-		lastKind + 1, lastCode + 1, subjectKinds, EndUnacknowledged + 1, ByServer + 1, CallAnswered + 1, House + 1, TransferLapse + 1,
+		lastKind + 1, lastCode + 1, subjectKinds, EndUnacknowledged + 1, ByServer + 1, CallAnswered + 1, House + 1, TransferArrears + 1,
 	} {
 		if next.String() != "unknown" {
 			t.Errorf("%T has %s behind what was the last value", next, next)

@@ -88,5 +88,11 @@ const (
 	TransferAmendment // an earlier fact arrived after the first EndCall
 	TransferUse       // seconds of a package that a call has talked
 	TransferPackage   // its price, and the issue of its seconds
-	TransferLapse     // seconds that were not used in time
+	TransferLapse     // seconds or gift money that were not used in time
+	TransferTax
+	TransferCommission
+	TransferRent    // of a package or a phone
+	TransferMinimum // what calls fell short of a minimum spend
+	TransferGift
+	TransferArrears // advanced for a charge that could not be paid, or paid back
 )

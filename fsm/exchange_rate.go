@@ -61,3 +61,12 @@ func (s *State) valueOf(currency string) billing.Price {
 	x, _ := one(s.exchangeRates, currency)
 	return x.Value
 }
+
+// InBase returns an amount of some time in BASE_CURRENCY or, without an exchange rate, as it is.
+func (s *State) InBase(a billing.Amount, currency string, _ Time) (billing.Amount, string) {
+	value := s.valueOf(currency)
+	if converted, ok := billing.Scale(a, value, billing.Par); ok && value > 0 {
+		return converted, s.set.BaseCurrency
+	}
+	return a, currency
+}

@@ -22,6 +22,8 @@ func (s *State) expire() {
 	})
 	expireFrom(&s.ix.meters, s.now, s.reviewMeter)
 	expireFrom(&s.ix.lapses, s.now, s.lapsePurchase)
+	expireFrom(&s.ix.bookings, s.now, s.bookDue)
+	expireFrom(&s.ix.externals, s.now, func(due dueKey[CallID]) bool { return s.externals.remove(due.key) })
 	expireFrom(&s.ix.activation, s.now, s.activatePending)
 	expireFrom(&s.ix.blacklist, s.now, func(due dueKey[fraud.Key]) bool {
 		if b := s.blacklist.get(due.key); b == nil || b.Until != due.at {
@@ -57,5 +59,6 @@ func expireFrom[K any](a *schedule[dueKey[K], struct{}], upTo Time, drop func(du
 // WantsTick reports whether anything in the state waits for log time to pass, so
 // that the leader proposes a Tick when nothing else comes (RULES.md, rule 2).
 func (s *State) WantsTick() bool {
-	return s.calls.count > 0 || s.ended.count > 0 || s.ix.blacklist.len() > 0 || s.ix.expiring.len() > 0 || s.ix.activation.len() > 0
+	return s.calls.count > 0 || s.ended.count > 0 || s.ix.blacklist.len() > 0 || s.ix.expiring.len() > 0 || s.ix.activation.len() > 0 ||
+		s.ix.bookings.len() > 0
 }

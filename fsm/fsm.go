@@ -33,6 +33,8 @@ func LevelOf(b Body) uint16 {
 		return levelGroups
 	case *Registered:
 		return levelLogins
+	case *ChargeExternal:
+		return levelGroups
 	case *Change:
 		if _, do, err := DecodeBody(b.Do); err == nil {
 			return LevelOf(do)

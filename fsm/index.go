@@ -30,7 +30,8 @@ type indexes struct {
 	purchases  map[string][]uint64 // of an account, in order of use
 	lapses     schedule[dueKey[purchaseKey], struct{}]
 	owned      callSets[NodeID]
-	paidBy     callSets[string] // by account
+	paidBy     callSets[string] // by client and by reseller
+	starved    callSets[string] // by reseller: those whose grant is the last for lack of money
 	payments   paymentIndex
 	silent     callSets[NodeID]
 	sums       sums
@@ -48,6 +49,10 @@ type indexes struct {
 	watch      watch
 	meters     schedule[dueKey[meterKey], struct{}] // each once, by its review
 	trail      int                                  // bytes of records in the audit trail
+
+	subscriptions map[string][]string                 // of an account, in order of use
+	bookings      schedule[dueKey[Subject], struct{}] // of subscriptions and phones
+	externals     schedule[dueKey[CallID], struct{}]
 }
 
 // dueKey orders a schedule by time, then by key.
@@ -71,6 +76,7 @@ func (s *State) reindex() {
 		changed:    map[versionKey]*changed{},
 		owned:      callSets[NodeID]{},
 		paidBy:     callSets[string]{},
+		starved:    callSets[string]{},
 		payments:   paymentIndex{references: map[paymentReference]uint64{}},
 		silent:     callSets[NodeID]{},
 		purchases:  map[string][]uint64{},
@@ -131,6 +137,7 @@ func (s *State) reindex() {
 	})
 	s.purchases.each(func(_ purchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
 	s.payments.each(s.ix.payments.add)
+	s.reindexBookings()
 	s.reindexFraud()
 	s.reindexRouting()
 	s.calls.each(func(_ CallID, c *Call) { s.ix.add(c) })
@@ -147,7 +154,12 @@ func (s *State) reindexRouting() {
 // add enters a live call; remove takes it out, and has to see it as add did.
 func (x *indexes) add(c *Call) {
 	x.owned.add(c.Owner, c.ID)
-	x.paidBy.add(c.Account, c.ID)
+	for payer := range c.payers {
+		x.paidBy.add(payer, c.ID)
+		if payer != c.Account && c.LastGrant && c.Granted < c.MaxLength {
+			x.starved.add(payer, c.ID)
+		}
+	}
 	for _, rule := range c.FraudRules {
 		x.watched[watchKey{rule, c.Account}]++
 	}
@@ -161,7 +173,10 @@ func (x *indexes) add(c *Call) {
 
 func (x *indexes) remove(c *Call) {
 	x.owned.remove(c.Owner, c.ID)
-	x.paidBy.remove(c.Account, c.ID)
+	for payer := range c.payers {
+		x.paidBy.remove(payer, c.ID)
+		x.starved.remove(payer, c.ID)
+	}
 	for _, rule := range c.FraudRules {
 		decrement(x.watched, watchKey{rule, c.Account})
 	}

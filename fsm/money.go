@@ -55,6 +55,9 @@ func (s *State) funded(account string) {
 	if s.ix.lastGrants[account] > 0 {
 		s.event(Event{Kind: EventAccountFunded, ID: account})
 	}
+	if len(s.ix.starved[account]) > 0 {
+		s.fundedBranch(account)
+	}
 }
 
 // clip bounds a text that this package made, for results and records.

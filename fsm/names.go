@@ -12,7 +12,7 @@ func (c Code) String() string {
 		StaleEpoch: "stale-epoch", StaleCommand: "stale-command", LostRace: "lost-race", NoFunds: "no-funds",
 		NotFound: "not-found", Conflict: "conflict", Invalid: "invalid", Unsupported: "unsupported", Full: "full",
 		KeyReused: "key-reused", CalleeOffline: "callee-offline", CalleeBusy: "callee-busy",
-		Exists: "exists", Outdated: "outdated", FraudSuspected: "fraud-suspected",
+		Forbidden: "forbidden", Exists: "exists", Outdated: "outdated", FraudSuspected: "fraud-suspected",
 	}
 	return named(names[:], int(c))
 }
@@ -53,7 +53,8 @@ func (k TransferKind) String() string {
 	names := [...]string{
 		0: "none", TransferPayment: "payment", TransferAdjustment: "adjustment", TransferCharge: "charge",
 		TransferCost: "cost", TransferLoss: "loss", TransferAmendment: "amendment",
-		TransferUse: "use", TransferPackage: "package", TransferLapse: "lapse",
+		TransferUse: "use", TransferPackage: "package", TransferLapse: "lapse", TransferTax: "tax",
+		TransferCommission: "commission", TransferRent: "rent", TransferMinimum: "minimum", TransferGift: "gift", TransferArrears: "arrears",
 	}
 	return named(names[:], int(k))
 }

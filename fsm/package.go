@@ -12,23 +12,33 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Package is a product: seconds of talk that an account buys ahead. What
-// was bought stays as it was bought, whatever becomes of the product.
+// Package is a product: talk time that an account buys ahead, or terms that it rents by a
+// [Subscription]. What was bought stays as it was bought, whatever becomes of the product.
 type Package struct {
-	ID       string
-	Name     string
-	Currency string
-	Price    billing.Amount
-	Time     time.Duration // whole seconds
-	Prefixes []string      // of callees that it is for; empty: all
-	Validity time.Duration // from the purchase; 0: until it is used up
-	Priority int32         // smaller is used first
-	Created  Time
+	ID        string
+	Name      string
+	Currency  string
+	Price     billing.Amount
+	Time      time.Duration // whole seconds
+	Prefixes  []string      // of callees that it is for; empty: all
+	Validity  time.Duration // from the purchase; 0: until it is used up
+	Priority  int32         // smaller is used first
+	Hours     string        // of the week in which its time may be used; empty: all
+	Period    RentPeriod
+	Gift      billing.Amount
+	MinSpend  billing.Amount
+	RateTable string
+	Created   Time
 }
+
+var (
+	rentPeriod   = schema.Enum[RentPeriod]("once", "day", "month", "year")
+	packageHours = longText.Normalised(normalHours)
+)
 
 var packageEntity = Entity{
 	Kind: SubjectPackage, Name: "package", Path: "/packages", Key: "id",
-	Help:  "Talk time that accounts buy ahead; a purchase stays as it was bought",
+	Help:  "Talk time and terms that accounts buy or rent; a purchase stays as it was bought",
 	store: storeOf(maxPackages, validName, func(s *State) *table[string, Package] { return s.packages }),
 }
 
@@ -42,11 +52,17 @@ func (p *Package) Describe(d *schema.Description) {
 	d.Group("product")
 	schema.Add(d, 1, "name", &p.Name, shortText, "Name for people").Common()
 	schema.Add(d, 2, "currency", &p.Currency, currencyCode, "Currency (ISO 4217) of the accounts that can buy it").Required()
-	schema.Add(d, 3, "price", &p.Price, moneyAmount, "Price of one purchase").Common().Default("a gift")
-	schema.Add(d, 4, "time", &p.Time, schema.Duration, "Talk time of one purchase, in whole seconds").Required().Within(1, int64(maxPackageTime/time.Second))
+	schema.Add(d, 3, "price", &p.Price, moneyAmount, "Price of one purchase, or rent of one period").Common().Default("a gift")
+	schema.Add(d, 4, "time", &p.Time, schema.Duration, "Talk time of one purchase or period, in whole seconds").Common().Within(1, int64(maxPackageTime/time.Second))
 	schema.Add(d, 5, "prefixes", &p.Prefixes, prefixList, "Callees that it is for").Common().Default("all")
 	schema.Add(d, 6, "validity", &p.Validity, schema.Duration, "Time from the purchase in which it has to be used").Common().Default("no end")
 	schema.Add(d, 7, "priority", &p.Priority, priorityRank, "Smaller is used first; then what ends first, then what was bought first").Common()
+	schema.Add(d, 8, "hours", &p.Hours, packageHours, "When its talk time may be used, such as mon-fri 18:00-08:00; sat,sun").Default("always").Since(levelGroups)
+	d.Group("subscription")
+	schema.Add(d, 20, "period", &p.Period, rentPeriod, "How often a subscription pays the price and gets time and gift anew").Common().Since(levelGroups)
+	schema.Add(d, 21, "gift", &p.Gift, moneyAmount, "Money for calls in each period; what is not used lapses").Since(levelGroups)
+	schema.Add(d, 22, "min_spend", &p.MinSpend, moneyAmount, "What the calls of a period fall short of it is charged at its end").Since(levelGroups)
+	schema.Add(d, 23, "rate_table", &p.RateTable, rateTableRef, "Prices that go before the subscriber's own, where it has one for the number").Since(levelGroups)
 }
 
 func (p *Package) fields(c *wire.Codec) {
@@ -57,15 +73,41 @@ func (p *Package) fields(c *wire.Codec) {
 }
 
 func (p *Package) admit(s *State, old *Package) Result {
+	t := s.prices.get(p.RateTable)
 	switch {
 	case len(p.ID) > maxPackageID:
 		return invalid("id", "%q: at most %d letters, digits and . _ -", p.ID, maxPackageID)
 	case p.Time%time.Second != 0:
 		return invalid("time", "%s: want whole seconds", p.Time)
+	case p.Time == 0 && !p.rented():
+		return invalid("time", "0s: want 1 to %d seconds", maxPackageTime/time.Second)
+	case p.Validity != 0 && p.Period != RentOnce:
+		return invalid("validity", "a package with a period is valid for that period")
+	case t != nil && t.Currency != p.Currency:
+		return invalid("rate_table", "%q is in %s, the package in %s", t.ID, t.Currency, p.Currency)
+	case t != nil && t.Agent != "":
+		return invalid("rate_table", "%q belongs to agent %q", t.ID, t.Agent)
 	case old == nil:
 		p.Created = s.now
+	case old.Currency != p.Currency || old.Period != p.Period:
+		if user := s.ix.referrers.first(p.Subject(), nil); user != "" {
+			return refuse(Conflict, fmt.Sprintf("package %q is used by %s: its currency and its period stay", p.ID, user))
+		}
 	}
 	return Result{}
+}
+
+// rented reports whether the package has terms that only a subscription keeps track of.
+func (p *Package) rented() bool {
+	return p.Period != RentOnce || p.Gift != 0 || p.MinSpend != 0 || p.RateTable != ""
+}
+
+// validUntil returns the end of what is bought at a time; 0: it has none.
+func (p *Package) validUntil(bought Time) Time {
+	if p.Validity == 0 {
+		return 0
+	}
+	return bought.Add(p.Validity)
 }
 
 // Purchase is what an account has of a package that it bought. Its seconds are a balance of
@@ -81,6 +123,7 @@ type Purchase struct {
 	Until    Time // 0: no end
 	Used     Time // when a call last took of it
 	Balance  billing.Balance
+	Hours    string
 }
 
 // Prepaid is how much of a purchase a live call has reserved, or an ended one has taken.
@@ -130,7 +173,9 @@ func (p *Purchase) fields(c *wire.Codec) {
 	wire.Int(c, &p.Until)
 	wire.Int(c, &p.Used)
 	balance(c, &p.Balance)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &p.Hours, memo)
+	x.End()
 }
 
 func (p *Prepaid) fields(c *wire.Codec) {
@@ -165,36 +210,48 @@ func (s *State) buyPackage(b *BuyPackage) Result {
 		return refuse(Conflict, fmt.Sprintf("account %q is a vendor's", a.ID))
 	case a.Currency != p.Currency:
 		return refuse(Conflict, fmt.Sprintf("package %q costs %s, account %q has %s", p.ID, p.Currency, a.ID, a.Currency))
+	case p.rented():
+		return refuse(Conflict, fmt.Sprintf("package %q has a period, a gift, a minimum or prices: it takes a subscription", p.ID))
 	}
+	if r := s.roomFor(a, p); r.Code != OK {
+		return r
+	}
+	if gross := s.taxRate(a, "").Gross(p.Price); gross > p.Price && !a.covers(gross) {
+		return refuse(Conflict, fmt.Sprintf("account %q cannot pay %s, the price with tax", a.ID, gross))
+	}
+	price := Transfer{Kind: TransferPackage, Amount: p.Price, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
+	if _, err := s.post(price, a.book(), s.bookOf(s.sellerOf(a), houseRevenue, a.Currency)); err != nil {
+		return refuse(Conflict, clip(err.Error()))
+	}
+	s.billTax(a, price)
+	id := s.issue(p, Purchase{Account: a.ID, Priority: p.Priority, Until: p.validUntil(s.now)}, b.Memo, b.Actor)
+	s.funded(a.ID)
+	return Result{Count: id}
+}
+
+// roomFor refuses a purchase that the state could not keep.
+func (s *State) roomFor(a *Account, p *Package) Result {
 	s.dropUsed(a.ID)
 	if s.purchases.count >= maxPurchases || len(s.ix.purchases[a.ID]) >= maxPurchasesEach {
 		return refuse(Full, fmt.Sprintf("account %q has %d packages", a.ID, len(s.ix.purchases[a.ID])))
 	}
-	if _, err := a.Balance.Post(-p.Price); err == nil && s.soldOut(p) {
+	if _, err := a.Balance.Post(-p.Price); (err == nil || s.head.Level >= levelGroups) && s.soldOut(p) {
 		return refuse(Full, fmt.Sprintf("package %q: accounts have as much of it as can be counted", p.ID))
 	}
-	price := Transfer{
-		Kind: TransferPackage, Debit: a.ledger(), Credit: houseRevenue, Amount: p.Price, Currency: a.Currency,
-		Memo: b.Memo, Actor: b.Actor,
-	}
-	if _, err := s.transfer(price, &a.Balance, s.house(houseRevenue, a.Currency)); err != nil {
-		return refuse(Conflict, clip(err.Error()))
-	}
-	bought := Purchase{
-		Account: a.ID, Package: p.ID, Prefixes: p.Prefixes, Priority: p.Priority, Bought: s.now, Used: s.now,
-	}
-	if p.Validity > 0 {
-		bought.Until = s.now.Add(p.Validity)
-	}
-	issue := bought.seconds(TransferPackage, billing.AmountOf(p.Time))
-	issue.Debit, issue.Credit, issue.Memo, issue.Actor = houseIssued, issue.Debit, b.Memo, b.Actor
+	return Result{}
+}
+
+// issue completes a purchase, gives it the seconds of its package, and returns its number.
+func (s *State) issue(p *Package, bought Purchase, memo, actor string) uint64 {
+	bought.Package, bought.Prefixes, bought.Hours, bought.Bought, bought.Used = p.ID, p.Prefixes, p.Hours, s.now, s.now
+	t := bought.seconds(TransferPackage, billing.AmountOf(p.Time))
+	t.Debit, t.Credit, t.Memo, t.Actor = houseIssued, t.Debit, memo, actor
 	var err error
-	if bought.ID, err = s.transfer(issue, s.house(houseIssued, issue.Currency), &bought.Balance); err != nil {
+	if bought.ID, err = s.transfer(t, s.house(houseIssued, t.Currency), &bought.Balance); err != nil {
 		panic("fsm: an empty balance cannot take a package: " + err.Error())
 	}
-	s.ix.addPurchase(s.purchases.put(purchaseKey{a.ID, bought.ID}, bought), s.purchases)
-	s.funded(a.ID)
-	return Result{Count: bought.ID}
+	s.ix.addPurchase(s.purchases.put(purchaseKey{bought.Account, bought.ID}, bought), s.purchases)
+	return bought.ID
 }
 
 // soldOut reports whether the house cannot owe another package's seconds.
@@ -262,10 +319,14 @@ func (s *State) dropPurchase(k purchaseKey) {
 // dropPurchases ends all purchases of an account that is removed: it has no calls.
 func (s *State) dropPurchases(account string) {
 	for _, id := range slices.Clone(s.ix.purchases[account]) {
-		p := s.purchases.edit(purchaseKey{account, id})
-		p.Until = s.now
-		s.lapse(p)
+		s.endPurchase(s.purchases.edit(purchaseKey{account, id}))
 	}
+}
+
+// endPurchase lets a purchase lapse now, if its time is not over yet.
+func (s *State) endPurchase(p *Purchase) {
+	p.Until = min(p.end(), s.now)
+	s.lapse(p)
 }
 
 // addPurchase enters a purchase in the order of use: by priority, those that end

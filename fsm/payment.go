@@ -95,20 +95,12 @@ func (s *State) topUp(b *TopUp) Result {
 	if p.Type >= PaymentAdjustment {
 		t.Kind = TransferAdjustment
 	}
-	cash := s.house(houseCash, a.Currency)
-	var err error
-	if p.Amount > 0 {
-		t.Debit, t.Credit, t.Amount = houseCash, a.ledger(), p.Amount
-		_, err = s.transfer(t, cash, &a.Balance)
-	} else {
-		t.Debit, t.Credit, t.Amount = a.ledger(), houseCash, -p.Amount
-		_, err = s.transfer(t, &a.Balance, cash)
-	}
-	if err != nil {
+	t.Amount = p.Amount
+	if _, err := s.post(t, s.bookOf(s.sellerOf(a), houseCash, a.Currency), a.book()); err != nil {
 		return refuse(Invalid, clip(err.Error()))
 	}
 	if p.Amount > 0 {
-		s.funded(b.Account)
+		s.replenished(b.Account)
 	}
 	if s.head.Level < levelGroups {
 		return Result{}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/number"
 	"tandem/fsm/route"
@@ -36,11 +37,16 @@ type Phone struct {
 	RouteGroups []string    // as Routes, for whole groups
 	Order       route.Order // zero: ROUTE_ORDER
 	TimeRules   []string
+	MonthlyFee  billing.Amount
+	MonthlyMin  billing.Amount
+	MonthlyMax  billing.Amount
 
 	// What the state keeps, and no [Put] changes.
 	LiveIn     uint32
 	LiveOut    uint32
 	CallsTotal uint64 // from it
+	Month      Usage
+	MonthEnd   Time // 0: nothing is counted
 }
 
 var (
@@ -66,6 +72,10 @@ func (p *Phone) Describe(d *schema.Description) {
 	schema.Add(d, 2, "rate_table", &p.RateTable, rateTableRef, "What its calls cost").Billing().Default("the account's").VOS("feeRateGroup")
 	schema.Add(d, 3, "user", &p.User, nameText, "Whom it authenticates as").Default("its number").Billing()
 	schema.Add(d, 4, "password", &p.Secrets, phoneSecrets, "At least 8 characters, and not its number; only digests for SIP_REALM are kept").Common().Billing()
+	d.Group("money")
+	schema.Add(d, 20, "monthly_fee", &p.MonthlyFee, moneyAmount, "Charged at the start of each month").Billing().VOS("monthlyRentFee").Since(levelGroups)
+	schema.Add(d, 21, "monthly_min", &p.MonthlyMin, moneyAmount, "What its calls of a whole month fall short of it is charged at the end").Billing().Since(levelGroups)
+	schema.Add(d, 22, "monthly_max", &p.MonthlyMax, moneyAmount, "Most that its calls may cost in a month, before tax").Billing().Default("no limit").Since(levelGroups)
 	d.Group("limits")
 	schema.Add(d, 30, "lock_in", &p.LockIn, schema.Bool, "It cannot be called").Common()
 	schema.Add(d, 31, "lock_out", &p.LockOut, schema.Bool, "It cannot call").Common()
@@ -95,7 +105,10 @@ func (p *Phone) fields(c *wire.Codec) {
 	c.U32(&p.LiveIn)
 	c.U32(&p.LiveOut)
 	c.Uint(&p.CallsTotal)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 10, &p.Month, each[Usage])
+	wire.Add(&x, 11, &p.MonthEnd, wire.Int)
+	x.End()
 }
 
 // Secret is what checks a phone's answer to a challenge: the hash of user, realm
@@ -192,10 +205,12 @@ func (p *Phone) admit(s *State, old *Phone) Result {
 	}
 	s.ix.users[p.user()] = p.Number
 	s.ix.plansIn[id] = plans
+	s.admitMonth(p, old)
 	return Result{}
 }
 
 func (p *Phone) release(s *State) Result {
+	s.closeMonth(p)
 	for _, id := range slices.Clone(s.ix.bound[p.Number]) {
 		s.unbind(bindingKey{p.Number, id})
 	}

@@ -10,20 +10,27 @@ import (
 // means are what an account can pay the next quota of a call with.
 type means struct {
 	seconds billing.Amount // of its packages, for that callee
-	money   billing.Amount
-	limited bool   // money is
-	others  uint32 // live calls beside this one
+	money   billing.Amount // before tax
+	limited bool           // money is
+	others  uint32         // live calls beside this one
 }
 
 // levelFlatRates is the feature level from which on an account may have more seconds
 // than a duration can say: of many packages, more than any call needs is enough.
 const levelFlatRates = 6
 
-// means returns what an account has for a call to a number.
-func (s *State) means(a *Account, callee string, others uint32) means {
-	m := means{others: others}
+// means returns what an account has at a time for a call, which need not be live yet.
+func (s *State) means(a *Account, c *Call, at Time) means {
+	m := means{others: a.Live}
+	if c.State != 0 {
+		m.others--
+	}
 	m.money, m.limited = s.spendable(a)
-	for p := range s.usable(a.ID, callee) {
+	m.money = beforeTax(c.TaxRate, c.Reserved, m.money)
+	if left, limited := s.leftOfMonth(c); limited && (!m.limited || left < m.money) {
+		m.money, m.limited = left, true
+	}
+	for p := range s.usable(a.ID, c.Ported.routed(c.Callee), at) {
 		m.seconds += p.Balance.Available()
 	}
 	if s.head.Level >= levelFlatRates {
@@ -34,11 +41,11 @@ func (s *State) means(a *Account, callee string, others uint32) means {
 
 // usable yields the purchases that may pay for a call to a number, in the order
 // in which they are used.
-func (s *State) usable(account, callee string) func(yield func(*Purchase) bool) {
+func (s *State) usable(account, callee string, at Time) func(yield func(*Purchase) bool) {
 	return func(yield func(*Purchase) bool) {
 		for _, id := range s.ix.purchases[account] {
 			p := s.purchases.get(purchaseKey{account, id})
-			if p.over(s.now) || !number.Permitted(p.Prefixes, nil, callee) {
+			if p.over(s.now) || !number.Permitted(p.Prefixes, nil, callee) || p.Hours != "" && !s.within("", p.Hours, at) {
 				continue
 			}
 			if !yield(p) {
@@ -74,13 +81,13 @@ func (q quota) follow(r billing.Rate, m means, most time.Duration) (quota, bool)
 }
 
 // reservePrepaid reserves the prepaid seconds of a call's quota that are not reserved yet.
-func (s *State) reservePrepaid(c *Call, quota time.Duration) {
+func (s *State) reservePrepaid(c *Call, quota time.Duration, at Time) {
 	wanted := quota - c.prepaid()
 	if wanted <= 0 {
 		return
 	}
 	reserved := append([]Prepaid(nil), c.Prepaid...)
-	for p := range s.usable(c.Account, c.Callee) {
+	for p := range s.usable(c.Account, c.Ported.routed(c.Callee), at) {
 		part := min(wanted, billing.SecondsOf(p.Balance.Available()))
 		if part <= 0 {
 			continue
@@ -201,8 +208,16 @@ func (s *State) talkTime(d *decision) time.Duration {
 	if len(d.routes) > 0 && d.routes[0].Limit > 0 {
 		longest = min(longest, d.routes[0].Limit)
 	}
-	m := s.means(d.account, d.routed(), 0)
-	if d.free || d.flags&FlagEmergency != 0 || !m.limited {
+	if d.free || d.flags&FlagEmergency != 0 {
+		return longest
+	}
+	for _, h := range d.agents {
+		if free, limited := s.spendable(s.accounts.get(h.Account)); h.pays() && limited {
+			longest = quota{}.afford(h.Rate, h.TaxRate.Net(free), longest)
+		}
+	}
+	m := s.means(d.account, new(d.prospect()), s.now)
+	if !m.limited {
 		return longest
 	}
 	var prepaid time.Duration

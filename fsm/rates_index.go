@@ -229,12 +229,15 @@ type priced struct {
 
 // price finds what a number costs by the version of a table that is in force. Its
 // changes count from now.
-func (s *State) price(table, number string) (priced, bool) {
+func (s *State) price(table, number string) (priced, bool) { return s.priceAt(table, number, s.now) }
+
+// priceAt is price for a call that began at another time.
+func (s *State) priceAt(table, number string, at Time) (priced, bool) {
 	t := s.prices.get(table)
 	if t == nil {
 		return priced{}, false
 	}
-	row, rows, version := s.rowAt(t, number, s.now)
+	row, rows, version := s.rowAt(t, number, at)
 	if row == nil {
 		return priced{}, false
 	}
@@ -244,7 +247,7 @@ func (s *State) price(table, number string) (priced, bool) {
 	}
 	p := priced{rate: row.rate(rounding), table: table, version: version, prefix: row.Prefix, area: row.Area, period: row.Period}
 	if t.Split && (row.Period != "" || len(rows) > 1) {
-		p.rate.Changes = s.moment(t, s.now).changesOf(rows, row.Price, Time(s.set.MaxCallTime/time.Microsecond))
+		p.rate.Changes = s.moment(t, at).changesOf(rows, row.Price, Time(s.set.MaxCallTime/time.Microsecond))
 	}
 	return p, true
 }

@@ -16,6 +16,7 @@ type RateTable struct {
 	Rounding billing.Rounding
 	Calendar string // names periods, and has the zone of hours; empty: the system's zone
 	Split    bool   // a call that goes on into other hours is charged by parts, not by its start
+	Agent    string // that may change its prices
 	Layout   string // how decks for the table are to be read; opaque
 
 	// What the state keeps, and no [Put] changes.
@@ -50,6 +51,7 @@ func (t *RateTable) Describe(d *schema.Description) {
 	schema.Add(d, 2, "rounding", &t.Rounding, feeRounding, "How durations and fees are rounded").Default("as the system's parameters say")
 	schema.Add(d, 3, "calendar", &t.Calendar, calendarRef, "Calendar that names periods and has the time zone").Common().Default("TIME_ZONE, no names")
 	schema.Add(d, 4, "split", &t.Split, schema.Bool, "Calls that go on into other hours are charged by parts, not by their start")
+	schema.Add(d, 10, "agent", &t.Agent, accountRef, "The reseller that sets its prices, for its customers").Default("none").Since(levelGroups)
 	d.Group("import")
 	schema.Add(d, 20, "deck", &t.Layout, deckLayout, "How its files are read, where they do not say it themselves")
 }
@@ -97,6 +99,9 @@ func (t *RateTable) admit(s *State, old *RateTable) Result {
 		if user := s.ix.referrers.first(t.Subject(), nil); user != "" {
 			return refuse(Conflict, fmt.Sprintf("rate table %q is used by %s: its currency stays", t.ID, user))
 		}
+	}
+	if user := s.outsider(t); user != "" {
+		return refuse(Conflict, fmt.Sprintf("rate table %q is used by %s, which is not below agent %q", t.ID, user, t.Agent))
 	}
 	priced := old.Active != 0 || len(old.Pending) > 0
 	if k := s.calendars.get(old.Calendar); priced && old.Calendar != t.Calendar && k != nil && len(k.Periods) > 0 {

@@ -43,6 +43,7 @@ var entities = []Entity{
 	mappingEntity,
 	phoneEntity,
 	packageEntity,
+	subscriptionEntity,
 	tokenEntity,
 	userEntity,
 }

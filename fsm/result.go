@@ -49,10 +49,11 @@ const (
 	Exists         // administrative: it is there already, and was to be created
 	Outdated       // administrative: it has changed since the author saw it
 	FraudSuspected // a fraud rule refuses the call
+	Forbidden      // administrative: it is beyond the author's branch
 )
 
 // lastCode is the newest code.
-const lastCode = FraudSuspected
+const lastCode = Forbidden
 
 // Result is the answer to one command. Fields that do not belong to the
 // command are zero.

@@ -43,6 +43,9 @@ type State struct {
 	now   Time // of the entry that is being applied
 	out   Applied
 
+	subscriptions *table[string, Subscription]
+	externals     *table[CallID, external]
+
 	accounts  *table[string, Account]
 	houses    *table[houseKey, billing.Balance]
 	mappings  *table[string, MappingGateway]
@@ -143,8 +146,11 @@ const (
 	houseRevenue = "house:revenue"
 	houseCost    = "house:cost"
 	houseLoss    = "house:loss"
-	houseIssued  = "house:issued" // owes the seconds of packages that accounts have
-	houseUsed    = "house:used"   // has those that were talked
+	houseTax     = "house:tax" // taken from clients, less what vendors are owed of it
+	houseGifts   = "house:gifts"
+	houseArrears = "house:arrears" // has advanced what clients could not pay
+	houseIssued  = "house:issued"  // owes the seconds of packages that accounts have
+	houseUsed    = "house:used"    // has those that were talked
 )
 
 // resultKey names a command of a node's present incarnation.

@@ -234,6 +234,8 @@ func (s *State) administer(cmd *Command) Result {
 		return s.putBinding(cmd, b)
 	case *DropBinding:
 		return s.dropBinding(b)
+	case *ChargeExternal:
+		return s.chargeExternal(cmd, b)
 	case *BuyPackage:
 		return s.buyPackage(b)
 	case *SetDrain:

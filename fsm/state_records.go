@@ -55,6 +55,8 @@ const (
 	recordIncident
 	recordNetworkList
 	recordUser
+	recordSubscription
+	recordExternal
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -137,6 +139,8 @@ func (s *State) build() {
 		kind: recordPayment, value: (*Payment).fields, order: cmp.Compare[uint64],
 		key: func(n *uint64, c *wire.Codec) { c.Uint(n) },
 	})
+	s.subscriptions = newTable(text(recordSubscription, (*Subscription).fields))
+	s.externals = newTable(shape[CallID, external]{kind: recordExternal, key: (*CallID).fields, value: (*external).fields, order: CallID.compare})
 	s.tables = []shelf{
 		s.accounts, s.houses, s.mappings, s.routings, s.prices, s.versions, s.chunks, s.lists, s.blacklist,
 		s.windows, s.params, s.tokens, s.members, s.calls, s.ended, s.results, s.keys,
@@ -145,6 +149,7 @@ func (s *State) build() {
 		s.meters,
 		s.payments,
 		s.users,
+		s.subscriptions, s.externals,
 	}
 	s.buildRouting()
 }
@@ -196,7 +201,7 @@ func (h *header) fields(c *wire.Codec) {
 }
 
 func (k *houseKey) fields(c *wire.Codec) {
-	name(c, &k.Name)
+	raw(c, &k.Name)
 	name(c, &k.Currency)
 }
 

@@ -90,6 +90,12 @@ var commands = map[string]func(*story, words) fsm.Body{
 			Prefixes: w.many("prefixes"), Validity: w.duration("valid"), Priority: int32(w.number("priority", 0)),
 		}}
 	},
+	"external": func(p *story, w words) fsm.Body {
+		return &fsm.ChargeExternal{
+			Account: w.at(1), Reference: w.at(2), Callee: w.text("callee", "4915112345"), Vendor: w.text("vendor", ""),
+			Answered: p.start.Add(-time.Hour), Duration: w.duration("talk"),
+		}
+	},
 	"buy": func(_ *story, w words) fsm.Body {
 		return &fsm.BuyPackage{Account: w.at(1), Package: w.at(2), Actor: "ann"}
 	},

@@ -34,6 +34,7 @@ const (
 	SubjectFraudRule
 	SubjectNetworkList
 	SubjectUser
+	SubjectSubscription
 	subjectKinds // one more than the last
 )
 

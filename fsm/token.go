@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/schema"
@@ -15,10 +16,11 @@ type Token struct {
 	Role    string   // viewer, operator, billing, routing, admin
 	Expires Time
 	Created Time
+	Agent   string // with RoleAgent: whose branch it is confined to
 }
 
 var (
-	tokenRole = schema.OneOf(staffRoles...)
+	tokenRole = schema.OneOf(slices.Concat(staffRoles, []string{RoleAgent})...)
 	tokenHash = schema.Secret(func(c *wire.Codec, v *[32]byte) { c.Fixed(v[:]) }, func(v *[32]byte) bool { return *v != [32]byte{} })
 )
 
@@ -39,6 +41,7 @@ func (t *Token) Describe(d *schema.Description) {
 	schema.Add(d, 2, "role", &t.Role, tokenRole, "What it may do").Required()
 	schema.Add(d, 3, "expires", &t.Expires, pointInTime, "It is refused from then on").Default("never")
 	schema.Add(d, 4, "secret", &t.Hash, tokenHash, "Shown once, when the token is made")
+	schema.Add(d, 5, "agent", &t.Agent, accountRef, "With the role agent: whose branch it sees and changes").Since(levelGroups)
 }
 
 func (t *Token) fields(c *wire.Codec) {
@@ -57,6 +60,9 @@ func (t *Token) admit(s *State, old *Token) Result {
 	}
 	if t.Role == "auditor" && s.head.Level < levelUsers {
 		return refuse(Unsupported, fmt.Sprintf("the role auditor needs feature level %d, %d is in force", levelUsers, s.head.Level))
+	}
+	if a := s.accounts.get(t.Agent); (t.Role == RoleAgent) != (a != nil) || a != nil && !a.IsAgent {
+		return invalid("agent", "the role agent needs an account that is one, and no other role is limited to one")
 	}
 	if old == nil {
 		t.Created = s.now

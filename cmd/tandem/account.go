@@ -58,6 +58,7 @@ func accountStatus() []render.Column[client.Account] {
 		col("BALANCE", func(a A) any { return a.Balance }),
 		col("RESERVED", func(a A) any { return a.Reserved }),
 		col("AVAILABLE", func(a A) any { return a.Available }),
+		col("ARREARS", func(a A) any { return unlessZero(a.Arrears) }),
 		col("SPENT TODAY", func(a A) any { return a.Spent }),
 		col("CALLS", func(a A) any { return a.Live }),
 		col("CALLS EVER", func(a A) any { return a.CallsTotal }),

@@ -10,12 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/billing"
 	"tandem/cmd/tandem/render"
 	"tandem/node/api/client"
 )
 
 func (a *app) cdrCommand() *cobra.Command {
-	return group("cdr", "Call detail records", a.cdrSearch(), a.cdrShow())
+	return group("cdr", "Call detail records", a.cdrSearch(), a.cdrShow(), a.cdrCharge())
 }
 
 func cdrColumns() []render.Column[client.CDR] {
@@ -78,6 +79,8 @@ func cdrBilling() []render.Column[client.CDR] {
 		col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
 		col("CALL-ID B", func(r R) any { return r.SIPCallIDB }),
 		col("AMENDS", func(r R) any { return id(r.Amends) }),
+		col("TAX", func(r R) any { return r.Tax }),
+		col("COST TAX", func(r R) any { return r.CostTax }),
 	)
 }
 
@@ -218,6 +221,9 @@ func cdrDetails() []render.Column[client.CDR] {
 		col("FROM CALLER", media(func(r R) client.Media { return r.MediaA })),
 		col("FROM CALLEE", media(func(r R) client.Media { return r.MediaB })),
 		col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
+		col("TAX", func(r R) any { return unlessZero(r.Tax) }),
+		col("COST TAX", func(r R) any { return unlessZero(r.CostTax) }),
+		col("AGENTS", func(r R) any { return sharesText(r.Agents) }),
 		col("RESERVED", func(r R) any { return r.Reserved }),
 		col("OVER GRANT", func(r R) any { return orNothing(r.OverGrant) }),
 		col("STANDS FOR", func(r R) any { return orNone(uint64(r.Aggregate)) }),
@@ -287,4 +293,21 @@ func packagesText(uses []client.PackageUse) string {
 		texts = append(texts, fmt.Sprintf("%v of %s (purchase %d)", u.Time.Duration(), u.Package, u.Purchase))
 	}
 	return strings.Join(texts, ", ")
+}
+
+// sharesText says what each agent has paid and earned.
+func sharesText(shares []client.Share) string {
+	var texts []string
+	for _, h := range shares {
+		texts = append(texts, fmt.Sprintf("%s paid %s and earned %s", h.Account, h.Fee, h.Profit))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// unlessZero leaves an amount out when there is none.
+func unlessZero(a billing.Amount) any {
+	if a == 0 {
+		return nil
+	}
+	return a
 }

@@ -17,6 +17,22 @@ func (a *app) packageCommand() *cobra.Command {
 	return a.entityCommand(fsm.SubjectPackage, a.packageBuy(), a.packageBought())
 }
 
+func (a *app) subscriptionCommand() *cobra.Command {
+	type S = client.Subscription
+	n := a.noun(fsm.SubjectSubscription)
+	show := n.show(func(t target) error {
+		_, err := showObject(a, t, []render.Column[S]{
+			col("STATUS", func(s S) any { return s.Status }),
+			col("PERIOD BEGAN", func(s S) any { return s.Began }),
+			col("NEXT BOOKING", func(s S) any { return s.Due }),
+			col("SPENT", func(s S) any { return s.Spent }),
+			col("GIFT LEFT", func(s S) any { return s.GiftLeft }),
+		})
+		return err
+	})
+	return group(n.name(), fsm.SubjectSubscription.Entity().Help, n.list(), show, n.create(), n.set(), n.remove())
+}
+
 // packageBuy charges an account for a package.
 func (a *app) packageBuy() *cobra.Command {
 	cmd := &cobra.Command{Use: "buy ACCOUNT PACKAGE", Short: "Buy a package for an account", Args: cobra.ExactArgs(2)}

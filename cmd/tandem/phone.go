@@ -41,7 +41,7 @@ func (a *app) phoneList() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return listing(a, items, *limit, phoneColumns())
+		return listing(a, items, *limit, append(phoneColumns(), col("SPENT THIS MONTH", func(p client.Phone) any { return unlessZero(p.MonthSpent) })))
 	})
 	return cmd
 }

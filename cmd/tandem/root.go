@@ -182,7 +182,7 @@ func (a *app) root() *cobra.Command {
 	add("objects", a.applyCommand(), a.accountCommand(), a.gatewayCommand(), a.phoneCommand(), a.rateCommand(), a.calendarCommand(),
 		a.entityCommand(fsm.SubjectGatewayGroup), a.entityCommand(fsm.SubjectTimeRule), a.entityCommand(fsm.SubjectExchangeRate),
 		a.entityCommand(fsm.SubjectNumberList), a.entityCommand(fsm.SubjectNumberGroup),
-		a.packageCommand(), a.paramCommand(), a.userCommand(), a.tokenCommand(), a.auditCommand())
+		a.packageCommand(), a.subscriptionCommand(), a.paramCommand(), a.userCommand(), a.tokenCommand(), a.auditCommand())
 	add("calls", a.callsCommand(), a.cdrCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
 	add("objects", a.paymentCommand())
 	add("calls", a.reconcileCommand())

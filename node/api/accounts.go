@@ -45,6 +45,7 @@ func (s *server) accounts() accountResource {
 		server: s, tag: "accounts", roles: []string{client.RoleBilling},
 		status: func(st *fsm.State, a *fsm.Account, out *client.Account) {
 			out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), st.SpentToday(a)
+			out.Arrears = a.Arrears
 			out.Live, out.CallsTotal, out.Created = a.Live, a.CallsTotal, timeOf(a.Created)
 		},
 	}

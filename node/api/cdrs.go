@@ -21,6 +21,8 @@ func (s *server) addCDRs(api huma.API) {
 	}
 	huma.Register(api, op(http.MethodGet, "/cdrs", "search-cdrs", "Search call detail records, newest first"), s.cdrs)
 	huma.Register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a call detail record"), s.cdr)
+	huma.Register(api, tagged("cdrs", operation(api, http.MethodPost, "/cdrs", "charge-external",
+		"Charge a call that another switch has carried", client.RoleBilling)), s.chargeExternal)
 	huma.Register(api, op(http.MethodGet, "/carried-calls", "search-carried-calls", "Search answered calls as their vendors see them"), s.carriedCalls)
 	s.addTraffic(api)
 }
@@ -124,6 +126,22 @@ func endReasons() string {
 	return strings.Join(names, ", ")
 }
 
+// chargeExternal needs no key beside the reference, and leaves its CDR in place of a line
+// in the audit trail, which a day of calls would fill.
+func (s *server) chargeExternal(ctx context.Context, in *struct{ Body client.ExternalCall }) (*object[client.Charged], error) {
+	b := &in.Body
+	r, err := s.propose(ctx, "", &fsm.ChargeExternal{
+		Account: b.Account, Reference: b.Reference, Caller: b.Caller, Callee: b.Callee,
+		Answered: logTime(b.Answered), Duration: b.Duration.Duration().Truncate(time.Microsecond), Vendor: b.Vendor,
+	})
+	if err != nil {
+		return nil, err
+	}
+	out := &object[client.Charged]{Index: r.Index, Body: client.Charged{Fee: r.Fee, Duplicate: r.Count == 0}}
+	s.cfg.State.View(func(st *fsm.State) { out.Body.CDR = st.Serials().CDR(r.CDR) })
+	return out, nil
+}
+
 type getCDR struct {
 	Reading
 	Seq uint64 `path:"seq" minimum:"1"`
@@ -169,6 +187,7 @@ func showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
 		PDD: client.Seconds(r.PDD), Duration: client.Seconds(r.Duration), Billed: client.Seconds(r.Billed),
 		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, MediaA: showMedia(r.MediaA), MediaB: showMedia(r.MediaB),
 		Currency: r.Currency, CostCurrency: r.CostCurrency, Fee: r.Fee, Cost: r.Cost, Reserved: r.Reserved, OverGrant: client.Seconds(r.OverGrant),
+		Tax: r.Tax(), TaxRate: r.TaxRate, CostTax: r.CostTax(), Agents: showShares(r),
 		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Skipped: showSkipped(r.Skipped), Owners: showOwners(r.Owners), Node: string(r.Node),
 		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
 	}
@@ -184,6 +203,18 @@ func showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
 	if r.Answered != 0 && out.Rate != nil {
 		covered, rest := r.Cover().Split(r.Duration - r.OverGrant)
 		out.Rate.Unrounded = r.Rate.Since(covered).Unrounded(rest)
+	}
+	return out
+}
+
+func showShares(r *fsm.CDR) (out []client.Share) {
+	for _, h := range r.Agents {
+		revenue, cost, _ := r.Margin(h.Account)
+		shown := client.Share{Account: h.Account, Fee: h.Fee, Tax: h.TaxRate.Of(h.Fee), Commission: h.Commission, Profit: revenue - cost}
+		if h.Commission == 0 {
+			shown.Rate = showCallRate("", 0, "", "", "", h.Rate)
+		}
+		out = append(out, shown)
 	}
 	return out
 }
@@ -223,6 +254,8 @@ func billingMode(m fsm.BillingMode) string {
 		return "phone"
 	case fsm.ModeMapping:
 		return "mapping"
+	case fsm.ModeExternal:
+		return "external"
 	case fsm.ModeIllegal:
 		return "illegal"
 	}

@@ -19,6 +19,13 @@ func (s *server) addPackages(api huma.API) {
 		server: s, tag: "packages", roles: []string{client.RoleBilling},
 		status: func(_ *fsm.State, p *fsm.Package, out *client.Package) { out.Created = timeOf(p.Created) },
 	}.serve(api)
+	resource[*fsm.Subscription, client.SubscriptionSettings, client.Subscription]{
+		server: s, tag: "packages", roles: []string{client.RoleBilling},
+		status: func(_ *fsm.State, u *fsm.Subscription, out *client.Subscription) {
+			out.Status, out.Began, out.Due = u.Status.String(), timeOf(u.Current.Began), timeOf(u.Due)
+			out.Spent, out.GiftLeft = u.Current.Spent, u.Current.GiftLeft()
+		},
+	}.serve(api)
 	huma.Register(api, op(http.MethodGet, "/accounts/{id}/packages", "list-purchases",
 		"List what an account has bought, in the order of use"), s.purchases)
 	huma.Register(api, once(op(http.MethodPost, "/accounts/{id}/packages", "buy-package",
@@ -70,7 +77,7 @@ func showPurchase(p *fsm.Purchase) client.Purchase {
 	return client.Purchase{
 		ID: p.ID, Package: p.Package, Left: client.Seconds(billing.SecondsOf(p.Balance.Funds)),
 		Reserved: client.Seconds(billing.SecondsOf(p.Balance.Reserved)), Prefixes: p.Prefixes, Priority: p.Priority,
-		BoughtAt: timeOf(p.Bought), ValidTill: timeOf(p.Until),
+		Hours: p.Hours, BoughtAt: timeOf(p.Bought), ValidTill: timeOf(p.Until),
 	}
 }
 

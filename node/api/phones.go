@@ -28,6 +28,7 @@ func (s *server) addPhones(api huma.API) {
 func phoneStatus(st *fsm.State, p *fsm.Phone, out *client.Phone) {
 	out.HasPassword = slices.ContainsFunc(p.Secrets, func(k fsm.Secret) bool { return k.Realm == st.Params().Realm })
 	out.LiveIn, out.LiveOut, out.CallsTotal = p.LiveIn, p.LiveOut, p.CallsTotal
+	out.MonthSpent = p.Month.Spent
 }
 
 func phoneDetail(st *fsm.State, p *fsm.Phone, out *client.Phone) {

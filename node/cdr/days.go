@@ -231,7 +231,7 @@ func (d *days) write(b *batch) error {
 	d.mu.Lock()
 	for i := range b.cdrs {
 		if r := &b.cdrs[i]; r.Seq >= d.horizon.CDR && !d.cdrs.has(r.Seq) {
-			p := of(r.Ended)
+			p := of(r.Filed())
 			p.cdrs = append(p.cdrs, r)
 		}
 	}
@@ -313,6 +313,9 @@ func (k indexKeys) add(bucket []byte, text string, seq uint64) {
 
 func (k indexKeys) cdr(r *fsm.CDR) {
 	k.add(bucketAccount, r.Account, r.Seq)
+	for i := range r.Agents {
+		k.add(bucketAccount, r.Agents[i].Account, r.Seq)
+	}
 	k.add(bucketNumber, r.Caller, r.Seq)
 	k.add(bucketGateway, r.Ingress, r.Seq)
 	if r.Callee != r.Caller {

@@ -29,7 +29,7 @@ const maxScanned = 200_000
 // of their ends, and within a day by sequence.
 type Query struct {
 	From, To fsm.Time // of the end: From <= Ended < To; 0: open
-	Account  string   // client or vendor
+	Account  string   // client, agent or vendor
 	Number   string   // normalised caller or callee
 	Part     string   // of a caller or callee, as it came, was normalised or was sent; or a whole call id or SIP Call-ID
 	Gateway  string   // ingress or egress
@@ -162,9 +162,9 @@ func indexWalk(b *bolt.Bucket, text string, before uint64) func() (uint64, bool)
 }
 
 func (q *Query) match(r *fsm.CDR) bool {
-	return (q.From == 0 || r.Ended >= q.From) &&
-		(q.To == 0 || r.Ended < q.To) &&
-		(q.Account == "" || r.Account == q.Account || r.Vendor == q.Account) &&
+	return (q.From == 0 || r.Filed() >= q.From) &&
+		(q.To == 0 || r.Filed() < q.To) &&
+		(q.Account == "" || r.Involves(q.Account)) &&
 		(q.Number == "" || r.Caller == q.Number || r.Callee == q.Number) &&
 		(q.Part == "" || hasPart(r, q.Part)) &&
 		(q.Gateway == "" || r.Ingress == q.Gateway || r.Egress == q.Gateway) &&

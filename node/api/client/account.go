@@ -19,6 +19,7 @@ type Account struct {
 	Balance    billing.Amount `json:"balance" doc:"What the account has; negative is what it owes"`
 	Reserved   billing.Amount `json:"reserved" doc:"What live calls have set aside"`
 	Available  billing.Amount `json:"available" doc:"Balance and credit, less what is reserved"`
+	Arrears    billing.Amount `json:"arrears,omitzero" doc:"What came due and could not be paid; the next money goes there first"`
 	Spent      billing.Amount `json:"spent" doc:"Today"`
 	Live       uint32         `json:"live" doc:"Calls at this moment"`
 	CallsTotal uint64         `json:"calls_total"`
@@ -59,7 +60,7 @@ type Transfer struct {
 	Seq      uint64         `json:"seq" doc:"Dense within a generation of the cluster, never given out again"`
 	At       Time           `json:"at"`
 	Index    uint64         `json:"index"`
-	Kind     string         `json:"kind" enum:"payment,adjustment,charge,cost,loss,amendment,use,package,lapse"`
+	Kind     string         `json:"kind" enum:"payment,adjustment,charge,cost,loss,amendment,use,package,lapse,tax,commission,rent,minimum,gift,arrears"`
 	Debit    string         `json:"debit" doc:"Ledger account that pays" example:"client:acme"`
 	Credit   string         `json:"credit" doc:"Ledger account that receives" example:"house:revenue"`
 	Amount   billing.Amount `json:"amount"`

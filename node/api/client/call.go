@@ -127,7 +127,7 @@ type CDR struct {
 	Index        uint64         `json:"index" doc:"Log index that wrote it"`
 	Call         string         `json:"call,omitempty"`
 	Amends       uint64         `json:"amends,omitempty" doc:"Sequence of the record that this one corrects"`
-	Mode         string         `json:"mode" enum:"none,phone,mapping,illegal" doc:"What it was billed on"`
+	Mode         string         `json:"mode" enum:"none,phone,mapping,external,illegal" doc:"What it was billed on"`
 	Account      string         `json:"account,omitempty"`
 	Vendor       string         `json:"vendor,omitempty"`
 	Ingress      string         `json:"ingress,omitempty"`
@@ -177,6 +177,11 @@ type CDR struct {
 	Detail       string         `json:"detail,omitempty"`
 	ChargeSeq    uint64         `json:"charge_seq,omitempty" doc:"Transfer of the fee"`
 	CostSeq      uint64         `json:"cost_seq,omitempty" doc:"Transfer of the cost"`
+
+	Tax     billing.Amount  `json:"tax,omitzero" doc:"On top of the fee"`
+	TaxRate billing.Percent `json:"tax_rate,omitzero"`
+	CostTax billing.Amount  `json:"cost_tax,omitzero" doc:"On top of the cost"`
+	Agents  []Share         `json:"agents,omitempty" nullable:"false" doc:"Above the account, the nearest first"`
 }
 
 // CDRQuery selects records, newest first.

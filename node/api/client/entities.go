@@ -149,6 +149,7 @@ type RateTableSettings struct {
 	Rounding *Rounding   `json:"rounding,omitzero" doc:"How durations and fees are rounded; default: as the system's parameters say"`
 	Calendar string      `json:"calendar,omitzero" maxLength:"64" doc:"Calendar that names periods and has the time zone; default: TIME_ZONE, no names"`
 	Split    bool        `json:"split,omitzero" doc:"Calls that go on into other hours are charged by parts, not by their start"`
+	Agent    string      `json:"agent,omitzero" maxLength:"64" doc:"The reseller that sets its prices, for its customers; default: none"`
 	Deck     *DeckLayout `json:"deck,omitzero" doc:"How its files are read, where they do not say it themselves"`
 }
 
@@ -183,28 +184,38 @@ func (c *Client) DeleteRateTable(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("rate table"), id)
 }
 
+// Tax is a value of "taxes".
+type Tax struct {
+	Percent billing.Percent `json:"percent,omitzero" doc:"Rate of the tax"`
+	Calls   string          `json:"calls,omitzero" maxLength:"63" doc:"A prefix of callees, or net for calls to our phones; default: all others, and rents"`
+}
+
 // AccountSettings is what operators decide about accounts.
 type AccountSettings struct {
-	Name        string         `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
-	Type        string         `json:"type" enum:"client,vendor" doc:"A client pays us; a vendor is paid, as the clearing account of routing gateways"`
-	Currency    string         `json:"currency" maxLength:"64" doc:"Currency of its money (ISO 4217), such as USD"`
-	Note        string         `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
-	Credit      billing.Amount `json:"credit,omitzero" doc:"How far the balance may go below zero"`
-	AllowDebt   bool           `json:"allow_debt,omitzero" doc:"Calls go on when the money is used up: anti-overdraft is off"`
-	RateTable   string         `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; of a vendor, what we pay"`
-	Advance     Seconds        `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Talk time that a call has to be able to pay for before it starts"`
-	MaxSpend    billing.Amount `json:"max_spend,omitzero" doc:"Most that may be spent in a day; default: no limit"`
-	LowBalance  billing.Amount `json:"low_balance,omitzero" doc:"Balance below which the account is reported"`
-	Prepaid     bool           `json:"prepaid,omitzero" doc:"We pay this vendor ahead: his gateways are skipped when that is used up"`
-	MaxOwed     billing.Amount `json:"max_owed,omitzero" doc:"The gateways of this vendor are skipped when we owe him so much; default: no limit"`
-	Locked      bool           `json:"locked,omitzero" doc:"All its calls are refused"`
-	Expiry      Time           `json:"expiry,omitzero" doc:"Its calls are refused from then on; default: never"`
-	AccessIPs   []string       `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1; default: any"`
-	MaxCalls    uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
-	MaxCPS      uint32         `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second, over the whole cluster; default: no limit"`
-	MaxDuration Seconds        `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
-	AllowCallee []string       `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may be called; default: all"`
-	BlockCallee []string       `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may not be called"`
+	Name        string          `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
+	Type        string          `json:"type" enum:"client,vendor" doc:"A client pays us; a vendor is paid, as the clearing account of routing gateways"`
+	Currency    string          `json:"currency" maxLength:"64" doc:"Currency of its money (ISO 4217), such as USD"`
+	Note        string          `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+	Credit      billing.Amount  `json:"credit,omitzero" doc:"How far the balance may go below zero"`
+	AllowDebt   bool            `json:"allow_debt,omitzero" doc:"Calls go on when the money is used up: anti-overdraft is off"`
+	RateTable   string          `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; of a vendor, what we pay"`
+	Advance     Seconds         `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Talk time that a call has to be able to pay for before it starts"`
+	MaxSpend    billing.Amount  `json:"max_spend,omitzero" doc:"Most that may be spent in a day; default: no limit"`
+	LowBalance  billing.Amount  `json:"low_balance,omitzero" doc:"Balance below which the account is reported"`
+	Prepaid     bool            `json:"prepaid,omitzero" doc:"We pay this vendor ahead: his gateways are skipped when that is used up"`
+	MaxOwed     billing.Amount  `json:"max_owed,omitzero" doc:"The gateways of this vendor are skipped when we owe him so much; default: no limit"`
+	Taxes       []Tax           `json:"taxes,omitzero" nullable:"false" maxItems:"64" doc:"Taxes on top of its prices, as PERCENT or PERCENT:CALLS"`
+	Agent       string          `json:"agent,omitzero" maxLength:"64" doc:"The agent whose customer it is; default: none"`
+	IsAgent     bool            `json:"is_agent,omitzero" doc:"It may have customers, and pays for their calls by its own rate table"`
+	Commission  billing.Percent `json:"commission,omitzero" doc:"The agent does not pay for its customers' calls, but earns so many percent of their fees"`
+	Locked      bool            `json:"locked,omitzero" doc:"All its calls are refused"`
+	Expiry      Time            `json:"expiry,omitzero" doc:"Its calls are refused from then on; default: never"`
+	AccessIPs   []string        `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1; default: any"`
+	MaxCalls    uint32          `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
+	MaxCPS      uint32          `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second, over the whole cluster; default: no limit"`
+	MaxDuration Seconds         `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
+	AllowCallee []string        `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may be called; default: all"`
+	BlockCallee []string        `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may not be called"`
 }
 
 // Entity implements [Settings].
@@ -641,26 +652,29 @@ func (c *Client) DeleteMappingGateway(ctx context.Context, id string) (Done, err
 
 // PhoneSettings is what operators decide about phones.
 type PhoneSettings struct {
-	Account     string      `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
-	RateTable   string      `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
-	User        string      `json:"user,omitzero" maxLength:"64" doc:"Whom it authenticates as; default: its number"`
-	Password    string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 8 characters, and not its number; only digests for SIP_REALM are kept"`
-	LockIn      bool        `json:"lock_in,omitzero" doc:"It cannot be called"`
-	LockOut     bool        `json:"lock_out,omitzero" doc:"It cannot call"`
-	MaxIn       uint32      `json:"max_in,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls to it at once; default: no limit"`
-	MaxOut      uint32      `json:"max_out,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls from it at once; default: no limit"`
-	MaxCalls    uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls of both kinds; default: no limit"`
-	MaxContacts uint8       `json:"max_contacts,omitzero" minimum:"0" maximum:"32" doc:"Most registered contacts; default: 10"`
-	TimeRules   []string    `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
-	Routes      []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
-	DenyRoutes  bool        `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
-	RouteGroups []string    `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
-	RouteOrder  string      `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
-	Media       string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
-	Source      string      `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
-	NAT         bool        `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
-	Rules       NumberRules `json:"rules,omitzero"`
-	Profile     Profile     `json:"profile,omitzero"`
+	Account     string         `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
+	RateTable   string         `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
+	User        string         `json:"user,omitzero" maxLength:"64" doc:"Whom it authenticates as; default: its number"`
+	Password    string         `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 8 characters, and not its number; only digests for SIP_REALM are kept"`
+	MonthlyFee  billing.Amount `json:"monthly_fee,omitzero" doc:"Charged at the start of each month"`
+	MonthlyMin  billing.Amount `json:"monthly_min,omitzero" doc:"What its calls of a whole month fall short of it is charged at the end"`
+	MonthlyMax  billing.Amount `json:"monthly_max,omitzero" doc:"Most that its calls may cost in a month, before tax; default: no limit"`
+	LockIn      bool           `json:"lock_in,omitzero" doc:"It cannot be called"`
+	LockOut     bool           `json:"lock_out,omitzero" doc:"It cannot call"`
+	MaxIn       uint32         `json:"max_in,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls to it at once; default: no limit"`
+	MaxOut      uint32         `json:"max_out,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls from it at once; default: no limit"`
+	MaxCalls    uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls of both kinds; default: no limit"`
+	MaxContacts uint8          `json:"max_contacts,omitzero" minimum:"0" maximum:"32" doc:"Most registered contacts; default: 10"`
+	TimeRules   []string       `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
+	Routes      []string       `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
+	DenyRoutes  bool           `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
+	RouteGroups []string       `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
+	RouteOrder  string         `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
+	Media       string         `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
+	Source      string         `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
+	NAT         bool           `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
+	Rules       NumberRules    `json:"rules,omitzero"`
+	Profile     Profile        `json:"profile,omitzero"`
 }
 
 // Entity implements [Settings].
@@ -696,13 +710,18 @@ func (c *Client) DeletePhone(ctx context.Context, id string) (Done, error) {
 
 // PackageSettings is what operators decide about packages.
 type PackageSettings struct {
-	Name     string         `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
-	Currency string         `json:"currency" maxLength:"64" doc:"Currency (ISO 4217) of the accounts that can buy it"`
-	Price    billing.Amount `json:"price,omitzero" doc:"Price of one purchase; default: a gift"`
-	Time     Seconds        `json:"time" minimum:"1" maximum:"360000000" doc:"Talk time of one purchase, in whole seconds"`
-	Prefixes []string       `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Callees that it is for; default: all"`
-	Validity Seconds        `json:"validity,omitzero" minimum:"0" maximum:"3162240000" doc:"Time from the purchase in which it has to be used; default: no end"`
-	Priority int32          `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is used first; then what ends first, then what was bought first"`
+	Name      string         `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
+	Currency  string         `json:"currency" maxLength:"64" doc:"Currency (ISO 4217) of the accounts that can buy it"`
+	Price     billing.Amount `json:"price,omitzero" doc:"Price of one purchase, or rent of one period; default: a gift"`
+	Time      Seconds        `json:"time,omitzero" minimum:"1" maximum:"360000000" doc:"Talk time of one purchase or period, in whole seconds"`
+	Prefixes  []string       `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Callees that it is for; default: all"`
+	Validity  Seconds        `json:"validity,omitzero" minimum:"0" maximum:"3162240000" doc:"Time from the purchase in which it has to be used; default: no end"`
+	Priority  int32          `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is used first; then what ends first, then what was bought first"`
+	Hours     string         `json:"hours,omitzero" maxLength:"256" doc:"When its talk time may be used, such as mon-fri 18:00-08:00; sat,sun; default: always"`
+	Period    string         `json:"period,omitzero" enum:"once,day,month,year" doc:"How often a subscription pays the price and gets time and gift anew"`
+	Gift      billing.Amount `json:"gift,omitzero" doc:"Money for calls in each period; what is not used lapses"`
+	MinSpend  billing.Amount `json:"min_spend,omitzero" doc:"What the calls of a period fall short of it is charged at its end"`
+	RateTable string         `json:"rate_table,omitzero" maxLength:"64" doc:"Prices that go before the subscriber's own, where it has one for the number"`
 }
 
 // Entity implements [Settings].

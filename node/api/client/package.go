@@ -1,12 +1,27 @@
 package client
 
-import "context"
+import (
+	"context"
+
+	"tandem/billing"
+)
 
 // Package is a product.
 type Package struct {
 	ID string `json:"id"`
 	PackageSettings
 	Created Time `json:"created,omitzero"`
+}
+
+// Subscription is a package that an account rents.
+type Subscription struct {
+	ID string `json:"id"`
+	SubscriptionSettings
+	Status   string         `json:"status" enum:"pending,active,waiting,skipped,ended" doc:"Waiting and skipped: the rent could not be paid"`
+	Began    Time           `json:"began,omitzero" doc:"The present period"`
+	Due      Time           `json:"due,omitzero" doc:"The next booking"`
+	Spent    billing.Amount `json:"spent" doc:"By calls in this period, before tax"`
+	GiftLeft billing.Amount `json:"gift_left" doc:"The part of the balance that lapses with this period"`
 }
 
 // Buy asks for a package.
@@ -31,6 +46,7 @@ type Purchase struct {
 	Left      Seconds  `json:"left" doc:"What is not used yet"`
 	Reserved  Seconds  `json:"reserved" doc:"Of it, what live calls have set aside"`
 	Prefixes  []string `json:"prefixes,omitempty" nullable:"false"`
+	Hours     string   `json:"hours,omitempty"`
 	Priority  int32    `json:"priority,omitempty"`
 	BoughtAt  Time     `json:"bought_at"`
 	ValidTill Time     `json:"valid_till,omitzero"`

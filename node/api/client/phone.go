@@ -1,6 +1,10 @@
 package client
 
-import "context"
+import (
+	"context"
+
+	"tandem/billing"
+)
 
 // Phone is an endpoint that registers.
 type Phone struct {
@@ -10,6 +14,7 @@ type Phone struct {
 	LiveIn      uint32           `json:"live_in" doc:"Calls to it at this moment"`
 	LiveOut     uint32           `json:"live_out" doc:"Calls from it at this moment"`
 	CallsTotal  uint64           `json:"calls_total" doc:"From it"`
+	MonthSpent  billing.Amount   `json:"month_spent,omitzero" doc:"By its calls of this month, if it has monthly terms"`
 	Contacts    []Contact        `json:"contacts,omitempty" nullable:"false" doc:"Where it has registered"`
 	Blocked     []BlacklistEntry `json:"blocked,omitempty" nullable:"false" doc:"Addresses where it is not heard, since its password was wrong there"`
 }

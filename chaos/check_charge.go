@@ -1,0 +1,118 @@
+package chaos
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"tandem/billing"
+	"tandem/fsm"
+)
+
+// flows are what clients and vendors have gained by one record, by their ledger names.
+type flows map[string]billing.Amount
+
+// flowsOf returns what a CDR says that its call has moved, with taxes and commissions.
+func flowsOf(c *fsm.CDR) flows {
+	f := flows{"client:" + c.Account: -c.Fee - c.Tax(), "vendor:" + c.Vendor: c.Cost + c.CostTax()}
+	for _, h := range c.Agents {
+		f["client:"+h.Account] = h.Earned - h.TaxRate.Gross(h.Fee)
+	}
+	return f
+}
+
+// checkCharges verifies that each CDR charges the client and its resellers and pays the vendor once, by
+// its rates; an amendment moves the differences; and nothing else does.
+func checkCharges(h *History, bad report) {
+	for _, f := range h.Finals {
+		moved, latest := f.movedByCDR(bad), map[uint64]flows{}
+		for _, c := range f.CDRs {
+			want, got := flowsOf(&c), flows{}
+			maps.Copy(got, latest[c.Amends])
+			for name, amount := range moved[c.Seq] {
+				got[name] += amount
+			}
+			maps.DeleteFunc(want, isNothing)
+			if maps.DeleteFunc(got, isNothing); !maps.Equal(want, got) {
+				bad("%s: CDR %d has fee %v and cost %v, which is %v; moved were %v", f.Node, c.Seq, c.Fee, c.Cost, want, got)
+			}
+			latest[cmp.Or(c.Amends, c.Seq)] = want
+			checkPrices(f.Node, &c, bad)
+			delete(moved, c.Seq)
+		}
+		for _, seq := range slices.Sorted(maps.Keys(moved)) {
+			bad("%s: money moved for CDR %d, which is not there", f.Node, seq)
+		}
+	}
+}
+
+func isNothing(_ string, a billing.Amount) bool { return a == 0 }
+
+func (f *Final) movedByCDR(bad report) map[uint64]flows {
+	moved, seen := map[uint64]flows{}, map[fsm.Transfer]bool{}
+	for _, t := range f.Transfers {
+		if t.CDR == 0 || strings.HasPrefix(t.Currency, fsm.PackageUnit("")) {
+			continue
+		}
+		what := fsm.Transfer{Kind: t.Kind, CDR: t.CDR, Debit: t.Debit, Credit: t.Credit}
+		if seen[what] {
+			bad("%s: transfer %d moves money for CDR %d again", f.Node, t.Seq, t.CDR)
+		}
+		if seen[what] = true; moved[t.CDR] == nil {
+			moved[t.CDR] = flows{}
+		}
+		for name, amount := range (flows{t.Debit: -t.Amount, t.Credit: t.Amount}) {
+			if strings.HasPrefix(name, "client:") || strings.HasPrefix(name, "vendor:") {
+				moved[t.CDR][name] += amount
+			}
+		}
+	}
+	return moved
+}
+
+// checkPrices recomputes each level of a CDR. Talk time beyond the grant is not charged.
+func checkPrices(node string, c *fsm.CDR, bad report) {
+	if c.Answered == 0 && (c.Fee != 0 || c.Cost != 0) {
+		bad("%s: CDR %d was not answered, its fee is %v and its cost %v", node, c.Seq, c.Fee, c.Cost)
+		return
+	}
+	level := func(account string, fee, price, reserved billing.Amount) {
+		if fee > price || c.OverGrant == 0 && fee != price {
+			bad("%s: CDR %d has fee %v for %s, %v at its rate cost %v", node, c.Seq, fee, account, c.Duration, price)
+		}
+		if fee > reserved {
+			bad("%s: CDR %d has fee %v for %s, reserved were %v", node, c.Seq, fee, account, reserved)
+		}
+	}
+	level(c.Account, c.Fee, c.Cover().Cost(c.Duration), c.Reserved)
+	paid := c.Fee
+	for _, h := range c.Agents {
+		if level(h.Account, h.Fee, h.Rate.Cost(c.Duration), h.Reserved); h.Earned != h.Commission.Of(paid) {
+			bad("%s: CDR %d gives %s a commission of %v, which is not %v %% of %v", node, c.Seq, h.Account, h.Earned, h.Commission, paid)
+		}
+		if h.Commission == 0 {
+			paid = h.Fee
+		}
+	}
+	if cost := c.CostRate.Cost(c.Duration); c.Cost != cost {
+		bad("%s: CDR %d has cost %v, %v at the vendor's rate cost %v", node, c.Seq, c.Cost, c.Duration, cost)
+	}
+}
+
+// checkBookings verifies that no period of a subscription or a phone is booked twice. The memo names it.
+func checkBookings(h *History, bad report) {
+	for _, f := range h.Finals {
+		seen := map[fsm.Transfer]bool{}
+		for _, t := range f.Transfers {
+			if t.Kind != fsm.TransferRent && t.Kind != fsm.TransferMinimum && t.Kind != fsm.TransferGift {
+				continue
+			}
+			what := fsm.Transfer{Kind: t.Kind, Memo: t.Memo}
+			if seen[what] {
+				bad("%s: transfer %d books the %v of %s again", f.Node, t.Seq, t.Kind, t.Memo)
+			}
+			seen[what] = true
+		}
+	}
+}

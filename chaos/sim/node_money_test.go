@@ -1,0 +1,104 @@
+package sim_test
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/chaos"
+	"tandem/cmd/tandem/lab/load"
+	"tandem/fsm"
+	"tandem/node"
+)
+
+func (x *exchange) awaitNewestLevel() {
+	x.eventually("the newest feature level is in force", func(n *node.Node) (ok bool) {
+		n.View(func(s *fsm.State) { ok = s.Level() == fsm.Level })
+		return ok
+	})
+}
+
+// client makes an account that pays so much for each second.
+func (x *exchange) client(a fsm.Account, perSecond, funds billing.Amount) {
+	a.Type, a.Currency, a.RateTable = fsm.Client, "USD", a.ID
+	price := billing.Price(perSecond) * 60 * 1000
+	x.do(&fsm.Put{Record: &fsm.RateTable{ID: a.ID, Currency: "USD"}})
+	x.do(&fsm.ImportRates{Table: a.ID, Version: 1, Rows: []fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}}})
+	x.do(&fsm.ActivateRates{Table: a.ID, Version: 1, Rows: 1})
+	x.recorder.Tariff(chaos.Tariff{Table: a.ID, Version: 1, Price: price, Done: time.Since(x.start)})
+	x.do(&fsm.Put{Record: &a})
+	x.do(&fsm.TopUp{Account: a.ID, Amount: funds})
+}
+
+// Fifty calls at once through three nodes and three levels, of which the middle one has
+// money for ten minutes. The replay checks all limits and sums at every index.
+func TestResellerRace(t *testing.T) {
+	const calls, seconds = 50, 600
+	for name, faults := range map[string]string{"peace": "", "kill": "5s kill leader for 5s"} {
+		t.Run(name, func(t *testing.T) {
+			swarm(t, 1, func(t *testing.T, seed uint64) {
+				d := newDay(t, seed, wires[0].link)
+				d.provision(1) // the vendor takes 500 a second
+				d.awaitNewestLevel()
+				d.client(fsm.Account{ID: "top", IsAgent: true}, 600, 100*billing.Unit)
+				d.client(fsm.Account{ID: "middle", IsAgent: true, Agent: "top"}, 800, 800*seconds)
+				d.client(fsm.Account{ID: "shop", Agent: "middle", Taxes: []fsm.Tax{{Percent: billing.Whole / 5}}}, 1100, 100*billing.Unit)
+				d.do(&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "shop", Addrs: []fsm.Prefix{{IP: customer.As16(), Bits: 128}}}})
+				d.limits = chaos.Limits{Refusals: []int{402}, Cuts: true}
+				d.run(schedule(t, faults), load.CallersConfig{CPS: 100, Calls: calls, Drain: 5 * time.Minute})
+				var billed billing.Amount
+				answered, profit := 0, map[string]billing.Amount{}
+				for _, r := range d.recorder.History().Finals[0].CDRs {
+					if r.Answered == 0 || r.Amends != 0 {
+						continue
+					}
+					answered, billed = answered+1, billed+billing.Amount(r.Billed/time.Second)
+					for _, agent := range []string{"middle", "top", ""} {
+						revenue, cost, _ := r.Margin(agent)
+						profit[agent] += revenue - cost
+					}
+				}
+				want := map[string]billing.Amount{"middle": 300 * billed, "top": 200 * billed, "": 600 * billed}
+				if answered != calls || billed > seconds || billed < seconds-calls || !maps.Equal(profit, want) {
+					t.Errorf("want %d calls with nearly %d s, and the margins %v", calls, seconds, want)
+				}
+				t.Logf("%d calls were billed %d s; margins %v", answered, billed, profit)
+			})
+		})
+	}
+}
+
+// A day, a month and a year end while the leader is dead, and then all nodes replay that.
+func TestMidnightInAnElection(t *testing.T) {
+	const subscribers = 100 // with four bookings each, more than one entry makes
+	swarm(t, 1, func(t *testing.T, seed uint64) {
+		d := newDay(t, seed, wires[0].link)
+		d.provision(100 * billing.Unit)
+		d.awaitNewestLevel()
+		d.do(&fsm.SetParameter{Name: "TIME_ZONE", Value: "-00:01"}) // virtual time begins with the year 2000
+		d.do(&fsm.Put{Record: &fsm.Package{ID: "daily", Currency: "USD", Period: fsm.RentDaily, Price: 30, Gift: 20, MinSpend: 10}})
+		for i := range subscribers {
+			id := fmt.Sprint(1000 + i)
+			d.do(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", AllowDebt: true}})
+			d.do(&fsm.Put{Record: &fsm.Phone{Number: id, Account: id, MonthlyFee: 5}})
+			for _, n := range []string{"a", "b", "c"} {
+				d.do(&fsm.Put{Record: &fsm.Subscription{ID: id + n, Account: id, Package: "daily"}})
+			}
+		}
+		time.Sleep(time.Until(time.Date(2000, 1, 1, 0, 0, 55, 0, time.UTC)))
+		d.run(schedule(t, "4990ms kill leader for 3s\n15s power all for 2s"), load.CallersConfig{CPS: 2, Calls: 80, Talk: time.Second})
+		for _, f := range d.recorder.History().Finals {
+			got := map[fsm.TransferKind]int{}
+			for _, move := range f.Transfers {
+				got[move.Kind]++
+			}
+			for kind, each := range map[fsm.TransferKind]int{fsm.TransferRent: 7, fsm.TransferGift: 6, fsm.TransferLapse: 3, fsm.TransferMinimum: 3} {
+				if got[kind] != each*subscribers {
+					t.Errorf("%s: %d times %v, want %d", f.Node, got[kind], kind, each*subscribers)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tandem/fsm/schema"
+	"tandem/node/api/client"
+)
+
+func (a *app) cdrCharge() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "charge ACCOUNT REFERENCE CALLEE ANSWERED DURATION", Args: cobra.ExactArgs(5),
+		Short:   "Charge a call that another switch has carried, once for each reference",
+		Example: "  tandem cdr charge acme pbx-4711 4930123456 2026-11-21T10:42:07Z 95s --vendor telco",
+	}
+	var call client.ExternalCall
+	cmd.Flags().StringVar(&call.Caller, "caller", "", "who has called")
+	cmd.Flags().StringVar(&call.Vendor, "vendor", "", "account that is owed the cost")
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		answered, err := time.Parse(time.RFC3339, args[3])
+		if err != nil {
+			return badUsage("answered %q: want RFC 3339, such as 2026-11-21T10:42:07Z", args[3])
+		}
+		duration, err := schema.ParseDuration(args[4])
+		if err != nil {
+			return badUsage("%v", err)
+		}
+		call.Account, call.Reference, call.Callee = args[0], args[1], args[2]
+		call.Answered, call.Duration = client.Time{Time: answered}, client.Seconds(duration)
+		charged, receipt, err := c.ChargeExternal(ctx, call)
+		if err != nil {
+			return err
+		}
+		what := fmt.Sprintf("account %q charged %s by CDR %d", call.Account, charged.Fee, charged.CDR)
+		if charged.Duplicate {
+			what += " before: nothing has changed"
+		}
+		return a.changed(change{What: what, Index: receipt.Index, Object: charged})
+	})
+	return cmd
+}

@@ -1,0 +1,202 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// Subscription is an account's standing order of a package. Each period is booked by log
+// time, on the terms that the package has when the period begins.
+type Subscription struct {
+	ID       string
+	Account  string
+	Package  string
+	Start    Time // 0: when it is made
+	Until    Time // 0: no end
+	Priority int32
+	Discount billing.Percent
+	Unpaid   UnpaidPolicy
+
+	// What the state keeps, and no [Put] changes.
+	Status  SubscriptionStatus
+	Anchor  int32 // the local day that periods count from
+	Due     Time  // of the next booking; 0: there is none
+	Current Usage // of an active one
+}
+
+// Usage is what counts within one period of a subscription or one month of a phone. A call
+// counts in the period in which it is charged.
+type Usage struct {
+	Began    Time
+	Minimum  billing.Amount
+	Spent    billing.Amount // fees, before tax
+	Gift     billing.Amount
+	Drawn    billing.Amount // fees and tax that no gift before this one has paid; it may be above Gift
+	Purchase uint64         // the period's talk time
+}
+
+// GiftLeft returns the gift money that calls have not used.
+func (u *Usage) GiftLeft() billing.Amount { return max(u.Gift-u.Drawn, 0) }
+
+// UnpaidPolicy says what happens when a rent cannot be paid.
+type UnpaidPolicy uint8
+
+// The policies.
+const (
+	UnpaidWait   UnpaidPolicy = iota // a whole period begins as soon as there is money
+	UnpaidSkip                       // the next period is tried
+	UnpaidCancel                     // the subscription ends
+)
+
+// SubscriptionStatus is how far a subscription is.
+type SubscriptionStatus uint8
+
+// The statuses.
+const (
+	SubscriptionPending SubscriptionStatus = iota // before its start
+	SubscriptionActive
+	SubscriptionWaiting
+	SubscriptionSkipped
+	SubscriptionEnded
+)
+
+// String returns the status as it is shown.
+func (t SubscriptionStatus) String() string {
+	return named([]string{"pending", "active", "waiting", "skipped", "ended"}, int(t))
+}
+
+// Bounds of subscriptions.
+const (
+	maxSubscriptions     = 2_000_000
+	maxSubscriptionsEach = 16 // of one account: a call looks at all of them
+)
+
+var (
+	packageRef   = schema.Ref("package")
+	unpaidPolicy = schema.Enum[UnpaidPolicy]("wait", "skip", "cancel")
+)
+
+var subscriptionEntity = Entity{
+	Kind: SubjectSubscription, Name: "subscription", Path: "/subscriptions", Key: "id", Since: levelGroups,
+	Help:  "A package that an account rents, period after period",
+	store: storeOf(maxSubscriptions, validName, func(s *State) *table[string, Subscription] { return s.subscriptions }),
+}
+
+// Subject implements [Record].
+func (u *Subscription) Subject() Subject { return Subject{SubjectSubscription, u.ID} }
+
+func (u *Subscription) key() *string { return &u.ID }
+
+// Describe implements [Record].
+func (u *Subscription) Describe(d *schema.Description) {
+	d.Group("product")
+	schema.Add(d, 1, "account", &u.Account, accountRef, "The client that pays the rent").Required()
+	schema.Add(d, 2, "package", &u.Package, packageRef, "What it rents").Required()
+	schema.Add(d, 3, "start", &u.Start, pointInTime, "The first period begins then, but never in the past").Default("at once")
+	schema.Add(d, 4, "until", &u.Until, pointInTime, "No period begins from then on; one that is paid for runs to its end").Common().Default("no end")
+	schema.Add(d, 5, "priority", &u.Priority, priorityRank, "Prices, gift money and talk time of the smaller are used first")
+	d.Group("money")
+	schema.Add(d, 20, "discount", &u.Discount, exactPercent, "Percent off the rent")
+	schema.Add(d, 21, "unpaid", &u.Unpaid, unpaidPolicy, "When the rent cannot be paid: wait for money, skip the period, or cancel")
+}
+
+func (u *Subscription) fields(c *wire.Codec) {
+	name(c, &u.ID)
+	schema.Wire(c, u)
+	wire.Enum(c, &u.Status, SubscriptionEnded)
+	i32(c, &u.Anchor)
+	wire.Int(c, &u.Due)
+	u.Current.fields(c)
+	c.Extra().End()
+}
+
+func (u *Usage) fields(c *wire.Codec) {
+	wire.Int(c, &u.Began)
+	wire.Int(c, &u.Minimum)
+	wire.Int(c, &u.Spent)
+	wire.Int(c, &u.Gift)
+	wire.Int(c, &u.Drawn)
+	c.Uint(&u.Purchase)
+	c.Extra().End()
+}
+
+func (u *Subscription) admit(s *State, old *Subscription) Result {
+	a, p := s.accounts.get(u.Account), s.packages.get(u.Package)
+	switch {
+	case a.Type != Client:
+		return invalid("account", "%q is no client", a.ID)
+	case a.Currency != p.Currency:
+		return invalid("package", "%q costs %s, account %q has %s", p.ID, p.Currency, a.ID, a.Currency)
+	case u.Until != 0 && u.Until <= u.Start:
+		return invalid("until", "is not after the start")
+	case old == nil && len(s.ix.subscriptions[a.ID]) >= maxSubscriptionsEach:
+		return refuse(Full, fmt.Sprintf("account %q has %d subscriptions: delete those that have ended", a.ID, maxSubscriptionsEach))
+	case old != nil && (old.Account != u.Account || old.Package != u.Package):
+		return refuse(Conflict, fmt.Sprintf("account and package of subscription %q stay: end it and make another", u.ID))
+	}
+	s.indexSubscription(u)
+	switch {
+	case u.Status == SubscriptionPending && u.Start > s.now:
+		u.Due = s.bookAt(u.Start, u.Subject())
+	case u.Status == SubscriptionPending, u.Status == SubscriptionWaiting:
+		s.openPeriod(u, s.now)
+	}
+	return Result{}
+}
+
+// release ends the present period at once. Its rent is not given back.
+func (u *Subscription) release(s *State) Result {
+	s.closePeriod(u)
+	ids := slices.DeleteFunc(s.ix.subscriptions[u.Account], func(id string) bool { return id == u.ID })
+	if s.ix.subscriptions[u.Account] = ids; len(ids) == 0 {
+		delete(s.ix.subscriptions, u.Account)
+	}
+	return Result{}
+}
+
+// indexSubscription puts a subscription in its place among those of its account.
+func (s *State) indexSubscription(u *Subscription) {
+	ids := slices.DeleteFunc(s.ix.subscriptions[u.Account], func(id string) bool { return id == u.ID })
+	i, _ := slices.BinarySearchFunc(ids, u, func(id string, u *Subscription) int {
+		return cmp.Or(cmp.Compare(s.subscriptions.get(id).Priority, u.Priority), strings.Compare(id, u.ID))
+	})
+	s.ix.subscriptions[u.Account] = slices.Insert(ids, i, u.ID)
+}
+
+// sellingPrice returns what a call at a time costs a client: by the first of its rented
+// packages that has a price for the number, or else by a table.
+func (s *State) sellingPrice(a *Account, table, dialled string, at Time) (p priced, ok bool) {
+	for _, id := range s.ix.subscriptions[a.ID] {
+		if u := s.subscriptions.get(id); !ok && u.Status == SubscriptionActive {
+			p, ok = s.priceAt(s.packages.get(u.Package).RateTable, dialled, at)
+		}
+	}
+	if !ok {
+		p, ok = s.priceAt(table, dialled, at)
+	}
+	if p.rate.Free == 0 { // the house's present to its customers: carriers know nothing of it
+		p.rate.Free = billing.Seconds(s.set.FreeTime / time.Second)
+	}
+	return p, ok
+}
+
+// countForSubscriptions counts a fee, without and with tax, towards minimum spends and
+// gifts. A refund is negative, and counts only in the period in which its call was charged.
+func (s *State) countForSubscriptions(account string, fee, gross billing.Amount, charged Time) {
+	for _, id := range s.ix.subscriptions[account] {
+		if u := s.subscriptions.get(id); u.Status != SubscriptionActive || charged < u.Current.Began {
+			continue
+		}
+		u := &s.subscriptions.edit(id).Current
+		left := u.GiftLeft()
+		u.Spent, u.Drawn = max(u.Spent.Plus(fee), 0), max(u.Drawn.Plus(gross), 0)
+		gross -= left - u.GiftLeft()
+	}
+}
