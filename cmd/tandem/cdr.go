@@ -223,6 +223,12 @@ func cdrDetails() []render.Column[client.CDR] {
 		col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
 		col("TAX", func(r R) any { return unlessZero(r.Tax) }),
 		col("COST TAX", func(r R) any { return unlessZero(r.CostTax) }),
+		col("PROFIT", func(r R) any {
+			if r.ProfitCurrency == "" {
+				return nil
+			}
+			return r.Profit.String() + " " + r.ProfitCurrency
+		}),
 		col("AGENTS", func(r R) any { return sharesText(r.Agents) }),
 		col("RESERVED", func(r R) any { return r.Reserved }),
 		col("OVER GRANT", func(r R) any { return orNothing(r.OverGrant) }),

@@ -183,7 +183,7 @@ func (a *app) root() *cobra.Command {
 		a.entityCommand(fsm.SubjectGatewayGroup), a.entityCommand(fsm.SubjectTimeRule), a.entityCommand(fsm.SubjectExchangeRate),
 		a.entityCommand(fsm.SubjectNumberList), a.entityCommand(fsm.SubjectNumberGroup),
 		a.packageCommand(), a.subscriptionCommand(), a.paramCommand(), a.userCommand(), a.tokenCommand(), a.auditCommand())
-	add("calls", a.callsCommand(), a.cdrCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
+	add("calls", a.callsCommand(), a.cdrCommand(), a.profitCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
 	add("objects", a.paymentCommand())
 	add("calls", a.reconcileCommand())
 	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList))

@@ -40,7 +40,7 @@ type searchCDRs struct {
 }
 
 func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], error) {
-	return searchRecords(ctx, s, in, showCDR)
+	return searchRecords(ctx, s, in, s.showCDR)
 }
 
 func (s *server) carriedCalls(ctx context.Context, in *searchCDRs) (*page[client.CarriedCall], error) {
@@ -154,7 +154,7 @@ func (s *server) cdr(ctx context.Context, in *getCDR) (*object[client.CDR], erro
 	if err != nil {
 		return nil, err
 	}
-	return &object[client.CDR]{Index: index, Body: showCDR(&r, serials)}, nil
+	return &object[client.CDR]{Index: index, Body: s.showCDR(&r, serials)}, nil
 }
 
 // numbered finds the CDR that the outside knows by a number.
@@ -177,7 +177,7 @@ func (s *server) numbered(ctx context.Context, number uint64) (r fsm.CDR, serial
 	return r, serials, nil
 }
 
-func showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
+func (s *server) showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
 	out := client.CDR{
 		Seq: serials.CDR(r.Seq), Index: r.Index, Call: callID(r.Call), Amends: serials.CDR(r.Amends), Mode: billingMode(r.Mode), Account: r.Account, Vendor: r.Vendor,
 		Ingress: r.Ingress, Egress: r.Egress, Source: r.Source.String(), EgressAddr: r.EgressAddr.String(),
@@ -190,6 +190,9 @@ func showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
 		Tax: r.Tax(), TaxRate: r.TaxRate, CostTax: r.CostTax(), Agents: showShares(r),
 		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Skipped: showSkipped(r.Skipped), Owners: showOwners(r.Owners), Node: string(r.Node),
 		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
+	}
+	if r.Answered != 0 {
+		out.Profit, out.ProfitCurrency = s.profitOf(r)
 	}
 	if r.EndedBy != 0 {
 		out.EndedBy = r.EndedBy.String()

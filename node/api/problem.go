@@ -138,6 +138,8 @@ func refused(r fsm.Result) *refusal {
 		status = http.StatusNotFound
 	case fsm.Invalid, fsm.KeyReused, fsm.BadNumber:
 		status = http.StatusUnprocessableEntity
+	case fsm.Forbidden:
+		status = http.StatusForbidden
 	case fsm.Full:
 		status = http.StatusInsufficientStorage
 	case fsm.Exists, fsm.Outdated:

@@ -182,6 +182,9 @@ type CDR struct {
 	TaxRate billing.Percent `json:"tax_rate,omitzero"`
 	CostTax billing.Amount  `json:"cost_tax,omitzero" doc:"On top of the cost"`
 	Agents  []Share         `json:"agents,omitempty" nullable:"false" doc:"Above the account, the nearest first"`
+
+	Profit         billing.Amount `json:"profit,omitzero" doc:"What the house has got, less commissions and cost, before tax"`
+	ProfitCurrency string         `json:"profit_currency,omitempty" doc:"Absent: the call was not answered, or an exchange rate is missing"`
 }
 
 // CDRQuery selects records, newest first.
