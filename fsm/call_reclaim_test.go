@@ -17,7 +17,7 @@ func TestCallsDoNotStarveEachOther(t *testing.T) {
 		for _, line := range []string{"node n1 level=7", "node n2 level=7", "node n3 level=7", "level to=7"} {
 			p.run(line)
 		}
-		for _, line := range []string{"import std version=2 49:" + rate, "activate std version=2 rows=1", "topup acme 4"} {
+		for _, line := range []string{"import std version=2 49:" + rate, "activate std version=2 rows=1", "topup acme 4", "set routing-gateway carrier-out allow_loss=true"} {
 			p.run(line)
 		}
 		const calls, notice = 100, 2 * time.Second

@@ -19,10 +19,8 @@ func (a applier) objects(all []Object) error {
 	var again []Object
 	var behind []string // names of entities
 	for _, e := range fsm.Entities() {
-		for _, o := range all {
-			if o.Entity.Kind != e.Kind {
-				continue
-			}
+		behind = append(behind, e.Name)
+		for _, o := range ordered(all, &e) {
 			now, later := o.split(behind)
 			if len(later.Settings) > 0 {
 				again = append(again, later)
@@ -31,7 +29,6 @@ func (a applier) objects(all []Object) error {
 				return fmt.Errorf("%s %q: %w", e.Name, o.ID, err)
 			}
 		}
-		behind = append(behind, e.Name)
 	}
 	for _, o := range again {
 		if err := a.object(o, false); err != nil {
@@ -39,6 +36,34 @@ func (a applier) objects(all []Object) error {
 		}
 	}
 	return nil
+}
+
+// ordered returns the objects of an entity, each behind those of them that it names: a
+// customer behind its agent.
+func ordered(all []Object, e *fsm.Entity) (out []Object) {
+	refs := e.Fields().Where(func(f *schema.Field) bool { return f.Ref == e.Name })
+	all = slices.DeleteFunc(slices.Clone(all), func(o Object) bool { return o.Entity.Kind != e.Kind })
+	waiting := map[string][]Object{}
+	for _, o := range all {
+		waiting[o.ID] = append(waiting[o.ID], o)
+	}
+	var place func(id string)
+	place = func(id string) {
+		named := waiting[id]
+		delete(waiting, id)
+		for _, o := range named {
+			for _, f := range refs {
+				if other, ok := o.Settings[f.Name].(string); ok {
+					place(other)
+				}
+			}
+			out = append(out, o)
+		}
+	}
+	for _, o := range all {
+		place(o.ID)
+	}
+	return out
 }
 
 // split sets the references apart that are not to one of some entities.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/url"
 	"time"
 
 	"tandem/billing"
@@ -28,7 +29,7 @@ type ProfitQuery struct {
 
 // Profits returns the sums, the worst first; days are in their order.
 func (c *Client) Profits(ctx context.Context, q ProfitQuery) (List[Profit], error) {
-	v := query{}
+	v := query{url.Values{}}
 	v.set("by", q.By)
 	v.set("account", q.Account)
 	v.set("agent", q.Agent)
