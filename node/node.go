@@ -318,6 +318,9 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })
 	}
 	edge.every(alarmsEvery, func(context.Context) { n.lookForAlarms() })
+	if !n.opts.Witness {
+		edge.every(lossEvery, n.lookForLosses)
+	}
 	edge.run("confirmation", n.confirmer.run)
 	if n.calls != nil {
 		edge.run("calls", n.calls.Run)

@@ -10,15 +10,7 @@ import (
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
-	"tandem/node"
 )
-
-func (x *exchange) awaitNewestLevel() {
-	x.eventually("the newest feature level is in force", func(n *node.Node) (ok bool) {
-		n.View(func(s *fsm.State) { ok = s.Level() == fsm.Level })
-		return ok
-	})
-}
 
 // client makes an account that pays so much for each second.
 func (x *exchange) client(a fsm.Account, perSecond, funds billing.Amount) {
@@ -41,7 +33,7 @@ func TestResellerRace(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(1) // the vendor takes 500 a second
-				d.awaitNewestLevel()
+				d.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 				d.client(fsm.Account{ID: "top", IsAgent: true}, 600, 100*billing.Unit)
 				d.client(fsm.Account{ID: "middle", IsAgent: true, Agent: "top"}, 800, 800*seconds)
 				d.client(fsm.Account{ID: "shop", Agent: "middle", Taxes: []fsm.Tax{{Percent: billing.Whole / 5}}}, 1100, 100*billing.Unit)
@@ -72,11 +64,11 @@ func TestResellerRace(t *testing.T) {
 
 // A day, a month and a year end while the leader is dead, and then all nodes replay that.
 func TestMidnightInAnElection(t *testing.T) {
-	const subscribers = 100 // with four bookings each, more than one entry makes
+	const subscribers = 70 // with four records each, more than one entry makes
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
-		d.awaitNewestLevel()
+		d.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 		d.do(&fsm.SetParameter{Name: "TIME_ZONE", Value: "-00:01"}) // virtual time begins with the year 2000
 		d.do(&fsm.Put{Record: &fsm.Package{ID: "daily", Currency: "USD", Period: fsm.RentDaily, Price: 30, Gift: 20, MinSpend: 10}})
 		for i := range subscribers {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,10 +18,11 @@ func (a *app) tokenCommand() *cobra.Command {
 
 func (a *app) tokenCreate() *cobra.Command {
 	cmd := &cobra.Command{Use: "create NAME", Short: "Make a token; it is shown once", Args: cobra.ExactArgs(1)}
-	role := cmd.Flags().String("role", client.RoleViewer, "viewer, auditor, operator, billing, routing, chaos or admin")
+	role := cmd.Flags().String("role", client.RoleViewer, "viewer, auditor, operator, billing, routing, chaos, admin or agent")
+	agent := cmd.Flags().String("agent", "", "with --role agent: the account whose branch it is confined to")
 	lifetime := cmd.Flags().Duration("expires", 0, "lifetime from now; 0: until it is revoked")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		t, r, err := c.CreateToken(ctx, client.TokenSettings{Name: args[0], Role: *role, Expires: client.Seconds(*lifetime)})
+		t, r, err := c.CreateToken(ctx, client.TokenSettings{Name: args[0], Role: *role, Agent: *agent, Expires: client.Seconds(*lifetime)})
 		if err != nil {
 			return fmt.Errorf("token %q not made: %w", args[0], err)
 		}
@@ -50,7 +52,7 @@ func (a *app) tokenList() *cobra.Command {
 		return render.List(a.printer(), items, []render.Column[T]{
 			col("ID", func(t T) any { return t.ID }),
 			col("NAME", func(t T) any { return t.Name }),
-			col("ROLE", func(t T) any { return t.Role }),
+			col("ROLE", func(t T) any { return strings.TrimSpace(t.Role + " " + t.Agent) }),
 			col("CREATED", func(t T) any { return t.Created }),
 			col("EXPIRES", func(t T) any { return t.Expires }),
 		})

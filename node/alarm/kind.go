@@ -24,6 +24,7 @@ const (
 	Fraud        Kind = "fraud"        // a customer has broken a fraud rule; subject: account/rule
 	Quality      Kind = "quality"      // a routing gateway is below its ASR or ACD; subject: its name
 	Balance      Kind = "balance"      // a customer's balance is low; subject: the account
+	Loss         Kind = "loss"         // calls cost more than they bring; subject: the customer or the vendor
 	Backup       Kind = "backup"       // the newest backup is too old; subject: "cluster"
 )
 
@@ -57,6 +58,7 @@ func Kinds() []About {
 		{Fraud, Warning, "somebody may be calling at this customer's expense", "tandem fraud list; ask the customer, then tandem fraud clear ACCOUNT"},
 		{Quality, Warning, "other gateways get its calls until a few trial calls go well", "tandem route quality"},
 		{Balance, Warning, "calls are refused when the money and the credit are used up", "tell the customer; tandem account topup ACCOUNT AMOUNT"},
+		{Loss, Warning, "each further call may lose money", "tandem profit --by destination; compare prices, increments and exchange rates"},
 		{Backup, Warning, "what was changed since would be lost with the cluster", "tandem backup create FILE"},
 	}
 }

@@ -211,9 +211,13 @@ func (s *server) notFound(mux *http.ServeMux) http.HandlerFunc {
 	}
 }
 
-// metrics is for whoever has a token, of any role: it names all gateways with their load.
+// metrics is for whoever has a token, of any staff role: it names all gateways with their load.
 func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
-	if _, p := s.authenticate(r.Header.Get("Authorization")); p != nil {
+	token, p := s.authenticate(r.Header.Get("Authorization"))
+	if token.Agent != "" {
+		p = problem(http.StatusForbidden, client.CodeForbidden, "metrics are for the provider's staff").hint("ask your provider")
+	}
+	if p != nil {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="tandem"`)
 		s.fail(w, p)
 		return

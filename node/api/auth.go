@@ -191,6 +191,10 @@ func (s *server) authenticate(header string) (fsm.Token, *refusal) {
 
 // permitted reports whether a role may use an operation. One without roles is for all staff.
 func permitted(role string, op *huma.Operation) bool {
+	if role == fsm.RoleAgent {
+		_, listed := agentOperations[op.OperationID]
+		return listed
+	}
 	if role == fsm.RolePortal {
 		return portalOperations[op.OperationID] != 0
 	}
@@ -203,8 +207,8 @@ func authorize(t fsm.Token, op *huma.Operation) *refusal {
 	if permitted(t.Role, op) {
 		return nil
 	}
-	if t.Role == fsm.RolePortal {
-		return problem(http.StatusForbidden, client.CodeForbidden, "%s %s is not part of the portal", op.Method, client.Prefix+op.Path).hint("ask your provider")
+	if t.Role == fsm.RolePortal || t.Role == fsm.RoleAgent {
+		return problem(http.StatusForbidden, client.CodeForbidden, "%s %s is for the provider's staff", op.Method, client.Prefix+op.Path).hint("ask your provider")
 	}
 	roles, _ := op.Metadata[metaRoles].([]string)
 	return problem(http.StatusForbidden, client.CodeForbidden, "token %q has the role %s; %s %s needs %s",

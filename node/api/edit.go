@@ -208,7 +208,7 @@ func etag(revision uint64) string { return `"` + strconv.FormatUint(revision, 10
 // isAccountant says whether the asker may decide who pays.
 func isAccountant(ctx context.Context) bool {
 	role := asking(ctx).token.Role
-	return role == client.RoleAdmin || role == client.RoleBilling
+	return role == client.RoleAdmin || role == client.RoleBilling || role == fsm.RoleAgent
 }
 
 func isBilling(f *schema.Field) bool { return f.Billing }

@@ -182,7 +182,7 @@ func (s *server) remove(ctx context.Context, key string, body fsm.Body) (*object
 // authorOf is how the audit trail names who asks.
 func authorOf(ctx context.Context) fsm.Author {
 	who := asking(ctx)
-	return fsm.Author{Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason}
+	return fsm.Author{Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason, Agent: who.token.Agent}
 }
 
 // commit proposes what an operator asked for, with who that is.

@@ -60,6 +60,9 @@ var portalOperations = map[string]scope{
 // confine narrows the request of a portal user to the account. What belongs to another
 // one gets the same answer as what is not there.
 func (s *server) confine(ctx huma.Context, who asker) *refusal {
+	if who.token.Agent != "" {
+		return s.confineAgent(ctx, who)
+	}
 	p, confined := portalOf(who)
 	if !confined {
 		return nil
@@ -120,7 +123,7 @@ func (s *server) owns(ctx context.Context, p portal, scope scope, id string) (ow
 	case scopeCDR:
 		seq, _ := strconv.ParseUint(id, 10, 64) // 0 is no record
 		r, _, err := s.numbered(ctx, seq)
-		return err == nil && (r.Account == p.ID || r.Vendor == p.ID)
+		return err == nil && r.Involves(p.ID)
 	}
 	return own
 }
@@ -128,6 +131,9 @@ func (s *server) owns(ctx context.Context, p portal, scope scope, id string) (ow
 // redact is a huma transformer. It leaves in an answer to a portal user only their own
 // side of the business: a customer learns nothing of carriers and costs, nor they of customers.
 func redact(ctx huma.Context, _ string, body any) (any, error) {
+	if agent := confinedTo(ctx.Context()); agent != "" {
+		return branch(agent).redact(body)
+	}
 	p, confined := portalOf(asking(ctx.Context()))
 	if !confined {
 		return body, nil
@@ -169,7 +175,7 @@ func replaceEach[T any](items []T, by func(T) T) {
 
 func (portal) account(a client.Account) client.Account {
 	return client.Account{
-		ID: a.ID, Balance: a.Balance, Reserved: a.Reserved, Available: a.Available, Spent: a.Spent, Live: a.Live,
+		ID: a.ID, Balance: a.Balance, Reserved: a.Reserved, Available: a.Available, Spent: a.Spent, Live: a.Live, Arrears: a.Arrears,
 		AccountSettings: client.AccountSettings{
 			Name: a.Name, Type: a.Type, Currency: a.Currency, Credit: a.Credit, RateTable: a.RateTable,
 			Locked: a.Locked, Expiry: a.Expiry, LowBalance: a.LowBalance, MaxCalls: a.MaxCalls,
@@ -190,6 +196,9 @@ func (portal) call(c client.Call) client.Call {
 }
 
 func (p portal) cdr(r client.CDR) client.CDR {
+	if r.Account != p.ID && r.Vendor != p.ID {
+		return branch(p.ID).cdr(r)
+	}
 	out := client.CDR{
 		Seq: r.Seq, Amends: r.Amends, Mode: r.Mode, Started: r.Started, Answered: r.Answered, Ended: r.Ended,
 		PDD: r.PDD, Duration: r.Duration, EndedBy: r.EndedBy, Reason: r.Reason, SIPStatus: r.SIPStatus, Codec: r.Codec,
@@ -198,12 +207,14 @@ func (p portal) cdr(r client.CDR) client.CDR {
 		out.Account, out.Ingress, out.Source, out.SIPCallIDA, out.MediaA = r.Account, r.Ingress, r.Source, r.SIPCallIDA, r.MediaA
 		out.Caller, out.Callee, out.RawCaller, out.RawCallee = r.Caller, r.Callee, r.RawCaller, r.RawCallee
 		out.Rate, out.Billed, out.Fee, out.Currency, out.Packages = r.Rate, r.Billed, r.Fee, r.Currency, r.Packages
+		out.Tax, out.TaxRate = r.Tax, r.TaxRate
 		return out
 	}
 	// The caller is left out: the record has the number even where it was withheld from the carrier.
 	out.Vendor, out.Egress, out.EgressAddr, out.SIPCallIDB, out.MediaB = r.Vendor, r.Egress, r.EgressAddr, r.SIPCallIDB, r.MediaB
 	out.Callee, out.SentCallee = r.SentCallee, r.SentCallee
 	out.CostRate, out.Cost, out.CostCurrency = r.CostRate, r.Cost, r.CostCurrency
+	out.CostTax = r.CostTax
 	return out
 }
 

@@ -97,9 +97,13 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 	var index uint64
 	next := ""
 	x.cfg.State.View(func(st *fsm.State) {
-		if in.Account == "" {
+		switch agent := confinedTo(ctx); {
+		case agent != "" && in.Account == "":
+			records = st.BranchRecords(agent, x.entity(), after, in.Limit)
+		case agent != "" && !st.InBranch(agent, in.Account):
+		case in.Account == "":
 			records = st.Records(x.entity(), after, in.Limit)
-		} else { // chosen before the page is cut, or its cursor would name an object of another account
+		default: // chosen before the page is cut, or its cursor would name an object of another account
 			records = st.RecordsOf(in.Account, x.entity(), after, in.Limit)
 		}
 		if index = st.Index(); len(records) == in.Limit {

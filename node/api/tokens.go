@@ -30,7 +30,7 @@ type createToken struct{ Body client.TokenSettings }
 // another token and the one that nobody saw can be revoked.
 func (s *server) createToken(ctx context.Context, in *createToken) (*object[client.Token], error) {
 	made := client.NewCredential()
-	t := fsm.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role}
+	t := fsm.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Agent: in.Body.Agent}
 	if in.Body.Expires < 0 {
 		return nil, badField("body.expires", in.Body.Expires.String(), "is in the past")
 	}
@@ -57,5 +57,5 @@ func (s *server) revokeToken(ctx context.Context, in *deleteNamed) (*object[clie
 }
 
 func showToken(t *fsm.Token) client.Token {
-	return client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Expires: timeOf(t.Expires), Created: timeOf(t.Created)}
+	return client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Agent: t.Agent, Expires: timeOf(t.Expires), Created: timeOf(t.Created)}
 }

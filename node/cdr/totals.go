@@ -18,6 +18,8 @@ type Totals struct {
 	Failures map[uint16]uint64 // unanswered attempts by final SIP status; 0: none came
 
 	Revenue, Cost map[string]billing.Amount // by currency
+	// Margin is what the house has gained, by currency. Calls that packages paid for are left out.
+	Margin map[string]billing.Amount
 }
 
 // Add adds other totals.
@@ -32,6 +34,9 @@ func (t *Totals) Add(o *Totals) {
 	}
 	for currency, amount := range o.Revenue {
 		increase(&t.Revenue, currency, amount)
+	}
+	for currency, amount := range o.Margin {
+		increase(&t.Margin, currency, amount)
 	}
 	for currency, amount := range o.Cost {
 		increase(&t.Cost, currency, amount)
@@ -50,6 +55,10 @@ func (t *Totals) addCall(r *fsm.CDR) {
 	t.Talk += r.Duration
 	increase(&t.Revenue, r.Currency, r.Fee)
 	increase(&t.Cost, r.CostCurrency, r.Cost)
+	if len(r.Prepaid) == 0 || r.Buyer("") != r.Account {
+		increase(&t.Margin, r.Currency, r.Revenue())
+		increase(&t.Margin, r.CostCurrency, -r.Cost)
+	}
 }
 
 func (t *Totals) addFailures(status uint16, n uint64) {
@@ -87,6 +96,7 @@ func (t *Totals) fields(c *wire.Codec) {
 	wire.Map(c, &t.Failures, maxKeys, (*wire.Codec).U16, (*wire.Codec).Uint)
 	wire.Map(c, &t.Revenue, maxKeys, currency, wire.Int)
 	wire.Map(c, &t.Cost, maxKeys, currency, wire.Int)
+	wire.Map(c, &t.Margin, maxKeys, currency, wire.Int)
 	c.Extra().End()
 }
 

@@ -66,7 +66,7 @@ func (cs cells) count(r *fsm.CDR) {
 	if r.Amends != 0 {
 		return
 	}
-	minute := minuteOf(r.Ended)
+	minute := minuteOf(r.Filed())
 	cs.at(cell{minute: minute}).addCall(r)
 	for by, name := range [...]string{ByAccount: r.Account, ByVendor: r.Vendor, ByIngress: r.Ingress} {
 		if name != "" {

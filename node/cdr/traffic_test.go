@@ -30,6 +30,7 @@ func TestTraffic(t *testing.T) {
 	call := Totals{
 		Attempts: 1, Answered: 1, Talk: time.Minute, Rung: 1, PDD: time.Second,
 		Revenue: map[string]billing.Amount{"USD": 30}, Cost: map[string]billing.Amount{"EUR": 20},
+		Margin: map[string]billing.Amount{"USD": 30, "EUR": -20},
 	}
 	for _, c := range []struct {
 		by   Dimension

@@ -755,6 +755,48 @@ func (c *Client) DeletePackage(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("package"), id)
 }
 
+// SubscriptionSettings is what operators decide about subscriptions.
+type SubscriptionSettings struct {
+	Account  string          `json:"account" maxLength:"64" doc:"The client that pays the rent"`
+	Package  string          `json:"package" maxLength:"64" doc:"What it rents"`
+	Start    Time            `json:"start,omitzero" doc:"The first period begins then, but never in the past; default: at once"`
+	Until    Time            `json:"until,omitzero" doc:"No period begins from then on; one that is paid for runs to its end; default: no end"`
+	Priority int32           `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Prices, gift money and talk time of the smaller are used first"`
+	Discount billing.Percent `json:"discount,omitzero" doc:"Percent off the rent"`
+	Unpaid   string          `json:"unpaid,omitzero" enum:"wait,skip,cancel" doc:"When the rent cannot be paid: wait for money, skip the period, or cancel"`
+}
+
+// Entity implements [Settings].
+func (SubscriptionSettings) Entity() *fsm.Entity { return fsm.EntityNamed("subscription") }
+
+// Subscriptions returns a page of subscriptions in the order of their names.
+func (c *Client) Subscriptions(ctx context.Context, q ObjectQuery) (List[Subscription], error) {
+	return fetch[Subscription](ctx, c, "/subscriptions", q.values())
+}
+
+// Subscription returns the subscription of a name.
+func (c *Client) Subscription(ctx context.Context, id string) (out Subscription, r Receipt, err error) {
+	r, err = c.get(ctx, "/subscriptions"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutSubscription creates the subscription of a name, or replaces all its settings.
+func (c *Client) PutSubscription(ctx context.Context, id string, s SubscriptionSettings, on ...Condition) (out Subscription, r Receipt, err error) {
+	r, err = c.replace(ctx, "/subscriptions"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchSubscription changes some settings of the subscription of a name.
+func (c *Client) PatchSubscription(ctx context.Context, id string, p Patch, on ...Condition) (out Subscription, r Receipt, err error) {
+	r, err = c.patch(ctx, "/subscriptions"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteSubscription removes the subscription of a name, unless it is in use.
+func (c *Client) DeleteSubscription(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("subscription"), id)
+}
+
 // UserSettings is what operators decide about users.
 type UserSettings struct {
 	Name         string   `json:"name,omitzero" maxLength:"64" doc:"Full name"`

@@ -18,7 +18,8 @@ const (
 type Token struct {
 	ID      string `json:"id"`
 	Name    string `json:"name,omitempty"`
-	Role    string `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin"`
+	Role    string `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,agent"`
+	Agent   string `json:"agent,omitempty" maxLength:"64" doc:"With the role agent: the account whose branch it is confined to"`
 	Expires Time   `json:"expires,omitzero"`
 	Created Time   `json:"created,omitzero"`
 	Secret  string `json:"token,omitempty" doc:"The token itself, tandem_<id>_<secret>: shown once, when it is made"`
@@ -27,7 +28,8 @@ type Token struct {
 // TokenSettings describes a token to be made.
 type TokenSettings struct {
 	Name    string  `json:"name" minLength:"1" maxLength:"64" doc:"For the ledger and for people"`
-	Role    string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin"`
+	Role    string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,agent"`
+	Agent   string  `json:"agent,omitempty" maxLength:"64" doc:"With the role agent: the account whose branch it is confined to"`
 	Expires Seconds `json:"expires,omitzero" doc:"Life from now; absent: for ever"`
 }
 

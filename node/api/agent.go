@@ -1,0 +1,130 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+// agentOperations are all that an agent's token may use, with the kind of record that the
+// path names. This file decides what it sees; what it may change, the state machine does.
+var agentOperations = map[string]fsm.SubjectKind{
+	"list-schemas": 0, "list-accounts": 0, "list-phones": 0, "list-rate-tables": 0, "list-subscriptions": 0,
+	"search-cdrs": 0, "get-cdr": 0, "report-profit": 0, "put-account": 0,
+
+	"get-account": fsm.SubjectAccount, "patch-account": fsm.SubjectAccount, "delete-account": fsm.SubjectAccount,
+	"lock-account": fsm.SubjectAccount, "unlock-account": fsm.SubjectAccount, "top-up": fsm.SubjectAccount, "adjust": fsm.SubjectAccount,
+	"account-ledger": fsm.SubjectAccount, "list-purchases": fsm.SubjectAccount,
+
+	"get-phone": fsm.SubjectPhone, "patch-phone": fsm.SubjectPhone, "get-subscription": fsm.SubjectSubscription,
+
+	"get-rate-table": fsm.SubjectRateTable, "list-rates": fsm.SubjectRateTable, "get-rate": fsm.SubjectRateTable, "export-rates": fsm.SubjectRateTable,
+	"set-rate": fsm.SubjectRateTable, "close-rate": fsm.SubjectRateTable, "rollback-rates": fsm.SubjectRateTable,
+}
+
+// confinedTo returns the agent to whose branch the asker is confined; empty: none.
+func confinedTo(ctx context.Context) string { return asking(ctx).token.Agent }
+
+// confineAgent narrows a request to a branch. What is outside it gets the same answer as
+// what is not there.
+func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
+	agent, op, query := who.token.Agent, ctx.Operation().OperationID, who.request.URL.Query()
+	if !s.portalLimits.allow(agent, time.Now()) {
+		p := problem(http.StatusTooManyRequests, client.CodeRateLimited, "agent %q makes more than %d requests a second", agent, portalRate).hint("slow down")
+		p.RetryAfter = time.Second
+		return p
+	}
+	about := fsm.Subject{Kind: agentOperations[op], ID: ctx.Param("id")}
+	own := true
+	switch op {
+	case "report-profit":
+		query.Set("agent", agent)
+	case "search-cdrs":
+		query.Del("gateway") // trying names and parts would show carriers and their tech prefixes
+		query.Del("part")
+		if query.Get("account") == "" {
+			query.Set("account", agent)
+		}
+		about = fsm.Subject{Kind: fsm.SubjectAccount, ID: query.Get("account")}
+	case "get-cdr":
+		seq, _ := strconv.ParseUint(ctx.Param("seq"), 10, 64) // 0 is no record
+		r, _, err := s.numbered(ctx.Context(), seq)
+		own = err == nil && r.Involves(agent)
+	}
+	s.cfg.State.View(func(st *fsm.State) {
+		if a, _ := st.Account(agent); about == (fsm.Subject{Kind: fsm.SubjectRateTable, ID: a.RateTable}) {
+			query = portal{}.narrow(scopeRateTable, query)
+		} else if about.Kind != 0 {
+			own = st.InBranch(agent, st.AccountOf(about))
+		}
+	})
+	if !own {
+		return notThere("%s", who.request.URL.Path).hint("you see agent %q and its customers only", agent)
+	}
+	who.request.URL.RawQuery = query.Encode()
+	return nil
+}
+
+// branch is the agent that an answer is redacted for.
+type branch string
+
+// redact leaves out carriers, costs, the provider's notes, and all that is above the agent.
+func (agent branch) redact(body any) (any, error) {
+	switch b := body.(type) {
+	case client.Account:
+		return agent.account(b), nil
+	case client.Phone:
+		return agent.phone(b), nil
+	case client.CDR:
+		return agent.cdr(b), nil
+	case client.List[client.Account]:
+		replaceEach(b.Items, agent.account)
+	case client.List[client.Phone]:
+		replaceEach(b.Items, agent.phone)
+	case client.List[client.Transfer]:
+		replaceEach(b.Items, portal{}.transfer)
+	case client.List[client.CDR]:
+		b.Items = slices.DeleteFunc(b.Items, func(r client.CDR) bool { // of a customer's time with another seller
+			return !r.Answered.IsZero() && r.Account != string(agent) && agent.place(&r) < 0
+		})
+		replaceEach(b.Items, agent.cdr)
+		return b, nil
+	case *client.Problem, client.Done, client.Posted, client.Rate, client.RateTable, client.Subscription,
+		client.List[client.Rate], client.List[client.RateTable], client.List[client.Purchase], client.List[client.Subscription],
+		client.List[client.Profit], client.List[EntitySchema]:
+	default:
+		return nil, fmt.Errorf("%T is not meant for agents", body)
+	}
+	return body, nil
+}
+
+func (branch) account(a client.Account) client.Account {
+	a.Note = ""
+	return a
+}
+
+func (branch) phone(p client.Phone) client.Phone {
+	out := portal{}.phone(p)
+	out.User, out.HasPassword, out.RateTable, out.LockIn, out.LockOut = p.User, p.HasPassword, p.RateTable, p.LockIn, p.LockOut
+	out.MaxIn, out.MaxOut, out.MaxCalls = p.MaxIn, p.MaxOut, p.MaxCalls
+	out.MonthlyFee, out.MonthlyMin, out.MonthlyMax, out.MonthSpent = p.MonthlyFee, p.MonthlyMin, p.MonthlyMax, p.MonthSpent
+	return out
+}
+
+func (agent branch) place(r *client.CDR) int {
+	return slices.IndexFunc(r.Agents, func(h client.Share) bool { return h.Account == string(agent) })
+}
+
+func (agent branch) cdr(r client.CDR) client.CDR {
+	out := portal{&fsm.Account{ID: r.Account}}.cdr(r)
+	out.Agents = r.Agents[:agent.place(&r)+1]
+	return out
+}

@@ -1,0 +1,104 @@
+package api
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+func (w *world) agentToken(agent string) string {
+	w.t.Helper()
+	made, _, err := w.admin.CreateToken(w.t.Context(), client.TokenSettings{Name: agent, Role: fsm.RoleAgent, Agent: agent})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return made.Secret
+}
+
+// An agent tries every read on every object, and gets nothing from outside its branch.
+func TestAgentSeesOnlyItsBranch(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1001", Account: "acme"}})
+	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1002", Account: "bakery", Routes: []string{"telco-out"}}})
+	w.owned(&fsm.EndCall{Call: w.place(1, "8613800138000"), Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal})
+	var everything client.Identity
+	_, text := w.request(http.MethodGet, "/api/v1/session", w.token(client.RoleAdmin), "")
+	if err := json.Unmarshal([]byte(text), &everything); err != nil {
+		t.Fatal(err)
+	}
+	paths := map[string]bool{"/cdrs/2": true, "/phones?account=acme": true, "/cdrs?account=acme": true, "/cdrs?account=eurotel": true, "/profit?by=vendor": true, "/profit?agent=": true}
+	for _, op := range everything.Operations {
+		for _, id := range []string{"acme", "eurotel", "retail", "north", "bakery", "1001", "1002"} {
+			if path, ok := strings.CutPrefix(op, "GET "); ok && path != "/schemas" {
+				paths[strings.NewReplacer("{id}", id, "{seq}", "1", "{number}", "49").Replace(path)] = true
+			}
+		}
+	}
+	token, seen, hidden := w.agentToken("north"), "", regexp.MustCompile(`acme|telco|eurotel|retail|EUR|haggles|cost_rate|"0\.20"`)
+	for path := range paths {
+		res, body := w.request(http.MethodGet, client.Prefix+path, token, "")
+		if res.StatusCode >= http.StatusTooManyRequests || res.StatusCode == http.StatusOK && hidden.MatchString(body) {
+			t.Errorf("%s: %d %s", path, res.StatusCode, body)
+		}
+		seen += body
+	}
+	for _, text := range []string{`"id":"bakery"`, `"number":"1002"`, `"fee":"0.60"`, `"tax":"0.06"`, `"revenue":"0.60"`, `"price":"0.30"`} {
+		if !strings.Contains(seen, text) {
+			t.Errorf("it is not shown %s", text)
+		}
+	}
+	v := w.user("of-north", client.Patch{"role": fsm.RolePortal, "account": "north"})
+	v.signIn(200, "of-north", userPassword, "")
+	if body := v.gets(200, "GET /cdrs", "").Body.String(); hidden.MatchString(body) || !strings.Contains(body, "bakery") {
+		t.Errorf("its portal shows %s", body)
+	}
+	if res, _ := w.request(http.MethodGet, "/metrics", token, ""); res.StatusCode == http.StatusOK {
+		t.Error("it reads the metrics")
+	}
+}
+
+func TestAgentChangesOnlyItsCustomers(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1002", Account: "bakery"}})
+	w.must(&fsm.Put{Record: &fsm.Account{ID: "broker", Type: fsm.Client, Currency: "USD", IsAgent: true, Commission: 1}})
+	w.must(&fsm.Put{Record: &fsm.Account{ID: "brought", Type: fsm.Client, Currency: "USD", Agent: "broker"}})
+	north, broker, admin := w.agentToken("north"), w.agentToken("broker"), w.token(client.RoleAdmin)
+	const customer = `{"type":"client","currency":"USD","agent":"north"}`
+	for _, c := range []struct {
+		token, request string
+		status         int
+	}{
+		{north, `PUT /accounts/new ` + customer, 200},
+		{north, `PATCH /accounts/new {"rate_table":"bakery","credit":"5"}`, 200},
+		{north, `POST /accounts/bakery/topups {"amount":"5"}`, 200},
+		{north, `PATCH /phones/1002 {"monthly_max":"5"}`, 200},
+		{north, `PUT /rate-tables/bakery/rates/49 {"price":"1"}`, 200},
+		{north, `PUT /accounts/acme?replace=true ` + customer, 403},
+		{north, `PUT /accounts/free {"type":"client","currency":"USD","allow_debt":true}`, 403},
+		{north, `PATCH /accounts/new {"agent":null}`, 403},
+		{north, `PATCH /accounts/new {"agent":"broker"}`, 403},
+		{north, `PATCH /accounts/new {"rate_table":"wholesale"}`, 403},
+		{north, `PATCH /accounts/north {"credit":"5"}`, 403},
+		{north, `PATCH /accounts/acme {}`, 404},
+		{north, `POST /accounts/north/topups {"amount":"5"}`, 403},
+		{north, `PATCH /phones/1002 {"account":"acme"}`, 403},
+		{north, `PUT /phones/4930 {"account":"bakery"}`, 403},
+		{north, `PUT /rate-tables/north/rates/49 {"price":"0"}`, 403},
+		{north, `POST /tokens {"name":"x","role":"admin"}`, 403},
+		{broker, `POST /accounts/brought/topups {"amount":"5"}`, 403},
+		{admin, `PATCH /accounts/north {"rate_table":"bakery"}`, 422},
+		{admin, `PATCH /rate-tables/north {"agent":"north"}`, 409},
+	} {
+		part := strings.Fields(c.request)
+		if res, body := w.request(part[0], client.Prefix+part[1], c.token, part[2], client.HeaderKey, client.NewKey()); res.StatusCode != c.status {
+			t.Errorf("%s: %d, want %d: %s", c.request, res.StatusCode, c.status, body)
+		}
+	}
+}
