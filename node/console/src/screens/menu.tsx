@@ -17,6 +17,7 @@ import { Overview } from "./overview";
 import { Parameters } from "./parameters";
 import { OwnLedger, OwnPrices } from "./portal";
 import { rateTables } from "./rates";
+import { Incidents, Qualities } from "./routing";
 import { Simulator } from "./simulator";
 
 type Screen = { path: string; title: string; content: Content };
@@ -37,6 +38,8 @@ export function menu(): [string, Screen[]][] {
     screen("/calls", t("Live calls"), <Calls />, "GET /calls/search"),
     screen("/cdrs", t("Call records"), <CDRs />),
     screen("/simulator", t("Route simulator"), <Simulator />, "POST /routes/simulate"),
+    screen("/quality", t("Route quality"), <Qualities />, "GET /routes/quality"),
+    screen("/fraud-incidents", t("Fraud"), <Incidents />),
     screen("/blacklist", t("Blacklist"), <Blacklist />),
   ].flat();
   const business = [

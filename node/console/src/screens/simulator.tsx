@@ -86,6 +86,7 @@ function stepsOf(s: Simulation, dialled: string): { title: string; refusals: str
         </>
       ),
     },
+    { title: t("Fraud"), refusals: ["fraud-suspected"], passed: t("No rule refuses the call.") },
     { title: t("Routes"), refusals: ["no-route", "callee-offline", "callee-busy"], facts: <Routes of={s} /> },
     {
       title: t("Money"),
@@ -144,6 +145,8 @@ function Routes({ of: s }: { of: Simulation }) {
             [t("Sent as"), (c) => c.callee],
             [t("Priority"), (c) => c.priority, "number"],
             [t("Price a minute"), (c) => money(c.cost), "number"],
+            [t("Profit"), (c) => c.profit && money(c.profit), "number"],
+            ["ASR", (c) => c.trouble ?? (c.quality.attempts > 0 && `${c.quality.asr} %`), "number"],
             [t("Live calls"), (c) => c.live, "number"],
           ]}
         />
