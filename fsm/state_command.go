@@ -181,8 +181,6 @@ func (s *State) body(cmd *Command) Result {
 		return s.beat(cmd, b)
 	case *Refused:
 		return s.refusedCalls(cmd, b)
-	case *GatewayHealth:
-		return s.gatewayHealth(b)
 	case *Registered:
 		return s.registered(cmd, b)
 	case *NodeDown:
@@ -232,6 +230,8 @@ func (s *State) administer(cmd *Command) Result {
 		return s.deleteBlacklistEntry(b)
 	case *PutBinding:
 		return s.putBinding(cmd, b)
+	case *GatewayHealth:
+		return s.gatewayHealth(b)
 	case *DropBinding:
 		return s.dropBinding(b)
 	case *ChargeExternal:
