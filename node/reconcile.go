@@ -43,11 +43,12 @@ func (n *Node) reconcile(ctx context.Context) error {
 
 // follow acts on what has changed: first on addresses, since calls need them.
 func (n *Node) follow(ctx context.Context, events []fsm.Event, all bool) {
-	config, listeners, members := all, all, all
+	config, listeners, members, blocked := all, all, all, false
 	for _, e := range events {
 		config = config || e.Kind == fsm.EventConfig
 		listeners = listeners || e.Kind == fsm.EventAddress
 		members = members || e.Kind == fsm.EventMember
+		blocked = blocked || e.Kind == fsm.EventCallEnded && e.Reason == fsm.EndBlocked
 	}
 	if members {
 		n.failover.CheckIncarnation()
@@ -59,7 +60,7 @@ func (n *Node) follow(ctx context.Context, events []fsm.Event, all bool) {
 	for _, e := range events {
 		n.act(e)
 	}
-	if members {
+	if members || blocked {
 		n.failover.NotifyOrphans()
 		n.failover.Poke()
 	}
