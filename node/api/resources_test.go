@@ -31,7 +31,7 @@ func TestMappingGatewayLifecycle(t *testing.T) {
 	if settings.Rules.Lengths = g.Rules.Lengths; g.Rules.Lengths == "" {
 		t.Error("lengths are lost")
 	}
-	if diff := cmp.Diff(client.MappingGateway{ID: "in2", MappingSettings: settings}, g); diff != "" {
+	if diff := cmp.Diff(client.MappingGateway{ID: "in2", MappingSettings: settings, Idle: true}, g); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	list, err := c.MappingGateways(ctx, client.ObjectQuery{Account: "acme"})
