@@ -42,7 +42,8 @@ func (r *Report) Rows(yield func([]any) bool) {
 		if c.Answered != 0 {
 			at = time.UnixMilli(c.Answered).UTC().Format(time.DateTime)
 		}
-		row := []any{d.Finding.String(), at, c.Caller, c.Callee, c.CallID, deck.Number(d.Disputed.String())}
+		caller := cmp.Or(d.Theirs, &Call{}).Caller // our record has it even where it was withheld from him
+		row := []any{d.Finding.String(), at, caller, c.Callee, c.CallID, deck.Number(d.Disputed.String())}
 		more = yield(append(append(row, side(d.Theirs)...), side(d.Ours)...))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,5 +78,13 @@ func TestRedialsAndDoubleBilling(t *testing.T) {
 	r := Compare(ours, theirs, Rules{Time: 5 * time.Second, To: 50_000})
 	if r.Sums[Matched].Calls != 3 || len(r.Differences) != 1 || r.Sums[OnlyTheirs].Disputed != 50 {
 		t.Errorf("%+v", r.Sums)
+	}
+}
+
+func TestReportKeepsWithheldCallers(t *testing.T) {
+	var file strings.Builder
+	r := Compare([]*Call{{Number: 7, Caller: "4420", Callee: "86", Answered: 1000, Cost: 10_000}}, nil, Rules{})
+	if err := deck.WriteCSV(&file, r.Rows); err != nil || !strings.HasSuffix(file.String(), "\nonly ours,1970-01-01 00:00:01,,86,,0.00,,,,7,0.000,0.01\n") {
+		t.Errorf("%v\n%s", err, &file)
 	}
 }
