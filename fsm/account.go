@@ -87,7 +87,7 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 22, "rate_table", &a.RateTable, rateTableRef, "What its calls cost; of a vendor, what we pay").Common().VOS("feeRateGroup")
 	schema.Add(d, 23, "advance", &a.Advance, schema.Duration, "Talk time that a call has to be able to pay for before it starts")
 	schema.Add(d, 24, "max_spend", &a.MaxSpend, moneyAmount, "Most that may be spent in a day").Default("no limit")
-	schema.Add(d, 25, "low_balance", &a.LowBalance, signedAmount, "Balance below which the account is reported")
+	schema.Add(d, 25, "low_balance", &a.LowBalance, signedAmount, "Balance below which the account is reported; of a vendor, what calls may still cost")
 	schema.Add(d, 30, "prepaid", &a.Prepaid, schema.Bool, "We pay this vendor ahead: his gateways are skipped when that is used up").Since(levelGroups)
 	schema.Add(d, 31, "max_owed", &a.MaxOwed, moneyAmount, "The gateways of this vendor are skipped when we owe him so much").Default("no limit").Since(levelGroups)
 	schema.Add(d, 35, "taxes", &a.Taxes, taxList, "Taxes on top of its prices, as PERCENT or PERCENT:CALLS").Since(levelGroups)
@@ -307,12 +307,16 @@ func (w rateWindow) after(now Time, period time.Duration) rateWindow {
 }
 
 // LowBalances looks at a page of accounts behind an id. It calls f for each customer whose
-// balance is below his own threshold or the system's, and returns where to go on, or "".
+// balance is below his own threshold or the system's, and for each vendor with whom our money
+// runs out. It returns where to go on, or "".
 func (s *State) LowBalances(after string, f func(*Account)) (next string) {
 	seen := 0
 	s.accounts.ranks.above(&after, func(id string) bool {
 		a := s.accounts.get(id)
 		if least := cmp.Or(a.LowBalance, s.set.LowBalance); least != 0 && a.Type == Client && !a.Locked && a.Balance.Funds < least {
+			f(a)
+		}
+		if left, capped := a.Headroom(); capped && !a.Locked && (left <= 0 || left < a.LowBalance) {
 			f(a)
 		}
 		if seen++; seen == MaxPage {

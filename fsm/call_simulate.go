@@ -61,7 +61,7 @@ func (s *State) Simulate(b StartCall, node NodeID, at Time) Explanation {
 			x.Merits = append(x.Merits, s.routing.merit(c))
 		}
 	}
-	if d.code == OK {
+	if d.code == OK || d.code == NoRoute && d.maxLength > 0 {
 		x.Affords = s.talkTime(d)
 	}
 	if d.ingress != nil {

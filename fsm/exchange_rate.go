@@ -1,6 +1,10 @@
 package fsm
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+
 	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/route"
@@ -10,8 +14,45 @@ import (
 // ExchangeRate is what a currency is worth in BASE_CURRENCY. It serves to compare
 // prices; the ledger never converts.
 type ExchangeRate struct {
-	ID    string // ISO 4217
+	ID      string // ISO 4217
+	Value   billing.Price
+	Changes []ExchangeChange // oldest first
+}
+
+// ExchangeChange is the value of a currency from some time on.
+type ExchangeChange struct {
+	From  Time
 	Value billing.Price
+}
+
+func (c *ExchangeChange) describe(d *schema.Description) {
+	schema.Add(d, 1, "from", &c.From, pointInTime, "When it takes effect").Required()
+	schema.Add(d, 2, "value", &c.Value, minutePrice, "One unit in BASE_CURRENCY").Required()
+}
+
+// MaxExchangeChanges bounds the dated values of a currency: one a day for as long as CDRs are kept by default.
+const MaxExchangeChanges = 400
+
+var exchangeChanges = schema.List(schema.Object("ExchangeChange", "=", 2, (*ExchangeChange).describe), MaxExchangeChanges).Normalised(sortChanges)
+
+func sortChanges(changes []ExchangeChange) ([]ExchangeChange, error) {
+	changes = slices.SortedFunc(slices.Values(changes), func(a, b ExchangeChange) int { return cmp.Compare(a.From, b.From) })
+	for i := 1; i < len(changes); i++ {
+		if changes[i].From == changes[i-1].From {
+			return nil, fmt.Errorf("two values from %s", printTime(changes[i].From))
+		}
+	}
+	return changes, nil
+}
+
+// At returns the value at a time.
+func (x *ExchangeRate) At(t Time) billing.Price {
+	for _, c := range slices.Backward(x.Changes) {
+		if c.From <= t {
+			return c.Value
+		}
+	}
+	return x.Value
 }
 
 // maxCurrencies is above the number of currencies in the world.
@@ -31,7 +72,8 @@ func (x *ExchangeRate) key() *string { return &x.ID }
 // Describe implements [Record].
 func (x *ExchangeRate) Describe(d *schema.Description) {
 	d.Group("money")
-	schema.Add(d, 1, "value", &x.Value, minutePrice, "One unit of it in BASE_CURRENCY").Required()
+	schema.Add(d, 1, "value", &x.Value, minutePrice, "One unit of it in BASE_CURRENCY, until the first change").Required()
+	schema.Add(d, 2, "changes", &x.Changes, exchangeChanges, "Later values, each with the time from which it counts").Common()
 }
 
 func (x *ExchangeRate) fields(c *wire.Codec) {
@@ -47,24 +89,24 @@ func (s *State) convert(p billing.Price, from, to string) (billing.Price, bool) 
 	if from == to {
 		return p, true
 	}
-	by, over := s.valueOf(from), s.valueOf(to)
+	by, over := s.valueOf(from, s.now), s.valueOf(to, s.now)
 	if by <= 0 || over <= 0 {
 		return 0, false
 	}
 	return route.Scale(p, int64(by), int64(over)), true
 }
 
-func (s *State) valueOf(currency string) billing.Price {
+func (s *State) valueOf(currency string, at Time) billing.Price {
 	if currency == s.set.BaseCurrency {
 		return billing.Par
 	}
 	x, _ := one(s.exchangeRates, currency)
-	return x.Value
+	return x.At(at)
 }
 
 // InBase returns an amount of some time in BASE_CURRENCY or, without an exchange rate, as it is.
-func (s *State) InBase(a billing.Amount, currency string, _ Time) (billing.Amount, string) {
-	value := s.valueOf(currency)
+func (s *State) InBase(a billing.Amount, currency string, at Time) (billing.Amount, string) {
+	value := s.valueOf(currency, at)
 	if converted, ok := billing.Scale(a, value, billing.Par); ok && value > 0 {
 		return converted, s.set.BaseCurrency
 	}

@@ -25,7 +25,7 @@ func (n *Node) lookAtBusiness(scan *balanceScan) {
 		most := int(s.Params().LowBalances)
 		scan.after = s.LowBalances(scan.after, func(a *fsm.Account) {
 			if len(scan.found) < most {
-				scan.found = append(scan.found, alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency)})
+				scan.found = append(scan.found, balanceAlarm(a))
 			}
 		})
 	})
@@ -35,6 +35,16 @@ func (n *Node) lookAtBusiness(scan *balanceScan) {
 		n.alarms.Report(alarm.Balance, firstAlarms(scan.found)...)
 		scan.found = nil
 	}
+}
+
+func balanceAlarm(a *fsm.Account) alarm.Alarm {
+	if left, capped := a.Headroom(); capped {
+		return alarm.Alarm{
+			Subject: a.ID, Text: fmt.Sprintf("carries calls for %s %s more", max(left, 0), a.Currency),
+			Meaning: "the vendor's gateways are skipped when that is used up", Next: "pay him; tandem account debit " + a.ID + " AMOUNT",
+		}
+	}
+	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency)}
 }
 
 func fraudAlarms(incidents []fsm.Incident) (out []alarm.Alarm) {

@@ -184,7 +184,7 @@ func (a *app) root() *cobra.Command {
 		a.entityCommand(fsm.SubjectNumberList), a.entityCommand(fsm.SubjectNumberGroup),
 		a.packageCommand(), a.subscriptionCommand(), a.paramCommand(), a.userCommand(), a.tokenCommand(), a.auditCommand())
 	add("calls", a.callsCommand(), a.cdrCommand(), a.profitCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
-	add("objects", a.paymentCommand())
+	add("objects", a.paymentCommand(), a.currencyCommand())
 	add("calls", a.reconcileCommand())
 	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList))
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())

@@ -23,7 +23,7 @@ const (
 	NoACK        Kind = "no-ack"       // callers do not acknowledge answers; subject: their gateway
 	Fraud        Kind = "fraud"        // a customer has broken a fraud rule; subject: account/rule
 	Quality      Kind = "quality"      // a routing gateway is below its ASR or ACD; subject: its name
-	Balance      Kind = "balance"      // a customer's balance is low; subject: the account
+	Balance      Kind = "balance"      // a customer's balance is low, or ours with a vendor; subject: the account
 	Loss         Kind = "loss"         // calls cost more than they bring; subject: the customer or the vendor
 	Backup       Kind = "backup"       // the newest backup is too old; subject: "cluster"
 )

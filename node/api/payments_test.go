@@ -77,7 +77,9 @@ func TestPrepaidVendor(t *testing.T) {
 		w.must(&fsm.TopUp{Account: "telco", Amount: step.amount})
 		s, _, err := w.admin.Simulate(t.Context(), client.SimulateRequest{Account: "acme", Callee: "442079460000"})
 		skipped := len(s.Skipped) > 0 && s.Skipped[0].Reason == "money with the vendor used up"
-		if err != nil || skipped != step.skipped || (len(s.Candidates) == 0) != skipped {
+		low := false
+		w.View(func(st *fsm.State) { st.LowBalances("", func(*fsm.Account) { low = true }) })
+		if err != nil || low != skipped || skipped != step.skipped || (len(s.Candidates) == 0) != skipped {
 			t.Errorf("%+v: %+v, %v", step, s, err)
 		}
 	}

@@ -29,7 +29,10 @@ func (s *server) addRoutes(api huma.API) {
 		status: func(_ *fsm.State, g *fsm.GatewayGroup, out *client.GatewayGroup) { out.Live = g.Live },
 	}.serve(api)
 	resource[*fsm.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s, tag: "routes", roles: routing}.serve(api)
-	resource[*fsm.ExchangeRate, client.ExchangeRateSettings, client.ExchangeRate]{server: s, tag: "routes", roles: []string{client.RoleBilling}}.serve(api)
+	resource[*fsm.ExchangeRate, client.ExchangeRateSettings, client.ExchangeRate]{
+		server: s, tag: "routes", roles: []string{client.RoleBilling},
+		status: func(_ *fsm.State, x *fsm.ExchangeRate, out *client.ExchangeRate) { out.Current = x.At(now()) },
+	}.serve(api)
 }
 
 // logTime returns the present log time, which in an idle cluster is later than the state's.

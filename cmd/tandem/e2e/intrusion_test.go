@@ -112,15 +112,15 @@ func (x *intrusion) forgedCalls(t *testing.T) {
 			voice.send(relay, string([]byte{0x80, 0, 0, seq, 0, 0, 0, 0})+strings.Repeat("v", 164))
 		}
 	}
+	if got := victim.during(time.Second); got != "" {
+		t.Errorf("%d bytes of voice for the bystander", len(got))
+	}
 	carrier.final(x.sip[0], fmt.Sprintf("BYE %s SIP/2.0\r\nVia: SIP/2.0/UDP %s;branch=z9hG4bKbye\r\nFrom: %s;tag=c\r\nTo: %s\r\nCall-ID: %s\r\nCSeq: 1 BYE\r\n%s",
 		found(invite, "Contact: <(.*)>"), carrier.at, found(invite, "\nTo: (.*)\r"), found(invite, "From: (.*)\r"), found(invite, "Call-ID: (.*)\r"), sdpBody("")))
 	customer.await("^BYE")
 	succeeds(t, database.SetDeadline(time.Now().Add(200*time.Millisecond)))
 	if _, err := database.Accept(); err == nil {
 		t.Error("a node has connected to the Contact")
-	}
-	if got := victim.during(100 * time.Millisecond); got != "" {
-		t.Errorf("%d bytes of voice for the bystander", len(got))
 	}
 	succeeds(t, x.Idle(t.Context(), 0))
 	cdrs, err := x.CDRs(t.Context(), 0)

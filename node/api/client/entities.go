@@ -201,7 +201,7 @@ type AccountSettings struct {
 	RateTable   string          `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; of a vendor, what we pay"`
 	Advance     Seconds         `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Talk time that a call has to be able to pay for before it starts"`
 	MaxSpend    billing.Amount  `json:"max_spend,omitzero" doc:"Most that may be spent in a day; default: no limit"`
-	LowBalance  billing.Amount  `json:"low_balance,omitzero" doc:"Balance below which the account is reported"`
+	LowBalance  billing.Amount  `json:"low_balance,omitzero" doc:"Balance below which the account is reported; of a vendor, what calls may still cost"`
 	Prepaid     bool            `json:"prepaid,omitzero" doc:"We pay this vendor ahead: his gateways are skipped when that is used up"`
 	MaxOwed     billing.Amount  `json:"max_owed,omitzero" doc:"The gateways of this vendor are skipped when we owe him so much; default: no limit"`
 	Taxes       []Tax           `json:"taxes,omitzero" nullable:"false" maxItems:"64" doc:"Taxes on top of its prices, as PERCENT or PERCENT:CALLS"`
@@ -249,9 +249,16 @@ func (c *Client) DeleteAccount(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("account"), id)
 }
 
+// ExchangeChange is a value of "changes".
+type ExchangeChange struct {
+	From  Time          `json:"from" doc:"When it takes effect"`
+	Value billing.Price `json:"value" doc:"One unit in BASE_CURRENCY"`
+}
+
 // ExchangeRateSettings is what operators decide about exchange rates.
 type ExchangeRateSettings struct {
-	Value billing.Price `json:"value" doc:"One unit of it in BASE_CURRENCY"`
+	Value   billing.Price    `json:"value" doc:"One unit of it in BASE_CURRENCY, until the first change"`
+	Changes []ExchangeChange `json:"changes,omitzero" nullable:"false" maxItems:"400" doc:"Later values, each with the time from which it counts"`
 }
 
 // Entity implements [Settings].

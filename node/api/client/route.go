@@ -118,4 +118,5 @@ type TimeRule struct {
 type ExchangeRate struct {
 	ID string `json:"id"`
 	ExchangeRateSettings
+	Current billing.Price `json:"current" doc:"The value in force now"`
 }

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tandem/billing"
+	"tandem/cmd/tandem/render"
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+func (a *app) currencyCommand() *cobra.Command {
+	list := &cobra.Command{Use: "list", Short: "List what currencies are worth now, in BASE_CURRENCY", Args: cobra.NoArgs}
+	list.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+		items, err := collect(0, client.Each(ctx, client.ObjectQuery{Page: page(0)}, c.ExchangeRates))
+		if err != nil {
+			return err
+		}
+		return render.List(a.printer(), items, []render.Column[client.ExchangeRate]{
+			col("CURRENCY", func(x client.ExchangeRate) any { return x.ID }),
+			col("VALUE", func(x client.ExchangeRate) any { return x.Current }),
+		})
+	})
+	return group("currency", "Today's exchange rates; exchange-rate edits their history", list, a.currencySet())
+}
+
+func (a *app) currencySet() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "set CURRENCY OTHER RATE", Short: "Say what one unit of a currency costs in another, and keep what it cost before", Args: cobra.ExactArgs(3),
+		Example: "  tandem currency set EUR USD 1.08 --from 2027-01-04",
+	}
+	from := cmd.Flags().String("from", "0s", "day or time from which it counts; a currency's first rate counts for the past, too")
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		since, err := a.moment(*from, time.Now().Truncate(time.Second))
+		if err != nil {
+			return usage(err)
+		}
+		base, _, err := c.Parameter(ctx, "BASE_CURRENCY")
+		if err != nil {
+			return err
+		}
+		currency, value, err := inBase(args[0], args[1], args[2], base.Value)
+		if err != nil {
+			return err
+		}
+		x, r, err := c.ExchangeRate(ctx, currency)
+		if isNotThere(err) {
+			x, r, err = c.PutExchangeRate(ctx, currency, client.ExchangeRateSettings{Value: value}, client.IfNew)
+		} else if err == nil {
+			x, r, err = c.PutExchangeRate(ctx, currency, withChange(x.ExchangeRateSettings, since, value), client.IfMatch(r.ETag))
+		}
+		if err != nil {
+			return fmt.Errorf("exchange rate %q not set: %w", currency, err)
+		}
+		return a.changed(change{What: fmt.Sprintf("1 %s is %s %s from %s", currency, value, base.Value, a.printer().Time(since)), Index: r.Index, Object: x})
+	})
+	return cmd
+}
+
+// inBase turns a quotation in either direction into the value of a currency in the base currency.
+func inBase(unit, other, rate, base string) (currency string, value billing.Price, err error) {
+	switch value, err = billing.ParsePrice(rate); {
+	case err != nil || value <= 0:
+		return "", 0, badUsage("rate %q: want a number above zero", rate)
+	case (unit == base) == (other == base):
+		return "", 0, badUsage("one of the two currencies has to be %s (BASE_CURRENCY); rates between others follow from theirs", base)
+	case other == base:
+		return unit, value, nil
+	}
+	value, _ = billing.Scale(billing.Par, billing.Par, value) // at most Par squared, which fits
+	return other, value, nil
+}
+
+// withChange adds a dated value. When there is no room, the oldest one counts for all of the past.
+func withChange(s client.ExchangeRateSettings, from client.Time, value billing.Price) client.ExchangeRateSettings {
+	s.Changes = slices.DeleteFunc(s.Changes, func(c client.ExchangeChange) bool { return c.From.Equal(from.Time) })
+	if len(s.Changes) == fsm.MaxExchangeChanges {
+		s.Value, s.Changes = s.Changes[0].Value, s.Changes[1:]
+	}
+	s.Changes = append(s.Changes, client.ExchangeChange{From: from, Value: value})
+	return s
+}
