@@ -76,7 +76,7 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 		User: in.Body.User, Source: sip.Network(ip).String(),
 		Session: fsm.Session{ID: made.ID, Hash: made.Hash(), From: who.from, Agent: agentOf(who.request)},
 	}
-	if !s.sourceSignIns.allow(attempt.Source, time.Now()) || !s.signIns.Allow() {
+	if !s.mayTry(attempt) {
 		return nil, s.tooManyTries(sourceSignInEvery)
 	}
 	if p := s.catchUp(ctx, http.MethodPost); p != nil {
@@ -107,6 +107,14 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 		return nil, p
 	}
 	return &withCookie[client.Identity]{who.cookie(proof), s.identity(who)}, nil
+}
+
+// mayTry takes an attempt from the rates of sign-ins. A few sources can use up the shared
+// one, so it does not bind a user at the address from which they last signed in.
+func (s *server) mayTry(attempt *fsm.SignIn) bool {
+	var user fsm.User
+	s.cfg.State.View(func(st *fsm.State) { user, _ = st.User(attempt.User) })
+	return s.sourceSignIns.allow(attempt.Source, time.Now()) && (user.LastSource == attempt.Source || s.signIns.Allow())
 }
 
 // agentOf returns as much of a User-Agent as is safe to keep and to print.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -165,6 +166,22 @@ func TestGuessingFromEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	hotel.signIn(200, "olga", userPassword, "")
+}
+
+func TestFloodOfSignIns(t *testing.T) {
+	w := newWorld(t)
+	office := w.user("olga", client.Patch{"role": "viewer"})
+	office.signIn(200, "olga", userPassword, "")
+	w.breakWith(errors.New("no leader")) // the flood then takes no time for hashing
+	refused := false
+	for i := 0; i < 250 && !refused; i++ {
+		guesser := &visitor{world: w, ip: fmt.Sprint("203.0.113.", i)}
+		refused = guesser.send("POST /session", `{"user": "olga", "password": "a guess"}`).Code == 429
+	}
+	w.breakWith(nil)
+	if office.signIn(200, "olga", userPassword, ""); !refused {
+		t.Error("the flood met no limit")
+	}
 }
 
 func TestSecondFactor(t *testing.T) {
