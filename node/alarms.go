@@ -45,6 +45,8 @@ const (
 const (
 	roomShare = 10
 	roomBytes = 2 << 30
+	// Below fullBytes it is critical: the log only lasts as long as what it has set aside.
+	fullBytes = 16 << 20
 )
 
 // Room says how much of the data directory's file system is free.
@@ -122,6 +124,9 @@ func (n *Node) diskAlarm(st *cluster.Status) []alarm.Alarm {
 			return nil
 		}
 		a.Severity, a.Text = alarm.Warning, fmt.Sprintf("its disk is nearly full: %d MB left", free>>20)
+		if free < fullBytes {
+			a.Severity = alarm.Critical
+		}
 		a.Meaning = "when it is full, the other nodes have to take its calls over"
 	}
 	return []alarm.Alarm{a}

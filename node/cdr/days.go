@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -144,6 +145,9 @@ func (d *days) get(day string) (*bolt.DB, error) {
 		d.use(day)
 		return db, nil
 	}
+	if err := removeTorn(dayPath(d.dir, day)); err != nil {
+		return nil, fmt.Errorf("open cdr day %s: %w", day, err)
+	}
 	db, err := bolt.Open(dayPath(d.dir, day), 0o640, &bolt.Options{
 		Timeout: lockWait, NoFreelistSync: true, FreelistType: bolt.FreelistMapType, InitialMmapSize: initialMap,
 	})
@@ -157,6 +161,21 @@ func (d *days) get(day string) (*bolt.DB, error) {
 	d.open[day] = db
 	d.use(day)
 	return db, d.evict()
+}
+
+// emptySize is that of a bbolt file with nothing in it: four pages of at least 4 KiB.
+const emptySize = 4 * 4096
+
+// sectorSize divides what a full disk has taken of a write. A file of another size is damaged.
+const sectorSize = 512
+
+// removeTorn removes a file whose creation a full disk has cut short. It holds no rows, and
+// bbolt would read beyond its end, which kills the process with SIGBUS.
+func removeTorn(path string) error {
+	if info, err := os.Stat(path); err == nil && info.Size() < emptySize && info.Size()%sectorSize == 0 {
+		return os.Remove(path)
+	}
+	return nil // opening it reports whatever else is wrong
 }
 
 // prepare makes the buckets of a new file.
