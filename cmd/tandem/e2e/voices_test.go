@@ -34,9 +34,10 @@ type voices struct {
 	skipped [3]atomic.Bool // nodes that the customer does not call now
 	ends    []end          // of nodes whose addresses stay behind
 
-	mu       sync.Mutex // guards what follows
-	outcomes []load.Outcome
-	legs     map[string]load.LegOutcome // by callee
+	mu        sync.Mutex // guards what follows
+	outcomes  []load.Outcome
+	legs      map[string]load.LegOutcome // by callee
+	redialled int
 }
 
 // end is the end of a node's life.
@@ -93,7 +94,14 @@ func (s *installed) call(p voicePlan) *voices {
 		OnEnd: func(o load.LegOutcome) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			f.legs[o.Callee] = o
+			// Where an address stays behind, a callee who rang is called again. The later leg is the call.
+			other, twice := f.legs[o.Callee]
+			if twice {
+				f.redialled++
+			}
+			if o.Start.After(other.Start) {
+				f.legs[o.Callee] = o
+			}
 		},
 	})
 	if err != nil {
@@ -170,6 +178,9 @@ func (f *voices) finish(gap time.Duration) {
 	_, _, longestThere := percentiles(there)
 	f.t.Logf("%d calls, %d of them to a node that was just ending; longest silence %v at the caller, %v at the callee",
 		len(f.outcomes), unheard, round(longestHere), round(longestThere))
+	if f.t.Logf("%d callees were called again", f.redialled); f.redialled > 0 && len(f.ends) == 0 {
+		f.t.Error("nobody may be called twice where addresses move")
+	}
 	if len(failed) > 0 {
 		f.t.Errorf("calls that were not answered, by status (0: silence): %v", failed)
 	}
