@@ -75,6 +75,8 @@ func TestEachMomentOfRegistration(t *testing.T) {
 				}
 			}
 		})
+		d.settle()
+		d.finish()
 	})
 }
 
