@@ -213,6 +213,16 @@ func (s *State) Calls(f CallFilter, after CallID, limit int) []Call {
 	})
 }
 
+// CountOwnedCalls is the length of [State.OwnedCalls], without the cost of sorting them.
+func (s *State) CountOwnedCalls(n NodeID, incarnation uint64) (count int) {
+	for id := range s.ix.owned[n] {
+		if s.calls.get(id).Incarnation == incarnation {
+			count++
+		}
+	}
+	return count
+}
+
 // EachCall visits all live calls in no particular order. They must not be changed or kept.
 func (s *State) EachCall(visit func(*Call)) {
 	s.calls.each(func(_ CallID, c *Call) { visit(c) })

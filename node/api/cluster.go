@@ -177,7 +177,7 @@ func (s *server) members(ctx context.Context, _ *Reading) (*page[client.Member],
 		for _, m := range st.Members() {
 			n := of(string(m.Node))
 			n.Witness, n.Up, n.Incarnation, n.Version, n.Level = m.Witness, m.Up, m.Incarnation, m.Version, m.Level
-			n.Calls = len(st.OwnedCalls(m.Node, m.Incarnation))
+			n.Calls = st.CountOwnedCalls(m.Node, m.Incarnation)
 			for _, a := range m.Addresses {
 				n.Services = append(n.Services, a.IP)
 			}

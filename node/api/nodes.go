@@ -89,7 +89,7 @@ func (s *server) findNode(id string) (*object[client.Node], error) {
 func showNode(st *fsm.State, m *fsm.Member) client.Node {
 	n := client.Node{
 		Node: string(m.Node), Up: m.Up, Since: timeOf(m.Since), Witness: m.Witness, Incarnation: m.Incarnation,
-		Version: m.Version, Level: m.Level, Calls: len(st.OwnedCalls(m.Node, m.Incarnation)), Addresses: []client.ServiceAddress{},
+		Version: m.Version, Level: m.Level, Calls: st.CountOwnedCalls(m.Node, m.Incarnation), Addresses: []client.ServiceAddress{},
 		Draining: m.Draining, DrainBy: m.DrainBy, DrainReason: m.DrainReason,
 	}
 	movable := 0
