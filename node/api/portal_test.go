@@ -19,6 +19,10 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 	w.business()
 	w.must(&fsm.Put{Record: &fsm.Account{ID: "rival", Type: fsm.Client, Currency: "USD"}})
 	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1001", Account: "acme"}})
+	prefixed := client.Patch{"rules": client.Patch{"callee_plan": []client.Patch{{"from": "86", "to": "77786"}}}}
+	if _, err := w.admin.PatchObject(t.Context(), fsm.SubjectRouting.Entity(), "telco-out", prefixed); err != nil {
+		t.Fatal(err)
+	}
 	ended, live := w.place(1, "8613800138000"), w.place(2, "8613800138001")
 	w.wait(time.Minute)
 	w.owned(&fsm.EndCall{Call: ended, Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller})
@@ -40,7 +44,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 
 	for account, c := range map[string]struct{ shown, hidden string }{
 		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London`, `telco|wholesale|rival|203\.0\.113|cost_rate|vendor_price|"cost":\{`},
-		"telco": {`cost_rate "cost":{ 8613800138000 London`, `acme|retail|rival|192\.0\.2|442071234567|"revenue"|"fee":"0\.01`},
+		"telco": {`cost_rate "cost":{ 7778613800138000 London`, `acme|retail|rival|192\.0\.2|442071234567|"revenue"|"fee":"0\.01`},
 		"rival": {`"items":[]`, `acme|telco|8613|London|attempts|"next"`},
 	} {
 		v := w.user("of-"+account, client.Patch{"role": fsm.RolePortal, "account": account})
@@ -68,6 +72,9 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 		}
 		if found := v.gets(200, "GET /calls/search?q=telco", "").Body.String(); !strings.Contains(found, `"total":0`) {
 			t.Errorf("%s can find out the carrier: %s", account, found)
+		}
+		if found := v.gets(200, "GET /cdrs?part=77786", "").Body.String(); account == "acme" && strings.Contains(found, `"seq"`) {
+			t.Errorf("%s can find out the tech prefix: %s", account, found)
 		}
 		if res, _ := w.request(http.MethodGet, "/metrics", v.ticket, ""); res.StatusCode == http.StatusOK {
 			t.Errorf("%s reads the metrics", account)

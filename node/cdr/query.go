@@ -38,6 +38,8 @@ type Query struct {
 	Before   uint64 // cursor: sequences below this one; 0: from the newest
 	Day      string // of the cursor: of older days all follow it; empty: Before is meant for all days
 	Limit    int    // rows of the page; 0: DefaultLimit
+
+	CallerSide bool // Part does not match numbers as they were sent to a carrier
 }
 
 // Page is a part of a query's answer.
@@ -166,15 +168,18 @@ func (q *Query) match(r *fsm.CDR) bool {
 		(q.To == 0 || r.Filed() < q.To) &&
 		(q.Account == "" || r.Involves(q.Account)) &&
 		(q.Number == "" || r.Caller == q.Number || r.Callee == q.Number) &&
-		(q.Part == "" || hasPart(r, q.Part)) &&
+		(q.Part == "" || q.hasPart(r)) &&
 		(q.Gateway == "" || r.Ingress == q.Gateway || r.Egress == q.Gateway) &&
 		(q.Reason == 0 || r.Reason == q.Reason) &&
 		(!q.Answered || r.Answered != 0)
 }
 
-func hasPart(r *fsm.CDR, part string) bool {
-	numbers := strings.Join([]string{r.Caller, r.Callee, r.RawCaller, r.RawCallee, r.SentCaller, r.SentCallee}, " ")
-	return strings.Contains(numbers, part) || part == r.SIPCallIDA || part == r.SIPCallIDB || part == hex.EncodeToString(r.Call[:])
+func (q *Query) hasPart(r *fsm.CDR) bool {
+	numbers := strings.Join([]string{r.Caller, r.Callee, r.RawCaller, r.RawCallee}, " ")
+	if !q.CallerSide {
+		numbers += " " + r.SentCaller + " " + r.SentCallee
+	}
+	return strings.Contains(numbers, q.Part) || q.Part == r.SIPCallIDA || q.Part == r.SIPCallIDB || q.Part == hex.EncodeToString(r.Call[:])
 }
 
 // Get returns one CDR by its sequence.
