@@ -61,7 +61,12 @@ function Nodes({ down }: { down: string[] }) {
 }
 
 function Alarms({ alarms }: { alarms: Alarm[] }) {
-  const screens: Record<string, string> = { gateway: "/gateways/routing", registration: "/gateways/routing", phone: "/phones" };
+  const screens: Record<string, string> = {
+    gateway: "/gateways/routing",
+    registration: "/gateways/routing",
+    phone: "/phones",
+    balance: "/accounts",
+  };
   return (
     <Card title={t("Needs attention")}>
       <Table
@@ -73,7 +78,7 @@ function Alarms({ alarms }: { alarms: Alarm[] }) {
             t("What"),
             (a) => (
               <>
-                {a.text}
+                <b>{a.subject}</b> {a.text}
                 <br />
                 <small>{a.meaning}</small>
               </>
