@@ -190,8 +190,8 @@ func all() []metric {
 		{RefusedEarlyTotal, "Calls and packets refused before the log.", counter, []string{"reason"}},
 
 		{CallsUnacknowledgedTotal, "Calls whose caller never acknowledged the answer.", counter, []string{"gateway"}},
-		{SignInsRefusedTotal, "Sign-ins to the console that were wrong, locked out or too many.", counter, nil},
 		{HTTPRefusedTotal, "Connections to the API that were too many, of one source or in all.", counter, nil},
+		{SignInsRefusedTotal, "Sign-ins to the console that were wrong, locked out or too many.", counter, nil},
 
 		{SIPRequestsTotal, "SIP requests.", counter, []string{"method", "dir"}},
 		{SIPResponsesTotal, "SIP responses, by class of status.", counter, []string{"class", "dir"}},
