@@ -309,12 +309,14 @@ func (td *teardown) gone(now time.Time, side media.Side) {
 // operator). What is left of it gets a BYE.
 func (td *teardown) endedElsewhere(now time.Time) {
 	switch td.phase {
-	case hunting, answering:
+	case answering:
+		// The answer may have been committed before the end, and then it is charged: its
+		// result decides whether the caller gets a 200 and a BYE, or a refusal.
+		td.setup.earlyEnd = fsm.EndOperator
+		return
+	case hunting:
 		td.count(Failed)
 		td.hunt.cancelPending()
-		if td.phase == answering {
-			td.legs[media.B].sendBye(nil)
-		}
 		td.setup.refuse(487, 0, 0)
 		td.sendWaiting()
 	case talking:
