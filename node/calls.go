@@ -117,7 +117,12 @@ func (n *Node) Call(id fsm.CallID) (record fsm.Call, ok bool) {
 }
 
 // answers says whether a source that is no peer of a call gets a refusal of so many bytes.
-func (n *Node) answers(req *sip.Request, size int) bool { return n.phones.Answers(req, size) }
+func (n *Node) answers(req *sip.Request, size int) bool {
+	if src := req.Source.Addr.Addr(); !n.phoned.Load() && !n.admission.Known(src) && !n.admission.Trusted(src) {
+		return false // it has passed the gate by the tag of a dialog alone
+	}
+	return n.phones.Answers(req, size)
+}
 
 // bindings returns the contacts of a phone.
 func (n *Node) bindings(number string) (known []fsm.Binding) {
