@@ -40,7 +40,7 @@ type Account struct {
 	AllowCallee []string       // prefixes; empty: all
 	BlockCallee []string       // prefixes
 	LowBalance  billing.Amount
-	Prepaid     bool           // of a vendor: we may owe him nothing
+	Prepaid     bool           // of a vendor: we may owe it nothing
 	MaxOwed     billing.Amount // of a vendor; 0: no limit, unless Prepaid
 	MaxDuration time.Duration  // 0: system
 	Note        string
@@ -88,8 +88,8 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 23, "advance", &a.Advance, schema.Duration, "Talk time that a call has to be able to pay for before it starts")
 	schema.Add(d, 24, "max_spend", &a.MaxSpend, moneyAmount, "Most that may be spent in a day").Default("no limit")
 	schema.Add(d, 25, "low_balance", &a.LowBalance, signedAmount, "Balance below which the account is reported; of a vendor, what calls may still cost")
-	schema.Add(d, 30, "prepaid", &a.Prepaid, schema.Bool, "We pay this vendor ahead: his gateways are skipped when that is used up").Since(levelGroups)
-	schema.Add(d, 31, "max_owed", &a.MaxOwed, moneyAmount, "The gateways of this vendor are skipped when we owe him so much").Default("no limit").Since(levelGroups)
+	schema.Add(d, 30, "prepaid", &a.Prepaid, schema.Bool, "We pay this vendor ahead: its gateways are skipped when that is used up").Since(levelGroups)
+	schema.Add(d, 31, "max_owed", &a.MaxOwed, moneyAmount, "The gateways of this vendor are skipped when we owe it so much").Default("no limit").Since(levelGroups)
 	schema.Add(d, 35, "taxes", &a.Taxes, taxList, "Taxes on top of its prices, as PERCENT or PERCENT:CALLS").Since(levelGroups)
 	d.Group("agents")
 	schema.Add(d, 40, "agent", &a.Agent, accountRef, "The agent whose customer it is").Default("none").VOS("agentAccount").Since(levelGroups)
@@ -158,7 +158,7 @@ func (a *Account) admit(s *State, old *Account) Result {
 }
 
 // capped reports whether there is a limit to what we may owe a vendor. Such a vendor can be
-// paid ahead, which takes his balance below zero.
+// paid ahead, which takes its balance below zero.
 func (a *Account) capped() bool { return a.Prepaid || a.MaxOwed > 0 }
 
 // Headroom returns what calls through a vendor may still cost, and whether that is limited.
@@ -307,7 +307,7 @@ func (w rateWindow) after(now Time, period time.Duration) rateWindow {
 }
 
 // LowBalances looks at a page of accounts behind an id. It calls f for each customer whose
-// balance is below his own threshold or the system's, and for each vendor with whom our money
+// balance is below its own threshold or the system's, and for each vendor with whom our money
 // runs out. It returns where to go on, or "".
 func (s *State) LowBalances(after string, f func(*Account)) (next string) {
 	seen := 0

@@ -96,7 +96,7 @@ func (s *State) recordScreening(d *decision) {
 }
 
 // countInvalid blocks an account after too many invalid calls in a row, which is how an
-// intruder searches for a prefix that lets him out.
+// intruder searches for a prefix that gets through.
 func (s *State) countInvalid(d *decision) {
 	k := watchKey{invalidCallsRule, d.account.ID}
 	if s.set.InvalidLimit == 0 || s.head.Level < levelGroups || s.incidents.get(k) != nil {

@@ -21,7 +21,7 @@ type routing struct {
 	unreachable []string      // from the node that will dial, sorted
 	revenue     billing.Price // by route.PerMinute
 
-	// The vendor that was looked up last, and his price. His gateways mostly stand together.
+	// The vendor that was looked up last, and its price. Its gateways mostly stand together.
 	vendor *Account
 	price  priced
 	cost   route.Cost
@@ -88,7 +88,7 @@ func (w *routing) Score(id string, key route.Key) int64 {
 	return math.MaxInt64
 }
 
-// costOf looks up the vendor of a gateway and his price for the call.
+// costOf looks up the vendor of a gateway and its price for the call.
 func (w *routing) costOf(g *RoutingGateway) route.Cost {
 	if w.vendor != nil && w.vendor.ID == g.Account {
 		return w.cost

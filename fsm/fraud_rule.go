@@ -76,7 +76,7 @@ func (r *FraudRule) Describe(d *schema.Description) {
 	schema.Add(d, 64, "max_short", &r.Limits.Short, callCount, "Most calls shorter than 10 s in the window")
 	schema.Add(d, 65, "max_unanswered", &r.Limits.Unanswered, percentage, "Highest share of unanswered calls in the window, from 20 calls on")
 	schema.Add(d, 66, "max_sequential", &r.Limits.Sequential, callCount, "Most calls in a row to numbers that differ only in their last two digits")
-	schema.Add(d, 67, "learn", &r.Limits.Learn, schema.Duration, "After watching a customer for so long, a destination that he has never called breaks the rule")
+	schema.Add(d, 67, "learn", &r.Limits.Learn, schema.Duration, "After watching a customer for so long, a destination that it has never called breaks the rule")
 	d.Group("action")
 	schema.Add(d, 80, "action", &r.Action, fraudAction, "What follows from a broken limit; forbid refuses every call").Common()
 	schema.Add(d, 81, "lasts", &r.Lasts, schema.Duration, "How long a block and its alarm last").Default("a day")
@@ -128,7 +128,7 @@ func (s *State) watchesAt(r *FraudRule, at Time) bool {
 }
 
 // watchesCallee reports whether a callee is in a rule's class of destinations. A caller on
-// the white list is not exempt, since anybody can send his number; a callee on it is.
+// the white list is not exempt, since anybody can send its number; a callee on it is.
 func (s *State) watchesCallee(r *FraudRule, callee string, ported Porting, rate billing.Rate) bool {
 	template := r.HighRisk || len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0
 	has := func(n string) bool {

@@ -54,7 +54,7 @@ func sipParameters() []Parameter {
 			func(p *Params) any { return &p.ResetTCP }),
 		Parameter{
 			Name: "SS_MAPPING_GATEWAY_TIMEOUT", Kind: ParameterTime, Unit: "s", Min: 1, Max: 10, Default: "5", Vendor: "10",
-			About: "longest wait for a caller to answer the OPTIONS that ask whether his call is alive",
+			About: "longest wait for a caller to answer the OPTIONS that ask whether its call is alive",
 			field: func(p *Params) any { return &p.IngressTimeout },
 		},
 		Parameter{

@@ -41,7 +41,7 @@ func balanceAlarm(a *fsm.Account) alarm.Alarm {
 	if left, capped := a.Headroom(); capped {
 		return alarm.Alarm{
 			Subject: a.ID, Text: fmt.Sprintf("carries calls for %s %s more", max(left, 0), a.Currency),
-			Meaning: "the vendor's gateways are skipped when that is used up", Next: "pay him; tandem account debit " + a.ID + " AMOUNT",
+			Meaning: "the vendor's gateways are skipped when that is used up", Next: "pay the vendor; tandem account debit " + a.ID + " AMOUNT",
 		}
 	}
 	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency)}

@@ -24,6 +24,7 @@ func (a *app) benchCommand() *cobra.Command {
 	cps := f.Float64Slice("cps", []float64{50, 200}, "steps, new calls a second")
 	each := f.Duration("each", 10*time.Second, "length of a step")
 	talk := f.Duration("talk", time.Second, "talk time of each call")
+	aliasFlags(cmd, map[string]string{"hold": "talk"}) // hold time, as VOS3000 says
 	rtp := f.Bool("rtp", false, "with voice")
 	rates := f.Float64Slice("events", nil, "measure commands without calls at these rates, such as 300,1000,3000")
 	held := f.Int("held", 1000, "calls held at once to measure memory; 0: none")

@@ -22,6 +22,7 @@ func (a *app) demoCommand() *cobra.Command {
 	duration := f.Duration("duration", time.Minute, "of the whole demo")
 	cps := f.Float64("cps", 10, "new calls a second")
 	talk := f.Duration("talk", 4*time.Second, "talk time of each call")
+	aliasFlags(cmd, map[string]string{"hold": "talk"}) // hold time, as VOS3000 says
 	rates := f.Int("rates", 2000, "rows in each rate table")
 	keep := f.Bool("keep", false, "kill nothing and stay up until Ctrl-C, with a simulated day of history for the console")
 	dir := f.String("dir", "", "keep the nodes' files below this directory")

@@ -41,6 +41,7 @@ func (a *app) loadRunCommand() *cobra.Command {
 	f.IntVar(&o.calls, "calls", 100, "calls in all; 0: until interrupted")
 	f.IntVar(&o.most, "max-live", 0, "most calls at once; 0: no limit")
 	f.DurationVar(&o.talk, "talk", 10*time.Second, "talk time; 0: until the switch ends the call")
+	aliasFlags(cmd, map[string]string{"hold": "talk"}) // hold time, as VOS3000 says
 	f.StringVar(&o.caller, "caller", "", "number of all callers; default: another one each")
 	f.StringVar(&o.callee, "callee", "8613", "what called numbers begin with")
 	f.IntVar(&o.limits.failed, "max-failed", 0, "calls that may stay unanswered, be cut by the switch, or lose their BYE")

@@ -80,6 +80,7 @@ func tableShorthands(cmd *cobra.Command) func(*target) error {
 	rounding.Usage = "`mode` of rounding fees: half-up, up, down or half-even; or THRESHOLD/DECIMALS/MODE; '': as the system's parameters say"
 	decimals := f.String("decimals", "", "`number` of decimals of fees, 0 to 6")
 	threshold := f.String("threshold", "", "`ms` from which a started second counts; 1: any")
+	aliasFlags(cmd, map[string]string{"hold-threshold": "threshold"}) // of the hold time, as VOS3000 says
 	layout := layoutFlags(cmd)
 	return func(t *target) error {
 		expand := func(flag, whole string) error {

@@ -36,7 +36,7 @@ func (a *app) rateExport() *cobra.Command {
 	f := cmd.Flags()
 	reader := f.String("for", "", "customer: with dates and increments as carriers write them, and changes marked")
 	f.StringVar(&d.file, "file", "", "write to this file, .xlsx or .csv")
-	f.StringVar(&d.previous, "previous", "", "the list that he got before; without it all codes are new")
+	f.StringVar(&d.previous, "previous", "", "the list that the customer got before; without it all codes are new")
 	f.StringVar(&d.from, "from", "0s", "day or time from which changes count")
 	f.TextVar(&d.markup.Percent, "percent", billing.Price(0), "markup on prices and connect fees")
 	f.TextVar(&d.markup.Fixed, "fixed", billing.Price(0), "markup on the price of a minute")

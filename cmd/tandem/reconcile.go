@@ -34,7 +34,7 @@ func (a *app) reconcileCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "reconcile VENDOR FILE", Short: "Compare a carrier's list of calls with our records", Args: cobra.ExactArgs(2),
 		Long: "Compares a carrier's calls, CSV of any make or XLSX, with ours: by Call-ID, else by numbers and time.\n" +
-			"Disputed is what he bills above our cost, call by call. tandem help money says more.",
+			"Disputed is what the vendor bills above our cost, call by call. tandem help money says more.",
 		Example: "  tandem reconcile telco november.csv --zone Europe/Berlin --report dispute.xlsx",
 		PreRun:  a.allowTimeForFiles,
 	}

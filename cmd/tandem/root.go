@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -220,4 +221,11 @@ func names(commands []*cobra.Command) []string {
 		out[i] = c.Name()
 	}
 	return out
+}
+
+// aliasFlags lets flags of a command be given under other names, which the help does not show.
+func aliasFlags(cmd *cobra.Command, aliases map[string]string) {
+	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(aliases[name], name))
+	})
 }

@@ -18,7 +18,7 @@ type Limits struct {
 	Short      uint32 // answered calls below ShortCall
 	Unanswered uint32 // percent of the calls that ended
 	Sequential uint32 // calls in a row to neighbouring numbers
-	// Learn is how long a customer's destinations are only noted. After that, one that he
+	// Learn is how long a customer's destinations are only noted. After that, one that it
 	// has never called is a breach.
 	Learn time.Duration
 }
@@ -38,7 +38,7 @@ const (
 )
 
 // Activity is what one customer has recently done with a class of destinations. Its size
-// is fixed however many callers and callees he uses. Times are log time in microseconds.
+// is fixed however many callers and callees it uses. Times are log time in microseconds.
 type Activity struct {
 	step   int64 // length of the segments; another length starts afresh
 	newest int64 // number of recent[0] since the epoch

@@ -13,10 +13,10 @@ type Action uint8
 
 // The actions.
 const (
-	Block        Action = iota // his calls to these destinations are ended, and refused for a time
+	Block        Action = iota // the customer's calls to these destinations are ended, and refused for a time
 	Alarm                      // it is only reported
 	Limit                      // calls beyond the limit are refused
-	BlockAccount               // as Block, for all his calls
+	BlockAccount               // as Block, for all its calls
 	Forbid                     // there is no limit to break: every call is refused
 )
 

@@ -82,13 +82,13 @@ func (ex *offerExchange) ackCame(now time.Time) {
 // section 5.1). It goes on where the other side has an agreed session as well.
 func (ex *offerExchange) earlyUpdate(now time.Time, ev request) {
 	f := ex.hunt.earlyFork(ex.legs[media.B].dialog.RemoteTag)
-	his := ex.setup.progress.on && ex.setup.progress.seq > 0 && ex.setup.progress.out == nil
+	callerSettled := ex.setup.progress.on && ex.setup.progress.seq > 0 && ex.setup.progress.out == nil
 	switch {
 	case f == nil || !f.agreed || ev.leg == media.B && ev.req.FromTag != f.dialog.RemoteTag:
 		ex.glare(ev, 491)
 	case ex.legs[ev.leg].unchanged(ev.req.Body):
 		ex.legs[ev.leg].answerRefresh(now, ev, ex.legs[ev.leg].sent)
-	case !his || !ex.legs[ev.leg.Other()].update:
+	case !callerSettled || !ex.legs[ev.leg.Other()].update:
 		ex.acceptHere(now, ev)
 	default:
 		ex.pass(ev, true)

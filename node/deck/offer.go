@@ -41,7 +41,7 @@ func (m Markup) Apply(rows []Row) error {
 }
 
 // Offer returns the price list that a customer gets, with its heading. Changes are marked
-// against the list that he got before, and are dated from since unless they have a later
+// against the list that the customer got before, and are dated from since unless they have a later
 // date of their own. Both lists are in the order of [Deck.Rows].
 func Offer(rows, before []Row, currency string, since fsm.Instant) iter.Seq[[]any] {
 	type key struct{ code, period string }

@@ -141,17 +141,17 @@ const (
 // since a right one may be among them.
 func (s *Service) barred(from netip.AddrPort, user string) bar {
 	now := time.Now()
-	his, all, at := false, false, false
+	ofUser, all, at := false, false, false
 	s.cfg.Directory.View(func(st *fsm.State) {
 		peer := addrOf(netip.AddrPortFrom(sip.Network(from.Addr()), from.Port()))
-		_, his = st.AddressBan(peer, user)
+		_, ofUser = st.AddressBan(peer, user)
 		_, all = st.AddressBan(peer, "")
 		phone, _ := st.PhoneOf(user)
 		at = slices.ContainsFunc(st.Bindings(phone.Number), func(b fsm.Binding) bool { return b.Flow.Peer == addrOf(from) })
 	})
 	switch {
 	case at || s.bans.shown(from, user):
-	case his && !s.bans.look(from.Addr(), user, now), s.bans.besieged(user, now):
+	case ofUser && !s.bans.look(from.Addr(), user, now), s.bans.besieged(user, now):
 		return barredUser
 	case all && !s.bans.lookAt(from.Addr(), now):
 		return barredAddress
@@ -163,9 +163,9 @@ func (s *Service) barred(from netip.AddrPort, user string) bar {
 // everybody who is new there when many users fail.
 func (s *Service) failed(src netip.Addr, user string) {
 	l := limitsOf(s.params())
-	his, all := s.bans.failed(src, user, time.Now(), l)
-	if his > 0 {
-		s.block(src, user, his, l.tries)
+	ofUser, all := s.bans.failed(src, user, time.Now(), l)
+	if ofUser > 0 {
+		s.block(src, user, ofUser, l.tries)
 	}
 	if all > 0 {
 		s.block(src, "", all, l.failures)

@@ -150,7 +150,7 @@ func (b *bans) good(from netip.AddrPort, user string, now time.Time) (tell bool)
 
 // failed counts a wrong answer. It returns for how long this user, and everybody who is
 // new at the address, is blocked there from now on; 0: not.
-func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (his, all time.Duration) {
+func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (ofUser, all time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if now.Sub(b.minute) > guessesFor {
@@ -167,7 +167,7 @@ func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (his, 
 	t.wrong++
 	t.since = now
 	if l.tries > 0 && t.wrong >= l.tries {
-		his = min(l.suspend<<min(t.blocks, 10), max(l.block, l.suspend))
+		ofUser = min(l.suspend<<min(t.blocks, 10), max(l.block, l.suspend))
 		t.wrong, t.looked = 0, now
 		t.blocks++
 	}
@@ -183,7 +183,7 @@ func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (his, 
 			all = l.block
 		}
 	}
-	return his, all
+	return ofUser, all
 }
 
 // shown says whether the right password of a user came from this very place.

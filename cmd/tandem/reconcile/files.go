@@ -42,7 +42,7 @@ func (r *Report) Rows(yield func([]any) bool) {
 		if c.Answered != 0 {
 			at = time.UnixMilli(c.Answered).UTC().Format(time.DateTime)
 		}
-		caller := cmp.Or(d.Theirs, &Call{}).Caller // our record has it even where it was withheld from him
+		caller := cmp.Or(d.Theirs, &Call{}).Caller // our record has it even where it was withheld from the vendor
 		row := []any{d.Finding.String(), at, caller, c.Callee, c.CallID, deck.Number(d.Disputed.String())}
 		more = yield(append(append(row, side(d.Theirs)...), side(d.Ours)...))
 	}

@@ -6,7 +6,7 @@ import (
 	"tandem/billing"
 )
 
-// CarriedCall is the vendor's side of an answered call: what a comparison with his bill needs.
+// CarriedCall is the vendor's side of an answered call: what a comparison with its bill needs.
 type CarriedCall struct {
 	CDR      uint64         `json:"cdr"`
 	Amends   uint64         `json:"amends,omitempty" doc:"It replaces this record"`

@@ -202,8 +202,8 @@ type AccountSettings struct {
 	Advance     Seconds         `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Talk time that a call has to be able to pay for before it starts"`
 	MaxSpend    billing.Amount  `json:"max_spend,omitzero" doc:"Most that may be spent in a day; default: no limit"`
 	LowBalance  billing.Amount  `json:"low_balance,omitzero" doc:"Balance below which the account is reported; of a vendor, what calls may still cost"`
-	Prepaid     bool            `json:"prepaid,omitzero" doc:"We pay this vendor ahead: his gateways are skipped when that is used up"`
-	MaxOwed     billing.Amount  `json:"max_owed,omitzero" doc:"The gateways of this vendor are skipped when we owe him so much; default: no limit"`
+	Prepaid     bool            `json:"prepaid,omitzero" doc:"We pay this vendor ahead: its gateways are skipped when that is used up"`
+	MaxOwed     billing.Amount  `json:"max_owed,omitzero" doc:"The gateways of this vendor are skipped when we owe it so much; default: no limit"`
 	Taxes       []Tax           `json:"taxes,omitzero" nullable:"false" maxItems:"64" doc:"Taxes on top of its prices, as PERCENT or PERCENT:CALLS"`
 	Agent       string          `json:"agent,omitzero" maxLength:"64" doc:"The agent whose customer it is; default: none"`
 	IsAgent     bool            `json:"is_agent,omitzero" doc:"It may have customers, and pays for their calls by its own rate table"`
@@ -310,7 +310,7 @@ type FraudRuleSettings struct {
 	MaxShort      uint32         `json:"max_short,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls shorter than 10 s in the window"`
 	MaxUnanswered uint32         `json:"max_unanswered,omitzero" minimum:"0" maximum:"100" doc:"Highest share of unanswered calls in the window, from 20 calls on"`
 	MaxSequential uint32         `json:"max_sequential,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls in a row to numbers that differ only in their last two digits"`
-	Learn         Seconds        `json:"learn,omitzero" minimum:"0" maximum:"3162240000" doc:"After watching a customer for so long, a destination that he has never called breaks the rule"`
+	Learn         Seconds        `json:"learn,omitzero" minimum:"0" maximum:"3162240000" doc:"After watching a customer for so long, a destination that it has never called breaks the rule"`
 	Action        string         `json:"action,omitzero" enum:"block,alarm,limit,block-account,forbid" doc:"What follows from a broken limit; forbid refuses every call"`
 	Lasts         Seconds        `json:"lasts,omitzero" minimum:"0" maximum:"3162240000" doc:"How long a block and its alarm last; default: a day"`
 }
