@@ -106,7 +106,7 @@ func TestCheckersFind(t *testing.T) {
 			both(h, func(f *chaos.Final) { f.Accounts[0].Balance.Funds--; f.Accounts[2].Balance.Funds++ })
 		}, "conservation", "its transfers say"},
 		{func(h *chaos.History) { h.Readings[0].Accounts[0].Balance.Reserved = 2 * billing.Unit }, "limits", "client:acme has -1.00 available"},
-		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.Accounts[0].Balance.Reserved = 1 }) }, "reservations", "still holds"},
+		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.Accounts[0].Balance.Reserved = 1 }) }, "reservations", "still reserved"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[1].Seq = 3 }) }, "sequence", "CDR 3 is at place 2"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[1].SIPCallIDA = "call-1" }) }, "one CDR per call", "has 2 CDRs"},
 		{func(h *chaos.History) { h.Calls[0].ID = "lost" }, "one CDR per call", "call lost was answered by n1 at 2s and has no CDR"},
