@@ -47,6 +47,9 @@ func (s *State) endCall(cmd *Command, b *EndCall) Result {
 	}
 	e.last = c.legacy(b, &e, s.now)
 	cdr, fee := s.finish(c, e)
+	if e.reason == EndOperator && s.head.Level >= levelGroups {
+		s.orphanIfMoved(b.Call)
+	}
 	return Result{CDR: cdr, Fee: fee}
 }
 

@@ -75,10 +75,7 @@ func (s *State) openIncident(r *FraudRule, i Incident, by NodeID) {
 			Call: id, Epoch: s.calls.get(id).Epoch, How: EndDecision, By: ByServer,
 			Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850, Detail: fraudDetail(r.ID, i.Evidence),
 		})
-		// After a failover its new owner may not have adopted it yet, and now never will.
-		if t := s.ended.edit(id); t != nil && t.Last != nil {
-			t.Left = t.Last.Call.Epoch > 1
-		}
+		s.orphanIfMoved(id)
 	}
 	i.Ended = uint32(len(covered))
 	s.incidents.put(k, i)

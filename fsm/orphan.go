@@ -35,6 +35,14 @@ func (o *Orphan) keep(c *Call) {
 	o.Call = c
 }
 
+// orphanIfMoved is for a call that somebody other than its owner has just ended. After a
+// failover the new owner may not have adopted it yet, and now never will.
+func (s *State) orphanIfMoved(id CallID) {
+	if t := s.ended.edit(id); t != nil && t.Last != nil {
+		t.Left = t.Last.Call.Epoch > 1
+	}
+}
+
 // forgetOrphan drops what telling the legs of a call takes.
 func (s *State) forgetOrphan(due dueKey[CallID]) {
 	t := s.ended.edit(due.key)
