@@ -18,9 +18,9 @@ FROM        ?= 1
 E2E         ?= .
 ROW         ?=
 
-# Every target builds packages alike, so that each is compiled once: without paths,
+# Every target builds packages alike, so that each is compiled once: without paths and debug data,
 # and without cgo, which only the race detector needs. `make check` vets them.
-export GOFLAGS     := -trimpath -vet=off
+export GOFLAGS     := -trimpath -vet=off -gcflags=tandem/...=-dwarf=false
 export CGO_ENABLED := 0
 
 .PHONY: help

@@ -151,7 +151,7 @@ func (s *State) verify() error {
 		}
 	}
 	for _, e := range entities {
-		e.store.each(s, func(id string, r Record) {
+		e.store.(store).each(s, func(id string, r Record) {
 			if err := s.verifyRecord(r); err != nil || r.Subject().ID != id {
 				bad("%s %s: %v", e.Name, id, err)
 			}
@@ -194,7 +194,7 @@ func (s *State) verifyRecord(r Record) (err error) {
 		}
 	}
 	schema.Refs(r, func(entity, id string) {
-		if EntityNamed(entity).store.get(s, id) == nil {
+		if EntityNamed(entity).store.(store).get(s, id) == nil {
 			err = fmt.Errorf("%s %q is not there", entity, id)
 		}
 	})

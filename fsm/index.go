@@ -94,7 +94,7 @@ func (s *State) reindex() {
 	s.ix.sums = s.sumUp()
 	s.resolve()
 	for _, e := range entities {
-		e.store.each(s, func(_ string, r Record) { s.ix.referrers.add(r) })
+		e.store.(store).each(s, func(_ string, r Record) { s.ix.referrers.add(r) })
 	}
 	s.mappings.each(func(id string, g *MappingGateway) {
 		s.ix.known(g)

@@ -24,7 +24,9 @@ type Entity struct {
 	Key   string // what the name of a record is called in JSON and in files
 	Help  string
 	Since uint16 // feature level; 0: from the beginning
-	store store
+	// store is a [store]. With that type, which mentions State, the compiler would instantiate
+	// all tables anew in each package that reads a description: 20 MB of code each time.
+	store any
 }
 
 // entities stand behind those that they refer to, where that is possible.
@@ -69,8 +71,11 @@ func findEntity(match func(Entity) bool) *Entity {
 	return nil
 }
 
-// New returns a record whose settings are all zero.
-func (e *Entity) New(id string) Record { return e.store.blank(id) }
+// New returns a record whose settings are all zero. It is not inlined for the sake of
+// Entity.store.
+//
+//go:noinline
+func (e *Entity) New(id string) Record { return e.store.(store).blank(id) }
 
 // Fields returns the settings of a new record.
 func (e *Entity) Fields() schema.Fields { return schema.Of(e.New("")) }
@@ -78,7 +83,7 @@ func (e *Entity) Fields() schema.Fields { return schema.Of(e.New("")) }
 // Record returns a copy of the record that a subject names, or nil.
 func (s *State) Record(about Subject) Record {
 	if e := about.Kind.Entity(); e != nil {
-		return e.store.get(s, about.ID)
+		return e.store.(store).get(s, about.ID)
 	}
 	if p := s.params.get(about.ID); p != nil && about.Kind == SubjectParameter {
 		return &SetParameter{Name: about.ID, Value: p.Value}
@@ -88,7 +93,7 @@ func (s *State) Record(about Subject) Record {
 
 // Records returns copies of at most limit records of an entity behind a name, by name.
 func (s *State) Records(e *Entity, after string, limit int) []Record {
-	return e.store.page(s, after, limit)
+	return e.store.(store).page(s, after, limit)
 }
 
 // RecordsOf is [State.Records] for those that are an account, or name it.
@@ -104,7 +109,7 @@ func (s *State) RecordsOf(account string, e *Entity, after string, limit int) (o
 	}
 	slices.Sort(ids)
 	for _, id := range ids[:min(len(ids), limit)] {
-		out = append(out, e.store.get(s, id))
+		out = append(out, e.store.(store).get(s, id))
 	}
 	return out
 }

@@ -115,7 +115,7 @@ func (s *State) takeSettings(r Record, b *Put) error {
 		f.Take(given[i])
 		err := f.Check()
 		f.Refs(func(entity, id string) {
-			if err == nil && EntityNamed(entity).store.get(s, id) == nil {
+			if err == nil && EntityNamed(entity).store.(store).get(s, id) == nil {
 				err = fmt.Errorf("%s: %s %q is not there", f.Path(), entity, id)
 			}
 		})

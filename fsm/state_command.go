@@ -213,9 +213,9 @@ func (s *State) setting(cmd *Command) Result {
 func (s *State) administer(cmd *Command) Result {
 	switch b := cmd.Body.(type) {
 	case *Put:
-		return b.Record.Subject().Kind.Entity().store.put(s, b)
+		return b.Record.Subject().Kind.Entity().store.(store).put(s, b)
 	case *Delete:
-		return b.Entity.Entity().store.remove(s, b.ID)
+		return b.Entity.Entity().store.(store).remove(s, b.ID)
 	case *ClearIncidents:
 		return s.clearIncidents(b)
 	case userCommand:

@@ -104,7 +104,7 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 
 func (x resource[R, S, T]) begin(ctx context.Context, id string) *edit {
 	e := &edit{about: fsm.Subject{Kind: x.entity().Kind, ID: id}, change: fsm.Change{By: authorOf(ctx)}}
-	x.cfg.State.View(func(st *fsm.State) {
+	x.server.cfg.State.View(func(st *fsm.State) {
 		e.old, e.next, e.revision = st.Record(e.about), st.Record(e.about), st.Revision(e.about)
 	})
 	return e
@@ -157,7 +157,7 @@ const maxWrongSettings = 32
 func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *fsm.Put) (*object[T], error) {
 	var err error
 	if e.change.Do, err = fsm.AppendBody(nil, "", do); err != nil {
-		return nil, x.unavailable(err)
+		return nil, x.server.unavailable(err)
 	}
 	if e.pinned && e.change.If != fsm.IfNew {
 		if e.change.If == fsm.IfCurrent && e.change.Revision != e.revision {
@@ -165,8 +165,8 @@ func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *
 		}
 		e.change.If, e.change.Revision = fsm.IfCurrent, e.revision
 	}
-	r, err := x.propose(ctx, key, &e.change)
-	if x.note(ctx, do, r, err); err != nil {
+	r, err := x.server.propose(ctx, key, &e.change)
+	if x.server.note(ctx, do, r, err); err != nil {
 		return nil, err
 	}
 	return x.find(e.about.ID, r.Index)

@@ -20,7 +20,7 @@ import (
 // types of its settings and of the whole object. Settings pass by their description; the
 // functions, any of which may be nil, are for what is not a plain setting.
 type resource[R fsm.Record, S client.Settings, T any] struct {
-	*server
+	server  *server  // not embedded: each resource would get a copy of all its methods
 	tag     string   // of its operations in OpenAPI
 	roles   []string // who may change it
 	readers []string // who may see it; empty: all staff
@@ -76,7 +76,7 @@ func (x resource[R, S, T]) serve(api huma.API) {
 	huma.Register(api, op(http.MethodGet, one, "get-%s", "Show one %s", x.readers...), x.get)
 	huma.Register(api, put, x.put)
 	huma.Register(api, patch, x.patch)
-	x.patchers[e.Kind] = patcher{&patch, func(ctx context.Context, in *changing) error {
+	x.server.patchers[e.Kind] = patcher{&patch, func(ctx context.Context, in *changing) error {
 		_, err := x.patch(ctx, in)
 		return err
 	}}
@@ -96,7 +96,7 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 	var items []T
 	var index uint64
 	next := ""
-	x.cfg.State.View(func(st *fsm.State) {
+	x.server.cfg.State.View(func(st *fsm.State) {
 		switch agent := confinedTo(ctx); {
 		case agent != "" && in.Account == "":
 			records = st.BranchRecords(agent, x.entity(), after, in.Limit)
@@ -150,7 +150,7 @@ func (x resource[R, S, T]) find(id string, changed uint64) (*object[T], error) {
 	about := fsm.Subject{Kind: x.entity().Kind, ID: id}
 	var r fsm.Record
 	var out *object[T]
-	x.cfg.State.View(func(st *fsm.State) {
+	x.server.cfg.State.View(func(st *fsm.State) {
 		if r = st.Record(about); r != nil {
 			out = &object[T]{Index: cmp.Or(changed, st.Index()), ETag: etag(st.Revision(about)), Body: shownBy(st, r.(R), x.status, x.detail)}
 		}
@@ -167,5 +167,5 @@ func missing(about fsm.Subject) error {
 }
 
 func (x resource[R, S, T]) delete(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return x.remove(ctx, in.Key, &fsm.Delete{Entity: x.entity().Kind, ID: in.ID})
+	return x.server.remove(ctx, in.Key, &fsm.Delete{Entity: x.entity().Kind, ID: in.ID})
 }
