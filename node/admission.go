@@ -51,7 +51,7 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 	case n.calls.InDialog(packet): // a carrier's Contact may be none of the addresses that we dial
 		return true
 	case n.phoned.Load(): // phones are anywhere
-		return n.hears(src.Addr(), packet)
+		return n.hears(src, packet)
 	}
 	if isInvite { // an illegal call
 		n.admission.Refused(time.Now(), admission.Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: packet})
@@ -62,18 +62,18 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 // hears says whether a packet from no gateway may be a phone's. Scanners ask with OPTIONS and
 // get nothing, nor does a source that begins with anything but a REGISTER or a call. What may
 // belong to a call passes.
-func (n *Node) hears(src netip.Addr, packet []byte) bool {
+func (n *Node) hears(src netip.AddrPort, packet []byte) bool {
 	switch {
 	case len(packet) == 0: // a connection that has said nothing yet
 		return true
 	case bytes.HasPrefix(packet, optionsLine): // a PBX takes a trunk out of service that does not answer it
-		return !n.phones.Unproven(src)
+		return n.phones.RegisteredFrom(src)
 	case bytes.HasPrefix(packet, responseLine), bytes.HasPrefix(packet, cancelLine), bytes.HasPrefix(packet, ackLine):
 		return true
 	case bytes.HasPrefix(packet, registerLine), bytes.HasPrefix(packet, inviteLine), hasToTag(packet):
 		return true
 	}
-	return !n.phones.Unproven(src)
+	return !n.phones.Unproven(src.Addr())
 }
 
 // hasToTag reports whether a message that has not been parsed belongs to a dialog, as

@@ -50,7 +50,7 @@ func TestWhatUnknownSourcesMaySay(t *testing.T) {
 		{other, "SIP/2.0 200 OK\r\n", true},
 		{other, "OPTIONS sip:x SIP/2.0\r\n", false},
 	} {
-		if got := n.hears(tt.src, []byte(tt.first)); got != tt.want {
+		if got := n.hears(netip.AddrPortFrom(tt.src, 5060), []byte(tt.first)); got != tt.want {
 			t.Errorf("%q from %s: heard %v, want %v", tt.first, tt.src, got, tt.want)
 		}
 	}

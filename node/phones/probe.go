@@ -47,15 +47,16 @@ type watch struct {
 	all   bool                           // look at all phones
 	flows map[string]map[string]*watched // by number and name of the contact
 	// homes are the addresses that phones are registered from, on all nodes, with how
-	// many contacts are there; housed are the same by number.
+	// many contacts are there; ports are the same with their ports, housed by number.
 	homes  map[netip.Addr]int
-	housed map[string][]netip.Addr
+	ports  map[netip.AddrPort]int
+	housed map[string][]netip.AddrPort
 }
 
 func newWatch() watch {
 	return watch{
 		wake: make(chan struct{}, 1), flows: map[string]map[string]*watched{},
-		homes: map[netip.Addr]int{}, housed: map[string][]netip.Addr{},
+		homes: map[netip.Addr]int{}, ports: map[netip.AddrPort]int{}, housed: map[string][]netip.AddrPort{},
 	}
 }
 
@@ -63,10 +64,10 @@ func newWatch() watch {
 // this node's are probed from now on.
 func (s *Service) Follow(number string) {
 	var mine []fsm.Binding
-	var homes []netip.Addr
+	var homes []netip.AddrPort
 	s.cfg.Directory.View(func(st *fsm.State) {
 		for _, b := range st.Bindings(number) {
-			homes = append(homes, sip.Network(netip.AddrFrom16(b.Flow.Peer.IP)))
+			homes = append(homes, netip.AddrPortFrom(netip.AddrFrom16(b.Flow.Peer.IP).Unmap(), b.Flow.Peer.Port))
 			if owner, ok := st.FlowOwner(b.Flow); ok && owner == s.cfg.Node {
 				mine = append(mine, b)
 			}

@@ -174,11 +174,10 @@ func (w *watch) registeredAt(a netip.Addr) bool {
 }
 
 // house takes the addresses that a phone is registered from. w.mu is held.
-func (w *watch) house(number string, at []netip.Addr) {
+func (w *watch) house(number string, at []netip.AddrPort) {
 	for _, a := range w.housed[number] {
-		if w.homes[a]--; w.homes[a] == 0 {
-			delete(w.homes, a)
-		}
+		count(w.homes, sip.Network(a.Addr()), -1)
+		count(w.ports, a, -1)
 	}
 	if len(at) == 0 {
 		delete(w.housed, number)
@@ -186,6 +185,20 @@ func (w *watch) house(number string, at []netip.Addr) {
 	}
 	w.housed[number] = at
 	for _, a := range at {
-		w.homes[a]++
+		count(w.homes, sip.Network(a.Addr()), 1)
+		count(w.ports, a, 1)
 	}
+}
+
+func count[K comparable](counts map[K]int, k K, n int) {
+	if counts[k] += n; counts[k] == 0 {
+		delete(counts, k)
+	}
+}
+
+// RegisteredFrom reports whether a phone has registered from this very address and port.
+func (s *Service) RegisteredFrom(source netip.AddrPort) bool {
+	s.watch.mu.Lock()
+	defer s.watch.mu.Unlock()
+	return s.watch.ports[netip.AddrPortFrom(source.Addr().Unmap(), source.Port())] > 0
 }
