@@ -10,6 +10,7 @@ import (
 	bytewise "encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -71,8 +72,11 @@ func (l *lab) aged(accounts, calls int) {
 	}
 	a.backup("archive.backup")
 	l.must("backup", "restore", "archive.backup", "--config", l.nodes[0].file())
+	// The others get records before their first start, so they are not empty and would keep their generation.
+	identity, err := os.ReadFile(filepath.Join(l.dir, "cluster", l.nodes[0].name, "cluster.json"))
 	for _, m := range l.nodes {
-		if m != l.nodes[0] {
+		if err := errors.Join(err, os.WriteFile(filepath.Join(l.dir, "cluster", m.name, "cluster.json"), identity, 0o600)); err != nil {
+			l.t.Fatal(err)
 		}
 		home := filepath.Join(l.dir, "cluster", m.name, "cdr")
 		if err := os.RemoveAll(home); err != nil {
