@@ -74,14 +74,6 @@ func orNothing(s client.Seconds) any {
 	return s
 }
 
-// noMoney leaves an amount out when there is none.
-func noMoney(m billing.Amount) any {
-	if m == 0 {
-		return nil
-	}
-	return m
-}
-
 // accountPay moves money between the house and an account.
 func (a *app) accountPay(use, short string) *cobra.Command {
 	cmd := &cobra.Command{Use: use + " ID AMOUNT", Short: short, Args: cobra.ExactArgs(2)}

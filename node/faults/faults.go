@@ -42,12 +42,6 @@ const maxFaults = 64
 // ErrGame is wrapped by every refusal of a game.
 var ErrGame = errors.New("not a game")
 
-// lasting are the faults that are in force as long as the game has them.
-var lasting = []chaos.Kind{
-	chaos.Partition, chaos.Cut, chaos.Loss, chaos.Dup, chaos.Reorder, chaos.Delay,
-	chaos.SlowDisk, chaos.HangDisk, chaos.FailDisk, chaos.FullDisk, chaos.Clock,
-}
-
 // Faults is the seam of one node.
 type Faults struct {
 	node string
