@@ -154,15 +154,16 @@ bench: ## benchmarks beside the code; BENCH=regexp BENCHTIME=1s
 fuzz: ## every fuzz target of the packages FUZZ=./... for FUZZTIME=10s
 	@.ci/timed fuzz .ci/fuzz $(FUZZTIME) $(FUZZ)
 
-# A runtime with which a simulated run can be repeated exactly.
+# The simulator on a runtime with which a run can be repeated exactly. Its planted bugs
+# sleep unless TANDEM_PLANT names one, so swarm and plants share the build.
 .PHONY: exact
 exact:
 	@go run ./chaos/sim/exact -out bin/.exact
+	@.ci/timed build bash -c 'for p in chaos chaos/sim; do go test -c -tags "simexact plants" -overlay bin/.exact/overlay.json -o bin/.exact/$$(basename $$p).plants ./$$p; done'
 
 .PHONY: swarm
 swarm: exact ## SEEDS=300 whole clusters in virtual time, from seed FROM=1, each exactly repeatable
-	@.ci/timed build go test -c -tags simexact -overlay bin/.exact/overlay.json -o bin/.exact/sim.test ./chaos/sim
-	@.ci/timed swarm .ci/swarm bin/.exact/sim.test $(FROM) $(SEEDS)
+	@.ci/timed swarm .ci/swarm bin/.exact/sim.plants $(FROM) $(SEEDS)
 
 .PHONY: alone
 alone: ## the state machine by itself: RUNS=5000 stories of random commands
@@ -171,7 +172,6 @@ alone: ## the state machine by itself: RUNS=5000 stories of random commands
 
 .PHONY: plants
 plants: exact ## hunt each planted bug within HUNT=200 seeds; HUNT=0: only its recorded seed
-	@.ci/timed build bash -c 'for p in chaos chaos/sim; do go test -c -tags "simexact plants" -overlay bin/.exact/overlay.json -o bin/.exact/$$(basename $$p).plants ./$$p; done'
 	@.ci/timed plants .ci/plants bin/.exact $(HUNT)
 
 # The linter is built once per version and stays out of go.mod.
