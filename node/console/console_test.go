@@ -50,7 +50,7 @@ func TestPolicy(t *testing.T) {
 
 // Every text in the sources is translated, with the same placeholders.
 func TestChinese(t *testing.T) {
-	raw, err := os.ReadFile("src/zh.json")
+	raw, err := dist.ReadFile("dist/zh-CN.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestChinese(t *testing.T) {
 		}
 		for _, match := range call.FindAllStringSubmatch(string(source), -1) {
 			if text := match[1]; chinese[text] == "" || !slices.Equal(placeholders(text), placeholders(chinese[text])) {
-				t.Errorf("%s: %q is %q in src/zh.json", name, text, chinese[text])
+				t.Errorf("%s: %q is %q in src/zh", name, text, chinese[text])
 			}
 		}
 	}

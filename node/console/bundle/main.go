@@ -4,6 +4,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -52,5 +53,26 @@ func bundle(dir string) ([]esbuild.OutputFile, error) {
 	if messages := append(result.Errors, result.Warnings...); len(messages) > 0 {
 		return nil, errors.New(strings.Join(esbuild.FormatMessages(messages, esbuild.FormatMessagesOptions{}), ""))
 	}
-	return result.OutputFiles, nil
+	chinese, err := catalogue(filepath.Join(dir, "src/zh"))
+	return append(result.OutputFiles, esbuild.OutputFile{Path: filepath.Join(dir, "dist/zh-CN.json"), Contents: chinese}), err
+}
+
+// catalogue merges the translations in dir into one file, which only those who read that
+// language download.
+func catalogue(dir string) ([]byte, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	texts := map[string]string{}
+	for _, entry := range entries {
+		raw, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		if err != nil {
+			return nil, err
+		}
+		if err := json.Unmarshal(raw, &texts); err != nil {
+			return nil, fmt.Errorf("%s: %w", entry.Name(), err)
+		}
+	}
+	return json.Marshal(texts)
 }

@@ -1,6 +1,7 @@
 import { render } from "preact";
 import { resume } from "./lib/session";
+import { setLanguage } from "./lib/text";
 import { App } from "./screens/app";
 
 resume();
-render(<App />, document.getElementById("app")!);
+setLanguage().finally(() => render(<App />, document.getElementById("app")!));

@@ -1,14 +1,22 @@
 // Translation, and how numbers, money and times are written.
-import chinese from "../zh.json";
-import { preference } from "./store";
+import { preference, Store } from "./store";
 
-export const language = preference("language", navigator.language.startsWith("zh") ? "zh-CN" : "en");
+const preferred = preference("language", navigator.language.startsWith("zh") ? "zh-CN" : "en");
+const catalogues: Record<string, Map<string, string>> = { en: new Map() };
 
-const catalogues: Record<string, Map<string, string>> = { "zh-CN": new Map(Object.entries(chinese)) };
+/** language is the one whose texts are loaded and shown. */
+export const language = new Store("en");
+
+/** setLanguage changes the language, by default to the one that this browser had last. */
+export async function setLanguage(name = preferred.value) {
+  catalogues[name] ??= new Map(Object.entries(await (await fetch(`/${name}.json`)).json()));
+  preferred.set(name);
+  language.set(name);
+}
 
 /** t translates an English text and fills in {0}, {1} and so on. */
 export function t(text: string, ...values: unknown[]): string {
-  return (catalogues[language.value]?.get(text) ?? text).replace(/\{(\d)\}/g, (_, i) => String(values[i]));
+  return (catalogues[language.value].get(text) ?? text).replace(/\{(\d)\}/g, (_, i) => String(values[i]));
 }
 
 const acronyms = /\b(cps|ip|nat|pai|ppi|rpid|s?rtp|sdp|sip|dtmf|id|asr|acd|pdd|totp|tls)(?=s?\b)/g;

@@ -6,7 +6,7 @@ import { go, to, useRoute } from "../lib/route";
 import { type Entity, entities } from "../lib/schema";
 import { may, signOut } from "../lib/session";
 import { preference, useStore } from "../lib/store";
-import { clock, label, language, t } from "../lib/text";
+import { clock, label, language, setLanguage, t } from "../lib/text";
 import type { Identity, Status } from "../lib/types";
 import { Task, Toast } from "../ui/feedback";
 import { Badge, Page } from "../ui/layout";
@@ -131,9 +131,7 @@ function Preferences() {
         <option value="light">{t("Light")}</option>
         <option value="dark">{t("Dark")}</option>
       </select>
-      <button class="quiet" onClick={() => language.set(english ? "zh-CN" : "en")}>
-        {english ? "中文" : "English"}
-      </button>
+      <Task quiet title={english ? "中文" : "English"} run={() => setLanguage(english ? "zh-CN" : "en")} />
     </span>
   );
 }
