@@ -20,10 +20,13 @@ import "time"
 
 // Level is the newest feature level that this binary can apply. A change of any
 // outcome of Apply, fix or feature, sits behind a higher level.
-const Level uint16 = 7
+const Level uint16 = 8
 
 // levelGroups is the feature level that has brought number groups and notes.
 const levelGroups = 7
+
+// levelReports is the feature level that has brought reports, alarms and sinks.
+const levelReports = 8
 
 // LevelOf returns the feature level that has to be in force before a command may
 // stand in the log: programs below it could not even read it.
