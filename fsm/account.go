@@ -66,7 +66,7 @@ var accountType = schema.Enum[AccountType]("", "client", "vendor")
 var accountEntity = Entity{
 	Kind: SubjectAccount, Name: "account", Path: "/accounts", Key: "id",
 	Help:  "The money of a customer or a vendor",
-	store: storeOf(maxAccounts, validName, func(s *State) *table[string, Account] { return s.accounts }),
+	store: storeOf(maxAccounts, validName, func(s *State) table[string, Account] { return s.accounts }),
 }
 
 // Subject implements [Record].
@@ -311,7 +311,7 @@ func (w rateWindow) after(now Time, period time.Duration) rateWindow {
 // runs out. It returns where to go on, or "".
 func (s *State) LowBalances(after string, f func(*Account)) (next string) {
 	seen := 0
-	s.accounts.ranks.above(&after, func(id string) bool {
+	s.accounts.ranked().above(&after, func(id string) bool {
 		a := s.accounts.get(id)
 		if least := cmp.Or(a.LowBalance, s.set.LowBalance); least != 0 && a.Type == Client && !a.Locked && a.Balance.Funds < least {
 			f(a)

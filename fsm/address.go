@@ -38,7 +38,7 @@ func (s *State) checkAddresses(b *NodeUp) Result {
 			return refuse(Conflict, fmt.Sprintf("address %s is in the configuration of node %s, too", a.IP, old.Home))
 		}
 	}
-	if s.addresses.count+added > maxAddresses {
+	if s.addresses.len()+added > maxAddresses {
 		return refuse(Full, fmt.Sprintf("%d service addresses", maxAddresses))
 	}
 	return Result{}

@@ -144,8 +144,8 @@ func (s *State) audit(a Audited) {
 	case a.Action.changesSettings():
 		s.revisions.put(a.About, revision{a.Seq})
 	}
-	for s.trail.count > maxTrail || s.ix.trail > maxTrailBytes {
-		oldest := a.Seq - uint64(s.trail.count) + 1
+	for s.trail.len() > maxTrail || s.ix.trail > maxTrailBytes {
+		oldest := a.Seq - uint64(s.trail.len()) + 1
 		s.ix.trail -= s.trail.get(oldest).size()
 		s.trail.remove(oldest)
 	}

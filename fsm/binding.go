@@ -156,7 +156,7 @@ func (s *State) admitContacts(p *Phone, b *PutBinding) Result {
 	most := int(cmp.Or(p.MaxContacts, defaultContacts))
 	excess := len(after) - most
 	switch {
-	case excess <= 0 && s.bindings.count+len(after)-len(s.ix.bound[p.Number]) > maxBindings:
+	case excess <= 0 && s.bindings.len()+len(after)-len(s.ix.bound[p.Number]) > maxBindings:
 		return refuse(Full, fmt.Sprintf("%d registered contacts", maxBindings))
 	case excess <= 0:
 		return Result{}

@@ -40,7 +40,7 @@ func (s *State) windowsOf(list BlacklistKind) iter.Seq2[fraud.Key, fraud.Window]
 
 // windowStore lets package fraud keep its windows among the records.
 type windowStore struct {
-	t *table[fraud.Key, fraud.Window]
+	t table[fraud.Key, fraud.Window]
 }
 
 // Window returns a window.
@@ -169,7 +169,7 @@ const levelBlocks = 6
 func (s *State) blockNumber(k fraud.Key, e fraud.Evidence, lifetime time.Duration, by NodeID, sample string) {
 	old, until := s.blacklist.get(k), s.now.Add(lifetime)
 	switch {
-	case old == nil && s.blacklist.count >= maxBlacklistEntries:
+	case old == nil && s.blacklist.len() >= maxBlacklistEntries:
 		return // a full list blocks no more; what is on it expires
 	case old != nil && s.head.Level >= levelBlocks && (old.Until == 0 || old.Until > until):
 		return // an operator's, mostly: a call that is refused for something else is counted, too
@@ -229,7 +229,7 @@ func (s *State) putBlacklistEntry(put *PutBlacklistEntry) Result {
 	}
 	k := fraud.Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
 	old := s.blacklist.get(k)
-	if old == nil && s.blacklist.count >= maxBlacklistEntries {
+	if old == nil && s.blacklist.len() >= maxBlacklistEntries {
 		return refuse(Full, fmt.Sprintf("%d entries in the dynamic blacklist", maxBlacklistEntries))
 	}
 	n := BlacklistEntry{Number: b.Number, List: b.List, Scope: b.Scope, Account: b.Account, Since: s.now}

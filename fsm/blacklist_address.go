@@ -29,7 +29,7 @@ func (s *State) putAddress(put *PutBlacklistEntry) Result {
 	k := n.key()
 	old := s.blacklist.get(k)
 	switch {
-	case old == nil && (s.blacklist.count >= maxBlacklistEntries || !n.Manual && s.ix.addresses >= maxBlockedAddresses):
+	case old == nil && (s.blacklist.len() >= maxBlacklistEntries || !n.Manual && s.ix.addresses >= maxBlockedAddresses):
 		return refuse(Full, fmt.Sprintf("%d addresses in the dynamic blacklist", s.ix.addresses))
 	case old != nil && old.Manual && !n.Manual:
 		return Result{} // an operator's stays as it is

@@ -40,7 +40,7 @@ const (
 var calendarEntity = Entity{
 	Kind: SubjectCalendar, Name: "calendar", Path: "/calendars", Key: "id",
 	Help:  "Named hours of the week and special days, in a time zone",
-	store: storeOf(maxCalendars, validName, func(s *State) *table[string, Calendar] { return s.calendars }),
+	store: storeOf(maxCalendars, validName, func(s *State) table[string, Calendar] { return s.calendars }),
 }
 
 // Subject implements [Record].

@@ -170,7 +170,7 @@ func (s *State) banned(list, n string) bool {
 // checkBlacklist looks for the numbers in the dynamic blacklist, in the scope of
 // the whole cluster.
 func (s *State) checkBlacklist(d *decision, _ *StartCall) {
-	if d.flags&(FlagEmergency|FlagWhite) != 0 || s.blacklist.count == 0 {
+	if d.flags&(FlagEmergency|FlagWhite) != 0 || s.blacklist.len() == 0 {
 		return
 	}
 	if k, ok := s.callerBlock(d, ""); ok {
@@ -197,8 +197,8 @@ func (s *State) checkDestination(d *decision, _ *StartCall) {
 // over the cluster, because all calls are counted here.
 func (s *State) checkLimits(d *decision, _ *StartCall) {
 	a, g := d.account, d.ingress
-	if s.calls.count >= maxLiveCalls {
-		d.refuse(Full, "%d live calls", s.calls.count)
+	if s.calls.len() >= maxLiveCalls {
+		d.refuse(Full, "%d live calls", s.calls.len())
 		return
 	}
 	if d.flags&FlagEmergency != 0 {
@@ -217,8 +217,8 @@ func (s *State) checkLimits(d *decision, _ *StartCall) {
 		d.refuse(CPSLimit, "gateway %q: %d calls a second", g.ID, g.MaxCPS)
 	case lines > 0 && g.Live >= lines:
 		d.refuse(GatewayLimit, "gateway %q: %d calls", g.ID, g.Live)
-	case s.set.MaxCalls > 0 && s.calls.count >= int(s.set.MaxCalls):
-		d.refuse(AccountLimit, "system: %d calls", s.calls.count)
+	case s.set.MaxCalls > 0 && s.calls.len() >= int(s.set.MaxCalls):
+		d.refuse(AccountLimit, "system: %d calls", s.calls.len())
 	}
 }
 

@@ -87,7 +87,7 @@ func (s *State) chargeExternal(cmd *Command, b *ChargeExternal) Result {
 		return invalid("duration", "%s: want more than 0 and at most %s", b.Duration, longestExternal)
 	case b.Answered <= s.now.Add(-externalWindow) || b.Answered > s.now.Add(externalSkew-b.Duration):
 		return invalid("answered", "want a call that has ended, and was answered within the last %.0f days", externalWindow.Hours()/24)
-	case s.externals.count >= maxExternals:
+	case s.externals.len() >= maxExternals:
 		return refuse(Full, fmt.Sprintf("%d external calls are remembered", maxExternals))
 	}
 	c, refusal := s.priceExternal(b)

@@ -28,14 +28,14 @@ type breach struct {
 
 // checkFraud applies the fraud rules in the order of their names.
 func (s *State) checkFraud(d *decision, _ *StartCall) {
-	if s.fraudRules.count+s.incidents.count == 0 || d.flags&FlagEmergency != 0 {
+	if s.fraudRules.len()+s.incidents.len() == 0 || d.flags&FlagEmergency != 0 {
 		return
 	}
 	if i := s.incidents.get(watchKey{invalidCallsRule, d.account.ID}); i != nil {
 		d.suspect(i.Rule, i.Evidence)
 		return
 	}
-	s.fraudRules.ranks.above(nil, func(id string) bool {
+	s.fraudRules.ranked().above(nil, func(id string) bool {
 		if r := s.fraudRules.get(id); !r.Disabled && r.watchesAccount(d.account.ID) {
 			s.screen(d, r)
 		}
@@ -154,7 +154,7 @@ func (s *State) eachActivity(account string, rules []string, f func(*FraudRule, 
 
 // activity returns an activity to be changed, or nil if there is no room for it.
 func (s *State) activity(k watchKey) *fraud.Activity {
-	if a := s.activities.edit(k); a != nil || s.activities.count >= maxActivities {
+	if a := s.activities.edit(k); a != nil || s.activities.len() >= maxActivities {
 		return a
 	}
 	return s.activities.put(k, fraud.Activity{})

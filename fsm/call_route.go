@@ -143,7 +143,7 @@ func (w *routing) refuseNumbers(g *RoutingGateway) route.Reason {
 	if r := s.checkGatewayNumbers(&g.Rules, s.timeRule(g.TimeRules), d, d.caller, d.callee); r != route.Usable {
 		return r
 	}
-	if (g.Standalone || s.head.Level >= levelBlocks) && d.flags&FlagWhite == 0 && s.blacklist.count > 0 {
+	if (g.Standalone || s.head.Level >= levelBlocks) && d.flags&FlagWhite == 0 && s.blacklist.len() > 0 {
 		if k, ok := s.callerBlock(d, g.ID); ok {
 			d.hits = append(d.hits, k)
 			return route.CallerBlocked

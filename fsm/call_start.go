@@ -219,7 +219,7 @@ func (s *State) refusedCalls(cmd *Command, b *Refused) Result {
 func (s *State) addTombstone(id CallID, t tombstone) {
 	s.ended.put(id, t)
 	s.ix.ended.push(t.At, id)
-	for s.ended.count > maxEnded {
+	for s.ended.len() > maxEnded {
 		s.dropTombstone(s.ix.ended.pop())
 	}
 	if t.Last != nil {

@@ -42,8 +42,8 @@ func (s *State) checkOwners() error {
 	for _, calls := range s.ix.owned {
 		owned += len(calls)
 	}
-	if owned != s.calls.count {
-		first = fmt.Sprintf("%d calls have owners, there are %d", owned, s.calls.count)
+	if owned != s.calls.len() {
+		first = fmt.Sprintf("%d calls have owners, there are %d", owned, s.calls.len())
 	}
 	s.addresses.each(func(ip string, a *Address) {
 		m := s.members.get(a.Owner)

@@ -94,7 +94,7 @@ func (s *State) today() *Day {
 // Days returns the bookkeeping of all days that had rows and that are kept,
 // oldest first.
 func (s *State) Days() []Day {
-	out := make([]Day, 0, s.days.count)
+	out := make([]Day, 0, s.days.len())
 	for _, n := range s.days.keys() {
 		out = append(out, *s.days.get(n))
 	}

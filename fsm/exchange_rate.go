@@ -61,7 +61,7 @@ const maxCurrencies = 500
 var exchangeRateEntity = Entity{
 	Kind: SubjectExchangeRate, Name: "exchange rate", Path: "/exchange-rates", Key: "id", Since: levelGroups,
 	Help:  "What a currency is worth, for comparing prices",
-	store: storeOf(maxCurrencies, validCurrency, func(s *State) *table[string, ExchangeRate] { return s.exchangeRates }),
+	store: storeOf(maxCurrencies, validCurrency, func(s *State) table[string, ExchangeRate] { return s.exchangeRates }),
 }
 
 // Subject implements [Record].

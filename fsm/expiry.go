@@ -16,9 +16,9 @@ func (s *State) expire() {
 	s.expireEnded()
 	s.expireBindings()
 	expireFrom(&s.ix.keys, s.now.Add(-keyLifetime), func(due dueKey[string]) bool {
-		n := s.keys.count
+		n := s.keys.len()
 		s.forgetKey(due)
-		return s.keys.count < n
+		return s.keys.len() < n
 	})
 	expireFrom(&s.ix.meters, s.now, s.reviewMeter)
 	expireFrom(&s.ix.lapses, s.now, s.lapsePurchase)
@@ -59,6 +59,6 @@ func expireFrom[K any](a *schedule[dueKey[K], struct{}], upTo Time, drop func(du
 // WantsTick reports whether anything in the state waits for log time to pass, so
 // that the leader proposes a Tick when nothing else comes (RULES.md, rule 2).
 func (s *State) WantsTick() bool {
-	return s.calls.count > 0 || s.ended.count > 0 || s.ix.blacklist.len() > 0 || s.ix.expiring.len() > 0 || s.ix.activation.len() > 0 ||
+	return s.calls.len() > 0 || s.ended.len() > 0 || s.ix.blacklist.len() > 0 || s.ix.expiring.len() > 0 || s.ix.activation.len() > 0 ||
 		s.ix.bookings.len() > 0
 }

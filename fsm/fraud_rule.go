@@ -46,7 +46,7 @@ var (
 var fraudRuleEntity = Entity{
 	Kind: SubjectFraudRule, Name: "fraud rule", Path: "/fraud-rules", Key: "id", Since: levelGroups,
 	Help:  "Limits on each customer's calls to risky destinations",
-	store: storeOf(maxFraudRules, validName, func(s *State) *table[string, FraudRule] { return s.fraudRules }),
+	store: storeOf(maxFraudRules, validName, func(s *State) table[string, FraudRule] { return s.fraudRules }),
 }
 
 // Subject implements [Record].

@@ -28,7 +28,7 @@ var (
 var gatewayGroupEntity = Entity{
 	Kind: SubjectGatewayGroup, Name: "gateway group", Path: "/gateway-groups", Key: "id", Since: levelGroups,
 	Help:  "Routing gateways with common limits",
-	store: storeOf(maxGateways, validName, func(s *State) *table[string, GatewayGroup] { return s.gatewayGroups }),
+	store: storeOf(maxGateways, validName, func(s *State) table[string, GatewayGroup] { return s.gatewayGroups }),
 }
 
 // Subject implements [Record].

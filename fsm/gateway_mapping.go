@@ -44,7 +44,7 @@ var portNumber = schema.Integer[uint16]("", 0, math.MaxUint16)
 var mappingEntity = Entity{
 	Kind: SubjectMapping, Name: "mapping gateway", Path: "/gateways/mapping", Key: "id",
 	Help:  "An ingress: where a customer's calls come from",
-	store: storeOf(maxGateways, validName, func(s *State) *table[string, MappingGateway] { return s.mappings }),
+	store: storeOf(maxGateways, validName, func(s *State) table[string, MappingGateway] { return s.mappings }),
 }
 
 // Subject implements [Record].

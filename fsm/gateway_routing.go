@@ -88,7 +88,7 @@ var (
 var routingEntity = Entity{
 	Kind: SubjectRouting, Name: "routing gateway", Path: "/gateways/routing", Key: "id",
 	Help:  "An egress: where calls go to a vendor",
-	store: storeOf(maxGateways, validName, func(s *State) *table[string, RoutingGateway] { return s.routings }),
+	store: storeOf(maxGateways, validName, func(s *State) table[string, RoutingGateway] { return s.routings }),
 }
 
 // Subject implements [Record].

@@ -76,7 +76,7 @@ func (s *State) Hash() Hash {
 }
 
 // total returns the sum with the records that were written since it was taken.
-func (t *table[K, V]) total(h *hasher) sum128 {
+func (t *layered[K, V]) total(h *hasher) sum128 {
 	sum := t.sum
 	dirty := slices.Clone(t.dirty)
 	slices.SortFunc(dirty, t.order)
@@ -127,6 +127,6 @@ func (v *View) HashFull() (full, kept Hash) {
 // brought up to date for the records that are known to have changed.
 func (t *tableView[K, V]) sums(h *hasher) (full, kept sum128) {
 	eachOf(t.layers, func(k K, v *V) { full = full.add(hashRecord(h, &t.shape, k, v)) })
-	as := table[K, V]{shape: t.shape, seed: t.seed, layers: t.layers, sum: t.sum, dirty: t.dirty}
+	as := layered[K, V]{shape: t.shape, seed: t.seed, layers: t.layers, sum: t.sum, dirty: t.dirty}
 	return full, as.total(h)
 }

@@ -334,7 +334,7 @@ func (x *routeIndex) changed() { x.built = nil }
 
 func (s *State) routeIndex() *route.Index {
 	if s.ix.routes.built == nil {
-		gateways := make([]route.Gateway, 0, s.routings.count)
+		gateways := make([]route.Gateway, 0, s.routings.len())
 		s.routings.each(func(id string, g *RoutingGateway) {
 			gateways = append(gateways, route.Gateway{ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate})
 		})

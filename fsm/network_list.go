@@ -31,7 +31,7 @@ var networkSet = schema.List(ipNetwork, maxNetworks).Normalised(disjoint)
 var networkListEntity = Entity{
 	Kind: SubjectNetworkList, Name: "network list", Path: "/network-lists", Key: "id", Since: levelGroups,
 	Help:  "IP networks from which customers may not call or register, or the only ones from which they may",
-	store: storeOf(maxNetworkLists, validName, func(s *State) *table[string, NetworkList] { return s.networkLists }),
+	store: storeOf(maxNetworkLists, validName, func(s *State) table[string, NetworkList] { return s.networkLists }),
 }
 
 // Subject implements [Record].
@@ -80,7 +80,7 @@ func (l *NetworkList) has(a Addr) bool {
 func (s *State) fencedOut(account string, from Addr) string {
 	var ban, fence string
 	inside := false
-	s.networkLists.ranks.above(nil, func(id string) bool {
+	s.networkLists.ranked().above(nil, func(id string) bool {
 		switch l := s.networkLists.get(id); {
 		case l.Expires != 0 && s.now >= l.Expires, len(l.Accounts) > 0 && !slices.Contains(l.Accounts, account):
 		case l.Allow:

@@ -19,7 +19,7 @@ type NumberGroup struct {
 var numberGroupEntity = Entity{
 	Kind: SubjectNumberGroup, Name: "number group", Path: "/number-groups", Key: "id", Since: levelGroups,
 	Help:  "Numbers and prefixes that number lists share",
-	store: storeOf(maxLists, validName, func(s *State) *table[string, NumberGroup] { return s.groups }),
+	store: storeOf(maxLists, validName, func(s *State) table[string, NumberGroup] { return s.groups }),
 }
 
 // maxGroups bounds the groups of one list: a call looks into each of them.

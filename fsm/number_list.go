@@ -20,7 +20,7 @@ type NumberList struct {
 var numberListEntity = Entity{
 	Kind: SubjectNumberList, Name: "number list", Path: "/number-lists", Key: "name",
 	Help:  "Numbers for the black and white lists of gateways; whitelist and emergency are the system's own",
-	store: storeOf(maxLists, validName, func(s *State) *table[string, NumberList] { return s.lists }),
+	store: storeOf(maxLists, validName, func(s *State) table[string, NumberList] { return s.lists }),
 }
 
 // Subject implements [Record].

@@ -39,7 +39,7 @@ var (
 var packageEntity = Entity{
 	Kind: SubjectPackage, Name: "package", Path: "/packages", Key: "id",
 	Help:  "Talk time and terms that accounts buy or rent; a purchase stays as it was bought",
-	store: storeOf(maxPackages, validName, func(s *State) *table[string, Package] { return s.packages }),
+	store: storeOf(maxPackages, validName, func(s *State) table[string, Package] { return s.packages }),
 }
 
 // Subject implements [Record].
@@ -232,7 +232,7 @@ func (s *State) buyPackage(b *BuyPackage) Result {
 // roomFor refuses a purchase that the state could not keep.
 func (s *State) roomFor(a *Account, p *Package) Result {
 	s.dropUsed(a.ID)
-	if s.purchases.count >= maxPurchases || len(s.ix.purchases[a.ID]) >= maxPurchasesEach {
+	if s.purchases.len() >= maxPurchases || len(s.ix.purchases[a.ID]) >= maxPurchasesEach {
 		return refuse(Full, fmt.Sprintf("account %q has %d packages", a.ID, len(s.ix.purchases[a.ID])))
 	}
 	if _, err := a.Balance.Post(-p.Price); (err == nil || s.head.Level >= levelGroups) && s.soldOut(p) {
@@ -331,7 +331,7 @@ func (s *State) endPurchase(p *Purchase) {
 
 // addPurchase enters a purchase in the order of use: by priority, those that end
 // first, then the oldest.
-func (x *indexes) addPurchase(p *Purchase, all *table[purchaseKey, Purchase]) {
+func (x *indexes) addPurchase(p *Purchase, all table[purchaseKey, Purchase]) {
 	of := func(id uint64) *Purchase { return all.get(purchaseKey{p.Account, id}) }
 	ids := append(slices.Clip(x.purchases[p.Account]), p.ID)
 	slices.SortFunc(ids, func(a, b uint64) int { return of(a).before(of(b)) })

@@ -57,7 +57,7 @@ var (
 var phoneEntity = Entity{
 	Kind: SubjectPhone, Name: "phone", Path: "/phones", Key: "number",
 	Help:  "An endpoint that registers",
-	store: storeOf(maxPhones, validPhoneNumber, func(s *State) *table[string, Phone] { return s.phones }),
+	store: storeOf(maxPhones, validPhoneNumber, func(s *State) table[string, Phone] { return s.phones }),
 }
 
 // Subject implements [Record].

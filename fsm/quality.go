@@ -96,7 +96,7 @@ func (s *State) measure(c *Call, k *Candidate, counts *route.Counts) {
 		key := meterKey{k.Gateway, destination}
 		m := s.meters.edit(key)
 		if m == nil {
-			if destination != "" && s.meters.count >= maxMeters {
+			if destination != "" && s.meters.len() >= maxMeters {
 				return
 			}
 			m = s.meters.put(key, meter{})

@@ -23,7 +23,7 @@ func limited(n int) int {
 	return n
 }
 
-func one[K comparable, V any](t *table[K, V], k K) (V, bool) {
+func one[K comparable, V any](t table[K, V], k K) (V, bool) {
 	if v := t.get(k); v != nil {
 		return *v, true
 	}
@@ -31,7 +31,7 @@ func one[K comparable, V any](t *table[K, V], k K) (V, bool) {
 	return none, false
 }
 
-func list[V any](t *table[string, V], after string, limit int) []V {
+func list[V any](t table[string, V], after string, limit int) []V {
 	return t.page(&after, limited(limit), nil)
 }
 
@@ -304,10 +304,10 @@ type Counts struct {
 // Counts returns how much there is of each kind of record.
 func (s *State) Counts() Counts {
 	return Counts{
-		Accounts: s.accounts.count, MappingGateways: s.mappings.count, RoutingGateways: s.routings.count,
-		RateTables: s.prices.count, RateRows: s.ix.rateRows, Calls: s.calls.count, Ended: s.ended.count,
-		BlacklistEntries: s.blacklist.count, Windows: s.windows.count, Results: s.results.count, Keys: s.keys.count,
-		Members: s.members.count, Phones: s.phones.count, Bindings: s.bindings.count, CDRs: s.head.CDRs, Transfers: s.head.Transfers,
+		Accounts: s.accounts.len(), MappingGateways: s.mappings.len(), RoutingGateways: s.routings.len(),
+		RateTables: s.prices.len(), RateRows: s.ix.rateRows, Calls: s.calls.len(), Ended: s.ended.len(),
+		BlacklistEntries: s.blacklist.len(), Windows: s.windows.len(), Results: s.results.len(), Keys: s.keys.len(),
+		Members: s.members.len(), Phones: s.phones.len(), Bindings: s.bindings.len(), CDRs: s.head.CDRs, Transfers: s.head.Transfers,
 		Evicted: s.ix.watch.malicious.Evicted() + s.ix.watch.noAnswer.Evicted(),
 	}
 }

@@ -36,7 +36,7 @@ type PendingRates struct {
 var rateTableEntity = Entity{
 	Kind: SubjectRateTable, Name: "rate table", Path: "/rate-tables", Key: "id",
 	Help:  "A price list; its rates are imported",
-	store: storeOf(maxRateTables, validName, func(s *State) *table[string, RateTable] { return s.prices }),
+	store: storeOf(maxRateTables, validName, func(s *State) table[string, RateTable] { return s.prices }),
 }
 
 // Subject implements [Record].

@@ -40,11 +40,11 @@ type releaser interface{ release(*State) Result }
 type tableStore[V any, P stored[V]] struct {
 	limit int
 	valid func(id string) error
-	table func(*State) *table[string, V]
+	table func(*State) table[string, V]
 }
 
 // storeOf returns the store of at most limit records with valid names.
-func storeOf[V any, P stored[V]](limit int, valid func(string) error, of func(*State) *table[string, V]) store {
+func storeOf[V any, P stored[V]](limit int, valid func(string) error, of func(*State) table[string, V]) store {
 	return tableStore[V, P]{limit, valid, of}
 }
 
@@ -87,7 +87,7 @@ func (t tableStore[V, P]) put(s *State, b *Put) Result {
 		*next = *old
 	case len(b.Only) > 0:
 		return notFound(about)
-	case records.count >= t.limit:
+	case records.len() >= t.limit:
 		return refuse(Full, fmt.Sprintf("%d %ss", t.limit, about.Kind))
 	}
 	if err := s.takeSettings(next, b); err != nil {

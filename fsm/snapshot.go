@@ -119,7 +119,7 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 
 func (t *tableView[K, V]) write(w *wire.Writer) error {
 	c := wire.Encoder(nil)
-	view := table[K, V]{seed: t.seed, layers: t.layers}
+	view := layered[K, V]{seed: t.seed, layers: t.layers}
 	for _, k := range keysOf(t.layers, t.count, t.order) {
 		c.Reset(c.Buffer()[:0])
 		t.encode(c, k, view.get(k))
@@ -213,7 +213,7 @@ func (s *State) restoreHeader(frames *wire.Reader) error {
 
 // load adds a record of a snapshot. Keys ascend, so that no record is there
 // twice.
-func (t *table[K, V]) load(payload []byte) error {
+func (t *layered[K, V]) load(payload []byte) error {
 	var k K
 	var v V
 	c := wire.Decoder(payload)
@@ -229,4 +229,4 @@ func (t *table[K, V]) load(payload []byte) error {
 	return nil
 }
 
-func (t *table[K, V]) number() recordKind { return t.kind }
+func (t *layered[K, V]) number() recordKind { return t.kind }

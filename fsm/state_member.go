@@ -17,7 +17,7 @@ func (s *State) nodeUp(b *NodeUp) Result {
 	}
 	m := s.members.get(b.Node)
 	switch {
-	case m == nil && s.members.count >= maxMembers:
+	case m == nil && s.members.len() >= maxMembers:
 		return refuse(Full, fmt.Sprintf("%d members", maxMembers))
 	case m != nil && m.Witness && !b.Witness:
 		return refuse(Conflict, fmt.Sprintf("node %s is a witness: it is removed and admitted again before it may be more", b.Node))
@@ -107,7 +107,7 @@ func (s *State) votesNeeded(dead *Member) int {
 	if plant.On(plant.NoFencingVote) {
 		return 0
 	}
-	most := (s.members.count-1)/2 + 1
+	most := (s.members.len()-1)/2 + 1
 	var grown Time
 	up := 0
 	s.members.each(func(id NodeID, m *Member) {

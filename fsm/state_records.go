@@ -61,112 +61,108 @@ const (
 
 // build makes the tables. Their order is that of a snapshot.
 func (s *State) build() {
-	s.accounts = newTable(text(recordAccount, (*Account).fields))
-	s.houses = newTable(shape[houseKey, billing.Balance]{
+	s.accounts = addTable(s, text(recordAccount, (*Account).fields))
+	s.houses = addTable(s, shape[houseKey, billing.Balance]{
 		kind: recordHouse, key: (*houseKey).fields,
 		value: func(b *billing.Balance, c *wire.Codec) { balance(c, b) },
 		order: func(a, b houseKey) int {
 			return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Currency, b.Currency))
 		},
 	})
-	s.mappings = newTable(text(recordMapping, (*MappingGateway).fields))
-	s.routings = newTable(text(recordRouting, (*RoutingGateway).fields))
-	s.prices = newTable(text(recordRateTable, (*RateTable).fields))
-	s.versions = newTable(shape[versionKey, rateVersion]{
+	s.mappings = addTable(s, text(recordMapping, (*MappingGateway).fields))
+	s.routings = addTable(s, text(recordRouting, (*RoutingGateway).fields))
+	s.prices = addTable(s, text(recordRateTable, (*RateTable).fields))
+	s.versions = addTable(s, shape[versionKey, rateVersion]{
 		kind: recordRateVersion, key: (*versionKey).fields, value: (*rateVersion).fields, order: versionKey.compare,
 	})
-	s.chunks = newTable(shape[chunkKey, rateChunk]{
+	s.chunks = addTable(s, shape[chunkKey, rateChunk]{
 		kind: recordRateChunk, key: (*chunkKey).fields, value: (*rateChunk).fields, order: chunkKey.compare,
 	})
-	s.lists = newTable(text(recordNumberList, (*NumberList).fields))
-	s.blacklist = newTable(shape[fraud.Key, BlacklistEntry]{
+	s.lists = addTable(s, text(recordNumberList, (*NumberList).fields))
+	s.blacklist = addTable(s, shape[fraud.Key, BlacklistEntry]{
 		kind: recordBlacklistEntry, key: numberKey, value: (*BlacklistEntry).fields, order: fraud.Key.Compare, paged: true,
 	})
-	s.windows = newTable(shape[fraud.Key, fraud.Window]{
+	s.windows = addTable(s, shape[fraud.Key, fraud.Window]{
 		kind: recordWindow, key: numberKey, value: (*fraud.Window).Fields, order: fraud.Key.Compare,
 	})
-	s.meters = newTable(shape[meterKey, meter]{kind: recordMeter, key: (*meterKey).fields, value: (*meter).fields, order: meterKey.compare})
-	s.params = newTable(text(recordParameter, (*parameter).fields))
-	s.tokens = newTable(text(recordToken, (*Token).fields))
-	s.members = newTable(shape[NodeID, Member]{
+	s.params = addTable(s, text(recordParameter, (*parameter).fields))
+	s.tokens = addTable(s, text(recordToken, (*Token).fields))
+	s.members = addTable(s, shape[NodeID, Member]{
 		kind: recordMember, value: (*Member).fields, order: cmp.Compare[NodeID],
 		key: func(n *NodeID, c *wire.Codec) { node(c, n) },
 	})
-	s.calls = newTable(shape[CallID, Call]{
+	s.calls = addTable(s, shape[CallID, Call]{
 		kind: recordCall, key: (*CallID).fields, value: (*Call).fields, order: CallID.compare,
 	})
-	s.ended = newTable(shape[CallID, tombstone]{
+	s.ended = addTable(s, shape[CallID, tombstone]{
 		kind: recordEnded, key: (*CallID).fields, value: (*tombstone).fields, order: CallID.compare,
 	})
-	s.results = newTable(shape[resultKey, Result]{
+	s.results = addTable(s, shape[resultKey, Result]{
 		kind: recordResult, key: (*resultKey).fields, value: (*Result).fields,
 		order: func(a, b resultKey) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Seq, b.Seq)) },
 	})
-	s.keys = newTable(shape[string, adminResult]{
+	s.keys = addTable(s, shape[string, adminResult]{
 		kind: recordAdminKey, value: (*adminResult).fields, order: strings.Compare,
 		key: func(k *string, c *wire.Codec) { c.String(k, maxKey) },
 	})
-	s.addresses = newTable(text(recordAddress, (*Address).fields))
-	s.days = newTable(shape[int32, Day]{
+	s.addresses = addTable(s, text(recordAddress, (*Address).fields))
+	s.days = addTable(s, shape[int32, Day]{
 		kind: recordDay, value: (*Day).fields, order: cmp.Compare[int32],
 		key: func(n *int32, c *wire.Codec) { i32(c, n) },
 	})
-	s.packages = newTable(text(recordPackage, (*Package).fields))
-	s.purchases = newTable(shape[purchaseKey, Purchase]{
+	s.packages = addTable(s, text(recordPackage, (*Package).fields))
+	s.purchases = addTable(s, shape[purchaseKey, Purchase]{
 		kind: recordPurchase, key: (*purchaseKey).fields, value: (*Purchase).fields, order: purchaseKey.compare,
 	})
-	s.phones = newTable(shape[string, Phone]{
+	s.phones = addTable(s, shape[string, Phone]{
 		kind: recordPhone, value: (*Phone).fields, order: strings.Compare, paged: true,
 		key: func(k *string, c *wire.Codec) { digits(c, k) },
 	})
-	s.bindings = newTable(shape[bindingKey, Binding]{
+	s.bindings = addTable(s, shape[bindingKey, Binding]{
 		kind: recordBinding, key: (*bindingKey).fields, value: (*Binding).fields, order: bindingKey.compare,
 	})
-	s.changes = newTable(shape[changeKey, rateChange]{
+	s.changes = addTable(s, shape[changeKey, rateChange]{
 		kind: recordRateChange, key: (*changeKey).fields, value: (*rateChange).fields, order: changeKey.compare,
 	})
-	s.calendars = newTable(text(recordCalendar, (*Calendar).fields))
-	s.users = newTable(text(recordUser, (*User).fields))
-	s.trail = newTable(shape[uint64, Audited]{
+	s.calendars = addTable(s, text(recordCalendar, (*Calendar).fields))
+	s.trail = addTable(s, shape[uint64, Audited]{
 		kind: recordAudited, value: (*Audited).fields, order: cmp.Compare[uint64],
 		key: func(n *uint64, c *wire.Codec) { c.Uint(n) },
 	})
-	s.revisions = newTable(shape[Subject, revision]{
+	s.revisions = addTable(s, shape[Subject, revision]{
 		kind: recordRevision, key: (*Subject).fields, value: (*revision).fields, order: Subject.compare,
 	})
-	s.groups = newTable(text(recordNumberGroup, (*NumberGroup).fields))
-	s.payments = newTable(shape[uint64, Payment]{
+	s.groups = addTable(s, text(recordNumberGroup, (*NumberGroup).fields))
+	s.meters = addTable(s, shape[meterKey, meter]{kind: recordMeter, key: (*meterKey).fields, value: (*meter).fields, order: meterKey.compare})
+	s.payments = addTable(s, shape[uint64, Payment]{
 		kind: recordPayment, value: (*Payment).fields, order: cmp.Compare[uint64],
 		key: func(n *uint64, c *wire.Codec) { c.Uint(n) },
 	})
-	s.subscriptions = newTable(text(recordSubscription, (*Subscription).fields))
-	s.externals = newTable(shape[CallID, external]{kind: recordExternal, key: (*CallID).fields, value: (*external).fields, order: CallID.compare})
-	s.tables = []shelf{
-		s.accounts, s.houses, s.mappings, s.routings, s.prices, s.versions, s.chunks, s.lists, s.blacklist,
-		s.windows, s.params, s.tokens, s.members, s.calls, s.ended, s.results, s.keys,
-		s.addresses, s.days, s.packages, s.purchases, s.phones, s.bindings, s.changes, s.calendars, s.trail, s.revisions,
-		s.groups,
-		s.meters,
-		s.payments,
-		s.users,
-		s.subscriptions, s.externals,
-	}
+	s.users = addTable(s, text(recordUser, (*User).fields))
+	s.subscriptions = addTable(s, text(recordSubscription, (*Subscription).fields))
+	s.externals = addTable(s, shape[CallID, external]{kind: recordExternal, key: (*CallID).fields, value: (*external).fields, order: CallID.compare})
 	s.buildRouting()
 }
 
 func (s *State) buildRouting() {
-	s.gatewayGroups = newTable(text(recordGatewayGroup, (*GatewayGroup).fields))
-	s.timeRules = newTable(text(recordTimeRule, (*TimeRule).fields))
-	s.exchangeRates = newTable(text(recordExchangeRate, (*ExchangeRate).fields))
-	s.fraudRules = newTable(text(recordFraudRule, (*FraudRule).fields))
-	s.activities = newTable(shape[watchKey, fraud.Activity]{
+	s.gatewayGroups = addTable(s, text(recordGatewayGroup, (*GatewayGroup).fields))
+	s.timeRules = addTable(s, text(recordTimeRule, (*TimeRule).fields))
+	s.exchangeRates = addTable(s, text(recordExchangeRate, (*ExchangeRate).fields))
+	s.fraudRules = addTable(s, text(recordFraudRule, (*FraudRule).fields))
+	s.activities = addTable(s, shape[watchKey, fraud.Activity]{
 		kind: recordActivity, key: (*watchKey).fields, value: (*fraud.Activity).Fields, order: watchKey.compare,
 	})
-	s.incidents = newTable(shape[watchKey, Incident]{
+	s.incidents = addTable(s, shape[watchKey, Incident]{
 		kind: recordIncident, key: (*watchKey).fields, value: (*Incident).fields, order: watchKey.compare,
 	})
-	s.networkLists = newTable(text(recordNetworkList, (*NetworkList).fields))
-	s.tables = append(s.tables, s.gatewayGroups, s.timeRules, s.exchangeRates, s.fraudRules, s.activities, s.incidents, s.networkLists)
+	s.networkLists = addTable(s, text(recordNetworkList, (*NetworkList).fields))
+}
+
+// addTable makes a table that is part of the state's hash and snapshots.
+func addTable[K comparable, V any](s *State, of shape[K, V]) table[K, V] {
+	t := newTable(of)
+	s.tables = append(s.tables, t)
+	return t
 }
 
 // text is the shape of records that are known by a name.

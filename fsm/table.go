@@ -10,11 +10,28 @@ import (
 // table is one kind of records, by key. It is written by one goroutine and can
 // be frozen in constant time for a view that another one reads.
 //
+// It is an interface for the compiler's sake: each package that names [State]
+// would otherwise compile all methods of all tables again, for six seconds.
+type table[K comparable, V any] interface {
+	get(K) *V
+	edit(K) *V
+	put(K, V) *V
+	remove(K) bool
+	take(K) *V
+	len() int
+	each(func(K, *V))
+	keys() []K
+	ranked() *ranks[K]
+	page(after *K, limit int, keep func(*V) bool) []V
+}
+
+// layered is the one implementation of [table].
+//
 // Without a view there is one layer, whose records are changed in place. A view
 // freezes the layers that are there: from then on no record in them changes, and
 // what is written goes to a new layer above. After the last view is released,
 // the layers are merged again in bounded steps.
-type table[K comparable, V any] struct {
+type layered[K comparable, V any] struct {
 	shape[K, V]
 	seed    maphash.Seed
 	layers  []layer[K, V] // a key counts in the highest layer that has it; never empty
@@ -55,17 +72,19 @@ type record[K comparable, V any] struct {
 	value V
 }
 
-func newTable[K comparable, V any](s shape[K, V]) *table[K, V] {
-	t := &table[K, V]{shape: s, seed: maphash.MakeSeed(), layers: make([]layer[K, V], 1)}
+func newTable[K comparable, V any](s shape[K, V]) *layered[K, V] {
+	t := &layered[K, V]{shape: s, seed: maphash.MakeSeed(), layers: make([]layer[K, V], 1)}
 	if s.paged {
 		t.ranks = &ranks[K]{order: s.order}
 	}
 	return t
 }
 
+func (t *layered[K, V]) len() int { return t.count }
+
 // find returns the record of k, whose hash it is given, and its layer, -1 when
 // no layer has it. The record may be gone.
-func (t *table[K, V]) find(hash uint64, k K) (*record[K, V], int) {
+func (t *layered[K, V]) find(hash uint64, k K) (*record[K, V], int) {
 	for i := len(t.layers) - 1; i >= 0; i-- {
 		if r := t.layers[i].get(hash, k); r != nil {
 			return r, i
@@ -75,7 +94,7 @@ func (t *table[K, V]) find(hash uint64, k K) (*record[K, V], int) {
 }
 
 // get returns the value of k, which must not be changed, or nil.
-func (t *table[K, V]) get(k K) *V {
+func (t *layered[K, V]) get(k K) *V {
 	if r, _ := t.find(hashKey(t.seed, k), k); r != nil && !r.gone {
 		return &r.value
 	}
@@ -84,7 +103,7 @@ func (t *table[K, V]) get(k K) *V {
 
 // edit returns the value of k to be changed in place, or nil. Slices in it are
 // shared with views: they are replaced, never written to.
-func (t *table[K, V]) edit(k K) *V {
+func (t *layered[K, V]) edit(k K) *V {
 	hash := hashKey(t.seed, k)
 	r, i := t.find(hash, k)
 	if r == nil || r.gone {
@@ -95,7 +114,7 @@ func (t *table[K, V]) edit(k K) *V {
 
 // writable returns a record, found as r in layer i, in a layer that no view
 // has, marked for the next rehash.
-func (t *table[K, V]) writable(hash uint64, r *record[K, V], i int) *record[K, V] {
+func (t *layered[K, V]) writable(hash uint64, r *record[K, V], i int) *record[K, V] {
 	if i < t.frozen {
 		c := *r
 		r = &c
@@ -108,7 +127,7 @@ func (t *table[K, V]) writable(hash uint64, r *record[K, V], i int) *record[K, V
 	return r
 }
 
-func (t *table[K, V]) insert(hash uint64, r *record[K, V], i int) {
+func (t *layered[K, V]) insert(hash uint64, r *record[K, V], i int) {
 	l := &t.layers[i]
 	if i > 0 {
 		l.keys = append(l.keys, r.key)
@@ -118,7 +137,7 @@ func (t *table[K, V]) insert(hash uint64, r *record[K, V], i int) {
 
 // put adds or replaces a record and returns its value, to be changed in place
 // until the end of the command.
-func (t *table[K, V]) put(k K, v V) *V {
+func (t *layered[K, V]) put(k K, v V) *V {
 	hash := hashKey(t.seed, k)
 	r, i := t.find(hash, k)
 	if r != nil && !r.gone {
@@ -138,7 +157,7 @@ func (t *table[K, V]) put(k K, v V) *V {
 }
 
 // blank returns a record to be filled.
-func (t *table[K, V]) blank() *record[K, V] {
+func (t *layered[K, V]) blank() *record[K, V] {
 	last := len(t.free) - 1
 	if last < 0 {
 		return new(record[K, V])
@@ -150,7 +169,7 @@ func (t *table[K, V]) blank() *record[K, V] {
 
 // remove deletes a record and reports whether it was there. Its value may be
 // read until the end of the entry.
-func (t *table[K, V]) remove(k K) bool {
+func (t *layered[K, V]) remove(k K) bool {
 	hash := hashKey(t.seed, k)
 	r, _ := t.find(hash, k)
 	if r == nil || r.gone {
@@ -165,7 +184,7 @@ func (t *table[K, V]) remove(k K) bool {
 
 // take deletes a record that is there and returns its value, which is the
 // caller's from then on.
-func (t *table[K, V]) take(k K) *V {
+func (t *layered[K, V]) take(k K) *V {
 	hash := hashKey(t.seed, k)
 	r, i := t.find(hash, k)
 	if i < t.frozen {
@@ -177,7 +196,7 @@ func (t *table[K, V]) take(k K) *V {
 }
 
 // unlink takes a record out of the table.
-func (t *table[K, V]) unlink(hash uint64, r *record[K, V]) {
+func (t *layered[K, V]) unlink(hash uint64, r *record[K, V]) {
 	k := r.key
 	t.sum = t.sum.sub(r.sum)
 	t.count--
@@ -195,7 +214,7 @@ func (t *table[K, V]) unlink(hash uint64, r *record[K, V]) {
 }
 
 // recycle ends an entry: nobody reads what it has removed any more.
-func (t *table[K, V]) recycle() {
+func (t *layered[K, V]) recycle() {
 	if len(t.removed) == 0 {
 		return
 	}
@@ -206,7 +225,7 @@ func (t *table[K, V]) recycle() {
 }
 
 // rehash brings the sum up to date with what was written since the last time.
-func (t *table[K, V]) rehash(h *hasher) {
+func (t *layered[K, V]) rehash(h *hasher) {
 	for _, k := range t.dirty {
 		hash := hashKey(t.seed, k)
 		r, i := t.find(hash, k)
@@ -225,7 +244,7 @@ func (t *table[K, V]) rehash(h *hasher) {
 }
 
 // freeze returns an immutable view of the table as it is now.
-func (t *table[K, V]) freeze() frozenTable {
+func (t *layered[K, V]) freeze() frozenTable {
 	if t.layers[len(t.layers)-1].count > 0 {
 		t.layers = append(t.layers, layer[K, V]{})
 	}
@@ -242,11 +261,11 @@ func (t *table[K, V]) freeze() frozenTable {
 }
 
 // thaw ends the protection of frozen layers, when the last view is released.
-func (t *table[K, V]) thaw() { t.frozen = 0 }
+func (t *layered[K, V]) thaw() { t.frozen = 0 }
 
 // merge moves at most steps records one layer down and returns how many steps
 // are left. It does nothing while there are views.
-func (t *table[K, V]) merge(steps int) int {
+func (t *layered[K, V]) merge(steps int) int {
 	for steps > 0 && t.frozen == 0 && len(t.layers) > 1 {
 		upper := &t.layers[1]
 		if len(upper.keys) == 0 {
@@ -271,7 +290,7 @@ func (t *table[K, V]) merge(steps int) int {
 
 // each calls f for every record in no order. f must not write to the table, and
 // what comes of it must not depend on the order.
-func (t *table[K, V]) each(f func(K, *V)) { eachOf(t.layers, f) }
+func (t *layered[K, V]) each(f func(K, *V)) { eachOf(t.layers, f) }
 
 func eachOf[K comparable, V any](layers []layer[K, V], f func(K, *V)) {
 	for i := range layers {
@@ -294,7 +313,7 @@ func hidden[K comparable, V any](above []layer[K, V], hash uint64, k K) bool {
 }
 
 // keys returns all keys in order.
-func (t *table[K, V]) keys() []K { return keysOf(t.layers, t.count, t.order) }
+func (t *layered[K, V]) keys() []K { return keysOf(t.layers, t.count, t.order) }
 
 func keysOf[K comparable, V any](layers []layer[K, V], count int, order func(a, b K) int) []K {
 	keys := make([]K, 0, count)
@@ -303,8 +322,11 @@ func keysOf[K comparable, V any](layers []layer[K, V], count int, order func(a, 
 	return keys
 }
 
+// ranked returns the keys of a paged table, for a walk in order that allocates nothing.
+func (t *layered[K, V]) ranked() *ranks[K] { return t.ranks }
+
 // page returns copies of at most limit values behind a key, in order of keys.
-func (t *table[K, V]) page(after *K, limit int, keep func(*V) bool) []V {
+func (t *layered[K, V]) page(after *K, limit int, keep func(*V) bool) []V {
 	if t.ranks == nil {
 		return t.search(after, limit, keep)
 	}
@@ -320,7 +342,7 @@ func (t *table[K, V]) page(after *K, limit int, keep func(*V) bool) []V {
 
 // search is page without ranks: it looks at every record once and keeps only the
 // page.
-func (t *table[K, V]) search(after *K, limit int, keep func(*V) bool) []V {
+func (t *layered[K, V]) search(after *K, limit int, keep func(*V) bool) []V {
 	heap := schedule[K, *V]{order: func(a, b K) int { return t.order(b, a) }} // the last key on top
 	t.each(func(k K, v *V) {
 		if after != nil && t.order(k, *after) <= 0 || keep != nil && !keep(v) {

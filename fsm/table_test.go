@@ -11,7 +11,7 @@ import (
 	"tandem/cluster/wire"
 )
 
-func newNumbers() *table[int, int] {
+func newNumbers() *layered[int, int] {
 	number := func(v *int, c *wire.Codec) {
 		i := int64(*v)
 		c.Int(&i)
@@ -87,8 +87,8 @@ func TestTable(t *testing.T) {
 			"merge":  func(t *rapid.T) { tab.merge(rapid.IntRange(0, 3).Draw(t, "steps")) },
 			"rehash": func(t *rapid.T) { tab.rehash(&h) },
 			"": func(t *rapid.T) {
-				if tab.count != len(want) || !slices.Equal(tab.keys(), slices.Sorted(maps.Keys(want))) {
-					t.Fatalf("has %v (%d), want %v", tab.keys(), tab.count, want)
+				if tab.len() != len(want) || !slices.Equal(tab.keys(), slices.Sorted(maps.Keys(want))) {
+					t.Fatalf("has %v (%d), want %v", tab.keys(), tab.len(), want)
 				}
 				for k := range highestKey + 1 {
 					v, there := want[k]

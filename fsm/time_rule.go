@@ -29,7 +29,7 @@ var timeRuleRefs = schema.List(schema.Ref("time rule"), maxTimeRulesEach)
 var timeRuleEntity = Entity{
 	Kind: SubjectTimeRule, Name: "time rule", Path: "/time-rules", Key: "id", Since: levelGroups,
 	Help:  "Lines, priority and number rules of gateways during some hours",
-	store: storeOf(maxTimeRules, validName, func(s *State) *table[string, TimeRule] { return s.timeRules }),
+	store: storeOf(maxTimeRules, validName, func(s *State) table[string, TimeRule] { return s.timeRules }),
 }
 
 // Subject implements [Record].

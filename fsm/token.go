@@ -27,7 +27,7 @@ var (
 var tokenEntity = Entity{
 	Kind: SubjectToken, Name: "token", Key: "id",
 	Help:  "What a program shows to use the API",
-	store: storeOf(maxTokens, validName, func(s *State) *table[string, Token] { return s.tokens }),
+	store: storeOf(maxTokens, validName, func(s *State) table[string, Token] { return s.tokens }),
 }
 
 // Subject implements [Record].

@@ -48,7 +48,7 @@ type User struct {
 var userEntity = Entity{
 	Kind: SubjectUser, Name: "user", Path: "/users", Key: "id", Since: levelUsers,
 	Help:  "People who sign in to the console",
-	store: storeOf(maxUsers, validUserName, func(s *State) *table[string, User] { return s.users }),
+	store: storeOf(maxUsers, validUserName, func(s *State) table[string, User] { return s.users }),
 }
 
 var (
