@@ -8,6 +8,8 @@ require (
 	github.com/coreos/go-systemd/v22 v22.7.0 // readiness and watchdog
 	github.com/cpuguy83/go-md2man/v2 v2.0.6 // man pages
 	github.com/danielgtaylor/huma/v2 v2.37.2 // HTTP API, OpenAPI 3.1
+	github.com/emersion/go-sasl v0.0.0-20241020182733-b788ff22d5a6 // tests: the SMTP server's authentication
+	github.com/emersion/go-smtp v0.26.0 // tests: an SMTP server
 	github.com/emiago/sipgo v1.7.2 // SIP URIs (its parser)
 	github.com/evanw/esbuild v0.28.2 // bundles the console; not in the program
 	github.com/gaissmai/bart v0.30.0 // CIDR look-up of sources
@@ -26,6 +28,7 @@ require (
 	github.com/spf13/cobra v1.10.2 // command line
 	github.com/spf13/pflag v1.0.10 // command line: flag values
 	github.com/vishvananda/netlink v1.3.1 // service addresses on interfaces
+	github.com/wneessen/go-mail v0.8.1 // sends mail
 	github.com/xuri/excelize/v2 v2.11.1 // price lists in workbooks
 	go.etcd.io/bbolt v1.5.0 // log, outbox, CDRs
 	go.uber.org/goleak v1.3.0 // tests

@@ -1,0 +1,159 @@
+// Package mailtest is an SMTP server that keeps what it receives, for tests of whatever
+// sends mail. The protocol is go-smtp's, which shares no code with our sender.
+//
+// It never delivers anything, and the program does not import it.
+//
+//	server := mailtest.Serve(listener, mailtest.Config{})
+//	defer server.Close()
+//	got := <-server.Inbox
+package mailtest
+
+import (
+	"crypto/tls"
+	"encoding/base64"
+	"errors"
+	"io"
+	"log"
+	"mime"
+	"mime/multipart"
+	"mime/quotedprintable"
+	"net"
+	"net/mail"
+	"net/textproto"
+	"strings"
+
+	"github.com/emersion/go-sasl"
+	"github.com/emersion/go-smtp"
+)
+
+// inboxSize is how many unread mails the server keeps; then it refuses more.
+const inboxSize = 1000
+
+// Config is what the server offers and asks for. The zero value takes any mail without TLS.
+type Config struct {
+	TLS            *tls.Config // for STARTTLS
+	User, Password string
+}
+
+// Mail is a received message, decoded.
+type Mail struct {
+	To          []string // of the envelope
+	Header      mail.Header
+	Subject     string
+	Text        string
+	Attachments map[string][]byte // by file name
+}
+
+// Server receives mail.
+type Server struct {
+	Inbox chan Mail
+
+	smtp     *smtp.Server
+	listener net.Listener
+	done     chan struct{}
+}
+
+// Serve starts a server, which takes the listener over.
+func Serve(l net.Listener, cfg Config) *Server {
+	s := &Server{Inbox: make(chan Mail, inboxSize), listener: l, done: make(chan struct{})}
+	s.smtp = smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) {
+		return &session{cfg: cfg, inbox: s.Inbox}, nil
+	}))
+	s.smtp.TLSConfig, s.smtp.ErrorLog = cfg.TLS, log.New(io.Discard, "", 0)
+	go func() {
+		defer close(s.done)
+		_ = s.smtp.Serve(l) // ends with the listener
+	}()
+	return s
+}
+
+// Close stops the server and cuts its connections.
+func (s *Server) Close() {
+	s.listener.Close()
+	<-s.done
+	s.smtp.Close()
+}
+
+// session implements smtp.AuthSession.
+type session struct {
+	cfg   Config
+	inbox chan<- Mail
+	user  string
+	to    []string
+}
+
+func (s *session) AuthMechanisms() []string { return []string{sasl.Plain} }
+func (s *session) Reset()                   { s.to = nil }
+func (s *session) Logout() error            { return nil }
+
+func (s *session) Auth(string) (sasl.Server, error) {
+	return sasl.NewPlainServer(func(_, user, password string) error {
+		if password != s.cfg.Password {
+			return smtp.ErrAuthFailed
+		}
+		s.user = user
+		return nil
+	}), nil
+}
+
+func (s *session) Mail(string, *smtp.MailOptions) error {
+	if s.user != s.cfg.User {
+		return smtp.ErrAuthRequired
+	}
+	return nil
+}
+
+func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
+	s.to = append(s.to, to)
+	return nil
+}
+
+func (s *session) Data(r io.Reader) error {
+	msg, err := mail.ReadMessage(r)
+	if err != nil {
+		return err
+	}
+	m := Mail{To: s.to, Header: msg.Header, Attachments: map[string][]byte{}}
+	if m.Subject, err = new(mime.WordDecoder).DecodeHeader(msg.Header.Get("Subject")); err != nil {
+		return err
+	}
+	if err := m.read(textproto.MIMEHeader(msg.Header), "", msg.Body); err != nil {
+		return err
+	}
+	select {
+	case s.inbox <- m:
+		return nil
+	default:
+		return errors.New("the inbox is full")
+	}
+}
+
+// read decodes a body, or a part of it, into the text or an attachment.
+func (m *Mail) read(h textproto.MIMEHeader, file string, body io.Reader) error {
+	if _, params, _ := mime.ParseMediaType(h.Get("Content-Type")); params["boundary"] != "" {
+		for parts := multipart.NewReader(body, params["boundary"]); ; {
+			part, err := parts.NextPart()
+			if err == io.EOF {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			if err := m.read(part.Header, part.FileName(), part); err != nil {
+				return err
+			}
+		}
+	}
+	switch h.Get("Content-Transfer-Encoding") {
+	case "base64":
+		body = base64.NewDecoder(base64.StdEncoding, body)
+	case "quoted-printable":
+		body = quotedprintable.NewReader(body)
+	}
+	data, err := io.ReadAll(body)
+	if file == "" {
+		m.Text += strings.ReplaceAll(string(data), "\r\n", "\n")
+	} else {
+		m.Attachments[file] = data
+	}
+	return err
+}
