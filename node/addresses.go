@@ -11,7 +11,9 @@ import (
 	"tandem/node/address"
 	"tandem/node/alarm"
 	"tandem/node/call"
+	"tandem/node/datadir"
 	"tandem/node/failover"
+	"tandem/node/ingress"
 	"tandem/node/listener"
 	"tandem/sip"
 )
@@ -31,7 +33,7 @@ func (n *Node) newFailover() *failover.Agent {
 			return n.proposer.commit(ctx, class, key, body) // the proposer is made later
 		},
 		Announced: func(ctx context.Context) {
-			n.replica.changes.lost()
+			n.replica.Changes.Lost()
 			n.firstToken(ctx)
 		},
 	}, n.listeners)
@@ -58,15 +60,17 @@ func (n *Node) listenerConfig() listener.Config {
 }
 
 // newEndpoint makes the SIP endpoint of a listener, with admission control in front of its calls.
-func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (_ *sip.Endpoint, err error) {
-	a := &admitter{n: n, listener: l, next: l.Calls}
-	if a.phones, err = n.phones.Listener(l.IP, l.Public); err != nil {
+func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (*sip.Endpoint, error) {
+	filter := &ingress.Filter{
+		State: n.replica, Admission: n.admission, Throttle: &n.throttle, Calls: n.calls, Phones: n.phones, Gateways: n.gateways,
+		Open: &n.phoned, MaxCPS: n.opts.SIP.MaxCPS, Serving: n.Serving, CommitDelay: n.cluster.CommitDelay, Logger: n.log,
+	}
+	if err := filter.Attach(l, &cfg); err != nil {
 		return nil, err
 	}
-	cfg.Handler, cfg.Gate, cfg.Room, cfg.Supported = a, a.gate, n.room, call.Extensions()
+	cfg.Supported = call.Extensions()
 	cfg.Permit = func(status int) bool { return l.CanSend() && n.permit(status) }
-	cfg.Known = func(src netip.Addr) bool { return n.admission.Known(src) || !n.phones.Unproven(src) }
-	cfg.Relay = sip.Relay{Key: derive(n.opts.Secret, "flows"), Ours: n.serviceAddress, Cipher: n.vault}
+	cfg.Relay = sip.Relay{Key: datadir.Derive(n.opts.Secret, "flows"), Ours: n.serviceAddress, Cipher: n.vault}
 	cfg.Trace, cfg.NoTrying, cfg.Logger = n.record(netip.AddrPortFrom(l.IP, n.opts.SIP.Port)), true, n.log
 	n.listenSecure(l, &cfg)
 	return sip.New(cfg)
@@ -89,3 +93,23 @@ func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
 	}
 	return address.New(cfg)
 }
+
+// resetsTCP follows SS_TCP_CLOSE_RESET.
+func (n *Node) resetsTCP() bool { return n.gateways.Params().ResetTCP }
+
+// permit says whether a message may leave. Without a lease only a refusal does, since another
+// node may be about to speak for this one (RULES.md, rule 17); and not even that to what has
+// come while the process slept. Without a leader and a majority there is no 100: a caller who
+// has it stops repeating its INVITE, and if this node dies now, nobody else has ever heard of
+// it. Over UDP that is about changes of a call: a new one gets its 100 after the commit.
+func (n *Node) permit(status int) bool {
+	if !n.leased() {
+		return status == 503 && n.awake.fresh()
+	}
+	return status != 100 || !n.leaderless.Load() && n.cluster.LeaseLeft() > leaseIfHeard
+}
+
+// leaseIfHeard is what is left of a lease whose holder has been answered by a majority within
+// the last 200 ms, the time after which the endpoint says 100 by itself: a node with less may
+// have been cut off.
+const leaseIfHeard = 600 * time.Millisecond

@@ -193,7 +193,7 @@ func (n *Node) silentGateways(s *fsm.State) (out []string) {
 	if n.gateways == nil {
 		return nil
 	}
-	for _, id := range n.gateways.check.AllDown() {
+	for _, id := range n.gateways.Check.AllDown() {
 		if g, ok := s.RoutingGateway(id); ok && !g.Disabled {
 			out = append(out, id)
 		}

@@ -9,13 +9,11 @@ import (
 	"tandem/fsm"
 	"tandem/node/backup"
 	"tandem/node/cdr"
+	"tandem/node/datadir"
 )
 
 // backupRows is how many rows are read at once for a backup.
 const backupRows = 1000
-
-// backupKeys are what a cluster's backups are encrypted with, the newest one first.
-func backupKeys(keys [][]byte) [][]byte { return deriveAll(keys, "backup") }
 
 func rowsIn(spans []cdr.Span) (rows uint64) {
 	for _, s := range spans {
@@ -31,7 +29,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
 		return backup.Manifest{}, err
 	}
 	st := n.cluster.Status()
-	out := backup.NewWriter(w, backupKeys(n.keys())[0], backup.Head{
+	out := backup.NewWriter(w, datadir.BackupKeys(n.keys())[0], backup.Head{
 		ClusterID: st.ClusterID, Generation: st.Generation, Node: string(n.id), Version: n.opts.Version, Taken: time.Now().UTC(),
 	})
 	head, err := n.cluster.Backup(ctx, out.State())
@@ -40,7 +38,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
 	}
 	var counts fsm.Counts
 	n.replica.View(func(s *fsm.State) { counts = s.Counts() })
-	n.fillAll(ctx) // a node that was away has not fetched all from the others yet
+	n.archive.Fill(ctx) // a node that was away has not fetched all from the others yet
 	cdrs, transfers := n.opts.CDRs.Missing(counts.CDRs, counts.Transfers)
 	out.Lacks(rowsIn(cdrs) + rowsIn(transfers))
 	for first := uint64(1); first <= max(counts.CDRs, counts.Transfers); first += backupRows {

@@ -12,10 +12,15 @@ import (
 	"tandem/fsm/number"
 	"tandem/node/admission"
 	"tandem/node/call"
+	"tandem/node/datadir"
+	"tandem/node/gateways"
 	"tandem/node/phones"
-	"tandem/node/trunks"
+	"tandem/node/replica"
 	"tandem/sip"
 )
+
+// registersOfPhone is how often a second one phone may register.
+const registersOfPhone = 5
 
 // openCalls makes call control. Its service addresses are opened when the state
 // says that they are this node's. A witness has none.
@@ -31,26 +36,27 @@ func (n *Node) openCalls() error {
 	if n.outbox, err = outbox.Open(cfg); err != nil {
 		return err
 	}
-	if n.gateways, err = newGateways(n); err != nil {
+	n.gateways, err = gateways.New(gateways.Config{
+		Node: n.id, State: n.replica, Cluster: n.cluster, Failover: n.failover, Listeners: n.listeners, Proposer: n.proposer,
+		Vault: n.vault, Names: n.opts.Names, Renamed: n.renamed, Logger: n.log,
+	})
+	if err != nil {
 		return err
 	}
 	n.calls, err = call.New(call.Config{
-		Node: n.id, Key: derive(n.opts.Secret, "identifiers"),
+		Node: n.id, Key: datadir.Derive(n.opts.Secret, "identifiers"),
 		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n,
 		Serving: n.failover.TakesCalls, Refused: n.refused, Confirm: n.confirmer.Confirm, StandIn: n.failover.StandIn, PublicHost: n.publicHost,
-		PeerDown: n.gateways.check.PeerDown, Resolve: n.gateways.resolve, Find: n.gateways.find,
-		Belongs: n.gateways.belongs, Reaches: n.reaches, Leaves: n.leaves, Login: n.login, Params: n.gateways.params.Load,
-		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.newBackoffs().take, ReaperDryRun: n.reaperDryRun,
+		PeerDown: n.gateways.Check.PeerDown, Resolve: n.gateways.Resolve, Find: n.gateways.Find,
+		Belongs: n.gateways.Belongs, Reaches: n.reaches, Leaves: n.gateways.Leaves, Login: n.gateways.Login, Params: n.gateways.Params,
+		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.gateways.Backoff(), ReaperDryRun: n.reaperDryRun,
 		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Alarm: n.callAlarm, Unacknowledged: n.unacked.add, Logger: n.log,
 	})
 	if err != nil {
 		return err
 	}
-	if n.trunks, err = trunks.New(trunks.Config{Send: n.sendRegister, Report: n.registered, Logger: n.log}); err != nil {
-		return err
-	}
 	n.phones, err = phones.New(phones.Config{
-		Node: n.id, Incarnation: n.cluster.Incarnation, Key: derive(n.opts.Secret, "nonces"),
+		Node: n.id, Incarnation: n.cluster.Incarnation, Key: datadir.Derive(n.opts.Secret, "nonces"),
 		Directory: n, Proposer: n.proposer, Tell: n.spreadProven, Unknown: n.noteUnproven,
 		Known: func(a netip.Addr) bool { return n.admission.Known(a) || n.admission.Trusted(a) },
 		Within: func(number string) bool {
@@ -86,7 +92,7 @@ func (n *Node) reaperDryRun() (dry bool) {
 // refused takes what call control refused by itself into the next report.
 func (n *Node) refused(r fsm.Refused) {
 	n.admission.Refused(time.Now(), admission.Refusal{
-		Source: addrPort(r.Source), Reason: r.Reason,
+		Source: replica.AddrPort(r.Source), Reason: r.Reason,
 		Caller: r.Caller, Callee: r.Callee, Status: r.Status, Detail: r.Detail,
 	})
 }
@@ -139,10 +145,6 @@ func (n *Node) Ended(id fsm.CallID) (ended bool) {
 // LogTime implements call.Records.
 func (n *Node) LogTime() fsm.Time { return fsm.Time(n.cluster.LogTime()) }
 
-func addrPort(a fsm.Addr) netip.AddrPort {
-	return netip.AddrPortFrom(netip.AddrFrom16(a.IP).Unmap(), a.Port)
-}
-
 const (
 	// beatEvery is how often a node proves that it and its calls are alive.
 	beatEvery = 5 * time.Second
@@ -153,7 +155,7 @@ const (
 // beat commits the node's proof of life for its calls, but for those whose RTP
 // has stopped (RULES.md, rule 12), and which gateways do not answer it.
 func (n *Node) beat(ctx context.Context) {
-	unreachable, changed := n.unreachableGateways()
+	unreachable, changed := n.gateways.Unreachable()
 	if !n.Serving() || n.calls.Live() == 0 && !changed {
 		return
 	}

@@ -12,13 +12,14 @@ import (
 
 	"tandem/node/address"
 	"tandem/node/config"
+	"tandem/node/datadir"
 )
 
 // Check finds what keeps a node of a valid configuration from working on this host: files
 // and certificates, interfaces and addresses. Errors are [config.Error] without a file
 // name; [config.In] adds it.
 func Check(file config.Config) error {
-	o := &opening{file: file}
+	o := &opening{dir: datadir.Of(&file), file: file}
 	if err := o.checkFiles(); err != nil {
 		return err
 	}
@@ -50,7 +51,7 @@ func (o *opening) checkFiles() error {
 	}
 	switch info, err := os.Stat(dir); {
 	case errors.Is(err, fs.ErrNotExist):
-		return wrong("is not there: it is the directory that \"tandem init\" made for this node", ErrNotInitialized)
+		return wrong("is not there: it is the directory that \"tandem init\" made for this node", datadir.ErrNotInitialized)
 	case err != nil:
 		return wrong("cannot be used: "+err.Error(), err)
 	case !info.IsDir():
@@ -59,11 +60,11 @@ func (o *opening) checkFiles() error {
 	if err := unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
 		return wrong(fmt.Sprintf("cannot be written by user %d: %v", os.Geteuid(), err), err)
 	}
-	if _, _, err := o.identity(); err != nil {
+	if _, _, err := o.dir.Identity(); err != nil {
 		return err
 	}
-	for _, name := range []string{FileGossipKey, FileClusterKey} {
-		if _, err := ReadKeys(o.path(name)); err != nil {
+	for _, name := range []string{datadir.FileGossipKey, datadir.FileClusterKey} {
+		if _, err := datadir.ReadKeys(o.dir.Path(name)); err != nil {
 			return wrong("cannot be used: "+err.Error(), err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"tandem/node"
 	"tandem/node/config"
+	"tandem/node/datadir"
 	"tandem/node/setup"
 )
 
@@ -73,9 +74,9 @@ func TestCheck(t *testing.T) {
 		})
 	}
 	// A key of another certificate.
-	key, err := os.ReadFile(filepath.Join(other, node.FileKey))
+	key, err := os.ReadFile(filepath.Join(other, datadir.FileKey))
 	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "n1", node.FileKey), key, 0o600)
+		err = os.WriteFile(filepath.Join(dir, "n1", datadir.FileKey), key, 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)

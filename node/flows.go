@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/node/replica"
 	"tandem/sip"
 )
 
@@ -56,7 +57,7 @@ func (n *Node) probePhone(to fsm.Binding, done func(status int)) {
 		return
 	}
 	via, _ := sip.ParseTransport(to.Flow.Via)
-	peer := addrPort(to.Flow.Peer)
+	peer := replica.AddrPort(to.Flow.Peer)
 	conn, _ := strconv.ParseUint(to.Flow.ID, 10, 64) // none: datagrams
 	e := l.Endpoint
 	tag := e.NewIdentifier()

@@ -2,16 +2,14 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"net"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"tandem/cluster/pki"
 	"tandem/cluster/transport"
+	"tandem/node/datadir"
 )
 
 // generationWait bounds how long a node's first start waits for peers that do not answer.
@@ -20,8 +18,8 @@ const generationWait = 2 * time.Second
 // followGeneration lets a node that has no data yet take the generation of the nodes that it
 // is to join: "tandem init" cannot know of a restore on another machine. A node with data
 // keeps its own, and stays out of a later one (RULES.md, rule 19).
-func (o *opening) followGeneration(id *Identity, creds pki.Credentials) error {
-	if used, err := o.used(); used != "" || err != nil {
+func (o *opening) followGeneration(id *datadir.Identity, creds pki.Credentials) error {
+	if used, err := o.dir.Used(); used != "" || err != nil {
 		return err
 	}
 	dialer, err := transport.NewDialer(transport.Config{
@@ -45,26 +43,5 @@ func (o *opening) followGeneration(id *Identity, creds pki.Credentials) error {
 	}
 	o.log.Info("the cluster was restored: joining its new generation", "generation", newest)
 	id.Generation = newest
-	return o.writeIdentity(*id)
-}
-
-// writeIdentity replaces cluster.json.
-func (o *opening) writeIdentity(id Identity) error {
-	b, err := json.MarshalIndent(id, "", "  ")
-	if err != nil {
-		return err
-	}
-	fresh := o.path(FileCluster) + ".new"
-	f, err := os.OpenFile(fresh, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(append(b, '\n'))
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(fresh, o.path(FileCluster)); err != nil {
-		return err
-	}
-	return syncDir(o.file.Node.DataDir)
+	return o.dir.WriteIdentity(*id)
 }

@@ -14,8 +14,6 @@ package node
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -35,16 +33,20 @@ import (
 	"tandem/node/address"
 	"tandem/node/admission"
 	"tandem/node/alarm"
+	"tandem/node/archive"
 	"tandem/node/call"
 	"tandem/node/cdr"
+	"tandem/node/datadir"
 	"tandem/node/failover"
 	"tandem/node/faults"
+	"tandem/node/gateways"
 	"tandem/node/health"
 	"tandem/node/listener"
 	"tandem/node/phones"
+	"tandem/node/replica"
 	"tandem/node/trace"
-	"tandem/node/trunks"
 	"tandem/node/vault"
+	"tandem/node/web"
 	"tandem/sip/auth"
 )
 
@@ -153,7 +155,7 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 
-	replica   *replica
+	replica   *replica.Replica
 	cluster   *cluster.Cluster
 	proposer  proposer
 	outbox    *outbox.Box
@@ -168,24 +170,23 @@ type Node struct {
 	phoned    atomic.Bool     // there are phones
 	proven    chan netip.Addr // with a right password, to be sent to the other nodes
 	calls     *call.Control
+	archive   *archive.Keeper
 	ring      *trace.Ring
 	listeners *listener.Set
 	failover  *failover.Agent
-	gateways  *gateways
-	trunks    *trunks.Registrations // ours with gateways; nil: a witness
-	indexes   *indexes              // of rate tables, to be made
+	gateways  *gateways.Directory // nil: a witness
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // service addresses and their public names, with where they are bound
 	leaderless atomic.Bool                               // no leader is known: a UDP caller hears nothing yet
 	balances   balanceScan                               // belongs to lookForAlarms
-	refreshing sync.Mutex                                // one refreshAdmission or refreshTrunks at a time: the last one has the newest state
+	refreshing sync.Mutex                                // one refreshAdmission at a time: the last one has the newest state
 
 	confirmer *confirmer
 	conflicts atomic.Uint64 // claims of other hosts to our addresses
 	alarms    *alarm.List   // what is wrong here
 	unacked   *unacknowledged
 	handler   http.Handler   // of the API
-	visitors  *visitors      // of its port
+	web       web.Server     // of its port
 	opened    []func() error // what Open made, closed after Run
 
 	refusedSignIns atomic.Uint64
@@ -213,7 +214,7 @@ func New(opts Options) (*Node, error) {
 	}
 	n := &Node{
 		opts: opts, id: fsm.NodeID(opts.Cluster.ID), log: opts.Logger,
-		started: time.Now(), listeners: listener.NewSet(), indexes: newIndexes(),
+		started: time.Now(), listeners: listener.NewSet(),
 		resting: make(chan chan struct{}), pulse: make(chan chan struct{}),
 		contradicted: make(chan struct{}, 1),
 	}
@@ -222,18 +223,18 @@ func New(opts Options) (*Node, error) {
 	}
 	n.alarms = alarm.New(string(n.id), n.log)
 	n.unacked = newUnacknowledged(n.alarms)
-	n.visitors = newVisitors(visitorRoom(), maxSourceVisitors)
+	n.web = web.New()
 	if len(opts.Keys) == 0 {
 		opts.Keys = [][]byte{opts.Secret}
 	}
 	n.keyring.Store(&opts.Keys)
-	n.replica = newReplica([16]byte(derive(opts.Secret, "state hash")), opts.CDRs, n.log)
+	n.replica = replica.New(datadir.HashKey(opts.Secret), opts.CDRs, n.log)
 	n.failover = n.newFailover()
-	n.replica.applied = n.noteChange
+	n.replica.Applied = n.noteChange
 	opts.Cluster.Machine = n.replica
 	opts.Cluster.Checkpoints = n.replica.Checkpoints
 	opts.Cluster.Notify = n.notice
-	opts.Cluster.Check, opts.Cluster.Standing = checkBody, n.standing
+	opts.Cluster.Check, opts.Cluster.Standing = replica.CheckBody, n.standing
 	opts.Cluster.Build = opts.Version
 	opts.Cluster.Peers, opts.Cluster.Down, opts.Cluster.Witness = n.failover.Peers, n.failover.Declare, opts.Witness
 	if at, err := netip.ParseAddrPort(opts.Cluster.Advertise); err == nil && at.Addr().IsLoopback() && opts.Network != nil {
@@ -244,15 +245,16 @@ func New(opts Options) (*Node, error) {
 		return nil, err
 	}
 	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level}
-	if n.vault, err = vault.New(deriveAll(n.keys(), vaultPurpose)...); err != nil {
+	if n.vault, err = vault.New(datadir.DeriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
 	n.proven = make(chan netip.Addr, maxProven)
 	n.admission = admission.New(n.report)
 	n.confirmer = newConfirmer(n.upToDate)
 	n.ring = trace.New(opts.Trace)
-	n.handleFill()
-	n.handleMissing()
+	n.archive = archive.New(archive.Config{
+		Node: n.id, Witness: opts.Witness, State: n.replica, Cluster: n.cluster, CDRs: opts.CDRs, Serving: n.Serving, Propose: n.Propose, Logger: n.log,
+	})
 	n.handleSources()
 	n.handleTrace()
 	n.handleOperate()
@@ -276,22 +278,6 @@ func (n *Node) abandon() error {
 	return n.cluster.Run(ctx)
 }
 
-// deriveAll is derive for several secrets.
-func deriveAll(secrets [][]byte, purpose string) [][]byte {
-	out := make([][]byte, len(secrets))
-	for i, s := range secrets {
-		out[i] = derive(s, purpose)
-	}
-	return out
-}
-
-// derive makes a key for one purpose from the cluster's secret.
-func derive(secret []byte, purpose string) []byte {
-	mac := hmac.New(sha256.New, secret)
-	mac.Write([]byte("tandem " + purpose))
-	return mac.Sum(nil)[:16]
-}
-
 // ID returns the node's name.
 func (n *Node) ID() fsm.NodeID { return n.id }
 
@@ -310,10 +296,12 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.run("wrong state", n.replaceState)
 	edge.run("reconciliation", n.reconcile)
 	edge.run("admission control", n.admission.Run)
-	edge.run("rate indexes", n.makeIndexes)
-	edge.every(fillEvery, n.fillAll)
-	edge.run("cdr retention", n.retain)
-	edge.run("api", n.serveAPI)
+	edge.run("rate indexes", n.replica.RunIndexes)
+	edge.every(archive.FillEvery, n.archive.Fill)
+	edge.run("cdr retention", n.archive.Retain)
+	if n.opts.HTTP != nil {
+		edge.run("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
+	}
 	if n.files != nil {
 		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })
 	}
@@ -324,12 +312,12 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.run("confirmation", n.confirmer.run)
 	if n.calls != nil {
 		edge.run("calls", n.calls.Run)
-		edge.run("gateway checks", n.gateways.check.Run)
-		if n.gateways.names != nil {
-			edge.run("gateway names", n.gateways.names.Run)
+		edge.run("gateway checks", n.gateways.Check.Run)
+		if n.gateways.Names != nil {
+			edge.run("gateway names", n.gateways.Names.Run)
 		}
-		edge.run("registrations", n.trunks.Run)
-		edge.every(marksEvery, func(context.Context) { n.refreshTrunks() })
+		edge.run("registrations", n.gateways.Trunks.Run)
+		edge.every(gateways.MarksEvery, func(context.Context) { n.refreshTrunks() })
 		edge.run("phones", n.phones.Run)
 		edge.every(resealEvery, n.reseal)
 		edge.run("comparison", n.failover.RunAdoption)
@@ -359,7 +347,7 @@ func (n *Node) notice(e cluster.Event) {
 	case cluster.EventLeader:
 		n.leaderless.Store(e.Node == "")
 	case cluster.EventLease:
-		n.replica.changes.lost() // things may have happened that this node could not act on
+		n.replica.Changes.Lost() // things may have happened that this node could not act on
 	case cluster.EventLeaseLost:
 		for _, l := range n.listeners.All() {
 			l.ResetStreams() // peers have to find who speaks for the address now
@@ -389,7 +377,7 @@ func (n *Node) notice(e cluster.Event) {
 // report hands a batch of refusals to the log. Reports of a flood are worth less
 // than anything else, so a full priority class drops them.
 func (n *Node) report(r fsm.Refused) {
-	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: adminFlow, Body: &r}, func(_ fsm.Result, err error) {
+	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: &r}, func(_ fsm.Result, err error) {
 		if err != nil {
 			n.log.Warn("refusals not recorded", "count", r.Count, "err", err)
 		}

@@ -3,16 +3,11 @@ package node
 import (
 	"cmp"
 	"crypto/tls"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -22,50 +17,19 @@ import (
 	"tandem/cluster/pki"
 	"tandem/cluster/store"
 	"tandem/cluster/transport"
-	"tandem/fsm"
 	"tandem/media"
 	"tandem/node/address"
 	"tandem/node/cdr"
 	"tandem/node/config"
+	"tandem/node/datadir"
 	"tandem/node/faults"
 	"tandem/node/health"
 	"tandem/node/listener"
 	"tandem/sip/auth"
 )
 
-// The files of a data directory, made by "tandem init".
-const (
-	FileCA         = "pki/ca.pem"
-	FileCert       = "pki/node.pem"
-	FileKey        = "pki/node.key"
-	FileGossipKey  = "pki/gossip.key"  // see ReadKeys
-	FileClusterKey = "pki/cluster.key" // the same
-	FileNamesKey   = "pki/names.key"   // see NamesKey
-	FileCluster    = "cluster.json"
-	fileOutbox     = "outbox.db"
-	dirCDRs        = "cdr"
-)
-
 // resolvConf names the host's name servers.
 const resolvConf = "/etc/resolv.conf"
-
-// Identity is what cluster.json says.
-type Identity struct {
-	ClusterID  string     `json:"cluster_id"`
-	Generation uint32     `json:"generation"`
-	AdminToken AdminToken `json:"admin_token"`
-	// AdminPassword is the hash of the first password of the user admin.
-	AdminPassword string `json:"admin_password,omitempty"`
-}
-
-// AdminToken is the first administrator's token, without its secret.
-type AdminToken struct {
-	ID     string `json:"id"`
-	SHA256 string `json:"sha256"` // hex
-}
-
-// ErrNotInitialized says that the data directory was not made by "tandem init".
-var ErrNotInitialized = errors.New("data directory is not initialized")
 
 var (
 	// ErrInUse says that another process has the data directory open.
@@ -82,7 +46,7 @@ func Open(file config.Config, version string, log *slog.Logger, fatal func(error
 	if err := Check(file); err != nil {
 		return nil, err
 	}
-	o := &opening{file: file, log: log}
+	o := &opening{dir: datadir.Of(&file), file: file, log: log}
 	opts, err := o.options(version, fatal)
 	if err == nil {
 		var n *Node
@@ -100,6 +64,7 @@ func Open(file config.Config, version string, log *slog.Logger, fatal func(error
 
 // opening collects what has to be closed again, newest first.
 type opening struct {
+	dir    datadir.Dir
 	file   config.Config
 	log    *slog.Logger
 	opened []func() error
@@ -139,10 +104,8 @@ func closeAll(fns []func() error) error {
 	return err
 }
 
-func (o *opening) path(name string) string { return filepath.Join(o.file.Node.DataDir, name) }
-
 func (o *opening) options(version string, fatal func(error)) (Options, error) {
-	id, creds, err := o.identity()
+	id, creds, err := o.dir.Identity()
 	if err != nil {
 		return Options{}, err
 	}
@@ -150,11 +113,11 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if err := o.followGeneration(&id, creds); err != nil {
 		return Options{}, err
 	}
-	gossip, err := ReadKeys(o.path(FileGossipKey))
+	gossip, err := datadir.ReadKeys(o.dir.Path(datadir.FileGossipKey))
 	if err != nil {
 		return Options{}, err
 	}
-	secret, keys, err := readSecrets(o.path)
+	secret, keys, err := o.dir.Secrets()
 	if err != nil {
 		return Options{}, err
 	}
@@ -171,7 +134,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 		opts.Faults = faults.New(o.file.Node.Name, o.log)
 	}
 	opts.FirstPassword, opts.DataDir = id.AdminPassword, o.file.Node.DataDir
-	if opts.FirstToken, err = id.token(); err != nil {
+	if opts.FirstToken, err = id.Token(); err != nil {
 		return Options{}, err
 	}
 	if opts.SIP.Secure, err = loadSecure(&o.file.SIP); err != nil {
@@ -183,13 +146,13 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if opts.Cluster, err = o.cluster(id, creds, gossip, fatal); err != nil {
 		return Options{}, err
 	}
-	queue, err := store.OpenQueue(o.path(fileOutbox))
+	queue, err := store.OpenQueue(o.dir.Path(datadir.FileOutbox))
 	if err != nil {
 		return Options{}, err
 	}
 	o.opened = append(o.opened, queue.Close)
 	opts.Outbox.Store = queue
-	if opts.CDRs, err = cdr.Open(o.path(dirCDRs), o.log); err != nil {
+	if opts.CDRs, err = cdr.Open(o.dir.Path(datadir.DirCDRs), o.log); err != nil {
 		return Options{}, err
 	}
 	if dns, err := health.NewDNS(resolvConf); err != nil {
@@ -246,55 +209,8 @@ func moving(file *config.Config) address.Config {
 	return cfg
 }
 
-// identity reads who this node is and which cluster it belongs to.
-func (o *opening) identity() (Identity, pki.Credentials, error) {
-	var id Identity
-	b, err := os.ReadFile(o.path(FileCluster))
-	if errors.Is(err, fs.ErrNotExist) {
-		return id, pki.Credentials{}, &config.Error{
-			Key: "node.data_dir", Problem: o.file.Node.DataDir + " was not made by \"tandem init\": it has no " + FileCluster, Cause: ErrNotInitialized,
-		}
-	}
-	if err != nil {
-		return id, pki.Credentials{}, err
-	}
-	if err := json.Unmarshal(b, &id); err != nil {
-		return id, pki.Credentials{}, fmt.Errorf("%s: %w", o.path(FileCluster), err)
-	}
-	var pem [3][]byte
-	for i, name := range []string{FileCert, FileKey, FileCA} {
-		if pem[i], err = os.ReadFile(o.path(name)); err != nil {
-			return id, pki.Credentials{}, err
-		}
-	}
-	creds, err := pki.Load(pem[0], pem[1], pem[2])
-	if err != nil {
-		return id, creds, &config.Error{Key: "node.data_dir", Problem: o.path("pki") + ": " + err.Error(), Cause: err}
-	}
-	switch {
-	case creds.ClusterID != id.ClusterID:
-		return id, creds, &config.Error{Key: "node.data_dir", Problem: fmt.Sprintf(
-			"%s is of cluster %s, the certificate beside it of %s: one of them was copied from elsewhere", o.path(FileCluster), id.ClusterID, creds.ClusterID)}
-	case creds.Node != o.file.Node.Name:
-		return id, creds, &config.Error{Key: "node.name", Problem: fmt.Sprintf(
-			"%q, but the certificate in %s is for %q", o.file.Node.Name, o.path("pki"), creds.Node)}
-	}
-	return id, creds, nil
-}
-
-func (id Identity) token() (fsm.Token, error) {
-	if id.AdminToken.ID == "" {
-		return fsm.Token{}, nil
-	}
-	hash, err := hex.DecodeString(id.AdminToken.SHA256)
-	if err != nil || len(hash) != 32 {
-		return fsm.Token{}, fmt.Errorf("%s: admin_token.sha256: want 64 hex digits", FileCluster)
-	}
-	return fsm.Token{ID: id.AdminToken.ID, Name: "admin", Hash: [32]byte(hash), Role: "admin"}, nil
-}
-
 // cluster opens the stores and the port of consensus.
-func (o *opening) cluster(id Identity, creds pki.Credentials, gossip [][]byte, fatal func(error)) (cluster.Config, error) {
+func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][]byte, fatal func(error)) (cluster.Config, error) {
 	log, snapshots, err := store.Open(o.file.Node.DataDir)
 	if err != nil {
 		return cluster.Config{}, err
@@ -325,7 +241,7 @@ func (o *opening) cluster(id Identity, creds pki.Credentials, gossip [][]byte, f
 		ID: o.file.Node.Name, ClusterID: id.ClusterID, Generation: id.Generation,
 		Network: network, Advertise: o.file.Advertise(), Join: o.file.Cluster.Join, Expect: o.file.Cluster.Expect,
 		Log: log, Stable: log, Snapshots: snapshots,
-		Keep:    keepIn(o.path("diverged")),
+		Keep:    keepIn(o.dir.Path("diverged")),
 		Keyring: gossip, Refusals: refusals, Logger: o.log, Fatal: fatal,
 	}, nil
 }

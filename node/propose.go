@@ -78,18 +78,15 @@ func (p proposer) commit(ctx context.Context, class cluster.Priority, key string
 		return fsm.Result{}, err
 	}
 	if _, pays := body.(*fsm.TopUp); pays && plant.On(plant.EarlyAck) {
-		p.cluster.Submit(cluster.Command{Priority: class, Flow: adminFlow, Body: b}, func(cluster.Result, error) {})
+		p.cluster.Submit(cluster.Command{Priority: class, Flow: call.AdminFlow, Body: b}, func(cluster.Result, error) {})
 		return fsm.Result{}, nil
 	}
-	r, err := p.cluster.Propose(ctx, cluster.Command{Priority: class, Flow: adminFlow, Body: b})
+	r, err := p.cluster.Propose(ctx, cluster.Command{Priority: class, Flow: call.AdminFlow, Body: b})
 	if err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}
 	return fsm.DecodeResult(r.Data)
 }
-
-// adminFlow is the share of administration in the priority class of new calls.
-const adminFlow = "admin"
 
 // box hands settlements to the durable outbox.
 type box struct {

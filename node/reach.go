@@ -19,10 +19,10 @@ func (n *Node) reaches(gateway string, ingress bool, to netip.Addr) bool {
 	case to.IsLoopback() && !n.onLoopback():
 		return false
 	}
-	if !ingress && n.gateways.isEgress(to) { // a carrier may send us to another one
+	if !ingress && n.gateways.IsEgress(to) { // a carrier may send us to another one
 		return true
 	}
-	return isPublic(to) || n.gateways.belongs(gateway, ingress, to)
+	return isPublic(to) || n.gateways.Belongs(gateway, ingress, to)
 }
 
 // onLoopback reports a cluster for trying out, all of which is on one machine.

@@ -2,12 +2,12 @@ package node
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"time"
 
 	"tandem/fsm"
 	"tandem/node/admission"
+	"tandem/node/replica"
 )
 
 // lookEvery is how often the service addresses are compared without any event: one
@@ -34,8 +34,8 @@ func (n *Node) reconcile(ctx context.Context) error {
 		case <-look.C:
 			n.failover.SyncAddresses(ctx)
 			n.failover.CheckIncarnation()
-		case <-n.replica.changes.wake:
-			events, all := n.replica.changes.take()
+		case <-n.replica.Changes.Wake():
+			events, all := n.replica.Changes.Take()
 			n.follow(ctx, events, all)
 		}
 	}
@@ -72,7 +72,7 @@ func (n *Node) follow(ctx context.Context, events []fsm.Event, all bool) {
 		n.phones.FollowAll()
 	}
 	if all {
-		n.wantActive()
+		n.replica.WantActiveRates()
 		n.failover.AdoptAll()
 		n.failover.CheckServed(ctx)
 	}
@@ -82,7 +82,7 @@ func (n *Node) follow(ctx context.Context, events []fsm.Event, all bool) {
 func (n *Node) act(e fsm.Event) {
 	switch {
 	case e.Kind == fsm.EventRates:
-		n.indexes.want(rateVersion{e.ID, e.Version})
+		n.replica.WantRates(e.ID, e.Version)
 	case e.Kind == fsm.EventBinding && n.phones != nil:
 		n.phones.Follow(e.ID)
 	case n.calls == nil || !n.announced():
@@ -117,9 +117,9 @@ func (n *Node) refreshAdmission() {
 		params = s.Params()
 		view.AnswerAll = params.ReplyUnknown
 		for _, p := range params.TrustedNetworks {
-			view.Trusted = append(view.Trusted, netipPrefix(p))
+			view.Trusted = append(view.Trusted, replica.Prefix(p))
 		}
-		mappings, routings = everything(s.MappingGateways, gatewayID), everything(s.RoutingGateways, routeID)
+		mappings, routings = replica.All(s.MappingGateways, gatewayID), replica.All(s.RoutingGateways, routeID)
 		for _, g := range mappings {
 			if g.Access.User != "" {
 				proven = true
@@ -127,7 +127,7 @@ func (n *Node) refreshAdmission() {
 			}
 			in := admission.Ingress{ID: g.ID, CPS: g.MaxCPS}
 			for _, p := range g.Addrs {
-				in.From = append(in.From, netipPrefix(p))
+				in.From = append(in.From, replica.Prefix(p))
 			}
 			view.Ingress = append(view.Ingress, in)
 		}
@@ -136,8 +136,8 @@ func (n *Node) refreshAdmission() {
 		proven = proven || routings[i].Login.Register && routings[i].Login.Ingress != ""
 	}
 	if n.gateways != nil {
-		n.followCompaction(n.gateways.params.Load(), &params)
-		view.Peers = n.gateways.configure(mappings, routings, params)
+		n.followCompaction(n.gateways.Params(), &params)
+		view.Peers = n.gateways.Configure(mappings, routings, params)
 	}
 	view.Peers = append(view.Peers, n.serviceAddresses()...) // they pass on what is for phones
 	n.admission.Configure(view, time.Now())
@@ -154,29 +154,8 @@ func (n *Node) followCompaction(old, params *fsm.Params) {
 	}
 }
 
-// everything joins the pages of a listing by id.
-func everything[T any](page func(after string, limit int) []T, id func(T) string) []T {
-	var all []T
-	for after := ""; ; {
-		next := page(after, fsm.MaxPage)
-		all = append(all, next...)
-		if len(next) < fsm.MaxPage {
-			return all
-		}
-		after = id(next[len(next)-1])
-	}
-}
-
 func gatewayID(g fsm.MappingGateway) string { return g.ID }
 func routeID(g fsm.RoutingGateway) string   { return g.ID }
-
-func netipPrefix(p fsm.Prefix) netip.Prefix {
-	ip := netip.AddrFrom16(p.IP)
-	if ip.Is4In6() && p.Bits >= 96 {
-		return netip.PrefixFrom(ip.Unmap(), int(p.Bits)-96)
-	}
-	return netip.PrefixFrom(ip, int(p.Bits))
-}
 
 // rest has the reconciliation leave everything, and waits for that.
 func (n *Node) rest(ctx context.Context) error {
@@ -191,5 +170,17 @@ func (n *Node) rest(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// renamed takes new addresses of gateways' names.
+func (n *Node) renamed() {
+	n.refreshAdmission()
+	n.refreshTrunks()
+}
+
+func (n *Node) refreshTrunks() {
+	if n.gateways != nil {
+		n.gateways.RefreshTrunks()
 	}
 }

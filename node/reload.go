@@ -13,6 +13,7 @@ import (
 	"tandem/cluster/pki"
 	"tandem/cluster/transport"
 	"tandem/node/config"
+	"tandem/node/datadir"
 )
 
 const (
@@ -83,15 +84,15 @@ func (n *Node) reload(now time.Time) error {
 // reloadCluster takes over what belongs to the cluster.
 func (n *Node) reloadCluster() error {
 	f := n.files
-	_, creds, err := f.o.identity()
+	_, creds, err := f.o.dir.Identity()
 	if err != nil {
 		return err
 	}
-	gossip, err := ReadKeys(f.o.path(FileGossipKey))
+	gossip, err := datadir.ReadKeys(f.o.dir.Path(datadir.FileGossipKey))
 	if err != nil {
 		return err
 	}
-	_, keys, err := readSecrets(f.o.path)
+	_, keys, err := f.o.dir.Secrets()
 	if err != nil {
 		return err
 	}
@@ -104,7 +105,7 @@ func (n *Node) reloadCluster() error {
 	if err := n.cluster.Rekey(gossip); err != nil {
 		return err
 	}
-	if err := n.vault.Use(deriveAll(keys, vaultPurpose)...); err != nil {
+	if err := n.vault.Use(datadir.DeriveAll(keys, vaultPurpose)...); err != nil {
 		return err
 	}
 	n.keyring.Store(&keys)
@@ -127,7 +128,7 @@ func (o *opening) renewWeb(creds pki.Credentials) error {
 // stamp says when the files of keys and certificates were changed.
 func (o *opening) stamp() string {
 	names := []string{o.file.SIP.Certificate, o.file.SIP.Key, o.file.SIP.Peers}
-	for _, dir := range []string{o.path("pki"), o.file.SIP.Trunks} {
+	for _, dir := range []string{o.dir.Path("pki"), o.file.SIP.Trunks} {
 		if dir == "" {
 			continue
 		}

@@ -11,8 +11,9 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node"
 	"tandem/node/config"
+	"tandem/node/datadir"
+	"tandem/node/recovery"
 	"tandem/node/setup"
 )
 
@@ -41,20 +42,20 @@ func TestRecoverAgain(t *testing.T) {
 	l, dir := alone(t)
 	l.stops[0]()
 	log := slog.New(slog.DiscardHandler)
-	if _, err := node.Recover(l.files[0], []string{t.TempDir()}, log); !errors.Is(err, node.ErrNoSurvivor) {
+	if _, err := recovery.Recover(l.files[0], []string{t.TempDir()}, log); !errors.Is(err, recovery.ErrNoSurvivor) {
 		t.Fatalf("recovered with the data of nobody: %v", err)
 	}
-	inTheWay := filepath.Join(dir, node.FileCluster+".new")
+	inTheWay := filepath.Join(dir, datadir.FileCluster+".new")
 	if err := os.Mkdir(inTheWay, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := node.Recover(l.files[0], nil, log); err == nil {
+	if _, err := recovery.Recover(l.files[0], nil, log); err == nil {
 		t.Fatal("recovered although the generation could not be written down")
 	}
 	if err := os.Remove(inTheWay); err != nil {
 		t.Fatal(err)
 	}
-	r, err := node.Recover(l.files[0], nil, log)
+	r, err := recovery.Recover(l.files[0], nil, log)
 	if err != nil || r.Generation != 2 {
 		t.Fatalf("generation %d, %v", r.Generation, err)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/node/replica"
 )
 
 // digestSizes are the lengths of digests (MD5, SHA-256): what is sealed is longer.
@@ -78,10 +79,10 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 	var mappings []fsm.MappingGateway
 	var routings []fsm.RoutingGateway
 	n.replica.View(func(s *fsm.State) {
-		mappings, routings = everything(s.MappingGateways, gatewayID), everything(s.RoutingGateways, routeID)
+		mappings, routings = replica.All(s.MappingGateways, gatewayID), replica.All(s.RoutingGateways, routeID)
 	})
 	var users []fsm.User
-	n.replica.View(func(s *fsm.State) { users = everything(s.Users, func(u fsm.User) string { return u.ID }) })
+	n.replica.View(func(s *fsm.State) { users = replica.All(s.Users, func(u fsm.User) string { return u.ID }) })
 	for _, u := range users {
 		look(fsm.KeeperUser, u.ID, "user "+u.ID, u.TOTP)
 	}

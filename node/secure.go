@@ -44,9 +44,9 @@ func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 	server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return n.secure().server(), nil }
 	if s.TLSPort != 0 {
 		cfg.TLS = sip.TLSConfig{Listener: l.Listen(s.TLSPort), Server: server, Verify: n.vouched, Client: func(dest netip.AddrPort) (*tls.Config, error) {
-			client := n.secure().client(cmp.Or(n.gateways.nameAt(dest.Addr()), dest.Addr().String()), n.trunkAt(dest.Addr(), false))
-			if !n.gateways.isEgress(dest.Addr()) {
-				n.gateways.behind(client)
+			client := n.secure().client(cmp.Or(n.gateways.NameAt(dest.Addr()), dest.Addr().String()), n.trunkAt(dest.Addr(), false))
+			if !n.gateways.IsEgress(dest.Addr()) {
+				n.gateways.Behind(client)
 			}
 			return client, nil
 		}}

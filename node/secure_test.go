@@ -21,6 +21,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/node/config"
+	"tandem/node/gateways"
 	"tandem/node/listener"
 	"tandem/sip"
 )
@@ -78,8 +79,7 @@ func TestSecureListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{opts: Options{Network: listener.SystemNetwork{}, SIP: SIP{Secure: secure}}, gateways: new(gateways)}
-	n.gateways.params.Store(new(fsm.Params))
+	n := &Node{opts: Options{Network: listener.SystemNetwork{}, SIP: SIP{Secure: secure}}, gateways: new(gateways.Directory)}
 	l := listener.New(&listener.Config{Network: n.opts.Network}, fsm.Address{IP: "127.0.0.1"})
 	packet, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {

@@ -60,7 +60,7 @@ func loadTrunks(dir string, all *x509.CertPool) (map[string]Trunk, error) {
 func (n *Node) trunkAt(ip netip.Addr, ingress bool) Trunk {
 	trunks := n.secure().Trunks
 	for _, id := range slices.Sorted(maps.Keys(trunks)) {
-		if n.gateways.belongs(id, ingress, ip) {
+		if n.gateways.Belongs(id, ingress, ip) {
 			return trunks[id]
 		}
 	}

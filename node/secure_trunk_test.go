@@ -17,8 +17,10 @@ import (
 
 	"tandem/fsm"
 	"tandem/node/config"
+	"tandem/node/gateways"
 	"tandem/node/health"
 	"tandem/node/listener"
+	"tandem/node/replica"
 	"tandem/sip"
 )
 
@@ -42,13 +44,13 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{gateways: &gateways{check: check}, opts: Options{SIP: SIP{Secure: secure}}}
+	n := &Node{gateways: &gateways.Directory{Check: check}, opts: Options{SIP: SIP{Secure: secure}}}
 	telco, other := fsm.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), fsm.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
 	network, err := fsm.ParsePrefix("192.0.2.0/28")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.gateways.configure([]fsm.MappingGateway{{ID: "pbx", Addrs: []fsm.Prefix{network}}}, []fsm.RoutingGateway{
+	n.gateways.Configure([]fsm.MappingGateway{{ID: "pbx", Addrs: []fsm.Prefix{network}}}, []fsm.RoutingGateway{
 		{ID: "telco", Addrs: []fsm.Addr{telco}}, {ID: "other", Addrs: []fsm.Addr{other}},
 	}, fsm.DefaultParams())
 	var cfg sip.Config
@@ -63,16 +65,16 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 	}
 	ours, its := leaf(cert, key), leaf(theirs, theirKey)
 	for to, want := range map[fsm.Addr]*x509.Certificate{telco: its, other: ours} {
-		c, err := cfg.TLS.Client(addrPort(to))
+		c, err := cfg.TLS.Client(replica.AddrPort(to))
 		if err != nil || !c.Certificates[0].Leaf.Equal(want) {
-			t.Errorf("%s is shown another certificate, %v", addrPort(to), err)
+			t.Errorf("%s is shown another certificate, %v", replica.AddrPort(to), err)
 			continue
 		}
 		if _, err := want.Verify(x509.VerifyOptions{Roots: c.RootCAs}); err != nil {
-			t.Errorf("%s: %v", addrPort(to), err)
+			t.Errorf("%s: %v", replica.AddrPort(to), err)
 		}
 		if _, err := map[bool]*x509.Certificate{true: ours, false: its}[want == its].Verify(x509.VerifyOptions{Roots: c.RootCAs}); err == nil {
-			t.Errorf("the other one's authorities vouch for %s", addrPort(to))
+			t.Errorf("the other one's authorities vouch for %s", replica.AddrPort(to))
 		}
 	}
 	for _, tc := range []struct {
@@ -104,8 +106,8 @@ func TestCertificatesBehindADispatcher(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &gateways{check: check}
-	g.configure(nil, []fsm.RoutingGateway{
+	g := &gateways.Directory{Check: check}
+	g.Configure(nil, []fsm.RoutingGateway{
 		{ID: "telco", Host: "sip.telco.example", Addrs: []fsm.Addr{fsm.AddrFrom4([4]byte{203, 0, 113, 1}, 5061)}},
 	}, fsm.DefaultParams())
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -135,7 +137,7 @@ func TestCertificatesBehindADispatcher(t *testing.T) {
 			if trusted {
 				cfg.RootCAs.AddCert(leaf)
 			}
-			g.behind(cfg)
+			g.Behind(cfg)
 			if err := cfg.VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}}); (err == nil) != (good && trusted) {
 				t.Errorf("certificate of %s, trusted %t: %v", name, trusted, err)
 			}

@@ -12,14 +12,15 @@ import (
 	"tandem/cluster/transport"
 	"tandem/node/address"
 	"tandem/node/config"
+	"tandem/node/datadir"
 	"tandem/node/watchdog"
 )
 
 // OpenExitNotifier makes the voice by which a node's watchdog speaks to the peers,
 // from the same files as the node itself.
 func OpenExitNotifier(file config.Config, log *slog.Logger) (*cluster.ExitNotifier, error) {
-	o := &opening{file: file, log: log}
-	id, creds, err := o.identity()
+	o := &opening{dir: datadir.Of(&file), file: file, log: log}
+	id, creds, err := o.dir.Identity()
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +46,7 @@ type renewed struct {
 
 // Dial implements cluster.Network.
 func (r *renewed) Dial(ctx context.Context, addr string, proto cluster.Proto) (net.Conn, error) {
-	_, creds, err := r.o.identity()
+	_, creds, err := r.o.dir.Identity()
 	if err == nil {
 		err = r.Renew(creds)
 	}

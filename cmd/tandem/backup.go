@@ -15,6 +15,8 @@ import (
 	"tandem/node"
 	"tandem/node/backup"
 	"tandem/node/config"
+	"tandem/node/datadir"
+	"tandem/node/recovery"
 )
 
 func (a *app) backupCommand() *cobra.Command {
@@ -55,7 +57,7 @@ func (a *app) createBackup(ctx context.Context, path string) (backup.Manifest, e
 	var m backup.Manifest
 	if err == nil {
 		if _, err = f.Seek(0, 0); err == nil {
-			m, _, err = node.Inspect(f, nil)
+			m, _, err = recovery.Inspect(f, nil)
 		}
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
@@ -75,7 +77,7 @@ func (a *app) backupVerify() *cobra.Command {
 		var keys [][]byte
 		if *key != "" {
 			var err error
-			if keys, err = node.ReadKeys(*key); err != nil {
+			if keys, err = datadir.ReadKeys(*key); err != nil {
 				return err
 			}
 		}
@@ -84,7 +86,7 @@ func (a *app) backupVerify() *cobra.Command {
 			return err
 		}
 		defer f.Close()
-		m, _, err := node.Inspect(f, keys)
+		m, _, err := recovery.Inspect(f, keys)
 		if err != nil {
 			return &failure{Code: exitFailed, What: args[0] + " cannot be restored", Why: err.Error(), Next: "tandem backup create, or an older file"}
 		}
@@ -139,7 +141,7 @@ func (a *app) backupRestore() *cobra.Command {
 			return err
 		}
 		defer f.Close()
-		r, err := node.Restore(c, f, *survivors, a.logger(c.Log))
+		r, err := recovery.Restore(c, f, *survivors, a.logger(c.Log))
 		if err != nil {
 			return unrecovered("nothing restored", c, err)
 		}
@@ -166,7 +168,7 @@ func (a *app) recoverCommand() *cobra.Command {
 			return refused("recover from "+c.Node.Name, "as long as a majority can be started again, nothing has to be lost:\n"+
 				"start it instead; recovering takes this node's word for everything")
 		}
-		r, err := node.Recover(c, *survivors, a.logger(c.Log))
+		r, err := recovery.Recover(c, *survivors, a.logger(c.Log))
 		if err != nil {
 			return unrecovered("nothing recovered", c, err)
 		}
@@ -185,9 +187,9 @@ func unrecovered(what string, c config.Config, err error) error {
 	switch {
 	case errors.Is(err, node.ErrInUse):
 		f.Next = "stop the node first"
-	case errors.Is(err, node.ErrDataThere):
+	case errors.Is(err, recovery.ErrDataThere):
 		f.Next = "move the data away, all but pki/ and cluster.json: it is not overwritten"
-	case errors.Is(err, node.ErrNoSurvivor):
+	case errors.Is(err, recovery.ErrNoSurvivor):
 		f.Next = "name the data directory of a node that has stopped, with raft/ in it, or restore without --survivor"
 	case errors.Is(err, backup.ErrForeign):
 		f.Next = "tandem backup verify FILE --key pki/cluster.key; restore it with the pki/ and cluster.json of its own cluster"
@@ -198,9 +200,9 @@ func unrecovered(what string, c config.Config, err error) error {
 }
 
 // showRecovered says what the new generation begins with and what to do next.
-func (a *app) showRecovered(file string, r node.Recovered) error {
+func (a *app) showRecovered(file string, r recovery.Recovered) error {
 	p := a.printer()
-	type R = node.Recovered
+	type R = recovery.Recovered
 	if a.flags.quiet {
 		return nil
 	}
@@ -226,10 +228,10 @@ func (a *app) showRecovered(file string, r node.Recovered) error {
 		}
 	}
 	return a.say("next: tandem serve --config %s\n"+
-		"when it runs, start each other node with a data_dir that is empty but for pki/ and %s\n", file, node.FileCluster)
+		"when it runs, start each other node with a data_dir that is empty but for pki/ and %s\n", file, datadir.FileCluster)
 }
 
-func spans(r node.Recovered) any {
+func spans(r recovery.Recovered) any {
 	var parts []string
 	for _, s := range r.Missing {
 		parts = append(parts, fmt.Sprintf("%d-%d", s.First, s.Last))

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/node"
 	"tandem/node/api/client"
+	"tandem/node/datadir"
 	"tandem/node/setup"
 )
 
@@ -42,7 +42,7 @@ func (a *app) rotateCommand() *cobra.Command {
 
 // rotate brings all nodes from stage to stage, none of them two ahead of another.
 func (a *app) rotate(ctx context.Context, dir string) error {
-	ca := filepath.Join(dir, "cluster", node.FileCA)
+	ca := filepath.Join(dir, "cluster", datadir.FileCA)
 	if _, err := os.Stat(ca); err == nil && a.flags.ca != "" {
 		a.flags.ca = ca // it has both CAs during a rotation, also one that is taken up again
 	}

@@ -12,6 +12,7 @@ import (
 	"tandem/cmd/tandem/render"
 	"tandem/node"
 	"tandem/node/config"
+	"tandem/node/datadir"
 )
 
 func (a *app) configCommand() *cobra.Command {
@@ -55,7 +56,7 @@ func (a *app) configCheckCommand() *cobra.Command {
 func unfit(err error) error {
 	next := "correct it and check again; nothing was started"
 	var at *config.Error
-	if errors.Is(err, node.ErrNotInitialized) || errors.As(err, &at) && at.Key == "cluster.bind" {
+	if errors.Is(err, datadir.ErrNotInitialized) || errors.As(err, &at) && at.Key == "cluster.bind" {
 		next = "correct it and check again; is it the file of another host? tandem config check --elsewhere FILE"
 	}
 	return &failure{Code: exitFailed, What: err.Error(), Next: next}

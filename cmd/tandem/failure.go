@@ -15,6 +15,7 @@ import (
 	"tandem/node"
 	"tandem/node/api/client"
 	"tandem/node/config"
+	"tandem/node/datadir"
 	"tandem/node/setup"
 )
 
@@ -95,7 +96,7 @@ func explain(err error) *failure {
 			Code: exitUnreachable, What: strings.TrimSuffix(err.Error(), away.Error()) + "no node answers at " + strings.Join(away.Addrs, ", "),
 			Why: away.Err.Error(), Next: "tandem serve on that machine, or another node: --addr HOST:PORT (TANDEM_ADDR)",
 		}
-	case errors.Is(err, node.ErrNotInitialized):
+	case errors.Is(err, datadir.ErrNotInitialized):
 		return &failure{Code: exitFailed, What: err.Error(), Next: "tandem init --nodes NAME=IP,... --dir DIR"}
 	case errors.As(err, &file):
 		next := "tandem config check " + file.File

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/settings"
-	"tandem/node"
 	"tandem/node/address"
 	"tandem/node/config"
+	"tandem/node/datadir"
 	"tandem/node/setup"
 )
 
@@ -147,7 +147,7 @@ func (a *app) initialized(dir string, made setup.Made) error {
 		scheme := "http"
 		if !(config.HTTP{Listen: made.Nodes[0].API}).Loopback() {
 			scheme = "https"
-			fmt.Fprintf(&b, " TANDEM_CA=%s", settings.Quote(filepath.Join(dir, "cluster", node.FileCA)))
+			fmt.Fprintf(&b, " TANDEM_CA=%s", settings.Quote(filepath.Join(dir, "cluster", datadir.FileCA)))
 		}
 		fmt.Fprintf(&b, "\nconsole: %s://%s/ user admin, password %s\n", scheme, made.Nodes[0].API, made.Password)
 		fmt.Fprintf(&b, "next: start the nodes, then: tandem status\n")

@@ -338,3 +338,6 @@ func (c *Control) serving() bool {
 	return !c.drain.Load() && (c.cfg.Serving == nil || c.cfg.Serving()) &&
 		(c.cfg.MaxCalls == 0 || c.live.Load() < int64(c.cfg.MaxCalls))
 }
+
+// AdminFlow is the share of administration in the priority class of new calls.
+const AdminFlow = "admin"

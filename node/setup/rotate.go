@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"tandem/cluster/pki"
-	"tandem/node"
 	"tandem/node/api/client"
+	"tandem/node/datadir"
 )
 
 // Stage is how far a node is on the way from the old keys to the new ones. Nodes whose
@@ -77,20 +77,20 @@ func Rotate(dir string, now time.Time) (*Rotation, error) {
 		return nil, fmt.Errorf("%s: %w", next, err)
 	}
 	// API clients meet nodes of both.
-	return r, replace(filepath.Join(r.root, node.FileCA), slices.Concat(r.old.ca.CertPEM, r.new.ca.CertPEM))
+	return r, replace(filepath.Join(r.root, datadir.FileCA), slices.Concat(r.old.ca.CertPEM, r.new.ca.CertPEM))
 }
 
 // namesKey returns the file of the key that names calls, which the first rotation makes.
 func namesKey(root string) ([]byte, error) {
-	file, err := os.ReadFile(filepath.Join(root, node.FileNamesKey))
+	file, err := os.ReadFile(filepath.Join(root, datadir.FileNamesKey))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return file, err
 	}
-	keys, err := node.ReadKeys(filepath.Join(root, node.FileClusterKey))
+	keys, err := datadir.ReadKeys(filepath.Join(root, datadir.FileClusterKey))
 	if err != nil {
 		return nil, err
 	}
-	return fmt.Appendf(nil, "%x\n", node.NamesKey(keys[0])), nil
+	return fmt.Appendf(nil, "%x\n", datadir.NamesKey(keys[0])), nil
 }
 
 // make puts a new CA and new keys into a directory that appears as a whole.
@@ -140,7 +140,7 @@ func replace(path string, b []byte) error {
 // nameOf is that of a CA's certificate, as nodes say it.
 func nameOf(ca pki.CA) string {
 	block, _ := pem.Decode(ca.CertPEM)
-	return node.NameKey(block.Bytes)
+	return datadir.NameKey(block.Bytes)
 }
 
 // Stage says how far a node is.

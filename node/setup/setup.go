@@ -27,9 +27,9 @@ import (
 	"time"
 
 	"tandem/cluster/pki"
-	"tandem/node"
 	"tandem/node/api/client"
 	"tandem/node/config"
+	"tandem/node/datadir"
 	"tandem/node/login"
 )
 
@@ -243,19 +243,19 @@ func found(root, password string, now time.Time) (token string, err error) {
 	}
 	credential := client.NewCredential()
 	hash := credential.Hash()
-	identity, err := json.MarshalIndent(node.Identity{
+	identity, err := json.MarshalIndent(datadir.Identity{
 		ClusterID: ca.ClusterID, Generation: 1, AdminPassword: login.Hash(password),
-		AdminToken: node.AdminToken{ID: credential.ID, SHA256: hex.EncodeToString(hash[:])},
+		AdminToken: datadir.AdminToken{ID: credential.ID, SHA256: hex.EncodeToString(hash[:])},
 	}, "", "  ")
 	if err != nil {
 		return "", err
 	}
 	return credential.String(), write(root, map[string][]byte{
-		node.FileCA:         ca.CertPEM,
-		fileCAKey:           ca.KeyPEM,
-		node.FileGossipKey:  key(),
-		node.FileClusterKey: key(),
-		node.FileCluster:    append(identity, '\n'),
+		datadir.FileCA:         ca.CertPEM,
+		fileCAKey:              ca.KeyPEM,
+		datadir.FileGossipKey:  key(),
+		datadir.FileClusterKey: key(),
+		datadir.FileCluster:    append(identity, '\n'),
 	})
 }
 
@@ -264,22 +264,22 @@ func key() []byte { return []byte(hex.EncodeToString(pki.NewGossipKey()) + "\n")
 // load reads a cluster's directory: its CA, and the files that every node gets.
 func load(root string) (pki.CA, map[string][]byte, error) {
 	shared := map[string][]byte{}
-	for _, name := range []string{node.FileCA, fileCAKey, node.FileGossipKey, node.FileClusterKey, node.FileCluster} {
+	for _, name := range []string{datadir.FileCA, fileCAKey, datadir.FileGossipKey, datadir.FileClusterKey, datadir.FileCluster} {
 		b, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil {
 			return pki.CA{}, nil, err
 		}
 		shared[name] = b
 	}
-	if b, err := os.ReadFile(filepath.Join(root, node.FileNamesKey)); err == nil {
-		shared[node.FileNamesKey] = b
+	if b, err := os.ReadFile(filepath.Join(root, datadir.FileNamesKey)); err == nil {
+		shared[datadir.FileNamesKey] = b
 	}
-	ca, err := pki.LoadCA(shared[node.FileCA], shared[fileCAKey])
+	ca, err := pki.LoadCA(shared[datadir.FileCA], shared[fileCAKey])
 	delete(shared, fileCAKey)
 	if err != nil {
 		return ca, nil, err
 	}
-	shared[node.FileCluster], err = newest(filepath.Dir(root), ca.ClusterID, shared[node.FileCluster])
+	shared[datadir.FileCluster], err = newest(filepath.Dir(root), ca.ClusterID, shared[datadir.FileCluster])
 	return ca, shared, err
 }
 
@@ -287,11 +287,11 @@ func load(root string) (pki.CA, map[string][]byte, error) {
 // where it was made, in the directory of a node: a further node with the one before would
 // be refused by all others.
 func newest(dir, clusterID string, identity []byte) ([]byte, error) {
-	var best node.Identity
+	var best datadir.Identity
 	if err := json.Unmarshal(identity, &best); err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, dirCluster, node.FileCluster), err)
+		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, dirCluster, datadir.FileCluster), err)
 	}
-	files, err := filepath.Glob(filepath.Join(dir, "*", node.FileCluster))
+	files, err := filepath.Glob(filepath.Join(dir, "*", datadir.FileCluster))
 	if err != nil {
 		return nil, err
 	}
@@ -300,7 +300,7 @@ func newest(dir, clusterID string, identity []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		var id node.Identity
+		var id datadir.Identity
 		if err := json.Unmarshal(text, &id); err != nil {
 			return nil, fmt.Errorf("%s: %w", f, err)
 		}
@@ -324,7 +324,7 @@ func (cfg *Config) issue(ca pki.CA, shared map[string][]byte, n Node, old []stri
 	if err != nil {
 		return MadeNode{}, err
 	}
-	files := map[string][]byte{node.FileCert: creds.CertPEM, node.FileKey: creds.KeyPEM, fileConfig: text}
+	files := map[string][]byte{datadir.FileCert: creds.CertPEM, datadir.FileKey: creds.KeyPEM, fileConfig: text}
 	for name, content := range shared {
 		files[name] = content
 	}

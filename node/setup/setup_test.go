@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"tandem/cluster/pki"
-	"tandem/node"
 	"tandem/node/api/client"
 	"tandem/node/config"
+	"tandem/node/datadir"
 	"tandem/node/setup"
 )
 
@@ -32,7 +32,7 @@ func three(dir string) setup.Config {
 func credentials(t *testing.T, dir string) pki.Credentials {
 	t.Helper()
 	var pem [3][]byte
-	for i, name := range []string{node.FileCert, node.FileKey, node.FileCA} {
+	for i, name := range []string{datadir.FileCert, datadir.FileKey, datadir.FileCA} {
 		var err error
 		if pem[i], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
@@ -70,8 +70,8 @@ func TestNewCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var id node.Identity
-	text, err := os.ReadFile(filepath.Join(dir, "n2", node.FileCluster))
+	var id datadir.Identity
+	text, err := os.ReadFile(filepath.Join(dir, "n2", datadir.FileCluster))
 	if err == nil {
 		err = json.Unmarshal(text, &id)
 	}
@@ -270,7 +270,7 @@ func TestAddNodeAfterRestore(t *testing.T) {
 	if _, err := setup.Run(three(dir), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	restored := filepath.Join(dir, "n2", node.FileCluster)
+	restored := filepath.Join(dir, "n2", datadir.FileCluster)
 	text, err := os.ReadFile(restored)
 	if err == nil {
 		err = os.WriteFile(restored, []byte(strings.Replace(string(text), `"generation": 1`, `"generation": 2`, 1)), 0o600)
@@ -281,8 +281,8 @@ func TestAddNodeAfterRestore(t *testing.T) {
 	if _, err := setup.Run(setup.Config{Dir: dir, Nodes: []setup.Node{{Name: "n4", IP: netip.MustParseAddr("127.0.0.14")}}}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	var id node.Identity
-	if text, err = os.ReadFile(filepath.Join(dir, "n4", node.FileCluster)); err == nil {
+	var id datadir.Identity
+	if text, err = os.ReadFile(filepath.Join(dir, "n4", datadir.FileCluster)); err == nil {
 		err = json.Unmarshal(text, &id)
 	}
 	if err != nil || id.Generation != 2 {

@@ -23,7 +23,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/node"
+	"tandem/node/datadir"
 )
 
 // attacker is a machine of the Ethernet that sends packets in anybody's name.
@@ -109,7 +109,7 @@ func (a *attacker) occupy(ctx context.Context, sources []netip.Addr, to netip.Ad
 
 // stolen is what the disk of a node gives away.
 type stolen struct {
-	node.Identity
+	datadir.Identity
 	name string
 	cert tls.Certificate
 }
@@ -117,9 +117,9 @@ type stolen struct {
 func (s *installed) steal(i int) stolen {
 	s.t.Helper()
 	disk, dir := stolen{name: s.Name(i)}, filepath.Dir(s.file(i))
-	text, err := os.ReadFile(filepath.Join(dir, node.FileCluster))
+	text, err := os.ReadFile(filepath.Join(dir, datadir.FileCluster))
 	succeeds(s.t, errors.Join(err, json.Unmarshal(text, &disk.Identity)))
-	disk.cert, err = tls.LoadX509KeyPair(filepath.Join(dir, node.FileCert), filepath.Join(dir, node.FileKey))
+	disk.cert, err = tls.LoadX509KeyPair(filepath.Join(dir, datadir.FileCert), filepath.Join(dir, datadir.FileKey))
 	succeeds(s.t, err)
 	return disk
 }

@@ -19,8 +19,8 @@ import (
 
 	"tandem/cmd/tandem/objects"
 	"tandem/fsm"
-	"tandem/node"
 	"tandem/node/api/client"
+	"tandem/node/datadir"
 )
 
 // intrusion is a cluster with a customer, a carrier, a bystander and an attacker.
@@ -322,7 +322,7 @@ func (x *intrusion) removedNode(t *testing.T) {
 
 // Every user of the API has the CA's certificate, and can show it without its key.
 func (x *intrusion) certificateOfTheCA(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(x.dir, "cluster", node.FileCA))
+	text, err := os.ReadFile(filepath.Join(x.dir, "cluster", datadir.FileCA))
 	succeeds(t, err)
 	block, _ := pem.Decode(text)
 	as := x.steal(2)

@@ -10,9 +10,9 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/fsm"
-	"tandem/node"
 	"tandem/node/api/client"
 	"tandem/node/config"
+	"tandem/node/recovery"
 )
 
 // Showcase runs a small wholesaler until ctx ends, for people to look around in the
@@ -22,7 +22,7 @@ func Showcase(ctx context.Context, cfg Config) (err error) {
 	show := newShow(cfg)
 	defer show.end()
 	show.event("simulating a day of calls")
-	cluster, stop, err := start(ctx, cfg, show, func(first config.Config) error { return node.Seed(first, playPast) })
+	cluster, stop, err := start(ctx, cfg, show, func(first config.Config) error { return recovery.Seed(first, playPast) })
 	if err != nil {
 		return err
 	}

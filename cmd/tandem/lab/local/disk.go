@@ -10,12 +10,12 @@ import (
 	"slices"
 	"syscall"
 
-	"tandem/node"
+	"tandem/node/datadir"
 )
 
 // issued lists what "tandem init" puts into a node's directory, and its log. All
 // else is what the node has stored.
-var issued = []string{"pki", "tandem.toml", "log", node.FileCluster}
+var issued = []string{"pki", "tandem.toml", "log", datadir.FileCluster}
 
 func (c *Cluster) dir(i int) string { return filepath.Join(c.cfg.Dir, c.Name(i)) }
 

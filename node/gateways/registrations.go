@@ -1,4 +1,4 @@
-package node
+package gateways
 
 import (
 	"crypto/hmac"
@@ -11,55 +11,56 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/node/call"
+	"tandem/node/replica"
 	"tandem/node/trunks"
 	"tandem/sip"
 )
 
-// refreshTrunks keeps the registrations whose service address is this node's: the
+// RefreshTrunks keeps the registrations whose service address is this node's: the
 // state names one for each gateway, so that one node registers.
-func (n *Node) refreshTrunks() {
-	if n.trunks == nil || !n.announced() {
+func (d *Directory) RefreshTrunks() {
+	if !d.cfg.Failover.Announced() {
 		return
 	}
-	n.refreshing.Lock()
-	defer n.refreshing.Unlock()
+	d.refreshing.Lock()
+	defer d.refreshing.Unlock()
 	type wish struct {
 		gateway fsm.RoutingGateway
 		service fsm.Address
 	}
 	var wishes []wish
 	mine := map[netip.Addr]bool{}
-	n.replica.View(func(s *fsm.State) {
+	d.cfg.State.View(func(s *fsm.State) {
 		for _, a := range s.Addresses() {
 			ip, err := netip.ParseAddr(a.IP)
-			mine[ip] = err == nil && a.Owner == n.id && a.Incarnation == n.cluster.Incarnation()
+			mine[ip] = err == nil && a.Owner == d.cfg.Node && a.Incarnation == d.cfg.Cluster.Incarnation()
 		}
-		for _, g := range everything(s.RoutingGateways, routeID) {
-			if a, ok := s.Registrant(&g); ok && a.Owner == n.id {
+		for _, g := range replica.All(s.RoutingGateways, func(g fsm.RoutingGateway) string { return g.ID }) {
+			if a, ok := s.Registrant(&g); ok && a.Owner == d.cfg.Node {
 				wishes = append(wishes, wish{g, a})
 			}
 		}
 	})
 	var wanted []trunks.Trunk
 	for _, w := range wishes {
-		if t, ok := n.trunk(&w.gateway, w.service); ok {
+		if t, ok := d.trunk(&w.gateway, w.service); ok {
 			wanted = append(wanted, t)
 		}
 	}
-	n.trunks.Configure(wanted, func(service netip.Addr) bool { return mine[service] })
+	d.Trunks.Configure(wanted, func(service netip.Addr) bool { return mine[service] })
 }
 
 // trunk is a registration as it has to be kept; false: the registrar has no address yet.
-func (n *Node) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok bool) {
+func (d *Directory) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok bool) {
 	via, _ := sip.ParseTransport(viaOf(g))
 	ip := netip.MustParseAddr(at.IP)
 	t = trunks.Trunk{Gateway: g.ID, ServiceAddr: ip, Via: via, Domain: g.Host, Expires: g.Login.Expires}
 	if len(g.Addrs) > 0 {
-		t.To = addrPort(g.Addrs[0])
-	} else if found := n.gateways.resolve(g.Host, viaOf(g), 0); len(found) > 0 {
+		t.To = replica.AddrPort(g.Addrs[0])
+	} else if found := d.Resolve(g.Host, viaOf(g), 0); len(found) > 0 {
 		t.To = found[0]
 	}
-	l := n.listeners.Get(ip)
+	l := d.cfg.Listeners.Get(ip)
 	if !t.To.IsValid() || l == nil {
 		return t, false
 	}
@@ -69,12 +70,12 @@ func (n *Node) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok 
 			t.Domain = "[" + t.Domain + "]"
 		}
 	}
-	if t.As, ok = n.login(g.ID); !ok {
+	if t.As, ok = d.Login(g.ID); !ok {
 		t.As.User = g.Login.User // a registrar may know us by our address
 	}
 	r := &g.Registration
-	if r.Mark == "" || n.LogTime().Sub(r.Marked) > markLifetime {
-		n.renewMark(g.ID, at.IP)
+	if r.Mark == "" || d.logTime().Sub(r.Marked) > markLifetime {
+		d.renewMark(g.ID, at.IP)
 	}
 	if r.Mark == "" {
 		return t, false // the next change of the state brings it
@@ -90,8 +91,8 @@ const (
 	// markLifetime is how long a mark is used. It travels in the clear, so it must not be good
 	// for ever; and each change of our Contact is one that a registrar may get wrong.
 	markLifetime = 24 * time.Hour
-	// marksEvery is how often the age of marks is looked at.
-	marksEvery = time.Hour
+	// MarksEvery is how often the age of marks is looked at.
+	MarksEvery = time.Hour
 )
 
 // markNames writes the names of gateways into marks.
@@ -104,20 +105,20 @@ func markOf(gateway, mark string) string {
 
 // renewMark commits a new random mark. It is registered when the state has it, so that
 // whoever inherits the address knows the calls that come by it.
-func (n *Node) renewMark(gateway, service string) {
+func (d *Directory) renewMark(gateway, service string) {
 	body := &fsm.Registered{Gateway: gateway, ServiceAddr: service, Mark: rand.Text()}
 	now := time.Now()
-	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: adminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(r fsm.Result, err error) {
+	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(r fsm.Result, err error) {
 		if err != nil || r.Code != fsm.OK {
-			n.log.Warn("registration has no new mark", "gateway", gateway, "code", r.Code, "err", err)
+			d.cfg.Logger.Warn("registration has no new mark", "gateway", gateway, "code", r.Code, "err", err)
 		}
 	})
 }
 
-// ingressOf returns the mapping gateway that a call over a registration of ours belongs
+// IngressOf returns the mapping gateway that a call over a registration of ours belongs
 // to, and the routing gateway that we have registered with, or nothing. The mark alone is
 // no proof, since it travels in the clear: the call has to come from that gateway.
-func (n *Node) ingressOf(req *sip.Request) (ingress, over string) {
+func (d *Directory) IngressOf(req *sip.Request) (ingress, over string) {
 	if !strings.Contains(req.URI, contactMark+"=") {
 		return "", ""
 	}
@@ -132,22 +133,22 @@ func (n *Node) ingressOf(req *sip.Request) (ingress, over string) {
 		return "", ""
 	}
 	var g fsm.RoutingGateway
-	n.replica.View(func(s *fsm.State) { g, _ = s.RoutingGateway(string(id)) })
+	d.cfg.State.View(func(s *fsm.State) { g, _ = s.RoutingGateway(string(id)) })
 	known := false
 	for _, m := range []string{g.Registration.Mark, g.Registration.Former} {
 		known = known || m != "" && hmac.Equal([]byte(strings.ToLower(mark)), []byte(markOf(g.ID, m)))
 	}
 	src := req.Source.Addr.Addr().Unmap()
-	if !known || !g.Login.Register || g.Login.Ingress == "" || !g.Login.Anywhere && !n.gateways.belongs(g.ID, false, src) {
+	if !known || !g.Login.Register || g.Login.Ingress == "" || !g.Login.Anywhere && !d.Belongs(g.ID, false, src) {
 		return "", ""
 	}
 	return g.Login.Ingress, g.ID
 }
 
 // sendRegister implements trunks.Config.Send.
-func (n *Node) sendRegister(service netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error {
-	l := n.listeners.Get(service)
-	if l == nil || !n.Serving() || !l.CanSend() {
+func (d *Directory) sendRegister(service netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error {
+	l := d.cfg.Listeners.Get(service)
+	if l == nil || !d.cfg.Failover.Serving() || !l.CanSend() {
 		return trunks.ErrNotHere
 	}
 	_, err := l.Endpoint.Request(req, sip.Options{FirstResponse: wait}, func(res *sip.Response, err error) {
@@ -159,22 +160,22 @@ func (n *Node) sendRegister(service netip.Addr, req *sip.Request, wait time.Dura
 }
 
 // registered commits how a registration went, if the state does not know.
-func (n *Node) registered(r trunks.Report) {
+func (d *Directory) registered(r trunks.Report) {
 	service, known := r.ServiceAddr.String(), false
-	n.replica.View(func(s *fsm.State) {
+	d.cfg.State.View(func(s *fsm.State) {
 		g, ok := s.RoutingGateway(r.Gateway)
 		old := g.Registration
-		known = !ok || int(old.Status) == r.Status && old.ServiceAddr == service && old.Node == n.id
+		known = !ok || int(old.Status) == r.Status && old.ServiceAddr == service && old.Node == d.cfg.Node
 	})
 	if known {
 		return
 	}
-	n.log.Info("registration", "gateway", r.Gateway, "service_address", service, "status", r.Status, "reason", r.Reason)
+	d.cfg.Logger.Info("registration", "gateway", r.Gateway, "service_address", service, "status", r.Status, "reason", r.Reason)
 	body := &fsm.Registered{Gateway: r.Gateway, ServiceAddr: service, Status: uint16(r.Status), Reason: clipped(r.Reason)}
 	now := time.Now()
-	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: adminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(_ fsm.Result, err error) {
+	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(_ fsm.Result, err error) {
 		if err != nil {
-			n.log.Warn("registration not noted", "gateway", r.Gateway, "err", err)
+			d.cfg.Logger.Warn("registration not noted", "gateway", r.Gateway, "err", err)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package replica
 
 import (
 	"cmp"
@@ -82,44 +82,49 @@ func (x *indexes) settled(ctx context.Context) bool {
 	}
 }
 
-// makeIndexes makes them until ctx ends.
-func (n *Node) makeIndexes(ctx context.Context) error {
+// RunIndexes makes the indexes that are wanted until ctx ends.
+func (r *Replica) RunIndexes(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.indexes.wake:
+		case <-r.indexes.wake:
 		}
-		if !n.indexes.settled(ctx) {
+		if !r.indexes.settled(ctx) {
 			return nil
 		}
-		for _, v := range n.indexes.take() {
+		for _, v := range r.indexes.take() {
 			if ctx.Err() == nil {
-				n.buildRates(v)
+				r.buildRates(v)
 			}
 		}
 	}
 }
 
-// wantActive asks for the indexes that a restored state lacks.
-func (n *Node) wantActive() {
+// WantRates asks for the index of a version of a rate table.
+func (r *Replica) WantRates(table string, version uint64) {
+	r.indexes.want(rateVersion{table, version})
+}
+
+// WantActiveRates asks for the indexes that a restored state lacks.
+func (r *Replica) WantActiveRates() {
 	var tables []fsm.RateTable
-	n.replica.View(func(s *fsm.State) {
-		tables = everything(s.RateTables, func(t fsm.RateTable) string { return t.ID })
+	r.View(func(s *fsm.State) {
+		tables = All(s.RateTables, func(t fsm.RateTable) string { return t.ID })
 	})
 	for _, t := range tables {
 		if t.Active != 0 {
-			n.indexes.want(rateVersion{t.ID, t.Active})
+			r.indexes.want(rateVersion{t.ID, t.Active})
 		}
 	}
 }
 
 // buildRates makes the index of a rate table's version beside Apply, so that its
 // activation does not stop calls (RULES.md, rule 10).
-func (n *Node) buildRates(v rateVersion) {
+func (r *Replica) buildRates(v rateVersion) {
 	var chunks fsm.RateChunks
 	var ok bool
-	n.replica.View(func(s *fsm.State) {
+	r.View(func(s *fsm.State) {
 		if !s.RatesBuilt(v.table, v.version) {
 			chunks, ok = s.RateChunks(v.table, v.version)
 		}
@@ -130,16 +135,9 @@ func (n *Node) buildRates(v rateVersion) {
 	start := time.Now()
 	built, err := fsm.BuildRates(chunks)
 	if err != nil {
-		n.log.Error("rate table not built", "table", v.table, "version", v.version, "err", err)
+		r.log.Error("rate table not built", "table", v.table, "version", v.version, "err", err)
 		return
 	}
-	n.replica.install(built)
-	n.log.Debug("rate table built", "table", v.table, "version", v.version, "took", time.Since(start))
-}
-
-// install hands a built rate index to the state.
-func (r *replica) install(built *fsm.Rates) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.state.InstallRates(built)
+	r.Update(func(s *fsm.State) { s.InstallRates(built) })
+	r.log.Debug("rate table built", "table", v.table, "version", v.version, "took", time.Since(start))
 }

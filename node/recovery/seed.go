@@ -1,4 +1,4 @@
-package node
+package recovery
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/node/config"
+	"tandem/node/datadir"
 )
 
 // Seed gives a new cluster a past, as a demonstration needs one. History applies entries
@@ -20,7 +21,7 @@ func Seed(file config.Config, history func(apply func(fsm.Entry) (fsm.Applied, e
 	r.out.Generation = r.id.Generation
 	_, err = r.run(func() error {
 		r.machine.begun = true // there is no older generation to end
-		state := r.machine.state
+		state := fsm.New(fsm.Config{HashKey: datadir.HashKey(r.secret)})
 		err := history(func(e fsm.Entry) (fsm.Applied, error) {
 			applied := state.Apply(state.Index()+1, e)
 			return applied, r.cdrs.Append(&applied)

@@ -1,4 +1,4 @@
-package node
+package archive
 
 import (
 	"cmp"
@@ -15,9 +15,9 @@ import (
 
 const (
 	rpcCDRs = "cdr.range"
-	// fillEvery is how often a node looks whether rows are missing: it matters
+	// FillEvery is how often a node looks whether rows are missing: it matters
 	// after a snapshot install only.
-	fillEvery = 2 * time.Second
+	FillEvery = 2 * time.Second
 	// fillRows and fillBytes bound one answer, far below cluster.MaxMessage.
 	fillRows  = 2000
 	fillBytes = 2 << 20
@@ -45,8 +45,8 @@ func (w *wanted) fields(c *wire.Codec) {
 }
 
 // handleFill answers peers that miss rows.
-func (n *Node) handleFill() {
-	n.cluster.HandleAll(rpcCDRs, func(ctx context.Context, from string, req []byte) ([]byte, error) {
+func (k *Keeper) handleFill() {
+	k.Cluster.HandleAll(rpcCDRs, func(ctx context.Context, from string, req []byte) ([]byte, error) {
 		var w wanted
 		d := wire.Decoder(req)
 		w.fields(d)
@@ -55,7 +55,7 @@ func (n *Node) handleFill() {
 		}
 		var out rows
 		var err error
-		if out.cdrs, out.transfers, err = n.opts.CDRs.Encoded(ctx, w.cdrs, w.transfers, fillRows, fillBytes); err != nil {
+		if out.cdrs, out.transfers, err = k.CDRs.Encoded(ctx, w.cdrs, w.transfers, fillRows, fillBytes); err != nil {
 			return nil, err
 		}
 		c := wire.Encoder(nil)
@@ -64,25 +64,25 @@ func (n *Node) handleFill() {
 	})
 }
 
-// fillAll fills gap after gap until there is none or the peers do not help.
-func (n *Node) fillAll(ctx context.Context) {
-	n.expire()
-	for w, missing := n.gap(); missing && ctx.Err() == nil; w, missing = n.gap() {
+// Fill fills gap after gap until there is none or the peers do not help.
+func (k *Keeper) Fill(ctx context.Context) {
+	k.expire()
+	for w, missing := k.gap(); missing && ctx.Err() == nil; w, missing = k.gap() {
 		begun := time.Now()
-		filled, err := n.fill(ctx, w)
+		filled, err := k.fill(ctx, w)
 		if err != nil {
-			n.log.Warn("missing cdrs not filled", "first", w.cdrs.First, "last", w.cdrs.Last, "filled", filled, "err", err)
+			k.Logger.Warn("missing cdrs not filled", "first", w.cdrs.First, "last", w.cdrs.Last, "filled", filled, "err", err)
 			return
 		}
-		n.log.Info("missing cdrs filled", "first", w.cdrs.First, "last", w.cdrs.Last, "filled", filled, "took", time.Since(begun))
+		k.Logger.Info("missing cdrs filled", "first", w.cdrs.First, "last", w.cdrs.Last, "filled", filled, "took", time.Since(begun))
 	}
 }
 
 // gap returns the oldest missing spans.
-func (n *Node) gap() (w wanted, missing bool) {
+func (k *Keeper) gap() (w wanted, missing bool) {
 	var lastCDR, lastTransfer uint64
-	n.replica.View(func(s *fsm.State) { lastCDR, lastTransfer = s.Counts().CDRs, s.Counts().Transfers })
-	cdrs, transfers := n.opts.CDRs.Missing(lastCDR, lastTransfer)
+	k.State.View(func(s *fsm.State) { lastCDR, lastTransfer = s.Counts().CDRs, s.Counts().Transfers })
+	cdrs, transfers := k.CDRs.Missing(lastCDR, lastTransfer)
 	if len(cdrs) > 0 {
 		w.cdrs = cdrs[0]
 	}
@@ -108,13 +108,13 @@ func behind(s cdr.Span, rows int) cdr.Span {
 }
 
 // fill asks the peers in turn until one has rows of the gap.
-func (n *Node) fill(ctx context.Context, w wanted) (filled int, err error) {
+func (k *Keeper) fill(ctx context.Context, w wanted) (filled int, err error) {
 	last := errors.New("no peer has them")
-	for _, m := range n.cluster.Status().Members {
-		if m.ID == string(n.id) || !m.Alive {
+	for _, m := range k.Cluster.Status().Members {
+		if m.ID == string(k.Node) || !m.Alive {
 			continue
 		}
-		filled, err := n.fillFrom(ctx, m.ID, w)
+		filled, err := k.fillFrom(ctx, m.ID, w)
 		if filled > 0 {
 			return filled, nil // what is still missing is the next gap
 		}
@@ -135,8 +135,8 @@ func (l *load) rows() int { return len(l.cdrs) + len(l.transfers) }
 
 // fillFrom stores what a peer has of a gap: one load is written while the next one
 // comes. It returns how many rows were stored.
-func (n *Node) fillFrom(ctx context.Context, peer string, w wanted) (filled int, err error) {
-	before, err := n.linkBefore(ctx, w.cdrs)
+func (k *Keeper) fillFrom(ctx context.Context, peer string, w wanted) (filled int, err error) {
+	before, err := k.linkBefore(ctx, w.cdrs)
 	if err != nil {
 		return 0, err
 	}
@@ -145,12 +145,12 @@ func (n *Node) fillFrom(ctx context.Context, peer string, w wanted) (filled int,
 	writing := 0 // rows in it
 	for more := true; more; {
 		var l load
-		l, more, err = n.fetch(ctx, peer, &w, &before)
+		l, more, err = k.fetch(ctx, peer, &w, &before)
 		if failed := <-written; failed != nil {
 			return filled, failed
 		}
 		filled, writing = filled+writing, l.rows()
-		go func() { written <- n.opts.CDRs.Fill(l.cdrs, l.transfers) }()
+		go func() { written <- k.CDRs.Fill(l.cdrs, l.transfers) }()
 	}
 	if failed := <-written; failed != nil {
 		return filled, failed
@@ -160,7 +160,7 @@ func (n *Node) fillFrom(ctx context.Context, peer string, w wanted) (filled int,
 
 // fetch gets the next load of a gap and takes it off what is wanted. There is no more
 // when the peer has none.
-func (n *Node) fetch(ctx context.Context, peer string, w *wanted, before *fsm.Hash) (l load, more bool, err error) {
+func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *fsm.Hash) (l load, more bool, err error) {
 	for l.rows() < fillLoad {
 		if w.cdrs.Last == 0 && w.transfers.Last == 0 {
 			return l, false, nil
@@ -168,13 +168,13 @@ func (n *Node) fetch(ctx context.Context, peer string, w *wanted, before *fsm.Ha
 		ask := w.part()
 		c := wire.Encoder(nil)
 		ask.fields(c)
-		b, err := n.cluster.Call(ctx, peer, rpcCDRs, c.Buffer())
+		b, err := k.Cluster.Call(ctx, peer, rpcCDRs, c.Buffer())
 		if err != nil {
 			return l, false, err
 		}
 		cdrs, transfers, err := decodeRows(b)
 		if err == nil {
-			cdrs, err = n.verified(ctx, *before, w.cdrs, cdrs)
+			cdrs, err = k.verified(ctx, *before, w.cdrs, cdrs)
 		}
 		if err != nil {
 			return l, false, err
@@ -231,12 +231,12 @@ func unbroken[T any](rows []T, gap cdr.Span, seq func(*T) uint64) []T {
 
 // linkBefore returns the link of the record before a gap, which vouches for the first
 // one in it.
-func (n *Node) linkBefore(ctx context.Context, gap cdr.Span) (before fsm.Hash, err error) {
-	if gap.First <= max(n.opts.CDRs.Horizon().CDR, 1) {
-		n.replica.View(func(s *fsm.State) { _, before = s.Horizon() })
+func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before fsm.Hash, err error) {
+	if gap.First <= max(k.CDRs.Horizon().CDR, 1) {
+		k.State.View(func(s *fsm.State) { _, before = s.Horizon() })
 		return before, nil
 	}
-	r, found, err := n.opts.CDRs.Get(ctx, gap.First-1)
+	r, found, err := k.CDRs.Get(ctx, gap.First-1)
 	if err != nil || !found {
 		return before, fmt.Errorf("cdr %d before the gap: %w", gap.First-1, cmp.Or(err, errMissing))
 	}
@@ -246,11 +246,11 @@ func (n *Node) linkBefore(ctx context.Context, gap cdr.Span) (before fsm.Hash, e
 // verified returns the rows at the beginning of a gap, once it is sure that they are
 // the cluster's: the link before the gap vouches for the first of them, and they for
 // the row behind the gap.
-func (n *Node) verified(ctx context.Context, before fsm.Hash, gap cdr.Span, rows []fsm.CDR) ([]fsm.CDR, error) {
+func (k *Keeper) verified(ctx context.Context, before fsm.Hash, gap cdr.Span, rows []fsm.CDR) ([]fsm.CDR, error) {
 	rows = unbroken(rows, gap, func(r *fsm.CDR) uint64 { return r.Seq })
 	check := rows
 	if uint64(len(rows)) == gap.Len() {
-		next, found, err := n.opts.CDRs.Get(ctx, gap.Last+1)
+		next, found, err := k.CDRs.Get(ctx, gap.Last+1)
 		if err != nil {
 			return nil, err
 		}
@@ -259,9 +259,9 @@ func (n *Node) verified(ctx context.Context, before fsm.Hash, gap cdr.Span, rows
 		}
 	}
 	var chain fsm.Chain
-	n.replica.View(func(s *fsm.State) { chain = s.Chain() })
+	k.State.View(func(s *fsm.State) { chain = s.Chain() })
 	if err := chain.Verify(before, check); err != nil {
-		n.log.Error("alarm", "kind", "cdr", "text", err)
+		k.Logger.Error("alarm", "kind", "cdr", "text", err)
 		return nil, err
 	}
 	return rows, nil

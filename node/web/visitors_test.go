@@ -1,4 +1,4 @@
-package node
+package web
 
 import (
 	"net"
@@ -23,7 +23,7 @@ func TestFloodDoesNotLockOperatorsOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newVisitors(20, 8)
 		working, arriving := &visit{host: 1}, &visit{host: 99}
-		v.authenticated(v.enter(t.Context(), working))
+		v.Authenticated(v.enter(t.Context(), working))
 		flood := func(hosts, want int) {
 			t.Helper()
 			for i := range 100 {
@@ -37,8 +37,8 @@ func TestFloodDoesNotLockOperatorsOut(t *testing.T) {
 		flood(5, 20)
 		v.enter(t.Context(), arriving)
 		flood(5, 20)
-		if working.closed.Load() || arriving.closed.Load() || v.turnedAway() != 302-20 {
-			t.Errorf("closed: at work %t, arriving %t, %d in all", working.closed.Load(), arriving.closed.Load(), v.turnedAway())
+		if working.closed.Load() || arriving.closed.Load() || v.TurnedAway() != 302-20 {
+			t.Errorf("closed: at work %t, arriving %t, %d in all", working.closed.Load(), arriving.closed.Load(), v.TurnedAway())
 		}
 		for _, c := range []*visit{working, arriving} {
 			v.turned(c, http.StateActive)

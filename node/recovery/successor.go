@@ -1,10 +1,12 @@
-package node
+package recovery
 
 import (
 	"fmt"
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/node/cdr"
+	"tandem/node/replica"
 )
 
 // successor is the machine of a cluster's new generation: before its first
@@ -13,7 +15,8 @@ import (
 // that the first node alone has a majority. Then nobody is left who could not
 // apply the newest feature level.
 type successor struct {
-	*replica
+	*replica.Replica
+	cdrs   *cdr.Store
 	begun  bool
 	before fsm.Counts // as the old generation left it
 	out    *Recovered
@@ -23,18 +26,18 @@ type successor struct {
 func (s *successor) Snapshot() (cluster.SnapshotWriter, error) {
 	if !s.begun {
 		s.begun = true
-		if err := s.begin(); err != nil {
+		var err error
+		s.Update(func(st *fsm.State) { err = s.begin(st) })
+		if err != nil {
 			return nil, err
 		}
 	}
-	return s.replica.Snapshot()
+	return s.Replica.Snapshot()
 }
 
 // begin ends the old generation. An interrupted recovery begins again with a
 // state that has begun already: then nothing is left to end.
-func (s *successor) begin() error {
-	s.mu.Lock()
-	st := s.state
+func (s *successor) begin(st *fsm.State) error {
 	s.before = st.Counts()
 	s.out.Ended = s.before.Calls
 	if err := st.BeginGeneration(s.out.Generation); err != nil {
@@ -62,7 +65,6 @@ func (s *successor) begin() error {
 	}
 	entry.Commands = append(entry.Commands, fsm.Command{Body: &fsm.RaiseFeatureLevel{Level: fsm.Level}})
 	applied := st.Apply(st.Index(), entry)
-	s.mu.Unlock()
 	for i, r := range applied.Results {
 		if r.Code != fsm.OK {
 			return fmt.Errorf("begin the new generation: %s: %s: %s", entry.Commands[i].Body.Kind(), r.Code, r.Detail)

@@ -1,4 +1,9 @@
-package node
+// Package replica is a node's copy of the state machine: it applies the committed log,
+// lets others read the state, and queues the events that the node has to act on.
+//
+// It never acts on an event itself, so that Apply waits for nobody. A [Replica] is handed to
+// the cluster as its machine, and read through [Replica.View].
+package replica
 
 import (
 	"context"
@@ -14,42 +19,53 @@ import (
 	"tandem/node/cdr"
 )
 
-// replica feeds the committed log to the state machine and passes on what comes
+// Replica feeds the committed log to the state machine and passes on what comes
 // out of it. It is the [cluster.Machine] of a node.
-type replica struct {
+type Replica struct {
+	Changes *Changes
+	Applied func(index uint64, cmd *fsm.Command, r *fsm.Result) // hears of each command; nil: nobody does
+	Broken  atomic.Uint64                                       // snapshots whose records do not add up to the hash that was kept
+
 	log     *slog.Logger
 	cdrs    *cdr.Store
-	changes *changes
-	applied func(index uint64, cmd *fsm.Command, r *fsm.Result) // hears of each command; nil: nobody does
-	broken  atomic.Uint64                                       // snapshots whose records do not add up to the hash that was kept
+	indexes *indexes
 
 	mu    sync.RWMutex // state: Apply writes, everybody reads
 	state *fsm.State
 }
 
-func newReplica(key [16]byte, cdrs *cdr.Store, log *slog.Logger) *replica {
-	return &replica{
-		log: log, cdrs: cdrs, changes: newChanges(),
+// New returns an empty replica whose hashes have a key, and which writes its records to cdrs.
+func New(key [16]byte, cdrs *cdr.Store, log *slog.Logger) *Replica {
+	return &Replica{
+		log: log, cdrs: cdrs, Changes: newChanges(), indexes: newIndexes(),
 		state: fsm.New(fsm.Config{HashKey: key}),
 	}
 }
 
-// checkBody keeps a command that no replica could decode out of the log.
-func checkBody(body []byte) error {
+// CheckBody keeps a command that no replica could decode out of the log.
+func CheckBody(body []byte) error {
 	_, _, err := fsm.DecodeBody(body)
 	return err
 }
 
 // View calls fn with the state, which must not be changed or kept. Apply waits
 // meanwhile, so fn looks things up and returns.
-func (r *replica) View(fn func(*fsm.State)) {
+func (r *Replica) View(fn func(*fsm.State)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	fn(r.state)
 }
 
+// Update calls fn with the state, which it may change: to install an index, or to begin a
+// generation while no cluster runs.
+func (r *Replica) Update(fn func(*fsm.State)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fn(r.state)
+}
+
 // Apply implements cluster.Machine.
-func (r *replica) Apply(index uint64, at int64, envelopes []cluster.Envelope) ([][]byte, error) {
+func (r *Replica) Apply(index uint64, at int64, envelopes []cluster.Envelope) ([][]byte, error) {
 	entry := fsm.Entry{At: fsm.Time(at), Commands: make([]fsm.Command, len(envelopes))}
 	for i, e := range envelopes {
 		key, body, err := fsm.DecodeBody(e.Body)
@@ -68,26 +84,26 @@ func (r *replica) Apply(index uint64, at int64, envelopes []cluster.Envelope) ([
 	if err := r.cdrs.Append(&applied); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", index, err)
 	}
-	r.changes.add(applied.Events)
+	r.Changes.add(applied.Events)
 	results := make([][]byte, len(applied.Results))
 	for i := range applied.Results {
 		results[i] = fsm.AppendResult(nil, &applied.Results[i])
-		if r.applied != nil {
-			r.applied(index, &entry.Commands[i], &applied.Results[i])
+		if r.Applied != nil {
+			r.Applied(index, &entry.Commands[i], &applied.Results[i])
 		}
 	}
 	return results, nil
 }
 
 // Snapshot implements cluster.Machine.
-func (r *replica) Snapshot() (cluster.SnapshotWriter, error) {
+func (r *Replica) Snapshot() (cluster.SnapshotWriter, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return &snapshot{view: r.state.Snapshot(), of: r}, nil
 }
 
 // Restore implements cluster.Machine.
-func (r *replica) Restore(from io.Reader) error {
+func (r *Replica) Restore(from io.Reader) error {
 	state, err := fsm.Restore(from)
 	if err != nil {
 		return err
@@ -95,19 +111,19 @@ func (r *replica) Restore(from io.Reader) error {
 	r.mu.Lock()
 	r.state = state
 	r.mu.Unlock()
-	r.changes.lost()
+	r.Changes.Lost()
 	return nil
 }
 
 // WantsTick implements cluster.Machine.
-func (r *replica) WantsTick() bool {
+func (r *Replica) WantsTick() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.state.WantsTick()
 }
 
 // Checkpoints returns the newest state hashes, for comparison between nodes.
-func (r *replica) Checkpoints() []cluster.Checkpoint {
+func (r *Replica) Checkpoints() []cluster.Checkpoint {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	from := r.state.Checkpoints()
@@ -125,7 +141,7 @@ const snapshotSync = 30 * time.Second
 // index are on the disk: raft forgets the log below it (RULES.md, rule 8).
 type snapshot struct {
 	view *fsm.View
-	of   *replica
+	of   *Replica
 }
 
 func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
@@ -144,7 +160,7 @@ func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 func (s *snapshot) verify() {
 	full, kept := s.view.HashFull()
 	if full != kept {
-		s.of.broken.Add(1)
+		s.of.Broken.Add(1)
 		s.of.log.Error("alarm", "kind", "hash", "index", s.view.Index(),
 			"text", fmt.Sprintf("the records hash to %x, kept was %x", full, kept))
 	}
@@ -156,9 +172,9 @@ func (s *snapshot) Release() { s.view.Release() }
 // reader compares everything instead.
 const maxChanges = 16_384
 
-// changes is the queue of state machine events between Apply, which must not
+// Changes is the queue of state machine events between Apply, which must not
 // wait, and the goroutine that acts on them.
-type changes struct {
+type Changes struct {
 	wake chan struct{} // capacity 1: there is something
 
 	mu     sync.Mutex // the fields below
@@ -166,9 +182,9 @@ type changes struct {
 	all    bool // events were lost: compare everything
 }
 
-func newChanges() *changes { return &changes{wake: make(chan struct{}, 1)} }
+func newChanges() *Changes { return &Changes{wake: make(chan struct{}, 1)} }
 
-func (c *changes) add(events []fsm.Event) {
+func (c *Changes) add(events []fsm.Event) {
 	if len(events) == 0 {
 		return
 	}
@@ -182,23 +198,26 @@ func (c *changes) add(events []fsm.Event) {
 	c.poke()
 }
 
-// lost tells the reader to compare everything.
-func (c *changes) lost() {
+// Lost tells the reader to compare everything.
+func (c *Changes) Lost() {
 	c.mu.Lock()
 	c.events, c.all = nil, true
 	c.mu.Unlock()
 	c.poke()
 }
 
-func (c *changes) poke() {
+func (c *Changes) poke() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
 	}
 }
 
-// take returns what waits. all means that everything has to be compared first.
-func (c *changes) take() (events []fsm.Event, all bool) {
+// Wake is ready when something waits.
+func (c *Changes) Wake() <-chan struct{} { return c.wake }
+
+// Take returns what waits. all means that everything has to be compared first.
+func (c *Changes) Take() (events []fsm.Event, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	events, all = c.events, c.all

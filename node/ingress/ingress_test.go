@@ -1,4 +1,4 @@
-package node
+package ingress
 
 import (
 	"context"
@@ -8,14 +8,17 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"tandem/fsm"
 	"tandem/node/admission"
 	"tandem/node/call"
+	"tandem/node/gateways"
 	"tandem/node/listener"
 	"tandem/node/phones"
+	"tandem/node/replica/replicatest"
 	"tandem/sip"
 )
 
@@ -32,7 +35,7 @@ func TestWhatUnknownSourcesMaySay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{phones: service, admission: admission.New(nil)}
+	f := &Filter{Phones: service, Admission: admission.New(nil)}
 	other := netip.MustParseAddr("198.51.100.8")
 	for _, tt := range []struct {
 		src   netip.Addr
@@ -50,7 +53,7 @@ func TestWhatUnknownSourcesMaySay(t *testing.T) {
 		{other, "SIP/2.0 200 OK\r\n", true},
 		{other, "OPTIONS sip:x SIP/2.0\r\n", false},
 	} {
-		if got := n.hears(netip.AddrPortFrom(tt.src, 5060), []byte(tt.first)); got != tt.want {
+		if got := f.hears(netip.AddrPortFrom(tt.src, 5060), []byte(tt.first)); got != tt.want {
 			t.Errorf("%q from %s: heard %v, want %v", tt.first, tt.src, got, tt.want)
 		}
 	}
@@ -59,36 +62,36 @@ func TestWhatUnknownSourcesMaySay(t *testing.T) {
 // An address may register so often a second, and phones behind it the same, whatever
 // they have shown.
 func TestRegistersOfAnAddress(t *testing.T) {
-	n := &Node{admission: admission.New(nil)}
+	f := &Filter{Admission: admission.New(nil)}
 	office := netip.MustParseAddrPort("198.51.100.7:5060")
 	heard, began := 0, time.Now()
 	for range 10 * registersOfAddress {
-		if n.mayRegister(sip.Peer{Addr: office}) {
+		if f.mayRegister(sip.Peer{Addr: office}) {
 			heard++
 		}
 	}
 	if most := registersOfAddress * (1 + time.Since(began).Seconds()); heard < registersOfAddress || float64(heard) > most {
 		t.Errorf("%d REGISTERs were heard, want %d", heard, registersOfAddress)
 	}
-	if !n.mayRegister(sip.Peer{Transport: sip.TLS, Addr: office}) {
+	if !f.mayRegister(sip.Peer{Transport: sip.TLS, Addr: office}) {
 		t.Error("datagrams have silenced a connection")
 	}
-	if !n.mayRegister(sip.Peer{Addr: netip.MustParseAddrPort("198.51.100.8:5060")}) {
+	if !f.mayRegister(sip.Peer{Addr: netip.MustParseAddrPort("198.51.100.8:5060")}) {
 		t.Error("another address is not heard")
 	}
 }
 
 // calls sends INVITEs to a node's admission and returns their first answers, with the
 // time that they took.
-func calls(t *testing.T, n *Node, uri string, count int) (answers []string, took time.Duration) {
+func calls(t *testing.T, f *Filter, uri string, count int) (answers []string, took time.Duration) {
 	t.Helper()
 	packet, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.log = slog.New(slog.DiscardHandler)
+	f.Logger = slog.New(slog.DiscardHandler)
 	l := new(listener.Listener)
-	l.Endpoint, err = sip.New(sip.Config{Packet: packet, Handler: &admitter{n: n, listener: l, next: answering{}}})
+	l.Endpoint, err = sip.New(sip.Config{Packet: packet, Handler: &admitter{f: f, listener: l, next: answering{}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,16 +152,17 @@ func within(t *testing.T, most int, answers []string, took time.Duration, retry 
 // to emergency numbers.
 func TestNewCallsOfANode(t *testing.T) {
 	const most = 3
-	n := &Node{admission: admission.New(nil), replica: testReplica(t), opts: Options{SIP: SIP{MaxCPS: most}}}
-	apply(t, n.replica, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	apply(t, n.replica, 2, &fsm.Put{Record: &fsm.NumberList{Name: "emergency", Numbers: []string{"112"}}})
-	n.admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
-	answers, took := calls(t, n, "sip:1@h", 3*most)
-	if refused := within(t, most, answers, took, true); n.admission.Totals()[fsm.EndOverload] != refused {
-		t.Errorf("%v are counted, want %d", n.admission.Totals(), refused)
+	state, _ := replicatest.New(t, nil)
+	f := &Filter{Admission: admission.New(nil), State: state, Open: new(atomic.Bool), MaxCPS: most}
+	replicatest.Apply(t, f.State, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	replicatest.Apply(t, f.State, 2, &fsm.Put{Record: &fsm.NumberList{Name: "emergency", Numbers: []string{"112"}}})
+	f.Admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
+	answers, took := calls(t, f, "sip:1@h", 3*most)
+	if refused := within(t, most, answers, took, true); f.Admission.Totals()[fsm.EndOverload] != refused {
+		t.Errorf("%v are counted, want %d", f.Admission.Totals(), refused)
 	}
-	n.admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", CPS: 1, From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
-	if urgent, _ := calls(t, n, "sip:112@h", 3*most); slices.ContainsFunc(urgent, func(a string) bool { return !strings.HasPrefix(a, "SIP/2.0 200") }) {
+	f.Admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", CPS: 1, From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
+	if urgent, _ := calls(t, f, "sip:112@h", 3*most); slices.ContainsFunc(urgent, func(a string) bool { return !strings.HasPrefix(a, "SIP/2.0 200") }) {
 		t.Errorf("calls to an emergency number got %q", urgent)
 	}
 }
@@ -167,16 +171,30 @@ func TestNewCallsOfANode(t *testing.T) {
 // from wherever they come.
 func TestNewCallsOverARegistration(t *testing.T) {
 	const most = 3
-	n := &Node{admission: admission.New(nil), replica: testReplica(t), opts: Options{Secret: make([]byte, minSecret)}}
-	apply(t, n.replica, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.1"}}})
-	apply(t, n.replica, 2, &fsm.RaiseFeatureLevel{Level: fsm.Level},
+	state, _ := replicatest.New(t, nil)
+	f := &Filter{Admission: admission.New(nil), State: state, Open: new(atomic.Bool)}
+	f.Gateways, _ = gateways.New(gateways.Config{State: state})
+	replicatest.Apply(t, f.State, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.1"}}})
+	replicatest.Apply(t, f.State, 2, &fsm.RaiseFeatureLevel{Level: fsm.Level},
 		&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}},
 		&fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD"}},
 		&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "acme", MaxCPS: most, Addrs: []fsm.Prefix{{Bits: 128}}}},
 		&fsm.Put{Record: &fsm.RoutingGateway{ID: "out", Account: "telco", Host: "h", Login: fsm.Login{User: "u", Register: true, Ingress: "in", Anywhere: true}}},
 		&fsm.Registered{Gateway: "out", ServiceAddr: "10.0.0.1", Mark: "secret"})
-	answers, took := calls(t, n, "sip:u@h;"+contactMark+"="+markOf("out", "secret"), 3*most)
-	if refused := within(t, most, answers, took, false); n.admission.Totals()[fsm.EndCPS] != refused {
-		t.Errorf("%v are counted, want %d", n.admission.Totals(), refused)
+	answers, took := calls(t, f, "sip:u@h;reg=n52xi.secret", 3*most) // "out" in base32
+	if refused := within(t, most, answers, took, false); f.Admission.Totals()[fsm.EndCPS] != refused {
+		t.Errorf("%v are counted, want %d", f.Admission.Totals(), refused)
 	}
 }
+
+// answering answers everything with 200.
+type answering struct{}
+
+func (answering) Request(req *sip.Request, tx *sip.ServerTx) {
+	if tx != nil {
+		_ = tx.Respond(req.Response(200, "")) // the test waits for it
+	}
+}
+func (answering) Canceled(*sip.ServerTx, *sip.Request) {}
+func (answering) AckTimeout(*sip.ServerTx)             {}
+func (answering) UnmatchedResponse(*sip.Response)      {}

@@ -1,17 +1,27 @@
-package node
+// Package ingress stands between the sockets and call control. It decides what is parsed, who
+// has to authenticate, and which new calls are refused before they cost a commit.
+//
+// It never decides on money or routes, and its limits are this node's alone.
+// [Filter.Attach] puts it before a listener.
+package ingress
 
 import (
 	"bytes"
 	"cmp"
+	"log/slog"
 	"net/netip"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"tandem/fsm"
 	"tandem/fsm/number"
 	"tandem/node/admission"
+	"tandem/node/call"
+	"tandem/node/gateways"
 	"tandem/node/listener"
 	"tandem/node/phones"
+	"tandem/node/replica"
 	"tandem/sip"
 )
 
@@ -29,32 +39,55 @@ var (
 // power cut, and what is dropped then is repeated.
 const (
 	registersOfAddress = 100
-	registersOfPhone   = 5
 	callsOfPhone       = 10
 )
+
+// Filter is what the decisions are made with; all of it is shared by the listeners of a node.
+type Filter struct {
+	State       *replica.Replica
+	Admission   *admission.Control
+	Throttle    *admission.Throttle
+	Calls       *call.Control
+	Phones      *phones.Service
+	Gateways    *gateways.Directory
+	Open        *atomic.Bool // there are phones or gateways that may call from anywhere
+	MaxCPS      int          // new calls a second; 0: no limit
+	Serving     func() bool
+	CommitDelay func() (time.Duration, bool)
+	Logger      *slog.Logger
+}
+
+// Attach puts the filter before the calls of a listener whose endpoint is being configured.
+func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
+	a := &admitter{f: f, listener: l, next: l.Calls}
+	cfg.Handler, cfg.Gate, cfg.Room = a, a.gate, f.room
+	cfg.Known = func(src netip.Addr) bool { return f.Admission.Known(src) || !f.Phones.Unproven(src) }
+	a.phones, err = f.Phones.Listener(l.IP, l.Public)
+	return err
+}
 
 // gate drops what this listener does not take, before it is parsed: what comes from
 // nobody we know, and everything but INVITEs, to refuse them, while the node may
 // not speak. What it drops is repeated, and finds the owner then. Trusted networks
 // pass: call control answers them.
 func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
-	n := a.n
+	f := a.f
 	isInvite := bytes.HasPrefix(packet, inviteLine)
 	takes := a.listener.Intake()
 	switch {
 	case takes == listener.TakesNothing, takes == listener.TakesCalls && isInvite:
 		return false
-	case !n.Serving() && len(packet) > 0 && !isInvite:
+	case !f.Serving() && len(packet) > 0 && !isInvite:
 		return false
-	case n.admission.Known(src.Addr()) || n.admission.Trusted(src.Addr()):
+	case f.Admission.Known(src.Addr()) || f.Admission.Trusted(src.Addr()):
 		return true
-	case n.calls.InDialog(packet): // a carrier's Contact may be none of the addresses that we dial
+	case f.Calls.InDialog(packet): // a carrier's Contact may be none of the addresses that we dial
 		return true
-	case n.phoned.Load(): // phones are anywhere
-		return n.hears(src, packet)
+	case f.Open.Load(): // phones are anywhere
+		return f.hears(src, packet)
 	}
 	if isInvite { // an illegal call
-		n.admission.Refused(time.Now(), admission.Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: packet})
+		f.Admission.Refused(time.Now(), admission.Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: packet})
 	}
 	return false
 }
@@ -62,18 +95,18 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 // hears says whether a packet from no gateway may be a phone's. Scanners ask with OPTIONS and
 // get nothing, nor does a source that begins with anything but a REGISTER or a call. What may
 // belong to a call passes.
-func (n *Node) hears(src netip.AddrPort, packet []byte) bool {
+func (f *Filter) hears(src netip.AddrPort, packet []byte) bool {
 	switch {
 	case len(packet) == 0: // a connection that has said nothing yet
 		return true
 	case bytes.HasPrefix(packet, optionsLine): // a PBX takes a trunk out of service that does not answer it
-		return n.phones.RegisteredFrom(src)
+		return f.Phones.RegisteredFrom(src)
 	case bytes.HasPrefix(packet, responseLine), bytes.HasPrefix(packet, cancelLine), bytes.HasPrefix(packet, ackLine):
 		return true
 	case bytes.HasPrefix(packet, registerLine), bytes.HasPrefix(packet, inviteLine), hasToTag(packet):
 		return true
 	}
-	return !n.phones.Unproven(src.Addr())
+	return !f.Phones.Unproven(src.Addr())
 }
 
 // hasToTag reports whether a message that has not been parsed belongs to a dialog, as
@@ -88,28 +121,11 @@ func hasToTag(packet []byte) bool {
 	return false
 }
 
-// permit says whether a message may leave. Without a lease only a refusal does, since another
-// node may be about to speak for this one (RULES.md, rule 17); and not even that to what has
-// come while the process slept. Without a leader and a majority there is no 100: a caller who
-// has it stops repeating its INVITE, and if this node dies now, nobody else has ever heard of
-// it. Over UDP that is about changes of a call: a new one gets its 100 after the commit.
-func (n *Node) permit(status int) bool {
-	if !n.leased() {
-		return status == 503 && n.awake.fresh()
-	}
-	return status != 100 || !n.leaderless.Load() && n.cluster.LeaseLeft() > leaseIfHeard
-}
-
-// leaseIfHeard is what is left of a lease whose holder has been answered by a majority within
-// the last 200 ms, the time after which the endpoint says 100 by itself: a node with less may
-// have been cut off.
-const leaseIfHeard = 600 * time.Millisecond
-
 // admitter stands before call control: it takes one token of the ingress for
 // each new call, so that a flood through an authorised gateway ends here and
 // not in the log (RULES.md, rule 9).
 type admitter struct {
-	n        *Node
+	f        *Filter
 	listener *listener.Listener
 	phones   *phones.Listener
 	next     sip.Handler
@@ -125,16 +141,16 @@ var (
 
 // Request implements sip.Handler.
 func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
-	if req.Method == sip.INVITE && req.ToTag != "" && tx != nil && !a.n.Serving() {
+	if req.Method == sip.INVITE && req.ToTag != "" && tx != nil && !a.f.Serving() {
 		a.later(req, tx)
 		return
 	}
-	if req.ToTag == "" && tx != nil && a.n.shutOut(req.Source.Addr.Addr()) {
+	if req.ToTag == "" && tx != nil && a.f.shutOut(req.Source.Addr.Addr()) {
 		a.shut(req, tx)
 		return
 	}
-	if req.Method == sip.REGISTER && tx != nil && a.n.phoned.Load() {
-		if a.n.mayRegister(req.Source) {
+	if req.Method == sip.REGISTER && tx != nil && a.f.Open.Load() {
+		if a.f.mayRegister(req.Source) {
 			a.phones.Register(req, tx)
 		} else {
 			a.drop(req, tx)
@@ -143,27 +159,27 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 	}
 	if req.Method == sip.INVITE && req.ToTag == "" && tx != nil {
 		now, src := time.Now(), req.Source.Addr
-		req.Gateway, req.Over = a.n.ingressOf(req)
+		req.Gateway, req.Over = a.f.Gateways.IngressOf(req)
 		proven := req.Gateway != ""
 		switch {
 		case proven:
-		case !a.n.admission.Known(src.Addr()) && a.n.phoned.Load():
+		case !a.f.Admission.Known(src.Addr()) && a.f.Open.Load():
 			if req.User, req.Gateway, proven = a.phones.Caller(req, tx); !proven {
 				return
 			}
-		case !a.n.admission.Known(src.Addr()):
+		case !a.f.Admission.Known(src.Addr()):
 			a.refuse(now, req, tx, fsm.EndUnknownSource, sipForbidden)
 			return
-		case !a.n.admission.Admit(now, src.Addr()) && !a.n.urgent(req):
+		case !a.f.Admission.Admit(now, src.Addr()) && !a.f.urgent(req):
 			a.refuse(now, req, tx, fsm.EndCPS, sipCPS)
 			return
 		}
-		if proven && !a.n.mayCall(now, req) && !a.n.urgent(req) {
+		if proven && !a.f.mayCall(now, req) && !a.f.urgent(req) {
 			a.refuse(now, req, tx, fsm.EndCPS, sipCPS)
 			return
 		}
 		// The last question, so that nobody takes the room who may not call.
-		if !a.n.hasRoom(now) && !a.n.urgent(req) {
+		if !a.f.hasRoom(now) && !a.f.urgent(req) {
 			a.refuse(now, req, tx, fsm.EndOverload, sipFull)
 			return
 		}
@@ -173,31 +189,31 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 
 // mayRegister takes a token of the address that a REGISTER comes from. Each transport has
 // its own, so that forged datagrams do not keep out a phone that connects.
-func (n *Node) mayRegister(from sip.Peer) bool {
+func (f *Filter) mayRegister(from sip.Peer) bool {
 	src := from.Addr.Addr()
-	return n.admission.Known(src) || n.admission.Trusted(src) ||
-		n.admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src), Name: from.Transport.String()}, registersOfAddress)
+	return f.Admission.Known(src) || f.Admission.Trusted(src) ||
+		f.Admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src), Name: from.Transport.String()}, registersOfAddress)
 }
 
 // hasRoom takes a token of the node's own.
-func (n *Node) hasRoom(now time.Time) bool {
-	most := n.opts.SIP.MaxCPS
-	return most <= 0 || n.admission.Within(now, admission.Sender{Name: "this node"}, uint32(most))
+func (f *Filter) hasRoom(now time.Time) bool {
+	most := f.MaxCPS
+	return most <= 0 || f.Admission.Within(now, admission.Sender{Name: "this node"}, uint32(most))
 }
 
 // room says whether the cluster has time for a new call, before it costs anything.
-func (n *Node) room(src netip.AddrPort, req *sip.Request, queued int) bool {
+func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 	now := time.Now()
-	if n.throttle.Admit(now, queued+n.calls.Pending(), n.cluster.CommitDelay) || n.urgent(req) {
+	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.CommitDelay) || f.urgent(req) {
 		return true
 	}
-	n.admission.Refused(now, admission.Refusal{Source: src, Reason: fsm.EndOverload, Status: 503})
+	f.Admission.Refused(now, admission.Refusal{Source: src, Reason: fsm.EndOverload, Status: 503})
 	return false
 }
 
 // urgent reports a call to a number of the list "emergency", which no limit holds back,
 // here as little as in the state machine.
-func (n *Node) urgent(req *sip.Request) (urgent bool) {
+func (f *Filter) urgent(req *sip.Request) (urgent bool) {
 	uri, err := sip.ParseURI(req.URI)
 	if err != nil {
 		return false
@@ -206,7 +222,7 @@ func (n *Node) urgent(req *sip.Request) (urgent bool) {
 	if err != nil {
 		return false
 	}
-	n.replica.View(func(s *fsm.State) {
+	f.State.View(func(s *fsm.State) {
 		l, _ := s.NumberList("emergency")
 		urgent = number.Listed(l.Numbers, callee.Digits)
 	})
@@ -215,16 +231,16 @@ func (n *Node) urgent(req *sip.Request) (urgent bool) {
 
 // mayCall takes a token of a sender that is known by more than its address: a phone or a
 // mapping gateway that has shown a password, or a gateway that calls where we have registered.
-func (n *Node) mayCall(now time.Time, req *sip.Request) bool {
+func (f *Filter) mayCall(now time.Time, req *sip.Request) bool {
 	if req.Gateway == "" {
-		return n.admission.Within(now, admission.Sender{Name: "phone " + req.User}, callsOfPhone)
+		return f.Admission.Within(now, admission.Sender{Name: "phone " + req.User}, callsOfPhone)
 	}
 	var rate uint32
-	n.replica.View(func(s *fsm.State) {
+	f.State.View(func(s *fsm.State) {
 		g, _ := s.MappingGateway(req.Gateway)
 		rate = g.MaxCPS
 	})
-	return n.admission.Within(now, admission.Sender{Name: "gateway " + req.Gateway}, cmp.Or(rate, admission.DefaultCPS))
+	return f.Admission.Within(now, admission.Sender{Name: "gateway " + req.Gateway}, cmp.Or(rate, admission.DefaultCPS))
 }
 
 // Canceled implements sip.Handler.
@@ -244,20 +260,20 @@ type refusal struct {
 
 // refuse answers a call and counts it for the next report.
 func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why fsm.EndReason, with refusal) {
-	a.n.admission.Refused(now, admission.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
+	a.f.Admission.Refused(now, admission.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
 	res := req.Response(with.status, a.listener.Endpoint.NewIdentifier())
 	res.Headers.Add("Reason", "Q.850;cause="+strconv.Itoa(with.cause))
 	if with.wait > 0 {
 		res.Headers.Add("Retry-After", strconv.Itoa(with.wait))
 	}
 	if err := tx.Respond(res); err != nil {
-		a.n.log.Debug("refusal not sent", "to", req.Source.Addr, "err", err)
+		a.f.Logger.Debug("refusal not sent", "to", req.Source.Addr, "err", err)
 	}
 }
 
 // shutOut says whether an operator has blocked an address.
-func (n *Node) shutOut(source netip.Addr) (out bool) {
-	n.replica.View(func(s *fsm.State) {
+func (f *Filter) shutOut(source netip.Addr) (out bool) {
+	f.State.View(func(s *fsm.State) {
 		b, ok := s.AddressBan(fsm.Addr{IP: sip.Network(source).As16()}, "")
 		out = ok && b.Manual
 	})
@@ -267,7 +283,7 @@ func (n *Node) shutOut(source netip.Addr) (out bool) {
 // shut leaves a request from an address without an answer that an operator has blocked.
 func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 	if req.Method == sip.INVITE {
-		a.n.admission.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: fsm.EndBlocked})
+		a.f.Admission.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: fsm.EndBlocked})
 	}
 	a.drop(req, tx)
 }
@@ -275,7 +291,7 @@ func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 // drop leaves a request without an answer.
 func (a *admitter) drop(req *sip.Request, tx *sip.ServerTx) {
 	if err := tx.Drop(); err != nil {
-		a.n.log.Debug("request not dropped", "from", req.Source.Addr, "err", err)
+		a.f.Logger.Debug("request not dropped", "from", req.Source.Addr, "err", err)
 	}
 }
 
@@ -284,6 +300,6 @@ func (a *admitter) later(req *sip.Request, tx *sip.ServerTx) {
 	res := req.Response(500, "")
 	res.Headers.Add("Retry-After", "5")
 	if err := tx.Once(res); err != nil {
-		a.n.log.Debug("refusal not sent", "to", req.Source.Addr, "err", err)
+		a.f.Logger.Debug("refusal not sent", "to", req.Source.Addr, "err", err)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package gateways
 
 import (
 	"log/slog"

@@ -1,4 +1,4 @@
-package node
+package recovery
 
 import (
 	"cmp"
@@ -14,6 +14,8 @@ import (
 	"tandem/cluster/store"
 	"tandem/fsm"
 	"tandem/node/cdr"
+	"tandem/node/datadir"
+	"tandem/node/replica"
 )
 
 // LostPayment is a payment or a correction that was made after a backup, and that a
@@ -74,7 +76,7 @@ func (r *recovery) transfersOf(dir string, behind uint64) (last uint64, moved []
 		return 0, nil, err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
-	rows, err := cdr.Open(filepath.Join(dir, dirCDRs), r.log)
+	rows, err := cdr.Open(filepath.Join(dir, datadir.DirCDRs), r.log)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -85,7 +87,7 @@ func (r *recovery) transfersOf(dir string, behind uint64) (last uint64, moved []
 		stop()
 		err = errors.Join(err, <-written)
 	}()
-	old := newReplica([16]byte(derive(r.secret, "state hash")), rows, r.log)
+	old := replica.New(datadir.HashKey(r.secret), rows, r.log)
 	if err := cluster.Replay(cluster.Remains{ClusterID: r.id.ClusterID, Log: log, Stable: log, Snapshots: snapshots}, old); err != nil {
 		return 0, nil, err
 	}

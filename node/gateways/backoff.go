@@ -1,4 +1,4 @@
-package node
+package gateways
 
 import (
 	"log/slog"
@@ -22,17 +22,18 @@ type backoffs struct {
 	under map[string]bool // way
 }
 
-// newBackoffs reads and writes the cluster's state.
-func (n *Node) newBackoffs() *backoffs {
-	return &backoffs{propose: n.proposer, log: n.log, under: map[string]bool{}, out: func(gateway string) (out, known bool) {
-		now := n.LogTime()
-		n.replica.View(func(s *fsm.State) {
+// Backoff returns what hears of a gateway's Retry-After and commits it, without blocking.
+func (d *Directory) Backoff() func(gateway string, wait time.Duration) {
+	b := &backoffs{propose: d.cfg.Proposer, log: d.cfg.Logger, under: map[string]bool{}, out: func(gateway string) (out, known bool) {
+		now := d.logTime()
+		d.cfg.State.View(func(s *fsm.State) {
 			var g fsm.RoutingGateway
 			g, known = s.RoutingGateway(gateway)
 			out = g.OutUntil > now
 		})
 		return out, known
 	}}
+	return b.take
 }
 
 // take hears of a Retry-After. It does not block.
@@ -41,7 +42,7 @@ func (b *backoffs) take(gateway string, d time.Duration) {
 		return
 	}
 	body := &fsm.GatewayHealth{Gateway: gateway, Out: d, Reason: "Retry-After"}
-	b.propose.Submit(call.Command{Priority: cluster.PriorityStart, Flow: adminFlow, Body: body}, func(_ fsm.Result, err error) {
+	b.propose.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body}, func(_ fsm.Result, err error) {
 		b.mu.Lock()
 		delete(b.under, gateway)
 		b.mu.Unlock()

@@ -1,4 +1,4 @@
-package node
+package replica_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/node/replica/replicatest"
 )
 
 // lineLog keeps what is logged.
@@ -30,25 +31,24 @@ func (l *lineLog) Write(b []byte) (int, error) {
 func TestRatesOfManyChunks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lineLog
-		n := &Node{
-			replica: testReplica(t), indexes: newIndexes(),
-			log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
-		}
-		apply(t, n.replica, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-		apply(t, n.replica, 2, &fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
-		n.replica.changes.take()
+		r, _ := replicatest.New(t, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
+		replicatest.Apply(t, r, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+		replicatest.Apply(t, r, 2, &fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+		r.Changes.Take()
 		for i := range uint32(30) {
-			apply(t, n.replica, uint64(3+i), &fsm.ImportRates{Table: "std", Version: 1, Chunk: i, Rows: []fsm.RateRow{{Prefix: fmt.Sprintf("86%02d", i), First: 1, Next: 1}}})
+			replicatest.Apply(t, r, uint64(3+i), &fsm.ImportRates{Table: "std", Version: 1, Chunk: i, Rows: []fsm.RateRow{{Prefix: fmt.Sprintf("86%02d", i), First: 1, Next: 1}}})
 		}
-		events, _ := n.replica.changes.take()
-		n.follow(t.Context(), events, false)
+		events, _ := r.Changes.Take()
+		for _, e := range events {
+			r.WantRates(e.ID, e.Version)
+		}
 		if strings.Contains(log.text.String(), "built") {
 			t.Error("the reconciliation makes indexes")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
-		go func() { done <- n.makeIndexes(ctx) }()
-		time.Sleep(2 * quiet)
+		go func() { done <- r.RunIndexes(ctx) }()
+		time.Sleep(time.Second)
 		synctest.Wait()
 		cancel()
 		if err := <-done; err != nil {

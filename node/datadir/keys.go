@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"crypto/hmac"
@@ -67,4 +67,35 @@ func readSecrets(path func(name string) string) (naming []byte, keys [][]byte, e
 		return nil, nil, err
 	}
 	return names[0], keys, nil
+}
+
+// Secrets returns the key that names calls and the cluster's keys, the newest one first.
+func (d Dir) Secrets() (naming []byte, keys [][]byte, err error) { return readSecrets(d.Path) }
+
+// Derive makes a key for one purpose from the cluster's secret.
+func Derive(secret []byte, purpose string) []byte {
+	mac := hmac.New(sha256.New, secret)
+	mac.Write([]byte("tandem " + purpose))
+	return mac.Sum(nil)[:16]
+}
+
+// DeriveAll is [Derive] for several secrets.
+func DeriveAll(secrets [][]byte, purpose string) [][]byte {
+	out := make([][]byte, len(secrets))
+	for i, s := range secrets {
+		out[i] = Derive(s, purpose)
+	}
+	return out
+}
+
+// BackupKeys are what a cluster's backups are encrypted with, the newest one first.
+func BackupKeys(keys [][]byte) [][]byte { return DeriveAll(keys, "backup") }
+
+// HashKey keys the hashes of the state.
+func HashKey(secret []byte) [16]byte { return [16]byte(Derive(secret, "state hash")) }
+
+// NameKey names a key or a certificate without saying anything about it.
+func NameKey(b []byte) string {
+	sum := sha256.Sum256(append([]byte("tandem name of a key "), b...))
+	return hex.EncodeToString(sum[:8])
 }

@@ -1,4 +1,4 @@
-package node
+package archive
 
 import (
 	"context"
@@ -23,15 +23,15 @@ const (
 	retainGrace = 30
 )
 
-// retain has the cluster forget the CDRs and transfers of days that are over their time.
+// Retain has the cluster forget the CDRs and transfers of days that are over their time.
 // The state machine keeps the horizon, so that all nodes agree on what is expired and
 // what is missing (RULES.md, rule 8).
-func (n *Node) retain(ctx context.Context) error {
+func (k *Keeper) Retain(ctx context.Context) error {
 	t := time.NewTicker(retainEvery)
 	defer t.Stop()
 	for {
-		if n.Serving() {
-			n.forget(ctx)
+		if k.Serving() {
+			k.forget(ctx)
 		}
 		select {
 		case <-ctx.Done():
@@ -43,16 +43,16 @@ func (n *Node) retain(ctx context.Context) error {
 
 // expire deletes what is forgotten. A store that was just opened does not know what that
 // is, and would miss it.
-func (n *Node) expire() {
+func (k *Keeper) expire() {
 	var h cdr.Horizon
-	n.replica.View(func(s *fsm.State) { h = horizon(s) })
-	if err := n.opts.CDRs.Expire(h); err != nil {
-		n.log.Error("old cdrs not deleted", "err", err)
+	k.State.View(func(s *fsm.State) { h = Horizon(s) })
+	if err := k.CDRs.Expire(h); err != nil {
+		k.Logger.Error("old cdrs not deleted", "err", err)
 	}
 }
 
-// horizon is where the kept rows begin.
-func horizon(s *fsm.State) cdr.Horizon {
+// Horizon is where the kept rows begin.
+func Horizon(s *fsm.State) cdr.Horizon {
 	if day, _ := s.Horizon(); day == 0 {
 		return cdr.Horizon{} // nothing was ever forgotten
 	}
@@ -70,12 +70,12 @@ func horizon(s *fsm.State) cdr.Horizon {
 }
 
 // forget proposes, on the leader, that days are forgotten which nobody needs.
-func (n *Node) forget(ctx context.Context) {
-	if n.opts.Witness || n.cluster.Status().Leader != string(n.id) {
+func (k *Keeper) forget(ctx context.Context) {
+	if k.Witness || k.Cluster.Status().Leader != string(k.Node) {
 		return
 	}
 	var before, oldest int32
-	n.replica.View(func(s *fsm.State) {
+	k.State.View(func(s *fsm.State) {
 		before = fsm.DayOf(s.At()) - int32(s.Params().CDRDays)
 		if days := s.Days(); s.Params().CDRDays > 0 && len(days) > 0 {
 			oldest = days[0].Day
@@ -86,44 +86,44 @@ func (n *Node) forget(ctx context.Context) {
 	if oldest >= before {
 		return
 	}
-	if err := n.complete(ctx); err != nil {
+	if err := k.complete(ctx); err != nil {
 		if oldest >= before-retainGrace {
-			n.log.Warn("old cdrs are kept: a member may miss some of them", "err", err)
+			k.Logger.Warn("old cdrs are kept: a member may miss some of them", "err", err)
 			return
 		}
-		n.log.Error("alarm", "kind", "cdr", "text", fmt.Sprintf("cdrs are deleted %d days after their time, although a member may miss some of them: %v", retainGrace, err))
+		k.Logger.Error("alarm", "kind", "cdr", "text", fmt.Sprintf("cdrs are deleted %d days after their time, although a member may miss some of them: %v", retainGrace, err))
 	}
-	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.ForgetDays{Before: before})
+	r, err := k.Propose(ctx, cluster.PriorityStart, "", &fsm.ForgetDays{Before: before})
 	if err != nil || r.Code != fsm.OK {
-		n.log.Warn("old cdrs not forgotten", "code", r.Code, "detail", r.Detail, "err", err)
+		k.Logger.Warn("old cdrs not forgotten", "code", r.Code, "detail", r.Detail, "err", err)
 	}
 }
 
 // incomplete says whether this node misses a row on its disk. One that is full keeps
 // rows waiting: nobody must wait for them, since deleting old ones makes room.
-func (n *Node) incomplete(ctx context.Context) (bool, error) {
+func (k *Keeper) incomplete(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, retainWait)
 	defer cancel()
-	if err := n.opts.CDRs.SyncAll(ctx); err != nil {
+	if err := k.CDRs.SyncAll(ctx); err != nil {
 		return false, err
 	}
-	_, missing := n.gap()
+	_, missing := k.gap()
 	return missing, nil
 }
 
 // complete returns nil if no member misses a row.
-func (n *Node) complete(ctx context.Context) error {
-	if missing, err := n.incomplete(ctx); err != nil || missing {
-		return errors.Join(err, fmt.Errorf("%s may have gaps", n.id))
+func (k *Keeper) complete(ctx context.Context) error {
+	if missing, err := k.incomplete(ctx); err != nil || missing {
+		return errors.Join(err, fmt.Errorf("%s may have gaps", k.Node))
 	}
 	var members []fsm.Member
-	n.replica.View(func(s *fsm.State) { members = s.Members() })
+	k.State.View(func(s *fsm.State) { members = s.Members() })
 	for _, m := range members {
-		if m.Node == n.id {
+		if m.Node == k.Node {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, retainWait)
-		b, err := n.cluster.Call(ctx, string(m.Node), rpcMissing, nil)
+		b, err := k.Cluster.Call(ctx, string(m.Node), rpcMissing, nil)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("%s does not answer: %w", m.Node, err)
@@ -142,9 +142,9 @@ func (n *Node) complete(ctx context.Context) error {
 }
 
 // handleMissing tells the leader whether this node misses rows.
-func (n *Node) handleMissing() {
-	n.cluster.HandleAll(rpcMissing, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
-		missing, err := n.incomplete(ctx)
+func (k *Keeper) handleMissing() {
+	k.Cluster.HandleAll(rpcMissing, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+		missing, err := k.incomplete(ctx)
 		if err != nil {
 			return nil, err
 		}

@@ -1,11 +1,15 @@
-package node
+// Package recovery begins a new generation of a cluster, from a backup or from the data of a
+// surviving node, while no node runs (RULES.md, rule 19).
+//
+// It never writes over a node's data, and can be repeated when it was interrupted.
+// [Restore], [Recover] and [Seed] are the three ways to begin.
+package recovery
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"math"
 	"os"
@@ -14,9 +18,12 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/store"
 	"tandem/fsm"
+	"tandem/node/archive"
 	"tandem/node/backup"
 	"tandem/node/cdr"
 	"tandem/node/config"
+	"tandem/node/datadir"
+	"tandem/node/replica"
 )
 
 // Recovered says what a new generation of a cluster begins with, and what is
@@ -40,7 +47,7 @@ var ErrDataThere = errors.New("data directory holds a node's data")
 // cluster's, one of which has made it; without any, only damage is found.
 func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	var state *fsm.State
-	m, err := backup.Read(r, backupKeys(keys), backup.Sink{State: func(r io.Reader) error {
+	m, err := backup.Read(r, datadir.BackupKeys(keys), backup.Sink{State: func(r io.Reader) error {
 		if _, err := cluster.ReadBackup(r); err != nil {
 			return err
 		}
@@ -91,7 +98,7 @@ func Restore(file config.Config, from io.ReadSeeker, survivors []string, log *sl
 	r.out.Manifest = m
 	r.out.Generation = max(r.id.Generation, m.Generation) + 1
 	return r.run(func() error {
-		_, err := backup.Read(from, backupKeys(r.keys), backup.Sink{State: r.recover, Rows: r.rows})
+		_, err := backup.Read(from, datadir.BackupKeys(r.keys), backup.Sink{State: r.recover, Rows: r.rows})
 		return err
 	})
 }
@@ -120,8 +127,10 @@ func Recover(file config.Config, survivors []string, log *slog.Logger) (Recovere
 
 // recovery is the making of a new generation.
 type recovery struct {
-	opening
-	id      Identity
+	file    config.Config
+	dir     datadir.Dir
+	log     *slog.Logger
+	id      datadir.Identity
 	secret  []byte
 	keys    [][]byte
 	keep    bool // the data that is there
@@ -131,12 +140,12 @@ type recovery struct {
 }
 
 func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
-	r := &recovery{opening: opening{file: file, log: log}}
+	r := &recovery{dir: datadir.Of(&file), file: file, log: log}
 	var err error
-	if r.id, _, err = r.identity(); err != nil {
+	if r.id, _, err = r.dir.Identity(); err != nil {
 		return nil, err
 	}
-	r.secret, r.keys, err = readSecrets(r.path)
+	r.secret, r.keys, err = r.dir.Secrets()
 	return r, err
 }
 
@@ -144,15 +153,15 @@ func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 // the new generation down.
 func (r *recovery) run(work func() error) (Recovered, error) {
 	if !r.keep {
-		if used, err := r.used(); (used != "" || err != nil) && !r.begun() {
+		if used, err := r.dir.Used(); (used != "" || err != nil) && !r.begun() {
 			return Recovered{}, errors.Join(fmt.Errorf("%s: %w", used, ErrDataThere), err)
 		}
 	}
 	var err error
-	if r.cdrs, err = cdr.Open(r.path(dirCDRs), r.log); err != nil {
+	if r.cdrs, err = cdr.Open(r.dir.Path(datadir.DirCDRs), r.log); err != nil {
 		return Recovered{}, err
 	}
-	r.machine = &successor{replica: newReplica([16]byte(derive(r.secret, "state hash")), r.cdrs, r.log), out: &r.out}
+	r.machine = &successor{cdrs: r.cdrs, Replica: replica.New(datadir.HashKey(r.secret), r.cdrs, r.log), out: &r.out}
 	ctx, stop := context.WithCancel(context.Background())
 	written := make(chan error, 1)
 	go func() { written <- r.cdrs.Run(ctx) }()
@@ -161,32 +170,22 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 		err = r.cdrs.SyncAll(ctx)
 	}
 	r.machine.View(func(s *fsm.State) {
-		err = errors.Join(err, r.cdrs.Expire(horizon(s)))
+		err = errors.Join(err, r.cdrs.Expire(archive.Horizon(s)))
 		r.out.Missing, _ = r.cdrs.Missing(s.Counts().CDRs, s.Counts().Transfers)
 		r.out.At = s.At().Std()
 	})
 	stop()
-	err = errors.Join(err, <-written, r.close())
+	err = errors.Join(err, <-written)
 	if err == nil {
 		err = r.commit()
 	}
 	return r.out, err
 }
 
-// used returns the path of data that a node has left, or nothing.
-func (o *opening) used() (string, error) {
-	for _, name := range []string{fileOutbox, dirCDRs} {
-		if _, err := os.Lstat(o.path(name)); !errors.Is(err, fs.ErrNotExist) {
-			return o.path(name), err
-		}
-	}
-	return store.Used(o.file.Node.DataDir)
-}
-
 // begun says whether an earlier attempt was interrupted, whose traces are there. Those of
 // another backup are somebody's data.
 func (r *recovery) begun() bool {
-	b, err := os.ReadFile(r.path(fileBegun))
+	b, err := os.ReadFile(r.dir.Path(fileBegun))
 	return err == nil && (r.keep || string(b) == r.out.Manifest.SHA256)
 }
 
@@ -195,16 +194,16 @@ const fileBegun = "restore.begun"
 
 // recover has consensus take over the state of a backup, or that of its own
 // stores.
-func (r *recovery) recover(state io.Reader) error {
+func (r *recovery) recover(state io.Reader) (err error) {
 	again := r.begun()
-	if err := os.WriteFile(r.path(fileBegun), []byte(r.out.Manifest.SHA256), 0o600); err != nil {
+	if err := os.WriteFile(r.dir.Path(fileBegun), []byte(r.out.Manifest.SHA256), 0o600); err != nil {
 		return err
 	}
 	log, snapshots, err := store.Open(r.file.Node.DataDir)
 	if err != nil {
 		return err
 	}
-	r.opened = append(r.opened, log.Close)
+	defer func() { err = errors.Join(err, log.Close()) }()
 	r.out.Index, err = cluster.Recover(cluster.Recovery{
 		ID: r.file.Node.Name, ClusterID: r.id.ClusterID, Advertise: r.file.Advertise(), Generation: r.out.Generation,
 		Log: log, Stable: log, Snapshots: snapshots, Machine: r.machine, Backup: state, Again: again, Logger: r.log,
@@ -234,17 +233,8 @@ func (r *recovery) rows(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
 // commit writes the new generation down: from now on the node starts with it.
 func (r *recovery) commit() error {
 	r.id.Generation = r.out.Generation
-	if err := r.writeIdentity(r.id); err != nil {
+	if err := r.dir.WriteIdentity(r.id); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(r.path(fileBegun)), syncDir(r.file.Node.DataDir))
-}
-
-// syncDir puts a directory's names on the disk.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(os.Remove(r.dir.Path(fileBegun)), datadir.Sync(r.file.Node.DataDir))
 }

@@ -1,4 +1,4 @@
-package node
+package web
 
 import (
 	"context"
@@ -101,8 +101,8 @@ func (v *visitors) add(in *visitor) (out *visitor) {
 	return out
 }
 
-// authenticated keeps the connection of an authenticated request.
-func (v *visitors) authenticated(request context.Context) {
+// Authenticated keeps the connection of an authenticated request.
+func (v *visitors) Authenticated(request context.Context) {
 	if c, ok := request.Value(visitorKey{}).(*visitor); ok {
 		v.mu.Lock()
 		defer v.mu.Unlock()
@@ -147,7 +147,8 @@ func (v *visitors) unwatch(c *visitor) {
 	}
 }
 
-func (v *visitors) turnedAway() uint64 {
+// TurnedAway counts the connections that were closed to make room.
+func (v *visitors) TurnedAway() uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.refused

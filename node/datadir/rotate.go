@@ -1,0 +1,110 @@
+package datadir
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"tandem/cluster/pki"
+)
+
+// dirPKI is where keys and certificates lie, and dirNextPKI where others are made ready.
+const (
+	dirPKI     = "pki"
+	dirNextPKI = "pki.next"
+)
+
+// ReplaceKeys makes another directory of keys, checks it, and exchanges the two: a node
+// that dies meanwhile finds one or the other.
+func (d Dir) ReplaceKeys(clusterID string, files map[string]string) error {
+	names := []string{FileCA, FileCert, FileKey, FileGossipKey, FileClusterKey, FileNamesKey}
+	for name := range files {
+		if !slices.Contains(names, dirPKI+"/"+name) {
+			return fmt.Errorf("%q is no file of keys", name)
+		}
+	}
+	next := d.Path(dirNextPKI)
+	err := d.stageKeys(next, files)
+	if err == nil {
+		err = d.checkKeys(clusterID, next)
+	}
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(next))
+	}
+	if err := unix.Renameat2(unix.AT_FDCWD, next, unix.AT_FDCWD, d.Path(dirPKI), unix.RENAME_EXCHANGE); err != nil {
+		return fmt.Errorf("exchange %s: %w", d.Path(dirPKI), err)
+	}
+	return errors.Join(Sync(d.Root), os.RemoveAll(next))
+}
+
+// stageKeys fills a directory with the new files and copies of those that stay. All of it
+// is on the disk when it returns, so that a power cut leaves no empty key.
+func (d Dir) stageKeys(dir string, files map[string]string) error {
+	present, err := os.ReadDir(d.Path(dirPKI))
+	if err := errors.Join(err, os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		return err
+	}
+	all := map[string]string{}
+	for _, f := range present {
+		b, err := os.ReadFile(filepath.Join(d.Path(dirPKI), f.Name()))
+		if err != nil {
+			return err
+		}
+		all[f.Name()] = string(b)
+	}
+	maps.Copy(all, files)
+	for name, text := range all {
+		if err := writeSynced(filepath.Join(dir, name), []byte(text)); err != nil {
+			return err
+		}
+	}
+	return Sync(dir)
+}
+
+// writeSynced writes a file that only its owner can read.
+func writeSynced(path string, b []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(b)
+	return errors.Join(err, f.Chmod(0o600), f.Sync(), f.Close())
+}
+
+// checkKeys refuses a directory with which this node could not start.
+func (d Dir) checkKeys(clusterID, dir string) error {
+	at := func(name string) string { return filepath.Join(dir, strings.TrimPrefix(name, dirPKI+"/")) }
+	var parts [3][]byte
+	for i, name := range []string{FileCert, FileKey, FileCA} {
+		var err error
+		if parts[i], err = os.ReadFile(at(name)); err != nil {
+			return err
+		}
+	}
+	c, err := pki.Load(parts[0], parts[1], parts[2])
+	if err != nil {
+		return err
+	}
+	if c.Node != d.Node || c.ClusterID != clusterID {
+		return fmt.Errorf("the certificate is of %s in cluster %s", c.Node, c.ClusterID)
+	}
+	if _, err := ReadKeys(at(FileGossipKey)); err != nil {
+		return err
+	}
+	was, _, err := readSecrets(d.Path)
+	if err != nil {
+		return err
+	}
+	naming, _, err := readSecrets(at)
+	if err == nil && !bytes.Equal(naming, was) {
+		return errors.New("names.key is missing or another one: after a restart this node would not recognize the calls of the others")
+	}
+	return err
+}

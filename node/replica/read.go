@@ -1,0 +1,34 @@
+package replica
+
+import (
+	"net/netip"
+
+	"tandem/fsm"
+)
+
+// All joins the pages of a listing by id.
+func All[T any](page func(after string, limit int) []T, id func(T) string) []T {
+	var all []T
+	for after := ""; ; {
+		next := page(after, fsm.MaxPage)
+		all = append(all, next...)
+		if len(next) < fsm.MaxPage {
+			return all
+		}
+		after = id(next[len(next)-1])
+	}
+}
+
+// Prefix converts a network of the state.
+func Prefix(p fsm.Prefix) netip.Prefix {
+	ip := netip.AddrFrom16(p.IP)
+	if ip.Is4In6() && p.Bits >= 96 {
+		return netip.PrefixFrom(ip.Unmap(), int(p.Bits)-96)
+	}
+	return netip.PrefixFrom(ip, int(p.Bits))
+}
+
+// AddrPort converts an address of the state.
+func AddrPort(a fsm.Addr) netip.AddrPort {
+	return netip.AddrPortFrom(netip.AddrFrom16(a.IP).Unmap(), a.Port)
+}
