@@ -28,6 +28,8 @@ type bareEngine interface {
 
 // link is a session's sockets in an engine.
 type link interface {
+	// send sends a datagram that has not come by this link. Any goroutine may call it.
+	send(from component, b []byte, to netip.AddrPort) error
 	// close closes the sockets, at once or shortly after.
 	close() error
 }
@@ -74,6 +76,11 @@ type plainLink struct {
 	conns   [components]addrPortConn
 	closing atomic.Bool
 	readers sync.WaitGroup
+}
+
+func (l *plainLink) send(from component, b []byte, to netip.AddrPort) error {
+	_, err := l.conns[from].WriteToUDPAddrPort(b, to)
+	return err
 }
 
 func (l *plainLink) close() error {

@@ -121,11 +121,31 @@ type epollLink struct {
 	loop    *epollLoop
 	session *Session
 	fds     [components]int32
+
+	// sending keeps the descriptors from being closed, and used anew, during a send from outside
+	// the loop. Such a send never blocks.
+	sending sync.RWMutex
+	closed  bool
+}
+
+func (l *epollLink) send(from component, b []byte, to netip.AddrPort) error {
+	l.sending.RLock()
+	defer l.sending.RUnlock()
+	if l.closed {
+		return ErrClosed
+	}
+	if errno := sendTo(l.fds[from], b, to); errno != 0 {
+		return errno
+	}
+	return nil
 }
 
 // close takes the sockets out of the loop, which closes them within a tick: it
 // may be using them just now.
 func (l *epollLink) close() error {
+	l.sending.Lock()
+	l.closed = true
+	l.sending.Unlock()
 	l.loop.mu.Lock()
 	for _, fd := range l.fds {
 		l.loop.sockets[fd] = socketRef{}
@@ -152,8 +172,6 @@ type epollLoop struct {
 
 	buffer [maxPacket + srtpOverhead]byte // from here on used by run only
 	src    syscall.RawSockaddrInet6       // large enough for both families
-	dst4   syscall.RawSockaddrInet4
-	dst6   syscall.RawSockaddrInet6
 }
 
 // socketRef finds the link and component of a descriptor; no link: nothing to serve.
@@ -265,10 +283,7 @@ func (l *epollLoop) serve(link *epollLink, at component, now time.Duration) {
 	if packet == nil {
 		return
 	}
-	addr, addrLen := l.destination(to)
-	_, _, errno = syscall.RawSyscall6(syscall.SYS_SENDTO, uintptr(link.fds[out]),
-		uintptr(unsafe.Pointer(&packet[0])), uintptr(len(packet)), syscall.MSG_DONTWAIT, uintptr(addr), addrLen)
-	if errno != 0 {
+	if sendTo(link.fds[out], packet, to) != 0 {
 		link.session.unsent(at, len(packet))
 	}
 }
@@ -284,18 +299,22 @@ func (l *epollLoop) source() netip.AddrPort {
 }
 
 // destination writes an address for sendto.
-func (l *epollLoop) destination(to netip.AddrPort) (unsafe.Pointer, uintptr) {
-	port := [2]byte{byte(to.Port() >> 8), byte(to.Port())}
-	if to.Addr().Is4() {
-		l.dst4.Family = syscall.AF_INET
-		*(*[2]byte)(unsafe.Pointer(&l.dst4.Port)) = port
-		l.dst4.Addr = to.Addr().As4()
-		return unsafe.Pointer(&l.dst4), unsafe.Sizeof(l.dst4)
+func destination(to netip.AddrPort) (syscall.RawSockaddrInet6, uintptr) {
+	addr := syscall.RawSockaddrInet6{Family: syscall.AF_INET6, Addr: to.Addr().As16()} // large enough for both families
+	size := unsafe.Sizeof(addr)
+	if v4 := (*syscall.RawSockaddrInet4)(unsafe.Pointer(&addr)); to.Addr().Is4() {
+		*v4, size = syscall.RawSockaddrInet4{Family: syscall.AF_INET, Addr: to.Addr().As4()}, unsafe.Sizeof(*v4)
 	}
-	l.dst6.Family = syscall.AF_INET6
-	*(*[2]byte)(unsafe.Pointer(&l.dst6.Port)) = port
-	l.dst6.Addr = to.Addr().As16()
-	return unsafe.Pointer(&l.dst6), unsafe.Sizeof(l.dst6)
+	*(*[2]byte)(unsafe.Pointer(&addr.Port)) = [2]byte{byte(to.Port() >> 8), byte(to.Port())}
+	return addr, size
+}
+
+// sendTo sends a datagram without waiting and without an allocation.
+func sendTo(fd int32, b []byte, to netip.AddrPort) syscall.Errno {
+	addr, size := destination(to)
+	_, _, errno := syscall.RawSyscall6(syscall.SYS_SENDTO, uintptr(fd),
+		uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), syscall.MSG_DONTWAIT, uintptr(unsafe.Pointer(&addr)), size)
+	return errno
 }
 
 // add begins to serve a link's sockets.

@@ -4,10 +4,8 @@ package media
 
 import (
 	"net/netip"
-	"syscall"
 	"testing"
 	"time"
-	"unsafe"
 )
 
 // A loop that blocks, since nobody talks, is woken by packets, by new sessions
@@ -37,13 +35,8 @@ func TestEpollBlocksAndWakes(t *testing.T) {
 func TestSocketAddresses(t *testing.T) {
 	for _, text := range []string{"198.51.100.1:4000", "[2001:db8::1]:65535", "127.0.0.1:258"} {
 		want := netip.MustParseAddrPort(text)
-		var l epollLoop
-		addr, size := l.destination(want)
-		if want.Addr().Is4() {
-			*(*syscall.RawSockaddrInet4)(unsafe.Pointer(&l.src)) = *(*syscall.RawSockaddrInet4)(addr)
-		} else {
-			l.src = *(*syscall.RawSockaddrInet6)(addr)
-		}
+		addr, size := destination(want)
+		l := epollLoop{src: addr}
 		if got := l.source(); got != want || size < 16 {
 			t.Errorf("%s read back as %s (%d bytes)", want, got, size)
 		}

@@ -3,7 +3,7 @@
 // that a relay has to touch.
 //
 // It never parses SIP (bodies come and go as bytes), never decides what a call
-// may do or cost, and never looks at a codec's payload.
+// may do or cost, and never looks at the payload that it relays. Its own sounds are G.711.
 //
 // A node makes one [Relay] for each service address. Each stream of a call is one [Session]
 // with two sides, A (who called) and B (who was called), each with a local pair

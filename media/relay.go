@@ -68,14 +68,16 @@ type Relay struct {
 	watched chan struct{} // closed when the watcher has returned
 	wake    chan struct{} // capacity 1: wakes the watcher
 	plain   plainEngine
+	players sync.WaitGroup
 	ending  sync.Once
 	err     error // of Close, written within ending
 
 	mu       sync.Mutex // guards those below; held for no I/O
 	ports    *ports
 	sessions map[*Session]struct{}
-	fast     engine // nil until the first system socket
-	past     Totals // counters of closed sessions
+	bridges  map[string]bridgeEnd // by SessionConfig.ID
+	fast     engine               // nil until the first system socket
+	past     Totals               // counters of closed sessions
 	closed   bool
 	opening  sync.WaitGroup // Open and Reopen under way; begun only while not closed
 
@@ -107,6 +109,7 @@ func New(cfg Config) (*Relay, error) {
 		wake:     make(chan struct{}, 1),
 		ports:    newPorts(cfg.Ports, cfg.Rand),
 		sessions: make(map[*Session]struct{}),
+		bridges:  make(map[string]bridgeEnd),
 	}
 	r.plain = plainEngine{now: r.now, log: cfg.Logger}
 	go r.watch()
@@ -245,6 +248,7 @@ func (r *Relay) Close() error {
 		r.opening.Wait()
 		close(r.closing)
 		<-r.watched
+		r.players.Wait()
 		for _, s := range r.open() {
 			r.err = errors.Join(r.err, s.Close())
 		}
@@ -406,6 +410,10 @@ func (r *Relay) release(ports [2]uint16) {
 func (r *Relay) forget(s *Session) {
 	r.mu.Lock()
 	delete(r.sessions, s)
+	if r.bridges[s.id].session == s {
+		delete(r.bridges, s.id)
+		s.bridged.Store(nil)
+	}
 	s.counts(&r.past)
 	r.mu.Unlock()
 	r.release([2]uint16{s.legs[A].port, s.legs[B].port})

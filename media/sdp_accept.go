@@ -17,7 +17,13 @@ func Accept(offer, known []byte) ([]byte, error) {
 	if HasSRTP(offer) {
 		return nil, ErrNoAudio
 	}
-	answer, err := Restrict(offer, Restriction{Codecs: codecs})
+	return Answer(offer, Restriction{Codecs: codecs})
+}
+
+// Answer turns an offer into its answer, as far as a restriction allows. Addresses and keys are
+// still the offer's, and have to be replaced.
+func Answer(offer []byte, r Restriction) ([]byte, error) {
+	answer, err := Restrict(offer, r)
 	if err != nil {
 		return nil, err
 	}

@@ -80,8 +80,13 @@ func (s *Session) SetTones(side Side, t Tones) {
 func (s *Session) SendDigit(to Side, d Digit) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t := &s.legs[to].tones
-	if strings.IndexByte(digits, d.Key) < 0 || t.Payload == 0 || len(t.queue) >= maxDigits {
+	return s.legs[to].tones.enqueue(d)
+}
+
+func (d Digit) valid() bool { return strings.IndexByte(digits, d.Key) >= 0 }
+
+func (t *tones) enqueue(d Digit) error {
+	if !d.valid() || t.Payload == 0 || len(t.queue) >= maxDigits {
 		return ErrDigit
 	}
 	if d.Duration == 0 {

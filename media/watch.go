@@ -60,6 +60,9 @@ func (s *Session) checkSilence(now time.Duration) {
 	}
 	for side := range s.legs {
 		l := &s.legs[side]
+		if l.vacant {
+			continue
+		}
 		silent := now - l.expected()
 		l.limit(s, EventSilent, Side(side), silent, s.policy.Alarm)
 		l.limit(s, EventTimeout, Side(side), silent, s.policy.End)
@@ -69,7 +72,7 @@ func (s *Session) checkSilence(now time.Duration) {
 // sending reports whether the side should be sending and receiving: a call is
 // on hold when either is not (RFC 3264 section 8.4).
 func (l *leg) sending() bool {
-	return l.known && !l.remote.held() && l.remote.Direction == SendRecv
+	return l.vacant || l.known && !l.remote.held() && l.remote.Direction == SendRecv
 }
 
 // expected is when the side's silence began.

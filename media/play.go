@@ -1,0 +1,85 @@
+package media
+
+import (
+	"encoding/binary"
+	"math/rand/v2"
+	"strings"
+	"time"
+)
+
+// Playback is a sound that a side hears in the place of the other side.
+type Playback struct {
+	Sound   Sound
+	Codec   string // see Playable
+	Payload uint8
+	// The sound repeats from Start to End. A Start in the past joins it where it is by now.
+	Start, End time.Time
+}
+
+// Playable reports whether sounds can be played in a codec.
+func Playable(codec string) bool {
+	return strings.EqualFold(codec, "PCMA") || strings.EqualFold(codec, "PCMU")
+}
+
+// Play replaces the playback of a side. One without a sound stops it.
+func (s *Session) Play(to Side, p Playback) {
+	var next *Playback
+	if p.Sound != "" && s.relay.enter() == nil {
+		defer s.relay.opening.Done()
+		next = &p
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.legs[to].playback = next; next != nil {
+		s.relay.players.Go(func() { s.play(to, next) })
+	}
+}
+
+// play sends a playback as an RTP stream of its own, so that the other side's stream goes on
+// untouched afterwards. Its SSRC is new each time, also on a failover target: SRTP must never
+// use an index twice.
+func (s *Session) play(to Side, p *Playback) {
+	ticker := time.NewTicker(streamPtime)
+	defer ticker.Stop()
+	ssrc, sequence, marker := rand.Uint32(), uint16(rand.N(1<<14)), byte(0x80)
+	muLaw := strings.EqualFold(p.Codec, "PCMU")
+	b := make([]byte, 0, rtpHeader+streamSamples+srtpOverhead)
+	for frame := 0; ; {
+		due := int(time.Since(p.Start) / streamPtime)
+		for frame = max(frame, due-maxCatchUp); frame <= due; frame++ {
+			b = binary.BigEndian.AppendUint16(append(b[:0], 0x80, marker|p.Payload), sequence)
+			b = binary.BigEndian.AppendUint32(b, uint32(frame*streamSamples))
+			b = p.Sound.appendFrame(binary.BigEndian.AppendUint32(b, ssrc), frame, muLaw)
+			if !s.sendFrame(to, p, b, frame) {
+				return
+			}
+			sequence, marker = sequence+1, 0
+		}
+		select {
+		case <-s.relay.closing:
+			return
+		case <-ticker.C:
+		}
+	}
+}
+
+// sendFrame sends one packet of a playback, and reports whether that goes on.
+func (s *Session) sendFrame(side Side, p *Playback, b []byte, frame int) bool {
+	s.mu.Lock()
+	l := &s.legs[side]
+	if l.playback == p && (s.ended || time.Duration(frame)*streamPtime >= p.End.Sub(p.Start)) {
+		l.playback = nil
+	}
+	playing, to := l.playback == p, l.rtp.target()
+	switch direction := l.remote.Direction; {
+	case !playing || !l.reachable() || !to.IsValid() || direction == SendOnly || direction == Inactive:
+		b = nil
+	case l.secure != nil: // not by seal: the stored counters stay those of the other side's stream
+		b = plainOf(l.secure.out.EncryptRTP(b, b, nil))
+	}
+	s.mu.Unlock()
+	if b != nil {
+		_ = s.link.send(componentOf(side, false), b, to) // lost, as it may be on the way
+	}
+	return playing
+}

@@ -1,0 +1,127 @@
+package media
+
+import (
+	"bytes"
+	"encoding/binary"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// next returns the oldest packet that a peer has received.
+func (p *peer) next() []byte {
+	p.w.Helper()
+	if synctest.Wait(); len(p.conn.queue) == 0 {
+		p.w.Fatal("no packet")
+	}
+	b := make([]byte, maxPacket)
+	n, _, _ := p.conn.ReadFrom(b)
+	return b[:n]
+}
+
+func TestPlayJoinsLateAndEnds(t *testing.T) {
+	inBubble(t, func(w *world) {
+		s, a, b := w.call()
+		var sound []byte
+		for frame := range byte(100) {
+			sound = append(sound, bytes.Repeat([]byte{frame}, streamSamples)...)
+		}
+		s.Play(A, Playback{Sound: Sound(sound), Codec: "PCMA", Payload: 8, Start: time.Now().Add(-time.Second), End: time.Now().Add(200 * time.Millisecond)})
+		b.rtp(s.Local(B).Port(), 3)
+		time.Sleep(time.Second)
+		for frame := byte(50 - maxCatchUp); frame < 60; frame++ {
+			if got := a.next(); got[rtpHeader] != frame {
+				w.Fatalf("frame %d, want %d", got[rtpHeader], frame)
+			}
+		}
+		if b.rtp(s.Local(B).Port(), 3); a.got() != 3 {
+			w.Error("the other side is not heard again, or not alone")
+		}
+	})
+}
+
+func TestPlayEncryptedMuLaw(t *testing.T) {
+	inBubble(t, func(w *world) {
+		s, a, _ := w.call()
+		far, remote := secureCall(w.T, SuiteAES128SHA80), at(phone+":4000")
+		remote.Crypto = far.crypto
+		w.setRemote(s, A, remote)
+		s.Play(A, Playback{Sound: "\xaa", Codec: "pcmu", Start: time.Now(), End: time.Now().Add(time.Minute)})
+		if plain, err := far.dec.DecryptRTP(nil, a.next(), nil); err != nil || plain[rtpHeader] != 0x80 {
+			w.Errorf("the loudest sample came as %x: %v", plain, err)
+		}
+	})
+}
+
+func TestBridge(t *testing.T) {
+	inBubble(t, func(w *world) {
+		half := func(id, addr string, events uint8) (*Session, *peer) {
+			s := w.open(SessionConfig{ID: id})
+			w.setRemote(s, B, at(addr))
+			s.SetTones(B, Tones{Payload: events})
+			s.Vacate(A)
+			return s, w.peer(addr)
+		}
+		one, a := half("one", phone+":4000", eventType)
+		two, b := half("two", carrier+":5000", 96)
+		one.Bridge("two")
+		if a.rtp(one.Local(B).Port(), 6); b.got() != 0 {
+			w.Error("packets pass before both have agreed")
+		}
+		two.Bridge("one")
+		if a.raw(one.Local(B).Port(), eventPacket(7, 0, 5, true, 160)); b.next()[1] != 96 {
+			w.Error("a digit has kept the payload type of its sender")
+		}
+		if err := two.SendDigitAcross(Digit{Key: '7'}); err != nil {
+			w.Error(err)
+		}
+		if b.rtp(two.Local(B).Port(), 1); a.next()[rtpHeader] != 7 {
+			w.Error("the digit of an INFO is lost")
+		}
+		one.Bridge("three")
+		if b.rtp(two.Local(B).Port(), 3); a.got() != 0 {
+			w.Error("the former peer is still heard")
+		}
+	})
+}
+
+func TestG711(t *testing.T) {
+	if fromALaw(0xd5) != 8 || fromALaw(0x2a) != -32256 || fromMuLaw(0xff) != 0 || fromMuLaw(0) != -32124 {
+		t.Error("the ends of the tables are wrong")
+	}
+	for i := range 256 {
+		if code := byte(i); aLaw(fromALaw(code)) != code || muLaw(fromMuLaw(code)) != code && code != 0x7f { // µ-law has two zeros
+			t.Errorf("code %#x does not come back", code)
+		}
+	}
+}
+
+func TestReadWAV(t *testing.T) {
+	file := Sound(tone()).WAV()
+	if got, err := ReadWAV(file); err != nil || got != Sound(tone()) {
+		t.Errorf("%x, %v", got, err)
+	}
+	for size := range 46 {
+		if _, err := ReadWAV(file[:size]); err == nil {
+			t.Errorf("%d bytes are a sound", size)
+		}
+	}
+	binary.LittleEndian.PutUint32(file[24:], 44100)
+	if _, err := ReadWAV(file); err == nil || !strings.Contains(err.Error(), "44100 Hz") {
+		t.Error(err)
+	}
+}
+
+func TestAgreedOffer(t *testing.T) {
+	host := netip.MustParseAddr(service)
+	own := append(sessionLines(host), "m=audio 4000 RTP/AVP 9 18 8 96\r\na=fmtp:18 annexb=no\r\na=rtpmap:96 telephone-event/8000\r\na=sendonly\r\n"...)
+	ours := append(sessionLines(host), "m=audio 5000 RTP/AVP 0 8 18\r\n"...)
+	for preferred, want := range map[string]string{"G729": "18 96\r\na=fmtp:18 annexb=no", "G722": "8 96"} {
+		got, err := AgreedOffer(host, own, ours, preferred)
+		if !strings.HasSuffix(string(got), "RTP/AVP "+want+"\r\na=rtpmap:96 telephone-event/8000\r\na=sendrecv\r\n") {
+			t.Errorf("%s: %v\n%s", preferred, err, got)
+		}
+	}
+}

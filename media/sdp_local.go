@@ -1,0 +1,91 @@
+package media
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// The descriptions that we write for a side without a party. Rewrite gives them the relay's
+// address and ports.
+
+// sessionLines begin a description of ours.
+func sessionLines(host netip.Addr) []byte {
+	return fmt.Appendf(nil, "v=0\r\no=- 0 0 IN %[1]s %[2]s\r\ns=-\r\nc=IN %[1]s %[2]s\r\nt=0 0\r\n", family(host), host)
+}
+
+// PlayableOffer offers the codecs in which sounds can be played.
+func PlayableOffer(host netip.Addr) []byte {
+	return append(sessionLines(host), "m=audio 9 RTP/AVP 8 0 101\r\na=rtpmap:8 PCMA/8000\r\na=rtpmap:0 PCMU/8000\r\n"+
+		"a=rtpmap:101 telephone-event/8000\r\na=fmtp:101 0-15\r\na=ptime:20\r\na=sendrecv\r\n"...)
+}
+
+// AgreedOffer offers the one codec that a party talks in, with its parameters and payload types:
+// the preferred one if both the party's own description and ours to it have it, else the first
+// that they do. It returns ErrNoAudio if there is none, as during a fax.
+func AgreedOffer(host netip.Addr, own, ours []byte, preferred string) ([]byte, error) {
+	codecs, err := codecsOf(ours)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(codecs, func(c string) bool { return strings.EqualFold(c, preferred) }) {
+		codecs = slices.Insert(codecs, 0, preferred)
+	}
+	parts, err := sectionsOf(own)
+	if err != nil {
+		return nil, err
+	}
+	for _, codec := range codecs {
+		for _, p := range parts[1:] {
+			formats := Restriction{Codecs: []string{codec}}.formats(p.fields[3:], p.lines)
+			if !p.open() || len(formats) == 0 {
+				continue
+			}
+			offer := fmt.Appendf(sessionLines(host), "m=audio 9 RTP/AVP %s\r\n", strings.Join(formats, " "))
+			for _, l := range p.lines {
+				name, _ := l.attribute()
+				if format, _ := formatOf(l); l.kind == 'a' && name != "rtcp-fb" && (name == "ptime" || slices.Contains(formats, format)) {
+					offer = fmt.Appendf(offer, "a=%s\r\n", l.value)
+				}
+			}
+			return append(offer, "a=sendrecv\r\n"...), nil
+		}
+	}
+	return nil, ErrNoAudio
+}
+
+// Resume takes a description off hold, in both forms of RFC 3264 section 8.4. One that is
+// malformed stays as it is.
+func Resume(body []byte, host netip.Addr) []byte {
+	lines, err := splitSDP(body)
+	if err != nil {
+		return body
+	}
+	var out bytes.Buffer
+	for _, l := range lines {
+		switch {
+		case l.kind == 'a' && (l.value == "sendonly" || l.value == "recvonly" || l.value == "inactive"):
+			out.WriteString("a=sendrecv\r\n")
+		case l.kind == 'c':
+			fmt.Fprintf(&out, "c=IN %s %s\r\n", family(host), host)
+		default:
+			out.Write(l.raw)
+		}
+	}
+	return out.Bytes()
+}
+
+// Decline answers an offer by refusing all its streams (RFC 3264 section 6). Errors wrap ErrSDP.
+func Decline(offer []byte) ([]byte, error) {
+	parts, err := sectionsOf(offer)
+	if err != nil {
+		return nil, err
+	}
+	answer := sessionLines(netip.IPv4Unspecified())
+	for _, p := range parts[1:] {
+		answer = fmt.Appendf(answer, "m=%s\r\n", withPort(p.lines[0].value, 0))
+	}
+	return answer, nil
+}
