@@ -25,6 +25,11 @@ type Options struct {
 	// Resend are the pauses between repetitions of an INVITE over UDP; after the last
 	// one it is repeated no more. Empty: those of RFC 3261.
 	Resend []time.Duration
+	// DeferAck leaves the ACK of a refusal over UDP to Acknowledge, or to its first repetition.
+	// Until then the peer would repeat the refusal to a failover target.
+	DeferAck bool
+	// Canceled hears the responses to the CANCEL of an INVITE. It may be nil.
+	Canceled ResponseFunc
 }
 
 // clientState is the state of a client transaction, in the RFC's names.
@@ -283,7 +288,7 @@ func (tx *ClientTx) sendCancel(now time.Time) {
 	if req.check() != nil {
 		req.Headers = req.Headers[:len(req.Headers)-len(tx.cancel)]
 	}
-	c := tx.shard.makeClientTx(req, Options{FirstResponse: 64 * tx.shard.e.cfg.T1}, nil)
+	c := tx.shard.makeClientTx(req, Options{FirstResponse: 64 * tx.shard.e.cfg.T1}, tx.opts.Canceled)
 	c.start(now)
 }
 
@@ -291,7 +296,19 @@ func (tx *ClientTx) sendCancel(now time.Time) {
 func (tx *ClientTx) ack(res *Response) {
 	tx.out, _ = tx.shard.e.packet(tx.companion(ACK, res.To))
 	tx.req, tx.cancel = nil, nil
-	tx.shard.send(tx.out, nil)
+	if !tx.opts.DeferAck || tx.out.dest.Transport != UDP {
+		tx.shard.send(tx.out, nil)
+	}
+}
+
+// Acknowledge sends the ACK that Options.DeferAck has kept back. It returns ErrBusy when the
+// endpoint is at its bound.
+func (tx *ClientTx) Acknowledge() error {
+	return tx.shard.command(func(time.Time) {
+		if tx.state == clientCompleted && tx.out.dest.Transport == UDP {
+			tx.shard.send(tx.out, nil)
+		}
+	})
 }
 
 // companion makes a CANCEL or ACK that belongs to the INVITE's transaction.
