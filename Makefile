@@ -102,7 +102,7 @@ e2e: console ## acceptance: real processes, with sipp, baresip, linphone and sip
 
 .PHONY: moments
 moments: ## the owner of a call dies behind each message and commit: a table of what was lost
-	@go test -count=1 -v -run 'TestEachMoment($$|OfReg)' ./node/call ./chaos/sim | sed -n 's/^ *[a-z_]*_test.go:[0-9]*: \( *[0-9]* .* lost: \)/\1/p; s/^=== RUN  *TestEachMoment\/\([^/]*\)$$/\n\1/p; s/^=== RUN .*OfRegistration$$/\nregistration/p; /^FAIL/p'
+	@go test -count=1 -v -run 'TestEachMoment($$|OfReg|OfControl)' ./node/call ./chaos/sim | sed -n 's/^ *[a-z_]*_test.go:[0-9]*: \( *[0-9]* .* lost: \)/\1/p; s/^=== RUN  *TestEachMoment[A-Za-z]*\/\([^/]*\)$$/\n\1/p; s/^=== RUN .*OfRegistration$$/\nregistration/p; /^FAIL/p'
 
 .PHONY: matrix
 matrix: ## the rules of signalling over UDP and TCP, part of e2e; ROW=hold: the rows that begin so

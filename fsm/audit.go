@@ -45,6 +45,8 @@ func subjectOf(b Body) Subject {
 		return b.Record.Subject()
 	case *Delete:
 		return Subject{b.Entity, b.ID}
+	case callOrder:
+		return b.subject()
 	case *TopUp:
 		return Subject{SubjectAccount, b.Account}
 	case *ClearIncidents:

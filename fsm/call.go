@@ -75,6 +75,7 @@ type Call struct {
 	Screened    billing.Amount  // what they have counted of its fee
 	TaxRate     billing.Percent // the account has reserved it on top of Reserved
 	Agents      []Share
+	Control     *Control // nil: no order has touched it
 }
 
 // CallFlags are properties of a call fixed at its start.
@@ -145,6 +146,7 @@ const (
 	// EndUnacknowledged means that the caller never confirmed the answer. The INVITE may have been
 	// forged, so nobody is charged.
 	EndUnacknowledged
+	EndTransferred // the callee was released, and the caller went on with another call
 )
 
 // Attempt is one INVITE to one candidate (a CDR field).
@@ -251,4 +253,5 @@ type CDR struct {
 	Agents       []Share
 	Ported       Porting
 	Skipped      []Skip // the first gateways that matched and were left out of the plan
+	Peer         CallID // the call that a callback or a transfer has connected it with, or was to
 }

@@ -78,6 +78,9 @@ func (s *State) updateLegs(cmd *Command, b *UpdateLegs) Result {
 	}
 	c = s.calls.edit(b.Call)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
+	if len(c.Invite) == 0 && len(b.Invite) > 0 {
+		c.Invite, c.Offer = b.Invite, b.Offer
+	}
 	if b.ServiceAddr != "" {
 		c.ServiceAddr = b.ServiceAddr
 	}
@@ -116,7 +119,11 @@ func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 	}
 	s.answerAgents(c)
 	s.markLast(c, c.LastGrant && !s.canReclaim(c))
-	return Result{Grant: c.grant(c.Granted)}
+	r = Result{Grant: c.grant(c.Granted)}
+	if c.Control != nil {
+		s.followAnswer(c.ID, *c.Control, c.Answered)
+	}
+	return r
 }
 
 // answerAtHours lets the changes of a call's price count from its answer. Until then
@@ -152,7 +159,7 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 		c.Alive = max(c.Alive, s.eventTime(cmd, c.Answered))
 	}
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
-	if b.QuotaSeq == c.QuotaSeq {
+	if b.QuotaSeq == c.QuotaSeq || c.Controlled().Settled != 0 {
 		return Result{Grant: c.grant(min(c.Granted, longestQuota))}
 	}
 	if !s.screenTalk(c) {

@@ -21,6 +21,7 @@ type decision struct {
 	call      CallID
 	node      NodeID          // that will dial
 	dryRun    bool            // nothing is counted
+	dial      *Dial           // the order that opens the call; nil: an INVITE does
 	ingress   *MappingGateway // nil: unknown source
 	phone     *Phone          // that calls; ingress stands for it
 	timed     *TimeRule       // of the ingress; nil: none applies
@@ -56,8 +57,12 @@ func (d *decision) refuse(c Code, format string, args ...any) {
 // reason to refuse ends it; the order is that of cost and of what may be disclosed. The result
 // is valid until the next decision.
 func (s *State) decide(b *StartCall, node NodeID, dryRun bool) *decision {
+	s.decision = decision{call: b.Call, node: node, dryRun: dryRun}
+	return s.runDecision(b)
+}
+
+func (s *State) runDecision(b *StartCall) *decision {
 	d := &s.decision
-	*d = decision{call: b.Call, node: node, dryRun: dryRun}
 	steps := [...]func(*decision, *StartCall){
 		s.findIngress, s.applyDialPlan, s.checkEntry, s.checkIngressRules, s.checkBlacklist, s.checkDestination,
 		s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud, s.findRoutes, s.findMoney,
@@ -78,7 +83,11 @@ func (s *State) findIngress(d *decision, b *StartCall) {
 	caller, _ := number.Normalise(b.Caller)
 	d.rawCaller, d.rawCallee = b.Caller, b.Callee
 	d.caller, d.callee = caller.Digits, callee.Digits
-	if b.Phone != "" {
+	if d.dial != nil {
+		if s.findPayer(d); d.code != OK {
+			return
+		}
+	} else if b.Phone != "" {
 		if d.phone = s.phones.get(b.Phone); d.phone == nil {
 			d.refuse(UnknownSource, "phone %q is not there", b.Phone)
 			return
@@ -143,6 +152,7 @@ func (s *State) checkEntry(d *decision, b *StartCall) {
 		d.refuse(Locked, "account %q is locked", a.ID)
 	case a.expired(s.now):
 		d.refuse(Expired, "account %q expired", a.ID)
+	case d.dial != nil: // it comes from no address
 	case fence != "":
 		d.refuse(WrongAddress, "account %q may not call from there: network list %q", a.ID, fence)
 	case s.set.CheckAccessIP && len(a.AccessIPs) > 0 && !contains(a.AccessIPs, b.Source):
@@ -261,6 +271,10 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 	if m := d.account.MaxDuration; m > 0 && s.set.LimitAccounts {
 		d.maxLength = min(d.maxLength, m)
 	}
+	if d.dial != nil && d.dial.Gateway != "" {
+		s.routeThrough(d, s.routings.get(d.dial.Gateway))
+		return
+	}
 	if p := s.phones.get(d.callee); p != nil {
 		s.findPhone(d, p)
 		return
@@ -269,11 +283,7 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 		d.refuse(NoRoute, "%q is no phone, and calls over a registration of ours go nowhere else", d.callee)
 		return
 	}
-	w := &s.routing
-	*w = routing{s: s, d: d, chosen: w.chosen[:0], revenue: route.PerMinute(d.houseRate(), s.set.ExpectedDuration)}
-	if m := s.members.get(d.node); m != nil {
-		w.unreachable = m.Unreachable
-	}
+	w := s.routingFor(d)
 	d.order = cmp.Or(d.ingress.Order, s.set.RouteOrder)
 	s.routeIndex().Select(&s.selection, route.Query{Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun}, w)
 	d.routes, d.standing = w.candidates(s.selection.Candidates), w.standing
@@ -283,6 +293,16 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 	if len(d.routes) == 0 {
 		d.refuse(NoRoute, "no gateway for %q%s%s", d.callee, d.ported, reasons(d.skipped))
 	}
+}
+
+// routingFor prepares the choice of gateways for a decision.
+func (s *State) routingFor(d *decision) *routing {
+	w := &s.routing
+	*w = routing{s: s, d: d, chosen: w.chosen[:0], revenue: route.PerMinute(d.houseRate(), s.set.ExpectedDuration)}
+	if m := s.members.get(d.node); m != nil {
+		w.unreachable = m.Unreachable
+	}
+	return w
 }
 
 func reasons(skipped []Skip) string {

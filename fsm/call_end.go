@@ -71,48 +71,75 @@ type ending struct {
 
 // finish settles a call on both sides, writes its CDR and removes it.
 func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
+	if k := c.Control; k != nil {
+		s.desert(k.Peer, c.ID, e.at)
+		s.desert(k.Pending, c.ID, e.at)
+		if k.Settled != 0 {
+			s.ix.remove(c)
+			s.removeCall(c, e, tombstone{CDR: k.Settled})
+			return k.Settled, 0
+		}
+	}
+	r := s.closeBooks(c, e)
+	t := tombstone{Fee: r.Fee}
+	// Whoever has given an order learns its outcome from the CDR, so there always is one.
+	if c.Answered != 0 || c.Control != nil || e.reason == EndUnacknowledged || s.set.RecordZero && (e.by != ByServer || s.set.RecordHangUp) {
+		s.write(&r)
+		t.CDR = r.Seq
+	}
+	if c.Answered != 0 {
+		t.Final = new(r)
+	}
+	s.removeCall(c, e, t)
+	s.offerUnspent(c, &r)
+	return t.CDR, r.Fee
+}
+
+// closeBooks turns the reservations of a call into charges, takes it off its gateway and out of
+// the indexes, and returns the CDR that is to be written next.
+func (s *State) closeBooks(c *Call, e ending) CDR {
 	r := c.cdr(e)
 	r.Seq, r.Index, r.At = s.head.CDRs+1, s.index, s.now
-	a := s.accounts.edit(c.Account)
 	if len(c.Owners) < 2 || !plant.On(plant.LostReservation) {
 		for payer, reserved := range c.payers {
 			s.release(s.accounts.edit(payer), reserved)
 		}
 	}
-	a.Live--
 	covered, _ := c.Cover().Split(r.Duration) // nothing of a call that was not answered
 	s.settlePrepaid(c, covered, &r)
 	if c.Answered != 0 {
 		s.settle(c, &r)
-	}
-	if in := s.mappings.edit(c.Ingress); in != nil && in.Live > 0 {
-		in.Live--
-	}
-	if p := s.phoneNamed(c.Ingress); p != nil && p.LiveOut > 0 {
-		p.LiveOut--
 	}
 	s.measureEnd(c, &r)
 	s.screenEnd(c, &r)
 	s.leave(c)
 	s.ix.remove(c)
 	s.watchEnd(c, e)
+	return r
+}
+
+// removeCall takes a call off its account and ingress, and leaves a tombstone in its place.
+func (s *State) removeCall(c *Call, e ending, t tombstone) {
+	s.accounts.edit(c.Account).Live--
+	if in := s.mappings.edit(c.Ingress); in != nil && in.Live > 0 {
+		in.Live--
+	}
+	if p := s.phoneNamed(c.Ingress); p != nil && p.LiveOut > 0 {
+		p.LiveOut--
+	}
 	if e.last == nil {
 		s.calls.remove(c.ID)
 	} else {
 		e.last.keep(s.calls.take(c.ID))
 	}
-	t := tombstone{At: s.now, Fee: r.Fee, Last: e.last}
-	if c.Answered != 0 || e.reason == EndUnacknowledged || s.set.RecordZero && (e.by != ByServer || s.set.RecordHangUp) {
-		s.write(&r)
-		t.CDR = r.Seq
-	}
-	if c.Answered != 0 {
-		final := r
-		t.Final = &final
-	}
+	t.At, t.Last = s.now, e.last
 	s.addTombstone(c.ID, t)
 	s.event(Event{Kind: EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})
-	if r.Fee < c.Reserved || covered < c.prepaid() {
+}
+
+// offerUnspent lets the payers of a settled call use what it had reserved and did not need.
+func (s *State) offerUnspent(c *Call, r *CDR) {
+	if covered, _ := c.Cover().Split(r.Duration); r.Fee < c.Reserved || covered < c.prepaid() {
 		s.replenished(c.Account)
 	}
 	for i := range r.Agents {
@@ -120,7 +147,6 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 			s.replenished(h.Account)
 		}
 	}
-	return t.CDR, r.Fee
 }
 
 // note adds to the detail of a CDR what could not be done.
@@ -149,7 +175,7 @@ func (c *Call) cdr(e ending) CDR {
 		CostPrefix: k.CostPrefix, CostVersion: k.CostVer, CostRate: k.Cost,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail,
-		Skipped: c.Skipped[:min(len(c.Skipped), maxRecordedSkips)],
+		Skipped: c.Skipped[:min(len(c.Skipped), maxRecordedSkips)], Peer: c.Controlled().Peer,
 	}
 	if len(e.attempts) > 0 {
 		r.Attempts = e.attempts

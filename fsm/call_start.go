@@ -31,7 +31,11 @@ func (s *State) startCall(cmd *Command, b *StartCall) Result {
 		// caller's next INVITE, and must find nothing here.
 		return refuse(StaleCommand, a.served())
 	}
-	d := s.decide(b, cmd.Origin.Node, false)
+	return s.carryOut(cmd, b, s.decide(b, cmd.Origin.Node, false))
+}
+
+// carryOut opens or refuses a call as it was decided.
+func (s *State) carryOut(cmd *Command, b *StartCall, d *decision) Result {
 	at := s.eventTime(cmd, 0)
 	for _, k := range d.hits {
 		if entry := s.blacklist.edit(k); entry != nil {
@@ -60,7 +64,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 	if p := s.phoneNamed(in.ID); p != nil {
 		p.LiveOut++
 		p.CallsTotal++
-	} else {
+	} else if in.ID != "" {
 		in = s.mappings.edit(in.ID)
 		in.Live++
 		in.CallsTotal++

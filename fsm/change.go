@@ -56,7 +56,7 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 	about := subjectOf(do)
 	switch b := do.(type) { // what nodes do all the time, and operators now and then
 	case *EndCall:
-		about = Subject{SubjectCall, hex.EncodeToString(b.Call[:])}
+		about = b.Call.subject()
 	case userCommand:
 		about = b.user()
 	case *DropBinding:
@@ -83,6 +83,8 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 	inner.Body = do
 	return s.recording(&inner, c.By, about)
 }
+
+func (id CallID) subject() Subject { return Subject{SubjectCall, hex.EncodeToString(id[:])} }
 
 // Asked returns the administrative command that cmd carries, as it is or within a
 // [Change], kind and name of what it is about, and the id of the token that it was asked for

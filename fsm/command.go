@@ -55,6 +55,9 @@ const (
 	KindEnrolTOTP
 	KindUnlockUser
 	KindChargeExternal
+	KindOriginate
+	KindTransferCall
+	KindPlay
 )
 
 // Origin says who proposes a command, so that a retry or a duplicate changes
@@ -174,6 +177,8 @@ type UpdateLegs struct {
 	DialogA     []byte
 	DialogB     []byte
 	Media       []byte
+	// Invite and Offer are those of [StartCall], for a call that an order has opened.
+	Invite, Offer []byte
 }
 
 // Beat is a node's proof of life for its calls, every 5 s.

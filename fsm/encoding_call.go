@@ -68,6 +68,7 @@ func (l *Call) fields(c *wire.Codec) {
 	wire.Add(&x, 6, &l.Screened, wire.Int)
 	wire.Add(&x, 10, &l.TaxRate, percent)
 	wire.AddSlice(&x, 11, &l.Agents, maxAgents, each[Share])
+	wire.Add(&x, 30, &l.Control, optionalControl)
 	x.End()
 }
 
@@ -141,6 +142,7 @@ func (r *CDR) fields(c *wire.Codec) {
 	wire.Add(&x, 10, &r.TaxRate, percent)
 	wire.AddSlice(&x, 11, &r.Agents, maxAgents, each[Share])
 	wire.Add(&x, 12, &r.CostTaxRate, percent)
+	wire.Add(&x, 30, &r.Peer, callID)
 	x.End()
 }
 
@@ -175,7 +177,7 @@ func (r *CDR) times(c *wire.Codec) {
 
 func (r *CDR) outcome(c *wire.Codec) {
 	wire.Enum(c, &r.EndedBy, ByServer)
-	wire.Enum(c, &r.Reason, EndUnacknowledged)
+	wire.Enum(c, &r.Reason, EndTransferred)
 	c.U16(&r.SIPStatus)
 	c.U8(&r.Q850)
 	name(c, &r.Codec)

@@ -60,7 +60,7 @@ func (b *EndCall) fields(c *wire.Codec) {
 	callID(c, &b.Call)
 	wire.Uint(c, &b.Epoch)
 	wire.Enum(c, &b.How, EndVoid)
-	wire.Enum(c, &b.Reason, EndUnacknowledged)
+	wire.Enum(c, &b.Reason, EndTransferred)
 	wire.Enum(c, &b.By, ByServer)
 	c.U16(&b.SIPStatus)
 	c.U8(&b.Q850)
@@ -83,7 +83,7 @@ func (b *Beat) fields(c *wire.Codec) {
 
 func (b *Refused) fields(c *wire.Codec) {
 	b.Source.fields(c)
-	wire.Enum(c, &b.Reason, EndUnacknowledged)
+	wire.Enum(c, &b.Reason, EndTransferred)
 	c.U32(&b.Count)
 	wire.Int(c, &b.First)
 	wire.Int(c, &b.Last)

@@ -54,7 +54,7 @@ func (o *Orphan) fields(c *wire.Codec) {
 	o.Call.fields(c)
 	wire.Int(c, &o.Ended)
 	wire.Enum(c, &o.By, ByServer)
-	wire.Enum(c, &o.Reason, EndUnacknowledged)
+	wire.Enum(c, &o.Reason, EndTransferred)
 	c.U16(&o.Status)
 	c.U8(&o.Q850)
 	wire.Enum(c, &o.Notified, bothLegs)
@@ -89,7 +89,11 @@ func (b *UpdateLegs) fields(c *wire.Codec) {
 	c.Bytes(&b.DialogA, MaxDialog)
 	c.Bytes(&b.DialogB, MaxDialog)
 	c.Bytes(&b.Media, MaxMedia)
-	c.Extra().End()
+	x := c.Extra()
+	given := func(v *[]byte) bool { return len(*v) > 0 }
+	wire.AddIf(&x, 1, &b.Invite, given, func(c *wire.Codec, v *[]byte) { c.Bytes(v, MaxInvite) })
+	wire.AddIf(&x, 2, &b.Offer, given, func(c *wire.Codec, v *[]byte) { c.Bytes(v, MaxSDP) })
+	x.End()
 }
 
 func (b *ForgetDays) fields(c *wire.Codec) {

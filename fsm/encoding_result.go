@@ -15,7 +15,9 @@ func (r *Result) fields(c *wire.Codec) {
 	c.Uint(&r.CDR)
 	wire.Int(c, &r.Fee)
 	c.Uint(&r.Count)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 30, &r.Call, callID)
+	x.End()
 }
 
 func (g *Grant) fields(c *wire.Codec) {

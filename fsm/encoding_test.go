@@ -111,7 +111,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 // names as the last: it could not be encoded.
 func TestLastValues(t *testing.T) {
 	for _, next := range []fmt.Stringer{
-		lastKind + 1, lastCode + 1, subjectKinds, EndUnacknowledged + 1, ByServer + 1, CallAnswered + 1, House + 1, TransferArrears + 1,
+		lastKind + 1, lastCode + 1, subjectKinds, EndTransferred + 1, ByServer + 1, CallAnswered + 1, House + 1, TransferArrears + 1,
 	} {
 		if next.String() != "unknown" {
 			t.Errorf("%T has %s behind what was the last value", next, next)
@@ -278,7 +278,7 @@ func TestBounds(t *testing.T) {
 		{&StartCall{Offer: []byte(long)}, "length 100000 above 16384: too long"},
 		{&TopUp{Memo: long}, "encode TopUp"},
 		{&Beat{Silent: make([]CallID, maxCallIDs+1)}, "encode Beat"},
-		{&EndCall{Reason: EndUnacknowledged + 1}, "encode EndCall"},
+		{&EndCall{Reason: EndTransferred + 1}, "encode EndCall"},
 		{nil, "encode command <nil>"},
 	} {
 		out, err := AppendCommand([]byte("kept"), &Command{Body: tt.body})

@@ -50,6 +50,8 @@ func LevelOf(b Body) uint16 {
 		if b.Type != 0 || b.Method != "" || b.Reference != "" || b.Undoes != 0 {
 			return levelGroups
 		}
+	case callOrder:
+		return levelReports
 	case userCommand:
 		return levelUsers
 	case *Put:

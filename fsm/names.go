@@ -28,7 +28,7 @@ func (r EndReason) String() string {
 		EndBadNumber: "bad-number", EndNoMoney: "no-money", EndNoRate: "no-rate", EndNoRoute: "no-route",
 		EndOverLimit: "over-limit", EndCPS: "cps", EndCommitTimeout: "commit-timeout", EndVoided: "voided",
 		EndMalformed: "malformed", EndOverload: "overload", EndOffline: "offline", EndRestored: "restored",
-		EndUnacknowledged: "unacknowledged",
+		EndUnacknowledged: "unacknowledged", EndTransferred: "transferred",
 	}
 	return named(names[:], int(r))
 }

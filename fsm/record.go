@@ -47,6 +47,7 @@ var entities = []Entity{
 	packageEntity,
 	subscriptionEntity,
 	tokenEntity,
+	soundEntity,
 	userEntity,
 }
 

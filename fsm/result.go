@@ -67,6 +67,7 @@ type Result struct {
 	CDR    uint64 // EndCall, refusals: sequence of the record; 0: none was written
 	Fee    billing.Amount
 	Count  uint64 // imports, deletions: how many
+	Call   CallID // Originate, TransferCall: the new call
 }
 
 // Grant is the talk time that an answered call may use: from its answer until
@@ -157,6 +158,7 @@ const (
 	EventAddress
 	EventBinding        // ID: the phone of this number has other contacts
 	EventGrantShortened // Call, Node (owner): another call has needed some of its money
+	EventCallControlled // Call, Node (owner): its Control has changed, or an order has opened it
 )
 
 // Event is a consequence of Apply that concerns what nodes serve.

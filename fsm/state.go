@@ -61,6 +61,7 @@ type State struct {
 	meters    table[meterKey, meter]
 	params    table[string, parameter]
 	tokens    table[string, Token]
+	sounds    table[string, Sound]
 	members   table[NodeID, Member]
 	calls     table[CallID, Call]
 	ended     table[CallID, tombstone]

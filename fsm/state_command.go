@@ -218,6 +218,8 @@ func (s *State) administer(cmd *Command) Result {
 		return b.Entity.Entity().store.(store).remove(s, b.ID)
 	case *ClearIncidents:
 		return s.clearIncidents(b)
+	case callOrder:
+		return s.obey(b, cmd.Origin.Node)
 	case userCommand:
 		return s.changeUser(b)
 	case *TopUp:

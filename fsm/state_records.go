@@ -57,6 +57,7 @@ const (
 	recordUser
 	recordSubscription
 	recordExternal
+	recordSound
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -87,6 +88,7 @@ func (s *State) build() {
 	})
 	s.params = addTable(s, text(recordParameter, (*parameter).fields))
 	s.tokens = addTable(s, text(recordToken, (*Token).fields))
+	s.sounds = addTable(s, text(recordSound, (*Sound).fields))
 	s.members = addTable(s, shape[NodeID, Member]{
 		kind: recordMember, value: (*Member).fields, order: cmp.Compare[NodeID],
 		key: func(n *NodeID, c *wire.Codec) { node(c, n) },

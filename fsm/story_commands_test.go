@@ -264,7 +264,7 @@ var (
 )
 
 func reason(name string) fsm.EndReason {
-	for r := fsm.EndNormal; r <= fsm.EndUnacknowledged; r++ {
+	for r := fsm.EndNormal; r <= fsm.EndTransferred; r++ {
 		if r.String() == name {
 			return r
 		}

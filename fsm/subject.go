@@ -35,6 +35,7 @@ const (
 	SubjectNetworkList
 	SubjectUser
 	SubjectSubscription
+	SubjectSound
 	subjectKinds // one more than the last
 )
 

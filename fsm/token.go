@@ -10,18 +10,24 @@ import (
 
 // Token is an API token's record; the secret itself is never stored.
 type Token struct {
-	ID      string
-	Name    string
-	Hash    [32]byte // SHA-256 of the secret
-	Role    string   // viewer, operator, billing, routing, admin
-	Expires Time
-	Created Time
-	Agent   string // with RoleAgent: whose branch it is confined to
+	ID       string
+	Name     string
+	Hash     [32]byte // SHA-256 of the secret
+	Role     string   // viewer, operator, billing, routing, admin
+	Expires  Time
+	Created  Time
+	Agent    string   // with RoleAgent: whose branch it is confined to
+	Scopes   []string // the parts of the API that it may use within its role; empty: all
+	Networks []Prefix // where it may be used from; empty: anywhere
 }
 
+// maxScopes bounds the scopes of a token: each request looks at all of them.
+const maxScopes = 64
+
 var (
-	tokenRole = schema.OneOf(slices.Concat(staffRoles, []string{RoleAgent})...)
-	tokenHash = schema.Secret(func(c *wire.Codec, v *[32]byte) { c.Fixed(v[:]) }, func(v *[32]byte) bool { return *v != [32]byte{} })
+	tokenRole   = schema.OneOf(slices.Concat(staffRoles, []string{RoleAgent})...)
+	tokenScopes = schema.List(shortText, maxScopes)
+	tokenHash   = schema.Secret(func(c *wire.Codec, v *[32]byte) { c.Fixed(v[:]) }, func(v *[32]byte) bool { return *v != [32]byte{} })
 )
 
 var tokenEntity = Entity{
@@ -42,6 +48,8 @@ func (t *Token) Describe(d *schema.Description) {
 	schema.Add(d, 3, "expires", &t.Expires, pointInTime, "It is refused from then on").Default("never")
 	schema.Add(d, 4, "secret", &t.Hash, tokenHash, "Shown once, when the token is made")
 	schema.Add(d, 5, "agent", &t.Agent, accountRef, "With the role agent: whose branch it sees and changes").Since(levelGroups)
+	schema.Add(d, 6, "scopes", &t.Scopes, tokenScopes, "The only collections and operations that it may use").Since(levelReports)
+	schema.Add(d, 7, "networks", &t.Networks, networkList, "The only addresses that it may be used from").Since(levelReports)
 }
 
 func (t *Token) fields(c *wire.Codec) {
@@ -50,6 +58,9 @@ func (t *Token) fields(c *wire.Codec) {
 	wire.Int(c, &t.Created)
 	c.Extra().End()
 }
+
+// UsableFrom reports whether the token may be used from an address.
+func (t *Token) UsableFrom(a Addr) bool { return len(t.Networks) == 0 || contains(t.Networks, a) }
 
 // levelChaos is the feature level from which on tokens may break nodes on purpose.
 const levelChaos uint16 = 4

@@ -142,6 +142,12 @@ func (n *Node) Ended(id fsm.CallID) (ended bool) {
 	return ended
 }
 
+// Sound implements call.Records.
+func (n *Node) Sound(name string) (sound fsm.Sound, ok bool) {
+	n.replica.View(func(s *fsm.State) { sound, ok = s.Sound(name) })
+	return sound, ok
+}
+
 // LogTime implements call.Records.
 func (n *Node) LogTime() fsm.Time { return fsm.Time(n.cluster.LogTime()) }
 

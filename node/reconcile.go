@@ -99,6 +99,8 @@ func (n *Node) act(e fsm.Event) {
 		if record, ok := n.Call(e.Call); ok && record.Owner == n.id {
 			n.calls.Adopt(record, n.LogTime())
 		}
+	case e.Kind == fsm.EventCallControlled && e.Node == n.id:
+		n.calls.Controlled(e.Call)
 	case e.Kind == fsm.EventAccountFunded:
 		n.calls.Funded(e.ID)
 	}

@@ -111,7 +111,7 @@ func endReason(name string) (fsm.EndReason, bool) {
 	if name == "" {
 		return 0, true
 	}
-	for r := fsm.EndNormal; r <= fsm.EndUnacknowledged; r++ {
+	for r := fsm.EndNormal; r <= fsm.EndTransferred; r++ {
 		if r.String() == name {
 			return r, true
 		}
@@ -122,7 +122,7 @@ func endReason(name string) (fsm.EndReason, bool) {
 // endReasons names all of them.
 func endReasons() string {
 	var names []string
-	for r := fsm.EndNormal; r <= fsm.EndUnacknowledged; r++ {
+	for r := fsm.EndNormal; r <= fsm.EndTransferred; r++ {
 		names = append(names, r.String())
 	}
 	return strings.Join(names, ", ")

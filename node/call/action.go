@@ -49,6 +49,9 @@ type cancel struct {
 	headers []sip.Header
 }
 
+// acknowledge sends the ACK to the refusal of an attempt, where that was deferred.
+type acknowledge struct{ tx *sip.ClientTx }
+
 // purpose says what a request of ours is for, and so what its reply means.
 type purpose uint8
 

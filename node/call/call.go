@@ -48,6 +48,7 @@ type Call struct {
 	teardown teardown
 	journal  journal
 	takeover takeover
+	steering steering
 }
 
 // kit is what all calls of a node share. It is read only.
@@ -63,7 +64,7 @@ type kit struct {
 func newCall(id fsm.CallID, k *kit, l *Listener) *Call {
 	c := &Call{id: id, kit: k, listener: l}
 	c.setup.Call, c.hunt.Call, c.credit.Call, c.media.Call, c.offers.Call = c, c, c, c, c
-	c.liveness.Call, c.teardown.Call, c.journal.Call, c.takeover.Call = c, c, c, c
+	c.liveness.Call, c.teardown.Call, c.journal.Call, c.takeover.Call, c.steering.Call = c, c, c, c, c
 	c.legs = [2]leg{{Call: c, side: media.A}, {Call: c, side: media.B}}
 	return c
 }
@@ -83,6 +84,8 @@ func (c *Call) step(now time.Time, ev event) []action {
 		c.legs[ev.leg].request(now, ev)
 	case response:
 		c.hunt.response(now, ev)
+	case cancelAccepted:
+		c.takeover.endLostDialog(ev)
 	case reply:
 		c.legs[ev.leg].reply(now, ev)
 	case unmatched:
@@ -97,6 +100,11 @@ func (c *Call) step(now time.Time, ev event) []action {
 		c.media.event(now, ev.event)
 	case adopted:
 		c.takeover.adopt(now, ev)
+		if ev.record.Control != nil {
+			c.steering.changed(now)
+		}
+	case controlled:
+		c.steering.changed(now)
 	case endedElsewhere:
 		c.teardown.endedElsewhere(now)
 	case flush:

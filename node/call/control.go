@@ -62,6 +62,8 @@ type Records interface {
 	Ended(id fsm.CallID) bool
 	// LogTime is this node's estimate of log time.
 	LogTime() fsm.Time
+	// Sound returns a sound that calls may be played.
+	Sound(name string) (fsm.Sound, bool)
 }
 
 // Config is what call control works with. Key, Proposer, Outbox, Records and
@@ -292,6 +294,11 @@ func (c *Control) Orphan(o fsm.Orphan, at fsm.Time) {
 // Shortened tells that the state has taken a part of a call's grant back.
 func (c *Control) Shortened(id fsm.CallID) {
 	c.shard(id).post(item{id: id, ev: shortened{}, sure: true})
+}
+
+// Controlled tells that an order has opened a call of this node, or changed its fsm.Control.
+func (c *Control) Controlled(id fsm.CallID) {
+	c.shard(id).post(item{id: id, ev: controlled{}, sure: true})
 }
 
 // Funded tells that an account has money again: its calls may ask for more.

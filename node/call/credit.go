@@ -59,6 +59,9 @@ func (cr *credit) setGrant(g fsm.Grant) {
 			g = rec.Grant()
 		}
 	}
+	if o := cr.steering.orders; o != nil && o.settled {
+		g = fsm.Grant{QuotaSeq: g.QuotaSeq, For: cr.plan.MaxDuration, Last: true}
+	}
 	cr.grant, cr.last, cr.cutDue = g, g.Last, false
 	end := cr.answeredAt.Add(g.For)
 	cr.extendAt.stop()

@@ -31,18 +31,19 @@ func (c *Call) advance(now time.Time) {
 	c.journal.advance(now)
 	c.liveness.advance(now)
 	c.takeover.advance(now)
+	c.steering.advance(now)
 	c.legs[media.A].advance(now)
 	c.legs[media.B].advance(now)
 	c.teardown.advance(now)
 }
 
 // deadlines lists the deadlines of all parts.
-func (c *Call) deadlines() [20]*deadline {
+func (c *Call) deadlines() [21]*deadline {
 	return [...]*deadline{
 		&c.setup.startBy, &c.setup.answerBy, &c.setup.ackBy, &c.setup.resendAt, &c.hunt.ringBy, &c.hunt.timerC,
 		&c.credit.extendAt, &c.credit.cutAt, &c.credit.muteAt, &c.credit.limitAt, &c.journal.saveAt, &c.journal.releaseBy,
 		&c.teardown.endBy, &c.teardown.byeAt, &c.teardown.forgetAt, &c.liveness.checkAt, &c.liveness.probeAt, &c.takeover.moveAt,
-		&c.legs[media.A].sessionAt, &c.legs[media.B].sessionAt,
+		&c.legs[media.A].sessionAt, &c.legs[media.B].sessionAt, &c.steering.playedAt,
 	}
 }
 

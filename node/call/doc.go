@@ -9,7 +9,7 @@
 // them. Neither ever blocks: commits, sends and fsyncs report back by events.
 //
 // A [Call] is made of parts, each in the files of its name: setup, hunt, leg, media,
-// offers, credit, liveness, teardown, journal and takeover.
+// offers, credit, liveness, teardown, journal, takeover and steering.
 //
 // It never decides about money, numbers or routes (the plan of StartCall does),
 // never parses SIP or SDP beyond what packages sip and media offer, and never

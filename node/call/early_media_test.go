@@ -88,3 +88,20 @@ func TestReinviteToForbiddenAddress(t *testing.T) {
 		w.over()
 	})
 }
+
+func TestSurplusLateOfferIsAnswered(t *testing.T) {
+	bubble(t, "a 200 that crosses the CANCEL", "10", func(t *testing.T, w *world) {
+		w.caller.call("4420", func(spec *sip.InviteSpec) { spec.Body, spec.ContentType = nil, "" })
+		settle()
+		w.one.says(180, false)
+		settle()
+		w.loseOnce(gwOneAddr, "CANCEL")
+		w.check(w.caller.tx.Cancel())
+		settle()
+		w.one.says(200, true)
+		settle()
+		ack, _ := w.one.last(sip.ACK)
+		contains(t, string(ack.Body), "m=audio 0 RTP/AVP")
+		w.over()
+	})
+}

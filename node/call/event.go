@@ -46,6 +46,12 @@ type response struct {
 	err     error
 }
 
+// cancelAccepted is the 200 to the CANCEL of an INVITE that was sent from a lost address.
+type cancelAccepted struct {
+	invite *sip.Request
+	res    *sip.Response
+}
+
 // reply is what another request of ours brought: BYE, re-INVITE, INFO, OPTIONS.
 type reply struct {
 	leg  media.Side
@@ -85,6 +91,7 @@ type (
 	moved        struct{}
 	listenerGone struct{ listener *Listener } // of all calls on it
 	flush        struct{ listener *Listener } // of all calls on it
+	controlled   struct{}
 	shortened    struct{}
 	funded       struct{ account string }
 	hangup       struct{ reason fsm.EndReason }

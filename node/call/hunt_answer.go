@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"tandem/fsm"
@@ -24,10 +25,22 @@ func (h *hunt) response(now time.Time, ev response) {
 		h.provisional(now, t, ev.res)
 	case ev.res.Status < 300:
 		h.accepted(now, t, ev.res)
+	case h.defersAcks() && t.tx != nil:
+		ack, ended := acknowledge{t.tx}, h.phase >= ending
+		if h.failed(now, t, ev.res); h.phase == ending && !ended {
+			h.journal.withheld = append(h.journal.withheld, ack)
+		} else {
+			h.actions = slices.Insert(h.actions, 0, action(ack)) // ahead of the next INVITE
+		}
 	default:
 		h.failed(now, t, ev.res)
 	}
 }
+
+// defersAcks reports that a refusal which ends the call is acknowledged only after the commit. A
+// failover target that had missed it would wait out the ringing time, and the first party of a
+// callback would pay for that.
+func (h *hunt) defersAcks() bool { return h.legs[media.A].vacant() }
 
 // unreached runs when no answer came in time, or the message could not be sent. Another
 // address of the same gateway may do better.

@@ -152,7 +152,7 @@ func (h *hunt) noteEnded(key sip.DialogKey) {
 // comes from another fork or after a CANCEL and has to be ended again.
 func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 	if h.waits(t) && slices.Contains(h.dead, res.DialogKey()) {
-		h.endFork(res)
+		h.endFork(res, t.offerless)
 		h.unreached(now, t, errDialogEnded)
 		return
 	}
@@ -163,7 +163,7 @@ func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 	t.done = true
 	if t != h.winner || res.ToTag != h.legs[media.B].dialog.RemoteTag {
 		// RFC 3261 section 13.2.2.4: every 2xx is acknowledged, the surplus ones ended.
-		h.endFork(res)
+		h.endFork(res, t.offerless)
 		return
 	}
 	if b := &h.legs[media.B]; b.acked {
@@ -171,8 +171,9 @@ func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 	}
 }
 
-// endFork acknowledges and ends a 2xx that nobody wants.
-func (h *hunt) endFork(res *sip.Response) {
+// endFork acknowledges and ends a 2xx that nobody wants. If our INVITE had no offer, the 2xx
+// has one.
+func (h *hunt) endFork(res *sip.Response, offerless bool) {
 	if h.asks >= maxSurplus {
 		return // it is repeated, when some of the others have ended
 	}
@@ -183,8 +184,20 @@ func (h *hunt) endFork(res *sip.Response) {
 	}
 	h.noteEnded(d.Key())
 	h.legs[media.B].aim(&d)
-	h.do(send{d.Ack()})
+	ack := d.Ack()
+	if offerless {
+		decline(ack, res.Body)
+	}
+	h.do(send{ack})
 	h.sendRequest(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE)})
+}
+
+// decline gives the ACK of an unwanted 2xx the answer that it owes (RFC 3261 section 13.2.2.4),
+// if there is an offer that can be read.
+func decline(ack *sip.Request, offer []byte) {
+	if answer, err := media.Decline(offer); err == nil {
+		ack.SetBody(sdpType, answer)
+	}
 }
 
 // unmatched takes a response that found no transaction: its INVITE was sent by another
@@ -199,7 +212,7 @@ func (h *hunt) unmatched(now time.Time, ev unmatched) {
 	switch {
 	case ev.res.Status/100 != 2, known && h.phase == answering:
 	case !known || h.phase != talking:
-		h.endFork(ev.res)
+		h.endFork(ev.res, h.setup.late || h.setup.settled18x)
 	case l.acked:
 		h.do(send{l.ackTo(ev.res)})
 	}

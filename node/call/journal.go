@@ -135,7 +135,11 @@ func (j *journal) committed(now time.Time, ev committed) {
 	case *fsm.EndCall:
 		j.teardown.ended(now, body, ev)
 	case *fsm.UpdateLegs:
-		j.updated(now, ev)
+		if body.Offer != nil {
+			j.steering.prepared(now, ev)
+		} else {
+			j.updated(now, ev)
+		}
 	case *fsm.DivertCall:
 		j.hunt.diverted(now, body, ev)
 	case *fsm.SeizeGateway:

@@ -261,3 +261,9 @@ func price4(t testing.TB, s string) billing.Price {
 }
 
 var errDisk = errors.New("disk is gone")
+
+func (l *ledger) Sound(name string) (fsm.Sound, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Sound(name)
+}

@@ -58,6 +58,9 @@ func (l *leg) other() *leg { return &l.legs[l.side.Other()] }
 func (l *leg) reset(to leg) {
 	to.Call, to.side = l.Call, l.side
 	*l = to
+	if l.vacant() {
+		l.steering.vacate(l.bit())
+	}
 }
 
 // ackTo acknowledges a 2xx, a repeated one as the first time: with the answer, if the
@@ -126,7 +129,11 @@ func (l *leg) sendBye(headers []sip.Header) {
 		return
 	default: // B's 200 is acknowledged before it is ended
 		l.acked = true
-		l.do(send{l.dialog.Ack()})
+		ack := l.ack()
+		if l.setup.late { // its offer has gone to the caller, whose answer has not come
+			decline(ack, l.other().sent)
+		}
+		l.do(send{ack})
 	}
 	l.closed, l.hangup = true, false
 	req := l.dialog.Request(sip.BYE)

@@ -253,17 +253,22 @@ func (l *leg) accept2xx(now time.Time, req *sip.Request, res *sip.Response) {
 	}
 }
 
-// answerRefresh answers a refresh from here.
-func (l *leg) answerRefresh(now time.Time, ev request, body []byte) {
-	res := ev.req.Response(200, "")
-	before := l.timing
-	l.accept2xx(now, ev.req, res)
+// accept makes our own 200 to a re-INVITE or UPDATE.
+func (l *leg) accept(now time.Time, req *sip.Request, body []byte) *sip.Response {
+	res := req.Response(200, "")
+	l.accept2xx(now, req, res)
 	res.Headers.Add("Contact", "<"+l.dialog.Contact+">")
 	res.Headers.Add("Allow", sip.Allow)
 	if body != nil {
 		res.SetBody(sdpType, body)
 	}
-	l.do(respond{ev.tx, res})
+	return res
+}
+
+// answerRefresh answers a refresh from here.
+func (l *leg) answerRefresh(now time.Time, ev request, body []byte) {
+	before := l.timing
+	l.do(respond{ev.tx, l.accept(now, ev.req, body)})
 	if l.timing.interval != before.interval || l.timing.ours != before.ours {
 		l.changed = true // a new owner has to know who refreshes
 	}

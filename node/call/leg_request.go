@@ -31,6 +31,9 @@ func (l *leg) request(now time.Time, ev request) {
 			l.do(rebuff{ev.req, ev.tx, 403})
 		}
 		return
+	case l.vacant():
+		l.requestOfReleased(ev)
+		return
 	}
 	l.seen = now
 	if l.side == media.A {
@@ -130,6 +133,10 @@ func (l *leg) takeAck(now time.Time, ev request) {
 		l.offers.pending = nil
 		late = true
 	}
+	if other.vacant() {
+		late, silent = false, false
+		l.answerInAck(now, ev.req)
+	}
 	if late {
 		ack := other.dialog.Ack()
 		if isSDP(ev.req.Headers, ev.req.Body) {
@@ -161,6 +168,10 @@ func (l *leg) takeAck(now time.Time, ev request) {
 // info passes an INFO through; its answer is the other leg's.
 func (l *leg) info(ev request) {
 	other := l.other()
+	if other.vacant() {
+		l.infoHere(ev)
+		return
+	}
 	// Before the answer, digits go to a menu that the callee's side plays as early media.
 	early := l.phase == hunting && l.hunt.earlyFork(l.legs[media.B].dialog.RemoteTag) != nil && other.dialog.CallID != ""
 	if l.phase != talking && !early || other.closed {
@@ -197,6 +208,9 @@ func (l *leg) reply(now time.Time, ev reply) {
 	status := ev.status()
 	if ev.res != nil && status != 481 {
 		l.seen = now
+	}
+	if l.vacant() && ev.to != forInfo && ev.to != forBye {
+		return // what a released party says of the call means nothing
 	}
 	switch ev.to {
 	case forMove:

@@ -52,6 +52,9 @@ func (lv *liveness) probed(now time.Time, side media.Side, status int) {
 	case 408, 503: // no answer, or not even sent
 	default:
 		lv.probe.alive[side] = true
+		if lv.legs[side.Other()].vacant() {
+			lv.probe.alive = [2]bool{true, true}
+		}
 	}
 }
 

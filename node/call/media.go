@@ -66,7 +66,7 @@ func (mp *mediaPath) open(now time.Time, candidate *fsm.Candidate) bool {
 // pointCaller points the relay at the caller, as the gateway that is dialled wants the media
 // treated.
 func (mp *mediaPath) pointCaller(now time.Time) bool {
-	if mp.setup.late {
+	if mp.setup.late || mp.legs[media.A].vacant() {
 		return true
 	}
 	mp.openSecondary()
@@ -302,7 +302,8 @@ func (mp *mediaPath) silentSince(t time.Time) bool {
 		return true
 	}
 	stats := mp.session.Stats()
-	return stats.From[media.A].Last.Before(t) && stats.From[media.B].Last.Before(t)
+	silent := func(side media.Side) bool { return mp.legs[side].vacant() || stats.From[side].Last.Before(t) }
+	return silent(media.A) && silent(media.B)
 }
 
 // checkOffer returns the voice of an offer, if it has one that we may send to.
@@ -355,6 +356,8 @@ func (mp *mediaPath) learned(now time.Time, side media.Side) {
 func (mp *mediaPath) retire() {
 	if mp.session != nil && mp.phase < over {
 		mp.free()
+		mp.session.Play(media.A, media.Playback{}) // the new owner goes on with it
+		mp.session.Play(media.B, media.Playback{})
 		for s := range mp.openStreams {
 			mp.do(retire{s.session})
 		}

@@ -24,7 +24,7 @@ func (mp *mediaPath) setTones() {
 	}
 	for i := range mp.legs {
 		side := media.Side(i)
-		take := mp.legs[side.Other()].profile().DTMF == fsm.DTMFInfo
+		take := mp.legs[side.Other()].profile().DTMF == fsm.DTMFInfo && !mp.legs[side.Other()].vacant()
 		mp.session.SetTones(side, media.Tones{Payload: mp.legs[i].events, Take: take})
 	}
 }

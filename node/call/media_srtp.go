@@ -14,7 +14,7 @@ import (
 // its own way or must not be sent a key. Otherwise keys pass from side to side in the SDP.
 func (mp *mediaPath) endsSRTP() bool {
 	return mp.relayed && (mp.legs[media.A].profile().SRTP != fsm.SRTPPass || mp.legs[media.B].profile().SRTP != fsm.SRTPPass ||
-		!mp.legs[media.A].encrypts() || !mp.legs[media.B].encrypts())
+		!mp.legs[media.A].encrypts() || !mp.legs[media.B].encrypts() || mp.steering.vacancy != 0)
 }
 
 // needsRelay reports a caller under SRTP whose key the callee must not be sent: the two can

@@ -42,6 +42,7 @@ type ear struct {
 	to      netip.AddrPort // where it sends
 	port    int            // where it listens
 	heard   int
+	voices  map[[4]byte]int // heard by speaker; zero: a sound of the node
 	seen    map[string]bool // INVITEs that it has, by branch
 	conns   map[int]net.PacketConn
 }
@@ -49,8 +50,10 @@ type ear struct {
 func perform(t *testing.T, at int, story func(*stage)) *stage {
 	s := &stage{world: newWorld(t, "10"), at: at, ears: map[netip.Addr]*ear{}}
 	for _, p := range []*phone{s.caller, s.one, s.two} {
-		s.ears[p.addr.Addr()] = &ear{port: 40000, seen: map[string]bool{}, conns: map[int]net.PacketConn{}}
+		s.ears[p.addr.Addr()] = &ear{port: 40000, voices: map[[4]byte]int{}, seen: map[string]bool{}, conns: map[int]net.PacketConn{}}
 	}
+	s.takeOrders()
+	s.cast()
 	s.lose(s.pass)
 	s.ledger.watch(s.dead.Load, func(kind fsm.Kind) { s.event(fmt.Sprint("commit of ", kind)) })
 	stop := s.speak()
@@ -88,7 +91,6 @@ func (s *stage) event(what string) {
 
 // pass is the network: nothing comes to a dead node, or from it.
 func (s *stage) pass(from, to netip.AddrPort, raw []byte) bool {
-	node := netip.MustParseAddrPort(nodeAddr).Addr()
 	if s.dead.Load() {
 		return true
 	}
@@ -101,7 +103,7 @@ func (s *stage) pass(from, to netip.AddrPort, raw []byte) bool {
 	_, cseq, _ := strings.Cut(string(raw), "CSeq: ")
 	cseq, _, _ = strings.Cut(cseq, "\r\n")
 	who := map[string]string{callerAddr: "caller", gwOneAddr: "gw1", gwTwoAddr: "gw2"}
-	if from.Addr() == node {
+	if s.ears[to.Addr()] != nil {
 		s.hear(to.Addr(), raw)
 		s.event(fmt.Sprintf("%s (%s) to %s", line, cseq, who[to.String()]))
 	} else {
@@ -168,6 +170,7 @@ func (s *stage) speak() (stop func()) {
 					s.mu.Lock()
 					if e.port == port {
 						e.heard++
+						e.voices[speakerOf(b)]++
 					}
 					s.mu.Unlock()
 				}
@@ -176,6 +179,7 @@ func (s *stage) speak() (stop func()) {
 		wg.Go(func() {
 			for n := uint16(0); ; n++ {
 				packet := append([]byte{0x80, 8, byte(n >> 8), byte(n), 0, 0, 0, 0, 0, 0, 0, 7}, make([]byte, 160)...)
+				copy(packet[12:], who.AsSlice())
 				s.mu.Lock()
 				conn, to := e.conns[e.port], e.to
 				s.mu.Unlock()
@@ -199,6 +203,14 @@ func (s *stage) speak() (stop func()) {
 		}
 		wg.Wait()
 	}
+}
+
+// speakerOf returns the party that has signed a packet in speak.
+func speakerOf(packet []byte) (who [4]byte) {
+	if [4]byte(packet[8:]) == [4]byte{0, 0, 0, 7} {
+		who = [4]byte(packet[12:])
+	}
+	return who
 }
 
 // wait lets time pass; if the owner dies meanwhile, another one is there soon.
@@ -254,9 +266,8 @@ func (s *stage) callee() *phone {
 	return s.one
 }
 
-// ring brings the call up.
-func (s *stage) ring(status int, early bool) {
-	s.t.Helper()
+// cast gives the parties their media, and has them accept changes.
+func (s *stage) cast() {
 	for _, p := range []*phone{s.caller, s.one, s.two} {
 		p.mu.Lock()
 		p.sdp = sdp(mediaAt(p.addr.Addr(), 40000).String(), 40000, 1)
@@ -271,6 +282,11 @@ func (s *stage) ring(status int, early bool) {
 		}
 		p.mu.Unlock()
 	}
+}
+
+// ring brings the call up.
+func (s *stage) ring(status int, early bool) {
+	s.t.Helper()
 	var change []func(*sip.InviteSpec)
 	if s.late {
 		s.caller.ackBody = s.caller.sdp
@@ -369,9 +385,7 @@ func (s *stage) change(p *phone, by sip.Method, port int) {
 	s.changes++
 	body := sdp(mediaAt(p.addr.Addr(), port).String(), port, 1+s.changes)
 	s.asks(p, by, body)
-	s.mu.Lock()
-	s.ears[p.addr.Addr()].port = port
-	s.mu.Unlock()
+	s.listensAt(p, port)
 	s.voice(fmt.Sprintf("after the %s", by))
 }
 
@@ -414,15 +428,25 @@ func (s *stage) bye(p *phone) {
 	s.until("200 to the BYE", func() bool { return p.byeStatus() == 200 })
 	s.until("BYE to the other side", func() bool { return other.count(sip.BYE) > 0 })
 	s.wait(time.Second)
+	s.nothingLost()
+	s.ledger.mu.Lock()
+	defer s.ledger.mu.Unlock()
+	if n := len(s.ledger.cdrs); n != 1 {
+		s.t.Errorf("%d CDRs", n)
+	}
+}
+
+func (s *stage) listensAt(p *phone, port int) {
+	s.mu.Lock()
+	s.ears[p.addr.Addr()].port = port
+	s.mu.Unlock()
+}
+
+func (s *stage) nothingLost() {
 	s.mu.Lock()
 	lost := s.lost
 	s.mu.Unlock()
 	if len(lost) > 0 {
 		s.t.Error(lost)
-	}
-	s.ledger.mu.Lock()
-	defer s.ledger.mu.Unlock()
-	if n := len(s.ledger.cdrs); n != 1 {
-		s.t.Errorf("%d CDRs", n)
 	}
 }

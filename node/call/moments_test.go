@@ -14,7 +14,7 @@ import (
 // request of a party is answered, both hear each other by what they were told, and one
 // CDR has the length of it. With -v it prints the moments and what was lost.
 func TestEachMoment(t *testing.T) {
-	for name, story := range map[string]func(*stage){
+	eachMoment(t, map[string]func(*stage){
 		"ringing, re-INVITEs, the caller hangs up": func(s *stage) {
 			s.ring(180, false)
 			s.change(s.caller, sip.INVITE, 41000)
@@ -71,7 +71,11 @@ func TestEachMoment(t *testing.T) {
 			s.ring(183, true)
 			s.bye(s.caller)
 		},
-	} {
+	})
+}
+
+func eachMoment(t *testing.T, stories map[string]func(*stage)) {
+	for name, story := range stories {
 		t.Run(name, func(t *testing.T) {
 			moments := 0
 			synctest.Test(t, func(t *testing.T) { moments = perform(t, 0, story).n })

@@ -59,10 +59,12 @@ func (ex *offerExchange) receive(now time.Time, ev request) {
 		ex.glare(ev, 491)
 	case ex.phase == hunting:
 		ex.earlyUpdate(now, ev)
-	case ex.phase != talking || !l.acked || other.closed:
+	case ex.phase != talking || !l.acked || other.closed && !other.vacant():
 		ex.glare(ev, 491)
 	case hasSDP && l.unchanged(ev.req.Body):
 		ex.legs[ev.leg].answerRefresh(now, ev, l.sent)
+	case other.vacant():
+		l.negotiateHere(now, ev)
 	case !other.acked: // RFC 3261 section 14.1: the caller's first INVITE is not over
 		ex.pending = &update{from: ev.leg, peer: peer{tx: ev.tx, req: ev.req}, waits: true}
 	default:

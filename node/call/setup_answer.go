@@ -30,7 +30,7 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	if err != nil {
 		// Somebody may be listening there: another callee would be the second one.
 		s.note(slog.LevelWarn, "answer makes no dialog that can be kept", "gateway", t.cdr.Gateway, "err", err)
-		s.hunt.endFork(res)
+		s.hunt.endFork(res, t.offerless)
 		s.teardown.abandon(now, fsm.EndFailed, 502, 38)
 		return
 	}
@@ -131,6 +131,10 @@ func (s *setup) answered(now time.Time, ev committed) {
 		s.teardown.decide(now, s.earlyEnd)
 	}
 	s.earlyBye = nil
+	if s.takeover.displaced != nil && s.legs[media.A].vacant() {
+		s.takeover.arrivedHere(now) // there is no caller to wait for
+	}
+	s.steering.follow(now)
 }
 
 // connect says 200 to the caller and ACK to the callee. After a late offer the
@@ -221,7 +225,7 @@ func (s *setup) callerCanceled(now time.Time, ev canceled) {
 // dialogA makes the caller's dialog with our first 18x or 2xx.
 func (s *setup) dialogA() {
 	a := &s.legs[media.A]
-	if a.dialog.CallID != "" {
+	if a.dialog.CallID != "" || a.vacant() {
 		return
 	}
 	d, err := s.invite.Dialog(s.contactA())

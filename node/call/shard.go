@@ -190,6 +190,10 @@ func (s *shard) meet(it item) *entry {
 		return s.add(newCall(it.id, &s.kit, it.listener))
 	case adopted:
 		return s.addAdopted(ev)
+	case controlled:
+		if rec, ok := s.control.cfg.Records.Call(it.id); ok && rec.Owner == s.control.cfg.Node {
+			return s.addAdopted(adopted{record: rec, at: s.control.cfg.Records.LogTime()})
+		}
 	case orphaned:
 		return s.addOrphan(ev)
 	case request:
@@ -257,7 +261,9 @@ func (s *shard) addAdopted(ev adopted) *entry {
 		}
 	}
 	e := s.add(call)
-	s.control.stats.add(Adoptions)
+	if ev.record.Epoch > firstEpoch || !unprepared(&ev.record) {
+		s.control.stats.add(Adoptions)
+	}
 	s.step(call.id, e, ev)
 	return s.calls[call.id]
 }
@@ -333,6 +339,8 @@ func (s *shard) execute(call *Call, a action) {
 		if a.attempt.tx != nil {
 			a.attempt.tx.Cancel(a.headers...)
 		}
+	case acknowledge:
+		_ = a.tx.Acknowledge() // or the refusal is repeated
 	case ask:
 		s.ask(call, a)
 	case withdraw:
@@ -364,7 +372,14 @@ func (s *shard) execute(call *Call, a action) {
 
 func (s *shard) dial(call *Call, a dial) {
 	id, listener, t := call.id, call.listener, a.attempt
-	opts := sip.Options{FirstResponse: a.first, Restored: t.restored, Resend: a.resend}
+	opts := sip.Options{FirstResponse: a.first, Restored: t.restored, Resend: a.resend, DeferAck: call.hunt.defersAcks()}
+	if invite := t.req; t.restored && call.takeover.displaced != nil {
+		opts.Canceled = func(res *sip.Response, _ error) {
+			if res != nil && res.Status == 200 {
+				s.post(item{id: id, listener: listener, ev: cancelAccepted{invite, res}})
+			}
+		}
+	}
 	ended := false // of the endpoint's shard: a retransmitted answer may be dropped
 	tx, err := listener.endpoint.Load().Request(t.req, opts, func(res *sip.Response, err error) {
 		final := err != nil || res.Status >= 200

@@ -58,7 +58,7 @@ var errNotHere = errors.New("service address is not here")
 // fromRecord makes the call of a record as far as the record goes; the adopted event then
 // resumes it. listener finds what serves an address, nil if nothing here does.
 func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Call, error) {
-	r, err := readInvite(rec.Invite)
+	r, err := inviteOf(rec)
 	if err != nil {
 		return nil, err
 	}
@@ -105,6 +105,9 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 			b.inAck = b.dialog.InviteSeq
 		}
 	}
+	if rec.Controlled().Vacant == fsm.LegA && c.legs[media.A].dialog.CallID == "" {
+		c.steering.vacate(fsm.LegA)
+	}
 	if ip != l.ip {
 		c.takeover.displaced = &displacement{from: ip, media: rec.Media}
 	}
@@ -135,6 +138,10 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 	}
 	rec := &ev.record
 	tk.setup.arrived = now.Add(-ev.at.Sub(rec.Started))
+	if unprepared(rec) {
+		tk.steering.prepare(now, rec)
+		return
+	}
 	if tk.displaced == nil {
 		tk.reopenMedia(rec)
 	}
@@ -187,6 +194,9 @@ func announcedStreams(rec *fsm.Call) ([]media.StreamState, error) {
 
 // mayWait reports that the caller may still wait for a final response.
 func (tk *takeover) mayWait(rec *fsm.Call, at fsm.Time) bool {
+	if rec.Controlled().Vacant == fsm.LegA {
+		return false
+	}
 	return rec.State != fsm.CallAnswered || !tk.legs[media.A].acked && at.Sub(rec.Answered) < ackTime
 }
 

@@ -36,7 +36,8 @@ const (
 // displacement is what a displaced call keeps of the address that it has lost.
 type displacement struct {
 	from  netip.Addr
-	media []byte // the state of its streams; empty: they did not pass the relay
+	media []byte        // the state of its streams; empty: they did not pass the relay
+	ended sip.DialogKey // the early dialog that the record had, which has got its BYE
 }
 
 // restartSetup takes over a displaced call that has no answer. The callee would answer to the
@@ -49,6 +50,7 @@ func (tk *takeover) restartSetup(now time.Time) {
 	if early := &tk.legs[media.B].dialog; early.CallID != "" {
 		// Unlike the CANCEL, this also ends a call that it has answered meanwhile.
 		tk.sendRequest(ask{leg: media.B, to: forBye, req: early.Request(sip.BYE)})
+		tk.displaced.ended = early.Key()
 	}
 	// The caller may have one SDP more than was committed. The next callee will know no other address.
 	tk.legs[media.A].reset(leg{version: tk.legs[media.A].version + 2})
@@ -60,6 +62,20 @@ func (tk *takeover) restartSetup(now time.Time) {
 	}
 	tk.media.reserve()
 	tk.moveAt.set(tk.listener.control.invites.next(now).Add(redialAfter))
+}
+
+// endLostDialog hangs up on a callee who may have answered to the lost address, and would wait
+// 32 s for the ACK. All that we can learn of that dialog is its tag, which the 200 to our CANCEL
+// repeats (RFC 3261 section 9.2). A callee who had not answered says 481.
+func (tk *takeover) endLostDialog(ev cancelAccepted) {
+	d, err := sip.NewClientDialog(ev.invite, ev.res)
+	if err != nil || ev.res.ToTag == "" || tk.displaced != nil && tk.displaced.ended == d.Key() {
+		return
+	}
+	d.Jump(maxJumps)
+	d.NAT = true // to where the 200 came from, whatever it names
+	tk.do(send{d.Ack()})
+	tk.sendRequest(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE)})
 }
 
 // firstNumber is the number of the attempt to a candidate's first address.
@@ -89,6 +105,9 @@ func (tk *takeover) moveDue(now time.Time) {
 	case !tk.openHere(), tk.offers.pending != nil, !tk.legs[media.B].acked: // no ports, or an offer is open
 		tk.moveAt.set(now.Add(moveRetry))
 	default:
+		if tk.steering.follow(now); tk.phase != talking { // bridge and playback have waited for the ports
+			return
+		}
 		tk.inviteHere(media.A)
 		tk.inviteHere(media.B)
 	}
@@ -128,7 +147,7 @@ func (tk *takeover) inviteHere(side media.Side) {
 	l.dialog.LocalAddr = netip.AddrPortFrom(tk.listener.ip, 0)
 	req := l.dialog.Request(sip.INVITE)
 	if l.sent != nil {
-		body, err := tk.media.rewrite(side, l.sent)
+		body, err := l.ownOffer()
 		if err != nil {
 			tk.note(slog.LevelWarn, "media cannot be offered anew", "leg", side, "err", err)
 			return

@@ -62,6 +62,20 @@ func TestDisplacedInSetUp(t *testing.T) {
 	}
 }
 
+func TestDisplacedAtTheAnswer(t *testing.T) {
+	bubble(t, "the answer to the lost address is hung up on", "10", func(t *testing.T, w *world) {
+		w.caller.call("4420")
+		settle()
+		first, _ := w.one.last(sip.INVITE)
+		w.node.stop()
+		w.one.says(200, true)
+		w.displace()
+		if bye, _ := w.one.last(sip.BYE); bye.CallID != first.CallID || bye.ToTag != "callee" {
+			t.Errorf("the BYE is for another dialog:\n%s", w.net.transcript())
+		}
+	})
+}
+
 func TestDisplacedMedia(t *testing.T) {
 	bubble(t, "keeps video and keys", "10", func(t *testing.T, w *world) {
 		w.public[gwOneAddr] = true

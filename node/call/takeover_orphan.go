@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/media"
 )
 
 // endOrphan tells the legs of a call that it is over, in place of an owner who died between
@@ -16,12 +15,11 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 	}
 	o := &ev.orphan
 	tk.phase, tk.setup.final = over, true
-	bits := [2]fsm.Legs{media.A: fsm.LegA, media.B: fsm.LegB}
 	for i := range tk.legs {
 		l := &tk.legs[i]
 		l.dialog.Jump(uint32(min(o.Call.Epoch-1, maxJumps)))
 		answered := o.Call.State == fsm.CallAnswered && l.dialog.CallID != ""
-		l.open, l.acked, l.closed = answered, true, o.Notified&bits[i] != 0
+		l.open, l.acked, l.closed = answered, true, o.Notified&l.bit() != 0
 	}
 	if o.Call.State == fsm.CallAnswered {
 		if tk.setup.tx != nil {
@@ -41,6 +39,10 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 func (tk *takeover) refuseOrphan(now time.Time, o *fsm.Orphan) {
 	if o.Notified&fsm.LegB == 0 {
 		tk.cancelPlan(now)
+		tk.setup.late, tk.setup.settled18x = false, false // an orphan keeps no offer, whether it had one or not
+		for _, t := range tk.hunt.attempts {
+			t.offerless = false
+		}
 	}
 	if o.Notified&fsm.LegA == 0 && tk.setup.tx != nil && o.Status >= 300 {
 		tk.do(respond{tk.setup.tx, refusalTo(&tk.setup.invite, int(o.Status), o.Q850, 0)})

@@ -197,6 +197,7 @@ func (td *teardown) settled(now time.Time) {
 // sendWaiting sends what waited for the commit: the 200 to a BYE, or the final
 // answer to an INVITE that failed.
 func (td *teardown) sendWaiting() {
+	td.journal.release()
 	for _, w := range td.waiting {
 		td.do(w)
 	}
@@ -296,7 +297,7 @@ func (td *teardown) byeEnd(ev request) *fsm.EndCall {
 // gone runs when a leg says that it knows no such call (481), or does not answer any more
 // (408). That is a fact, like a BYE (RFC 3261 section 12.2.1.2).
 func (td *teardown) gone(now time.Time, side media.Side) {
-	if td.phase != talking {
+	if td.phase != talking || td.legs[side].vacant() {
 		return
 	}
 	td.legs[side].closed = true

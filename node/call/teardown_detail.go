@@ -37,7 +37,7 @@ func clipped(s string) string { return s[:min(len(s), maxDetail)] }
 func (td *teardown) explainSilence(stats *media.Stats) {
 	for i := range stats.From {
 		side, flow := media.Side(i), &stats.From[i]
-		if n := flow.Dropped[media.DropSource]; n > 0 && n > flow.Packets {
+		if n := flow.Dropped[media.DropSource]; n > 0 && n > flow.Packets && !td.legs[side].vacant() {
 			td.explain("%d packets of voice for the %s's side were refused: they did not come from %s, as the SDP of the %s says",
 				n, partyName(side), td.media.rtp[side].Addr(), partyName(side))
 		}

@@ -112,6 +112,8 @@ func dispatch(c *Control, out fsm.Applied) {
 			c.Ended(ev.Call, ev.Reason)
 		case fsm.EventGrantShortened:
 			c.Shortened(ev.Call)
+		case fsm.EventCallControlled:
+			c.Controlled(ev.Call)
 		case fsm.EventAccountFunded:
 			c.Funded(ev.ID)
 		}
@@ -121,8 +123,10 @@ func dispatch(c *Control, out fsm.Applied) {
 // adoptAll starts the node's next incarnation and adopts what it owned.
 func (w *world) adoptAll() {
 	w.t.Helper()
-	next := w.ledger.incarnation() + 1
-	w.ledger.must(w.t, &fsm.NodeUp{Node: "n1", Incarnation: next, Level: fsm.Level})
+	w.ledger.mu.Lock()
+	m, _ := w.ledger.state.Member("n1")
+	w.ledger.mu.Unlock()
+	w.ledger.must(w.t, &fsm.NodeUp{Node: "n1", Incarnation: m.Incarnation + 1, Level: fsm.Level, Addresses: m.Addresses})
 	for _, rec := range w.ledger.live() {
 		w.node.control.Adopt(rec, logTime())
 	}

@@ -1,0 +1,115 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+
+	"tandem/billing"
+)
+
+func (b *TransferCall) apply(s *State, _ NodeID) Result {
+	c, r := s.answeredCall(b.Call)
+	if c == nil {
+		return r
+	}
+	k, keep, to := c.Controlled(), b.Keep, b.To
+	if keep == 0 && k.Vacant == LegA {
+		keep = ByCallee
+	}
+	switch keep = cmp.Or(keep, ByCaller); {
+	case keep == ByServer || keep.leg() == k.Vacant:
+		return invalid("keep", "the call has no such party: transfer its peer instead")
+	case k.Pending != CallID{}:
+		return refuse(Conflict, fmt.Sprintf("call %x is being set up for it: wait, or end that one", k.Pending))
+	}
+	if to.Account == "" {
+		to.Account, to.Ingress = c.Account, cmp.Or(to.Ingress, c.Ingress)
+	}
+	if keep == ByCallee {
+		to.Caller = cmp.Or(to.Caller, c.Callee)
+	}
+	to.Caller = cmp.Or(to.Caller, c.givenCaller())
+	// Calls of one address move together, so that the bridge is always within one relay.
+	r = s.dial(&to, &Address{IP: c.ServiceAddr, Owner: c.Owner, Incarnation: c.Incarnation}, Control{Peer: b.Call})
+	if r.Code != OK {
+		return r
+	}
+	if s.calls.get(b.Call) == nil { // the attempt has tripped a fraud rule, which has ended it
+		s.desert(r.Call, b.Call, s.now)
+		return s.gone(b.Call)
+	}
+	s.control(b.Call, func(k *Control) { k.Pending, k.Keep = r.Call, keep })
+	if b.Blind {
+		s.bridge(b.Call, s.now)
+	}
+	return r
+}
+
+func (p Party) leg() Legs {
+	if p == ByCaller {
+		return LegA
+	}
+	return LegB
+}
+
+// followAnswer does what was waiting for the answer of a call that we have placed. It is part of
+// the same entry, so no failure can come between the two.
+func (s *State) followAnswer(id CallID, k Control, at Time) {
+	if peer := s.calls.get(k.Peer); peer != nil && peer.Controlled().Pending == id {
+		s.bridge(k.Peer, at)
+		s.control(k.Peer, func(k *Control) { k.Pending, k.Keep = CallID{}, 0 })
+	}
+	if k.Next != (Dial{}) {
+		r := (&TransferCall{Call: id, To: k.Next, Blind: true}).apply(s, "")
+		s.control(id, func(k *Control) {
+			if k.Next = (Dial{}); r.Code != OK {
+				k.Deserted = at
+			}
+		})
+	}
+}
+
+// bridge makes the pending call the peer of a call, and releases whom it replaces.
+func (s *State) bridge(id CallID, at Time) {
+	c := s.calls.edit(id)
+	k := c.Controlled()
+	if k.Peer == k.Pending {
+		return
+	}
+	s.desert(k.Peer, id, at)
+	s.control(id, func(k *Control) { k.Peer, k.Vacant = k.Pending, bothLegs&^k.Keep.leg() })
+	if k.Keep == ByCaller && k.Settled == 0 {
+		c.Control.Settled = s.releaseCallee(c, at)
+	}
+}
+
+// releaseCallee settles a call whose caller goes on with somebody else, and returns its CDR. The
+// record stays for the caller's leg, without a price and without a gateway.
+func (s *State) releaseCallee(c *Call, at Time) uint64 {
+	r := s.closeBooks(c, ending{at: max(at, c.Answered), reason: EndTransferred, by: ByServer, node: c.Owner})
+	s.write(&r)
+	charged := *c
+	c.Candidates, c.Candidate = []Candidate{{Egress: &Egress{}}}, 0
+	c.Rate, c.Reserved, c.Prepaid, c.Agents, c.FraudRules = billing.Rate{}, 0, nil, nil, nil
+	c.Granted, c.LastGrant = c.MaxLength, true
+	c.Flags |= FlagUncounted
+	s.ix.add(c)
+	s.offerUnspent(&charged, &r)
+	return r.Seq
+}
+
+// desert tells a call that another one is gone. Its owner ends it if that was its peer, and has
+// the media statistics for the CDR.
+func (s *State) desert(id, by CallID, at Time) {
+	if id == (CallID{}) {
+		return
+	}
+	s.control(id, func(k *Control) {
+		if k.Peer == by {
+			k.Deserted = cmp.Or(k.Deserted, at)
+		}
+		if k.Pending == by {
+			k.Pending, k.Keep = CallID{}, 0
+		}
+	})
+}

@@ -1,0 +1,182 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"tandem/fsm/route"
+)
+
+// LongestPlayback bounds the repetitions of a sound. After a longer pause in a party's stream
+// SRTP could not tell whether its sequence number has wrapped (RFC 3711 section 3.3.1).
+const LongestPlayback = 10 * time.Minute
+
+// obey applies an order of third-party call control.
+func (s *State) obey(b callOrder, by NodeID) Result {
+	if s.head.Level < levelReports {
+		return refuse(Unsupported, fmt.Sprintf("call control needs feature level %d, %d is in force", levelReports, s.head.Level))
+	}
+	return b.apply(s, by)
+}
+
+func (b *Originate) apply(s *State, by NodeID) Result {
+	playback, r := s.schedulePlayback(b.Playback)
+	if r.Code != OK {
+		return r
+	}
+	a := s.addressToCallFrom(by)
+	if a == nil {
+		return refuse(Conflict, "no node that takes calls serves a service address")
+	}
+	if b.Second != (Dial{}) {
+		if playback.HangUp {
+			return invalid("play", "it cannot hang up a callback")
+		}
+		// Nobody is disturbed, and charged, for a second call that is bound to be refused.
+		if d, _ := s.decideDial(&b.Second, a, true); d.code != OK {
+			return refuse(d.code, clip("second call: "+d.detail))
+		}
+	}
+	return s.dial(&b.First, a, Control{Next: b.Second, Playback: playback})
+}
+
+// addressToCallFrom prefers IPv4, which most gateways have, and then the node that was asked.
+func (s *State) addressToCallFrom(asked NodeID) (best *Address) {
+	bestScore := 0
+	for _, ip := range s.addresses.keys() {
+		a := s.addresses.get(ip)
+		if m := s.members.get(a.Owner); m == nil || !m.Up || m.Draining || a.Home == "" {
+			continue
+		}
+		score := 1
+		if !strings.Contains(ip, ":") {
+			score += 2
+		}
+		if a.Owner == asked {
+			score++
+		}
+		if score > bestScore {
+			best, bestScore = a, score
+		}
+	}
+	return best
+}
+
+// dial opens a call without a caller's leg for the owner of an address, or refuses it as it
+// would an INVITE.
+func (s *State) dial(to *Dial, from *Address, control Control) Result {
+	d, start := s.decideDial(to, from, false)
+	if d.code == NotFound { // a mistake in the order, and no attempt of a customer
+		return refuse(d.code, d.detail)
+	}
+	r := s.carryOut(&Command{Origin: Origin{Node: from.Owner, Incarnation: from.Incarnation}}, start, d)
+	if r.Code != OK {
+		return r
+	}
+	c := s.calls.edit(start.Call)
+	c.MediaMode, c.Profile = MediaMustOn, Profile{} // the caller's side is our own relay
+	control.Vacant = LegA
+	s.control(c.ID, func(k *Control) { *k = control })
+	return Result{Call: start.Call}
+}
+
+func (s *State) decideDial(to *Dial, from *Address, dryRun bool) (*decision, *StartCall) {
+	start := &StartCall{Call: s.newCallID(), Caller: to.Caller, Callee: to.Callee, ServiceAddr: from.IP}
+	if g := s.mappings.get(to.Ingress); g != nil {
+		start.Callee = g.TechPrefix + strings.TrimPrefix(to.Callee, "+") // as its customer would dial it
+	}
+	s.decision = decision{call: start.Call, node: from.Owner, dryRun: dryRun, dial: to}
+	return s.runDecision(start), start
+}
+
+// newCallID returns an identifier that follows from the place in the log.
+func (s *State) newCallID() CallID {
+	for n := s.head.Calls; ; n++ {
+		c := s.hasher.begin(byte(recordCall))
+		c.Uint(&s.index)
+		c.Int((*int64)(&s.now))
+		c.Uint(&n)
+		if id := CallID(s.hasher.sum().hash()); s.calls.get(id) == nil && s.ended.get(id) == nil {
+			return id
+		}
+	}
+}
+
+// findPayer finds the ingress that an order names. An account by itself has one without rules.
+func (s *State) findPayer(d *decision) {
+	to := d.dial
+	if d.phone = s.phoneNamed(to.Ingress); d.phone != nil {
+		d.ingress = d.phone.ingress()
+	} else if d.ingress = s.mappings.get(to.Ingress); to.Ingress == "" {
+		d.ingress = &MappingGateway{Account: to.Account}
+	}
+	switch {
+	case s.accounts.get(to.Account) == nil:
+		d.refuse(NotFound, "account %q is not there", to.Account)
+	case d.ingress == nil || d.ingress.Account != to.Account:
+		d.refuse(NotFound, "account %q has no ingress %q", to.Account, to.Ingress)
+	case to.Gateway != "" && s.routings.get(to.Gateway) == nil:
+		d.refuse(NotFound, "routing gateway %q is not there", to.Gateway)
+	}
+}
+
+// routeThrough plans a test call. The gateway may be disabled, taken for down, or without a prefix
+// for the number; its limits, number rules and prices hold.
+func (s *State) routeThrough(d *decision, g *RoutingGateway) {
+	w := s.routingFor(d)
+	if why := cmp.Or(s.limitReached(g, s.timeRule(g.TimeRules), nil), w.Refuse(g.ID)); why != route.Usable {
+		d.refuse(NoRoute, "gateway %q does not take %q: %s", g.ID, d.callee, why)
+		return
+	}
+	d.routes, d.standing = w.candidates([]route.Candidate{{Priority: g.Priority}}), w.standing
+}
+
+func (b *Play) apply(s *State, _ NodeID) Result {
+	c, r := s.answeredCall(b.Call)
+	if c == nil {
+		return r
+	}
+	playback, r := s.schedulePlayback(b.Playback)
+	switch {
+	case r.Code != OK:
+	case playback.Sound != "" && playback.To == c.Controlled().Vacant:
+		r = invalid("to", "the call has no such party")
+	default:
+		s.control(b.Call, func(k *Control) { k.Playback = playback })
+	}
+	return r
+}
+
+// schedulePlayback completes a playback that is to begin now.
+func (s *State) schedulePlayback(p Playback) (Playback, Result) {
+	length := time.Second
+	switch sound := s.sounds.get(p.Sound); {
+	case p.Sound == "":
+		return Playback{}, Result{}
+	case sound != nil:
+		length = sound.Length()
+	case p.Sound != SoundTone:
+		return p, notFound(Subject{SubjectSound, p.Sound})
+	}
+	p.To, p.Since, p.Length = cmp.Or(p.To, bothLegs), s.now, length*time.Duration(max(p.Times, 1))
+	if p.Length > LongestPlayback {
+		return p, invalid("times", "%d times %s is longer than %s", p.Times, length, LongestPlayback)
+	}
+	return p, Result{}
+}
+
+// answeredCall returns a call that can take orders.
+func (s *State) answeredCall(id CallID) (*Call, Result) {
+	switch c := s.calls.get(id); {
+	case c == nil:
+		return nil, s.gone(id)
+	case c.State != CallAnswered:
+		return nil, refuse(Conflict, "the call is not answered yet")
+	case c.Controlled().Deserted != 0:
+		return nil, refuse(CallEnded, "the other party has hung up")
+	default:
+		return c, Result{}
+	}
+}

@@ -1,0 +1,71 @@
+package fsm
+
+import (
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// Sound is a recording that can be played into calls. It is part of the state, so that a
+// failover target goes on with it.
+type Sound struct {
+	ID    string
+	Audio string // G.711 A-law, 8,000 samples a second
+}
+
+const (
+	// LongestSound keeps a sound within one command.
+	LongestSound = time.Minute
+	// SoundTone names one second of a test tone, which needs no record.
+	SoundTone = "tone"
+
+	maxSounds  = 100 // 48 MB at most
+	sampleTime = time.Second / 8000
+)
+
+var soundEntity = Entity{
+	Kind: SubjectSound, Name: "sound", Key: "id", Since: levelReports,
+	Help:  "A recording that can be played into calls",
+	store: storeOf(maxSounds, validName, func(s *State) table[string, Sound] { return s.sounds }),
+}
+
+// soundAudio has no form as text, so it is kept out of the audit trail as secrets are.
+var soundAudio = schema.Secret(
+	func(c *wire.Codec, v *string) { c.String(v, int(LongestSound/sampleTime)) },
+	func(v *string) bool { return *v != "" })
+
+// Subject implements [Record].
+func (n *Sound) Subject() Subject { return Subject{SubjectSound, n.ID} }
+
+func (n *Sound) key() *string { return &n.ID }
+
+// Describe implements [Record].
+func (n *Sound) Describe(d *schema.Description) {
+	schema.Add(d, 1, "audio", &n.Audio, soundAudio, "The samples")
+}
+
+// Length returns how long the sound plays.
+func (n *Sound) Length() time.Duration { return time.Duration(len(n.Audio)) * sampleTime }
+
+func (n *Sound) fields(c *wire.Codec) {
+	name(c, &n.ID)
+	schema.Wire(c, n)
+	c.Extra().End()
+}
+
+func (n *Sound) admit(*State, *Sound) Result {
+	switch {
+	case n.ID == SoundTone:
+		return invalid("id", "%q is the built-in test tone", n.ID)
+	case n.Audio == "":
+		return invalid("audio", "no samples")
+	}
+	return Result{}
+}
+
+// Sound returns the sound of a name.
+func (s *State) Sound(id string) (Sound, bool) { return one(s.sounds, id) }
+
+// Sounds returns at most limit sounds behind a name, by name.
+func (s *State) Sounds(after string, limit int) []Sound { return list(s.sounds, after, limit) }

@@ -1,0 +1,202 @@
+package call
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/sip"
+)
+
+// TestEachMomentOfControl is TestEachMoment for calls that orders place and change.
+func TestEachMomentOfControl(t *testing.T) {
+	eachMoment(t, map[string]func(*stage){
+		"callback, a party moves": func(s *stage) {
+			s.callBack()
+			s.asks(s.one, sip.INVITE, sdp(mediaAt(s.one.addr.Addr(), 41000).String(), 41000, 2))
+			s.listensAt(s.one, 41000)
+			s.converse(s.one, s.two)
+			s.part(s.two, s.one)
+			s.books("c2 gw2 normal", "c1 gw1 normal")
+		},
+		"callback, the second party is busy": func(s *stage) {
+			s.order(&fsm.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
+			s.pickUp(s.one, 200)
+			s.pickUp(s.two, 486)
+			s.released(s.one)
+			s.books("c2 gw2 busy", "c1 gw1 normal")
+		},
+		"announcement": func(s *stage) {
+			s.order(&fsm.Originate{First: via("gw1", "c1"), Playback: fsm.Playback{Sound: fsm.SoundTone, Times: 4, HangUp: true}})
+			s.pickUp(s.one, 200)
+			s.hears(s.one, nil)
+			s.released(s.one)
+			s.books("c1 gw1 normal")
+			if d := s.ledger.lastCDR(s.t).Duration; d < 4*time.Second || d > 4200*time.Millisecond {
+				s.miss("an announcement of 4 s took %s", d)
+			}
+		},
+		"play, transfer of the caller": func(s *stage) {
+			id := s.established()
+			s.order(&fsm.Play{Call: id, Playback: fsm.Playback{Sound: fsm.SoundTone, Times: 60, To: fsm.LegA}})
+			s.hears(s.caller, nil)
+			s.hears(s.one, s.caller)
+			s.order(&fsm.Play{Call: id})
+			s.order(&fsm.TransferCall{Call: id, To: via("gw2", "")})
+			s.converse(s.caller, s.one)
+			s.pickUp(s.two, 200)
+			s.released(s.one)
+			s.converse(s.caller, s.two)
+			s.part(s.caller, s.two)
+			s.books("c1 gw1 transferred", "c1 gw2 normal")
+		},
+		"blind transfer of the callee, who is on hold": func(s *stage) {
+			id := s.established()
+			s.hold(s.caller)
+			s.order(&fsm.TransferCall{Call: id, Keep: fsm.ByCallee, To: via("gw2", "c2"), Blind: true})
+			s.released(s.caller)
+			s.pickUp(s.two, 200)
+			s.converse(s.one, s.two)
+			if last, _ := s.one.last(sip.INVITE); !strings.Contains(string(last.Body), "a=sendrecv") {
+				s.miss("the callee is left on hold")
+			}
+			s.part(s.two, s.one)
+			s.books("c2 gw2 normal", "c1 gw1 normal")
+		},
+	})
+}
+
+func via(gateway, account string) fsm.Dial {
+	return fsm.Dial{Account: account, Caller: "4930123", Callee: "4421", Gateway: gateway}
+}
+
+// takeOrders gives the node its service address, and the world a second customer.
+func (w *world) takeOrders() {
+	w.ledger.must(w.t, &fsm.NodeUp{
+		Node: "n1", Incarnation: w.ledger.incarnation() + 1, Level: fsm.Level,
+		Addresses: []fsm.ServiceAddress{{IP: netipAddr(nodeAddr).Addr().String()}},
+	})
+	w.ledger.must(w.t, &fsm.RaiseFeatureLevel{Level: fsm.Level})
+	w.ledger.must(w.t, &fsm.Put{Record: &fsm.Account{ID: "c2", Type: fsm.Client, Currency: "EUR", RateTable: "retail"}})
+	w.ledger.must(w.t, &fsm.TopUp{Account: "c2", Amount: 10_000_000})
+}
+
+// order commits what an operator has asked any node for.
+func (s *stage) order(body fsm.Body) fsm.CallID {
+	s.t.Helper()
+	s.event(fmt.Sprint("order ", body.Kind()))
+	return s.ledger.must(s.t, body).Call
+}
+
+// established brings an ordinary call up. Its moments are those of TestEachMoment.
+func (s *stage) established() fsm.CallID {
+	s.mu.Lock()
+	at := s.at
+	s.at = 0
+	s.mu.Unlock()
+	s.connect()
+	s.mu.Lock()
+	s.at, s.n = at, 0
+	s.mu.Unlock()
+	return s.ledger.live()[0].ID
+}
+
+// callBack connects the two gateways, and returns the first call.
+func (s *stage) callBack() fsm.CallID {
+	s.t.Helper()
+	id := s.order(&fsm.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
+	s.pickUp(s.one, 200)
+	s.hears(s.one, nil)
+	s.pickUp(s.two, 200)
+	s.converse(s.one, s.two)
+	return id
+}
+
+// pickUp lets a party ring, once, and give its final answer.
+func (s *stage) pickUp(p *phone, status int) {
+	s.t.Helper()
+	s.until("INVITE", func() bool { return p.count(sip.INVITE) > 0 })
+	p.says(180, false)
+	s.wait(300 * time.Millisecond)
+	p.says(status, status == 200)
+	s.until("ACK", func() bool { return status != 200 || p.count(sip.ACK) > 0 })
+	if n := p.count(sip.INVITE); n != 1 {
+		s.miss("%s rang %d times", p.addr, n)
+	}
+}
+
+// hears checks that a party hears another one, or with nil a sound of ours, and nothing else.
+func (s *stage) hears(p, speaker *phone) {
+	s.t.Helper()
+	s.wait(300 * time.Millisecond)
+	e, want := s.ears[p.addr.Addr()], [4]byte{}
+	if speaker != nil {
+		want = speaker.addr.Addr().As4()
+	}
+	s.mu.Lock()
+	e.heard, e.voices = 0, map[[4]byte]int{}
+	s.mu.Unlock()
+	pause(200 * time.Millisecond)
+	if s.dead.Load() { // in the middle of it
+		s.hears(p, speaker)
+		return
+	}
+	s.mu.Lock()
+	all, wanted := e.heard, e.voices[want]
+	s.mu.Unlock()
+	if wanted < 9 || all != wanted {
+		s.miss("%s hears %d of 10 packets from %v, and %d others", p.addr, wanted, want, all-wanted)
+	}
+}
+
+func (s *stage) converse(a, b *phone) {
+	s.t.Helper()
+	s.hears(a, b)
+	s.hears(b, a)
+}
+
+func (s *stage) released(p *phone) {
+	s.t.Helper()
+	s.until(fmt.Sprint("BYE to ", p.addr), func() bool { return p.count(sip.BYE) > 0 })
+}
+
+// part has one party hang up on another.
+func (s *stage) part(p, other *phone) {
+	s.t.Helper()
+	if p.count(sip.BYE)+other.count(sip.BYE) > 0 {
+		s.miss("the call was dropped")
+	}
+	p.sendBye()
+	s.until("200 to the BYE", func() bool { return p.byeStatus() == 200 })
+	s.released(other)
+}
+
+// books checks account, gateway and reason of all CDRs, and that each second has cost its cent.
+func (s *stage) books(want ...string) {
+	s.t.Helper()
+	s.wait(300 * time.Millisecond)
+	s.nothingLost()
+	s.ledger.mu.Lock()
+	defer s.ledger.mu.Unlock()
+	var got []string
+	left := map[string]billing.Amount{"c1": 10_000_000, "c2": 10_000_000}
+	for _, r := range s.ledger.cdrs {
+		got = append(got, fmt.Sprint(r.Account, " ", r.Egress, " ", r.Reason))
+		if left[r.Account] -= r.Fee; (time.Duration(r.Fee/10_000)*time.Second - r.Duration).Abs() >= time.Second {
+			s.t.Errorf("%s cost %s", r.Duration, r.Fee)
+		}
+	}
+	if !slices.Equal(got, want) {
+		s.t.Errorf("CDRs %q, want %q", got, want)
+	}
+	for id, funds := range left {
+		if a, _ := s.ledger.state.Account(id); a.Balance.Funds != funds || a.Balance.Reserved != 0 {
+			s.t.Errorf("%s has %+v, want %s", id, a.Balance, funds)
+		}
+	}
+	s.noError(s.ledger.state.Check())
+}
