@@ -30,6 +30,7 @@ type indexes struct {
 	purchases  map[string][]uint64 // of an account, in order of use
 	lapses     schedule[dueKey[purchaseKey], struct{}]
 	owned      callSets[NodeID]
+	served     map[process]int  // live calls
 	paidBy     callSets[string] // by client and by reseller
 	starved    callSets[string] // by reseller: those whose grant is the last for lack of money
 	payments   paymentIndex
@@ -55,6 +56,12 @@ type indexes struct {
 	externals     schedule[dueKey[CallID], struct{}]
 }
 
+// process is one incarnation of a node.
+type process struct {
+	node        NodeID
+	incarnation uint64
+}
+
 // dueKey orders a schedule by time, then by key.
 type dueKey[K any] struct {
 	at  Time
@@ -75,6 +82,7 @@ func (s *State) reindex() {
 		rates:      map[versionKey]*Rates{},
 		changed:    map[versionKey]*changed{},
 		owned:      callSets[NodeID]{},
+		served:     map[process]int{},
 		paidBy:     callSets[string]{},
 		starved:    callSets[string]{},
 		payments:   paymentIndex{references: map[paymentReference]uint64{}},
@@ -154,6 +162,7 @@ func (s *State) reindexRouting() {
 // add enters a live call; remove takes it out, and has to see it as add did.
 func (x *indexes) add(c *Call) {
 	x.owned.add(c.Owner, c.ID)
+	x.served[process{c.Owner, c.Incarnation}]++
 	for payer := range c.payers {
 		x.paidBy.add(payer, c.ID)
 		if payer != c.Account && c.LastGrant && c.Granted < c.MaxLength {
@@ -173,6 +182,7 @@ func (x *indexes) add(c *Call) {
 
 func (x *indexes) remove(c *Call) {
 	x.owned.remove(c.Owner, c.ID)
+	decrement(x.served, process{c.Owner, c.Incarnation})
 	for payer := range c.payers {
 		x.paidBy.remove(payer, c.ID)
 		x.starved.remove(payer, c.ID)

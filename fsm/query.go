@@ -213,14 +213,18 @@ func (s *State) Calls(f CallFilter, after CallID, limit int) []Call {
 	})
 }
 
-// CountOwnedCalls is the length of [State.OwnedCalls], without the cost of sorting them.
-func (s *State) CountOwnedCalls(n NodeID, incarnation uint64) (count int) {
-	for id := range s.ix.owned[n] {
-		if s.calls.get(id).Incarnation == incarnation {
-			count++
-		}
+// CountOwnedCalls is the length of [State.OwnedCalls], in constant time.
+func (s *State) CountOwnedCalls(n NodeID, incarnation uint64) int {
+	return s.ix.served[process{n, incarnation}]
+}
+
+// ContainsNumber reports whether a number list or a number group contains a normalised number.
+func (s *State) ContainsNumber(set Subject, n string) bool {
+	if set.Kind == SubjectNumberList {
+		return s.listed(set.ID, n)
 	}
-	return count
+	g := s.groups.get(set.ID)
+	return g != nil && g.has(n)
 }
 
 // EachCall visits all live calls in no particular order. They must not be changed or kept.
