@@ -300,6 +300,7 @@ func (c *Cluster) watchLeader(ctx context.Context) {
 		info := c.whoLeads()
 		if c.leader.set(info) {
 			c.electing.Add(1)
+			c.leader.record(info.id, c.raft.CurrentTerm(), time.Now())
 			if info.id != c.cfg.ID {
 				c.link.gate.release()
 			}

@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -20,6 +22,40 @@ type leaderWatch struct {
 	mu      sync.Mutex // guards what follows
 	info    leaderInfo
 	changed chan struct{} // closed at the next change
+	history []Election    // replaced, never written to
+	lost    time.Time     // since when no leader is known; zero: one is, or none ever was
+}
+
+// Election is a change of the leader, as this node has seen it.
+type Election struct {
+	At     time.Time
+	Term   uint64
+	Leader string
+	Gap    time.Duration // for how long this node knew no leader before
+}
+
+// maxElections bounds the history; the oldest go.
+const maxElections = 100
+
+// record adds a change of the leader to the history. An empty leader is the loss of one.
+func (w *leaderWatch) record(leader string, term uint64, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if leader == "" {
+		w.lost = now
+		return
+	}
+	e := Election{At: now, Term: term, Leader: leader}
+	if !w.lost.IsZero() {
+		e.Gap, w.lost = now.Sub(w.lost), time.Time{}
+	}
+	w.history = slices.Concat([]Election{e}, w.history[:min(len(w.history), maxElections-1)])
+}
+
+func (w *leaderWatch) elections() []Election {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.history
 }
 
 func newLeaderWatch() *leaderWatch {

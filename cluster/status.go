@@ -24,7 +24,8 @@ type Status struct {
 	Members     []Member
 	Peers       []Peer
 	DiskStalled time.Duration
-	DiskFull    bool // a write waits for room
+	DiskFull    bool       // a write waits for room
+	Elections   []Election // since this process started, newest first; must not be changed
 }
 
 // Member is a node as gossip sees it.
@@ -64,7 +65,7 @@ func (c *Cluster) Status() Status {
 		ID: c.cfg.ID, ClusterID: c.cfg.ClusterID, Generation: c.cfg.Generation, Incarnation: c.Incarnation(),
 		State: c.raft.State().String(), Leader: info.id, Term: c.raft.CurrentTerm(),
 		Commit: c.raft.CommitIndex(), Applied: c.replica.index(), LastLog: c.raft.LastIndex(),
-		Snapshot: c.snapshotIndex(), DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(),
+		Snapshot: c.snapshotIndex(), DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(), Elections: c.leader.elections(),
 	}
 	for _, m := range c.gossip.all() {
 		s.Members = append(s.Members, Member{ID: m.id, Addr: m.addr, Alive: m.alive, Since: m.since})
