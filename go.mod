@@ -36,6 +36,7 @@ require (
 	golang.org/x/sys v0.49.0 // socket options, boot time, epoll
 	golang.org/x/time v0.16.0 // request rates of the API
 	pgregory.net/rapid v1.3.0 // tests: properties
+	rsc.io/qr v0.2.0 // keys for authenticator apps
 )
 
 require (

@@ -147,17 +147,21 @@ func (s *State) watchEnd(c *Call, e ending) {
 		scope = g.ID
 	}
 	k := s.counter(NoAnswer, scope, c.Account, c.Callee)
-	// A 480 without ringing says something about the carrier, not about the callee.
-	rang := c.Ringing != 0 && (e.reason == EndCanceled || e.reason == EndTimeout || e.reason == EndNoAnswer)
 	switch {
 	case c.Answered != 0:
 		s.ix.watch.noAnswer.Reset(windowStore{s.windows}, k)
-	case rang:
+	case rangOut(c.Ringing, e.reason):
 		rule := fraud.Rule{Limit: s.set.NoAnswerLimit, Within: s.set.NoAnswerWindow}
 		if ev, tripped := s.ix.watch.noAnswer.Count(windowStore{s.windows}, k, rule, int64(s.now)); tripped {
 			s.blockNumber(k, ev, s.set.NoAnswerExpire, e.node, c.Caller)
 		}
 	}
+}
+
+// rangOut reports whether an unanswered call counts against its callee. A 480 without
+// ringing says something about the carrier, not about the callee.
+func rangOut(ringing Time, reason EndReason) bool {
+	return ringing != 0 && (reason == EndCanceled || reason == EndTimeout || reason == EndNoAnswer)
 }
 
 // levelBlocks is the feature level from which on nothing that is counted shortens an

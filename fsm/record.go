@@ -150,6 +150,9 @@ func (b *Put) changes(f *schema.Field) bool {
 // level returns the feature level that all nodes need to read the command.
 func (b *Put) level() uint16 {
 	level := max(b.Record.Subject().Kind.Entity().Since, 1)
+	if u, ok := b.Record.(*User); ok && u.Role == RoleAgent {
+		level = levelReports
+	}
 	for _, f := range schema.Of(b.Record) {
 		if f.IsSet() {
 			level = max(level, f.Since)

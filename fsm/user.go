@@ -29,7 +29,7 @@ type User struct {
 	ID           string
 	Name         string
 	Role         string
-	Account      string // with RolePortal: the only one that the user sees
+	Account      string // with RolePortal the only one that the user sees; with RoleAgent the top of their branch
 	Password     string // argon2id, hashed by the node that was given it
 	Disabled     bool
 	Networks     []Prefix // empty: anywhere
@@ -52,7 +52,7 @@ var userEntity = Entity{
 }
 
 var (
-	userRole     = schema.OneOf(slices.Concat(staffRoles, []string{RolePortal})...)
+	userRole     = schema.OneOf(slices.Concat(staffRoles, []string{RolePortal, RoleAgent})...)
 	passwordHash = schema.Secret(memo, func(hash *string) bool { return *hash != "" })
 )
 
@@ -66,8 +66,8 @@ func (u *User) Describe(d *schema.Description) {
 	const shortest, longest = 5 * 60, 30 * 24 * 3600
 	d.Group("who")
 	schema.Add(d, 1, "name", &u.Name, shortText, "Full name").Common()
-	schema.Add(d, 2, "role", &u.Role, userRole, "What the user may do; portal: see one account and nothing else").Required()
-	schema.Add(d, 3, "account", &u.Account, accountRef, "With the role portal: the customer or carrier that the user belongs to").Common()
+	schema.Add(d, 2, "role", &u.Role, userRole, "What the user may do; portal: see one account and nothing else; agent: manage the customers of one").Required()
+	schema.Add(d, 3, "account", &u.Account, accountRef, "With the role portal or agent: the customer, carrier or agent that the user belongs to").Common()
 	schema.Add(d, 4, "password", &u.Password, passwordHash, "At least 12 characters; a new one ends the user's sessions").Common()
 	schema.Add(d, 5, "disabled", &u.Disabled, schema.Bool, "The user cannot sign in").Common()
 	d.Group("limits")
@@ -95,14 +95,23 @@ func validUserName(id string) error {
 	return validName(id)
 }
 
-func (u *User) admit(_ *State, old *User) Result {
-	if (u.Role == RolePortal) != (u.Account != "") {
+func (u *User) admit(s *State, old *User) Result {
+	if u.Role == RoleAgent {
+		if a := s.accounts.get(u.Account); a == nil || !a.IsAgent {
+			return invalid("account", "the role agent needs an account that is one")
+		}
+	} else if (u.Role == RolePortal) != (u.Account != "") {
 		return invalid("account", "the role portal needs one, and no other role is limited to one")
 	}
 	if old != nil && (u.Disabled || u.Password != old.Password) {
 		u.Sessions, u.Failures = nil, nil
 	}
 	return Result{}
+}
+
+// AgentMaySet reports whether a reseller may change a setting of its customers' records.
+func AgentMaySet(kind SubjectKind, setting string) bool {
+	return slices.Contains(agentSettings[kind], setting)
 }
 
 // MayComeFrom reports whether an IP address is among the user's networks.

@@ -82,6 +82,10 @@ func (b *SignIn) apply(s *State, u *User) Result {
 	}
 	if !b.Verified || b.Revision != s.Revision(u.Subject()) || u.TOTP != "" && b.TOTPStep <= u.TOTPStep {
 		u.Failures = append(others, SignInFailures{b.Source, failed + 1, s.now.Add(s.Params().LoginLock)})
+		isLockedOut := func(f SignInFailures) bool { return f.Count >= s.Params().LoginTries }
+		if failed+1 == s.Params().LoginTries && !slices.ContainsFunc(others, isLockedOut) {
+			b.audit(s, u, false)
+		}
 		return refuse(Invalid, "wrong password or code")
 	}
 
@@ -90,8 +94,25 @@ func (b *SignIn) apply(s *State, u *User) Result {
 	sessions := append(u.LiveSessions(s.now), session)
 	u.Sessions = sessions[max(len(sessions)-maxSessions, 0):]
 	u.Failures, u.TOTPStep, u.LastSignIn, u.LastSource = others, b.TOTPStep, s.now, b.Source
+	b.audit(s, u, true)
 	return Result{}
 }
+
+// audit notes a sign-in or a lock-out of the staff. The trail is bounded, and outsiders must
+// not be able to push changes out of it. That is why it has no customers' sign-ins, no single
+// failures, and only the first of a user's overlapping lock-outs.
+func (b *SignIn) audit(s *State, u *User, admitted bool) {
+	if s.head.Level < levelReports || u.Account != "" {
+		return
+	}
+	s.audit(Audited{
+		At: s.now, Index: s.index, By: Author{Token: u.TokenID(), Name: u.ID, From: b.Session.From}, About: u.Subject(), Action: KindSignIn,
+		After: encode(nil, &SignIn{Verified: admitted, Session: Session{Agent: b.Session.Agent}}),
+	})
+}
+
+// TokenID is what stands for a user where a program has the id of its token.
+func (u *User) TokenID() string { return "user:" + u.ID }
 
 // TouchSession notes that the user of a session is still there.
 type TouchSession struct{ User, Session string }

@@ -5,10 +5,12 @@ import (
 
 	"tandem/node/api"
 	"tandem/node/metrics"
+	"tandem/node/rtpstats"
 )
 
 // openAPI makes the API's handler.
 func (n *Node) openAPI() error {
+	rtp := rtpstats.New(n.id, n.cluster, n.calls) // also a node without an API answers its peers
 	if n.opts.HTTP == nil {
 		return nil
 	}
@@ -22,6 +24,7 @@ func (n *Node) openAPI() error {
 		Authenticated: n.web.Authenticated, RefusedSignIns: &n.refusedSignIns, DataDir: n.opts.DataDir,
 		Ready: n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
+	cfg.MediaStats = rtp.Of
 	if n.opts.Faults != nil {
 		cfg.Chaos = n.opts.Faults
 	}

@@ -73,7 +73,7 @@ func fieldChanges(list []client.FieldChange) string {
 }
 
 func (a *app) auditUndo() *cobra.Command {
-	cmd := &cobra.Command{Use: "undo SEQ", Short: "Give the settings of a change their old values back", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "undo SEQ", Short: "Undo a change of settings or of a parameter, a creation or a removal", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
 		seq, err := strconv.ParseUint(args[0], 10, 64)
 		if err != nil {

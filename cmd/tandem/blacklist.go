@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +19,7 @@ import (
 const whitelist = "whitelist"
 
 func (a *app) blacklistCommand() *cobra.Command {
-	c := group("blacklist", "Numbers and addresses that the cluster refuses, and why", a.blacklistList(), a.blacklistAdd(), a.blacklistRemove(), a.blacklistWhy())
+	c := group("blacklist", "Numbers and addresses that the cluster refuses, and why", a.blacklistList(), a.blacklistAdd(), a.blacklistRemove(), a.blacklistWhy(), a.blacklistDryRun())
 	c.Aliases = []string{"bl"}
 	return c
 }
@@ -268,4 +269,43 @@ func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
 		why = fmt.Sprintf("wrong passwords for %s, the last on %s at %s", count(int(b.Count), "user"), b.Node, p.Time(b.LastCall))
 	}
 	return fmt.Sprintf("%s  blocked %s %s, since %s\n %s\n undo: %s\n", b.Number, who, end, p.Time(b.Since), why, undo)
+}
+
+func (a *app) blacklistDryRun() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "dry-run [PARAMETER=VALUE...]", Short: "Show what other limits would have blocked in the last day",
+		Example: "  tandem blacklist dry-run SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT=10",
+	}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		trial := client.BlacklistTrial{Parameters: map[string]string{}}
+		for _, arg := range args {
+			name, value, ok := strings.Cut(arg, "=")
+			if !ok {
+				return badUsage("%q is not PARAMETER=VALUE", arg)
+			}
+			trial.Parameters[name] = value
+		}
+		run, err := c.DryRunBlacklist(ctx, trial)
+		if err != nil {
+			return err
+		}
+		p := a.printer()
+		if p.Format == render.Table {
+			err := a.say("would have blocked %s and refused %d of %d calls since %s; %d of those were answered\n",
+				count(run.Numbers, "number"), run.Refused, run.Records, p.Text(run.Since), run.Answered)
+			if err != nil || run.Numbers == 0 {
+				return err
+			}
+		}
+		type L = client.Listing
+		return render.List(p, run.Listings, []render.Column[L]{
+			col("NUMBER", func(l L) any { return l.Number }),
+			col("LIST", func(l L) any { return l.List }),
+			col("ACCOUNT", func(l L) any { return l.Account }),
+			col("AT", func(l L) any { return l.At }),
+			col("WOULD REFUSE", func(l L) any { return l.Refused }),
+			col("WERE ANSWERED", func(l L) any { return l.Answered }),
+		})
+	})
+	return cmd
 }

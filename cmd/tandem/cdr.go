@@ -190,15 +190,6 @@ func cdrDetails() []render.Column[client.CDR] {
 	rate := func(pick func(R) *client.CallRate) func(R) any {
 		return func(r R) any { return rateText(pick(r)) }
 	}
-	media := func(pick func(R) client.Media) func(R) any {
-		return func(r R) any {
-			m := pick(r)
-			if m.Packets == 0 {
-				return nil
-			}
-			return fmt.Sprintf("%d packets, %d lost, jitter %v", m.Packets, m.Lost, m.Jitter.Duration().Round(time.Microsecond))
-		}
-	}
 	return append(cdrColumns(),
 		col("CALL", func(r R) any { return r.Call }),
 		col("STARTED", func(r R) any { return r.Started }),
@@ -218,8 +209,8 @@ func cdrDetails() []render.Column[client.CDR] {
 		col("SENT CALLER", func(r R) any { return r.SentCaller }),
 		col("SENT CALLEE", func(r R) any { return r.SentCallee }),
 		col("CODEC", func(r R) any { return r.Codec }),
-		col("FROM CALLER", media(func(r R) client.Media { return r.MediaA })),
-		col("FROM CALLEE", media(func(r R) client.Media { return r.MediaB })),
+		col("FROM CALLER", func(r R) any { return mediaText(r.MediaA) }),
+		col("FROM CALLEE", func(r R) any { return mediaText(r.MediaB) }),
 		col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
 		col("TAX", func(r R) any { return unlessZero(r.Tax) }),
 		col("COST TAX", func(r R) any { return unlessZero(r.CostTax) }),
@@ -316,4 +307,12 @@ func unlessZero(a billing.Amount) any {
 		return nil
 	}
 	return a
+}
+
+// mediaText sums up what one side of a call has sent; nil: nothing.
+func mediaText(m client.Media) any {
+	if m.Packets == 0 {
+		return nil
+	}
+	return fmt.Sprintf("%d packets, %d lost, jitter %v", m.Packets, m.Lost, m.Jitter.Duration().Round(time.Microsecond))
 }

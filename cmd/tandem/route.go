@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) routeCommand() *cobra.Command {
-	return group("route", "Where calls go, and why", a.routeSimulate(), a.routeBatch(), a.routeExplain(), a.routeQuality())
+	return group("route", "Where calls go, and why", a.routeSimulate(), a.routeBatch(), a.routeExplain(), a.routeQuality(), a.routeMatch())
 }
 
 // simulation adds the flags that say whose call it is, and runs a command with them.

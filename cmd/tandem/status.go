@@ -196,7 +196,25 @@ func (a *app) raftCommand() *cobra.Command {
 			col("DISK HANGS", func(p P) any { return orNothing(p.DiskStalled) }),
 		})
 	})
-	return group("raft", "Consensus", peers, a.transferCommand())
+	return group("raft", "Consensus", peers, a.raftElections(), a.transferCommand())
+}
+
+func (a *app) raftElections() *cobra.Command {
+	cmd := &cobra.Command{Use: "elections", Short: "Changes of the leader that the asked node has seen since its start", Args: cobra.NoArgs}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+		list, err := c.Elections(ctx)
+		if err != nil {
+			return err
+		}
+		type E = client.Election
+		return render.List(a.printer(), list.Items, []render.Column[E]{
+			col("AT", func(e E) any { return e.At }),
+			col("TERM", func(e E) any { return e.Term }),
+			col("LEADER", func(e E) any { return e.Leader }),
+			col("WITHOUT LEADER", func(e E) any { return orNothing(e.Gap) }),
+		})
+	})
+	return cmd
 }
 
 func contact(p client.Peer) any {

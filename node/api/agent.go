@@ -24,6 +24,8 @@ var agentOperations = map[string]fsm.SubjectKind{
 	"lock-account": fsm.SubjectAccount, "unlock-account": fsm.SubjectAccount, "top-up": fsm.SubjectAccount, "adjust": fsm.SubjectAccount,
 	"account-ledger": fsm.SubjectAccount, "list-purchases": fsm.SubjectAccount,
 
+	"search-calls": 0, "get-call": 0,
+
 	"get-phone": fsm.SubjectPhone, "patch-phone": fsm.SubjectPhone, "get-subscription": fsm.SubjectSubscription,
 
 	"get-rate-table": fsm.SubjectRateTable, "list-rates": fsm.SubjectRateTable, "get-rate": fsm.SubjectRateTable, "export-rates": fsm.SubjectRateTable,
@@ -48,12 +50,15 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
 	case "report-profit":
 		query.Set("agent", agent)
 	case "search-cdrs":
-		query.Del("gateway") // trying names and parts would show carriers and their tech prefixes
-		query.Del("part")
+		query.Del("gateway") // trying names would show carriers
 		if query.Get("account") == "" {
 			query.Set("account", agent)
 		}
 		about = fsm.Subject{Kind: fsm.SubjectAccount, ID: query.Get("account")}
+	case "search-calls":
+		query.Set("account", agent)
+	case "get-call":
+		own = s.owns(ctx.Context(), branch(agent).portal(), scopeCall, about.ID)
 	case "get-cdr":
 		seq, _ := strconv.ParseUint(ctx.Param("seq"), 10, 64) // 0 is no record
 		r, _, err := s.numbered(ctx.Context(), seq)
@@ -81,6 +86,11 @@ func (agent branch) redact(body any) (any, error) {
 	switch b := body.(type) {
 	case client.Account:
 		return agent.account(b), nil
+	case client.Call:
+		return agent.portal().call(b), nil
+	case client.CallWindow:
+		replaceEach(b.Items, agent.portal().call)
+	case client.Identity, client.Authenticator:
 	case client.Phone:
 		return agent.phone(b), nil
 	case client.CDR:
@@ -105,6 +115,9 @@ func (agent branch) redact(body any) (any, error) {
 	}
 	return body, nil
 }
+
+// portal is the agent as a customer, who sees the customer's side of its calls.
+func (agent branch) portal() portal { return portal{&fsm.Account{ID: string(agent)}} }
 
 func (branch) account(a client.Account) client.Account {
 	a.Note = ""

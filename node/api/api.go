@@ -89,6 +89,8 @@ type Config struct {
 	Certificates func() []client.Certificate
 	// Alarms returns what is wrong, as all nodes see it; nil: nobody knows.
 	Alarms func(ctx context.Context) []alarm.Alarm
+	// MediaStats asks the owner of a live call what each side has sent. It may be nil.
+	MediaStats func(ctx context.Context, owner fsm.NodeID, id fsm.CallID) ([2]fsm.MediaStats, error)
 	// Authenticated hears of each request that is authenticated. It may be nil.
 	Authenticated func(request context.Context)
 	// RefusedSignIns counts passwords that were wrong, locked out or too many. It may be nil.
@@ -128,6 +130,7 @@ type server struct {
 	limits       *limits       // of tokens and users
 	portalLimits *limits       // of accounts
 	importing    chan struct{} // capacity 1: one price list is read at a time
+	replaying    sync.Mutex    // one dry run of the blacklist at a time
 
 	signIns       *rate.Limiter
 	sourceSignIns *limits
@@ -136,7 +139,7 @@ type server struct {
 
 	// Filled while the operations are registered.
 	operations []*huma.Operation
-	patchers   map[fsm.SubjectKind]patcher
+	editors    map[fsm.SubjectKind]editor
 }
 
 // New returns the handler of the API.
@@ -154,7 +157,7 @@ func New(cfg Config) (http.Handler, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &server{
-		cfg: cfg, log: cfg.Logger, importing: make(chan struct{}, 1), patchers: map[fsm.SubjectKind]patcher{},
+		cfg: cfg, log: cfg.Logger, importing: make(chan struct{}, 1), editors: map[fsm.SubjectKind]editor{},
 		limits:        newLimits(maxRate, maxBurst),
 		portalLimits:  newLimits(portalRate, portalBurst),
 		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),

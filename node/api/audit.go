@@ -26,7 +26,7 @@ func (s *server) addAudit(api huma.API) {
 	huma.Register(api, tagged("cluster", operation(api, http.MethodGet, "/audit/chain", "verify-changes",
 		"Check the chain of hashes over all changes", client.RoleAuditor)), s.verifyAudit)
 	huma.Register(api, tagged("cluster", operation(api, http.MethodPost, "/audit/{seq}/undo", "undo-change",
-		"Give the settings of a change their old values back", client.RoleBilling, client.RoleRouting, client.RoleOperator)), s.undo)
+		"Undo a change of settings or of a parameter, a creation or a removal", client.RoleBilling, client.RoleRouting, client.RoleOperator)), s.undo)
 }
 
 type auditQuery struct {
@@ -52,9 +52,11 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	if after != "" && err != nil {
 		return nil, badField("query.cursor", in.Cursor, "is no cursor of this list")
 	}
+	role := asking(ctx).token.Role
+	match := func(a *fsm.Audited) bool { return in.match(a) && s.maySeeChanges(role, a.About.Kind) }
 	var found []fsm.Audited
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) { found, index = st.Trail(before, in.Limit, in.match), st.Index() })
+	s.cfg.State.View(func(st *fsm.State) { found, index = st.Trail(before, in.Limit, match), st.Index() })
 	items := make([]client.AuditedChange, 0, len(found))
 	for i := range found {
 		items = append(items, s.showAudited(&found[i]))
@@ -66,14 +68,29 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	return listed(ctx, items, next, index), nil
 }
 
+// maySeeChanges keeps the trail from showing a role what it may not read otherwise, such as
+// who signs in from where.
+func (s *server) maySeeChanges(role string, kind fsm.SubjectKind) bool {
+	if kind == fsm.SubjectToken {
+		kind = fsm.SubjectUser
+	}
+	read := s.editors[kind].read
+	return role == client.RoleAuditor || read == nil || permitted(role, read)
+}
+
 func (s *server) showAudited(a *fsm.Audited) client.AuditedChange {
 	out := client.AuditedChange{
 		Seq: a.Seq, At: timeOf(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
 		Kind: a.About.Kind.String(), ID: a.About.ID, Action: actionOf(a), Changes: []client.FieldChange{},
-		Hash: hashOf(a), Undoable: len(s.undoable(a)) > 0,
+		Hash: hashOf(a), Undoable: s.undoOf(a) != nil,
 	}
 	if before, after := a.Records(); before != nil && after != nil {
 		out.Changes = append(out.Changes, settingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
+	} else if attempt, ok := a.Command().(*fsm.SignIn); ok {
+		out.Changes = append(out.Changes, client.FieldChange{Field: "device", After: attempt.Session.Agent})
+		if !attempt.Verified {
+			out.Action = "locked out"
+		}
 	} else if command := a.Command(); command != nil {
 		said := map[string]string{}
 		parts(said, reflect.ValueOf(command).Elem())

@@ -14,26 +14,53 @@ import (
 	"tandem/node/api/client"
 )
 
-// patcher is the PATCH of an entity, for those who do not know its type. An undo goes
-// through it, and so takes the same rights and passes the same checks.
-type patcher struct {
-	operation *huma.Operation
-	patch     func(context.Context, *changing) error
+// editor has the operations of an entity for those who do not know its type. An undo goes
+// through them, and so takes the same rights and passes the same checks.
+type editor struct {
+	read, write *huma.Operation // read may be nil: all staff
+	put         func(context.Context, *replacing) error
+	patch       func(context.Context, *changing) error
 }
 
-// undoable returns the old values of a change, or nothing if it cannot be undone: it has
-// created or removed a record, moved money, or has a value that the trail does not keep.
-func (s *server) undoable(a *fsm.Audited) schema.Fields {
-	if _, ok := s.patchers[a.About.Kind]; !ok || a.Action != fsm.KindPut || len(a.Before) == 0 || len(a.Withheld) > 0 {
-		return nil
+func withoutAnswer[I, O any](handle func(context.Context, I) (O, error)) func(context.Context, I) error {
+	return func(ctx context.Context, in I) error {
+		_, err := handle(ctx, in)
+		return err
 	}
-	before, after := a.Records()
-	old := schema.Of(before).Unlike(schema.Of(after))
-	if slices.ContainsFunc(old, func(f *schema.Field) bool { return f.Kind == schema.KindObject && f.Items == 0 }) {
-		return nil // a patch would merge the old object into the new one
-	}
-	return old
 }
+
+// undoing is a change to be undone, with the present state of its record.
+type undoing struct {
+	fsm.Audited
+	Keyed
+	current  fsm.Record // nil: it is not there
+	revision uint64
+	latest   uint64 // the newest change of the record, of any kind
+}
+
+// undoOf returns what undoes a change, or nil if nothing does: it has moved money, or the
+// trail does not keep all that was lost. Each of them, repeated, finds nothing left to do.
+func (s *server) undoOf(a *fsm.Audited) func(context.Context, *undoing) error {
+	isMerged := func(f *schema.Field) bool { return f.Kind == schema.KindObject && f.Items == 0 } // by a patch, not replaced
+	before, after := a.Records()
+	switch _, known := s.editors[a.About.Kind]; {
+	case !known || before == nil || after == nil:
+	case a.Action == fsm.KindPut && len(a.Before) == 0:
+		return s.undoCreation
+	case len(a.Withheld) > 0:
+	case a.Action == fsm.KindSetParameter:
+		return s.undoParameter
+	case a.Action == fsm.KindDelete && !slices.Contains(withContents, a.About.Kind):
+		return s.undoRemoval
+	case a.Action == fsm.KindPut && !slices.ContainsFunc(schema.Of(before).Unlike(schema.Of(after)), isMerged):
+		return s.undoSettings
+	}
+	return nil
+}
+
+// withContents are the entities that their settings do not bring back: prices would be
+// missing, or a fee would be charged again.
+var withContents = []fsm.SubjectKind{fsm.SubjectRateTable, fsm.SubjectSubscription}
 
 type undoChange struct {
 	Keyed
@@ -41,39 +68,24 @@ type undoChange struct {
 }
 
 func (s *server) undo(ctx context.Context, in *undoChange) (*object[client.Done], error) {
-	var change fsm.Audited
-	var current fsm.Record
-	var revision uint64
+	u := &undoing{Keyed: in.Keyed}
 	s.cfg.State.View(func(st *fsm.State) {
 		if found := st.Trail(in.Seq+1, 1, nil); len(found) == 1 && found[0].Seq == in.Seq {
-			change = found[0]
-			current, revision = st.Record(change.About), st.Revision(change.About)
+			u.Audited = found[0]
+			u.current, u.revision = st.Record(u.About), st.Revision(u.About)
+			u.latest = st.Trail(0, 1, func(a *fsm.Audited) bool { return a.About == u.About })[0].Seq
 		}
 	})
-	old, by := s.undoable(&change), s.patchers[change.About.Kind]
-	if len(old) == 0 || current == nil {
+	undo, who := s.undoOf(&u.Audited), asking(ctx)
+	if undo == nil {
 		return nil, problem(http.StatusConflict, client.CodeConflict, "change %d cannot be undone", in.Seq).
-			hint("that is possible for changed settings, other than passwords, of objects that are still there: tandem audit search")
+			hint("the trail keeps no passwords, prices or long lists, and money is corrected by a booking: tandem audit search")
 	}
-	if p := authorize(asking(ctx).token, by.operation); p != nil {
+	if p := authorize(who.token, s.editors[u.About.Kind].write); p != nil {
 		return nil, p
 	}
-	old = old.Unlike(schema.Of(current)) // a repeated undo finds nothing left to do
-	_, after := change.Records()
-	for _, f := range schema.Of(current).Unlike(schema.Of(after)) {
-		if old.Numbered(f.Number) != nil {
-			return nil, problem(http.StatusPreconditionFailed, client.CodeOutdated, "%s of %s was changed again since", f.Path(), change.About).
-				hint("undo the later change first")
-		}
-	}
-	body, err := json.Marshal(old.Patch())
-	if err != nil {
-		return nil, err
-	}
-	who := asking(ctx)
 	who.reason = fmt.Sprintf("undo of change %d", in.Seq)
-	request := &changing{Named: Named{change.About.ID}, Keyed: in.Keyed, Seen: Seen{etag(revision)}, Body: body}
-	if err := by.patch(context.WithValue(ctx, askerKey{}, who), request); err != nil {
+	if err := undo(context.WithValue(ctx, askerKey{}, who), u); err != nil {
 		return nil, err
 	}
 	out := &object[client.Done]{}
@@ -81,4 +93,75 @@ func (s *server) undo(ctx context.Context, in *undoChange) (*object[client.Done]
 		out.Index, out.Body = st.Index(), client.Done{Index: st.Index(), At: timeOf(st.At())}
 	})
 	return out, nil
+}
+
+func changedAgain(what any) error {
+	return problem(http.StatusPreconditionFailed, client.CodeOutdated, "%s was changed again since", what).
+		hint("undo the later change first, or change it by hand")
+}
+
+func (s *server) undoSettings(ctx context.Context, u *undoing) error {
+	if u.current == nil {
+		return changedAgain(u.About)
+	}
+	before, after := u.Records()
+	old := schema.Of(before).Unlike(schema.Of(after)).Unlike(schema.Of(u.current))
+	for _, f := range schema.Of(u.current).Unlike(schema.Of(after)) {
+		if old.Numbered(f.Number) != nil {
+			return changedAgain(fmt.Sprintf("%s of %s", f.Path(), u.About))
+		}
+	}
+	body, err := json.Marshal(old.Patch())
+	if err != nil {
+		return err
+	}
+	return s.editors[u.About.Kind].patch(ctx, &changing{Named: Named{u.About.ID}, Keyed: u.Keyed, Seen: Seen{etag(u.revision)}, Body: body})
+}
+
+// undoCreation removes only what nobody has touched since: an import, say, would go with it.
+func (s *server) undoCreation(ctx context.Context, u *undoing) error {
+	if u.current == nil {
+		return nil
+	}
+	if u.latest != u.Seq {
+		return changedAgain(u.About)
+	}
+	_, err := s.commitAt(ctx, u.Key, authorOf(ctx), u.revision, &fsm.Delete{Entity: u.About.Kind, ID: u.About.ID})
+	return err
+}
+
+func (s *server) undoRemoval(ctx context.Context, u *undoing) error {
+	before, _ := u.Records()
+	if u.current != nil {
+		if len(schema.Of(before).Unlike(schema.Of(u.current))) > 0 {
+			return changedAgain(u.About)
+		}
+		return nil
+	}
+	body, err := json.Marshal(schema.Of(before).Export())
+	if err != nil {
+		return err
+	}
+	return s.editors[u.About.Kind].put(ctx, &replacing{Named: Named{u.About.ID}, Keyed: u.Keyed, Expecting: Expecting{NoneMatch: "*"}, Body: body})
+}
+
+func (s *server) undoParameter(ctx context.Context, u *undoing) error {
+	p, err := fsm.LookupParameter(u.About.ID)
+	if err != nil {
+		return err
+	}
+	valueOf := func(r fsm.Record) string { return r.(*fsm.SetParameter).Value }
+	before, after := u.Records()
+	old := valueOf(before)
+	if len(u.Before) == 0 {
+		old = p.Default
+	}
+	switch valueOf(u.current) { // a parameter that was set once stays
+	case old:
+		return nil
+	case valueOf(after):
+		_, err := s.commitAt(ctx, u.Key, authorOf(ctx), u.revision, &fsm.SetParameter{Name: p.Name, Value: old})
+		return err
+	}
+	return changedAgain(u.About)
 }

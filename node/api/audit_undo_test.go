@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -27,7 +28,7 @@ func TestUndo(t *testing.T) {
 	wants(t, err, http.StatusForbidden, client.CodeForbidden)
 	_, err = w.admin.Undo(ctx, first)
 	wants(t, err, http.StatusPreconditionFailed, client.CodeOutdated)
-	_, err = w.admin.Undo(ctx, first-1) // has created a gateway
+	_, err = w.admin.Undo(ctx, first+100)
 	wants(t, err, http.StatusConflict, client.CodeConflict)
 	for _, seq := range []uint64{second, second, first} {
 		if _, err := w.admin.Undo(ctx, seq); err != nil {
@@ -36,6 +37,65 @@ func TestUndo(t *testing.T) {
 	}
 	if a, _, err := w.admin.Account(ctx, "acme"); err != nil || a.MaxCalls != 0 || a.Name != "Acme" {
 		t.Errorf("%+v, %v", a, err)
+	}
+}
+
+func TestUndoOfCreationsRemovalsAndParameters(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	admin := &visitor{world: w, ticket: w.token(client.RoleAdmin)}
+	operator := &visitor{world: w, ticket: w.token(client.RoleOperator)}
+	change := func(request, body string) (undo string) {
+		admin.gets(200, request, body)
+		w.View(func(st *fsm.State) { undo = fmt.Sprintf("POST /audit/%d/undo", st.Trail(0, 1, nil)[0].Seq) })
+		return undo
+	}
+	const gateway, parameter = " /gateways/routing/telco-out", " /params/SS_MAX_LOGIN_FAILED"
+	change("PATCH"+gateway, `{"rules": {"callee_plan": [{"from": "0", "to": "49"}]}}`)
+	for _, c := range []struct{ method, path, body string }{
+		{"DELETE", gateway, ""},
+		{"PUT", " /accounts/new", `{"type": "client", "currency": "USD"}`},
+		{"PUT", parameter, `{"value": "9"}`},
+	} {
+		before := admin.send("GET"+c.path, "").Body.String()
+		undo := change(c.method+c.path, c.body)
+		operator.gets(403, undo, "")
+		admin.gets(200, undo, "")
+		admin.gets(200, undo, "")
+		if after := admin.send("GET"+c.path, "").Body.String(); after != before {
+			t.Errorf("%s%s undone:\n%s, was\n%s", c.method, c.path, after, before)
+		}
+	}
+
+	first, _ := change("PUT"+parameter, `{"value": "7"}`), change("PUT"+parameter, `{"value": "8"}`)
+	admin.gets(412, first, "")
+	created, _ := change("PUT /rate-tables/new", `{"currency": "USD"}`), change("PATCH /rate-tables/new", `{"currency": "EUR"}`)
+	admin.gets(412, created, "")
+	admin.gets(409, change("DELETE /rate-tables/new", ""), "")
+}
+
+func TestSignInsAreAudited(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	olga := w.user("olga", client.Patch{"role": "viewer"})
+	w.must(&fsm.SetParameter{Name: "SS_MAX_LOGIN_FAILED", Value: "3"})
+	olga.signIn(200, "olga", userPassword, "")
+	w.user("guest", client.Patch{"role": "portal", "account": "acme"}).signIn(200, "guest", userPassword, "")
+	for _, from := range slices.Repeat([]string{"192.0.2.66", "192.0.2.67"}, 5) {
+		w.apply("", &fsm.SignIn{User: "olga", Source: from, Session: fsm.Session{From: from}})
+	}
+	for role, want := range map[string]string{
+		client.RoleAuditor:  "locked out olga 192.0.2.66; create guest 127.0.0.1; sign in olga 192.0.2.1; create olga 127.0.0.1; ",
+		client.RoleOperator: "",
+	} {
+		list, err := w.as(role).Audit(t.Context(), client.AuditQuery{Kind: "user"})
+		got := ""
+		for _, c := range list.Items {
+			got += fmt.Sprintf("%s %s %s; ", c.Action, c.ID, c.From)
+		}
+		if got != want || err != nil {
+			t.Errorf("%s sees %q, %v", role, got, err)
+		}
 	}
 }
 

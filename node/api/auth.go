@@ -193,7 +193,7 @@ func (s *server) authenticate(header string) (fsm.Token, *refusal) {
 func permitted(role string, op *huma.Operation) bool {
 	if role == fsm.RoleAgent {
 		_, listed := agentOperations[op.OperationID]
-		return listed
+		return listed || portalOperations[op.OperationID] == scopeNone // one's own login
 	}
 	if role == fsm.RolePortal {
 		return portalOperations[op.OperationID] != 0

@@ -23,6 +23,8 @@ func (s *server) addBlacklist(api huma.API) {
 	}
 	huma.Register(api, op(http.MethodGet, "/blacklist", "list-blocks", "List the dynamic blacklist"), s.blocks)
 	huma.Register(api, op(http.MethodGet, "/blacklist/{number}", "why-blocked", "Show a number's entries with their evidence"), s.why)
+	huma.Register(api, op(http.MethodPost, "/blacklist/dry-run", "dry-run-blacklist",
+		"Try the blacklist's parameters on the calls of the last day", client.RoleOperator, client.RoleRouting), s.dryRunBlacklist)
 	huma.Register(api, op(http.MethodPut, "/blacklist/{number}", "put-block",
 		"Block a number, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
 	huma.Register(api, op(http.MethodDelete, "/blacklist/{number}", "delete-block",
@@ -218,4 +220,37 @@ func showBlacklistEntry(b *fsm.BlacklistEntry) client.BlacklistEntry {
 		Since: timeOf(b.Since), Until: timeOf(b.Until), Limit: b.Limit, Count: b.Count, Window: client.Seconds(b.Window),
 		First: timeOf(b.First), LastCall: timeOf(b.LastCall), Node: string(b.Node), Sample: b.Sample, Hits: b.Hits, Memo: b.Memo,
 	}
+}
+
+// maxListings bounds the numbers that a dry run names. Its totals cover all.
+const maxListings = 200
+
+func (s *server) dryRunBlacklist(ctx context.Context, in *struct{ Body client.BlacklistTrial }) (_ *object[client.BlacklistDryRun], err error) {
+	if !s.replaying.TryLock() {
+		p := problem(http.StatusTooManyRequests, client.CodeRateLimited, "this node is busy with another dry run").hint("try again in a moment")
+		p.RetryAfter = retryAfter
+		return nil, p
+	}
+	defer s.replaying.Unlock()
+	var replay fsm.BlacklistReplay
+	out := &object[client.BlacklistDryRun]{Body: client.BlacklistDryRun{Listings: []client.Listing{}}}
+	s.cfg.State.View(func(st *fsm.State) { replay.Params, out.Index = st.Params(), st.Index() })
+	for name, value := range in.Body.Parameters {
+		if replay.Params, err = replay.Params.With(name, value); err != nil {
+			return nil, badField("body.parameters", "", "%s", shown(err)).hint("tandem param list")
+		}
+	}
+	run := &out.Body
+	if run.Records, run.Since, err = s.eachOfLastDay(ctx, replay.Add); err != nil {
+		return nil, s.unavailable(err)
+	}
+	for i, l := range replay.Listings() {
+		run.Numbers, run.Refused, run.Answered = i+1, run.Refused+l.Refused, run.Answered+l.Answered
+		if i < maxListings {
+			run.Listings = append(run.Listings, client.Listing{
+				Number: l.Number, List: fsm.BlacklistKind(l.List).String(), Account: l.Account, At: timeOf(fsm.Time(l.Last)), Refused: l.Refused, Answered: l.Answered,
+			})
+		}
+	}
+	return out, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -40,25 +41,22 @@ func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], 
 	if text != "" && copy(after[:], text) != len(text) {
 		return nil, badField("query.cursor", in.Cursor, "is no cursor of this list")
 	}
-	var records []fsm.Call
-	var at fsm.Time
+	var items []client.Call
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) {
-		filter := fsm.CallFilter{Account: in.Account, Owner: fsm.NodeID(in.Node), Number: in.Number}
-		records, at, index = st.Calls(filter, after, in.Limit), st.At(), st.Index()
-	})
 	next := ""
-	if len(records) == in.Limit {
-		next = string(records[len(records)-1].ID[:])
-	}
-	items := make([]client.Call, 0, len(records))
-	for i := range records {
-		c := &records[i]
-		if (in.Gateway == "" || c.Ingress == in.Gateway || egress(c) == in.Gateway) &&
-			(in.State == "" || c.State.String() == in.State) {
-			items = append(items, showCall(c, at))
+	s.cfg.State.View(func(st *fsm.State) {
+		records := st.Calls(fsm.CallFilter{Account: in.Account, Owner: fsm.NodeID(in.Node), Number: in.Number}, after, in.Limit)
+		if index = st.Index(); len(records) == in.Limit {
+			next = string(records[len(records)-1].ID[:])
 		}
-	}
+		for i := range records {
+			c := &records[i]
+			if (in.Gateway == "" || c.Ingress == in.Gateway || egress(c) == in.Gateway) &&
+				(in.State == "" || c.State.String() == in.State) {
+				items = append(items, showCall(st, c))
+			}
+		}
+	})
 	return listed(ctx, items, next, index), nil
 }
 
@@ -77,18 +75,23 @@ func (c *OneCall) id() (id fsm.CallID) {
 	return id
 }
 
-func (s *server) call(_ context.Context, in *getCall) (*object[client.Call], error) {
+func (s *server) call(ctx context.Context, in *getCall) (*object[client.Call], error) {
 	var out *object[client.Call]
 	var p *refusal
 	s.cfg.State.View(func(st *fsm.State) {
 		if c, ok := st.Call(in.id()); ok {
-			out = &object[client.Call]{Index: st.Index(), Body: showCall(&c, st.At())}
+			out = &object[client.Call]{Index: st.Index(), Body: showCall(st, &c)}
 			return
 		}
 		p = goneCall(st, &in.OneCall)
 	})
 	if p != nil {
 		return nil, p
+	}
+	if s.cfg.MediaStats != nil {
+		if sides, err := s.cfg.MediaStats(ctx, fsm.NodeID(out.Body.Node), in.id()); err == nil {
+			out.Body.MediaA, out.Body.MediaB = showMedia(sides[0]), showMedia(sides[1])
+		}
 	}
 	return out, nil
 }
@@ -133,15 +136,31 @@ func (s *server) endCall(ctx context.Context, in *OneCall) (*object[client.Ended
 // q850Normal is "normal, unspecified" (Q.850).
 const q850Normal = 31
 
+// dialled is the candidate that rings or answered, or nil.
+func dialled(c *fsm.Call) *fsm.Candidate {
+	if int(c.Candidate) < len(c.Candidates) && c.State != fsm.CallStarting {
+		return &c.Candidates[c.Candidate]
+	}
+	return nil
+}
+
 // egress is the routing gateway that rings or answered.
 func egress(c *fsm.Call) string {
-	if int(c.Candidate) < len(c.Candidates) && c.State != fsm.CallStarting {
-		return c.Candidates[c.Candidate].Gateway
+	if k := dialled(c); k != nil {
+		return k.Gateway
 	}
 	return ""
 }
 
-func showCall(c *fsm.Call, at fsm.Time) client.Call {
+// isParty reports whether an account is the customer, the carrier or an agent of a call.
+func isParty(c *fsm.Call, account string) bool {
+	k := dialled(c)
+	return c.Account == account || k != nil && k.Vendor == account ||
+		slices.ContainsFunc(c.Agents, func(h fsm.Share) bool { return h.Account == account })
+}
+
+func showCall(st *fsm.State, c *fsm.Call) client.Call {
+	at := st.At()
 	out := client.Call{
 		ID: callID(c.ID), State: c.State.String(), Node: string(c.Owner), Epoch: uint64(c.Epoch), Account: c.Account,
 		Ingress: c.Ingress, Egress: egress(c), Caller: c.Caller, Callee: c.Callee, RawCaller: c.RawCaller, RawCallee: c.RawCallee, Routing: c.Ported.Routing,
@@ -149,8 +168,12 @@ func showCall(c *fsm.Call, at fsm.Time) client.Call {
 		Answered: timeOf(c.Answered), Currency: c.Currency, Price: c.Rate.Price, Prefix: c.RatePrefix, Area: c.Area, Reserved: c.Reserved,
 		Granted: client.Seconds(c.Granted), Packages: showPrepaid(c.Prepaid), Last: c.LastGrant, Silent: c.Flags&fsm.FlagSilent != 0, Owners: showOwners(c.Owners),
 	}
-	if out.Egress != "" {
-		out.VendorPrice = c.Candidates[c.Candidate].Cost.Price
+	if k := dialled(c); k != nil {
+		vendor, _ := st.Account(k.Vendor)
+		out.Vendor, out.VendorPrice, out.VendorCurrency, out.SentCallee = k.Vendor, k.Cost.Price, vendor.Currency, k.Callee
+		if c.Answered != 0 {
+			out.VendorCost = k.Cost.Since(c.Answered.Sub(c.Started)).Cost(max(at.Sub(c.Answered), 0))
+		}
 	}
 	if c.Answered != 0 {
 		talk := max(at.Sub(c.Answered), 0)

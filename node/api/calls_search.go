@@ -2,8 +2,8 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
+	"math/rand/v2"
 	"slices"
 	"strings"
 
@@ -14,7 +14,7 @@ import (
 type searchCalls struct {
 	Reading
 	Text    string `query:"q" maxLength:"256" doc:"Words that must all match: a part of a number, account, gateway or area; a node, state or SIP Call-ID"`
-	Account string `query:"account" maxLength:"64"`
+	Account string `query:"account" maxLength:"64" doc:"Customer, carrier or agent"`
 	Offset  int    `query:"offset" minimum:"0"`
 	Limit   int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }
@@ -30,41 +30,77 @@ func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[clie
 	if len(words) > maxSearchWords {
 		return nil, badField("query.q", in.Text, "has more than %d words", maxSearchWords)
 	}
-	type match struct {
-		started fsm.Time
-		id      fsm.CallID
-	}
-	var matches []match
-	_, confined := portalOf(asking(ctx)) // a customer must not find out carriers by trying names
+	has := matcherFor(asking(ctx))
+	var matches []callMatch
 	s.cfg.State.View(func(st *fsm.State) {
-		matches = make([]match, 0, st.Counts().Calls)
+		matches = make([]callMatch, 0, st.Counts().Calls)
 		st.EachCall(func(c *fsm.Call) {
-			lacks := func(word string) bool { return !callHas(c, word) && (confined || !strings.Contains(egress(c), word)) }
-			if (in.Account == "" || c.Account == in.Account) && !slices.ContainsFunc(words, lacks) {
-				matches = append(matches, match{c.Started, c.ID})
+			lacks := func(word string) bool { return !has(c, word) }
+			if (in.Account == "" || isParty(c, in.Account)) && !slices.ContainsFunc(words, lacks) {
+				matches = append(matches, callMatch{c.Started, c.ID})
 			}
 		})
 	})
-	slices.SortFunc(matches, func(a, b match) int {
-		if a.started != b.started {
-			return cmp.Compare(a.started, b.started)
-		}
-		return bytes.Compare(a.id[:], b.id[:])
-	})
 	offset := max(min(in.Offset, len(matches)-in.Limit), 0)
+	sortWindow(matches, offset, offset+in.Limit)
 	out := &object[client.CallWindow]{Body: client.CallWindow{Total: len(matches), Offset: offset, Items: []client.Call{}}}
 	s.cfg.State.View(func(st *fsm.State) {
 		out.Index = st.Index()
 		for _, m := range matches[offset:min(offset+in.Limit, len(matches))] {
 			if c, live := st.Call(m.id); live {
-				out.Body.Items = append(out.Body.Items, showCall(&c, st.At()))
+				out.Body.Items = append(out.Body.Items, showCall(st, &c))
 			}
 		}
 	})
 	return out, nil
 }
 
-func callHas(c *fsm.Call, word string) bool {
+type callMatch struct {
+	started fsm.Time
+	id      fsm.CallID
+}
+
+func (a *callMatch) before(b *callMatch) bool {
+	return a.started < b.started || a.started == b.started && bytes.Compare(a.id[:], b.id[:]) < 0
+}
+
+// sortWindow puts into the places from up to until what a full sort would put there. It is a
+// quicksort that skips the partitions outside them, and so takes linear time for one screen.
+func sortWindow(m []callMatch, from, until int) {
+	if len(m) < 2 || until <= 0 || from >= len(m) {
+		return
+	}
+	last, pivot, split := len(m)-1, rand.IntN(len(m)), 0
+	m[pivot], m[last] = m[last], m[pivot]
+	for i := range last {
+		if m[i].before(&m[last]) {
+			m[i], m[split] = m[split], m[i]
+			split++
+		}
+	}
+	m[split], m[last] = m[last], m[split]
+	sortWindow(m[:split], from, until)
+	sortWindow(m[split+1:], from-split-1, until-split-1)
+}
+
+// matcherFor searches only the side of a call that the asker may see. Otherwise a customer
+// could find out carriers by trying names, and a carrier customers.
+func matcherFor(who asker) func(c *fsm.Call, word string) bool {
+	switch p, confined := portalOf(who); {
+	case confined && p.Type == fsm.Vendor:
+		return carrierSideHas
+	case confined || who.token.Agent != "":
+		return customerSideHas
+	}
+	return func(c *fsm.Call, word string) bool { return customerSideHas(c, word) || carrierSideHas(c, word) }
+}
+
+func carrierSideHas(c *fsm.Call, word string) bool {
+	k := dialled(c)
+	return k != nil && (strings.Contains(k.Gateway, word) || strings.Contains(k.Callee, word) || word == k.Vendor)
+}
+
+func customerSideHas(c *fsm.Call, word string) bool {
 	for _, text := range [...]string{c.Caller, c.Callee, c.Account, c.Ingress, c.Area} {
 		if strings.Contains(text, word) {
 			return true

@@ -69,7 +69,7 @@ func searchRecords[T any](ctx context.Context, s *server, in *searchCDRs, show f
 	s.cfg.State.View(func(st *fsm.State) { index, counts, serials = st.Index(), st.Counts(), st.Serials() })
 	_, confined := portalOf(asking(ctx)) // a customer must not find out tech prefixes by trying
 	found, err := s.cfg.CDRs.Search(ctx, cdr.Query{
-		CallerSide: confined,
+		CallerSide: confined || confinedTo(ctx) != "",
 		From:       logTime(client.Time{Time: in.From}), To: logTime(client.Time{Time: in.To}), Account: in.Account, Number: in.Number, Part: in.Part,
 		Gateway: in.Gateway, Reason: reason, Answered: in.Answered, Before: before, Day: day, Limit: in.Limit,
 	})

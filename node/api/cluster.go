@@ -25,6 +25,7 @@ func (s *server) addCluster(api huma.API) {
 	huma.Register(api, op("/status", "get-status", "Show a summary of the cluster"), s.status)
 	huma.Register(api, op("/members", "list-members", "List the nodes, as gossip and the state machine see them"), s.members)
 	huma.Register(api, op("/raft/peers", "list-peers", "List raft's configuration, as this node sees it"), s.peers)
+	huma.Register(api, op("/raft/elections", "list-elections", "List the changes of the leader that this node has seen since its start, newest first"), s.elections)
 	huma.Register(api, op("/raft/hashes", "list-hashes", "List this node's state hashes, newest first"), s.hashes)
 }
 
@@ -220,4 +221,13 @@ func (s *server) hashes(ctx context.Context, _ *Reading) (*page[client.Checkpoin
 		items = append(items, client.Checkpoint{Index: c.Index, Hash: hex.EncodeToString(c.Hash[:])})
 	}
 	return listed(ctx, items, "", index), nil
+}
+
+func (s *server) elections(ctx context.Context, _ *Reading) (*page[client.Election], error) {
+	st := s.cfg.Cluster.Status()
+	var items []client.Election
+	for _, e := range st.Elections {
+		items = append(items, client.Election{At: client.Time{Time: e.At.UTC()}, Term: e.Term, Leader: e.Leader, Gap: client.Seconds(e.Gap.Round(time.Millisecond))})
+	}
+	return listed(ctx, items, "", st.Applied), nil
 }

@@ -78,28 +78,37 @@ func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRu
 // notes in run how far it has read.
 func (s *server) watchedCalls(ctx context.Context, rule *fsm.FraudRule, run *client.DryRun) (map[string][]fsm.PastCall, error) {
 	calls := map[string][]fsm.PastCall{}
+	var err error
+	run.Records, run.Since, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *fsm.CDR) {
+		if st.Watches(rule, r) {
+			calls[r.Account] = append(calls[r.Account], fsm.PastCall{
+				Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: r.Fee,
+			})
+		}
+	})
+	return calls, err
+}
+
+// eachOfLastDay visits the records that a dry run is made on. It returns how many they were
+// and how far back they reach.
+func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *fsm.CDR)) (records int, since client.Time, _ error) {
 	q := cdr.Query{Limit: cdr.MaxLimit}
 	s.cfg.State.View(func(st *fsm.State) { q.From = s.logTime(st).Add(-24 * time.Hour) })
-	for run.Records < maxDryRun {
+	for records < maxDryRun {
 		page, err := s.cfg.CDRs.Search(ctx, q)
 		if err != nil {
-			return nil, err
+			return 0, since, err
 		}
 		s.cfg.State.View(func(st *fsm.State) {
 			for i := range page.CDRs {
-				r := &page.CDRs[i]
-				if run.Since = timeOf(r.Ended); st.Watches(rule, r) {
-					calls[r.Account] = append(calls[r.Account], fsm.PastCall{
-						Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: r.Fee,
-					})
-				}
+				since = timeOf(page.CDRs[i].Ended)
+				visit(st, &page.CDRs[i])
 			}
 		})
-		run.Records += len(page.CDRs)
+		records += len(page.CDRs)
 		if q.Before, q.Day = page.Next, page.Day; page.Next == 0 {
-			run.Since = timeOf(q.From)
-			break
+			return records, timeOf(q.From), nil
 		}
 	}
-	return calls, nil
+	return records, since, nil
 }

@@ -8,6 +8,7 @@ import (
 )
 
 func (s *server) addNumberLists(api huma.API) {
+	s.addNumberTrials(api)
 	resource[*fsm.NumberList, client.NumberListSettings, client.NumberList]{
 		server: s, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting},
 		status: func(_ *fsm.State, l *fsm.NumberList, out *client.NumberList) { out.Count = len(l.Numbers) },

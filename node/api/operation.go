@@ -196,6 +196,18 @@ func (s *server) commit(ctx context.Context, key string, body fsm.Body) (fsm.Res
 	return r, err
 }
 
+// commitAt commits a change of a record, provided that it still has the revision that was read.
+func (s *server) commitAt(ctx context.Context, key string, by fsm.Author, revision uint64, body fsm.Body) (*object[client.Done], error) {
+	change, err := fsm.MakeChange(by, body)
+	if err != nil {
+		return nil, s.unavailable(err)
+	}
+	change.If, change.Revision = fsm.IfCurrent, revision
+	r, err := s.propose(ctx, key, change)
+	s.note(ctx, body, r, err)
+	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: timeOf(r.At)}}, err
+}
+
 // note writes a change into this node's log; the audit trail is in the state.
 func (s *server) note(ctx context.Context, body fsm.Body, r fsm.Result, err error) {
 	who := asking(ctx)

@@ -17,7 +17,9 @@ func (s *server) addParameters(api huma.API) {
 	}
 	huma.Register(api, op(http.MethodGet, "/params", "list-parameters", "List the system parameters"), s.parameters)
 	huma.Register(api, op(http.MethodGet, "/params/{id}", "get-parameter", "Show a system parameter, by its name or an alias"), s.parameter)
-	huma.Register(api, op(http.MethodPut, "/params/{id}", "set-parameter", "Change a system parameter", client.RoleAdmin), s.setParameter)
+	set := op(http.MethodPut, "/params/{id}", "set-parameter", "Change a system parameter", client.RoleAdmin)
+	huma.Register(api, set, s.setParameter)
+	s.editors[fsm.SubjectParameter] = editor{write: &set}
 }
 
 // parameters is a short list: it comes in one page.

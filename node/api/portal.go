@@ -117,7 +117,7 @@ func (s *server) owns(ctx context.Context, p portal, scope scope, id string) (ow
 		if len(id) == hex.EncodedLen(len(fsm.CallID{})) {
 			s.cfg.State.View(func(st *fsm.State) {
 				call, _ := st.Call((&OneCall{id}).id())
-				own = call.Account == p.ID
+				own = isParty(&call, p.ID)
 			})
 		}
 	case scopeCDR:
@@ -187,11 +187,20 @@ func (portal) phone(p client.Phone) client.Phone {
 	return client.Phone{Number: p.Number, PhoneSettings: client.PhoneSettings{Account: p.Account}, Contacts: p.Contacts, LiveIn: p.LiveIn, LiveOut: p.LiveOut}
 }
 
-func (portal) call(c client.Call) client.Call {
+func (p portal) call(c client.Call) client.Call {
+	if p.Type == fsm.Vendor {
+		if c.Vendor != p.ID { // it has just hunted on to another carrier
+			return client.Call{ID: c.ID, State: c.State}
+		}
+		return client.Call{
+			ID: c.ID, State: c.State, Account: c.Vendor, Egress: c.Egress, Callee: c.SentCallee, Started: c.Started, Answered: c.Answered,
+			Duration: c.Duration, Currency: c.VendorCurrency, Price: c.VendorPrice, Cost: c.VendorCost, MediaB: c.MediaB,
+		}
+	}
 	return client.Call{
 		ID: c.ID, State: c.State, Account: c.Account, Ingress: c.Ingress, Caller: c.Caller, Callee: c.Callee, Source: c.Source,
 		SIPCallID: c.SIPCallID, Started: c.Started, Answered: c.Answered, Duration: c.Duration,
-		Currency: c.Currency, Price: c.Price, Prefix: c.Prefix, Area: c.Area, Cost: c.Cost, Reserved: c.Reserved,
+		Currency: c.Currency, Price: c.Price, Prefix: c.Prefix, Area: c.Area, Cost: c.Cost, Reserved: c.Reserved, MediaA: c.MediaA,
 	}
 }
 

@@ -44,7 +44,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 
 	for account, c := range map[string]struct{ shown, hidden string }{
 		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London`, `telco|wholesale|rival|203\.0\.113|cost_rate|vendor_price|"cost":\{`},
-		"telco": {`cost_rate "cost":{ 7778613800138000 London`, `acme|retail|rival|192\.0\.2|442071234567|"revenue"|"fee":"0\.01`},
+		"telco": {`cost_rate "cost":{ 7778613800138000 7778613800138001 London`, `acme|retail|rival|192\.0\.2|442071234567|"revenue"|"fee":"0\.01`},
 		"rival": {`"items":[]`, `acme|telco|8613|London|attempts|"next"`},
 	} {
 		v := w.user("of-"+account, client.Patch{"role": fsm.RolePortal, "account": account})
@@ -70,8 +70,10 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 				t.Errorf("%s is not shown %s", account, text)
 			}
 		}
-		if found := v.gets(200, "GET /calls/search?q=telco", "").Body.String(); !strings.Contains(found, `"total":0`) {
-			t.Errorf("%s can find out the carrier: %s", account, found)
+		for _, word := range map[string][]string{"acme": {"telco", "777"}, "telco": {"acme", "4420"}, "rival": {"telco", "acme"}}[account] {
+			if found := v.gets(200, "GET /calls/search?q="+word, "").Body.String(); !strings.Contains(found, `"total":0`) {
+				t.Errorf("%s can find out %s: %s", account, word, found)
+			}
 		}
 		if found := v.gets(200, "GET /cdrs?part=77786", "").Body.String(); account == "acme" && strings.Contains(found, `"seq"`) {
 			t.Errorf("%s can find out the tech prefix: %s", account, found)

@@ -73,13 +73,11 @@ func (x resource[R, S, T]) serve(api huma.API) {
 		Type: huma.TypeObject, Description: "The settings that change, as in PUT; null: back to the default (RFC 7396)",
 	})
 	huma.Register(api, op(http.MethodGet, e.Path, "list-%ss", "List %ss", x.readers...), x.list)
-	huma.Register(api, op(http.MethodGet, one, "get-%s", "Show one %s", x.readers...), x.get)
+	get := op(http.MethodGet, one, "get-%s", "Show one %s", x.readers...)
+	huma.Register(api, get, x.get)
 	huma.Register(api, put, x.put)
 	huma.Register(api, patch, x.patch)
-	x.server.patchers[e.Kind] = patcher{&patch, func(ctx context.Context, in *changing) error {
-		_, err := x.patch(ctx, in)
-		return err
-	}}
+	x.server.editors[e.Kind] = editor{read: &get, write: &patch, put: withoutAnswer(x.put), patch: withoutAnswer(x.patch)}
 	huma.Register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls go on", x.roles...), x.delete)
 }
 

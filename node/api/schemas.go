@@ -47,7 +47,11 @@ func (s *server) addSchemas(api huma.API) {
 	huma.Register(api, op, func(ctx context.Context, _ *Reading) (*page[EntitySchema], error) {
 		var items []EntitySchema
 		for _, e := range fsm.Entities() {
-			items = append(items, EntitySchema{Name: e.Name, Path: e.Path, Key: e.Key, Help: e.Help, Fields: showFields(e.Fields())})
+			fields := e.Fields()
+			if confinedTo(ctx) != "" {
+				fields = fields.Where(func(f *schema.Field) bool { return fsm.AgentMaySet(e.Kind, f.Name) })
+			}
+			items = append(items, EntitySchema{Name: e.Name, Path: e.Path, Key: e.Key, Help: e.Help, Fields: append([]FieldSchema{}, showFields(fields)...)})
 		}
 		return listed(ctx, items, "", 0), nil
 	})

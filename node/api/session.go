@@ -137,7 +137,7 @@ func (s *server) tooManyTries(wait time.Duration) error {
 }
 
 func (s *server) identity(who asker) client.Identity {
-	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Origins: s.origins(who.request)}
+	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Account: who.token.Agent, Origins: s.origins(who.request)}
 	for _, op := range s.operations {
 		if permitted(who.token.Role, op) {
 			out.Operations = append(out.Operations, op.Method+" "+op.Path)
@@ -175,6 +175,14 @@ func (s *server) confirm(me *signedIn, password string) error {
 	return nil
 }
 
+// changeOwn commits a change of the user's own login. It is refused if an administrator has
+// changed the user meanwhile: a thief's request must not undo the reset of a stolen password.
+func (s *server) changeOwn(ctx context.Context, me *signedIn, body fsm.Body) (*object[client.Done], error) {
+	by := authorOf(ctx)
+	by.Agent = "" // a login is no part of an agent's branch
+	return s.commitAt(ctx, "", by, me.revision, body)
+}
+
 func (s *server) changePassword(ctx context.Context, me *signedIn, in *struct{ Body client.PasswordChange }) (*object[client.Done], error) {
 	if err := s.confirm(me, in.Body.Password); err != nil {
 		return nil, err
@@ -182,13 +190,14 @@ func (s *server) changePassword(ctx context.Context, me *signedIn, in *struct{ B
 	if err := setPassword(&me.user, in.Body.New); err != nil {
 		return nil, err
 	}
-	return s.remove(ctx, "", fsm.Patch(me.user.Subject(), schema.Fields{schema.Of(&me.user).Named("password")}))
+	return s.changeOwn(ctx, me, fsm.Patch(me.user.Subject(), schema.Fields{schema.Of(&me.user).Named("password")}))
 }
 
 func offerTOTP(_ context.Context, me *signedIn, _ *struct{}) (*object[client.Authenticator], error) {
 	secret := login.NewSecret()
 	uri := fmt.Sprintf("otpauth://totp/Tandem:%s?secret=%s&issuer=Tandem", me.user.ID, secret)
-	return &object[client.Authenticator]{Body: client.Authenticator{Secret: secret, URI: uri}}, nil
+	rows, err := login.QRCode(uri)
+	return &object[client.Authenticator]{Body: client.Authenticator{Secret: secret, URI: uri, QRCode: rows}}, err
 }
 
 func (s *server) enrolTOTP(ctx context.Context, me *signedIn, in *struct{ Body client.Enrolment }) (*object[client.Done], error) {
@@ -199,5 +208,5 @@ func (s *server) enrolTOTP(ctx context.Context, me *signedIn, in *struct{ Body c
 	if err := s.confirm(me, in.Body.Password); err != nil {
 		return nil, err
 	}
-	return s.remove(ctx, "", &fsm.EnrolTOTP{User: me.user.ID, Key: []byte(s.cfg.Vault.Seal("user "+me.user.ID, in.Body.Secret)), Step: step})
+	return s.changeOwn(ctx, me, &fsm.EnrolTOTP{User: me.user.ID, Key: []byte(s.cfg.Vault.Seal("user "+me.user.ID, in.Body.Secret)), Step: step})
 }

@@ -61,11 +61,12 @@ func (s *server) bySession(who *asker, proof string) *refusal {
 	id, session, _ := strings.Cut(name, ":")
 	var user fsm.User
 	var account fsm.Account
+	var revision uint64
 	var live []fsm.Session
 	s.cfg.State.View(func(st *fsm.State) {
 		user, _ = st.User(id)
 		account, _ = st.Account(user.Account)
-		live = user.LiveSessions(st.At())
+		live, revision = user.LiveSessions(st.At()), st.Revision(user.Subject())
 	})
 	hash := client.Credential{Secret: secret}.Hash()
 	i := slices.IndexFunc(live, func(one fsm.Session) bool {
@@ -77,15 +78,19 @@ func (s *server) bySession(who *asker, proof string) *refusal {
 	case i < 0 || !user.MayComeFrom(who.from):
 		return problem(http.StatusUnauthorized, client.CodeUnauthorized, "the session has ended, or is not for this address").hint("sign in again")
 	}
-	who.token = fsm.Token{ID: "user:" + user.ID, Name: user.ID, Role: user.Role}
-	who.signedIn = &signedIn{user: user, account: account, session: live[i], proof: proof}
+	who.token = fsm.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role}
+	if user.Role == fsm.RoleAgent {
+		who.token.Agent = user.Account
+	}
+	who.signedIn = &signedIn{user: user, revision: revision, account: account, session: live[i], proof: proof}
 	return nil
 }
 
 // signedIn is a user who asks.
 type signedIn struct {
-	user    fsm.User
-	account fsm.Account // of a portal user
-	session fsm.Session
-	proof   string
+	user     fsm.User
+	revision uint64      // of the user
+	account  fsm.Account // of a portal user
+	session  fsm.Session
+	proof    string
 }

@@ -231,3 +231,33 @@ func TestCrossOrigin(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnChangeLosesAgainstAReset(t *testing.T) {
+	w := newWorld(t)
+	thief := w.user("olga", client.Patch{"role": "viewer"})
+	thief.signIn(200, "olga", userPassword, "")
+	w.overtaking = &fsm.Put{Record: &fsm.User{ID: "olga", Role: "viewer", Password: "reset"}}
+	thief.gets(412, "PUT /session/password", fmt.Sprintf(`{"password": %q, "new": "nine busy otters"}`, userPassword))
+}
+
+func TestPeopleOfAReseller(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	foreign := w.place(1, "8613800138000")
+	_, err := w.admin.CreateObject(t.Context(), fsm.SubjectUser.Entity(), "x", client.Patch{"role": "agent", "account": "acme"})
+	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
+	v := w.user("nora", client.Patch{"role": "agent", "account": "north"})
+	v.signIn(200, "nora", userPassword, "")
+	v.gets(200, "PATCH /accounts/bakery", `{"credit": "5"}`)
+	v.gets(403, "PATCH /accounts/north", `{"credit": "5"}`)
+	v.gets(403, "PATCH /users/nora", `{"role": "admin"}`)
+	v.gets(404, "GET /accounts/acme", "")
+	v.gets(404, "GET /calls/"+callID(foreign), "")
+	for request, hidden := range map[string]string{"GET /calls/search?account=acme": "8613", "GET /schemas": `"max_owed"`} {
+		if strings.Contains(v.gets(200, request, "").Body.String(), hidden) {
+			t.Errorf("%s shows %s", request, hidden)
+		}
+	}
+	v.gets(200, "PUT /session/password", fmt.Sprintf(`{"password": %q, "new": "nine busy otters"}`, userPassword))
+	v.gets(401, "GET /accounts", "")
+}

@@ -34,14 +34,15 @@ var epoch = fsm.Time(time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC).UnixMicro())
 // world is the API over a real state machine, behind a cluster of one node that
 // applies commands directly.
 type world struct {
-	t       *testing.T
-	url     string
-	handler http.Handler
-	dataDir string
-	cdrs    *cdr.Store
-	admin   *client.Client
-	logs    *bytes.Buffer
-	kept    ring // SIP messages
+	t          *testing.T
+	url        string
+	handler    http.Handler
+	dataDir    string
+	cdrs       *cdr.Store
+	admin      *client.Client
+	logs       *bytes.Buffer
+	kept       ring     // SIP messages
+	overtaking fsm.Body // is applied just before each proposal
 
 	mu     sync.Mutex // the fields below
 	state  *fsm.State
@@ -189,6 +190,9 @@ func (w *world) Propose(_ context.Context, _ cluster.Priority, key string, body 
 	key, body, err = fsm.DecodeBody(b)
 	if err != nil {
 		return fsm.Result{}, err
+	}
+	if w.overtaking != nil {
+		w.must(w.overtaking)
 	}
 	return w.apply(key, body), nil
 }
@@ -353,6 +357,15 @@ func (w *world) place(n byte, callee string) fsm.CallID {
 // owned commits a command of node n1.
 func (w *world) owned(body fsm.Body) fsm.Result {
 	w.t.Helper()
+	r := w.tryOwned(body)
+	if r.Code != fsm.OK {
+		w.t.Fatalf("%s: %s: %s", body.Kind(), r.Code, r.Detail)
+	}
+	return r
+}
+
+// tryOwned is owned for a command that may be refused.
+func (w *world) tryOwned(body fsm.Body) fsm.Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.index++
@@ -361,9 +374,6 @@ func (w *world) owned(body fsm.Body) fsm.Result {
 	done := w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []fsm.Command{{Origin: origin, Body: body}}})
 	if err := w.cdrs.Append(&done); err != nil {
 		w.t.Error(err)
-	}
-	if r := done.Results[0]; r.Code != fsm.OK {
-		w.t.Fatalf("%s: %s: %s", body.Kind(), r.Code, r.Detail)
 	}
 	return done.Results[0]
 }

@@ -5,16 +5,22 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/media"
 )
 
 // visit is an event for a shard: look at every call.
 type visit struct {
+	only fsm.CallID // unless it is zero: at this one alone
 	each func(*Call)
 	done chan<- int // hears how many calls have left whose relay goes on
 }
 
 func (s *shard) visit(v visit) {
-	for _, e := range s.calls {
+	if v.only == (fsm.CallID{}) {
+		for _, e := range s.calls {
+			v.each(e.call)
+		}
+	} else if e, ok := s.calls[v.only]; ok {
 		v.each(e.call)
 	}
 	v.done <- len(s.retired)
@@ -83,6 +89,24 @@ func (c *Control) Silent(ctx context.Context, quiet time.Duration) ([]fsm.CallID
 		return nil, err
 	}
 	return ids, nil
+}
+
+// MediaStats returns what the relay has counted so far of the caller's and the callee's
+// RTP: nothing for a call that is not relayed here.
+func (c *Control) MediaStats(ctx context.Context, id fsm.CallID) ([2]fsm.MediaStats, error) {
+	var stats media.Stats
+	done := make(chan int, 1)
+	c.shard(id).post(item{ev: visit{only: id, done: done, each: func(call *Call) {
+		if call.media.session != nil {
+			stats = call.media.session.Stats()
+		}
+	}}}) // a full mailbox has better things to do, and ctx ends
+	select {
+	case <-done:
+		return [2]fsm.MediaStats{flow(stats.From[media.A]), flow(stats.From[media.B])}, nil
+	case <-ctx.Done():
+		return [2]fsm.MediaStats{}, ctx.Err()
+	}
 }
 
 // Settled says that no call on a listener is in the middle of something that a new

@@ -72,7 +72,7 @@ func (c *Client) VerifyAudit(ctx context.Context, contains string) (chain AuditC
 	return chain, err
 }
 
-// Undo gives the settings that a change has touched their old values back.
+// Undo takes a change back: of settings or a parameter, a creation or a removal.
 func (c *Client) Undo(ctx context.Context, seq uint64) (d Done, err error) {
 	_, err = c.post(ctx, path("audit", formatUint(seq), "undo"), NewKey(), nil, &d)
 	return d, err

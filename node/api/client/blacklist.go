@@ -100,3 +100,34 @@ type NumberGroup struct {
 	ID string `json:"id"`
 	NumberGroupSettings
 }
+
+// BlacklistTrial says what a dry run of the blacklist is to try.
+type BlacklistTrial struct {
+	Parameters map[string]string `json:"parameters,omitempty" maxProperties:"32" doc:"Values in place of those in force, by name"`
+}
+
+// BlacklistDryRun is what the blacklist would have done to past calls.
+type BlacklistDryRun struct {
+	Since    Time      `json:"since" doc:"A day ago, or the end of the 500,000th call from now back"`
+	Records  int       `json:"records" doc:"That were read"`
+	Numbers  int       `json:"numbers" doc:"That would have been blocked"`
+	Refused  int       `json:"refused" doc:"Calls that would have been refused"`
+	Answered int       `json:"answered" doc:"Of those, the calls that were in fact answered"`
+	Listings []Listing `json:"listings" nullable:"false" doc:"The 200 numbers with the most refused calls"`
+}
+
+// Listing is a number that would have been blocked.
+type Listing struct {
+	Number   string `json:"number"`
+	List     string `json:"list" enum:"malicious,no-answer,concurrent"`
+	Account  string `json:"account,omitempty" doc:"absent: for all accounts"`
+	At       Time   `json:"at" doc:"For the first time"`
+	Refused  int    `json:"refused"`
+	Answered int    `json:"answered"`
+}
+
+// DryRunBlacklist tries parameters on the calls of the last day, and changes nothing.
+func (c *Client) DryRunBlacklist(ctx context.Context, t BlacklistTrial) (out BlacklistDryRun, err error) {
+	_, err = c.post(ctx, "/blacklist/dry-run", "", t, &out)
+	return out, err
+}

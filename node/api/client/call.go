@@ -41,7 +41,14 @@ type Call struct {
 	Silent    bool           `json:"silent,omitempty" doc:"No RTP arrives"`
 	Owners    []Owner        `json:"owners,omitempty" nullable:"false"`
 
-	VendorPrice billing.Price `json:"vendor_price,omitzero" doc:"Per minute, of the routing gateway that rings or answered"`
+	VendorPrice    billing.Price  `json:"vendor_price,omitzero" doc:"Per minute, of the routing gateway that rings or answered"`
+	Vendor         string         `json:"vendor,omitempty" doc:"The account of that gateway"`
+	VendorCost     billing.Amount `json:"vendor_cost,omitzero" doc:"So far"`
+	VendorCurrency string         `json:"vendor_currency,omitempty"`
+	SentCallee     string         `json:"sent_callee,omitempty" doc:"As that gateway got it"`
+
+	MediaA Media `json:"media_a,omitzero" doc:"RTP from the caller since the call came to its owner; not in lists"`
+	MediaB Media `json:"media_b,omitzero" doc:"The same from the callee"`
 }
 
 // Owner is one line of a call's owner history.

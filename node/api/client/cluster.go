@@ -144,3 +144,16 @@ func (c *Client) Checkpoints(ctx context.Context) (List[Checkpoint], error) {
 }
 
 func formatUint(n uint64) string { return strconv.FormatUint(n, 10) }
+
+// Election is a change of the leader, as one node has seen it.
+type Election struct {
+	At     Time    `json:"at"`
+	Term   uint64  `json:"term"`
+	Leader string  `json:"leader"`
+	Gap    Seconds `json:"gap" doc:"For how long the node knew no leader before"`
+}
+
+// Elections returns those that the asked node has seen since its start, newest first.
+func (c *Client) Elections(ctx context.Context) (List[Election], error) {
+	return fetch[Election](ctx, c, "/raft/elections", Page{}.values())
+}

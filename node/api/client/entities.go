@@ -807,8 +807,8 @@ func (c *Client) DeleteSubscription(ctx context.Context, id string) (Done, error
 // UserSettings is what operators decide about users.
 type UserSettings struct {
 	Name         string   `json:"name,omitzero" maxLength:"64" doc:"Full name"`
-	Role         string   `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,portal" doc:"What the user may do; portal: see one account and nothing else"`
-	Account      string   `json:"account,omitzero" maxLength:"64" doc:"With the role portal: the customer or carrier that the user belongs to"`
+	Role         string   `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,portal,agent" doc:"What the user may do; portal: see one account and nothing else; agent: manage the customers of one"`
+	Account      string   `json:"account,omitzero" maxLength:"64" doc:"With the role portal or agent: the customer, carrier or agent that the user belongs to"`
 	Password     string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 12 characters; a new one ends the user's sessions"`
 	Disabled     bool     `json:"disabled,omitzero" doc:"The user cannot sign in"`
 	Networks     []string `json:"networks,omitzero" nullable:"false" maxItems:"32" doc:"Addresses or networks that the user may come from; default: anywhere"`

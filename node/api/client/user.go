@@ -28,7 +28,7 @@ type SignIn struct {
 type Identity struct {
 	Name       string   `json:"name"`
 	Role       string   `json:"role"`
-	Account    string   `json:"account,omitempty" doc:"The only one that the user sees"`
+	Account    string   `json:"account,omitempty" doc:"The only one that the user sees, or the agent whose branch they see"`
 	Session    string   `json:"session,omitempty" doc:"absent: a token asks"`
 	HasTOTP    bool     `json:"has_totp,omitempty"`
 	Ticket     string   `json:"ticket,omitempty" doc:"A bearer token for all nodes, good from this IP address while the session lasts"`
@@ -54,8 +54,9 @@ type PasswordChange struct {
 
 // Authenticator is a new key for an authenticator app. It counts once an [Enrolment] confirms it.
 type Authenticator struct {
-	Secret string `json:"secret" doc:"Base32"`
-	URI    string `json:"uri" doc:"The same for apps that follow links"`
+	Secret string   `json:"secret" doc:"Base32"`
+	URI    string   `json:"uri" doc:"The same for apps that follow links"`
+	QRCode []string `json:"qr_code" nullable:"false" doc:"The URI as rows of modules: 1 is dark, 0 light"`
 }
 
 // Enrolment confirms an [Authenticator].

@@ -43,7 +43,7 @@ type Options = {
 };
 
 const answerTimeout = 6_000; // a node waits four seconds for a leader before it says so
-const transferTimeout = 600_000;
+export const transferTimeout = 600_000;
 const retryFor = 15_000; // several elections long
 const retryPause = 300;
 

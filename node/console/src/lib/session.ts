@@ -24,8 +24,14 @@ export async function signOut() {
 /** may says whether to offer an operation, such as "DELETE /calls/{id}". The API is what enforces it. */
 export const may = (operation: string) => identity.value?.operations.includes(operation) ?? false;
 
-/** isStaff is false for the people of one customer or carrier. */
+/** isStaff is false for the people of one customer, carrier or agent. */
 export const isStaff = () => !identity.value?.account;
+
+/** ownAgent is the agent whose customers the user manages, if any. */
+export const ownAgent = () => (identity.value?.role === "agent" ? identity.value.account : undefined);
+
+/** hasCustomers is true for users who see more than one account. */
+export const hasCustomers = () => isStaff() || !!ownAgent();
 
 const activityEvery = 60_000;
 let lastActivity = 0;

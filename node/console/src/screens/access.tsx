@@ -12,6 +12,7 @@ import type { Authenticator, Session, Token, User } from "../lib/types";
 import { Task, toast } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Dialog, Facts, Page } from "../ui/layout";
+import { QRCode } from "../ui/qr-code";
 import { Table } from "../ui/table";
 import { type Extras, Ref } from "./entities";
 
@@ -98,6 +99,7 @@ export function Tokens() {
         title={t("Role")}
         options={roles.filter((role) => role !== "portal").map((role) => [role, label(role)])}
       />
+      <Input name="agent" title={t("Agent")} help={t("Only with the role agent.")} suggest="/accounts" />
       <Input name="days" title={t("Valid for days")} type="number" min={1} />
     </Action>
   );
@@ -195,7 +197,8 @@ function Enrol() {
       <Task title={title} run={() => ask<Authenticator>("POST", "/session/totp").then(setOffer)} />
       {offer && (
         <Dialog title={title} onClose={() => setOffer(undefined)}>
-          <p>{t("Enter this key in the app, then the code that it shows.")}</p>
+          <p>{t("Scan this with the app or enter the key, then type the code that it shows.")}</p>
+          <QRCode rows={offer.qr_code} title={t("QR code")} />
           <a href={offer.uri}>
             <code class="secret">{offer.secret.replace(/.{4}/g, "$& ")}</code>
           </a>

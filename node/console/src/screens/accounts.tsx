@@ -42,7 +42,11 @@ export const accounts: Extras<Account> = {
   ),
   tabs: (a) => [
     { name: "ledger", title: t("Ledger"), content: <Ledger of={a} /> },
-    { name: "traffic", title: t("Traffic"), content: <Quality by={a.type === "vendor" ? "vendor" : "account"} name={a.id} /> },
+    may("GET /traffic") && {
+      name: "traffic",
+      title: t("Traffic"),
+      content: <Quality by={a.type === "vendor" ? "vendor" : "account"} name={a.id} />,
+    },
     { name: "cdrs", title: t("Calls"), content: <Records search={{ account: a.id }} /> },
     may("GET /gateways/mapping") && { name: "gateways", title: t("Gateways"), content: <GatewaysOf account={a} /> },
     a.type === "client" && { name: "packages", title: t("Packages"), content: <Purchases of={a} /> },

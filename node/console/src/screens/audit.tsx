@@ -84,6 +84,10 @@ function Difference({ of }: { of: AuditedChange }) {
 }
 
 function Undo({ of }: { of: AuditedChange }) {
+  const effects: Record<string, string> = {
+    create: t("It is removed again."),
+    remove: t("It is created again, with these settings:"),
+  };
   return (
     <Action
       title={t("Undo")}
@@ -91,7 +95,7 @@ function Undo({ of }: { of: AuditedChange }) {
       needs="POST /audit/{seq}/undo"
       run={(_, key) => change("POST", `/audit/${of.seq}/undo`, { key })}
     >
-      <p>{t("These settings get their old values back:")}</p>
+      <p>{effects[of.action] ?? t("These settings get their old values back:")}</p>
       <Difference of={of} />
     </Action>
   );

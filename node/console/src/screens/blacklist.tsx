@@ -1,12 +1,13 @@
 import { change } from "../lib/api";
 import { usePages } from "../lib/data";
 import { command, curl } from "../lib/export";
-import { child, to, useRoute, withQuery } from "../lib/route";
+import { child, here, to, useRoute, withQuery } from "../lib/route";
 import { clock, contains, count, duration, label, t } from "../lib/text";
 import type { BlacklistEntry } from "../lib/types";
 import { Action, Input, type Values } from "../ui/form";
 import { Badge, Card, Filter, Page } from "../ui/layout";
 import { Table } from "../ui/table";
+import { BlacklistRules } from "./blacklist-rules";
 
 const evidence = (e: BlacklistEntry) =>
   e.manual
@@ -17,14 +18,14 @@ const timeLeft = (e: BlacklistEntry) =>
   e.until ? duration(Math.max(Date.parse(e.until) - Date.now(), 0) / 1000) : t("Until it is lifted");
 
 export function Blacklist() {
-  const { q = "" } = useRoute().query;
+  const { q = "", open } = useRoute().query;
   const list = usePages<BlacklistEntry>("/blacklist", {}, 500);
   const lift = (e: BlacklistEntry) =>
     change("DELETE", withQuery(child("/blacklist", e.number), { list: e.list, scope: e.scope }));
   const actions = (
     <>
-      <a class="button" href={to("/params", { q: "black list" })}>
-        {t("Rules")}
+      <a class="button" href={here({ open: "rules" })}>
+        {t("Rules and dry run")}
       </a>
       <Add />
     </>
@@ -53,6 +54,7 @@ export function Blacklist() {
           ]}
         />
       </Card>
+      {open && <BlacklistRules />}
     </Page>
   );
 }

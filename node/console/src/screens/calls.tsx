@@ -11,6 +11,7 @@ import { Failure } from "../ui/feedback";
 import { Action } from "../ui/form";
 import { Badge, Card, Drawer, Facts, Filter, Page } from "../ui/layout";
 import { type Column, Rows } from "../ui/table";
+import { audioText } from "./cdrs";
 import { Ref } from "./entities";
 import { Ladder } from "./ladder";
 import { SimulateLink } from "./simulator";
@@ -96,13 +97,16 @@ function LiveCall({ id }: { id: string }) {
               [t("Price a minute"), money(call.price, call.currency)],
               [t("Charged"), money(call.cost, call.currency)],
               [t("Reserved"), money(call.reserved, call.currency)],
-              [t("Carrier's price a minute"), call.vendor_price && money(call.vendor_price)],
+              [t("Carrier's price a minute"), call.vendor_price && money(call.vendor_price, call.vendor_currency)],
+              [t("Cost"), call.vendor_cost && money(call.vendor_cost, call.vendor_currency)],
               [t("Account"), <Ref path="/accounts" id={call.account} />],
-              [t("Mapping gateway"), <Ref path="/gateways/mapping" id={call.ingress} />],
+              [t("Mapping gateway"), call.ingress && <Ref path="/gateways/mapping" id={call.ingress} />],
               [t("Routing gateway"), call.egress && <Ref path="/gateways/routing" id={call.egress} />],
               [t("Source"), call.source],
               [t("Node"), call.owners?.map((owner) => owner.node).join(" → ") || call.node],
               [t("Codec"), call.codec],
+              [t("Audio from the caller"), call.media_a && audioText(call.media_a)],
+              [t("Audio from the callee"), call.media_b && audioText(call.media_b)],
               ["Call-ID", call.sip_call_id],
             ]}
           />

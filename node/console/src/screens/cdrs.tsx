@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { pace, useGet, usePages } from "../lib/data";
 import { command, curl, exportList } from "../lib/export";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
-import { isStaff } from "../lib/session";
+import { hasCustomers, isStaff } from "../lib/session";
 import { preference, useStore } from "../lib/store";
 import { aligned, clock, count, dateTime, delay, duration, instant, label, money, percent, t } from "../lib/text";
 import type { Attempt, CallRate, CDR, Media } from "../lib/types";
@@ -42,7 +42,7 @@ const allColumns = (): Record<string, Column<CDR> | false> => ({
   callee: [t("Callee"), (r) => r.callee ?? r.raw_callee],
   area: [t("Area"), (r) => r.rate?.area],
   result: [t("Result"), (r) => <Result of={r} />],
-  account: isStaff() && [t("Account"), (r) => r.account],
+  account: hasCustomers() && [t("Account"), (r) => r.account],
   ingress: [t("Mapping gateway"), (r) => r.ingress],
   egress: isStaff() && [t("Routing gateway"), (r) => r.egress],
   source: [t("Source"), (r) => r.source],
@@ -83,7 +83,7 @@ export function CDRs() {
     >
       <Form key={link} inline submit={t("Search")} run={run}>
         <Input name="part" title={t("Number or Call-ID")} value={part} />
-        {isStaff() && <Input name="account" title={t("Account")} value={account} suggest="/accounts" />}
+        {hasCustomers() && <Input name="account" title={t("Account")} value={account} suggest="/accounts" />}
         {isStaff() && <Input name="gateway" title={t("Gateway")} value={gateway} suggest="/gateways/routing" />}
         <Input name="reason" title={t("Result")} value={reason} placeholder="no-money" />
         <Input name="from" title={t("From")} type="datetime-local" value={dateTime(from)} />
@@ -166,7 +166,7 @@ function Views({ current }: { current: string }) {
 export const rateText = (rate: CallRate, currency?: string) =>
   t("{0} a minute, {1}/{2}, prefix {3}", money(rate.price, currency), rate.first, rate.next, rate.prefix);
 
-const audioText = (m: Media) =>
+export const audioText = (m: Media) =>
   m.packets > 0 &&
   t("{0} packets, {1} lost, jitter {2}", count(m.packets), percent((100 * m.lost) / (m.packets + m.lost)), delay(m.jitter));
 

@@ -5,11 +5,12 @@ import { child } from "../lib/route";
 import { may } from "../lib/session";
 import { useStore } from "../lib/store";
 import { clock, count, delay, label, t } from "../lib/text";
-import type { Checkpoint, Node, Peer, ServiceAddress, Status } from "../lib/types";
+import type { Checkpoint, Election, Node, Peer, ServiceAddress, Status } from "../lib/types";
 import { Task } from "../ui/feedback";
 import { Action, Input } from "../ui/form";
 import { Badge, Card, type Content, Page, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
+import { Upgrade } from "./upgrade";
 
 export const healthTone = { healthy: "good", degraded: "warn", "no-quorum": "bad" } as const;
 
@@ -84,7 +85,27 @@ export function Cluster() {
           />
         </Card>
       </div>
+      <Elections />
     </Page>
+  );
+}
+
+function Elections() {
+  return (
+    <Card
+      title={t("Elections")}
+      actions={<small>{t("as {0} has seen them since its start", useStore(status)?.node ?? "")}</small>}
+    >
+      <Table
+        list={useList<Election>("/raft/elections", {}, pace.live)}
+        columns={[
+          [t("Time"), (e) => clock(e.at)],
+          [t("Leader"), (e) => e.leader],
+          [t("Term"), (e) => e.term, "number"],
+          [t("Without a leader"), (e) => (e.gap ? delay(e.gap) : "–"), "number"],
+        ]}
+      />
+    </Card>
   );
 }
 
@@ -93,23 +114,26 @@ function Nodes() {
   const peers = useList<Peer>("/raft/peers", {}, pace.live).data?.items;
   const peer = (n: Node) => peers?.find((p) => p.node === n.node);
   return (
-    <Card title={t("Nodes")}>
-      <Table
-        list={nodes}
-        columns={[
-          [t("Node"), (n) => <b>{n.node}</b>],
-          [t("State"), (n) => <State of={n} />],
-          [t("Role"), (n) => `${label(peer(n)?.state ?? "")}${n.witness ? ` · ${t("Witness")}` : ""}`],
-          [t("Address"), (n) => peer(n)?.address],
-          [t("Version"), (n) => n.version],
-          [t("Since"), (n) => clock(n.since)],
-          [t("Live calls"), (n) => count(n.calls), "number"],
-          [t("Lag"), (n) => peer(n)?.lag, "number"],
-          [t("Clock offset"), (n) => delay(peer(n)?.wall_offset), "number"],
-          ["", (n) => <Drain node={n} />, "number"],
-        ]}
-      />
-    </Card>
+    <>
+      {nodes.data && <Upgrade nodes={nodes.data.items} />}
+      <Card title={t("Nodes")}>
+        <Table
+          list={nodes}
+          columns={[
+            [t("Node"), (n) => <b>{n.node}</b>],
+            [t("State"), (n) => <State of={n} />],
+            [t("Role"), (n) => `${label(peer(n)?.state ?? "")}${n.witness ? ` · ${t("Witness")}` : ""}`],
+            [t("Address"), (n) => peer(n)?.address],
+            [t("Version"), (n) => n.version],
+            [t("Since"), (n) => clock(n.since)],
+            [t("Live calls"), (n) => count(n.calls), "number"],
+            [t("Lag"), (n) => peer(n)?.lag, "number"],
+            [t("Clock offset"), (n) => delay(peer(n)?.wall_offset), "number"],
+            ["", (n) => <Drain node={n} />, "number"],
+          ]}
+        />
+      </Card>
+    </>
   );
 }
 

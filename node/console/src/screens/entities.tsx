@@ -5,7 +5,7 @@ import { useObject, usePages } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, go, here, to, useRoute } from "../lib/route";
 import { type Entity, idOf, type Item, titleOf, toText, valueOf } from "../lib/schema";
-import { isStaff, may } from "../lib/session";
+import { hasCustomers, may } from "../lib/session";
 import { contains, label, t } from "../lib/text";
 import { Failure } from "../ui/feedback";
 import { Action } from "../ui/form";
@@ -101,7 +101,12 @@ function Details<T>({ entity, extras, id }: Props<T> & { id: string }) {
         <Tabs
           tabs={[
             ...(extras.tabs?.(data.object) ?? []),
-            isStaff() && { name: "settings", title: t("Settings"), content: <Settings entity={entity} current={data} /> },
+            hasCustomers() &&
+              entity.fields.length > 0 && {
+                name: "settings",
+                title: t("Settings"),
+                content: <Settings entity={entity} current={data} />,
+              },
             may("GET /audit") && {
               name: "history",
               title: t("History"),

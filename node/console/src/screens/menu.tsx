@@ -1,6 +1,6 @@
 // Which screens there are. A new screen is one line here; a new entity of the API needs none.
 import { entities, titleOf } from "../lib/schema";
-import { isStaff, may } from "../lib/session";
+import { isStaff, may, ownAgent } from "../lib/session";
 import { t } from "../lib/text";
 import type { Content } from "../ui/layout";
 import { Profile, Sessions, Tokens, users } from "./access";
@@ -13,9 +13,10 @@ import { Cluster } from "./cluster";
 import { Entities, type Extras } from "./entities";
 import { mappingGateways, routingGateways } from "./gateways";
 import { Help } from "./help";
+import { numberSets } from "./numbers";
 import { Overview } from "./overview";
 import { Parameters } from "./parameters";
-import { OwnLedger, OwnPrices } from "./portal";
+import { AgentOverview, OwnLedger, OwnPrices } from "./portal";
 import { rateTables } from "./rates";
 import { Incidents, Qualities } from "./routing";
 import { Simulator } from "./simulator";
@@ -34,7 +35,7 @@ function entity<T>(path: string, extras: Extras<T> = {}): Screen[] {
 /** menu returns the screens that the user may see, under their headings. */
 export function menu(): [string, Screen[]][] {
   const traffic = [
-    screen("/", t("Overview"), <Overview />, "GET /traffic"),
+    screen("/", t("Overview"), ownAgent() ? <AgentOverview /> : <Overview />, "GET /session"),
     screen("/calls", t("Live calls"), <Calls />, "GET /calls/search"),
     screen("/cdrs", t("Call records"), <CDRs />),
     screen("/simulator", t("Route simulator"), <Simulator />, "POST /routes/simulate"),
@@ -64,12 +65,13 @@ export function menu(): [string, Screen[]][] {
     screen("/tokens", t("Tokens"), <Tokens />),
     screen("/help", t("Help"), <Help />, "GET /session"),
   ].flat();
-  const placed = new Set([...traffic, ...business, ...system].map((s) => s.path));
+  const lists = ["/number-lists", "/number-groups"].flatMap((path) => entity(path, numberSets(path)));
+  const placed = new Set([...traffic, ...lists, ...business, ...system].map((s) => s.path));
   const others = entities.value.flatMap((e) => (placed.has(e.path) ? [] : entity(e.path)));
   return [
     [t("Traffic"), traffic],
     [t("Business"), business],
-    [t("Rules and lists"), others],
+    [t("Rules and lists"), [...lists, ...others]],
     [t("System"), system],
   ];
 }

@@ -12,7 +12,7 @@ import { Table } from "../ui/table";
 export function Parameters() {
   const { q = "" } = useRoute().query;
   const { data, error } = useList<Parameter>("/params");
-  const matching = data?.items.filter((p) => contains(q, p.name, p.aliases, p.about, p.changed ? t("Changed") : "")) ?? [];
+  const matching = data?.items.filter((p) => contains(q, p.name, p.aliases, t(p.about), p.changed ? t("Changed") : "")) ?? [];
   return (
     <Page title={t("Parameters")} command={command("param list")} curl={curl("/params")}>
       <Filter />
@@ -28,7 +28,7 @@ export function Parameters() {
                   <>
                     <code>{p.name}</code>
                     <br />
-                    <small>{p.about}</small>
+                    <small>{t(p.about)}</small>
                   </>
                 ),
                 "wrap",
@@ -37,7 +37,7 @@ export function Parameters() {
                 t("Value"),
                 (p) => (
                   <>
-                    <b>{p.value}</b> <small>{p.unit}</small>
+                    <b>{p.value}</b> <small>{t(p.unit ?? "")}</small>
                   </>
                 ),
                 "number",
@@ -70,7 +70,7 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
       needs="PUT /params/{id}"
       run={({ value = "" }, key) => change("PUT", child("/params", p.name), { key, body: { value } })}
     >
-      <Input name="value" title={t("Value")} value={p.value} help={p.about} />
+      <Input name="value" title={t("Value")} value={p.value} help={t(p.about)} />
       <Facts
         of={[
           [t("Range"), p.range],

@@ -15,11 +15,12 @@ import {
   toText,
   valueOf,
 } from "../lib/schema";
-import { may } from "../lib/session";
+import { may, ownAgent } from "../lib/session";
 import { label, t } from "../lib/text";
 import { Copy, toast } from "../ui/feedback";
 import { Form, Input, type InputProps, type Values, valuesOf } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
+import { DialPlanTester, isDialPlan } from "./numbers";
 
 /** commandOf says how the command line calls an entity. */
 export function commandOf({ name }: Entity): { noun: string; role?: string } {
@@ -39,6 +40,7 @@ function editsOf(entity: Entity, item: Item, values: Values): Edit[] {
 export function Create({ entity }: { entity: Entity }) {
   // A link may say whose the new object is, but must not slip in settings that the user does not see.
   const { account } = useRoute().query;
+  const agent = ownAgent();
 
   async function create(values: Values, key: string) {
     const id = values[entity.key];
@@ -49,7 +51,7 @@ export function Create({ entity }: { entity: Entity }) {
 
   return (
     <Form submit={t("Create")} run={create}>
-      <Groups entity={entity} item={{ account }}>
+      <Groups entity={entity} item={{ account, agent }}>
         <Input name={entity.key} title={label(entity.key)} help={t("Cannot be changed later.")} required />
       </Groups>
     </Form>
@@ -210,6 +212,7 @@ function ObjectList({ field, value, disabled }: SettingProps) {
         </div>
       ))}
       <small>{t(field.help)}</small>
+      {isDialPlan(field) && filled.length > 0 && <DialPlanTester rules={filled} />}
     </div>
   );
 }

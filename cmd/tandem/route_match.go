@@ -1,0 +1,54 @@
+package main
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tandem/cmd/tandem/render"
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+func (a *app) routeMatch() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "match NUMBER", Short: "Try a dial plan, a number list or a number group on a number", Args: cobra.ExactArgs(1),
+		Example: "  tandem route match 030123 --plan 00:,0:49\n  tandem route match 4990012345 --group premium",
+	}
+	plan := cmd.Flags().StringSlice("plan", nil, "`rules` as FROM:TO, such as 00:,0:44")
+	list := cmd.Flags().String("list", "", "a number list")
+	group := cmd.Flags().String("group", "", "a number group")
+	cmd.MarkFlagsOneRequired("plan", "list", "group")
+	cmd.MarkFlagsMutuallyExclusive("plan", "list", "group")
+	match := func(ctx context.Context, c *client.Client, number string) (client.NumberMatch, error) {
+		switch {
+		case *list != "":
+			return c.TestNumber(ctx, fsm.SubjectNumberList.Entity(), *list, number)
+		case *group != "":
+			return c.TestNumber(ctx, fsm.SubjectNumberGroup.Entity(), *group, number)
+		}
+		trial := client.DialPlanTrial{Number: number}
+		for _, rule := range *plan {
+			from, to, ok := strings.Cut(rule, ":")
+			if !ok {
+				return client.NumberMatch{}, badUsage("--plan: %q is not FROM:TO", rule)
+			}
+			trial.Rules = append(trial.Rules, client.Transform{From: from, To: to})
+		}
+		return c.TestDialPlan(ctx, trial)
+	}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		m, err := match(ctx, c, args[0])
+		if err != nil {
+			return err
+		}
+		type M = client.NumberMatch
+		return render.Object(a.printer(), m, []render.Column[M]{
+			col("NUMBER", func(m M) any { return m.Number }),
+			col("MATCHES", func(m M) any { return m.Matches }),
+			col("RESULT", func(m M) any { return m.Result }),
+		})
+	})
+	return cmd
+}

@@ -1,0 +1,40 @@
+package fsm
+
+import (
+	"tandem/fsm/fraud"
+	"tandem/fsm/number"
+)
+
+// BlacklistReplay tries parameters of the dynamic blacklist on past calls. It treats
+// gateways that keep a list of their own like all others.
+type BlacklistReplay struct {
+	Params   Params
+	attempts []fraud.PastAttempt
+}
+
+// Add takes a record, unless the blacklist does not count such a call.
+func (b *BlacklistReplay) Add(s *State, r *CDR) {
+	given, _ := number.Normalise(r.RawCaller) // what is no number is not counted
+	exempt := s.listed(listEmergency, r.Callee) || s.listed(listWhite, r.Callee) || s.eitherListed(listWhite, given.Digits, r.Caller)
+	if exempt || r.Ingress == "" || r.Amends != 0 {
+		return
+	}
+	a := fraud.PastAttempt{
+		Start: int64(r.Started), End: int64(r.Ended), Caller: given.Digits, Callee: r.Callee,
+		Routed: r.Egress != "", Answered: r.Answered != 0, RangOut: rangOut(r.Ringing, r.Reason),
+	}
+	if !b.Params.CrossAccount {
+		a.Account = r.Account
+	}
+	b.attempts = append(b.attempts, a)
+}
+
+// Listings returns the numbers that would have been blocked.
+func (b *BlacklistReplay) Listings() []fraud.Listing {
+	p := &b.Params
+	return fraud.Blacklist{
+		Malicious:  fraud.ListRule{List: uint8(Malicious), Rule: fraud.Rule{Limit: p.MaliciousLimit, Within: p.MaliciousWindow}, Lasts: p.MaliciousExpire},
+		NoAnswer:   fraud.ListRule{List: uint8(NoAnswer), Rule: fraud.Rule{Limit: p.NoAnswerLimit, Within: p.NoAnswerWindow}, Lasts: p.NoAnswerExpire},
+		Concurrent: fraud.ListRule{List: uint8(Concurrent), Rule: fraud.Rule{Limit: p.ConcurrentLimit}, Lasts: p.ConcurrentExpire},
+	}.Replay(b.attempts)
+}

@@ -1,0 +1,67 @@
+package api
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+// randomCalls makes the same calls in each world, and returns how many were refused.
+func (w *world) randomCalls() (refused int) {
+	w.business()
+	random := rand.New(rand.NewPCG(1, 2))
+	source, _ := fsm.ParseAddr("192.0.2.10:5060")
+	const calls, longest = 200, 8
+	var ends [calls + longest][]*fsm.EndCall
+	for i := range ends {
+		w.wait(10 * time.Second)
+		for _, end := range ends[i] {
+			w.owned(end)
+		}
+		if i >= calls {
+			continue
+		}
+		id, until, answered := fsm.CallID{1, byte(i)}, i+1+random.IntN(longest), random.IntN(2) == 0
+		start := &fsm.StartCall{Call: id, Source: source, Caller: fmt.Sprint(44200 + random.IntN(6)), Callee: fmt.Sprint(8613800 + random.IntN(20))}
+		if w.tryOwned(start).Code != fsm.OK {
+			refused++
+			continue
+		}
+		end := &fsm.EndCall{Call: id, Epoch: 1, How: fsm.EndFact, Reason: fsm.EndCanceled}
+		if w.owned(&fsm.Progress{Call: id, Epoch: 1}); answered {
+			w.owned(&fsm.AnswerCall{Call: id, Epoch: 1})
+			end.Reason = fsm.EndNormal
+		}
+		ends[until] = append(ends[until], end)
+	}
+	return refused
+}
+
+// A dry run refuses as many calls as the state machine does with those parameters in force.
+func TestBlacklistDryRunPredictsApply(t *testing.T) {
+	const prefix = "SS_BLACK_LIST_"
+	open := newWorld(t)
+	open.randomCalls()
+	for _, parameters := range []map[string]string{
+		{prefix + "MALICIOUS_CALL_LIMIT": "10", prefix + "MALICIOUS_CALL_EXPIRE": "125"},
+		{prefix + "CALLER_CONCURRENT_LIMIT": "3", prefix + "CALLER_CONCURRENT_EXPIRE": "125"},
+		{prefix + "NO_ANSWER_LIMIT": "3"},
+		{prefix + "MALICIOUS_CALL_LIMIT": "14", prefix + "CALLER_CONCURRENT_LIMIT": "4", prefix + "NO_ANSWER_LIMIT": "3"},
+	} {
+		strict := newWorld(t)
+		for name, value := range parameters {
+			strict.must(&fsm.SetParameter{Name: name, Value: value})
+		}
+		run, err := open.admin.DryRunBlacklist(t.Context(), client.BlacklistTrial{Parameters: parameters})
+		if want := strict.randomCalls(); err != nil || run.Refused != want || want == 0 {
+			t.Errorf("%v: %d refused in the dry run, %d in fact; %v", parameters, run.Refused, want, err)
+		}
+	}
+	_, err := open.admin.DryRunBlacklist(t.Context(), client.BlacklistTrial{Parameters: map[string]string{"NO_SUCH": "1"}})
+	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
+}

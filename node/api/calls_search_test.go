@@ -1,0 +1,25 @@
+package api
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"tandem/fsm"
+)
+
+func TestSortWindow(t *testing.T) {
+	const size, window = 100, 7
+	at := func(place int) callMatch { return callMatch{fsm.Time(place / 3), fsm.CallID{byte(place)}} }
+	for from := range size {
+		var matches []callMatch
+		for _, place := range rand.Perm(size) {
+			matches = append(matches, at(place))
+		}
+		sortWindow(matches, from, from+window)
+		for place := from; place < min(from+window, size); place++ {
+			if matches[place] != at(place) {
+				t.Fatalf("window from %d: place %d has %v", from, place, matches[place])
+			}
+		}
+	}
+}

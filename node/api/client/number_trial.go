@@ -1,0 +1,32 @@
+package client
+
+import (
+	"context"
+
+	"tandem/fsm"
+)
+
+// DialPlanTrial is a number to be rewritten by rules that need not be saved anywhere.
+type DialPlanTrial struct {
+	Rules  []Transform `json:"rules" nullable:"false" maxItems:"1024"`
+	Number string      `json:"number" maxLength:"128"`
+}
+
+// NumberMatch says what a dial plan, number list or number group makes of a number.
+type NumberMatch struct {
+	Number  string `json:"number" doc:"Normalised"`
+	Matches bool   `json:"matches" doc:"A rule applies to it, or the list or group contains it"`
+	Result  string `json:"result,omitempty" doc:"Of a dial plan; random digits differ from call to call"`
+}
+
+// TestDialPlan rewrites a number as a gateway with these rules would.
+func (c *Client) TestDialPlan(ctx context.Context, t DialPlanTrial) (out NumberMatch, err error) {
+	_, err = c.post(ctx, "/dial-plans/test", "", t, &out)
+	return out, err
+}
+
+// TestNumber looks a number up in a number list or a number group.
+func (c *Client) TestNumber(ctx context.Context, e *fsm.Entity, id, number string) (out NumberMatch, err error) {
+	_, err = c.get(ctx, e.Path+path(id, "test", number), nil, &out)
+	return out, err
+}

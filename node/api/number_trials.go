@@ -1,0 +1,66 @@
+package api
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/fsm/number"
+	"tandem/node/api/client"
+)
+
+type testNumber struct {
+	Named
+	Reading
+	Number string `path:"number" maxLength:"128"`
+}
+
+func (s *server) addNumberTrials(api huma.API) {
+	op := func(method, path, id, summary string) huma.Operation {
+		return tagged("number lists", operation(api, method, path, id, summary))
+	}
+	huma.Register(api, op(http.MethodPost, "/dial-plans/test", "test-dial-plan", "Rewrite a number by a dial plan that need not be saved"), testDialPlan)
+	for _, e := range []*fsm.Entity{fsm.SubjectNumberList.Entity(), fsm.SubjectNumberGroup.Entity()} {
+		test := op(http.MethodGet, e.Path+"/{id}/test/{number}", "test-"+strings.ReplaceAll(e.Name, " ", "-"), "Say whether a "+e.Name+" contains a number")
+		huma.Register(api, test, func(_ context.Context, in *testNumber) (*object[client.NumberMatch], error) {
+			return s.testNumber(fsm.Subject{Kind: e.Kind, ID: in.ID}, in.Number)
+		})
+	}
+}
+
+func (s *server) testNumber(set fsm.Subject, text string) (*object[client.NumberMatch], error) {
+	n, err := number.Normalise(text)
+	if err != nil {
+		return nil, badField("path.number", "", "%v", err)
+	}
+	out := &object[client.NumberMatch]{}
+	s.cfg.State.View(func(st *fsm.State) {
+		if st.Record(set) == nil {
+			err = missing(set)
+		}
+		out.Index, out.Body = st.Index(), client.NumberMatch{Number: n.Digits, Matches: st.ContainsNumber(set, n.Digits)}
+	})
+	return out, err
+}
+
+func testDialPlan(_ context.Context, in *struct{ Body client.DialPlanTrial }) (*object[client.NumberMatch], error) {
+	n, err := number.Normalise(in.Body.Number)
+	if err != nil {
+		return nil, badField("body.number", "", "%v", err)
+	}
+	var rules []number.Rule
+	for _, r := range in.Body.Rules {
+		rules = append(rules, number.Rule{From: r.From, To: r.To})
+	}
+	plan, err := number.CompileSent(rules)
+	if err != nil {
+		return nil, badField("body.rules", "", "%v", err).hint("tandem help numbers")
+	}
+	out := &object[client.NumberMatch]{Body: client.NumberMatch{Number: n.Digits}}
+	out.Body.Result, out.Body.Matches = plan.Apply(n.Digits, rand.Uint64())
+	return out, nil
+}

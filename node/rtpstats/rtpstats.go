@@ -1,0 +1,82 @@
+// Package rtpstats fetches the packet counts, loss and jitter of a live call from the node
+// that relays it. They change fifty times a second, so the replicated state gets them only
+// when the call ends.
+//
+// It owns one RPC between nodes. It never stores or commits anything, and never makes a
+// call wait: a busy owner leaves the question unanswered.
+//
+//	stats := rtpstats.New("n1", cluster, calls)
+//	sides, err := stats.Of(ctx, call.Owner, call.ID)
+package rtpstats
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"tandem/cluster"
+	"tandem/cluster/wire"
+	"tandem/fsm"
+	"tandem/node/call"
+)
+
+const (
+	rpcName = "call.rtpstats"
+	// maxWait is short, because a call is shown without its statistics rather than late.
+	maxWait = 500 * time.Millisecond
+)
+
+// Fetcher asks the owners of calls.
+type Fetcher struct {
+	self  fsm.NodeID
+	peers *cluster.Cluster
+	calls *call.Control
+}
+
+// New returns a fetcher, and answers those of other nodes. Calls is nil on a witness.
+func New(self fsm.NodeID, peers *cluster.Cluster, calls *call.Control) *Fetcher {
+	f := &Fetcher{self, peers, calls}
+	peers.Handle(rpcName, f.answer)
+	return f
+}
+
+// Of returns the statistics of what the caller and the callee have sent to the present owner.
+func (f *Fetcher) Of(ctx context.Context, owner fsm.NodeID, id fsm.CallID) (sides [2]fsm.MediaStats, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	if owner == f.self {
+		if f.calls == nil {
+			return sides, errors.New("a witness relays no calls")
+		}
+		return f.calls.MediaStats(ctx, id)
+	}
+	answer, err := f.peers.Call(ctx, string(owner), rpcName, id[:])
+	if err != nil {
+		return sides, err
+	}
+	d := wire.Decoder(answer)
+	fields(d, &sides)
+	return sides, d.Finish()
+}
+
+func (f *Fetcher) answer(ctx context.Context, _ string, request []byte) ([]byte, error) {
+	if len(request) != len(fsm.CallID{}) {
+		return nil, errors.New("not the id of a call")
+	}
+	sides, err := f.Of(ctx, f.self, fsm.CallID(request))
+	if err != nil {
+		return nil, err
+	}
+	e := wire.Encoder(nil)
+	fields(e, &sides)
+	return e.Buffer(), e.Err()
+}
+
+func fields(c *wire.Codec, sides *[2]fsm.MediaStats) {
+	for i := range sides {
+		c.Uint(&sides[i].Packets)
+		c.Uint(&sides[i].Bytes)
+		c.Uint(&sides[i].Lost)
+		wire.Int(c, &sides[i].Jitter)
+	}
+}
