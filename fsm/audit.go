@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"cmp"
+	"strconv"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/schema"
@@ -51,6 +52,12 @@ func subjectOf(b Body) Subject {
 		return Subject{SubjectAccount, b.Account}
 	case *ClearIncidents:
 		return Subject{SubjectAccount, b.Account}
+	case *SetAlarm:
+		return Subject{SubjectAlarm, strconv.FormatUint(b.ID, 10)}
+	case *RaiseAlarm:
+		return Subject{SubjectAlarm, b.Subject}
+	case *Redeliver:
+		return Subject{SubjectChannel, b.Channel}
 	case *GatewayHealth:
 		return Subject{SubjectRouting, b.Gateway}
 	case *ChargeExternal:

@@ -58,6 +58,13 @@ const (
 	KindOriginate
 	KindTransferCall
 	KindPlay
+	KindInstallAlarmRules
+	KindReportSymptoms
+	KindSetAlarm
+	KindRaiseAlarm
+	KindDeliver
+	KindRedeliver
+	KindBackupTaken
 )
 
 // Origin says who proposes a command, so that a retry or a duplicate changes

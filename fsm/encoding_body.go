@@ -55,6 +55,13 @@ var commands = [...]struct {
 	KindEndSession:           {"EndSession", empty[EndSession], true},
 	KindEnrolTOTP:            {"EnrolTOTP", empty[EnrolTOTP], true},
 	KindUnlockUser:           {"UnlockUser", empty[UnlockUser], true},
+	KindInstallAlarmRules:    {"InstallAlarmRules", empty[InstallAlarmRules], false},
+	KindReportSymptoms:       {"ReportSymptoms", empty[ReportSymptoms], false},
+	KindSetAlarm:             {"SetAlarm", empty[SetAlarm], true},
+	KindRaiseAlarm:           {"RaiseAlarm", empty[RaiseAlarm], true},
+	KindDeliver:              {"Deliver", empty[Deliver], false},
+	KindRedeliver:            {"Redeliver", empty[Redeliver], true},
+	KindBackupTaken:          {"BackupTaken", empty[BackupTaken], false},
 }
 
 func empty[T any, P interface {

@@ -52,6 +52,8 @@ func LevelOf(b Body) uint16 {
 		}
 	case callOrder:
 		return levelReports
+	case alarmCommand:
+		return levelReports
 	case userCommand:
 		return levelUsers
 	case *Put:

@@ -34,6 +34,8 @@ var entities = []Entity{
 	numberGroupEntity,
 	numberListEntity,
 	calendarEntity,
+	channelEntity,
+	alarmRuleEntity,
 	rateTableEntity,
 	accountEntity,
 	exchangeRateEntity,

@@ -10,6 +10,7 @@ import (
 type store interface {
 	catalogue
 	put(*State, *Put) Result
+	edit(s *State, id string) Record
 	remove(s *State, id string) Result
 }
 
@@ -57,6 +58,13 @@ func (t tableStore[V, P]) blank(id string) Record {
 func (t tableStore[V, P]) get(s *State, id string) Record {
 	if v, ok := one(t.table(s), id); ok {
 		return P(&v)
+	}
+	return nil
+}
+
+func (t tableStore[V, P]) edit(s *State, id string) Record {
+	if v := t.table(s).edit(id); v != nil {
+		return P(v)
 	}
 	return nil
 }

@@ -19,11 +19,32 @@ const (
 	KeeperMapping                   // those of a mapping gateway
 	KeeperRouting                   // our password with a routing gateway
 	KeeperUser                      // the key of a user's authenticator
+	KeeperRecord                    // that of a [SecretRecord]
 )
+
+// SecretRecord is a record with one sealed secret. Its entity has at most [MaxPage] records.
+type SecretRecord interface {
+	Record
+	// Sealed returns for whom the secret is sealed, and where the record keeps it.
+	Sealed() (owner string, secret *string)
+}
+
+// SecretRecords returns copies of all of them.
+func (s *State) SecretRecords() (out []SecretRecord) {
+	for _, e := range entities {
+		if _, ok := e.New("").(SecretRecord); ok {
+			for _, r := range s.Records(&e, "", MaxPage) {
+				out = append(out, r.(SecretRecord))
+			}
+		}
+	}
+	return out
+}
 
 // Resealed is a secret that was opened and sealed again, with the cluster's new key.
 type Resealed struct {
 	Keeper Keeper
+	Entity SubjectKind // of KeeperRecord
 	ID     string
 	Old    string
 	New    string
@@ -64,6 +85,13 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 			swap(&g.Access.SHA256)
 			swap(&g.Access.MD5)
 		}
+	case KeeperRecord:
+		if e := r.Entity.Entity(); e != nil {
+			if record, ok := e.store.(store).edit(s, r.ID).(SecretRecord); ok {
+				_, secret := record.Sealed()
+				swap(secret)
+			}
+		}
 	case KeeperUser:
 		if u := s.users.edit(r.ID); u != nil {
 			swap(&u.TOTP)
@@ -77,11 +105,13 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 }
 
 func (r *Resealed) fields(c *wire.Codec) {
-	wire.Enum(c, &r.Keeper, KeeperUser)
+	wire.Enum(c, &r.Keeper, KeeperRecord)
 	name(c, &r.ID)
 	c.String(&r.Old, maxSealed)
 	c.String(&r.New, maxSealed)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &r.Entity, func(c *wire.Codec, k *SubjectKind) { wire.Enum(c, k, subjectKinds-1) })
+	x.End()
 }
 
 func (b *Reseal) fields(c *wire.Codec) {

@@ -11,8 +11,8 @@ func TestResealKeepsChanges(t *testing.T) {
 	s.routings.put("out", RoutingGateway{ID: "out", Login: Login{User: "us", Password: "changed"}})
 	before, _ := s.Phone("1001")
 	r := s.Apply(1, Entry{Commands: []Command{{Body: &Reseal{Secrets: []Resealed{
-		{KeeperPhone, "1001", "old", "new"}, {KeeperPhone, "1001", "former", "new"},
-		{KeeperMapping, "in", "old", "new"}, {KeeperRouting, "out", "old", "new"}, {KeeperRouting, "nobody", "old", "new"},
+		{KeeperPhone, 0, "1001", "old", "new"}, {KeeperPhone, 0, "1001", "former", "new"},
+		{KeeperMapping, 0, "in", "old", "new"}, {KeeperRouting, 0, "out", "old", "new"}, {KeeperRouting, 0, "nobody", "old", "new"},
 	}}}}}).Results[0]
 	p, _ := s.Phone("1001")
 	in, _ := s.MappingGateway("in")

@@ -87,6 +87,8 @@ type State struct {
 	activities    table[watchKey, fraud.Activity]
 	incidents     table[watchKey, Incident]
 
+	alarmTables
+
 	tables []shelf // all of them, in order of their kinds
 
 	ix          indexes

@@ -220,6 +220,8 @@ func (s *State) administer(cmd *Command) Result {
 		return s.clearIncidents(b)
 	case callOrder:
 		return s.obey(b, cmd.Origin.Node)
+	case alarmCommand:
+		return s.changeAlarms(b)
 	case userCommand:
 		return s.changeUser(b)
 	case *TopUp:

@@ -58,6 +58,13 @@ const (
 	recordSubscription
 	recordExternal
 	recordSound
+	recordChannel
+	recordAlarmRule
+	recordSymptom
+	recordAlarm
+	recordAlarmEvent
+	recordDelivery
+	recordAlarmTotals
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -144,6 +151,7 @@ func (s *State) build() {
 	s.subscriptions = addTable(s, text(recordSubscription, (*Subscription).fields))
 	s.externals = addTable(s, shape[CallID, external]{kind: recordExternal, key: (*CallID).fields, value: (*external).fields, order: CallID.compare})
 	s.buildRouting()
+	s.buildAlarms()
 }
 
 func (s *State) buildRouting() {

@@ -36,6 +36,9 @@ const (
 	SubjectUser
 	SubjectSubscription
 	SubjectSound
+	SubjectChannel
+	SubjectAlarmRule
+	SubjectAlarm
 	subjectKinds // one more than the last
 )
 
@@ -46,6 +49,7 @@ func (k SubjectKind) String() string {
 	}
 	return named([]string{
 		SubjectParameter: "parameter", SubjectBlacklistEntry: "blocked number", SubjectNode: "node", SubjectCluster: "cluster", SubjectCall: "call",
+		SubjectAlarm: "alarm",
 	}, int(k))
 }
 

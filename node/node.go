@@ -36,6 +36,7 @@ import (
 	"tandem/node/archive"
 	"tandem/node/call"
 	"tandem/node/cdr"
+	"tandem/node/channel"
 	"tandem/node/datadir"
 	"tandem/node/failover"
 	"tandem/node/faults"
@@ -74,6 +75,8 @@ type Options struct {
 	// Addresses are this node's own. It serves others' as well, when those nodes do
 	// not.
 	Addresses []Address
+	// Dial connects to mail servers and webhooks; nil: by the kernel's network.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Names resolves the host names of gateways; nil: they are not resolved.
 	Names health.Lookup
 	// Moving says how addresses come to this host; the node fills in Leased, Alarm
@@ -184,6 +187,7 @@ type Node struct {
 	confirmer *confirmer
 	conflicts atomic.Uint64 // claims of other hosts to our addresses
 	alarms    *alarm.List   // what is wrong here
+	channels  channel.Opener
 	unacked   *unacknowledged
 	handler   http.Handler   // of the API
 	web       web.Server     // of its port
@@ -248,6 +252,7 @@ func New(opts Options) (*Node, error) {
 	if n.vault, err = vault.New(datadir.DeriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
+	n.channels = channel.Opener{Vault: n.vault, Dial: opts.Dial}
 	n.proven = make(chan netip.Addr, maxProven)
 	n.admission = admission.New(n.report)
 	n.confirmer = newConfirmer(n.upToDate)

@@ -93,5 +93,13 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 	for _, g := range routings {
 		look(fsm.KeeperRouting, g.ID, g.ID, g.Login.Password)
 	}
+	var records []fsm.SecretRecord
+	n.View(func(s *fsm.State) { records = s.SecretRecords() })
+	for _, r := range records {
+		owner, sealed := r.Sealed()
+		if again, old := n.vault.Reseal(owner, *sealed); old && len(stale) < most {
+			stale = append(stale, fsm.Resealed{Keeper: fsm.KeeperRecord, Entity: r.Subject().Kind, ID: r.Subject().ID, Old: *sealed, New: again})
+		}
+	}
 	return stale
 }

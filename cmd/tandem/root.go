@@ -190,6 +190,7 @@ func (a *app) root() *cobra.Command {
 	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList))
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())
 	add("node", a.clusterCommand())
+	add("node", a.entityCommand(fsm.SubjectAlarmRule), a.entityCommand(fsm.SubjectChannel))
 	root.AddCommand(a.watchdogCommand(), a.manCommand())
 	root.SetHelpCommand(a.helpCommand())
 	a.completeNames(root)

@@ -112,10 +112,10 @@ func (s *server) alarms(ctx context.Context) []client.Alarm {
 		return out
 	}
 	for _, a := range s.cfg.Alarms(ctx) {
-		out = append(out, client.Alarm{
+		out = append(out, client.Alarm{State: client.AlarmPending, Symptom: client.Symptom{
 			Severity: a.Severity.String(), Kind: string(a.Kind), Subject: a.Subject, Text: a.Text,
 			Meaning: a.Meaning, Next: a.Next, Since: client.Time{Time: a.Since.UTC()}, Nodes: a.Nodes,
-		})
+		}})
 	}
 	return out
 }

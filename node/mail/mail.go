@@ -75,6 +75,13 @@ func (s Server) Send(ctx context.Context, m Message) error {
 	return nil
 }
 
+// Permanent reports whether the server has refused a message or one of its addresses for good
+// (5xx), so that another attempt is of no use.
+func Permanent(err error) bool {
+	refusal, ok := errors.AsType[*gomail.SendError](err)
+	return ok && refusal.ErrorCode() >= 500
+}
+
 // client returns a client whose connection is closed when ctx ends. The library itself
 // heeds a context only while it dials.
 func (s Server) client(ctx context.Context) (*gomail.Client, error) {

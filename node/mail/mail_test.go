@@ -65,6 +65,7 @@ func TestNothingIsSentUnsafely(t *testing.T) {
 		scheme, want string
 		spoil        func(*mail.Server)
 	}{
+		{"smtp", "502", func(s *mail.Server) { s.User = "" }},
 		{"smtp", "535", func(s *mail.Server) { s.Password = "wrong" }},
 		{"smtp", "certificate", func(s *mail.Server) { s.CA = x509.NewCertPool() }},
 		{"smtps", "certificate", func(s *mail.Server) { s.URL = "smtps://example.net" }},
@@ -74,7 +75,7 @@ func TestNothingIsSentUnsafely(t *testing.T) {
 		account, server := serve(t, c.scheme)
 		c.spoil(&account)
 		err := account.Send(t.Context(), mail.Message{To: []string{"a@example.org"}})
-		if err == nil || !strings.Contains(err.Error(), c.want) || len(server.Inbox) > 0 {
+		if err == nil || !strings.Contains(err.Error(), c.want) || len(server.Inbox) > 0 || mail.Permanent(err) != (c.want == "502") {
 			t.Errorf("got %v and %d mails, want an error with %q", err, len(server.Inbox), c.want)
 		}
 	}

@@ -55,18 +55,6 @@ type Status struct {
 	Game         *Game            `json:"game,omitempty" doc:"What is broken on purpose just now"`
 }
 
-// Alarm is something that is wrong at this moment.
-type Alarm struct {
-	Severity string   `json:"severity" enum:"critical,warning" doc:"critical: calls or money suffer, or will with the next failure; warning: nobody suffers yet"`
-	Kind     string   `json:"kind" example:"disk"`
-	Subject  string   `json:"subject" doc:"What it is about: a node, a gateway, an address" example:"n3"`
-	Text     string   `json:"text" doc:"What is wrong with the subject"`
-	Meaning  string   `json:"meaning" doc:"For calls and money"`
-	Next     string   `json:"next" doc:"A command, or what to do"`
-	Since    Time     `json:"since"`
-	Nodes    []string `json:"nodes" nullable:"false" doc:"That see it"`
-}
-
 // LedgerSum is the sum over all accounts of one currency.
 type LedgerSum struct {
 	Currency string         `json:"currency"`

@@ -136,6 +136,103 @@ func (c *Client) DeleteCalendar(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("calendar"), id)
 }
 
+// ChannelSettings is what operators decide about channels.
+type ChannelSettings struct {
+	URL        string   `json:"url" maxLength:"1024" doc:"smtp://HOST (STARTTLS), smtps://HOST, smtp+plain://HOST, or the http(s) URL of a webhook"`
+	Username   string   `json:"username,omitzero" maxLength:"256" doc:"Account at the mail server"`
+	Password   string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Of that account; for a webhook the signing key, or what {password} in its path stands for"`
+	From       string   `json:"from,omitzero" maxLength:"256" doc:"Sender of mail"`
+	To         []string `json:"to,omitzero" nullable:"false" maxItems:"32" doc:"Recipients of alarms"`
+	Alarms     string   `json:"alarms,omitzero" enum:"critical,major,minor,warning" doc:"It gets all alarms that are at least this severe; default: only those of rules that name it"`
+	SendClosed bool     `json:"send_closed,omitzero" doc:"It also gets a message when an alarm closes"`
+	Delay      Seconds  `json:"delay,omitzero" minimum:"1" maximum:"3600" doc:"How long a message waits for more symptoms of the same alarm; default: 45 s"`
+	Format     string   `json:"format,omitzero" enum:"json,text,slack,discord,telegram,dingtalk,wecom,feishu" doc:"Body of a webhook; default: json"`
+	Template   string   `json:"template,omitzero" maxLength:"4096" doc:"A body of your own, with placeholders such as {summary} and {next}"`
+}
+
+// Entity implements [Settings].
+func (ChannelSettings) Entity() *fsm.Entity { return fsm.EntityNamed("channel") }
+
+// Channels returns a page of channels in the order of their names.
+func (c *Client) Channels(ctx context.Context, q ObjectQuery) (List[Channel], error) {
+	return fetch[Channel](ctx, c, "/channels", q.values())
+}
+
+// Channel returns the channel of a name.
+func (c *Client) Channel(ctx context.Context, id string) (out Channel, r Receipt, err error) {
+	r, err = c.get(ctx, "/channels"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutChannel creates the channel of a name, or replaces all its settings.
+func (c *Client) PutChannel(ctx context.Context, id string, s ChannelSettings, on ...Condition) (out Channel, r Receipt, err error) {
+	r, err = c.replace(ctx, "/channels"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchChannel changes some settings of the channel of a name.
+func (c *Client) PatchChannel(ctx context.Context, id string, p Patch, on ...Condition) (out Channel, r Receipt, err error) {
+	r, err = c.patch(ctx, "/channels"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteChannel removes the channel of a name, unless it is in use.
+func (c *Client) DeleteChannel(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("channel"), id)
+}
+
+// AlarmRuleSettings is what operators decide about alarm rules.
+type AlarmRuleSettings struct {
+	Disabled   bool     `json:"disabled,omitzero" doc:"It opens no alarms"`
+	Metric     string   `json:"metric,omitzero" enum:"egress-asr,egress-acd,egress-pdd,egress-failures,egress-drop,egress-rise,ingress-asr,ingress-acd,ingress-drop,ingress-rise,call-duration,spend,illegal-calls,cpu,memory,disk-usage,rx-packets,tx-packets,rx-bandwidth,tx-bandwidth,sign-ins,pending-cdrs,replica-lag,restart,failover,backup-age,undelivered" doc:"What is measured; default: the built-in check of the rule's name"`
+	Subjects   []string `json:"subjects,omitzero" nullable:"false" maxItems:"256" doc:"Gateways, accounts or nodes that it watches; default: all"`
+	Except     []string `json:"except,omitzero" nullable:"false" maxItems:"256" doc:"Those that it does not watch"`
+	Threshold  uint32   `json:"threshold,omitzero" minimum:"0" maximum:"4294967295" doc:"In the metric's unit: ASR and ACD are bad below it, all others from it on"`
+	ClearAt    uint32   `json:"clear_at,omitzero" minimum:"0" maximum:"4294967295" doc:"What the metric has to pass to be good again; default: a tenth better than the threshold"`
+	Window     Seconds  `json:"window,omitzero" minimum:"60" maximum:"86400" doc:"The calls that ended within this time are measured; default: 15 minutes"`
+	MinCalls   uint32   `json:"min_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Fewer calls are not judged; default: 20"`
+	For        Seconds  `json:"for,omitzero" minimum:"1" maximum:"86400" doc:"How long it has to be bad before an alarm opens; default: at once"`
+	ClearAfter Seconds  `json:"clear_after,omitzero" minimum:"1" maximum:"86400" doc:"How long it has to be good before the alarm closes; default: 2 minutes"`
+	Hours      string   `json:"hours,omitzero" maxLength:"256" doc:"When it applies: such as mon-fri 08:00-18:00, or a period of the calendar; default: always"`
+	QuietHours string   `json:"quiet_hours,omitzero" maxLength:"256" doc:"When it does not apply, written likewise"`
+	Calendar   string   `json:"calendar,omitzero" maxLength:"64" doc:"Has the time zone, holidays and periods; default: TIME_ZONE, no holidays"`
+	Severity   string   `json:"severity,omitzero" enum:"critical,major,minor,warning" doc:"How urgent its alarms are; default: that of the metric or check"`
+	Channels   []string `json:"channels,omitzero" nullable:"false" maxItems:"64" doc:"Channels that get its alarms whatever their severity"`
+	Remind     Seconds  `json:"remind,omitzero" minimum:"60" maximum:"604800" doc:"An alarm that nobody acknowledges is sent again after this time; default: never"`
+	Next       string   `json:"next,omitzero" maxLength:"256" doc:"What to do; NAME stands for the subject; default: that of the metric or check"`
+}
+
+// Entity implements [Settings].
+func (AlarmRuleSettings) Entity() *fsm.Entity { return fsm.EntityNamed("alarm rule") }
+
+// AlarmRules returns a page of alarm rules in the order of their names.
+func (c *Client) AlarmRules(ctx context.Context, q ObjectQuery) (List[AlarmRule], error) {
+	return fetch[AlarmRule](ctx, c, "/alarm-rules", q.values())
+}
+
+// AlarmRule returns the alarm rule of a name.
+func (c *Client) AlarmRule(ctx context.Context, id string) (out AlarmRule, r Receipt, err error) {
+	r, err = c.get(ctx, "/alarm-rules"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutAlarmRule creates the alarm rule of a name, or replaces all its settings.
+func (c *Client) PutAlarmRule(ctx context.Context, id string, s AlarmRuleSettings, on ...Condition) (out AlarmRule, r Receipt, err error) {
+	r, err = c.replace(ctx, "/alarm-rules"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchAlarmRule changes some settings of the alarm rule of a name.
+func (c *Client) PatchAlarmRule(ctx context.Context, id string, p Patch, on ...Condition) (out AlarmRule, r Receipt, err error) {
+	r, err = c.patch(ctx, "/alarm-rules"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteAlarmRule removes the alarm rule of a name, unless it is in use.
+func (c *Client) DeleteAlarmRule(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("alarm rule"), id)
+}
+
 // Rounding is a value of "rounding".
 type Rounding struct {
 	ThresholdMs uint16 `json:"threshold_ms,omitzero" minimum:"0" maximum:"999" doc:"Fraction of a second from which a duration is rounded up; 1 bills every started second; default: 50"`

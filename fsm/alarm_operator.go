@@ -1,0 +1,130 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"tandem/cluster/wire"
+)
+
+// ExternalAlarm is the kind of the symptoms that [RaiseAlarm] brings.
+const ExternalAlarm = "external"
+
+const (
+	maxExternalAlarms = 200 // so that another system cannot crowd out our own
+	maxSilence        = 31 * 24 * time.Hour
+)
+
+// SetAlarm acknowledges, silences, reopens or closes an alarm.
+type SetAlarm struct {
+	ID       uint64
+	State    AlarmState
+	For      time.Duration // of a silence
+	By, Note string
+}
+
+// Kind returns [KindSetAlarm].
+func (*SetAlarm) Kind() Kind { return KindSetAlarm }
+
+func (b *SetAlarm) changeAlarms(s *State) Result {
+	all := s.Alarms()
+	i := slices.IndexFunc(all, func(a Alarm) bool { return a.ID == b.ID })
+	if i < 0 {
+		return refuse(NotFound, fmt.Sprintf("alarm %d is closed or has never opened", b.ID))
+	}
+	a := all[i]
+	symptoms := slices.DeleteFunc(s.Symptoms(), func(y Symptom) bool { return !y.Confirmed || y.Group != a.Cause.Group })
+	lasts := slices.ContainsFunc(symptoms, func(y Symptom) bool { return y.Gone == 0 && y.Kind != ExternalAlarm })
+	switch {
+	case strings.ContainsFunc(b.Note, unicode.IsControl):
+		return invalid("note", "it has a control character")
+	case b.State == AlarmSilenced && (b.For <= 0 || b.For > maxSilence):
+		return invalid("for", "a silence needs a length, of at most 31 days")
+	case b.State == AlarmClosed && lasts:
+		return refuse(Conflict, fmt.Sprintf("alarm %d would open again, since its cause lasts: acknowledge or silence it, or change its rule", b.ID))
+	case b.State == AlarmOpen && a.State == AlarmOpen:
+		return Result{}
+	}
+	s.moveAlarm(a, b, symptoms)
+	s.reviewAlarms() // only a silence may have kept it
+	return Result{}
+}
+
+// moveAlarm gives an alarm, which has these symptoms, another state.
+func (s *State) moveAlarm(a Alarm, to *SetAlarm, symptoms []Symptom) {
+	a.State, a.By, a.Note, a.Until = to.State, to.By, to.Note, 0
+	switch to.State {
+	case AlarmOpen:
+		s.announceAlarm(&a, ChangeReopened, symptoms)
+	case AlarmSilenced:
+		a.Until = s.now.Add(to.For)
+		s.withdrawMessages(&a)
+	case AlarmClosed:
+		for _, c := range s.Channels() {
+			if c.SendClosed && a.lastSent(c.ID) != 0 {
+				s.enqueue(&a, ChangeClosed, &c, 0)
+			}
+		}
+		for _, y := range symptoms {
+			s.symptoms.remove(y.SymptomKey)
+		}
+	}
+	s.recordAlarm(AlarmChange(to.State), a)
+	if to.State == AlarmClosed {
+		s.alarms.remove(a.Cause.Group)
+	} else {
+		s.alarms.put(a.Cause.Group, a)
+	}
+}
+
+// RaiseAlarm opens an alarm for another system, or updates the one of the same subject. It
+// stays until [SetAlarm] closes it. Result.Count is its ID.
+type RaiseAlarm struct {
+	Subject    string
+	Severity   Severity
+	Text, Next string
+}
+
+// Kind returns [KindRaiseAlarm].
+func (*RaiseAlarm) Kind() Kind { return KindRaiseAlarm }
+
+func (b *RaiseAlarm) changeAlarms(s *State) Result {
+	if err := validName(b.Subject); err != nil {
+		return invalid("subject", "%v", err)
+	}
+	if b.Text == "" || strings.ContainsFunc(b.Text+b.Next, unicode.IsControl) {
+		return invalid("text", "want one line that says what is wrong")
+	}
+	y := Symptom{
+		SymptomKey: SymptomKey{ExternalAlarm, b.Subject}, Group: ExternalAlarm + " " + b.Subject, Severity: cmp.Or(b.Severity, Major),
+		Text: b.Text, Meaning: "another system has reported this", Next: cmp.Or(b.Next, "see to it, then close this alarm"),
+	}
+	others := slices.DeleteFunc(s.symptoms.keys(), func(k SymptomKey) bool { return k.Kind != ExternalAlarm || k == y.SymptomKey })
+	if len(others) >= maxExternalAlarms || !s.putSymptom(y) {
+		return refuse(Full, fmt.Sprintf("%d alarms of other systems are open: close some", len(others)))
+	}
+	s.reviewAlarms()
+	a, _ := one(s.alarms, y.Group)
+	return Result{Count: a.ID}
+}
+
+func (b *SetAlarm) fields(c *wire.Codec) {
+	c.Uint(&b.ID)
+	wire.Enum(c, &b.State, AlarmClosed)
+	wire.Int(c, &b.For)
+	name(c, &b.By)
+	memo(c, &b.Note)
+	c.Extra().End()
+}
+
+func (b *RaiseAlarm) fields(c *wire.Codec) {
+	name(c, &b.Subject)
+	wire.Enum(c, &b.Severity, Warning)
+	memo(c, &b.Text)
+	memo(c, &b.Next)
+	c.Extra().End()
+}

@@ -1,0 +1,140 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// AlarmRule says when a metric, or a check that the nodes make by themselves, is worth an
+// alarm. Its name is the kind of the symptoms that it finds.
+type AlarmRule struct {
+	ID         string
+	Disabled   bool
+	Metric     string // empty: the rule is about the check of its name
+	Subjects   []string
+	Except     []string
+	Threshold  uint32
+	ClearAt    uint32
+	Window     time.Duration
+	MinCalls   uint32
+	For        time.Duration
+	ClearAfter time.Duration
+	Hours      string
+	QuietHours string
+	Calendar   string
+	Severity   Severity
+	Channels   []string
+	Remind     time.Duration
+	Next       string
+}
+
+const maxAlarmRules = 200
+
+var (
+	alarmMetric = schema.OneOf(
+		"egress-asr", "egress-acd", "egress-pdd", "egress-failures", "egress-drop", "egress-rise",
+		"ingress-asr", "ingress-acd", "ingress-drop", "ingress-rise", "call-duration", "spend", "illegal-calls",
+		"cpu", "memory", "disk-usage", "rx-packets", "tx-packets", "rx-bandwidth", "tx-bandwidth", "sign-ins",
+		"pending-cdrs", "replica-lag", "restart", "failover", "backup-age", "undelivered")
+	alarmLevel    = schema.Count("")
+	alarmSubjects = schema.List(longText, 256)
+	alarmChannels = schema.List(channelRef, maxChannels)
+)
+
+var alarmRuleEntity = Entity{
+	Kind: SubjectAlarmRule, Name: "alarm rule", Path: "/alarm-rules", Key: "id", Since: levelReports,
+	Help:  "When an alarm opens and closes",
+	store: storeOf(maxAlarmRules, validName, func(s *State) table[string, AlarmRule] { return s.alarmRules }),
+}
+
+// Subject implements [Record].
+func (r *AlarmRule) Subject() Subject { return Subject{SubjectAlarmRule, r.ID} }
+
+func (r *AlarmRule) key() *string { return &r.ID }
+
+// Describe implements [Record].
+func (r *AlarmRule) Describe(d *schema.Description) {
+	d.Group("what")
+	schema.Add(d, 1, "disabled", &r.Disabled, schema.Bool, "It opens no alarms").Common()
+	schema.Add(d, 2, "metric", &r.Metric, alarmMetric, "What is measured").Common().Default("the built-in check of the rule's name")
+	schema.Add(d, 3, "subjects", &r.Subjects, alarmSubjects, "Gateways, accounts or nodes that it watches").Default("all")
+	schema.Add(d, 4, "except", &r.Except, alarmSubjects, "Those that it does not watch")
+	d.Group("limits")
+	schema.Add(d, 20, "threshold", &r.Threshold, alarmLevel, "In the metric's unit: ASR and ACD are bad below it, all others from it on").Common()
+	schema.Add(d, 21, "clear_at", &r.ClearAt, alarmLevel, "What the metric has to pass to be good again").Default("a tenth better than the threshold")
+	schema.Add(d, 22, "window", &r.Window, schema.Duration, "The calls that ended within this time are measured").Within(60, day).Default("15 minutes")
+	schema.Add(d, 23, "min_calls", &r.MinCalls, callCount, "Fewer calls are not judged").Default("20")
+	d.Group("when")
+	schema.Add(d, 40, "for", &r.For, schema.Duration, "How long it has to be bad before an alarm opens").Within(1, day).Common().Default("at once")
+	schema.Add(d, 41, "clear_after", &r.ClearAfter, schema.Duration, "How long it has to be good before the alarm closes").Within(1, day).Default("2 minutes")
+	schema.Add(d, 42, "hours", &r.Hours, longText, "When it applies: such as mon-fri 08:00-18:00, or a period of the calendar").Default("always")
+	schema.Add(d, 43, "quiet_hours", &r.QuietHours, longText, "When it does not apply, written likewise")
+	schema.Add(d, 44, "calendar", &r.Calendar, calendarRef, "Has the time zone, holidays and periods").Default("TIME_ZONE, no holidays")
+	d.Group("action")
+	schema.Add(d, 60, "severity", &r.Severity, alarmSeverity, "How urgent its alarms are").Common().Default("that of the metric or check")
+	schema.Add(d, 61, "channels", &r.Channels, alarmChannels, "Channels that get its alarms whatever their severity")
+	schema.Add(d, 62, "remind", &r.Remind, schema.Duration, "An alarm that nobody acknowledges is sent again after this time").Within(60, 7*day).Default("never")
+	schema.Add(d, 63, "next", &r.Next, longText, "What to do; NAME stands for the subject").Default("that of the metric or check")
+}
+
+func (r *AlarmRule) fields(c *wire.Codec) {
+	name(c, &r.ID)
+	schema.Wire(c, r)
+	c.Extra().End()
+}
+
+func (r *AlarmRule) admit(s *State, old *AlarmRule) Result {
+	switch {
+	case r.ID == ExternalAlarm:
+		return invalid("id", "%q names the alarms that other systems raise", r.ID)
+	case old != nil && old.Metric != r.Metric:
+		return invalid("metric", "it cannot change: create another rule")
+	case r.Metric != "" && r.Threshold == 0:
+		return invalid("threshold", "a metric needs one")
+	case r.Metric == "" && (r.Threshold != 0 || r.ClearAt != 0 || r.Window != 0 || r.MinCalls != 0):
+		return invalid("metric", "a built-in check has no threshold, clear_at, window or min_calls")
+	}
+	return cmp.Or(s.checkHours(r.Calendar, r.Hours), s.checkHours(r.Calendar, r.QuietHours))
+}
+
+// Watches reports whether the rule is about a subject.
+func (r *AlarmRule) Watches(subject string) bool {
+	return (len(r.Subjects) == 0 || slices.Contains(r.Subjects, subject)) && !slices.Contains(r.Except, subject)
+}
+
+// AlarmRuleApplies reports whether a rule is in force at a time.
+func (s *State) AlarmRuleApplies(r *AlarmRule, at Time) bool {
+	return !r.Disabled && (r.Hours == "" || s.within(r.Calendar, r.Hours, at)) && (r.QuietHours == "" || !s.within(r.Calendar, r.QuietHours, at))
+}
+
+// AlarmRule returns the rule of a name. If there is none it returns the zero rule, whose defaults then hold.
+func (s *State) AlarmRule(id string) (AlarmRule, bool) { return one(s.alarmRules, id) }
+
+// AlarmRules returns all rules by name.
+func (s *State) AlarmRules() []AlarmRule { return list(s.alarmRules, "", MaxPage) }
+
+// InstallAlarmRules adds those of the program's ready rules that the state lacks. They come
+// by the log, so that a newer program can bring others without a feature level.
+type InstallAlarmRules struct{ Rules []AlarmRule }
+
+// Kind returns [KindInstallAlarmRules].
+func (*InstallAlarmRules) Kind() Kind { return KindInstallAlarmRules }
+
+func (b *InstallAlarmRules) fields(c *wire.Codec) {
+	wire.Slice(c, &b.Rules, maxAlarmRules, each)
+	c.Extra().End()
+}
+
+func (b *InstallAlarmRules) changeAlarms(s *State) (r Result) {
+	s.editAlarmTotals() // the age of the backup counts from now on
+	for i := range b.Rules {
+		if rule := &b.Rules[i]; s.alarmRules.get(rule.ID) == nil {
+			r = cmp.Or(r, alarmRuleEntity.store.(store).put(s, &Put{Record: rule}))
+		}
+	}
+	return r
+}

@@ -1,0 +1,248 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"tandem/cluster/wire"
+)
+
+// Bounds of symptoms.
+const (
+	MaxReported = 100  // by one command
+	maxSymptoms = 4000 // in the state; the last tenth is kept for critical ones
+)
+
+// SymptomKey names a symptom.
+type SymptomKey struct {
+	Kind    string // the name of its rule
+	Subject string // a gateway, an account, a node, an address
+}
+
+// Symptom is one thing that is wrong with one subject.
+type Symptom struct {
+	SymptomKey
+	Group     string // symptoms of one group are one alarm: "carrier telco"
+	Secondary bool   // it probably follows from another one of the group, and causes no message of its own
+	Severity  Severity
+	Text      string   // what is wrong with the subject: "does not answer"
+	Meaning   string   // for calls and money
+	Next      string   // a command, or what to do
+	Nodes     []string // that see it
+
+	// What the state keeps.
+	Since     Time
+	Reported  Time // last
+	Gone      Time // since when it has been absent; 0: it is present
+	Confirmed bool // it has lasted as long as its rule asks, and is part of an alarm
+}
+
+// SymptomText makes any text fit for a symptom or a delivery: one line of bounded length. It
+// may quote a hostile peer, and ends up in terminals and mail.
+func SymptomText(text string) string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, text)
+	return strings.ToValidUTF8(text[:min(len(text), maxMemo)], "")
+}
+
+// Compare orders the symptoms of an alarm: present before gone, causes before what follows
+// from them, then the gravest and the oldest.
+func (y Symptom) Compare(o Symptom) int {
+	rank := func(y *Symptom) (n int) {
+		if y.Gone != 0 {
+			n += 2
+		}
+		if y.Secondary {
+			n++
+		}
+		return n
+	}
+	return cmp.Or(rank(&y)-rank(&o), cmp.Compare(y.Severity, o.Severity), cmp.Compare(y.Since, o.Since), y.compare(o.SymptomKey))
+}
+
+// Symptoms returns all symptoms, also those that are not confirmed yet, by kind and subject.
+func (s *State) Symptoms() []Symptom { return allOf(s.symptoms) }
+
+// ReportSymptoms says which symptoms have come, changed or gone. Apply decides by the rules and
+// by log time which alarms open and close, so a new leader goes on where the old one stopped.
+// An empty report lets time take effect.
+type ReportSymptoms struct {
+	Present []Symptom
+	Absent  []SymptomKey
+}
+
+// Kind returns [KindReportSymptoms].
+func (*ReportSymptoms) Kind() Kind { return KindReportSymptoms }
+
+func (b *ReportSymptoms) changeAlarms(s *State) Result {
+	for _, k := range b.Absent {
+		if y := s.symptoms.edit(k); y != nil && y.Confirmed {
+			y.Gone = cmp.Or(y.Gone, s.now)
+		} else {
+			s.symptoms.remove(k)
+		}
+	}
+	for _, y := range b.Present {
+		if !s.putSymptom(y) {
+			s.editAlarmTotals().DroppedSymptoms++
+		}
+	}
+	s.reviewAlarms()
+	return Result{}
+}
+
+// putSymptom adds or updates a symptom, and reports whether there was room.
+func (s *State) putSymptom(y Symptom) bool {
+	y.Severity = cmp.Or(y.Severity, Critical)
+	y.Since, y.Reported, y.Gone, y.Confirmed = s.now, s.now, 0, false
+	switch old, count := s.symptoms.get(y.SymptomKey), s.symptoms.len(); {
+	case old != nil && old.Confirmed:
+		// It stays in its alarm. If it is graver than the alarm ever was, it is confirmed anew and so worsens it.
+		y.Since, y.Group, y.Secondary = old.Since, old.Group, old.Secondary
+		y.Confirmed = y.Severity >= min(old.Severity, s.alarms.get(y.Group).Cause.Severity)
+	case old != nil:
+		y.Since = old.Since
+	case count >= maxSymptoms || count >= maxSymptoms*9/10 && y.Severity != Critical:
+		return false
+	}
+	s.symptoms.put(y.SymptomKey, y)
+	return true
+}
+
+// AlarmsDue reports whether an empty [ReportSymptoms] would change anything at a time.
+func (s *State) AlarmsDue(at Time) (due bool) {
+	s.symptoms.each(func(_ SymptomKey, y *Symptom) { due = due || s.symptomDue(y, at) })
+	s.alarms.each(func(_ string, a *Alarm) { due = due || s.alarmDue(a, at) })
+	return due
+}
+
+// symptomDue reports whether a symptom has been present long enough to be confirmed, or
+// absent long enough to be dropped.
+func (s *State) symptomDue(y *Symptom, at Time) bool {
+	rule, _ := s.AlarmRule(y.Kind)
+	if y.Gone != 0 {
+		return at.Sub(y.Gone) >= cmp.Or(rule.ClearAfter, 2*time.Minute)
+	}
+	return !y.Confirmed && at.Sub(y.Since) >= rule.For
+}
+
+// alarmDue reports whether an alarm's silence is over, or a reminder is to be sent.
+func (s *State) alarmDue(a *Alarm, at Time) bool {
+	if a.State == AlarmSilenced {
+		return at >= a.Until
+	}
+	rule, _ := s.AlarmRule(a.Cause.Kind)
+	return a.State == AlarmOpen && rule.Remind > 0 && at.Sub(a.Notified) >= rule.Remind
+}
+
+// reviewAlarms brings the alarms in line with the symptoms and the time.
+func (s *State) reviewAlarms() {
+	groups := map[string][]Symptom{} // the confirmed ones
+	var ripe []Symptom
+	for _, y := range s.Symptoms() {
+		switch due := s.symptomDue(&y, s.now); {
+		case due && y.Gone != 0:
+			s.symptoms.remove(y.SymptomKey)
+		case due:
+			ripe = append(ripe, y)
+		case y.Confirmed:
+			groups[y.Group] = append(groups[y.Group], y)
+		}
+	}
+	slices.SortFunc(ripe, Symptom.Compare)
+	for _, y := range ripe {
+		s.confirmSymptom(y, groups[y.Group])
+		groups[y.Group] = append(groups[y.Group], y)
+	}
+	for _, a := range s.Alarms() {
+		symptoms, due := groups[a.Cause.Group], s.alarmDue(&a, s.now)
+		switch {
+		case len(symptoms) == 0 && (a.State != AlarmSilenced || due): // a silence covers the ups and downs of a repair
+			s.moveAlarm(a, &SetAlarm{State: AlarmClosed}, nil)
+		case due && a.State == AlarmSilenced:
+			s.moveAlarm(a, &SetAlarm{State: AlarmOpen}, symptoms)
+		case due:
+			s.announceAlarm(&a, ChangeReminded, symptoms)
+			s.alarms.put(a.Cause.Group, a)
+		}
+	}
+}
+
+// confirmSymptom opens an alarm for a symptom, or adds it to the one that has others of its group.
+func (s *State) confirmSymptom(y Symptom, others []Symptom) {
+	y.Confirmed = true
+	s.symptoms.put(y.SymptomKey, y)
+	explains := func(o Symptom) bool { return y.Secondary || o.Subject == y.Subject && o.Severity < y.Severity }
+	a, there := one(s.alarms, y.Group)
+	switch {
+	case !there:
+		totals := s.editAlarmTotals()
+		totals.Alarms++
+		a = Alarm{ID: totals.Alarms, Cause: y, Opened: s.now}
+		s.recordAlarm(ChangeOpened, a)
+	case !slices.ContainsFunc(others, explains):
+		s.worsenAlarm(&a, y)
+	}
+	s.announceAlarm(&a, ChangeOpened, []Symptom{y})
+	s.alarms.put(y.Group, a)
+}
+
+// regroupDelay is how long a message about further symptoms waits for more of them, unless
+// the alarm has become graver.
+const regroupDelay = 5 * time.Minute
+
+func (s *State) worsenAlarm(a *Alarm, by Symptom) {
+	delay := regroupDelay
+	if by.Severity < a.Cause.Severity || a.Cause.Secondary {
+		a.Cause, delay = by, 0
+	}
+	if a.State == AlarmAcknowledged {
+		a.State, a.By, a.Note = AlarmOpen, "", ""
+	}
+	worse := *a
+	worse.Cause = by
+	s.recordAlarm(ChangeWorsened, worse)
+	for _, c := range s.Channels() {
+		if a.State != AlarmSilenced && a.lastSent(c.ID) != 0 && s.subscribes(&c, &by) {
+			s.enqueue(a, ChangeWorsened, &c, delay)
+		}
+	}
+}
+
+func (k SymptomKey) compare(o SymptomKey) int {
+	return cmp.Or(strings.Compare(k.Kind, o.Kind), strings.Compare(k.Subject, o.Subject))
+}
+
+func (k *SymptomKey) fields(c *wire.Codec) {
+	name(c, &k.Kind)
+	memo(c, &k.Subject)
+}
+
+func (y *Symptom) fields(c *wire.Codec) {
+	y.SymptomKey.fields(c)
+	memo(c, &y.Group)
+	c.Bool(&y.Secondary)
+	wire.Enum(c, &y.Severity, Warning)
+	memo(c, &y.Text)
+	memo(c, &y.Meaning)
+	memo(c, &y.Next)
+	wire.Slice(c, &y.Nodes, maxMembers, name)
+	wire.Int(c, &y.Since)
+	wire.Int(c, &y.Reported)
+	wire.Int(c, &y.Gone)
+	c.Bool(&y.Confirmed)
+	c.Extra().End()
+}
+
+func (b *ReportSymptoms) fields(c *wire.Codec) {
+	wire.Slice(c, &b.Present, MaxReported, each)
+	wire.Slice(c, &b.Absent, MaxReported, each)
+	c.Extra().End()
+}

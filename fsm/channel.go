@@ -1,0 +1,149 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// Channel is a way to reach people or programs: a mail server, a webhook or a chat.
+type Channel struct {
+	ID       string
+	URL      string
+	User     string
+	Password string // sealed by the node that took it
+	From     string
+	To       []string
+
+	Alarms     Severity // the least severe alarms that it gets; 0: none
+	SendClosed bool
+	Delay      time.Duration
+	Format     string
+	Template   string
+}
+
+// Bounds of channels.
+const (
+	maxChannels   = 64
+	maxRecipients = 32
+)
+
+var (
+	channelRef     = schema.Ref("channel")
+	channelURL     = schema.Text(1024).Checked(validChannelURL)
+	channelFormat  = schema.OneOf("json", "text", "slack", "discord", "telegram", "dingtalk", "wecom", "feishu")
+	channelBody    = schema.Text(maxDetail)
+	mailAddress    = longText.Checked(validMailAddress)
+	mailRecipients = schema.List(mailAddress, maxRecipients)
+)
+
+var channelEntity = Entity{
+	Kind: SubjectChannel, Name: "channel", Path: "/channels", Key: "id", Since: levelReports,
+	Help:  "Mail servers, webhooks and chats that messages are sent to",
+	store: storeOf(maxChannels, validName, func(s *State) table[string, Channel] { return s.channels }),
+}
+
+// Subject implements [Record].
+func (c *Channel) Subject() Subject { return Subject{SubjectChannel, c.ID} }
+
+func (c *Channel) key() *string { return &c.ID }
+
+// Describe implements [Record].
+func (c *Channel) Describe(d *schema.Description) {
+	d.Group("server")
+	schema.Add(d, 1, "url", &c.URL, channelURL, "smtp://HOST (STARTTLS), smtps://HOST, smtp+plain://HOST, or the http(s) URL of a webhook").Required().Common()
+	schema.Add(d, 2, "username", &c.User, longText, "Account at the mail server")
+	schema.Add(d, 3, "password", &c.Password, sealedText, "Of that account; for a webhook the signing key, or what {password} in its path stands for").Common()
+	d.Group("mail")
+	schema.Add(d, 20, "from", &c.From, mailAddress, "Sender of mail")
+	schema.Add(d, 21, "to", &c.To, mailRecipients, "Recipients of alarms").Common()
+	d.Group("alarms")
+	schema.Add(d, 40, "alarms", &c.Alarms, alarmSeverity, "It gets all alarms that are at least this severe").Common().Default("only those of rules that name it")
+	schema.Add(d, 41, "send_closed", &c.SendClosed, schema.Bool, "It also gets a message when an alarm closes")
+	schema.Add(d, 42, "delay", &c.Delay, schema.Duration, "How long a message waits for more symptoms of the same alarm").Within(1, 3600).Default("45 s")
+	schema.Add(d, 43, "format", &c.Format, channelFormat, "Body of a webhook").Default("json")
+	schema.Add(d, 44, "template", &c.Template, channelBody, "A body of your own, with placeholders such as {summary} and {next}")
+}
+
+func (c *Channel) fields(w *wire.Codec) {
+	name(w, &c.ID)
+	schema.Wire(w, c)
+	w.Extra().End()
+}
+
+// IsMail reports whether the channel is a mail server, and not a webhook.
+func (c *Channel) IsMail() bool { return strings.HasPrefix(c.URL, "smtp") }
+
+// Server returns the URL without its path, in which chat systems keep a token.
+func (c *Channel) Server() string {
+	scheme, host := schemeAndHost(c.URL)
+	return scheme + "://" + host
+}
+
+// Sealed implements [SecretRecord]. The server is part of the owner's name, so that nobody
+// obtains a password by pointing the channel at another server.
+func (c *Channel) Sealed() (owner string, secret *string) {
+	return "channel " + c.ID + " " + c.Server(), &c.Password
+}
+
+func (c *Channel) admit(_ *State, old *Channel) Result {
+	switch {
+	case old != nil && old.IsMail() != c.IsMail():
+		return invalid("url", "mail and webhooks are not interchangeable: create another channel")
+	case old != nil && c.Password != "" && c.Password == old.Password && c.Server() != old.Server():
+		return invalid("password", "give it again for the new server")
+	case c.IsMail() && c.From == "":
+		return invalid("from", "mail needs a sender")
+	case c.IsMail() && c.Alarms != 0 && len(c.To) == 0:
+		return invalid("to", "alarms need a recipient")
+	case c.IsMail() && c.Format != "":
+		return invalid("format", "only for webhooks")
+	case !c.IsMail() && (c.User != "" || c.From != "" || len(c.To) > 0):
+		return invalid("url", "username, from and to are only for mail")
+	case c.User != "" && strings.HasPrefix(c.URL, "smtp+plain:"):
+		return invalid("username", "a password is not sent without TLS: use smtp:// or smtps://")
+	}
+	return Result{}
+}
+
+func (c *Channel) release(s *State) Result {
+	for _, d := range s.Deliveries() {
+		if d.Channel == c.ID {
+			s.deliveries.remove(d.ID)
+		}
+	}
+	return Result{}
+}
+
+func schemeAndHost(url string) (scheme, host string) {
+	scheme, rest, _ := strings.Cut(url, "://")
+	return scheme, rest[:strings.IndexAny(rest+"/", "/?#")]
+}
+
+func validChannelURL(url string) error {
+	switch scheme, host := schemeAndHost(url); {
+	case !slices.Contains([]string{"smtp", "smtps", "smtp+plain", "http", "https"}, scheme) || host == "":
+		return errors.New("want smtp://, smtps://, smtp+plain://, https:// or http://, and a host")
+	case strings.ContainsAny(host, "@{ "):
+		return errors.New("want HOST or HOST:PORT after the scheme; username and password are settings of their own")
+	}
+	return nil
+}
+
+func validMailAddress(s string) error {
+	if local, domain, _ := strings.Cut(s, "@"); local == "" || domain == "" || strings.ContainsAny(domain, "@ ,;") {
+		return fmt.Errorf("%q: want name@example.com or Name <name@example.com>", s)
+	}
+	return nil
+}
+
+// Channel returns the channel of a name.
+func (s *State) Channel(id string) (Channel, bool) { return one(s.channels, id) }
+
+// Channels returns all channels by name.
+func (s *State) Channels() []Channel { return list(s.channels, "", maxChannels) }

@@ -1,0 +1,80 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/channel"
+)
+
+const (
+	maxChannelPassword = 256
+	channelTestTimeout = 10 * time.Second // below the command line's, so that the reason is seen
+)
+
+func (s *server) addChannels(api huma.API) {
+	op := func(method, path, id, summary string) huma.Operation {
+		return tagged("alarms", operation(api, method, path, id, summary, client.RoleOperator))
+	}
+	// Whoever sets a URL has the nodes connect to it from inside their network, so only administrators may.
+	resource[*fsm.Channel, client.ChannelSettings, client.Channel]{
+		server: s, tag: "alarms", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling},
+		status:  func(_ *fsm.State, c *fsm.Channel, out *client.Channel) { out.HasPassword = c.Password != "" },
+		prepare: s.prepareChannel,
+	}.serve(api)
+	huma.Register(api, op(http.MethodPost, "/channels/{id}/test", "test-channel", "Send a test message from the asked node"), s.testChannel)
+	huma.Register(api, op(http.MethodPost, "/channels/{id}/retry", "retry-deliveries", "Try the failed messages of a channel at once"), s.redeliver(false))
+	huma.Register(api, op(http.MethodDelete, "/channels/{id}/deliveries", "discard-deliveries", "Drop the failed messages of a channel"), s.redeliver(true))
+}
+
+func (s *server) prepareChannel(c *fsm.Channel, given map[string]any) error {
+	if err := channel.CheckTemplate(c); err != nil {
+		return badField("body.template", "", "%v", err)
+	}
+	password := passwordOf(given)
+	if len(password) > maxChannelPassword {
+		return badField("body.password", "", "at most %d bytes", maxChannelPassword)
+	}
+	if owner, sealed := c.Sealed(); password != "" {
+		*sealed = s.cfg.Vault.Seal(owner, password)
+	}
+	return nil
+}
+
+func (s *server) redeliver(discard bool) func(context.Context, *deleteNamed) (*object[client.Done], error) {
+	return func(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+		return s.remove(ctx, in.Key, &fsm.Redeliver{Channel: in.ID, Discard: discard})
+	}
+}
+
+func (s *server) testChannel(ctx context.Context, in *Named) (*object[client.ChannelTest], error) {
+	about := fsm.Subject{Kind: fsm.SubjectChannel, ID: in.ID}
+	out := &object[client.ChannelTest]{Body: client.ChannelTest{Node: s.cfg.Node}}
+	var c *fsm.Channel
+	s.cfg.State.View(func(st *fsm.State) {
+		c, _ = st.Record(about).(*fsm.Channel)
+		out.Index = st.Index()
+	})
+	if c == nil {
+		return nil, missing(about)
+	}
+	now := client.Time{Time: time.Now().UTC()}
+	test := client.Notification{
+		ID: client.NewKey(), Attempt: 1, Change: "test", At: now, Cluster: s.cfg.Cluster.Status().ClusterID, Node: s.cfg.Node,
+		Alarm: client.Alarm{State: client.AlarmPending, Group: "channel " + c.ID, Symptom: client.Symptom{
+			Severity: fsm.Warning.String(), Kind: "channel", Subject: c.ID, Text: "is being tested by " + authorOf(ctx).Name,
+			Meaning: "messages arrive here", Next: "nothing", Since: now, Nodes: []string{s.cfg.Node},
+		}},
+	}
+	ctx, cancel := context.WithTimeout(ctx, channelTestTimeout)
+	defer cancel()
+	if err := (channel.Opener{Vault: s.cfg.Vault}).Notify(ctx, c, &test); err != nil {
+		out.Body.Error = channel.Reason(err)
+	}
+	return out, nil
+}
