@@ -81,8 +81,15 @@ func (s *State) openIncident(r *FraudRule, i Incident, by NodeID) {
 	s.incidents.put(k, i)
 }
 
+// StoppedAsFraud reports whether a fraud rule has refused or ended the call.
+func (r *CDR) StoppedAsFraud() bool {
+	return r.Reason == EndBlocked && strings.HasPrefix(r.Detail, fraudMark)
+}
+
+const fraudMark = "fraud rule "
+
 func fraudDetail(rule, evidence string) string {
-	return fmt.Sprintf("fraud rule %q: %s", rule, evidence)
+	return fmt.Sprintf(fraudMark+"%q: %s", rule, evidence)
 }
 
 // ClearIncidents lifts all incidents of a customer and resets the counts that led to them.

@@ -10,7 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/node/alarm"
-	"tandem/node/cdr"
+	"tandem/node/stats"
 )
 
 // Single calls lose money all the time where increments differ, so losses are judged over a while.
@@ -22,16 +22,17 @@ const (
 // lookForLosses reports customers and vendors whose calls have lately cost more than they brought.
 func (n *Node) lookForLosses(ctx context.Context) {
 	now := n.LogTime()
-	q := cdr.TrafficQuery{From: fsm.Time(now.Std().Truncate(time.Minute).Add(time.Minute - lossWindow).UnixMicro()), Step: lossWindow, Steps: 1}
+	q := stats.Query{To: fsm.Time(now.Std().Truncate(time.Minute).Add(time.Minute).UnixMicro())}
+	q.From = q.To.Add(-lossWindow)
 	var found []alarm.Alarm
-	for _, q.By = range []cdr.Dimension{cdr.ByVendor, cdr.ByAccount} {
-		totals, err := n.CDRs().Traffic(ctx, q)
+	for _, q.By = range []stats.Dimension{stats.Carrier, stats.Customer} {
+		totals, err := n.stats.Margins(ctx, q)
 		if err != nil {
 			n.log.Debug("losses not looked for", "err", err)
 			return
 		}
 		for _, account := range slices.Sorted(maps.Keys(totals)) {
-			if sum, currency := n.sumInBase(totals[account][0].Margin, now); sum < 0 {
+			if sum, currency := n.sumInBase(totals[account], now); sum < 0 {
 				found = append(found, alarm.Alarm{
 					Subject: account, Text: fmt.Sprintf("calls have lost %s %s in %.0f minutes", -sum, currency, lossWindow.Minutes()),
 					Next: "tandem profit --by destination --from 1h --account " + account,

@@ -45,6 +45,7 @@ import (
 	"tandem/node/listener"
 	"tandem/node/phones"
 	"tandem/node/replica"
+	"tandem/node/stats"
 	"tandem/node/trace"
 	"tandem/node/vault"
 	"tandem/node/web"
@@ -174,6 +175,7 @@ type Node struct {
 	proven    chan netip.Addr // with a right password, to be sent to the other nodes
 	calls     *call.Control
 	archive   *archive.Keeper
+	stats     *stats.Store
 	ring      *trace.Ring
 	listeners *listener.Set
 	failover  *failover.Agent
@@ -256,6 +258,7 @@ func New(opts Options) (*Node, error) {
 	n.proven = make(chan netip.Addr, maxProven)
 	n.admission = admission.New(n.report)
 	n.confirmer = newConfirmer(n.upToDate)
+	n.stats = stats.New(opts.CDRs, n.log)
 	n.ring = trace.New(opts.Trace)
 	n.archive = archive.New(archive.Config{
 		Node: n.id, Witness: opts.Witness, State: n.replica, Cluster: n.cluster, CDRs: opts.CDRs, Serving: n.Serving, Propose: n.Propose, Logger: n.log,
@@ -305,6 +308,7 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.every(archive.FillEvery, n.archive.Fill)
 	edge.run("cdr retention", n.archive.Retain)
 	if n.opts.HTTP != nil {
+		edge.run("statistics", n.stats.Run)
 		edge.run("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
 	}
 	if n.files != nil {

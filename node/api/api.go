@@ -34,6 +34,7 @@ import (
 	"tandem/node/api/client"
 	"tandem/node/cdr"
 	"tandem/node/console"
+	"tandem/node/stats"
 	"tandem/node/trace"
 	"tandem/node/vault"
 )
@@ -77,6 +78,7 @@ type Config struct {
 	Operator Operator
 	Keyring  Keyring // nil: the nodes' keys cannot be changed
 	CDRs     *cdr.Store
+	Stats    *stats.Store
 	Traces   Traces       // nil: no messages are kept
 	Chaos    Breaker      // nil: this node is not to be broken on purpose
 	Vault    *vault.Vault // seals passwords towards gateways
@@ -119,6 +121,8 @@ func (c *Config) Validate() error {
 		return errors.New("api: Vault is missing")
 	case c.CDRs == nil:
 		return errors.New("api: CDRs is missing")
+	case c.Stats == nil:
+		return errors.New("api: Stats is missing")
 	}
 	return nil
 }

@@ -8,18 +8,20 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"tandem/billing"
 	"tandem/fsm"
 	"tandem/node/api/client"
-	"tandem/node/cdr"
+	"tandem/node/stats"
 )
 
 func (s *server) addTraffic(api huma.API) {
 	op := tagged("cdrs", operation(api, http.MethodGet, "/traffic", "list-traffic", "Sum up calls: ASR, ACD, PDD, causes and money"))
-	op.Description = "A call counts in the minute of its end, about five seconds after it."
+	op.Description = "A call counts in the minute in which it was booked, about five seconds after its end."
 	huma.Register(api, op, s.traffic)
 }
 
@@ -31,7 +33,7 @@ type trafficQuery struct {
 	Name    string `query:"name" maxLength:"64" doc:"Of one account or gateway; absent: each of them"`
 }
 
-var dimensions = map[string]cdr.Dimension{"account": cdr.ByAccount, "vendor": cdr.ByVendor, "ingress": cdr.ByIngress, "egress": cdr.ByEgress}
+var dimensions = map[string]stats.Dimension{"account": stats.Customer, "vendor": stats.Carrier, "ingress": stats.Ingress, "egress": stats.Gateway}
 
 func (s *server) traffic(ctx context.Context, in *trafficQuery) (*page[client.Traffic], error) {
 	if in.Step != 0 && in.By != "" && in.Name == "" {
@@ -46,7 +48,12 @@ func (s *server) traffic(ctx context.Context, in *trafficQuery) (*page[client.Tr
 	step, steps := time.Duration(minutes)*time.Minute, (in.Minutes+minutes-1)/minutes
 	grid := time.Duration(max(in.Step, 1)) * time.Minute // hours begin on the hour
 	from := at.Truncate(grid).Add(grid - time.Duration(steps)*step)
-	series, err := s.cfg.CDRs.Traffic(ctx, cdr.TrafficQuery{From: fsm.Time(from.UnixMicro()), Step: step, Steps: steps, By: dimensions[in.By], Name: in.Name})
+	q := stats.Query{From: fsm.Time(from.UnixMicro()), By: dimensions[in.By], Name: in.Name}
+	q.To = q.From.Add(time.Duration(steps) * step)
+	for t := q.From.Add(step); t < q.To; t = t.Add(step) {
+		q.Cuts = append(q.Cuts, t)
+	}
+	series, err := s.trafficSeries(ctx, q)
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
@@ -54,24 +61,69 @@ func (s *server) traffic(ctx context.Context, in *trafficQuery) (*page[client.Tr
 	for _, name := range slices.Sorted(maps.Keys(series)) {
 		for i := range series[name] {
 			start := from.Add(time.Duration(i) * step)
-			items = append(items, showTraffic(&series[name][i], name, start, min(step, at.Sub(start))))
+			items = append(items, series[name][i].show(name, start, min(step, at.Sub(start))))
 		}
 	}
 	out := listed(ctx, items, "", index)
 	gaps, _ := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
-	out.Body.Partial = len(gaps) > 0
+	out.Body.Partial = len(gaps) > 0 || s.cfg.Stats.Behind()
 	return out, nil
 }
 
-func showTraffic(t *cdr.Totals, name string, from time.Time, length time.Duration) client.Traffic {
-	ratio := func(n uint64, of float64) float64 { return math.Round(float64(n)/max(of, 1)*1000) / 1000 }
-	average := func(sum time.Duration, n uint64) client.Seconds {
-		return client.Seconds((sum / time.Duration(max(n, 1))).Round(time.Millisecond))
+// trafficStep is an item while it is being added up.
+type trafficStep struct {
+	stats.Totals
+	failures      map[uint16]uint64
+	revenue, cost map[string]billing.Amount
+}
+
+// trafficSeries returns the steps of each name. An answer of one item has its causes, too.
+func (s *server) trafficSeries(ctx context.Context, q stats.Query) (map[string][]trafficStep, error) {
+	if q.Name != "" {
+		q.Where, q.By = q.By, stats.All
 	}
+	if q.By == stats.All && len(q.Cuts) == 0 {
+		q.By = stats.Cause
+	}
+	series := map[string][]trafficStep{}
+	return series, s.cfg.Stats.Each(ctx, q, func(k stats.Key, t *stats.Totals) {
+		name := k.Name
+		if q.By == stats.All || q.By == stats.Cause {
+			name = q.Name
+		} else if name == "" {
+			return
+		}
+		if series[name] == nil {
+			series[name] = make([]trafficStep, len(q.Cuts)+1)
+		}
+		step := &series[name][k.Step]
+		step.Add(t)
+		increase(&step.revenue, k.Currency, t.Amount(stats.Charge))
+		increase(&step.cost, k.CostCurrency, t.Amount(stats.Cost))
+		if q.By == stats.Cause {
+			status, _ := strconv.ParseUint(strings.Fields(k.Name)[0], 10, 16) // each cause begins with one
+			increase(&step.failures, uint16(status), uint64(t[stats.Attempts]-t[stats.Answered]))
+		}
+	})
+}
+
+func increase[K comparable, V uint64 | billing.Amount](m *map[K]V, key K, by V) {
+	if by == 0 {
+		return
+	}
+	if *m == nil {
+		*m = map[K]V{}
+	}
+	(*m)[key] += by
+}
+
+func (t *trafficStep) show(name string, from time.Time, length time.Duration) client.Traffic {
+	ratio := func(n uint64, of float64) float64 { return math.Round(float64(n)/max(of, 1)*1000) / 1000 }
+	attempts, answered := uint64(t.Totals[stats.Attempts]), uint64(t.Totals[stats.Answered])
 	return client.Traffic{
-		Name: name, From: client.Time{Time: from}, Attempts: t.Attempts, Answered: t.Answered,
-		CPS: ratio(t.Attempts, length.Seconds()), ASR: ratio(100*t.Answered, float64(t.Attempts)),
-		ACD: average(t.Talk, t.Answered), PDD: average(t.PDD, t.Rung), Talk: client.Seconds(t.Talk),
-		Failures: t.Failures, Revenue: t.Revenue, Cost: t.Cost,
+		Name: name, From: client.Time{Time: from}, Attempts: attempts, Answered: answered,
+		CPS: ratio(attempts, length.Seconds()), ASR: ratio(100*answered, float64(attempts)),
+		ACD: client.Seconds(t.ACD()), PDD: client.Seconds(t.PDD()), Talk: client.Seconds(time.Duration(t.Totals[stats.Talk]) * time.Millisecond),
+		Failures: t.failures, Revenue: t.revenue, Cost: t.cost,
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"tandem/node/backup"
 	"tandem/node/cdr"
 	"tandem/node/faults"
+	"tandem/node/stats"
 	"tandem/node/trace"
 	"tandem/node/vault"
 )
@@ -76,15 +77,18 @@ func newWorld(t *testing.T) *world {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	stopped := make(chan error, 1)
-	go func() { stopped <- store.Run(ctx) }()
+	stopped := make(chan error)
+	sums := stats.New(store, nil)
+	writing, stop := context.WithCancel(context.Background())
+	go func() { stopped <- store.Run(writing) }()
+	go func() { stopped <- sums.Run(ctx); stop() }()
 	w.cdrs, w.dataDir = store, t.TempDir()
 	v, err := vault.New(make([]byte, 16))
 	if err != nil {
 		t.Fatal(err)
 	}
 	handler, err := New(Config{
-		Node: "n1", Version: "1.2.3", Proposer: w, State: w, Cluster: w, Operator: w, CDRs: store, Traces: w.kept,
+		Node: "n1", Version: "1.2.3", Proposer: w, State: w, Cluster: w, Operator: w, CDRs: store, Stats: sums, Traces: w.kept,
 		Chaos:   faults.New("n1", slog.New(slog.DiscardHandler)),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "tandem_calls_active 7") }),
 		Vault:   v,
@@ -100,7 +104,7 @@ func newWorld(t *testing.T) *world {
 		server.Close()
 		http.DefaultClient.CloseIdleConnections()
 		cancel()
-		if err := <-stopped; err != nil {
+		if err := errors.Join(<-stopped, <-stopped); err != nil {
 			t.Error(err)
 		}
 	})

@@ -182,14 +182,14 @@ func removeTorn(path string) error {
 func prepare(db *bolt.DB) error {
 	ready := false
 	err := db.View(func(tx *bolt.Tx) error {
-		ready = tx.Bucket(bucketTraffic) != nil
+		ready = tx.Bucket(bucketLedger) != nil
 		return nil
 	})
 	if err != nil || ready {
 		return err
 	}
 	return db.Update(func(tx *bolt.Tx) error {
-		for _, b := range [][]byte{bucketCDR, bucketAccount, bucketNumber, bucketGateway, bucketTransfer, bucketLedger, bucketTraffic} {
+		for _, b := range [][]byte{bucketCDR, bucketAccount, bucketNumber, bucketGateway, bucketTransfer, bucketLedger} {
 			if _, err := tx.CreateBucketIfNotExists(b); err != nil {
 				return err
 			}
@@ -296,9 +296,6 @@ func (d *days) writeDay(day string, p *part) error {
 			}
 			keys.add(bucketLedger, r.Debit, r.Seq)
 			keys.add(bucketLedger, r.Credit, r.Seq)
-		}
-		if err := putTraffic(tx, p.cdrs); err != nil {
-			return err
 		}
 		return keys.put(tx)
 	})

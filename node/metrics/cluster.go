@@ -60,6 +60,10 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 			s.add(GatewayAnswers, answers, g.ID)
 		}
 	}
+	if s.from.Stats != nil {
+		s.add(StatsBacklog, float64(s.from.Stats.Backlog(n.CDRs, n.Transfers)))
+		s.add(StatsRefusedTotal, float64(s.from.Stats.Refused()))
+	}
 	if s.from.CDRs == nil {
 		return
 	}

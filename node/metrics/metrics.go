@@ -28,6 +28,7 @@ import (
 	"tandem/node/cdr"
 	"tandem/node/health"
 	"tandem/node/phones"
+	"tandem/node/stats"
 	"tandem/sip"
 )
 
@@ -43,6 +44,7 @@ type Sources struct {
 	Health         *health.Checker // nil: a witness has none
 	Phones         *phones.Stats   // nil: a witness has none
 	CDRs           *cdr.Store
+	Stats          *stats.Store
 	SIP            func() []*sip.Stats    // of each service address
 	Media          func() []media.Totals  // of each service address
 	Outbox         interface{ Len() int } // settlements that wait

@@ -24,6 +24,7 @@ import (
 	"tandem/node/cdr"
 	"tandem/node/health"
 	"tandem/node/phones"
+	"tandem/node/stats"
 	"tandem/sip"
 )
 
@@ -62,7 +63,7 @@ func sources(t *testing.T) Sources {
 	return Sources{
 		RefusedSignIns: func() uint64 { return 1 },
 		Visitors:       func() uint64 { return 1 },
-		Version:        "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, CDRs: store, Outbox: box(7),
+		Version:        "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, CDRs: store, Stats: stats.New(store, nil), Outbox: box(7),
 		SIP: func() []*sip.Stats { return []*sip.Stats{endpoint, endpoint} },
 		Alarms: func() []alarm.Alarm {
 			return []alarm.Alarm{{Kind: alarm.Gateway, Subject: "out", Severity: alarm.Critical}}

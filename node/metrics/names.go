@@ -155,6 +155,10 @@ const (
 	CDRSequence = "tandem_cdr_sequence"
 	// CDRMissing is the CDRs below it that this node still has to fill in.
 	CDRMissing = "tandem_cdr_missing"
+	// StatsBacklog is the CDRs and transfers that this node's reports do not count yet.
+	StatsBacklog = "tandem_stats_backlog"
+	// StatsRefusedTotal is the reports that would have had to count too many single records.
+	StatsRefusedTotal = "tandem_stats_refused_total"
 	// TransferSequence is the sequence of the ledger's last transfer.
 	TransferSequence = "tandem_ledger_transfer_sequence"
 	// TransferMissing is the transfers below it that this node still has to fill in.
@@ -252,6 +256,8 @@ func all() []metric {
 
 		{CDRSequence, "Sequence of the cluster's last CDR.", gauge, nil},
 		{CDRMissing, "CDRs that this node still has to fill in.", gauge, nil},
+		{StatsBacklog, "CDRs and transfers that this node's reports do not count yet.", gauge, nil},
+		{StatsRefusedTotal, "Reports that would have had to count too many single records.", counter, nil},
 		{TransferSequence, "Sequence of the ledger's last transfer.", gauge, nil},
 		{TransferMissing, "Transfers that this node still has to fill in.", gauge, nil},
 		{OutboxDepth, "Settlements that wait for a leader.", gauge, nil},

@@ -19,8 +19,8 @@ type Traffic struct {
 	PDD      Seconds `json:"pdd" doc:"Average post-dial delay"`
 	Talk     Seconds `json:"talk"`
 
-	Failures map[uint16]uint64         `json:"failures,omitempty" doc:"Unanswered attempts by final SIP status; 0: none came"`
-	Revenue  map[string]billing.Amount `json:"revenue,omitempty" doc:"Charged to clients, by currency, before amendments"`
+	Failures map[uint16]uint64         `json:"failures,omitempty" doc:"Unanswered attempts by final SIP status; 0: none came. Only where one item is asked for"`
+	Revenue  map[string]billing.Amount `json:"revenue,omitempty" doc:"Charged to clients, by currency"`
 	Cost     map[string]billing.Amount `json:"cost,omitempty" doc:"Owed to vendors, likewise"`
 }
 

@@ -1,0 +1,164 @@
+package stats
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	bolt "go.etcd.io/bbolt"
+
+	"tandem/fsm"
+)
+
+// A block is the cells of one view in one period, in the order of their keys. It is written
+// once, in chunks that are found by the period's start and their last key. A cell is the
+// length of what its key shares with the one before, the rest of the key, and its totals.
+
+// chunkSize is where a chunk ends: a query for one name reads about so much of each block.
+const chunkSize = 16 << 10
+
+// ErrDamaged means that stored sums are not what was written.
+var ErrDamaged = errors.New("the statistics on this node's disk are damaged")
+
+func timeKey(t fsm.Time) []byte { return binary.BigEndian.AppendUint64(nil, uint64(max(t, 0))) }
+
+func timeOfKey(key []byte) fsm.Time { return fsm.Time(binary.BigEndian.Uint64(key)) }
+
+// blockWriter takes cells in the order of their keys.
+type blockWriter struct {
+	bucket              *bolt.Bucket
+	start               fsm.Time
+	chunk, last, totals []byte
+	err                 error
+}
+
+func (w *blockWriter) add(key []byte, t *Totals) {
+	shared := 0
+	for shared < min(len(key), len(w.last)) && key[shared] == w.last[shared] {
+		shared++
+	}
+	w.last, w.totals = append(w.last[:0], key...), t.encode(w.totals[:0])
+	w.chunk = appendSized(appendSized(binary.AppendUvarint(w.chunk, uint64(shared)), key[shared:]), w.totals)
+	if len(w.chunk) >= chunkSize {
+		w.err = w.flush()
+	}
+}
+
+func (w *blockWriter) flush() error {
+	if len(w.chunk) == 0 || w.err != nil {
+		return w.err
+	}
+	key, value := append(timeKey(w.start), w.last...), bytes.Clone(binary.BigEndian.AppendUint32(w.chunk, crc32.ChecksumIEEE(w.chunk)))
+	w.chunk, w.last = w.chunk[:0], w.last[:0]
+	w.bucket.FillPercent = 1 // keys only ever grow
+	return w.bucket.Put(key, value)
+}
+
+func appendSized(b, part []byte) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(part))), part...)
+}
+
+func cutSized(b []byte) (part, rest []byte) {
+	size, n := binary.Uvarint(b)
+	return b[n : n+int(size)], b[n+int(size):]
+}
+
+// blockReader walks the cells of a block whose keys begin with a prefix.
+type blockReader struct {
+	key, totals []byte // of the present cell
+	err         error
+
+	cursor        *bolt.Cursor
+	start, prefix []byte
+	rest          []byte // of the chunk
+}
+
+func readBlock(b *bolt.Bucket, start fsm.Time, prefix []byte) *blockReader {
+	r := &blockReader{cursor: b.Cursor(), start: timeKey(start), prefix: prefix}
+	r.load(r.cursor.Seek(append(timeKey(start), prefix...)))
+	return r
+}
+
+func (r *blockReader) load(key, chunk []byte) {
+	switch end := len(chunk) - crc32.Size; {
+	case !bytes.HasPrefix(key, r.start):
+	case end <= 0 || crc32.ChecksumIEEE(chunk[:end]) != binary.BigEndian.Uint32(chunk[end:]):
+		r.err = ErrDamaged
+	default:
+		r.rest = chunk[:end]
+	}
+}
+
+func (r *blockReader) next() bool {
+	for len(r.rest) > 0 {
+		shared, n := binary.Uvarint(r.rest)
+		suffix, rest := cutSized(r.rest[n:])
+		r.key = append(r.key[:shared], suffix...)
+		if r.totals, r.rest = cutSized(rest); len(r.rest) == 0 {
+			r.load(r.cursor.Next())
+		}
+		if bytes.Compare(r.key, r.prefix) >= 0 {
+			return bytes.HasPrefix(r.key, r.prefix)
+		}
+	}
+	return false
+}
+
+func writeBlock(b *bolt.Bucket, start fsm.Time, cells table) error {
+	w := blockWriter{bucket: b, start: start}
+	for _, key := range slices.Sorted(maps.Keys(cells)) {
+		w.add([]byte(key), cells[key])
+	}
+	return w.flush()
+}
+
+// mergeBlocks makes the block of a grain from those of the next finer one, cell by cell, so
+// that a day of millions of cells is never unpacked in memory.
+func mergeBlocks(coarse, fine *bolt.Bucket, grain int, start fsm.Time) error {
+	var parts []*blockReader
+	for t := start; t < start+grains[grain]; t += grains[grain-1] {
+		if r := readBlock(fine, t, nil); r.next() {
+			parts = append(parts, r)
+		} else if r.err != nil {
+			return r.err
+		}
+	}
+	w := blockWriter{bucket: coarse, start: start}
+	for key := []byte(nil); len(parts) > 0; {
+		key = append(key[:0], slices.MinFunc(parts, func(a, b *blockReader) int { return bytes.Compare(a.key, b.key) }).key...)
+		var sum Totals
+		for i, r := range slices.Backward(parts) {
+			if !bytes.Equal(r.key, key) {
+				continue
+			}
+			if sum.addEncoded(r.totals); !r.next() {
+				parts = slices.Delete(parts, i, i+1)
+			}
+			if r.err != nil {
+				return r.err
+			}
+		}
+		w.add(key, &sum)
+	}
+	return w.flush()
+}
+
+// dropBlocks deletes what begins in [from, to) and is not to be kept.
+func dropBlocks(b *bolt.Bucket, from, to fsm.Time, keep func(start fsm.Time) bool) error {
+	var keys [][]byte
+	c := b.Cursor()
+	for key, _ := c.Seek(timeKey(from)); key != nil && timeOfKey(key) < to; key, _ = c.Next() {
+		if !keep(timeOfKey(key)) {
+			keys = append(keys, key)
+		}
+	}
+	for _, key := range keys {
+		if err := b.Delete(key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
