@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -17,7 +18,7 @@ const (
 func (r *request) code(c *wire.Codec) {
 	wire.Enum(c, &r.class, classes-1)
 	c.String(&r.flow, maxFlow)
-	c.Bytes(&r.envelope, maxEnvelope)
+	c.Borrow(&r.envelope, maxEnvelope)
 }
 
 // maxFlow bounds the name of a flow on its way; a longer one is cut, which only
@@ -36,10 +37,12 @@ func (c *Cluster) sendBatch(ctx context.Context, leader leaderInfo, reqs []reque
 	if leader.id == c.cfg.ID {
 		return c.sequence(ctx, reqs)
 	}
-	w := wire.Encoder(nil)
+	size := 0
 	for i := range reqs {
 		reqs[i].flow = reqs[i].flow[:min(len(reqs[i].flow), maxFlow)]
+		size += binary.MaxVarintLen64 + len(reqs[i].flow) + len(reqs[i].envelope)
 	}
+	w := wire.Encoder(make([]byte, 0, size))
 	wire.Slice(w, &reqs, maxEntryCommands, func(w *wire.Codec, r *request) { r.code(w) })
 	b, err := c.rpc.call(ctx, leader.addr, batchName, w.Buffer())
 	if err != nil {

@@ -40,7 +40,7 @@ func (m *message) code(c *wire.Codec) {
 	c.U8(&m.kind)
 	c.String(&m.name, maxName)
 	wire.Int(c, &m.timeout)
-	c.Bytes(&m.body, MaxMessage)
+	c.Borrow(&m.body, MaxMessage)
 }
 
 // readFrame reads one frame.

@@ -142,7 +142,11 @@ func (o *Origin) fields(c *wire.Codec) {
 // panics when there are more than [MaxCommands] or one is above [MaxCommand],
 // which no replica could read back.
 func AppendEntry(dst []byte, at Time, commands [][]byte) []byte {
-	c := wire.Encoder(nil)
+	size := 2 * binary.MaxVarintLen64
+	for _, b := range commands {
+		size += binary.MaxVarintLen32 + len(b)
+	}
+	c := wire.Encoder(make([]byte, 0, size))
 	wire.Int(c, &at)
 	wire.Slice(c, &commands, MaxCommands, encodedCommand)
 	if err := c.Err(); err != nil {
@@ -151,10 +155,10 @@ func AppendEntry(dst []byte, at Time, commands [][]byte) []byte {
 	return wire.AppendFrame(dst, entryVersion, uint8(frameEntry), c.Buffer())
 }
 
-func encodedCommand(c *wire.Codec, b *[]byte) { c.Bytes(b, MaxCommand) }
+func encodedCommand(c *wire.Codec, b *[]byte) { c.Borrow(b, MaxCommand) }
 
 // SplitEntry checks an entry's frame and returns its log time and its commands,
-// still encoded. They are copies.
+// still encoded. They are parts of b.
 func SplitEntry(b []byte) (at Time, commands [][]byte, err error) {
 	payload, err := readFrame(b, frameEntry, entryVersion)
 	if err != nil {

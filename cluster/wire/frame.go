@@ -33,7 +33,7 @@ func AppendFrame(dst []byte, version, kind uint8, payload []byte) []byte {
 		panic(fmt.Sprintf("wire: frame of %d bytes, at most %d", len(payload), MaxPayload))
 	}
 	start := len(dst)
-	dst = append(dst, version, kind)
+	dst = append(slices.Grow(dst, 2+binary.MaxVarintLen32+len(payload)+checksumSize), version, kind)
 	dst = binary.AppendUvarint(dst, uint64(len(payload)))
 	dst = append(dst, payload...)
 	return binary.LittleEndian.AppendUint32(dst, checksum(dst[start:]))

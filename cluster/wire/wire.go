@@ -30,6 +30,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 )
 
 // What is wrong with bytes that cannot be decoded. Errors of this package wrap
@@ -64,7 +65,7 @@ type Codec struct {
 func Encoder(buf []byte) *Codec { return &Codec{buf: buf} }
 
 // Decoder returns a Codec that consumes b. It never writes to b, and nothing
-// that it decodes refers to b.
+// that it decodes refers to b, except by [Codec.Borrow].
 func Decoder(b []byte) *Codec { return &Codec{buf: b, decoding: true} }
 
 // Reset starts again in the same direction: an encoder appends to b, a decoder
@@ -258,6 +259,16 @@ func (c *Codec) Bytes(v *[]byte, limit int) {
 		return
 	}
 	*v = append([]byte(nil), c.take(n)...)
+}
+
+// Borrow is [Codec.Bytes] without the copy: what it decodes is a part of the input.
+// It is for a message inside another one, which is decoded in its turn.
+func (c *Codec) Borrow(v *[]byte, limit int) {
+	if !c.decoding {
+		c.Bytes(v, limit)
+	} else if n := c.length(0, limit); c.err == nil {
+		*v = slices.Clip(c.take(n))
+	}
 }
 
 // Fixed encodes the bytes of b without a length; decoding overwrites them. It

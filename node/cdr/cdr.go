@@ -183,7 +183,7 @@ func (s *Store) writeRoomy(ctx context.Context) error {
 func (s *Store) writePending() error {
 	s.mu.Lock()
 	b := s.pending
-	s.pending, s.writing = batch{index: b.index}, b
+	s.pending, s.writing = b.successor(), b
 	s.mu.Unlock()
 	if err := s.days.write(&b); err != nil {
 		s.mu.Lock()
@@ -200,6 +200,13 @@ func (s *Store) writePending() error {
 	}
 	s.free.Broadcast()
 	return nil
+}
+
+// successor returns the empty batch that follows. It has room for a little more than this
+// one: rows are large, and growing would copy each of them several times.
+func (b *batch) successor() batch {
+	room := func(n int) int { return min(n, maxLinger) * 5 / 4 }
+	return batch{index: b.index, cdrs: make([]fsm.CDR, 0, room(len(b.cdrs))), transfers: make([]fsm.Transfer, 0, room(len(b.transfers)))}
 }
 
 // finish closes the store with the reason for which the writer stops.
