@@ -17,6 +17,7 @@ SOAK        ?= 2h
 FROM        ?= 1
 E2E         ?= .
 ROW         ?=
+ROLL_FROM   ?= 6763db1
 
 # Every target builds packages alike, so that each is compiled once: without paths and debug data,
 # and without cgo, which only the race detector needs. `make check` vets them.
@@ -119,8 +120,8 @@ routing: ## ten simulated minutes of least-cost routing against a model; a carri
 	@.ci/timed routing env TANDEM_E2E_FULL=1 go test -count=1 -v -timeout 20m -run 'TestLeastCost|TestPoorCarrier|TestTollFraud' ./chaos/sim
 
 .PHONY: roll
-roll: build ## roll a live cluster from the commit before (TANDEM_E2E_FROM=COMMIT) and back, restart all nodes
-	@.ci/timed roll env TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 20m -run 'TestRoll' ./cmd/tandem/e2e
+roll: build ## roll a live cluster from the last frozen version (ROLL_FROM=COMMIT) and back, restart all nodes
+	@.ci/timed roll env TANDEM_E2E_FROM=$(ROLL_FROM) TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 20m -run 'TestRoll' ./cmd/tandem/e2e
 
 .PHONY: wiped
 wiped: build ## a node with 100,000 accounts and 1,000,000 records that has lost its disk is back within a minute

@@ -2,9 +2,14 @@ package fsm_test
 
 import (
 	"bytes"
+	"compress/gzip"
+	"encoding/gob"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -12,63 +17,84 @@ import (
 	"tandem/fsm"
 )
 
-// TestReplay applies the recorded log of a feature level and compares the hashes
-// that it led to. A difference means that a replica which replays its log, or
-// runs beside an older program, comes to another state: such a change of any
-// outcome belongs behind a higher level (RULES.md, rule 10). Before the first release
-// -update may record anew.
-func TestReplay(t *testing.T) {
-	const log, hashes = "testdata/replay/level-1.log", "testdata/replay/level-1.hashes"
-	if *update {
-		record(t, log)
+// recording is the log of a story and the state's hash behind each of its entries.
+type recording struct {
+	Name   string
+	Log    []byte
+	Hashes []fsm.Hash
+}
+
+// The logs that earlier versions recorded lead to the same states, entry by entry. A difference
+// means that this program cannot run beside that version: such a change of an outcome belongs
+// behind a higher feature level (RULES.md, rule 10). Recordings are never made again.
+func TestEarlierOutcomes(t *testing.T) {
+	if *freeze != "" {
+		freezeOutcomes(t, *freeze)
 	}
-	b, err := os.ReadFile(log)
-	if err != nil {
-		t.Fatal(err)
+	files, _ := filepath.Glob("testdata/versions/*/outcomes.gz")
+	if len(files) == 0 {
+		t.Fatal("no earlier version")
 	}
-	var got strings.Builder
-	replay(t, b, func(s *fsm.State) {
-		if s.Index()%50 == 0 {
-			fmt.Fprintf(&got, "%d %x\n", s.Index(), s.Hash())
-		}
-	})
-	if *update {
-		if err := os.WriteFile(hashes, []byte(got.String()), 0o644); err != nil {
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		unpacked, bad := gzip.NewReader(bytes.NewReader(b))
+		if err := errors.Join(err, bad); err != nil {
 			t.Fatal(err)
 		}
-	}
-	want, err := os.ReadFile(hashes)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got.String() != string(want) {
-		t.Errorf("the log leads to another state\n%s", firstDifference(string(want), got.String()))
+		var all []recording
+		if err := gob.NewDecoder(unpacked).Decode(&all); err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range all {
+			t.Run(r.Name, func(t *testing.T) {
+				replay(t, r.Log, func(s *fsm.State, e fsm.Entry) {
+					if s.Hash() != r.Hashes[s.Index()-1] {
+						commands, _ := json.Marshal(e.Commands)
+						t.Fatalf("%s: entry %d leads to another state at level %d: %s", file, s.Index(), s.Level(), commands)
+					}
+				})
+			})
+		}
 	}
 }
 
-// record writes the log of a random story.
-func record(t *testing.T, file string) {
-	p := newStory(t)
-	var log bytes.Buffer
-	p.tap = func(entry []byte) { log.Write(wire.AppendFrame(nil, 1, 0, entry)) }
-	p.setUp()
-	for _, line := range []string{"account blue table=std", "ingress blue-in account=blue addr=192.0.2.12", "topup acme 9", "topup blue 5"} {
-		p.run(line)
+// freezeOutcomes records all stories, and random ones at the first and the newest level.
+func freezeOutcomes(t *testing.T, dir string) {
+	var all []recording
+	record := func(name, text string, random int) {
+		r, p := recording{Name: name}, newStory(t)
+		p.tap = func(entry []byte) { r.Log = wire.AppendFrame(r.Log, 1, 0, entry) }
+		for line := range strings.SplitSeq(text, "\n") {
+			if line != "" && line[0] != '#' && !strings.HasPrefix(line, answerIndent) {
+				p.run(line)
+			}
+		}
+		for dice := rand.New(rand.NewPCG(2026, uint64(len(all)))); random > 0; random-- {
+			p.run(draw(dice))
+		}
+		replay(t, r.Log, func(s *fsm.State, _ fsm.Entry) { r.Hashes = append(r.Hashes, s.Hash()) })
+		all = append(all, r)
 	}
-	r := rand.New(rand.NewPCG(2026, 11))
-	for range 700 {
-		p.run(draw(r))
+	files, _ := filepath.Glob("testdata/*.txt")
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		record(filepath.Base(file), string(text), 0)
 	}
-	if err := os.MkdirAll("testdata/replay", 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, log.Bytes(), 0o644); err != nil {
+	const funded = "setup\naccount blue table=std\ningress blue-in account=blue addr=192.0.2.12\ntopup acme 9\ntopup blue 5\n"
+	record("random", funded, 700)
+	record("random-newest", funded+fmt.Sprintf("node n1 level=%d\nnode n2 level=%[1]d\nnode n3 level=%[1]d\nlevel to=%[1]d", fsm.Level), 1500)
+	var b bytes.Buffer
+	packed := gzip.NewWriter(&b)
+	if err := errors.Join(gob.NewEncoder(packed).Encode(all), packed.Close(), os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/outcomes.gz", b.Bytes(), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // replay applies a recorded log, and calls after behind each entry.
-func replay(t *testing.T, log []byte, after func(*fsm.State)) *fsm.State {
+func replay(t *testing.T, log []byte, after func(*fsm.State, fsm.Entry)) *fsm.State {
 	s := fsm.New(fsm.Config{HashKey: [16]byte{1}})
 	for index := uint64(1); len(log) > 0; index++ {
 		f, rest, err := wire.ReadFrame(log, 1)
@@ -80,7 +106,7 @@ func replay(t *testing.T, log []byte, after func(*fsm.State)) *fsm.State {
 			t.Fatalf("entry %d: %v", index, err)
 		}
 		s.Apply(index, e)
-		after(s)
+		after(s, e)
 	}
 	return s
 }

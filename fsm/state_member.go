@@ -269,9 +269,6 @@ func (s *State) beat(cmd *Command, b *Beat) Result {
 
 // raiseLevel puts a feature level in force that all members can apply.
 func (s *State) raiseLevel(b *RaiseFeatureLevel) Result {
-	if b.Level > Level {
-		return refuse(Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, Level))
-	}
 	if b.Level < s.head.Level {
 		return refuse(Conflict, fmt.Sprintf("feature level %d is in force and cannot fall", s.head.Level))
 	}
@@ -279,6 +276,10 @@ func (s *State) raiseLevel(b *RaiseFeatureLevel) Result {
 		if m := s.members.get(id); m.Level < b.Level {
 			return refuse(Conflict, fmt.Sprintf("node %s knows feature level %d", id, m.Level))
 		}
+	}
+	// Behind the members: this answer depends on the program, and replicas may run different ones.
+	if b.Level > Level {
+		return refuse(Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, Level))
 	}
 	s.head.Level = b.Level
 	return Result{}

@@ -48,7 +48,7 @@ func TestEarlierVersions(t *testing.T) {
 			if !bytes.Equal(snapshotBytes(t, restored), read("snapshot")) {
 				t.Error("the snapshot is not written back as it was")
 			}
-			replayed := replay(t, read("log"), func(*fsm.State) {})
+			replayed := replay(t, read("log"), func(*fsm.State, fsm.Entry) {})
 			if err := replayed.Check(); err != nil {
 				t.Error(err)
 			}
@@ -100,10 +100,15 @@ func example(e *fsm.Entity, f *schema.Field) string {
 		"caller_plan": "0:44,49", "callee_plan": "00:", "lengths": "3-15", "contexts": "pbx.example=4420", "resend": "500", "causes": "503=480",
 		"our_name": "sbc.example.com", "host": "sip.example.com", "error_codes": "404", "user": "u",
 		"networks": "203.0.113.0/24", "hours": "peak", "route_order": "cost,asr",
-		"service_address": "", "ingress": "", // name what is not there yet
+		"service_address": "", "ingress": "", "agent": "", // name what is not there yet
+		"taxes": "19", "commission": "5", "discount": "10", "prepaid": "false", "max_owed": "0", "until": "2099-06-01",
+		"package hours": "sat,sun", "exchange rate changes": "2099-01-02=1.1", "package validity": "0", "sources": "198.51.100.64/28",
+		"user role": "portal", "user password": "",
 	}
-	if text, ok := special[f.Name]; ok {
-		return text
+	for _, name := range []string{e.Name + " " + f.Name, f.Name} {
+		if text, ok := special[name]; ok {
+			return text
+		}
 	}
 	switch {
 	case f.Name == "account" && e.Kind == fsm.SubjectRouting:
@@ -129,7 +134,7 @@ func freezeVersion(t *testing.T, dir string) {
 	p.setUp()
 	must := func(body fsm.Body) {
 		if out := p.apply(fsm.Command{Body: body}); !strings.HasPrefix(out, "ok") {
-			t.Fatalf("%+v: %s", body, out)
+			t.Errorf("%+v: %s", body, out)
 		}
 	}
 	for _, m := range p.state.Members() {
@@ -145,7 +150,7 @@ func freezeVersion(t *testing.T, dir string) {
 		}
 		for _, f := range schema.Of(r) {
 			if err := f.Parse(example(&e, f)); err != nil {
-				t.Fatalf("%s, %s: %v: teach example what fits", e.Name, f.Name, err)
+				t.Errorf("%s, %s: %v: teach example what fits", e.Name, f.Name, err)
 			}
 		}
 		must(&fsm.Put{Record: r})
