@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 	"time"
 )
 
@@ -22,7 +23,7 @@ func (s Seconds) Duration() time.Duration { return time.Duration(s) * time.Secon
 const Unlimited = 1000 * time.Hour
 
 // Rate is all that the price of one call depends on. The state machine keeps the
-// one that was active at StartCall in the call.
+// one that was in force at the answer in the call.
 type Rate struct {
 	Price      Price   // per minute, not negative
 	ConnectFee Amount  // for each call of at least one second, not negative
@@ -32,6 +33,12 @@ type Rate struct {
 	Free       Seconds // not billed, at the start of each call
 	Rounding   Rounding
 	Changes    []Change // of the price while the call lasts, by time; shared, never written to
+}
+
+// Equal reports whether two rates have the same terms.
+func (r Rate) Equal(o Rate) bool {
+	return r.Price == o.Price && r.ConnectFee == o.ConnectFee && r.First == o.First && r.Next == o.Next &&
+		r.Minimum == o.Minimum && r.Free == o.Free && r.Rounding == o.Rounding && slices.Equal(r.Changes, o.Changes)
 }
 
 // Validate names the first field that no rate may have.

@@ -75,6 +75,7 @@ type Call struct {
 	Screened    billing.Amount  // what they have counted of its fee
 	TaxRate     billing.Percent // the account has reserved it on top of Reserved
 	Agents      []Share
+	Rating      Rating   // until the answer
 	Control     *Control // nil: no order has touched it
 }
 

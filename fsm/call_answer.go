@@ -119,6 +119,7 @@ func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 	}
 	s.answerAgents(c)
 	s.markLast(c, c.LastGrant && !s.canReclaim(c))
+	s.reprice(c)
 	r = Result{Grant: c.grant(c.Granted)}
 	if c.Control != nil {
 		s.followAnswer(c.ID, *c.Control, c.Answered)
@@ -165,6 +166,16 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	if !s.screenTalk(c) {
 		return s.gone(b.Call)
 	}
+	before := c.Granted
+	if !s.reserveQuota(c) {
+		return Result{Code: NoFunds, Grant: c.grant(0)}
+	}
+	c.QuotaSeq = b.QuotaSeq
+	return Result{Grant: c.grant(c.Granted - before)}
+}
+
+// reserveQuota adds a quota to the grant of an answered call, if every payer can afford one.
+func (s *State) reserveQuota(c *Call) bool {
 	a := s.accounts.edit(c.Account)
 	now := quota{granted: c.Granted, prepaid: c.prepaid(), reserved: c.Reserved, last: c.LastGrant}
 	follow := func() (quota, bool) {
@@ -184,13 +195,13 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	}
 	if !ok {
 		s.markLast(c, true)
-		return Result{Code: NoFunds, Grant: c.grant(0)}
+		return false
 	}
-	c.QuotaSeq, c.Granted, c.Reserved = b.QuotaSeq, next.granted, next.reserved
+	c.Granted, c.Reserved = next.granted, next.reserved
 	s.reservePrepaid(c, next.prepaid, s.now)
 	s.reserveAgents(c)
 	s.markLast(c, next.last && !s.canReclaim(c))
-	return Result{Grant: c.grant(next.granted - now.granted)}
+	return true
 }
 
 // raise puts the reservation of the next quota in the place of the present one.

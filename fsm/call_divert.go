@@ -53,6 +53,9 @@ func (s *State) divertCall(b *DivertCall) Result {
 	}
 	c = s.calls.edit(b.Call)
 	c.Candidates = append(slices.Clone(kept), d.routes[:room]...)
+	if c.Rating.Number != "" {
+		c.Rating.Diverted, c.Rating.DivertedAt = d.routed(), uint8(len(kept))
+	}
 	c.Ported = Porting{} // the routing number was that of the number before
 	return Result{Plan: c.plan()}
 }

@@ -80,7 +80,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		Candidates: d.routes, Skipped: d.skipped,
 		Rate: d.price.rate.Since(at.Sub(s.now)), RatePeriod: d.price.period, RateTable: d.price.table, RateVer: d.price.version, RatePrefix: d.price.prefix, Area: d.price.area,
 		Currency: a.Currency, Reserved: d.quota.reserved, QuotaSeq: 1, Granted: d.quota.granted, LastGrant: d.quota.last,
-		TaxRate: d.tax, Agents: d.agents,
+		TaxRate: d.tax, Agents: d.agents, Rating: s.ratingOf(d),
 		MaxLength: d.maxLength, MediaMode: in.Media, Policy: in.Source, NAT: in.NAT,
 		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.now}}, Flags: d.flags, Profile: in.Profile,

@@ -68,6 +68,7 @@ func (l *Call) fields(c *wire.Codec) {
 	wire.Add(&x, 6, &l.Screened, wire.Int)
 	wire.Add(&x, 10, &l.TaxRate, percent)
 	wire.AddSlice(&x, 11, &l.Agents, maxAgents, each[Share])
+	wire.Add(&x, 12, &l.Rating, each[Rating])
 	wire.Add(&x, 30, &l.Control, optionalControl)
 	x.End()
 }

@@ -45,7 +45,7 @@ func shadowed(t *testing.T, random *rand.Rand) *story {
 		}
 		log = append(log, entry)
 	}
-	p.must("setup\nnode n1 level=7\nnode n2 level=7\nnode n3 level=7\nlevel to=7")
+	p.must("setup\nnode n1 level=8\nnode n2 level=8\nnode n3 level=8\nlevel to=8")
 	return p
 }
 
@@ -101,7 +101,7 @@ func TestMonthsOfBookings(t *testing.T) {
 	t.Logf("%d bookings in %d entries", len(p.transfers), p.index)
 }
 
-// Random calls, late facts, payments and midnights in a branch where every level is short of
+// Random calls, late facts, new prices, payments and midnights in a branch where every level is short of
 // money and has other increments. The story checks the invariants after each entry.
 func TestRandomBranches(t *testing.T) {
 	accounts := []string{"top", "broker", "middle", "acme"}
@@ -125,7 +125,7 @@ func TestRandomBranches(t *testing.T) {
 			set phone 1001 account=acme monthly_max=4`)
 		for n, step := 0, 0; step < 500; step++ {
 			c := fmt.Sprint("c", n-random.IntN(4))
-			switch line := pick("start", "answer", "answer", "extend", "extend", "end", "late", "topup", "wait", "wait", "external"); line {
+			switch line := pick("start", "answer", "answer", "extend", "extend", "end", "late", "topup", "wait", "wait", "external", "price"); line {
 			case "start":
 				n++
 				p.run(fmt.Sprintf("end c%d", n-4))
@@ -134,6 +134,8 @@ func TestRandomBranches(t *testing.T) {
 				p.must("+6s")
 				p.run("end " + c + " how=decision")
 				p.run(fmt.Sprintf("end %s age=%ds", c, 1+random.IntN(8)))
+			case "price":
+				p.must("price " + pick(accounts...) + " 49:" + pick("0.31", "0.5", "0.9", "2") + pick("/1/1", "/30/6", "/60/60"))
 			case "topup":
 				p.run("topup " + pick(accounts...) + " " + pick("0.5", "1", "3", "-0.1"))
 			case "wait":

@@ -216,6 +216,8 @@ func (r *RateRow) follows(before *RateRow) error {
 	return fmt.Errorf("prefix %q is there twice for the same time", r.Prefix)
 }
 
+func (r *RateRow) ended(at Instant) bool { return r.Until != 0 && r.Until <= at }
+
 // check validates a row by itself.
 func (r *RateRow) check(c clock) error {
 	if err := number.Valid(r.Prefix); err != nil {

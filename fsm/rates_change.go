@@ -94,10 +94,34 @@ func (s *State) setRate(b *SetRate) Result {
 	case len(rows) > maxTimes:
 		return refuse(Full, fmt.Sprintf("code %s: more than %d prices to come", row.Prefix, maxTimes))
 	}
-	s.change(k, row.Prefix, rows)
+	s.change(k, row.Prefix, s.withPast(rows, old, row))
 	s.prices.edit(t.ID).Changed = s.index
 	s.event(Event{Kind: EventConfig, ID: t.ID})
 	return Result{Count: uint64(len(rows))}
+}
+
+// withPast adds to the new rows of a code those that have ended lately, the newest first as far
+// as there is room. They price calls that were answered before the change and come after it.
+func (s *State) withPast(rows, old []RateRow, change RateRow) []RateRow {
+	if s.head.Level < levelReports {
+		return rows
+	}
+	now, forgotten := InstantOf(s.now), InstantOf(s.now.Add(-externalWindow))
+	all := slices.Clone(rows)
+	for _, r := range slices.Backward(old) {
+		if change.From == now && r.Period == change.Period && r.From < now && !r.ended(now) {
+			r.Until = now
+		}
+		if r.ended(now) && !r.ended(forgotten) && len(all) < maxTimes {
+			all = append(all, r)
+		}
+	}
+	slices.SortFunc(all, byPeriodAndDate)
+	return all
+}
+
+func byPeriodAndDate(a, b RateRow) int {
+	return cmp.Or(strings.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
 }
 
 // change stores the rows that a code has from now on.
@@ -113,7 +137,7 @@ func (s *State) change(k versionKey, prefix string, rows []RateRow) {
 func (s *State) emptyVersion(table string) uint64 {
 	k := versionKey{table, s.index}
 	s.versions.put(k, rateVersion{Began: s.index, At: s.now})
-	s.promote(table, k.Version)
+	s.promote(table, k.Version, s.now)
 	return k.Version
 }
 
@@ -154,7 +178,7 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, k version
 // that are past are left out.
 func replaceRow(old []RateRow, row RateRow, end bool, now Instant) (rows []RateRow, cut bool) {
 	for _, r := range old {
-		if r.Until != 0 && r.Until <= now {
+		if r.ended(now) {
 			continue
 		}
 		if r.Period == row.Period && (r.Until == 0 || r.Until > row.From) {
@@ -175,8 +199,6 @@ func replaceRow(old []RateRow, row RateRow, end bool, now Instant) (rows []RateR
 	if !end {
 		rows = append(rows, row)
 	}
-	slices.SortFunc(rows, func(a, b RateRow) int {
-		return cmp.Or(strings.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
-	})
+	slices.SortFunc(rows, byPeriodAndDate)
 	return rows, cut
 }

@@ -18,6 +18,7 @@ type RateChunks struct {
 	began   uint64
 	chunks  [][]RateRow
 	changes []codeChange // by prefix; no part of the index
+	now     Instant      // rows that have ended by then are left out
 }
 
 // codeChange are the rows that a code has got since its version was imported.
@@ -42,7 +43,7 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	if v == nil {
 		return RateChunks{}, false
 	}
-	c := RateChunks{Table: table, Version: version, began: v.Began, chunks: make([][]RateRow, v.Chunks)}
+	c := RateChunks{Table: table, Version: version, began: v.Began, now: InstantOf(s.now), chunks: make([][]RateRow, v.Chunks)}
 	for i := range c.chunks {
 		c.chunks[i] = s.chunks.get(chunkKey{k, uint32(i)}).Rows
 	}
@@ -56,13 +57,15 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 
 // Imported returns the rows as they were imported, without later changes.
 func (c RateChunks) Imported() RateChunks {
-	c.changes = nil
+	c.changes, c.now = nil, 0
 	return c
 }
 
-// From yields the rows from a prefix on, in order, as single changes have left them.
+// From yields the rows from a prefix on, in order, as single changes have left them, but for
+// those that have ended.
 func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
-	return func(yield func(*RateRow) bool) {
+	return func(visit func(*RateRow) bool) {
+		yield := func(r *RateRow) bool { return r.ended(c.now) || visit(r) }
 		changes := c.changes
 		for len(changes) > 0 && changes[0].prefix < prefix {
 			changes = changes[1:]
@@ -260,7 +263,7 @@ func (s *State) moment(t *RateTable, at Time) moment {
 // rowAt returns the row that prices a number at a time, with all rows of its prefix
 // and their version.
 func (s *State) rowAt(t *RateTable, number string, at Time) (row *RateRow, rows []RateRow, version uint64) {
-	if version = t.InForce(at); version == 0 {
+	if version = t.versionAt(at); version == 0 {
 		return nil, nil, 0
 	}
 	row, rows = s.find(versionKey{t.ID, version}, number, s.moment(t, at))

@@ -23,6 +23,7 @@ type RateTable struct {
 	Active   uint64 // version; 0: none yet
 	Rows     uint32 // of the active version
 	Previous uint64 // for one-step rollback
+	Since    Time   // when Active took over from Previous; 0 after a rollback, which also holds for the past
 	Pending  []PendingRates
 	Changed  uint64 // index at which any of its prices changed last
 }
@@ -64,7 +65,9 @@ func (t *RateTable) fields(c *wire.Codec) {
 	c.Uint(&t.Previous)
 	wire.Slice(c, &t.Pending, maxPending, each)
 	c.Uint(&t.Changed)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &t.Since, wire.Int)
+	x.End()
 }
 
 var (

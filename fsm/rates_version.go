@@ -24,6 +24,14 @@ func (t *RateTable) InForce(at Time) uint64 {
 	return version
 }
 
+// versionAt is InForce for a time that may be past: an answer is committed after it has come.
+func (t *RateTable) versionAt(at Time) uint64 {
+	if at < t.Since && t.Previous != 0 {
+		return t.Previous
+	}
+	return t.InForce(at)
+}
+
 func (t *RateTable) pending(version uint64) int {
 	return slices.IndexFunc(t.Pending, func(p PendingRates) bool { return p.Version == version })
 }
@@ -41,7 +49,7 @@ func (s *State) makeRoom(t *RateTable) {
 }
 
 // activateRates makes a complete version the one that prices new calls, now or at a
-// time to come. Live calls keep the rate that they started with.
+// time to come. Calls that are answered keep their rate.
 func (s *State) activateRates(b *ActivateRates) Result {
 	t := s.prices.get(b.Table)
 	if t == nil {
@@ -67,7 +75,7 @@ func (s *State) activateRates(b *ActivateRates) Result {
 	if b.From > s.now {
 		s.schedule(b)
 	} else {
-		s.promote(b.Table, b.Version)
+		s.promote(b.Table, b.Version, s.now)
 	}
 	s.event(Event{Kind: EventRates, ID: b.Table, Version: b.Version})
 	return Result{Count: uint64(v.Rows)}
@@ -93,12 +101,15 @@ func (s *State) schedule(b *ActivateRates) {
 }
 
 // promote makes a version the active one and keeps the one before it as the way back.
-func (s *State) promote(table string, version uint64) {
+func (s *State) promote(table string, version uint64, since Time) {
 	t := s.prices.edit(table)
 	t.Changed = s.index
 	t.Pending = slices.DeleteFunc(slices.Clone(t.Pending), func(p PendingRates) bool { return p.Version == version })
 	if t.Active == version {
 		return
+	}
+	if s.head.Level >= levelReports {
+		t.Since = since
 	}
 	gone := versionKey{table, t.Previous}
 	t.Previous, t.Active, t.Rows = t.Active, version, s.versions.get(versionKey{table, version}).Rows
@@ -115,7 +126,7 @@ func (s *State) activatePending(due dueKey[string]) bool {
 		return false
 	}
 	for len(t.Pending) > 0 && t.Pending[0].From <= s.now {
-		s.promote(due.key, t.Pending[0].Version)
+		s.promote(due.key, t.Pending[0].Version, t.Pending[0].From)
 		t = s.prices.get(due.key)
 	}
 	s.event(Event{Kind: EventRates, ID: t.ID, Version: t.Active})
@@ -133,7 +144,7 @@ func (s *State) rollbackRates(b *RollbackRates) Result {
 		if v == nil {
 			return refuse(Conflict, fmt.Sprintf("rate table %q has no version before the one in force", t.ID))
 		}
-		s.promote(t.ID, t.Previous)
+		s.promote(t.ID, t.Previous, 0)
 		s.event(Event{Kind: EventRates, ID: t.ID, Version: s.prices.get(t.ID).Active})
 		return Result{Count: uint64(v.Rows)}
 	}
@@ -150,7 +161,7 @@ func (s *State) rollbackRates(b *RollbackRates) Result {
 	return Result{Count: uint64(rows)}
 }
 
-// moment is when a rate is asked for: dates count from the start of a call, hours
+// moment is when a rate is asked for: dates count from the answer of a call, hours
 // from when it is talked.
 type moment struct {
 	clock

@@ -136,15 +136,12 @@ func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], e
 	if err != nil {
 		return nil, err
 	}
-	if at == 0 {
-		at = now()
-	}
 	var row fsm.RateRow
 	var table, found bool
 	var index, version uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		_, table = st.RateTable(in.ID)
-		row, version, found = st.LookupRate(in.ID, n.Digits, at)
+		row, version, found = st.LookupRate(in.ID, n.Digits, cmp.Or(at, max(now(), st.At())))
 		index = st.Index()
 	})
 	switch {

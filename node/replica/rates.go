@@ -113,8 +113,10 @@ func (r *Replica) WantActiveRates() {
 		tables = All(s.RateTables, func(t fsm.RateTable) string { return t.ID })
 	})
 	for _, t := range tables {
-		if t.Active != 0 {
-			r.indexes.want(rateVersion{t.ID, t.Active})
+		r.indexes.want(rateVersion{t.ID, t.Active})
+		r.indexes.want(rateVersion{t.ID, t.Previous})
+		for _, p := range t.Pending {
+			r.indexes.want(rateVersion{t.ID, p.Version})
 		}
 	}
 }
