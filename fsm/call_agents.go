@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -231,14 +232,12 @@ func (c *Call) payers(yield func(account string, reserved billing.Amount) bool) 
 
 // fundedBranch tells the customers whose calls may have waited for a reseller's money.
 func (s *State) fundedBranch(agent string) {
-	var customers []string
-	for id := range s.ix.starved[agent] {
-		if c := s.calls.get(id); c.Granted < c.MaxLength {
-			customers = append(customers, c.Account)
+	for _, customer := range slices.Sorted(maps.Keys(s.ix.starved[agent])) {
+		for id := range s.ix.starved[agent][customer] {
+			if c := s.calls.get(id); c.Granted < c.MaxLength {
+				s.event(Event{Kind: EventAccountFunded, ID: customer})
+				break
+			}
 		}
-	}
-	slices.Sort(customers)
-	for _, id := range slices.Compact(customers) {
-		s.event(Event{Kind: EventAccountFunded, ID: id})
 	}
 }

@@ -22,30 +22,36 @@ type surplus struct {
 	needs time.Duration // the part of its grant that stays in any case
 }
 
+// reclaimBatch is how many calls are compared at a time for which of them gives.
+const reclaimBatch = 8
+
 // surpluses returns those of the calls that share a payer, the client or a reseller, with an
-// answered call.
-func (s *State) surpluses(poor *Call, payer string) (all []surplus) {
+// answered call: up to limit of the ringing ones, and as many of the answered.
+func (s *State) surpluses(poor *Call, payer string, limit int) (all []surplus) {
 	if s.head.Level < levelGroups || poor.Granted >= poor.MaxLength {
 		return nil
 	}
 	horizon := max(poor.Answered.Add(poor.Granted), s.now).Add(reclaimNotice)
-	for id := range s.ix.paidBy[payer] {
-		c := s.calls.get(id)
-		needs := horizon.Sub(cmp.Or(c.Answered, s.now))
-		if needs >= c.Granted || c.Flags&FlagEmergency != 0 {
-			continue
-		}
-		if _, freed := c.resized(payer, needs); freed > 0 {
-			all = append(all, surplus{c, needs})
-		}
+	collect := func(calls *ranks[surplusKey], beyond Time) {
+		most := len(all) + limit
+		calls.above(nil, func(k surplusKey) bool {
+			if k.until > beyond && k.call != poor.ID {
+				c := s.calls.get(k.call)
+				all = append(all, surplus{c, horizon.Sub(cmp.Or(c.Answered, s.now))})
+			}
+			return k.until > beyond && len(all) < most
+		})
 	}
+	x := s.surplusIndexOf(payer)
+	collect(&x.answered, horizon)
+	collect(&x.ringing, horizon-s.now)
 	return all
 }
 
 // canReclaim reports whether other calls have anything to give to this one.
 func (s *State) canReclaim(poor *Call) bool {
 	for payer := range poor.payers {
-		if len(s.surpluses(poor, payer)) > 0 {
+		if len(s.surpluses(poor, payer, 1)) > 0 {
 			return true
 		}
 	}
@@ -68,8 +74,7 @@ func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration,
 	return prepaid + paid, c.TaxRate.Gross(c.Reserved) - c.TaxRate.Gross(rate.Cost(paid))
 }
 
-// reclaimFor frees money until the next increment of a call can be paid. The calls that are
-// furthest ahead give first: half of their lead if that is enough, else all of it.
+// reclaimFor frees money until the next increment of a call can be paid.
 func (s *State) reclaimFor(poor *Call) {
 	for payer := range poor.payers {
 		free, limited := s.spendable(s.accounts.get(payer))
@@ -78,20 +83,35 @@ func (s *State) reclaimFor(poor *Call) {
 		if lacks <= 0 || !limited {
 			continue
 		}
-		all := s.surpluses(poor, payer)
-		slices.SortFunc(all, func(a, b surplus) int {
-			return cmp.Or(cmp.Compare(b.call.Granted-b.needs, a.call.Granted-a.needs), a.call.ID.compare(b.call.ID))
-		})
-		for i := 0; i < len(all) && lacks > 0; i++ {
-			c := s.calls.edit(all[i].call.ID)
-			to, freed := c.resized(payer, (all[i].needs+c.Granted)/2)
-			if freed < lacks {
-				to, freed = c.resized(payer, all[i].needs)
+		if s.head.Level < levelReports {
+			s.reclaimFrom(s.surpluses(poor, payer, maxLiveCalls), payer, lacks)
+			continue
+		}
+		for range len(s.ix.paidBy[payer]) {
+			batch := s.surpluses(poor, payer, reclaimBatch)
+			if lacks = s.reclaimFrom(batch, payer, lacks); lacks <= 0 || len(batch) == 0 {
+				break
 			}
-			s.shorten(c, min(to, c.Granted))
-			lacks -= freed
 		}
 	}
+}
+
+// reclaimFrom frees an amount and returns how much of it still lacks. The calls that are
+// furthest ahead give first: half of their lead if that is enough, else all of it.
+func (s *State) reclaimFrom(all []surplus, payer string, lacks billing.Amount) billing.Amount {
+	slices.SortFunc(all, func(a, b surplus) int {
+		return cmp.Or(cmp.Compare(b.call.Granted-b.needs, a.call.Granted-a.needs), a.call.ID.compare(b.call.ID))
+	})
+	for i := 0; i < len(all) && lacks > 0; i++ {
+		c := s.calls.edit(all[i].call.ID)
+		to, freed := c.resized(payer, (all[i].needs+c.Granted)/2)
+		if freed < lacks {
+			to, freed = c.resized(payer, all[i].needs)
+		}
+		s.shorten(c, min(to, c.Granted))
+		lacks -= freed
+	}
+	return lacks
 }
 
 // shorten gives a call a smaller quota and tells its owner.
@@ -104,11 +124,14 @@ func (s *State) shorten(c *Call, granted time.Duration) {
 	s.event(Event{Kind: EventGrantShortened, Call: c.ID, Node: c.Owner})
 }
 
-// markLast notes whether the owner of a call may stop asking for more.
+// markLast notes whether the owner of a call may stop asking for more. Every change of a grant
+// ends with it, which keeps the indexes right.
 func (s *State) markLast(c *Call, last bool) {
-	if c.LastGrant != last {
-		s.ix.remove(c)
-		c.LastGrant = last
-		s.ix.add(c)
+	if c.LastGrant == last {
+		s.ix.putSurplus(c)
+		return
 	}
+	s.ix.remove(c)
+	c.LastGrant = last
+	s.ix.add(c)
 }

@@ -32,6 +32,11 @@ func (s *State) checkSellers() error {
 		}
 	}
 	s.calls.each(func(id CallID, c *Call) {
+		for payer := range c.payers {
+			if x := s.ix.surplus[payer]; x != nil && (x.keys[id] != c.surplusKey(payer) || len(x.keys) != len(s.ix.paidBy[payer])) {
+				bad("call %x is out of its place among the surpluses of %s", id, payer)
+			}
+		}
 		for _, h := range c.Agents {
 			// A price may rise unforeseen while a call rings, so only steady ones are exact.
 			steady := len(h.Rate.Changes) == 0 && c.Answered.Sub(c.Started) < longestSetUp/2

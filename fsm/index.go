@@ -32,7 +32,8 @@ type indexes struct {
 	owned      callSets[NodeID]
 	served     map[process]int  // live calls
 	paidBy     callSets[string] // by client and by reseller
-	starved    callSets[string] // by reseller: those whose grant is the last for lack of money
+	surplus    map[string]*surplusIndex
+	starved    map[string]callSets[string] // by reseller and client: those whose grant is the last for lack of money
 	payments   paymentIndex
 	silent     callSets[NodeID]
 	sums       sums
@@ -84,7 +85,8 @@ func (s *State) reindex() {
 		owned:      callSets[NodeID]{},
 		served:     map[process]int{},
 		paidBy:     callSets[string]{},
-		starved:    callSets[string]{},
+		surplus:    map[string]*surplusIndex{},
+		starved:    map[string]callSets[string]{},
 		payments:   paymentIndex{references: map[paymentReference]uint64{}},
 		silent:     callSets[NodeID]{},
 		purchases:  map[string][]uint64{},
@@ -162,11 +164,15 @@ func (s *State) reindexRouting() {
 // add enters a live call; remove takes it out, and has to see it as add did.
 func (x *indexes) add(c *Call) {
 	x.owned.add(c.Owner, c.ID)
+	x.putSurplus(c)
 	x.served[process{c.Owner, c.Incarnation}]++
 	for payer := range c.payers {
 		x.paidBy.add(payer, c.ID)
 		if payer != c.Account && c.LastGrant && c.Granted < c.MaxLength {
-			x.starved.add(payer, c.ID)
+			if x.starved[payer] == nil {
+				x.starved[payer] = callSets[string]{}
+			}
+			x.starved[payer].add(c.Account, c.ID)
 		}
 	}
 	for _, rule := range c.FraudRules {
@@ -185,7 +191,10 @@ func (x *indexes) remove(c *Call) {
 	decrement(x.served, process{c.Owner, c.Incarnation})
 	for payer := range c.payers {
 		x.paidBy.remove(payer, c.ID)
-		x.starved.remove(payer, c.ID)
+		x.removeSurplus(payer, c.ID)
+		if x.starved[payer].remove(c.Account, c.ID); len(x.starved[payer]) == 0 {
+			delete(x.starved, payer)
+		}
 	}
 	for _, rule := range c.FraudRules {
 		decrement(x.watched, watchKey{rule, c.Account})
