@@ -48,6 +48,10 @@ type Account struct {
 	Agent       string // whose customer it is; empty: the house's
 	IsAgent     bool
 	Commission  billing.Percent // of an agent; 0: it resells
+	// What the house lets a reseller's token give out and do.
+	AgentNumbers  []string
+	AgentNetworks []Prefix
+	AgentChanges  uint32
 
 	// What the state keeps, and no [Put] changes.
 	Created      Time
@@ -59,6 +63,9 @@ type Account struct {
 	SecondWindow Time // start of the current second of the CPS counter
 	SecondCalls  uint32
 	InvalidCalls uint32 // in a row
+	Moved        Time   // when it last got another agent
+	ChangesDay   int32
+	Changes      uint32 // that it has made as an agent on that day
 }
 
 var accountType = schema.Enum[AccountType]("", "client", "vendor")
@@ -95,6 +102,9 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 40, "agent", &a.Agent, accountRef, "The agent whose customer it is").Default("none").VOS("agentAccount").Since(levelGroups)
 	schema.Add(d, 41, "is_agent", &a.IsAgent, schema.Bool, "It may have customers, and pays for their calls by its own rate table").Since(levelGroups)
 	schema.Add(d, 42, "commission", &a.Commission, exactPercent, "The agent does not pay for its customers' calls, but earns so many percent of their fees").Since(levelGroups)
+	schema.Add(d, 43, "agent_numbers", &a.AgentNumbers, prefixList, "Prefixes of the numbers for which the reseller may create phones").Default("none").Since(levelReports)
+	schema.Add(d, 44, "agent_networks", &a.AgentNetworks, networkList, "Networks in which the reseller may create mapping gateways").Default("none").Since(levelReports)
+	schema.Add(d, 45, "agent_changes", &a.AgentChanges, changeCount, "Most changes and payments that the reseller may make in a day").Default("1000").Since(levelReports)
 	d.Group("limits")
 	schema.Add(d, 50, "locked", &a.Locked, schema.Bool, "All its calls are refused").Common().VOS("lockType")
 	schema.Add(d, 51, "expiry", &a.Expiry, pointInTime, "Its calls are refused from then on").Default("never").VOS("validTime")
@@ -123,6 +133,9 @@ func (a *Account) fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &a.InvalidCalls, (*wire.Codec).U32)
 	wire.Add(&x, 10, &a.Arrears, wire.Int)
+	wire.Add(&x, 11, &a.Moved, wire.Int)
+	wire.Add(&x, 12, &a.ChangesDay, i32)
+	wire.Add(&x, 13, &a.Changes, (*wire.Codec).U32)
 	x.End()
 }
 
@@ -146,6 +159,9 @@ func (a *Account) admit(s *State, old *Account) Result {
 	}
 	if r := s.admitBranch(a, old); r.Code != OK {
 		return r
+	}
+	if a.Agent != old.Agent && s.head.Level >= levelReports {
+		a.Moved = s.now
 	}
 	var err error
 	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt || a.capped()); err != nil {
@@ -304,6 +320,11 @@ func (w rateWindow) after(now Time, period time.Duration) rateWindow {
 	}
 	w.calls++
 	return w
+}
+
+// nextCall returns the account's window of a second with one more call.
+func (a *Account) nextCall(now Time) rateWindow {
+	return rateWindow{a.SecondWindow, a.SecondCalls}.after(now, time.Second)
 }
 
 // LowBalances looks at a page of accounts behind an id. It calls f for each customer whose

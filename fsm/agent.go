@@ -21,6 +21,10 @@ const maxAgents = 4
 // Resells reports whether the account is an agent that buys and sells its customers' calls.
 func (a *Account) Resells() bool { return a.IsAgent && a.Commission == 0 }
 
+// CustomerSince returns since when the account is where it is. Earlier records under its name are
+// of another seller's time, or of another account, and none of its agents' business.
+func (a *Account) CustomerSince() Time { return max(a.Created, a.Moved) }
+
 // agentsOf yields the agents above an account, the nearest first.
 func (s *State) agentsOf(a *Account) iter.Seq[*Account] {
 	return func(yield func(*Account) bool) {

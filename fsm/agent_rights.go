@@ -3,8 +3,11 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
+	"strings"
 
+	"tandem/fsm/number"
 	"tandem/fsm/schema"
 )
 
@@ -14,8 +17,7 @@ const RoleAgent = "agent"
 // maxCustomers bounds the records that refer to one agent when its token adds a customer.
 const maxCustomers = 10_000
 
-// agentSettings are what a reseller may change below itself. Phone numbers, addresses and
-// routes are shared by everybody, so only the house gives them out.
+// agentSettings are what a reseller may change below itself. Routes are for the house alone.
 var agentSettings = map[SubjectKind][]string{
 	SubjectAccount: {
 		"name", "type", "currency", "agent", "rate_table", "credit", "allow_debt", "advance", "max_spend", "low_balance", "taxes",
@@ -24,9 +26,19 @@ var agentSettings = map[SubjectKind][]string{
 	SubjectPhone: {"password", "rate_table", "lock_in", "lock_out", "max_in", "max_out", "max_calls", "monthly_fee", "monthly_min", "monthly_max"},
 }
 
+// provisionSettings are added to them from feature level 8 on.
+var provisionSettings = map[SubjectKind][]string{
+	SubjectAccount:   {"is_agent", "commission"},
+	SubjectPhone:     {"account", "max_contacts", "nat"},
+	SubjectMapping:   {"account", "rate_table", "addrs", "port", "tech_prefix", "username", "password", "disabled", "max_calls", "nat"},
+	SubjectRateTable: {"currency", "rounding", "split", "agent", "deck"},
+}
+
 // AccountOf returns the account that a record is or belongs to; empty: none.
-func (s *State) AccountOf(about Subject) string {
-	switch r := s.Record(about).(type) {
+func (s *State) AccountOf(about Subject) string { return accountOf(s.Record(about)) }
+
+func accountOf(record Record) string {
+	switch r := record.(type) {
 	case *Account:
 		return r.ID
 	case *Phone:
@@ -41,18 +53,25 @@ func (s *State) AccountOf(about Subject) string {
 	return ""
 }
 
+// branch yields an agent and the records that name it or an account below it, in any order.
+func (s *State) branch(agent string) iter.Seq[Subject] {
+	return func(yield func(Subject) bool) {
+		for todo := []Subject{{SubjectAccount, agent}}; len(todo) > 0 && yield(todo[0]); todo = todo[1:] {
+			if at := todo[0]; at.Kind == SubjectAccount {
+				for by := range s.ix.referrers[reference{"account", at.ID}] {
+					todo = append(todo, by)
+				}
+			}
+		}
+	}
+}
+
 // BranchRecords is [State.Records] within the branch of an agent.
 func (s *State) BranchRecords(agent string, e *Entity, after string, limit int) (out []Record) {
 	var found []Subject
-	for todo := []Subject{{SubjectAccount, agent}}; len(todo) > 0; todo = todo[1:] {
-		at := todo[0]
+	for at := range s.branch(agent) {
 		if at.Kind == e.Kind && at.ID > after {
 			found = append(found, at)
-		}
-		if at.Kind == SubjectAccount {
-			for by := range s.ix.referrers[reference{"account", at.ID}] {
-				todo = append(todo, by)
-			}
 		}
 	}
 	slices.SortFunc(found, Subject.compare)
@@ -70,6 +89,9 @@ func (s *State) beyondAgent(agent string, do Body, about Subject) string {
 	a, account := s.accounts.get(agent), s.AccountOf(about)
 	if a == nil || !a.Resells() {
 		return "only a reseller changes its customers"
+	}
+	if s.head.Level >= levelReports {
+		return s.beyondReseller(a, do, about)
 	}
 	below := account != agent && s.InBranch(agent, account)
 	switch b := do.(type) {
@@ -89,6 +111,67 @@ func (s *State) beyondAgent(agent string, do Body, about Subject) string {
 	return fmt.Sprintf("%s is not one of its customers, or theirs", about)
 }
 
+// beyondReseller is the rule from feature level 8 on: a reseller also provisions its branch.
+func (s *State) beyondReseller(a *Account, do Body, about Subject) string {
+	if a.Locked || a.expired(s.now) {
+		return "its account is locked or has expired"
+	}
+	old := s.Record(about)
+	if b, ok := do.(*Put); ok && old == nil && provisionSettings[about.Kind] != nil {
+		return cmp.Or(s.creationBeyond(a, b.Record), s.settingBeyondAgent(a, b))
+	}
+	if provisionSettings[about.Kind] != nil && s.manages(a, about.Kind, accountOf(old)) {
+		switch b := do.(type) {
+		case *TopUp, *SetRate, *RollbackRates, *ActivateRates:
+			return ""
+		case *Delete:
+			return a.notAllotted(old)
+		case *Put:
+			return s.settingBeyondAgent(a, b)
+		}
+	}
+	return fmt.Sprintf("%s is not one of its customers, or theirs", about)
+}
+
+// manages reports whether the records of an account are a reseller's to change. Of its own, only
+// rate tables are: they have the prices of its customers.
+func (s *State) manages(a *Account, kind SubjectKind, account string) bool {
+	return s.InBranch(a.ID, account) && (account != a.ID || kind == SubjectRateTable)
+}
+
+func (s *State) creationBeyond(a *Account, r Record) string {
+	switch about := r.Subject(); {
+	case about.Kind != SubjectPhone && !a.inNamespace(about.ID):
+		return fmt.Sprintf("the names of what it creates begin with %q", a.ID+".")
+	case about.Kind != SubjectAccount && !s.manages(a, about.Kind, accountOf(r)):
+		return "a new phone or gateway needs one of its customers as its account, a new rate table the setting agent"
+	}
+	return a.notAllotted(r)
+}
+
+// inNamespace reports whether an agent may take a name. Names are shared by everybody: with a free
+// choice it could take one that the house is about to use, or has used.
+func (a *Account) inNamespace(name string) bool { return strings.HasPrefix(name, a.ID+".") }
+
+// notAllotted says which number or address of a record the house has not given to a reseller, or
+// "". A phone gets everybody's calls to its number, a gateway all calls from its addresses.
+func (a *Account) notAllotted(record Record) string {
+	switch r := record.(type) {
+	case *Phone:
+		if len(a.AgentNumbers) == 0 || !number.Permitted(a.AgentNumbers, nil, r.Number) {
+			return fmt.Sprintf("%s is not among the agent_numbers that the provider has set", r.Number)
+		}
+	case *MappingGateway:
+		outside := func(p Prefix) bool {
+			return !slices.ContainsFunc(a.AgentNetworks, func(n Prefix) bool { return n.Bits <= p.Bits && n.Contains(Addr{IP: p.IP}) })
+		}
+		if len(r.Addrs) == 0 || slices.ContainsFunc(r.Addrs, outside) {
+			return "a gateway needs addrs within the agent_networks that the provider has set"
+		}
+	}
+	return ""
+}
+
 func (s *State) settingBeyondAgent(a *Account, b *Put) string {
 	about := b.Record.Subject()
 	old := s.Record(about)
@@ -97,12 +180,20 @@ func (s *State) settingBeyondAgent(a *Account, b *Put) string {
 	}
 	for _, f := range schema.Of(b.Record).Where(b.changes).Unlike(schema.Of(cmp.Or(old, about.blank()))) {
 		switch value := f.String(); {
-		case !slices.Contains(agentSettings[about.Kind], f.Name):
+		case !slices.Contains(agentSettings[about.Kind], f.Name) && (s.head.Level < levelReports || !slices.Contains(provisionSettings[about.Kind], f.Name)):
 			return fmt.Sprintf("%s is set by the provider", f.Name)
 		case f.Name == "agent" && !s.InBranch(a.ID, value):
 			return "the setting agent has to name itself, or an agent below it"
 		case f.Name == "agent" && len(s.ix.referrers[reference{"account", value}]) >= maxCustomers:
 			return fmt.Sprintf("%q has %d customers", value, maxCustomers)
+		case f.Name == "account" && !s.manages(a, about.Kind, value):
+			return fmt.Sprintf("it has no customer %q", value)
+		case f.Name == "username" && value != "" && !a.inNamespace(value):
+			return fmt.Sprintf("its usernames begin with %q", a.ID+".")
+		case f.Name == "addrs" && a.notAllotted(b.Record) != "":
+			return a.notAllotted(b.Record)
+		case (f.Name == "port" || f.Name == "tech_prefix" || f.Name == "username") && a.notAllotted(old) != "":
+			return a.notAllotted(old) // they tell its calls from those of others at that address
 		case f.Name == "rate_table" && value != "" && value != a.RateTable && !s.InBranch(a.ID, s.AccountOf(Subject{SubjectRateTable, value})):
 			return fmt.Sprintf("it has no rate table %q", value)
 		}

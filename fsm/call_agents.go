@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -109,8 +110,35 @@ func (s *State) checkAgents(d *decision, _ *StartCall) {
 			d.refuse(CalleeForbidden, "callee %q by agent %q", d.callee, a.ID)
 		case a.MaxCalls > 0 && live >= int(a.MaxCalls) && !counted:
 			d.refuse(AccountLimit, "agent %q: %d calls", a.ID, live)
+		case a.MaxCPS > 0 && s.head.Level >= levelReports && !counted && a.nextCall(s.now).calls > a.MaxCPS:
+			d.refuse(CPSLimit, "agent %q: %d calls a second", a.ID, a.MaxCPS)
 		}
 	}
+}
+
+// countStart counts a new call against the calls a second of its payers.
+func (s *State) countStart(c *Call) {
+	for payer := range c.payers {
+		if payer == c.Account || s.head.Level >= levelReports {
+			a := s.accounts.edit(payer)
+			w := a.nextCall(s.now)
+			a.SecondWindow, a.SecondCalls = w.start, w.calls
+		}
+	}
+}
+
+// longestCall returns how long the system, an account and its resellers let a call last.
+func (s *State) longestCall(a *Account) time.Duration {
+	longest := s.set.MaxCallTime
+	if !s.set.LimitAccounts {
+		return longest
+	}
+	for above := range s.agentsOf(a) {
+		if above.Resells() && s.head.Level >= levelReports {
+			longest = min(longest, cmp.Or(above.MaxDuration, longest))
+		}
+	}
+	return min(longest, cmp.Or(a.MaxDuration, longest))
 }
 
 // priceAgents finds the terms of each agent for a call at a time.

@@ -215,7 +215,7 @@ func (s *State) checkLimits(d *decision, _ *StartCall) {
 		return
 	}
 	lines := d.timed.lines(g.MaxCalls)
-	second := rateWindow{a.SecondWindow, a.SecondCalls}.after(s.now, time.Second)
+	second := a.nextCall(s.now)
 	switch {
 	case a.MaxCPS > 0 && second.calls > a.MaxCPS:
 		d.refuse(CPSLimit, "account %q: %d calls a second", a.ID, a.MaxCPS)
@@ -267,10 +267,7 @@ func (s *State) checkPrice(d *decision, _ *StartCall) {
 
 // findRoutes orders the candidates.
 func (s *State) findRoutes(d *decision, _ *StartCall) {
-	d.maxLength = s.set.MaxCallTime
-	if m := d.account.MaxDuration; m > 0 && s.set.LimitAccounts {
-		d.maxLength = min(d.maxLength, m)
-	}
+	d.maxLength = s.longestCall(d.account)
 	if d.dial != nil && d.dial.Gateway != "" {
 		s.routeThrough(d, s.routings.get(d.dial.Gateway))
 		return

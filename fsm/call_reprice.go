@@ -22,10 +22,10 @@ type Rating struct {
 }
 
 func (r *Rating) fields(c *wire.Codec) {
-	digits(c, &r.Number)
+	raw(c, &r.Number)
 	name(c, &r.Table)
 	digits(c, &r.TechPrefix)
-	digits(c, &r.Diverted)
+	raw(c, &r.Diverted)
 	c.U8(&r.DivertedAt)
 	c.Extra().End()
 }

@@ -58,8 +58,6 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 	a.Live++
 	a.CallsTotal++
 	a.InvalidCalls = 0
-	w := rateWindow{a.SecondWindow, a.SecondCalls}.after(s.now, time.Second)
-	a.SecondWindow, a.SecondCalls = w.start, w.calls
 	in := d.ingress
 	if p := s.phoneNamed(in.ID); p != nil {
 		p.LiveOut++
@@ -90,6 +88,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		c.GivenCaller = d.givenCaller
 	}
 	s.head.Calls++
+	s.countStart(c)
 	s.reservePrepaid(c, d.quota.prepaid, s.now)
 	s.reserveAgents(c)
 	c.Agents = sharesSince(c.Agents, at.Sub(s.now))

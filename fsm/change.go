@@ -69,6 +69,9 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 		if why := s.beyondAgent(c.By.Agent, do, about); why != "" {
 			return refuse(Forbidden, clip(fmt.Sprintf("agent %q: %s", c.By.Agent, why)))
 		}
+		if why := s.agentLimit(c.By.Agent, about); why != "" {
+			return refuse(Full, clip(fmt.Sprintf("agent %q: %s", c.By.Agent, why)))
+		}
 	}
 	there := s.Record(about) != nil
 	switch revision := s.Revision(about); {
@@ -81,7 +84,11 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 	}
 	inner := *cmd
 	inner.Body = do
-	return s.recording(&inner, c.By, about)
+	r := s.recording(&inner, c.By, about)
+	if r.Code == OK && c.By.Agent != "" {
+		s.countChange(c.By.Agent)
+	}
+	return r
 }
 
 func (id CallID) subject() Subject { return Subject{SubjectCall, hex.EncodeToString(id[:])} }

@@ -106,7 +106,7 @@ func TestMonthsOfBookings(t *testing.T) {
 func TestRandomBranches(t *testing.T) {
 	accounts := []string{"top", "broker", "middle", "acme"}
 	amended := 0
-	for seed := range uint64(10) {
+	for seed := range uint64(14) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		pick := func(of ...string) string { return of[random.IntN(len(of))] }
 		p := shadowed(t, random)

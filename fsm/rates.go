@@ -158,6 +158,9 @@ func (s *State) importRates(b *ImportRates) Result {
 		return refuse(Conflict, fmt.Sprintf("chunk %d came, %d is next", b.Chunk, v.Chunks))
 	case b.Chunk >= maxChunks || s.ix.rateRows+len(b.Rows) > maxRateRows:
 		return refuse(Full, fmt.Sprintf("%d rows in all rate tables", s.ix.rateRows))
+	case t.Agent != "" && s.head.Level >= levelReports && s.branchRateRows(t.Agent)+len(b.Rows) > maxBranchRateRows:
+		s.dropUnfinished(t, 0) // or they would keep the room from every later import
+		return refuse(Full, fmt.Sprintf("%d rows in all versions of the rate tables of a reseller's branch", maxBranchRateRows))
 	case len(b.Rows) == 0:
 		return invalid("rows", "none in chunk %d", b.Chunk)
 	}
@@ -170,7 +173,7 @@ func (s *State) importRates(b *ImportRates) Result {
 	v.Last = b.Rows[len(b.Rows)-1].Prefix
 	if b.Chunk == 0 {
 		v.Began, v.At = s.index, s.now
-		s.makeRoom(t)
+		s.dropUnfinished(t, maxAbandoned-1)
 	}
 	v.Chunks++
 	v.Rows += uint32(len(b.Rows))

@@ -43,7 +43,7 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	if v == nil {
 		return RateChunks{}, false
 	}
-	c := RateChunks{Table: table, Version: version, began: v.Began, now: InstantOf(s.now), chunks: make([][]RateRow, v.Chunks)}
+	c := RateChunks{Table: table, Version: version, began: v.Began, now: InstantOf(s.head.At), chunks: make([][]RateRow, v.Chunks)}
 	for i := range c.chunks {
 		c.chunks[i] = s.chunks.get(chunkKey{k, uint32(i)}).Rows
 	}

@@ -36,13 +36,12 @@ func (t *RateTable) pending(version uint64) int {
 	return slices.IndexFunc(t.Pending, func(p PendingRates) bool { return p.Version == version })
 }
 
-// makeRoom drops the oldest versions whose import was given up, so that the one that
-// begins has its place.
-func (s *State) makeRoom(t *RateTable) {
+// dropUnfinished drops the versions whose import has not ended, but for the newest few.
+func (s *State) dropUnfinished(t *RateTable, keep int) {
 	all := slices.DeleteFunc(s.versionsOf(t.ID), func(k versionKey) bool {
 		return k.Version == t.Active || k.Version == t.Previous || t.pending(k.Version) >= 0
 	})
-	for len(all) >= maxAbandoned {
+	for len(all) > keep {
 		s.dropVersion(all[0])
 		all = all[1:]
 	}
