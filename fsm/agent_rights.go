@@ -83,6 +83,24 @@ func (s *State) BranchRecords(agent string, e *Entity, after string, limit int) 
 	return out
 }
 
+// AgentMay returns the refusal that an agent would get for a command now, or the zero Result.
+func (s *State) AgentMay(agent string, do Body) Result {
+	return s.reader().checkAgent(agent, do, subjectOf(do))
+}
+
+func (s *State) checkAgent(agent string, do Body, about Subject) Result {
+	if agent == "" {
+		return Result{}
+	}
+	if why := s.beyondAgent(agent, do, about); why != "" {
+		return refuse(Forbidden, clip(fmt.Sprintf("agent %q: %s", agent, why)))
+	}
+	if why := s.agentLimit(agent, about); why != "" {
+		return refuse(Full, clip(fmt.Sprintf("agent %q: %s", agent, why)))
+	}
+	return Result{}
+}
+
 // beyondAgent says why an agent may not ask for a change, or "". It is decided here and not
 // by the API, since an account may leave the branch while the command is under way.
 func (s *State) beyondAgent(agent string, do Body, about Subject) string {

@@ -65,13 +65,8 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 	if about == (Subject{}) {
 		return refuse(Unsupported, fmt.Sprintf("%s is no change that an operator asks for", do.Kind()))
 	}
-	if c.By.Agent != "" {
-		if why := s.beyondAgent(c.By.Agent, do, about); why != "" {
-			return refuse(Forbidden, clip(fmt.Sprintf("agent %q: %s", c.By.Agent, why)))
-		}
-		if why := s.agentLimit(c.By.Agent, about); why != "" {
-			return refuse(Full, clip(fmt.Sprintf("agent %q: %s", c.By.Agent, why)))
-		}
+	if r := s.checkAgent(c.By.Agent, do, about); r.Code != OK {
+		return r
 	}
 	there := s.Record(about) != nil
 	switch revision := s.Revision(about); {

@@ -55,6 +55,17 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	return c, true
 }
 
+// Len returns at least the number of rows.
+func (c RateChunks) Len() (n int) {
+	for _, rows := range c.chunks {
+		n += len(rows)
+	}
+	for _, change := range c.changes {
+		n += len(change.rows)
+	}
+	return n
+}
+
 // Imported returns the rows as they were imported, without later changes.
 func (c RateChunks) Imported() RateChunks {
 	c.changes, c.now = nil, 0
@@ -118,11 +129,7 @@ func (c RateChunks) behind(prefix string) iter.Seq[[]RateRow] {
 // BuildRates builds the index of a version, up to a second for a million rows:
 // beside Apply, when [EventRates] says that chunks came.
 func BuildRates(c RateChunks) (*Rates, error) {
-	n := 0
-	for _, rows := range c.chunks {
-		n += len(rows)
-	}
-	rows := make([]billing.Row, 0, n)
+	rows := make([]billing.Row, 0, c.Len())
 	for i, chunk := range c.chunks {
 		for j := range chunk {
 			if j > 0 && chunk[j].Prefix == chunk[j-1].Prefix {

@@ -34,7 +34,7 @@ func main() {
 	context.AfterFunc(ctx, stop) // a second Ctrl-C does not wait
 	a := &app{
 		in: os.Stdin, out: os.Stdout, errOut: os.Stderr, env: os.Getenv,
-		terminal: isTerminal(os.Stdout), unicode: speaksUnicode(os.Getenv),
+		terminal: isTerminal(os.Stdout), keyboard: isTerminal(os.Stdin), unicode: speaksUnicode(os.Getenv),
 	}
 	code := a.run(ctx, os.Args[1:])
 	os.Exit(code)
@@ -46,6 +46,7 @@ type app struct {
 	out, errOut io.Writer
 	env         func(string) string
 	terminal    bool // out is one
+	keyboard    bool // in is a terminal
 	unicode     bool // out understands more than ASCII
 	flags       globals
 }

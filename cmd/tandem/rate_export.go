@@ -1,28 +1,18 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"iter"
 	"os"
-	"path/filepath"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"tandem/billing"
-	"tandem/fsm"
 	"tandem/node/api/client"
-	"tandem/node/deck"
 )
 
 // customerDeck says what a customer gets of a rate table.
 type customerDeck struct {
-	markup               deck.Markup
-	file, previous, from string
+	client.PriceListQuery
+	file, previous string
 }
 
 func (a *app) rateExport() *cobra.Command {
@@ -37,80 +27,44 @@ func (a *app) rateExport() *cobra.Command {
 	reader := f.String("for", "", "customer: with dates and increments as carriers write them, and changes marked")
 	f.StringVar(&d.file, "file", "", "write to this file, .xlsx or .csv")
 	f.StringVar(&d.previous, "previous", "", "the list that the customer got before; without it all codes are new")
-	f.StringVar(&d.from, "from", "0s", "day or time from which changes count")
-	f.TextVar(&d.markup.Percent, "percent", billing.Price(0), "markup on prices and connect fees")
-	f.TextVar(&d.markup.Fixed, "fixed", billing.Price(0), "markup on the price of a minute")
-	f.TextVar(&d.markup.Margin, "min-margin", billing.Price(0), "least markup on the price of a minute")
-	f.IntVar(&d.markup.Decimals, "decimals", 9, "round prices up to so many")
+	f.StringVar(&d.From, "from", "", "day or time whose prices it has, and from which changes count; default: now")
+	f.StringVar(&d.Percent, "percent", "0", "markup on prices and connect fees")
+	f.StringVar(&d.Fixed, "fixed", "0", "markup on the price of a minute")
+	f.StringVar(&d.MinMargin, "min-margin", "0", "least markup on the price of a minute")
+	f.StringVar(&d.Decimals, "decimals", "9", "round prices up to so many")
 	plain := d
 	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
-		if *reader != "customer" && (*reader != "" || d != plain) {
+		if *reader == "customer" {
+			return a.offer(ctx, c, table, d)
+		}
+		if *reader != "" || d != plain {
 			return badUsage("markups and files need --for customer")
 		}
 		csv, _, err := c.ExportRates(ctx, table)
-		if err != nil {
-			return err
-		}
-		if *reader == "" {
+		if err == nil {
 			_, err = a.out.Write(csv)
-			return err
 		}
-		t, _, err := c.RateTable(ctx, table)
-		if err != nil {
-			return err
-		}
-		return a.offer(d, csv, t.Currency)
+		return err
 	})
 	return cmd
 }
 
-// offer writes a customer's list of the exported rates.
-func (a *app) offer(d customerDeck, export []byte, currency string) error {
-	rows, err := deckRows(export)
-	if err != nil {
-		return err
-	}
-	since, err := a.moment(d.from, time.Now())
-	if err := errors.Join(err, d.markup.Apply(rows)); err != nil {
-		return usage(err)
-	}
-	var before []deck.Row
+// offer writes a customer's list. Without a file it prints CSV.
+func (a *app) offer(ctx context.Context, c *client.Client, table string, d customerDeck) (err error) {
+	var previous []byte
 	if d.previous != "" {
-		file, err := a.read(d.previous)
-		if err != nil {
+		if previous, err = a.read(d.previous); err != nil {
 			return err
 		}
-		if before, err = deckRows(file); err != nil {
-			return fmt.Errorf("%s: %w", d.previous, err)
-		}
 	}
-	return a.writeTable(d.file, deck.Offer(rows, before, currency, fsm.Instant(since.Unix())))
-}
-
-// deckRows reads a price list in which nothing may be wrong.
-func deckRows(file []byte) ([]deck.Row, error) {
-	d, err := deck.Read(file, deck.Options{})
-	if err != nil {
-		return nil, err
+	d.Format = client.FormatOf(d.file)
+	list, err := c.PriceList(ctx, table, previous, d.PriceListQuery)
+	switch {
+	case err != nil:
+	case d.file != "":
+		err = os.WriteFile(d.file, list, 0o644)
+	default:
+		_, err = a.out.Write(list)
 	}
-	if len(d.Problems) > 0 {
-		return nil, fmt.Errorf("row %d: %s", d.Problems[0].Row, d.Problems[0].Message)
-	}
-	return d.Rows, nil
-}
-
-// writeTable writes rows in the format that a file's name asks for. Without a name it prints CSV.
-func (a *app) writeTable(file string, rows iter.Seq[[]any]) error {
-	if file == "" {
-		return deck.WriteCSV(a.out, rows)
-	}
-	write := deck.WriteCSV
-	if strings.EqualFold(filepath.Ext(file), ".xlsx") {
-		write = deck.WriteXLSX
-	}
-	var b bytes.Buffer
-	if err := write(&b, rows); err != nil {
-		return fmt.Errorf("%s: %w", file, err)
-	}
-	return os.WriteFile(file, b.Bytes(), 0o644)
+	return err
 }

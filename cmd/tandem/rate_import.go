@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -35,7 +36,8 @@ func (a *app) rateImport() *cobra.Command {
 		Long: "Brings a price list into a table: CSV of any make, or XLSX; \"-\" reads standard input.\n" +
 			"Columns are recognised by what carriers call them; --dry-run shows how the file was read\n" +
 			"and what would change. A row that cannot be right, or an import that takes away more than a\n" +
-			"fifth of the codes, changes nothing. tandem help rates says more.",
+			"fifth of the codes, changes nothing. tandem help rates says more.\n" +
+			"At a terminal it shows the preview first and asks, unless you add --yes.",
 		Example: "  tandem rate import telco-buy deck.xlsx --dry-run\n" +
 			"  tandem rate import telco-buy deck.xlsx --from 2027-01-04",
 	}
@@ -61,27 +63,66 @@ func (a *app) rateImport() *cobra.Command {
 			return err
 		}
 		q.Accept, q.Memo = a.flags.yes, filepath.Base(file)
+		ask := a.terminal && a.keyboard && a.flags.format == render.Table && !q.Accept && !q.DryRun && file != "-"
+		if ask {
+			if err := a.confirmImport(ctx, c, table, text, q); err != nil {
+				return err
+			}
+			var cancel context.CancelFunc // the time that the operator has taken does not count
+			ctx, cancel = context.WithTimeout(cmd.Context(), a.flags.timeout)
+			defer cancel()
+		}
 		done, err := c.ImportRates(ctx, table, text, q)
 		if err != nil {
 			return notImported(file, err)
 		}
-		return a.imported(table, done)
+		if !ask {
+			err = a.say("%s", preview(done))
+		}
+		return cmp.Or(err, a.imported(table, done))
 	})
 	return cmd
 }
 
-// imported tells what an import has changed, or would.
-func (a *app) imported(table string, done client.Import) error {
+// confirmImport shows what an import would do, and fails unless the operator agrees.
+func (a *app) confirmImport(ctx context.Context, c *client.Client, table string, file []byte, q client.ImportQuery) error {
+	q.DryRun = true
+	would, err := c.ImportRates(ctx, table, file, q)
+	if err != nil {
+		return notImported(q.Memo, err)
+	}
+	if _, err := fmt.Fprintf(a.out, "%s%s\nImport it? [y/N] ", preview(would), importSummary(table, would)); err != nil {
+		return err
+	}
+	answer := make(chan string, 1)
+	go func() { // a read of the terminal cannot be interrupted; it ends with the program
+		line, _ := bufio.NewReader(a.in).ReadString('\n') // no answer is no
+		answer <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case word := <-answer:
+		if word == "y" || word == "yes" {
+			return nil
+		}
+	case <-ctx.Done():
+	}
+	return &failure{Code: exitFailed, What: "rate file " + q.Memo + " not imported", Why: "it was not confirmed", Next: "answer y, or add --yes"}
+}
+
+func importSummary(table string, done client.Import) string {
 	what := fmt.Sprintf("rate table %q: %d rates, %d new, %d gone, %d raised, %d lowered, %d with other terms, %d as before",
 		table, done.Rows, done.Added, done.Removed, done.Raised, done.Lowered, done.Altered, done.Unchanged)
 	if !done.From.IsZero() {
 		what += ", from " + done.From.Local().Format("2006-01-02 15:04 MST")
 	}
+	return what
+}
+
+// imported tells what an import has changed, or would.
+func (a *app) imported(table string, done client.Import) error {
+	what := importSummary(table, done)
 	if done.DryRun && a.flags.format != render.Table {
 		return render.Object(a.printer(), done, []render.Column[client.Import]{col("WHAT", func(client.Import) any { return what })})
-	}
-	if err := a.say("%s", preview(done)); err != nil {
-		return err
 	}
 	if done.DryRun {
 		return a.say("%s (dry run, nothing was changed)\n", what)
@@ -118,7 +159,7 @@ func preview(done client.Import) string {
 			if i == 0 {
 				b.WriteString(title + "\n")
 			}
-			fmt.Fprintf(&b, "  %-12s %s -> %s  %s (row %d)\n", m.Prefix, m.Old, m.New, m.Area, m.Row)
+			fmt.Fprintf(&b, "  %-12s %s -> %s  %s (row %d, column %q)\n", m.Prefix, m.Old, m.New, m.Area, m.Row, m.Column)
 		}
 	}
 	moves("largest changes:", done.Moves)

@@ -131,10 +131,10 @@ func (c *Config) Validate() error {
 type server struct {
 	cfg          Config
 	log          *slog.Logger
-	limits       *limits       // of tokens and users
-	portalLimits *limits       // of accounts
-	importing    chan struct{} // capacity 1: one price list is read at a time
-	replaying    sync.Mutex    // one dry run of the blacklist at a time
+	limits       *limits // of tokens and users
+	portalLimits *limits // of accounts
+	turns        turns
+	replaying    sync.Mutex // one dry run of the blacklist at a time
 
 	signIns       *rate.Limiter
 	sourceSignIns *limits
@@ -161,7 +161,7 @@ func New(cfg Config) (http.Handler, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &server{
-		cfg: cfg, log: cfg.Logger, importing: make(chan struct{}, 1), editors: map[fsm.SubjectKind]editor{},
+		cfg: cfg, log: cfg.Logger, turns: newTurns(), editors: map[fsm.SubjectKind]editor{},
 		limits:        newLimits(maxRate, maxBurst),
 		portalLimits:  newLimits(portalRate, portalBurst),
 		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),

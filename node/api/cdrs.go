@@ -23,7 +23,7 @@ func (s *server) addCDRs(api huma.API) {
 	huma.Register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a call detail record"), s.cdr)
 	huma.Register(api, tagged("cdrs", operation(api, http.MethodPost, "/cdrs", "charge-external",
 		"Charge a call that another switch has carried", client.RoleBilling)), s.chargeExternal)
-	huma.Register(api, op(http.MethodGet, "/carried-calls", "search-carried-calls", "Search answered calls as their vendors see them"), s.carriedCalls)
+	s.addReconciliations(api)
 	s.addTraffic(api)
 }
 
@@ -40,21 +40,6 @@ type searchCDRs struct {
 }
 
 func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], error) {
-	return searchRecords(ctx, s, in, s.showCDR)
-}
-
-func (s *server) carriedCalls(ctx context.Context, in *searchCDRs) (*page[client.CarriedCall], error) {
-	in.Answered = true
-	return searchRecords(ctx, s, in, func(r *fsm.CDR, serials fsm.Serials) client.CarriedCall {
-		return client.CarriedCall{
-			CDR: serials.CDR(r.Seq), Amends: serials.CDR(r.Amends), CallID: r.SIPCallIDB, Caller: r.SentCaller, Callee: r.SentCallee,
-			Started: timeOf(r.Started), Answered: timeOf(r.Answered),
-			Duration: client.Seconds(r.Duration), Billed: client.Seconds(r.CostRate.Billed(r.Duration)), Cost: r.Cost,
-		}
-	})
-}
-
-func searchRecords[T any](ctx context.Context, s *server, in *searchCDRs, show func(*fsm.CDR, fsm.Serials) T) (*page[T], error) {
 	before, day, err := in.row()
 	if err != nil {
 		return nil, err
@@ -76,9 +61,9 @@ func searchRecords[T any](ctx context.Context, s *server, in *searchCDRs, show f
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
-	items := make([]T, 0, len(found.CDRs))
+	items := make([]client.CDR, 0, len(found.CDRs))
 	for i := range found.CDRs {
-		items = append(items, show(&found.CDRs[i], serials))
+		items = append(items, s.showCDR(&found.CDRs[i], serials))
 	}
 	out := listed(ctx, items, rowKey(&found), index)
 	gaps, _ := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)

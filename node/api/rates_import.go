@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"tandem/fsm"
@@ -23,9 +22,7 @@ const (
 	// most, so that calls are not kept waiting behind it.
 	chunkRows = 2048
 	// maxImport bounds a file: about two million rows; they are in memory while they are read.
-	maxImport = 64 << 20
-	// importTime bounds how long a file may take to arrive.
-	importTime = time.Minute
+	maxImport = 128 << 20
 	// fewCodes may always lose their price; of more, a fifth only when that was asked for.
 	fewCodes = 10
 )
@@ -33,13 +30,12 @@ const (
 type importRates struct {
 	Named
 	Keyed
-	Mode    string `query:"mode" enum:"replace,update,close" default:"replace" doc:"What becomes of codes that the file does not name: replace: they lose their price; update: they keep it; close: they keep it, and those that it names lose theirs"`
-	From    string `query:"from" maxLength:"40" doc:"When all of it comes into force: a day, or a day and a time, where the table's calendar is, or RFC 3339; absent: now, or at the dates of the rows"`
-	DryRun  bool   `query:"dry_run" doc:"Only say what would change, or what is wrong"`
-	Accept  bool   `query:"accept" doc:"Also when more than a fifth of the codes would lose their price"`
-	Memo    string `query:"memo" maxLength:"200" doc:"Where the file came from"`
-	Layout  string `query:"layout" maxLength:"2000" doc:"JSON as the table's deck, in its place"`
-	RawBody []byte `contentType:"application/octet-stream"`
+	Mode   string `query:"mode" enum:"replace,update,close" default:"replace" doc:"What becomes of codes that the file does not name: replace: they lose their price; update: they keep it; close: they keep it, and those that it names lose theirs"`
+	From   string `query:"from" maxLength:"40" doc:"When all of it comes into force: a day, or a day and a time, where the table's calendar is, or RFC 3339; absent: now, or at the dates of the rows"`
+	DryRun bool   `query:"dry_run" doc:"Only say what would change, or what is wrong"`
+	Accept bool   `query:"accept" doc:"Also when more than a fifth of the codes would lose their price"`
+	Memo   string `query:"memo" maxLength:"200" doc:"Where the file came from"`
+	Layout string `query:"layout" maxLength:"2000" doc:"JSON as the table's deck, in its place"`
 }
 
 // importRates brings a price list into a table: chunks of a new version, which nothing
@@ -54,19 +50,16 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 		if err := needKey(in.Key); err != nil {
 			return nil, err
 		}
-	}
-	select { // a million rows take some hundred megabytes while they are read
-	case s.importing <- struct{}{}:
-		defer func() { <-s.importing }()
-	case <-ctx.Done():
-		return nil, s.unavailable(ctx.Err())
+		if err := s.mayImport(ctx, in.ID); err != nil {
+			return nil, err
+		}
 	}
 	from, err := s.timeAt(in.ID, in.From)
 	if err != nil {
 		return nil, err
 	}
 	start := max(now(), from)
-	d, err := s.readDeck(in, start)
+	d, err := s.readDeck(ctx, in, start)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +75,7 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 	if err != nil {
 		return nil, err
 	}
-	rows, out, lost := deck.Merge(old.rows.From(""), d, deck.Mode(in.Mode), fsm.InstantOf(start), int(old.table.Rows))
+	rows, out, lost := deck.Merge(old.rows.From(""), d, deck.Mode(in.Mode), fsm.InstantOf(start), old.rows.Len())
 	if out.Removed >= fewCodes && 5*out.Removed > out.Removed+out.Raised+out.Lowered+out.Altered+out.Unchanged && !in.Accept && !in.DryRun && !done {
 		return nil, problem(http.StatusConflict, client.CodeConflict, "%d codes of rate table %q would lose their price, more than a fifth of all: nothing was changed", out.Removed, in.ID).
 			hint("look at it with --dry-run; repeat with --yes if it is meant, or with --mode update to keep them")
@@ -102,6 +95,16 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 		out.Version, out.Index = version, r.Index
 	}
 	return &object[client.Import]{Index: max(out.Index, old.index), Body: out}, nil
+}
+
+// mayImport asks ahead what Apply decides at the activation, since chunks have no author.
+func (s *server) mayImport(ctx context.Context, table string) error {
+	var r fsm.Result
+	s.cfg.State.View(func(st *fsm.State) { r = st.AgentMay(confinedTo(ctx), &fsm.ActivateRates{Table: table}) })
+	if r.Code != fsm.OK {
+		return refused(r)
+	}
+	return nil
 }
 
 const (
@@ -161,8 +164,8 @@ func (s *server) called(ctx context.Context, table string, codes []string) []cli
 
 // readDeck reads the file as the table's layout says. Wrong rows are refused all
 // together.
-func (s *server) readDeck(in *importRates, start fsm.Time) (*deck.Deck, error) {
-	o := deck.Options{Now: start, CodesOnly: in.Mode == string(deck.Close)}
+func (s *server) readDeck(ctx context.Context, in *importRates, start fsm.Time) (*deck.Deck, error) {
+	o := deck.Options{Now: start, MaxRows: maxRowsFor(ctx), CodesOnly: in.Mode == string(deck.Close)}
 	var t fsm.RateTable
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) {
@@ -182,13 +185,14 @@ func (s *server) readDeck(in *importRates, start fsm.Time) (*deck.Deck, error) {
 			return nil, badField("query.layout", in.Layout, "%v", err)
 		}
 	}
-	d, err := deck.Read(in.RawBody, o)
-	switch {
-	case errors.Is(err, deck.ErrDeck):
-		return nil, problem(http.StatusUnprocessableEntity, client.CodeInvalid, "%s (nothing was changed)", strings.TrimPrefix(err.Error(), deck.ErrDeck.Error()+": ")).
-			hint("tandem help rates says how a layout is set")
-	case err != nil:
+	file, err := uploaded(ctx, maxImport)
+	if err != nil {
 		return nil, err
+	}
+	d, err := deck.Read(file, o)
+	switch {
+	case err != nil:
+		return nil, unreadable(err, "tandem help rates says how a layout is set")
 	case d.Wrong > 0:
 		return nil, wrongRows(d)
 	case d.Reading.Currency != "" && d.Reading.Currency != t.Currency:
@@ -347,7 +351,7 @@ func (s *server) timeAt(table, text string) (fsm.Time, error) {
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		return fsm.Time(t.UnixMicro()), nil
 	}
-	for _, layout := range [...]string{time.DateOnly, "2006-01-02 15:04", "2006-01-02T15:04", time.DateTime} {
+	for _, layout := range localLayouts() {
 		if t, err := time.Parse(layout, text); err == nil {
 			var zone fsm.Zone
 			s.cfg.State.View(func(st *fsm.State) {
@@ -357,8 +361,14 @@ func (s *server) timeAt(table, text string) (fsm.Time, error) {
 			return zone.Time(fsm.Time(t.UnixMicro())), nil
 		}
 	}
-	return 0, badField("from", text, "want a day such as 2027-01-04, a day and a time such as 2027-01-04 06:00, or RFC 3339")
+	return 0, badField("from", text, "%v", errLocalTime)
 }
+
+func localLayouts() []string {
+	return []string{time.DateOnly, "2006-01-02 15:04", "2006-01-02T15:04", time.DateTime}
+}
+
+var errLocalTime = errors.New("want a day such as 2027-01-04, a day and a time such as 2027-01-04 06:00, or RFC 3339")
 
 // chunks divides rows, with those of one prefix together.
 func chunks(rows []fsm.RateRow) iter.Seq[[]fsm.RateRow] {

@@ -16,7 +16,7 @@ import (
 )
 
 // MaxCalls bounds the rows of a carrier's file of calls.
-const MaxCalls = 10_000_000
+const MaxCalls = 3_000_000
 
 // Call is a row of a carrier's file of calls.
 type Call struct {
@@ -73,7 +73,7 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 	err = source(func(line int, cells []string) bool {
 		switch {
 		case line-head.line > MaxCalls:
-			wrong = unclear("more than %d calls", MaxCalls)
+			wrong = tooMany(MaxCalls, "calls")
 		case line <= head.line || blank(cells):
 		case !strings.ContainsAny(head.at(cells, callee)+head.at(cells, from), "0123456789") && head.at(cells, callID) == "":
 			head.reading.Notes++ // a total, or a remark

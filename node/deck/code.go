@@ -43,10 +43,13 @@ func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 		}
 		from, to, err := span(part, country != "", d)
 		if err != nil {
-			return dst[:start], err
+			return dst, err
 		}
 		if dst, err = expand(dst, country, from, to); err != nil {
-			return dst[:start], err
+			return dst, err
+		}
+		if len(dst)-start > maxCell {
+			return dst, fmt.Errorf("more than %d codes in one cell", maxCell)
 		}
 	}
 	if len(dst) == start {

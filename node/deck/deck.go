@@ -19,6 +19,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/node/api/client"
+	"tandem/node/deck/xlsx"
 )
 
 // Bounds of what a file may hold. What is beyond them is refused by name.
@@ -27,9 +28,11 @@ const (
 	maxProblems = 1000      // that are named; all are counted
 	maxTitle    = 50        // rows above the heading
 	maxColumns  = 200
-	maxRange    = 10_000 // codes of one range
-	maxShown    = 60     // bytes of a value in a message
-	sampleRows  = 2000   // that say how numbers and dates are written
+	maxRange    = 10_000  // codes of one range
+	maxCell     = 100_000 // codes of one cell
+	maxRowBytes = 1 << 20
+	maxShown    = 60   // bytes of a value in a message
+	sampleRows  = 2000 // that say how numbers and dates are written
 )
 
 // Options are what a reader knows beside the file.
@@ -39,6 +42,7 @@ type Options struct {
 	Now    fsm.Time // earlier dates are in force already
 	// CodesOnly: the file takes codes out of service, and needs no prices.
 	CodesOnly bool
+	MaxRows   int // 0: [MaxRows]
 }
 
 // Row is a price, or the end of one.
@@ -63,10 +67,19 @@ type Deck struct {
 	Total    int                // rows with prices, right and wrong
 	Wrong    int
 	Problems []Problem // at most 1,000 of the wrong ones, by row
+
+	priceColumn string // the title of the price that a merge compares
 }
 
 // ErrDeck: a file that is no price list, or of which a layout has to say more.
 var ErrDeck = errors.New("not read")
+
+// ErrTooLarge is wrapped beside [ErrDeck] when a file is beyond one of the bounds.
+var ErrTooLarge = xlsx.ErrTooLarge
+
+func tooMany(most int, what string) error {
+	return fmt.Errorf("%w: %w: more than %d %s", ErrDeck, ErrTooLarge, most, what)
+}
 
 // unclear is an error about the file as a whole.
 func unclear(format string, args ...any) error {
@@ -84,7 +97,8 @@ func Read(file []byte, o Options) (*Deck, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{o: o, head: head, deck: &Deck{Reading: head.reading}}
+	o.MaxRows = cmp.Or(o.MaxRows, MaxRows)
+	r := &reader{o: o, head: head, deck: &Deck{Reading: head.reading, priceColumn: cmp.Or(head.name(price), head.name(offPeak), head.name(peak))}}
 	if err := r.read(source); err != nil {
 		return nil, err
 	}
@@ -104,6 +118,8 @@ type reader struct {
 	codes  []string
 	blocks [][]Row
 	count  int
+	// expanded counts the codes of wrong rows, too: they cost the same to write out.
+	expanded int
 	// What the row before had: most have the same.
 	counted counted
 	dated   [2]dated
@@ -127,7 +143,6 @@ type sampled struct {
 }
 
 func (r *reader) read(source table) error {
-	var full error
 	err := source(func(line int, cells []string) bool {
 		switch {
 		case line <= r.head.line || blank(cells):
@@ -137,17 +152,18 @@ func (r *reader) read(source table) error {
 			r.learn()
 			r.row(line, cells)
 		}
-		if r.count > MaxRows {
-			full = unclear("more than %d codes", MaxRows)
-		}
-		return full == nil
+		return !r.full()
 	})
-	if err = cmp.Or(err, full); err != nil {
+	if err != nil {
 		return err
 	}
-	r.learn()
+	if r.learn(); r.full() {
+		return tooMany(r.o.MaxRows, "codes")
+	}
 	return nil
 }
+
+func (r *reader) full() bool { return max(r.count, r.expanded) > r.o.MaxRows }
 
 // blockRows is how many rows are kept together while a file is read. Growing one large
 // slice would copy a hundred megabytes in one go, during which the runtime can stop
@@ -171,7 +187,9 @@ func (r *reader) learn() {
 	}
 	r.known, r.style = true, styleOf(r.o.Layout, r.head, r.sample)
 	for _, s := range r.sample {
-		r.row(s.line, s.cells)
+		if !r.full() { // a few rows of ranges can be millions of codes
+			r.row(s.line, s.cells)
+		}
 	}
 	r.sample = nil
 }

@@ -15,13 +15,13 @@ import (
 	"tandem/node/api/client"
 )
 
-var update = flag.Bool("update", false, "rewrite testdata/*.want")
+var update = flag.Bool("update", false, "rewrite testdata/decks/*.want")
 
-// Each file of testdata is a price list of another make: what carriers send, and what
+// Each file of testdata/decks is a price list of another make: what carriers send, and what
 // comes out when people and programs have handled it. Beside it stands what has to be
 // read, or why nothing may be. A layout of the same name says what the file does not.
 func TestDecks(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.*")
+	files, err := filepath.Glob("testdata/decks/*.*")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func show(r *Row) string {
 
 // FuzzRead: no file makes the reader panic, and what it accepts can be kept.
 func FuzzRead(f *testing.F) {
-	files, err := filepath.Glob("testdata/*.csv")
+	files, err := filepath.Glob("testdata/decks/*.csv")
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -32,7 +32,7 @@ const (
 // wholly as the deck says, from its first date there; until then it keeps what it has.
 // size is about how many rows there are.
 func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now fsm.Instant, size int) (rows []fsm.RateRow, out client.Import, lost []string) {
-	m := merger{mode: mode, now: now, rows: make([]fsm.RateRow, 0, len(d.Rows)+size)}
+	m := merger{column: d.priceColumn, mode: mode, now: now, rows: make([]fsm.RateRow, 0, len(d.Rows)+size)}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
 	m.out.Reading = d.Reading
 	file := d.Rows
@@ -90,11 +90,12 @@ func groups(rows iter.Seq[*fsm.RateRow]) iter.Seq[[]fsm.RateRow] {
 }
 
 type merger struct {
-	mode Mode
-	now  fsm.Instant
-	rows []fsm.RateRow
-	out  client.Import
-	lost []string
+	column string
+	mode   Mode
+	now    fsm.Instant
+	rows   []fsm.RateRow
+	out    client.Import
+	lost   []string
 }
 
 // code settles what one code has, and is said to have.
@@ -197,7 +198,7 @@ func last(rows []fsm.RateRow) (found *fsm.RateRow) {
 
 // move keeps a change of price if it is among the largest, and one by ten.
 func (m *merger) move(before, after *fsm.RateRow, line int) {
-	p := client.PriceMove{Prefix: after.Prefix, Area: after.Area, Old: before.Price, New: after.Price, Row: line}
+	p := client.PriceMove{Prefix: after.Prefix, Area: after.Area, Old: before.Price, New: after.Price, Row: line, Column: m.column}
 	if after.From > m.now {
 		p.From = client.Time{Time: time.Unix(int64(after.From), 0).UTC()}
 	}

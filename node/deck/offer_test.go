@@ -2,8 +2,10 @@ package deck
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"iter"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,6 +64,21 @@ func TestReadCalls(t *testing.T) {
 			t.Errorf("%q: %v", file, err)
 		} else if readable && (!calls[0].At.Equal(want) || calls[0].Callee != "4420" || calls[0].Duration != 90*time.Second || calls[0].Cost != 15_000) {
 			t.Errorf("%q: %+v", file, calls)
+		}
+	}
+}
+
+// Small files that would take gigabytes, or hours.
+func TestBombs(t *testing.T) {
+	ranges := strings.Repeat("10000-19999;", 50_000)
+	for name, rows := range map[string]string{
+		"rows of ranges": strings.Repeat("10000-19999,1\n", sampleRows-1),
+		"wrong rows":     strings.Repeat("10000-19999;x,1\n", sampleRows-1),
+		"cell of ranges": ranges + ",1\n",
+		"separators":     strings.Repeat(",", 2*maxRowBytes),
+	} {
+		if _, err := Read([]byte("code,rate\n"+rows), Options{MaxRows: 50_000}); !errors.Is(err, ErrTooLarge) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -77,7 +77,8 @@ func (r *reader) expand(cells []string) *failure {
 		cc = ""
 	}
 	var err error
-	if r.codes, err = codesOf(r.codes, at, cc, r.style.dash); err != nil {
+	r.codes, err = codesOf(r.codes, at, cc, r.style.dash)
+	if r.expanded += len(r.codes); err != nil {
 		return &failure{code, at, err}
 	}
 	for i := range r.codes {

@@ -68,12 +68,16 @@ func plainFormulas(text []byte) []byte {
 // lines is the table of a text in which cells are separated by a character.
 func lines(text []byte, separator rune) table {
 	return func(yield func(int, []string) bool) error {
-		r := csv.NewReader(bytes.NewReader(text))
+		row := &io.LimitedReader{R: bytes.NewReader(text)} // each separator costs the reader 40 bytes
+		r := csv.NewReader(row)
 		r.Comma, r.FieldsPerRecord, r.ReuseRecord = separator, -1, true
 		for {
+			row.N = maxRowBytes
 			cells, err := r.Read()
 			var syntax *csv.ParseError
 			switch {
+			case row.N == 0 && err == nil, row.N == 0 && errors.Is(err, io.EOF):
+				return tooMany(maxRowBytes, "bytes in a row")
 			case errors.Is(err, io.EOF):
 				return nil
 			case errors.As(err, &syntax):

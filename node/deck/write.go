@@ -3,6 +3,7 @@ package deck
 import (
 	"encoding/csv"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"strconv"
@@ -60,7 +61,9 @@ func WriteXLSX(out io.Writer, rows iter.Seq[[]any]) (err error) {
 				}
 			}
 		}
-		line++
+		if line++; line > excelize.TotalRows {
+			return fmt.Errorf("%w: a sheet has at most %d rows", ErrTooLarge, excelize.TotalRows)
+		}
 		if err := w.SetRow("A"+strconv.Itoa(line), row); err != nil {
 			return err
 		}

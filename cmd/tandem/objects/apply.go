@@ -51,6 +51,16 @@ func (d *Document) Apply(ctx context.Context, c *client.Client, o Options) error
 			return fmt.Errorf("top-up %q of account %q: %w", t.Key, t.Account, err)
 		}
 	}
+	for _, p := range d.PriceLists {
+		if err := a.priceList(d, p); err != nil {
+			return fmt.Errorf("price list %q: %w", p.Name, err)
+		}
+	}
+	for _, r := range d.Reconciliations {
+		if err := a.reconciliation(d, r); err != nil {
+			return fmt.Errorf("reconciliation of %s: %w", r.File, err)
+		}
+	}
 	return nil
 }
 

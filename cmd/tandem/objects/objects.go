@@ -34,6 +34,10 @@ type Document struct {
 	Parameters []Parameter
 	Objects    []Object
 	TopUps     []TopUp
+
+	PriceLists      []PriceList
+	Reconciliations []Reconciliation
+	Dir             string // that the names of files are relative to
 }
 
 // Object is an object of an entity with the settings that a document gives it.
@@ -114,16 +118,13 @@ func Load(path string) (Document, error) {
 	if err != nil {
 		return Document{}, err
 	}
+	doc.Dir = filepath.Dir(path)
 	for i := range doc.Objects {
 		t := &doc.Objects[i]
 		if t.RatesFile == "" {
 			continue
 		}
-		name := t.RatesFile
-		if !filepath.IsAbs(name) {
-			name = filepath.Join(filepath.Dir(path), name)
-		}
-		if t.Rates, err = os.ReadFile(name); err != nil {
+		if t.Rates, err = os.ReadFile(doc.path(t.RatesFile)); err != nil {
 			return Document{}, &config.Error{File: path, Key: "rate_table.rates_file", Problem: err.Error()}
 		}
 	}
@@ -165,6 +166,10 @@ func (d *Document) read(title string, table map[string]any) (id string, _ error)
 		own = schema.Of(grow(&d.Parameters, Parameter{}))
 	case title == "topup":
 		own = schema.Of(grow(&d.TopUps, TopUp{}))
+	case title == "price_list":
+		own = schema.Of(grow(&d.PriceLists, PriceList{Decimals: allDecimals}))
+	case title == "reconciliation":
+		own = schema.Of(grow(&d.Reconciliations, Reconciliation{}))
 	case e != nil && e.Path != "":
 		own, settings = schema.Of(grow(&d.Objects, Object{Entity: e, Settings: table})), e.Fields()
 	default:

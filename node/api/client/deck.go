@@ -78,6 +78,7 @@ type PriceMove struct {
 	New    billing.Price `json:"new"`
 	From   Time          `json:"from,omitzero"`
 	Row    int           `json:"row" doc:"Of the file"`
+	Column string        `json:"column" doc:"Its title"`
 }
 
 // CodeCalls says how many calls a code has had.

@@ -1,0 +1,90 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/deck"
+)
+
+func (s *server) addPriceLists(api huma.API) {
+	op := tagged("rates", operation(api, http.MethodPost, "/rate-tables/{id}/price-lists", "make-price-list", "Write the price list that a customer gets of a table"))
+	op.Responses["200"] = &huma.Response{Description: "The list", Content: map[string]*huma.MediaType{csvType: {}, workbookType: {}}}
+	huma.Register(api, s.takingFile(op, "The body may be the list that the customer got before: changes are marked against it. Nothing is changed."), s.priceList)
+}
+
+type makePriceList struct {
+	Named
+	client.PriceListQuery
+}
+
+func (in *makePriceList) markup() (deck.Markup, error) {
+	var f fields
+	m := deck.Markup{
+		Percent:  parsedQuery(&f, "percent", in.Percent, billing.ParsePrice),
+		Fixed:    parsedQuery(&f, "fixed", in.Fixed, billing.ParsePrice),
+		Margin:   parsedQuery(&f, "min_margin", in.MinMargin, billing.ParsePrice),
+		Decimals: parsedQuery(&f, "decimals", in.Decimals, strconv.Atoi),
+	}
+	return m, f.err()
+}
+
+// parsedQuery reads a parameter of the query, and notes it if it is wrong.
+func parsedQuery[T any](f *fields, name, text string, parse func(string) (T, error)) T {
+	v, err := parse(text)
+	if err != nil {
+		f.bad("query."+name, text, "%v", err)
+	}
+	return v
+}
+
+func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, error) {
+	markup, err := in.markup()
+	if err != nil {
+		return nil, err
+	}
+	from, err := s.timeAt(in.ID, in.From)
+	if err != nil {
+		return nil, err
+	}
+	from = max(from, now())
+	l, _, err := s.rowsAt(in.ID, from, 0)
+	if err != nil {
+		return nil, err
+	}
+	before, err := previousList(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]deck.Row, 0, l.rows.Len())
+	for r := range l.rows.From("") {
+		rows = append(rows, deck.Row{RateRow: *r})
+	}
+	if err := markup.Apply(rows); err != nil {
+		return nil, badField("query", "", "%v", err)
+	}
+	out := &csvAnswer{Index: l.index, Disposition: "attachment; filename=" + strconv.Quote(in.ID+"."+in.Format)}
+	out.Body, out.Type, err = tableFile(in.Format, deck.Offer(rows, before, l.table.Currency, fsm.InstantOf(from)))
+	return out, err
+}
+
+func previousList(ctx context.Context) ([]deck.Row, error) {
+	file, err := uploaded(ctx, maxImport)
+	if len(file) == 0 {
+		return nil, err
+	}
+	d, err := deck.Read(file, deck.Options{MaxRows: maxRowsFor(ctx)})
+	switch {
+	case err != nil:
+		return nil, unreadable(err, "send the previous list as the customer got it")
+	case d.Wrong > 0:
+		return nil, wrongRows(d)
+	}
+	return d.Rows, nil
+}

@@ -1,0 +1,121 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/deck"
+)
+
+const (
+	uploadTime     = time.Minute // that a file may take to arrive
+	maxAgentUpload = 8 << 20
+	maxAgentRows   = 200_000 // of one deck
+)
+
+// turns let a node work on one large file of the staff at a time, and on one of customers, who
+// therefore cannot keep the staff waiting. A million rows take some hundred megabytes.
+type turns struct{ staff, customers chan struct{} }
+
+func newTurns() turns { return turns{make(chan struct{}, 1), make(chan struct{}, 1)} }
+
+// inTurn is the middleware of operations on large files. The body is not read before it.
+func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
+	turn := s.turns.staff
+	if role := asking(ctx.Context()).token.Role; role == fsm.RoleAgent || role == fsm.RolePortal {
+		turn = s.turns.customers
+	}
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Context().Done():
+		s.refuse(ctx, s.unavailable(ctx.Context().Err()))
+		return
+	}
+	// Neither a slow sender nor a slow reader keeps the turn. Only a test's recorder has no deadlines.
+	r, w := humago.Unwrap(ctx)
+	control := http.NewResponseController(w)
+	if r.ContentLength != 0 {
+		_ = control.SetReadDeadline(time.Now().Add(uploadTime))
+	}
+	_ = control.SetWriteDeadline(time.Now().Add(longestTurn))
+	next(ctx)
+}
+
+const longestTurn = 5 * time.Minute
+
+// takingFile makes an operation one whose handler reads its body by [uploaded].
+func (s *server) takingFile(op huma.Operation, description string) huma.Operation {
+	op.Middlewares, op.Description = huma.Middlewares{s.inTurn}, description
+	op.RequestBody = &huma.RequestBody{Content: map[string]*huma.MediaType{
+		"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
+	}}
+	return op
+}
+
+// uploaded reads the body of a request. Unlike huma it does so without growing a buffer, whose
+// copying nothing can interrupt.
+func uploaded(ctx context.Context, limit int64) ([]byte, error) {
+	if confinedTo(ctx) != "" {
+		limit = maxAgentUpload
+	}
+	r := asking(ctx).request
+	tooLarge := problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the file has more than %d MB", limit>>20).hint("divide it, or save it as XLSX")
+	if r.ContentLength > limit {
+		return nil, tooLarge
+	}
+	file := bytes.NewBuffer(make([]byte, 0, r.ContentLength+bytes.MinRead))
+	switch n, err := file.ReadFrom(io.LimitReader(r.Body, limit+1)); {
+	case err != nil:
+		return nil, badField("body", "", "has not arrived: %v", err)
+	case n > limit:
+		return nil, tooLarge
+	}
+	return file.Bytes(), nil
+}
+
+// maxRowsFor returns how many codes a deck of the asker may have.
+func maxRowsFor(ctx context.Context) int {
+	if confinedTo(ctx) != "" {
+		return maxAgentRows
+	}
+	return deck.MaxRows
+}
+
+// unreadable is the problem of a file that package deck has refused as a whole.
+func unreadable(err error, hint string) error {
+	why := strings.TrimPrefix(err.Error(), deck.ErrDeck.Error()+": ")
+	switch {
+	case errors.Is(err, deck.ErrTooLarge):
+		return problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%s (nothing was changed)", why).hint("divide the file")
+	case errors.Is(err, deck.ErrDeck):
+		return problem(http.StatusUnprocessableEntity, client.CodeInvalid, "%s (nothing was changed)", why).hint("%s", hint)
+	}
+	return err
+}
+
+const workbookType = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet"
+
+// tableFile writes rows as csv or xlsx.
+func tableFile(format string, rows iter.Seq[[]any]) (file []byte, contentType string, err error) {
+	write, contentType := deck.WriteCSV, csvType
+	if format == "xlsx" {
+		write, contentType = deck.WriteXLSX, workbookType
+	}
+	var b bytes.Buffer
+	if err = write(&b, rows); errors.Is(err, deck.ErrTooLarge) {
+		err = problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).hint("ask for CSV")
+	}
+	return b.Bytes(), contentType, err
+}

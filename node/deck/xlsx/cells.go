@@ -1,0 +1,128 @@
+package xlsx
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Rows yields the rows that a sheet has, with their numbers from 1 and without empty cells at
+// their ends. The slice is good until the next row.
+func (b *Book) Rows(sheet Sheet, yield func(number int, cells []string) bool) error {
+	return b.scan(sheet.part, func(s *scanner) {
+		r := row{shared: &b.shared}
+		for s.next() {
+			if !s.opens("row") {
+				continue
+			}
+			if r.read(s); s.err != nil || !yield(r.number, r.cells) {
+				return
+			}
+		}
+	})
+}
+
+type row struct {
+	shared *sharedTexts
+	number int
+	cells  []string
+	value  []byte
+}
+
+func (r *row) read(s *scanner) {
+	given, _ := strconv.ParseUint(string(s.attribute('r')), 10, 30) // it may be left out
+	r.number, r.cells = max(r.number+1, int(given)), r.cells[:0]
+	for column := 0; !s.closes("row") && s.next(); {
+		if !s.opens("c") {
+			continue
+		}
+		column = columnOf(s.attribute('r'), column+1)
+		switch text := r.cell(s); {
+		case text == "":
+		case column > maxColumns:
+			s.fail("%w: row %d has more than %d columns", ErrTooLarge, r.number, maxColumns)
+		default:
+			r.cells = append(r.cells, make([]string, max(column-len(r.cells), 0))...)
+			r.cells[column-1] = text
+		}
+	}
+}
+
+func (r *row) cell(s *scanner) string {
+	shared := string(s.attribute('t')) == "s"
+	if r.value = s.appendValue(r.value[:0], "c"); !shared || len(r.value) == 0 {
+		return unescape(string(r.value))
+	}
+	i, err := strconv.Atoi(string(r.value))
+	if err != nil || i < 0 || i >= len(r.shared.ends) {
+		s.fail("row %d names the text %.20q, which is not there", r.number, r.value)
+		return ""
+	}
+	text := r.shared.at(i)
+	s.spend(len(text))
+	return unescape(text)
+}
+
+// columnOf returns the column of a reference such as AB12, from 1.
+func columnOf(reference []byte, otherwise int) (column int) {
+	for _, c := range reference {
+		if c >= 'A' && c <= 'Z' && column <= maxColumns {
+			column = 26*column + int(c-'A') + 1
+		}
+	}
+	if column == 0 {
+		return otherwise
+	}
+	return column
+}
+
+// escaped is a character that XML cannot carry (ECMA-376 part 1, section 22.9.2.19).
+var escaped = regexp.MustCompile(`_x[[:xdigit:]]{4}_`)
+
+func unescape(text string) string {
+	if !strings.Contains(text, "_x") {
+		return text
+	}
+	return escaped.ReplaceAllStringFunc(text, func(code string) string {
+		c, _ := strconv.ParseUint(code[2:6], 16, 16) // the pattern has checked the digits
+		return string(rune(c))
+	})
+}
+
+// sharedTexts are what cells name by number. They are joined in blocks, since millions of
+// strings would keep the garbage collector busy.
+type sharedTexts struct {
+	blocks []string
+	ends   []uint32 // of each text in its block
+}
+
+const (
+	blockTexts     = 64
+	maxSharedTexts = 10_000_000
+	maxSharedBytes = 256 << 20
+)
+
+func (t *sharedTexts) read(s *scanner) {
+	var block []byte
+	for size := 0; s.next(); {
+		if !s.opens("si") {
+			continue
+		}
+		block = s.appendValue(block, "si")
+		if t.ends = append(t.ends, uint32(len(block))); len(t.ends)%blockTexts == 0 {
+			t.blocks, size, block = append(t.blocks, string(block)), size+len(block), block[:0]
+		}
+		if len(t.ends) > maxSharedTexts || size > maxSharedBytes {
+			s.fail("%w: more than %d texts, or %d MB of them", ErrTooLarge, maxSharedTexts, maxSharedBytes>>20)
+		}
+	}
+	t.blocks = append(t.blocks, string(block))
+}
+
+func (t *sharedTexts) at(i int) string {
+	begin := uint32(0)
+	if i%blockTexts > 0 {
+		begin = t.ends[i-1]
+	}
+	return t.blocks[i/blockTexts][begin:t.ends[i]]
+}

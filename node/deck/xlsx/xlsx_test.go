@@ -1,0 +1,110 @@
+package xlsx
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/xuri/excelize/v2"
+)
+
+func firstSheet(file []byte) (rows [][]string, _ error) {
+	b, err := Open(file, 4<<20)
+	if err != nil {
+		return nil, err
+	}
+	err = b.Rows(b.Sheets[0], func(number int, cells []string) bool {
+		if number > 1000 {
+			return false
+		}
+		rows = append(append(rows, make([][]string, number-1-len(rows))...), slices.Clone(cells))
+		return true
+	})
+	return rows, err
+}
+
+func TestReadsAsExcelize(t *testing.T) {
+	random, book := rand.New(rand.NewPCG(1, 2)), excelize.NewFile()
+	for i := range 2000 {
+		values := []any{i, random.Float64(), 1e-7, true, fmt.Sprint("Area ", i), `<Trinidad & "Tobago">`, " 中国\n移动 ", "0044", "a_x000D_b"}
+		cell, err := excelize.CoordinatesToCellName(1+random.IntN(60), 1+random.IntN(900))
+		if err = errors.Join(err, book.SetCellValue("Sheet1", cell, values[i%len(values)])); err != nil {
+			t.Fatal(err)
+		}
+	}
+	file, err := book.WriteToBuffer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, theirs := book.GetRows("Sheet1", excelize.Options{RawCellValue: true})
+	if got, ours := firstSheet(file.Bytes()); ours != nil || theirs != nil || !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("%d rows, %v; excelize reads others: %d, %v", len(got), ours, len(want), theirs)
+	}
+}
+
+func workbook(t testing.TB, more, texts, rows string) []byte {
+	var file bytes.Buffer
+	z := zip.NewWriter(&file)
+	for name, content := range map[string]string{
+		"_rels/.rels":         `<R><Relationship Id="a" Type="x/officeDocument" Target="/xl/w.xml"/></R>`,
+		"xl/_rels/w.xml.rels": `<R><Relationship Id="a" Target="S.xml"/><Relationship Type="x/sharedStrings" Target="t.xml"/></R>`,
+		"xl/w.xml":            `<workbook><sheets><sheet name="A" r:id="a"/></sheets>` + more + `</workbook>`,
+		"xl/t.xml":            `<sst>` + texts + `</sst>`,
+		"xl/s.xml":            `<?xml version="1.0"?><sheetData>` + rows + `</sheetData>`,
+	} {
+		w, err := z.CreateHeader(&zip.FileHeader{Name: name})
+		if err == nil {
+			_, err = io.WriteString(w, content)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := z.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return file.Bytes()
+}
+
+const (
+	oddTexts = `<si/><si><r><t>To</t></r> <r><t>kyo</t></r><rPh><t>no</t></rPh></si>`
+	oddRows  = `<row/><x:row><x:c a=">" t = 's'><x:v>1</x:v></x:c><c/><!-- <c> it's --><c><f>1+1</f><v>2</v></c>` +
+		`<c r="E2" t="inlineStr"><is><t>&#65;<![CDATA[<&amp;>]]></t></is></c><c r="XFD2" s="1"/></x:row>`
+)
+
+func TestOddAndHostileWorkbooks(t *testing.T) {
+	long := "<t>" + strings.Repeat("x", maxText/2) + "</t>"
+	for want, file := range map[string][]byte{
+		`[[] ["Tokyo" "" "2" "" "A<&amp;>"]] <nil>`: workbook(t, "", oddTexts, oddRows),
+
+		"not there":       workbook(t, "", "", `<row><c t="s"><v>0</v></c></row>`),
+		"unexpected EOF":  workbook(t, "", "", `<row><c><v>1`),
+		"200 columns":     workbook(t, "", "", `<row><c r="ZZZZZZZZZZZZZZZZ1"><v>1</v></c></row>`),
+		"unpacks to more": workbook(t, "", "", strings.Repeat(long, 9)),
+		"a text of more":  workbook(t, "", "<si>"+strings.Repeat(long, 3)+"</si>", ""),
+		"repeat too much": workbook(t, "", "<si>"+long+"</si>", "<row>"+strings.Repeat(`<c t="s"><v>0</v></c>`, 40)+"</row>"),
+		"50 sheets":       workbook(t, "<sheets>"+strings.Repeat("<sheet/>", maxSheets)+"</sheets>", "", ""),
+		"1904":            workbook(t, `<workbookPr date1904="1"/>`, "", ""),
+	} {
+		rows, err := firstSheet(file)
+		if got := fmt.Sprintf("%q %v", rows, err); !strings.Contains(got, want) {
+			t.Errorf("%.200s, want %s", got, want)
+		}
+	}
+}
+
+func FuzzRows(f *testing.F) {
+	f.Add(oddTexts, oddRows)
+	f.Fuzz(func(t *testing.T, texts, sheet string) {
+		rows, _ := firstSheet(workbook(t, "", texts, sheet))
+		if slices.ContainsFunc(rows, func(cells []string) bool { return len(cells) > maxColumns }) {
+			t.Error("too many columns")
+		}
+	})
+}
