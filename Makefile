@@ -50,6 +50,11 @@ node/console/node_modules: node/console/package.json
 	@.ci/need npm npm
 	@cd node/console && npm install --silent --no-package-lock --ignore-scripts && touch node_modules
 
+.PHONY: money
+money: ## a million codes imported beside calls, and a price change in 5,000 calls
+	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=LargeDecks
+	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=PricesChange
+
 .PHONY: console-full
 console-full: ## the console at all widths, and its budgets with 20,000 live calls
 	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=ConsoleScreens

@@ -229,3 +229,36 @@ func BenchmarkNodeDown(b *testing.B) {
 		b.StartTimer()
 	}
 }
+
+// BenchmarkSetRate changes single prices among a million.
+func BenchmarkSetRate(b *testing.B) {
+	do := newest(large(b, 0, 1_000_000, 0))
+	set := func(i int) {
+		if r := do(&fsm.SetRate{Table: "std", Row: fsm.RateRow{Prefix: fmt.Sprintf("4%06d", i%9000*97), Price: 1}}); r.Code != fsm.OK {
+			b.Fatal(r.Detail)
+		}
+	}
+	set(0) // builds the index, as a node does beside Apply
+	for i := 0; b.Loop(); i++ {
+		set(i)
+	}
+}
+
+// BenchmarkPoorExtension extends the calls of one account that has run dry with 10,000 of them.
+func BenchmarkPoorExtension(b *testing.B) {
+	const calls = 10_000
+	s, e := large(b, 1, 1, 1)
+	do := newest(s, e)
+	for i := range calls {
+		do(&fsm.StartCall{Call: callID(i), Source: fsm.Addr{IP: ip(0)}, Callee: fmt.Sprint("4000000", i)})
+		if r := do(&fsm.AnswerCall{Call: callID(i), Epoch: 1}); r.Code != fsm.OK {
+			b.Fatal(r.Code)
+		}
+	}
+	a, _ := s.Account("a0")
+	do(&fsm.TopUp{Account: a.ID, Amount: -a.Balance.Available()})
+	for i := 0; b.Loop(); i++ {
+		g, _ := s.Grant(callID(i % calls))
+		do(&fsm.ExtendCall{Call: callID(i % calls), Epoch: 1, QuotaSeq: g.QuotaSeq + 1})
+	}
+}

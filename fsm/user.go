@@ -111,7 +111,7 @@ func (u *User) admit(s *State, old *User) Result {
 
 // AgentMaySet reports whether a reseller may change a setting of its customers' records.
 func AgentMaySet(kind SubjectKind, setting string) bool {
-	return slices.Contains(agentSettings[kind], setting)
+	return slices.Contains(agentSettings[kind], setting) || slices.Contains(provisionSettings[kind], setting)
 }
 
 // MayComeFrom reports whether an IP address is among the user's networks.

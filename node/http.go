@@ -21,7 +21,7 @@ func (n *Node) openAPI() error {
 	cfg := api.Config{
 		Node: string(n.id), Version: n.opts.Version, Witness: n.opts.Witness,
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Stats: n.stats, Traces: n, Vault: n.vault,
-		Authenticated: n.web.Authenticated, RefusedSignIns: &n.refusedSignIns, DataDir: n.opts.DataDir,
+		Authenticated: n.web.Authenticated, Limited: &n.limited, RefusedSignIns: &n.refusedSignIns, DataDir: n.opts.DataDir,
 		Ready: n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
 	cfg.MediaStats = rtp.Of
@@ -40,6 +40,7 @@ func (n *Node) sources() metrics.Sources {
 	}
 	s.Broken = n.replica.Broken.Load
 	s.Stats = n.stats
+	s.APILimited = n.limited.Totals
 	s.RefusedSignIns = n.refusedSignIns.Load
 	s.Visitors = n.web.TurnedAway
 	s.Unacknowledged = n.unacked.totals

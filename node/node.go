@@ -33,6 +33,7 @@ import (
 	"tandem/node/address"
 	"tandem/node/admission"
 	"tandem/node/alarm"
+	"tandem/node/api"
 	"tandem/node/archive"
 	"tandem/node/call"
 	"tandem/node/cdr"
@@ -195,6 +196,7 @@ type Node struct {
 	web       web.Server     // of its port
 	opened    []func() error // what Open made, closed after Run
 
+	limited        api.Limited
 	refusedSignIns atomic.Uint64
 
 	awake        awake              // whether what sockets give is new

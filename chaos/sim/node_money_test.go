@@ -94,3 +94,30 @@ func TestMidnightInAnElection(t *testing.T) {
 		}
 	})
 }
+
+// While calls ring, the price rises above what the client has. They end at their answer.
+func TestPriceRisesBeyondTheFunds(t *testing.T) {
+	swarm(t, 1, func(t *testing.T, seed uint64) {
+		d := newDay(t, seed, wires[0].link)
+		d.provision(1)
+		d.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+		d.client(fsm.Account{ID: "shop"}, 1000, 10*billing.Unit)
+		d.do(&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "shop", Addrs: []fsm.Prefix{{IP: customer.As16(), Bits: 128}}}})
+		rise := fsm.RateRow{Prefix: "86", Price: 60_000_000, ConnectFee: 11 * billing.Unit, From: fsm.Instant(time.Now().Unix() + 2)}
+		d.do(&fsm.SetRate{Table: "shop", Row: rise, Given: fsm.GivenConnectFee})
+		d.limits = chaos.Limits{Refusals: []int{402}, Cuts: true}
+		d.run(schedule(t, ""), load.CallersConfig{CPS: 20, Calls: 60, Talk: 5 * time.Second})
+		cut := 0
+		for _, r := range d.recorder.History().Finals[0].CDRs {
+			if r.Answered < rise.From.Time() {
+				continue
+			}
+			if cut++; r.Reason != fsm.EndCredit || r.Fee != 0 || r.Duration > time.Second {
+				t.Errorf("CDR %d: %s after %v, for %s", r.Seq, r.Reason, r.Duration, r.Fee)
+			}
+		}
+		if cut == 0 {
+			t.Error("no call rang across the change")
+		}
+	})
+}

@@ -17,6 +17,7 @@ func (a *app) applyCommand() *cobra.Command {
 		Long: "Creates and changes accounts, gateways, rate tables, packages, number lists and parameters, and makes payments\n" +
 			"once for each key. It deletes nothing. Applying the same file again changes nothing.",
 		Example: "  tandem apply -f deploy/examples/three-nodes/objects.toml --dry-run",
+		PreRun:  a.allowTimeForFiles,
 	}
 	files := cmd.Flags().StringSliceP("file", "f", nil, "objects file; repeat for more")
 	dryRun := cmd.Flags().Bool("dry-run", false, "say what would be done")

@@ -30,6 +30,13 @@ var agentOperations = map[string]fsm.SubjectKind{
 
 	"get-rate-table": fsm.SubjectRateTable, "list-rates": fsm.SubjectRateTable, "get-rate": fsm.SubjectRateTable, "export-rates": fsm.SubjectRateTable,
 	"set-rate": fsm.SubjectRateTable, "close-rate": fsm.SubjectRateTable, "rollback-rates": fsm.SubjectRateTable,
+	"patch-rate-table": fsm.SubjectRateTable, "delete-rate-table": fsm.SubjectRateTable, "import-rates": fsm.SubjectRateTable, "put-rate-table": 0,
+	"list-rate-versions": fsm.SubjectRateTable, "diff-rates": fsm.SubjectRateTable, "make-price-list": fsm.SubjectRateTable,
+
+	"put-phone": 0, "delete-phone": fsm.SubjectPhone, "list-payments": 0, "zero-account": fsm.SubjectAccount,
+
+	"list-mapping-gateways": 0, "put-mapping-gateway": 0,
+	"get-mapping-gateway": fsm.SubjectMapping, "patch-mapping-gateway": fsm.SubjectMapping, "delete-mapping-gateway": fsm.SubjectMapping,
 }
 
 // confinedTo returns the agent to whose branch the asker is confined; empty: none.
@@ -45,12 +52,13 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
 		return p
 	}
 	about := fsm.Subject{Kind: agentOperations[op], ID: ctx.Param("id")}
-	own := true
+	own, written := true, fsm.Time(0)
 	switch op {
 	case "report-profit":
 		query.Set("agent", agent)
-	case "search-cdrs":
+	case "list-payments", "search-cdrs":
 		query.Del("gateway") // trying names would show carriers
+		query.Del("actor")
 		if query.Get("account") == "" {
 			query.Set("account", agent)
 		}
@@ -63,12 +71,16 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
 		seq, _ := strconv.ParseUint(ctx.Param("seq"), 10, 64) // 0 is no record
 		r, _, err := s.numbered(ctx.Context(), seq)
 		own = err == nil && r.Involves(agent)
+		written = r.At
 	}
 	s.cfg.State.View(func(st *fsm.State) {
 		if a, _ := st.Account(agent); about == (fsm.Subject{Kind: fsm.SubjectRateTable, ID: a.RateTable}) {
+			own = op != "list-rate-versions" && op != "diff-rates" && !query.Has("from") // versions to come are the seller's
 			query = portal{}.narrow(scopeRateTable, query)
 		} else if about.Kind != 0 {
 			own = st.InBranch(agent, st.AccountOf(about))
+		} else if written != 0 && written < a.Created { // of an earlier account of its name
+			own = false
 		}
 	})
 	if !own {
@@ -76,6 +88,21 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
 	}
 	who.request.URL.RawQuery = query.Encode()
 	return nil
+}
+
+// visibleSince returns from when on the asker may see the history of an account. Names are used
+// again, and customers change their sellers.
+func (s *server) visibleSince(ctx context.Context, account string) (since fsm.Time) {
+	_, inPortal := portalOf(asking(ctx))
+	s.cfg.State.View(func(st *fsm.State) {
+		switch a, _ := st.Account(account); {
+		case inPortal || confinedTo(ctx) == account:
+			since = a.Created
+		case confinedTo(ctx) != "":
+			since = a.CustomerSince()
+		}
+	})
+	return since
 }
 
 // branch is the agent that an answer is redacted for.
@@ -93,6 +120,13 @@ func (agent branch) redact(body any) (any, error) {
 	case client.Identity, client.Authenticator:
 	case client.Phone:
 		return agent.phone(b), nil
+	case client.MappingGateway:
+		return agent.gateway(b), nil
+	case client.List[client.MappingGateway]:
+		replaceEach(b.Items, agent.gateway)
+	case client.List[client.PaymentRecord]:
+		replaceEach(b.Items, agent.payment)
+	case client.PaymentRecord, client.Import, client.List[client.RateVersion], client.List[client.RateDifference]:
 	case client.CDR:
 		return agent.cdr(b), nil
 	case client.List[client.Account]:
@@ -127,9 +161,23 @@ func (branch) account(a client.Account) client.Account {
 func (branch) phone(p client.Phone) client.Phone {
 	out := portal{}.phone(p)
 	out.User, out.HasPassword, out.RateTable, out.LockIn, out.LockOut = p.User, p.HasPassword, p.RateTable, p.LockIn, p.LockOut
+	out.MaxContacts, out.NAT = p.MaxContacts, p.NAT
 	out.MaxIn, out.MaxOut, out.MaxCalls = p.MaxIn, p.MaxOut, p.MaxCalls
 	out.MonthlyFee, out.MonthlyMin, out.MonthlyMax, out.MonthSpent = p.MonthlyFee, p.MonthlyMin, p.MonthlyMax, p.MonthSpent
 	return out
+}
+
+func (branch) gateway(g client.MappingGateway) client.MappingGateway {
+	g.MappingSettings = client.MappingSettings{
+		Account: g.Account, RateTable: g.RateTable, Addrs: g.Addrs, Port: g.Port, TechPrefix: g.TechPrefix, Username: g.Username,
+		Disabled: g.Disabled, MaxCalls: g.MaxCalls, NAT: g.NAT,
+	}
+	return g
+}
+
+func (branch) payment(p client.PaymentRecord) client.PaymentRecord {
+	p.Actor = "" // half of a login
+	return p
 }
 
 func (agent branch) place(r *client.CDR) int {

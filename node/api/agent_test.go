@@ -26,6 +26,7 @@ func TestAgentSeesOnlyItsBranch(t *testing.T) {
 	w.resale()
 	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1001", Account: "acme"}})
 	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1002", Account: "bakery", Routes: []string{"telco-out"}}})
+	w.must(&fsm.Put{Record: &fsm.MappingGateway{ID: "bakery", Account: "bakery", Access: fsm.Access{User: "b"}, Routes: []string{"telco-out"}, Note: "haggles"}})
 	w.owned(&fsm.EndCall{Call: w.place(1, "8613800138000"), Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal})
 	var everything client.Identity
 	_, text := w.request(http.MethodGet, "/api/v1/session", w.token(client.RoleAdmin), "")
@@ -75,16 +76,16 @@ func TestAgentChangesOnlyItsCustomers(t *testing.T) {
 		token, request string
 		status         int
 	}{
-		{north, `PUT /accounts/new ` + customer, 200},
-		{north, `PATCH /accounts/new {"rate_table":"bakery","credit":"5"}`, 200},
+		{north, `PUT /accounts/north.new ` + customer, 200},
+		{north, `PATCH /accounts/north.new {"rate_table":"bakery","credit":"5"}`, 200},
 		{north, `POST /accounts/bakery/topups {"amount":"5"}`, 200},
 		{north, `PATCH /phones/1002 {"monthly_max":"5"}`, 200},
 		{north, `PUT /rate-tables/bakery/rates/49 {"price":"1"}`, 200},
 		{north, `PUT /accounts/acme?replace=true ` + customer, 403},
-		{north, `PUT /accounts/free {"type":"client","currency":"USD","allow_debt":true}`, 403},
-		{north, `PATCH /accounts/new {"agent":null}`, 403},
-		{north, `PATCH /accounts/new {"agent":"broker"}`, 403},
-		{north, `PATCH /accounts/new {"rate_table":"wholesale"}`, 403},
+		{north, `PUT /accounts/north.free {"type":"client","currency":"USD","allow_debt":true}`, 403},
+		{north, `PATCH /accounts/north.new {"agent":null}`, 403},
+		{north, `PATCH /accounts/north.new {"agent":"broker"}`, 403},
+		{north, `PATCH /accounts/north.new {"rate_table":"wholesale"}`, 403},
 		{north, `PATCH /accounts/north {"credit":"5"}`, 403},
 		{north, `PATCH /accounts/acme {}`, 404},
 		{north, `POST /accounts/north/topups {"amount":"5"}`, 403},

@@ -97,6 +97,8 @@ type Config struct {
 	Authenticated func(request context.Context)
 	// RefusedSignIns counts passwords that were wrong, locked out or too many. It may be nil.
 	RefusedSignIns *atomic.Uint64
+	// Limited counts the requests that have met a limit. It may be nil.
+	Limited *Limited
 	// DataDir is where [Rescue] leaves its token; empty: there is none.
 	DataDir string
 	// Metrics answers /metrics; nil: 404.

@@ -134,6 +134,7 @@ func isStale(ctx huma.Context) bool {
 // refuse writes a problem before huma has looked at the request.
 func (s *server) refuse(ctx huma.Context, p *refusal) {
 	p.Node = s.cfg.Node
+	s.cfg.Limited.count(ctx.Operation(), p)
 	for name, values := range p.GetHeaders() {
 		ctx.SetHeader(name, values[0])
 	}

@@ -55,7 +55,7 @@ func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], e
 	_, confined := portalOf(asking(ctx)) // a customer must not find out tech prefixes by trying
 	found, err := s.cfg.CDRs.Search(ctx, cdr.Query{
 		CallerSide: confined || confinedTo(ctx) != "",
-		From:       logTime(client.Time{Time: in.From}), To: logTime(client.Time{Time: in.To}), Account: in.Account, Number: in.Number, Part: in.Part,
+		From:       max(logTime(client.Time{Time: in.From}), s.visibleSince(ctx, in.Account)), To: logTime(client.Time{Time: in.To}), Account: in.Account, Number: in.Number, Part: in.Part,
 		Gateway: in.Gateway, Reason: reason, Answered: in.Answered, Before: before, Day: day, Limit: in.Limit,
 	})
 	if err != nil {

@@ -47,7 +47,12 @@ func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transf
 		return nil, s.unavailable(err)
 	}
 	items := make([]client.Transfer, 0, len(rows))
+	since := s.visibleSince(ctx, in.ID)
 	for i := range rows {
+		if rows[i].At < since {
+			next = 0
+			break
+		}
 		items = append(items, showTransfer(&rows[i], serials))
 	}
 	out := listed(ctx, items, sequenceKey(next), index)

@@ -31,11 +31,13 @@ type searchPayments struct {
 	Method    string `query:"method" maxLength:"64"`
 	Reference string `query:"reference" maxLength:"64"`
 	Actor     string `query:"actor" maxLength:"64" doc:"Who made it"`
+
+	since fsm.Time
 }
 
 func (q *searchPayments) match(p *fsm.Payment) bool {
 	is := func(want, have string) bool { return want == "" || want == have }
-	return is(q.Account, p.Account) && is(q.Type, p.Type.String()) && is(q.Method, p.Method) && is(q.Reference, p.Reference) && is(q.Actor, p.Actor)
+	return p.At >= q.since && is(q.Account, p.Account) && is(q.Type, p.Type.String()) && is(q.Method, p.Method) && is(q.Reference, p.Reference) && is(q.Actor, p.Actor)
 }
 
 func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
@@ -43,6 +45,7 @@ func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client
 	if err != nil {
 		return nil, err
 	}
+	in.since = s.visibleSince(ctx, in.Account)
 	items, index := []client.PaymentRecord{}, uint64(0)
 	s.cfg.State.View(func(st *fsm.State) {
 		if index = st.Index(); in.Account != "" && in.Reference != "" {

@@ -123,7 +123,7 @@ func (s *server) owns(ctx context.Context, p portal, scope scope, id string) (ow
 	case scopeCDR:
 		seq, _ := strconv.ParseUint(id, 10, 64) // 0 is no record
 		r, _, err := s.numbered(ctx, seq)
-		return err == nil && r.Involves(p.ID)
+		return err == nil && r.Involves(p.ID) && r.At >= p.Created
 	}
 	return own
 }

@@ -84,10 +84,12 @@ func (s *server) finish(ctx huma.Context, _ string, body any) (any, error) {
 	switch b := body.(type) {
 	case *refusal:
 		b.Node = s.cfg.Node
+		s.cfg.Limited.count(ctx.Operation(), b)
 		return &b.Problem, nil
 	case *huma.ErrorModel:
 		p := s.foreign(ctx, b)
 		p.Node = s.cfg.Node
+		s.cfg.Limited.count(ctx.Operation(), p)
 		return &p.Problem, nil
 	}
 	return body, nil

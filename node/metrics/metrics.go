@@ -50,6 +50,7 @@ type Sources struct {
 	Outbox         interface{ Len() int } // settlements that wait
 	Takeover       func() Takeover
 	Alarms         func() []alarm.Alarm
+	APILimited     func() map[[2]string]uint64
 	RefusedSignIns func() uint64
 	Visitors       func() uint64            // HTTP connections that were refused
 	Unacknowledged func() map[string]uint64 // calls, by ingress
@@ -121,12 +122,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 			s.add(CallsUnacknowledgedTotal, float64(n), gateway)
 		}
 	}
-	if c.from.RefusedSignIns != nil {
-		s.add(SignInsRefusedTotal, float64(c.from.RefusedSignIns()))
-	}
-	if c.from.Visitors != nil {
-		s.add(HTTPRefusedTotal, float64(c.from.Visitors()))
-	}
+	s.api(&c.from)
 	if c.from.SIP != nil {
 		s.sip(c.from.SIP())
 	}
@@ -245,5 +241,19 @@ func (s *scrape) media(relays []media.Totals) {
 	s.add(RTPBytesTotal, float64(sum.Bytes))
 	for i, n := range sum.Dropped {
 		s.add(RTPDroppedTotal, float64(n), media.DropReason(i).String())
+	}
+}
+
+func (s *scrape) api(from *Sources) {
+	if from.RefusedSignIns != nil {
+		s.add(SignInsRefusedTotal, float64(from.RefusedSignIns()))
+	}
+	if from.Visitors != nil {
+		s.add(HTTPRefusedTotal, float64(from.Visitors()))
+	}
+	if from.APILimited != nil {
+		for labels, n := range from.APILimited() {
+			s.add(APILimitedTotal, float64(n), labels[:]...)
+		}
 	}
 }

@@ -61,6 +61,7 @@ func sources(t *testing.T) Sources {
 		t.Fatal(err)
 	}
 	return Sources{
+		APILimited:     func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
 		RefusedSignIns: func() uint64 { return 1 },
 		Visitors:       func() uint64 { return 1 },
 		Version:        "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, CDRs: store, Stats: stats.New(store, nil), Outbox: box(7),

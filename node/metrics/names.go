@@ -28,6 +28,8 @@ const (
 	CallsUnacknowledgedTotal = "tandem_calls_unacknowledged_total"
 	// HTTPRefusedTotal counts connections to the API beyond a bound.
 	HTTPRefusedTotal = "tandem_http_refused_total"
+	// APILimitedTotal counts requests that have met a limit, by operation and code.
+	APILimitedTotal = "tandem_api_limited_total"
 	// SignInsRefusedTotal counts passwords of users that were not accepted.
 	SignInsRefusedTotal = "tandem_sign_ins_refused_total"
 
@@ -195,6 +197,7 @@ func all() []metric {
 
 		{CallsUnacknowledgedTotal, "Calls whose caller never acknowledged the answer.", counter, []string{"gateway"}},
 		{HTTPRefusedTotal, "Connections to the API that were too many, of one source or in all.", counter, nil},
+		{APILimitedTotal, "Requests refused for their size, their rate or a bound of the state.", counter, []string{"operation", "code"}},
 		{SignInsRefusedTotal, "Sign-ins to the console that were wrong, locked out or too many.", counter, nil},
 
 		{SIPRequestsTotal, "SIP requests.", counter, []string{"method", "dir"}},

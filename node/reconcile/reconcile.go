@@ -1,5 +1,6 @@
 // Package reconcile compares the calls that a carrier bills with our own records of them.
-// It changes nothing.
+// It owns the pairing of calls and the report for the carrier. It never changes a record or a
+// balance: what to do about a difference is for people to decide.
 //
 //	bill, err := reconcile.ReadBill(file, options)
 //	ours, err := reconcile.Ours(ctx, store, serials, "telco", rules)

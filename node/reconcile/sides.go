@@ -46,11 +46,13 @@ var ErrTooMany = fmt.Errorf("we have more than %d calls in the period", deck.Max
 func Ours(ctx context.Context, store *cdr.Store, serials fsm.Serials, vendor string, rules Rules) (*List, error) {
 	from, to := fsm.Time(rules.From*1000).Add(-rules.Time), fsm.Time(rules.To*1000).Add(rules.Time)
 	calls, amended := new(List), map[uint64]fsm.CDR{}
-	err := store.Settled(ctx, cdr.Query{Account: vendor, From: from, To: to.Add(longestCall)}, func(r *fsm.CDR, sign int) error {
+	err := eachRecord(ctx, store, cdr.Query{Account: vendor, Answered: true, From: from, To: to.Add(longestCall)}, func(r *fsm.CDR) error {
 		switch {
-		case sign < 0 || r.Vendor != vendor || r.Started > to:
+		case r.Vendor != vendor || r.Started > to:
 		case r.Amends != 0:
-			amended[serials.CDR(r.Amends)] = *r
+			if first := serials.CDR(r.Amends); r.Seq > amended[first].Seq {
+				amended[first] = *r
+			}
 		case calls.Len() == deck.MaxCalls:
 			return ErrTooMany
 		default:
@@ -70,4 +72,17 @@ func Ours(ctx context.Context, store *cdr.Store, serials fsm.Serials, vendor str
 		}
 	}
 	return calls, err
+}
+
+func eachRecord(ctx context.Context, store *cdr.Store, q cdr.Query, visit func(*fsm.CDR) error) error {
+	for q.Limit = cdr.MaxLimit; ; {
+		page, err := store.Search(ctx, q)
+		for i := 0; i < len(page.CDRs) && err == nil; i++ {
+			err = visit(&page.CDRs[i])
+		}
+		if err != nil || page.Next == 0 {
+			return err
+		}
+		q.Before, q.Day = page.Next, page.Day
+	}
 }

@@ -85,6 +85,7 @@ func TestConsoleJobs(t *testing.T) {
 	d.whyRefused()
 	d.firstCall()
 	d.deckForMonday()
+	d.priceListAndBill()
 	d.badCarrier()
 	d.editAgainstAColleague()
 	d.dialPlan()

@@ -3,63 +3,159 @@
 package e2e_test
 
 import (
-	"encoding/json"
+	"bytes"
+	"context"
 	"fmt"
+	"io"
+	"iter"
+	"net/netip"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"tandem/billing"
+	"tandem/cmd/tandem/lab/load"
 	"tandem/node/api/client"
+	"tandem/node/deck"
 )
 
-// A price list of 100,000 codes is imported, and a price changes at a given second,
-// while calls go through all nodes: every call works, and is charged by what was in
-// force at its start.
+// steadyCalls makes 50 calls a second through all nodes, until finish returns them.
+func (l *lab) steadyCalls(ring time.Duration) (finish func() []load.Outcome) {
+	var mu sync.Mutex // guards calls
+	var calls []load.Outcome
+	cfg := load.CallersConfig{
+		Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(customerIP), customerPort), CPS: 50, Talk: 1500 * time.Millisecond,
+		Callee: func(n int) string { return fmt.Sprintf("4930%06d", n) },
+		OnEnd: func(o load.Outcome) {
+			mu.Lock()
+			defer mu.Unlock()
+			calls = append(calls, o)
+		},
+	}
+	for _, m := range l.nodes {
+		cfg.Targets = append(cfg.Targets, netip.MustParseAddrPort(m.sip()))
+	}
+	callers, err := load.NewCallers(cfg)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(vendorIP), vendorPort), Ring: ring})
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(l.t.Context())
+	var calling, answering sync.WaitGroup
+	answering.Go(func() { _ = carrier.Run(l.t.Context()) }) // what goes wrong shows in the calls
+	calling.Go(func() { _, _ = callers.Run(ctx) })
+	l.t.Cleanup(answering.Wait)
+	l.t.Cleanup(calling.Wait)
+	return func() []load.Outcome {
+		last := time.Now()
+		time.Sleep(ring + cfg.Talk) // calls of this time may be cut short, and do not count
+		stop()
+		calling.Wait()
+		return slices.DeleteFunc(calls, func(o load.Outcome) bool { return o.Start.After(last) })
+	}
+}
+
+// A deck and a vendor's single price come into force a second after the leader is killed. Every
+// call is charged by the prices at its answer, and the carrier's bill by them is not disputed.
 func TestPricesChangeDuringCalls(t *testing.T) {
-	const codes, cps, seconds = 100_000, 10, 16
-	l := newLab(t, "1000", "")
-	vendor := l.vendor("vendor")
-	var deck strings.Builder
-	deck.WriteString("Price list;;\nDial Code;Destination;Rate;Interval\n")
-	for i := range codes {
-		fmt.Fprintf(&deck, "%d;Area %d;0,%04d;60/%d\n", 5_000_000+i*7, i/100, i%9000+1, 1+i%60)
-	}
-	l.must("rate", "table", "create", "large", "--currency", "USD")
-	file := l.file("large.csv", "%s", deck.String())
-
-	customers := l.customers(traffic{prefix: "49", caller: "442079460000", cps: cps, calls: seconds * cps, talk: 870 * time.Millisecond})
-	change := time.Now().Add(8 * time.Second).Truncate(time.Second)
-	l.must("rate", "set", "sell", "49", "0.98", "--from", change.UTC().Format(time.RFC3339))
-	l.must("rate", "import", "large", file, "--separator", "semicolon")
-	phones := l.finish(customers, (seconds+20)*time.Second)
-	b := l.settled(10 * time.Second)
-	vendor.stop()
-
-	var table client.RateTable
-	if err := json.Unmarshal([]byte(l.must("rate", "table", "show", "large", "-o", "json")), &table); err != nil || table.Rows != codes {
-		t.Errorf("%d rates, %v", table.Rows, err)
-	}
-	before, after := 0, 0
-	for i := range b.cdrs {
-		c := &b.cdrs[i]
-		late := !c.Started.Before(change)
-		// Log time is decided by the leader: a call that came in the very second may be on either side.
-		if off := c.Started.Sub(change); off > -time.Second && off < time.Second {
-			continue
+	l, half := newLab(t, "1000", ""), length(4*time.Second, 51*time.Second)
+	change := time.Now().Add(half).Truncate(time.Second)
+	from := "--from=" + change.UTC().Format(time.RFC3339)
+	l.must("rate", "import", "sell", l.file("next.csv", "code,rate\n49,0.98\n"), "--mode=update", from)
+	l.must("rate", "set", "buy", "4", "0.5", from)
+	finish := l.steadyCalls(time.Second)
+	time.Sleep(time.Until(change.Add(-time.Second)))
+	l.kill(l.leader(), 2*time.Second)
+	time.Sleep(time.Until(change.Add(half)))
+	calls, b, across := finish(), l.settled(40*time.Second), 0
+	bill := []byte("Call-ID;Connect Time;Seconds;Amount\n")
+	for _, call := range calls {
+		if call.Setup == 0 || len(b.byCall[call.CallID]) != 1 {
+			t.Fatalf("%d CDRs of %+v", len(b.byCall[call.CallID]), call)
 		}
-		if late {
-			after++
-		} else {
-			before++
+		c, sell, buy := b.byCall[call.CallID][0], billing.Price(14_500_000), billing.Price(11_100_000)
+		if !c.Answered.Before(change) {
+			if sell, buy = 980_000_000, 500_000_000; c.Started.Before(change) {
+				across++
+			}
 		}
-		if c.Rate == nil || (c.Rate.Price.String() == "0.98") != late {
-			t.Errorf("CDR %d of %s, change at %s: %+v", c.Seq, c.Started, change, c.Rate)
+		cost := func(p billing.Price) string {
+			return price(&client.CallRate{Price: p, First: client.Seconds(time.Second), Next: client.Seconds(time.Second)}, exact(millis(c.Duration))).String()
 		}
+		if !exact(cost(sell)).Equal(exact(c.Fee.String())) {
+			t.Errorf("CDR %d, answered %v after the change: %s, want %s", c.Seq, c.Answered.Sub(change), c.Fee, cost(sell))
+		}
+		bill = fmt.Appendf(bill, "%s;%s;%s;%s\n", c.SIPCallIDB, call.Start.Add(call.Setup).UTC().Format(time.RFC3339), millis(c.Duration), cost(buy))
 	}
-	if len(phones) != cps*seconds || len(b.cdrs) != len(phones) || before == 0 || after == 0 {
-		t.Errorf("%d calls, %d CDRs, %d before the change and %d after", len(phones), len(b.cdrs), before, after)
+	found := l.must("reconcile", "carrier", l.file("bill.csv", "%s", bill), "--cost-tolerance=0", "-o", "csv")
+	if across == 0 || !strings.Contains(found, fmt.Sprintf("matched,%d,", len(calls))) {
+		t.Errorf("want all calls matched, and some that rang across the change:\n%s", found)
 	}
-	l.balanced(b) // what was charged is what the rates of the CDRs say
+	l.balanced(b)
 	l.sameHashes()
-	t.Logf("%d calls, set up in %v at most", len(phones), slowest(phones))
+	t.Logf("%d calls, of which %d rang across the change", len(calls), across)
+}
+
+func largeDeck(t *testing.T, codes, variant int, write func(io.Writer, iter.Seq[[]any]) error) []byte {
+	var file bytes.Buffer
+	err := write(&file, func(yield func([]any) bool) {
+		more := yield([]any{"Dial Code", "Destination", "Rate", "Interval"})
+		for i := 0; more && i < codes; i++ {
+			area := i / 200 * 7919 % (codes / 200) // carriers sort by name, not by code
+			code := fmt.Sprint(49_000_000 + 1000*area + i%200*5)
+			more = yield([]any{code, fmt.Sprint("Area ", area), deck.Number(fmt.Sprintf("0.%d", 1000+(i*37+variant)%8999)), "60/1"})
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file.Bytes()
+}
+
+// Two large decks are imported into the table that prices the calls. At full length, which needs
+// the machine for itself, each takes 20 s at most and does not double any node's set-up p99.
+func TestLargeDecks(t *testing.T) {
+	l, codes := newLab(t, "10000", ""), length(60_000, 1_000_000)
+	files := []string{l.file("deck.xlsx", "%s", largeDeck(t, codes, 0, deck.WriteXLSX)), l.file("deck.csv", "%s", largeDeck(t, codes, 1, deck.WriteCSV))}
+	finish := l.steadyCalls(0)
+	time.Sleep(length(0, 2*time.Second))
+	marks := []time.Time{time.Now()}
+	time.Sleep(length(time.Second, 20*time.Second))
+	for _, file := range files {
+		marks = append(marks, time.Now())
+		if out := l.must("rate", "import", "sell", file, "--mode=update"); !strings.Contains(out, fmt.Sprint(codes+4, " rates")) {
+			t.Error(out)
+		}
+	}
+	marks = append(marks, time.Now())
+	calls := finish()
+	for i, file := range files {
+		for _, m := range l.nodes {
+			took, before, during := marks[i+2].Sub(marks[i+1]), setupP99(t, calls, m, marks), setupP99(t, calls, m, marks[i+1:])
+			t.Logf("%s in %v; set-up p99 on %s %v, before %v", file, took, m.name, during, before)
+			if full() && (took > 20*time.Second || during > 2*before) {
+				t.Fail()
+			}
+		}
+	}
+	l.balanced(l.settled(40 * time.Second))
+}
+
+// setupP99 is of the calls to a node between the first two marks.
+func setupP99(t *testing.T, calls []load.Outcome, m *member, marks []time.Time) time.Duration {
+	times := []time.Duration{0}
+	for _, c := range calls {
+		if c.Target.String() == m.sip() && c.Start.After(marks[0]) && c.Start.Before(marks[1]) {
+			if times = append(times, c.Setup); c.Setup == 0 {
+				t.Errorf("not answered: %+v", c)
+			}
+		}
+	}
+	slices.Sort(times)
+	return times[len(times)*99/100]
 }

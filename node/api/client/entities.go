@@ -289,30 +289,33 @@ type Tax struct {
 
 // AccountSettings is what operators decide about accounts.
 type AccountSettings struct {
-	Name        string          `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
-	Type        string          `json:"type" enum:"client,vendor" doc:"A client pays us; a vendor is paid, as the clearing account of routing gateways"`
-	Currency    string          `json:"currency" maxLength:"64" doc:"Currency of its money (ISO 4217), such as USD"`
-	Note        string          `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
-	Credit      billing.Amount  `json:"credit,omitzero" doc:"How far the balance may go below zero"`
-	AllowDebt   bool            `json:"allow_debt,omitzero" doc:"Calls go on when the money is used up: anti-overdraft is off"`
-	RateTable   string          `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; of a vendor, what we pay"`
-	Advance     Seconds         `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Talk time that a call has to be able to pay for before it starts"`
-	MaxSpend    billing.Amount  `json:"max_spend,omitzero" doc:"Most that may be spent in a day; default: no limit"`
-	LowBalance  billing.Amount  `json:"low_balance,omitzero" doc:"Balance below which the account is reported; of a vendor, what calls may still cost"`
-	Prepaid     bool            `json:"prepaid,omitzero" doc:"We pay this vendor ahead: its gateways are skipped when that is used up"`
-	MaxOwed     billing.Amount  `json:"max_owed,omitzero" doc:"The gateways of this vendor are skipped when we owe it so much; default: no limit"`
-	Taxes       []Tax           `json:"taxes,omitzero" nullable:"false" maxItems:"64" doc:"Taxes on top of its prices, as PERCENT or PERCENT:CALLS"`
-	Agent       string          `json:"agent,omitzero" maxLength:"64" doc:"The agent whose customer it is; default: none"`
-	IsAgent     bool            `json:"is_agent,omitzero" doc:"It may have customers, and pays for their calls by its own rate table"`
-	Commission  billing.Percent `json:"commission,omitzero" doc:"The agent does not pay for its customers' calls, but earns so many percent of their fees"`
-	Locked      bool            `json:"locked,omitzero" doc:"All its calls are refused"`
-	Expiry      Time            `json:"expiry,omitzero" doc:"Its calls are refused from then on; default: never"`
-	AccessIPs   []string        `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1; default: any"`
-	MaxCalls    uint32          `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
-	MaxCPS      uint32          `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second, over the whole cluster; default: no limit"`
-	MaxDuration Seconds         `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
-	AllowCallee []string        `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may be called; default: all"`
-	BlockCallee []string        `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may not be called"`
+	Name          string          `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
+	Type          string          `json:"type" enum:"client,vendor" doc:"A client pays us; a vendor is paid, as the clearing account of routing gateways"`
+	Currency      string          `json:"currency" maxLength:"64" doc:"Currency of its money (ISO 4217), such as USD"`
+	Note          string          `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+	Credit        billing.Amount  `json:"credit,omitzero" doc:"How far the balance may go below zero"`
+	AllowDebt     bool            `json:"allow_debt,omitzero" doc:"Calls go on when the money is used up: anti-overdraft is off"`
+	RateTable     string          `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; of a vendor, what we pay"`
+	Advance       Seconds         `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Talk time that a call has to be able to pay for before it starts"`
+	MaxSpend      billing.Amount  `json:"max_spend,omitzero" doc:"Most that may be spent in a day; default: no limit"`
+	LowBalance    billing.Amount  `json:"low_balance,omitzero" doc:"Balance below which the account is reported; of a vendor, what calls may still cost"`
+	Prepaid       bool            `json:"prepaid,omitzero" doc:"We pay this vendor ahead: its gateways are skipped when that is used up"`
+	MaxOwed       billing.Amount  `json:"max_owed,omitzero" doc:"The gateways of this vendor are skipped when we owe it so much; default: no limit"`
+	Taxes         []Tax           `json:"taxes,omitzero" nullable:"false" maxItems:"64" doc:"Taxes on top of its prices, as PERCENT or PERCENT:CALLS"`
+	Agent         string          `json:"agent,omitzero" maxLength:"64" doc:"The agent whose customer it is; default: none"`
+	IsAgent       bool            `json:"is_agent,omitzero" doc:"It may have customers, and pays for their calls by its own rate table"`
+	Commission    billing.Percent `json:"commission,omitzero" doc:"The agent does not pay for its customers' calls, but earns so many percent of their fees"`
+	AgentNumbers  []string        `json:"agent_numbers,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the numbers for which the reseller may create phones; default: none"`
+	AgentNetworks []string        `json:"agent_networks,omitzero" nullable:"false" maxItems:"32" doc:"Networks in which the reseller may create mapping gateways; default: none"`
+	AgentChanges  uint32          `json:"agent_changes,omitzero" minimum:"0" maximum:"4294967295" doc:"Most changes and payments that the reseller may make in a day; default: 1000"`
+	Locked        bool            `json:"locked,omitzero" doc:"All its calls are refused"`
+	Expiry        Time            `json:"expiry,omitzero" doc:"Its calls are refused from then on; default: never"`
+	AccessIPs     []string        `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1; default: any"`
+	MaxCalls      uint32          `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
+	MaxCPS        uint32          `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second, over the whole cluster; default: no limit"`
+	MaxDuration   Seconds         `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
+	AllowCallee   []string        `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may be called; default: all"`
+	BlockCallee   []string        `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may not be called"`
 }
 
 // Entity implements [Settings].

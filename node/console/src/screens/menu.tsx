@@ -18,6 +18,7 @@ import { Overview } from "./overview";
 import { Parameters } from "./parameters";
 import { AgentOverview, OwnLedger, OwnPrices } from "./portal";
 import { rateTables } from "./rates";
+import { Reconcile } from "./reconcile";
 import { Incidents, Qualities } from "./routing";
 import { Simulator } from "./simulator";
 
@@ -55,6 +56,7 @@ export function menu(): [string, Screen[]][] {
     entity("/gateways/routing", routingGateways),
     entity("/phones", phones),
     entity("/rate-tables", rateTables),
+    screen("/reconciliation", t("Reconciliation"), <Reconcile />, "POST /accounts/{id}/reconciliations"),
   ].flat();
   const system = [
     screen("/cluster", t("Cluster"), <Cluster />, "GET /nodes"),

@@ -9,6 +9,7 @@ import { Failure, toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Facts, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
+import { FileDrop, Notation } from "./files";
 
 export function ImportWizard({ path }: { path: string }) {
   const [{ file, query, attempt }, setState] = useState<{ file?: File; query: Query; attempt: number }>({
@@ -24,10 +25,11 @@ export function ImportWizard({ path }: { path: string }) {
   return (
     <>
       <Card title={`1 · ${t("File")}`}>
-        <label class="drop">
-          {file?.name ?? t("Drop a price list here (CSV or XLSX, as the carrier sent it), or click to choose one.")}
-          <input type="file" onChange={(e) => update({ file: e.currentTarget.files?.[0] })} />
-        </label>
+        <FileDrop
+          file={file}
+          hint={t("Drop a price list here (CSV or XLSX, as the carrier sent it), or click to choose one.")}
+          onChange={(file) => update({ file })}
+        />
         <div onChange={(e) => update({ query: { ...query, mode: (e.target as HTMLSelectElement).value } })}>
           <Input name="mode" title={t("The file has")} options={modes} />
         </div>
@@ -41,8 +43,6 @@ export function ImportWizard({ path }: { path: string }) {
 /** Layout is for files whose columns, dates or decimal sign the node cannot tell by itself. */
 function Layout({ onChange }: { onChange: (layout: string) => void }) {
   const run = ({ sheet, dates, decimal, ...columns }: Values) => onChange(JSON.stringify({ sheet, dates, decimal, columns }));
-  const choice = (...values: string[]) =>
-    ["", ...values].map((value): [string, string] => [value, value ? label(value) : t("Auto")]);
   return (
     <details>
       <summary>{t("Say how to read it")}</summary>
@@ -51,9 +51,7 @@ function Layout({ onChange }: { onChange: (layout: string) => void }) {
           {["code", "name", "price", "connect_fee", "increments", "from"].map((name) => (
             <Input name={name} title={label(name)} placeholder={t("Title or number of the column")} />
           ))}
-          <Input name="sheet" title={t("Sheet")} />
-          <Input name="dates" title={t("Dates")} options={choice("day-month-year", "month-day-year")} />
-          <Input name="decimal" title={t("Decimal")} options={choice("point", "comma")} />
+          <Notation />
         </div>
       </Form>
     </details>

@@ -11,6 +11,7 @@ import { Badge, Card, Filter } from "../ui/layout";
 import { Table } from "../ui/table";
 import type { Extras } from "./entities";
 import { ImportWizard } from "./rates-import";
+import { Offer } from "./rates-offer";
 
 const pathOf = (table: RateTable) => child("/rate-tables", table.id);
 
@@ -28,6 +29,11 @@ export const rateTables: Extras<RateTable> = {
       name: "import",
       title: t("Import"),
       content: <ImportWizard path={pathOf(table)} />,
+    },
+    may("POST /rate-tables/{id}/price-lists") && {
+      name: "offer",
+      title: t("For a customer"),
+      content: <Offer path={pathOf(table)} />,
     },
     may("GET /rate-tables/{id}/versions") && { name: "versions", title: t("Versions"), content: <Versions of={table} /> },
   ],

@@ -1,0 +1,27 @@
+//go:build e2e
+
+package e2e_test
+
+import (
+	"path/filepath"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+func (d *desk) priceListAndBill() {
+	d.click("For a customer")
+	d.fill("Markup in percent", "12")
+	d.click("Save the price list")
+	d.sees("Done: prices.xlsx")
+	d.picture("job price list")
+
+	d.open("Reconciliation", "Screen")
+	d.lab.file("bill.csv", "Start,Number,Seconds,Amount\n%s,4420123456,61,1.25\n", time.Now().UTC().Format(time.DateTime))
+	d.fill("Vendor", "carrier")
+	d.do(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{filepath.Join(d.lab.dir, "bill.csv")}))
+	d.sees("bill.csv")
+	d.click("Compare")
+	d.sees("Disputed\n1.25", "4420123456", "Save all for the carrier")
+	d.picture("job reconciliation")
+}

@@ -1,0 +1,90 @@
+package fsm_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+)
+
+func TestResellersLimitsHoldForTheBranch(t *testing.T) {
+	p := shadowed(t, rand.New(rand.NewPCG(1, 1)))
+	p.must(`
+		set account north type=client currency=USD is_agent=true rate_table=std allow_debt=true max_cps=1 max_duration=20s
+		set account acme agent=north allow_debt=true max_duration=1h
+		start c1`)
+	if c, _ := p.state.Call(call("c1")); c.MaxLength != 20*time.Second {
+		t.Errorf("the call may last %v", c.MaxLength)
+	}
+	if out := p.run("start c2"); !strings.Contains(out, `agent "north": 1 calls a second`) {
+		t.Error(out)
+	}
+	p.must("+1s\nstart c3")
+}
+
+// A reseller chooses its customers' prices, taxes and balances. None of them, however large, breaks
+// an invariant or lowers what the reseller pays.
+func TestHostileReseller(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	pick := func(of ...string) string { return of[random.IntN(len(of))] }
+	p := shadowed(t, random)
+	p.must(`
+		table own
+		set account north type=client currency=USD is_agent=true rate_table=std
+		set account sub type=client currency=USD is_agent=true agent=north commission=100
+		set account acme agent=sub rate_table=own
+		topup north 1000`)
+	for n := range 1500 {
+		amount, c := pick("0", "0.000001", "1", "9223372036854", "4611686018427"), fmt.Sprint("c", n/12)
+		p.run(pick("start "+c, "start "+c, "answer "+c, "answer "+c, "extend "+c, "+2s", fmt.Sprint("end c", n/12-1),
+			"price own 49:"+pick("0", "0.000000001", "1000000")+pick("/1/1", "/65535/65535"),
+			"topup "+pick("acme ", "sub ")+pick("", "-")+amount,
+			"set account acme "+pick("credit="+amount, "max_spend="+amount, "allow_debt=true", "allow_debt=false", "taxes=100", "taxes=")))
+	}
+	talked := 0
+	for _, r := range p.cdrs {
+		if talk := r.Duration - r.OverGrant; talk > 0 {
+			if talked++; r.Revenue() != r.Agents[1].Rate.Cost(talk) {
+				t.Errorf("CDR %d has brought %s for %v", r.Seq, r.Revenue(), talk)
+			}
+		}
+	}
+	if talked < 10 {
+		t.Errorf("only %d calls talked", talked)
+	}
+}
+
+// newest raises a large state to the newest level, and returns how commands are applied to it.
+func newest(s *fsm.State, e *fsm.Entry) func(fsm.Body) fsm.Result {
+	t := traffic{entry: e}
+	do := func(b fsm.Body) fsm.Result {
+		e.Commands = nil
+		t.add(b)
+		e.Commands[0].Origin.Incarnation = 2
+		return s.Apply(s.Index()+1, *e).Results[0]
+	}
+	do(&fsm.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level})
+	do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+	return do
+}
+
+func TestRowsOfABranch(t *testing.T) {
+	do := newest(large(t, 1, 1, 0))
+	do(&fsm.Put{Record: &fsm.RateTable{ID: "own", Currency: "USD", Agent: "a0"}})
+	rows := make([]fsm.RateRow, 1000)
+	for chunk := range 1001 {
+		for i := range rows {
+			rows[i].Prefix = strconv.Itoa(1_000_000 + 1000*chunk + i)
+		}
+		if r := do(&fsm.ImportRates{Table: "own", Version: 1, Chunk: uint32(chunk), Rows: rows}); (r.Code == fsm.Full) != (chunk == 1000) {
+			t.Fatalf("chunk %d: %s %s", chunk, r.Code, r.Detail)
+		}
+	}
+	if r := do(&fsm.ImportRates{Table: "own", Version: 2, Rows: rows}); r.Code != fsm.OK {
+		t.Errorf("the refused import keeps its room: %s", r.Detail)
+	}
+}

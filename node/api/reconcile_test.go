@@ -1,0 +1,48 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/node/api/client"
+)
+
+func TestReconcile(t *testing.T) {
+	w := newWorld(t)
+	at := w.resale().Answered.Add(9 * time.Hour).UTC().Format(time.DateTime)
+	file := fmt.Appendf(nil, "Start;Number;Seconds;Netto\n%s;+4930;60;0,25\n%[1]s;4940;6;0,02\n", at)
+	found, err := w.admin.Reconcile(t.Context(), "eurotel", file, client.ReconcileQuery{Zone: "Asia/Tokyo", Columns: []string{"cost=Netto"}, Report: "csv"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if fmt.Sprint(found.Sums[4:]) != "[{other price 1 0.20 0.25 0.05} {total 2 0.20 0.27 0.07}]" || len(found.Differences) != 2 || !strings.Contains(string(found.Report), "only theirs") {
+		t.Errorf("%+v", found)
+	}
+	w.script(w.token(client.RoleBilling), `
+		404 POST /accounts/bakery/reconciliations
+		422 POST /accounts/eurotel/reconciliations
+		422 POST /accounts/eurotel/reconciliations call-id,duration,cost a,1,1
+		200 POST /accounts/eurotel/reconciliations?from=2020-01-01&to=2020-02-01 call-id,duration,cost a,1,1
+		422 POST /accounts/eurotel/reconciliations?from=2020-01-01&to=2020-02-01&zone=Mars call-id,duration,cost a,1,1
+		422 POST /accounts/eurotel/reconciliations?from=2020-01-01&to=2020-02-01&time_tolerance=1h call-id,duration,cost a,1,1`)
+}
+
+func TestPriceList(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	q := client.PriceListQuery{Percent: "10", Format: "xlsx"}
+	before, err := w.admin.PriceList(t.Context(), "eurotel", nil, q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.script(w.token(client.RoleBilling), `
+		200 POST /rate-tables/eurotel/imports?from=2090-01-01 code,rate 49,0.4
+		422 POST /rate-tables/eurotel/price-lists?percent=-1`)
+	q.From, q.Format = "2090-01-01", "csv"
+	list, err := w.admin.PriceList(t.Context(), "eurotel", before, q)
+	if err != nil || !strings.HasSuffix(string(list), "\nGermany,49,0.44,0.00,1/1,0,0,,2090-01-01T00:00:00Z,,Increase\n") {
+		t.Errorf("%v\n%s", err, list)
+	}
+}

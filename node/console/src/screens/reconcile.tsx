@@ -1,0 +1,116 @@
+// Comparing a carrier's bill with our records.
+import { useState } from "preact/hooks";
+import { ask, save } from "../lib/api";
+import { child } from "../lib/route";
+import { aligned, count, dateTime, label, money, t } from "../lib/text";
+import type { CallSide, Reconciliation } from "../lib/types";
+import { Form, Input, type Values } from "../ui/form";
+import { Card, Facts, Page, Tile } from "../ui/layout";
+import { Table } from "../ui/table";
+import { FileDrop, formats, Notation } from "./files";
+
+const columns = ["caller", "callee", "start", "duration", "cost", "call-id"];
+
+export function Reconcile() {
+  const [file, setFile] = useState<File>();
+  const [result, setResult] = useState<{ found: Reconciliation; name: string }>();
+
+  async function run({ vendor, ...values }: Values) {
+    setResult(undefined);
+    const query = new URLSearchParams(
+      Object.entries(values).map(([name, value]) => (columns.includes(name) ? ["column", `${name}=${value}`] : [name, value])),
+    );
+    const found = await ask<Reconciliation>("POST", `${child("/accounts", vendor)}/reconciliations?${query}`, { body: file });
+    setResult({ found, name: `${vendor}-differences.${values.report}` });
+  }
+
+  return (
+    <Page title={t("Reconciliation")}>
+      <Card>
+        <Form submit={t("Compare")} run={run} disabled={!file}>
+          <FileDrop
+            file={file}
+            hint={t("Drop the carrier's list of calls here (CSV or XLSX), or click to choose one.")}
+            onChange={setFile}
+          />
+          <div class="fields">
+            <Input name="vendor" title={t("Vendor")} suggest="/accounts" required />
+            <Input name="zone" title={t("Time zone of the file")} placeholder="UTC" />
+            <Input name="report" title={t("File format")} options={formats} />
+          </div>
+          <details>
+            <summary>{t("Period, tolerances and columns")}</summary>
+            <div class="fields">
+              <Input name="from" title={t("From")} type="datetime-local" help={t("Empty: the period of the file's calls.")} />
+              <Input name="to" title={t("Until")} type="datetime-local" />
+              <Input name="prefix" title={t("Tech prefix that the file leaves out")} />
+              <Input name="time_tolerance" title={t("Clocks may differ by")} placeholder="5s" />
+              <Input name="duration_tolerance" title={t("Durations may differ by")} placeholder="1s" />
+              <Input name="cost_tolerance" title={t("Costs may differ by")} placeholder="0.0001" />
+              {columns.map((name) => (
+                <Input name={name} title={label(name)} placeholder={t("Title of the column")} />
+              ))}
+              <Notation />
+            </div>
+          </details>
+        </Form>
+      </Card>
+      {result && <Findings {...result} />}
+    </Page>
+  );
+}
+
+function Findings({ found, name }: { found: Reconciliation; name: string }) {
+  const total = found.sums.at(-1)!;
+  const differing = total.calls - found.sums[0].calls;
+  const side = (s?: CallSide) => s && `${s.duration.toFixed(1)} s · ${aligned(s.cost)}`;
+  const report = () => new Blob([Uint8Array.from(atob(found.report ?? ""), (c) => c.charCodeAt(0))]);
+  return (
+    <>
+      <div class="tiles">
+        <Tile title={t("Their cost")} value={money(total.their_cost, found.currency)} />
+        <Tile title={t("Our cost")} value={money(total.our_cost, found.currency)} />
+        <Tile
+          title={t("Disputed")}
+          value={money(total.disputed, found.currency)}
+          note={t("Billed above our cost, call by call")}
+        />
+      </div>
+      <Card title={`${dateTime(found.from)} – ${dateTime(found.to)}`}>
+        <Table
+          rows={found.sums}
+          columns={[
+            [t("Finding"), (s) => label(s.finding)],
+            [t("Calls"), (s) => count(s.calls), "number"],
+            [t("Their cost"), (s) => aligned(s.their_cost), "number"],
+            [t("Our cost"), (s) => aligned(s.our_cost), "number"],
+            [t("Disputed"), (s) => aligned(s.disputed), "number"],
+          ]}
+        />
+      </Card>
+      {differing > 0 && (
+        <Card
+          title={t("{0} of {1} differences", count(found.differences.length), count(differing))}
+          actions={<button onClick={() => save(report(), name)}>{t("Save all for the carrier")}</button>}
+        >
+          <Table
+            rows={found.differences}
+            columns={[
+              [t("Finding"), (d) => label(d.finding)],
+              [t("Time"), (d) => dateTime(d.at)],
+              [t("Callee"), (d) => d.callee ?? d.call_id],
+              [t("Their row"), (d) => d.theirs?.number, "number"],
+              [t("Their cost"), (d) => side(d.theirs), "number"],
+              ["CDR", (d) => d.ours?.number, "number"],
+              [t("Our cost"), (d) => side(d.ours), "number"],
+              [t("Disputed"), (d) => aligned(d.disputed), "number"],
+            ]}
+          />
+        </Card>
+      )}
+      <Card title={t("Columns")}>
+        <Facts of={found.reading.columns.map((column) => [label(column.field), column.title])} />
+      </Card>
+    </>
+  );
+}
