@@ -29,15 +29,9 @@ func (s *State) present(id CallID, epoch Epoch) (*Call, Result) {
 
 // progress notes that a candidate rings.
 func (s *State) progress(cmd *Command, b *Progress) Result {
-	c, r := s.present(b.Call, b.Epoch)
+	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
 	if c == nil {
 		return r
-	}
-	if c.State == CallAnswered {
-		return Result{Code: LostRace}
-	}
-	if int(b.Candidate) >= len(c.Candidates) {
-		return invalid("candidate", "%d of %d", b.Candidate, len(c.Candidates))
 	}
 	c = s.calls.edit(b.Call)
 	at := s.eventTime(cmd, c.Started)

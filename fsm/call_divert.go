@@ -33,13 +33,11 @@ func (*DivertCall) Kind() Kind { return KindDivertCall }
 // this one. The caller pays for the number that was dialled, knowing no other price: so the
 // new number may not be dearer, nor cost us more than the caller pays.
 func (s *State) divertCall(b *DivertCall) Result {
-	c, r := s.present(b.Call, b.Epoch)
-	switch {
-	case c == nil:
+	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
+	if c == nil {
 		return r
-	case c.State == CallAnswered:
-		return Result{Code: LostRace}
-	case b.Candidate < c.Candidate || int(b.Candidate) >= len(c.Candidates):
+	}
+	if b.Candidate < c.Candidate {
 		return invalid("candidate", "%d of %d", b.Candidate, len(c.Candidates))
 	}
 	d := s.diversion(c, b)

@@ -29,16 +29,25 @@ func (b *SeizeGateway) fields(c *wire.Codec) {
 // Kind returns [KindSeizeGateway].
 func (*SeizeGateway) Kind() Kind { return KindSeizeGateway }
 
-func (s *State) seizeGateway(b *SeizeGateway) Result {
-	c, r := s.present(b.Call, b.Epoch)
+// hunting returns an unanswered call that has a candidate, for its owner; or nil and the refusal.
+func (s *State) hunting(id CallID, epoch Epoch, candidate uint8) (*Call, Result) {
+	c, r := s.present(id, epoch)
 	switch {
 	case c == nil:
-		return r
 	case c.State == CallAnswered:
-		return Result{Code: LostRace}
-	case int(b.Candidate) >= len(c.Candidates):
-		return invalid("candidate", "%d of %d", b.Candidate, len(c.Candidates))
-	case b.Candidate == c.Candidate:
+		return nil, Result{Code: LostRace}
+	case int(candidate) >= len(c.Candidates):
+		return nil, invalid("candidate", "%d of %d", candidate, len(c.Candidates))
+	}
+	return c, r
+}
+
+func (s *State) seizeGateway(b *SeizeGateway) Result {
+	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
+	if c == nil {
+		return r
+	}
+	if b.Candidate == c.Candidate {
 		return c.seized() // a former owner has seized it
 	}
 	candidates, limit := s.roomAt(c, b.Candidate)

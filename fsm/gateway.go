@@ -65,6 +65,18 @@ var (
 	numberLengths = schema.Scalar(schema.Shape{Kind: schema.KindString}, wire.Uint, number.Lengths.String, number.ParseLengths)
 )
 
+// describeLeg describes the last settings of gateways of both roles and of phones.
+func describeLeg(d *schema.Description, media *MediaMode, source *SourcePolicy, nat *bool, rules *NumberRules, profile *Profile) {
+	d.Group("media")
+	schema.Add(d, 120, "media", media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
+	schema.Add(d, 121, "source", source, sourcePolicy, "Which senders of RTP are believed")
+	schema.Add(d, 122, "nat", nat, schema.Bool, "Requests within a dialog go to where its messages come from")
+	d.Part(rulesPart)
+	rules.Describe(d)
+	d.Part(profilePart)
+	profile.Describe(d)
+}
+
 // Describe implements [schema.Record].
 func (r *NumberRules) Describe(d *schema.Description) {
 	d.Group("numbers")

@@ -73,14 +73,7 @@ func (g *MappingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 61, "deny_routes", &g.DenyRoutes, schema.Bool, "Routes names those that it may not use")
 	schema.Add(d, 62, "route_groups", &g.RouteGroups, gatewayGroupRefs, "Gateway groups whose members count as named in routes").Since(levelGroups)
 	schema.Add(d, 63, "route_order", &g.Order, routeOrder, "Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share").Default("ROUTE_ORDER").Since(levelGroups)
-	d.Group("media")
-	schema.Add(d, 120, "media", &g.Media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
-	schema.Add(d, 121, "source", &g.Source, sourcePolicy, "Which senders of RTP are believed")
-	schema.Add(d, 122, "nat", &g.NAT, schema.Bool, "Requests within a dialog go to where its messages come from")
-	d.Part(rulesPart)
-	g.Rules.Describe(d)
-	d.Part(profilePart)
-	g.Profile.Describe(d)
+	describeLeg(d, &g.Media, &g.Source, &g.NAT, &g.Rules, &g.Profile)
 }
 
 func (g *MappingGateway) fields(c *wire.Codec) {

@@ -145,14 +145,7 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 106, "ingress", &g.Login.Ingress, mappingRef, "Mapping gateway of the calls that come over the registration").Default("by their source").Since(levelLogins).Billing()
 	schema.Add(d, 107, "anywhere", &g.Login.Anywhere, schema.Bool, "Calls over the registration may come from anyone who has seen our Contact").Since(levelLogins).Billing()
 	schema.Add(d, 108, "transit", &g.Login.Transit, schema.Bool, "Calls over the registration may go on to gateways, not only to phones").Since(levelLogins).Billing()
-	d.Group("media")
-	schema.Add(d, 120, "media", &g.Media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
-	schema.Add(d, 121, "source", &g.Source, sourcePolicy, "Which senders of RTP are believed")
-	schema.Add(d, 122, "nat", &g.NAT, schema.Bool, "Requests within a dialog go to where its messages come from")
-	d.Part(rulesPart)
-	g.Rules.Describe(d)
-	d.Part(profilePart)
-	g.Profile.Describe(d)
+	describeLeg(d, &g.Media, &g.Source, &g.NAT, &g.Rules, &g.Profile)
 }
 
 func (g *RoutingGateway) fields(c *wire.Codec) {

@@ -89,14 +89,7 @@ func (p *Phone) Describe(d *schema.Description) {
 	schema.Add(d, 61, "deny_routes", &p.DenyRoutes, schema.Bool, "Routes names those that it may not use")
 	schema.Add(d, 62, "route_groups", &p.RouteGroups, gatewayGroupRefs, "Gateway groups whose members count as named in routes").Since(levelGroups)
 	schema.Add(d, 63, "route_order", &p.Order, routeOrder, "Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share").Default("ROUTE_ORDER").Since(levelGroups)
-	d.Group("media")
-	schema.Add(d, 120, "media", &p.Media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
-	schema.Add(d, 121, "source", &p.Source, sourcePolicy, "Which senders of RTP are believed")
-	schema.Add(d, 122, "nat", &p.NAT, schema.Bool, "Requests within a dialog go to where its messages come from")
-	d.Part(rulesPart)
-	p.Rules.Describe(d)
-	d.Part(profilePart)
-	p.Profile.Describe(d)
+	describeLeg(d, &p.Media, &p.Source, &p.NAT, &p.Rules, &p.Profile)
 }
 
 func (p *Phone) fields(c *wire.Codec) {
