@@ -15,6 +15,7 @@ require (
 	github.com/gaissmai/bart v0.30.0 // CIDR look-up of sources
 	github.com/google/go-cmp v0.7.0 // tests
 	github.com/hashicorp/go-hclog v1.6.3 // raft's log, as slog
+	github.com/hashicorp/golang-lru v1.0.2 // cache of number lookups
 	github.com/hashicorp/memberlist v0.7.0 // membership
 	github.com/hashicorp/raft v1.8.0 // consensus
 	github.com/icholy/digest v1.2.0 // digest authentication
@@ -56,7 +57,6 @@ require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
 	github.com/hashicorp/go-multierror v1.1.1 // indirect
 	github.com/hashicorp/go-sockaddr v1.0.7 // indirect
-	github.com/hashicorp/golang-lru v1.0.2 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
 	github.com/mattn/go-colorable v0.1.14 // indirect
 	github.com/mattn/go-isatty v0.0.20 // indirect

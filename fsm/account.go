@@ -39,6 +39,7 @@ type Account struct {
 	MaxCPS      uint32         // new calls per second, cluster-wide; 0: none
 	AllowCallee []string       // prefixes; empty: all
 	BlockCallee []string       // prefixes
+	Rights      Rights
 	LowBalance  billing.Amount
 	Prepaid     bool           // of a vendor: we may owe it nothing
 	MaxOwed     billing.Amount // of a vendor; 0: no limit, unless Prepaid
@@ -66,6 +67,7 @@ type Account struct {
 	Moved        Time   // when it last got another agent
 	ChangesDay   int32
 	Changes      uint32 // that it has made as an agent on that day
+	Spilled      Time   // when attempts of its callers last went into the sketch
 }
 
 var accountType = schema.Enum[AccountType]("", "client", "vendor")
@@ -115,6 +117,7 @@ func (a *Account) Describe(d *schema.Description) {
 	d.Group("numbers")
 	schema.Add(d, 80, "allow_callee", &a.AllowCallee, prefixList, "Prefixes that may be called").Default("all")
 	schema.Add(d, 81, "block_callee", &a.BlockCallee, prefixList, "Prefixes that may not be called")
+	a.Rights.describe(d, 82)
 }
 
 func (a *Account) fields(c *wire.Codec) {
@@ -132,6 +135,7 @@ func (a *Account) fields(c *wire.Codec) {
 	c.U32(&a.SecondCalls)
 	x := c.Extra()
 	wire.Add(&x, 1, &a.InvalidCalls, (*wire.Codec).U32)
+	wire.Add(&x, 2, &a.Spilled, wire.Int)
 	wire.Add(&x, 10, &a.Arrears, wire.Int)
 	wire.Add(&x, 11, &a.Moved, wire.Int)
 	wire.Add(&x, 12, &a.ChangesDay, i32)
@@ -140,6 +144,9 @@ func (a *Account) fields(c *wire.Codec) {
 }
 
 func (a *Account) admit(s *State, old *Account) Result {
+	if err := a.Rights.check(); err != nil {
+		return refuse(Invalid, err.Error())
+	}
 	if t := s.prices.get(a.RateTable); t != nil && t.Currency != a.Currency {
 		return invalid("rate_table", "%q is in %s, the account in %s", a.RateTable, t.Currency, a.Currency)
 	}
@@ -194,7 +201,7 @@ func (s *State) misfit(a *Account) string {
 	return s.ix.referrers.first(a.Subject(), func(by Subject) bool {
 		switch by.Kind {
 		case SubjectMapping:
-			return s.checkPayer(a, s.mappings.get(by.ID).RateTable).Code != OK
+			return s.mappings.get(by.ID).checkPayer(s, a).Code != OK
 		case SubjectSubscription:
 			return a.Type != Client || a.Currency != s.packages.get(s.subscriptions.get(by.ID).Package).Currency
 		case SubjectPhone:

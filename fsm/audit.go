@@ -64,6 +64,8 @@ func subjectOf(b Body) Subject {
 		return Subject{SubjectAccount, b.Account}
 	case *BuyPackage:
 		return Subject{SubjectAccount, b.Account}
+	case *ActivateNumbers:
+		return Subject{SubjectNumberTable, b.Table}
 	case *ActivateRates:
 		return Subject{SubjectRateTable, b.Table}
 	case *SetRate:

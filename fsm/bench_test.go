@@ -28,7 +28,7 @@ func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Ent
 			}
 		}
 	}
-	apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: 1})
+	apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level}, &fsm.RaiseFeatureLevel{Level: fsm.Level})
 	for _, t := range []string{"std", "cost"} {
 		apply(&fsm.Put{Record: &fsm.RateTable{ID: t, Currency: "USD"}})
 		const chunk = 1000
@@ -129,31 +129,6 @@ func BenchmarkStartEnd(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/calls, "ns/call")
 }
 
-// BenchmarkManyGateways starts and ends calls with 500 gateways of as many vendors, 200 of
-// which match.
-func BenchmarkManyGateways(b *testing.B) {
-	for _, order := range []string{"priority", "priority,cost,asr", "cost"} {
-		b.Run(order, func(b *testing.B) {
-			s, e := large(b, 20_000, 100_000, 0)
-			t := traffic{state: s, entry: e}
-			t.add(&fsm.SetParameter{Name: "ROUTE_ORDER", Value: order})
-			for i := range 500 {
-				id := fmt.Sprint("out", i)
-				t.add(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Vendor, Currency: "USD", RateTable: "cost"}})
-				t.add(&fsm.Put{Record: &fsm.RoutingGateway{ID: id, Account: id, Priority: int32(i % 10), Host: "h", Prefixes: []string{fmt.Sprint(4 + i/200)}}})
-			}
-			s.Apply(s.Index()+1, *e)
-			for range 100 {
-				t.next(b)
-			}
-			for b.Loop() {
-				t.next(b)
-			}
-			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*callsABatch), "ns/call")
-		})
-	}
-}
-
 // BenchmarkSnapshot takes a view of a million accounts: the time that Apply is
 // held up.
 func BenchmarkSnapshot(b *testing.B) {
@@ -206,7 +181,7 @@ func BenchmarkNodeDown(b *testing.B) {
 		}
 		return out.Events
 	}
-	up := &fsm.NodeUp{Node: "n2", Level: 1, Incarnation: 1, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.2"}}}
+	up := &fsm.NodeUp{Node: "n2", Level: fsm.Level, Incarnation: 1, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.2"}}}
 	apply("n2", up)
 	for i := range 200_000 {
 		node, service := fsm.NodeID("n1"), ""
@@ -223,7 +198,7 @@ func BenchmarkNodeDown(b *testing.B) {
 			b.Fatalf("%d events", n)
 		}
 		b.StopTimer() // n2 returns and gets them back
-		up = &fsm.NodeUp{Node: "n2", Level: 1, Incarnation: up.Incarnation + 1, Addresses: up.Addresses}
+		up = &fsm.NodeUp{Node: "n2", Level: fsm.Level, Incarnation: up.Incarnation + 1, Addresses: up.Addresses}
 		apply("n2", up)
 		apply("n1", &fsm.HandOver{IP: "10.0.0.2", To: "n2"})
 		b.StartTimer()

@@ -39,27 +39,28 @@ func (s *State) windowsOf(list BlacklistKind) iter.Seq2[fraud.Key, fraud.Window]
 }
 
 // windowStore lets package fraud keep its windows among the records.
-type windowStore struct {
-	t table[fraud.Key, fraud.Window]
-}
+type windowStore struct{ s *State }
 
 // Window returns a window.
 func (w windowStore) Window(k fraud.Key) (fraud.Window, bool) {
-	if v := w.t.get(k); v != nil {
+	if v := w.s.windows.get(k); v != nil {
 		return *v, true
 	}
 	return fraud.Window{}, false
 }
 
 // SetWindow adds or replaces a window.
-func (w windowStore) SetWindow(k fraud.Key, v fraud.Window) { w.t.put(k, v) }
+func (w windowStore) SetWindow(k fraud.Key, v fraud.Window) { w.s.windows.put(k, v) }
 
 // DropWindow removes a window.
-func (w windowStore) DropWindow(k fraud.Key) { w.t.remove(k) }
+func (w windowStore) DropWindow(k fraud.Key) { w.s.windows.remove(k) }
 
 // counter returns the key under which a number's calls through an account are
 // counted.
 func (s *State) counter(list BlacklistKind, scope, account, n string) fraud.Key {
+	if bare := number.Bare(n); fraud.Countable(bare) && s.head.Level >= levelReports {
+		n = bare // or a * in another place would make another caller of each attempt
+	}
 	k := fraud.Key{List: uint8(list), Scope: scope, Account: account, Number: n}
 	if s.set.CrossAccount {
 		k.Account = ""
@@ -113,15 +114,18 @@ func (s *State) countAttempt(d *decision) {
 // countMalicious counts an attempt in one scope, and blocks the caller there at the limit.
 func (s *State) countMalicious(d *decision, scope string) (fraud.Evidence, bool) {
 	k := s.counter(Malicious, scope, d.account.ID, d.givenCaller)
-	rule := fraud.Rule{Limit: s.set.MaliciousLimit, Within: s.set.MaliciousWindow}
+	rule := fraud.Rule{Limit: s.set.MaliciousLimit, Within: s.set.MaliciousWindow, Spilled: s.spilled(k)}
 	if d.dryRun {
 		before, _ := one(s.windows, k)
 		_, e, tripped := rule.Try(before, int64(s.now))
 		return e, tripped
 	}
-	e, tripped := s.ix.watch.malicious.Count(windowStore{s.windows}, k, rule, int64(s.now))
+	e, tripped := s.ix.watch.malicious.Count(windowStore{s}, k, rule, int64(s.now))
 	if tripped {
 		s.blockNumber(k, e, s.set.MaliciousExpire, d.node, d.callee)
+		if s.blacklist.get(k) == nil { // the list is full: its count has to keep the caller out
+			windowStore{s}.Spill(k, int(e.Count-rule.Spilled))
+		}
 		d.hits = append(d.hits, k)
 	}
 	return e, tripped
@@ -149,10 +153,10 @@ func (s *State) watchEnd(c *Call, e ending) {
 	k := s.counter(NoAnswer, scope, c.Account, c.Callee)
 	switch {
 	case c.Answered != 0:
-		s.ix.watch.noAnswer.Reset(windowStore{s.windows}, k)
+		s.ix.watch.noAnswer.Reset(windowStore{s}, k)
 	case rangOut(c.Ringing, e.reason):
 		rule := fraud.Rule{Limit: s.set.NoAnswerLimit, Within: s.set.NoAnswerWindow}
-		if ev, tripped := s.ix.watch.noAnswer.Count(windowStore{s.windows}, k, rule, int64(s.now)); tripped {
+		if ev, tripped := s.ix.watch.noAnswer.Count(windowStore{s}, k, rule, int64(s.now)); tripped {
 			s.blockNumber(k, ev, s.set.NoAnswerExpire, e.node, c.Caller)
 		}
 	}

@@ -108,6 +108,8 @@ func (s *State) checkAgents(d *decision, _ *StartCall) {
 			d.refuse(Expired, "agent %q expired", a.ID)
 		case !number.Permitted(a.AllowCallee, a.BlockCallee, d.callee), !number.Permitted(a.AllowCallee, a.BlockCallee, d.routed()):
 			d.refuse(CalleeForbidden, "callee %q by agent %q", d.callee, a.ID)
+		case s.beyond(&a.Rights, d) != "":
+			d.refuse(CalleeForbidden, "callee %q %s, by agent %q", d.callee, s.beyond(&a.Rights, d), a.ID)
 		case a.MaxCalls > 0 && live >= int(a.MaxCalls) && !counted:
 			d.refuse(AccountLimit, "agent %q: %d calls", a.ID, live)
 		case a.MaxCPS > 0 && s.head.Level >= levelReports && !counted && a.nextCall(s.now).calls > a.MaxCPS:

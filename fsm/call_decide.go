@@ -31,6 +31,7 @@ type decision struct {
 	caller    string
 	callee    string
 	ported    Porting
+	forwarder string // as received; empty: the call was not forwarded
 	// Both before the dial plan of the ingress. Lists see a number in both forms.
 	givenCaller, givenCallee string
 
@@ -63,17 +64,21 @@ func (s *State) decide(b *StartCall, node NodeID, dryRun bool) *decision {
 
 func (s *State) runDecision(b *StartCall) *decision {
 	d := &s.decision
-	steps := [...]func(*decision, *StartCall){
-		s.findIngress, s.applyDialPlan, s.checkEntry, s.checkIngressRules, s.checkBlacklist, s.checkDestination,
+	d.run(b,
+		s.findIngress, s.applyDialPlan, s.checkEntry, s.applyLookups, s.checkIngressRules, s.checkBlacklist, s.checkDestination,
 		s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud, s.findRoutes, s.findMoney,
-	}
-	for _, step := range steps {
-		if step(d, b); d.code != OK {
-			break
-		}
-	}
+	)
 	s.countAttempt(d)
 	return d
+}
+
+// run takes steps until the call is refused.
+func (d *decision) run(b *StartCall, steps ...func(*decision, *StartCall)) {
+	for _, step := range steps {
+		if d.code == OK {
+			step(d, b)
+		}
+	}
 }
 
 // findIngress finds who sent the INVITE, and what number it is for.
@@ -81,7 +86,7 @@ func (s *State) findIngress(d *decision, b *StartCall) {
 	callee, err := number.Normalise(b.Callee)
 	// A caller that is no number is anonymous; the raw text goes into the CDR.
 	caller, _ := number.Normalise(b.Caller)
-	d.rawCaller, d.rawCallee = b.Caller, b.Callee
+	d.rawCaller, d.rawCallee, d.forwarder = b.Caller, b.Callee, b.Identity.Diversion
 	d.caller, d.callee = caller.Digits, callee.Digits
 	if d.dial != nil {
 		if s.findPayer(d); d.code != OK {
@@ -135,13 +140,14 @@ func (s *State) findIngress(d *decision, b *StartCall) {
 // checkEntry applies what does not depend on the number, after finding out
 // whether the number is above that.
 func (s *State) checkEntry(d *decision, b *StartCall) {
-	if s.eitherListed(listEmergency, d.givenCallee, d.callee) {
+	if s.Emergency(d.givenCallee) || d.callee != d.givenCallee && s.Emergency(d.callee) {
 		d.flags |= FlagEmergency
+		if s.head.Level >= levelReports {
+			d.ported = Porting{} // a routing number would take the call anywhere, past every check
+		}
 		return
 	}
-	if s.eitherListed(listWhite, d.givenCaller, d.caller) || s.eitherListed(listWhite, d.givenCallee, d.callee) {
-		d.flags |= FlagWhite
-	}
+	s.checkWhite(d)
 	a := d.account
 	switch fence := s.fencedOut(a.ID, b.Source); {
 	case d.ingress.Disabled:
@@ -160,6 +166,18 @@ func (s *State) checkEntry(d *decision, b *StartCall) {
 	}
 }
 
+// checkWhite looks for the numbers on the white list. A listed callee does not vouch for a
+// routing number that the customer has sent with it.
+func (s *State) checkWhite(d *decision) {
+	callee := s.eitherListed(listWhite, d.givenCallee, d.callee)
+	if callee && s.head.Level >= levelReports {
+		d.ported = Porting{}
+	}
+	if d.flags &^= FlagWhite; callee || s.eitherListed(listWhite, d.givenCaller, d.caller) {
+		d.flags |= FlagWhite
+	}
+}
+
 // The names of the system's lists.
 const (
 	listEmergency = "emergency" // skips lock, money, limits and lists
@@ -168,7 +186,7 @@ const (
 
 func (s *State) listed(list, n string) bool {
 	l := s.lists.get(list)
-	return l != nil && (number.Listed(l.Numbers, n) || slices.ContainsFunc(l.Groups, func(id string) bool { return s.groups.get(id).has(n) }))
+	return l != nil && (number.Listed(l.Numbers, n) || slices.ContainsFunc(l.Groups, func(id string) bool { return s.inGroup(id, n) }))
 }
 
 // banned is listed for numbers that must not pass: as they are, or without a * or #, which
@@ -201,11 +219,14 @@ func (s *State) checkDestination(d *decision, _ *StartCall) {
 			return
 		}
 	}
+	if why := s.beyond(&a.Rights, d); why != "" && d.flags&FlagEmergency == 0 {
+		d.refuse(CalleeForbidden, "callee %q%s %s, by account %q", d.callee, d.ported, why, a.ID)
+	}
 }
 
 // checkLimits applies the limits on calls a second and at once. They are exact
 // over the cluster, because all calls are counted here.
-func (s *State) checkLimits(d *decision, _ *StartCall) {
+func (s *State) checkLimits(d *decision, b *StartCall) {
 	a, g := d.account, d.ingress
 	if s.calls.len() >= maxLiveCalls {
 		d.refuse(Full, "%d live calls", s.calls.len())
@@ -225,6 +246,8 @@ func (s *State) checkLimits(d *decision, _ *StartCall) {
 		d.refuse(GatewayLimit, "phone %s: %d calls", d.phone.Number, d.phone.LiveIn+d.phone.LiveOut)
 	case g.MaxCPS > 0 && rateWindow{g.SecondWindow, g.SecondCalls}.after(s.now, time.Second).calls > g.MaxCPS:
 		d.refuse(CPSLimit, "gateway %q: %d calls a second", g.ID, g.MaxCPS)
+	case g.sourceFull(s.now, b.Source):
+		d.refuse(CPSLimit, "gateway %q: %d calls a second from one address", g.ID, g.MaxCPSByIP)
 	case lines > 0 && g.Live >= lines:
 		d.refuse(GatewayLimit, "gateway %q: %d calls", g.ID, g.Live)
 	case s.set.MaxCalls > 0 && s.calls.len() >= int(s.set.MaxCalls):
@@ -238,11 +261,7 @@ func (s *State) checkPrice(d *decision, _ *StartCall) {
 	if d.free = s.inside(d); d.free {
 		return
 	}
-	table := d.ingress.RateTable
-	if table == "" {
-		table = d.account.RateTable
-	}
-	dialled := d.routed()
+	table, dialled := s.sellingTable(d), d.routed()
 	if !s.set.StripTechPrefix {
 		dialled = d.ingress.TechPrefix + dialled
 	}
@@ -272,7 +291,7 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 		s.routeThrough(d, s.routings.get(d.dial.Gateway))
 		return
 	}
-	if p := s.phones.get(d.callee); p != nil {
+	if p := s.calledPhone(d.callee); p != nil {
 		s.findPhone(d, p)
 		return
 	}
@@ -282,7 +301,9 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 	}
 	w := s.routingFor(d)
 	d.order = cmp.Or(d.ingress.Order, s.set.RouteOrder)
-	s.routeIndex().Select(&s.selection, route.Query{Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun}, w)
+	s.routeIndex().Select(&s.selection, route.Query{
+		Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun, Exhaustive: s.head.Level >= levelReports,
+	}, w)
 	d.routes, d.standing = w.candidates(s.selection.Candidates), w.standing
 	for _, k := range s.selection.Skipped {
 		d.skipped = append(d.skipped, Skip{Gateway: k.ID, Reason: k.Reason.String()})

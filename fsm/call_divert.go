@@ -54,7 +54,7 @@ func (s *State) divertCall(b *DivertCall) Result {
 	if c.Rating.Number != "" {
 		c.Rating.Diverted, c.Rating.DivertedAt = d.routed(), uint8(len(kept))
 	}
-	c.Ported = Porting{} // the routing number was that of the number before
+	c.Ported = d.ported
 	return Result{Plan: c.plan()}
 }
 
@@ -78,14 +78,12 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 		d.refuse(UnknownSource, "ingress %q or its account is gone", c.Ingress)
 	case err != nil || d.callee == "":
 		d.refuse(BadNumber, "callee %q", b.Callee)
-	case s.checkGatewayNumbers(&d.ingress.Rules, s.timeRule(d.ingress.TimeRules), d, d.givenCaller, d.callee) != route.Usable:
-		d.refuse(CalleeForbidden, "callee %q by gateway %q", d.callee, d.ingress.ID)
 	}
-	for _, step := range [...]func(*decision, *StartCall){s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkAgents, s.checkFraud} {
-		if d.code == OK {
-			step(d, nil)
-		}
+	if s.head.Level >= levelReports { // the white list may have had the former callee
+		s.checkWhite(d)
 	}
+	// No server of a lookup has been asked for this number.
+	d.run(&StartCall{}, s.applyLookups, s.checkDiverted, s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkAgents, s.checkFraud)
 	if d.code != OK {
 		return d
 	}
@@ -99,4 +97,10 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 	d.price.rate, d.agents = c.Rate, c.Agents // what a gateway may cost follows from what the caller pays
 	s.findRoutes(d, nil)
 	return d
+}
+
+func (s *State) checkDiverted(d *decision, _ *StartCall) {
+	if s.checkGatewayNumbers(&d.ingress.Rules, s.timeRule(d.ingress.TimeRules), d, d.givenCaller, d.callee) != route.Usable {
+		d.refuse(CalleeForbidden, "callee %q by gateway %q", d.callee, d.ingress.ID)
+	}
 }

@@ -59,7 +59,7 @@ func (s *State) screen(d *decision, r *FraudRule) {
 	}
 	d.fraud.rules = append(d.fraud.rules, r.ID)
 	activity, _ := one(s.activities, k)
-	if evidence := activity.Breach(new(r.limits()), int64(s.now), d.callee, s.ix.watched[k]); evidence != "" {
+	if evidence := activity.Breach(new(s.fraudLimits(r, k.Account)), int64(s.now), d.callee, s.ix.watched[k]); evidence != "" {
 		d.fraud.breaches = append(d.fraud.breaches, breach{r, evidence})
 		if r.Action != fraud.Alarm {
 			d.suspect(r.ID, evidence)
@@ -85,7 +85,7 @@ func (s *State) recordScreening(d *decision) {
 	}
 	switch d.code {
 	case OK:
-		s.eachActivity(account, d.fraud.rules, func(r *FraudRule, a *fraud.Activity) { a.Start(new(r.limits()), int64(s.now), d.callee) })
+		s.eachActivity(account, d.fraud.rules, func(r *FraudRule, a *fraud.Activity) { a.Start(new(s.fraudLimits(r, account)), int64(s.now), d.callee) })
 	case FraudSuspected:
 		if i := s.incidents.edit(watchKey{d.fraud.refusedBy, account}); i != nil {
 			i.Refused++
@@ -120,7 +120,7 @@ func (s *State) screenTalk(c *Call) bool {
 	}
 	s.countSpend(c, c.Cover().Cost(min(s.now.Sub(c.Answered), c.Granted)))
 	s.eachActivity(c.Account, c.FraudRules, func(r *FraudRule, a *fraud.Activity) {
-		if evidence := a.Overspent(new(r.limits()), int64(s.now)); evidence != "" {
+		if evidence := a.Overspent(new(s.fraudLimits(r, c.Account)), int64(s.now)); evidence != "" {
 			s.openIncident(r, Incident{Account: c.Account, Evidence: evidence, Caller: c.givenCaller(), Callee: c.Callee}, c.Owner)
 		}
 	})
@@ -130,14 +130,16 @@ func (s *State) screenTalk(c *Call) bool {
 // screenEnd counts the end of a call.
 func (s *State) screenEnd(c *Call, cdr *CDR) {
 	s.eachActivity(c.Account, c.FraudRules, func(r *FraudRule, a *fraud.Activity) {
-		limits := r.limits()
+		limits := s.fraudLimits(r, c.Account)
 		a.Spend(&limits, int64(s.now), cdr.Fee-c.Screened)
 		a.End(&limits, int64(s.now), cdr.Duration)
 	})
 }
 
 func (s *State) countSpend(c *Call, total billing.Amount) {
-	s.eachActivity(c.Account, c.FraudRules, func(r *FraudRule, a *fraud.Activity) { a.Spend(new(r.limits()), int64(s.now), total-c.Screened) })
+	s.eachActivity(c.Account, c.FraudRules, func(r *FraudRule, a *fraud.Activity) {
+		a.Spend(new(s.fraudLimits(r, c.Account)), int64(s.now), total-c.Screened)
+	})
 	c.Screened = total
 }
 

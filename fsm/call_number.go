@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"tandem/fsm/number"
 	"tandem/fsm/route"
@@ -38,13 +39,13 @@ func (s *State) complete(d *decision, caller, callee number.Number) error {
 		places, _ = number.ParsePlaces(in.Contexts) // it was checked when it was set
 	}
 	d.caller, _ = caller.Whole(places)
-	if d.phone != nil { // whoever it says it is
+	if d.phone != nil && !number.Listed(d.phone.Aliases, d.caller) { // whoever else it says it is
 		d.caller = d.phone.Number
 	}
 	if in.Porting.Or(s.set.RoutePorted) {
 		d.ported = Porting{Routing: callee.Routing, Dipped: callee.Dipped}
 	}
-	if s.listed(listEmergency, d.callee) {
+	if s.Emergency(d.callee) {
 		return nil // wherever it is called
 	}
 	callee.Digits = d.callee // without the tech prefix
@@ -71,12 +72,18 @@ func (s *State) applyDialPlan(d *decision, _ *StartCall) {
 	if r := &d.ingress.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
 		d.rewrite(s.ix.plansIn[d.ingress.ID], "ingress")
 	}
+	d.caller, d.callee = s.translated(&d.ingress.Rules, d.caller, d.callee)
 	if d.timed = s.timeRule(d.ingress.TimeRules); d.timed != nil {
 		d.rewrite(s.ix.plansTimed[d.timed.ID], d.timed.ID)
+		d.caller, d.callee = s.translated(&d.timed.Rules, d.caller, d.callee)
 	}
 	if d.callee == "" {
 		d.refuse(BadNumber, "callee: no digits are left by the dial plan of gateway %q", d.ingress.ID)
 	}
+}
+
+func (s *State) translated(r *NumberRules, caller, callee string) (string, string) {
+	return s.translate(r.CallerTable, caller), s.translate(r.CalleeTable, callee)
 }
 
 func (d *decision) rewrite(p plans, owner string) {
@@ -99,6 +106,8 @@ func (s *State) checkIngressRules(d *decision, _ *StartCall) {
 		d.refuse(CalleeForbidden, "callee %q%s by gateway %q", callee, d.ported, d.ingress.ID)
 	case reason == route.LengthForbidden:
 		d.refuse(BadNumber, "callee %q: %d digits", callee, len(callee))
+	case reason != route.Usable:
+		d.refuse(CalleeForbidden, "callee %q%s by gateway %q: %s", callee, d.ported, d.ingress.ID, reason)
 	case caller != "" && !s.set.CallerLengths.Allow(caller):
 		d.refuse(CallerForbidden, "caller %q: %d digits", caller, len(caller))
 	}
@@ -132,8 +141,27 @@ func (s *State) checkNumbers(r *NumberRules, d *decision, caller, callee string)
 		return route.CalleeForbidden
 	case !number.Lengths(r.Lengths).Allow(callee):
 		return route.LengthForbidden
+	case s.beyond(&r.Rights, d) != "", r.SameArea.refuses(func() bool { same, _ := s.sameArea(d); return same }):
+		return route.AreaForbidden
+	case r.ToPhones.refuses(func() bool { return s.calledPhone(d.callee) != nil }):
+		return route.CalleeForbidden
+	case slices.ContainsFunc(r.DenyPairs, d.between):
+		return route.PairForbidden
+	case d.forwarder != "":
+		// One that is no number has no prefix, like an anonymous caller.
+		if n, _ := number.Normalise(d.forwarder); !number.Permitted(r.AllowForwarder, r.DenyForwarder, n.Digits) {
+			return route.ForwarderForbidden
+		}
 	}
 	return route.Usable
+}
+
+// between reports whether any forms of the call's numbers begin with a pair of prefixes.
+func (d *decision) between(p Pair) bool {
+	begins := func(prefix string, forms ...string) bool {
+		return slices.ContainsFunc(forms, func(n string) bool { return strings.HasPrefix(n, prefix) || strings.HasPrefix(number.Bare(n), prefix) })
+	}
+	return begins(p.Caller, d.givenCaller, d.caller) && begins(p.Callee, d.givenCallee, d.callee, d.ported.Routing)
 }
 
 // eitherListed reports whether a list has a number before or after the dial plan.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"tandem/billing"
 	"tandem/fsm/fraud"
@@ -77,7 +78,9 @@ func (g *MappingGateway) mayUse(to *RoutingGateway) bool {
 func (w *routing) Score(id string, key route.Key) int64 {
 	if key != route.ByCost {
 		counts := w.s.quality(id, w.d.routed())
-		if counts.Attempts() < w.s.set.QualityCalls {
+		// Calls that are still up have no duration yet, and they are the long ones.
+		talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0 && w.s.head.Level >= levelReports
+		if counts.Attempts() < w.s.set.QualityCalls || talking {
 			return route.Unmeasured
 		}
 		return counts.Score(key)
@@ -182,6 +185,10 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 			Cost: cost.rate, CostVer: cost.version, CostPrefix: cost.prefix, CostPeriod: cost.period,
 		}
 		c.Caller, c.Callee = w.s.sentTo(g, w.d.call, cmp.Or(c.Pooled, w.d.caller), w.d.callee)
+		if g.Spread > 0 {
+			c.Egress = new(*c.Egress)
+			c.Limit -= time.Duration(number.Seed(w.d.call[:], "duration spread") % uint64(g.Spread)).Truncate(time.Second)
+		}
 	}
 	return all
 }
@@ -189,8 +196,10 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 // sentTo returns two numbers as the dial plans of a routing gateway rewrite them.
 func (s *State) sentTo(g *RoutingGateway, call CallID, caller, callee string) (string, string) {
 	if timed := s.timeRule(g.TimeRules); timed != nil {
+		caller, callee = s.translated(&timed.Rules, caller, callee)
 		caller, callee = s.ix.plansTimed[timed.ID].apply(call, timed.ID, caller, callee)
 	}
+	caller, callee = s.translated(&g.Rules, caller, callee)
 	if len(g.Rules.CallerPlan)+len(g.Rules.CalleePlan) > 0 {
 		caller, callee = s.ix.out[g.ID].plans.apply(call, g.ID, caller, callee)
 	}

@@ -67,8 +67,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		in.Live++
 		in.CallsTotal++
 		if s.head.Level >= levelGroups {
-			w := rateWindow{in.SecondWindow, in.SecondCalls}.after(s.now, time.Second)
-			in.SecondWindow, in.SecondCalls = w.start, w.calls
+			in.countCall(s.now, b.Source)
 		}
 	}
 	c := s.calls.put(b.Call, Call{
@@ -108,9 +107,7 @@ func (s *State) enter(c *Call) {
 		g.CallsTotal++
 		w := rateWindow{g.SecondWindow, g.SecondCalls}.after(s.now, g.CPSPeriod)
 		g.SecondWindow, g.SecondCalls = w.start, w.calls
-		if g.MinASR > 0 || g.MinACD > 0 {
-			g.NextProbe = s.now.Add(s.set.ProbeEvery)
-		}
+		s.attempted(g)
 		if group := s.groupOf(g); group != nil {
 			w := rateWindow{group.SecondWindow, group.SecondCalls}.after(s.now, time.Second)
 			group.Live, group.SecondWindow, group.SecondCalls = group.Live+1, w.start, w.calls

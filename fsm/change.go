@@ -105,6 +105,9 @@ func (cmd *Command) Asked() (body Body, object, author string) {
 	if rates, ok := body.(*ImportRates); ok {
 		return body, "rate table " + rates.Table, author
 	}
+	if numbers, ok := body.(*ImportNumbers); ok {
+		return body, "number table " + numbers.Table, author
+	}
 	about := subjectOf(body)
 	return body, about.Kind.String() + " " + about.ID, author
 }

@@ -184,10 +184,12 @@ func (s *State) verifyRecord(r Record) (err error) {
 	switch r := r.(type) {
 	case *MappingGateway:
 		_, err = compilePlans(&r.Rules, false)
+	case *NumberTable:
+		err = s.verifyNumbers(r)
 	case *TimeRule:
 		_, err = compilePlans(&r.Rules, false)
 	case *Phone:
-		_, err = compilePlans(&r.Rules, false)
+		_, err = r.compile()
 	case *RoutingGateway:
 		if _, err = number.Prefixes(r.Prefixes); err == nil {
 			_, err = compilePlans(&r.Rules, true)

@@ -65,6 +65,8 @@ const (
 	KindDeliver
 	KindRedeliver
 	KindBackupTaken
+	KindImportNumbers
+	KindActivateNumbers
 )
 
 // Origin says who proposes a command, so that a retry or a duplicate changes
@@ -109,6 +111,8 @@ type StartCall struct {
 	Ingress string
 	// Over is the routing gateway over whose registration of ours the call came.
 	Over string
+	// Answers are those of the servers of lookups; see [State.Questions].
+	Answers []LookupAnswer
 }
 
 // Progress reports the first 18x of a candidate.

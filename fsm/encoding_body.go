@@ -49,6 +49,8 @@ var commands = [...]struct {
 	KindChange:               {"Change", empty[Change], true},
 	KindSeizeGateway:         {"SeizeGateway", empty[SeizeGateway], false},
 	KindClearIncidents:       {"ClearIncidents", empty[ClearIncidents], true},
+	KindImportNumbers:        {"ImportNumbers", empty[ImportNumbers], true},
+	KindActivateNumbers:      {"ActivateNumbers", empty[ActivateNumbers], true},
 	KindCompare:              {"Compare", empty[Compare], true},
 	KindSignIn:               {"SignIn", empty[SignIn], true},
 	KindTouchSession:         {"TouchSession", empty[TouchSession], true},

@@ -18,6 +18,7 @@ func (b *StartCall) fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Ingress, name)
 	wire.Add(&x, 2, &b.Over, name)
+	wire.AddSlice(&x, 10, &b.Answers, maxLookups, each[LookupAnswer])
 	x.End()
 }
 

@@ -21,6 +21,7 @@ func (s *State) expire() {
 		return s.keys.len() < n
 	})
 	expireFrom(&s.ix.meters, s.now, s.reviewMeter)
+	expireFrom(&s.ix.sketch, s.now, s.expireSketch)
 	expireFrom(&s.ix.lapses, s.now, s.lapsePurchase)
 	expireFrom(&s.ix.bookings, s.now, s.bookDue)
 	expireFrom(&s.ix.externals, s.now, func(due dueKey[CallID]) bool { return s.externals.remove(due.key) })

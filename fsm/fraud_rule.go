@@ -25,6 +25,7 @@ type FraudRule struct {
 	List     string
 	MinPrice billing.Price
 	HighRisk bool
+	Types    []AreaType
 	Hours    string
 	Calendar string
 	Limits   fraud.Limits
@@ -65,6 +66,7 @@ func (r *FraudRule) Describe(d *schema.Description) {
 	schema.Add(d, 21, "list", &r.List, listRef, "It watches the callees of this number list")
 	schema.Add(d, 22, "min_price", &r.MinPrice, minutePrice, "It watches callees whose first minute costs the customer at least this").Common()
 	schema.Add(d, 23, "high_risk", &r.HighRisk, schema.Bool, "It watches the built-in high-risk codes, as does a rule that names no callees")
+	schema.Add(d, 24, "types", &r.Types, areaTypes, "It watches callees in areas of these types").Since(levelReports)
 	d.Group("when")
 	schema.Add(d, 40, "hours", &r.Hours, longText, "When it applies: such as mon-fri 08:00-18:00, or a period of the calendar").Default("always")
 	schema.Add(d, 41, "calendar", &r.Calendar, calendarRef, "Has the time zone, holidays and periods").Default("TIME_ZONE, no holidays")
@@ -105,11 +107,28 @@ func (r *FraudRule) release(s *State) Result {
 	return Result{}
 }
 
-// limits returns the limits with their defaults.
-func (r *FraudRule) limits() fraud.Limits {
+// addDefaultFraudRule protects a cluster that has no rule. One that has carried calls before only
+// gets an alarm from it: an upgrade must not cut traffic that was fine the day before.
+func (s *State) addDefaultFraudRule() {
+	r := FraudRule{ID: "high-risk", HighRisk: true}
+	if s.head.Calls > 0 {
+		r.Action = fraud.Alarm
+	}
+	if s.fraudRules.len() == 0 {
+		s.fraudRules.put(r.ID, r)
+	}
+}
+
+// fraudLimits returns the limits of a rule for an account, with their defaults. That of money is
+// in BASE_CURRENCY where an exchange rate is known: 25 yen would not pay for one call.
+func (s *State) fraudLimits(r *FraudRule, account string) fraud.Limits {
 	l := r.Limits
 	if l == (fraud.Limits{Window: l.Window}) {
 		l.Parallel, l.Calls, l.Spend = 10, 100, 25*billing.Unit
+		if a := s.accounts.get(account); a != nil && s.head.Level >= levelReports {
+			converted, _ := billing.Scale(l.Spend, billing.Par, s.valueOf(a.Currency, s.now))
+			l.Spend = cmp.Or(converted, l.Spend)
+		}
 	}
 	l.Window = cmp.Or(l.Window, time.Hour)
 	return l
@@ -130,9 +149,10 @@ func (s *State) watchesAt(r *FraudRule, at Time) bool {
 // watchesCallee reports whether a callee is in a rule's class of destinations. A caller on
 // the white list is not exempt, since anybody can send its number; a callee on it is.
 func (s *State) watchesCallee(r *FraudRule, callee string, ported Porting, rate billing.Rate) bool {
-	template := r.HighRisk || len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0
+	template := r.HighRisk || len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0 && len(r.Types) == 0
 	has := func(n string) bool {
-		return !number.Permitted(nil, r.Prefixes, n) || r.List != "" && s.banned(r.List, n) || template && highRisk(n)
+		return !number.Permitted(nil, r.Prefixes, n) || r.List != "" && s.banned(r.List, n) || template && s.highRisk(n) ||
+			len(r.Types) > 0 && slices.Contains(r.Types, s.placeOf(n).Type)
 	}
 	dear := r.MinPrice > 0 && route.PerMinute(rate, time.Minute) >= r.MinPrice
 	return (dear || has(callee) || ported.Routing != "" && has(ported.Routing)) && !s.listed(listWhite, callee)
@@ -141,23 +161,35 @@ func (s *State) watchesCallee(r *FraudRule, callee string, ported Porting, rate 
 // highRisk reports whether an international number has a code that is known for
 // revenue-share fraud: North American premium and Caribbean codes, Congo, Diego Garcia,
 // satellite and international networks, and the international premium rate service.
-func highRisk(n string) bool {
+// Premium and satellite areas count, too; extensions and our own phones do not.
+func (s *State) highRisk(n string) bool {
 	codes := [...]string{"1242", "1246", "1473", "1809", "1829", "1849", "1876", "1900", "242", "246", "870", "881", "882", "883", "979"}
-	_, found := number.Longest(codes[:], strings.TrimPrefix(number.Bare(n), "00"))
-	return found
+	if s.head.Level < levelReports {
+		_, found := number.Longest(codes[:], strings.TrimPrefix(number.Bare(n), "00"))
+		return found
+	}
+	const longestExtension = 6
+	international := number.International(n)
+	_, risky := number.Longest(codes[:], international)
+	a, _ := s.areaOf(international)
+	return (risky && len(n) > longestExtension || a != nil && (a.Type == AreaPremium || a.Type == AreaSatellite)) && s.calledPhone(n) == nil
 }
 
 // Watches reports whether a rule would have counted a past call.
 func (s *State) Watches(r *FraudRule, c *CDR) bool {
 	return c.Egress != "" && c.Amends == 0 && r.watchesAccount(c.Account) && s.watchesAt(r, c.Started) &&
-		s.watchesCallee(r, c.Callee, c.Ported, c.Rate) && !s.listed(listEmergency, c.Callee)
+		s.watchesCallee(r, c.Callee, c.Ported, c.Rate) && !s.Emergency(c.Callee)
 }
 
 // PastCall is what a fraud rule needs to know of a call that is over.
 type PastCall = fraud.PastCall
 
-// Replay returns what the rule would have done to those past calls of one customer that
-// it [State.Watches].
-func (r *FraudRule) Replay(calls []PastCall) fraud.Finding {
-	return fraud.Replay(new(r.limits()), r.Action, r.lasts(), calls)
+// Replayer returns a function that says what a rule would have done to those past calls of a
+// customer that it [State.Watches]. The function does not read the state.
+func (s *State) Replayer(r *FraudRule, account string) func([]PastCall) Finding {
+	limits := s.fraudLimits(r, account)
+	return func(calls []PastCall) Finding { return fraud.Replay(&limits, r.Action, r.lasts(), calls) }
 }
+
+// Finding is what a fraud rule would have done to the calls of one customer.
+type Finding = fraud.Finding

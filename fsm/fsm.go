@@ -34,6 +34,11 @@ func LevelOf(b Body) uint16 {
 	switch b := b.(type) {
 	case *ClearIncidents:
 		return levelGroups
+	case *ImportNumbers, *ActivateNumbers:
+		return levelReports
+	case *SetParameter:
+		p, _ := LookupParameter(b.Name)
+		return max(p.Since, 1)
 	case *Registered:
 		return levelLogins
 	case *ChargeExternal:
@@ -43,6 +48,9 @@ func LevelOf(b Body) uint16 {
 			return LevelOf(do)
 		}
 	case *StartCall:
+		if len(b.Answers) > 0 {
+			return levelReports
+		}
 		if b.Ingress != "" {
 			return levelLogins
 		}

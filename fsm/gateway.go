@@ -43,6 +43,38 @@ type NumberRules struct {
 	CalleeWhite string
 	CalleeBlack string
 	Lengths     uint64 // mask of allowed callee lengths; 0: all
+	Rights      Rights
+	SameArea    Restriction
+	ToPhones    Restriction
+	DenyPairs   []Pair
+	// The number that has forwarded the call, by Diversion or History-Info.
+	AllowForwarder, DenyForwarder []string
+	// Number tables that translate numbers in the switch's form: behind the dial plan of an
+	// ingress, before that of an egress.
+	CallerTable, CalleeTable string
+}
+
+// Restriction says whether calls with some property are the only ones that pass, or never do.
+type Restriction uint8
+
+// The restrictions.
+const (
+	Unrestricted Restriction = iota
+	Only
+	Never
+)
+
+// refuses evaluates the property only if it matters.
+func (r Restriction) refuses(property func() bool) bool {
+	return r != Unrestricted && property() == (r == Never)
+}
+
+// Pair is a prefix of callers and one of callees.
+type Pair struct{ Caller, Callee string }
+
+func (p *Pair) describe(d *schema.Description) {
+	schema.Add(d, 1, "caller", &p.Caller, digitText, "What the caller begins with")
+	schema.Add(d, 2, "callee", &p.Callee, digitText, "What the callee begins with")
 }
 
 // Transform is one dial plan rule: package number gives the grammar.
@@ -63,6 +95,8 @@ var (
 	routeOrder    = schema.Scalar(schema.Shape{Kind: schema.KindString}, route.WireOrder, route.Order.String, route.ParseOrder)
 	dialPlan      = schema.List(schema.Object("Transform", ":", 2, (*Transform).describe), maxRules)
 	numberLengths = schema.Scalar(schema.Shape{Kind: schema.KindString}, wire.Uint, number.Lengths.String, number.ParseLengths)
+	restriction   = schema.Enum[Restriction]("any", "only", "never")
+	pairList      = schema.List(schema.Object("Pair", ":", 2, (*Pair).describe), maxRules)
 )
 
 // describeLeg describes the last settings of gateways of both roles and of phones.
@@ -91,6 +125,14 @@ func (r *NumberRules) Describe(d *schema.Description) {
 	schema.Add(d, 9, "callee_white", &r.CalleeWhite, listRef, "Number list: these callees only")
 	schema.Add(d, 10, "callee_black", &r.CalleeBlack, listRef, "Number list: not these callees")
 	schema.Add(d, 11, "lengths", (*number.Lengths)(&r.Lengths), numberLengths, "Allowed lengths of the callee, such as 3-15,17").Default("all")
+	r.Rights.describe(d, 12)
+	schema.Add(d, 15, "same_area", &r.SameArea, restriction, "Calls whose caller and callee are at home in one area").Since(levelReports)
+	schema.Add(d, 16, "to_phones", &r.ToPhones, restriction, "Calls to phones of this switch").Since(levelReports)
+	schema.Add(d, 17, "deny_pairs", &r.DenyPairs, pairList, "Prefixes of callers with those of the callees that they may not call, such as 8625:8610").Since(levelReports)
+	schema.Add(d, 18, "allow_forwarder", &r.AllowForwarder, prefixList, "Prefixes of the numbers whose forwarded calls pass").Default("all").Since(levelReports)
+	schema.Add(d, 19, "deny_forwarder", &r.DenyForwarder, prefixList, "Prefixes of numbers whose forwarded calls are refused").Since(levelReports)
+	schema.Add(d, 20, "caller_table", &r.CallerTable, numberTableRef, "Number table: a caller in it is replaced by its value").Since(levelReports)
+	schema.Add(d, 21, "callee_table", &r.CalleeTable, numberTableRef, "Number table: a callee in it is replaced by its value").Since(levelReports)
 }
 
 func (t *Transform) describe(d *schema.Description) {
@@ -108,9 +150,12 @@ func (p plans) apply(call CallID, owner, caller, callee string) (string, string)
 	return caller, callee
 }
 
-// compilePlans compiles the dial plans of an ingress, or of an egress, whose
-// numbers are sent.
+// compilePlans checks the rules and compiles the dial plans of an ingress, or of an egress,
+// whose numbers are sent.
 func compilePlans(r *NumberRules, sent bool) (p plans, err error) {
+	if err := r.Rights.check(); err != nil {
+		return p, fmt.Errorf("rules.%w", err)
+	}
 	compile := number.Compile[Transform]
 	if sent {
 		compile = number.CompileSent[Transform]

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"time"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/route"
@@ -32,11 +33,16 @@ type MappingGateway struct {
 	Order       route.Order // zero: ROUTE_ORDER
 	TimeRules   []string
 
+	MaxCPSByIP       uint32
+	SameAreaRates    string // rate tables by jurisdiction
+	UnknownAreaRates string
+
 	// What the state keeps, and no [Put] changes.
-	Live         uint32
-	CallsTotal   uint64
-	SecondWindow Time
-	SecondCalls  uint32
+	Live          uint32
+	CallsTotal    uint64
+	SecondWindow  Time
+	SecondCalls   uint32
+	SecondSources []Addr // of the calls in that second, while MaxCPSByIP is set
 }
 
 var portNumber = schema.Integer[uint16]("", 0, math.MaxUint16)
@@ -67,12 +73,15 @@ func (g *MappingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool, "It gets no new calls; live ones go on").Common().VOS("lockType")
 	schema.Add(d, 31, "max_calls", &g.MaxCalls, callCount, "Most calls at once").Common().Default("no limit").VOS("capacity")
 	schema.Add(d, 32, "max_cps", &g.MaxCPS, callCount, "Most new calls in a second").Default("200 on each node")
+	schema.Add(d, 33, "max_cps_by_ip", &g.MaxCPSByIP, callCount, "Most new calls in a second from one of its addresses").Default("no limit").Since(levelReports)
 	schema.Add(d, 39, "time_rules", &g.TimeRules, timeRuleRefs, "What is different at some hours; the first that applies counts").Since(levelGroups)
 	d.Group("routing")
 	schema.Add(d, 60, "routes", &g.Routes, routingRefs, "Routing gateways that it may use").Default("all")
 	schema.Add(d, 61, "deny_routes", &g.DenyRoutes, schema.Bool, "Routes names those that it may not use")
 	schema.Add(d, 62, "route_groups", &g.RouteGroups, gatewayGroupRefs, "Gateway groups whose members count as named in routes").Since(levelGroups)
 	schema.Add(d, 63, "route_order", &g.Order, routeOrder, "Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share").Default("ROUTE_ORDER").Since(levelGroups)
+	schema.Add(d, 64, "same_area_rates", &g.SameAreaRates, rateTableRef, "Rate table for calls within one area, such as intrastate ones").Billing().Since(levelReports)
+	schema.Add(d, 65, "unknown_area_rates", &g.UnknownAreaRates, rateTableRef, "Rate table for calls whose caller or callee is in no area").Billing().Since(levelReports)
 	describeLeg(d, &g.Media, &g.Source, &g.NAT, &g.Rules, &g.Profile)
 }
 
@@ -84,11 +93,12 @@ func (g *MappingGateway) fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &g.SecondWindow, wire.Int)
 	wire.Add(&x, 2, &g.SecondCalls, (*wire.Codec).U32)
+	wire.AddSlice(&x, 3, &g.SecondSources, maxSecondSources, each[Addr])
 	x.End()
 }
 
 func (g *MappingGateway) admit(s *State, old *MappingGateway) Result {
-	if r := s.checkPayer(s.accounts.get(g.Account), g.RateTable); r.Code != OK {
+	if r := g.checkPayer(s, s.accounts.get(g.Account)); r.Code != OK {
 		return r
 	}
 	if r := s.checkAccess(g); r.Code != OK {
@@ -115,4 +125,41 @@ func (g *MappingGateway) release(s *State) Result {
 	s.ix.unknown(g)
 	delete(s.ix.plansIn, g.ID)
 	return Result{}
+}
+
+func (g *MappingGateway) checkPayer(s *State, a *Account) (r Result) {
+	for _, table := range [...]string{g.RateTable, g.SameAreaRates, g.UnknownAreaRates} {
+		if r = s.checkPayer(a, table); r.Code != OK {
+			break
+		}
+	}
+	return r
+}
+
+// maxSecondSources bounds the calls in a second of a gateway that limits them by address.
+const maxSecondSources = 4096
+
+// countCall counts a new call towards the limits of calls in a second.
+func (g *MappingGateway) countCall(now Time, from Addr) {
+	w := rateWindow{g.SecondWindow, g.SecondCalls}.after(now, time.Second)
+	if g.SecondWindow, g.SecondCalls = w.start, w.calls; w.calls == 1 {
+		g.SecondSources = nil
+	}
+	if g.MaxCPSByIP > 0 && len(g.SecondSources) < maxSecondSources {
+		g.SecondSources = append(g.SecondSources, from) // a snapshot reads only the elements before it
+	}
+}
+
+// sourceFull reports whether an address has had all its calls of this second.
+func (g *MappingGateway) sourceFull(now Time, from Addr) bool {
+	if g.MaxCPSByIP == 0 || now.Sub(g.SecondWindow) >= time.Second {
+		return false
+	}
+	var calls uint32
+	for _, a := range g.SecondSources {
+		if a.IP == from.IP {
+			calls++
+		}
+	}
+	return calls >= g.MaxCPSByIP || len(g.SecondSources) == maxSecondSources
 }

@@ -62,6 +62,7 @@ type RoutingGateway struct {
 	MinACD      time.Duration
 	SuspendPoor bool
 	Pool        CallerPool
+	Spread      time.Duration // of MaxDuration
 
 	// What the state keeps, and no [Put] changes.
 	Live         uint32
@@ -73,6 +74,7 @@ type RoutingGateway struct {
 	Registration Registration
 	ASRBreaker   route.Breaker
 	ACDBreaker   route.Breaker
+	Stall        route.Stall
 	NextProbe    Time // when it gets its rank back for one call, if a breaker has tripped
 }
 
@@ -118,6 +120,7 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 37, "group", &g.Group, gatewayGroupRef, "Gateway group whose limits it shares").VOS("gatewayGroups").Since(levelGroups)
 	schema.Add(d, 38, "reserve", &g.Reserve, callCount, "Lines of its group that it leaves free for the other gateways").Since(levelGroups)
 	schema.Add(d, 39, "time_rules", &g.TimeRules, timeRuleRefs, "What is different at some hours; the first that applies counts").Since(levelGroups)
+	schema.Add(d, 40, "duration_spread", &g.Spread, schema.Duration, "Calls are cut at a random time up to so long before max_duration").Since(levelReports)
 	d.Group("routing")
 	schema.Add(d, 60, "prefixes", &g.Prefixes, prefixList, "Callees that it takes; the empty prefix (any) is every callee").Common().VOS("prefix")
 	schema.Add(d, 61, "mode", &g.Mode, prefixMode, "Whether shorter prefixes are tried when this one cannot deliver").VOS("prefixStyle")
@@ -162,6 +165,7 @@ func (g *RoutingGateway) fields(c *wire.Codec) {
 	wire.Add(&x, 2, &g.ASRBreaker, route.WireBreaker)
 	wire.Add(&x, 3, &g.ACDBreaker, route.WireBreaker)
 	wire.Add(&x, 4, &g.NextProbe, wire.Int)
+	wire.Add(&x, 5, &g.Stall, route.WireStall)
 	x.End()
 }
 
@@ -172,6 +176,8 @@ func (g *RoutingGateway) admit(s *State, old *RoutingGateway) Result {
 		return invalid("account", "%q is no vendor", g.Account)
 	case len(g.Addrs) == 0 && g.Host == "":
 		return invalid("addrs", "an address or a host name")
+	case g.Spread > 0 && g.Spread >= g.MaxDuration:
+		return invalid("duration_spread", "%s: it has to be shorter than max_duration", g.Spread)
 	case err != nil:
 		return refuse(Invalid, clip(err.Error()))
 	}
@@ -233,5 +239,5 @@ func (s *State) gatewayHealth(b *GatewayHealth) Result {
 }
 
 func (g *RoutingGateway) resetBreakers() {
-	g.ASRBreaker, g.ACDBreaker = route.Breaker{}, route.Breaker{}
+	g.ASRBreaker, g.ACDBreaker, g.Stall = route.Breaker{}, route.Breaker{}, route.Stall{}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tandem/fsm/fraud"
+	"tandem/fsm/numtable"
 	"tandem/fsm/route"
 )
 
@@ -51,6 +52,12 @@ type indexes struct {
 	watch      watch
 	meters     schedule[dueKey[meterKey], struct{}] // each once, by its review
 	trail      int                                  // bytes of records in the audit trail
+
+	numberBytes  int              // of all number tables
+	areas        claims           // by prefix
+	aliases      claims           // phones by their further numbers
+	plansToPhone map[string]plans // of the phones that have any
+	sketch       schedule[dueKey[uint32], struct{}]
 
 	subscriptions map[string][]string                 // of an account, in order of use
 	bookings      schedule[dueKey[Subject], struct{}] // of subscriptions and phones
@@ -159,6 +166,12 @@ func (s *State) reindexRouting() {
 	s.calls.each(func(_ CallID, c *Call) { s.ix.usePooled(c) })
 	s.ix.meters.order = byDue(meterKey.compare)
 	s.meters.each(func(k meterKey, m *meter) { s.ix.meters.push(dueKey[meterKey]{m.Review, k}, struct{}{}) })
+	s.ix.areas, s.ix.aliases, s.ix.plansToPhone = claims{}, claims{}, map[string]plans{}
+	s.areas.each(func(id string, a *Area) { s.ix.areas.replace(id, nil, a.Prefixes) })
+	s.phones.each(func(_ string, p *Phone) { s.ix.reachPhone(p, nil) })
+	s.numberChunks.each(func(_ chunkKey, c *numtable.Chunk) { s.ix.numberBytes += len(*c) })
+	s.ix.sketch.order = byDue(cmp.Compare[uint32])
+	s.sketch.each(func(n uint32, p *fraud.SketchPage) { s.ix.sketch.push(dueKey[uint32]{Time(p.Until), n}, struct{}{}) })
 }
 
 // add enters a live call; remove takes it out, and has to see it as add did.

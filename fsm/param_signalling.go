@@ -49,6 +49,10 @@ func sipParameters() []Parameter {
 			Name: "TRUSTED_NETWORKS", Kind: ParameterNetworks, Optional: true, Default: None,
 			About: "networks whose unknown sources get an answer", field: func(p *Params) any { return &p.TrustedNetworks },
 		},
+		Parameter{
+			Name: "MEDIA_DENIED_NETWORKS", Kind: ParameterNetworks, Optional: true, Default: None, Since: levelReports,
+			About: "networks that no media is sent to: SDP that names them is refused", field: func(p *Params) any { return &p.DeniedMedia },
+		},
 		onOff("SS_TCP_CLOSE_RESET", "0", "",
 			"close TCP connections by RST instead of FIN",
 			func(p *Params) any { return &p.ResetTCP }),

@@ -52,6 +52,7 @@ type Params struct {
 	QualityCalls      uint32        // ROUTE_QUALITY_CALLS
 	DestinationDigits uint32        // ROUTE_DESTINATION_DIGITS
 	ProbeEvery        time.Duration // ROUTE_PROBE_INTERVAL
+	StallTime         time.Duration // ROUTE_STALL_TIME
 	BaseCurrency      string
 
 	SessionExpires  time.Duration // SS_SIP_SESSION_TTL
@@ -65,6 +66,7 @@ type Params struct {
 	OptionsMisses   uint32
 	ReplyUnknown    bool // SS_REPLY_UNAUTHORIZED
 	TrustedNetworks []Prefix
+	DeniedMedia     []Prefix      // MEDIA_DENIED_NETWORKS
 	ResetTCP        bool          // SS_TCP_CLOSE_RESET
 	Realm           string        // SIP_REALM
 	LongestBinding  time.Duration // SS_ENDPOINT_EXPIRE

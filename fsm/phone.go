@@ -40,6 +40,9 @@ type Phone struct {
 	MonthlyFee  billing.Amount
 	MonthlyMin  billing.Amount
 	MonthlyMax  billing.Amount
+	Aliases     []string // further numbers, sorted
+	// The dial plans of calls to it.
+	InboundCallerPlan, InboundCalleePlan []Transform
 
 	// What the state keeps, and no [Put] changes.
 	LiveIn     uint32
@@ -51,6 +54,7 @@ type Phone struct {
 
 var (
 	contactCount = schema.Integer[uint8]("contacts", 0, maxContacts)
+	aliasList    = schema.List(digitText, maxAliases).Normalised(number.List)
 	phoneSecrets = schema.Secret(func(c *wire.Codec, v *[]Secret) { wire.Slice(c, v, maxSecrets, each) }, func(v *[]Secret) bool { return len(*v) > 0 })
 )
 
@@ -72,6 +76,7 @@ func (p *Phone) Describe(d *schema.Description) {
 	schema.Add(d, 2, "rate_table", &p.RateTable, rateTableRef, "What its calls cost").Billing().Default("the account's").VOS("feeRateGroup")
 	schema.Add(d, 3, "user", &p.User, nameText, "Whom it authenticates as").Default("its number").Billing()
 	schema.Add(d, 4, "password", &p.Secrets, phoneSecrets, "At least 8 characters, and not its number; only digests for SIP_REALM are kept").Common().Billing()
+	schema.Add(d, 5, "aliases", &p.Aliases, aliasList, "Further numbers (DID) that ring it, and that it may show as caller").Billing().Since(levelReports)
 	d.Group("money")
 	schema.Add(d, 20, "monthly_fee", &p.MonthlyFee, moneyAmount, "Charged at the start of each month").Billing().VOS("monthlyRentFee").Since(levelGroups)
 	schema.Add(d, 21, "monthly_min", &p.MonthlyMin, moneyAmount, "What its calls of a whole month fall short of it is charged at the end").Billing().Since(levelGroups)
@@ -89,6 +94,8 @@ func (p *Phone) Describe(d *schema.Description) {
 	schema.Add(d, 61, "deny_routes", &p.DenyRoutes, schema.Bool, "Routes names those that it may not use")
 	schema.Add(d, 62, "route_groups", &p.RouteGroups, gatewayGroupRefs, "Gateway groups whose members count as named in routes").Since(levelGroups)
 	schema.Add(d, 63, "route_order", &p.Order, routeOrder, "Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share").Default("ROUTE_ORDER").Since(levelGroups)
+	schema.Add(d, 64, "inbound_caller_plan", &p.InboundCallerPlan, dialPlan, "How the caller is rewritten in calls to it, such as 44:0").Since(levelReports)
+	schema.Add(d, 65, "inbound_callee_plan", &p.InboundCalleePlan, dialPlan, "How the callee is rewritten in calls to it").Since(levelReports)
 	describeLeg(d, &p.Media, &p.Source, &p.NAT, &p.Rules, &p.Profile)
 }
 
@@ -116,6 +123,8 @@ type Secret struct {
 const (
 	maxPhones       = 1_000_000
 	maxSecrets      = 8
+	maxAliases      = 1000 // of one phone
+	maxAllAliases   = 1_000_000
 	defaultContacts = 10
 	maxContacts     = 32 // of one phone
 )
@@ -159,7 +168,7 @@ func (s *State) inside(d *decision) bool {
 	if d.phone == nil || s.set.PriceInside {
 		return false
 	}
-	callee := s.phones.get(d.callee)
+	callee := s.calledPhone(d.callee)
 	return callee != nil && callee.Account == d.phone.Account
 }
 
@@ -182,7 +191,10 @@ func (p *Phone) admit(s *State, old *Phone) Result {
 			return invalid("password", "%d bytes for %q: want MD5 or SHA-256", len(k.HA1), k.Algorithm)
 		}
 	}
-	plans, err := compilePlans(&p.Rules, false)
+	if r := s.checkAliases(p); r.Code != OK {
+		return r
+	}
+	plans, err := p.compile()
 	if err != nil {
 		return refuse(Invalid, clip(err.Error()))
 	}
@@ -198,6 +210,7 @@ func (p *Phone) admit(s *State, old *Phone) Result {
 	}
 	s.ix.users[p.user()] = p.Number
 	s.ix.plansIn[id] = plans
+	s.ix.reachPhone(p, old)
 	s.admitMonth(p, old)
 	return Result{}
 }
@@ -209,6 +222,7 @@ func (p *Phone) release(s *State) Result {
 	}
 	delete(s.ix.users, p.user())
 	delete(s.ix.plansIn, phonePrefix+p.Number)
+	s.ix.reachPhone(&Phone{Number: p.Number}, p)
 	return Result{}
 }
 
@@ -227,6 +241,7 @@ func (s *State) findPhone(d *decision, p *Phone) {
 		d.refuse(CalleeBusy, "phone %s: %d calls", p.Number, p.LiveIn+p.LiveOut)
 		return
 	}
+	caller, callee := s.ix.plansToPhone[p.Number].apply(d.call, "inbound", d.caller, d.callee)
 	for _, b := range s.reachable(p.Number) {
 		to := Egress{
 			Gateway: phonePrefix + p.Number, Via: b.Flow.Via, Source: p.Source, NAT: p.NAT, Media: p.Media,
@@ -235,7 +250,7 @@ func (s *State) findPhone(d *decision, p *Phone) {
 		if !b.Flow.Peer.IsZero() {
 			to.Addrs = []Addr{b.Flow.Peer}
 		}
-		d.routes = append(d.routes, Candidate{Egress: &to, Caller: d.caller, Callee: p.Number})
+		d.routes = append(d.routes, Candidate{Egress: &to, Caller: caller, Callee: callee})
 		if len(d.routes) == maxCandidates {
 			break
 		}

@@ -50,9 +50,30 @@ func (s *State) destination(callee string) string {
 func (s *State) measureFailures(c *Call, next int, attempts []Attempt) {
 	for i := int(c.Candidate); i < next; i++ {
 		k := &c.Candidates[i]
-		if a := lastAttempt(attempts, k.Gateway); a != nil {
-			s.measureAttempt(c, k, route.OutcomeOf(a.Status, a.PDD > 0), a)
+		a := lastAttempt(attempts, k.Gateway)
+		if a == nil {
+			continue
 		}
+		s.measureAttempt(c, k, route.OutcomeOf(a.Status, a.PDD > 0), a)
+		switch g := s.routings.edit(k.Gateway); {
+		case g == nil || s.head.Level < levelReports:
+		case a.Status/100 == 3 && k.Profile.Redirect != RedirectFail: // a redirect server has done its job
+			g.Stall = route.Stall{}
+		case i > int(c.Candidate): // it was dialled without a commit
+			s.attempted(g)
+		}
+	}
+}
+
+// attempted notes that a call was sent to a gateway. For a demoted one it was the trial call.
+func (s *State) attempted(g *RoutingGateway) {
+	if s.set.StallTime > 0 && s.head.Level >= levelReports {
+		g.Stall.Attempt(s.set.QualityCalls, s.set.StallTime, int64(s.now))
+	} else {
+		g.Stall = route.Stall{}
+	}
+	if g.MinASR > 0 || g.MinACD > 0 || g.Stall.Tripped {
+		g.NextProbe = s.now.Add(s.set.ProbeEvery)
 	}
 }
 
@@ -108,12 +129,18 @@ func (s *State) measure(c *Call, k *Candidate, counts *route.Counts) {
 
 // judgeGateway shows one attempt, or the end of one call, to the breakers of a gateway.
 func (s *State) judgeGateway(c *Call, id string, counts *route.Counts) {
-	switch g := s.routings.get(id); {
-	case g == nil:
+	g := s.routings.edit(id)
+	if g == nil {
+		return
+	}
+	if counts.Outcomes[route.Answered] > 0 {
+		g.Stall = route.Stall{}
+	}
+	switch {
 	case counts.Ended > 0 && g.MinACD > 0:
-		s.routings.edit(id).ACDBreaker.Observe(int64(counts.Talk), int64(g.MinACD), s.set.QualityCalls, int64(s.now))
+		g.ACDBreaker.Observe(int64(counts.Talk), int64(g.MinACD), s.set.QualityCalls, int64(s.now))
 	case counts.Ended == 0 && g.MinASR > 0 && int64(c.Started) >= g.ASRBreaker.Since: // older calls say nothing about a recovery
-		s.routings.edit(id).ASRBreaker.Observe(int64(counts.ASR()), int64(g.MinASR), s.set.QualityCalls, int64(s.now))
+		g.ASRBreaker.Observe(int64(counts.ASR()), int64(g.MinASR), s.set.QualityCalls, int64(s.now))
 	}
 }
 
@@ -132,6 +159,8 @@ func (g *RoutingGateway) tripped() route.Reason {
 		return route.LowASR
 	case g.ACDBreaker.Tripped():
 		return route.LowACD
+	case g.Stall.Tripped:
+		return route.Stalled
 	}
 	return route.Usable
 }

@@ -224,7 +224,7 @@ func (s *State) ContainsNumber(set Subject, n string) bool {
 		return s.listed(set.ID, n)
 	}
 	g := s.groups.get(set.ID)
-	return g != nil && g.has(n)
+	return g != nil && s.inGroup(g.ID, n)
 }
 
 // EachCall visits all live calls in no particular order. They must not be changed or kept.
@@ -265,7 +265,7 @@ func (s *State) Ingress(from Addr, callee string) (MappingGateway, bool) {
 // Blocked returns the entry of the dynamic blacklist that would refuse a call
 // of an account, for early refusal.
 func (s *State) Blocked(account, caller, callee string, at Time) (BlacklistEntry, bool) {
-	if s.listed(listWhite, caller) || s.listed(listWhite, callee) || s.listed(listEmergency, callee) {
+	if s.listed(listWhite, caller) || s.listed(listWhite, callee) || s.Emergency(callee) {
 		return BlacklistEntry{}, false
 	}
 	for _, k := range []struct {

@@ -31,6 +31,8 @@ type Entity struct {
 
 // entities stand behind those that they refer to, where that is possible.
 var entities = []Entity{
+	numberTableEntity,
+	areaEntity,
 	numberGroupEntity,
 	numberListEntity,
 	calendarEntity,
@@ -45,6 +47,7 @@ var entities = []Entity{
 	timeRuleEntity,
 	routingEntity,
 	mappingEntity,
+	lookupEntity,
 	phoneEntity,
 	packageEntity,
 	subscriptionEntity,

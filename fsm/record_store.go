@@ -12,6 +12,7 @@ type store interface {
 	put(*State, *Put) Result
 	edit(s *State, id string) Record
 	remove(s *State, id string) Result
+	usage(*State) (used, most int)
 }
 
 // catalogue is the part of a store that changes nothing.
@@ -81,10 +82,12 @@ func (t tableStore[V, P]) each(s *State, f func(string, Record)) {
 	t.table(s).each(func(id string, v *V) { f(id, P(v)) })
 }
 
+func (t tableStore[V, P]) usage(s *State) (used, most int) { return t.table(s).len(), t.limit }
+
 func (t tableStore[V, P]) put(s *State, b *Put) Result {
 	about, records := b.Record.Subject(), t.table(s)
 	if level := b.level(); level > s.head.Level {
-		return refuse(Unsupported, fmt.Sprintf("this needs feature level %d, %d is in force", level, s.head.Level))
+		return s.needsLevel(level)
 	}
 	if err := t.valid(about.ID); err != nil {
 		return invalid(about.Kind.Entity().Key, "%v", err)
@@ -151,6 +154,10 @@ func (t tableStore[V, P]) remove(s *State, id string) Result {
 	t.table(s).remove(id)
 	s.event(Event{Kind: EventConfig, ID: id})
 	return Result{}
+}
+
+func (s *State) needsLevel(level uint16) Result {
+	return refuse(Unsupported, fmt.Sprintf("this needs feature level %d, %d is in force", level, s.head.Level))
 }
 
 func notFound(about Subject) Result { return refuse(NotFound, fmt.Sprintf("%s is not there", about)) }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"tandem/billing"
 	"tandem/fsm/fraud"
+	"tandem/fsm/numtable"
 	"tandem/fsm/route"
 )
 
@@ -84,6 +85,11 @@ type State struct {
 	exchangeRates table[string, ExchangeRate]
 	fraudRules    table[string, FraudRule]
 	networkLists  table[string, NetworkList]
+	numberTables  table[string, NumberTable]
+	numberChunks  table[chunkKey, numtable.Chunk]
+	areas         table[string, Area]
+	lookups       table[string, Lookup]
+	sketch        table[uint32, fraud.SketchPage]
 	activities    table[watchKey, fraud.Activity]
 	incidents     table[watchKey, Incident]
 

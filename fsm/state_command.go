@@ -255,6 +255,10 @@ func (s *State) administer(cmd *Command) Result {
 	case *Compare:
 		s.comparing = true
 		return Result{}
+	case *ImportNumbers:
+		return s.importNumbers(b)
+	case *ActivateNumbers:
+		return s.activateNumbers(b)
 	case *ImportRates:
 		return s.importRates(b)
 	case *ActivateRates:

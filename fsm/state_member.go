@@ -281,6 +281,10 @@ func (s *State) raiseLevel(b *RaiseFeatureLevel) Result {
 	if b.Level > Level {
 		return refuse(Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, Level))
 	}
-	s.head.Level = b.Level
+	before := s.head.Level
+	if s.head.Level = b.Level; before < levelReports && b.Level >= levelReports {
+		s.addDefaultFraudRule()
+		s.reindexFraud() // callers are counted in another form
+	}
 	return Result{}
 }

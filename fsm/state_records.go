@@ -8,6 +8,7 @@ import (
 	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/fraud"
+	"tandem/fsm/numtable"
 )
 
 // recordKind numbers the records of a snapshot and of the state's hash. Numbers
@@ -65,6 +66,11 @@ const (
 	recordAlarmEvent
 	recordDelivery
 	recordAlarmTotals
+	recordNumberTable
+	recordNumberChunk
+	recordArea
+	recordLookup
+	recordSketchPage
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -166,6 +172,16 @@ func (s *State) buildRouting() {
 		kind: recordIncident, key: (*watchKey).fields, value: (*Incident).fields, order: watchKey.compare,
 	})
 	s.networkLists = addTable(s, text(recordNetworkList, (*NetworkList).fields))
+	s.numberTables = addTable(s, text(recordNumberTable, (*NumberTable).fields))
+	s.numberChunks = addTable(s, shape[chunkKey, numtable.Chunk]{
+		kind: recordNumberChunk, key: (*chunkKey).fields, value: numberChunk, order: chunkKey.compare,
+	})
+	s.areas = addTable(s, text(recordArea, (*Area).fields))
+	s.lookups = addTable(s, text(recordLookup, (*Lookup).fields))
+	s.sketch = addTable(s, shape[uint32, fraud.SketchPage]{
+		kind: recordSketchPage, value: (*fraud.SketchPage).Fields, order: cmp.Compare[uint32],
+		key: func(n *uint32, c *wire.Codec) { c.U32(n) },
+	})
 }
 
 // addTable makes a table that is part of the state's hash and snapshots.

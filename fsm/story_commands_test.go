@@ -193,6 +193,8 @@ var commands = map[string]func(*story, words) fsm.Body{
 		}
 		return &fsm.PutBlacklistEntry{BlacklistEntry: b, For: w.duration("for"), Forever: w.has("forever")}
 	},
+	"numbers": importNumbers,
+	"use":     activateNumbers,
 	"token": func(_ *story, w words) fsm.Body {
 		return &fsm.Put{Record: &fsm.Token{ID: w.at(1), Role: w.text("role", "viewer")}}
 	},
@@ -203,7 +205,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.StartCall{
 			Call: call(w.at(1)), Source: w.addr("from", "192.0.2.10:5060"), SourceVia: "udp",
 			Caller: w.text("caller", "442079460001"), Callee: w.text("callee", "4915112345"), SIPCallID: w.at(1) + "@caller",
-			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), Ingress: w.text("ingress", ""),
+			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), Ingress: w.text("ingress", ""), Answers: w.answers(),
 		}
 	},
 	"ring": func(p *story, w words) fsm.Body {

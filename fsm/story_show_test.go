@@ -13,6 +13,8 @@ import (
 
 // shows print parts of the state.
 var shows = map[string]func(*story, words) string{
+	"try":       tryCallees,
+	"questions": showQuestions,
 	"cdr": func(p *story, _ words) string {
 		var b strings.Builder
 		for _, r := range p.cdrs {

@@ -39,6 +39,9 @@ const (
 	SubjectChannel
 	SubjectAlarmRule
 	SubjectAlarm
+	SubjectNumberTable
+	SubjectArea
+	SubjectLookup
 	subjectKinds // one more than the last
 )
 

@@ -117,7 +117,7 @@ func inBubble(t *testing.T, body func(w *world)) {
 		w := &world{T: t, net: newMemory()}
 		relay, err := New(Config{
 			IP: netip.MustParseAddr(service), Ports: PortRange{20000, 20099}, Listen: w.net.listen,
-			Denied: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
+			Denied: netip.MustParsePrefix("192.0.2.0/24").Contains,
 		})
 		if err != nil {
 			t.Fatal(err)

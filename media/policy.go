@@ -3,7 +3,6 @@ package media
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 )
 
 // minPort is the lowest port that media may use: below it live services that a
@@ -47,8 +46,13 @@ func (r *Relay) checkDestination(addr netip.AddrPort) error {
 		return deny("loopback")
 	case ip.IsLinkLocalUnicast():
 		return deny("link-local")
-	case slices.ContainsFunc(r.cfg.Denied, func(p netip.Prefix) bool { return p.Contains(ip) }):
+	case r.denies(ip):
 		return deny("denied network")
 	}
 	return nil
+}
+
+// denies reports an address of [Config.Denied] that is no service address.
+func (r *Relay) denies(ip netip.Addr) bool {
+	return r.cfg.Denied != nil && r.cfg.Denied(ip) && !r.bound(ip).IsValid()
 }

@@ -35,9 +35,9 @@ type Config struct {
 	// and the zero value for others. It is called for packets and must not block. nil:
 	// the relay knows its own alone.
 	Ours func(netip.Addr) netip.Addr
-	// Denied lists prefixes that media is never sent to, such as the cluster's
-	// own and management networks.
-	Denied []netip.Prefix
+	// Denied reports an address that media is never sent to, such as one of the cluster's
+	// own or of a management network. It may be nil.
+	Denied func(netip.Addr) bool
 	// Rand returns a number in [0,n) and chooses ports; nil means math/rand/v2.
 	Rand func(n int) int
 	// Logger receives warnings; nil discards.

@@ -167,7 +167,7 @@ func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, 
 
 // acceptRTP applies the source rule and tells the owner what was learned.
 func (s *Session) acceptRTP(l *leg, side Side, src netip.AddrPort, ssrc uint32, now time.Duration) bool {
-	if !l.known {
+	if !l.known || l.remote.Source == SourceAny && !l.rtp.peer.IsValid() && s.relay.denies(src.Addr()) {
 		return false
 	}
 	switch l.rtp.accept(src, ssrc, now) {

@@ -54,7 +54,7 @@ func (n *Node) leased() bool    { return n.cluster.Lease() }
 func (n *Node) listenerConfig() listener.Config {
 	return listener.Config{
 		Network: n.opts.Network, Port: n.opts.SIP.Port, TCP: n.opts.SIP.TCP, Calls: n.calls, Movers: n.makeMovers(),
-		Media:    media.Config{Ports: n.opts.Media, Ours: n.boundAt, Denied: n.opts.Denied, Logger: n.log},
+		Media:    media.Config{Ports: n.opts.Media, Ours: n.boundAt, Denied: n.deniesMedia, Logger: n.log},
 		Endpoint: n.newEndpoint, Leased: n.leased, ResetTCP: n.resetsTCP, Logger: n.log,
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"tandem/node/call"
 	"tandem/node/datadir"
 	"tandem/node/gateways"
+	"tandem/node/lookup"
 	"tandem/node/phones"
 	"tandem/node/replica"
 	"tandem/sip"
@@ -43,9 +44,10 @@ func (n *Node) openCalls() error {
 	if err != nil {
 		return err
 	}
+	n.lookups = lookup.New(n.replica, n.vault)
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: datadir.Derive(n.opts.Secret, "identifiers"),
-		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n,
+		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n, Lookups: n.lookups,
 		Serving: n.failover.TakesCalls, Refused: n.refused, Confirm: n.confirmer.Confirm, StandIn: n.failover.StandIn, PublicHost: n.publicHost,
 		PeerDown: n.gateways.Check.PeerDown, Resolve: n.gateways.Resolve, Find: n.gateways.Find,
 		Belongs: n.gateways.Belongs, Reaches: n.reaches, Leaves: n.gateways.Leaves, Login: n.gateways.Login, Params: n.gateways.Params,

@@ -25,6 +25,9 @@ func (n *Node) openAPI() error {
 		Ready: n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
 	cfg.MediaStats = rtp.Of
+	if n.gateways != nil {
+		cfg.Lookups, cfg.Ping = n.lookups.Answers, n.gateways.Ping
+	}
 	if n.opts.Faults != nil {
 		cfg.Chaos = n.opts.Faults
 	}
@@ -58,7 +61,7 @@ func (n *Node) sources() metrics.Sources {
 	}
 	s.Alarms = n.alarms.All
 	if n.gateways != nil {
-		s.Health = n.gateways.Check
+		s.Health, s.Lookups = n.gateways.Check, n.lookups.Counts
 	}
 	if n.phones != nil {
 		s.Phones = n.phones.Stats()

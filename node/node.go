@@ -44,6 +44,7 @@ import (
 	"tandem/node/gateways"
 	"tandem/node/health"
 	"tandem/node/listener"
+	"tandem/node/lookup"
 	"tandem/node/phones"
 	"tandem/node/replica"
 	"tandem/node/stats"
@@ -181,6 +182,7 @@ type Node struct {
 	listeners *listener.Set
 	failover  *failover.Agent
 	gateways  *gateways.Directory // nil: a witness
+	lookups   *lookup.Client
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // service addresses and their public names, with where they are bound
 	leaderless atomic.Bool                               // no leader is known: a UDP caller hears nothing yet
@@ -324,6 +326,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.calls != nil {
 		edge.run("calls", n.calls.Run)
 		edge.run("gateway checks", n.gateways.Check.Run)
+		edge.run("lookups", n.lookups.Run)
 		if n.gateways.Names != nil {
 			edge.run("gateway names", n.gateways.Names.Run)
 		}

@@ -3,6 +3,9 @@ package node
 import (
 	"net/netip"
 	"slices"
+
+	"tandem/fsm"
+	"tandem/node/replica"
 )
 
 // reaches says whether signalling may go to an address that a peer has named in a Contact or a
@@ -35,4 +38,10 @@ func (n *Node) onLoopback() bool {
 func isPublic(ip netip.Addr) bool {
 	shared := netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64, 0, 0}), 10)
 	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !shared.Contains(ip)
+}
+
+// deniesMedia reports an address of the cluster's own, or one of MEDIA_DENIED_NETWORKS.
+func (n *Node) deniesMedia(to netip.Addr) bool {
+	return slices.ContainsFunc(n.opts.Denied, func(p netip.Prefix) bool { return p.Contains(to) }) ||
+		slices.ContainsFunc(n.gateways.Params().DeniedMedia, func(p fsm.Prefix) bool { return replica.Prefix(p).Contains(to) })
 }

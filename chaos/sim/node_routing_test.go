@@ -120,16 +120,16 @@ func TestLeastCost(t *testing.T) {
 // returns by itself, and every call is answered.
 func TestPoorCarrier(t *testing.T) {
 	const breaks, mends, calls = 15 * time.Second, 75 * time.Second, 3 * 150
-	for name, status := range map[string]int{"refuses": 503, "only rings": 180} {
+	for name, tc := range map[string]struct{ status, minASR int }{"refuses": {503, 0}, "only rings": {180, 0}, "below its ASR": {503, 30}} {
 		t.Run(name, func(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				m := newMarket(t, seed)
 				defer m.finish()
 				begun := time.Now()
-				cheap := fsm.RoutingGateway{ID: "cheap", MinASR: 30, Ring: 15 * time.Second, Profile: fsm.Profile{AfterRing: fsm.SwitchOn}}
+				cheap := fsm.RoutingGateway{ID: "cheap", MinASR: uint32(tc.minASR), Ring: 15 * time.Second, Profile: fsm.Profile{AfterRing: fsm.SwitchOn}}
 				m.carrier(cheap, cent, func(string) int {
 					if since := time.Since(begun); since >= breaks && since < mends {
-						return status
+						return tc.status
 					}
 					return 0
 				})
@@ -156,13 +156,12 @@ func TestPoorCarrier(t *testing.T) {
 
 // TestTollFraud: a stolen trunk tries for 200 calls at once to 20 satellite numbers at
 // 0.50 a minute, beside a customer who calls such a number now and then. The leader dies
-// around the moment at which a rule without settings trips.
+// around the moment at which the rule that every cluster has trips.
 func TestTollFraud(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		m := newMarket(t, seed)
 		defer m.finish()
 		m.recorder.Promise(nil, chaos.Limits{Refusals: []int{403}, Cuts: true})
-		m.do(&fsm.Put{Record: &fsm.FraudRule{ID: "toll"}})
 		m.carrier(fsm.RoutingGateway{ID: "out"}, cent, nil)
 		m.customer("honest", sellPrice, load.CallersConfig{CPS: 3, Calls: 200, Talk: talkTime, Callee: func(n int) string {
 			return map[bool]string{true: "88160000001", false: "8613800138000"}[n%10 == 0]

@@ -183,11 +183,12 @@ func (a *app) root() *cobra.Command {
 	add("objects", a.applyCommand(), a.accountCommand(), a.gatewayCommand(), a.phoneCommand(), a.rateCommand(), a.calendarCommand(),
 		a.entityCommand(fsm.SubjectGatewayGroup), a.entityCommand(fsm.SubjectTimeRule), a.entityCommand(fsm.SubjectExchangeRate),
 		a.entityCommand(fsm.SubjectNumberList), a.entityCommand(fsm.SubjectNumberGroup),
+		a.numberTableCommand(), a.entityCommand(fsm.SubjectArea), a.entityCommand(fsm.SubjectLookup), a.numberCommand(),
 		a.packageCommand(), a.subscriptionCommand(), a.paramCommand(), a.userCommand(), a.tokenCommand(), a.auditCommand())
 	add("calls", a.callsCommand(), a.cdrCommand(), a.profitCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
 	add("objects", a.paymentCommand(), a.currencyCommand())
 	add("calls", a.reconcileCommand())
-	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList))
+	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList, a.networkImport()))
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())
 	add("node", a.clusterCommand())
 	add("node", a.entityCommand(fsm.SubjectAlarmRule), a.entityCommand(fsm.SubjectChannel))

@@ -127,6 +127,9 @@ func simulated(p render.Printer, s client.Simulation) string {
 	}
 	if s.Callee != "" {
 		line("numbers", "%s calls %s", cmp.Or(s.Caller, "anonymous"), s.Callee)
+		for _, l := range s.Lookups {
+			line("lookup", "%s", l)
+		}
 		if s.Routing != "" {
 			line("ported", "route and price follow %s", s.Routing)
 		}

@@ -53,6 +53,24 @@ func knownPrice(p *billing.Price) any {
 	return *p
 }
 
+func (a *app) gatewayPing() *cobra.Command {
+	cmd := &cobra.Command{Use: "ping ID", Args: cobra.ExactArgs(1), Short: "Send OPTIONS to each address of a routing gateway, from the asked node"}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		pings, err := c.PingGateway(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		type P = client.Ping
+		return render.List(a.printer(), pings.Items, []render.Column[P]{
+			col("NODE", func(p P) any { return p.Node }),
+			col("ADDRESS", func(p P) any { return p.Address }),
+			col("ANSWER", func(p P) any { return p.Answer }),
+			col("AFTER", func(p P) any { return p.Took.Duration().String() }),
+		})
+	})
+	return cmd
+}
+
 func (a *app) gatewayResume() *cobra.Command {
 	cmd := &cobra.Command{Use: "resume ID", Args: cobra.ExactArgs(1), Short: "End a carrier's Retry-After, or its demotion for poor quality"}
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {

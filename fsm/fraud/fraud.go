@@ -25,9 +25,8 @@ import (
 
 // Bounds of what is kept (RULES.md, rule 9). Below them counting is exact to the attempt. At a
 // bound the account with the most windows loses the one that was idle longest, so a flood of
-// random callers pushes out only its own. The error is one-sided: nobody is blocked early, and
-// a caller is forgotten only if more other numbers than its account's share of the bound have
-// called between two of its attempts.
+// random callers pushes out only its own. What that window had counted goes to [Windows.Spill],
+// and from there into a sketch ([SketchPage]).
 const (
 	// MaxWindows is how many windows one list has.
 	MaxWindows = 200_000
@@ -57,8 +56,9 @@ func (k Key) Compare(l Key) int {
 
 // Rule is what trips a list.
 type Rule struct {
-	Limit  uint32        // count that trips it; 0: off. At most MaxLimit.
-	Within time.Duration // length of the sliding window; 0: events count until they are reset
+	Limit   uint32        // count that trips it; 0: off. At most MaxLimit.
+	Within  time.Duration // length of the sliding window; 0: events count until they are reset
+	Spilled uint32        // events of the number at hand that count although its window lacks them
 }
 
 // Evidence is why a rule tripped: Count events within Within, the first and the last.
@@ -80,6 +80,8 @@ type Windows interface {
 	Window(Key) (Window, bool)
 	SetWindow(Key, Window)
 	DropWindow(Key)
+	// Spill takes the number of events that still count in a window that is evicted.
+	Spill(k Key, events int)
 }
 
 // start returns the time that an event has to be younger than to count at now.
@@ -99,8 +101,8 @@ func (r Rule) trips(count int) bool { return r.Limit > 0 && count >= int(r.limit
 // Try returns a window with one more event, and whether and why that trips the rule.
 func (r Rule) Try(before Window, at int64) (Window, Evidence, bool) {
 	w := before.Add(at, r.start(max(at, before.Last())))
-	if !r.trips(w.Len()) {
+	if !r.trips(w.Len() + int(r.Spilled)) {
 		return w, Evidence{}, false
 	}
-	return w, Evidence{Limit: r.limit(), Count: uint32(w.Len()), Within: r.Within, First: w.First(), Last: w.Last()}, true
+	return w, Evidence{Limit: r.limit(), Count: uint32(w.Len()) + r.Spilled, Within: r.Within, First: w.First(), Last: w.Last()}, true
 }

@@ -26,6 +26,7 @@ type store map[fraud.Key]fraud.Window
 func (s store) Window(k fraud.Key) (fraud.Window, bool) { w, ok := s[k]; return w, ok }
 func (s store) SetWindow(k fraud.Key, w fraud.Window)   { s[k] = w }
 func (s store) DropWindow(k fraud.Key)                  { delete(s, k) }
+func (s store) Spill(fraud.Key, int)                    {}
 func (s store) all() iter.Seq2[fraud.Key, fraud.Window] { return maps.All(s) }
 func caller(account string, n int) fraud.Key {
 	return fraud.Key{List: 1, Account: account, Number: fmt.Sprint(n)}

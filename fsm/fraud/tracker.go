@@ -51,6 +51,9 @@ func NewTracker(windows iter.Seq2[Key, Window]) *Tracker {
 	return t
 }
 
+// SetBounds replaces [MaxWindows] and [MaxEvents]. All replicas need the same ones.
+func (t *Tracker) SetBounds(windows, events int) { t.bounds = bounds{windows, events} }
+
 // Len returns how many windows and events there are.
 func (t *Tracker) Len() (windows, events int) { return t.windows, t.events }
 
@@ -101,7 +104,14 @@ func (t *Tracker) trim(ws Windows, q *queue, idle int64) {
 		t.dropOldest(ws, q)
 	}
 	for t.windows > t.bounds.windows || t.events > t.bounds.events {
-		t.dropOldest(ws, t.largest())
+		if 2*q.windows <= t.windows { // in a flood one account has most, and none has to be searched for
+			q = t.largest()
+		}
+		s, _ := q.oldest(ws)
+		w, _ := ws.Window(s.key)
+		if t.drop(ws, s.key, w); w.Last() > idle {
+			ws.Spill(s.key, w.since(idle).Len())
+		}
 		t.evicted++
 	}
 }

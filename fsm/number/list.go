@@ -104,10 +104,7 @@ func PermittedAs(allow, deny []string, dialled, rewritten string) bool {
 
 // Bare returns n without each * and #: the number that it may be for others.
 func Bare(n string) string {
-	if !strings.ContainsAny(n, "*#") {
-		return n
-	}
-	return strings.NewReplacer("*", "", "#", "").Replace(n)
+	return strings.ReplaceAll(strings.ReplaceAll(n, "*", ""), "#", "")
 }
 
 func permitted(allow, deny []string, n string) bool {

@@ -14,11 +14,15 @@ const (
 	GroupBusy
 	Out
 	Unreachable
+	Stalled
 	LowASR
 	LowACD
 	CallerForbidden
 	CalleeForbidden
 	LengthForbidden
+	AreaForbidden
+	PairForbidden
+	ForwarderForbidden
 	CallerBlocked
 	CalleeBlocked
 	NoClearingAccount
@@ -38,31 +42,35 @@ func (r Reason) String() string {
 		return "unknown"
 	}
 	return [...]string{
-		Usable:            "usable",
-		Disabled:          "disabled",
-		NotAllowed:        "not allowed for this ingress",
-		Closed:            "closed at this time",
-		LinesBusy:         "all lines busy",
-		CPSReached:        "calls per second reached",
-		GroupBusy:         "limit of its group reached",
-		Out:               "out of service",
-		Unreachable:       "does not answer OPTIONS",
-		LowASR:            "ASR below minimum",
-		LowACD:            "ACD below minimum",
-		CallerForbidden:   "caller forbidden",
-		CalleeForbidden:   "callee forbidden",
-		LengthForbidden:   "length of callee forbidden",
-		CallerBlocked:     "caller blacklisted",
-		CalleeBlocked:     "callee blacklisted",
-		NoClearingAccount: "no clearing account",
-		VendorExhausted:   "money with the vendor used up",
-		NoClearingRate:    "no clearing rate",
-		NoExchangeRate:    "no exchange rate",
-		RateTooHigh:       "clearing rate above maximum",
-		ProfitTooLow:      "profit below minimum",
-		Loss:              "would lose money (see --allow-loss)",
-		PoolBusy:          "no free number in its caller pool",
-		PlanFull:          "enough candidates before it",
+		Usable:             "usable",
+		Disabled:           "disabled",
+		NotAllowed:         "not allowed for this ingress",
+		Closed:             "closed at this time",
+		LinesBusy:          "all lines busy",
+		CPSReached:         "calls per second reached",
+		GroupBusy:          "limit of its group reached",
+		Out:                "out of service",
+		Unreachable:        "does not answer OPTIONS",
+		Stalled:            "connects no calls",
+		LowASR:             "ASR below minimum",
+		LowACD:             "ACD below minimum",
+		CallerForbidden:    "caller forbidden",
+		CalleeForbidden:    "callee forbidden",
+		LengthForbidden:    "length of callee forbidden",
+		AreaForbidden:      "area of callee forbidden",
+		PairForbidden:      "callee forbidden for this caller",
+		ForwarderForbidden: "forwarding number forbidden",
+		CallerBlocked:      "caller blacklisted",
+		CalleeBlocked:      "callee blacklisted",
+		NoClearingAccount:  "no clearing account",
+		VendorExhausted:    "money with the vendor used up",
+		NoClearingRate:     "no clearing rate",
+		NoExchangeRate:     "no exchange rate",
+		RateTooHigh:        "clearing rate above maximum",
+		ProfitTooLow:       "profit below minimum",
+		Loss:               "would lose money (see --allow-loss)",
+		PoolBusy:           "no free number in its caller pool",
+		PlanFull:           "enough candidates before it",
 	}[r]
 }
 

@@ -24,7 +24,7 @@ const (
 	MaxCandidates = 8
 	// MaxSkipped is how many gateways that were not chosen a selection names.
 	MaxSkipped = 64
-	// MaxMatched is how many gateways one selection looks at, longest prefix first.
+	// MaxMatched is how many gateways a selection that is not exhaustive looks at, longest prefix first.
 	MaxMatched = 256
 )
 

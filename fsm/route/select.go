@@ -16,6 +16,9 @@ type Query struct {
 	Serial uint64
 	// Explain also lists, as skipped, the gateways that rank behind a full plan.
 	Explain bool
+	// Exhaustive looks at all gateways that match. Otherwise the cheapest one, or the only one
+	// that the ingress may use, can be behind MaxMatched others.
+	Exhaustive bool
 }
 
 // Selection is the result of a search. Its zero value is ready; it may be
@@ -90,7 +93,7 @@ func (x *Index) collect(s *Selection, prefix string) (terminate bool) {
 		if s.seen[at] { // by a longer prefix
 			continue
 		}
-		if len(s.matches) == MaxMatched {
+		if len(s.matches) == MaxMatched && !s.query.Exhaustive || len(s.matches) > math.MaxUint16 {
 			return true
 		}
 		s.seen[at] = true

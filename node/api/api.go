@@ -34,6 +34,7 @@ import (
 	"tandem/node/api/client"
 	"tandem/node/cdr"
 	"tandem/node/console"
+	"tandem/node/health"
 	"tandem/node/stats"
 	"tandem/node/trace"
 	"tandem/node/vault"
@@ -82,6 +83,10 @@ type Config struct {
 	Traces   Traces       // nil: no messages are kept
 	Chaos    Breaker      // nil: this node is not to be broken on purpose
 	Vault    *vault.Vault // seals passwords towards gateways
+	// Lookups asks the servers of lookups what a call would; nil: none is asked.
+	Lookups func(context.Context, *fsm.StartCall) []fsm.LookupAnswer
+	// Ping sends OPTIONS to a gateway; nil: this node sends no SIP.
+	Ping func(context.Context, *fsm.RoutingGateway) ([]health.Ping, error)
 	// Now returns the present log time; nil: that of the last entry.
 	Now func() fsm.Time
 	// Ready says why the node takes no calls at the moment; nil: it does. A nil
@@ -133,8 +138,9 @@ func (c *Config) Validate() error {
 type server struct {
 	cfg          Config
 	log          *slog.Logger
-	limits       *limits // of tokens and users
-	portalLimits *limits // of accounts
+	limits       *limits       // of tokens and users
+	portalLimits *limits       // of accounts
+	numberImport chan struct{} // capacity 1: one file of numbers is in memory at a time
 	turns        turns
 	replaying    sync.Mutex // one dry run of the blacklist at a time
 
@@ -166,6 +172,7 @@ func New(cfg Config) (http.Handler, error) {
 		cfg: cfg, log: cfg.Logger, turns: newTurns(), editors: map[fsm.SubjectKind]editor{},
 		limits:        newLimits(maxRate, maxBurst),
 		portalLimits:  newLimits(portalRate, portalBurst),
+		numberImport:  make(chan struct{}, 1),
 		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
 		sourceSignIns: newLimits(rate.Every(sourceSignInEvery), signInBurst),
 		ownChanges:    newLimits(rate.Every(ownChangeEvery), signInBurst),

@@ -65,7 +65,9 @@ func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRu
 	}
 	for _, account := range slices.Sorted(maps.Keys(calls)) {
 		out.Body.Watched += len(calls[account])
-		if f := rule.Replay(calls[account]); f.At != 0 {
+		var replay func([]fsm.PastCall) fsm.Finding
+		s.cfg.State.View(func(st *fsm.State) { replay = st.Replayer(rule, account) })
+		if f := replay(calls[account]); f.At != 0 {
 			out.Body.Findings = append(out.Body.Findings, client.Finding{
 				Account: account, At: timeOf(fsm.Time(f.At)), Evidence: f.Evidence, Callee: f.Callee, Refused: f.Refused, Fees: f.Fees,
 			})

@@ -16,4 +16,5 @@ func (s *server) addNumberLists(api huma.API) {
 	resource[*fsm.NumberGroup, client.NumberGroupSettings, client.NumberGroup]{
 		server: s, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting},
 	}.serve(api)
+	s.addNumbers(api)
 }

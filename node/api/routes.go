@@ -23,6 +23,8 @@ func (s *server) addRoutes(api huma.API) {
 	huma.Register(api, op(http.MethodGet, "/routes/quality", "list-quality", "Compare routing gateways by their recent calls"), s.quality)
 	huma.Register(api, op(http.MethodPost, "/gateways/routing/{id}/resume", "resume-routing-gateway",
 		"End a Retry-After or a demotion for poor quality", client.RoleOperator, client.RoleRouting), s.resume)
+	huma.Register(api, op(http.MethodPost, "/gateways/routing/{id}/ping", "ping-routing-gateway",
+		"Send OPTIONS to each address of a gateway", client.RoleOperator, client.RoleRouting), s.ping)
 	routing := []string{client.RoleRouting}
 	resource[*fsm.GatewayGroup, client.GatewayGroupSettings, client.GatewayGroup]{
 		server: s, tag: "routes", roles: routing,
@@ -45,6 +47,31 @@ func (s *server) logTime(st *fsm.State) fsm.Time {
 
 func (s *server) resume(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &fsm.GatewayHealth{Gateway: in.ID})
+}
+
+func (s *server) ping(ctx context.Context, in *Named) (*page[client.Ping], error) {
+	about := fsm.Subject{Kind: fsm.SubjectRouting, ID: in.ID}
+	var g *fsm.RoutingGateway
+	s.cfg.State.View(func(st *fsm.State) { g, _ = st.Record(about).(*fsm.RoutingGateway) })
+	if g == nil {
+		return nil, missing(about)
+	}
+	if s.cfg.Ping == nil {
+		return nil, problem(http.StatusConflict, client.CodeElsewhere, "node %s sends no SIP", s.cfg.Node).hint("ask a full node")
+	}
+	pings, err := s.cfg.Ping(ctx, g)
+	if err != nil {
+		return nil, s.unavailable(err)
+	}
+	if len(pings) == 0 {
+		return nil, problem(http.StatusConflict, client.CodeConflict, "host %q of %s has no address", g.Host, about).hint("check the name, and the name servers of node %s", s.cfg.Node)
+	}
+	items := make([]client.Ping, len(pings))
+	for i, p := range pings {
+		answer := cmp.Or(map[int]string{0: "not sent", 408: "none"}[p.Status], fmt.Sprint(p.Status))
+		items[i] = client.Ping{Node: s.cfg.Node, Address: p.Addr.String(), Answer: answer, Took: client.Seconds(p.Took.Round(time.Microsecond))}
+	}
+	return listed(ctx, items, "", 0), nil
 }
 
 type listQuality struct {
@@ -98,16 +125,23 @@ func showMeasured(q *fsm.Quality) client.Measured {
 type simulate struct{ Body client.SimulateRequest }
 
 // simulate runs the state machine's own decision, for a call that arrives at this node now.
-func (s *server) simulate(_ context.Context, in *simulate) (out *object[client.Simulation], err error) {
+func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client.Simulation], err error) {
+	start := fsm.StartCall{SourceVia: "udp", Caller: in.Body.Caller, Callee: in.Body.Callee}
+	s.cfg.State.View(func(st *fsm.State) { err = identify(st, &in.Body, &start) })
+	if err != nil {
+		return nil, err
+	}
+	if s.cfg.Lookups != nil {
+		start.Answers = s.cfg.Lookups(ctx, &start)
+	}
 	s.cfg.State.View(func(st *fsm.State) {
-		now := s.logTime(st)
-		start := fsm.StartCall{SourceVia: "udp", Caller: in.Body.Caller, Callee: in.Body.Callee}
-		if err = identify(st, &in.Body, &start); err == nil {
-			x := st.Simulate(start, fsm.NodeID(s.cfg.Node), now)
-			out = &object[client.Simulation]{Index: st.Index(), Body: showSimulation(st, &x)}
-		}
+		x := st.Simulate(start, fsm.NodeID(s.cfg.Node), s.logTime(st))
+		out = &object[client.Simulation]{Index: st.Index(), Body: showSimulation(st, &x)}
 	})
-	return out, err
+	for _, a := range start.Answers {
+		out.Body.Lookups = append(out.Body.Lookups, a.String())
+	}
+	return out, nil
 }
 
 // identify makes a simulated call come from where one of the asked ingress would.

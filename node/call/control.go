@@ -17,6 +17,7 @@ import (
 	"tandem/fsm"
 	"tandem/media"
 	"tandem/node/alarm"
+	"tandem/node/lookup"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
@@ -134,6 +135,8 @@ type Config struct {
 	// Causes returns what the ingress of a call that the state machine refused makes of
 	// failures, see fsm.ParseCauses. nil, and "": nothing.
 	Causes func(refused *fsm.StartCall) string
+	// Lookups is asked before a call is proposed; nil: no server is.
+	Lookups *lookup.Client
 	// Backoff hears of a gateway's Retry-After. nil: it is ignored.
 	Backoff func(gateway string, d time.Duration)
 	// Refused hears of the calls that this node refused by itself, to be reported
@@ -245,7 +248,7 @@ func (c *Control) Stats() *Stats { return &c.stats }
 func (c *Control) Live() int { return int(c.live.Load()) }
 
 // Pending is the number of INVITEs that wait for their first commit.
-func (c *Control) Pending() int { return c.pending.all() + int(c.mailed.Load()) }
+func (c *Control) Pending() int { return max(c.pending.all()-c.lookingUp(), 0) + int(c.mailed.Load()) }
 
 // InDialog reports whether a message that has not been parsed carries a tag of ours, which
 // only the peers of a call can know.

@@ -348,7 +348,7 @@ func (s *shard) execute(call *Call, a action) {
 			a.update.tx.Cancel(a.headers...)
 		}
 	case submit:
-		c.cfg.Proposer.Submit(a.cmd, func(r fsm.Result, err error) {
+		c.submit(a.cmd, func(r fsm.Result, err error) {
 			s.post(item{id: id, ev: committed{result: r, err: err}, sure: true})
 		})
 	case store:

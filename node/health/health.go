@@ -286,3 +286,10 @@ func (c *Checker) turned(p Peer, down bool) {
 	}
 	c.publish()
 }
+
+// Ping is the outcome of one OPTIONS request that an operator has asked for.
+type Ping struct {
+	Addr   netip.AddrPort
+	Status int // 408: no answer; 0: this node could not send it
+	Took   time.Duration
+}

@@ -211,7 +211,7 @@ func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 	return false
 }
 
-// urgent reports a call to a number of the list "emergency", which no limit holds back,
+// urgent reports a call to an emergency number, which no limit holds back,
 // here as little as in the state machine.
 func (f *Filter) urgent(req *sip.Request) (urgent bool) {
 	uri, err := sip.ParseURI(req.URI)
@@ -222,10 +222,7 @@ func (f *Filter) urgent(req *sip.Request) (urgent bool) {
 	if err != nil {
 		return false
 	}
-	f.State.View(func(s *fsm.State) {
-		l, _ := s.NumberList("emergency")
-		urgent = number.Listed(l.Numbers, callee.Digits)
-	})
+	f.State.View(func(s *fsm.State) { urgent = s.Emergency(callee.Digits) })
 	return urgent
 }
 

@@ -3,6 +3,7 @@ package metrics
 import (
 	"tandem/node/call"
 	"tandem/node/health"
+	"tandem/node/lookup"
 	"tandem/node/phones"
 )
 
@@ -138,5 +139,11 @@ func (s *scrape) phones(p *phones.Stats) {
 		{"refused", p.Refused.Load()}, {"limited", p.Limited.Load()}, {"blocked", p.Blocked.Load()}, {"silenced", p.Silenced.Load()}, {"probe", p.Probes.Load()}, {"lost", p.Lost.Load()},
 	} {
 		s.add(PhoneEventsTotal, float64(e.n), e.name)
+	}
+}
+
+func (s *scrape) lookups(counts map[lookup.Outcome]uint64) {
+	for o, n := range counts {
+		s.add(LookupsTotal, float64(n), o.Lookup, o.Result)
 	}
 }

@@ -12,14 +12,16 @@ const maxGateways = 1000
 // state reads the replica. It looks up counts, not records, except gateways.
 func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	var n fsm.Counts
+	var bounds []fsm.Bound
 	var index uint64
 	var at fsm.Time
 	var mappings []fsm.MappingGateway
 	var routings []fsm.RoutingGateway
 	from.View(func(st *fsm.State) {
-		n, index, at = st.Counts(), st.Index(), st.At()
+		n, bounds, index, at = st.Counts(), st.Bounds(), st.Index(), st.At()
 		mappings, routings = st.MappingGateways("", maxGateways), st.RoutingGateways("", maxGateways)
 	})
+	s.bounds(bounds)
 	s.add(StateIndex, float64(index))
 	s.add(StateTime, float64(at)/1e6)
 	for kind, count := range map[string]int{
@@ -40,11 +42,8 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	for i := range routings {
 		g := &routings[i]
 		s.add(GatewayChannels, float64(g.Live), g.ID, "routing")
-		up := 1.0
-		if g.Disabled || g.OutUntil > at {
-			up = 0
-		}
-		s.add(GatewayUp, up, g.ID)
+		s.flag(GatewayUp, !g.Disabled && g.OutUntil <= at, g.ID)
+		s.flag(GatewayDemoted, g.Poor() != "", g.ID)
 		if g.Login.Register {
 			registered := 0.0
 			if g.Registration.Status == 200 {
@@ -118,5 +117,12 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 		"committed": n.Committed, "busy": n.Busy, "timeout": n.TimedOut, "retried": n.Retries,
 	} {
 		s.add(CommandsTotal, float64(count), result)
+	}
+}
+
+// bounds shows how near the state is to its limits.
+func (s *scrape) bounds(all []fsm.Bound) {
+	for _, b := range all {
+		s.add(StateBoundUsage, float64(b.Used)/float64(b.Most), b.Name)
 	}
 }

@@ -27,6 +27,7 @@ import (
 	"tandem/node/call"
 	"tandem/node/cdr"
 	"tandem/node/health"
+	"tandem/node/lookup"
 	"tandem/node/phones"
 	"tandem/node/stats"
 	"tandem/sip"
@@ -41,8 +42,9 @@ type Sources struct {
 	Admission *admission.Control
 	// Certificates says when those of the node end, by name; nil: it has none.
 	Certificates   func() map[string]time.Time
-	Health         *health.Checker // nil: a witness has none
-	Phones         *phones.Stats   // nil: a witness has none
+	Health         *health.Checker                  // nil: a witness has none
+	Lookups        func() map[lookup.Outcome]uint64 // nil: a witness has none
+	Phones         *phones.Stats                    // nil: a witness has none
 	CDRs           *cdr.Store
 	Stats          *stats.Store
 	SIP            func() []*sip.Stats    // of each service address
@@ -109,6 +111,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.from.Health != nil {
 		s.checks(c.from.Health)
 	}
+	if c.from.Lookups != nil {
+		s.lookups(c.from.Lookups())
+	}
 	if c.from.Phones != nil {
 		s.phones(c.from.Phones)
 	}
@@ -153,12 +158,12 @@ func (s *scrape) add(name string, value float64, labels ...string) {
 	s.out <- prometheus.MustNewConstMetric(s.descs[name], s.kinds[name], value, labels...)
 }
 
-func (s *scrape) flag(name string, on bool) {
+func (s *scrape) flag(name string, on bool, labels ...string) {
 	if on {
-		s.add(name, 1)
+		s.add(name, 1, labels...)
 		return
 	}
-	s.add(name, 0)
+	s.add(name, 0, labels...)
 }
 
 // Direction labels.

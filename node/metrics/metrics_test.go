@@ -23,6 +23,7 @@ import (
 	"tandem/node/call"
 	"tandem/node/cdr"
 	"tandem/node/health"
+	"tandem/node/lookup"
 	"tandem/node/phones"
 	"tandem/node/stats"
 	"tandem/sip"
@@ -69,6 +70,9 @@ func sources(t *testing.T) Sources {
 		Alarms: func() []alarm.Alarm {
 			return []alarm.Alarm{{Kind: alarm.Gateway, Subject: "out", Severity: alarm.Critical}}
 		},
+		Lookups: func() map[lookup.Outcome]uint64 {
+			return map[lookup.Outcome]uint64{{Lookup: "lrn", Result: "failed"}: 2}
+		},
 		Unacknowledged: func() map[string]uint64 { return map[string]uint64{"in": 3} },
 		Certificates:   func() map[string]time.Time { return map[string]time.Time{"sip": time.Unix(1, 0)} },
 		Media:          func() []media.Totals { return []media.Totals{{Packets: 4, PortsInUse: 2}, {Packets: 5}} },
@@ -89,6 +93,7 @@ func TestScrape(t *testing.T) {
 		`tandem_build_info{go=`, `tandem_sip_responses_total{class="2xx",dir="out"} 6`, `tandem_rtp_packets_total 9`,
 		`tandem_alarm{kind="gateway",severity="critical",subject="out"} 1`,
 		`tandem_rtp_ports{state="used"} 2`, `tandem_gateway_up{gateway="out"} 0`, `tandem_gateway_channels{gateway="out",role="routing"} 0`,
+		`tandem_state_bound_usage_ratio{bound="fraud_rule"} 0.03125`, `tandem_lookups_total{lookup="lrn",result="failed"} 2`,
 		`tandem_state_records{kind="account"} 1`, `tandem_state_time_seconds 1`, `tandem_outbox_depth 7`,
 		`tandem_refused_early_total{reason="unknown-source"} 1`, `go_goroutines`, `process_open_fds`,
 	} {

@@ -85,6 +85,12 @@ const (
 
 	// StateRecords is the records of the state machine, by kind.
 	StateRecords = "tandem_state_records"
+	// StateBoundUsage is the used fraction of each limit of the state.
+	StateBoundUsage = "tandem_state_bound_usage_ratio"
+	// GatewayDemoted is 1 while a routing gateway is demoted or suspended for its quality.
+	GatewayDemoted = "tandem_gateway_demoted"
+	// LookupsTotal counts the queries of lookups: answered, cached, failed or overloaded.
+	LookupsTotal = "tandem_lookups_total"
 	// StateIndex is the log index of the state.
 	StateIndex = "tandem_state_index"
 	// StateTime is log time, in seconds since 1970.
@@ -224,6 +230,9 @@ func all() []metric {
 		{PhoneEventsTotal, "Registrations, authentications and probes of phones.", counter, []string{"event"}},
 
 		{StateRecords, "Records of the state machine.", gauge, []string{"kind"}},
+		{StateBoundUsage, "Used fraction of a limit of the state.", gauge, []string{"bound"}},
+		{GatewayDemoted, "1 while a routing gateway is demoted or suspended for its quality.", gauge, []string{"gateway"}},
+		{LookupsTotal, "Queries of lookups for ported and blocked numbers.", counter, []string{"lookup", "result"}},
 		{StateIndex, "Log index of the state.", gauge, nil},
 		{StateTime, "Log time, in seconds since 1970.", gauge, nil},
 		{BlacklistEntries, "Entries of the dynamic blacklist.", gauge, nil},

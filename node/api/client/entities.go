@@ -9,10 +9,88 @@ import (
 	"tandem/fsm"
 )
 
+// NumberTableSettings is what operators decide about number tables.
+type NumberTableSettings struct {
+	Note string `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+}
+
+// Entity implements [Settings].
+func (NumberTableSettings) Entity() *fsm.Entity { return fsm.EntityNamed("number table") }
+
+// NumberTables returns a page of number tables in the order of their names.
+func (c *Client) NumberTables(ctx context.Context, q ObjectQuery) (List[NumberTable], error) {
+	return fetch[NumberTable](ctx, c, "/number-tables", q.values())
+}
+
+// NumberTable returns the number table of a name.
+func (c *Client) NumberTable(ctx context.Context, id string) (out NumberTable, r Receipt, err error) {
+	r, err = c.get(ctx, "/number-tables"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutNumberTable creates the number table of a name, or replaces all its settings.
+func (c *Client) PutNumberTable(ctx context.Context, id string, s NumberTableSettings, on ...Condition) (out NumberTable, r Receipt, err error) {
+	r, err = c.replace(ctx, "/number-tables"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchNumberTable changes some settings of the number table of a name.
+func (c *Client) PatchNumberTable(ctx context.Context, id string, p Patch, on ...Condition) (out NumberTable, r Receipt, err error) {
+	r, err = c.patch(ctx, "/number-tables"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteNumberTable removes the number table of a name, unless it is in use.
+func (c *Client) DeleteNumberTable(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("number table"), id)
+}
+
+// AreaSettings is what operators decide about areas.
+type AreaSettings struct {
+	Prefixes  []string `json:"prefixes" nullable:"false" maxItems:"4096" doc:"What its numbers begin with, from the country code on; of an emergency area, the whole numbers"`
+	Type      string   `json:"type,omitzero" enum:"fixed,mobile,toll-free,premium,satellite,emergency" doc:"Kind of service"`
+	Country   string   `json:"country,omitzero" maxLength:"64" doc:"Tells countries apart that share a country code, such as CA; default: its country code"`
+	Locations string   `json:"locations,omitzero" maxLength:"64" doc:"Number table that gives its numbers a prefix of the area where they are at home"`
+	Note      string   `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+}
+
+// Entity implements [Settings].
+func (AreaSettings) Entity() *fsm.Entity { return fsm.EntityNamed("area") }
+
+// Areas returns a page of areas in the order of their names.
+func (c *Client) Areas(ctx context.Context, q ObjectQuery) (List[Area], error) {
+	return fetch[Area](ctx, c, "/areas", q.values())
+}
+
+// Area returns the area of a name.
+func (c *Client) Area(ctx context.Context, id string) (out Area, r Receipt, err error) {
+	r, err = c.get(ctx, "/areas"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutArea creates the area of a name, or replaces all its settings.
+func (c *Client) PutArea(ctx context.Context, id string, s AreaSettings, on ...Condition) (out Area, r Receipt, err error) {
+	r, err = c.replace(ctx, "/areas"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchArea changes some settings of the area of a name.
+func (c *Client) PatchArea(ctx context.Context, id string, p Patch, on ...Condition) (out Area, r Receipt, err error) {
+	r, err = c.patch(ctx, "/areas"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteArea removes the area of a name, unless it is in use.
+func (c *Client) DeleteArea(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("area"), id)
+}
+
 // NumberGroupSettings is what operators decide about number groups.
 type NumberGroupSettings struct {
 	Numbers  []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Whole numbers"`
 	Prefixes []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"All numbers that begin with one of these"`
+	Ranges   []string `json:"ranges,omitzero" nullable:"false" maxItems:"4096" doc:"All numbers from one to another, such as 4420700-4420799"`
+	Table    string   `json:"table,omitzero" maxLength:"64" doc:"Number table whose rows are members, too: for millions of them"`
 	Note     string   `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
 }
 
@@ -316,6 +394,9 @@ type AccountSettings struct {
 	MaxDuration   Seconds         `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
 	AllowCallee   []string        `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may be called; default: all"`
 	BlockCallee   []string        `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may not be called"`
+	Reach         string          `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"How far from the home area calls may go; internal is to phones of this switch"`
+	HomeArea      string          `json:"home_area,omitzero" maxLength:"64" doc:"Area from which local and domestic are reckoned"`
+	DenyTypes     []string        `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Types of areas that may not be called, such as premium,satellite"`
 }
 
 // Entity implements [Settings].
@@ -401,6 +482,7 @@ type FraudRuleSettings struct {
 	List          string         `json:"list,omitzero" maxLength:"64" doc:"It watches the callees of this number list"`
 	MinPrice      billing.Price  `json:"min_price,omitzero" doc:"It watches callees whose first minute costs the customer at least this"`
 	HighRisk      bool           `json:"high_risk,omitzero" doc:"It watches the built-in high-risk codes, as does a rule that names no callees"`
+	Types         []string       `json:"types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"It watches callees in areas of these types"`
 	Hours         string         `json:"hours,omitzero" maxLength:"256" doc:"When it applies: such as mon-fri 08:00-18:00, or a period of the calendar; default: always"`
 	Calendar      string         `json:"calendar,omitzero" maxLength:"64" doc:"Has the time zone, holidays and periods; default: TIME_ZONE, no holidays"`
 	Window        Seconds        `json:"window,omitzero" minimum:"60" maximum:"2678400" doc:"Sliding window of the limits; default: an hour"`
@@ -528,19 +610,35 @@ type Transform struct {
 	To   string `json:"to,omitzero" maxLength:"256" doc:"What replaces it"`
 }
 
+// Pair is a value of "deny_pairs".
+type Pair struct {
+	Caller string `json:"caller,omitzero" maxLength:"63" doc:"What the caller begins with"`
+	Callee string `json:"callee,omitzero" maxLength:"63" doc:"What the callee begins with"`
+}
+
 // NumberRules is the settings under "rules".
 type NumberRules struct {
-	AllowCaller []string    `json:"allow_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callers that pass; default: all"`
-	DenyCaller  []string    `json:"deny_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of callers that are refused"`
-	AllowCallee []string    `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callees that pass; default: all"`
-	DenyCallee  []string    `json:"deny_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of callees that are refused"`
-	CallerPlan  []Transform `json:"caller_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the caller is rewritten, such as 00:,0:44"`
-	CalleePlan  []Transform `json:"callee_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the callee is rewritten, such as 00:,0:44"`
-	CallerWhite string      `json:"caller_white,omitzero" maxLength:"64" doc:"Number list: these callers only"`
-	CallerBlack string      `json:"caller_black,omitzero" maxLength:"64" doc:"Number list: not these callers"`
-	CalleeWhite string      `json:"callee_white,omitzero" maxLength:"64" doc:"Number list: these callees only"`
-	CalleeBlack string      `json:"callee_black,omitzero" maxLength:"64" doc:"Number list: not these callees"`
-	Lengths     string      `json:"lengths,omitzero" doc:"Allowed lengths of the callee, such as 3-15,17; default: all"`
+	AllowCaller    []string    `json:"allow_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callers that pass; default: all"`
+	DenyCaller     []string    `json:"deny_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of callers that are refused"`
+	AllowCallee    []string    `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callees that pass; default: all"`
+	DenyCallee     []string    `json:"deny_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of callees that are refused"`
+	CallerPlan     []Transform `json:"caller_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the caller is rewritten, such as 00:,0:44"`
+	CalleePlan     []Transform `json:"callee_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the callee is rewritten, such as 00:,0:44"`
+	CallerWhite    string      `json:"caller_white,omitzero" maxLength:"64" doc:"Number list: these callers only"`
+	CallerBlack    string      `json:"caller_black,omitzero" maxLength:"64" doc:"Number list: not these callers"`
+	CalleeWhite    string      `json:"callee_white,omitzero" maxLength:"64" doc:"Number list: these callees only"`
+	CalleeBlack    string      `json:"callee_black,omitzero" maxLength:"64" doc:"Number list: not these callees"`
+	Lengths        string      `json:"lengths,omitzero" doc:"Allowed lengths of the callee, such as 3-15,17; default: all"`
+	Reach          string      `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"How far from the home area calls may go; internal is to phones of this switch"`
+	HomeArea       string      `json:"home_area,omitzero" maxLength:"64" doc:"Area from which local and domestic are reckoned"`
+	DenyTypes      []string    `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Types of areas that may not be called, such as premium,satellite"`
+	SameArea       string      `json:"same_area,omitzero" enum:"any,only,never" doc:"Calls whose caller and callee are at home in one area"`
+	ToPhones       string      `json:"to_phones,omitzero" enum:"any,only,never" doc:"Calls to phones of this switch"`
+	DenyPairs      []Pair      `json:"deny_pairs,omitzero" nullable:"false" maxItems:"1024" doc:"Prefixes of callers with those of the callees that they may not call, such as 8625:8610"`
+	AllowForwarder []string    `json:"allow_forwarder,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the numbers whose forwarded calls pass; default: all"`
+	DenyForwarder  []string    `json:"deny_forwarder,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of numbers whose forwarded calls are refused"`
+	CallerTable    string      `json:"caller_table,omitzero" maxLength:"64" doc:"Number table: a caller in it is replaced by its value"`
+	CalleeTable    string      `json:"callee_table,omitzero" maxLength:"64" doc:"Number table: a callee in it is replaced by its value"`
 }
 
 // TimeRuleSettings is what operators decide about time rules.
@@ -638,6 +736,7 @@ type RoutingSettings struct {
 	Group          string        `json:"group,omitzero" maxLength:"64" doc:"Gateway group whose limits it shares"`
 	Reserve        uint32        `json:"reserve,omitzero" minimum:"0" maximum:"4294967295" doc:"Lines of its group that it leaves free for the other gateways"`
 	TimeRules      []string      `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
+	DurationSpread Seconds       `json:"duration_spread,omitzero" minimum:"0" maximum:"3162240000" doc:"Calls are cut at a random time up to so long before max_duration"`
 	Prefixes       []string      `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Callees that it takes; the empty prefix (any) is every callee"`
 	Mode           string        `json:"mode,omitzero" enum:"continue,terminate" doc:"Whether shorter prefixes are tried when this one cannot deliver"`
 	Priority       int32         `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is tried first"`
@@ -703,27 +802,30 @@ func (c *Client) DeleteRoutingGateway(ctx context.Context, id string) (Done, err
 
 // MappingSettings is what operators decide about mapping gateways.
 type MappingSettings struct {
-	Account     string      `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
-	RateTable   string      `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
-	Addrs       []string    `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"Networks that its signalling comes from; default: any, with a password"`
-	Port        uint16      `json:"port,omitzero" minimum:"0" maximum:"65535" doc:"Port that its signalling comes from; default: any"`
-	Username    string      `json:"username,omitzero" maxLength:"64" doc:"It has to authenticate as this user; default: its address says who calls"`
-	Password    string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
-	TechPrefix  string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Stripped from the callee; tells gateways on one address apart"`
-	Note        string      `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
-	Disabled    bool        `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
-	MaxCalls    uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
-	MaxCPS      uint32      `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second; default: 200 on each node"`
-	TimeRules   []string    `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
-	Routes      []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
-	DenyRoutes  bool        `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
-	RouteGroups []string    `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
-	RouteOrder  string      `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
-	Media       string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
-	Source      string      `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
-	NAT         bool        `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
-	Rules       NumberRules `json:"rules,omitzero"`
-	Profile     Profile     `json:"profile,omitzero"`
+	Account          string      `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
+	RateTable        string      `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
+	Addrs            []string    `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"Networks that its signalling comes from; default: any, with a password"`
+	Port             uint16      `json:"port,omitzero" minimum:"0" maximum:"65535" doc:"Port that its signalling comes from; default: any"`
+	Username         string      `json:"username,omitzero" maxLength:"64" doc:"It has to authenticate as this user; default: its address says who calls"`
+	Password         string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
+	TechPrefix       string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Stripped from the callee; tells gateways on one address apart"`
+	Note             string      `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+	Disabled         bool        `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
+	MaxCalls         uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
+	MaxCPS           uint32      `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second; default: 200 on each node"`
+	MaxCPSByIp       uint32      `json:"max_cps_by_ip,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second from one of its addresses; default: no limit"`
+	TimeRules        []string    `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
+	Routes           []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
+	DenyRoutes       bool        `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
+	RouteGroups      []string    `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
+	RouteOrder       string      `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
+	SameAreaRates    string      `json:"same_area_rates,omitzero" maxLength:"64" doc:"Rate table for calls within one area, such as intrastate ones"`
+	UnknownAreaRates string      `json:"unknown_area_rates,omitzero" maxLength:"64" doc:"Rate table for calls whose caller or callee is in no area"`
+	Media            string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
+	Source           string      `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
+	NAT              bool        `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
+	Rules            NumberRules `json:"rules,omitzero"`
+	Profile          Profile     `json:"profile,omitzero"`
 }
 
 // Entity implements [Settings].
@@ -757,31 +859,78 @@ func (c *Client) DeleteMappingGateway(ctx context.Context, id string) (Done, err
 	return c.DeleteObject(ctx, fsm.EntityNamed("mapping gateway"), id)
 }
 
+// LookupSettings is what operators decide about lookups.
+type LookupSettings struct {
+	Disabled  bool     `json:"disabled,omitzero" doc:"It has no effect"`
+	Ingresses []string `json:"ingresses,omitzero" nullable:"false" maxItems:"256" doc:"Mapping gateways whose calls are looked up; default: all, and phones"`
+	Prefixes  []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callees that are looked up; default: all"`
+	Table     string   `json:"table,omitzero" maxLength:"64" doc:"Number table of ported numbers with their routing numbers"`
+	URL       string   `json:"url,omitzero" maxLength:"256" doc:"Server for what the table lacks: https://HOST/PATH with {callee} or {caller}, or enum://HOST/SUFFIX"`
+	Password  string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Bearer token, or what stands for {password} in the URL; never shown again"`
+	Timeout   Seconds  `json:"timeout,omitzero" minimum:"0" maximum:"2" doc:"Longest wait for the server; default: 500ms"`
+	Cache     Seconds  `json:"cache,omitzero" minimum:"0" maximum:"2678400" doc:"How long a node keeps an answer; default: an hour"`
+	Required  bool     `json:"required,omitzero" doc:"Without an answer the call is refused, and not routed as dialled"`
+}
+
+// Entity implements [Settings].
+func (LookupSettings) Entity() *fsm.Entity { return fsm.EntityNamed("lookup") }
+
+// Lookups returns a page of lookups in the order of their names.
+func (c *Client) Lookups(ctx context.Context, q ObjectQuery) (List[Lookup], error) {
+	return fetch[Lookup](ctx, c, "/lookups", q.values())
+}
+
+// Lookup returns the lookup of a name.
+func (c *Client) Lookup(ctx context.Context, id string) (out Lookup, r Receipt, err error) {
+	r, err = c.get(ctx, "/lookups"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutLookup creates the lookup of a name, or replaces all its settings.
+func (c *Client) PutLookup(ctx context.Context, id string, s LookupSettings, on ...Condition) (out Lookup, r Receipt, err error) {
+	r, err = c.replace(ctx, "/lookups"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchLookup changes some settings of the lookup of a name.
+func (c *Client) PatchLookup(ctx context.Context, id string, p Patch, on ...Condition) (out Lookup, r Receipt, err error) {
+	r, err = c.patch(ctx, "/lookups"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteLookup removes the lookup of a name, unless it is in use.
+func (c *Client) DeleteLookup(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("lookup"), id)
+}
+
 // PhoneSettings is what operators decide about phones.
 type PhoneSettings struct {
-	Account     string         `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
-	RateTable   string         `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
-	User        string         `json:"user,omitzero" maxLength:"64" doc:"Whom it authenticates as; default: its number"`
-	Password    string         `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 8 characters, and not its number; only digests for SIP_REALM are kept"`
-	MonthlyFee  billing.Amount `json:"monthly_fee,omitzero" doc:"Charged at the start of each month"`
-	MonthlyMin  billing.Amount `json:"monthly_min,omitzero" doc:"What its calls of a whole month fall short of it is charged at the end"`
-	MonthlyMax  billing.Amount `json:"monthly_max,omitzero" doc:"Most that its calls may cost in a month, before tax; default: no limit"`
-	LockIn      bool           `json:"lock_in,omitzero" doc:"It cannot be called"`
-	LockOut     bool           `json:"lock_out,omitzero" doc:"It cannot call"`
-	MaxIn       uint32         `json:"max_in,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls to it at once; default: no limit"`
-	MaxOut      uint32         `json:"max_out,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls from it at once; default: no limit"`
-	MaxCalls    uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls of both kinds; default: no limit"`
-	MaxContacts uint8          `json:"max_contacts,omitzero" minimum:"0" maximum:"32" doc:"Most registered contacts; default: 10"`
-	TimeRules   []string       `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
-	Routes      []string       `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
-	DenyRoutes  bool           `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
-	RouteGroups []string       `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
-	RouteOrder  string         `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
-	Media       string         `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
-	Source      string         `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
-	NAT         bool           `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
-	Rules       NumberRules    `json:"rules,omitzero"`
-	Profile     Profile        `json:"profile,omitzero"`
+	Account           string         `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
+	RateTable         string         `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
+	User              string         `json:"user,omitzero" maxLength:"64" doc:"Whom it authenticates as; default: its number"`
+	Password          string         `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 8 characters, and not its number; only digests for SIP_REALM are kept"`
+	Aliases           []string       `json:"aliases,omitzero" nullable:"false" maxItems:"1000" doc:"Further numbers (DID) that ring it, and that it may show as caller"`
+	MonthlyFee        billing.Amount `json:"monthly_fee,omitzero" doc:"Charged at the start of each month"`
+	MonthlyMin        billing.Amount `json:"monthly_min,omitzero" doc:"What its calls of a whole month fall short of it is charged at the end"`
+	MonthlyMax        billing.Amount `json:"monthly_max,omitzero" doc:"Most that its calls may cost in a month, before tax; default: no limit"`
+	LockIn            bool           `json:"lock_in,omitzero" doc:"It cannot be called"`
+	LockOut           bool           `json:"lock_out,omitzero" doc:"It cannot call"`
+	MaxIn             uint32         `json:"max_in,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls to it at once; default: no limit"`
+	MaxOut            uint32         `json:"max_out,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls from it at once; default: no limit"`
+	MaxCalls          uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls of both kinds; default: no limit"`
+	MaxContacts       uint8          `json:"max_contacts,omitzero" minimum:"0" maximum:"32" doc:"Most registered contacts; default: 10"`
+	TimeRules         []string       `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
+	Routes            []string       `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
+	DenyRoutes        bool           `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
+	RouteGroups       []string       `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
+	RouteOrder        string         `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
+	InboundCallerPlan []Transform    `json:"inbound_caller_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the caller is rewritten in calls to it, such as 44:0"`
+	InboundCalleePlan []Transform    `json:"inbound_callee_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the callee is rewritten in calls to it"`
+	Media             string         `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
+	Source            string         `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
+	NAT               bool           `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
+	Rules             NumberRules    `json:"rules,omitzero"`
+	Profile           Profile        `json:"profile,omitzero"`
 }
 
 // Entity implements [Settings].

@@ -26,6 +26,7 @@ type Simulation struct {
 	Caller     string         `json:"caller,omitempty" doc:"Normalised"`
 	Callee     string         `json:"callee,omitempty" doc:"Normalised"`
 	Routing    string         `json:"routing_number,omitempty" doc:"That route and price follow, since the callee was ported"`
+	Lookups    []string       `json:"lookups,omitempty" nullable:"false" doc:"What the servers of lookups have said"`
 	Currency   string         `json:"currency,omitempty"`
 	Rate       *CallRate      `json:"rate,omitempty" doc:"What the client would pay"`
 	Available  billing.Amount `json:"available"`
@@ -99,6 +100,20 @@ func (c *Client) Quality(ctx context.Context, gateway string) (List[Quality], er
 func (c *Client) ResumeGateway(ctx context.Context, id string) (d Done, err error) {
 	_, err = c.post(ctx, path("gateways", "routing", id, "resume"), "", nil, &d)
 	return d, err
+}
+
+// Ping is what one address of a gateway has answered to OPTIONS.
+type Ping struct {
+	Node    string  `json:"node" doc:"That has sent it"`
+	Address string  `json:"address"`
+	Answer  string  `json:"answer" doc:"The SIP status, none, or not sent"`
+	Took    Seconds `json:"took"`
+}
+
+// PingGateway sends OPTIONS to each address of a routing gateway.
+func (c *Client) PingGateway(ctx context.Context, id string) (out List[Ping], err error) {
+	_, err = c.post(ctx, path("gateways", "routing", id, "ping"), "", nil, &out)
+	return out, err
 }
 
 // GatewayGroup is routing gateways with common limits.

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tandem/cmd/tandem/render"
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+func (a *app) numberCommand() *cobra.Command {
+	return group("number", "What is known of a number, and whose it is", a.numberShow(), a.numberOwners())
+}
+
+func (a *app) numberShow() *cobra.Command {
+	cmd := &cobra.Command{Use: "show NUMBER", Short: "Look a number up in areas, lists, tables and phones", Args: cobra.ExactArgs(1)}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		facts, err := c.NumberFacts(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		var tables []string
+		for _, id := range slices.Sorted(maps.Keys(facts.Tables)) {
+			tables = append(tables, strings.TrimSuffix(id+": "+facts.Tables[id], ": "))
+		}
+		type F = client.NumberFacts
+		return render.Object(a.printer(), facts, []render.Column[F]{
+			col("NUMBER", func(f F) any { return f.Number }),
+			col("COUNTRY", func(f F) any { return f.Country }),
+			col("AREA", func(f F) any { return f.Area }),
+			col("TYPE", func(f F) any { return f.Type }),
+			col("PHONE", func(f F) any { return f.Phone }),
+			col("ACCOUNT", func(f F) any { return f.Account }),
+			col("LISTS", func(f F) any { return strings.Join(f.Lists, ", ") }),
+			col("TABLES", func(F) any { return strings.Join(tables, ", ") }),
+		})
+	})
+	return cmd
+}
+
+func (a *app) numberOwners() *cobra.Command {
+	cmd := &cobra.Command{Use: "owners FIRST-LAST", Short: "List the numbers of a range that phones have", Args: cobra.ExactArgs(1)}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		owners, err := collect(0, client.Each(ctx, page(0), c.NumberOwners(args[0])))
+		if err != nil {
+			return err
+		}
+		type O = client.NumberOwner
+		return render.List(a.printer(), owners, []render.Column[O]{
+			col("NUMBER", func(o O) any { return o.Number }),
+			col("PHONE", func(o O) any { return o.Phone }),
+			col("ACCOUNT", func(o O) any { return o.Account }),
+		})
+	})
+	return cmd
+}
+
+func (a *app) numberTableCommand() *cobra.Command {
+	n := a.noun(fsm.SubjectNumberTable)
+	show := n.show(func(t target) error {
+		_, err := showObject(a, t, numberTableColumns())
+		return err
+	})
+	return group(n.name(), n.entities[0].Help, a.numberTableList(), show, n.create(), n.set(), n.remove(), a.numberImport(), a.numberRollback())
+}
+
+func numberTableColumns() []render.Column[client.NumberTable] {
+	type T = client.NumberTable
+	return []render.Column[T]{
+		col("ID", func(t T) any { return t.ID }),
+		col("ACTIVE", func(t T) any { return numberVersion(t.Active) }),
+		col("IMPORTED", func(t T) any { return t.Active.At }),
+		col("PREVIOUS", func(t T) any { return numberVersion(t.Previous) }),
+		col("UNFINISHED", func(t T) any { return numberVersion(t.Staged) }),
+		col("NOTE", func(t T) any { return t.Note }),
+	}
+}
+
+func numberVersion(v client.NumberVersion) string {
+	if v.Version == 0 {
+		return ""
+	}
+	return fmt.Sprintf("version %d (%d rows, %.1f MB)", v.Version, v.Rows, float64(v.Bytes)/1e6)
+}
+
+func (a *app) numberTableList() *cobra.Command {
+	cmd := &cobra.Command{Use: "list", Short: "List number tables with their versions", Args: cobra.NoArgs}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+		tables, err := collect(0, client.Each(ctx, client.ObjectQuery{Page: page(0)}, c.NumberTables))
+		if err != nil {
+			return err
+		}
+		return render.List(a.printer(), tables, numberTableColumns())
+	})
+	return cmd
+}
+
+func (a *app) numberImport() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "import ID FILE", Short: "Make a file the new version of a table", Args: cobra.ExactArgs(2), PreRun: a.allowTimeForFiles,
+		Long: "Each line is NUMBER, FIRST-LAST or PREFIX*, with an optional value behind a comma. The file may be\n" +
+			"compressed by gzip; \"-\" reads standard input. Calls use the old version until the new one is complete.",
+		Example: "  tandem number-table import ported all.csv.gz\n  tandem number-table import ported today.csv --mode update",
+	}
+	mode := cmd.Flags().String("mode", "replace", "update: rows that the file lacks stay, and the value - removes one")
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		file, err := a.read(args[1])
+		if err != nil {
+			return err
+		}
+		return a.numbersActivated(c.ImportNumbers(ctx, args[0], *mode, file))
+	})
+	return cmd
+}
+
+func (a *app) numberRollback() *cobra.Command {
+	cmd := &cobra.Command{Use: "rollback ID", Short: "Bring the previous version of a table back", Args: cobra.ExactArgs(1)}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		t, _, err := c.NumberTable(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		if t.Previous.Version == 0 {
+			return &failure{Code: exitFailed, What: fmt.Sprintf("number table %q has no previous version", t.ID), Next: "tandem number-table list"}
+		}
+		return a.numbersActivated(c.RollBackNumbers(ctx, t.ID, t.Previous.Version))
+	})
+	return cmd
+}
+
+func (a *app) numbersActivated(t client.NumberTable, r client.Receipt, err error) error {
+	if err != nil {
+		return err
+	}
+	done := change{What: fmt.Sprintf("number table %q has %s", t.ID, numberVersion(t.Active)), Index: r.Index, Object: t}
+	if t.Previous.Version != 0 {
+		done.Undo = "tandem number-table rollback " + t.ID
+	}
+	return a.changed(done)
+}

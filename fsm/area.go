@@ -1,0 +1,234 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/number"
+	"tandem/fsm/schema"
+)
+
+// Area is a destination with its type: a city, a state, a mobile network, a premium service.
+// A number belongs to the area that has its longest prefix.
+type Area struct {
+	ID        string
+	Prefixes  []string // sorted
+	Type      AreaType
+	Country   string
+	Locations string // number table
+	Note      string
+}
+
+// AreaType is the kind of service that the numbers of an area have.
+type AreaType uint8
+
+// The types of areas.
+const (
+	AreaFixed AreaType = iota
+	AreaMobile
+	AreaTollFree
+	AreaPremium
+	AreaSatellite
+	AreaEmergency // its prefixes are whole numbers, since such calls pass without money
+)
+
+// Reach is how far calls may go. Each includes those behind it.
+type Reach uint8
+
+// The reaches.
+const (
+	ReachInternational Reach = iota
+	ReachDomestic
+	ReachLocal
+	ReachInternal // to phones of this switch
+)
+
+// Bounds of areas: their number, and that of all their prefixes.
+const (
+	maxAreas        = 100_000
+	maxAreaPrefixes = 1_000_000
+)
+
+var (
+	areaRef   = schema.Ref("area")
+	areaType  = schema.Enum[AreaType]("fixed", "mobile", "toll-free", "premium", "satellite", "emergency")
+	areaTypes = schema.List(schema.Enum[AreaType](areaType.Values[:AreaEmergency]...), int(AreaEmergency))
+	callReach = schema.Enum[Reach]("international", "domestic", "local", "internal")
+)
+
+// String returns the name of the type.
+func (t AreaType) String() string { return areaType.Values[t] }
+
+// String returns the name of the reach.
+func (r Reach) String() string { return callReach.Values[r] }
+
+var areaEntity = Entity{
+	Kind: SubjectArea, Name: "area", Path: "/areas", Key: "id", Since: levelReports,
+	Help:  "Destinations with their types, for rights such as no premium or only domestic",
+	store: storeOf(maxAreas, validName, func(s *State) table[string, Area] { return s.areas }),
+}
+
+// Subject implements [Record].
+func (a *Area) Subject() Subject { return Subject{SubjectArea, a.ID} }
+
+func (a *Area) key() *string { return &a.ID }
+
+// Describe implements [Record].
+func (a *Area) Describe(d *schema.Description) {
+	d.Group("numbers")
+	schema.Add(d, 1, "prefixes", &a.Prefixes, prefixList, "What its numbers begin with, from the country code on; of an emergency area, the whole numbers").Required()
+	schema.Add(d, 2, "type", &a.Type, areaType, "Kind of service").Common()
+	schema.Add(d, 3, "country", &a.Country, nameText, "Tells countries apart that share a country code, such as CA").Default("its country code")
+	schema.Add(d, 4, "locations", &a.Locations, numberTableRef, "Number table that gives its numbers a prefix of the area where they are at home")
+	schema.Add(d, 19, "note", &a.Note, longText, "Free text for people").Common()
+}
+
+func (a *Area) fields(c *wire.Codec) {
+	name(c, &a.ID)
+	schema.Wire(c, a)
+	c.Extra().End()
+}
+
+func (a *Area) admit(s *State, old *Area) Result {
+	old = cmp.Or(old, &Area{})
+	for _, p := range a.Prefixes {
+		if a.Type != AreaEmergency && p != number.International(p) || p == "" {
+			return invalid("prefixes", "%q: want digits from the country code on", p)
+		}
+		if other := s.ix.areas[p]; other != "" && other != a.ID {
+			return refuse(Conflict, fmt.Sprintf("area %q has the prefix %s, too", other, p))
+		}
+	}
+	if len(s.ix.areas)+len(a.Prefixes)-len(old.Prefixes) > maxAreaPrefixes {
+		return refuse(Full, fmt.Sprintf("%d prefixes in all areas", maxAreaPrefixes))
+	}
+	s.ix.areas.replace(a.ID, old.Prefixes, a.Prefixes)
+	return Result{}
+}
+
+func (a *Area) release(s *State) Result {
+	s.ix.areas.replace(a.ID, a.Prefixes, nil)
+	return Result{}
+}
+
+// claims says to which record each number or prefix belongs.
+type claims map[string]string
+
+func (c claims) replace(id string, old, next []string) {
+	for _, n := range old {
+		delete(c, n)
+	}
+	for _, n := range next {
+		c[n] = id
+	}
+}
+
+// Place is what the areas say of a number.
+type Place struct {
+	Area    string // where it is at home; empty: unknown
+	Type    AreaType
+	Country string
+}
+
+// areaOf returns the area of an international number, or nil, and the length of its prefix.
+func (s *State) areaOf(n string) (*Area, int) {
+	for length := len(n); length > 0 && len(s.ix.areas) > 0; length-- {
+		if id, ok := s.ix.areas[n[:length]]; ok {
+			if a := s.areas.get(id); a.Type != AreaEmergency {
+				return a, length
+			}
+		}
+	}
+	return nil, 0
+}
+
+func (s *State) placeOf(n string) Place {
+	n = number.International(n)
+	p := Place{Country: number.Country(n)}
+	a, length := s.areaOf(n)
+	if a != nil {
+		p.Area, p.Type = a.ID, a.Type
+		if length >= len(p.Country) { // an area for all of +1 does not make Jamaica domestic
+			p.Country = cmp.Or(a.Country, p.Country)
+		}
+		location, _ := s.tableValue(a.Locations, n)
+		if home, _ := s.areaOf(location); home != nil {
+			p.Area = home.ID
+		}
+	}
+	// The global services are known without an area.
+	if code, _ := number.Longest([]string{"1900", "979"}, n); len(code) > length {
+		p.Type = AreaPremium
+	} else if code, _ := number.Longest([]string{"870", "881", "88216"}, n); len(code) > length {
+		p.Type = AreaSatellite
+	}
+	return p
+}
+
+// Emergency reports whether a number is on the list "emergency", or one of an emergency area.
+func (s *State) Emergency(n string) bool {
+	id, ok := s.ix.areas[n]
+	return ok && s.areas.get(id).Type == AreaEmergency || s.listed(listEmergency, n)
+}
+
+// Rights say which kinds of destinations may be called.
+type Rights struct {
+	Reach     Reach
+	HomeArea  string
+	DenyTypes []AreaType
+}
+
+func (r *Rights) describe(d *schema.Description, first uint16) {
+	schema.Add(d, first, "reach", &r.Reach, callReach, "How far from the home area calls may go; internal is to phones of this switch").VOS("callLevel").Since(levelReports)
+	schema.Add(d, first+1, "home_area", &r.HomeArea, areaRef, "Area from which local and domestic are reckoned").Since(levelReports)
+	schema.Add(d, first+2, "deny_types", &r.DenyTypes, areaTypes, "Types of areas that may not be called, such as premium,satellite").Since(levelReports)
+}
+
+// check asks for a home area, since the caller's number is whatever an intruder sends.
+func (r *Rights) check() error {
+	if (r.Reach == ReachLocal || r.Reach == ReachDomestic) && r.HomeArea == "" {
+		return fmt.Errorf("home_area: the reach %s needs one", r.Reach)
+	}
+	return nil
+}
+
+// beyond says why the callee of a call, or its routing number, is beyond some rights, or "".
+func (s *State) beyond(r *Rights, d *decision) string {
+	if r.Reach == ReachInternational && len(r.DenyTypes) == 0 || s.calledPhone(d.callee) != nil {
+		return ""
+	}
+	country := ""
+	if home := s.areas.get(r.HomeArea); home != nil && len(home.Prefixes) > 0 {
+		country = cmp.Or(home.Country, number.Country(home.Prefixes[0]))
+	}
+	for _, n := range [...]string{d.callee, d.routed()} {
+		switch to := s.placeOf(n); {
+		case slices.Contains(r.DenyTypes, to.Type):
+			return "is a " + to.Type.String() + " number"
+		case r.Reach == ReachInternal, r.Reach >= ReachDomestic && to.Country != country, r.Reach == ReachLocal && to.Area != r.HomeArea:
+			return "is not " + r.Reach.String()
+		}
+	}
+	return ""
+}
+
+// sameArea reports whether caller and callee are at home in one area, and whether both have one.
+func (s *State) sameArea(d *decision) (same, known bool) {
+	from, to := s.placeOf(d.caller).Area, s.placeOf(d.routed()).Area
+	return from != "" && from == to, from != "" && to != ""
+}
+
+// sellingTable returns the rate table by which a call is sold.
+func (s *State) sellingTable(d *decision) string {
+	g, special := d.ingress, ""
+	if g.SameAreaRates != "" || g.UnknownAreaRates != "" {
+		if same, known := s.sameArea(d); same {
+			special = g.SameAreaRates
+		} else if !known {
+			special = g.UnknownAreaRates
+		}
+	}
+	return cmp.Or(special, g.RateTable, d.account.RateTable)
+}

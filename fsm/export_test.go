@@ -1,0 +1,6 @@
+package fsm
+
+import "tandem/fsm/fraud"
+
+// LimitCallerWindows lowers the bound of exact windows, so that a test reaches it soon.
+func (s *State) LimitCallerWindows(n int) { s.ix.watch.malicious.SetBounds(n, fraud.MaxEvents) }

@@ -1,0 +1,58 @@
+package number
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Range is the numbers of one length from First to Last.
+type Range struct{ First, Last string }
+
+// ParseRange reads a range such as 4420700-4420799.
+func ParseRange(text string) (Range, error) {
+	first, last, _ := strings.Cut(text, "-")
+	r := Range{first, last}
+	return r, r.check()
+}
+
+func (r Range) check() error {
+	if r.First == "" || len(r.First) > MaxDigits || len(r.First) != len(r.Last) || r.First > r.Last || strings.Trim(r.First+r.Last, "0123456789") != "" {
+		return fmt.Errorf("range %.*q: want two numbers of one length, the lower one first, such as 4420700-4420799", maxQuoted, r)
+	}
+	return nil
+}
+
+// String returns the range as [ParseRange] reads it.
+func (r Range) String() string { return r.First + "-" + r.Last }
+
+// Has reports whether n is in the range.
+func (r Range) Has(n string) bool {
+	return len(n) == len(r.First) && r.First <= n && n <= r.Last && Bare(n) == n
+}
+
+func (r Range) compareFirst(n string) int {
+	return cmp.Or(cmp.Compare(len(r.First), len(n)), strings.Compare(r.First, n))
+}
+
+// Ranges returns ranges in the form that [InRanges] searches: sorted, and joined where they overlap.
+func Ranges(list []Range) (out []Range, _ error) {
+	for _, r := range slices.SortedFunc(slices.Values(list), func(a, b Range) int { return a.compareFirst(b.First) }) {
+		if err := r.check(); err != nil {
+			return nil, err
+		}
+		if last := len(out) - 1; last >= 0 && out[last].Has(r.First) {
+			out[last].Last = max(out[last].Last, r.Last)
+		} else {
+			out = append(out, r)
+		}
+	}
+	return out, nil
+}
+
+// InRanges reports whether one of the sorted ranges has n.
+func InRanges(ranges []Range, n string) bool {
+	i, found := slices.BinarySearchFunc(ranges, n, Range.compareFirst)
+	return found || i > 0 && ranges[i-1].Has(n)
+}

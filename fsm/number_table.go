@@ -1,0 +1,236 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/number"
+	"tandem/fsm/numtable"
+	"tandem/fsm/schema"
+)
+
+// NumberTable is numbers in bulk, each with an optional value: ported numbers with their
+// routing numbers, the members of a large group, translations. Its rows come by
+// [ImportNumbers], and calls use them from [ActivateNumbers] on.
+type NumberTable struct {
+	ID   string
+	Note string
+
+	// What the state keeps, and no [Put] changes.
+	Active   NumberVersion
+	Previous NumberVersion // for a rollback
+	Staged   NumberVersion // of an import that is under way, or broke off
+}
+
+// NumberVersion is one import of a number table. The zero NumberVersion is none.
+type NumberVersion struct {
+	Version uint64
+	At      Time // when its import began
+	numtable.Summary
+}
+
+// Bounds of number tables. The bytes are those of all their versions.
+const (
+	maxNumberTables = 10_000
+	maxNumberBytes  = 1 << 30
+)
+
+var numberTableRef = schema.Ref("number table")
+
+var numberTableEntity = Entity{
+	Kind: SubjectNumberTable, Name: "number table", Path: "/number-tables", Key: "id", Since: levelReports,
+	Help:  "Millions of numbers from a file: ported numbers, large groups, translations",
+	store: storeOf(maxNumberTables, validName, func(s *State) table[string, NumberTable] { return s.numberTables }),
+}
+
+// Subject implements [Record].
+func (t *NumberTable) Subject() Subject { return Subject{SubjectNumberTable, t.ID} }
+
+func (t *NumberTable) key() *string { return &t.ID }
+
+// Describe implements [Record].
+func (t *NumberTable) Describe(d *schema.Description) {
+	d.Group("numbers")
+	schema.Add(d, 19, "note", &t.Note, longText, "Free text for people").Common()
+}
+
+func (t *NumberTable) versions() [3]*NumberVersion {
+	return [...]*NumberVersion{&t.Active, &t.Previous, &t.Staged}
+}
+
+func (t *NumberTable) fields(c *wire.Codec) {
+	name(c, &t.ID)
+	schema.Wire(c, t)
+	for _, v := range t.versions() {
+		c.Uint(&v.Version)
+		wire.Int(c, &v.At)
+		v.Fields(c)
+	}
+	c.Extra().End()
+}
+
+func (*NumberTable) admit(*State, *NumberTable) Result { return Result{} }
+
+func (t *NumberTable) release(s *State) Result {
+	for _, v := range t.versions() {
+		s.dropNumbers(t.ID, v)
+	}
+	return Result{}
+}
+
+func (v *NumberVersion) chunk(table string, i uint32) chunkKey {
+	return chunkKey{versionKey{table, v.Version}, i}
+}
+
+func (s *State) dropNumbers(table string, v *NumberVersion) {
+	for i := range v.Chunks {
+		s.numberChunks.remove(v.chunk(table, i))
+	}
+	s.ix.numberBytes -= int(v.Bytes)
+	*v = NumberVersion{}
+}
+
+func numberChunk(chunk *numtable.Chunk, c *wire.Codec) {
+	c.Bytes((*[]byte)(chunk), numtable.MaxChunk)
+	c.Extra().End()
+}
+
+// ImportNumbers stores the next chunk of a new version of a number table. A repetition
+// changes nothing. The first chunk of a higher version replaces an import that has not ended.
+type ImportNumbers struct {
+	Table   string
+	Version uint64
+	Chunk   uint32 // from 0, dense
+	Data    numtable.Chunk
+}
+
+// Kind returns [KindImportNumbers].
+func (*ImportNumbers) Kind() Kind { return KindImportNumbers }
+
+func (b *ImportNumbers) fields(c *wire.Codec) {
+	name(c, &b.Table)
+	c.Uint(&b.Version)
+	c.U32(&b.Chunk)
+	numberChunk(&b.Data, c)
+}
+
+func (s *State) importNumbers(b *ImportNumbers) Result {
+	t, key := s.numberTables.edit(b.Table), chunkKey{versionKey{b.Table, b.Version}, b.Chunk}
+	if t == nil {
+		return notFound(Subject{SubjectNumberTable, b.Table})
+	}
+	if stored := s.numberChunks.get(key); stored != nil && bytes.Equal(*stored, b.Data) {
+		return Result{}
+	}
+	if b.Chunk == 0 && b.Version > max(t.Active.Version, t.Previous.Version, t.Staged.Version) {
+		s.dropNumbers(t.ID, &t.Staged)
+		t.Staged = NumberVersion{Version: b.Version, At: s.now}
+	}
+	summary, err := t.Staged.Add(b.Data)
+	switch {
+	case b.Version == 0 || b.Version != t.Staged.Version || b.Chunk != t.Staged.Chunks:
+		return t.overtaken()
+	case err != nil:
+		return invalid("rows", "%v", err)
+	case s.ix.numberBytes+len(b.Data) > maxNumberBytes:
+		s.dropNumbers(t.ID, &t.Staged)
+		return refuse(Full, fmt.Sprintf("%d MiB in all versions of all number tables", maxNumberBytes>>20))
+	}
+	t.Staged.Summary = summary
+	s.numberChunks.put(key, b.Data)
+	s.ix.numberBytes += len(b.Data)
+	s.rehash() // otherwise the next checkpoint would hash a thousand chunks at once
+	return Result{}
+}
+
+func (t *NumberTable) overtaken() Result {
+	return refuse(Conflict, fmt.Sprintf("%s was changed by another import or rollback meanwhile", t.Subject()))
+}
+
+// ActivateNumbers makes the imported version of a number table, or its previous one, the
+// one that calls use. The active one becomes the previous one.
+type ActivateNumbers struct {
+	Table    string
+	Version  uint64
+	Rows     uint32 // that it must have
+	Replaces uint64 // the version that must be active, since an update is made from that one
+}
+
+// Kind returns [KindActivateNumbers].
+func (*ActivateNumbers) Kind() Kind { return KindActivateNumbers }
+
+func (b *ActivateNumbers) fields(c *wire.Codec) {
+	name(c, &b.Table)
+	c.Uint(&b.Version)
+	c.U32(&b.Rows)
+	c.Uint(&b.Replaces)
+	c.Extra().End()
+}
+
+func (s *State) activateNumbers(b *ActivateNumbers) Result {
+	is := func(v *NumberVersion) bool { return v.Version == b.Version && v.Rows == b.Rows && v.Rows > 0 }
+	switch t := s.numberTables.edit(b.Table); {
+	case t == nil:
+		return notFound(Subject{SubjectNumberTable, b.Table})
+	case is(&t.Active):
+	case t.Active.Version != b.Replaces:
+		return t.overtaken()
+	case is(&t.Previous):
+		t.Active, t.Previous = t.Previous, t.Active
+	case is(&t.Staged):
+		s.dropNumbers(t.ID, &t.Previous)
+		t.Active, t.Previous, t.Staged = t.Staged, t.Active, NumberVersion{}
+	default:
+		return refuse(Conflict, fmt.Sprintf("%s has no version %d of %d rows", t.Subject(), b.Version, b.Rows))
+	}
+	return Result{Count: uint64(b.Rows)}
+}
+
+// NumberRows returns the chunks of a version of a table. They never change.
+func (s *State) NumberRows(table string, v *NumberVersion) (rows numtable.Run) {
+	for i := range v.Chunks {
+		chunk := s.numberChunks.get(v.chunk(table, i))
+		if chunk == nil {
+			break
+		}
+		rows = append(rows, *chunk)
+	}
+	return rows
+}
+
+// tableValue returns what a number table, whose name may be empty, has for a number.
+func (s *State) tableValue(table, n string) (value string, found bool) {
+	if table == "" {
+		return "", false
+	}
+	v := &s.numberTables.get(table).Active
+	return numtable.Lookup(&v.Summary, func(i int) numtable.Chunk { return *s.numberChunks.get(v.chunk(table, uint32(i))) }, n)
+}
+
+// translate returns the value that a number has in a table, or else the number.
+func (s *State) translate(table, n string) string {
+	if table == "" {
+		return n
+	}
+	if value, _ := s.tableValue(table, number.Bare(n)); value != "" {
+		return value
+	}
+	return n
+}
+
+// verifyNumbers checks that a restored table has the chunks that its versions describe.
+func (s *State) verifyNumbers(t *NumberTable) (err error) {
+	for _, v := range t.versions() {
+		var found numtable.Summary
+		for _, chunk := range s.NumberRows(t.ID, v) {
+			if found, err = found.Add(chunk); err != nil {
+				return err
+			}
+		}
+		if found != v.Summary {
+			return fmt.Errorf("version %d has %d of %d rows", v.Version, found.Rows, v.Rows)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,139 @@
+package numtable
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+	"sort"
+)
+
+// Chunk is rows in the order of their keys. It has four columns: keys, spans, positions in
+// the fourth column, and the distinct values. Only a chunk that [Merge] has made or
+// [Summary.Add] has accepted may be searched.
+type Chunk []byte
+
+const (
+	// chunkRows keeps a chunk at some ten kilobytes, so that calls do not wait behind it in the log.
+	chunkRows = 8192
+	// MaxChunk is the size of the largest chunk in bytes.
+	MaxChunk = 4 * (columnHeader + 8*chunkRows)
+
+	columnHeader = 8 + 2 + 1 // base, count, width
+)
+
+// column is integers as offsets from the smallest, each in as many bytes as the largest needs.
+type column struct {
+	base         uint64
+	count, width int
+	data         []byte
+}
+
+func appendColumn(out []byte, values []uint64) []byte {
+	base := slices.Min(values)
+	width := (bits.Len64(slices.Max(values)-base) + 7) / 8
+	out = binary.LittleEndian.AppendUint64(out, base)
+	out = binary.LittleEndian.AppendUint16(out, uint16(len(values)))
+	out = append(out, byte(width))
+	for _, v := range values {
+		out = binary.LittleEndian.AppendUint64(out, v-base)[:len(out)+width]
+	}
+	return out
+}
+
+func (c *column) at(i int) uint64 {
+	var offset uint64
+	for j, b := range c.data[i*c.width:][:c.width] {
+		offset |= uint64(b) << (8 * j)
+	}
+	return c.base + offset
+}
+
+// packer makes chunks, and reuses its buffers for the next one.
+type packer struct {
+	keys, spans, positions, values []uint64
+	position                       map[uint64]uint64 // by value
+	out                            []byte
+}
+
+func (p *packer) add(r row) {
+	if p.position == nil {
+		p.position = map[uint64]uint64{}
+	}
+	at, known := p.position[r.value]
+	if !known {
+		at = uint64(len(p.values))
+		p.position[r.value], p.values = at, append(p.values, r.value)
+	}
+	p.keys, p.spans, p.positions = append(p.keys, r.key), append(p.spans, r.span), append(p.positions, at)
+}
+
+// flush returns the chunk of the rows since the last one.
+func (p *packer) flush() Chunk {
+	p.out = p.out[:0]
+	for _, values := range [...]*[]uint64{&p.keys, &p.spans, &p.positions, &p.values} {
+		p.out, *values = appendColumn(p.out, *values), (*values)[:0]
+	}
+	clear(p.position)
+	return slices.Clone(p.out)
+}
+
+// columns is a chunk whose headers have been read.
+type columns struct{ keys, spans, positions, values column }
+
+func (c Chunk) columns() (all columns, ok bool) {
+	for _, col := range [...]*column{&all.keys, &all.spans, &all.positions, &all.values} {
+		if len(c) < columnHeader {
+			return all, false
+		}
+		*col = column{base: binary.LittleEndian.Uint64(c), count: int(binary.LittleEndian.Uint16(c[8:])), width: int(c[10])}
+		end := columnHeader + col.count*col.width
+		if col.count == 0 || col.count > chunkRows || col.width > 8 || end > len(c) {
+			return all, false
+		}
+		col.data, c = c[columnHeader:end], c[end:]
+	}
+	return all, len(c) == 0 && all.spans.count == all.keys.count && all.positions.count == all.keys.count
+}
+
+func (c *columns) row(i int) row {
+	return row{c.keys.at(i), c.spans.at(i), c.values.at(int(c.positions.at(i)))}
+}
+
+func (c Chunk) first() uint64 { return binary.LittleEndian.Uint64(c) }
+
+// floor returns the last row whose key is at most key, which is not below the first.
+func (c Chunk) floor(key uint64) row {
+	all, _ := c.columns()
+	return all.row(sort.Search(all.keys.count, func(i int) bool { return all.keys.at(i) > key }) - 1)
+}
+
+var errChunk = errors.New("malformed chunk")
+
+// Add checks the next chunk of a table and returns the summary that includes it.
+func (s Summary) Add(c Chunk) (Summary, error) {
+	all, ok := c.columns()
+	if !ok || all.keys.at(0) != c.first() {
+		return s, errChunk
+	}
+	for i := range all.keys.count {
+		key, span := all.keys.at(i), all.spans.at(i)
+		switch {
+		case key >= classMask, span >= classNumber, all.positions.at(i) >= uint64(all.values.count):
+			return s, errChunk
+		case key <= s.Last:
+			return s, fmt.Errorf("%s is not behind %s, where the row before it ends: ranges must not overlap", decode(key), decode(s.Last))
+		case key&classMask == classPrefix:
+			s.Prefixes |= 1 << len(decode(key))
+		case key&classMask == classRange:
+			s.Ranges = true
+		}
+		s.Last = key + span
+	}
+	s.Chunks, s.Rows, s.Bytes = s.Chunks+1, s.Rows+uint32(all.keys.count), s.Bytes+uint64(len(c))
+	if s.Rows > MaxRows {
+		return s, fmt.Errorf("more than %d rows", MaxRows)
+	}
+	return s, nil
+}

@@ -1,0 +1,174 @@
+package numtable
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+)
+
+// Run is chunks in the order of their keys: a whole table, or a part of a file.
+type Run []Chunk
+
+const (
+	// runRows is how many rows are sorted at once. Earlier ones are packed by then, so reading
+	// a file takes little more memory than its table.
+	runRows = 32 * chunkRows
+	// maxLine bounds a line of a file, in bytes.
+	maxLine = 4096
+)
+
+// Read parses a file whose lines, in any order, are NUMBER, FIRST-LAST or PREFIX*. Behind a
+// comma, semicolon or tab may follow a value of digits, or "-" to remove the row. Further
+// columns, a heading, empty lines and those that begin with # are ignored. An error names
+// the line.
+func Read(file io.Reader) (runs []Run, err error) {
+	var rows []numbered
+	lines, n := bufio.NewScanner(file), 1
+	lines.Buffer(make([]byte, maxLine), maxLine)
+	for ; lines.Scan() && lines.Err() == nil; n++ { // a line before an error may be cut short
+		line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")))
+		if n > MaxRows {
+			return nil, fmt.Errorf("more than %d lines", MaxRows)
+		}
+		if len(line) == 0 || line[0] == '#' || n == 1 && isHeading(line) {
+			continue
+		}
+		r, err := parseRow(line)
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %.64q: %w", n, line, err)
+		}
+		if rows = append(rows, numbered{r, n}); len(rows) == runRows {
+			runs, rows = append(runs, sortRun(rows)), rows[:0]
+		}
+	}
+	if err := lines.Err(); err != nil {
+		return nil, fmt.Errorf("line %d: %w", n, err)
+	}
+	if len(rows) > 0 {
+		runs = append(runs, sortRun(rows))
+	}
+	return runs, nil
+}
+
+func isHeading(line []byte) bool {
+	name, _ := cutField(line)
+	return len(name) > 0 && name[0] >= 'A'
+}
+
+func cutField(line []byte) (field, rest []byte) {
+	if i := slices.IndexFunc(line, func(c byte) bool { return c == ',' || c == ';' || c == '\t' }); i >= 0 {
+		line, rest = line[:i], line[i+1:]
+	}
+	return bytes.Trim(line, `"+ `), rest
+}
+
+func parseRow(line []byte) (r row, _ error) {
+	key, rest := cutField(line)
+	value, _ := cutField(rest)
+	var ok bool
+	if r.value, ok = encode(value); string(value) == "-" {
+		r.value = removed
+	} else if !ok {
+		return r, fmt.Errorf("want a value of at most %d digits", MaxDigits)
+	}
+	key, isPrefix := bytes.CutSuffix(key, []byte("*"))
+	first, last, isRange := bytes.Cut(key, []byte("-"))
+	switch r.key, ok = encode(first); {
+	case !ok || len(first) == 0 || isRange && isPrefix:
+		return r, fmt.Errorf("want NUMBER, FIRST-LAST or PREFIX* of at most %d digits", MaxDigits)
+	case isPrefix:
+		r.key |= classPrefix
+	case isRange:
+		last = bytes.TrimPrefix(last, []byte("+"))
+		end, ok := encode(last)
+		if !ok || len(last) != len(first) || end < r.key {
+			return r, errors.New("want a range of two numbers of one length, the lower one first")
+		}
+		r.span = end - r.key
+	default:
+		r.key |= classNumber
+	}
+	return r, nil
+}
+
+// numbered is a row with the number of its line, or of its run.
+type numbered struct {
+	row
+	place int
+}
+
+// compare sorts the latest of equal rows first.
+func (a numbered) compare(b numbered) int {
+	if a.key != b.key {
+		return cmp.Compare(a.key, b.key)
+	}
+	return cmp.Or(cmp.Compare(a.span, b.span), cmp.Compare(b.place, a.place))
+}
+
+func sortRun(rows []numbered) (run Run) {
+	slices.SortFunc(rows, numbered.compare)
+	var p packer
+	for part := range slices.Chunk(rows, chunkRows) {
+		for _, r := range part {
+			p.add(r.row)
+		}
+		run = append(run, p.flush())
+	}
+	return run
+}
+
+// cursor reads the rows of a run.
+type cursor struct {
+	numbered
+	chunk columns
+	next  int
+	rest  Run
+}
+
+func (c *cursor) advance() bool {
+	if c.next == c.chunk.keys.count {
+		if len(c.rest) == 0 {
+			return false
+		}
+		c.chunk, _ = c.rest[0].columns()
+		c.next, c.rest[0], c.rest = 0, nil, c.rest[1:]
+	}
+	c.row = c.chunk.row(c.next)
+	c.next++
+	return true
+}
+
+// Merge yields the chunks of the table that has the rows of all runs. Of several rows for
+// the same numbers the latest counts. It empties the runs, to free their memory as it goes.
+func Merge(runs []Run) iter.Seq[Chunk] {
+	return func(yield func(Chunk) bool) {
+		var queue []*cursor // the next row last
+		enqueue := func(c *cursor) {
+			if c.advance() {
+				at, _ := slices.BinarySearchFunc(queue, c, func(a, b *cursor) int { return b.compare(a.numbered) })
+				queue = slices.Insert(queue, at, c)
+			}
+		}
+		for i, run := range runs {
+			enqueue(&cursor{numbered: numbered{place: i}, rest: run})
+		}
+		var p packer
+		var last row
+		for len(queue) > 0 {
+			c := queue[len(queue)-1]
+			if (c.key != last.key || c.span != last.span) && c.value != removed {
+				p.add(c.row)
+			}
+			last, queue = c.row, queue[:len(queue)-1]
+			enqueue(c)
+			if full := len(p.keys) == chunkRows; (full || len(queue) == 0 && len(p.keys) > 0) && !yield(p.flush()) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,101 @@
+// Package numtable is the format of number tables: millions of numbers, ranges and
+// prefixes, each with an optional value, in a few bytes each.
+//
+// [Read] parses a file, [Merge] sorts it into chunks, and [Lookup] searches those as they
+// are. A [Chunk] has the same bytes in the log, in a snapshot and in memory, so a replica
+// builds no index and the garbage collector finds no pointers in it.
+//
+// The package stores nothing: the state machine keeps the chunks and their versions.
+package numtable
+
+import (
+	"sort"
+	"strconv"
+
+	"tandem/cluster/wire"
+)
+
+const (
+	// MaxDigits is the length of the longest number or value. E.164 allows 15 digits.
+	MaxDigits = 17
+	// MaxRows bounds a table, and the lines of a file.
+	MaxRows = 50_000_000
+)
+
+// A number is kept as the integer that has a 1 before its digits. That preserves leading
+// zeros, and makes the numbers of a range consecutive. A key has its class above those bits.
+const (
+	classRange  = 0 << 60
+	classNumber = 1 << 60
+	classPrefix = 2 << 60
+	classMask   = 3 << 60
+)
+
+// removed is the value of a row that deletes an earlier one. No number is encoded as zero.
+const removed = 0
+
+// row is one line of a table. A range covers the keys from key to key+span.
+type row struct{ key, span, value uint64 }
+
+func encode[T string | []byte](digits T) (n uint64, ok bool) {
+	n = 1
+	for i := range len(digits) {
+		if digits[i] < '0' || digits[i] > '9' {
+			return 0, false
+		}
+		n = 10*n + uint64(digits[i]-'0')
+	}
+	return n, len(digits) <= MaxDigits
+}
+
+func decode(n uint64) string { return strconv.FormatUint(n&^classMask, 10)[1:] }
+
+// Summary describes the chunks of a table. The zero Summary is that of an empty table.
+type Summary struct {
+	Chunks uint32
+	Rows   uint32
+	Bytes  uint64
+
+	Last     uint64 // the highest key that is covered
+	Ranges   bool
+	Prefixes uint32 // a bit for each length that a prefix has
+}
+
+// Fields describes the summary for its encoding.
+func (s *Summary) Fields(c *wire.Codec) {
+	c.U32(&s.Chunks)
+	c.U32(&s.Rows)
+	c.Uint(&s.Bytes)
+	c.Uint(&s.Last)
+	c.Bool(&s.Ranges)
+	c.U32(&s.Prefixes)
+}
+
+// Lookup returns the value of the most specific row that matches n: the number itself, a
+// range, or the longest prefix. chunk returns the chunks that the summary describes.
+func Lookup(s *Summary, chunk func(i int) Chunk, n string) (value string, found bool) {
+	find := func(class uint64, digits string) bool {
+		key, ok := encode(digits)
+		if !ok {
+			return false
+		}
+		key |= class
+		behind := sort.Search(int(s.Chunks), func(i int) bool { return chunk(i).first() > key })
+		if behind == 0 {
+			return false
+		}
+		if r := chunk(behind - 1).floor(key); key-r.key <= r.span {
+			value, found = decode(r.value), true
+		}
+		return found
+	}
+	if find(classNumber, n) || s.Ranges && find(classRange, n) {
+		return value, true
+	}
+	for length := min(len(n), MaxDigits); length > 0; length-- {
+		if s.Prefixes>>length&1 != 0 && find(classPrefix, n[:length]) {
+			break
+		}
+	}
+	return value, found
+}

@@ -1,0 +1,116 @@
+package numtable
+
+import (
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+type table struct {
+	Summary
+	chunks Run
+}
+
+// load imports a file on top of a table.
+func load(base table, file string) (t table, _ error) {
+	runs, err := Read(strings.NewReader(file))
+	if err != nil {
+		return t, err
+	}
+	for c := range Merge(append([]Run{slices.Clone(base.chunks)}, runs...)) {
+		if t.Summary, err = t.Add(c); err != nil {
+			return t, err
+		}
+		t.chunks = append(t.chunks, c)
+	}
+	return t, nil
+}
+
+func (t table) get(n string) string {
+	if value, found := Lookup(&t.Summary, func(i int) Chunk { return t.chunks[i] }, n); found {
+		return value
+	}
+	return "none"
+}
+
+func TestMostSpecificRowCounts(t *testing.T) {
+	first, err := load(table{}, "\ufeffe164,rn\n44*,1\r\n447*;2\n\n# blocks\n+44700-+44799\t3,note\n\"44750\",\"004\"\n044750\n49,5\n49,6\n33,7")
+	if err != nil {
+		t.Fatal(err)
+	}
+	updated, err := load(first, "33,-\n44750,8\n50,-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n, want := range map[string]string{
+		"": "none none", "4": "none none", "44": "1 1", "44699": "1 1", "44700": "3 3", "44799": "3 3", "447000": "2 2", "44750": "004 8",
+		"044750": " ", "49": "6 6", "490": "none none", "33": "7 none", "50": "none none", "447#": "2 2", "447" + strings.Repeat("0", 40): "2 2",
+	} {
+		if got := first.get(n) + " " + updated.get(n); got != want {
+			t.Errorf("%q before and after the update: %q, want %q", n, got, want)
+		}
+	}
+}
+
+func TestWrongFiles(t *testing.T) {
+	for file, want := range map[string]string{
+		"1\nx": "line 2", "1,x": "want a value", "*": "want NUMBER", "1-2*": "want NUMBER", "123456789012345678": "17 digits",
+		"10-9": "one length", "20-19": "lower one first", "10-20\n20-30": "overlap", "10-20\n10-30": "overlap", strings.Repeat("1", maxLine+1): "too long",
+	} {
+		if _, err := load(table{}, file); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.20q: %v, want %q", file, err, want)
+		}
+	}
+	if _, err := Read(io.MultiReader(strings.NewReader("1\n2"), iotest.ErrReader(io.ErrUnexpectedEOF))); err == nil {
+		t.Error("a file that broke off was taken")
+	}
+}
+
+// TestAgainstMap has more than one run, at the density of ten million ten-digit numbers.
+func TestAgainstMap(t *testing.T) {
+	rows := 3 * chunkRows
+	if !testing.Short() {
+		rows += runRows
+	}
+	dice, want := rand.New(rand.NewPCG(1, 2)), map[string]string{}
+	draw := func() string { return fmt.Sprint(12_000_000_000 + dice.IntN(1000*rows)) }
+	var file strings.Builder
+	for range rows {
+		n, value := draw(), fmt.Sprint(12_000_000_000+7_000_000*dice.IntN(1000))
+		want[n] = value
+		file.WriteString(n + "," + value + "\n")
+	}
+	got, err := load(table{}, file.String())
+	if err != nil || int(got.Rows) != len(want) || int(got.Bytes) > 6*rows {
+		t.Fatalf("%+v, %v: want %d rows of at most 6 bytes", got.Summary, err, len(want))
+	}
+	for n, value := range want {
+		if other := draw(); got.get(n) != value || want[other] == "" && got.get(other) != "none" {
+			t.Fatalf("%s: %s, want %s; %s: %s", n, got.get(n), value, other, got.get(other))
+		}
+	}
+}
+
+// TestDamagedChunks: a chunk comes from another node, and what passes the check must not
+// make a replica panic.
+func TestDamagedChunks(t *testing.T) {
+	good, _ := load(table{}, "10-20,1\n33,2\n44*,3")
+	for i := range good.chunks[0] {
+		if _, err := (Summary{}).Add(good.chunks[0][:i]); err == nil {
+			t.Errorf("a chunk that was cut at byte %d passed", i)
+		}
+		for b := range 256 {
+			c := slices.Clone(good.chunks[0])
+			c[i] = byte(b)
+			if s, err := (Summary{}).Add(c); err == nil {
+				for _, n := range []string{"", "0", "10", "15", "33", "445"} {
+					table{s, Run{c}}.get(n)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package fsm
+
+import (
+	"strings"
+
+	"tandem/fsm/fraud"
+)
+
+// Bound is a limit of the state, with how much of it is used.
+type Bound struct {
+	Name       string
+	Used, Most int
+}
+
+// Bounds returns the limit of each entity, and those of what routing and fraud detection keep.
+func (s *State) Bounds() []Bound {
+	callers, attempts := s.ix.watch.malicious.Len()
+	callees, _ := s.ix.watch.noAnswer.Len()
+	all := []Bound{
+		{"area_prefix", len(s.ix.areas), maxAreaPrefixes},
+		{"blacklist_entry", s.blacklist.len(), maxBlacklistEntries},
+		{"callee_window", callees, fraud.MaxWindows},
+		{"caller_attempt", attempts, fraud.MaxEvents},
+		{"caller_sketch_page", s.sketch.len(), fraud.SketchPages},
+		{"caller_window", callers, fraud.MaxWindows},
+		{"fraud_activity", s.activities.len(), maxActivities},
+		{"listed_number", s.ix.listed, maxListed},
+		{"number_table_byte", s.ix.numberBytes, maxNumberBytes},
+		{"phone_alias", len(s.ix.aliases), maxAllAliases},
+		{"quality_meter", s.meters.len(), maxMeters},
+	}
+	for _, e := range entities {
+		used, most := e.store.(store).usage(s)
+		all = append(all, Bound{strings.ReplaceAll(e.Name, " ", "_"), used, most})
+	}
+	return all
+}

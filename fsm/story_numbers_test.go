@@ -1,0 +1,115 @@
+package fsm_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/fsm/fraud"
+	"tandem/fsm/numtable"
+)
+
+// importNumbers reads "numbers TABLE ROW...".
+func importNumbers(_ *story, w words) fsm.Body {
+	runs, err := numtable.Read(strings.NewReader(strings.Join(w.list[2:], "\n")))
+	w.check(err)
+	return &fsm.ImportNumbers{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Data: slices.Collect(numtable.Merge(runs))[0]}
+}
+
+func activateNumbers(_ *story, w words) fsm.Body {
+	return &fsm.ActivateNumbers{Table: w.at(1), Version: w.number("version", 1), Rows: uint32(w.number("rows", 0)), Replaces: w.number("replaces", 0)}
+}
+
+func (w words) answers() []fsm.LookupAnswer {
+	if w.text("lookup", "") == "" {
+		return nil
+	}
+	return []fsm.LookupAnswer{{
+		Lookup: w.text("lookup", ""), Callee: w.text("callee", ""), Routing: w.text("rn", ""), Blocked: w.has("blocked"), Failure: w.text("failure", ""),
+	}}
+}
+
+func (w words) callTo(callee string) fsm.StartCall {
+	return fsm.StartCall{
+		Source: w.addr("from", "192.0.2.10:5060"), Caller: w.text("caller", "442079460001"), Callee: callee,
+		Identity: fsm.Identity{Diversion: w.text("forwarder", "")},
+	}
+}
+
+// tryCallees simulates a call to each number of the line.
+func tryCallees(p *story, w words) (out string) {
+	for _, callee := range w.list[1:] {
+		x := p.state.Simulate(w.callTo(callee), "n1", p.now)
+		if x.Code != fsm.OK {
+			out += fmt.Sprintf("%s: %s: %s\n", callee, x.Code, x.Detail)
+			continue
+		}
+		out += fmt.Sprintf("%s%s: sold by %s, sent to", callee, x.Ported, x.RateTable)
+		for _, c := range x.Candidates {
+			out += " " + c.Gateway
+		}
+		out += "\n"
+	}
+	return out
+}
+
+func showQuestions(p *story, w words) (out string) {
+	for _, callee := range w.list[1:] {
+		out += fmt.Sprintf("%s: %d\n", callee, len(p.state.Questions(new(w.callTo(callee)))))
+	}
+	return out
+}
+
+// upgraded returns a story at feature level 8, which has run some lines before that.
+func upgraded(t *testing.T, before ...string) *story {
+	p := newStory(t)
+	p.must("setup\ntopup acme 100000\n" + strings.Join(before, "\n"))
+	p.must("node n1 level=8\nnode n2 level=8\nnode n3 level=8\nlevel to=8")
+	return p
+}
+
+func TestUpgradeCutsNoTraffic(t *testing.T) {
+	for want, p := range map[fraud.Action]*story{fraud.Block: upgraded(t), fraud.Alarm: upgraded(t, "start c1")} {
+		if r := p.state.Record(fsm.Subject{Kind: fsm.SubjectFraudRule, ID: "high-risk"}).(*fsm.FraudRule); r.Action != want {
+			t.Errorf("the default rule has the action %s, want %s", r.Action, want)
+		}
+	}
+}
+
+func TestDefaultSpendIsInBaseCurrency(t *testing.T) {
+	p := upgraded(t)
+	p.must("account tokyo currency=JPY\nset exchange-rate JPY value=0.01")
+	for fee, want := range map[billing.Amount]int{2499: 0, 2500: 1} {
+		calls := []fsm.PastCall{{Start: 1, End: 2, Fee: fee * billing.Unit}, {Start: 3, End: 4}}
+		if got := p.state.Replayer(&fsm.FraudRule{}, "tokyo")(calls).Refused; got != want {
+			t.Errorf("after %d yen %d calls are refused, want %d", int(fee), got, want)
+		}
+	}
+}
+
+func TestDurationSpread(t *testing.T) {
+	p := upgraded(t)
+	p.must("set routing-gateway carrier-out max_duration=60s duration_spread=10s")
+	var limits []time.Duration
+	for i := range 200 {
+		start := p.parse("").callTo("4930")
+		start.Call = callID(i)
+		limits = append(limits, p.state.Simulate(start, "n1", p.now).Candidates[0].Limit)
+	}
+	if slices.Min(limits) != 51*time.Second || slices.Max(limits) != time.Minute {
+		t.Errorf("calls are cut after %s to %s", slices.Min(limits), slices.Max(limits))
+	}
+}
+
+// TestLateGatewayIsFound: gateways that an ingress may not use must not hide the one that it may.
+func TestLateGatewayIsFound(t *testing.T) {
+	p := upgraded(t)
+	for i := range 300 {
+		p.must(fmt.Sprintf("egress a%d account=carrier prefixes=49", i))
+	}
+	p.must("set mapping-gateway acme-in routes=carrier-out\nstart c1")
+}

@@ -1,0 +1,94 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+)
+
+// NumberTable is numbers in bulk, each with an optional value.
+type NumberTable struct {
+	ID string `json:"id"`
+	NumberTableSettings
+	Active   NumberVersion `json:"active,omitzero" doc:"The version that calls use"`
+	Previous NumberVersion `json:"previous,omitzero" doc:"The version that a rollback brings back"`
+	Staged   NumberVersion `json:"staged,omitzero" doc:"How far an import is that is under way, or broke off"`
+}
+
+// NumberVersion is one import of a number table.
+type NumberVersion struct {
+	Version uint64 `json:"version"`
+	At      Time   `json:"at"`
+	Rows    uint32 `json:"rows"`
+	Bytes   uint64 `json:"bytes" doc:"What it takes on each node"`
+}
+
+// Area is a destination with its type.
+type Area struct {
+	ID string `json:"id"`
+	AreaSettings
+}
+
+// Lookup is a table or a server that knows ported or blocked numbers.
+type Lookup struct {
+	ID string `json:"id"`
+	LookupSettings
+	HasPassword bool `json:"has_password"`
+}
+
+// NumberFacts is what the switch knows of a number.
+type NumberFacts struct {
+	NumberOwner
+	Area    string            `json:"area,omitempty"`
+	Type    string            `json:"type"`
+	Country string            `json:"country,omitempty"`
+	Lists   []string          `json:"lists" nullable:"false" doc:"Number lists that have it, by themselves or by a group"`
+	Tables  map[string]string `json:"tables" doc:"Number tables that have it, with its values"`
+}
+
+// NumberOwner is a number with the phone that it rings.
+type NumberOwner struct {
+	Number  string `json:"number"`
+	Phone   string `json:"phone,omitempty"`
+	Account string `json:"account,omitempty"`
+}
+
+// ImportNumbers makes a file, which may be compressed by gzip, the new version of a number
+// table. The mode is replace or update.
+func (c *Client) ImportNumbers(ctx context.Context, table, mode string, file []byte) (out NumberTable, r Receipt, err error) {
+	body, r, err := c.send(ctx, request{
+		method: http.MethodPost, path: path("number-tables", table, "imports"), query: url.Values{"mode": {mode}},
+		key: NewKey(), kind: "application/octet-stream", body: file,
+	})
+	if err == nil {
+		err = json.Unmarshal(body, &out)
+	}
+	return out, r, err
+}
+
+// NumberActivation names the version of a number table that calls are to use.
+type NumberActivation struct {
+	Version uint64 `json:"version" minimum:"1" doc:"The previous version"`
+}
+
+// RollBackNumbers brings the previous version of a number table back.
+func (c *Client) RollBackNumbers(ctx context.Context, table string, version uint64) (out NumberTable, r Receipt, err error) {
+	r, err = c.put(ctx, path("number-tables", table, "active"), NumberActivation{version}, &out)
+	return out, r, err
+}
+
+// NumberFacts looks a number up in areas, lists, tables and phones.
+func (c *Client) NumberFacts(ctx context.Context, number string) (out NumberFacts, err error) {
+	_, err = c.get(ctx, path("numbers", number), nil, &out)
+	return out, err
+}
+
+// NumberOwners returns a function that lists the numbers of a range, FIRST-LAST, that phones have.
+func (c *Client) NumberOwners(numbers string) func(context.Context, Page) (List[NumberOwner], error) {
+	return func(ctx context.Context, p Page) (List[NumberOwner], error) {
+		q := p.values()
+		q.set("range", numbers)
+		return fetch[NumberOwner](ctx, c, "/numbers", q)
+	}
+}

@@ -1,0 +1,65 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/fsm/number"
+	"tandem/node/api/client"
+)
+
+func (s *server) addNumbers(api huma.API) {
+	resource[*fsm.Area, client.AreaSettings, client.Area]{server: s, tag: "numbers", roles: []string{client.RoleRouting}}.serve(api)
+	// A lookup sends the numbers of calls to its URL, from inside the nodes' network.
+	resource[*fsm.Lookup, client.LookupSettings, client.Lookup]{
+		server: s, tag: "numbers", roles: []string{client.RoleAdmin},
+		status: func(_ *fsm.State, l *fsm.Lookup, out *client.Lookup) { out.HasPassword = l.Password != "" },
+		prepare: func(l *fsm.Lookup, given map[string]any) error {
+			if owner, sealed := l.Sealed(); passwordOf(given) != "" {
+				*sealed = s.cfg.Vault.Seal(owner, passwordOf(given))
+			}
+			return nil
+		},
+	}.serve(api)
+	s.addNumberTables(api)
+	op := func(path, id, summary string) huma.Operation {
+		return tagged("numbers", operation(api, http.MethodGet, path, id, summary))
+	}
+	huma.Register(api, op("/numbers", "list-numbers", "List the numbers of a range that phones have"), s.numberOwners)
+	huma.Register(api, op("/numbers/{id}", "get-number", "Look a number up in areas, lists, tables and phones"), s.numberFacts)
+}
+
+func (s *server) numberFacts(_ context.Context, in *getNamed) (out *object[client.NumberFacts], _ error) {
+	n, err := number.Normalise(in.ID)
+	if err != nil {
+		return nil, badField("path.id", in.ID, "%v", err)
+	}
+	s.cfg.State.View(func(st *fsm.State) {
+		f := st.NumberFacts(n.Digits)
+		out = &object[client.NumberFacts]{Index: st.Index(), Body: client.NumberFacts{
+			NumberOwner: client.NumberOwner(f.Owner), Area: f.Area, Type: f.Type.String(), Country: f.Country, Lists: f.Lists, Tables: f.Tables,
+		}}
+	})
+	return out, nil
+}
+
+type listNumbers struct {
+	Paging
+	Range string `query:"range" required:"true" maxLength:"127" example:"4420700-4420799"`
+}
+
+func (s *server) numberOwners(ctx context.Context, in *listNumbers) (*page[client.NumberOwner], error) {
+	r, err := number.ParseRange(in.Range)
+	if err != nil {
+		return nil, badField("query.range", in.Range, "%v", err)
+	}
+	return pageOf(ctx, s, &in.Paging,
+		func(st *fsm.State, after string, limit int) []fsm.NumberOwner {
+			return st.NumberOwners(r, after, limit)
+		},
+		func(o *fsm.NumberOwner) string { return o.Number }, nil,
+		func(o *fsm.NumberOwner) client.NumberOwner { return client.NumberOwner(*o) })
+}
