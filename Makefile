@@ -98,6 +98,7 @@ race-sim: ## a part of the simulator under the race detector
 .PHONY: e2e
 e2e: console ## acceptance: real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp
 	@.ci/need chromium chromium
+	@.ci/need certutil libnss3-tools
 	@.ci/need sipp sip-tester
 	@.ci/need baresip baresip-core
 	@.ci/need linphonec linphone-cli

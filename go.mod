@@ -4,6 +4,7 @@ go 1.26.0
 
 require (
 	github.com/anishathalye/porcupine v1.3.1 // tests: linearizability
+	github.com/chromedp/cdproto v0.161.4 // tests: downloads in Chromium
 	github.com/chromedp/chromedp v0.24.8 // tests: the console in Chromium
 	github.com/coreos/go-systemd/v22 v22.7.0 // readiness and watchdog
 	github.com/cpuguy83/go-md2man/v2 v2.0.6 // man pages
@@ -43,7 +44,6 @@ require (
 require (
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
-	github.com/chromedp/cdproto v0.161.4 // indirect
 	github.com/fatih/color v1.13.0 // indirect
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
 	github.com/gobwas/httphead v0.1.0 // indirect

@@ -192,7 +192,7 @@ func New(cfg Config) (http.Handler, error) {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	mux.HandleFunc("/", s.notFound(mux))
-	return s.outer(s.crossOrigin(mux)), nil
+	return s.outer(s.crossOrigin(compressed(mux))), nil
 }
 
 // outer is around every request: headers that all answers have.

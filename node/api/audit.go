@@ -56,10 +56,16 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	match := func(a *fsm.Audited) bool { return in.match(a) && s.maySeeChanges(role, a.About.Kind) }
 	var found []fsm.Audited
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) { found, index = st.Trail(before, in.Limit, match), st.Index() })
+	revisions := map[fsm.Subject]uint64{}
+	s.cfg.State.View(func(st *fsm.State) {
+		found, index = st.Trail(before, in.Limit, match), st.Index()
+		for i := range found {
+			revisions[found[i].About] = st.Revision(found[i].About)
+		}
+	})
 	items := make([]client.AuditedChange, 0, len(found))
 	for i := range found {
-		items = append(items, s.showAudited(&found[i]))
+		items = append(items, s.showAudited(&found[i], revisions[found[i].About]))
 	}
 	next := ""
 	if len(found) == in.Limit {
@@ -78,11 +84,15 @@ func (s *server) maySeeChanges(role string, kind fsm.SubjectKind) bool {
 	return role == client.RoleAuditor || read == nil || permitted(role, read)
 }
 
-func (s *server) showAudited(a *fsm.Audited) client.AuditedChange {
+// showAudited shows a change of a record that now has the given revision.
+func (s *server) showAudited(a *fsm.Audited, revision uint64) client.AuditedChange {
 	out := client.AuditedChange{
 		Seq: a.Seq, At: timeOf(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
 		Kind: a.About.Kind.String(), ID: a.About.ID, Action: actionOf(a), Changes: []client.FieldChange{},
 		Hash: hashOf(a), Undoable: s.undoOf(a) != nil,
+	}
+	if out.Action == "create" && revision != a.Seq {
+		out.Undoable = false
 	}
 	if before, after := a.Records(); before != nil && after != nil {
 		out.Changes = append(out.Changes, settingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)

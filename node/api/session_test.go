@@ -261,3 +261,15 @@ func TestPeopleOfAReseller(t *testing.T) {
 	v.gets(200, "PUT /session/password", fmt.Sprintf(`{"password": %q, "new": "nine busy otters"}`, userPassword))
 	v.gets(401, "GET /accounts", "")
 }
+
+func TestUsersGetCompressedAnswers(t *testing.T) {
+	w := newWorld(t)
+	v := w.user("olga", client.Patch{"role": "admin"})
+	v.ip = "127.0.0.1" // where w.request comes from
+	v.signIn(200, "olga", userPassword, "")
+	for path, want := range map[string]bool{"/schemas": true, "/params": true, "/session": false, "/accounts/ghost": false} {
+		if res, body := w.request(http.MethodGet, client.Prefix+path, v.ticket, ""); res.Uncompressed != want || !json.Valid([]byte(body)) {
+			t.Errorf("%s: compressed %v: %.80q", path, res.Uncompressed, body)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	cdpbrowser "github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/chromedp"
 )
 
@@ -31,11 +32,11 @@ const helpers = `
 	const find = (selector, text) => [...top.querySelectorAll(selector)].findLast((e) => e.checkVisibility() && e.innerText.trim() === text);
 `
 
-func newBrowser(t *testing.T, url, user, password string) *browser {
+func newBrowser(t *testing.T, url, user, password string, more ...chromedp.ExecAllocatorOption) *browser {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU, chromedp.StartTimeout(patience),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true))
-	allocator, quit := chromedp.NewExecAllocator(context.Background(), options...)
+	allocator, quit := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
 	t.Cleanup(quit)
 	tab, closeTab := chromedp.NewContext(allocator)
 	t.Cleanup(closeTab)
@@ -148,6 +149,34 @@ func (b *browser) open(name, kind string) {
 		hit?.click();
 		await new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)));
 		return !!hit`, name+"\n"+kind)
+}
+
+// download clicks a button, and returns the file that the browser saves and its content.
+func (b *browser) download(button string) (path, content string) {
+	b.t.Helper()
+	dir := b.t.TempDir()
+	_, err := chromedp.CallBrowser(b.tab, cdpbrowser.SetDownloadBehavior, cdpbrowser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: dir})
+	succeeds(b.t, err)
+	b.click(button)
+	within(b.t, patience, "the file of "+button, func() (bool, string) {
+		files, err := os.ReadDir(dir)
+		if len(files) != 1 || strings.HasPrefix(files[0].Name(), ".") || strings.HasSuffix(files[0].Name(), ".crdownload") {
+			return false, fmt.Sprint(files, err)
+		}
+		path = filepath.Join(dir, files[0].Name())
+		raw, err := os.ReadFile(path)
+		content = string(raw)
+		return content != "", fmt.Sprint(err)
+	})
+	return path, content
+}
+
+// downloads checks what a button saves.
+func (b *browser) downloads(button, want string) {
+	b.t.Helper()
+	if path, content := b.download(button); !strings.Contains(content, want) {
+		b.t.Errorf("%s lacks %q: %.500q", filepath.Base(path), want, content)
+	}
 }
 
 // picture saves a screenshot in the directory that TANDEM_E2E_PICTURES names, if any.

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/systeminfo"
 	"github.com/chromedp/chromedp"
 
 	"tandem/cmd/tandem/lab/load"
@@ -19,7 +21,6 @@ import (
 
 // consoleScreens has the address of each screen, and a text that shows that its data has come.
 var consoleScreens = []struct{ name, address, text string }{
-
 	{"records", "/cdrs", "northwind"},
 	{"record", "/cdrs?open=500", "Customer's side"},
 	{"simulator", "/simulator?callee=861380013800&account=bluebird", "would go to pacific"},
@@ -62,6 +63,13 @@ func TestConsoleScreens(t *testing.T) {
 	b.sees("INVITE")
 	b.inspect("call")
 
+	b.click("✕")
+	b.visitMenu(func(screen string) {
+		if full() {
+			b.inspect("menu " + screen)
+		}
+	})
+
 	b.open("Overview", "Screen")
 	b.click("中文")
 	b.sees("当前通话", "eurolink")
@@ -76,6 +84,16 @@ func TestConsoleScreens(t *testing.T) {
 		if leak := regexp.MustCompile(`eurolink|bluebird|Cost|margin|has the role`).FindString(b.text()); leak != "" {
 			t.Errorf("%s shows a customer %q", screen, leak)
 		}
+	}
+}
+
+// visitMenu opens every screen that the user is offered. None may show a refusal.
+func (b *browser) visitMenu(look func(screen string)) {
+	b.t.Helper()
+	for _, screen := range eval[[]string](b, `return [...top.querySelectorAll("nav div a")].map((a) => a.innerText)`) {
+		b.run(`find("nav a", args[0]).click()`, screen)
+		b.until(screen+" is loaded", `return !!find("nav [aria-current=page]", args[0]) && !top.querySelector("[aria-busy], [role=alert]")`, screen)
+		look(screen)
 	}
 }
 
@@ -158,16 +176,37 @@ func TestConsoleBudgets(t *testing.T) {
 			times.push(performance.now() - start);
 		}
 		return times.sort((a, b) => a - b)[10]`)
-	heap := eval[float64](d.browser, `return performance.memory.totalJSHeapSize / 1e6`)
+	memory := d.memory()
+	filtered := d.costOfWatching()
+	d.click("Live calls")
 	cost := d.costOfWatching()
-	t.Logf("first paint %.0f ms; with %d calls: filter %.0f ms (median), heap %.0f MB, %.2f %% of a core", paint, calls, filter, heap, cost)
-	if heap > 200 || full() && (paint > 300 || filter > 50 || cost > 0.5) {
+	d.click("Overview")
+	overview := d.costOfWatching()
+	t.Logf("first paint %.0f ms; with %d calls: filter %.0f ms (median), tab %d MB, %.2f %% of a core, filtered %.2f %%, overview %.2f %%", paint, calls, filter, memory, cost, filtered, overview)
+	if memory > 200 || full() && (paint > 300 || filter > 50 || max(cost, filtered, overview) > 0.5) {
 		t.Error("the budgets are 300 ms, 50 ms, 200 MB and 0.5 %")
 	}
 }
 
-// costOfWatching returns the percentage of a core that the node spends on the unfiltered
-// list. It has the page refresh back to back, since one refresh is too little to measure.
+// memory returns the megabytes of the largest renderer process, without the browser's code.
+func (b *browser) memory() (most int) {
+	info, err := chromedp.CallBrowser(b.tab, systeminfo.GetProcessInfo, cdp.Empty{})
+	succeeds(b.t, err)
+	for _, p := range info.ProcessInfo {
+		var size, resident, shared int                               // pages
+		statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.ID)) // it may have ended since
+		if _, err := fmt.Sscan(string(statm), &size, &resident, &shared); err == nil && p.Type == "renderer" {
+			most = max(most, (resident-shared)*os.Getpagesize()/1e6)
+		}
+	}
+	if most == 0 {
+		b.t.Fatal("no renderer was found")
+	}
+	return most
+}
+
+// costOfWatching returns the percentage of a core that the node spends on the open
+// screen. It has the page refresh back to back, since one refresh is too little to measure.
 func (d *desk) costOfWatching() float64 {
 	const refreshes, secondsBetween = 100, 2
 	hundredths := func() (sum int) { // of a second, in user and kernel mode
@@ -181,7 +220,6 @@ func (d *desk) costOfWatching() float64 {
 		}
 		return sum
 	}
-	d.click("Live calls")
 	before := hundredths()
 	d.run(`const real = fetch, sent = [];
 		window.fetch = (...request) => sent[sent.push(real(...request)) - 1];

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -91,6 +92,10 @@ func TestConsoleJobs(t *testing.T) {
 	d.dialPlan()
 	d.copyCommands()
 	d.hostileCall()
+	d.tightenBlacklist()
+	d.numberGroup()
+	d.liftFraudIncident()
+	d.reseller()
 	d.secondFactor()
 	d.payWhileTheLeaderDies()
 }
@@ -147,16 +152,26 @@ func (d *desk) whyRefused() {
 }
 
 func (d *desk) firstCall() {
-	defer d.dial(newCustomer, "49302", load.CallersConfig{CPS: 10, Calls: 1, Talk: time.Minute})()
+	defer d.dial(newCustomer, "49302", load.CallersConfig{CPS: 10, Calls: 1, Talk: time.Minute, RTP: true})()
 	d.open("Live calls", "Screen")
 	d.sees("Answered", "0:0", "0.25 USD")
 	d.click("4930200000")
-	d.sees("INVITE", "ACK")
+	d.sees("INVITE", "ACK", "Audio from the caller", "lost, jitter", "Cost\n0.0")
+	d.picture("job live call")
+	d.downloads("Download pcap", "INVITE sip:4930200000")
+	id := eval[string](d.browser, `return location.hash.split("open=")[1]`)
+	for _, m := range d.lab.nodes { // two of them have to ask the owner
+		within(d.t, patience, m.name+" knows the call's RTP", func() (bool, string) {
+			call, _, err := m.api.Call(d.t.Context(), id)
+			return call.MediaA.Packets > 0, fmt.Sprint(err)
+		})
+	}
 	d.click("Hang up", "Confirm", "Find its record", "4930200000")
 	d.sees("Operator", "Charged\n0.25 USD")
 	d.picture("job record")
 	d.click("blue")
-	d.sees("19.75")
+	d.sees("19.75", "Call record ")
+	d.downloads("Export CSV", `"20.00"`)
 }
 
 func (d *desk) deckForMonday() {
@@ -173,11 +188,13 @@ func (d *desk) deckForMonday() {
 	d.picture("job import")
 	d.click("Import 2 codes")
 	d.sees("To come")
+	d.picture("job versions")
 	priceIs("0.35")
 	d.click("Undo", "Confirm")
 	d.sees("In force")
 	d.seesNo("To come")
 	priceIs("0.25")
+	d.downloads("Export CSV", "Germany")
 }
 
 func (d *desk) badCarrier() {
@@ -216,6 +233,7 @@ func (d *desk) dialPlan() {
 	d.click("Settings", "Numbers")
 	d.run(`top.querySelector("[aria-label='Callee plan'] .members input").focus()`)
 	d.press("0\t49")
+	d.tryNumber("030123", "030123 → 4930123")
 	d.picture("job dial plan")
 	d.click("Save")
 	d.seesNo("Discard")
@@ -239,6 +257,7 @@ func (d *desk) copyCommands() {
 	}
 	d.run(`location.hash = "/cdrs?part=49302&account=blue&answered=true&from=2020-01-01T00:00:00Z"`)
 	d.sees("4930200000")
+	d.downloads("Export CSV", `"4930200000"`)
 	if out := try(); !strings.Contains(out, "4930200000") {
 		d.t.Errorf("the command finds other records:\n%s", out)
 	}
@@ -271,10 +290,88 @@ func (d *desk) hostileCall() {
 	}
 }
 
+func (d *desk) tryNumber(number, want string) {
+	d.t.Helper()
+	d.until("a tester", `const field = top.querySelector("[aria-label='Try a number']"); field?.select(); field?.focus(); return !!field`)
+	d.press(number + "\r")
+	d.sees(want)
+}
+
+func (d *desk) tightenBlacklist() {
+	const robot = "4420777000"
+	var ended sync.WaitGroup
+	ended.Add(5)
+	defer d.dial(customerIP, "337", load.CallersConfig{
+		CPS: 20, Calls: 5, Talk: time.Millisecond, Caller: func(int) string { return robot }, OnEnd: func(load.Outcome) { ended.Done() },
+	})()
+	ended.Wait()
+	d.open("Blacklist", "Screen")
+	d.click("Rules and dry run")
+	d.fill("Malicious call limit (calls)", "4")
+	d.click("Try on the last day")
+	d.sees(robot, "Calls refused\n2")
+	d.picture("job dry run")
+	d.click("Put in force", "Confirm")
+	d.sees(robot)
+	if out := d.lab.must("blacklist", "dry-run"); !strings.Contains(out, robot) {
+		d.t.Errorf("the limit is not in force:\n%s", out)
+	}
+	d.run(`location.hash = "/audit?kind=parameter"`)
+	d.click("Undo", "Confirm")
+	d.sees("undo of change")
+	d.downloads("Export CSV", "MALICIOUS_CALL_LIMIT")
+}
+
+func (d *desk) numberGroup() {
+	d.create("Number groups", "ID", "premium", "Prefixes", "49900")
+	d.tryNumber("+49 900 1", "Contains 499001")
+	d.tryNumber("4930", "Does not contain 4930")
+	d.click("History", "Undo", "Confirm")
+	d.sees("is not there")
+}
+
+func (d *desk) liftFraudIncident() {
+	d.lab.must("fraud-rule", "create", "few", "--prefixes", "338", "--max-attempts", "1")
+	defer d.dial(customerIP, "338", load.CallersConfig{CPS: 10, Calls: 2, Talk: time.Millisecond})()
+	d.open("Route quality", "Screen")
+	d.sees("reserve", "100")
+	d.findRecord("33800001")
+	d.open("Fraud", "Screen")
+	d.sees("few: Block")
+	d.picture("job fraud")
+	d.click("Lift", "Confirm")
+	d.sees("No entries.")
+}
+
+func (d *desk) reseller() {
+	d.lab.must("account", "create", "north", "--type", "client", "--currency", "USD", "--rate-table", "sell", "--is-agent")
+	d.create("Users", "ID", "nora", "Role", "agent", "Account", "north", "Password", deskPassword)
+	d.click("✕", "Sign out")
+	d.signIn("nora", deskPassword)
+	d.click("Accounts", "New")
+	d.fill("ID", "north.bakery", "Type", "client", "Currency", "USD", "Rate table", "sell")
+	d.picture("job reseller form")
+	d.click("Create", "Payment")
+	d.fill("Amount (USD)", "7")
+	d.click("Confirm")
+	d.sees("+7.00 USD")
+	d.click("✕", "Overview")
+	d.sees("Your customers", "north.bakery")
+	d.picture("job reseller")
+	d.visitMenu(func(screen string) {
+		if leak := regexp.MustCompile(`acme|blue|gold`).FindString(d.text()); leak != "" {
+			d.t.Errorf("%s shows a reseller %q", screen, leak)
+		}
+	})
+	d.click("Sign out")
+	d.signIn("olga", deskPassword)
+}
+
 func (d *desk) secondFactor() {
 	d.open("Your login", "Screen")
 	d.click("Set up an authenticator app")
-	d.sees("Enter this key")
+	d.sees("Scan this")
+	d.picture("job authenticator")
 	secret := eval[string](d.browser, `return top.querySelector("code").innerText.replaceAll(" ", "")`)
 	d.fill("One-time code", login.Code(secret, time.Now()), "Current password", deskPassword)
 	d.click("Confirm", "Sign out")

@@ -19,7 +19,7 @@ export function t(text: string, ...values: unknown[]): string {
   return (catalogues[language.value].get(text) ?? text).replace(/\{(\d)\}/g, (_, i) => String(values[i]));
 }
 
-const acronyms = /\b(cps|ip|nat|pai|ppi|rpid|s?rtp|sdp|sip|dtmf|id|asr|acd|pdd|totp|tls)(?=s?\b)/g;
+const acronyms = /\b(cps|ip|nat|pai|ppi|rpid|s?rtp|sdp|sip|dtmf|id|asr|acd|pdd|totp|tls|udp|tcp|uri|url|csv|pdf)(?=s?\b)/g;
 
 /** label turns a name of the API into a translated heading: max_cps becomes "Max CPS". */
 export function label(name: string): string {

@@ -15,13 +15,14 @@ import { Table } from "../ui/table";
 const prefix = /^SS_BLACK_LIST_(CALLER_)?/;
 const path = "/blacklist/dry-run";
 const titleOf = (name: string) => label(name.replace(prefix, "").toLowerCase());
+const limitsFirst = (a: string, b: string) => Number(b.endsWith("_LIMIT")) - Number(a.endsWith("_LIMIT"));
 
 type Trial = { parameters: Values; run: BlacklistDryRun };
 
 export function BlacklistRules() {
   const { data, error } = useList<Parameter>("/params");
   const [trial, setTrial] = useState<Trial>();
-  const rules = data?.items.filter((p) => prefix.test(p.name)) ?? [];
+  const rules = data?.items.filter((p) => prefix.test(p.name)).sort((a, b) => limitsFirst(a.name, b.name)) ?? [];
 
   async function dryRun(values: Values) {
     const parameters = Object.fromEntries(
@@ -59,8 +60,7 @@ function Outcome({ parameters, run }: Trial) {
 
   async function save() {
     // Limits go last, so that none is in force with the old window.
-    const isLimit = ([name]: string[]) => Number(name.endsWith("_LIMIT"));
-    for (const [name, value] of changes.toSorted((a, b) => isLimit(a) - isLimit(b)))
+    for (const [name, value] of changes.toSorted(([a], [b]) => limitsFirst(b, a)))
       await change("PUT", child("/params", name), { body: { value } });
   }
 

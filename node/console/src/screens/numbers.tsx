@@ -27,7 +27,7 @@ function Tester({ subject, test, verdict }: TesterProps) {
         aria-label={t("Try a number")}
         placeholder={t("Try a number")}
         onInput={(e) => setNumber(e.currentTarget.value.trim())}
-        onKeyDown={(e) => e.key === "Enter" && e.preventDefault()} // it would save the form around it
+        form="none" // or Enter would save the form around it
       />
       <output>
         {data ? <Badge tone={data.matches ? "good" : "plain"}>{verdict(data)}</Badge> : <small>{error?.message}</small>}

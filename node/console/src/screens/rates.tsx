@@ -95,6 +95,8 @@ function SetPrice({ path, title, rate }: { path: string; title: string; rate?: R
   );
 }
 
+const startOf = (v: RateVersion) => dateTime(v.from ?? v.imported);
+
 function Versions({ of: table }: { of: RateTable }) {
   const path = pathOf(table);
   const list = useList<RateVersion>(`${path}/versions`);
@@ -123,13 +125,26 @@ function Versions({ of: table }: { of: RateTable }) {
   const save = ({ version }: RateVersion) => download(withQuery(`${path}/export`, { version }), `${table.id}-${version}.csv`);
   return (
     <Card>
+      <ol class="timeline" aria-label={t("Time line")}>
+        {list.data?.items
+          .filter((v) => v.state !== "unfinished")
+          .toSorted((a, b) => startOf(a).localeCompare(startOf(b)))
+          .map((v) => (
+            <li class={tones[v.state]}>
+              <b>
+                {t("Version")} {v.version}
+              </b>
+              <small>{startOf(v).slice(0, 16)}</small>
+            </li>
+          ))}
+      </ol>
       <Table
         list={list}
         rows={list.data?.items.toReversed()}
         columns={[
           [t("Version"), (v) => v.version],
           [t("State"), (v) => <Badge tone={tones[v.state]}>{label(v.state)}</Badge>],
-          [t("In force from"), (v) => dateTime(v.from ?? v.imported)],
+          [t("In force from"), startOf],
           [t("Memo"), (v) => v.memo, "wrap"],
           [t("Prices"), (v) => count(v.rows), "number"],
           [

@@ -79,6 +79,10 @@ export function Charts(subject: Subject) {
   const series = (name: string, value: (row: Traffic) => number | undefined) => ({ name, values: rows.map(value) });
   const moneySeries = (name: string, side: "revenue" | "cost", currency: string) =>
     rows.some((row) => row[side]) ? [series(name, (row) => sumOf(row[side], currency) / step)] : [];
+  // Between currencies there is no margin without an exchange rate.
+  const hasMargin = currenciesOf(...rows).length === 1 && rows.some((row) => row.revenue && row.cost);
+  const marginSeries = (currency: string) =>
+    hasMargin ? [series(t("Margin"), (row) => (sumOf(row.revenue, currency) - sumOf(row.cost, currency)) / step)] : [];
   return (
     <>
       <div class="columns">
@@ -93,7 +97,11 @@ export function Charts(subject: Subject) {
             title={t("{0} a minute", currency)}
             times={times}
             format={count}
-            series={[...moneySeries(t("Charged"), "revenue", currency), ...moneySeries(t("Cost"), "cost", currency)]}
+            series={[
+              ...moneySeries(t("Charged"), "revenue", currency),
+              ...moneySeries(t("Cost"), "cost", currency),
+              ...marginSeries(currency),
+            ]}
           />
         ))}
       </div>

@@ -11,10 +11,12 @@ function ceiling(value: number): number {
   return unit * ([1, 2, 3, 4, 6, 8].find((n) => n * unit >= value) ?? 10);
 }
 
-/** runs splits a series at its gaps into lists of points. */
+/** runs splits a series at its gaps into lists of points. A negative value lies on the axis; the legend has it. */
 function runs({ values }: Series, top: number): [number, number][][] {
   const all: [number, number][][] = [[]];
-  values.forEach((value, i) => (value === undefined ? all.push([]) : all.at(-1)!.push([i, 100 - (100 * value) / top])));
+  values.forEach((value, i) =>
+    value === undefined ? all.push([]) : all.at(-1)!.push([i, 100 - (100 * Math.max(value, 0)) / top]),
+  );
   return all.filter((run) => run.length);
 }
 

@@ -1,0 +1,59 @@
+package api
+
+import (
+	"compress/gzip"
+	"net/http"
+	"strings"
+	"sync"
+
+	"tandem/node/api/client"
+)
+
+// compressed shrinks the JSON that signed-in users read, since the console polls and may be
+// on a slow link. Programs are spared the CPU. The session is left out: its answer has a
+// secret, which the length of a compressed answer could give away.
+func compressed(next http.Handler) http.Handler {
+	pool := &sync.Pool{New: func() any {
+		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
+		return w
+	}}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		byUser := strings.HasPrefix(r.Header.Get("Authorization"), "Bearer "+ticketPrefix)
+		if !byUser || r.Method != http.MethodGet || r.URL.Path == client.Prefix+"/session" || !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+			next.ServeHTTP(w, r)
+			return
+		}
+		c := &compressor{ResponseWriter: w, pool: pool}
+		if next.ServeHTTP(c, r); c.gzip != nil {
+			_ = c.gzip.Close() // the client went away: nobody to tell
+			pool.Put(c.gzip)
+		}
+	})
+}
+
+// compressor decides by the headers of an answer, so files and event streams pass as they are.
+type compressor struct {
+	http.ResponseWriter
+	pool *sync.Pool
+	gzip *gzip.Writer
+}
+
+func (c *compressor) WriteHeader(status int) {
+	if h := c.Header(); status == http.StatusOK && h.Get("Content-Type") == "application/json" && h.Get("Content-Encoding") == "" {
+		h.Set("Content-Encoding", "gzip")
+		h.Del("Content-Length")
+		c.gzip = c.pool.Get().(*gzip.Writer)
+		c.gzip.Reset(c.ResponseWriter)
+	}
+	c.ResponseWriter.WriteHeader(status)
+}
+
+func (c *compressor) Write(p []byte) (int, error) {
+	if c.gzip != nil {
+		return c.gzip.Write(p)
+	}
+	return c.ResponseWriter.Write(p)
+}
+
+// Unwrap is for [http.ResponseController].
+func (c *compressor) Unwrap() http.ResponseWriter { return c.ResponseWriter }
