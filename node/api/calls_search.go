@@ -88,7 +88,10 @@ func sortWindow(m []callMatch, from, until int) {
 func matcherFor(who asker) func(c *fsm.Call, word string) bool {
 	switch p, confined := portalOf(who); {
 	case confined && p.Type == fsm.Vendor:
-		return carrierSideHas
+		return func(c *fsm.Call, word string) bool {
+			k := dialled(c)
+			return k != nil && strings.Contains(k.Callee, word) || carrierSideHas(c, word)
+		}
 	case confined || who.token.Agent != "":
 		return customerSideHas
 	}
@@ -97,7 +100,7 @@ func matcherFor(who asker) func(c *fsm.Call, word string) bool {
 
 func carrierSideHas(c *fsm.Call, word string) bool {
 	k := dialled(c)
-	return k != nil && (strings.Contains(k.Gateway, word) || strings.Contains(k.Callee, word) || word == k.Vendor)
+	return k != nil && (strings.Contains(k.Gateway, word) || word == k.Vendor)
 }
 
 func customerSideHas(c *fsm.Call, word string) bool {

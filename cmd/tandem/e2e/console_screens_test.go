@@ -181,6 +181,7 @@ func TestConsoleBudgets(t *testing.T) {
 	d.click("Live calls")
 	cost := d.costOfWatching()
 	d.click("Overview")
+	d.sees("Busiest customers")
 	overview := d.costOfWatching()
 	t.Logf("first paint %.0f ms; with %d calls: filter %.0f ms (median), tab %d MB, %.2f %% of a core, filtered %.2f %%, overview %.2f %%", paint, calls, filter, memory, cost, filtered, overview)
 	if memory > 200 || full() && (paint > 300 || filter > 50 || max(cost, filtered, overview) > 0.5) {
@@ -206,9 +207,10 @@ func (b *browser) memory() (most int) {
 }
 
 // costOfWatching returns the percentage of a core that the node spends on the open
-// screen. It has the page refresh back to back, since one refresh is too little to measure.
+// screen. One refresh is too little to measure, so the page's clock jumps from each refresh
+// to the next. What the node does for its calls meanwhile is counted, too.
 func (d *desk) costOfWatching() float64 {
-	const refreshes, secondsBetween = 100, 2
+	seconds := length(20, 200)
 	hundredths := func() (sum int) { // of a second, in user and kernel mode
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.home.proc.cmd.Process.Pid))
 		if err != nil {
@@ -221,11 +223,16 @@ func (d *desk) costOfWatching() float64 {
 		return sum
 	}
 	before := hundredths()
-	d.run(`const real = fetch, sent = [];
-		window.fetch = (...request) => sent[sent.push(real(...request)) - 1];
-		for (let i = 0; i < args[0]; i++) {
-			document.dispatchEvent(new Event("visibilitychange"));
-			await Promise.all(sent);
-		}`, refreshes)
-	return float64(hundredths()-before) / (refreshes * secondsBetween)
+	d.run(`const [real, timers] = [setTimeout, []];
+		let now = 0, settled;
+		const play = (refresh) => new Promise((done) => { settled = done; refresh(); });
+		window.setTimeout = (refresh, delay = 0) => {
+			if (delay < 500) return real(refresh, delay); // rendering
+			timers.push({ refresh, at: now + delay });
+			settled();
+		};
+		await play(() => document.dispatchEvent(new Event("visibilitychange")));
+		while ((now = Math.max(now, timers.sort((a, b) => a.at - b.at)[0].at)) < args[0] * 1000) await play(timers.shift().refresh);
+		window.setTimeout = real`, seconds)
+	return float64(hundredths()-before) / float64(seconds)
 }

@@ -60,7 +60,7 @@ export function useLoad<T>(key: string | false, load: () => Promise<T>, every = 
       setOverdue(key);
       document.removeEventListener("visibilitychange", refresh);
     };
-  }, [key, useStore(commits)]);
+  }, [key, every, useStore(commits)]);
   return loaded;
 }
 

@@ -1,10 +1,11 @@
 // Live calls. The node filters and sorts them; the page holds only the rows around those in view.
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { change, Refusal } from "../lib/api";
-import { pace, useGet } from "../lib/data";
+import { pace, status, useGet } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, here, to, useRoute, withQuery } from "../lib/route";
 import { isStaff } from "../lib/session";
+import { useStore } from "../lib/store";
 import { aligned, clock, count, duration, label, money, t } from "../lib/text";
 import type { Call, CallWindow } from "../lib/types";
 import { Failure } from "../ui/feedback";
@@ -18,6 +19,9 @@ import { SimulateLink } from "./simulator";
 
 const rowHeight = 34; // as in table.css
 const margin = 15; // rows above and below the view, so that scrolling finds them there
+
+/** paceFor keeps the node's work for one list constant: each reading looks at all live calls. */
+const paceFor = (calls = 0) => pace.live * Math.max(Math.ceil(calls / 8_000), 1);
 
 const State = ({ of }: { of: Call }) =>
   of.silent ? (
@@ -42,7 +46,9 @@ export function Calls() {
   const [offset, setOffset] = useState(0);
   const view = useRef<HTMLDivElement>(null);
   const limit = Math.ceil(innerHeight / rowHeight) + 2 * margin;
-  const { data, error } = useGet<CallWindow>("/calls/search", { q, offset, limit }, pace.live);
+  const { data, error } = useGet<CallWindow>("/calls/search", { q, offset, limit }, paceFor(useStore(status)?.calls));
+  // A keystroke in the filter must not draw the old rows again before it asks for the new ones.
+  const rows = useMemo(() => data && <Rows rows={data.items} columns={columns()} link={(c) => here({ open: c.id })} />, [data]);
   const onScroll = () => setOffset(Math.max(Math.floor(view.current!.scrollTop / rowHeight / margin) - 1, 0) * margin);
   useLayoutEffect(() => view.current!.scrollTo(0, 0), [q]);
   return (
@@ -54,9 +60,7 @@ export function Calls() {
       <Failure error={error} />
       <div class="card window" tabIndex={0} ref={view} onScroll={onScroll}>
         {data && (
-          <div style={{ paddingTop: `${data.offset * rowHeight}px`, height: `${(data.total + 1) * rowHeight}px` }}>
-            <Rows rows={data.items} columns={columns()} link={(c) => here({ open: c.id })} />
-          </div>
+          <div style={{ paddingTop: `${data.offset * rowHeight}px`, height: `${(data.total + 1) * rowHeight}px` }}>{rows}</div>
         )}
         {data?.total === 0 && <p class="empty">{t("No live calls.")}</p>}
       </div>
