@@ -3,6 +3,7 @@ module tandem
 go 1.26.0
 
 require (
+	codeberg.org/go-pdf/fpdf v0.12.0 // statements
 	github.com/anishathalye/porcupine v1.3.1 // tests: linearizability
 	github.com/chromedp/cdproto v0.161.4 // tests: downloads in Chromium
 	github.com/chromedp/chromedp v0.24.8 // tests: the console in Chromium
@@ -35,6 +36,7 @@ require (
 	go.etcd.io/bbolt v1.5.0 // log, outbox, CDRs
 	go.uber.org/goleak v1.3.0 // tests
 	golang.org/x/crypto v0.58.0 // argon2id
+	golang.org/x/image v0.44.0 // fonts of statements
 	golang.org/x/sys v0.49.0 // socket options, boot time, epoll
 	golang.org/x/time v0.16.0 // request rates of the API
 	pgregory.net/rapid v1.3.0 // tests: properties

@@ -54,6 +54,10 @@ type Account struct {
 	AgentNetworks []Prefix
 	AgentChanges  uint32
 
+	// For its statements.
+	Language, TimeZone, Address string
+	Email                       []string
+
 	// What the state keeps, and no [Put] changes.
 	Created      Time
 	Arrears      billing.Amount // came due and could not be paid yet
@@ -89,6 +93,10 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 1, "name", &a.Name, shortText, "Name for people").Common()
 	schema.Add(d, 2, "type", &a.Type, accountType, "A client pays us; a vendor is paid, as the clearing account of routing gateways").Required()
 	schema.Add(d, 3, "currency", &a.Currency, currencyCode, "Currency of its money (ISO 4217), such as USD").Required()
+	schema.Add(d, 10, "language", &a.Language, statementLanguage, "Language of its statements").Default("en").Since(levelReports)
+	schema.Add(d, 11, "time_zone", &a.TimeZone, shortText, "Time zone of its statements, such as Europe/Berlin").Default("that of TIME_ZONE").Since(levelReports)
+	schema.Add(d, 12, "address", &a.Address, longText, "Postal address, with semicolons between its lines").Since(levelReports)
+	schema.Add(d, 13, "email", &a.Email, mailRecipients, "Where scheduled statements are sent").Since(levelReports)
 	schema.Add(d, 19, "note", &a.Note, longText, "Free text for people").Since(levelGroups)
 	d.Group("money")
 	schema.Add(d, 20, "credit", &a.Balance.Credit, moneyAmount, "How far the balance may go below zero").Common().VOS("limitMoney")

@@ -50,6 +50,9 @@ func (s *State) InBranch(agent, account string) bool {
 	return account == agent
 }
 
+// Resold reports whether an account buys from a reseller, and not from the house.
+func (s *State) Resold(a *Account) bool { return s.sellerOf(a) != "" }
+
 // sellerOf returns the reseller that an account buys from; empty: the house.
 func (s *State) sellerOf(a *Account) string {
 	for above := range s.agentsOf(a) {

@@ -20,6 +20,7 @@ const maxCustomers = 10_000
 // agentSettings are what a reseller may change below itself. Routes are for the house alone.
 var agentSettings = map[SubjectKind][]string{
 	SubjectAccount: {
+		"language", "time_zone", "address",
 		"name", "type", "currency", "agent", "rate_table", "credit", "allow_debt", "advance", "max_spend", "low_balance", "taxes",
 		"locked", "expiry", "access_ips", "max_calls", "max_cps", "max_duration", "allow_callee", "block_callee",
 	},

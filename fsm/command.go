@@ -67,6 +67,7 @@ const (
 	KindBackupTaken
 	KindImportNumbers
 	KindActivateNumbers
+	KindAdvanceMailing
 )
 
 // Origin says who proposes a command, so that a retry or a duplicate changes

@@ -64,6 +64,7 @@ var commands = [...]struct {
 	KindDeliver:              {"Deliver", empty[Deliver], false},
 	KindRedeliver:            {"Redeliver", empty[Redeliver], true},
 	KindBackupTaken:          {"BackupTaken", empty[BackupTaken], false},
+	KindAdvanceMailing:       {"AdvanceMailing", empty[AdvanceMailing], false},
 }
 
 func empty[T any, P interface {

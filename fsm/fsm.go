@@ -34,7 +34,7 @@ func LevelOf(b Body) uint16 {
 	switch b := b.(type) {
 	case *ClearIncidents:
 		return levelGroups
-	case *ImportNumbers, *ActivateNumbers:
+	case *ImportNumbers, *ActivateNumbers, *AdvanceMailing:
 		return levelReports
 	case *SetParameter:
 		p, _ := LookupParameter(b.Name)

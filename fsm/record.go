@@ -54,6 +54,8 @@ var entities = []Entity{
 	tokenEntity,
 	soundEntity,
 	userEntity,
+	letterheadEntity,
+	reportScheduleEntity,
 }
 
 // Entities returns the entities that have a collection in the API, in an order in which

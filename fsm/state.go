@@ -44,6 +44,9 @@ type State struct {
 	now   Time // of the entry that is being applied
 	out   Applied
 
+	letterheads     table[string, Letterhead]
+	reportSchedules table[string, ReportSchedule]
+
 	subscriptions table[string, Subscription]
 	externals     table[CallID, external]
 

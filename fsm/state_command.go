@@ -189,6 +189,8 @@ func (s *State) body(cmd *Command) Result {
 		return s.handOver(cmd, b)
 	case *Reseal:
 		return s.reseal(b)
+	case *AdvanceMailing:
+		return s.advanceMailing(b)
 	case *ForgetDays:
 		return s.forgetDays(b)
 	case *Tick:

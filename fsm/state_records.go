@@ -71,6 +71,8 @@ const (
 	recordArea
 	recordLookup
 	recordSketchPage
+	recordLetterhead
+	recordReportSchedule
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -158,6 +160,7 @@ func (s *State) build() {
 	s.externals = addTable(s, shape[CallID, external]{kind: recordExternal, key: (*CallID).fields, value: (*external).fields, order: CallID.compare})
 	s.buildRouting()
 	s.buildAlarms()
+	s.buildReports()
 }
 
 func (s *State) buildRouting() {

@@ -42,6 +42,8 @@ const (
 	SubjectNumberTable
 	SubjectArea
 	SubjectLookup
+	SubjectLetterhead
+	SubjectReportSchedule
 	subjectKinds // one more than the last
 )
 

@@ -47,6 +47,8 @@ import (
 	"tandem/node/lookup"
 	"tandem/node/phones"
 	"tandem/node/replica"
+	"tandem/node/report"
+	"tandem/node/report/mailing"
 	"tandem/node/stats"
 	"tandem/node/trace"
 	"tandem/node/vault"
@@ -336,6 +338,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.every(resealEvery, n.reseal)
 		edge.run("comparison", n.failover.RunAdoption)
 		edge.run("proven sources", n.broadcastProven)
+		edge.every(mailing.Every, n.mailer().SendDue)
 		edge.run("outbox", n.outbox.Run)
 		edge.every(beatEvery, n.beat)
 		edge.run("moves", n.failover.RunMoves)
@@ -347,6 +350,13 @@ func (n *Node) Run(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	return errors.Join(edge.stop(), core.stop(), store.stop(), closeAll(n.opened))
+}
+
+func (n *Node) mailer() *mailing.Sender {
+	return &mailing.Sender{
+		Reports: report.Maker{State: n, Stats: n.stats, CDRs: n.opts.CDRs}, Proposer: n.proposer, Channels: n.channels, Alarms: n.alarms, Log: n.log,
+		Leads: func() bool { return n.cluster.Status().Leader == string(n.id) },
+	}
 }
 
 // upToDate returns when everything that was committed before is applied here.

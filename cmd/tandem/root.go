@@ -185,8 +185,9 @@ func (a *app) root() *cobra.Command {
 		a.entityCommand(fsm.SubjectNumberList), a.entityCommand(fsm.SubjectNumberGroup),
 		a.numberTableCommand(), a.entityCommand(fsm.SubjectArea), a.entityCommand(fsm.SubjectLookup), a.numberCommand(),
 		a.packageCommand(), a.subscriptionCommand(), a.paramCommand(), a.userCommand(), a.tokenCommand(), a.auditCommand())
-	add("calls", a.callsCommand(), a.cdrCommand(), a.profitCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
+	add("calls", a.callsCommand(), a.cdrCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
 	add("objects", a.paymentCommand(), a.currencyCommand())
+	add("calls", a.reportCommands()...)
 	add("calls", a.reconcileCommand())
 	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList, a.networkImport()))
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())

@@ -24,6 +24,7 @@ const (
 	Fraud        Kind = "fraud"        // a customer has broken a fraud rule; subject: account/rule
 	Quality      Kind = "quality"      // a routing gateway is below its ASR or ACD; subject: its name
 	Balance      Kind = "balance"      // a customer's balance is low, or ours with a vendor; subject: the account
+	Mailing      Kind = "mailing"      // a scheduled report was not delivered; subject: the schedule
 	Loss         Kind = "loss"         // calls cost more than they bring; subject: the customer or the vendor
 	Backup       Kind = "backup"       // the newest backup is too old; subject: "cluster"
 )
@@ -58,6 +59,7 @@ func Kinds() []About {
 		{Fraud, Warning, "somebody may be calling at this customer's expense", "tandem fraud list; ask the customer, then tandem fraud clear ACCOUNT"},
 		{Quality, Warning, "other gateways get its calls until a few trial calls go well", "tandem route quality"},
 		{Balance, Warning, "calls are refused when the money and the credit are used up", "tell the customer; tandem account topup ACCOUNT AMOUNT"},
+		{Mailing, Warning, "somebody lacks a report or a statement", "tandem report-schedule show NAME"},
 		{Loss, Warning, "each further call may lose money", "tandem profit --by destination; compare prices, increments and exchange rates"},
 		{Backup, Warning, "what was changed since would be lost with the cluster", "tandem backup create FILE"},
 	}

@@ -42,7 +42,7 @@ type accountResource = resource[*fsm.Account, client.AccountSettings, client.Acc
 
 func (s *server) accounts() accountResource {
 	return accountResource{
-		server: s, tag: "accounts", roles: []string{client.RoleBilling},
+		server: s, tag: "accounts", roles: []string{client.RoleBilling}, prepare: checkTimeZone,
 		status: func(st *fsm.State, a *fsm.Account, out *client.Account) {
 			out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), st.SpentToday(a)
 			out.Arrears = a.Arrears

@@ -18,11 +18,13 @@ import (
 // path names. This file decides what it sees; what it may change, the state machine does.
 var agentOperations = map[string]fsm.SubjectKind{
 	"list-schemas": 0, "list-accounts": 0, "list-phones": 0, "list-rate-tables": 0, "list-subscriptions": 0,
-	"search-cdrs": 0, "get-cdr": 0, "report-profit": 0, "put-account": 0,
+	"search-cdrs": 0, "get-cdr": 0, "put-account": 0,
 
 	"get-account": fsm.SubjectAccount, "patch-account": fsm.SubjectAccount, "delete-account": fsm.SubjectAccount,
 	"lock-account": fsm.SubjectAccount, "unlock-account": fsm.SubjectAccount, "top-up": fsm.SubjectAccount, "adjust": fsm.SubjectAccount,
 	"account-ledger": fsm.SubjectAccount, "list-purchases": fsm.SubjectAccount,
+
+	"list-reports": 0, "get-report": 0, "export-report": 0, // confined by reports.narrow
 
 	"search-calls": 0, "get-call": 0,
 
@@ -54,8 +56,6 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
 	about := fsm.Subject{Kind: agentOperations[op], ID: ctx.Param("id")}
 	own, written := true, fsm.Time(0)
 	switch op {
-	case "report-profit":
-		query.Set("agent", agent)
 	case "list-payments", "search-cdrs":
 		query.Del("gateway") // trying names would show carriers
 		query.Del("actor")
@@ -143,7 +143,7 @@ func (agent branch) redact(body any) (any, error) {
 		return b, nil
 	case *client.Problem, client.Done, client.Posted, client.Rate, client.RateTable, client.Subscription,
 		client.List[client.Rate], client.List[client.RateTable], client.List[client.Purchase], client.List[client.Subscription],
-		client.List[client.Profit], client.List[EntitySchema]:
+		client.Report, client.List[client.ReportKind], client.List[EntitySchema]:
 	default:
 		return nil, fmt.Errorf("%T is not meant for agents", body)
 	}

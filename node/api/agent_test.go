@@ -33,7 +33,7 @@ func TestAgentSeesOnlyItsBranch(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &everything); err != nil {
 		t.Fatal(err)
 	}
-	paths := map[string]bool{"/cdrs/2": true, "/phones?account=acme": true, "/cdrs?account=acme": true, "/cdrs?account=eurotel": true, "/profit?by=vendor": true, "/profit?agent=": true}
+	paths := map[string]bool{"/cdrs/2": true, "/phones?account=acme": true, "/cdrs?account=acme": true, "/cdrs?account=eurotel": true, "/reports/profit?agent=": true}
 	for _, op := range everything.Operations {
 		for _, id := range []string{"acme", "eurotel", "retail", "north", "bakery", "1001", "1002"} {
 			if path, ok := strings.CutPrefix(op, "GET "); ok && path != "/schemas" {
@@ -49,7 +49,7 @@ func TestAgentSeesOnlyItsBranch(t *testing.T) {
 		}
 		seen += body
 	}
-	for _, text := range []string{`"id":"bakery"`, `"number":"1002"`, `"fee":"0.60"`, `"tax":"0.06"`, `"revenue":"0.60"`, `"price":"0.30"`} {
+	for _, text := range []string{`"id":"bakery"`, `"number":"1002"`, `"fee":"0.60"`, `"tax":"0.06"`, `"0.60","0.30"`, `"price":"0.30"`} {
 		if !strings.Contains(seen, text) {
 			t.Errorf("it is not shown %s", text)
 		}

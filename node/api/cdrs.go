@@ -170,7 +170,7 @@ func (s *server) showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
 		Ingress: r.Ingress, Egress: r.Egress, Source: r.Source.String(), EgressAddr: r.EgressAddr.String(),
 		CallerMedia: r.CallerMedia.String(), CalleeMedia: r.CalleeMedia.String(), SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB,
 		RawCaller: r.RawCaller, RawCallee: r.RawCallee, Caller: r.Caller, Callee: r.Callee, SentCaller: r.SentCaller, SentCallee: r.SentCallee, Routing: r.Ported.Routing,
-		Started: timeOf(r.Started), Ringing: timeOf(r.Ringing), Answered: timeOf(r.Answered), Ended: timeOf(r.Ended),
+		Started: timeOf(r.Started), Ringing: timeOf(r.Ringing), Answered: timeOf(r.Answered), Ended: timeOf(r.Ended), Booked: timeOf(r.At),
 		PDD: client.Seconds(r.PDD), Duration: client.Seconds(r.Duration), Billed: client.Seconds(r.Billed),
 		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, MediaA: showMedia(r.MediaA), MediaB: showMedia(r.MediaB),
 		Currency: r.Currency, CostCurrency: r.CostCurrency, Fee: r.Fee, Cost: r.Cost, Reserved: r.Reserved, OverGrant: client.Seconds(r.OverGrant),
@@ -250,4 +250,18 @@ func billingMode(m fsm.BillingMode) string {
 		return "illegal"
 	}
 	return strconv.Itoa(int(m))
+}
+
+// profitOf returns the profit of one call: in its own currency, if the vendor has the same.
+func (s *server) profitOf(r *fsm.CDR) (profit billing.Amount, currency string) {
+	if r.Cost == 0 || r.CostCurrency == r.Currency {
+		return r.Revenue() - r.Cost, r.Currency
+	}
+	s.cfg.State.View(func(st *fsm.State) {
+		revenue, sold := st.InBase(r.Revenue(), r.Currency, r.Ended)
+		if cost, bought := st.InBase(r.Cost, r.CostCurrency, r.Ended); bought == sold {
+			profit, currency = revenue-cost, sold
+		}
+	})
+	return profit, currency
 }

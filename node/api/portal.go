@@ -54,6 +54,7 @@ var portalOperations = map[string]scope{
 	"list-phones": scopeList, "search-calls": scopeList, "search-cdrs": scopeList, "list-traffic": scopeTraffic,
 	"get-account": scopeAccount, "account-ledger": scopeAccount, "list-purchases": scopeAccount,
 	"get-rate-table": scopeRateTable, "list-rates": scopeRateTable, "get-rate": scopeRateTable, "export-rates": scopeRateTable,
+	"list-reports": scopeNone, "get-report": scopeNone, "export-report": scopeNone, // confined by reports.narrow
 	"get-phone": scopePhone, "get-call": scopeCall, "get-cdr": scopeCDR,
 }
 
@@ -160,7 +161,7 @@ func redact(ctx huma.Context, _ string, body any) (any, error) {
 	case client.List[client.Transfer]:
 		replaceEach(b.Items, p.transfer)
 	case *client.Problem, client.Done, client.Identity, client.Authenticator, client.Rate,
-		client.List[client.Rate], client.List[client.Purchase], client.List[EntitySchema]:
+		client.List[client.Rate], client.List[client.Purchase], client.Report, client.List[client.ReportKind], client.List[EntitySchema]:
 	default:
 		return nil, fmt.Errorf("%T is not meant for the portal", body)
 	}
@@ -209,7 +210,7 @@ func (p portal) cdr(r client.CDR) client.CDR {
 		return branch(p.ID).cdr(r)
 	}
 	out := client.CDR{
-		Seq: r.Seq, Amends: r.Amends, Mode: r.Mode, Started: r.Started, Answered: r.Answered, Ended: r.Ended,
+		Seq: r.Seq, Amends: r.Amends, Mode: r.Mode, Started: r.Started, Answered: r.Answered, Ended: r.Ended, Booked: r.Booked,
 		PDD: r.PDD, Duration: r.Duration, EndedBy: r.EndedBy, Reason: r.Reason, SIPStatus: r.SIPStatus, Codec: r.Codec,
 	}
 	if r.Account == p.ID {

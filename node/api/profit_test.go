@@ -42,23 +42,26 @@ func TestProfit(t *testing.T) {
 	if again, _, err := w.as(client.RoleBilling).ChargeExternal(t.Context(), w.resale()); err != nil || !again.Duplicate || again.CDR != 1 {
 		t.Fatalf("repeated: %+v, %v", again, err)
 	}
-	expect := func(q client.ProfitQuery, want string) {
+	expect := func(q client.ReportQuery, want string) {
 		t.Helper()
-		list, err := w.admin.Profits(t.Context(), q)
-		got := ""
-		for _, p := range list.Items {
-			got += fmt.Sprintf("%s %d %s %s;", p.Name, p.Calls, p.Profit, p.Currency)
+		r, err := w.admin.Report(t.Context(), "profit", q)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if err != nil || got != want {
-			t.Errorf("%+v: %s, want %s: %v", q, got, want, err)
+		got := ""
+		for _, row := range r.Tables[0].Rows {
+			got += fmt.Sprintf("%s %s %s %s;", row[0], row[1], row[5], row[7])
+		}
+		if got != want {
+			t.Errorf("%+v: %s, want %s", q, got, want)
 		}
 	}
-	expect(client.ProfitQuery{}, "north 0 -0.20 EUR;north 1 0.30 USD;")
+	expect(client.ReportQuery{}, "north 0 -0.20 EUR;north 1 0.30 USD;")
 	w.must(&fsm.Put{Record: &fsm.ExchangeRate{ID: "EUR", Value: 1_100_000_000}})
-	expect(client.ProfitQuery{By: "vendor"}, "eurotel 1 0.08 USD;")
-	expect(client.ProfitQuery{By: "destination", Account: "north"}, "Germany 1 0.08 USD;")
-	expect(client.ProfitQuery{By: "day"}, w.at.Std().Format(time.DateOnly)+" 1 0.08 USD;")
-	expect(client.ProfitQuery{Agent: "north"}, "bakery 1 0.30 USD;")
+	expect(client.ReportQuery{By: "vendor"}, "eurotel 1 0.08 USD;")
+	expect(client.ReportQuery{By: "destination", Account: "north"}, "Germany 1 0.08 USD;")
+	expect(client.ReportQuery{By: "day"}, w.at.Std().Format(time.DateOnly)+" 1 0.08 USD;")
+	expect(client.ReportQuery{Agent: "north"}, "bakery 1 0.30 USD;")
 	if r, _, err := w.admin.CDR(t.Context(), 1); err != nil || r.Profit != 80_000 || r.Tax != 60_000 || r.Agents[0].Profit != 300_000 {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -71,5 +74,5 @@ func TestProfit(t *testing.T) {
 	if err := w.cdrs.Append(&fsm.Applied{Index: w.index + 1, CDRs: []fsm.CDR{second, third}}); err != nil {
 		t.Fatal(err)
 	}
-	expect(client.ProfitQuery{}, "north 1 0.19 USD;")
+	expect(client.ReportQuery{}, "north 1 0.19 USD;")
 }

@@ -26,14 +26,19 @@ type Query struct {
 	By       Dimension
 	Where    Dimension // All: no selection
 	Name     string    // of what Where selects
+	// EveryName selects all names of Where, and Key.Selected tells them apart.
+	EveryName bool
 	// Last leaves out later rows of the period's last minute, so that the sums are those of
 	// one log index. 0: none are left out.
 	Last uint64
 }
 
+func (q *Query) selects() bool { return q.Where != All && !q.EveryName }
+
 // Key says what some totals are of.
 type Key struct {
 	Name                   string // in the dimension By; empty: the calls have none
+	Selected               string // in the dimension Where
 	Step                   int
 	Day                    int32 // UTC, counted from 1970
 	Currency, CostCurrency string
@@ -211,7 +216,7 @@ func (sc *scan) coarsest(t, now fsm.Time) int {
 // all others are is known beforehand.
 func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 	account, rows := "", 0
-	if slices.Contains([]Dimension{Customer, Carrier, Agent, Book}, sc.Where) {
+	if slices.Contains([]Dimension{Customer, Carrier, Agent, Book}, sc.Where) && !sc.EveryName {
 		account = sc.Name
 	}
 	for _, e := range sc.edges {
@@ -252,7 +257,7 @@ func (sc *scan) emitTable(at fsm.Time, cells table) {
 
 func (sc *scan) emitBlock(b *bolt.Bucket, start fsm.Time) error {
 	var prefix []byte
-	if sc.Where != All && sc.Where == sc.view.first {
+	if sc.selects() && sc.Where == sc.view.first {
 		prefix = appendName(nil, sc.Name)
 	}
 	r, t := readBlock(b, start, prefix), new(Totals)
@@ -280,11 +285,11 @@ func (sc *scan) keyOf(at fsm.Time, cell []byte) (_ Key, selected bool) {
 		}
 		return second
 	}
-	if sc.Where != All && string(name(sc.Where)) != sc.Name {
+	if sc.selects() && string(name(sc.Where)) != sc.Name {
 		return Key{}, false
 	}
 	step, _ := sc.stepAt(at)
-	return Key{sc.intern(name(sc.By)), step, fsm.DayOf(at), sc.intern(currency), sc.intern(costCurrency)}, true
+	return Key{sc.intern(name(sc.By)), sc.intern(name(sc.Where)), step, fsm.DayOf(at), sc.intern(currency), sc.intern(costCurrency)}, true
 }
 
 func (sc *scan) intern(name []byte) string {

@@ -60,8 +60,9 @@ type series struct {
 	views  []view
 	source source
 
-	counted atomic.Uint64 // sequence of the last row
-	behind  atomic.Bool
+	counted  atomic.Uint64 // sequence of the last row
+	restarts atomic.Uint64
+	behind   atomic.Bool
 
 	turn    chan struct{} // capacity 1: whoever has filled it owns the fields below
 	loaded  bool

@@ -89,6 +89,7 @@ func (s *series) unload() (err error) {
 	}
 	s.db, s.loaded, s.open, s.skipped = nil, false, period{}, gap{}
 	s.counted.Store(0)
+	s.restarts.Add(1)
 	return err
 }
 

@@ -95,6 +95,9 @@ func (s *Store) Backlog(lastCDR, lastTransfer uint64) uint64 {
 // Behind reports whether the newest sums lack more than the last few seconds.
 func (s *Store) Behind() bool { return s.calls.behind.Load() }
 
+// Restarts returns how often counting has gone back. Sums that were read while it changed may be short.
+func (s *Store) Restarts() uint64 { return s.calls.restarts.Load() + s.ledger.restarts.Load() }
+
 // Refused returns how many queries have met [ErrTooFine].
 func (s *Store) Refused() uint64 { return s.refused.Load() }
 

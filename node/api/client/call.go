@@ -156,6 +156,7 @@ type CDR struct {
 	Ringing      Time           `json:"ringing,omitzero"`
 	Answered     Time           `json:"answered,omitzero"`
 	Ended        Time           `json:"ended"`
+	Booked       Time           `json:"booked,omitzero" doc:"When it was written and charged: the time by which reports count it"`
 	PDD          Seconds        `json:"pdd,omitzero"`
 	Duration     Seconds        `json:"duration" doc:"Answer to end"`
 	Billed       Seconds        `json:"billed"`

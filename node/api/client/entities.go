@@ -370,6 +370,10 @@ type AccountSettings struct {
 	Name          string          `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
 	Type          string          `json:"type" enum:"client,vendor" doc:"A client pays us; a vendor is paid, as the clearing account of routing gateways"`
 	Currency      string          `json:"currency" maxLength:"64" doc:"Currency of its money (ISO 4217), such as USD"`
+	Language      string          `json:"language,omitzero" enum:"en,de,es,fr,ru,zh" doc:"Language of its statements; default: en"`
+	TimeZone      string          `json:"time_zone,omitzero" maxLength:"64" doc:"Time zone of its statements, such as Europe/Berlin; default: that of TIME_ZONE"`
+	Address       string          `json:"address,omitzero" maxLength:"256" doc:"Postal address, with semicolons between its lines"`
+	Email         []string        `json:"email,omitzero" nullable:"false" maxItems:"32" doc:"Where scheduled statements are sent"`
 	Note          string          `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
 	Credit        billing.Amount  `json:"credit,omitzero" doc:"How far the balance may go below zero"`
 	AllowDebt     bool            `json:"allow_debt,omitzero" doc:"Calls go on when the money is used up: anti-overdraft is off"`
@@ -1094,4 +1098,89 @@ func (c *Client) PatchUser(ctx context.Context, id string, p Patch, on ...Condit
 // DeleteUser removes the user of a name, unless it is in use.
 func (c *Client) DeleteUser(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("user"), id)
+}
+
+// LetterheadSettings is what operators decide about letterheads.
+type LetterheadSettings struct {
+	Name    string `json:"name" maxLength:"64" doc:"Name of the company"`
+	Address string `json:"address,omitzero" maxLength:"256" doc:"Postal address, with semicolons between its lines"`
+	Footer  string `json:"footer,omitzero" maxLength:"256" doc:"Text at the foot of each page, such as tax number and bank account"`
+	Logo    string `json:"logo,omitzero" maxLength:"131072" doc:"A PNG or JPEG file in base64"`
+}
+
+// Entity implements [Settings].
+func (LetterheadSettings) Entity() *fsm.Entity { return fsm.EntityNamed("letterhead") }
+
+// Letterheads returns a page of letterheads in the order of their names.
+func (c *Client) Letterheads(ctx context.Context, q ObjectQuery) (List[Letterhead], error) {
+	return fetch[Letterhead](ctx, c, "/letterheads", q.values())
+}
+
+// Letterhead returns the letterhead of a name.
+func (c *Client) Letterhead(ctx context.Context, id string) (out Letterhead, r Receipt, err error) {
+	r, err = c.get(ctx, "/letterheads"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutLetterhead creates the letterhead of a name, or replaces all its settings.
+func (c *Client) PutLetterhead(ctx context.Context, id string, s LetterheadSettings, on ...Condition) (out Letterhead, r Receipt, err error) {
+	r, err = c.replace(ctx, "/letterheads"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchLetterhead changes some settings of the letterhead of a name.
+func (c *Client) PatchLetterhead(ctx context.Context, id string, p Patch, on ...Condition) (out Letterhead, r Receipt, err error) {
+	r, err = c.patch(ctx, "/letterheads"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteLetterhead removes the letterhead of a name, unless it is in use.
+func (c *Client) DeleteLetterhead(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("letterhead"), id)
+}
+
+// ReportScheduleSettings is what operators decide about report schedules.
+type ReportScheduleSettings struct {
+	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst" doc:"What is sent"`
+	By       string   `json:"by,omitzero" enum:"customer,carrier,ingress,gateway,destination,caller-country,callee-country,day,hour" doc:"What its rows are; default: as usual for the report"`
+	Account  string   `json:"account,omitzero" maxLength:"64" doc:"Only this customer or carrier; default: all; statements for each customer with an email"`
+	Format   string   `json:"format,omitzero" enum:"pdf,xlsx,csv" doc:"Of the attachment; default: pdf"`
+	To       []string `json:"to,omitzero" nullable:"false" maxItems:"32" doc:"Mail addresses; default: for a statement, the email of its account"`
+	Channel  string   `json:"channel" maxLength:"64" doc:"The mail server"`
+	Every    string   `json:"every" enum:"day,week,month" doc:"The period that is reported when it is over; weeks begin on Monday"`
+	At       string   `json:"at,omitzero" maxLength:"64" doc:"Time of day at which it is sent; default: 07:00"`
+	Calendar string   `json:"calendar,omitzero" maxLength:"64" doc:"Gives the time zone and the holidays; default: TIME_ZONE, no holidays"`
+	Workdays bool     `json:"workdays,omitzero" doc:"Mail waits for a day that counts as Monday to Friday"`
+	Paused   bool     `json:"paused,omitzero" doc:"Nothing is sent, now or later, of what comes due meanwhile"`
+}
+
+// Entity implements [Settings].
+func (ReportScheduleSettings) Entity() *fsm.Entity { return fsm.EntityNamed("report schedule") }
+
+// ReportSchedules returns a page of report schedules in the order of their names.
+func (c *Client) ReportSchedules(ctx context.Context, q ObjectQuery) (List[ReportSchedule], error) {
+	return fetch[ReportSchedule](ctx, c, "/report-schedules", q.values())
+}
+
+// ReportSchedule returns the report schedule of a name.
+func (c *Client) ReportSchedule(ctx context.Context, id string) (out ReportSchedule, r Receipt, err error) {
+	r, err = c.get(ctx, "/report-schedules"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutReportSchedule creates the report schedule of a name, or replaces all its settings.
+func (c *Client) PutReportSchedule(ctx context.Context, id string, s ReportScheduleSettings, on ...Condition) (out ReportSchedule, r Receipt, err error) {
+	r, err = c.replace(ctx, "/report-schedules"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchReportSchedule changes some settings of the report schedule of a name.
+func (c *Client) PatchReportSchedule(ctx context.Context, id string, p Patch, on ...Condition) (out ReportSchedule, r Receipt, err error) {
+	r, err = c.patch(ctx, "/report-schedules"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteReportSchedule removes the report schedule of a name, unless it is in use.
+func (c *Client) DeleteReportSchedule(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("report schedule"), id)
 }

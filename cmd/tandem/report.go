@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tandem/cmd/tandem/render"
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/report"
+	"tandem/node/report/export"
+)
+
+// reportCommands returns the command of all reports, profit as a short form, and those of their settings.
+func (a *app) reportCommands() []*cobra.Command {
+	all := []*cobra.Command{a.entityCommand(fsm.SubjectReportSchedule), a.entityCommand(fsm.SubjectLetterhead, a.logoCommand())}
+	var kinds []*cobra.Command
+	for _, k := range report.Kinds() {
+		if kinds = append(kinds, a.reportCommand(k)); k.Name == "profit" {
+			all = append(all, a.reportCommand(k))
+		}
+	}
+	reports := group("report", "Bills, statements, profit and traffic, as a table or a file", append(kinds, a.rebuildCommand())...)
+	reports.Example = "  tandem report morning\n  tandem report profit --by carrier --period last-month --file profit.xlsx\n" +
+		"  tandem report statement --account acme --period 2026-11 --file acme.pdf"
+	return append(all, reports)
+}
+
+func (a *app) reportCommand(k client.ReportKind) *cobra.Command {
+	cmd := &cobra.Command{Use: k.Name, Args: cobra.NoArgs, Short: k.Help}
+	var q client.ReportQuery
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&q.Period, "period", "", "today, yesterday, this-week, last-week, this-month, last-month, 2026-11, 2026-11-21 or an age (default "+k.Period+")")
+	f.StringVar(&q.From, "from", "", "in place of --period: 2026-11-21, 2026-11-21T10:00, RFC 3339 or an age such as 24h")
+	f.StringVar(&q.To, "to", "", "the first moment after the period, as --from (default now)")
+	f.StringVar(&q.Zone, "zone", "", "time zone of days and times (default TIME_ZONE; the account's for its statement, bill or settlement)")
+	if k.By != nil {
+		f.StringVar(&q.By, "by", "", "what the rows are: "+strings.Join(k.By, ", ")+" (default the first; with --account, destination)")
+		f.StringVar(&q.Sort, "sort", "", "a column as -o csv names it; with - before it, descending")
+		f.IntVar(&q.Limit, "limit", 0, "most rows")
+	}
+	selections := map[string]struct {
+		value *string
+		help  string
+	}{
+		"account": {&q.Account, "only this customer, agent or carrier"}, "agent": {&q.Agent, "the profit of this agent in place of ours"},
+		"ingress": {&q.Ingress, "only calls from this mapping gateway or phone"}, "gateway": {&q.Gateway, "only attempts at this routing gateway"},
+		"destination": {&q.Destination, "only calls to this area"},
+	}
+	for _, name := range k.Selections {
+		f.StringVar(selections[name].value, name, "", selections[name].help)
+	}
+	file := f.String("file", "", "write it to a file that ends in .pdf, .xlsx or .csv")
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+		if a.flags.utc && q.Zone == "" {
+			q.Zone = "UTC"
+		}
+		if *file != "" {
+			return a.saveReport(ctx, c, k.Name, q, *file)
+		}
+		r, err := c.Report(ctx, k.Name, q)
+		if err != nil {
+			return err
+		}
+		return a.printReport(&r)
+	})
+	return cmd
+}
+
+func (a *app) printReport(r *client.Report) error {
+	switch a.flags.format {
+	case render.Table:
+		_, err := fmt.Fprint(a.out, export.Text(r))
+		return err
+	case render.CSV:
+		if r.Partial {
+			a.warnPartial()
+		}
+		return export.CSV(a.out, r)
+	}
+	return render.Object(a.printer(), r, nil)
+}
+
+func (a *app) saveReport(ctx context.Context, c *client.Client, kind string, q client.ReportQuery, name string) error {
+	format := strings.ToLower(strings.TrimPrefix(filepath.Ext(name), "."))
+	if export.Types[format] == "" {
+		return badUsage("--file %s: want a name that ends in .pdf, .xlsx or .csv", name)
+	}
+	data, err := c.ReportFile(ctx, kind, q, format)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(name, data, 0o640); err != nil {
+		return err
+	}
+	return a.say("%s written, %d bytes\n", name, len(data))
+}
+
+func (a *app) rebuildCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "rebuild", Args: cobra.NoArgs, Short: "Count the records again, on each node of the context or of --addr"}
+	cmd.RunE = a.api(func(ctx context.Context, _ *client.Client, _ []string) (failed error) {
+		type rebuilt struct {
+			Node string `json:"node"`
+			Left uint64 `json:"left"`
+		}
+		var nodes []rebuilt
+		for _, addr := range a.flags.addrs {
+			c, err := a.clientOf([]string{addr}, a.flags.token)
+			if err != nil {
+				return err
+			}
+			done, by, err := c.RebuildStatistics(ctx)
+			if failed = errors.Join(failed, err); err == nil {
+				nodes = append(nodes, rebuilt{by.Node, done.Count})
+			}
+		}
+		return errors.Join(failed, render.List(a.printer(), nodes, []render.Column[rebuilt]{
+			col("NODE", func(r rebuilt) any { return r.Node }),
+			col("STILL TO COUNT", func(r rebuilt) any { return r.Left }),
+		}))
+	})
+	return cmd
+}
+
+func (a *app) logoCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "logo ID FILE", Args: cobra.ExactArgs(2), Short: "Give a letterhead its logo, from a PNG or JPEG file"}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		logo, err := os.ReadFile(args[1])
+		if err != nil {
+			return err
+		}
+		if len(logo) > fsm.MaxLogo {
+			return badUsage("%s has %d bytes, at most %d are possible: 700 by 200 pixels are enough", args[1], len(logo), fsm.MaxLogo)
+		}
+		_, err = c.PatchObject(ctx, fsm.SubjectLetterhead.Entity(), args[0], client.Patch{"logo": base64.StdEncoding.EncodeToString(logo)})
+		if err != nil {
+			return err
+		}
+		return a.say("letterhead %q has the logo %s\n", args[0], args[1])
+	})
+	return cmd
+}

@@ -1,0 +1,113 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/report"
+)
+
+func TestStatement(t *testing.T) {
+	w := newWorld(t)
+	call := w.resale()
+	w.wait(24 * time.Hour)
+	w.must(&fsm.TopUp{Account: "bakery", Amount: 5 * billing.Unit, Memo: "cash"})
+	call.Reference = "b"
+	if _, _, err := w.admin.ChargeExternal(t.Context(), call); err != nil {
+		t.Fatal(err)
+	}
+	w.wait(24 * time.Hour)
+	w.must(&fsm.TopUp{Account: "bakery", Amount: 7 * billing.Unit})
+	for account, want := range map[string]string{
+		"bakery":  "[[Opening balance -0.66] [Payments 5.00] [Calls -0.60] [Tax on calls -0.06]] 3.68 [[2026-11-22 10:00 cash 5.00]] 5.00 [[Germany 1 1.00 0.60 0.06 0.66]] 0.66 ",
+		"north":   "[[Opening balance -0.30] [Calls -0.30]] -0.60 [[Germany 1 1.00 0.30 0.00 0.30]] 0.30 ",
+		"eurotel": "[[Opening balance 0.20] [Calls 0.20]] 0.40 [[Germany 1 1.00 0.20 0.00 0.20]] 0.20 ",
+	} {
+		r, err := w.admin.Report(t.Context(), "statement", client.ReportQuery{Account: account, Period: "yesterday"})
+		got := ""
+		for _, table := range r.Tables {
+			got += fmt.Sprintf("%s %s ", table.Rows, table.Totals[0][len(table.Columns)-1])
+		}
+		if err != nil || got != want || r.Number != account+"-20261122" {
+			t.Errorf("%s: %s: %v", r.Number, got, err)
+		}
+	}
+
+	// A transfer that this node lacks would falsify every balance before it.
+	w.mu.Lock()
+	w.index++
+	w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []fsm.Command{{Body: &fsm.TopUp{Account: "bakery", Amount: 1}}}})
+	w.mu.Unlock()
+	if r, err := w.admin.Report(t.Context(), "statement", client.ReportQuery{Account: "bakery", Period: "yesterday"}); err == nil {
+		t.Errorf("a statement without a transfer: %+v", r)
+	}
+	if r, err := w.admin.Report(t.Context(), "bill", client.ReportQuery{}); err != nil || !r.Partial {
+		t.Errorf("not partial: %+v, %v", r, err)
+	}
+}
+
+func TestWrongReportQueries(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	w.must(&fsm.ForgetDays{Before: fsm.DayOf(w.at)})
+	for query, field := range map[string]string{
+		"bill?by=colour": "by", "bill?account=eurotel": "account", "statement": "account", "statement?account=nobody": "account",
+		"profit?account=north&gateway=x": "gateway", "traffic?agent=north": "agent", "top?sort=beauty": "sort", "top?zone=../etc": "zone",
+		"traffic?by=5m&period=2000h": "by", "balance?period=yesterday": "from",
+	} {
+		if _, body := w.request(http.MethodGet, client.Prefix+"/reports/"+query, w.token(client.RoleAdmin), ""); !strings.Contains(body, `"query.`+field) {
+			t.Errorf("%s: %s", query, body)
+		}
+	}
+}
+
+// Agents, customers and carriers try every report with every selection.
+func TestReportsAreConfined(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	w.must(&fsm.Put{Record: &fsm.Letterhead{ID: fsm.DefaultLetterhead, Name: "Wholesale Ltd"}})
+	agent := w.agentToken("north")
+	portal := func(account string) func(string) (int, string) {
+		v := w.user("of-"+account, client.Patch{"role": fsm.RolePortal, "account": account})
+		v.signIn(200, "of-"+account, userPassword, "")
+		return func(path string) (int, string) {
+			res := v.send("GET "+path, "")
+			return res.Code, res.Body.String()
+		}
+	}
+	for _, c := range []struct {
+		get           func(string) (int, string)
+		shown, hidden string
+	}{
+		{portal("bakery"), "0.66", `eurotel|acme|Wholesale|[",]0\.[23]0`},
+		{portal("eurotel"), "0.20", `north|bakery|acme|[",]0\.[36]0`},
+		{func(path string) (int, string) {
+			res, body := w.request(http.MethodGet, client.Prefix+path, agent, "")
+			return res.StatusCode, body
+		}, `"0.60","0.30","0.30"`, `eurotel|acme|EUR|[",]0\.20`},
+	} {
+		seen := ""
+		for _, k := range report.Kinds() {
+			for _, query := range []string{
+				"?", "?by=carrier&", "?by=vendor&", "?by=customer&", "?agent=north&", "?destination=Germany&",
+				"?account=acme&", "?account=north&", "?account=eurotel&", "/file?format=csv&", "/file?format=csv&account=eurotel&",
+			} {
+				path := "/reports/" + k.Name + query + "period=today"
+				status, body := c.get(path)
+				if seen += body; status >= http.StatusTooManyRequests || regexp.MustCompile(c.hidden).MatchString(body) {
+					t.Errorf("%s: %d %s", path, status, body)
+				}
+			}
+		}
+		if !strings.Contains(seen, c.shown) {
+			t.Errorf("%s is not shown", c.shown)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package export
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"image"
+	"image/draw"
+	_ "image/jpeg" // a format of logos
+	"image/png"
+)
+
+// maxLogoSide bounds a logo's width and height: a small file can unpack to gigabytes.
+const maxLogoSide = 2000
+
+// Logo reads an image in base64 and returns it as a plain PNG on white, so that the PDF
+// library never parses what somebody has uploaded.
+func Logo(encoded string) ([]byte, error) {
+	file, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil {
+		return nil, errors.New("is not in base64")
+	}
+	size, _, err := image.DecodeConfig(bytes.NewReader(file))
+	if err != nil {
+		return nil, errors.New("is no PNG or JPEG file")
+	}
+	if max(size.Width, size.Height) > maxLogoSide {
+		return nil, fmt.Errorf("has %d by %d pixels, at most %d by %[3]d are possible", size.Width, size.Height, maxLogoSide)
+	}
+	logo, _, err := image.Decode(bytes.NewReader(file))
+	if err != nil {
+		return nil, fmt.Errorf("is damaged: %w", err)
+	}
+	flat := image.NewRGBA(logo.Bounds())
+	draw.Draw(flat, flat.Rect, image.White, image.Point{}, draw.Src)
+	draw.Draw(flat, flat.Rect, logo, flat.Rect.Min, draw.Over)
+	var out bytes.Buffer
+	err = png.Encode(&out, flat)
+	return out.Bytes(), err
+}
