@@ -105,6 +105,8 @@ e2e: console ## acceptance: real processes, with sipp, baresip, linphone and sip
 	@.ci/need svmap sipvicious
 	@.ci/need ip iproute2
 	@.ci/need nft nftables
+	@.ci/need sngrep sngrep
+	@.ci/need pg_ctlcluster postgresql
 	@.ci/timed e2e .ci/e2e '$(E2E)'
 
 .PHONY: moments
@@ -140,6 +142,16 @@ network: build ## hosts on one Ethernet as init sets them up, each killed and re
 .PHONY: siege
 siege: ## attacks, all floods at once with the leader killed, and rotation of keys, at full length; needs root
 	@.ci/timed siege env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -run 'TestIntrusions|TestFloods|TestRotation' ./cmd/tandem/e2e
+
+.PHONY: sinks
+sinks: ## CDRs to PostgreSQL, ClickHouse, NATS and FreeRADIUS at 50 calls a second, while servers and nodes are killed
+	@.ci/need sipp sip-tester
+	@.ci/need sngrep sngrep
+	@.ci/need pg_ctlcluster postgresql
+	@.ci/need clickhouse-server clickhouse-server
+	@.ci/need nats-server nats-server
+	@.ci/need freeradius freeradius
+	@.ci/timed sinks env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -run TestSink ./cmd/tandem/e2e
 
 .PHONY: office
 office: build ## five phones behind one NAT for ten minutes, two of them without a good password

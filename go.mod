@@ -21,7 +21,9 @@ require (
 	github.com/hashicorp/memberlist v0.7.0 // membership
 	github.com/hashicorp/raft v1.8.0 // consensus
 	github.com/icholy/digest v1.2.0 // digest authentication
+	github.com/jackc/pgx/v5 v5.13.0 // CDRs to PostgreSQL; only its pgconn
 	github.com/miekg/dns v1.1.73 // SRV and address records of gateways
+	github.com/nats-io/nats.go v1.55.0 // CDRs to NATS JetStream
 	github.com/pelletier/go-toml/v2 v2.4.3 // configuration and objects files
 	github.com/pion/rtcp v1.2.16 // tests: RTCP packets
 	github.com/pion/rtp v1.10.6 // RTP headers
@@ -39,6 +41,7 @@ require (
 	golang.org/x/image v0.44.0 // fonts of statements
 	golang.org/x/sys v0.49.0 // socket options, boot time, epoll
 	golang.org/x/time v0.16.0 // request rates of the API
+	layeh.com/radius v0.0.0-20231213012653-1006025d24f8 // CDRs as RADIUS accounting
 	pgregory.net/rapid v1.3.0 // tests: properties
 	rsc.io/qr v0.2.0 // keys for authenticator apps
 )
@@ -60,9 +63,14 @@ require (
 	github.com/hashicorp/go-multierror v1.1.1 // indirect
 	github.com/hashicorp/go-sockaddr v1.0.7 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
+	github.com/jackc/pgpassfile v1.0.0 // indirect
+	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect
+	github.com/klauspost/compress v1.20.1 // indirect
 	github.com/mattn/go-colorable v0.1.14 // indirect
 	github.com/mattn/go-isatty v0.0.20 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
+	github.com/nats-io/nkeys v0.4.16 // indirect
+	github.com/nats-io/nuid v1.0.1 // indirect
 	github.com/pion/logging v0.2.4 // indirect
 	github.com/pion/randutil v0.1.0 // indirect
 	github.com/pion/transport/v4 v4.0.1 // indirect

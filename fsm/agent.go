@@ -127,5 +127,10 @@ func (s *State) post(t Transfer, debit, credit book) (uint64, error) {
 		t.Amount, debit, credit = -t.Amount, credit, debit
 	}
 	t.Debit, t.Credit = debit.name, credit.name
-	return s.transfer(t, debit.balance, credit.balance)
+	seq, err := s.transfer(t, debit.balance, credit.balance)
+	if seq != 0 {
+		s.notifyBalance(&t, debit, -t.Amount)
+		s.notifyBalance(&t, credit, t.Amount)
+	}
+	return seq, err
 }

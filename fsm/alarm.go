@@ -150,6 +150,7 @@ func (s *State) recordAlarm(change AlarmChange, a Alarm) {
 	totals.Events++
 	a.Sent = nil
 	s.alarmEvents.put(totals.Events, AlarmEvent{Seq: totals.Events, At: s.now, Change: change, Alarm: a})
+	s.notifyAlarm(change, &a)
 	if totals.Events > maxAlarmEvents {
 		s.alarmEvents.remove(totals.Events - maxAlarmEvents)
 	}

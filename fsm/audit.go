@@ -78,6 +78,8 @@ func subjectOf(b Body) Subject {
 		return Subject{SubjectBlacklistEntry, b.BlacklistEntry.Number}
 	case *DeleteBlacklistEntry:
 		return Subject{SubjectBlacklistEntry, b.Number}
+	case *SeekSink:
+		return Subject{SubjectSink, b.Sink}
 	case *SetDrain:
 		return Subject{SubjectNode, string(b.Node)}
 	case *RemoveMember:

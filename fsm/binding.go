@@ -205,6 +205,9 @@ func (s *State) dropBinding(b *DropBinding) Result {
 
 // bind adds or replaces a binding.
 func (s *State) bind(k bindingKey, b Binding) {
+	if len(s.ix.bound[k.Number]) == 0 {
+		s.notifyPhone(NoticePhoneOnline, k.Number)
+	}
 	if s.bindings.get(k) == nil {
 		s.ix.bind(k)
 	}
@@ -216,6 +219,9 @@ func (s *State) bind(k bindingKey, b Binding) {
 func (s *State) unbind(k bindingKey) {
 	if s.bindings.remove(k) {
 		s.ix.unbind(k)
+		if len(s.ix.bound[k.Number]) == 0 {
+			s.notifyPhone(NoticePhoneOffline, k.Number)
+		}
 	}
 }
 

@@ -39,6 +39,9 @@ func (s *State) progress(cmd *Command, b *Progress) Result {
 		c.Ringing = at
 	}
 	s.tryCandidate(c, b.Candidate, b.Attempts)
+	if c.State != CallRinging {
+		s.notifyCall(NoticeCallRinging, c)
+	}
 	c.State = CallRinging
 	c.Alive = max(c.Alive, at)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
@@ -104,6 +107,7 @@ func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 	s.tryCandidate(c, b.Candidate, b.Attempts)
 	s.measureAttempt(c, c.candidate(), route.Answered, lastAttempt(b.Attempts, c.gateway()))
 	c.State = CallAnswered
+	s.notifyCall(NoticeCallAnswered, c)
 	c.Answered = s.eventTime(cmd, max(c.Started, c.Ringing))
 	c.Alive = max(c.Alive, c.Answered)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)

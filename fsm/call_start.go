@@ -94,6 +94,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 	s.enter(c)
 	s.ix.add(c)
 	s.watchStart(c)
+	s.notifyCall(NoticeCallStarted, c)
 	return c
 }
 

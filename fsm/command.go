@@ -68,6 +68,8 @@ const (
 	KindImportNumbers
 	KindActivateNumbers
 	KindAdvanceMailing
+	KindAdvanceSink
+	KindSeekSink
 )
 
 // Origin says who proposes a command, so that a retry or a duplicate changes

@@ -80,6 +80,7 @@ func (s *State) write(r *CDR) {
 	d := s.today()
 	d.First, d.Last, d.Link = cmp.Or(d.First, r.Seq), r.Seq, r.Link
 	s.out.CDRs = append(s.out.CDRs, *r)
+	s.notifyEnd(r)
 }
 
 // today returns the bookkeeping of the day of the present log time.
@@ -122,5 +123,6 @@ func (s *State) forgetDays(b *ForgetDays) Result {
 		n++
 	}
 	s.head.Horizon = max(s.head.Horizon, b.Before)
+	s.skipForgotten()
 	return Result{Count: n}
 }

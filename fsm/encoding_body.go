@@ -32,6 +32,8 @@ var commands = [...]struct {
 	KindSetDrain:             {"SetDrain", empty[SetDrain], true},
 	KindRemoveMember:         {"RemoveMember", empty[RemoveMember], true},
 	KindUpdateLegs:           {"UpdateLegs", empty[UpdateLegs], false},
+	KindAdvanceSink:          {"AdvanceSink", empty[AdvanceSink], false},
+	KindSeekSink:             {"SeekSink", empty[SeekSink], true},
 	KindForgetDays:           {"ForgetDays", empty[ForgetDays], true},
 	KindChargeExternal:       {"ChargeExternal", empty[ChargeExternal], true},
 	KindBuyPackage:           {"BuyPackage", empty[BuyPackage], true},

@@ -43,6 +43,8 @@ func LevelOf(b Body) uint16 {
 		return levelLogins
 	case *ChargeExternal:
 		return levelGroups
+	case *AdvanceSink, *SeekSink:
+		return levelReports
 	case *Change:
 		if _, do, err := DecodeBody(b.Do); err == nil {
 			return LevelOf(do)

@@ -65,3 +65,20 @@ func named(names []string, i int) string {
 	}
 	return "unknown"
 }
+
+// String returns the mode as CDRs show it.
+func (m BillingMode) String() string {
+	switch m {
+	case ModeNone:
+		return "none"
+	case ModePhone:
+		return "phone"
+	case ModeMapping:
+		return "mapping"
+	case ModeExternal:
+		return "external"
+	case ModeIllegal:
+		return "illegal"
+	}
+	return "unknown"
+}

@@ -51,6 +51,7 @@ var entities = []Entity{
 	phoneEntity,
 	packageEntity,
 	subscriptionEntity,
+	sinkEntity,
 	tokenEntity,
 	soundEntity,
 	userEntity,

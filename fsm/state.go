@@ -80,6 +80,7 @@ type State struct {
 	changes   table[changeKey, rateChange]
 	calendars table[string, Calendar]
 	users     table[string, User]
+	sinks     table[string, Sink]
 	trail     table[uint64, Audited]
 	revisions table[Subject, revision]
 
@@ -106,6 +107,7 @@ type State struct {
 	decision    decision // scratch, as what follows
 	selection   route.Selection
 	routing     routing
+	notices     []Notice
 	views       []*View // not released yet
 	checkpoints []Checkpoint
 	hasher      hasher
@@ -219,6 +221,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	s.index = index
 	s.now = max(min(e.At, latestTime), s.head.At)
 	s.head.At = s.now
+	s.notices = s.notices[:0]
 	s.out = Applied{Index: index, At: s.now, Results: make([]Result, 0, len(e.Commands))}
 	if n := endings(e.Commands); n > 1 {
 		s.out.CDRs, s.out.Events = make([]CDR, 0, n), make([]Event, 0, n)

@@ -191,6 +191,8 @@ func (s *State) body(cmd *Command) Result {
 		return s.reseal(b)
 	case *AdvanceMailing:
 		return s.advanceMailing(b)
+	case *AdvanceSink:
+		return s.advanceSink(cmd.Origin.Node, b)
 	case *ForgetDays:
 		return s.forgetDays(b)
 	case *Tick:
@@ -244,6 +246,8 @@ func (s *State) administer(cmd *Command) Result {
 		return s.chargeExternal(cmd, b)
 	case *BuyPackage:
 		return s.buyPackage(b)
+	case *SeekSink:
+		return s.seekSink(b)
 	case *SetDrain:
 		return s.setDrain(b)
 	case *RemoveMember:

@@ -73,6 +73,7 @@ const (
 	recordSketchPage
 	recordLetterhead
 	recordReportSchedule
+	recordSink
 )
 
 // build makes the tables. Their order is that of a snapshot.
@@ -161,6 +162,7 @@ func (s *State) build() {
 	s.buildRouting()
 	s.buildAlarms()
 	s.buildReports()
+	s.sinks = addTable(s, text(recordSink, (*Sink).fields))
 }
 
 func (s *State) buildRouting() {

@@ -221,6 +221,13 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.Put{Record: r}
 	},
 	"clear": func(_ *story, w words) fsm.Body { return &fsm.ClearIncidents{Account: w.at(1)} },
+	"advance": func(p *story, w words) fsm.Body {
+		k, _ := p.state.Sink(w.at(1))
+		return &fsm.AdvanceSink{
+			Sink: w.at(1), Epoch: k.Progress.Epoch - fsm.Time(w.number("stale", 0)), From: w.number("from", 0), To: w.number("to", 0), Error: w.text("error", ""),
+		}
+	},
+	"seek": func(_ *story, w words) fsm.Body { return &fsm.SeekSink{Sink: w.at(1), Next: w.number("next", 0)} },
 	"seize": func(p *story, w words) fsm.Body {
 		return &fsm.SeizeGateway{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Attempts: w.attempts()}
 	},

@@ -105,6 +105,18 @@ var shows = map[string]func(*story, words) string{
 		}
 		return b.String()
 	},
+	"sinks": func(p *story, _ words) (out string) {
+		for _, k := range p.state.Sinks() {
+			out += fmt.Sprintf("%s: by %q, cursor %d, backlog %d, lost %d, error %q\n", k.ID, p.state.SinkRunner(&k), k.Progress.Cursor, p.state.SinkBacklog(&k), k.Progress.Lost, k.Progress.Error)
+		}
+		return out
+	},
+	"notices": func(p *story, _ words) (out string) {
+		for _, n := range p.state.Notices() {
+			out += strings.Join(strings.Fields(fmt.Sprintln(n.Type, n.Account, n.Subject, n.Egress, n.Reason, n.Amount, n.Balance)), " ") + "\n"
+		}
+		return out
+	},
 	"days": func(p *story, _ words) string {
 		var b strings.Builder
 		first := fsm.DayOf(p.start)

@@ -44,6 +44,7 @@ const (
 	SubjectLookup
 	SubjectLetterhead
 	SubjectReportSchedule
+	SubjectSink
 	subjectKinds // one more than the last
 )
 

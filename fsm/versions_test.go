@@ -104,6 +104,8 @@ func example(e *fsm.Entity, f *schema.Field) string {
 		"service_address": "", "ingress": "", "agent": "", // name what is not there yet
 		"taxes": "19", "commission": "5", "discount": "10", "prepaid": "false", "max_owed": "0", "until": "2099-06-01",
 		"package hours": "sat,sun", "exchange rate changes": "2099-01-02=1.1", "package validity": "0", "sources": "198.51.100.64/28",
+		"sink type": "clickhouse", "sink url": "https://db.example.com", "sink table": "cdr",
+		"sink node": "", "sink subject": "", "sink format": "", "sink slow": "", "sink topics": "",
 		"user role": "portal", "user password": "",
 	}
 	for _, name := range []string{e.Name + " " + f.Name, f.Name} {

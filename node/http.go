@@ -22,6 +22,7 @@ func (n *Node) openAPI() error {
 		Node: string(n.id), Version: n.opts.Version, Witness: n.opts.Witness,
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Stats: n.stats, Traces: n, Vault: n.vault,
 		Authenticated: n.web.Authenticated, Limited: &n.limited, RefusedSignIns: &n.refusedSignIns, DataDir: n.opts.DataDir,
+		Events: n.replica.Feed, SinkStatus: n.sinks.Status,
 		Ready: n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
 	cfg.MediaStats = rtp.Of
@@ -46,6 +47,7 @@ func (n *Node) sources() metrics.Sources {
 	s.APILimited = n.limited.Totals
 	s.RefusedSignIns = n.refusedSignIns.Load
 	s.Visitors = n.web.TurnedAway
+	s.Sinks = n.sinks.Statuses
 	s.Unacknowledged = n.unacked.totals
 	s.Takeover = func() metrics.Takeover {
 		t := n.failover.Stats()

@@ -39,6 +39,7 @@ import (
 	"tandem/node/cdr"
 	"tandem/node/channel"
 	"tandem/node/datadir"
+	"tandem/node/events"
 	"tandem/node/failover"
 	"tandem/node/faults"
 	"tandem/node/gateways"
@@ -49,6 +50,7 @@ import (
 	"tandem/node/replica"
 	"tandem/node/report"
 	"tandem/node/report/mailing"
+	"tandem/node/sink"
 	"tandem/node/stats"
 	"tandem/node/trace"
 	"tandem/node/vault"
@@ -103,6 +105,8 @@ type Options struct {
 
 	// Trace bounds the memory for the newest SIP messages.
 	Trace trace.Config
+	// Sinks confines where CDRs, events and SIP messages may be sent.
+	Sinks sink.Limits
 
 	// HTTP is the API's listener; nil: no API.
 	HTTP net.Listener
@@ -180,6 +184,7 @@ type Node struct {
 	calls     *call.Control
 	archive   *archive.Keeper
 	stats     *stats.Store
+	sinks     *sink.Service
 	ring      *trace.Ring
 	listeners *listener.Set
 	failover  *failover.Agent
@@ -242,7 +247,7 @@ func New(opts Options) (*Node, error) {
 	n.keyring.Store(&opts.Keys)
 	n.replica = replica.New(datadir.HashKey(opts.Secret), opts.CDRs, n.log)
 	n.failover = n.newFailover()
-	n.replica.Applied = n.noteChange
+	n.replica.Applied, n.replica.Feed = n.noteChange, events.New(opts.Cluster.Generation)
 	opts.Cluster.Machine = n.replica
 	opts.Cluster.Checkpoints = n.replica.Checkpoints
 	opts.Cluster.Notify = n.notice
@@ -265,7 +270,7 @@ func New(opts Options) (*Node, error) {
 	n.admission = admission.New(n.report)
 	n.confirmer = newConfirmer(n.upToDate)
 	n.stats = stats.New(opts.CDRs, n.log)
-	n.ring = trace.New(opts.Trace)
+	n.ring, n.sinks = trace.New(opts.Trace), n.newSinks()
 	n.archive = archive.New(archive.Config{
 		Node: n.id, Witness: opts.Witness, State: n.replica, Cluster: n.cluster, CDRs: opts.CDRs, Serving: n.Serving, Propose: n.Propose, Logger: n.log,
 	})
@@ -340,6 +345,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("proven sources", n.broadcastProven)
 		edge.every(mailing.Every, n.mailer().SendDue)
 		edge.run("outbox", n.outbox.Run)
+		edge.run("sinks", n.sinks.Run)
 		edge.every(beatEvery, n.beat)
 		edge.run("moves", n.failover.RunMoves)
 	}
@@ -349,6 +355,7 @@ func (n *Node) Run(ctx context.Context) error {
 	case <-store.failed():
 	case <-ctx.Done():
 	}
+	n.replica.Feed.Close()
 	return errors.Join(edge.stop(), core.stop(), store.stop(), closeAll(n.opened))
 }
 

@@ -140,6 +140,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if opts.SIP.Secure, err = loadSecure(&o.file.SIP); err != nil {
 		return Options{}, err
 	}
+	opts.Sinks.Dir = cmp.Or(o.file.Sinks.Dir, o.dir.Path("export"))
 	first, last, _ := o.file.Media.Range()
 	opts.Media = media.PortRange{First: first, Last: last}
 	o.addresses(&opts)
@@ -185,6 +186,9 @@ func (o *opening) addresses(opts *Options) {
 	}
 	for _, a := range o.file.SIP.Digest {
 		opts.SIP.Digest = append(opts.SIP.Digest, auth.Algorithm(a))
+	}
+	for _, a := range o.file.Sinks.Allow {
+		opts.Sinks.Allow = append(opts.Sinks.Allow, netip.MustParsePrefix(a))
 	}
 	for _, t := range o.file.SIP.Trusted {
 		opts.Trusted = append(opts.Trusted, netip.MustParsePrefix(t))

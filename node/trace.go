@@ -11,6 +11,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/node/call"
+	"tandem/node/sink"
 	"tandem/node/trace"
 	"tandem/sip"
 )
@@ -26,7 +27,14 @@ const (
 	maxTraced   = 4096
 )
 
-// record shows a message of a service address to the ring.
+func (n *Node) newSinks() *sink.Service {
+	return sink.New(sink.Config{
+		Limits: n.opts.Sinks, ID: n.id, Node: n, CDRs: n.opts.CDRs, Events: n.replica.Feed, Vault: n.vault, Alarms: n.alarms, Logger: n.log,
+		CallOf: func(sipCallID string) (fsm.CallID, bool) { return n.calls.CallOf(sipCallID) },
+	})
+}
+
+// record shows a message of a service address to the ring and to the sinks.
 func (n *Node) record(local netip.AddrPort) func(bool, sip.Peer, []byte) {
 	return func(sent bool, peer sip.Peer, raw []byte) {
 		m := trace.Message{At: time.Now(), Transport: strings.ToLower(peer.Transport.String()), Local: local, Peer: peer.Addr, Raw: raw}
@@ -34,6 +42,7 @@ func (n *Node) record(local netip.AddrPort) func(bool, sip.Peer, []byte) {
 			m.Direction = trace.Out
 		}
 		n.ring.Record(m)
+		n.sinks.Capture(m)
 	}
 }
 

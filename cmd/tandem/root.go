@@ -188,7 +188,7 @@ func (a *app) root() *cobra.Command {
 	add("calls", a.callsCommand(), a.cdrCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
 	add("objects", a.paymentCommand(), a.currencyCommand())
 	add("calls", a.reportCommands()...)
-	add("calls", a.reconcileCommand())
+	add("calls", a.reconcileCommand(), a.sinkCommand(), a.eventsCommand())
 	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList, a.networkImport()))
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())
 	add("node", a.clusterCommand())

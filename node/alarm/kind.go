@@ -17,6 +17,7 @@ const (
 	Certificate  Kind = "certificate"  // a certificate has ended or will soon; subject: whose, or its file
 	State        Kind = "state"        // the states of two nodes differ; subject: the node
 	Records      Kind = "records"      // a node lacks call records; subject: its name
+	Sink         Kind = "sink"         // a sink fails, lags or has missed CDRs; subject: its name
 	Overload     Kind = "overload"     // more new calls come than the cluster can set up; subject: the node
 	Ports        Kind = "ports"        // calls are refused for want of media ports; subject: the node
 	Reaper       Kind = "reaper"       // many calls have lost a side at once; subject: the node
@@ -52,6 +53,7 @@ func Kinds() []About {
 		{Certificate, Warning, "when it ends, nobody connects who checks it", "renew it, and reload: systemctl reload tandem"},
 		{State, Critical, "one of the nodes decides wrongly about calls or money", "tandem raft peers; send both nodes' logs to support before anything is restarted"},
 		{Records, Warning, "this node's lists of call records are incomplete; nothing is lost while another node has them", "wait while it fetches them; if it lasts, look at its log"},
+		{Sink, Warning, "calls go on and CDRs wait for it; events and SIP messages are not kept for long", "tandem sink list"},
 		{Overload, Warning, "the surplus is refused with 503 and Retry-After, running calls are not touched", "give the nodes more CPU, or hold the callers down: tandem gateway set NAME --max-cps N"},
 		{Ports, Critical, "new calls get 503 until others have ended", "widen ports in the section [media] of all nodes, or limit the customer: tandem account set NAME --max-calls N"},
 		{Reaper, Warning, "these calls are ended and charged to their last sign of life", "look at the network to the peers: tandem cdr search --reason reaped"},

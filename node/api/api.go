@@ -34,6 +34,7 @@ import (
 	"tandem/node/api/client"
 	"tandem/node/cdr"
 	"tandem/node/console"
+	"tandem/node/events"
 	"tandem/node/health"
 	"tandem/node/stats"
 	"tandem/node/trace"
@@ -92,6 +93,10 @@ type Config struct {
 	// Ready says why the node takes no calls at the moment; nil: it does. A nil
 	// func is always ready.
 	Ready func() error
+	// Events is what subscribers follow; nil: there is nothing.
+	Events *events.Feed
+	// SinkStatus says how a sink is doing; nil: nobody knows.
+	SinkStatus func(*fsm.State, *fsm.Sink) client.SinkStatus
 	// Certificates returns those that this node shows or relies on; nil: none.
 	Certificates func() []client.Certificate
 	// Alarms returns what is wrong, as all nodes see it; nil: nobody knows.
@@ -142,7 +147,8 @@ type server struct {
 	portalLimits *limits       // of accounts
 	numberImport chan struct{} // capacity 1: one file of numbers is in memory at a time
 	turns        turns
-	replaying    sync.Mutex // one dry run of the blacklist at a time
+	replaying    sync.Mutex   // one dry run of the blacklist at a time
+	streams      atomic.Int32 // of events
 
 	signIns       *rate.Limiter
 	sourceSignIns *limits

@@ -166,7 +166,7 @@ func (s *server) numbered(ctx context.Context, number uint64) (r fsm.CDR, serial
 
 func (s *server) showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
 	out := client.CDR{
-		Seq: serials.CDR(r.Seq), Index: r.Index, Call: callID(r.Call), Amends: serials.CDR(r.Amends), Mode: billingMode(r.Mode), Account: r.Account, Vendor: r.Vendor,
+		Seq: serials.CDR(r.Seq), Index: r.Index, Call: callID(r.Call), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Vendor: r.Vendor,
 		Ingress: r.Ingress, Egress: r.Egress, Source: r.Source.String(), EgressAddr: r.EgressAddr.String(),
 		CallerMedia: r.CallerMedia.String(), CalleeMedia: r.CalleeMedia.String(), SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB,
 		RawCaller: r.RawCaller, RawCallee: r.RawCallee, Caller: r.Caller, Callee: r.Callee, SentCaller: r.SentCaller, SentCallee: r.SentCallee, Routing: r.Ported.Routing,
@@ -234,22 +234,6 @@ func showAttempts(list []fsm.Attempt) []client.Attempt {
 		})
 	}
 	return out
-}
-
-func billingMode(m fsm.BillingMode) string {
-	switch m {
-	case fsm.ModeNone:
-		return "none"
-	case fsm.ModePhone:
-		return "phone"
-	case fsm.ModeMapping:
-		return "mapping"
-	case fsm.ModeExternal:
-		return "external"
-	case fsm.ModeIllegal:
-		return "illegal"
-	}
-	return strconv.Itoa(int(m))
 }
 
 // profitOf returns the profit of one call: in its own currency, if the vendor has the same.

@@ -46,7 +46,7 @@ func (s *server) register(mux *http.ServeMux) (*document, error) {
 		s.addAccounts, s.addPackages, s.addLedger, s.addGateways, s.addPhones, s.rateTables().serve, s.addRates, s.addCalendars, s.addParameters, s.addBlacklist,
 		s.addNumberLists, s.addCalls, s.addCDRs, s.addReports, s.addTraces, s.addCluster, s.addNodes, s.addBackups, s.addRoutes, s.addFraud, s.addTokens, s.addChaos, s.addAudit,
 		s.addAlarms, s.addChannels,
-		s.addSchemas, s.addUsers, s.addSession,
+		s.addSinks, s.addSchemas, s.addUsers, s.addSession,
 	} {
 		add(api)
 	}

@@ -22,6 +22,7 @@ import (
 	"tandem/node/api/client"
 	"tandem/node/backup"
 	"tandem/node/cdr"
+	"tandem/node/events"
 	"tandem/node/faults"
 	"tandem/node/stats"
 	"tandem/node/trace"
@@ -44,6 +45,7 @@ type world struct {
 	logs       *bytes.Buffer
 	kept       ring     // SIP messages
 	overtaking fsm.Body // is applied just before each proposal
+	feed       *events.Feed
 
 	mu     sync.Mutex // the fields below
 	state  *fsm.State
@@ -83,6 +85,7 @@ func newWorld(t *testing.T) *world {
 	go func() { stopped <- store.Run(writing) }()
 	go func() { stopped <- sums.Run(ctx); stop() }()
 	w.cdrs, w.dataDir = store, t.TempDir()
+	w.feed = events.New(1)
 	v, err := vault.New(make([]byte, 16))
 	if err != nil {
 		t.Fatal(err)
@@ -91,6 +94,7 @@ func newWorld(t *testing.T) *world {
 		Node: "n1", Version: "1.2.3", Proposer: w, State: w, Cluster: w, Operator: w, CDRs: store, Stats: sums, Traces: w.kept,
 		Chaos:   faults.New("n1", slog.New(slog.DiscardHandler)),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "tandem_calls_active 7") }),
+		Events:  w.feed,
 		Vault:   v,
 		DataDir: w.dataDir,
 		Logger:  slog.New(slog.NewJSONHandler(w.logs, &slog.HandlerOptions{Level: slog.LevelDebug})),
@@ -140,6 +144,7 @@ func (w *world) apply(key string, body fsm.Body) fsm.Result {
 	w.index++
 	w.at = w.at.Add(time.Millisecond)
 	done := w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []fsm.Command{{Key: key, Body: body}}})
+	w.feed.Publish(w.index, w.at, w.state.Notices())
 	if err := w.cdrs.Append(&done); err != nil {
 		w.t.Error(err)
 	}
@@ -277,6 +282,9 @@ func (w *world) request(method, path, token, body string, headers ...string) (*h
 		w.t.Fatal(err)
 	}
 	defer res.Body.Close()
+	if res.Header.Get("Content-Type") == client.EventStreamType {
+		return res, "" // it has no end
+	}
 	b, err := io.ReadAll(res.Body)
 	if err != nil {
 		w.t.Fatal(err)

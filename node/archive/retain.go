@@ -76,7 +76,7 @@ func (k *Keeper) forget(ctx context.Context) {
 	}
 	var before, oldest int32
 	k.State.View(func(s *fsm.State) {
-		before = fsm.DayOf(s.At()) - int32(s.Params().CDRDays)
+		before = firstKept(s)
 		if days := s.Days(); s.Params().CDRDays > 0 && len(days) > 0 {
 			oldest = days[0].Day
 		} else {
@@ -97,6 +97,13 @@ func (k *Keeper) forget(ctx context.Context) {
 	if err != nil || r.Code != fsm.OK {
 		k.Logger.Warn("old cdrs not forgotten", "code", r.Code, "detail", r.Detail, "err", err)
 	}
+}
+
+// firstKept returns the oldest day that stays. Days wait for a sink that has not had them,
+// but for no longer than retainGrace: a forgotten sink must not fill the disks.
+func firstKept(s *fsm.State) int32 {
+	due := fsm.DayOf(s.At()) - int32(s.Params().CDRDays)
+	return max(min(due, s.OldestUndeliveredDay()), due-retainGrace)
 }
 
 // incomplete says whether this node misses a row on its disk. One that is full keeps

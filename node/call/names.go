@@ -180,3 +180,9 @@ const legPrefix = 15
 func LegPrefix(id fsm.CallID) string {
 	return base32.NewEncoding(alphabet).WithPadding(base32.NoPadding).EncodeToString(id[:legPrefix])
 }
+
+// CallOf returns the call that the Call-ID of one of our legs belongs to.
+func (c *Control) CallOf(sipCallID string) (fsm.CallID, bool) {
+	nm, ok := c.names.parse(sipCallID)
+	return nm.call, ok
+}

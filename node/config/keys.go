@@ -11,6 +11,7 @@ type Config struct {
 	SIP     SIP       `toml:"sip" doc:"Signalling on every service address"`
 	Media   Media     `toml:"media" doc:"Voice on every service address"`
 	HTTP    HTTP      `toml:"http" doc:"The API and the metrics"`
+	Sinks   Sinks     `toml:"sinks" doc:"Where this node may send CDRs, events and SIP messages, whatever is asked for through the API"`
 	Log     Log       `toml:"log" doc:"The process's own log, on standard error"`
 	Chaos   Chaos     `toml:"chaos" doc:"Faults on purpose: never in production"`
 }
@@ -82,4 +83,10 @@ type Log struct {
 // Chaos allows injected faults.
 type Chaos struct {
 	Enabled bool `toml:"enabled" doc:"The node may be broken from outside, by \"tandem chaos\""`
+}
+
+// Sinks confines the sinks that administrators create.
+type Sinks struct {
+	Dir   string   `toml:"dir" doc:"Each sink of type file writes into a directory of its name below this one. Without it: export in data_dir"`
+	Allow []string `toml:"allow" doc:"The only networks that sinks may connect to. Without any: all but link-local and multicast addresses"`
 }

@@ -21,7 +21,7 @@ const (
 // file name.
 func (c *Config) Validate() error {
 	checks := []func() (key, problem string){
-		c.checkNode, c.checkCluster, c.checkService, c.checkSIP, c.checkMedia, c.checkHTTP, c.checkLog,
+		c.checkNode, c.checkCluster, c.checkService, c.checkSIP, c.checkMedia, c.checkHTTP, c.checkSinks, c.checkLog,
 	}
 	for _, check := range checks {
 		if key, problem := check(); problem != "" {
@@ -150,6 +150,15 @@ func (c *Config) checkHTTP() (key, problem string) {
 	}
 	if a := c.service(at.Addr()); a != nil && a.Moves() && a.IP != c.Cluster.Bind {
 		return "http.listen", fmt.Sprintf("%s is a service address, which goes to other nodes: take the host's own, %s", at.Addr(), c.Cluster.Bind)
+	}
+	return "", ""
+}
+
+func (c *Config) checkSinks() (key, problem string) {
+	for _, n := range c.Sinks.Allow {
+		if _, err := netip.ParsePrefix(n); err != nil {
+			return "sinks.allow", fmt.Sprintf("%q is not a network such as 192.0.2.0/24", n)
+		}
 	}
 	return "", ""
 }

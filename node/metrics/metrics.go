@@ -24,6 +24,7 @@ import (
 	"tandem/media"
 	"tandem/node/admission"
 	"tandem/node/alarm"
+	"tandem/node/api/client"
 	"tandem/node/call"
 	"tandem/node/cdr"
 	"tandem/node/health"
@@ -50,6 +51,7 @@ type Sources struct {
 	SIP            func() []*sip.Stats    // of each service address
 	Media          func() []media.Totals  // of each service address
 	Outbox         interface{ Len() int } // settlements that wait
+	Sinks          func() map[string]client.SinkStatus
 	Takeover       func() Takeover
 	Alarms         func() []alarm.Alarm
 	APILimited     func() map[[2]string]uint64
@@ -143,6 +145,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.from.Takeover != nil && c.from.Cluster != nil {
 		s.takeover(c.from.Takeover(), c.from.Cluster.Counters())
 	}
+	s.sinks()
 	if c.from.Outbox != nil {
 		s.add(OutboxDepth, float64(c.from.Outbox.Len()))
 	}

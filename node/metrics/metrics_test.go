@@ -20,6 +20,7 @@ import (
 	"tandem/media"
 	"tandem/node/admission"
 	"tandem/node/alarm"
+	"tandem/node/api/client"
 	"tandem/node/call"
 	"tandem/node/cdr"
 	"tandem/node/health"
@@ -64,6 +65,7 @@ func sources(t *testing.T) Sources {
 	return Sources{
 		APILimited:     func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
 		RefusedSignIns: func() uint64 { return 1 },
+		Sinks:          func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": {}} },
 		Visitors:       func() uint64 { return 1 },
 		Version:        "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, CDRs: store, Stats: stats.New(store, nil), Outbox: box(7),
 		SIP: func() []*sip.Stats { return []*sip.Stats{endpoint, endpoint} },

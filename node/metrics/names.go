@@ -171,6 +171,14 @@ const (
 	TransferSequence = "tandem_ledger_transfer_sequence"
 	// TransferMissing is the transfers below it that this node still has to fill in.
 	TransferMissing = "tandem_ledger_transfer_missing"
+	// SinkBacklog is the CDRs that wait for a sink.
+	SinkBacklog = "tandem_sink_backlog"
+	// SinkFailing is 1 while a sink gets nothing.
+	SinkFailing = "tandem_sink_failing"
+	// SinkDeliveredTotal counts what a sink has received.
+	SinkDeliveredTotal = "tandem_sink_delivered_total"
+	// SinkLostTotal counts what it will never receive.
+	SinkLostTotal = "tandem_sink_lost_total"
 	// OutboxDepth is the settlements that wait for a leader.
 	OutboxDepth = "tandem_outbox_depth"
 )
@@ -272,6 +280,10 @@ func all() []metric {
 		{StatsRefusedTotal, "Reports that would have had to count too many single records.", counter, nil},
 		{TransferSequence, "Sequence of the ledger's last transfer.", gauge, nil},
 		{TransferMissing, "Transfers that this node still has to fill in.", gauge, nil},
+		{SinkBacklog, "CDRs that wait for a sink.", gauge, []string{"sink"}},
+		{SinkFailing, "1 while a sink gets nothing.", gauge, []string{"sink"}},
+		{SinkDeliveredTotal, "CDRs or events that the cluster has delivered to a sink, or SIP messages that this node has.", counter, []string{"sink"}},
+		{SinkLostTotal, "CDRs deleted before their delivery, gaps in the events, or SIP messages that this node has dropped.", counter, []string{"sink"}},
 		{OutboxDepth, "Settlements that wait for a leader.", gauge, nil},
 	}
 }

@@ -17,12 +17,14 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/node/cdr"
+	"tandem/node/events"
 )
 
 // Replica feeds the committed log to the state machine and passes on what comes
 // out of it. It is the [cluster.Machine] of a node.
 type Replica struct {
 	Changes *Changes
+	Feed    *events.Feed                                        // gets the notices; nil: nobody subscribes
 	Applied func(index uint64, cmd *fsm.Command, r *fsm.Result) // hears of each command; nil: nobody does
 	Broken  atomic.Uint64                                       // snapshots whose records do not add up to the hash that was kept
 
@@ -79,6 +81,9 @@ func (r *Replica) Apply(index uint64, at int64, envelopes []cluster.Envelope) ([
 	}
 	r.mu.Lock()
 	applied := r.state.Apply(index, entry)
+	if r.Feed != nil {
+		r.Feed.Publish(index, applied.At, r.state.Notices())
+	}
 	r.mu.Unlock()
 
 	if err := r.cdrs.Append(&applied); err != nil {
@@ -110,6 +115,9 @@ func (r *Replica) Restore(from io.Reader) error {
 	}
 	r.mu.Lock()
 	r.state = state
+	if r.Feed != nil {
+		r.Feed.Reset(state.Index())
+	}
 	r.mu.Unlock()
 	r.Changes.Lost()
 	return nil

@@ -43,6 +43,9 @@ type Message struct {
 	Raw       []byte
 }
 
+// CallID returns the Call-ID of the message, or "".
+func (m *Message) CallID() string { return string(callIDOf(m.Raw)) }
+
 // Config bounds the memory.
 type Config struct {
 	// Bytes is the size of all rings together; 0: 32 MiB, some minutes at 100

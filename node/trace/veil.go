@@ -14,15 +14,38 @@ const secrets = `(?im)(\b(?:response|rspauth|reg)\s*=\s*"?|\binline:|^k=[a-z0-9]
 // Veil returns the messages with their secrets blacked out, byte for byte, so that lengths
 // stay true.
 func Veil(messages []Message) []Message {
-	pattern := regexp.MustCompile(secrets)
+	veiler := NewVeiler()
 	out := slices.Clone(messages)
 	for i := range out {
 		out[i].Raw = bytes.Clone(out[i].Raw)
-		for _, at := range pattern.FindAllSubmatchIndex(out[i].Raw, -1) {
-			for k := at[4]; k < at[5]; k++ {
-				out[i].Raw[k] = '*'
-			}
-		}
+		veiler.Veil(out[i].Raw)
 	}
 	return out
+}
+
+// Veiler is [Veil] for a stream of messages, in one goroutine.
+type Veiler struct {
+	pattern *regexp.Regexp
+	lower   []byte
+}
+
+// NewVeiler returns a veiler.
+func NewVeiler() *Veiler { return &Veiler{pattern: regexp.MustCompile(secrets)} }
+
+// Veil blacks out the secrets of a message in place.
+func (v *Veiler) Veil(raw []byte) {
+	// Most messages have none, and looking for the words is much faster than the pattern.
+	v.lower = append(v.lower[:0], raw...)
+	for i := range v.lower {
+		v.lower[i] |= 'a' - 'A'
+	}
+	has := func(word string) bool { return bytes.Contains(v.lower, []byte(word)) }
+	if !has("response") && !has("rspauth") && !has("reg") && !has("inline:") && !has("k=") {
+		return
+	}
+	for _, at := range v.pattern.FindAllSubmatchIndex(raw, -1) {
+		for k := at[4]; k < at[5]; k++ {
+			raw[k] = '*'
+		}
+	}
 }

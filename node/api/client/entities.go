@@ -1057,6 +1057,56 @@ func (c *Client) DeleteSubscription(ctx context.Context, id string) (Done, error
 	return c.DeleteObject(ctx, fsm.EntityNamed("subscription"), id)
 }
 
+// SinkSettings is what operators decide about sinks.
+type SinkSettings struct {
+	Type     string   `json:"type" enum:"file,postgres,clickhouse,webhook,radius,nats,otlp,events,hep" doc:"What it is; events is a webhook for events, otlp gets traces, hep gets SIP messages"`
+	URL      string   `json:"url,omitzero" maxLength:"256" doc:"Where it is, such as postgres://db.example.com/billing; without a password"`
+	Username string   `json:"username,omitzero" maxLength:"64" doc:"User at the target"`
+	Password string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password, token, shared secret or signing key; never shown again"`
+	Node     string   `json:"node,omitzero" maxLength:"64" doc:"The only node that delivers; files need one; default: any"`
+	Paused   bool     `json:"paused,omitzero" doc:"Nothing is sent; CDRs wait"`
+	Note     string   `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+	Table    string   `json:"table,omitzero" maxLength:"48" doc:"Table in PostgreSQL or ClickHouse; created if it is not there; default: tandem_cdr"`
+	Subject  string   `json:"subject,omitzero" maxLength:"64" doc:"Subject in NATS JetStream; default: tandem.cdr"`
+	Format   string   `json:"format,omitzero" enum:"csv,jsonl,pipe" doc:"Format of the hourly files; default: csv"`
+	Backfill bool     `json:"backfill,omitzero" doc:"A new sink begins with the oldest CDR that is kept, not with the next one"`
+	Accounts []string `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"Only what concerns these accounts; default: all"`
+	Answered bool     `json:"answered,omitzero" doc:"Only CDRs of answered calls"`
+	Slow     Seconds  `json:"slow,omitzero" minimum:"0" maximum:"3162240000" doc:"Calls with this post-dial delay or more are traced, besides failed ones; default: 5s"`
+	Topics   []string `json:"topics,omitzero" nullable:"false" maxItems:"5" enum:"call,balance,charge,phone,alarm" doc:"Only events of these topics; default: all"`
+}
+
+// Entity implements [Settings].
+func (SinkSettings) Entity() *fsm.Entity { return fsm.EntityNamed("sink") }
+
+// Sinks returns a page of sinks in the order of their names.
+func (c *Client) Sinks(ctx context.Context, q ObjectQuery) (List[Sink], error) {
+	return fetch[Sink](ctx, c, "/sinks", q.values())
+}
+
+// Sink returns the sink of a name.
+func (c *Client) Sink(ctx context.Context, id string) (out Sink, r Receipt, err error) {
+	r, err = c.get(ctx, "/sinks"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutSink creates the sink of a name, or replaces all its settings.
+func (c *Client) PutSink(ctx context.Context, id string, s SinkSettings, on ...Condition) (out Sink, r Receipt, err error) {
+	r, err = c.replace(ctx, "/sinks"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchSink changes some settings of the sink of a name.
+func (c *Client) PatchSink(ctx context.Context, id string, p Patch, on ...Condition) (out Sink, r Receipt, err error) {
+	r, err = c.patch(ctx, "/sinks"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteSink removes the sink of a name, unless it is in use.
+func (c *Client) DeleteSink(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("sink"), id)
+}
+
 // UserSettings is what operators decide about users.
 type UserSettings struct {
 	Name         string   `json:"name,omitzero" maxLength:"64" doc:"Full name"`

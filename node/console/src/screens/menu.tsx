@@ -21,6 +21,7 @@ import { rateTables } from "./rates";
 import { Reconcile } from "./reconcile";
 import { Incidents, Qualities } from "./routing";
 import { Simulator } from "./simulator";
+import { sinks } from "./sinks";
 
 type Screen = { path: string; title: string; content: Content };
 
@@ -61,6 +62,7 @@ export function menu(): [string, Screen[]][] {
   const system = [
     screen("/cluster", t("Cluster"), <Cluster />, "GET /nodes"),
     screen("/params", t("Parameters"), <Parameters />),
+    entity("/sinks", sinks),
     screen("/audit", t("Audit trail"), <Audit />),
     entity("/users", users),
     screen("/sessions", t("Sessions"), <Sessions />),

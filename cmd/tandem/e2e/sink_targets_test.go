@@ -1,0 +1,98 @@
+//go:build e2e
+
+package e2e_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/node/sink/target"
+)
+
+// sampleRecords are a call that is amended twice, one at a loss, and a flood from a hostile caller.
+func sampleRecords() []target.Record {
+	at := time.Now().Add(-time.Hour)
+	first := target.Record{
+		ID: 1, Call: "a", Account: "acme", Vendor: "telco", Egress: "out", Caller: "44", Callee: "491", Prefix: "49", Area: "Germany", Count: 1,
+		Started: at, Answered: at, Ended: at, Booked: at, PDD: time.Second, Duration: time.Hour, Billed: time.Hour, CostBilled: time.Hour,
+		Currency: "USD", CostCurrency: "USD", Fee: 9_000_000, Revenue: 9_000_000, Cost: 2_000_000, PacketsA: 100, PacketsB: 90, LostB: 10,
+	}
+	second, third, loss := first, first, first
+	second.ID, second.Amends = 2, 1
+	third.ID, third.Amends, third.Fee, third.Revenue = 3, 1, 5_000_001, 5_000_001
+	loss.ID, loss.Call, loss.Fee, loss.Revenue, loss.PacketsB, loss.LostB = 4, "b", 1_000_000, 1_000_000, 0, 0
+	flood := target.Record{
+		ID: 5, Count: 7, Started: at, Ended: at, Booked: at, Reason: "blocked", SIPStatus: 403, Q850: 21,
+		RawCaller: "\x00\xff\t\n\\.\n');--", RawCallee: `\N`, SIPCallIDA: strings.Repeat("é", 300) + `\`,
+	}
+	return []target.Record{first, second, third, loss, flood}
+}
+
+// sampleReports is how the one row of each shipped query ends for sampleRecords.
+var sampleReports = []string{
+	"acme USD 2 120 6.000001 0", "telco USD 2 120 4", "Germany USD 6.000001 4 2.000001", "acme out 49 USD 1 1", "out 2 100 3600",
+	"out 1000 1000", "blocked 403 21 7", " 9 2", "acme 44 USD 1 6.000001", "out 10 1",
+}
+
+func (s *sinkServer) send(password, table string, records []target.Record) error {
+	u, err := target.ParseURL(s.url)
+	if err != nil {
+		return err
+	}
+	to, err := target.Open(s.t.Context(), target.Config{Type: s.kind, URL: u, Username: s.user, Password: password, Table: table, Dialer: target.Dialer(nil)})
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	return to.Write(s.t.Context(), target.Batch{Records: records})
+}
+
+// Real servers take hostile texts, drop what is repeated after their crash, and give the
+// right answers to the queries that we ship.
+func TestSinkTargets(t *testing.T) {
+	records, servers := sampleRecords(), sinkServers(t)
+	check := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, s := range servers {
+		if err := s.send("wrong-one", "", records); err == nil || strings.Contains(err.Error(), "wrong-one") {
+			t.Errorf("%s with a wrong password: %v", s.kind, err)
+		}
+		check(s.send(sinkPassword, "", records[:4]))
+		s.proc.kill()
+		s.start()
+		check(s.send(sinkPassword, "", records[2:]))
+		ids, err := s.ids()
+		check(err)
+		if eachOnce(t, s.kind, ids, len(records)); s.sql == nil {
+			continue
+		}
+		text, err := target.Queries(s.kind, target.DefaultTable)
+		check(err)
+		for i, want := range sampleReports {
+			row, err := s.sql(strings.Split(text, ";\n")[i])
+			row = regexp.MustCompile(`\.0+\b`).ReplaceAllString(strings.ReplaceAll(row, "\t", " "), "")
+			if err != nil || !strings.HasSuffix(row, want) || strings.Contains(row, "\n") {
+				t.Errorf("%s, query %d: %q, %v; want %q", s.kind, i+1, row, err, want)
+			}
+		}
+	}
+
+	postgres := servers[0]
+	_, err := postgres.sql(`CREATE TABLE own (note text, LIKE tandem_cdr, PRIMARY KEY (id, ended)) PARTITION BY RANGE (ended);
+		CREATE TABLE own_rest PARTITION OF own DEFAULT; CREATE USER writer PASSWORD 'w'; GRANT SELECT, INSERT ON own TO writer`)
+	check(err)
+	postgres.user = "writer"
+	check(postgres.send("w", "own", records))
+	check(postgres.send("w", "own", records))
+	ids, _ := postgres.column("SELECT id FROM own")()
+	eachOnce(t, "the operator's own table", ids, len(records))
+	records[0].Call = "of another cluster"
+	if err := postgres.send("w", "own", records); err == nil || !strings.Contains(err.Error(), "another call") {
+		t.Errorf("two clusters share a table: %v", err)
+	}
+}

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+func (a *app) eventsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "events", Short: "Follow calls, balances, phones and alarms, as lines of JSON", Args: cobra.NoArgs,
+		Example: "  tandem events --topics call,balance --accounts acme",
+	}
+	var q client.EventQuery
+	cmd.Flags().StringSliceVar(&q.Topics, "topics", nil, "only these of "+strings.Join(fsm.Topics(), ", "))
+	cmd.Flags().StringSliceVar(&q.Accounts, "accounts", nil, "only what concerns these accounts")
+	cmd.Flags().StringVar(&q.After, "after", "", "go on after the event with this id (default: from now on)")
+	left := cmd.Flags().Int("count", 0, "stop after so many events (default: never)")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		c, err := a.client()
+		if err != nil {
+			return err
+		}
+		for e, err := range c.Events(cmd.Context(), q) {
+			if err == nil {
+				err = json.NewEncoder(a.out).Encode(e)
+			}
+			if *left--; err != nil || *left == 0 {
+				return err
+			}
+		}
+		return nil
+	}
+	return cmd
+}

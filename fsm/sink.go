@@ -1,0 +1,185 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// The types of sinks. All but the last two receive CDRs.
+const (
+	SinkFile       = "file"
+	SinkPostgres   = "postgres"
+	SinkClickHouse = "clickhouse"
+	SinkWebhook    = "webhook"
+	SinkRADIUS     = "radius"
+	SinkNATS       = "nats"
+	SinkOTLP       = "otlp"
+	SinkEvents     = "events"
+	SinkHEP        = "hep"
+)
+
+// Sink is another system that receives CDRs, events or SIP messages.
+type Sink struct {
+	ID       string
+	Type     string
+	URL      string
+	Username string
+	Password string // sealed
+	Node     string
+	Paused   bool
+	Note     string
+
+	Table       string
+	NATSSubject string
+	Format      string
+
+	Backfill bool
+	Accounts []string
+	Answered bool
+	Slow     time.Duration
+	Topics   []string
+
+	Progress SinkProgress
+}
+
+// Bounds of sinks. A table's name leaves room for suffixes within PostgreSQL's 63 bytes.
+const (
+	maxSinks        = 32
+	maxSinkAccounts = 256
+	maxSinkTable    = 48
+)
+
+var sinkEntity = Entity{
+	Kind: SubjectSink, Name: "sink", Path: "/sinks", Key: "id", Since: levelReports,
+	Help:  "Other systems that receive CDRs, events or SIP messages",
+	store: storeOf(maxSinks, validSinkName, func(s *State) table[string, Sink] { return s.sinks }),
+}
+
+// sinkTypes has, for each type, the schemes of its URL, and the settings that it needs and allows.
+var sinkTypes = map[string]struct{ schemes, needs, allows string }{
+	SinkFile:       {"", "node", "format backfill accounts answered"},
+	SinkPostgres:   {"postgres postgresql", "url username", "password node table backfill accounts answered"},
+	SinkClickHouse: {"https http", "url", "username password node table backfill accounts answered"},
+	SinkWebhook:    {"https http", "url", "password node backfill accounts answered"},
+	SinkRADIUS:     {"udp", "url password", "node backfill accounts answered"},
+	SinkNATS:       {"nats tls", "url", "username password node subject backfill accounts answered"},
+	SinkOTLP:       {"https http", "url", "username password node backfill accounts slow"},
+	SinkEvents:     {"https http", "url", "password node accounts topics"},
+	SinkHEP:        {"udp tcp tls", "url", "password"},
+}
+
+var (
+	sinkType     = schema.OneOf(SinkFile, SinkPostgres, SinkClickHouse, SinkWebhook, SinkRADIUS, SinkNATS, SinkOTLP, SinkEvents, SinkHEP)
+	sinkFormat   = schema.OneOf("csv", "jsonl", "pipe")
+	sinkTable    = schema.Text(maxSinkTable).Checked(validTable)
+	sinkAccounts = schema.List(accountRef, maxSinkAccounts)
+	sinkTopics   = schema.List(schema.OneOf(Topics()...), len(Topics()))
+)
+
+// Subject implements [Record].
+func (k *Sink) Subject() Subject { return Subject{SubjectSink, k.ID} }
+
+func (k *Sink) key() *string { return &k.ID }
+
+// Describe implements [Record].
+func (k *Sink) Describe(d *schema.Description) {
+	d.Group("target")
+	schema.Add(d, 1, "type", &k.Type, sinkType, "What it is; events is a webhook for events, otlp gets traces, hep gets SIP messages").Required().Common()
+	schema.Add(d, 2, "url", &k.URL, longText, "Where it is, such as postgres://db.example.com/billing; without a password").Common()
+	schema.Add(d, 3, "username", &k.Username, shortText, "User at the target").Common()
+	schema.Add(d, 4, "password", &k.Password, sealedText, "Password, token, shared secret or signing key; never shown again").Common()
+	schema.Add(d, 5, "node", &k.Node, nameText, "The only node that delivers; files need one").Default("any").Common()
+	schema.Add(d, 6, "paused", &k.Paused, schema.Bool, "Nothing is sent; CDRs wait")
+	schema.Add(d, 19, "note", &k.Note, longText, "Free text for people")
+	d.Group("layout")
+	schema.Add(d, 20, "table", &k.Table, sinkTable, "Table in PostgreSQL or ClickHouse; created if it is not there").Default("tandem_cdr")
+	schema.Add(d, 21, "subject", &k.NATSSubject, nameText, "Subject in NATS JetStream").Default("tandem.cdr")
+	schema.Add(d, 22, "format", &k.Format, sinkFormat, "Format of the hourly files").Default("csv")
+	d.Group("selection")
+	schema.Add(d, 30, "backfill", &k.Backfill, schema.Bool, "A new sink begins with the oldest CDR that is kept, not with the next one")
+	schema.Add(d, 31, "accounts", &k.Accounts, sinkAccounts, "Only what concerns these accounts").Default("all")
+	schema.Add(d, 32, "answered", &k.Answered, schema.Bool, "Only CDRs of answered calls")
+	schema.Add(d, 33, "slow", &k.Slow, schema.Duration, "Calls with this post-dial delay or more are traced, besides failed ones").Default("5s")
+	schema.Add(d, 34, "topics", &k.Topics, sinkTopics, "Only events of these topics").Default("all")
+}
+
+func (k *Sink) fields(c *wire.Codec) {
+	name(c, &k.ID)
+	schema.Wire(c, k)
+	k.Progress.fields(c)
+}
+
+// Sealed implements [SecretRecord]. The owner includes the URL, so that nobody
+// learns a password by pointing the sink at a server of their own.
+func (k *Sink) Sealed() (owner string, secret *string) {
+	return "sink " + k.ID + " " + k.URL, &k.Password
+}
+
+// TakesCDRs reports whether the sink's cursor counts CDRs.
+func (k *Sink) TakesCDRs() bool { return k.Type != SinkEvents && k.Type != SinkHEP }
+
+func (k *Sink) admit(s *State, old *Sink) Result {
+	if old != nil && old.Type != k.Type {
+		return invalid("type", "the cursor belongs to a %s sink: create another sink", old.Type)
+	}
+	if r := k.checkType(); r.Code != OK {
+		return r
+	}
+	if m := s.members.get(NodeID(k.Node)); k.Node != "" && (old == nil || old.Node != k.Node) && (m == nil || m.Witness) {
+		return invalid("node", "%q is no full node of this cluster", k.Node)
+	}
+	switch {
+	case old == nil:
+		k.Progress = SinkProgress{Epoch: s.now, Cursor: s.firstCursor(k)}
+	case old.URL != k.URL && k.Password != "" && old.Password == k.Password:
+		return invalid("password", "give it again with a new url: it is sent only to where it was meant for")
+	default:
+		k.Progress.Error, k.Progress.FailingSince = "", 0 // the new settings have not failed yet
+	}
+	return Result{}
+}
+
+// checkType refuses what the sink's type lacks or would ignore.
+func (k *Sink) checkType() Result {
+	t := sinkTypes[k.Type]
+	among := func(words, word string) bool { return slices.Contains(strings.Fields(words), word) }
+	for _, f := range schema.Of(k) {
+		switch needed := among(t.needs, f.Name); {
+		case needed && !f.IsSet():
+			return invalid(f.Name, "is required for type %s", k.Type)
+		case !needed && f.IsSet() && !among("type paused note "+t.allows, f.Name):
+			return invalid(f.Name, "means nothing for type %s", k.Type)
+		}
+	}
+	if scheme, _, _ := strings.Cut(k.URL, "://"); k.URL != "" && !among(t.schemes, scheme) {
+		return invalid("url", "type %s wants %s://HOST", k.Type, strings.ReplaceAll(t.schemes, " ", "://HOST or "))
+	}
+	return Result{}
+}
+
+// validSinkName keeps out "..": the name is also that of a directory.
+func validSinkName(s string) error {
+	if strings.HasPrefix(s, ".") {
+		return fmt.Errorf("%q: must not begin with a dot", s)
+	}
+	return validName(s)
+}
+
+// validTable accepts what can stand in SQL without quotes.
+func validTable(s string) error {
+	if s == "" || s[0] < 'a' || strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
+		return fmt.Errorf("%q: a small letter, then small letters, digits and _", s)
+	}
+	return nil
+}
+
+// Sink returns a sink by its name.
+func (s *State) Sink(id string) (Sink, bool) { return one(s.sinks, id) }
+
+// Sinks returns all sinks, by name.
+func (s *State) Sinks() []Sink { return list(s.sinks, "", maxSinks) }

@@ -1,0 +1,124 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"iter"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"tandem/billing"
+)
+
+const (
+	// EventStreamType is the content type of server-sent events.
+	EventStreamType = "text/event-stream"
+	// EventGap is the type of an event which says that others before it may be missing.
+	EventGap = "gap"
+	// EventHeartbeat is the longest that a node leaves a stream silent.
+	EventHeartbeat = 5 * time.Second
+)
+
+// Event is something that has happened in the cluster.
+type Event struct {
+	ID       string          `json:"id" doc:"The same on all nodes and in each repetition"`
+	Type     string          `json:"type" doc:"TOPIC.WHAT, or gap: events before this one may be missing" example:"call.answered"`
+	At       Time            `json:"at,omitzero"`
+	Account  string          `json:"account,omitempty"`
+	Subject  string          `json:"subject,omitempty" doc:"A phone's number, or what an alarm is about"`
+	Reason   string          `json:"reason,omitempty" doc:"Why a call ended, money moved or an alarm was raised"`
+	Call     string          `json:"call,omitempty"`
+	Caller   string          `json:"caller,omitempty"`
+	Callee   string          `json:"callee,omitempty"`
+	Ingress  string          `json:"ingress,omitempty"`
+	Egress   string          `json:"egress,omitempty"`
+	CDR      uint64          `json:"cdr,omitempty"`
+	Duration Seconds         `json:"duration,omitzero"`
+	Amount   *billing.Amount `json:"amount,omitempty" doc:"A call's fee, or by how much a balance has changed"`
+	Balance  *billing.Amount `json:"balance,omitempty" doc:"After the change"`
+	Currency string          `json:"currency,omitempty"`
+	Alarm    uint64          `json:"alarm,omitempty" doc:"Its id"`
+	Severity string          `json:"severity,omitempty"`
+}
+
+// EventQuery selects events. Empty lists select all.
+type EventQuery struct {
+	Topics, Accounts []string
+	After            string // id of an event; empty: from now on
+}
+
+// errEnough says that the reader of a stream has left.
+var errEnough = errors.New("enough")
+
+// Events follows the cluster's events until ctx ends. When a node fails it goes on at the next one,
+// without a loss or a repetition. It ends with an error if it is refused, or if no node answers at first.
+func (c *Client) Events(ctx context.Context, q EventQuery) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		for i, first := 1, q.After; ; i++ {
+			err := c.follow(ctx, c.bases[(i-1)%len(c.bases)], &q, yield)
+			p, refused := errors.AsType[*Problem](err)
+			switch {
+			case ctx.Err() != nil || errors.Is(err, errEnough):
+				return
+			case refused && p.Status < http.StatusTooManyRequests:
+				yield(Event{}, err)
+				return
+			case i%len(c.bases) != 0:
+				continue
+			case err != nil && q.After == first:
+				yield(Event{}, &UnreachableError{Addrs: c.bases, Err: err})
+				return
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(time.Second):
+			}
+		}
+	}
+}
+
+// follow reads the stream of one node, and keeps its place in q.
+func (c *Client) follow(ctx context.Context, base string, q *EventQuery, yield func(Event, error) bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silence := time.AfterFunc(3*EventHeartbeat, cancel)
+	defer silence.Stop()
+	v := query{url.Values{}}
+	v.set("topics", strings.Join(q.Topics, ","))
+	v.set("accounts", strings.Join(q.Accounts, ","))
+	v.set("after", q.After)
+	res, err := c.do(ctx, base, request{method: http.MethodGet, path: "/events", query: v.Values, accept: EventStreamType})
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		body, _ := io.ReadAll(res.Body) // the status is enough
+		return problemOf(res, body, 0)
+	}
+	var id, data string
+	lines := bufio.NewScanner(res.Body)
+	for lines.Scan() {
+		silence.Reset(3 * EventHeartbeat)
+		switch field, value, _ := strings.Cut(lines.Text(), ": "); field {
+		case "id":
+			id = value
+		case "data":
+			data = value
+		case "": // only now is a message known to be whole
+			if data != "" {
+				var e Event
+				if err := json.Unmarshal([]byte(data), &e); !yield(e, err) {
+					return errEnough
+				}
+			}
+			q.After, data = id, ""
+		}
+	}
+	return lines.Err()
+}

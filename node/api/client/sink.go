@@ -1,0 +1,42 @@
+package client
+
+import "context"
+
+// Sink is another system that receives CDRs, events or SIP messages.
+type Sink struct {
+	ID string `json:"id"`
+	SinkSettings
+	SinkStatus
+	HasPassword bool `json:"has_password"`
+}
+
+// The states of a sink.
+const (
+	SinkOK      = "ok"
+	SinkFailing = "failing"
+	SinkPaused  = "paused"
+)
+
+// SinkStatus is how a sink is doing. For type hep it is the view of the node that answers.
+type SinkStatus struct {
+	State        string `json:"state" enum:"ok,failing,paused"`
+	Runner       string `json:"runner,omitempty" doc:"The node that delivers"`
+	Cursor       uint64 `json:"cursor,omitempty" doc:"Number of the last CDR that is done"`
+	Backlog      uint64 `json:"backlog" doc:"CDRs after the cursor"`
+	Delivered    uint64 `json:"delivered"`
+	DeliveredAt  Time   `json:"delivered_at,omitzero"`
+	Lost         uint64 `json:"lost" doc:"CDRs deleted before their delivery, gaps in the events, or SIP messages dropped"`
+	Error        string `json:"error,omitempty"`
+	FailingSince Time   `json:"failing_since,omitzero"`
+}
+
+// Seek says where a sink goes on.
+type Seek struct {
+	To string `json:"to" maxLength:"32" doc:"oldest, now, a day in UTC, or the number of the next CDR" example:"2026-12-01"`
+}
+
+// SeekSink moves a sink's cursor. Done.Count is its backlog then.
+func (c *Client) SeekSink(ctx context.Context, id, to string) (d Done, err error) {
+	_, err = c.post(ctx, path("sinks", id, "seek"), NewKey(), Seek{to}, &d)
+	return d, err
+}

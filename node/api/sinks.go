@@ -1,0 +1,73 @@
+package api
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/sink/target"
+)
+
+// addSinks leaves all changes to administrators: a sink gets every call, and has nodes connect
+// to an address of the asker's choice.
+func (s *server) addSinks(api huma.API) {
+	resource[*fsm.Sink, client.SinkSettings, client.Sink]{
+		server: s, tag: "sinks", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling, client.RoleAuditor},
+		status: s.sinkStatus, prepare: s.prepareSink,
+	}.serve(api)
+	huma.Register(api, tagged("sinks", operation(api, http.MethodPost, "/sinks/{id}/seek", "seek-sink",
+		"Move a sink's cursor, to send CDRs again or to skip them", client.RoleAdmin)), s.seekSink)
+	s.addEvents(api)
+}
+
+func (s *server) sinkStatus(st *fsm.State, k *fsm.Sink, out *client.Sink) {
+	if out.HasPassword = k.Password != ""; s.cfg.SinkStatus != nil {
+		out.SinkStatus = s.cfg.SinkStatus(st, k)
+	}
+}
+
+func (s *server) prepareSink(k *fsm.Sink, given map[string]any) error {
+	if _, err := target.ParseURL(k.URL); k.URL != "" && err != nil {
+		return badField("body.url", "", "%v", err)
+	}
+	if password := passwordOf(given); password != "" {
+		owner, sealed := k.Sealed()
+		*sealed = s.cfg.Vault.Seal(owner, password)
+	}
+	return nil
+}
+
+type seekSink struct {
+	Named
+	Keyed
+	Body client.Seek
+}
+
+func (s *server) seekSink(ctx context.Context, in *seekSink) (*object[client.Done], error) {
+	var next uint64
+	var ok bool
+	s.cfg.State.View(func(st *fsm.State) { next, ok = sequenceAt(st, in.Body.To) })
+	if !ok {
+		return nil, badField("body.to", in.Body.To, "want oldest, now, a day such as 2026-12-01, or the number of a CDR")
+	}
+	return s.remove(ctx, in.Key, &fsm.SeekSink{Sink: in.ID, Next: next})
+}
+
+func sequenceAt(st *fsm.State, place string) (seq uint64, ok bool) {
+	if day, err := time.Parse(time.DateOnly, place); err == nil {
+		at := fsm.Time(day.UnixMicro())
+		return st.FirstCDRSince(fsm.DayOf(at)), at <= st.At()
+	}
+	if number, err := strconv.ParseUint(place, 10, 64); err == nil {
+		seq = fsm.Sequence(number)
+		return seq, st.Serials().CDR(seq) == number && seq <= st.Counts().CDRs+1
+	}
+	seq, ok = map[string]uint64{"oldest": 0, "now": math.MaxUint64}[place]
+	return seq, ok
+}

@@ -1,0 +1,69 @@
+// Whether other systems get their CDRs, and how far each is behind.
+import { change } from "../lib/api";
+import { child } from "../lib/route";
+import { clock, count, t } from "../lib/text";
+import type { Sink } from "../lib/types";
+import { Action, Input } from "../ui/form";
+import { Badge, Facts } from "../ui/layout";
+import type { Extras } from "./entities";
+
+function state(s: Sink) {
+  if (s.state === "failing") return <Badge tone="bad">{t("Failing")}</Badge>;
+  return s.paused ? <Badge tone="warn">{t("Paused")}</Badge> : <Badge tone="good">{t("Delivering")}</Badge>;
+}
+
+const takesCDRs = (s: Sink) => s.type !== "events" && s.type !== "hep";
+
+export const sinks: Extras<Sink> = {
+  columns: () => [
+    [t("Type"), (s) => s.type],
+    [t("State"), state],
+    [t("Node"), (s) => s.runner],
+    [t("Backlog"), (s) => takesCDRs(s) && count(s.backlog), "number"],
+    [t("Delivered"), (s) => count(s.delivered), "number"],
+    [t("Never delivered"), (s) => count(s.lost), "number"],
+    [t("Last delivery"), (s) => clock(s.delivered_at)],
+    [t("Last error"), (s) => s.error, "wrap"],
+  ],
+  summary: (s) => (
+    <>
+      <Facts
+        of={[
+          [t("State"), state(s)],
+          [t("Since"), clock(s.failing_since)],
+          [t("Node"), s.runner],
+          [t("Backlog"), takesCDRs(s) && count(s.backlog)],
+          [t("Delivered"), count(s.delivered)],
+          [t("Cursor"), s.cursor],
+        ]}
+      />
+      {s.error && <p>{s.error}</p>}
+    </>
+  ),
+  actions: (s) => (
+    <>
+      <Action
+        title={s.paused ? t("Resume") : t("Pause delivery")}
+        subject={s.id}
+        needs="PATCH /sinks/{id}"
+        run={(_, key) => change("PATCH", child("/sinks", s.id), { key, body: { paused: !s.paused } })}
+      />
+      {takesCDRs(s) && (
+        <Action
+          title={t("Move cursor")}
+          subject={s.id}
+          needs="POST /sinks/{id}/seek"
+          run={({ to }, key) => change("POST", `${child("/sinks", s.id)}/seek`, { key, body: { to } })}
+        >
+          <p>{t("Earlier CDRs that wait are skipped, and later ones are sent again.")}</p>
+          <Input
+            name="to"
+            title={t("Go on from")}
+            help={t("oldest, now, a day such as 2026-12-01, or the number of a CDR")}
+            required
+          />
+        </Action>
+      )}
+    </>
+  ),
+};

@@ -1,0 +1,99 @@
+package sink
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"tandem/cluster"
+	"tandem/fsm"
+)
+
+const (
+	attemptTimeout = 30 * time.Second
+	firstRetry     = 500 * time.Millisecond
+	longestRetry   = 8 * time.Second
+	// handOverAfter is how long a node tries before it reports a failure again, which gives
+	// the sink to the next node.
+	handOverAfter = 30 * time.Second
+	maxErrorText  = 240 // characters
+)
+
+// stream is CDRs or events on their way to a target.
+type stream interface {
+	// deliver sends one batch of what follows the sink's cursor.
+	deliver(ctx context.Context, k *fsm.Sink, attempt int) (step, error)
+	// close drops the connection. The next deliver opens another one.
+	close()
+}
+
+// step is what a batch has achieved.
+type step struct {
+	cursor    uint64
+	delivered int
+	gap       bool // events were missed
+	more      bool // the next batch is waiting
+}
+
+// delivery moves the cursor of one sink.
+type delivery struct {
+	cfg    *Config
+	sink   fsm.Sink // with the progress that was last committed
+	stream stream
+	every  time.Duration
+}
+
+// run ends with ctx, or when the state no longer agrees with it.
+func (d *delivery) run(ctx context.Context) {
+	defer d.stream.close()
+	attempt, retry, reported := 1, firstRetry, time.Now()
+	for {
+		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
+		done, err := d.stream.deliver(limited, &d.sink, attempt)
+		cancel()
+		p, pause := &d.sink.Progress, d.every
+		report := fsm.AdvanceSink{Sink: d.sink.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor}
+		var changed bool
+		if err != nil {
+			d.stream.close()
+			report.Error = errorText(d.cfg.ID, err)
+			changed = p.Error == "" || time.Since(reported) >= handOverAfter
+			attempt, pause, retry = attempt+1, retry, min(2*retry, longestRetry)
+		} else {
+			report.To, report.Delivered, report.Gap = done.cursor, uint64(done.delivered), done.gap
+			changed = done.cursor != p.Cursor || p.Error != ""
+			attempt, retry = 1, firstRetry
+		}
+		if changed {
+			if !d.commit(ctx, &report) {
+				return
+			}
+			p.Cursor, p.Error, reported = report.To, report.Error, time.Now()
+		}
+		if (err != nil || !done.more) && !sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+// commit reports whether the state has accepted a report. It waits for a leader, because giving
+// up would mean sending the batch again.
+func (d *delivery) commit(ctx context.Context, report *fsm.AdvanceSink) bool {
+	for ok := ctx.Err() == nil; ok; ok = sleep(ctx, firstRetry) {
+		if r, err := d.cfg.Node.Propose(ctx, cluster.PriorityStart, "", report); err == nil {
+			if report.Error != "" {
+				d.cfg.Logger.Warn("sink fails", "sink", report.Sink, "err", report.Error)
+			}
+			return r.Code == fsm.OK
+		}
+	}
+	return false
+}
+
+// errorText makes one short line of an error, which another system may have worded.
+func errorText(node fsm.NodeID, err error) string {
+	words := strings.FieldsFunc(strings.ToValidUTF8(err.Error(), "?"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+	return fmt.Sprintf("%.*s", maxErrorText, string(node)+": "+strings.Join(words, " "))
+}

@@ -1,0 +1,59 @@
+package target
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// clickHouse inserts over HTTP. The URL's query may name the database and settings.
+type clickHouse struct {
+	poster
+	url, table string
+}
+
+func openClickHouse(ctx context.Context, c Config) (Target, error) {
+	c.Username = cmp.Or(c.Username, "default")
+	t := &clickHouse{newPoster(c), c.URL.String(), cmp.Or(c.Table, DefaultTable)}
+	if err := t.create(ctx); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	return t, nil
+}
+
+func (t *clickHouse) create(ctx context.Context) error {
+	for i, name := range []string{t.table, t.table + "_calls"} {
+		exists, err := t.run(ctx, []byte("EXISTS TABLE "+name))
+		switch {
+		case err != nil, exists == "1\n":
+		case exists == "0\n":
+			_, err = t.run(ctx, []byte(Schema("clickhouse", t.table)[i]))
+		default: // a web server that says 200 to everything would swallow the records
+			err = errors.New("the server is not ClickHouse: check the url")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *clickHouse) Write(ctx context.Context, b Batch) error {
+	if len(b.Records) == 0 {
+		return nil
+	}
+	_, err := t.run(ctx, fmt.Appendf(nil, "INSERT INTO %s (%s) FORMAT TabSeparated\n%s", t.table, columnNames(), tabSeparated(b.Records, time.DateTime)))
+	return err
+}
+
+// run passes on ClickHouse's exceptions, which may come with status 200, but no other server's page.
+func (t *clickHouse) run(ctx context.Context, sql []byte) (string, error) {
+	answer, err := t.post(ctx, t.url, "text/plain", sql)
+	if _, exception, ok := strings.Cut(answer, "DB::Exception: "); ok {
+		return "", fmt.Errorf("clickhouse: %s", exception)
+	}
+	return answer, err
+}

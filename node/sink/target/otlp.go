@@ -1,0 +1,111 @@
+package target
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// collector sends each record as a trace, in the JSON encoding of OTLP/HTTP. The trace's id is
+// the call's and those of spans follow from the record, so a repetition has the same ones.
+type collector struct {
+	poster
+	url string
+}
+
+func newCollector(c Config) collector {
+	u := *c.URL
+	u.Path = cmp.Or(strings.TrimSuffix(u.Path, "/"), "/v1/traces")
+	return collector{newPoster(c), u.String()}
+}
+
+// Values of OTLP's SpanKind and StatusCode.
+const (
+	spanInternal = 1
+	spanServer   = 2
+	spanClient   = 3
+	statusError  = 2
+)
+
+type object = map[string]any
+
+type span struct {
+	Trace      string   `json:"traceId"`
+	ID         string   `json:"spanId"`
+	Parent     string   `json:"parentSpanId,omitempty"`
+	Name       string   `json:"name"`
+	Kind       int      `json:"kind"`
+	Start      int64    `json:"startTimeUnixNano,string"`
+	End        int64    `json:"endTimeUnixNano,string"`
+	Attributes []object `json:"attributes,omitempty"`
+	Status     object   `json:"status,omitempty"`
+}
+
+func (c collector) Write(ctx context.Context, b Batch) error {
+	if len(b.Records) == 0 {
+		return nil
+	}
+	var spans []*span
+	for i := range b.Records {
+		spans = append(spans, spansOf(&b.Records[i])...)
+	}
+	body, err := json.Marshal(object{"resourceSpans": []object{{
+		"resource":   object{"attributes": []object{keyValue("service.name", "tandem")}},
+		"scopeSpans": []object{{"scope": object{"name": "tandem"}, "spans": spans}},
+	}}})
+	if err == nil {
+		_, err = c.post(ctx, c.url, "application/json", body)
+	}
+	return err
+}
+
+// spansOf returns the call, and below it each INVITE to a gateway and the conversation.
+func spansOf(r *Record) (spans []*span) {
+	add := func(name string, kind int, from, to time.Time) *span {
+		s := &span{
+			Trace: r.traceID(), ID: fmt.Sprintf("%013x%03x", r.ID, len(spans)), Name: name, Kind: kind,
+			Start: from.UnixNano(), End: max(from.UnixNano(), to.UnixNano()),
+		}
+		if len(spans) > 0 {
+			s.Parent = spans[0].ID
+		}
+		spans = append(spans, s)
+		return s
+	}
+	call := add("call", spanServer, r.Started, r.Ended)
+	for _, c := range columns {
+		switch c.name {
+		case "id", "account", "ingress", "egress", "caller", "callee", "area", "pdd_ms", "reason", "sip_status", "q850", "sip_call_id_a", "node":
+			call.Attributes = append(call.Attributes, keyValue("tandem."+c.name, c.of(r)))
+		}
+	}
+	if r.Failed {
+		call.Status = object{"code": statusError, "message": printable(cmp.Or(r.Detail, r.Reason))}
+	}
+	for i, a := range r.Attempts {
+		end, last := cmp.Or(r.Answered, r.Ended), i == len(r.Attempts)-1
+		if !last {
+			end = r.Started.Add(r.Attempts[i+1].Start)
+		}
+		s := add("INVITE "+a.Gateway, spanClient, r.Started.Add(a.Start), end)
+		s.Attributes = []object{keyValue("server.address", a.Address), keyValue("tandem.sip_status", a.Status), keyValue("tandem.pdd_ms", a.PDD.Milliseconds())}
+		if a.Status/100 != 2 && (!last || r.Failed) {
+			s.Status = object{"code": statusError}
+		}
+	}
+	if !r.Answered.IsZero() {
+		add("talk", spanInternal, r.Answered, r.Ended)
+	}
+	return spans
+}
+
+func keyValue(key string, value any) object {
+	kind := "intValue"
+	if _, ok := value.(string); ok {
+		kind = "stringValue"
+	}
+	return object{"key": key, "value": object{kind: text(value, timeLayout)}}
+}

@@ -1,0 +1,98 @@
+package target
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// postgres copies each batch into a temporary table, and inserts from there what is new.
+type postgres struct {
+	conn  *pgconn.PgConn
+	table string
+}
+
+// maxPostgresMessage bounds what a server can make the node allocate.
+const maxPostgresMessage = 1 << 20
+
+// begin starts a transaction that is durable whatever the server's default is, since the cursor
+// moves after it, and whose locks do not outlive a frozen node for long.
+const begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '20s'; SET LOCAL statement_timeout = '30s';
+SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off';`
+
+func openPostgres(ctx context.Context, c Config) (Target, error) {
+	config, err := pgconn.ParseConfig(c.URL.String())
+	if err != nil {
+		return nil, err
+	}
+	config.User, config.Password, config.DialFunc = c.Username, c.Password, c.Dialer.DialContext
+	config.RuntimeParams = map[string]string{"application_name": "tandem", "client_encoding": "UTF8"}
+	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
+		f := pgproto3.NewFrontend(r, w)
+		f.SetMaxBodyLen(maxPostgresMessage)
+		return f
+	}
+	p := &postgres{table: cmp.Or(c.Table, DefaultTable)}
+	if p.conn, err = pgconn.ConnectConfig(ctx, config); err != nil {
+		return nil, err
+	}
+	// Asking first lets a user who may not create anything work with a table that is there.
+	found, err := p.value(ctx, "SELECT to_regclass('"+p.table+"')")
+	if err == nil && found == "" {
+		_, err = p.value(ctx, begin+strings.Join(Schema("postgres", p.table), ";")+"; COMMIT")
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("create table %s: %w", p.table, err), p.Close())
+	}
+	return p, nil
+}
+
+func (p *postgres) Write(ctx context.Context, b Batch) error {
+	if len(b.Records) == 0 {
+		return nil
+	}
+	sql := strings.NewReplacer("$table", p.table, "$batch", "pg_temp."+p.table+"_batch", "$columns", columnNames()).Replace
+	_, err := p.value(ctx, sql(begin+"CREATE TEMP TABLE IF NOT EXISTS $batch ON COMMIT DELETE ROWS AS SELECT $columns FROM $table WITH NO DATA"))
+	if err != nil {
+		return err
+	}
+	if _, err := p.conn.CopyFrom(ctx, bytes.NewReader(tabSeparated(b.Records, timeLayout)), sql("COPY $batch FROM STDIN")); err != nil {
+		return err
+	}
+	// Two clusters that shared a table would each drop the other's ids without a word.
+	foreign, err := p.value(ctx, sql(`INSERT INTO $table ($columns) SELECT * FROM $batch ON CONFLICT DO NOTHING;
+		SELECT min(id) FROM $batch b WHERE call_id <> (SELECT call_id FROM $table t WHERE t.id = b.id)`))
+	if err != nil {
+		return err
+	}
+	if foreign != "" {
+		return fmt.Errorf("table %s has another call under id %s: give each cluster a table of its own", p.table, foreign)
+	}
+	_, err = p.value(ctx, "COMMIT")
+	return err
+}
+
+// value runs statements and returns the last value that they have selected; null is empty.
+func (p *postgres) value(ctx context.Context, sql string) (last string, _ error) {
+	results := p.conn.Exec(ctx, sql)
+	for results.NextResult() {
+		for rows := results.ResultReader(); rows.NextRow(); {
+			last = string(bytes.Join(rows.Values(), nil))
+		}
+	}
+	return last, results.Close()
+}
+
+func (p *postgres) Close() error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	return p.conn.Close(ctx)
+}

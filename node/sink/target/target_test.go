@@ -1,0 +1,75 @@
+package target
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestRefusedURLs(t *testing.T) {
+	for _, text := range []string{
+		"postgres://u:secret@db/x", "http://db/?password=secret", "postgres:///x", "postgres://db/x?host=/run/postgresql",
+		"postgres://db/x?sslmode=require&sslkey=/var/lib/tandem/pki/node.key", "postgres://db/x#?passfile=/etc/shadow", "postgres://%2Frun/x",
+	} {
+		if _, err := ParseURL(text); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestAllowedAddresses(t *testing.T) {
+	open, confined := Dialer(nil), Dialer([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")})
+	for address, want := range map[string][2]bool{
+		"10.1.2.3:1": {true, true}, "127.0.0.1:1": {true, false}, "[2001:db8::1]:1": {true, false},
+		"169.254.169.254:80": {}, "[::ffff:169.254.169.254]:80": {}, "[fd00:ec2::254]:80": {}, "[fe80::1%eth0]:1": {}, "224.0.0.1:1": {}, "/run/socket": {},
+	} {
+		if got := [2]bool{open.Control("", address, nil) == nil, confined.Control("", address, nil) == nil}; got != want {
+			t.Errorf("%s: allowed %v, want %v", address, got, want)
+		}
+	}
+}
+
+func TestEveryTargetObeysTheDialer(t *testing.T) {
+	for kind, scheme := range map[string]string{"postgres": "postgres", "clickhouse": "http", "webhook": "http", "otlp": "http", "nats": "nats", "radius": "udp"} {
+		u, _ := ParseURL(scheme + "://127.0.0.1:9")
+		to, err := Open(t.Context(), Config{Type: kind, URL: u, Password: "p", Dialer: Dialer([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")})})
+		if err == nil {
+			err = to.Write(t.Context(), Batch{Records: []Record{{ID: 1}}})
+		}
+		if err == nil || !strings.Contains(err.Error(), "sinks.allow") {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
+}
+
+func TestWebServerIsNoClickHouse(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "internal page") }))
+	defer server.Close()
+	u, _ := ParseURL(server.URL)
+	if _, err := Open(t.Context(), Config{Type: "clickhouse", URL: u, Dialer: Dialer(nil)}); err == nil || strings.Contains(err.Error(), "internal page") {
+		t.Errorf("error %v", err)
+	}
+}
+
+func TestSpansOfASlowCall(t *testing.T) {
+	var got []string
+	for _, s := range spansOf(&Record{
+		ID: 7, Started: noon, Answered: noon.Add(9 * time.Second), Ended: noon.Add(time.Minute),
+		Attempts: []Attempt{{Gateway: "a"}, {Gateway: "b", Start: 4 * time.Second, Status: 200}},
+	}) {
+		got = append(got, fmt.Sprint(s.Parent, "/", s.ID, " ", s.Name, " ", time.Duration(s.End-s.Start), s.Status))
+	}
+	if want := []string{
+		"/0000000000007000 call 1m0s map[]",
+		"0000000000007000/0000000000007001 INVITE a 4s map[code:2]",
+		"0000000000007000/0000000000007002 INVITE b 5s map[]",
+		"0000000000007000/0000000000007003 talk 51s map[]",
+	}; !slices.Equal(got, want) {
+		t.Errorf("spans %q", got)
+	}
+}
