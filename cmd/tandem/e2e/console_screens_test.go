@@ -223,16 +223,24 @@ func (d *desk) costOfWatching() float64 {
 		return sum
 	}
 	before := hundredths()
-	d.run(`const [real, timers] = [setTimeout, []];
-		let now = 0, settled;
-		const play = (refresh) => new Promise((done) => { settled = done; refresh(); });
-		window.setTimeout = (refresh, delay = 0) => {
-			if (delay < 500) return real(refresh, delay); // rendering
-			timers.push({ refresh, at: now + delay });
-			settled();
-		};
-		await play(() => document.dispatchEvent(new Event("visibilitychange")));
-		while ((now = Math.max(now, timers.sort((a, b) => a.at - b.at)[0].at)) < args[0] * 1000) await play(timers.shift().refresh);
-		window.setTimeout = real`, seconds)
+	requests := eval[int](d.browser, `
+		const [realFetch, realTimeout, timers, sent] = [fetch, setTimeout, [], []];
+		let now = 0;
+		const read = async (response, body = response.json()) => (await body, Object.assign(response, { json: () => body }));
+		window.fetch = (...request) => sent[sent.push(realFetch(...request).then(read)) - 1];
+		window.setTimeout = (refresh, delay) => delay >= 500 ? -timers.push({ refresh, at: now + delay }) : realTimeout(refresh, delay);
+		document.dispatchEvent(new Event("visibilitychange"));
+		while (true) {
+			await Promise.all(sent);
+			await new Promise((timersAreSet) => realTimeout(timersAreSet));
+			const next = timers.sort((a, b) => a.at - b.at).shift();
+			if ((now = next.at) >= args[0] * 1000) break;
+			next.refresh();
+		}
+		Object.assign(window, { fetch: realFetch, setTimeout: realTimeout });
+		return sent.length`, seconds)
+	if requests <= seconds/2 {
+		d.t.Errorf("%d requests in %d s: the status alone takes as many", requests, seconds)
+	}
 	return float64(hundredths()-before) / float64(seconds)
 }

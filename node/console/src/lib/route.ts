@@ -3,8 +3,8 @@ import { Store, useStore } from "./store";
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
-function parse() {
-  const [path, query] = location.hash.slice(1).split("?");
+function parse(link = location.hash) {
+  const [path, query] = link.slice(1).split("?");
   return { path: path || "/", query: Object.fromEntries(new URLSearchParams(query)) };
 }
 
@@ -28,10 +28,33 @@ export const to = (path: string, query?: Query) => `#${withQuery(path, query)}`;
 /** here is the link to this screen with some values changed. */
 export const here = (change: Query) => to(route.value.path, { ...route.value.query, ...change });
 
-export const go = (link: string) => location.assign(link);
+const typingPause = 250;
+let unwritten: number | undefined; // the timer that brings the address in line with the route
 
-/** refine changes values without a new entry in the browser's history, as typing should. */
+function writeAddress() {
+  if (unwritten) history.replaceState(null, "", here({}));
+  forgetUnwritten();
+}
+
+function forgetUnwritten() {
+  clearTimeout(unwritten);
+  unwritten = undefined;
+}
+
+addEventListener("click", writeAddress, { capture: true });
+addEventListener("popstate", forgetUnwritten);
+
+export function go(link: string) {
+  writeAddress();
+  location.assign(link);
+}
+
+/**
+ * refine changes values without a new entry in the browser's history, as typing should.
+ * Writing the address is slow, so that waits for a pause or a click.
+ */
 export function refine(change: Query) {
-  history.replaceState(null, "", here(change));
-  route.set(parse());
+  route.set(parse(here(change)));
+  clearTimeout(unwritten);
+  unwritten = setTimeout(writeAddress, typingPause);
 }

@@ -1,5 +1,5 @@
 // Live calls. The node filters and sorts them; the page holds only the rows around those in view.
-import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { change, Refusal } from "../lib/api";
 import { pace, status, useGet } from "../lib/data";
 import { command, curl } from "../lib/export";
@@ -50,7 +50,7 @@ export function Calls() {
   // A keystroke in the filter must not draw the old rows again before it asks for the new ones.
   const rows = useMemo(() => data && <Rows rows={data.items} columns={columns()} link={(c) => here({ open: c.id })} />, [data]);
   const onScroll = () => setOffset(Math.max(Math.floor(view.current!.scrollTop / rowHeight / margin) - 1, 0) * margin);
-  useLayoutEffect(() => view.current!.scrollTo(0, 0), [q]);
+  useEffect(() => void view.current!.scrollTo(0, 0), [q]);
   return (
     <Page title={t("Live calls")} command={command("calls list")} curl={curl(withQuery("/calls/search", { q }))}>
       <div class="row">
