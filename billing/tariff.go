@@ -31,12 +31,6 @@ func (e *RowError) Error() string {
 	return fmt.Sprintf("row %d, prefix %q: %s", e.Row, e.Prefix, e.Reason)
 }
 
-// Match is a prefix of a number that a tariff has.
-type Match struct {
-	Len   int // of the prefix
-	Value uint32
-}
-
 // Tariff finds the longest prefix of a number among up to millions. It is
 // immutable, and safe for concurrent use; its zero value has no rows.
 //
@@ -89,22 +83,30 @@ func digit(c byte) uint64 {
 // BuildTariff builds a tariff from rows in ascending order of their prefixes
 // (as Go compares strings). The error is a *RowError.
 func BuildTariff(rows []Row) (*Tariff, error) {
-	for i, row := range rows {
-		if reason := rowFault(rows, i); reason != "" {
-			return nil, &RowError{Row: i, Prefix: row.Prefix, Reason: reason}
+	return BuildTariffOf(len(rows), func(i int) Row { return rows[i] }, nil)
+}
+
+// BuildTariffOf is [BuildTariff] for n rows that are kept in another form. It calls pause, which
+// may be nil, after each few thousand of them.
+func BuildTariffOf(n int, row func(int) Row, pause func()) (*Tariff, error) {
+	b := treeBuilder{row: row, pause: pause}
+	for i := range n {
+		b.step()
+		if reason := rowFault(row, i); reason != "" {
+			return nil, &RowError{Row: i, Prefix: row(i).Prefix, Reason: reason}
 		}
 	}
-	if len(rows) == 0 {
+	if n == 0 {
 		return &Tariff{}, nil
 	}
-	b := treeBuilder{rows: rows, nodes: make([]node, 1, len(rows)+len(rows)/4)}
-	b.build(0, 0, len(rows), 0)
-	return &Tariff{nodes: slices.Clone(b.nodes), rows: len(rows)}, nil
+	b.nodes = make([]node, 1, n+n/4)
+	b.build(0, 0, n, 0)
+	return &Tariff{nodes: slices.Clone(b.nodes), rows: n}, nil
 }
 
 // rowFault says what is wrong with row i behind the rows before it.
-func rowFault(rows []Row, i int) string {
-	prefix := rows[i].Prefix
+func rowFault(row func(int) Row, i int) string {
+	prefix := row(i).Prefix
 	if len(prefix) > MaxPrefix {
 		return fmt.Sprintf("%d characters, at most %d", len(prefix), MaxPrefix)
 	}
@@ -113,26 +115,36 @@ func rowFault(rows []Row, i int) string {
 			return fmt.Sprintf("character %d is %q, not one of 0-9 * #", j+1, c)
 		}
 	}
-	if i == 0 || rows[i-1].Prefix < prefix {
+	if i == 0 || row(i-1).Prefix < prefix {
 		return ""
 	}
-	if rows[i-1].Prefix == prefix {
+	if row(i-1).Prefix == prefix {
 		return "the same prefix as the row before"
 	}
-	return fmt.Sprintf("out of order behind %q", rows[i-1].Prefix)
+	return fmt.Sprintf("out of order behind %q", row(i-1).Prefix)
 }
 
 // treeBuilder appends nodes for sorted, valid rows.
 type treeBuilder struct {
-	rows  []Row
+	row   func(int) Row
+	pause func()
+	steps int
 	nodes []node
+}
+
+func (b *treeBuilder) step() {
+	const between = 4096
+	if b.steps++; b.pause != nil && b.steps%between == 0 {
+		b.pause()
+	}
 }
 
 // build fills node at for rows[lo:hi], which share their first depth digits. It
 // calls itself at most MaxPrefix deep, as depth grows each time.
 func (b *treeBuilder) build(at, lo, hi, depth int) {
+	b.step()
 	// What the first and the last of sorted rows share, all share.
-	head, tail := b.rows[lo].Prefix, b.rows[hi-1].Prefix
+	head, tail := b.row(lo).Prefix, b.row(hi-1).Prefix
 	var n node
 	length := 0
 	for length < maxLabel && depth < len(head) && head[depth] == tail[depth] {
@@ -143,7 +155,7 @@ func (b *treeBuilder) build(at, lo, hi, depth int) {
 	n.shape |= uint64(length) << lengthAt
 	if len(head) == depth {
 		n.shape |= hasValue
-		n.value = b.rows[lo].Value
+		n.value = b.row(lo).Value
 		lo++
 	}
 
@@ -151,8 +163,8 @@ func (b *treeBuilder) build(at, lo, hi, depth int) {
 	ends[0] = lo
 	children := 0
 	for start := lo; start < hi; start = ends[children] {
-		d := b.rows[start].Prefix[depth]
-		same := sort.Search(hi-start, func(i int) bool { return b.rows[start+i].Prefix[depth] != d })
+		d := b.row(start).Prefix[depth]
+		same := sort.Search(hi-start, func(i int) bool { return b.row(start + i).Prefix[depth] != d })
 		n.shape |= 1 << digit(d)
 		children++
 		ends[children] = start + same
@@ -176,18 +188,6 @@ func (t *Tariff) Lookup(number string) (value uint32, prefixLen int, ok bool) {
 		value, prefixLen, ok = w.value, w.length, true
 	}
 	return value, prefixLen, ok
-}
-
-// AppendMatches appends all prefixes of number to dst, the longest first. It
-// allocates nothing when dst has room; there are at most MaxPrefix+1.
-func (t *Tariff) AppendMatches(dst []Match, number string) []Match {
-	start := len(dst)
-	w := t.walk(number)
-	for w.next() {
-		dst = append(dst, Match{Len: w.length, Value: w.value})
-	}
-	slices.Reverse(dst[start:])
-	return dst
 }
 
 // walk is a descent along one number, from valued node to valued node.

@@ -120,17 +120,14 @@ func TestTariffIsLongestPrefix(t *testing.T) {
 		}
 		numbers := append(slices.Clone(prefixes), rapid.SliceOfN(text, 1, 20).Draw(t, "numbers")...)
 		for _, number := range numbers {
-			var want []billing.Match
+			var want []billing.Row
 			for _, row := range slices.Backward(rows) { // longer ones sort behind their prefixes
 				if strings.HasPrefix(number, row.Prefix) {
-					want = append(want, billing.Match{Len: len(row.Prefix), Value: row.Value})
+					want = append(want, row)
 				}
 			}
-			if got := tariff.AppendMatches(nil, number); !slices.Equal(got, want) {
-				t.Fatalf("AppendMatches(%q) = %v, want %v", number, got, want)
-			}
 			value, length, ok := tariff.Lookup(number)
-			if ok != (len(want) > 0) || ok && (billing.Match{Len: length, Value: value}) != want[0] {
+			if ok != (len(want) > 0) || ok && (billing.Row{Prefix: number[:length], Value: value}) != want[0] {
 				t.Fatalf("Lookup(%q) = %d, %d, %t, want %v", number, value, length, ok, want)
 			}
 		}
@@ -219,11 +216,9 @@ func heap() int64 {
 func TestTariffDoesNotAllocate(t *testing.T) {
 	tariff := mustBuild(t, worldRows(1000)...)
 	numbers := randomNumbers(100)
-	room := make([]billing.Match, 0, billing.MaxPrefix+1)
 	if n := testing.AllocsPerRun(10, func() {
 		for _, number := range numbers {
 			tariff.Lookup(number)
-			room = tariff.AppendMatches(room[:0], number)
 		}
 	}); n != 0 {
 		t.Errorf("%v allocations", n)

@@ -40,6 +40,7 @@ func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Ent
 			apply(&fsm.ImportRates{Table: t, Version: 1, Chunk: uint32(i / chunk), Rows: rows})
 		}
 		apply(&fsm.ActivateRates{Table: t, Version: 1, Rows: uint32(prefixes)})
+		installIndex(b, s, t, 1)
 	}
 	apply(&fsm.Put{Record: &fsm.Account{ID: "vendor", Type: fsm.Vendor, Currency: "USD", RateTable: "cost"}})
 	for i := range gateways {
@@ -213,7 +214,6 @@ func BenchmarkSetRate(b *testing.B) {
 			b.Fatal(r.Detail)
 		}
 	}
-	set(0) // builds the index, as a node does beside Apply
 	for i := 0; b.Loop(); i++ {
 		set(i)
 	}

@@ -249,16 +249,17 @@ func (s *State) verifyVersion(k versionKey) error {
 	c, seen := s.clock(t.Calendar), rateVersion{}
 	for i := range min(v.Chunks, maxChunks) {
 		chunk := s.chunks.get(chunkKey{k, i})
-		if chunk == nil || len(chunk.Rows) == 0 {
+		if chunk == nil || chunk.Rows.Len() == 0 {
 			return fmt.Errorf("rate table %s, version %d: chunk %d is not there: %w", k.Table, k.Version, i, ErrSnapshot)
 		}
-		for j := range chunk.Rows {
-			if err := checkRow(c, chunk.Rows, j, &seen); err != nil {
+		stored := chunk.Rows.Unpack()
+		for j := range stored {
+			if err := checkRow(c, stored, j, &seen); err != nil {
 				return fmt.Errorf("rate table %s, version %d: %w: %w", k.Table, k.Version, err, ErrSnapshot)
 			}
 		}
-		seen.Last = chunk.Rows[len(chunk.Rows)-1].Prefix
-		seen.Rows += uint32(len(chunk.Rows))
+		seen.Last = stored[len(stored)-1].Prefix
+		seen.Rows += uint32(len(stored))
 	}
 	rows := seen.Rows
 	if rows != v.Rows {

@@ -37,6 +37,12 @@ func records() []fielder {
 // one each time: small enough for every bound and enumeration.
 func fill(t testing.TB, v reflect.Value, n *int) {
 	t.Helper()
+	if v.Type() == reflect.TypeFor[PackedRates]() {
+		var rows []RateRow
+		fill(t, reflect.ValueOf(&rows).Elem(), n)
+		v.Set(reflect.ValueOf(PackRates(rows)))
+		return
+	}
 	*n++
 	switch v.Kind() {
 	case reflect.Bool:

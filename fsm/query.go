@@ -92,7 +92,7 @@ func (s *State) LookupRate(table, number string, at Time) (row RateRow, version 
 	if t == nil {
 		return RateRow{}, 0, false
 	}
-	found, _, version := s.reader().rowAt(t, number, at)
+	found, _, version := s.reader().rowAt(nil, t, number, at)
 	if found == nil {
 		return RateRow{}, version, false
 	}

@@ -49,7 +49,7 @@ type rateVersion struct {
 }
 
 // rateChunk is immutable: what is built from it stays right.
-type rateChunk struct{ Rows []RateRow }
+type rateChunk struct{ Rows PackedRates }
 
 func (k *versionKey) fields(c *wire.Codec) {
 	name(c, &k.Table)
@@ -73,43 +73,8 @@ func (v *rateVersion) fields(c *wire.Codec) {
 }
 
 func (k *rateChunk) fields(c *wire.Codec) {
-	wire.Slice(c, &k.Rows, maxRows, each)
-	if c.Decoding() {
-		k.Rows = packed(k.Rows)
-	}
+	k.Rows.fields(c)
 	c.Extra().End()
-}
-
-// packed returns the rows with all their texts in one: millions of prefixes would
-// keep the garbage collector busy. Neighbours mostly share their area.
-func packed(rows []RateRow) []RateRow {
-	rows = slices.Clone(rows)
-	var all strings.Builder
-	for i := range rows {
-		all.WriteString(rows[i].Prefix)
-		if i == 0 || rows[i].Area != rows[i-1].Area {
-			all.WriteString(rows[i].Area)
-		}
-	}
-	rest := all.String()
-	take := func(text *string) { *text, rest = rest[:len(*text)], rest[len(*text):] }
-	area, period := "", "" // of the row before, as they came
-	for i := range rows {
-		r := &rows[i]
-		take(&r.Prefix)
-		if same := r.Area == area; i > 0 && same {
-			r.Area = rows[i-1].Area
-		} else {
-			area = r.Area
-			take(&r.Area)
-		}
-		if i > 0 && r.Period == period {
-			r.Period = rows[i-1].Period
-		} else {
-			period, r.Period = r.Period, strings.Clone(r.Period)
-		}
-	}
-	return rows
 }
 
 func (s *State) versionsOf(table string) (found []versionKey) {
@@ -148,11 +113,11 @@ func (s *State) importRates(b *ImportRates) Result {
 	case b.Version == 0:
 		return invalid("version", "0: count from 1")
 	case b.Chunk < v.Chunks:
-		if slices.Equal(s.chunks.get(chunkKey{k, b.Chunk}).Rows, b.Rows) {
+		if s.chunks.get(chunkKey{k, b.Chunk}).Rows.Equal(PackRates(b.Rows)) {
 			return Result{Count: uint64(len(b.Rows))}
 		}
 		return refuse(Conflict, fmt.Sprintf("version %d has another chunk %d", b.Version, b.Chunk))
-	case b.Version == t.Active || b.Version == t.Previous:
+	case b.Version == t.Active || b.Version == t.Previous || t.Activated(b.Version) && s.head.Level >= levelReports:
 		return refuse(Conflict, fmt.Sprintf("version %d was activated: it never changes", b.Version))
 	case b.Chunk > v.Chunks:
 		return refuse(Conflict, fmt.Sprintf("chunk %d came, %d is next", b.Chunk, v.Chunks))
@@ -179,7 +144,7 @@ func (s *State) importRates(b *ImportRates) Result {
 	v.Rows += uint32(len(b.Rows))
 	s.ix.rateRows += len(b.Rows)
 	s.versions.put(k, v)
-	s.chunks.put(chunkKey{k, b.Chunk}, rateChunk{packed(b.Rows)})
+	s.chunks.put(chunkKey{k, b.Chunk}, rateChunk{PackRates(b.Rows)})
 	delete(s.ix.rates, k) // it lacks these rows
 	s.event(Event{Kind: EventRates, ID: b.Table, Version: b.Version})
 	return Result{Count: uint64(v.Rows)}

@@ -151,7 +151,7 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, k version
 		}
 	}
 	if was == nil {
-		was, _ = s.find(k, row.Prefix, moment{clock: c, dates: row.From, hours: row.From.Time()})
+		was, _ = s.find(nil, k, row.Prefix, moment{clock: c, dates: row.From, hours: row.From.Time()})
 	}
 	if was == nil {
 		was = &RateRow{First: 1, Next: 1}

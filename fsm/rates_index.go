@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/billing"
@@ -16,7 +15,7 @@ type RateChunks struct {
 	Table   string
 	Version uint64
 	began   uint64
-	chunks  [][]RateRow
+	chunks  []PackedRates
 	changes []codeChange // by prefix; no part of the index
 	now     Instant      // rows that have ended by then are left out
 }
@@ -32,8 +31,8 @@ type codeChange struct {
 type Rates struct {
 	key    versionKey
 	began  uint64
-	chunks [][]RateRow
-	tariff *billing.Tariff
+	chunks []PackedRates
+	tariff *billing.Tariff // nil: not built yet, and the chunks are searched
 }
 
 // RateChunks returns the rows of a version, and false when it is not there.
@@ -43,7 +42,7 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	if v == nil {
 		return RateChunks{}, false
 	}
-	c := RateChunks{Table: table, Version: version, began: v.Began, now: InstantOf(s.head.At), chunks: make([][]RateRow, v.Chunks)}
+	c := RateChunks{Table: table, Version: version, began: v.Began, now: InstantOf(s.head.At), chunks: make([]PackedRates, v.Chunks)}
 	for i := range c.chunks {
 		c.chunks[i] = s.chunks.get(chunkKey{k, uint32(i)}).Rows
 	}
@@ -55,25 +54,13 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	return c, true
 }
 
-// Len returns at least the number of rows.
-func (c RateChunks) Len() (n int) {
-	for _, rows := range c.chunks {
-		n += len(rows)
-	}
-	for _, change := range c.changes {
-		n += len(change.rows)
-	}
-	return n
-}
-
-// Imported returns the rows as they were imported, without later changes.
-func (c RateChunks) Imported() RateChunks {
-	c.changes, c.now = nil, 0
-	return c
+// Has reports whether the version was imported as just these chunks.
+func (c RateChunks) Has(chunks []PackedRates) bool {
+	return slices.EqualFunc(c.chunks, chunks, PackedRates.Equal)
 }
 
 // From yields the rows from a prefix on, in order, as single changes have left them, but for
-// those that have ended.
+// those that have ended. Each is good until the next.
 func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 	return func(visit func(*RateRow) bool) {
 		yield := func(r *RateRow) bool { return r.ended(c.now) || visit(r) }
@@ -93,16 +80,13 @@ func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 			}
 			return true
 		}
-		for rows := range c.behind(prefix) {
-			for i := range rows {
-				r := &rows[i]
-				if !changed(r.Prefix, false) {
+		var r RateRow
+		for chunk, i := seek(c.chunks, prefix); chunk < len(c.chunks); chunk, i = chunk+1, 0 {
+			for ; i < c.chunks[chunk].Len(); i++ {
+				if r = c.chunks[chunk].Row(i); !changed(r.Prefix, false) {
 					return
 				}
-				if len(changes) > 0 && changes[0].prefix == r.Prefix {
-					continue // its rows stand for this one
-				}
-				if !yield(r) {
+				if replaced := len(changes) > 0 && changes[0].prefix == r.Prefix; !replaced && !yield(&r) {
 					return
 				}
 			}
@@ -111,55 +95,40 @@ func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 	}
 }
 
-// behind yields the rows of all chunks from a prefix on.
-func (c RateChunks) behind(prefix string) iter.Seq[[]RateRow] {
-	return func(yield func([]RateRow) bool) {
-		for _, rows := range c.chunks {
-			if rows[len(rows)-1].Prefix < prefix {
+// BuildRates builds the index of a version, beside Apply. It calls pause, which may be nil,
+// after each few thousand rows.
+func BuildRates(c RateChunks, pause func()) (*Rates, error) {
+	n := 0
+	for i := range c.chunks {
+		n += c.chunks[i].Len()
+	}
+	codes := make([]uint32, 0, n)
+	for i := range c.chunks {
+		chunk := &c.chunks[i]
+		for j, r := range chunk.rows {
+			if j > 0 && r.prefix == chunk.rows[j-1].prefix {
 				continue
 			}
-			at, _ := slices.BinarySearchFunc(rows, prefix, func(r RateRow, p string) int { return strings.Compare(r.Prefix, p) })
-			if !yield(rows[at:]) {
-				return
-			}
+			codes = append(codes, uint32(i)<<chunkAt|uint32(j))
 		}
 	}
-}
-
-// BuildRates builds the index of a version, up to a second for a million rows:
-// beside Apply, when [EventRates] says that chunks came.
-func BuildRates(c RateChunks) (*Rates, error) {
-	rows := make([]billing.Row, 0, c.Len())
-	for i, chunk := range c.chunks {
-		for j := range chunk {
-			if j > 0 && chunk[j].Prefix == chunk[j-1].Prefix {
-				rows[len(rows)-1].Value |= several
-				continue
-			}
-			value := uint32(i)<<chunkAt | uint32(j)
-			if r := &chunk[j]; r.From != 0 || r.Until != 0 || r.Period != "" {
-				value |= several
-			}
-			rows = append(rows, billing.Row{Prefix: chunk[j].Prefix, Value: value})
-		}
-	}
-	tariff, err := billing.BuildTariff(rows)
+	tariff, err := billing.BuildTariffOf(len(codes), func(i int) billing.Row {
+		return billing.Row{Prefix: c.chunks[codes[i]>>chunkAt].Prefix(int(codes[i] & rowMask)), Value: codes[i]}
+	}, pause)
 	if err != nil {
 		return nil, fmt.Errorf("rate table %s, version %d: %w", c.Table, c.Version, err)
 	}
 	return &Rates{key: versionKey{c.Table, c.Version}, began: c.began, chunks: c.chunks, tariff: tariff}, nil
 }
 
-// A tariff's value is the chunk, whether the prefix has several rows or one that is
-// not always in force, and the place of its first row in the chunk.
+// A tariff's value is the chunk, and the place of the prefix's first row in it.
 const (
 	chunkAt = 16
-	several = 1 << 15
-	rowMask = several - 1
+	rowMask = 1<<chunkAt - 1
 )
 
-// InstallRates hands an index to the state, which then need not build it when
-// the version becomes active. It changes no outcome. An index of rows that are
+// InstallRates hands an index to the state, which makes look-ups faster and changes no
+// outcome. An index of rows that are
 // gone, or not complete, is dropped.
 func (s *State) InstallRates(r *Rates) {
 	if v := s.versions.get(r.key); v != nil && v.Began == r.began && int(v.Chunks) == len(r.chunks) {
@@ -169,17 +138,33 @@ func (s *State) InstallRates(r *Rates) {
 
 // RatesBuilt reports whether this replica has the index of a version.
 func (s *State) RatesBuilt(table string, version uint64) bool {
-	return s.ix.rates[versionKey{table, version}] != nil
+	r := s.ix.rates[versionKey{table, version}]
+	return r != nil && r.tariff != nil
 }
 
-// rows returns the rows of a prefix that the tariff has found.
-func (r *Rates) rows(value uint32) []RateRow {
-	chunk, at := r.chunks[value>>chunkAt], int(value&rowMask)
-	end := at + 1
-	for value&several != 0 && end < len(chunk) && chunk[end].Prefix == chunk[at].Prefix {
-		end++
+// appendCode appends the imported rows of exactly one prefix.
+func (r *Rates) appendCode(to []RateRow, prefix string) []RateRow {
+	if chunk, at := seek(r.chunks, prefix); chunk < len(r.chunks) {
+		return r.chunks[chunk].appendCode(to, at, prefix)
 	}
-	return chunk[at:end]
+	return to
+}
+
+// longest appends the imported rows of the longest prefix of a number, and returns its length;
+// -1: there is none.
+func (r *Rates) longest(to []RateRow, number string) ([]RateRow, int) {
+	if r.tariff != nil {
+		if value, n, ok := r.tariff.Lookup(number); ok {
+			return r.chunks[value>>chunkAt].appendCode(to, int(value&rowMask), number[:n]), n
+		}
+		return nil, -1
+	}
+	for n := len(number); n >= 0; n-- {
+		if rows := r.appendCode(to, number[:n]); len(rows) > len(to) {
+			return rows, n
+		}
+	}
+	return nil, -1
 }
 
 // rowsFor returns the rows of exactly one prefix.
@@ -187,40 +172,25 @@ func (s *State) rowsFor(k versionKey, prefix string) []RateRow {
 	if c := s.changes.get(changeKey{k, prefix}); c != nil {
 		return c.Rows
 	}
-	r := s.ratesOf(k)
-	if value, length, ok := r.tariff.Lookup(prefix); ok && length == len(prefix) {
-		return r.rows(value)
-	}
-	return nil
+	return s.ratesOf(k).appendCode(nil, prefix)
 }
 
 // find returns the row that prices a number, and all rows of its prefix: the longest
-// one that has a price in force.
-func (s *State) find(k versionKey, number string, m moment) (row *RateRow, rows []RateRow) {
+// one that has a price in force. They are unpacked into room, if they fit.
+func (s *State) find(room []RateRow, k versionKey, number string, m moment) (row *RateRow, rows []RateRow) {
 	r, c := s.ratesOf(k), s.ix.changed[k]
-	if c == nil {
-		value, _, ok := r.tariff.Lookup(number)
-		if !ok {
-			return nil, nil
-		}
-		if value&several == 0 {
-			rows = r.rows(value)
-			return &rows[0], rows
-		}
-	}
-	var room [billing.MaxPrefix + 1]billing.Match
-	matches := r.tariff.AppendMatches(room[:0], number)
 	for n := min(len(number), billing.MaxPrefix); n >= 0; n-- {
-		rows = nil
-		if len(matches) > 0 && matches[0].Len == n {
-			rows, matches = r.rows(matches[0].Value), matches[1:]
-		}
-		if c != nil && c.lengths[n] > 0 {
+		var length int
+		rows, length = r.longest(room[:0], number[:n])
+		for ; c != nil && n >= max(length, 0); n-- {
+			if c.lengths[n] == 0 {
+				continue
+			}
 			if change := s.changes.get(changeKey{k, number[:n]}); change != nil {
-				rows = change.Rows
+				rows, length = change.Rows, n
 			}
 		}
-		if row = m.pick(rows); row != nil {
+		if n, row = length, m.pick(rows); row != nil {
 			return row, rows
 		}
 	}
@@ -247,7 +217,8 @@ func (s *State) priceAt(table, number string, at Time) (priced, bool) {
 	if t == nil {
 		return priced{}, false
 	}
-	row, rows, version := s.rowAt(t, number, at)
+	var room [4]RateRow
+	row, rows, version := s.rowAt(room[:], t, number, at)
 	if row == nil {
 		return priced{}, false
 	}
@@ -269,22 +240,28 @@ func (s *State) moment(t *RateTable, at Time) moment {
 
 // rowAt returns the row that prices a number at a time, with all rows of its prefix
 // and their version.
-func (s *State) rowAt(t *RateTable, number string, at Time) (row *RateRow, rows []RateRow, version uint64) {
+func (s *State) rowAt(room []RateRow, t *RateTable, number string, at Time) (row *RateRow, rows []RateRow, version uint64) {
 	if version = t.versionAt(at); version == 0 {
 		return nil, nil, 0
 	}
-	row, rows = s.find(versionKey{t.ID, version}, number, s.moment(t, at))
+	row, rows = s.find(room, versionKey{t.ID, version}, number, s.moment(t, at))
 	return row, rows, version
 }
 
-// ratesOf returns the index of a version that is there. One that nobody
-// installed is built now.
+// fewRates are indexed in a millisecond.
+const fewRates = 5000
+
+// ratesOf returns the index of a version that is there. Apply never waits for a large one.
 func (s *State) ratesOf(k versionKey) *Rates {
 	if r := s.ix.rates[k]; r != nil {
 		return r
 	}
 	c, _ := s.RateChunks(k.Table, k.Version)
-	r, err := BuildRates(c)
+	if s.versions.get(k).Rows > fewRates {
+		s.ix.rates[k] = &Rates{key: k, began: c.began, chunks: c.chunks}
+		return s.ix.rates[k]
+	}
+	r, err := BuildRates(c, nil)
 	if err != nil {
 		panic("fsm: rows of an active version are checked when they come: " + err.Error())
 	}

@@ -36,10 +36,15 @@ func (t *RateTable) pending(version uint64) int {
 	return slices.IndexFunc(t.Pending, func(p PendingRates) bool { return p.Version == version })
 }
 
+// Activated reports whether a version is, was last, or will be in force.
+func (t *RateTable) Activated(version uint64) bool {
+	return version == t.Active || version == t.Previous || t.pending(version) >= 0
+}
+
 // dropUnfinished drops the versions whose import has not ended, but for the newest few.
 func (s *State) dropUnfinished(t *RateTable, keep int) {
 	all := slices.DeleteFunc(s.versionsOf(t.ID), func(k versionKey) bool {
-		return k.Version == t.Active || k.Version == t.Previous || t.pending(k.Version) >= 0
+		return t.Activated(k.Version)
 	})
 	for len(all) > keep {
 		s.dropVersion(all[0])

@@ -30,6 +30,9 @@ func (n *Node) noteChange(index uint64, cmd *fsm.Command, r *fsm.Result) {
 	if !cmd.Body.Kind().Administrative() || !n.announced() {
 		return
 	}
+	if chunk, ok := cmd.Body.(*fsm.ImportRates); ok && chunk.Chunk > 0 && r.Code == fsm.OK {
+		return // the first one and the activation stand for a thousand
+	}
 	body, object, author := cmd.Asked()
 	n.log.Info("applied", "command", body.Kind().String(), "object", object, "by", author,
 		"node", cmd.Origin.Node, "index", index, "code", r.Code.String())

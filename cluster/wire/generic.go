@@ -70,6 +70,10 @@ func Text[T ~string](c *Codec, v *T, limit int) {
 // a hostile length costs memory only in proportion to the bytes that came.
 const eager = 64
 
+// growth is by how many times such a list grows. In small steps, most of what a long list
+// allocates would be garbage.
+const growth = 16
+
 // Slice encodes a list of at most limit elements behind its length. Each
 // element must take at least one byte. Nil and empty are the same and are
 // decoded as nil; decoding never writes to the array that *s had before.
@@ -89,6 +93,9 @@ func Slice[T any](c *Codec, s *[]T, limit int, each func(*Codec, *T)) {
 		*s = make([]T, 0, min(n, eager))
 	}
 	for i := 0; i < n && c.err == nil; i++ {
+		if i == cap(*s) {
+			*s = slices.Grow(*s, min(n, growth*i)-i)
+		}
 		var zero T
 		*s = append(*s, zero)
 		each(c, &(*s)[i])

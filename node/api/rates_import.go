@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"tandem/fsm"
@@ -18,9 +16,9 @@ import (
 )
 
 const (
-	// chunkRows is how many rows travel in one command: a quarter of a megabyte at
-	// most, so that calls are not kept waiting behind it.
-	chunkRows = 2048
+	// chunkEvery spreads the chunks of a million rows over eight seconds, so that they leave the log
+	// and the processors to calls.
+	chunkEvery = 8 * time.Millisecond
 	// maxImport bounds a file: about two million rows; they are in memory while they are read.
 	maxImport = 128 << 20
 	// fewCodes may always lose their price; of more, a fifth only when that was asked for.
@@ -41,7 +39,7 @@ type importRates struct {
 // importRates brings a price list into a table: chunks of a new version, which nothing
 // uses, then its activation.
 //
-// All commands carry keys that follow from the request's, so a retry gets the
+// Its commands carry keys that follow from the request's, so a retry gets the
 // answers of the first time, also when that broke off. The version is the log
 // index of the first command, an empty one: it is the same at each retry, and
 // grows.
@@ -75,7 +73,7 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 	if err != nil {
 		return nil, err
 	}
-	rows, out, lost := deck.Merge(old.rows.From(""), d, deck.Mode(in.Mode), fsm.InstantOf(start), old.rows.Len())
+	rows, out, lost := deck.Merge(old.rows.From(""), d, deck.Mode(in.Mode), fsm.InstantOf(start))
 	if out.Removed >= fewCodes && 5*out.Removed > out.Removed+out.Raised+out.Lowered+out.Altered+out.Unchanged && !in.Accept && !in.DryRun && !done {
 		return nil, problem(http.StatusConflict, client.CodeConflict, "%d codes of rate table %q would lose their price, more than a fifth of all: nothing was changed", out.Removed, in.ID).
 			hint("look at it with --dry-run; repeat with --yes if it is meant, or with --mode update to keep them")
@@ -87,7 +85,7 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 	}
 	if !in.DryRun {
 		r, err := s.importVersion(ctx, in, &fsm.ActivateRates{
-			Table: in.ID, Version: version, Rows: uint32(len(rows)), From: from, Since: version, Memo: in.Memo,
+			Table: in.ID, Version: version, Rows: uint32(out.Rows), From: from, Since: version, Memo: in.Memo,
 		}, rows, done)
 		if err != nil {
 			return nil, err
@@ -254,28 +252,27 @@ func (s *server) rowsAt(id string, at fsm.Time, version uint64) (l priceList, do
 
 // importVersion sends the chunks of a version and activates it. One that has come
 // before is only activated, which gets the first answer.
-func (s *server) importVersion(ctx context.Context, in *importRates, last *fsm.ActivateRates, rows []fsm.RateRow, done bool) (fsm.Result, error) {
+func (s *server) importVersion(ctx context.Context, in *importRates, last *fsm.ActivateRates, rows []fsm.PackedRates, done bool) (fsm.Result, error) {
 	if done && !s.same(last, rows) {
 		return fsm.Result{}, refused(fsm.Result{Code: fsm.KeyReused, Detail: "the key was used for another price list"})
 	}
-	i := uint32(0)
-	for chunk := range chunks(rows) {
-		if done {
-			break
+	pace := time.NewTicker(chunkEvery)
+	defer pace.Stop()
+	for i := 0; i < len(rows) && !done; i++ {
+		chunk := &fsm.ImportRates{Table: in.ID, Version: last.Version, Chunk: uint32(i), Rows: rows[i].Unpack()}
+		key := "" // a thousand keys would push out those of the token's payments
+		if i == 0 {
+			key = in.Key + "/0"
 		}
-		err := s.insist(ctx, in.Key+"/"+strconv.Itoa(int(i)), &fsm.ImportRates{
-			Table: in.ID, Version: last.Version, Chunk: i, Rows: chunk,
-		})
-		if err != nil {
+		if err := s.insist(ctx, key, chunk); err != nil {
 			return fsm.Result{}, err
 		}
-		i++
+		<-pace.C
 	}
 	if len(rows) == 0 {
 		return fsm.Result{}, problem(http.StatusConflict, client.CodeConflict, "rate table %q would have no rates: nothing was changed", in.ID).
 			hint("tandem rate table rm %s", in.ID)
 	}
-	s.indexed(ctx, last)
 	return s.commit(ctx, in.Key+"/activate", last)
 }
 
@@ -285,7 +282,7 @@ const (
 )
 
 // insist proposes a chunk until it is committed or refused: an import of a minute outlives
-// an election, and the key keeps a chunk from counting twice.
+// an election, and a chunk that comes twice counts once.
 func (s *server) insist(ctx context.Context, key string, body fsm.Body) error {
 	for try := 1; ; try++ {
 		_, err := s.propose(ctx, key, body)
@@ -302,44 +299,10 @@ func (s *server) insist(ctx context.Context, key string, body fsm.Body) error {
 }
 
 // same reports whether a version has just these rows.
-func (s *server) same(v *fsm.ActivateRates, rows []fsm.RateRow) bool {
+func (s *server) same(v *fsm.ActivateRates, rows []fsm.PackedRates) bool {
 	var c fsm.RateChunks
 	s.cfg.State.View(func(st *fsm.State) { c, _ = st.RateChunks(v.Table, v.Version) })
-	for r := range c.Imported().From("") {
-		if len(rows) == 0 || rows[0] != *r {
-			return false
-		}
-		rows = rows[1:]
-	}
-	return len(rows) == 0
-}
-
-const (
-	// manyRows take long enough to index that calls would notice it, had a replica to do
-	// it when the version comes into force.
-	manyRows  = 50_000
-	indexWait = 15 * time.Second
-	indexPoll = 50 * time.Millisecond
-)
-
-// indexed waits until this node has the index of a large version: the others, which got
-// the same chunks, have it at about the same time.
-func (s *server) indexed(ctx context.Context, v *fsm.ActivateRates) {
-	if v.Rows < manyRows {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, indexWait)
-	defer cancel()
-	poll := time.NewTicker(indexPoll)
-	defer poll.Stop()
-	for built := false; !built; {
-		s.cfg.State.View(func(st *fsm.State) { built = st.RatesBuilt(v.Table, v.Version) })
-		select {
-		case <-ctx.Done():
-			return
-		case <-poll.C:
-		}
-	}
+	return c.Has(rows)
 }
 
 // timeAt reads a time as operators give it for a rate table: where its calendar is. It
@@ -369,19 +332,3 @@ func localLayouts() []string {
 }
 
 var errLocalTime = errors.New("want a day such as 2027-01-04, a day and a time such as 2027-01-04 06:00, or RFC 3339")
-
-// chunks divides rows, with those of one prefix together.
-func chunks(rows []fsm.RateRow) iter.Seq[[]fsm.RateRow] {
-	return func(yield func([]fsm.RateRow) bool) {
-		for len(rows) > 0 {
-			n := min(chunkRows, len(rows))
-			for n < len(rows) && rows[n].Prefix == rows[n-1].Prefix {
-				n++
-			}
-			if !yield(rows[:n]) {
-				return
-			}
-			rows = rows[n:]
-		}
-	}
-}

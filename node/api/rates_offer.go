@@ -62,11 +62,8 @@ func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, 
 	if err != nil {
 		return nil, err
 	}
-	rows := make([]deck.Row, 0, l.rows.Len())
-	for r := range l.rows.From("") {
-		rows = append(rows, deck.Row{RateRow: *r})
-	}
-	if err := markup.Apply(rows); err != nil {
+	rows, err := markup.Apply(l.rows.From(""))
+	if err != nil {
 		return nil, badField("query", "", "%v", err)
 	}
 	out := &csvAnswer{Index: l.index, Disposition: "attachment; filename=" + strconv.Quote(in.ID+"."+in.Format)}
@@ -74,10 +71,10 @@ func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, 
 	return out, err
 }
 
-func previousList(ctx context.Context) ([]deck.Row, error) {
+func previousList(ctx context.Context) (*deck.Deck, error) {
 	file, err := uploaded(ctx, maxImport)
 	if len(file) == 0 {
-		return nil, err
+		return new(deck.Deck), err
 	}
 	d, err := deck.Read(file, deck.Options{MaxRows: maxRowsFor(ctx)})
 	switch {
@@ -86,5 +83,5 @@ func previousList(ctx context.Context) ([]deck.Row, error) {
 	case d.Wrong > 0:
 		return nil, wrongRows(d)
 	}
-	return d.Rows, nil
+	return d, nil
 }

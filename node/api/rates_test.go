@@ -92,7 +92,7 @@ func TestRateListAndExport(t *testing.T) {
 	}
 	var file strings.Builder
 	file.WriteString("price,prefix,area,first,next,minimum,free,connect_fee\n")
-	const rows = 2*chunkRows + 10
+	const rows = 4106 // several chunks
 	for i := rows; i > 0; i-- {
 		fmt.Fprintf(&file, "0.%04d,%d,\"Area, %d\",30,6,10,5,0.01\n", i, 100_000+i, i)
 	}

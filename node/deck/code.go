@@ -130,7 +130,7 @@ func digitsOf(text string, begins bool) (string, error) {
 			text = text[2:]
 		}
 	}
-	groups := strings.Fields(strings.NewReplacer("(", " ", ")", " ", ".", " ").Replace(text))
+	groups := strings.Fields(separating.Replace(text))
 	for i := 1; i < len(groups); i++ {
 		if len(groups[0]) > 3 && len(groups[i]) >= len(groups[0]) {
 			return "", errors.New("several codes? write commas between them")
@@ -182,3 +182,5 @@ func scientific(value string) bool {
 	mantissa, exponent, ok := strings.Cut(strings.ToUpper(value), "E")
 	return ok && exponent != "" && strings.Trim(mantissa, "0123456789.,-") == "" && strings.Trim(exponent, "0123456789+-") == ""
 }
+
+var separating = strings.NewReplacer("(", " ", ")", " ", ".", " ")

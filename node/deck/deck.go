@@ -62,13 +62,37 @@ type Problem struct {
 
 // Deck is what a file says.
 type Deck struct {
-	Rows     []Row              // by code, period and date
 	Reading  client.DeckReading // how the file was understood
 	Total    int                // rows with prices, right and wrong
 	Wrong    int
 	Problems []Problem // at most 1,000 of the wrong ones, by row
 
-	priceColumn string // the title of the price that a merge compares
+	priceColumn string            // the title of the price that a merge compares
+	blocks      []fsm.PackedRates // the rows in the order of the file
+	order       []entry
+}
+
+// entry is where a row is in the blocks, and what they do not say of it.
+type entry struct {
+	place, line int32
+	until       fsm.Instant
+	close       bool
+}
+
+// Len returns the number of rows.
+func (d *Deck) Len() int { return len(d.order) }
+
+// Row returns one of the rows, which are ordered by code, period and date.
+func (d *Deck) Row(i int) Row { return d.unpack(d.order[i]) }
+
+func (d *Deck) unpack(e entry) Row {
+	r := Row{d.blocks[e.place/blockRows].Row(int(e.place % blockRows)), e.line, e.close}
+	r.Until = e.until
+	return r
+}
+
+func (d *Deck) code(e entry) string {
+	return d.blocks[e.place/blockRows].Prefix(int(e.place % blockRows))
 }
 
 // ErrDeck: a file that is no price list, or of which a layout has to say more.
@@ -108,16 +132,17 @@ func Read(file []byte, o Options) (*Deck, error) {
 
 // reader makes rows of the cells below a heading.
 type reader struct {
-	o      Options
-	head   heading
-	deck   *Deck
-	sample []sampled // until the way of writing is known
-	style  style
-	known  bool
-	area   string // of the row before: neighbours share it
-	codes  []string
-	blocks [][]Row
-	count  int
+	o       Options
+	head    heading
+	deck    *Deck
+	sample  []sampled // until the way of writing is known
+	style   style
+	known   bool
+	area    string // of the row before: neighbours share it
+	codes   []string
+	block   []fsm.RateRow // not packed yet
+	priced  [4]priced     // room for the row that is being read
+	current Row
 	// expanded counts the codes of wrong rows, too: they cost the same to write out.
 	expanded int
 	// What the row before had: most have the same.
@@ -163,20 +188,18 @@ func (r *reader) read(source table) error {
 	return nil
 }
 
-func (r *reader) full() bool { return max(r.count, r.expanded) > r.o.MaxRows }
+func (r *reader) full() bool { return max(r.deck.Len(), r.expanded) > r.o.MaxRows }
 
-// blockRows is how many rows are kept together while a file is read. Growing one large
-// slice would copy a hundred megabytes in one go, during which the runtime can stop
-// nothing: every other goroutine waits, and a node that is silent for so long is dead.
-const blockRows = 8192
+// blockRows is how many rows are packed together, here and in one command: so few that calls are
+// not kept waiting behind it.
+const blockRows = 1024
 
 func (r *reader) add(row *Row) {
-	if r.count%blockRows == 0 {
-		r.blocks = append(r.blocks, make([]Row, 0, blockRows))
+	d := r.deck
+	d.order = append(d.order, entry{int32(d.Len()), row.Line, row.Until, row.Close})
+	if r.block = append(r.block, row.RateRow); len(r.block) == blockRows {
+		d.blocks, r.block = append(d.blocks, fsm.PackRates(r.block)), r.block[:0]
 	}
-	last := len(r.blocks) - 1
-	r.blocks[last] = append(r.blocks[last], *row)
-	r.count++
 }
 
 // learn finds out from the first rows how numbers and dates are written, and reads
@@ -224,29 +247,33 @@ func clip(s string) string {
 // code.
 func (r *reader) finish() {
 	d := r.deck
-	d.Rows = make([]Row, 0, r.count)
-	for _, block := range r.blocks {
-		d.Rows = append(d.Rows, block...)
-	}
-	r.blocks = nil
+	d.blocks = append(d.blocks, fsm.PackRates(r.block))
 	if d.Total == 0 && d.Wrong == 0 {
 		r.problem(r.head.line+1, none, "", "there are no rates")
 	}
-	slices.SortFunc(d.Rows, func(a, b Row) int {
-		if order := strings.Compare(a.Prefix, b.Prefix); order != 0 {
+	slices.SortFunc(d.order, func(x, y entry) int {
+		if order := strings.Compare(d.code(x), d.code(y)); order != 0 {
 			return order
 		}
+		a, b := d.unpack(x), d.unpack(y)
 		return cmp.Or(strings.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From), cmp.Compare(a.Line, b.Line))
 	})
-	kept := d.Rows[:0]
-	for _, row := range d.Rows {
-		if n := len(kept); n > 0 && kept[n-1].Prefix == row.Prefix && kept[n-1].Period == row.Period && !r.follow(&kept[n-1], &row) {
+	kept, before := d.order[:0], Row{}
+	for _, e := range d.order {
+		row := d.unpack(e)
+		if n := len(kept); n > 0 && before.Prefix == row.Prefix && before.Period == row.Period {
+			if !r.follow(&before, &row) {
+				continue
+			}
+			kept[n-1].until = before.Until
+		}
+		if n := len(kept); n >= maxTimes && d.code(kept[n-maxTimes]) == row.Prefix {
+			r.problem(int(row.Line), code, row.Prefix, "has more than %d prices", maxTimes)
 			continue
 		}
-		kept = append(kept, row)
+		kept, before = append(kept, e), row
 	}
-	clear(d.Rows[len(kept):])
-	d.Rows = kept
+	d.order = kept
 	slices.SortStableFunc(d.Problems, func(a, b Problem) int { return cmp.Compare(a.Row, b.Row) })
 }
 

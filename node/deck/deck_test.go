@@ -85,8 +85,8 @@ func describe(t *testing.T, file, layout string) string {
 	for _, p := range d.Problems {
 		fmt.Fprintf(&b, "! row %d %s %q: %s\n", p.Row, p.Column, p.Value, p.Message)
 	}
-	for i := range d.Rows {
-		b.WriteString(show(&d.Rows[i]) + "\n")
+	for i := range d.Len() {
+		b.WriteString(show(new(d.Row(i))) + "\n")
 	}
 	return b.String()
 }
@@ -131,10 +131,10 @@ func FuzzRead(f *testing.F) {
 		if err != nil || d.Wrong > 0 {
 			return
 		}
-		for i := range d.Rows {
-			r := &d.Rows[i]
+		for i := range d.Len() {
+			r := new(d.Row(i))
 			if r.Prefix == "" || strings.Trim(r.Prefix, "0123456789*#") != "" || r.Price < 0 || len(r.Area) > maxName ||
-				i > 0 && r.Prefix < d.Rows[i-1].Prefix || r.First == 0 || r.Next == 0 {
+				i > 0 && r.Prefix < d.Row(i-1).Prefix || r.First == 0 || r.Next == 0 {
 				t.Fatalf("%+v", r)
 			}
 		}

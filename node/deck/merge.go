@@ -30,12 +30,12 @@ const (
 // Merge returns the rows that a table has when a deck has come into force at a time,
 // what that changes, and the codes that lose their price. old are the rows of the table in order. A code of the deck is
 // wholly as the deck says, from its first date there; until then it keeps what it has.
-// size is about how many rows there are.
-func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now fsm.Instant, size int) (rows []fsm.RateRow, out client.Import, lost []string) {
-	m := merger{column: d.priceColumn, mode: mode, now: now, rows: make([]fsm.RateRow, 0, len(d.Rows)+size)}
+// The rows come in chunks of one command each, with those of a code together.
+func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now fsm.Instant) (chunks []fsm.PackedRates, out client.Import, lost []string) {
+	m := merger{column: d.priceColumn, mode: mode, now: now}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
 	m.out.Reading = d.Reading
-	file := d.Rows
+	file, says := d.order, []Row(nil)
 	next, stop := iter.Pull(groups(old))
 	defer stop()
 	have, more := next()
@@ -46,28 +46,35 @@ func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now fsm.Instant, size
 		case len(file) == 0:
 			order = -1
 		default:
-			order = cmp.Compare(have[0].Prefix, file[0].Prefix)
+			order = cmp.Compare(have[0].Prefix, d.code(file[0]))
 		}
 		var was []fsm.RateRow
-		var says []Row
+		says = says[:0]
 		if order <= 0 {
 			was = have
 		}
 		if order >= 0 {
-			n := 1
-			for n < len(file) && file[n].Prefix == file[0].Prefix {
-				n++
+			for code := d.code(file[0]); len(file) > 0 && d.code(file[0]) == code; file = file[1:] {
+				says = append(says, d.unpack(file[0]))
 			}
-			says, file = file[:n], file[n:]
 			m.out.Codes++
 		}
-		m.code(was, says)
+		if m.code(was, says); len(m.rows) >= blockRows {
+			m.pack()
+		}
 		if order <= 0 {
 			have, more = next()
 		}
 	}
-	m.out.Rows = len(m.rows)
-	return m.rows, m.out, m.lost
+	m.pack()
+	return m.chunks, m.out, m.lost
+}
+
+func (m *merger) pack() {
+	if len(m.rows) > 0 {
+		m.out.Rows += len(m.rows)
+		m.chunks, m.rows = append(m.chunks, fsm.PackRates(m.rows)), m.rows[:0]
+	}
 }
 
 // groups yields the rows of each prefix together. They are good until the next ones.
@@ -93,7 +100,8 @@ type merger struct {
 	column string
 	mode   Mode
 	now    fsm.Instant
-	rows   []fsm.RateRow
+	chunks []fsm.PackedRates
+	rows   []fsm.RateRow // not packed yet
 	out    client.Import
 	lost   []string
 }
@@ -204,6 +212,9 @@ func (m *merger) move(before, after *fsm.RateRow, line int) {
 	}
 	if factor(p) >= 10 && len(m.out.Tenfold) < maxNamed {
 		m.out.Tenfold = append(m.out.Tenfold, p)
+	}
+	if len(m.out.Moves) == maxMoves && factor(p) < factor(m.out.Moves[maxMoves-1]) {
+		return
 	}
 	at, _ := slices.BinarySearchFunc(m.out.Moves, p, func(a, b client.PriceMove) int { return cmp.Compare(factor(b), factor(a)) })
 	if at < maxMoves {

@@ -30,8 +30,8 @@ func read(t *testing.T, text string) *Deck {
 }
 
 func rowsOf(d *Deck) (rows []*fsm.RateRow) {
-	for i := range d.Rows {
-		rows = append(rows, &d.Rows[i].RateRow)
+	for i := range d.Len() {
+		rows = append(rows, new(d.Row(i).RateRow))
 	}
 	return rows
 }
@@ -67,12 +67,16 @@ func TestMerge(t *testing.T) {
 			old := read(t, before)
 			if tt.rows == "" {
 				var same []string
-				for i := range old.Rows {
-					same = append(same, show(&old.Rows[i]))
+				for i := range old.Len() {
+					same = append(same, show(new(old.Row(i))))
 				}
 				tt.rows = strings.Join(same, "|")
 			}
-			rows, out, _ := Merge(slices.Values(rowsOf(old)), read(t, tt.deck), tt.mode, fsm.InstantOf(testNow()), 0)
+			chunks, out, _ := Merge(slices.Values(rowsOf(old)), read(t, tt.deck), tt.mode, fsm.InstantOf(testNow()))
+			var rows []fsm.RateRow
+			for _, chunk := range chunks {
+				rows = append(rows, chunk.Unpack()...)
+			}
 			var got []string
 			for _, r := range rows {
 				got = append(got, show(&Row{RateRow: r}))
@@ -97,7 +101,7 @@ func TestMoves(t *testing.T) {
 	}
 	deck.WriteString("7,1\n")
 	old.WriteString("7,0.1\n")
-	_, out, _ := Merge(slices.Values(rowsOf(read(t, old.String()))), read(t, deck.String()), Replace, fsm.InstantOf(testNow()), 0)
+	_, out, _ := Merge(slices.Values(rowsOf(read(t, old.String()))), read(t, deck.String()), Replace, fsm.InstantOf(testNow()))
 	if len(out.Moves) != 10 || out.Moves[0].Prefix != "7" || out.Moves[0].Row != 32 || out.Moves[1].Prefix != "39" || len(out.Tenfold) != 1 || out.Raised != 30 {
 		t.Errorf("%+v", out)
 	}
@@ -114,10 +118,10 @@ func BenchmarkMillion(b *testing.B) {
 	for b.Loop() {
 		start := time.Now()
 		d, err := Read(file, Options{Now: testNow()})
-		if err != nil || d.Wrong > 0 || len(d.Rows) != 1_000_000 {
-			b.Fatal(err, len(d.Rows))
+		if err != nil || d.Wrong > 0 || d.Len() != 1_000_000 {
+			b.Fatal(err, d.Len())
 		}
 		b.ReportMetric(time.Since(start).Seconds(), "s/read")
-		Merge(slices.Values(rowsOf(d)), d, Replace, fsm.InstantOf(testNow()), 0)
+		Merge(slices.Values(rowsOf(d)), d, Replace, fsm.InstantOf(testNow()))
 	}
 }

@@ -1,6 +1,7 @@
 package deck
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"strconv"
@@ -18,69 +19,112 @@ type Markup struct {
 	Decimals int           // of prices, 0 to 9; they are rounded up, so that the margin stays
 }
 
-// Apply raises the prices of rows.
-func (m Markup) Apply(rows []Row) error {
+// Apply returns the rows with raised prices, once it has seen that all can be raised.
+func (m Markup) Apply(rows iter.Seq[*fsm.RateRow]) (iter.Seq[*fsm.RateRow], error) {
 	if min(m.Percent, m.Fixed, m.Margin) < 0 || max(m.Percent, m.Fixed, m.Margin) > maxPrice || m.Decimals < 0 || m.Decimals > 9 {
-		return fmt.Errorf("a markup is from 0 to %s, and has 0 to 9 decimals", maxPrice)
+		return nil, fmt.Errorf("a markup is from 0 to %s, and has 0 to 9 decimals", maxPrice)
 	}
+	for r := range rows {
+		if _, ok := m.raise(*r); !ok {
+			return nil, fmt.Errorf("code %s: %s%% more is too much", r.Prefix, m.Percent)
+		}
+	}
+	return func(yield func(*fsm.RateRow) bool) {
+		var raised fsm.RateRow
+		for r := range rows {
+			if raised, _ = m.raise(*r); !yield(&raised) {
+				return
+			}
+		}
+	}, nil
+}
+
+func (m Markup) raise(r fsm.RateRow) (fsm.RateRow, bool) {
 	step := billing.Price(1)
 	for range 9 - m.Decimals {
 		step *= 10
 	}
-	for i := range rows {
-		r := &rows[i]
-		more, ok := billing.Scale(r.Price, m.Percent, 100*billing.Par)
-		fee, feeOK := billing.Scale(r.ConnectFee, m.Percent, 100*billing.Par)
-		if !ok || !feeOK || more > maxPrice || fee > maxConnectFee {
-			return fmt.Errorf("code %s: %s%% more is too much", r.Prefix, m.Percent)
-		}
-		r.Price = (r.Price + max(more+m.Fixed, m.Margin) + step - 1) / step * step
-		r.ConnectFee += fee
-	}
-	return nil
+	more, ok := billing.Scale(r.Price, m.Percent, 100*billing.Par)
+	fee, feeOK := billing.Scale(r.ConnectFee, m.Percent, 100*billing.Par)
+	r.Price = (r.Price + max(more+m.Fixed, m.Margin) + step - 1) / step * step
+	r.ConnectFee += fee
+	return r, ok && feeOK && more <= maxPrice && fee <= maxConnectFee
 }
 
 // Offer returns the price list that a customer gets, with its heading. Changes are marked
 // against the list that the customer got before, and are dated from since unless they have a later
-// date of their own. Both lists are in the order of [Deck.Rows].
-func Offer(rows, before []Row, currency string, since fsm.Instant) iter.Seq[[]any] {
-	type key struct{ code, period string }
+// date of their own.
+func Offer(rows iter.Seq[*fsm.RateRow], before *Deck, currency string, since fsm.Instant) iter.Seq[[]any] {
 	return func(yield func([]any) bool) {
-		known, offered := map[key]*Row{}, map[key]bool{}
-		for i := range before {
-			if r := &before[i]; !r.Close && r.From <= since && (r.Until == 0 || r.Until > since) {
-				known[key{r.Prefix, r.Period}] = r
-			}
-		}
-		more := yield([]any{
+		if !yield([]any{
 			"Destination", "Code", "Rate (" + currency + ")", "Connect Fee", "Increment", "Minimum", "Free Seconds", "Period", "Effective Date", "End Date", "Change",
-		})
-		for i := 0; more && i < len(rows); i++ {
-			r, k := &rows[i], key{rows[i].Prefix, rows[i].Period}
+		}) {
+			return
+		}
+		old := previousList{deck: before, since: since}
+		var known *fsm.RateRow
+		for r := range rows {
 			if r.Until != 0 && r.Until <= since {
 				continue
 			}
-			change, from := changeOf(known[k], r), max(r.From, since)
-			if change == unchanged && r.From <= since {
-				from = known[k].From
+			if known == nil || byCodeAndPeriod(known, r) != 0 {
+				known = old.advance(r)
 			}
-			known[k], offered[k] = r, true
-			more = yield(offerCells(r, from, change))
+			change, from := changeOf(known, r), max(r.From, since)
+			if change == unchanged && r.From <= since {
+				from = known.From
+			}
+			if known = new(*r); !yield(offerCells(r, from, change)) {
+				return
+			}
 		}
-		for i := 0; more && i < len(before); i++ {
-			if r, k := &before[i], (key{before[i].Prefix, before[i].Period}); !r.Close && !offered[k] {
-				offered[k] = true
-				closed := *r
-				closed.Until = 0
-				more = yield(offerCells(&closed, since, "Deleted"))
+		old.advance(nil)
+		for _, i := range old.deleted {
+			r := before.Row(i).RateRow
+			if r.Until = 0; !yield(offerCells(&r, since, "Deleted")) {
+				return
 			}
 		}
 	}
 }
 
+func byCodeAndPeriod(a, b *fsm.RateRow) int {
+	return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(a.Period, b.Period))
+}
+
+// previousList is walked beside the new one.
+type previousList struct {
+	deck    *Deck
+	since   fsm.Instant
+	at      int
+	deleted []int // one row of each code and period that the new list lacks
+}
+
+// advance goes past the code and period of a row, or to the end for nil, and returns the price
+// that the customer has for them.
+func (l *previousList) advance(to *fsm.RateRow) (known *fsm.RateRow) {
+	var last fsm.RateRow // that was deleted
+	for ; l.at < l.deck.Len(); l.at++ {
+		r, order := l.deck.Row(l.at), -1
+		if to != nil {
+			order = byCodeAndPeriod(&r.RateRow, to)
+		}
+		switch {
+		case order > 0:
+			return known
+		case r.Close:
+		case order < 0 && byCodeAndPeriod(&r.RateRow, &last) != 0:
+			l.deleted, last = append(l.deleted, l.at), r.RateRow
+		case order == 0 && r.From <= l.since && (r.Until == 0 || r.Until > l.since):
+			known = new(r.RateRow)
+		}
+	}
+	return known
+}
+
 const unchanged = "Unchanged"
 
-func changeOf(old, r *Row) string {
+func changeOf(old, r *fsm.RateRow) string {
 	switch {
 	case old == nil:
 		return "New"
@@ -94,7 +138,7 @@ func changeOf(old, r *Row) string {
 	return unchanged
 }
 
-func offerCells(r *Row, from fsm.Instant, change string) []any {
+func offerCells(r *fsm.RateRow, from fsm.Instant, change string) []any {
 	date := func(i fsm.Instant) string {
 		if i == 0 {
 			return ""

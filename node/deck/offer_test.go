@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,19 +13,20 @@ import (
 	"tandem/billing"
 )
 
-func mustRead(t *testing.T, file string) []Row {
+func mustRead(t *testing.T, file string) *Deck {
 	t.Helper()
 	d, err := Read([]byte(file), Options{})
 	if err != nil || d.Wrong > 0 {
 		t.Fatalf("%v %+v", err, d)
 	}
-	return d.Rows
+	return d
 }
 
 func TestOffer(t *testing.T) {
 	before := mustRead(t, "code,rate,increment\n1,0.012,1\n33,0.5,1\n44,0.1,1\n49,0.55,1\n")
-	rows := mustRead(t, "name,code,rate,increment,effective date\nUS,1,0.01,1,\n=cmd(),44,0.12345,60/1,\nUK,44,0.1,60/1,2033-06-01\nDE,49,0.5,60,\nCN,86,0,1,\n")
-	if err := (Markup{Percent: 10 * billing.Par, Margin: billing.Par / 500, Decimals: 3}).Apply(rows); err != nil {
+	bought := mustRead(t, "name,code,rate,increment,effective date\nUS,1,0.01,1,\n=cmd(),44,0.12345,60/1,\nUK,44,0.1,60/1,2033-06-01\nDE,49,0.5,60,\nCN,86,0,1,\n")
+	rows, err := (Markup{Percent: 10 * billing.Par, Margin: billing.Par / 500, Decimals: 3}).Apply(slices.Values(rowsOf(bought)))
+	if err != nil {
 		t.Fatal(err)
 	}
 	const want = `Destination,Code,Rate (EUR),Connect Fee,Increment,Minimum,Free Seconds,Period,Effective Date,End Date,Change
@@ -40,7 +42,7 @@ CN,86,0.002,0.00,1/1,0,0,,2033-05-18T03:33:20Z,,New
 		if err := write(&file, Offer(rows, before, "EUR", 2e9)); err != nil || format == "csv" && file.String() != want {
 			t.Fatalf("%s: %v\n%s", format, err, &file)
 		}
-		if back := mustRead(t, file.String()); len(back) != 6 || !back[1].Close || back[2].Price != rows[1].Price || back[2].From != 2e9 {
+		if back := mustRead(t, file.String()); back.Len() != 6 || !back.Row(1).Close || back.Row(2).Price != 136_000_000 || back.Row(2).From != 2e9 {
 			t.Errorf("%s is read back as %+v", format, back)
 		}
 	}

@@ -32,8 +32,9 @@ func (r *reader) row(line int, cells []string) {
 			return
 		}
 	}
-	row := Row{Line: int32(line)}
-	prices, f := r.terms(&row, cells)
+	row := &r.current
+	*row = Row{Line: int32(line)}
+	prices, f := r.terms(row, cells)
 	if f == nil {
 		f = r.expand(cells)
 	}
@@ -45,7 +46,7 @@ func (r *reader) row(line int, cells []string) {
 		row.Price, row.Period = p.price, p.period
 		for _, prefix := range r.codes {
 			row.Prefix = prefix
-			r.add(&row)
+			r.add(row)
 		}
 	}
 }
@@ -66,11 +67,14 @@ func (h *heading) note(cells []string) bool {
 func (r *reader) expand(cells []string) *failure {
 	at, cc := r.head.at(cells, code), r.head.at(cells, country)
 	r.codes = r.codes[:0]
+	if len(cc) > billing.MaxPrefix {
+		return &failure{country, cc, errDigits}
+	}
 	if r.head.own {
 		if len(at) > billing.MaxPrefix || strings.Trim(at, "0123456789*#") != "" || at == "" {
 			return &failure{code, at, errDigits}
 		}
-		r.codes = append(r.codes, strings.Clone(at))
+		r.codes = append(r.codes, at)
 		return nil
 	}
 	if r.style.full {
@@ -80,9 +84,6 @@ func (r *reader) expand(cells []string) *failure {
 	r.codes, err = codesOf(r.codes, at, cc, r.style.dash)
 	if r.expanded += len(r.codes); err != nil {
 		return &failure{code, at, err}
-	}
-	for i := range r.codes {
-		r.codes[i] = strings.Clone(r.codes[i])
 	}
 	return nil
 }
@@ -104,6 +105,9 @@ func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 		if f := read(row, cells); f != nil {
 			return nil, f
 		}
+	}
+	if len(row.Period) > maxName {
+		return nil, &failure{period, row.Period, fmt.Errorf("more than %d characters", maxName)}
 	}
 	if row.Close = row.Close || r.o.CodesOnly; row.Close {
 		return []priced{{period: row.Period}}, nil
@@ -288,6 +292,7 @@ func (r *reader) hours(row *Row, cells []string) *failure {
 
 // prices reads the price of a row, or those of its periods. Equal ones are one.
 func (r *reader) prices(hours string, cells []string) (out []priced, f *failure) {
+	out = r.priced[:0]
 	for _, x := range [...]struct {
 		field  field
 		period string
@@ -316,5 +321,5 @@ func (r *reader) prices(hours string, cells []string) (out []priced, f *failure)
 			return out, nil
 		}
 	}
-	return []priced{{out[0].price, hours}}, nil
+	return append(out[:0], priced{out[0].price, hours}), nil
 }

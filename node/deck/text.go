@@ -159,10 +159,12 @@ func western(c byte) rune {
 func tidy(cell string) string {
 	cell = strings.TrimSpace(cell)
 	if strings.IndexByte(cell, '\xc2') >= 0 || strings.IndexByte(cell, '\xe2') >= 0 { // no-break and thin spaces
-		cell = strings.TrimSpace(strings.NewReplacer("\u00a0", " ", "\u2009", " ", "\u202f", " ", "\u2013", "-", "\u2014", "-", "\u2212", "-").Replace(cell))
+		cell = strings.TrimSpace(typography.Replace(cell))
 	}
 	if strings.HasPrefix(cell, `="`) && strings.HasSuffix(cell, `"`) && len(cell) > 2 {
 		cell = cell[2 : len(cell)-1]
 	}
 	return strings.TrimPrefix(cell, "'")
 }
+
+var typography = strings.NewReplacer("\u00a0", " ", "\u2009", " ", "\u202f", " ", "\u2013", "-", "\u2014", "-", "\u2212", "-")

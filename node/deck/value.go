@@ -239,7 +239,7 @@ func parseTime(value string, layouts []string) (time.Time, error) {
 // priceOf reads a price by the minute.
 func (s *style) priceOf(value string, cents bool) (billing.Price, string, error) {
 	text, currency, err := value, "", error(nil)
-	if s.decimal == ',' || s.sheet || !plainNumber(value) {
+	if s.decimal == ',' || s.sheet && len(value) > exactDigits || !plainNumber(value) {
 		value, currency = amount(value)
 		text, err = s.number(value)
 	}
@@ -279,5 +279,9 @@ func plainNumber(text string) bool {
 const (
 	maxPrice      = billing.Price(1_000_000_000_000_000)
 	maxConnectFee = 1_000_000 * billing.Unit
+	maxTimes      = 64 // rows of one code
 	maxName       = 64
 )
+
+// exactDigits is the length up to which a number of a workbook has nothing to be rounded off.
+const exactDigits = 10

@@ -17,10 +17,8 @@ type rateVersion struct {
 	version uint64
 }
 
-// indexes are the versions of rate tables whose index has to be made. Every chunk of an
-// import asks for it, and a million rows take a second: so it is made beside the
-// reconciliation, which has addresses to take over, and once for all chunks that came
-// meanwhile.
+// indexes are the versions of rate tables whose index may have to be made. A million rows take
+// a second or two, so that is not left to the reconciliation, which has addresses to take over.
 type indexes struct {
 	wake chan struct{} // capacity 1
 
@@ -53,34 +51,9 @@ func (x *indexes) take() []rateVersion {
 	})
 }
 
-const (
-	// quiet is how long no chunk has come when an import is over; chunks follow each
-	// other in a few milliseconds. An index of half a list would be made for nothing.
-	quiet = 100 * time.Millisecond
-	// longestImport bounds the wait: imports of other tables may follow.
-	longestImport = 10 * time.Second
-)
-
-// settled waits until no more chunks come. It is false when ctx has ended.
-func (x *indexes) settled(ctx context.Context) bool {
-	limit := time.NewTimer(longestImport)
-	defer limit.Stop()
-	for {
-		calm := time.NewTimer(quiet)
-		select {
-		case <-ctx.Done():
-			calm.Stop()
-			return false
-		case <-limit.C:
-			calm.Stop()
-			return true
-		case <-calm.C:
-			return true
-		case <-x.wake:
-			calm.Stop()
-		}
-	}
-}
+// indexPause leaves the processor to calls while an index is built. Until it is there, a look-up
+// only takes some microseconds more.
+const indexPause = 2 * time.Millisecond
 
 // RunIndexes makes the indexes that are wanted until ctx ends.
 func (r *Replica) RunIndexes(ctx context.Context) error {
@@ -89,9 +62,6 @@ func (r *Replica) RunIndexes(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-r.indexes.wake:
-		}
-		if !r.indexes.settled(ctx) {
-			return nil
 		}
 		for _, v := range r.indexes.take() {
 			if ctx.Err() == nil {
@@ -121,13 +91,13 @@ func (r *Replica) WantActiveRates() {
 	}
 }
 
-// buildRates makes the index of a rate table's version beside Apply, so that its
-// activation does not stop calls (RULES.md, rule 10).
+// buildRates makes the index of a rate table's version beside Apply, once it is
+// complete (RULES.md, rule 10).
 func (r *Replica) buildRates(v rateVersion) {
 	var chunks fsm.RateChunks
 	var ok bool
 	r.View(func(s *fsm.State) {
-		if !s.RatesBuilt(v.table, v.version) {
+		if t, _ := s.RateTable(v.table); t.Activated(v.version) && !s.RatesBuilt(v.table, v.version) {
 			chunks, ok = s.RateChunks(v.table, v.version)
 		}
 	})
@@ -135,7 +105,7 @@ func (r *Replica) buildRates(v rateVersion) {
 		return
 	}
 	start := time.Now()
-	built, err := fsm.BuildRates(chunks)
+	built, err := fsm.BuildRates(chunks, func() { time.Sleep(indexPause) })
 	if err != nil {
 		r.log.Error("rate table not built", "table", v.table, "version", v.version, "err", err)
 		return

@@ -38,6 +38,8 @@ func TestRatesOfManyChunks(t *testing.T) {
 		for i := range uint32(30) {
 			replicatest.Apply(t, r, uint64(3+i), &fsm.ImportRates{Table: "std", Version: 1, Chunk: i, Rows: []fsm.RateRow{{Prefix: fmt.Sprintf("86%02d", i), First: 1, Next: 1}}})
 		}
+		replicatest.Apply(t, r, 33, &fsm.ActivateRates{Table: "std", Version: 1, Rows: 30})
+		replicatest.Apply(t, r, 34, &fsm.ImportRates{Table: "std", Version: 2, Rows: []fsm.RateRow{{Prefix: "1"}}})
 		events, _ := r.Changes.Take()
 		for _, e := range events {
 			r.WantRates(e.ID, e.Version)
@@ -55,7 +57,7 @@ func TestRatesOfManyChunks(t *testing.T) {
 			t.Error(err)
 		}
 		if got := strings.Count(log.text.String(), "rate table built"); got != 1 {
-			t.Errorf("%d indexes were made for one version", got)
+			t.Errorf("%d indexes were made for one complete version", got)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"iter"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -127,18 +128,28 @@ func TestLargeDecks(t *testing.T) {
 	marks := []time.Time{time.Now()}
 	time.Sleep(length(time.Second, 20*time.Second))
 	for _, file := range files {
-		marks = append(marks, time.Now())
+		begun := time.Now()
+		marks = append(marks, begun)
 		if out := l.must("rate", "import", "sell", file, "--mode=update"); !strings.Contains(out, fmt.Sprint(codes+4, " rates")) {
 			t.Error(out)
 		}
+		took := time.Since(begun)
+		if t.Logf("%s in %v", filepath.Base(file), took); full() && took > 20*time.Second {
+			t.Fail()
+		}
+		time.Sleep(length(0, 2*time.Second)) // the nodes build their indexes
 	}
 	marks = append(marks, time.Now())
 	calls := finish()
+	slices.SortFunc(calls, func(a, b load.Outcome) int { return int(b.Setup - a.Setup) })
+	for _, c := range calls[:length(0, 30)] {
+		t.Logf("slow: at %s, %v on %s", c.Start.UTC().Format("15:04:05.000"), c.Setup, c.Target)
+	}
 	for i, file := range files {
 		for _, m := range l.nodes {
-			took, before, during := marks[i+2].Sub(marks[i+1]), setupP99(t, calls, m, marks), setupP99(t, calls, m, marks[i+1:])
-			t.Logf("%s in %v; set-up p99 on %s %v, before %v", file, took, m.name, during, before)
-			if full() && (took > 20*time.Second || during > 2*before) {
+			before, during := setupP99(t, calls, m, marks), setupP99(t, calls, m, marks[i+1:])
+			t.Logf("%s: set-up p99 on %s %v, before %v", filepath.Base(file), m.name, during, before)
+			if full() && during > 2*before {
 				t.Fail()
 			}
 		}

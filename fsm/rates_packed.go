@@ -1,0 +1,114 @@
+package fsm
+
+import (
+	"slices"
+	"sort"
+	"strings"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+)
+
+// PackedRates are rows of a rate table, immutable and without a pointer for each. The garbage
+// collector would follow those of a million rows for a tenth of a second, while calls wait.
+type PackedRates struct {
+	texts string
+	rows  []packedRate
+}
+
+type packedRate struct {
+	price                      billing.Price
+	connectFee                 billing.Amount
+	first, next, minimum, free uint16
+	from, until                Instant
+	prefix, area, period       textRef
+}
+
+// textRef is where a text begins, times 256, plus its length.
+type textRef uint32
+
+func (t textRef) in(texts string) string { return texts[t>>8:][:uint8(t)] }
+
+// PackRates packs some thousand rows, whose texts have at most 255 bytes.
+func PackRates(rows []RateRow) PackedRates {
+	var texts strings.Builder
+	add := func(text string, before textRef) textRef {
+		if before.in(texts.String()) == text { // neighbours mostly share their area
+			return before
+		}
+		at := texts.Len()
+		texts.WriteString(text)
+		return textRef(at<<8 | len(text))
+	}
+	packed, last := make([]packedRate, len(rows)), packedRate{}
+	for i := range rows {
+		r := &rows[i]
+		last = packedRate{
+			r.Price, r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until,
+			add(r.Prefix, last.prefix), add(r.Area, last.area), add(r.Period, last.period),
+		}
+		packed[i] = last
+	}
+	return PackedRates{texts.String(), packed}
+}
+
+// Len returns the number of rows.
+func (p *PackedRates) Len() int { return len(p.rows) }
+
+// Prefix returns the prefix of a row.
+func (p *PackedRates) Prefix(i int) string { return p.rows[i].prefix.in(p.texts) }
+
+// Row returns a row.
+func (p *PackedRates) Row(i int) RateRow { return p.rows[i].unpack(p.texts) }
+
+// Unpack returns all rows.
+func (p *PackedRates) Unpack() []RateRow {
+	rows := make([]RateRow, p.Len())
+	for i := range rows {
+		rows[i] = p.Row(i)
+	}
+	return rows
+}
+
+// Equal reports whether both have the same rows.
+func (p PackedRates) Equal(o PackedRates) bool {
+	return p.texts == o.texts && slices.Equal(p.rows, o.rows)
+}
+
+func (r *packedRate) unpack(texts string) RateRow {
+	return RateRow{
+		r.prefix.in(texts), r.area.in(texts), r.price, r.connectFee,
+		r.first, r.next, r.minimum, r.free, r.from, r.until, r.period.in(texts),
+	}
+}
+
+// appendCode appends the rows from a place on, as long as they have a prefix.
+func (p *PackedRates) appendCode(to []RateRow, at int, prefix string) []RateRow {
+	for ; at < p.Len() && p.Prefix(at) == prefix; at++ {
+		to = append(to, p.Row(at))
+	}
+	return to
+}
+
+// seek returns the place of the first row in sorted chunks whose prefix is not below one.
+func seek(chunks []PackedRates, prefix string) (chunk, row int) {
+	chunk = sort.Search(len(chunks), func(i int) bool { return chunks[i].Prefix(chunks[i].Len()-1) >= prefix })
+	if chunk < len(chunks) {
+		row = sort.Search(chunks[chunk].Len(), func(i int) bool { return chunks[chunk].Prefix(i) >= prefix })
+	}
+	return chunk, row
+}
+
+func (p *PackedRates) fields(c *wire.Codec) {
+	if c.Decoding() {
+		var rows []RateRow
+		wire.Slice(c, &rows, maxRows, each)
+		*p = PackRates(rows)
+		return
+	}
+	var row RateRow
+	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
+		row = r.unpack(p.texts)
+		row.fields(c)
+	})
+}
