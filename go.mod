@@ -29,6 +29,7 @@ require (
 	github.com/pion/rtp v1.10.6 // RTP headers
 	github.com/pion/srtp/v3 v3.0.10 // SRTP
 	github.com/prometheus/client_golang v1.25.0 // metrics
+	github.com/prometheus/procfs v0.22.0 // CPU, memory and network of the host, for alarms
 	github.com/shopspring/decimal v1.6.0 // tests: oracle of money
 	github.com/spf13/cobra v1.10.2 // command line
 	github.com/spf13/pflag v1.0.10 // command line: flag values
@@ -76,7 +77,6 @@ require (
 	github.com/pion/transport/v4 v4.0.1 // indirect
 	github.com/prometheus/client_model v0.6.3 // indirect
 	github.com/prometheus/common v0.72.0 // indirect
-	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/richardlehane/mscfb v1.0.9 // indirect
 	github.com/richardlehane/msoleps v1.0.6 // indirect
 	github.com/russross/blackfriday/v2 v2.1.0 // indirect

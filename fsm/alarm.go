@@ -43,16 +43,21 @@ const (
 	AlarmClosed
 )
 
+var alarmStateNames = []string{"open", "acknowledged", "silenced", "closed"}
+
 // String returns the state's name.
-func (v AlarmState) String() string {
-	return named([]string{"open", "acknowledged", "silenced", "closed"}, int(v))
+func (v AlarmState) String() string { return named(alarmStateNames, int(v)) }
+
+// AlarmStateNamed returns the state of a name, or AlarmOpen.
+func AlarmStateNamed(name string) AlarmState {
+	return AlarmState(max(slices.Index(alarmStateNames, name), 0))
 }
 
 // Alarm is the symptoms of one carrier, node or customer, as one thing to see to.
 type Alarm struct {
 	ID       uint64 // dense
 	State    AlarmState
-	Cause    Symptom // the gravest that it has had; its group is the alarm's
+	Cause    Symptom // the first of its gravest symptoms, kept when it is gone; its group is the alarm's
 	Opened   Time
 	Until    Time   // the end of a silence
 	By, Note string // of the operator who set the state
@@ -178,6 +183,24 @@ func (s *State) AlarmEvents(before uint64, limit int, match func(*AlarmEvent) bo
 		}
 	}
 	return out
+}
+
+// checkAlarms verifies that each confirmed symptom has its alarm, and that only a silence
+// keeps an alarm without one.
+func (s *State) checkAlarms() error {
+	groups := map[string]bool{}
+	for _, y := range s.Symptoms() {
+		if y.Confirmed && s.alarms.get(y.Group) == nil || !y.Confirmed && y.Gone != 0 {
+			return fmt.Errorf("symptom %s %s has no alarm", y.Kind, y.Subject)
+		}
+		groups[y.Group] = groups[y.Group] || y.Confirmed
+	}
+	for _, a := range s.Alarms() {
+		if !groups[a.Cause.Group] && a.State != AlarmSilenced {
+			return fmt.Errorf("alarm %d has no symptom", a.ID)
+		}
+	}
+	return nil
 }
 
 // allOf returns copies of all records of a small table, in order.

@@ -40,8 +40,21 @@ type Sent struct {
 	Delivery uint64
 }
 
-// Deliveries returns the messages that have not arrived, oldest first.
-func (s *State) Deliveries() []Delivery { return allOf(s.deliveries) }
+// Deliveries returns at most limit messages behind an ID that have not arrived, oldest first.
+func (s *State) Deliveries(after uint64, limit int) []Delivery {
+	return s.deliveries.page(&after, limit, nil)
+}
+
+// FailedDeliveries counts, by channel, the messages whose last attempt has failed.
+func (s *State) FailedDeliveries() map[string]int {
+	failed := map[string]int{}
+	s.deliveries.each(func(_ uint64, d *Delivery) {
+		if d.Error != "" {
+			failed[d.Channel]++
+		}
+	})
+	return failed
+}
 
 // NextDeliveries returns, by channel, the message that has been due the longest at a time.
 func (s *State) NextDeliveries(at Time) map[string]Delivery {
@@ -172,7 +185,7 @@ func (b *Redeliver) changeAlarms(s *State) (r Result) {
 	if s.channels.get(b.Channel) == nil {
 		return notFound(Subject{SubjectChannel, b.Channel})
 	}
-	for _, d := range s.Deliveries() {
+	for _, d := range allOf(s.deliveries) {
 		if d.Channel != b.Channel || d.Error == "" {
 			continue
 		}

@@ -37,7 +37,7 @@ func (b *SetAlarm) changeAlarms(s *State) Result {
 		return refuse(NotFound, fmt.Sprintf("alarm %d is closed or has never opened", b.ID))
 	}
 	a := all[i]
-	symptoms := slices.DeleteFunc(s.Symptoms(), func(y Symptom) bool { return !y.Confirmed || y.Group != a.Cause.Group })
+	symptoms := s.SymptomsOf(&a)
 	lasts := slices.ContainsFunc(symptoms, func(y Symptom) bool { return y.Gone == 0 && y.Kind != ExternalAlarm })
 	switch {
 	case strings.ContainsFunc(b.Note, unicode.IsControl):

@@ -32,7 +32,8 @@ type AlarmRule struct {
 	Next       string
 }
 
-const maxAlarmRules = 200
+// MaxAlarmRules bounds the rules, the ready ones included.
+const MaxAlarmRules = 200
 
 var (
 	alarmMetric = schema.OneOf(
@@ -48,7 +49,7 @@ var (
 var alarmRuleEntity = Entity{
 	Kind: SubjectAlarmRule, Name: "alarm rule", Path: "/alarm-rules", Key: "id", Since: levelReports,
 	Help:  "When an alarm opens and closes",
-	store: storeOf(maxAlarmRules, validName, func(s *State) table[string, AlarmRule] { return s.alarmRules }),
+	store: storeOf(MaxAlarmRules, validName, func(s *State) table[string, AlarmRule] { return s.alarmRules }),
 }
 
 // Subject implements [Record].
@@ -98,6 +99,11 @@ func (r *AlarmRule) admit(s *State, old *AlarmRule) Result {
 	case r.Metric == "" && (r.Threshold != 0 || r.ClearAt != 0 || r.Window != 0 || r.MinCalls != 0):
 		return invalid("metric", "a built-in check has no threshold, clear_at, window or min_calls")
 	}
+	for _, id := range r.Channels {
+		if c, _ := s.Channel(id); c.IsMail() && len(c.To) == 0 {
+			return invalid("channels", "channel %q has no recipients: set its to", id)
+		}
+	}
 	return cmp.Or(s.checkHours(r.Calendar, r.Hours), s.checkHours(r.Calendar, r.QuietHours))
 }
 
@@ -125,7 +131,7 @@ type InstallAlarmRules struct{ Rules []AlarmRule }
 func (*InstallAlarmRules) Kind() Kind { return KindInstallAlarmRules }
 
 func (b *InstallAlarmRules) fields(c *wire.Codec) {
-	wire.Slice(c, &b.Rules, maxAlarmRules, each)
+	wire.Slice(c, &b.Rules, MaxAlarmRules, each)
 	c.Extra().End()
 }
 

@@ -70,6 +70,11 @@ func (y Symptom) Compare(o Symptom) int {
 // Symptoms returns all symptoms, also those that are not confirmed yet, by kind and subject.
 func (s *State) Symptoms() []Symptom { return allOf(s.symptoms) }
 
+// SymptomsOf returns those of an alarm.
+func (s *State) SymptomsOf(a *Alarm) []Symptom {
+	return slices.DeleteFunc(s.Symptoms(), func(y Symptom) bool { return !y.Confirmed || y.Group != a.Cause.Group })
+}
+
 // ReportSymptoms says which symptoms have come, changed or gone. Apply decides by the rules and
 // by log time which alarms open and close, so a new leader goes on where the old one stopped.
 // An empty report lets time take effect.
@@ -150,6 +155,9 @@ func (s *State) reviewAlarms() {
 		switch due := s.symptomDue(&y, s.now); {
 		case due && y.Gone != 0:
 			s.symptoms.remove(y.SymptomKey)
+			if a := s.alarms.edit(y.Group); a.Cause.SymptomKey == y.SymptomKey {
+				a.Cause.Gone = y.Gone
+			}
 		case due:
 			ripe = append(ripe, y)
 		case y.Confirmed:
@@ -200,15 +208,19 @@ const regroupDelay = 5 * time.Minute
 
 func (s *State) worsenAlarm(a *Alarm, by Symptom) {
 	delay := regroupDelay
-	if by.Severity < a.Cause.Severity || a.Cause.Secondary {
+	graver := by.Severity < a.Cause.Severity || a.Cause.Secondary || a.Cause.Gone != 0
+	if graver {
 		a.Cause, delay = by, 0
 	}
+	// More of the same right after the start is part of the opening: one line in the history, not forty.
+	opening := !graver && a.State == AlarmOpen && s.now.Sub(a.Opened) < defaultDelay
 	if a.State == AlarmAcknowledged {
 		a.State, a.By, a.Note = AlarmOpen, "", ""
 	}
-	worse := *a
-	worse.Cause = by
-	s.recordAlarm(ChangeWorsened, worse)
+	if worse := *a; !opening {
+		worse.Cause = by
+		s.recordAlarm(ChangeWorsened, worse)
+	}
 	for _, c := range s.Channels() {
 		if a.State != AlarmSilenced && a.lastSent(c.ID) != 0 && s.subscribes(&c, &by) {
 			s.enqueue(a, ChangeWorsened, &c, delay)

@@ -60,7 +60,7 @@ func (c *Channel) Describe(d *schema.Description) {
 	schema.Add(d, 2, "username", &c.User, longText, "Account at the mail server")
 	schema.Add(d, 3, "password", &c.Password, sealedText, "Of that account; for a webhook the signing key, or what {password} in its path stands for").Common()
 	d.Group("mail")
-	schema.Add(d, 20, "from", &c.From, mailAddress, "Sender of mail")
+	schema.Add(d, 20, "from", &c.From, mailAddress, "Sender of mail").Common()
 	schema.Add(d, 21, "to", &c.To, mailRecipients, "Recipients of alarms").Common()
 	d.Group("alarms")
 	schema.Add(d, 40, "alarms", &c.Alarms, alarmSeverity, "It gets all alarms that are at least this severe").Common().Default("only those of rules that name it")
@@ -112,7 +112,7 @@ func (c *Channel) admit(_ *State, old *Channel) Result {
 }
 
 func (c *Channel) release(s *State) Result {
-	for _, d := range s.Deliveries() {
+	for _, d := range allOf(s.deliveries) {
 		if d.Channel == c.ID {
 			s.deliveries.remove(d.ID)
 		}

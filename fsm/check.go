@@ -31,7 +31,7 @@ func (s *State) Check() error {
 		ingresses[c.Ingress]++
 		egresses[c.gateway()]++
 	})
-	return errors.Join(s.checkAccounts(reserved, accounts), s.checkSellers(), s.checkPurchases(), s.checkGateways(ingresses, egresses), s.checkOwners())
+	return errors.Join(s.checkAccounts(reserved, accounts), s.checkSellers(), s.checkPurchases(), s.checkGateways(ingresses, egresses), s.checkOwners(), s.checkAlarms())
 }
 
 // checkOwners verifies that each address is served by a process that the members

@@ -227,7 +227,15 @@ var commands = map[string]func(*story, words) fsm.Body{
 			Sink: w.at(1), Epoch: k.Progress.Epoch - fsm.Time(w.number("stale", 0)), From: w.number("from", 0), To: w.number("to", 0), Error: w.text("error", ""),
 		}
 	},
-	"seek": func(_ *story, w words) fsm.Body { return &fsm.SeekSink{Sink: w.at(1), Next: w.number("next", 0)} },
+	"seek":     func(_ *story, w words) fsm.Body { return &fsm.SeekSink{Sink: w.at(1), Next: w.number("next", 0)} },
+	"symptoms": reportSymptoms,
+	"alarm": func(_ *story, w words) fsm.Body {
+		return &fsm.SetAlarm{ID: w.number("id", 0), State: fsm.AlarmStateNamed(w.at(1)), For: w.duration("for")}
+	},
+	"deliver": func(_ *story, w words) fsm.Body {
+		return &fsm.Deliver{ID: w.number("id", 0), Attempt: uint32(w.number("attempt", 0)), Done: w.has("done"), Error: w.text("error", "")}
+	},
+	"redeliver": func(_ *story, w words) fsm.Body { return &fsm.Redeliver{Channel: w.at(1), Discard: w.has("discard")} },
 	"seize": func(p *story, w words) fsm.Body {
 		return &fsm.SeizeGateway{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Attempts: w.attempts()}
 	},

@@ -13,8 +13,10 @@ import (
 
 // shows print parts of the state.
 var shows = map[string]func(*story, words) string{
-	"try":       tryCallees,
-	"questions": showQuestions,
+	"try":           tryCallees,
+	"questions":     showQuestions,
+	"alarms":        showAlarms,
+	"alarm-history": showAlarmHistory,
 	"cdr": func(p *story, _ words) string {
 		var b strings.Builder
 		for _, r := range p.cdrs {

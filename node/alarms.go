@@ -4,28 +4,17 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"tandem/cluster"
-	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/node/alarm"
+	"tandem/node/monitor"
 )
 
-const (
-	rpcAlarms = "node.alarms"
-	// alarmsEvery is how often a node looks whether something is wrong with it.
-	alarmsEvery = time.Second
-	// alarmsWait bounds the wait for a peer's alarms: the status has to come at once.
-	alarmsWait = time.Second
-	// maxAlarms and maxAlarmText bound a peer's answer.
-	maxAlarms    = 1000
-	maxAlarmText = 1024
-	// maxShownGateways is how many gateways have an alarm of their own.
-	maxShownGateways = 50
-)
+// alarmsEvery is how often a node looks whether something is wrong with it.
+const alarmsEvery = time.Second
 
 // Patience with what is usual after a start, and mends itself.
 const (
@@ -202,10 +191,7 @@ func (n *Node) silentGateways(s *fsm.State) (out []string) {
 }
 
 func gatewayAlarms(down []string) (out []alarm.Alarm) {
-	for i, id := range down {
-		if i == maxShownGateways {
-			return append(out, alarm.Alarm{Subject: "others", Text: fmt.Sprintf("%d more gateways do not answer", len(down)-i), Next: "tandem gateway list"})
-		}
+	for _, id := range down {
 		out = append(out, alarm.Alarm{Subject: id, Text: "does not answer", Next: "tandem gateway show " + id, After: gatewayPatience})
 	}
 	return out
@@ -219,71 +205,20 @@ func (n *Node) missingRows() uint64 {
 	return rowsIn(cdrs) + rowsIn(transfers)
 }
 
-// alarms on their way to a peer.
-type alarms []alarm.Alarm
-
-func (a *alarms) fields(c *wire.Codec) {
-	text := func(c *wire.Codec, s *string) { c.String(s, maxAlarmText) }
-	wire.Slice(c, (*[]alarm.Alarm)(a), maxAlarms, func(c *wire.Codec, a *alarm.Alarm) {
-		kind, severity, since := string(a.Kind), uint8(a.Severity), a.Since.UnixNano()
-		for _, s := range []*string{&kind, &a.Subject, &a.Text, &a.Meaning, &a.Next} {
-			text(c, s)
-		}
-		c.U8(&severity)
-		c.Int(&since)
-		wire.Slice(c, &a.Nodes, maxAlarms, text)
-		a.Kind, a.Severity, a.Since = alarm.Kind(kind), alarm.Severity(severity), time.Unix(0, since)
+// openMonitor makes what turns the findings of all nodes into the cluster's alarms.
+func (n *Node) openMonitor() {
+	host := &monitor.Host{Proc: n.opts.Proc, Room: n.opts.Room, RefusedSignIns: n.refusedSignIns.Load}
+	if n.outbox != nil {
+		host.Unsettled = n.outbox.Len
+	}
+	n.findings = monitor.NewPeers(n.cluster, n.alarms, host)
+	n.monitor = monitor.New(monitor.Config{
+		Node: n, Status: n.cluster.Status, Stats: n.stats, Gauges: n.findings.Gauges, Notify: n.channels.Notify, Logger: n.log,
 	})
 }
 
-// handleAlarms tells peers what is wrong here.
-func (n *Node) handleAlarms() {
-	n.cluster.HandleAll(rpcAlarms, func(context.Context, string, []byte) ([]byte, error) {
-		all := alarms(n.alarms.All())
-		c := wire.Encoder(nil)
-		all.fields(c)
-		return c.Buffer(), c.Err()
-	})
-}
-
-// Alarms implements [api.Alarms]: what is wrong as this node and the others see it.
-func (n *Node) Alarms(ctx context.Context) []alarm.Alarm {
-	ctx, cancel := context.WithTimeout(ctx, alarmsWait)
-	defer cancel()
-	var mu sync.Mutex // lists
-	lists := [][]alarm.Alarm{n.alarms.All()}
-	var all sync.WaitGroup
-	for _, m := range n.cluster.Status().Members {
-		if m.ID == string(n.id) || !m.Alive {
-			continue
-		}
-		all.Go(func() {
-			reported, err := n.askAlarms(ctx, m.ID)
-			if err != nil {
-				reported = []alarm.Alarm{{
-					Kind: alarm.Node, Subject: m.ID, Severity: alarm.Warning, Text: "does not say what is wrong with it: " + err.Error(),
-					Meaning: "this list may lack something", Next: "tandem raft peers", Since: time.Now(), Nodes: []string{string(n.id)},
-				}}
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			lists = append(lists, reported)
-		})
-	}
-	all.Wait()
-	return alarm.Merge(lists...)
-}
-
-func (n *Node) askAlarms(ctx context.Context, peer string) ([]alarm.Alarm, error) {
-	b, err := n.cluster.Call(ctx, peer, rpcAlarms, nil)
-	if err != nil {
-		return nil, err
-	}
-	var reported alarms
-	d := wire.Decoder(b)
-	reported.fields(d)
-	return reported, d.Finish()
-}
+// Alarms returns what the checks of this node and the others find wrong.
+func (n *Node) Alarms(ctx context.Context) []alarm.Alarm { return n.findings.Alarms(ctx) }
 
 // roomIn looks at the file system of a directory.
 func roomIn(dir string) Room {

@@ -7,9 +7,6 @@ import (
 	"tandem/node/alarm"
 )
 
-// maxShownOfKind is how many customers or carriers have an alarm of their own.
-const maxShownOfKind = 50
-
 // balanceScan goes through the accounts a page at a time, since Apply waits meanwhile.
 type balanceScan struct {
 	after string
@@ -29,10 +26,10 @@ func (n *Node) lookAtBusiness(scan *balanceScan) {
 			}
 		})
 	})
-	n.alarms.Report(alarm.Fraud, firstAlarms(incidents)...)
-	n.alarms.Report(alarm.Quality, firstAlarms(poor)...)
+	n.alarms.Report(alarm.Fraud, incidents...)
+	n.alarms.Report(alarm.Quality, poor...)
 	if scan.after == "" {
-		n.alarms.Report(alarm.Balance, firstAlarms(scan.found)...)
+		n.alarms.Report(alarm.Balance, scan.found...)
 		scan.found = nil
 	}
 }
@@ -64,11 +61,4 @@ func qualityAlarms(s *fsm.State) (out []alarm.Alarm) {
 		}
 	}
 	return out
-}
-
-func firstAlarms(all []alarm.Alarm) []alarm.Alarm {
-	if len(all) <= maxShownOfKind {
-		return all
-	}
-	return append(all[:maxShownOfKind], alarm.Alarm{Subject: "others", Text: fmt.Sprintf("%d more", len(all)-maxShownOfKind)})
 }

@@ -40,7 +40,7 @@ func (n *Node) lookForLosses(ctx context.Context) {
 			}
 		}
 	}
-	n.alarms.Report(alarm.Loss, firstAlarms(found)...)
+	n.alarms.Report(alarm.Loss, found...)
 }
 
 // sumInBase adds up amounts by currency. It is 0 where an exchange rate for that is missing.

@@ -46,6 +46,7 @@ import (
 	"tandem/node/health"
 	"tandem/node/listener"
 	"tandem/node/lookup"
+	"tandem/node/monitor"
 	"tandem/node/phones"
 	"tandem/node/replica"
 	"tandem/node/report"
@@ -102,6 +103,8 @@ type Options struct {
 
 	// Room says how much of the data directory's file system is free; nil: nobody knows.
 	Room Room
+	// Proc is where procfs is mounted; empty: the host is not measured.
+	Proc string
 
 	// Trace bounds the memory for the newest SIP messages.
 	Trace trace.Config
@@ -200,6 +203,8 @@ type Node struct {
 	conflicts atomic.Uint64 // claims of other hosts to our addresses
 	alarms    *alarm.List   // what is wrong here
 	channels  channel.Opener
+	findings  *monitor.Peers
+	monitor   *monitor.Monitor
 	unacked   *unacknowledged
 	handler   http.Handler   // of the API
 	web       web.Server     // of its port
@@ -278,12 +283,12 @@ func New(opts Options) (*Node, error) {
 	n.handleTrace()
 	n.handleOperate()
 	n.handleKeys()
-	n.handleAlarms()
 	if err := n.openCalls(); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
 	n.listeners.Config = n.listenerConfig()
 	n.failover.Attach(n.cluster, n.calls)
+	n.openMonitor()
 	if err := n.openAPI(); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
@@ -325,6 +330,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.files != nil {
 		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })
 	}
+	edge.run("monitor", n.monitor.Run)
 	edge.every(alarmsEvery, func(context.Context) { n.lookForAlarms() })
 	if !n.opts.Witness {
 		edge.every(lossEvery, n.lookForLosses)

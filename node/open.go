@@ -128,7 +128,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 			Port: o.file.SIP.Port, TCP: slices.Contains(o.file.SIP.Transports, "tcp"),
 			CommitWait: time.Duration(o.file.SIP.CommitWait), MaxCalls: o.file.SIP.MaxCalls, MaxCPS: o.file.SIP.MaxCPS,
 		},
-		Outbox: outbox.Config{BootID: bootID(), Boot: sinceBoot}, Room: roomIn(o.file.Node.DataDir),
+		Outbox: outbox.Config{BootID: bootID(), Boot: sinceBoot}, Room: roomIn(o.file.Node.DataDir), Proc: "/proc",
 	}
 	if o.file.Chaos.Enabled {
 		opts.Faults = faults.New(o.file.Node.Name, o.log)

@@ -111,6 +111,9 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 		Network: edge{inc.Process}, Addresses: []node.Address{{IP: s.home}},
 		SIP: node.SIP{Port: 5060}, Media: media.PortRange{First: 20000, Last: 20999}, Trace: trace.Config{Bytes: traced},
 	}
+	opts.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return edge{inc.Process}.Dial(ctx, host.Addr(), network, addr)
+	}
 	s.tune(&opts)
 	n, err := node.New(opts)
 	if err != nil {

@@ -192,7 +192,7 @@ func (a *app) root() *cobra.Command {
 	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList, a.networkImport()))
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())
 	add("node", a.clusterCommand())
-	add("node", a.entityCommand(fsm.SubjectAlarmRule), a.entityCommand(fsm.SubjectChannel))
+	add("node", a.alarmCommand(), a.entityCommand(fsm.SubjectAlarmRule), a.channelCommand())
 	root.AddCommand(a.watchdogCommand(), a.manCommand())
 	root.SetHelpCommand(a.helpCommand())
 	a.completeNames(root)

@@ -119,14 +119,7 @@ func alarmLines(p render.Printer, all []client.Alarm) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s\n", p.Bold("WRONG NOW"))
 	for _, a := range all {
-		severity := fmt.Sprintf("%-8s", a.Severity)
-		if a.Severity == "critical" {
-			severity = p.Bad(severity)
-		} else {
-			severity = p.Warn(severity)
-		}
-		fmt.Fprintf(&b, "%s  %s %s %s   since %s\n", severity, a.Kind, a.Subject, a.Text, p.Text(a.Since))
-		fmt.Fprintf(&b, "          means: %s\n          next:  %s\n", a.Meaning, a.Next)
+		b.WriteString(alarmText(p, &a, 5))
 	}
 	return b.String()
 }

@@ -1,9 +1,9 @@
-// Package alarm is the list of what is wrong at this moment. Any part of a node
-// raises an alarm and clears it; the status, the API and the metrics show the one
-// list, each alarm with its meaning and the next step.
+// Package alarm is the list of what one node's checks find wrong at this moment. Any part of
+// the node raises an entry and clears it, each with its meaning and the next step. Package
+// monitor collects the lists of all nodes: their entries are the symptoms of the cluster's alarms.
 //
-// It never finds out anything by itself, and it keeps no history: what was wrong is
-// in the log, where each alarm leaves a line when it comes and when it goes.
+// It never finds out anything by itself and needs no quorum. Each entry leaves a line in the
+// node's log when it comes and when it goes.
 //
 //	list := alarm.New("n1", log)
 //	list.Raise(alarm.Alarm{Kind: alarm.Certificate, Subject: "n1", Text: "ends in 5 days"})
@@ -21,24 +21,18 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"tandem/fsm"
 )
 
 // Severity says how urgent an alarm is.
-type Severity uint8
+type Severity = fsm.Severity
 
-// The severities, the gravest first.
+// Checks use these two severities; a rule may give their findings any.
 const (
-	Critical Severity = 1 // calls or money suffer, or will with the next failure: act now
-	Warning  Severity = 2 // nobody suffers yet: act within days
+	Critical = fsm.Critical // it makes the cluster degraded
+	Warning  = fsm.Warning
 )
-
-// String returns the severity's name.
-func (s Severity) String() string {
-	if s == Critical {
-		return "critical"
-	}
-	return "warning"
-}
 
 // Alarm is something that is wrong. A part that raises one gives Kind, Subject and
 // Text; what it leaves open comes from the kind.
@@ -59,9 +53,12 @@ type Alarm struct {
 	For time.Duration
 }
 
-// maxAlarms bounds a list. Alarms beyond it are not shown until others have gone;
-// each source sums up what it has many of.
-const maxAlarms = 1000
+// Bounds of a list. Alarms beyond them are not shown until others have gone. No kind can
+// crowd out the others.
+const (
+	maxAlarms = 1000
+	maxOfKind = 200 // in a report
+)
 
 type key struct {
 	kind    Kind
@@ -111,6 +108,7 @@ func (l *List) Clear(kind Kind, subject string) {
 // Report says all that is wrong of a kind: alarms of it that are not among them are
 // cleared.
 func (l *List) Report(kind Kind, present ...Alarm) {
+	present = present[:min(len(present), maxOfKind)]
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -27,7 +27,6 @@ const (
 	Balance      Kind = "balance"      // a customer's balance is low, or ours with a vendor; subject: the account
 	Mailing      Kind = "mailing"      // a scheduled report was not delivered; subject: the schedule
 	Loss         Kind = "loss"         // calls cost more than they bring; subject: the customer or the vendor
-	Backup       Kind = "backup"       // the newest backup is too old; subject: "cluster"
 )
 
 // About is what all alarms of a kind have in common.
@@ -63,9 +62,11 @@ func Kinds() []About {
 		{Balance, Warning, "calls are refused when the money and the credit are used up", "tell the customer; tandem account topup ACCOUNT AMOUNT"},
 		{Mailing, Warning, "somebody lacks a report or a statement", "tandem report-schedule show NAME"},
 		{Loss, Warning, "each further call may lose money", "tandem profit --by destination; compare prices, increments and exchange rates"},
-		{Backup, Warning, "what was changed since would be lost with the cluster", "tandem backup create FILE"},
 	}
 }
+
+// Known reports whether there is a check of this kind.
+func (k Kind) Known() bool { return k.about().Next != "" }
 
 func (k Kind) about() About {
 	for _, a := range Kinds() {

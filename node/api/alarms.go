@@ -1,12 +1,127 @@
 package api
 
 import (
+	"cmp"
+	"context"
+	"net/http"
+	"strconv"
+
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/node/alarm"
 	"tandem/node/api/client"
+	"tandem/node/monitor"
 )
 
 func (s *server) addAlarms(api huma.API) {
-	resource[*fsm.AlarmRule, client.AlarmRuleSettings, client.AlarmRule]{server: s, tag: "alarms", roles: []string{client.RoleOperator}}.serve(api)
+	op := func(method, path, id, summary string, roles ...string) huma.Operation {
+		return tagged("alarms", operation(api, method, path, id, summary, roles...))
+	}
+	resource[*fsm.AlarmRule, client.AlarmRuleSettings, client.AlarmRule]{
+		server: s, tag: "alarms", roles: []string{client.RoleOperator},
+		prepare: func(r *fsm.AlarmRule, _ map[string]any) error { return wrongSettings(monitor.CheckRule(r)) },
+	}.serve(api)
+	list := op(http.MethodGet, "/alarms", "list-alarms", "List the alarms that are not closed, the gravest first")
+	list.Metadata[metaLocal] = true // it is needed most when there is no leader
+	huma.Register(api, list, s.listAlarms)
+	huma.Register(api, op(http.MethodPost, "/alarms", "raise-alarm", "Raise an alarm for another system", client.RoleOperator), s.raiseAlarm)
+	huma.Register(api, op(http.MethodGet, "/alarms/{id}", "get-alarm", "Show one alarm, also a closed one"), s.getAlarm)
+	huma.Register(api, op(http.MethodPost, "/alarms/{id}/state", "set-alarm-state", "Acknowledge, silence, reopen or close an alarm", client.RoleOperator), s.setAlarm)
+	huma.Register(api, op(http.MethodGet, "/alarm-events", "list-alarm-events", "List the last 10,000 changes of alarms, newest first"), s.alarmEvents)
+	huma.Register(api, op(http.MethodGet, "/deliveries", "list-deliveries", "List the messages about alarms that have not arrived", client.RoleOperator), s.deliveries)
+}
+
+// findings returns what the checks of all nodes see.
+func (s *server) findings(ctx context.Context) []alarm.Alarm {
+	if s.cfg.Alarms == nil {
+		return nil
+	}
+	return s.cfg.Alarms(ctx)
+}
+
+func (s *server) listAlarms(ctx context.Context, _ *Reading) (out *page[client.Alarm], _ error) {
+	seen := s.findings(ctx)
+	s.cfg.State.View(func(st *fsm.State) { out = listed(ctx, monitor.Current(st, seen, s.logTime(st)), "", st.Index()) })
+	return out, nil
+}
+
+type getAlarm struct {
+	ID uint64 `path:"id" minimum:"1"`
+	Reading
+}
+
+func (s *server) getAlarm(_ context.Context, in *getAlarm) (*object[client.Alarm], error) {
+	return s.findAlarm(in.ID, 0)
+}
+
+// findAlarm answers with an alarm, as of the index of its change if there was one.
+func (s *server) findAlarm(id, changed uint64) (*object[client.Alarm], error) {
+	out := &object[client.Alarm]{}
+	s.cfg.State.View(func(st *fsm.State) { out.Index, out.Body = cmp.Or(changed, st.Index()), monitor.Find(st, id) })
+	if out.Body.ID == 0 {
+		return nil, notThere("alarm %d", id).hint("tandem alarm list")
+	}
+	return out, nil
+}
+
+type raiseAlarm struct {
+	Keyed
+	Body client.ExternalAlarm
+}
+
+func (s *server) raiseAlarm(ctx context.Context, in *raiseAlarm) (*object[client.Alarm], error) {
+	b := &in.Body
+	r, err := s.commit(ctx, in.Key, &fsm.RaiseAlarm{Subject: b.Subject, Severity: fsm.SeverityNamed(b.Severity), Text: fsm.SymptomText(b.Text), Next: fsm.SymptomText(b.Next)})
+	if err != nil {
+		return nil, err
+	}
+	return s.findAlarm(r.Count, r.Index)
+}
+
+type setAlarm struct {
+	ID uint64 `path:"id" minimum:"1"`
+	Keyed
+	Body client.AlarmUpdate
+}
+
+func (s *server) setAlarm(ctx context.Context, in *setAlarm) (*object[client.Alarm], error) {
+	by := authorOf(ctx)
+	r, err := s.commit(ctx, in.Key, &fsm.SetAlarm{
+		ID: in.ID, State: fsm.AlarmStateNamed(in.Body.State), For: in.Body.For.Duration(), By: cmp.Or(by.Name, by.Token), Note: fsm.SymptomText(in.Body.Note),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.findAlarm(in.ID, r.Index)
+}
+
+type alarmQuery struct {
+	Paging
+	Alarm uint64      `query:"alarm" doc:"Only those of this alarm"`
+	Since client.Time `query:"since" doc:"Changes from then on"`
+}
+
+func (s *server) alarmEvents(ctx context.Context, in *alarmQuery) (*page[client.AlarmEvent], error) {
+	before, err := in.number()
+	if err != nil {
+		return nil, err
+	}
+	match := func(e *fsm.AlarmEvent) bool {
+		return (in.Alarm == 0 || e.Alarm.ID == in.Alarm) && (in.Since.IsZero() || e.At >= logTime(in.Since))
+	}
+	get := func(st *fsm.State, _ string, limit int) []fsm.AlarmEvent { return st.AlarmEvents(before, limit, match) }
+	return pageOf(ctx, s, &in.Paging, get, func(e *fsm.AlarmEvent) string { return strconv.FormatUint(e.Seq, 10) }, nil, monitor.ShowEvent)
+}
+
+func (s *server) deliveries(ctx context.Context, in *Paging) (*page[client.Delivery], error) {
+	after, err := in.number()
+	if err != nil {
+		return nil, err
+	}
+	get := func(st *fsm.State, _ string, limit int) []fsm.Delivery { return st.Deliveries(after, limit) }
+	return pageOf(ctx, s, in, get, func(d *fsm.Delivery) string { return strconv.FormatUint(d.ID, 10) }, nil, func(d *fsm.Delivery) client.Delivery {
+		e := monitor.ShowEvent(&d.Event)
+		return client.Delivery{ID: d.ID, Channel: d.Channel, At: e.At, Change: e.Change, Alarm: e.Alarm, Attempts: d.Attempts, Due: timeOf(d.Due), Error: d.Error}
+	})
 }

@@ -44,13 +44,9 @@ func (q *auditQuery) match(a *fsm.Audited) bool {
 }
 
 func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.AuditedChange], error) {
-	after, err := in.after()
+	before, err := in.number()
 	if err != nil {
 		return nil, err
-	}
-	before, err := strconv.ParseUint(after, 10, 64)
-	if after != "" && err != nil {
-		return nil, badField("query.cursor", in.Cursor, "is no cursor of this list")
 	}
 	role := asking(ctx).token.Role
 	match := func(a *fsm.Audited) bool { return in.match(a) && s.maySeeChanges(role, a.About.Kind) }

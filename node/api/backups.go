@@ -3,9 +3,12 @@ package api
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"tandem/cluster"
+	"tandem/fsm"
 	"tandem/node/api/client"
 )
 
@@ -29,5 +32,11 @@ func (s *server) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, e
 			panic(http.ErrAbortHandler)
 		}
 		s.log.Info("backup written", "index", m.Index, "state", m.State, "cdrs", m.CDRs, "transfers", m.Transfers)
+		// The client may hang up as soon as it has the seal. Below the feature level of alarms this is refused.
+		noting, cancel := context.WithTimeout(context.WithoutCancel(ctx.Context()), 5*time.Second)
+		defer cancel()
+		if _, err := s.cfg.Proposer.Propose(noting, cluster.PriorityStart, "", &fsm.BackupTaken{}); err != nil {
+			s.log.Warn("time of the backup not recorded", "err", err)
+		}
 	}}, nil
 }

@@ -14,6 +14,7 @@ import (
 	"tandem/fsm"
 	"tandem/node/alarm"
 	"tandem/node/api/client"
+	"tandem/node/monitor"
 )
 
 func (s *server) addCluster(api huma.API) {
@@ -70,8 +71,8 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 			}
 		}
 	}
-	out.Alarms = s.alarms(ctx)
-	critical := slices.ContainsFunc(out.Alarms, func(a client.Alarm) bool { return a.Severity == alarm.Critical.String() })
+	seen := s.findings(ctx)
+	critical := slices.ContainsFunc(seen, func(a alarm.Alarm) bool { return a.Severity == alarm.Critical })
 	switch {
 	case st.Leader == "" || out.VotersUp <= out.Voters/2:
 		out.Health = client.NoQuorum
@@ -81,7 +82,7 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 		out.Health = client.Healthy
 	}
 	// A voter may answer and be of no use, as with a full disk. The alarm of any node knows that.
-	if !slices.ContainsFunc(out.Alarms, func(a client.Alarm) bool { return a.Kind == string(alarm.Quorum) }) {
+	if !slices.ContainsFunc(seen, func(a alarm.Alarm) bool { return a.Kind == alarm.Quorum }) {
 		out.Survives = max(out.VotersUp-stalled-out.Voters/2-1, 0)
 	}
 	if s.cfg.Certificates != nil {
@@ -100,24 +101,10 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 		out.At, out.Level, out.Accounts, out.Tables, out.Blocked = timeOf(st.At()), st.Level(), n.Accounts, n.RateTables, n.BlacklistEntries
 		out.Gateways, out.CDRs, out.Transfers = n.MappingGateways+n.RoutingGateways, n.CDRs, n.Transfers
 		noteOwners(&out, st)
+		out.Alarms = slices.DeleteFunc(monitor.Current(st, seen, s.logTime(st)), func(a client.Alarm) bool { return !a.Gone.IsZero() })
 	})
 	answer.Body = out
 	return answer, nil
-}
-
-// alarms returns what is wrong as all nodes see it.
-func (s *server) alarms(ctx context.Context) []client.Alarm {
-	out := []client.Alarm{}
-	if s.cfg.Alarms == nil {
-		return out
-	}
-	for _, a := range s.cfg.Alarms(ctx) {
-		out = append(out, client.Alarm{State: client.AlarmPending, Symptom: client.Symptom{
-			Severity: a.Severity.String(), Kind: string(a.Kind), Subject: a.Subject, Text: a.Text,
-			Meaning: a.Meaning, Next: a.Next, Since: client.Time{Time: a.Since.UTC()}, Nodes: a.Nodes,
-		}})
-	}
-	return out
 }
 
 // noteOwners adds what operators want to know of who owns what: whatever is not

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"strconv"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -104,6 +105,19 @@ func (p *Paging) after() (string, error) {
 		return "", badField("query.cursor", p.Cursor, "is no cursor of this API")
 	}
 	return string(b), nil
+}
+
+// number is after for lists in the order of a number; 0: the first page.
+func (p *Paging) number() (uint64, error) {
+	after, err := p.after()
+	if after == "" {
+		return 0, err
+	}
+	n, err := strconv.ParseUint(after, 10, 64)
+	if err != nil {
+		return 0, badField("query.cursor", p.Cursor, "is no cursor of this list")
+	}
+	return n, nil
 }
 
 // Keyed is what a mutation takes that may be repeated.

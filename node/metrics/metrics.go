@@ -138,6 +138,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	if c.from.State != nil {
 		s.state(c.from.State)
+		s.alarms()
 	}
 	if c.from.Cluster != nil {
 		s.cluster(c.from.Cluster.Status(), c.from.Cluster.Counters())

@@ -11,6 +11,14 @@ const (
 
 	// Alarm is 1 for each thing that is wrong as this node sees it: what the status shows.
 	Alarm = "tandem_alarm"
+	// Alarms is the cluster's alarms that are not closed.
+	Alarms = "tandem_cluster_alarms"
+	// AlarmMessagesFailing is the messages about alarms whose last attempt has failed.
+	AlarmMessagesFailing = "tandem_alarm_messages_failing"
+	// AlarmMessagesTotal counts those that were delivered, or dropped to make room.
+	AlarmMessagesTotal = "tandem_alarm_messages_total"
+	// AlarmSymptomsDroppedTotal counts reports of symptoms for which the state had no room.
+	AlarmSymptomsDroppedTotal = "tandem_alarm_symptoms_dropped_total"
 
 	// CallsActive is the calls that this node serves, in whatever state.
 	CallsActive = "tandem_calls_active"
@@ -202,6 +210,10 @@ func all() []metric {
 		{BuildInfo, "1, with the version of the build and of Go.", gauge, []string{"version", "go"}},
 
 		{Alarm, "1 for each thing that is wrong as this node sees it.", gauge, []string{"kind", "subject", "severity"}},
+		{Alarms, "Alarms of the cluster that are not closed.", gauge, []string{"severity", "state"}},
+		{AlarmMessagesFailing, "Messages about alarms whose last attempt has failed.", gauge, nil},
+		{AlarmMessagesTotal, "Messages about alarms that were delivered, or dropped to make room.", counter, []string{"result"}},
+		{AlarmSymptomsDroppedTotal, "Reports of symptoms for which the state had no room.", counter, nil},
 
 		{CallsActive, "Calls that this node serves.", gauge, nil},
 		{CallsPending, "INVITEs that wait for their first commit.", gauge, nil},

@@ -33,7 +33,7 @@ const AlarmPending = "pending"
 // Alarm is the symptoms of one carrier, node or customer. The main one is embedded.
 type Alarm struct {
 	ID    uint64 `json:"id,omitempty" doc:"Absent while it is pending"`
-	State string `json:"state" enum:"pending,open,acknowledged,silenced,closed" doc:"pending: nodes see it, but it is too young or there is no quorum to record it"`
+	State string `json:"state" enum:"pending,open,acknowledged,silenced,closed" doc:"pending: nodes see it, but it is too young, its rule excludes it, or there is no quorum to record it"`
 	Group string `json:"group" doc:"What all its symptoms are about" example:"carrier telco"`
 	Symptom
 	Others []Symptom `json:"others,omitempty" nullable:"false" doc:"Its other symptoms"`
@@ -80,7 +80,7 @@ type AlarmUpdate struct {
 
 // ExternalAlarm is an alarm that another system raises.
 type ExternalAlarm struct {
-	Subject  string `json:"subject" minLength:"1" maxLength:"64" doc:"One subject has one alarm: raising it again updates that" example:"ups-1"`
+	Subject  string `json:"subject" pattern:"^[A-Za-z0-9._-]+$" maxLength:"64" doc:"One subject has one alarm: raising it again updates that" example:"ups-1"`
 	Text     string `json:"text" minLength:"1" maxLength:"256" example:"runs on battery"`
 	Severity string `json:"severity,omitempty" enum:"critical,major,minor,warning" doc:"Default: major"`
 	Next     string `json:"next,omitempty" maxLength:"256" doc:"What to do"`

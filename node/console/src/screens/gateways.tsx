@@ -27,7 +27,9 @@ export function Load({ of }: { of: { live: number; max_calls?: number } }) {
 }
 
 function State({ of, routing }: { of: Gateway; routing: boolean }) {
-  const alarm = useStore(status)?.alarms.some((a) => a.kind === "gateway" && a.subject === of.id);
+  const alarm = useStore(status)
+    ?.alarms.flatMap((a) => [a, ...(a.others ?? [])])
+    .some((a) => !a.gone && a.kind === "gateway" && a.subject === of.id);
   if (of.disabled) return <Badge tone="plain">{t("Out of service")}</Badge>;
   if (routing && alarm) return <Badge tone="bad">{t("Down")}</Badge>;
   if (of.out_until && Date.parse(of.out_until) > Date.now()) return <Badge tone="warn">{of.out_reason}</Badge>;

@@ -5,6 +5,7 @@ import { t } from "../lib/text";
 import type { Content } from "../ui/layout";
 import { Profile, Sessions, Tokens, users } from "./access";
 import { accounts, phones } from "./accounts";
+import { Alarms, channels } from "./alarms";
 import { Audit } from "./audit";
 import { Blacklist } from "./blacklist";
 import { Calls } from "./calls";
@@ -38,6 +39,7 @@ function entity<T>(path: string, extras: Extras<T> = {}): Screen[] {
 export function menu(): [string, Screen[]][] {
   const traffic = [
     screen("/", t("Overview"), ownAgent() ? <AgentOverview /> : <Overview />, "GET /session"),
+    screen("/alarms", t("Alarms"), <Alarms />),
     screen("/calls", t("Live calls"), <Calls />, "GET /calls/search"),
     screen("/cdrs", t("Call records"), <CDRs />),
     screen("/simulator", t("Route simulator"), <Simulator />, "POST /routes/simulate"),
@@ -64,6 +66,7 @@ export function menu(): [string, Screen[]][] {
     screen("/params", t("Parameters"), <Parameters />),
     entity("/sinks", sinks),
     screen("/audit", t("Audit trail"), <Audit />),
+    entity("/channels", channels),
     entity("/users", users),
     screen("/sessions", t("Sessions"), <Sessions />),
     screen("/tokens", t("Tokens"), <Tokens />),

@@ -3,11 +3,12 @@ import { command, curl } from "../lib/export";
 import { to } from "../lib/route";
 import { isStaff } from "../lib/session";
 import { useStore } from "../lib/store";
-import { clock, count, delay, duration, label, percent, t } from "../lib/text";
-import type { Alarm, Member, Status, Traffic } from "../lib/types";
+import { count, delay, duration, percent, t } from "../lib/text";
+import type { Member, Status, Traffic } from "../lib/types";
 import { Badge, Card, Page, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
 import { Balance } from "./accounts";
+import { AlarmList } from "./alarms";
 import { Tolerance } from "./cluster";
 import { useOwnAccount } from "./portal";
 import { Causes, Charts, currenciesOf, Periods, qualityColumns, type Subject, sumOf, usePeriod, useTotals } from "./traffic";
@@ -29,7 +30,7 @@ export function Overview() {
           <Nodes down={cluster.down ?? []} />
         </Tolerance>
       )}
-      {cluster && cluster.alarms.length > 0 && <Alarms alarms={cluster.alarms} />}
+      {cluster && cluster.alarms.length > 0 && <AlarmList title={t("Needs attention")} alarms={cluster.alarms} />}
       {cluster?.cdrs === 0 && <FirstSteps />}
       {own && <Balance of={own} />}
       <Figures cluster={cluster} total={total} />
@@ -57,39 +58,6 @@ function Nodes({ down }: { down: string[] }) {
         {t("{0} calls", count(calls))}
       </Badge>
     ),
-  );
-}
-
-function Alarms({ alarms }: { alarms: Alarm[] }) {
-  const screens: Record<string, string> = {
-    gateway: "/gateways/routing",
-    registration: "/gateways/routing",
-    phone: "/phones",
-    balance: "/accounts",
-  };
-  return (
-    <Card title={t("Needs attention")}>
-      <Table
-        rows={alarms}
-        link={(a) => (screens[a.kind] ? to(screens[a.kind], { open: a.subject }) : to("/cluster"))}
-        columns={[
-          [t("Severity"), (a) => <Badge tone={a.severity === "critical" ? "bad" : "warn"}>{label(a.severity)}</Badge>],
-          [
-            t("What"),
-            (a) => (
-              <>
-                <b>{a.subject}</b> {a.text}
-                <br />
-                <small>{a.meaning}</small>
-              </>
-            ),
-            "wrap",
-          ],
-          [t("Next step"), (a) => a.next, "wrap"],
-          [t("Since"), (a) => clock(a.since)],
-        ]}
-      />
-    </Card>
   );
 }
 

@@ -1,0 +1,114 @@
+package sim_test
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tandem/billing"
+	"tandem/cmd/tandem/lab/load"
+	"tandem/fsm"
+	"tandem/node"
+	"tandem/node/mail/mailtest"
+)
+
+// mailServer starts an SMTP server that gets all alarms.
+func (x *exchange) mailServer() *mailtest.Server {
+	addr := netip.MustParseAddrPort("10.0.2.25:25")
+	l, err := x.Net.Host("mail", addr.Addr()).Start().Listen(addr)
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	x.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+	x.do(&fsm.Put{Record: &fsm.Channel{
+		ID: "noc", URL: "smtp+plain://" + addr.String(), From: "tandem@example.com", To: []string{"noc@example.com"}, Alarms: fsm.Warning,
+	}})
+	return mailtest.Serve(l, mailtest.Config{})
+}
+
+// TestCarrierDiesAtNight: with nothing but the ready rules, the death of a carrier with forty
+// gateways is one alarm and one mail, although the leader changes all the time, and it closes by itself.
+func TestCarrierDiesAtNight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		three := time.Now().Add(3 * time.Hour)
+		time.Sleep(time.Until(three) - time.Minute)
+		x := newExchange(t, 3)
+		smtp := x.mailServer()
+		defer smtp.Close()
+		x.provision(100 * billing.Unit)
+		addr := netip.MustParseAddrPort("10.0.2.3:5060")
+		x.do(&fsm.Put{Record: &fsm.Account{ID: "cheap", Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
+		for i := range 40 {
+			x.do(&fsm.Put{Record: &fsm.RoutingGateway{
+				ID: fmt.Sprint("cheap-", i), Account: "cheap", Prefixes: []string{fmt.Sprint(8610 + i)}, Addrs: []fsm.Addr{{IP: addr.Addr().As16(), Port: 5060}},
+			}})
+		}
+		host := x.Net.Host("cheap", addr.Addr())
+		serve := func(from, until time.Time) {
+			time.Sleep(time.Until(from))
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(time.Until(until), cancel)
+			vendor, err := load.NewCarrier(load.CarrierConfig{Listen: host.Start().ListenPacket, Addr: addr}) // its legs die with it, so they are not judged
+			if err == nil {
+				err = vendor.Run(ctx)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		go serve(time.Now(), three)
+		var back sync.WaitGroup
+		back.Go(func() { serve(three.Add(8*time.Minute), three.Add(12*time.Minute)) })
+		calls := load.CallersConfig{CPS: 0.5, Calls: 360, Talk: 20 * time.Second, Callee: func(n int) string { return fmt.Sprint(86100000000 + n) }}
+		report := x.traffic(calls, schedule(t, "130s transfer leader\n160s transfer leader\n5m transfer leader\n10m transfer leader"))
+		back.Wait()
+
+		if len(smtp.Inbox) != 1 || report.Answered != calls.Calls {
+			t.Fatalf("%d mails, %d calls answered", len(smtp.Inbox), report.Answered)
+		}
+		got := <-smtp.Inbox
+		t.Logf("%s\n%s", got.Header.Get("Date"), got.Text)
+		if !strings.HasSuffix(got.Subject, "does not answer (and 39 more)") || !strings.Contains(got.Text, "Next:  tandem gateway show cheap-") {
+			t.Errorf("mail %q", got.Subject)
+		}
+		for _, s := range x.nodes {
+			s.running().View(func(st *fsm.State) {
+				last := st.AlarmEvents(0, 1, func(*fsm.AlarmEvent) bool { return true })[0]
+				opened, closed := last.Alarm.Opened.Std().Sub(three), last.At.Std().Sub(three)
+				t.Logf("%s: opened after %v, %s after %v", last.Alarm.Cause.Group, opened, last.Change, closed)
+				if st.AlarmTotals().Events != 2 || last.Change != fsm.ChangeClosed || last.Alarm.Cause.Group != "carrier cheap" || opened > 2*time.Minute || closed < 8*time.Minute {
+					t.Errorf("%s: %+v, left: %+v", s.Host.Name(), st.AlarmTotals(), st.Symptoms())
+				}
+			})
+		}
+		x.finish()
+	})
+}
+
+// The death of the leader is one mail, from its successor. The loss of the quorum is another.
+func TestDeathsAreMailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, 4)
+		smtp := x.mailServer()
+		defer smtp.Close()
+		leader := x.Leader()
+		if err := x.Run(t.Context(), schedule(t, "10s kill leader for 120s\n85s kill leader for 45s")); err != nil {
+			t.Fatal(err)
+		}
+		if len(smtp.Inbox) != 2 {
+			t.Fatalf("%d mails", len(smtp.Inbox))
+		}
+		for _, want := range []string{"[critical] node " + leader + " is down", "has no quorum"} {
+			if got := <-smtp.Inbox; !strings.Contains(got.Subject, want) {
+				t.Errorf("want %q:\n%s", want, got.Text)
+			}
+		}
+		x.eventually("all nodes serve", (*node.Node).Serving)
+		x.finish()
+	})
+}

@@ -1,0 +1,186 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tandem/cmd/tandem/render"
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+func (a *app) alarmCommand() *cobra.Command {
+	return group("alarm", "What is wrong, who sees to it, and what was",
+		a.alarmList(), a.alarmShow(), a.alarmHistory(),
+		a.alarmSet("ack", fsm.AlarmAcknowledged, "Take an alarm on: no more reminders, but a message if it worsens"),
+		a.alarmSet("silence", fsm.AlarmSilenced, "Send no messages about an alarm for a while"),
+		a.alarmSet("reopen", fsm.AlarmOpen, "Take an acknowledgement or a silence back"),
+		a.alarmSet("close", fsm.AlarmClosed, "Close an alarm of another system, or one whose cause is gone"),
+		a.alarmRaise())
+}
+
+func (a *app) alarmList() *cobra.Command {
+	cmd := &cobra.Command{Use: "list", Short: "List the alarms that are not closed, the gravest first", Args: cobra.NoArgs}
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+		list, err := c.Alarms(ctx)
+		if err != nil {
+			return err
+		}
+		type A = client.Alarm
+		return render.List(a.printer(), list.Items, []render.Column[A]{
+			col("ID", func(x A) any { return strings.TrimPrefix(fmt.Sprint(x.ID), "0") }), // a pending one has none
+			col("SEVERITY", func(x A) any { return x.Severity }),
+			col("STATE", func(x A) any { return x.State }),
+			col("SINCE", func(x A) any { return x.Since }),
+			col("WHAT", func(x A) any { return x.Headline() }),
+			col("BY", func(x A) any { return x.By }),
+			col("NEXT", func(x A) any { return x.Next }),
+		})
+	})
+	return cmd
+}
+
+// aboutAlarm runs a command whose argument, if it has one, is the number of an alarm.
+func (a *app) aboutAlarm(run func(context.Context, *client.Client, uint64) error) func(*cobra.Command, []string) error {
+	return a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		if len(args) == 0 {
+			return run(ctx, c, 0)
+		}
+		number, err := strconv.ParseUint(args[0], 10, 64)
+		if err != nil {
+			return badUsage("%q: want the number of an alarm, as tandem alarm list shows it", args[0])
+		}
+		return run(ctx, c, number)
+	})
+}
+
+func (a *app) alarmShow() *cobra.Command {
+	cmd := &cobra.Command{Use: "show ID", Short: "Show one alarm with all its symptoms", Args: cobra.ExactArgs(1)}
+	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) error {
+		found, err := c.Alarm(ctx, number)
+		if err != nil {
+			return err
+		}
+		p := a.printer()
+		if p.Format == render.Table {
+			return a.say("%s", alarmText(p, &found, len(found.Others)))
+		}
+		return render.Object(p, found, []render.Column[client.Alarm]{
+			col("ID", func(x client.Alarm) any { return id(x.ID) }),
+			col("STATE", func(x client.Alarm) any { return x.State }),
+			col("WHAT", func(x client.Alarm) any { return x.Headline() }),
+		})
+	})
+	return cmd
+}
+
+// alarmText says what is wrong, since when, what it means and what to do, with at most so
+// many further symptoms.
+func alarmText(p render.Printer, a *client.Alarm, most int) string {
+	var b strings.Builder
+	paint := p.Warn
+	if a.Severity == fsm.Critical.String() {
+		paint = p.Bad
+	}
+	fmt.Fprintf(&b, "%s  %s   since %s\n", paint(fmt.Sprintf("%-8s", a.Severity)), a.Line(), p.Text(a.Since))
+	line := func(label, text string) {
+		if text != "" {
+			fmt.Fprintf(&b, "          %-6s %s\n", label+":", text)
+		}
+	}
+	for i, y := range a.Others {
+		if i == most {
+			line("also", fmt.Sprintf("%d more", len(a.Others)-i))
+			break
+		}
+		line("also", y.Line())
+	}
+	line("means", a.Meaning)
+	line("next", a.Next)
+	if a.ID != 0 {
+		state := fmt.Sprintf("%d, %s", a.ID, a.State)
+		if a.By != "" {
+			state += " by " + a.By
+		}
+		if !a.Until.IsZero() {
+			state += " until " + p.Text(a.Until)
+		}
+		line("alarm", state)
+	}
+	line("note", a.Note)
+	return b.String()
+}
+
+func (a *app) alarmHistory() *cobra.Command {
+	cmd := &cobra.Command{Use: "history [ID]", Short: "List the changes of alarms, newest first", Args: cobra.MaximumNArgs(1)}
+	since := cmd.Flags().String("since", "", "changes from then on: RFC 3339, a day (2026-11-21) or an age (24h)")
+	limit := cmd.Flags().Int("limit", 50, "most changes; 0: all")
+	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) (err error) {
+		q := client.AlarmQuery{Page: page(*limit), Alarm: number}
+		if q.Since, err = a.moment(*since, time.Now()); err != nil {
+			return badUsage("--since: %v", err)
+		}
+		items, err := collect(*limit, client.Each(ctx, q, c.AlarmEvents))
+		if err != nil {
+			return err
+		}
+		type E = client.AlarmEvent
+		return listing(a, items, *limit, []render.Column[E]{
+			col("AT", func(e E) any { return e.At }),
+			col("ALARM", func(e E) any { return id(e.Alarm.ID) }),
+			col("CHANGE", func(e E) any { return e.Change }),
+			col("SEVERITY", func(e E) any { return e.Alarm.Severity }),
+			col("WHAT", func(e E) any { return e.Alarm.Line() }),
+			col("BY", func(e E) any { return e.Alarm.By }),
+			col("NOTE", func(e E) any { return e.Alarm.Note }),
+		})
+	})
+	return cmd
+}
+
+func (a *app) alarmSet(verb string, state fsm.AlarmState, short string) *cobra.Command {
+	cmd := &cobra.Command{Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1)}
+	to := client.AlarmUpdate{State: state.String()}
+	cmd.Flags().StringVar(&to.Note, "note", "", "for colleagues and the history")
+	if state == fsm.AlarmSilenced {
+		cmd.Flags().DurationVar((*time.Duration)(&to.For), "for", time.Hour, "how long; at most 31 days")
+	}
+	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) error {
+		now, receipt, err := c.SetAlarm(ctx, number, to)
+		if err != nil {
+			return err
+		}
+		done := change{What: fmt.Sprintf("alarm %d is %s", number, now.State), Index: receipt.Index, Object: now}
+		if state == fsm.AlarmAcknowledged || state == fsm.AlarmSilenced {
+			done.Undo = fmt.Sprint("tandem alarm reopen ", number)
+		}
+		return a.changed(done)
+	})
+	return cmd
+}
+
+func (a *app) alarmRaise() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "raise SUBJECT TEXT", Short: "Raise an alarm for another system; it stays until it is closed", Args: cobra.ExactArgs(2),
+		Example: "  tandem alarm raise ups-1 'runs on battery' --severity critical",
+	}
+	var x client.ExternalAlarm
+	cmd.Flags().StringVar(&x.Severity, "severity", "major", "critical, major, minor or warning")
+	cmd.Flags().StringVar(&x.Next, "next", "", "what to do")
+	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+		x.Subject, x.Text = args[0], args[1]
+		made, receipt, err := c.RaiseAlarm(ctx, x)
+		if err != nil {
+			return err
+		}
+		return a.changed(change{
+			What: fmt.Sprintf("alarm %d is %s", made.ID, made.State), Index: receipt.Index, Undo: fmt.Sprint("tandem alarm close ", made.ID), Object: made,
+		})
+	})
+	return cmd
+}

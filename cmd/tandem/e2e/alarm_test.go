@@ -1,0 +1,140 @@
+//go:build e2e
+
+package e2e_test
+
+import (
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/node/api/client"
+	"tandem/node/mail/mailtest"
+	"tandem/node/webhook"
+)
+
+// An operator sets up mail in the console. A carrier dies; a mail and a signed webhook say so, the
+// latter at its second attempt. She takes the alarm on, and it closes when the carrier is back.
+func TestAlarmReachesTheOperator(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	smtp := mailtest.Serve(listener, mailtest.Config{})
+	defer smtp.Close()
+	hooked := make(chan client.Notification, 100)
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var n client.Notification
+		body, _ := io.ReadAll(r.Body)
+		if json.Unmarshal(body, &n) != nil || webhook.Verify("key", r.Header, body, time.Now()) != nil || n.Change == "opened" && n.Attempt == 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		hooked <- n
+	}))
+	defer hook.Close()
+
+	d := newDesk(t, "100")
+	l := d.lab
+	queriesAnswer := l.prometheus()
+	d.create("Channels", "ID", "noc", "URL", "smtp+plain://"+listener.Addr().String(), "From", "tandem@example.com", "To", "noc@example.com")
+	d.click("Send a test")
+	d.sees("has accepted the test message")
+	d.picture("alarms channel")
+	if got := arrival(t, smtp.Inbox); !strings.Contains(got.Subject, "tested by olga") {
+		t.Errorf("test mail %q", got.Subject)
+	}
+	l.must("channel", "set", "noc", "--delay", "1s")
+	l.must("channel", "create", "hook", "--url", hook.URL, "--password", "key", "--delay", "1s", "--send-closed")
+	within(t, time.Minute, "the ready rules", func() (bool, string) {
+		_, stderr, code := l.command("alarm-rule", "show", "gateway")
+		return code == 0, stderr
+	})
+	l.must("alarm-rule", "set", "gateway", "--for", "0", "--clear-after", "1s", "--channels", "noc,hook", "--subjects", "reserve")
+	l.must("param", "set", "SS_SIP_OPTIONS_CHECK_PERIOD", "5")
+	l.must("param", "set", "SIP_OPTIONS_MISSES", "1")
+	l.must("gateway", "create", "reserve", "--role", "routing", "--account", "carrier", "--addresses", net.JoinHostPort(otherVendor, strconv.Itoa(vendorPort)))
+
+	if got := arrival(t, smtp.Inbox); got.Subject != "[critical] gateway reserve does not answer" {
+		t.Errorf("mail %q", got.Subject)
+	}
+	d.open("Alarms", "Screen")
+	d.click("Undelivered")
+	d.sees("hook")
+	d.picture("alarms undelivered")
+	d.click("Not closed", "Acknowledge")
+	d.fill("Note", "ticket 4711")
+	d.click("Confirm")
+	d.sees("Acknowledged")
+	d.picture("alarms list")
+	d.click("Critical")
+	d.sees("Symptoms", "olga: ticket 4711")
+	d.picture("alarms one")
+	if status := l.must("status"); !strings.Contains(status, "acknowledged by olga") {
+		t.Errorf("status:\n%s", status)
+	}
+
+	d.answerAt(otherVendor)
+	if opened, closed := arrival(t, hooked), arrival(t, hooked); opened.Attempt != 2 || closed.Change != "closed" || len(smtp.Inbox) > 0 {
+		t.Errorf("webhooks %+v, %+v; %d more mails", opened, closed, len(smtp.Inbox))
+	}
+	queriesAnswer()
+}
+
+func arrival[T any](t *testing.T, from <-chan T) (got T) {
+	t.Helper()
+	select {
+	case got = <-from:
+	case <-time.After(time.Minute):
+		t.Fatalf("no %T within a minute", got)
+	}
+	return got
+}
+
+// prometheus has a real one scrape the nodes. The function that it returns checks that each
+// panel of our boards gets data.
+func (l *lab) prometheus() (queriesAnswer func()) {
+	t, deploy := l.t, filepath.Join("..", "..", "..", "deploy")
+	promtool := func(args ...string) string {
+		out, err := exec.Command("promtool", args...).CombinedOutput()
+		if err != nil {
+			t.Errorf("promtool %q: %v\n%s", args, err, out)
+		}
+		return string(out)
+	}
+	promtool("test", "rules", filepath.Join(deploy, "prometheus", "rules_test.yml"))
+	const address = "127.0.0.90:9090"
+	l.file("prometheus.yml", "scrape_configs: [{job_name: tandem, scrape_interval: 2s, authorization: {credentials: %q}, static_configs: [{targets: ['%s']}]}]",
+		l.token, strings.Join(l.addrs(), "', '"))
+	server := exec.CommandContext(t.Context(), "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", "--web.listen-address="+address)
+	server.Dir = l.dir
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = server.Wait() }) // it was killed
+	return func() {
+		variables := strings.NewReplacer("$job", "tandem", "$__rate_interval", "1m")
+		for _, name := range []string{"cluster.json", "traffic.json"} {
+			var board struct {
+				Panels []struct{ Targets []struct{ Expr string } }
+			}
+			text, err := os.ReadFile(filepath.Join(deploy, "grafana", name))
+			if err != nil || json.Unmarshal(text, &board) != nil || len(board.Panels) == 0 {
+				t.Fatalf("%s has no panels: %v", name, err)
+			}
+			for _, panel := range board.Panels {
+				if query := variables.Replace(panel.Targets[0].Expr); !strings.Contains(promtool("query", "instant", "http://"+address, query), "=>") {
+					t.Errorf("%s: no data for %s", name, query)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package fsm_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"tandem/fsm"
+)
+
+// reportSymptoms reads "symptoms gateway/a -gateway/b group=telco severity=major": a is present, b is not.
+func reportSymptoms(_ *story, w words) fsm.Body {
+	b := &fsm.ReportSymptoms{}
+	for _, word := range strings.Fields(w.line) {
+		kind, subject, ok := strings.Cut(strings.TrimPrefix(word, "-"), "/")
+		switch k := (fsm.SymptomKey{Kind: kind, Subject: subject}); {
+		case ok && word[0] == '-':
+			b.Absent = append(b.Absent, k)
+		case ok:
+			b.Present = append(b.Present, fsm.Symptom{
+				SymptomKey: k, Group: w.text("group", "telco"), Secondary: w.has("secondary"), Severity: fsm.SeverityNamed(w.text("severity", "")),
+			})
+		}
+	}
+	return b
+}
+
+// showAlarms prints the alarms, and the messages that have not arrived.
+func showAlarms(p *story, _ words) string {
+	var b strings.Builder
+	for _, a := range p.state.Alarms() {
+		fmt.Fprintf(&b, "alarm %d %s, %s %s/%s, symptoms: %d\n", a.ID, a.State, a.Cause.Severity, a.Cause.Kind, a.Cause.Subject, len(p.state.SymptomsOf(&a)))
+	}
+	for _, d := range p.state.Deliveries(0, fsm.MaxPage) {
+		fmt.Fprintf(&b, "message %d to %s: alarm %d %s, attempts: %d, due %s", d.ID, d.Channel, d.Event.Alarm.ID, d.Event.Change, d.Attempts, p.since(d.Due))
+		if p.state.NextDeliveries(p.now)[d.Channel].ID == d.ID {
+			b.WriteString(", is next")
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
+}
+
+func showAlarmHistory(p *story, _ words) (out string) {
+	for _, e := range p.state.AlarmEvents(0, fsm.MaxPage, func(*fsm.AlarmEvent) bool { return true }) {
+		out = fmt.Sprintf("%s alarm %d %s: %s/%s\n", p.since(e.At), e.Alarm.ID, e.Change, e.Alarm.Cause.Kind, e.Alarm.Cause.Subject) + out
+	}
+	return out
+}
+
+func TestAlarmsAreBounded(t *testing.T) {
+	s := fsm.New(fsm.Config{})
+	apply := func(b fsm.Body) fsm.Result {
+		return s.Apply(s.Index()+1, fsm.Entry{At: 1, Commands: []fsm.Command{{Body: b}}}).Results[0]
+	}
+	if r := apply(&fsm.BackupTaken{}); r.Code != fsm.Unsupported {
+		t.Errorf("below the feature level: %v", r.Code)
+	}
+	apply(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+	apply(&fsm.Put{Record: &fsm.Channel{ID: "hook", URL: "https://example.com", Alarms: fsm.Major, SendClosed: true}})
+	for range 5001 {
+		apply(&fsm.SetAlarm{ID: apply(&fsm.RaiseAlarm{Subject: "ups", Text: "fails"}).Count, State: fsm.AlarmClosed})
+	}
+	events, messages := s.AlarmEvents(0, 20_000, func(*fsm.AlarmEvent) bool { return true }), s.Deliveries(0, 20_000)
+	if len(events) != 10_000 || len(messages) != 10_000 || s.AlarmTotals().DroppedDeliveries != 2 {
+		t.Errorf("%d events, %d messages, %+v", len(events), len(messages), s.AlarmTotals())
+	}
+	for i := range 201 {
+		if r := apply(&fsm.RaiseAlarm{Subject: fmt.Sprint(i), Text: "fails"}); (r.Code == fsm.Full) != (i == 200) {
+			t.Fatalf("external alarm %d: %v", i, r.Code)
+		}
+	}
+	for _, step := range []struct {
+		severity fsm.Severity
+		want     int
+	}{{fsm.Warning, 3600}, {fsm.Critical, 4000}} {
+		var flood fsm.ReportSymptoms
+		for i := range 4000 {
+			k := fsm.SymptomKey{Kind: step.severity.String(), Subject: fmt.Sprint(i)}
+			flood.Present = append(flood.Present, fsm.Symptom{SymptomKey: k, Group: k.Subject, Severity: step.severity})
+		}
+		if apply(&flood); len(s.Symptoms()) != step.want || s.AlarmTotals().DroppedSymptoms == 0 {
+			t.Errorf("%s: %d symptoms, %+v", step.severity, len(s.Symptoms()), s.AlarmTotals())
+		}
+	}
+}
+
+// Whatever nodes and operators say, in whatever order, the state's invariants hold, and all
+// alarms close once their symptoms are gone.
+func TestAlarmsInAnyOrder(t *testing.T) {
+	lines := []string{
+		"+20s", "+3m", "symptoms", "symptoms a/x", "symptoms a/x a/x severity=minor group=g", "symptoms b/x severity=major", "symptoms b/y secondary",
+		"symptoms -a/x", "symptoms -b/x -b/y", "symptoms -a/x a/x group=h", "set alarm-rule a for=1m remind=1m", "set alarm-rule a for=10m",
+		"alarm closed id=1", "alarm closed id=2", "alarm acknowledged id=1", "alarm silenced id=1 for=2m", "alarm open id=1",
+		"deliver id=1 attempt=1", "deliver id=1 done error=x", "deliver id=2 done", "redeliver c discard",
+	}
+	rapid.Check(t, func(r *rapid.T) {
+		p := newStory(t)
+		p.run("node n1 inc=1 level=8")
+		p.run("level to=8")
+		p.run("set channel c url=https://example.com alarms=major send_closed=true")
+		for _, line := range append(rapid.SliceOfN(rapid.SampledFrom(lines), 30, 60).Draw(r, "lines"), "symptoms -a/x -b/x -b/y", "+3m", "symptoms") {
+			p.run(line)
+		}
+		if p.state.Level() < 8 || len(p.state.Alarms())+len(p.state.Symptoms()) > 0 || p.state.AlarmsDue(p.now) {
+			r.Fatalf("left: %s", p.run("alarms"))
+		}
+	})
+}

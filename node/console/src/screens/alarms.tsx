@@ -1,0 +1,236 @@
+// Where operators see what is wrong, take it on, and check that messages about it arrive.
+import { ask, change, transferTimeout } from "../lib/api";
+import { pace, useGet, useList, usePages } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { child, to, useRoute } from "../lib/route";
+import { may } from "../lib/session";
+import { clock, label, t } from "../lib/text";
+import type { Alarm, AlarmEvent, Channel, ChannelTest, Delivery, Symptom } from "../lib/types";
+import { Failure, Task, toast } from "../ui/feedback";
+import { Action, Input } from "../ui/form";
+import { Badge, Card, Drawer, Facts, Page, Tabs } from "../ui/layout";
+import { type Column, Table } from "../ui/table";
+import { type Extras, Ref } from "./entities";
+
+export function Alarms() {
+  const { open } = useRoute().query;
+  const { data, error } = useList<Alarm>("/alarms", {}, pace.live);
+  const links = [
+    ["/alarm-rules", t("Rules")],
+    ["/channels", t("Channels")],
+  ].map(
+    ([path, title]) =>
+      may(`GET ${path}`) && (
+        <a class="button" href={to(path)}>
+          {title}
+        </a>
+      ),
+  );
+  return (
+    <Page title={t("Alarms")} actions={links} command={command("alarm list")} curl={curl("/alarms")}>
+      <Failure error={error} />
+      <Tabs
+        tabs={[
+          { name: "now", title: t("Not closed"), content: <AlarmList alarms={data?.items} /> },
+          { name: "history", title: t("History"), content: <History /> },
+          may("GET /deliveries") && { name: "undelivered", title: t("Undelivered"), content: <Undelivered /> },
+        ]}
+      />
+      {open && <Details key={open} id={open} />}
+    </Page>
+  );
+}
+
+const subjects: [RegExp, string][] = [
+  [/^(gateway|registration|quality|egress-.*)$/, "/gateways/routing"],
+  [/^(no-ack|ingress-.*)$/, "/gateways/mapping"],
+  [/^(balance|loss|spend|call-duration)$/, "/accounts"],
+  [/^phone$/, "/phones"],
+  [/^undelivered$/, "/channels"],
+];
+
+const severity = (y: Symptom) => (
+  <Badge tone={y.severity === "critical" ? "bad" : y.severity === "warning" ? "plain" : "warn"}>{label(y.severity)}</Badge>
+);
+
+const sentence = (y: Symptom) => (
+  <>
+    <b>
+      <Ref path={subjects.find(([kinds]) => kinds.test(y.kind))?.[1] ?? ""} id={y.subject} />
+    </b>{" "}
+    {y.text}
+  </>
+);
+
+const symptomColumns = (): Column<Symptom & Partial<Alarm>>[] => [
+  [t("Severity"), (y) => (y.gone ? <Badge tone="good">{t("Good again")}</Badge> : severity(y))],
+  [
+    t("What"),
+    (y) => (
+      <>
+        {sentence(y)} {y.others && <i>{t("and {0} more", y.others.length)}</i>}
+        <br />
+        <small>{y.meaning}</small>
+      </>
+    ),
+    "wrap",
+  ],
+  [t("Next step"), (y) => y.next, "wrap"],
+  [t("Since"), (y) => clock(y.since)],
+];
+
+export function AlarmList({ alarms, title }: { alarms?: Alarm[]; title?: string }) {
+  const state = (a: Alarm) => (
+    <>
+      {label(a.state)} <small>{a.by}</small>
+    </>
+  );
+  return (
+    <Card title={title}>
+      <Table<Alarm>
+        rows={alarms}
+        empty={t("Nothing is wrong.")}
+        link={(a) => to("/alarms", { open: a.id })}
+        columns={[
+          ...symptomColumns(),
+          [t("State"), state],
+          ["", (a) => a.state === "open" && <Move alarm={a} state="acknowledged" title={t("Acknowledge")} />, "number"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+/** Move is the button that gives an alarm another state. */
+function Move({ alarm, state, title }: { alarm: Alarm; state: Alarm["state"]; title: string }) {
+  return (
+    <Action
+      title={title}
+      subject={alarm.group}
+      needs="POST /alarms/{id}/state"
+      run={({ note, hours = "0" }, key) =>
+        change("POST", `/alarms/${alarm.id}/state`, { key, body: { state, note, for: Math.round(+hours * 3600) } })
+      }
+    >
+      {state === "silenced" && <Input name="hours" title={t("For how many hours")} type="number" value="1" max={744} required />}
+      <Input name="note" title={t("Note")} />
+    </Action>
+  );
+}
+
+function Details({ id }: { id: string }) {
+  const { data: a, error } = useGet<Alarm>(child("/alarms", id));
+  const actions = a && a.state !== "closed" && (
+    <>
+      {a.state === "open" ? (
+        <Move alarm={a} state="acknowledged" title={t("Acknowledge")} />
+      ) : (
+        <Move alarm={a} state="open" title={t("Reopen")} />
+      )}
+      <Move alarm={a} state="silenced" title={t("Silence")} />
+      {(a.gone || a.kind === "external") && <Move alarm={a} state="closed" title={t("Close alarm")} />}
+    </>
+  );
+  return (
+    <Drawer title={`${t("Alarm")} ${id} · ${a?.group ?? ""}`} actions={actions}>
+      <Failure error={error} />
+      {a && (
+        <>
+          <Facts
+            of={[
+              [t("State"), label(a.state)],
+              [t("Until"), clock(a.until ?? a.closed)],
+              [t("By"), a.by],
+              [t("Note"), a.note],
+              [t("Rule"), a.kind !== "external" && <Ref path="/alarm-rules" id={a.kind} />],
+              [t("Seen by"), a.nodes.join(", ")],
+            ]}
+          />
+          <Card title={t("Symptoms")}>
+            <Table<Symptom & Partial<Alarm>>
+              rows={[{ ...a, others: undefined }, ...(a.others ?? [])]}
+              columns={symptomColumns()}
+            />
+          </Card>
+          <History alarm={a.id} />
+        </>
+      )}
+    </Drawer>
+  );
+}
+
+function History({ alarm }: { alarm?: number }) {
+  return (
+    <Card title={alarm ? t("History") : undefined}>
+      <Table
+        list={usePages<AlarmEvent>("/alarm-events", { alarm }, 50)}
+        link={alarm ? undefined : (e) => to("/alarms", { tab: "history", open: e.alarm.id })}
+        columns={[
+          [t("Time"), (e) => clock(e.at)],
+          !alarm && [t("Alarm"), (e) => `${e.alarm.id} · ${e.alarm.group}`],
+          [t("Change"), (e) => label(e.change)],
+          [t("Severity"), (e) => severity(e.alarm)],
+          [t("What"), (e) => sentence(e.alarm), "wrap"],
+          [t("By"), (e) => [e.alarm.by, e.alarm.note].filter(Boolean).join(": "), "wrap"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Undelivered() {
+  const actions = ({ channel, error }: Delivery) =>
+    error && (
+      <>
+        <Action
+          title={t("Retry all")}
+          subject={channel}
+          needs="POST /channels/{id}/retry"
+          run={(_, key) => change("POST", `${child("/channels", channel)}/retry`, { key })}
+        />{" "}
+        <Action
+          title={t("Discard all")}
+          subject={channel}
+          danger
+          needs="DELETE /channels/{id}/deliveries"
+          run={(_, key) => change("DELETE", `${child("/channels", channel)}/deliveries`, { key })}
+        />
+      </>
+    );
+  return (
+    <Card>
+      <Table
+        list={usePages<Delivery>("/deliveries")}
+        empty={t("All messages have arrived.")}
+        columns={[
+          [t("Time"), (d) => clock(d.at)],
+          [t("Channel"), (d) => <Ref path="/channels" id={d.channel} />],
+          [
+            t("What"),
+            (d) => (
+              <>
+                {label(d.change)}: {sentence(d.alarm)}
+                <br />
+                <small>{d.error}</small>
+              </>
+            ),
+            "wrap",
+          ],
+          [t("Tries"), (d) => d.attempts, "number"],
+          [t("Next try"), (d) => (d.due ? clock(d.due) : <Badge tone="bad">{t("Given up")}</Badge>)],
+          ["", actions, "number"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+async function test(c: Channel) {
+  const { node, error } = await ask<ChannelTest>("POST", `${child("/channels", c.id)}/test`, { timeout: transferTimeout });
+  if (error) throw new Error(`${node}: ${error}`);
+  toast(t("The server has accepted the test message from {0}.", node));
+}
+
+export const channels: Extras<Channel> = {
+  actions: (c) => may("POST /channels/{id}/test") && <Task title={t("Send a test")} run={() => test(c)} />,
+};

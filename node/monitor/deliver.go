@@ -1,0 +1,127 @@
+package monitor
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/node/alarm"
+	"tandem/node/api/client"
+	"tandem/node/channel"
+)
+
+// deliver sends the messages that are due. Each channel has its own goroutine, so a server
+// that hangs delays no other.
+func (m *Monitor) deliver(ctx context.Context, senders *sync.WaitGroup, st *cluster.Status) {
+	var due map[string]fsm.Delivery
+	now := m.cfg.Node.LogTime()
+	m.cfg.Node.View(func(s *fsm.State) { due = s.NextDeliveries(now) })
+	for name := range due {
+		m.occupy(senders, name, func() {
+			if err := m.drain(ctx, st, name); err != nil && ctx.Err() == nil {
+				m.cfg.Logger.Warn("alarm not delivered", "channel", name, "err", err)
+			}
+		})
+	}
+}
+
+// occupy runs send in a goroutine, unless one is at work for the channel.
+func (m *Monitor) occupy(senders *sync.WaitGroup, name string, send func()) {
+	if _, busy := m.sending.LoadOrStore(name, true); !busy {
+		senders.Go(func() {
+			defer m.sending.Delete(name)
+			send()
+		})
+	}
+}
+
+// drain sends the due messages of a channel, up to the first failure.
+func (m *Monitor) drain(ctx context.Context, st *cluster.Status, name string) error {
+	for {
+		var d fsm.Delivery
+		now := m.cfg.Node.LogTime()
+		if m.cfg.Node.View(func(s *fsm.State) { d = s.NextDeliveries(now)[name] }); d.ID == 0 {
+			return nil
+		}
+		if err := m.attempt(ctx, st, &d); err != nil {
+			return err
+		}
+	}
+}
+
+func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *fsm.Delivery) error {
+	n := client.Notification{
+		// A restored cluster gives the same numbers out again, but not at the same times.
+		ID:      fmt.Sprintf("alarm-%d-%d", d.ID, d.Event.At),
+		Attempt: d.Attempts + 1, Change: d.Event.Change.String(), At: timeOf(d.Event.At), Cluster: st.ClusterID, Node: st.ID,
+	}
+	if err := m.commit(ctx, &fsm.Deliver{ID: d.ID, Attempt: n.Attempt}); err != nil {
+		return err
+	}
+	var c fsm.Channel
+	m.cfg.Node.View(func(s *fsm.State) { // after the commit, so that it has all changes that this message covers
+		c, _ = s.Channel(d.Channel)
+		if n.Alarm = Find(s, d.Event.Alarm.ID); n.Alarm.ID == 0 {
+			n.Alarm = ShowEvent(&d.Event).Alarm
+		}
+	})
+	outcome := &fsm.Deliver{ID: d.ID, Attempt: n.Attempt, Done: true}
+	failed := m.cfg.Notify(ctx, &c, &n)
+	if failed != nil {
+		outcome.Error = channel.Reason(failed)
+	}
+	if err := m.commit(ctx, outcome); err != nil {
+		return err
+	}
+	return failed
+}
+
+// isolationPatience is how long a node is without a leader before it says so, and the pause
+// between its attempts.
+const isolationPatience = 30 * time.Second
+
+// isolation is one period without a leader.
+type isolation struct {
+	since    time.Time
+	attempts uint32
+	notified sync.Map // names of the channels that have accepted the message
+}
+
+// reportIsolation sends the one alarm that cannot be committed first: that nothing can be.
+// Each node that is left does so, to the channels of its last state.
+func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, st *cluster.Status, lost *isolation) {
+	if time.Since(lost.since) < time.Duration(lost.attempts+1)*isolationPatience {
+		return
+	}
+	lost.attempts++
+	found := alarm.Alarm{
+		Kind: alarm.Lease, Subject: st.ID, Severity: alarm.Critical, Text: "has no quorum", Since: lost.since, Nodes: []string{st.ID},
+		Meaning: "it takes no new calls; unless it alone is cut off, no node does", Next: "tandem status on each node; bring the missing ones back",
+	}
+	var symptoms []fsm.Symptom
+	var channels []fsm.Channel
+	m.cfg.Node.View(func(s *fsm.State) {
+		symptoms, _ = checked(s, []alarm.Alarm{found}, fsm.Time(time.Now().UnixMicro()))
+		channels = s.Subscribers(symptoms)
+	})
+	for _, c := range channels {
+		n := client.Notification{
+			ID: fmt.Sprintf("quorum-%s-%s-%d", st.ID, c.ID, lost.since.UnixMicro()), Attempt: lost.attempts, Change: fsm.ChangeOpened.String(),
+			At: client.Time{Time: lost.since.UTC()}, Cluster: st.ClusterID, Node: st.ID,
+			Alarm: client.Alarm{State: client.AlarmPending, Group: "node " + st.ID, Symptom: showSymptom(symptoms[0])},
+		}
+		m.occupy(senders, c.ID, func() {
+			if _, done := lost.notified.Load(c.ID); done {
+				return
+			}
+			if err := m.cfg.Notify(ctx, &c, &n); err != nil {
+				m.cfg.Logger.Warn("alarm not delivered", "channel", c.ID, "err", err)
+				return
+			}
+			lost.notified.Store(c.ID, true)
+		})
+	}
+}

@@ -1,0 +1,116 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/alarm"
+)
+
+// scope says which symptoms are one alarm.
+type scope uint8
+
+const (
+	alone      scope = iota // each subject of each rule has its own
+	ofCarrier               // the subject is a routing gateway
+	ofCustomer              // the subject is a mapping gateway
+	ofNode
+	ofRule // all subjects of the rule together
+)
+
+// checkScopes are those of the checks that do not stand alone.
+var checkScopes = map[alarm.Kind]scope{
+	alarm.Gateway: ofCarrier, alarm.Registration: ofCarrier, alarm.Quality: ofCarrier, alarm.NoACK: ofCustomer, alarm.Phone: ofRule,
+	alarm.Node: ofNode, alarm.Lease: ofNode, alarm.Disk: ofNode, alarm.Clock: ofNode, alarm.Records: ofNode,
+	alarm.State: ofRule, alarm.Overload: ofRule, alarm.Ports: ofRule, alarm.Reaper: ofRule, alarm.Certificate: ofRule,
+}
+
+// aftermath is for how long after the start of an outage new symptoms are blamed on it. It is
+// limited so that a gateway that stays dead for weeks hides nothing.
+const aftermath = 30 * time.Minute
+
+// grouped bounds the present symptoms of each rule and gives each its group.
+func grouped(s *fsm.State, present, recorded []fsm.Symptom, now fsm.Time) []fsm.Symptom {
+	was := byKey(recorded)
+	present = bounded(present, was)
+	for i := range present {
+		present[i].Group = ownGroup(s, &present[i])
+	}
+	outages := slices.DeleteFunc(slices.Concat(recorded, present), func(y fsm.Symptom) bool {
+		return y.Subject == others || now.Sub(y.Since) > aftermath
+	})
+	for i := range present {
+		y := &present[i]
+		if old := was[y.SymptomKey]; old.Confirmed {
+			y.Group, y.Secondary = old.Group, old.Secondary
+			continue
+		}
+		for _, kind := range causesOf(s, y) {
+			if j := slices.IndexFunc(outages, func(o fsm.Symptom) bool { return o.Kind == string(kind) }); j >= 0 {
+				y.Group, y.Secondary = outages[j].Group, true
+				break
+			}
+		}
+	}
+	return present
+}
+
+// causesOf returns the kinds of outages that a symptom usually follows from.
+func causesOf(s *fsm.State, y *fsm.Symptom) []alarm.Kind {
+	rule, _ := s.AlarmRule(y.Kind)
+	switch kind := alarm.Kind(y.Kind); {
+	case kind == alarm.Quorum:
+		return []alarm.Kind{alarm.Node, alarm.Lease}
+	case metrics[rule.Metric].followsCarrier, kind == alarm.Gateway && y.Subject == others:
+		return []alarm.Kind{alarm.Gateway}
+	}
+	return nil
+}
+
+func ownGroup(s *fsm.State, y *fsm.Symptom) string {
+	rule, _ := s.AlarmRule(y.Kind)
+	group := y.Kind + " " + y.Subject
+	switch cmp.Or(metrics[rule.Metric].scope, checkScopes[alarm.Kind(y.Kind)]) {
+	case ofCarrier:
+		g, _ := s.RoutingGateway(y.Subject)
+		group = "carrier " + cmp.Or(g.Account, y.Subject)
+	case ofCustomer:
+		g, _ := s.MappingGateway(y.Subject)
+		group = "customer " + cmp.Or(g.Account, y.Subject)
+	case ofNode:
+		group = "node " + y.Subject
+	case ofRule:
+		group = y.Kind
+	}
+	return fsm.SymptomText(group)
+}
+
+// bounded sums up what a rule finds beyond maxSubjects. Symptoms that are recorded keep their
+// place, or their alarms would close although nothing is mended.
+func bounded(present []fsm.Symptom, recorded map[fsm.SymptomKey]fsm.Symptom) (out []fsm.Symptom) {
+	var old, fresh []fsm.Symptom
+	for _, y := range present {
+		if _, there := recorded[y.SymptomKey]; there {
+			old = append(old, y)
+		} else {
+			fresh = append(fresh, y)
+		}
+	}
+	count, rest := map[string]int{}, map[string]int{} // by kind: symptoms, and the place of their sum in out
+	for _, y := range append(old, fresh...) {
+		switch count[y.Kind]++; {
+		case count[y.Kind] <= maxSubjects:
+			out = append(out, y)
+		case count[y.Kind] == maxSubjects+1:
+			rest[y.Kind], y.Subject, y.Text = len(out), others, "such as "+y.Subject+", which "+y.Text
+			out = append(out, y)
+		}
+	}
+	for kind, i := range rest {
+		out[i].Text = fsm.SymptomText(fmt.Sprintf("(%d more) %s", count[kind]-maxSubjects, out[i].Text))
+	}
+	return out
+}

@@ -1,0 +1,86 @@
+package monitor
+
+import (
+	"sync"
+	"time"
+
+	"github.com/prometheus/procfs"
+)
+
+// Gauges are the metrics that a node measures of itself, by name.
+type Gauges map[string]float64
+
+// Host measures a node and its machine. What cannot be read is left out.
+type Host struct {
+	Proc           string                                 // where procfs is mounted; empty: nowhere
+	Room           func() (free, total uint64, err error) // of the data directory; may be nil
+	Unsettled      func() int                             // calls in the outbox; may be nil
+	RefusedSignIns func() uint64
+
+	mu   sync.Mutex // guards last
+	last counters
+}
+
+// counters only grow, so that two readings give rates.
+type counters struct {
+	at         time.Time
+	busy, idle float64 // CPU seconds
+	signIns    uint64
+	links      procfs.NetDev
+}
+
+// Gauges returns the present values. Rates are those since the call before.
+func (h *Host) Gauges() Gauges {
+	g, now := Gauges{}, counters{at: time.Now(), signIns: h.RefusedSignIns()}
+	if proc, err := procfs.NewFS(h.Proc); err == nil {
+		if stat, err := proc.Stat(); err == nil {
+			c := stat.CPUTotal
+			now.busy, now.idle = c.User+c.Nice+c.System+c.IRQ+c.SoftIRQ+c.Steal, c.Idle+c.Iowait
+		}
+		if m, err := proc.Meminfo(); err == nil && m.MemTotal != nil && m.MemAvailable != nil {
+			g["memory"] = used(*m.MemAvailable, *m.MemTotal)
+		}
+		now.links, _ = proc.NetDev() // none, then
+	}
+	if h.Room != nil {
+		if free, total, err := h.Room(); err == nil {
+			g["disk-usage"] = used(free, total)
+		}
+	}
+	if h.Unsettled != nil {
+		g["pending-cdrs"] = float64(h.Unsettled())
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.last.at.IsZero() && now.at.After(h.last.at) {
+		g.addRates(&h.last, &now)
+	}
+	h.last = now
+	return g
+}
+
+func (g Gauges) addRates(before, now *counters) {
+	perSecond := func(before, after uint64, seconds float64) float64 {
+		return float64(after-min(before, after)) / seconds
+	}
+	seconds := now.at.Sub(before.at).Seconds()
+	g["sign-ins"] = 60 * perSecond(before.signIns, now.signIns, seconds)
+	if busy, idle := now.busy-before.busy, now.idle-before.idle; busy+idle > 0 {
+		g["cpu"] = 100 * busy / (busy + idle)
+	}
+	// The busiest interface counts: a sum would have the packets of bonds and VLANs twice.
+	const megabit = 1e6 / 8
+	for name, is := range now.links {
+		if was, ok := before.links[name]; ok && name != "lo" {
+			g["rx-packets"] = max(g["rx-packets"], perSecond(was.RxPackets, is.RxPackets, seconds))
+			g["tx-packets"] = max(g["tx-packets"], perSecond(was.TxPackets, is.TxPackets, seconds))
+			g["rx-bandwidth"] = max(g["rx-bandwidth"], perSecond(was.RxBytes, is.RxBytes, seconds)/megabit)
+			g["tx-bandwidth"] = max(g["tx-bandwidth"], perSecond(was.TxBytes, is.TxBytes, seconds)/megabit)
+		}
+	}
+}
+
+// used returns a percentage.
+func used(free, total uint64) float64 {
+	return 100 * float64(total-min(free, total)) / float64(max(total, 1))
+}

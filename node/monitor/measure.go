@@ -1,0 +1,218 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/node/stats"
+)
+
+// measure returns the values of a metric by subject. A subject with too few calls has none.
+type measure func(context.Context, *survey, *fsm.AlarmRule) (map[string]float64, error)
+
+// wholeCluster is the subject of what is not about a part of it.
+const wholeCluster = "cluster"
+
+// survey is one round of measurements. What several rules need is read once.
+type survey struct {
+	*Config
+	status  *cluster.Status
+	now     fsm.Time
+	traffic map[span]map[string]*stats.Totals
+	gauges  map[string]Gauges
+	live    *liveCalls
+}
+
+type span struct {
+	by     stats.Dimension
+	window time.Duration
+}
+
+// liveCalls sums up the answered calls of this moment.
+type liveCalls struct {
+	count   map[stats.Dimension]map[string]float64
+	longest map[string]float64 // minutes, by account
+}
+
+func newSurvey(cfg *Config, st *cluster.Status, now fsm.Time) *survey {
+	return &survey{Config: cfg, status: st, now: now, traffic: map[span]map[string]*stats.Totals{}}
+}
+
+// ended returns the calls of a window that ends with the last whole minute.
+func (v *survey) ended(ctx context.Context, by stats.Dimension, window time.Duration) (_ map[string]*stats.Totals, err error) {
+	if v.Stats.Behind() {
+		return nil, errors.New("this node's statistics are still being counted")
+	}
+	k := span{by, window}
+	if v.traffic[k] == nil {
+		to := fsm.Time(v.now.Std().Truncate(time.Minute).UnixMicro())
+		v.traffic[k], err = v.Stats.Sum(ctx, stats.Query{From: to.Add(-window), To: to, By: by})
+	}
+	return v.traffic[k], err
+}
+
+func (v *survey) talking() *liveCalls {
+	if v.live != nil {
+		return v.live
+	}
+	in, out, longest := map[string]float64{}, map[string]float64{}, map[string]float64{}
+	v.Node.View(func(s *fsm.State) {
+		s.EachCall(func(c *fsm.Call) {
+			if c.Answered != 0 {
+				in[c.Ingress]++
+				out[c.Candidates[c.Candidate].Gateway]++
+				longest[c.Account] = max(longest[c.Account], v.now.Sub(c.Answered).Minutes())
+			}
+		})
+	})
+	v.live = &liveCalls{map[stats.Dimension]map[string]float64{stats.Ingress: in, stats.Gateway: out}, longest}
+	return v.live
+}
+
+func asr(t *stats.Totals) (sum float64, calls int64) {
+	return 100 * float64(t[stats.Answered]), t[stats.Attempts]
+}
+func acd(t *stats.Totals) (sum float64, calls int64) {
+	return float64(t[stats.Talk]) / 1000, t[stats.Answered]
+}
+func pdd(t *stats.Totals) (sum float64, calls int64) {
+	return float64(t[stats.Delay]) / 1000, t[stats.Rung]
+}
+
+// failures are what NER lacks to 100 percent.
+func failures(t *stats.Totals) (sum float64, calls int64) {
+	return 100 * float64(t[stats.Attempts]-t[stats.Answered]-t[stats.Declined]), t[stats.Attempts]
+}
+
+// ratio measures a mean over the calls of the window.
+func ratio(by stats.Dimension, of func(*stats.Totals) (sum float64, calls int64)) measure {
+	return func(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+		traffic, err := v.ended(ctx, by, r.Window)
+		values := map[string]float64{}
+		for name, c := range traffic {
+			if sum, calls := of(c); calls >= int64(r.MinCalls) {
+				values[name] = sum / float64(calls)
+			}
+		}
+		return values, err
+	}
+}
+
+// drop is by what share the calls at once have fallen, if there were enough before.
+func drop(now, before, least float64) float64 {
+	if before < least {
+		return 0
+	}
+	return 1 - now/before
+}
+
+// rise is by what share they have risen. A gateway that was idle counts as having had the least.
+func rise(now, before, least float64) float64 { return now/max(before, least) - 1 }
+
+// swing compares the answered calls of this moment with their mean number in the window, in
+// percent. That mean follows from the CDRs, so a new leader knows it at once.
+func swing(by stats.Dimension, share func(now, before, least float64) float64) measure {
+	return func(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+		traffic, err := v.ended(ctx, by, r.Window)
+		if err != nil {
+			return nil, err
+		}
+		live, values := v.talking().count[by], map[string]float64{}
+		for name, now := range live {
+			values[name] = 100 * share(now, 0, float64(r.MinCalls))
+		}
+		for name, t := range traffic {
+			values[name] = 100 * share(live[name], float64(t[stats.Talk])/float64(r.Window.Milliseconds()), float64(r.MinCalls))
+		}
+		return values, nil
+	}
+}
+
+func longestCalls(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+	return v.talking().longest, nil
+}
+
+func spending(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+	traffic, err := v.ended(ctx, stats.Customer, r.Window)
+	values := map[string]float64{}
+	for account, c := range traffic {
+		values[account] = float64(c[stats.Charge]) / float64(billing.Unit)
+	}
+	return values, err
+}
+
+func illegalCalls(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+	traffic, err := v.ended(ctx, stats.All, r.Window)
+	values := map[string]float64{}
+	for _, t := range traffic {
+		values[wholeCluster] += float64(t[stats.Unauthorised])
+	}
+	return values, err
+}
+
+// gauge is a metric that each node measures itself.
+func gauge(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+	if v.gauges == nil {
+		v.gauges = v.Gauges(ctx)
+	}
+	values := map[string]float64{}
+	for node, gauges := range v.gauges {
+		values[node] = gauges[r.Metric]
+	}
+	return values, nil
+}
+
+func replicaLag(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+	values := map[string]float64{}
+	for _, p := range v.status.Peers {
+		values[p.ID] = float64(p.Lag)
+	}
+	return values, nil
+}
+
+// inState measures by the state alone.
+func (v *survey) inState(count func(s *fsm.State, values map[string]float64)) (map[string]float64, error) {
+	values := map[string]float64{}
+	v.Node.View(func(s *fsm.State) { count(s, values) })
+	return values, nil
+}
+
+// restarts finds the nodes that were back too soon for the check of absent ones.
+func restarts(_ context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+	return v.inState(func(s *fsm.State, values map[string]float64) {
+		for _, m := range s.Members() {
+			if m.Up && m.Since != m.Joined && v.now.Sub(m.Since) < r.Window {
+				values[string(m.Node)] = 1
+			}
+		}
+	})
+}
+
+// addressesAway leaves out the nodes that an operator has drained.
+func addressesAway(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+	return v.inState(func(s *fsm.State, values map[string]float64) {
+		for _, a := range s.Addresses() {
+			if home, ok := s.Member(a.Home); ok && !home.Draining && a.Owner != a.Home {
+				values[string(a.Home)]++
+			}
+		}
+	})
+}
+
+func backupAge(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+	return v.inState(func(s *fsm.State, values map[string]float64) {
+		values[wholeCluster] = v.now.Sub(s.AlarmTotals().Backup).Hours()
+	})
+}
+
+func undelivered(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+	return v.inState(func(s *fsm.State, values map[string]float64) {
+		for channel, count := range s.FailedDeliveries() {
+			values[channel] = float64(count)
+		}
+	})
+}

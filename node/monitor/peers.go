@@ -1,0 +1,125 @@
+package monitor
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"tandem/cluster"
+	"tandem/cluster/wire"
+	"tandem/node/alarm"
+)
+
+const (
+	rpcChecks = "node.alarms"
+	rpcGauges = "node.gauges"
+	// peerWait bounds the wait for a peer: the status has to come at once.
+	peerWait = time.Second
+	// maxFindings and maxFindingText bound a peer's answer.
+	maxFindings    = 1000
+	maxFindingText = 1024
+)
+
+// Peers asks all nodes what they see, and answers for this one. It needs no leader.
+type Peers struct {
+	cluster *cluster.Cluster
+	list    *alarm.List
+	host    *Host
+}
+
+// NewPeers makes a node's findings and gauges known to the others.
+func NewPeers(c *cluster.Cluster, list *alarm.List, host *Host) *Peers {
+	c.HandleAll(rpcChecks, func(context.Context, string, []byte) ([]byte, error) {
+		all, out := list.All(), wire.Encoder(nil)
+		wire.Slice(out, &all, maxFindings, finding)
+		return out.Buffer(), out.Err()
+	})
+	c.HandleAll(rpcGauges, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(host.Gauges()) })
+	return &Peers{c, list, host}
+}
+
+// Alarms returns what the checks of all reachable nodes have found.
+func (p *Peers) Alarms(ctx context.Context) []alarm.Alarm {
+	st := p.cluster.Status()
+	lists := [][]alarm.Alarm{p.list.All()}
+	p.ask(ctx, &st, rpcChecks, func(peer string, answer []byte, err error) {
+		var found []alarm.Alarm
+		if err == nil {
+			found, err = findingsOf(peer, answer)
+		}
+		if err != nil {
+			found = []alarm.Alarm{{
+				Kind: alarm.Node, Subject: peer, Severity: alarm.Warning, Text: "does not say what is wrong with it: " + err.Error(),
+				Meaning: "this list may lack something", Next: "tandem raft peers", Since: time.Now(), Nodes: []string{st.ID},
+			}}
+		}
+		lists = append(lists, found)
+	})
+	return alarm.Merge(lists...)
+}
+
+// Gauges returns those of all reachable nodes, by node.
+func (p *Peers) Gauges(ctx context.Context) map[string]Gauges {
+	st := p.cluster.Status()
+	all := map[string]Gauges{st.ID: p.host.Gauges()}
+	p.ask(ctx, &st, rpcGauges, func(peer string, answer []byte, err error) {
+		var g Gauges
+		if err == nil && json.Unmarshal(answer, &g) == nil {
+			all[peer] = g
+		}
+	})
+	return all
+}
+
+// ask calls all other living nodes at once, and passes their answers on in the order of their names.
+func (p *Peers) ask(ctx context.Context, st *cluster.Status, rpc string, each func(peer string, answer []byte, err error)) {
+	ctx, cancel := context.WithTimeout(ctx, peerWait)
+	defer cancel()
+	type reply struct {
+		answer []byte
+		err    error
+	}
+	replies := map[string]*reply{}
+	var calls sync.WaitGroup
+	for _, m := range st.Members {
+		if m.ID != st.ID && m.Alive {
+			r := new(reply)
+			replies[m.ID] = r
+			calls.Go(func() { r.answer, r.err = p.cluster.Call(ctx, m.ID, rpc, nil) })
+		}
+	}
+	calls.Wait()
+	for _, peer := range slices.Sorted(maps.Keys(replies)) {
+		each(peer, replies[peer].answer, replies[peer].err)
+	}
+}
+
+// findingsOf decodes a peer's answer. It goes into the log and into mail, so a peer speaks only
+// for itself and only of checks that exist.
+func findingsOf(peer string, answer []byte) (found []alarm.Alarm, _ error) {
+	in := wire.Decoder(answer)
+	wire.Slice(in, &found, maxFindings, finding)
+	for i := range found {
+		a := &found[i]
+		if a.Nodes = []string{peer}; a.Severity != alarm.Critical {
+			a.Severity = alarm.Warning // which was 2 in programs with only two severities
+		}
+	}
+	return slices.DeleteFunc(found, func(a alarm.Alarm) bool { return !a.Kind.Known() }), in.Finish()
+}
+
+func finding(c *wire.Codec, a *alarm.Alarm) {
+	text := func(c *wire.Codec, s *string) { c.String(s, maxFindingText) }
+	wire.Text(c, &a.Kind, maxFindingText)
+	for _, s := range []*string{&a.Subject, &a.Text, &a.Meaning, &a.Next} {
+		text(c, s)
+	}
+	wire.Enum(c, &a.Severity, alarm.Warning)
+	since := a.Since.UnixNano()
+	c.Int(&since)
+	a.Since = time.Unix(0, since)
+	wire.Slice(c, &a.Nodes, maxFindings, text)
+}

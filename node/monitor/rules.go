@@ -1,0 +1,222 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/fsm"
+	"tandem/fsm/schema"
+	"tandem/node/alarm"
+	"tandem/node/stats"
+)
+
+// What holds for a rule that does not say otherwise.
+const (
+	defaultWindow   = 15 * time.Minute
+	defaultMinCalls = 20
+	hysteresis      = 0.1              // of the threshold
+	checkPatience   = 10 * time.Second // of the ready rules about checks
+)
+
+// metric is something that rules compare with a threshold, and the ready rule of its name.
+type metric struct {
+	measure        measure
+	scope          scope
+	low            bool // it is bad below the threshold, and not from it on
+	followsCarrier bool // it goes bad when a carrier dies
+
+	threshold uint32
+	patience  time.Duration
+	severity  fsm.Severity
+	disabled  bool // no threshold suits everybody
+
+	text, meaning, next string // text has a verb for the value
+}
+
+var metrics = map[string]metric{
+	"egress-asr": {
+		measure: ratio(stats.Gateway, asr), scope: ofCarrier, low: true, threshold: 15, patience: 5 * time.Minute, severity: fsm.Major,
+		text: "answers %.0f%% of its calls", meaning: "calls fail or go to dearer gateways", next: "tandem route quality NAME; then ask the carrier",
+	},
+	"egress-acd": {
+		measure: ratio(stats.Gateway, acd), scope: ofCarrier, low: true, threshold: 15, patience: 10 * time.Minute, severity: fsm.Minor,
+		text: "has calls of %.0f s on average", meaning: "people hang up early: poor voice, or false answers", next: "tandem route quality NAME; make a test call",
+	},
+	"egress-pdd": {
+		measure: ratio(stats.Gateway, pdd), scope: ofCarrier, threshold: 8, patience: 10 * time.Minute, severity: fsm.Minor,
+		text: "takes %.1f s to ring", meaning: "callers give up before it rings", next: "tandem route quality NAME; then ask the carrier",
+	},
+	"egress-failures": {
+		measure: ratio(stats.Gateway, failures), scope: ofCarrier, threshold: 50, patience: 5 * time.Minute, severity: fsm.Major,
+		text: "fails %.0f%% of its calls", meaning: "the fault is in the carrier's network, not with the callees", next: "tandem route quality NAME; then ask the carrier",
+	},
+	"egress-drop": {
+		measure: swing(stats.Gateway, drop), scope: ofCarrier, threshold: 80, patience: 3 * time.Minute, severity: fsm.Minor,
+		text: "has %.0f%% fewer calls than before", meaning: "its calls fail, or go elsewhere", next: "tandem gateway show NAME; tandem audit search --since 1h",
+	},
+	"egress-rise": {
+		measure: swing(stats.Gateway, rise), scope: ofCarrier, followsCarrier: true, threshold: 200, patience: 2 * time.Minute, severity: fsm.Warning,
+		text: "has %.0f%% more calls than before", meaning: "it carries the calls of another gateway, or fraud", next: "tandem route quality; tandem calls list",
+	},
+	"ingress-asr": {
+		measure: ratio(stats.Ingress, asr), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, patience: 5 * time.Minute, severity: fsm.Minor,
+		text: "has %.0f%% of its calls answered", meaning: "the customer is refused, or dials bad numbers", next: "look at the reasons: tandem cdr search --gateway NAME",
+	},
+	"ingress-acd": {
+		measure: ratio(stats.Ingress, acd), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, patience: 10 * time.Minute, severity: fsm.Warning,
+		text: "has calls of %.0f s on average", meaning: "a dialler, which carriers surcharge, or poor voice", next: "tandem cdr search --gateway NAME",
+	},
+	"ingress-drop": {
+		measure: swing(stats.Ingress, drop), scope: ofCustomer, followsCarrier: true, threshold: 80, patience: 3 * time.Minute, severity: fsm.Minor,
+		text: "has %.0f%% fewer calls than before", meaning: "the customer does not get through, or has gone elsewhere", next: "tandem cdr search --gateway NAME; then ask the customer",
+	},
+	"ingress-rise": {
+		measure: swing(stats.Ingress, rise), scope: ofCustomer, threshold: 200, patience: 2 * time.Minute, severity: fsm.Minor,
+		text: "has %.0f%% more calls than before", meaning: "a campaign, or somebody calls at the customer's expense", next: "tandem calls list; then ask the customer",
+	},
+	"call-duration": {
+		measure: longestCalls, threshold: 120, severity: fsm.Warning,
+		text: "has a call of %.0f minutes", meaning: "a call that was never hung up, or fraud, is being charged", next: "tandem calls list --account NAME",
+	},
+	"spend": {
+		measure: spending, threshold: 1000, severity: fsm.Major, disabled: true,
+		text: "has spent %.2f of its currency", meaning: "somebody may be calling at this customer's expense", next: "tandem cdr search --account NAME",
+	},
+	"illegal-calls": {
+		measure: illegalCalls, threshold: 1000, patience: 5 * time.Minute, severity: fsm.Warning,
+		text: "has refused %.0f unauthorised calls", meaning: "a scanner, a customer at a new address, or calls to forbidden numbers", next: "tandem cdr search --reason unknown-source",
+	},
+	"cpu": {
+		measure: gauge, scope: ofNode, threshold: 85, patience: 5 * time.Minute, severity: fsm.Major,
+		text: "uses %.0f%% of its CPUs", meaning: "voice may stutter, and it cannot take over from another node", next: "on NAME: top; add CPUs or nodes",
+	},
+	"memory": {
+		measure: gauge, scope: ofNode, threshold: 90, patience: 5 * time.Minute, severity: fsm.Major,
+		text: "uses %.0f%% of its memory", meaning: "the kernel may kill the node", next: "on NAME: top -o RES; add memory",
+	},
+	"disk-usage": {
+		measure: gauge, scope: ofNode, threshold: 85, patience: 5 * time.Minute, severity: fsm.Minor,
+		text: "uses %.0f%% of its disk", meaning: "when it is full, the other nodes have to take its calls over", next: "enlarge the disk of NAME, or keep CDRs for fewer days",
+	},
+	"rx-packets":   network("receives %.0f packets a second", 500_000),
+	"tx-packets":   network("sends %.0f packets a second", 500_000),
+	"rx-bandwidth": network("receives %.0f Mbit/s", 800),
+	"tx-bandwidth": network("sends %.0f Mbit/s", 800),
+	"sign-ins": {
+		measure: gauge, scope: ofRule, threshold: 10, patience: time.Minute, severity: fsm.Minor,
+		text: "refuses %.0f sign-ins a minute", meaning: "somebody is guessing passwords of the console", next: "tandem user list; close the API's port to the Internet",
+	},
+	"pending-cdrs": {
+		measure: gauge, scope: ofNode, threshold: 100, patience: time.Minute, severity: fsm.Major,
+		text: "has %.0f ended calls to settle", meaning: "their money stays reserved, and their CDRs are late", next: "tandem raft peers",
+	},
+	"replica-lag": {
+		measure: replicaLag, scope: ofNode, threshold: 10_000, patience: time.Minute, severity: fsm.Major,
+		text: "is %.0f entries behind the leader", meaning: "it is slow to take calls over", next: "tandem raft peers; look at the disk and the network of NAME",
+	},
+	"restart": {
+		measure: restarts, scope: ofNode, threshold: 1, patience: time.Minute, severity: fsm.Warning,
+		text: "has had at least %.0f restart", meaning: "unless that was planned, it has crashed or was cut off", next: "on NAME: journalctl -u tandem",
+	},
+	"failover": {
+		measure: addressesAway, scope: ofNode, threshold: 1, patience: 2 * time.Minute, severity: fsm.Minor,
+		text: "does not serve %.0f of its addresses", meaning: "another node carries its calls as well", next: "tandem members",
+	},
+	"backup-age": {
+		measure: backupAge, threshold: 48, severity: fsm.Minor,
+		text: "has had no backup for %.0f hours", meaning: "what was changed since would be lost with the cluster", next: "tandem backup create FILE",
+	},
+	"undelivered": {
+		measure: undelivered, threshold: 1, patience: 10 * time.Minute, severity: fsm.Major,
+		text: "has not accepted %.0f of its messages", meaning: "those who rely on this channel hear of no alarms", next: "tandem channel undelivered; tandem channel test NAME",
+	},
+}
+
+// network is a metric of a node's busiest interface. The thresholds are four fifths of a gigabit of G.711.
+func network(text string, threshold uint32) metric {
+	return metric{
+		measure: gauge, scope: ofNode, threshold: threshold, patience: 2 * time.Minute, severity: fsm.Minor,
+		text: text, meaning: "a flood, or more voice than the link carries", next: "on NAME: ip -s link; on a faster link raise this rule's threshold",
+	}
+}
+
+// ReadyRules returns the rules that every cluster has: one for each check and each metric.
+func ReadyRules() (rules []fsm.AlarmRule) {
+	for _, k := range alarm.Kinds() {
+		rules = append(rules, fsm.AlarmRule{ID: string(k.Kind), For: checkPatience})
+	}
+	for _, name := range slices.Sorted(maps.Keys(metrics)) {
+		m := metrics[name]
+		rules = append(rules, fsm.AlarmRule{ID: name, Metric: name, Threshold: m.threshold, For: m.patience, Severity: m.severity, Disabled: m.disabled})
+	}
+	return rules
+}
+
+// CheckRule finds what is wrong with a rule that Apply cannot know. The error is a [*schema.Error].
+func CheckRule(r *fsm.AlarmRule) error {
+	switch low, check := metrics[r.Metric].low, alarm.Kind(r.ID).Known(); {
+	case r.Metric == "" && !check:
+		return &schema.Error{Path: "metric", Err: fmt.Errorf("is required, since no built-in check is called %q", r.ID)}
+	case r.Metric != "" && check:
+		return &schema.Error{Path: "metric", Err: fmt.Errorf("%q is a built-in check: give your rule another name", r.ID)}
+	case r.ClearAt != 0 && (low && r.ClearAt < r.Threshold || !low && r.ClearAt > r.Threshold):
+		return &schema.Error{Path: "clear_at", Err: errors.New("lies on the bad side of the threshold")}
+	}
+	return nil
+}
+
+// judge returns the symptoms that a rule finds.
+func (v *survey) judge(ctx context.Context, r fsm.AlarmRule, recorded []fsm.Symptom) (found []fsm.Symptom, _ error) {
+	m := metrics[r.Metric]
+	r.Window, r.MinCalls = cmp.Or(r.Window, defaultWindow).Truncate(time.Minute), cmp.Or(r.MinCalls, defaultMinCalls)
+	values, err := m.measure(ctx, v, &r)
+	alarming := map[string]bool{}
+	for _, y := range recorded {
+		if y.Kind == r.ID {
+			alarming[y.Subject] = y.Confirmed
+		}
+	}
+	for _, subject := range slices.Sorted(maps.Keys(values)) {
+		if subject == "" || !r.Watches(subject) || !m.bad(&r, values[subject], alarming[subject]) {
+			continue
+		}
+		text := fmt.Sprintf(m.text, values[subject])
+		if r.Threshold > 1 {
+			text += fmt.Sprintf(" (threshold %d)", r.Threshold)
+		}
+		found = append(found, ruled(&r, fsm.Symptom{
+			SymptomKey: fsm.SymptomKey{Kind: r.ID, Subject: subject}, Severity: m.severity, Text: text, Meaning: m.meaning, Next: m.next,
+		}))
+	}
+	return found, err
+}
+
+// bad compares a value with the threshold or, once it has caused an alarm, with the level that clears it.
+func (m *metric) bad(r *fsm.AlarmRule, value float64, alarming bool) bool {
+	limit, margin := float64(r.Threshold), -hysteresis
+	if m.low {
+		margin = hysteresis
+	}
+	if alarming {
+		limit = cmp.Or(float64(r.ClearAt), limit+limit*margin)
+	}
+	return m.low == (value < limit)
+}
+
+// ruled gives a symptom what its rule says, and makes its texts fit for the state.
+func ruled(r *fsm.AlarmRule, y fsm.Symptom) fsm.Symptom {
+	y.Severity = cmp.Or(r.Severity, y.Severity)
+	if r.Metric != "" || r.Next != "" {
+		y.Next = strings.ReplaceAll(cmp.Or(r.Next, y.Next), "NAME", y.Subject)
+	}
+	for _, text := range []*string{&y.Subject, &y.Text, &y.Meaning, &y.Next} {
+		*text = fsm.SymptomText(*text)
+	}
+	return y
+}

@@ -1,0 +1,105 @@
+package monitor
+
+import (
+	"cmp"
+	"slices"
+
+	"tandem/fsm"
+	"tandem/node/alarm"
+	"tandem/node/api/client"
+)
+
+// Current returns the alarms that are not closed, the gravest first: those of the state, brought
+// up to date by what the nodes' checks see at this moment. What they see and the state lacks is
+// pending. So the list is right also without a quorum, when the state stands still.
+func Current(s *fsm.State, seen []alarm.Alarm, now fsm.Time) []client.Alarm {
+	recorded := s.Symptoms()
+	// What is critical makes the cluster degraded, and no rule hides the reason for that.
+	wanted, critical := checked(s, seen, now)
+	symptoms := byKey(grouped(s, append(wanted, critical...), recorded, now))
+	cutOff := slices.ContainsFunc(seen, func(a alarm.Alarm) bool { return a.Kind == alarm.Lease })
+	for _, y := range recorded {
+		if fresh, ok := symptoms[y.SymptomKey]; ok {
+			fresh.Since = y.Since
+			symptoms[y.SymptomKey] = fresh
+		} else if y.Confirmed {
+			if alarm.Kind(y.Kind).Known() && !cutOff {
+				y.Gone = cmp.Or(y.Gone, now)
+			}
+			symptoms[y.SymptomKey] = y
+		}
+	}
+	groups := map[string][]fsm.Symptom{}
+	for _, y := range symptoms {
+		groups[y.Group] = append(groups[y.Group], y)
+	}
+	out := []client.Alarm{}
+	for _, a := range s.Alarms() {
+		out = append(out, show(&a, groups[a.Cause.Group]))
+		delete(groups, a.Cause.Group)
+	}
+	for _, pending := range groups {
+		out = append(out, show(&fsm.Alarm{Cause: pending[0]}, pending))
+	}
+	slices.SortFunc(out, func(a, b client.Alarm) int {
+		return cmp.Or(a.Gone.Compare(b.Gone.Time), cmp.Compare(fsm.SeverityNamed(a.Severity), fsm.SeverityNamed(b.Severity)),
+			a.Since.Compare(b.Since.Time), cmp.Compare(a.Group, b.Group))
+	})
+	return out
+}
+
+// Find returns an alarm as the state has it, also a closed one while it is in the history.
+// Otherwise it returns the zero alarm.
+func Find(s *fsm.State, id uint64) client.Alarm {
+	for _, a := range s.Alarms() {
+		if a.ID == id {
+			return show(&a, s.SymptomsOf(&a))
+		}
+	}
+	if last := s.AlarmEvents(0, 1, func(e *fsm.AlarmEvent) bool { return e.Alarm.ID == id }); len(last) > 0 {
+		return ShowEvent(&last[0]).Alarm
+	}
+	return client.Alarm{}
+}
+
+// ShowEvent returns a change of an alarm as the API shows it.
+func ShowEvent(e *fsm.AlarmEvent) client.AlarmEvent {
+	out := client.AlarmEvent{Seq: e.Seq, At: timeOf(e.At), Change: e.Change.String(), Alarm: show(&e.Alarm, nil)}
+	if e.Change == fsm.ChangeClosed {
+		out.Alarm.Closed = out.At
+	}
+	return out
+}
+
+func show(a *fsm.Alarm, symptoms []fsm.Symptom) client.Alarm {
+	out := client.Alarm{
+		ID: a.ID, State: a.State.String(), Group: a.Cause.Group, Symptom: showSymptom(a.Cause),
+		Opened: timeOf(a.Opened), Until: timeOf(a.Until), By: a.By, Note: a.Note,
+	}
+	if a.ID == 0 {
+		out.State = client.AlarmPending
+	}
+	slices.SortFunc(symptoms, fsm.Symptom.Compare)
+	for i, y := range symptoms {
+		if i == 0 {
+			out.Symptom = showSymptom(y)
+		} else {
+			out.Others = append(out.Others, showSymptom(y))
+		}
+	}
+	return out
+}
+
+func showSymptom(y fsm.Symptom) client.Symptom {
+	return client.Symptom{
+		Severity: y.Severity.String(), Kind: y.Kind, Subject: y.Subject, Text: y.Text, Meaning: y.Meaning, Next: y.Next,
+		Since: timeOf(y.Since), Gone: timeOf(y.Gone), Nodes: append([]string{}, y.Nodes...),
+	}
+}
+
+func timeOf(t fsm.Time) client.Time {
+	if t == 0 {
+		return client.Time{}
+	}
+	return client.Time{Time: t.Std()}
+}
