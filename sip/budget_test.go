@@ -187,9 +187,11 @@ func TestNoRoom(t *testing.T) {
 	if len(out.sent) != 1 || e.shards[0].queue.len() != 0 {
 		t.Fatalf("%d answers, %d requests wait", len(out.sent), e.shards[0].queue.len())
 	}
-	if m, err := parse(out.sent[0]); err != nil || m.res.Status != 503 || m.res.Headers.Get("Retry-After") != overloadRetry {
-		t.Errorf("answer %q", out.sent[0])
+	m, err := parse(out.sent[0])
+	if err != nil || m.res.Status != 503 || m.res.Headers.Get("Retry-After") != overloadRetry {
+		t.Fatalf("answer %q", out.sent[0])
 	}
+	send(ACK, ";tag="+m.res.ToTag) // is not queued
 	send(INVITE, ";tag=b")
 	send(BYE, ";tag=b")
 	send(OPTIONS, "")

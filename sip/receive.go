@@ -44,6 +44,10 @@ func (e *Endpoint) receive(from arrival, raw []byte) {
 	if e.cfg.Trace != nil {
 		e.cfg.Trace(false, from.peer, raw)
 	}
+	if bytes.HasPrefix(raw, []byte("ACK ")) && bytes.Contains(raw, []byte(";tag="+shedTag)) {
+		e.stats.RequestsIn.add(ACK)
+		return
+	}
 	var sum uint64
 	if from.conn == nil && !bytes.HasPrefix(raw, []byte("SIP/2.0 ")) {
 		sum = e.repeats.sum(src, raw)
@@ -92,12 +96,7 @@ func (e *Endpoint) request(req *Request, from arrival, known bool) {
 	}
 	s := e.shard(req.CallID)
 	if req.opens() && (s.queue.len() >= newCallBound(known) || known && !e.room(req, from)) {
-		// In the reader and without a transaction, or the refusals would fill the queue
-		// that they are to relieve.
-		e.stats.Refused.add(503)
-		if out, ok := e.refuse(req, from, 503, Header{"Retry-After", overloadRetry}); ok {
-			e.transmit(out)
-		}
+		e.shed(req, from)
 		return
 	}
 	req.arrived(from.peer)
@@ -112,6 +111,21 @@ func (e *Endpoint) request(req *Request, from arrival, known bool) {
 
 func (e *Endpoint) room(req *Request, from arrival) bool {
 	return e.cfg.Room == nil || req.Method != INVITE || e.cfg.Room(from.peer.Addr, req, int(e.queued.Load()))
+}
+
+// shedTag begins the To-tag of a refusal for want of time. Its ACK is known by it and
+// not even parsed.
+const shedTag = "no.room."
+
+// shed refuses a request in the reader and without a transaction, or the refusals would fill
+// the queue that they are to relieve.
+func (e *Endpoint) shed(req *Request, from arrival) {
+	e.stats.Refused.add(503)
+	req.ToTag = shedTag + stableTag(req)
+	req.To += ";tag=" + req.ToTag
+	if out, ok := e.refuse(req, from, 503, Header{"Retry-After", overloadRetry}); ok {
+		e.transmit(out)
+	}
 }
 
 // overloadRetry is the Retry-After, in seconds, of calls refused for want of time:

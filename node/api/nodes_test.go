@@ -91,7 +91,7 @@ func TestRaiseLevel(t *testing.T) {
 		t.Error(err)
 	}
 	_, _, err := w.admin.RaiseLevel(t.Context(), fsm.Level+1)
-	if p := wants(t, err, http.StatusConflict, "unsupported"); p.Hint == "" {
+	if p := wants(t, err, http.StatusConflict, "conflict"); p.Hint == "" {
 		t.Errorf("problem %+v", p)
 	}
 	if s, _, err := w.admin.TransferLeadership(t.Context()); err != nil || s.Leader != "n2" {
