@@ -10,6 +10,7 @@ func (s *Session) Vacate(side Side) {
 	defer s.mu.Unlock()
 	l := &s.legs[side]
 	l.vacant, l.known, l.remote, l.secure, l.tones.queue = true, false, Remote{}, nil, nil
+	s.legs[side.Other()].splice.on = true
 }
 
 // Bridge names the session, by its SessionConfig.ID, whose party takes the vacant side. Packets

@@ -31,29 +31,28 @@ func (s *Session) Play(to Side, p Playback) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.legs[to].playback = next; next != nil {
+		s.legs[to].splice.on = true
 		s.relay.players.Go(func() { s.play(to, next) })
 	}
 }
 
-// play sends a playback as an RTP stream of its own, so that the other side's stream goes on
-// untouched afterwards. Its SSRC is new each time, also on a failover target: SRTP must never
-// use an index twice.
+// play sends a playback as an RTP stream of its own. Its SSRC is new each time, also on a failover
+// target: SRTP must never use an index twice.
 func (s *Session) play(to Side, p *Playback) {
 	ticker := time.NewTicker(streamPtime)
 	defer ticker.Stop()
-	ssrc, sequence, marker := rand.Uint32(), uint16(rand.N(1<<14)), byte(0x80)
+	ssrc := rand.Uint32()
 	muLaw := strings.EqualFold(p.Codec, "PCMU")
 	b := make([]byte, 0, rtpHeader+streamSamples+srtpOverhead)
 	for frame := 0; ; {
 		due := int(time.Since(p.Start) / streamPtime)
 		for frame = max(frame, due-maxCatchUp); frame <= due; frame++ {
-			b = binary.BigEndian.AppendUint16(append(b[:0], 0x80, marker|p.Payload), sequence)
+			b = binary.BigEndian.AppendUint16(append(b[:0], 0x80, p.Payload), uint16(frame))
 			b = binary.BigEndian.AppendUint32(b, uint32(frame*streamSamples))
 			b = p.Sound.appendFrame(binary.BigEndian.AppendUint32(b, ssrc), frame, muLaw)
 			if !s.sendFrame(to, p, b, frame) {
 				return
 			}
-			sequence, marker = sequence+1, 0
 		}
 		select {
 		case <-s.relay.closing:
@@ -74,8 +73,10 @@ func (s *Session) sendFrame(side Side, p *Playback, b []byte, frame int) bool {
 	switch direction := l.remote.Direction; {
 	case !playing || !l.reachable() || !to.IsValid() || direction == SendOnly || direction == Inactive:
 		b = nil
-	case l.secure != nil: // not by seal: the stored counters stay those of the other side's stream
-		b = plainOf(l.secure.out.EncryptRTP(b, b, nil))
+	default:
+		if l.splice.number(b); l.secure != nil { // not by seal: the stored counters stay those of the other side's stream
+			b = plainOf(l.secure.out.EncryptRTP(b, b, nil))
+		}
 	}
 	s.mu.Unlock()
 	if b != nil {

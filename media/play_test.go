@@ -24,6 +24,8 @@ func (p *peer) next() []byte {
 func TestPlayJoinsLateAndEnds(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
+		b.rtp(s.Local(B).Port(), 1)
+		a.next()
 		var sound []byte
 		for frame := range byte(100) {
 			sound = append(sound, bytes.Repeat([]byte{frame}, streamSamples)...)
@@ -36,8 +38,8 @@ func TestPlayJoinsLateAndEnds(t *testing.T) {
 				w.Fatalf("frame %d, want %d", got[rtpHeader], frame)
 			}
 		}
-		if b.rtp(s.Local(B).Port(), 3); a.got() != 3 {
-			w.Error("the other side is not heard again, or not alone")
+		if b.rtp(s.Local(B).Port(), 3); streamOf(a.next()).sequence != 1+10+maxCatchUp || a.got() != 2 {
+			w.Error("the other side is not heard again, alone and in sequence")
 		}
 	})
 }
@@ -71,7 +73,7 @@ func TestBridge(t *testing.T) {
 			w.Error("packets pass before both have agreed")
 		}
 		two.Bridge("one")
-		if a.raw(one.Local(B).Port(), eventPacket(7, 0, 5, true, 160)); b.next()[1] != 96 {
+		if a.raw(one.Local(B).Port(), eventPacket(7, 0, 5, true, 160)); b.next()[1]&0x7f != 96 {
 			w.Error("a digit has kept the payload type of its sender")
 		}
 		if err := two.SendDigitAcross(Digit{Key: '7'}); err != nil {

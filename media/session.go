@@ -159,7 +159,8 @@ type leg struct {
 	reported  uint8         // silence events already raised, a bit for each kind
 	withheld  bool          // see Withhold
 	vacant    bool          // see Vacate
-	playback  *Playback     // what it hears in the place of the other side; nil: nothing
+	splice    splice
+	playback  *Playback // what it hears in the place of the other side; nil: nothing
 }
 
 // Local returns the RTP address of a side as it is to be advertised in the SDP

@@ -101,6 +101,9 @@ func (s *Session) pass(side Side, b []byte, rtcp bool) (out component, to netip.
 	if !to.IsValid() {
 		return from.drop(DropNoPeer)
 	}
+	if !rtcp {
+		peer.splice.number(b)
+	}
 	if peer.secure != nil {
 		if b = s.seal(side.Other(), b); b == nil {
 			return from.drop(DropCrypto)

@@ -38,12 +38,12 @@ func (c *Call) advance(now time.Time) {
 }
 
 // deadlines lists the deadlines of all parts.
-func (c *Call) deadlines() [21]*deadline {
+func (c *Call) deadlines() [22]*deadline {
 	return [...]*deadline{
 		&c.setup.startBy, &c.setup.answerBy, &c.setup.ackBy, &c.setup.resendAt, &c.hunt.ringBy, &c.hunt.timerC,
 		&c.credit.extendAt, &c.credit.cutAt, &c.credit.muteAt, &c.credit.limitAt, &c.journal.saveAt, &c.journal.releaseBy,
 		&c.teardown.endBy, &c.teardown.byeAt, &c.teardown.forgetAt, &c.liveness.checkAt, &c.liveness.probeAt, &c.takeover.moveAt,
-		&c.legs[media.A].sessionAt, &c.legs[media.B].sessionAt, &c.steering.playedAt,
+		&c.legs[media.A].sessionAt, &c.legs[media.B].sessionAt, &c.steering.followAt, &c.steering.markAt,
 	}
 }
 

@@ -44,6 +44,7 @@ type leg struct {
 	missed   bool         // a BYE has found no way to it
 	seen     time.Time    // when its newest message came
 	asked    int          // questions without an answer, see liveness.go
+	mark     sequenceMark
 }
 
 func (l *leg) advance(now time.Time) {
@@ -143,7 +144,7 @@ func (l *leg) sendBye(headers []sip.Header) {
 
 func (l *leg) record() []byte {
 	l.dialog.SDPSent, l.dialog.SDPReceived = l.version, l.received
-	r := legRecord{dialog: l.dialog, listener: l.listener.ip, acked: l.acked, sent: l.sent, update: l.update, device: l.device}
+	r := legRecord{dialog: l.dialog, listener: l.listener.ip, acked: l.acked, sent: l.sent, update: l.update, device: l.device, mark: l.mark}
 	if t := &l.timing; !t.probing {
 		r.interval, r.ours = t.interval, t.ours
 	}

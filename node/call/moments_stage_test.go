@@ -42,6 +42,7 @@ type ear struct {
 	to      netip.AddrPort // where it sends
 	port    int            // where it listens
 	heard   int
+	newest  uint16          // sequence number
 	voices  map[[4]byte]int // heard by speaker; zero: a sound of the node
 	seen    map[string]bool // INVITEs that it has, by branch
 	conns   map[int]net.PacketConn
@@ -170,14 +171,14 @@ func (s *stage) speak() (stop func()) {
 					s.mu.Lock()
 					if e.port == port {
 						e.heard++
-						e.voices[speakerOf(b)]++
+						e.take(b)
 					}
 					s.mu.Unlock()
 				}
 			})
 		}
 		wg.Go(func() {
-			for n := uint16(0); ; n++ {
+			for n := 20000 / uint16(who.As4()[1]*who.As4()[3]); ; n++ { // each party further back than the one before
 				packet := append([]byte{0x80, 8, byte(n >> 8), byte(n), 0, 0, 0, 0, 0, 0, 0, 7}, make([]byte, 160)...)
 				copy(packet[12:], who.AsSlice())
 				s.mu.Lock()
@@ -205,12 +206,17 @@ func (s *stage) speak() (stop func()) {
 	}
 }
 
-// speakerOf returns the party that has signed a packet in speak.
-func speakerOf(packet []byte) (who [4]byte) {
+// take counts a packet by the party that has signed it in speak. As some phones do, it drops one
+// with an earlier sequence number, whatever its SSRC.
+func (e *ear) take(packet []byte) {
+	sequence, who := uint16(packet[2])<<8|uint16(packet[3]), [4]byte{}
 	if [4]byte(packet[8:]) == [4]byte{0, 0, 0, 7} {
 		who = [4]byte(packet[12:])
 	}
-	return who
+	if e.newest == 0 || int16(sequence-e.newest) > 0 {
+		e.newest = sequence
+		e.voices[who]++
+	}
 }
 
 // wait lets time pass; if the owner dies meanwhile, another one is there soon.

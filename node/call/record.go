@@ -32,6 +32,7 @@ type legRecord struct {
 	ours     bool          // we refresh
 	update   bool          // it takes UPDATE
 	device   string        // the phone's contact that it is
+	mark     sequenceMark
 }
 
 func (r *legRecord) wire(c *wire.Codec) {
@@ -57,13 +58,17 @@ func (r *legRecord) wire(c *wire.Codec) {
 			c.Fail("%w", err)
 		}
 	}
-	if hasExtra(c, r.dialog.Resolved.IsValid()) {
+	if hasExtra(c, r.dialog.Resolved.IsValid() || r.mark.at != 0) {
 		x := c.Extra()
 		wire.Add(&x, 1, &r.dialog.Resolved, func(c *wire.Codec, at *netip.AddrPort) {
 			ip, port := at.Addr(), at.Port()
 			wireAddr(c, &ip)
 			c.U16(&port)
 			*at = netip.AddrPortFrom(ip, port)
+		})
+		wire.Add(&x, 2, &r.mark, func(c *wire.Codec, m *sequenceMark) {
+			wire.Int(c, &m.at)
+			c.U16(&m.number)
 		})
 		x.End()
 	}

@@ -16,19 +16,24 @@ type steering struct {
 	vacancy fsm.Legs    // the side without a party
 	orders  *ordersDone // nil: no order has touched the call
 
-	playedAt deadline // the playback is over
+	followAt deadline // the record is looked at again
+	markAt   deadline // the RTP sequence numbers are committed
 }
 
 // ordersDone is how far the owner has followed the record.
 type ordersDone struct {
-	voice   voice
-	playing [2]fsm.Playback // by side
-	settled bool            // the rest of the call is free
+	voice    voice
+	playing  [2]fsm.Playback // by side
+	settled  bool            // the rest of the call is free
+	markedBy time.Time       // see awaitsMarks; zero: it has not run
 }
 
 func (st *steering) advance(now time.Time) {
-	if st.playedAt.passed(now) {
+	switch {
+	case st.followAt.passed(now):
 		st.follow(now)
+	case st.markAt.passed(now) && st.media.session != nil:
+		st.markSequences(now)
 	}
 }
 
@@ -59,6 +64,10 @@ func (st *steering) follow(now time.Time) {
 		return
 	}
 	st.orders.voice, _ = voiceOf(&rec) // without one nothing is played, and offers are refused
+	if st.vacancy = k.Vacant; st.awaitsMarks(now, &rec) {
+		st.followAt.set(now.Add(markPoll))
+		return
+	}
 	if k.Vacant != 0 {
 		st.bridge(now, &rec)
 	}
@@ -68,7 +77,7 @@ func (st *steering) follow(now time.Time) {
 		end.Detail = "the call that it was connected with has ended, failed or been transferred"
 		st.teardown.finish(now, end, local(k.Deserted))
 	case played.After(now):
-		st.playedAt.set(played)
+		st.followAt.set(played)
 		st.play(k.Playback, played)
 	case k.Playback.HangUp:
 		st.teardown.finish(now, end, now)

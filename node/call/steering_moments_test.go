@@ -99,6 +99,7 @@ func (s *stage) established() fsm.CallID {
 	s.at = 0
 	s.mu.Unlock()
 	s.connect()
+	s.converse(s.caller, s.one)
 	s.mu.Lock()
 	s.at, s.n = at, 0
 	s.mu.Unlock()

@@ -48,7 +48,7 @@ func (st *steering) prepare(now time.Time, rec *fsm.Call) {
 			return
 		}
 		st.setup.offer = v.offer
-		if r, err := readInvite(peer.Invite); err == nil && rec.Caller == peer.Caller && readIdentity(r.invite.From, r.invite.To, r.pass).private {
+		if r, err := readInvite(peer.Invite); err == nil && peer.Controlled().Keep == fsm.ByCaller && readIdentity(r.invite.From, r.invite.To, r.pass).private {
 			st.setup.pass.Add("Privacy", "id") // a transfer does not reveal a withheld number
 		}
 	}

@@ -96,7 +96,7 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 		c.legs[side].reset(leg{
 			dialog: r.dialog, acked: r.acked, sent: r.sent,
 			version: r.dialog.SDPSent, received: r.dialog.SDPReceived,
-			timing: timing{interval: r.interval, ours: r.ours}, update: r.update, device: r.device,
+			timing: timing{interval: r.interval, ours: r.ours}, update: r.update, device: r.device, mark: r.mark,
 		})
 	}
 	if b := &c.legs[media.B]; c.setup.late && b.sent != nil { // the caller has answered the callee's offer
