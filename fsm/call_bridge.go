@@ -12,25 +12,15 @@ func (b *TransferCall) apply(s *State, _ NodeID) Result {
 	if c == nil {
 		return r
 	}
-	k, keep, to := c.Controlled(), b.Keep, b.To
-	if keep == 0 && k.Vacant == LegA {
-		keep = ByCallee
-	}
-	switch keep = cmp.Or(keep, ByCaller); {
+	keep, to := b.complete(c)
+	switch k := c.Controlled(); {
 	case keep == ByServer || keep.leg() == k.Vacant:
 		return invalid("keep", "the call has no such party: transfer its peer instead")
 	case k.Pending != CallID{}:
 		return refuse(Conflict, fmt.Sprintf("call %x is being set up for it: wait, or end that one", k.Pending))
 	}
-	if to.Account == "" {
-		to.Account, to.Ingress = c.Account, cmp.Or(to.Ingress, c.Ingress)
-	}
-	if keep == ByCallee {
-		to.Caller = cmp.Or(to.Caller, c.Callee)
-	}
-	to.Caller = cmp.Or(to.Caller, c.givenCaller())
 	// Calls of one address move together, so that the bridge is always within one relay.
-	r = s.dial(&to, &Address{IP: c.ServiceAddr, Owner: c.Owner, Incarnation: c.Incarnation}, Control{Peer: b.Call})
+	r = s.dial(to, &Address{IP: c.ServiceAddr, Owner: c.Owner, Incarnation: c.Incarnation}, Control{Peer: b.Call})
 	if r.Code != OK {
 		return r
 	}
@@ -43,6 +33,24 @@ func (b *TransferCall) apply(s *State, _ NodeID) Result {
 		s.bridge(b.Call, s.now)
 	}
 	return r
+}
+
+// complete returns who stays and whom to call, with the defaults that follow from the call.
+func (b *TransferCall) complete(c *Call) (Party, *Dial) {
+	if b.Keep == ByCallee || b.Keep == 0 && c.Controlled().Vacant == LegA {
+		return ByCallee, b.To.following(c.Account, c.Ingress, c.Callee)
+	}
+	return cmp.Or(b.Keep, ByCaller), b.To.following(c.Account, c.Ingress, c.givenCaller())
+}
+
+// Questions returns what the servers of lookups have to be asked for the new call.
+func (b *TransferCall) Questions(s *State) []Question {
+	c := s.calls.get(b.Call)
+	if c == nil {
+		return nil
+	}
+	_, to := b.complete(c)
+	return s.dialQuestions(to)
 }
 
 func (p Party) leg() Legs {
@@ -59,7 +67,7 @@ func (s *State) followAnswer(id CallID, k Control, at Time) {
 		s.bridge(k.Peer, at)
 		s.control(k.Peer, func(k *Control) { k.Pending, k.Keep = CallID{}, 0 })
 	}
-	if k.Next != (Dial{}) {
+	if k.Next.Callee != "" {
 		r := (&TransferCall{Call: id, To: k.Next, Blind: true}).apply(s, "")
 		s.control(id, func(k *Control) {
 			if k.Next = (Dial{}); r.Code != OK {

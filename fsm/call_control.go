@@ -28,7 +28,8 @@ type Dial struct {
 	Ingress string // mapping gateway or "phone:NUMBER" of the account, whose rules and prices apply; empty: none
 	Caller  string
 	Callee  string
-	Gateway string // the only routing gateway to try; empty: as routing decides
+	Gateway string         // the only routing gateway to try; empty: as routing decides
+	Answers []LookupAnswer // as in [StartCall]
 }
 
 // Playback is a sound that parties hear in the place of each other.
@@ -125,6 +126,7 @@ func (d *Dial) fields(c *wire.Codec) {
 	name(c, &d.Caller)
 	name(c, &d.Callee)
 	name(c, &d.Gateway)
+	wire.Slice(c, &d.Answers, maxLookups, each[LookupAnswer])
 	c.Extra().End()
 }
 

@@ -67,6 +67,8 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 	}
 	if p := s.phoneNamed(c.Ingress); p != nil {
 		d.phone, d.ingress = p, p.ingress()
+	} else if c.Ingress == "" { // placed by an order
+		d.ingress = &MappingGateway{Account: c.Account}
 	}
 	callee, err := number.Normalise(b.Callee)
 	if err == nil {

@@ -26,20 +26,46 @@ func (b *Originate) apply(s *State, by NodeID) Result {
 	if r.Code != OK {
 		return r
 	}
+	if playback.To == LegA {
+		return invalid("to", "the call has no caller")
+	}
 	a := s.addressToCallFrom(by)
 	if a == nil {
 		return refuse(Conflict, "no node that takes calls serves a service address")
 	}
-	if b.Second != (Dial{}) {
+	first, second := b.dials()
+	if second.Callee != "" {
 		if playback.HangUp {
 			return invalid("play", "it cannot hang up a callback")
 		}
 		// Nobody is disturbed, and charged, for a second call that is bound to be refused.
-		if d, _ := s.decideDial(&b.Second, a, true); d.code != OK {
+		if d, _ := s.decideDial(second, a, true); d.code != OK {
 			return refuse(d.code, clip("second call: "+d.detail))
 		}
 	}
-	return s.dial(&b.First, a, Control{Next: b.Second, Playback: playback})
+	return s.dial(first, a, Control{Next: b.Second, Playback: playback})
+}
+
+// dials returns both calls with what each takes from the other.
+func (b *Originate) dials() (first, second *Dial) {
+	return b.First.following("", "", b.Second.Callee), b.Second.following(b.First.Account, b.First.Ingress, b.First.Callee)
+}
+
+// Questions returns what the servers of lookups have to be asked for the two calls.
+func (b *Originate) Questions(s *State) (first, second []Question) {
+	one, two := b.dials()
+	return s.dialQuestions(one), s.dialQuestions(two)
+}
+
+func (s *State) dialQuestions(to *Dial) []Question { return s.questions(s.startOf(to), to) }
+
+// following completes a dial with the payer and the number of the party that it is for.
+func (d Dial) following(account, ingress, number string) *Dial {
+	if d.Account == "" {
+		d.Account, d.Ingress = account, cmp.Or(d.Ingress, ingress)
+	}
+	d.Caller = cmp.Or(d.Caller, number)
+	return &d
 }
 
 // addressToCallFrom prefers IPv4, which most gateways have, and then the node that was asked.
@@ -82,11 +108,18 @@ func (s *State) dial(to *Dial, from *Address, control Control) Result {
 	return Result{Call: start.Call}
 }
 
-func (s *State) decideDial(to *Dial, from *Address, dryRun bool) (*decision, *StartCall) {
-	start := &StartCall{Call: s.newCallID(), Caller: to.Caller, Callee: to.Callee, ServiceAddr: from.IP}
-	if g := s.mappings.get(to.Ingress); g != nil {
-		start.Callee = g.TechPrefix + strings.TrimPrefix(to.Callee, "+") // as its customer would dial it
+// startOf returns the numbers of a dial as an INVITE of its ingress would have them.
+func (s *State) startOf(to *Dial) *StartCall {
+	start := &StartCall{Caller: to.Caller, Callee: to.Callee, Answers: to.Answers}
+	if g := s.mappings.get(to.Ingress); g != nil && g.TechPrefix != "" {
+		start.Callee = g.TechPrefix + strings.TrimPrefix(to.Callee, "+")
 	}
+	return start
+}
+
+func (s *State) decideDial(to *Dial, from *Address, dryRun bool) (*decision, *StartCall) {
+	start := s.startOf(to)
+	start.Call, start.ServiceAddr = s.newCallID(), from.IP
 	s.decision = decision{call: start.Call, node: from.Owner, dryRun: dryRun, dial: to}
 	return s.runDecision(start), start
 }
@@ -107,14 +140,17 @@ func (s *State) newCallID() CallID {
 // findPayer finds the ingress that an order names. An account by itself has one without rules.
 func (s *State) findPayer(d *decision) {
 	to := d.dial
-	if d.phone = s.phoneNamed(to.Ingress); d.phone != nil {
+	if number, ok := strings.CutPrefix(to.Ingress, phonePrefix); ok {
+		d.phone = s.phones.get(number)
+	}
+	if d.phone != nil {
 		d.ingress = d.phone.ingress()
 	} else if d.ingress = s.mappings.get(to.Ingress); to.Ingress == "" {
 		d.ingress = &MappingGateway{Account: to.Account}
 	}
-	switch {
-	case s.accounts.get(to.Account) == nil:
-		d.refuse(NotFound, "account %q is not there", to.Account)
+	switch a := s.accounts.get(to.Account); {
+	case a == nil || a.Type == Vendor:
+		d.refuse(NotFound, "client account %q is not there", to.Account)
 	case d.ingress == nil || d.ingress.Account != to.Account:
 		d.refuse(NotFound, "account %q has no ingress %q", to.Account, to.Ingress)
 	case to.Gateway != "" && s.routings.get(to.Gateway) == nil:

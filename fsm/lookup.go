@@ -129,7 +129,9 @@ type Question struct {
 
 // Questions returns those for a call. Servers charge by the query, so a call that is refused
 // for its sender or its numbers has none.
-func (s *State) Questions(b *StartCall) (all []Question) {
+func (s *State) Questions(b *StartCall) []Question { return s.questions(b, nil) }
+
+func (s *State) questions(b *StartCall, order *Dial) (all []Question) {
 	remote := false
 	s.lookups.ranked().above(nil, func(id string) bool {
 		remote = s.lookups.get(id).URL != ""
@@ -138,7 +140,7 @@ func (s *State) Questions(b *StartCall) (all []Question) {
 	if !remote {
 		return nil
 	}
-	d := &decision{call: b.Call, dryRun: true}
+	d := &decision{call: b.Call, dryRun: true, dial: order}
 	if d.run(b, s.findIngress, s.applyDialPlan, s.checkEntry, s.checkBlacklist); d.code != OK {
 		return nil
 	}

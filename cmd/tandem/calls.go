@@ -14,7 +14,8 @@ import (
 )
 
 func (a *app) callsCommand() *cobra.Command {
-	return group("calls", "Live calls", a.callsList(), a.callsShow(), a.callsCount(), a.callsTrace(), a.callsKill())
+	return group("calls", "Live calls", a.callsList(), a.callsShow(), a.callsCount(), a.callsTrace(), a.callsKill(),
+		a.callsOriginate(), a.callsTransfer(), a.callsPlay(), a.callsStopPlayback())
 }
 
 // callQuery adds the flags that select live calls.
@@ -89,6 +90,9 @@ func (a *app) callsShow() *cobra.Command {
 			col("ROUTED AS", func(c C) any { return c.Routing }),
 			col("SIP CALL-ID", func(c C) any { return c.SIPCallID }),
 			col("EPOCH", func(c C) any { return c.Epoch }),
+			col("PEER", func(c C) any { return c.Peer }),
+			col("PENDING", func(c C) any { return c.Pending }),
+			col("PLAYING", func(c C) any { return c.Playing }),
 		))
 	})
 	return cmd

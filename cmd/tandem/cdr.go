@@ -224,6 +224,7 @@ func cdrDetails() []render.Column[client.CDR] {
 		col("RESERVED", func(r R) any { return r.Reserved }),
 		col("OVER GRANT", func(r R) any { return orNothing(r.OverGrant) }),
 		col("STANDS FOR", func(r R) any { return orNone(uint64(r.Aggregate)) }),
+		col("PEER", func(r R) any { return r.Peer }),
 		col("AMENDS", func(r R) any { return id(r.Amends) }),
 		col("TRANSFERS", func(r R) any { return transfers(r) }),
 		col("NODE", func(r R) any { return r.Node }),

@@ -134,7 +134,7 @@ const maxRows = 20
 
 func explainProblem(err error, p *client.Problem) *failure {
 	f := &failure{Code: exitFailed, What: err.Error(), Next: p.Hint}
-	if strings.Contains(p.Hint, "openapi.json") {
+	if strings.Contains(p.Hint, "openapi.json") || p.Hint == client.GeneralHint(p.Status) {
 		f.Next = "" // for programs; people get the command's --help
 	}
 	switch p.Code {

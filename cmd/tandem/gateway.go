@@ -50,7 +50,7 @@ func (g gateway) common() common {
 
 func (a *app) gatewayCommand() *cobra.Command {
 	n := a.noun(fsm.SubjectMapping, fsm.SubjectRouting)
-	c := group("gateway", "Customers' and carriers' gateways", a.gatewayList(), a.gatewayResume(), a.gatewayPing(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
+	c := group("gateway", "Customers' and carriers' gateways", a.gatewayList(), a.gatewayResume(), a.gatewayPing(), a.gatewayTest(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
 		n.verb("enable", "Give a %s calls again", a.disableGateway(false)),
 		n.verb("disable", "Give a %s no new calls; live ones go on", a.disableGateway(true)))
 	c.Aliases = []string{"gw"}

@@ -185,7 +185,7 @@ func (a *app) root() *cobra.Command {
 		a.entityCommand(fsm.SubjectNumberList), a.entityCommand(fsm.SubjectNumberGroup),
 		a.numberTableCommand(), a.entityCommand(fsm.SubjectArea), a.entityCommand(fsm.SubjectLookup), a.numberCommand(),
 		a.packageCommand(), a.subscriptionCommand(), a.paramCommand(), a.userCommand(), a.tokenCommand(), a.auditCommand())
-	add("calls", a.callsCommand(), a.cdrCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
+	add("calls", a.callsCommand(), a.soundCommand(), a.cdrCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
 	add("objects", a.paymentCommand(), a.currencyCommand())
 	add("calls", a.reportCommands()...)
 	add("calls", a.reconcileCommand(), a.sinkCommand(), a.eventsCommand())

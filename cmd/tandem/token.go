@@ -20,9 +20,13 @@ func (a *app) tokenCreate() *cobra.Command {
 	cmd := &cobra.Command{Use: "create NAME", Short: "Make a token; it is shown once", Args: cobra.ExactArgs(1)}
 	role := cmd.Flags().String("role", client.RoleViewer, "viewer, auditor, operator, billing, routing, chaos, admin or agent")
 	agent := cmd.Flags().String("agent", "", "with --role agent: the account whose branch it is confined to")
+	scopes := cmd.Flags().StringSlice("scope", nil, "only this part of the API, such as calls, cdrs:read or get-account; repeat for more")
+	networks := cmd.Flags().StringSlice("from", nil, "only from this address or network; repeat for more")
 	lifetime := cmd.Flags().Duration("expires", 0, "lifetime from now; 0: until it is revoked")
 	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		t, r, err := c.CreateToken(ctx, client.TokenSettings{Name: args[0], Role: *role, Agent: *agent, Expires: client.Seconds(*lifetime)})
+		t, r, err := c.CreateToken(ctx, client.TokenSettings{
+			Name: args[0], Role: *role, Agent: *agent, Expires: client.Seconds(*lifetime), Scopes: *scopes, Networks: *networks,
+		})
 		if err != nil {
 			return fmt.Errorf("token %q not made: %w", args[0], err)
 		}
@@ -55,6 +59,8 @@ func (a *app) tokenList() *cobra.Command {
 			col("ROLE", func(t T) any { return strings.TrimSpace(t.Role + " " + t.Agent) }),
 			col("CREATED", func(t T) any { return t.Created }),
 			col("EXPIRES", func(t T) any { return t.Expires }),
+			col("SCOPES", func(t T) any { return strings.Join(t.Scopes, ",") }),
+			col("FROM", func(t T) any { return strings.Join(t.Networks, ",") }),
 		})
 	})
 	return cmd

@@ -15,6 +15,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,8 +85,8 @@ type Config struct {
 	Traces   Traces       // nil: no messages are kept
 	Chaos    Breaker      // nil: this node is not to be broken on purpose
 	Vault    *vault.Vault // seals passwords towards gateways
-	// Lookups asks the servers of lookups what a call would; nil: none is asked.
-	Lookups func(context.Context, *fsm.StartCall) []fsm.LookupAnswer
+	// Lookups asks the servers of lookups; nil: none is asked.
+	Lookups func(context.Context, []fsm.Question) []fsm.LookupAnswer
 	// Ping sends OPTIONS to a gateway; nil: this node sends no SIP.
 	Ping func(context.Context, *fsm.RoutingGateway) ([]health.Ping, error)
 	// Now returns the present log time; nil: that of the last entry.
@@ -236,6 +237,7 @@ func (s *server) notFound(mux *http.ServeMux) http.HandlerFunc {
 // metrics is for whoever has a token, of any staff role: it names all gateways with their load.
 func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 	token, p := s.authenticate(r.Header.Get("Authorization"))
+	p = cmp.Or(p, checkSource(&token, askerOf(r).from), checkScopes(&token, metricsOperation()))
 	if token.Agent != "" {
 		p = problem(http.StatusForbidden, client.CodeForbidden, "metrics are for the provider's staff").hint("ask your provider")
 	}

@@ -159,6 +159,13 @@ func parts(out map[string]string, command reflect.Value) {
 				out[name] = x.String()
 			}
 			continue
+		case fsm.Dial: // a callback has two
+			dial := map[string]string{}
+			parts(dial, v)
+			for field, value := range dial {
+				out[name+"."+field] = value
+			}
+			continue
 		case fsm.CallID, []byte:
 			continue
 		}

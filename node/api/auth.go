@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"net"
@@ -122,7 +123,7 @@ func (s *server) identify(who *asker, op *huma.Operation) (p *refusal) {
 	if p != nil {
 		return p
 	}
-	return authorize(who.token, op)
+	return cmp.Or(checkSource(&who.token, who.from), authorize(who.token, op))
 }
 
 // isStale reports whether the asker is content with what this node knows.
@@ -206,7 +207,7 @@ func permitted(role string, op *huma.Operation) bool {
 // authorize refuses a token whose role may not use an operation, and says which may.
 func authorize(t fsm.Token, op *huma.Operation) *refusal {
 	if permitted(t.Role, op) {
-		return nil
+		return checkScopes(&t, op)
 	}
 	if t.Role == fsm.RolePortal || t.Role == fsm.RoleAgent {
 		return problem(http.StatusForbidden, client.CodeForbidden, "%s %s is for the provider's staff", op.Method, client.Prefix+op.Path).hint("ask your provider")

@@ -20,7 +20,9 @@ func (s *server) addCalls(api huma.API) {
 	huma.Register(api, op(http.MethodGet, "/calls/search", "search-calls", "Search live calls, oldest first"), s.searchCalls)
 	huma.Register(api, op(http.MethodGet, "/calls/{id}", "get-call", "Show a live call"), s.call)
 	huma.Register(api, op(http.MethodDelete, "/calls/{id}", "end-call",
-		"End a live call", client.RoleOperator), s.endCall)
+		"End a live call", client.RoleOperator, client.RoleBilling), s.endCall)
+	s.addCallControl(api)
+	s.addSounds(api)
 }
 
 type listCalls struct {
@@ -65,6 +67,12 @@ type OneCall struct {
 	ID string `path:"id" pattern:"^[0-9a-f]{32}$" patternDescription:"a call's id"`
 }
 
+// KeyedCall is a change of a call that may be repeated.
+type KeyedCall struct {
+	OneCall
+	Keyed
+}
+
 type getCall struct {
 	OneCall
 	Reading
@@ -107,22 +115,26 @@ func goneCall(st *fsm.State, in *OneCall) *refusal {
 
 // endCall commits the end, from any node: the owner then hears of it and hangs
 // up both legs.
-func (s *server) endCall(ctx context.Context, in *OneCall) (*object[client.Ended], error) {
+func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.Ended], error) {
 	var epoch fsm.Epoch
 	var p *refusal
 	s.cfg.State.View(func(st *fsm.State) {
 		c, ok := st.Call(in.id())
 		if epoch = c.Epoch; !ok {
-			p = goneCall(st, in)
+			p = goneCall(st, &in.OneCall)
 		}
 	})
-	if p != nil {
+	if p != nil && in.Key == "" {
 		return nil, p
 	}
-	r, err := s.commit(ctx, "", &fsm.EndCall{
+	// A repetition is known by the call alone: it may find another epoch, or none.
+	r, err := s.commitAs(ctx, in.Key, fsm.Change{Request: fsm.Hash(in.id())}, &fsm.EndCall{
 		Call: in.id(), Epoch: epoch, How: fsm.EndDecision, Reason: fsm.EndOperator, By: fsm.ByServer,
 		SIPStatus: http.StatusServiceUnavailable, Q850: q850Normal,
 	})
+	if p != nil && (r.Code == fsm.CallEnded || r.Code == fsm.UnknownCall) {
+		return nil, p
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -179,6 +191,7 @@ func showCall(st *fsm.State, c *fsm.Call) client.Call {
 		talk := max(at.Sub(c.Answered), 0)
 		out.Duration, out.Cost = client.Seconds(talk), min(c.Cover().Cost(talk), c.Reserved)
 	}
+	showControl(c, at, &out)
 	return out
 }
 

@@ -20,6 +20,7 @@ func (s *server) addCDRs(api huma.API) {
 		return tagged("cdrs", operation(api, method, path, id, summary))
 	}
 	huma.Register(api, op(http.MethodGet, "/cdrs", "search-cdrs", "Search call detail records, newest first"), s.cdrs)
+	huma.Register(api, op(http.MethodGet, "/cdrs/feed", "follow-cdrs", "List the records behind a number, oldest first and without a gap"), s.feed)
 	huma.Register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a call detail record"), s.cdr)
 	huma.Register(api, tagged("cdrs", operation(api, http.MethodPost, "/cdrs", "charge-external",
 		"Charge a call that another switch has carried", client.RoleBilling)), s.chargeExternal)
@@ -166,7 +167,7 @@ func (s *server) numbered(ctx context.Context, number uint64) (r fsm.CDR, serial
 
 func (s *server) showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
 	out := client.CDR{
-		Seq: serials.CDR(r.Seq), Index: r.Index, Call: callID(r.Call), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Vendor: r.Vendor,
+		Seq: serials.CDR(r.Seq), Index: r.Index, Call: callID(r.Call), Peer: callID(r.Peer), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Vendor: r.Vendor,
 		Ingress: r.Ingress, Egress: r.Egress, Source: r.Source.String(), EgressAddr: r.EgressAddr.String(),
 		CallerMedia: r.CallerMedia.String(), CalleeMedia: r.CalleeMedia.String(), SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB,
 		RawCaller: r.RawCaller, RawCallee: r.RawCallee, Caller: r.Caller, Callee: r.Callee, SentCaller: r.SentCaller, SentCallee: r.SentCallee, Routing: r.Ported.Routing,

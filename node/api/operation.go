@@ -30,7 +30,8 @@ const (
 // register adds all operations to mux and returns their document.
 func (s *server) register(mux *http.ServeMux) (*document, error) {
 	config := huma.DefaultConfig("Tandem", "1")
-	config.Info.Description = "The API of a Tandem cluster. Any node answers; money is text, times are RFC 3339, durations are seconds."
+	config.Info.Description = "The API of a Tandem cluster. Any node answers; money is text, times are RFC 3339, durations are seconds. " +
+		"A refusal is a problem (RFC 9457) with a code and a hint; 429 and 503 carry Retry-After."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", "" // huma's docs page loads its viewer from a CDN
 	config.CreateHooks = nil                                             // no $schema in answers
 	config.Transformers = []huma.Transformer{s.finish, redact}
@@ -187,7 +188,10 @@ func pageOf[E, T any](
 
 // remove commits a deletion, or another change that leaves no object to show.
 func (s *server) remove(ctx context.Context, key string, body fsm.Body) (*object[client.Done], error) {
-	r, err := s.commit(ctx, key, body)
+	return doneBy(s.commit(ctx, key, body))
+}
+
+func doneBy(r fsm.Result, err error) (*object[client.Done], error) {
 	if err != nil {
 		return nil, err
 	}
@@ -202,11 +206,16 @@ func authorOf(ctx context.Context) fsm.Author {
 
 // commit proposes what an operator asked for, with who that is.
 func (s *server) commit(ctx context.Context, key string, body fsm.Body) (fsm.Result, error) {
-	change, err := fsm.MakeChange(authorOf(ctx), body)
-	if err != nil {
+	return s.commitAs(ctx, key, fsm.Change{}, body)
+}
+
+// commitAs is commit for a change that has a precondition or a digest of its request.
+func (s *server) commitAs(ctx context.Context, key string, change fsm.Change, body fsm.Body) (r fsm.Result, err error) {
+	change.By = authorOf(ctx)
+	if change.Do, err = fsm.AppendBody(nil, "", body); err != nil {
 		return fsm.Result{}, s.unavailable(err)
 	}
-	r, err := s.propose(ctx, key, change)
+	r, err = s.propose(ctx, key, &change)
 	s.note(ctx, body, r, err)
 	return r, err
 }

@@ -84,7 +84,7 @@ func (s *server) setParameter(ctx context.Context, in *setParameter) (*object[cl
 
 // parameterKinds are the names of kinds, in the order of fsm's constants.
 func parameterKinds() []string {
-	return []string{"", "flag", "count", "time", "money", "choice", "lengths", "networks", "zone"}
+	return []string{"", "flag", "count", "time", "money", "choice", "lengths", "networks", "zone", "name", "order"}
 }
 
 func showParameter(st *fsm.State, p *fsm.Parameter) client.Parameter {

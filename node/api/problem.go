@@ -33,8 +33,8 @@ func (r *refusal) ContentType(string) string { return problemType }
 // GetHeaders implements huma.HeadersError.
 func (r *refusal) GetHeaders() http.Header {
 	h := http.Header{}
-	if r.RetryAfter > 0 {
-		h.Set("Retry-After", strconv.Itoa(int(r.RetryAfter.Seconds())))
+	if r.RetryAfter > 0 || r.Status == http.StatusTooManyRequests || r.Status == http.StatusServiceUnavailable {
+		h.Set("Retry-After", strconv.Itoa(max(int(r.RetryAfter.Seconds()), 1)))
 	}
 	return h
 }
@@ -56,7 +56,7 @@ const (
 func problem(status int, code, format string, args ...any) *refusal {
 	return &refusal{client.Problem{
 		Type: problemBase + code, Title: http.StatusText(status), Status: status, Code: code,
-		Detail: fmt.Sprintf(format, args...),
+		Detail: fmt.Sprintf(format, args...), Hint: client.GeneralHint(status),
 	}}
 }
 

@@ -50,6 +50,12 @@ type deleteNamed struct {
 	Keyed
 }
 
+type deleteSeen struct {
+	Named
+	Keyed
+	Seen
+}
+
 type listObjects struct {
 	Paging
 	Account string `query:"account" maxLength:"64" doc:"Only those that belong to this account"`
@@ -164,6 +170,12 @@ func missing(about fsm.Subject) error {
 	return notThere("%s", about).hint("tandem %s list%s", command, flags)
 }
 
-func (x resource[R, S, T]) delete(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return x.server.remove(ctx, in.Key, &fsm.Delete{Entity: x.entity().Kind, ID: in.ID})
+func (x resource[R, S, T]) delete(ctx context.Context, in *deleteSeen) (*object[client.Done], error) {
+	var change fsm.Change
+	if in.Match != "" {
+		if err := matching(in.Match, &change); err != nil {
+			return nil, err
+		}
+	}
+	return doneBy(x.server.commitAs(ctx, in.Key, change, &fsm.Delete{Entity: x.entity().Kind, ID: in.ID}))
 }

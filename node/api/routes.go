@@ -131,9 +131,9 @@ func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client
 	if err != nil {
 		return nil, err
 	}
-	if s.cfg.Lookups != nil {
-		start.Answers = s.cfg.Lookups(ctx, &start)
-	}
+	var questions []fsm.Question
+	s.cfg.State.View(func(st *fsm.State) { questions = st.Questions(&start) })
+	start.Answers = s.lookUp(ctx, questions)
 	s.cfg.State.View(func(st *fsm.State) {
 		x := st.Simulate(start, fsm.NodeID(s.cfg.Node), s.logTime(st))
 		out = &object[client.Simulation]{Index: st.Index(), Body: showSimulation(st, &x)}
@@ -236,4 +236,13 @@ func showSkipped(list []fsm.Skip) []client.Skipped {
 		out[i] = client.Skipped(k)
 	}
 	return out
+}
+
+// lookUp asks the servers of lookups, as a node does before it proposes a call.
+func (s *server) lookUp(ctx context.Context, questions []fsm.Question) []fsm.LookupAnswer {
+	if s.cfg.Lookups == nil || len(questions) == 0 {
+		return nil
+	}
+	// A client that goes away must not cut the answer of a blacklist short.
+	return s.cfg.Lookups(context.WithoutCancel(ctx), questions)
 }

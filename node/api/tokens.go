@@ -34,6 +34,9 @@ func (s *server) createToken(ctx context.Context, in *createToken) (*object[clie
 	if in.Body.Expires < 0 {
 		return nil, badField("body.expires", in.Body.Expires.String(), "is in the past")
 	}
+	if err := s.restrict(&t, &in.Body); err != nil {
+		return nil, err
+	}
 	s.cfg.State.View(func(st *fsm.State) {
 		if in.Body.Expires != 0 {
 			t.Expires = st.At().Add(time.Duration(in.Body.Expires))
@@ -57,5 +60,9 @@ func (s *server) revokeToken(ctx context.Context, in *deleteNamed) (*object[clie
 }
 
 func showToken(t *fsm.Token) client.Token {
-	return client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Agent: t.Agent, Expires: timeOf(t.Expires), Created: timeOf(t.Created)}
+	out := client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Agent: t.Agent, Expires: timeOf(t.Expires), Created: timeOf(t.Created), Scopes: t.Scopes}
+	for _, network := range t.Networks {
+		out.Networks = append(out.Networks, network.String())
+	}
+	return out
 }

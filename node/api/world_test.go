@@ -92,6 +92,7 @@ func newWorld(t *testing.T) *world {
 	}
 	handler, err := New(Config{
 		Node: "n1", Version: "1.2.3", Proposer: w, State: w, Cluster: w, Operator: w, CDRs: store, Stats: sums, Traces: w.kept,
+		Lookups: refuseAll,
 		Chaos:   faults.New("n1", slog.New(slog.DiscardHandler)),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "tandem_calls_active 7") }),
 		Events:  w.feed,

@@ -134,10 +134,10 @@ func (c *Client) Ask(questions []fsm.Question, done func([]fsm.LookupAnswer)) {
 	}
 }
 
-// Answers asks what a call would, and waits for the answers.
-func (c *Client) Answers(ctx context.Context, start *fsm.StartCall) []fsm.LookupAnswer {
+// Answers is Ask for those who can wait.
+func (c *Client) Answers(ctx context.Context, questions []fsm.Question) []fsm.LookupAnswer {
 	result := make(chan []fsm.LookupAnswer, 1)
-	c.Ask(c.Questions(start), func(answers []fsm.LookupAnswer) { result <- answers })
+	c.Ask(questions, func(answers []fsm.LookupAnswer) { result <- answers })
 	select {
 	case answers := <-result:
 		return answers

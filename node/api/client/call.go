@@ -49,6 +49,11 @@ type Call struct {
 
 	MediaA Media `json:"media_a,omitzero" doc:"RTP from the caller since the call came to its owner; not in lists"`
 	MediaB Media `json:"media_b,omitzero" doc:"The same from the callee"`
+
+	Peer      string `json:"peer,omitempty" doc:"The call that a callback or a transfer connects it with"`
+	Pending   string `json:"pending,omitempty" doc:"The call that is being set up to become its peer"`
+	OnlyParty string `json:"only_party,omitempty" enum:"caller,callee" doc:"absent: it has both"`
+	Playing   string `json:"playing,omitempty" doc:"The sound that is being played"`
 }
 
 // Owner is one line of a call's owner history.
@@ -134,6 +139,7 @@ type CDR struct {
 	Index        uint64         `json:"index" doc:"Log index that wrote it"`
 	Call         string         `json:"call,omitempty"`
 	Amends       uint64         `json:"amends,omitempty" doc:"Sequence of the record that this one corrects"`
+	Peer         string         `json:"peer,omitempty" doc:"The call that a callback or a transfer has connected it with, or was to"`
 	Mode         string         `json:"mode" enum:"none,phone,mapping,external,illegal" doc:"What it was billed on"`
 	Account      string         `json:"account,omitempty"`
 	Vendor       string         `json:"vendor,omitempty"`

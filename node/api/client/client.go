@@ -268,9 +268,9 @@ func (c *Client) post(ctx context.Context, path, key string, in, out any) (Recei
 	return c.exchange(ctx, request{method: http.MethodPost, path: path, key: key}, in, out)
 }
 
-// remove deletes a resource.
+// remove deletes a resource. By its key a second node gives the first answer, and not a 404.
 func (c *Client) remove(ctx context.Context, path string, query url.Values, out any) (Receipt, error) {
-	return c.exchange(ctx, request{method: http.MethodDelete, path: path, query: query}, nil, out)
+	return c.exchange(ctx, request{method: http.MethodDelete, path: path, query: query, key: NewKey()}, nil, out)
 }
 
 func (c *Client) exchange(ctx context.Context, r request, in, out any) (Receipt, error) {

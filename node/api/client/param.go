@@ -10,7 +10,7 @@ type Parameter struct {
 	Changed bool     `json:"changed" doc:"The value is not the default"`
 	Vendor  string   `json:"vendor,omitempty" doc:"VOS3000's default"`
 	Group   string   `json:"group"`
-	Kind    string   `json:"kind" enum:"flag,count,time,money,choice,lengths,networks,zone"`
+	Kind    string   `json:"kind" enum:"flag,count,time,money,choice,lengths,networks,zone,name,order"`
 	Unit    string   `json:"unit,omitempty"`
 	Range   string   `json:"range" doc:"Values that are possible"`
 	About   string   `json:"about"`

@@ -80,3 +80,20 @@ func problemOf(res *http.Response, body []byte, wait time.Duration) *Problem {
 	p.Status, p.RetryAfter = res.StatusCode, wait
 	return p
 }
+
+// GeneralHint says what to do next where nothing more specific is known.
+func GeneralHint(status int) string {
+	switch status {
+	case http.StatusNotFound, http.StatusGone:
+		return "check the name against the list of its kind"
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return "ask an administrator for access"
+	case http.StatusConflict, http.StatusPreconditionFailed:
+		return "nothing was changed; resolve that first, then ask again"
+	case http.StatusRequestEntityTooLarge:
+		return "send less at a time"
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		return "try again in a moment"
+	}
+	return "correct the request and send it again"
+}

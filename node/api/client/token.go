@@ -23,6 +23,9 @@ type Token struct {
 	Expires Time   `json:"expires,omitzero"`
 	Created Time   `json:"created,omitzero"`
 	Secret  string `json:"token,omitempty" doc:"The token itself, tandem_<id>_<secret>: shown once, when it is made"`
+
+	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Within its role it may use only these: accounts, cdrs:read, or the id of an operation"`
+	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"The only addresses or networks that it may be used from"`
 }
 
 // TokenSettings describes a token to be made.
@@ -31,6 +34,9 @@ type TokenSettings struct {
 	Role    string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,agent"`
 	Agent   string  `json:"agent,omitempty" maxLength:"64" doc:"With the role agent: the account whose branch it is confined to"`
 	Expires Seconds `json:"expires,omitzero" doc:"Life from now; absent: for ever"`
+
+	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Within its role it may use only these: accounts, cdrs:read, or the id of an operation"`
+	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"The only addresses or networks that it may be used from"`
 }
 
 // TokenQuery selects tokens.

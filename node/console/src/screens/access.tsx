@@ -86,8 +86,9 @@ export function Tokens() {
   const roles = entities.value.find((e) => e.path === "/users")?.fields.find((f) => f.name === "role")?.values ?? [];
 
   // This request is not repeated through a failover: each one would make another token.
-  async function create({ days, ...rest }: Values) {
-    setMade(await ask<Token>("POST", "/tokens", { body: { ...rest, expires: Number(days ?? 0) * 86_400 } }));
+  async function create({ days, scopes, networks, ...rest }: Values) {
+    const limits = { scopes: scopes?.match(/[^\s,]+/g), networks: networks?.match(/[^\s,]+/g) };
+    setMade(await ask<Token>("POST", "/tokens", { body: { ...rest, ...limits, expires: Number(days ?? 0) * 86_400 } }));
     refresh();
   }
 
@@ -101,6 +102,8 @@ export function Tokens() {
       />
       <Input name="agent" title={t("Agent")} help={t("Only with the role agent.")} suggest="/accounts" />
       <Input name="days" title={t("Valid for days")} type="number" min={1} />
+      <Input name="scopes" title={t("Scopes")} placeholder="calls, cdrs:read" />
+      <Input name="networks" title={t("Only from")} placeholder="192.0.2.0/24" />
     </Action>
   );
   return (
@@ -119,6 +122,8 @@ export function Tokens() {
             [t("Role"), (k) => label(k.role)],
             [t("Since"), (k) => clock(k.created)],
             [t("Until"), (k) => clock(k.expires)],
+            [t("Scopes"), (k) => k.scopes?.join(", ")],
+            [t("Only from"), (k) => k.networks?.join(", ")],
             [
               "",
               (k) => (

@@ -13,6 +13,7 @@ import { Action } from "../ui/form";
 import { Badge, Card, Drawer, Facts, Filter, Page } from "../ui/layout";
 import { type Column, Rows } from "../ui/table";
 import { audioText } from "./cdrs";
+import { Orders, Originate, Outcome } from "./call-control";
 import { Ref } from "./entities";
 import { Ladder } from "./ladder";
 import { SimulateLink } from "./simulator";
@@ -52,7 +53,12 @@ export function Calls() {
   const onScroll = () => setOffset(Math.max(Math.floor(view.current!.scrollTop / rowHeight / margin) - 1, 0) * margin);
   useEffect(() => void view.current!.scrollTo(0, 0), [q]);
   return (
-    <Page title={t("Live calls")} command={command("calls list")} curl={curl(withQuery("/calls/search", { q }))}>
+    <Page
+      title={t("Live calls")}
+      actions={<Originate />}
+      command={command("calls list")}
+      curl={curl(withQuery("/calls/search", { q }))}
+    >
       <div class="row">
         <Filter hint={t("Number, account, gateway or node")} />
         <span id="total">{data && t("{0} calls", count(data.total))}</span>
@@ -76,6 +82,7 @@ function LiveCall({ id }: { id: string }) {
   const actions = call && (
     <>
       <SimulateLink call={call} />
+      {call.state === "answered" && <Orders call={call} />}
       <Action title={t("Hang up")} needs="DELETE /calls/{id}" danger run={() => change("DELETE", path)}>
         <p>{t("Both sides are disconnected. The call is charged up to now.")}</p>
       </Action>
@@ -90,6 +97,7 @@ function LiveCall({ id }: { id: string }) {
       ) : (
         <Failure error={error} />
       )}
+      {ended && <Outcome id={id} />}
       {call && (
         <Card>
           <Facts
@@ -106,6 +114,9 @@ function LiveCall({ id }: { id: string }) {
               [t("Account"), <Ref path="/accounts" id={call.account} />],
               [t("Mapping gateway"), call.ingress && <Ref path="/gateways/mapping" id={call.ingress} />],
               [t("Routing gateway"), call.egress && <Ref path="/gateways/routing" id={call.egress} />],
+              [t("Connected with"), call.peer && <a href={here({ open: call.peer })}>{call.peer}</a>],
+              [t("Being called"), call.pending && <a href={here({ open: call.pending })}>{call.pending}</a>],
+              [t("Sound"), call.playing],
               [t("Source"), call.source],
               [t("Node"), call.owners?.map((owner) => owner.node).join(" → ") || call.node],
               [t("Codec"), call.codec],

@@ -10,6 +10,7 @@ import { Bar } from "../ui/chart";
 import { Action } from "../ui/form";
 import { Badge, Card, Facts } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
+import { TestCall } from "./call-control";
 import { Records } from "./cdrs";
 import { type Extras, Ref } from "./entities";
 import { Quality, qualityColumns } from "./traffic";
@@ -64,6 +65,7 @@ const gateways = (path: string, by: "ingress" | "egress"): Extras<Gateway> => ({
       <a class="button" href={to("/calls", { q: g.id })}>
         {t("Live calls")}
       </a>
+      {by === "egress" && <TestCall gateway={g.id} />}
       {by === "ingress" && (
         <a class="button" href={to("/simulator", { ingress: g.id })}>
           {t("Simulate")}

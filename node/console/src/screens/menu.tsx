@@ -8,6 +8,7 @@ import { accounts, phones } from "./accounts";
 import { Alarms, channels } from "./alarms";
 import { Audit } from "./audit";
 import { Blacklist } from "./blacklist";
+import { Sounds } from "./call-control";
 import { Calls } from "./calls";
 import { CDRs } from "./cdrs";
 import { Cluster } from "./cluster";
@@ -65,6 +66,7 @@ export function menu(): [string, Screen[]][] {
     screen("/cluster", t("Cluster"), <Cluster />, "GET /nodes"),
     screen("/params", t("Parameters"), <Parameters />),
     entity("/sinks", sinks),
+    screen("/sounds", t("Sounds"), <Sounds />),
     screen("/audit", t("Audit trail"), <Audit />),
     entity("/channels", channels),
     entity("/users", users),

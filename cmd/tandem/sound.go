@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"tandem/cmd/tandem/render"
+	"tandem/node/api/client"
+)
+
+func (a *app) soundCommand() *cobra.Command {
+	return group("sound", "Recordings that can be played into calls",
+		&cobra.Command{Use: "list", Short: "List sounds", Args: cobra.NoArgs, RunE: a.api(a.soundList)},
+		&cobra.Command{Use: "import ID FILE", Short: "Store a mono WAV file of 8,000 Hz, at most a minute long", Args: cobra.ExactArgs(2), RunE: a.api(a.soundImport)},
+		&cobra.Command{Use: "export ID FILE", Short: "Write a sound to a WAV file", Args: cobra.ExactArgs(2), RunE: a.api(soundExport)},
+		&cobra.Command{Use: "rm ID", Short: "Remove a sound", Args: cobra.ExactArgs(1), RunE: a.api(a.soundRemove)},
+	)
+}
+
+func (a *app) soundList(ctx context.Context, c *client.Client, _ []string) error {
+	sounds, err := c.Sounds(ctx)
+	if err != nil {
+		return err
+	}
+	return render.List(a.printer(), sounds.Items, []render.Column[client.Sound]{
+		col("ID", func(s client.Sound) any { return s.ID }),
+		col("LENGTH", func(s client.Sound) any { return s.Length }),
+	})
+}
+
+func (a *app) soundImport(ctx context.Context, c *client.Client, args []string) error {
+	wav, err := os.ReadFile(args[1])
+	if err != nil {
+		return err
+	}
+	s, r, err := c.PutSound(ctx, args[0], wav)
+	if err != nil {
+		return fmt.Errorf("sound %q not stored: %w", args[0], err)
+	}
+	return a.changed(change{What: fmt.Sprintf("sound %q of %s stored", s.ID, s.Length), Index: r.Index, Object: s})
+}
+
+func soundExport(ctx context.Context, c *client.Client, args []string) error {
+	wav, err := c.SoundFile(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(args[1], wav, 0o600)
+}
+
+func (a *app) soundRemove(ctx context.Context, c *client.Client, args []string) error {
+	if !a.flags.yes {
+		return refused("remove sound "+args[0], "it cannot be undone")
+	}
+	done, err := c.DeleteSound(ctx, args[0])
+	if err != nil {
+		return fmt.Errorf("sound %q not removed: %w", args[0], err)
+	}
+	return a.changed(change{What: fmt.Sprintf("sound %q removed", args[0]), Index: done.Index, Object: done})
+}

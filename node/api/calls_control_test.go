@@ -1,0 +1,127 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"tandem/fsm"
+	"tandem/media"
+	"tandem/node/api/client"
+)
+
+// callingWorld has a node with an address to call from.
+func callingWorld(t *testing.T) *world {
+	w := newWorld(t)
+	w.business()
+	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+	w.must(&fsm.NodeUp{Node: "n9", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "203.0.113.99"}}})
+	return w
+}
+
+// refuseAll is the server of every lookup.
+func refuseAll(_ context.Context, questions []fsm.Question) (answers []fsm.LookupAnswer) {
+	for _, q := range questions {
+		answers = append(answers, fsm.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Blocked: true})
+	}
+	return answers
+}
+
+func TestOriginate(t *testing.T) {
+	w, ctx := callingWorld(t), t.Context()
+	callback := client.Origination{First: client.Dial{Account: "acme", Callee: "4420711"}, Second: client.Dial{Callee: "4420722"}}
+	placed, err := w.as(client.RoleBilling).Originate(ctx, "k", callback)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, _ := w.as(client.RoleBilling).Originate(ctx, "k", callback); again != placed {
+		t.Errorf("a repetition got %+v, the first request %+v", again, placed)
+	}
+	if c, _, _ := w.admin.Call(ctx, placed.Call); c.OnlyParty != "callee" || c.Caller != "4420722" || c.Reserved == 0 {
+		t.Errorf("%+v", c)
+	}
+	_, err = w.admin.TransferCall(ctx, placed.Call, "early", client.CallTransfer{To: callback.Second})
+	wants(t, err, http.StatusConflict, client.CodeConflict)
+	for range 2 {
+		if _, _, err := w.admin.Raw(ctx, http.MethodDelete, "/calls/"+placed.Call, "end", nil); err != nil {
+			t.Error(err)
+		}
+	}
+	_, err = w.admin.Originate(ctx, "", callback)
+	wants(t, err, http.StatusBadRequest, client.CodeKeyMissing)
+	_, err = w.admin.Play(ctx, callID(w.place(1, "4420733")), client.Playback{Sound: fsm.SoundTone})
+	wants(t, err, http.StatusConflict, client.CodeConflict) // it has no media here
+}
+
+func TestOriginateRefusals(t *testing.T) {
+	w := callingWorld(t)
+	w.must(&fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: "4420666", List: fsm.NoAnswer}})
+	w.must(&fsm.Put{Record: &fsm.Lookup{ID: "spam", Prefixes: []string{"44208"}, URL: "https://spam.example/{callee}"}})
+	type O = client.Origination
+	for _, tt := range []struct {
+		role, want string
+		change     func(*O)
+	}{
+		{client.RoleOperator, "<nil>", func(*O) {}},
+		{client.RoleOperator, "for billing", func(o *O) { o.Play.Times++ }},
+		{client.RoleRouting, "for billing", func(o *O) { o.Play.HangUp = false }},
+		{client.RoleOperator, "cannot hang up a callback", func(o *O) { o.Second.Callee = "4420722" }},
+		{client.RoleOperator, "no-answer list", func(o *O) { o.First.Callee = "4420666" }},
+		{client.RoleBilling, "second call", func(o *O) { o.Play.HangUp, o.Second.Callee = false, "4420666" }},
+		{client.RoleBilling, "blocked by lookup", func(o *O) { o.First.Callee = "4420888" }},
+		{client.RoleBilling, "blocked by lookup", func(o *O) { o.Play.HangUp, o.Second.Callee = false, "4420888" }},
+		{client.RoleBilling, "longer than 10m", func(o *O) { o.Play.Times = 601 }},
+		{client.RoleBilling, `sound "x"`, func(o *O) { o.Play.Sound = "x" }},
+		{client.RoleBilling, `gateway "x"`, func(o *O) { o.First.Gateway = "x" }},
+		{client.RoleBilling, `account "x"`, func(o *O) { o.First.Account = "x" }},
+		{client.RoleBilling, "no ingress", func(o *O) { o.First.Ingress = "phone:1" }},
+		{client.RoleBilling, `client account "telco"`, func(o *O) { o.First.Account = "telco" }},
+	} {
+		o := O{
+			First: client.Dial{Account: "acme", Callee: "4420711", Gateway: "telco-out"},
+			Play:  client.Playback{Sound: fsm.SoundTone, Times: maxTestTones, HangUp: true},
+		}
+		tt.change(&o)
+		_, err := w.as(tt.role).Originate(t.Context(), client.NewKey(), o)
+		if !strings.Contains(fmt.Sprint(err), tt.want) || err != nil && problemOf(t, err).Hint == "" {
+			t.Errorf("%+v: %v, want %s and a hint", o, err, tt.want)
+		}
+	}
+}
+
+func TestSounds(t *testing.T) {
+	w, ctx := callingWorld(t), t.Context()
+	minute := media.Sound(strings.Repeat(string(media.Tone()), 60))
+	if _, _, err := w.admin.PutSound(ctx, "hello", minute.WAV()); err != nil {
+		t.Fatal(err)
+	}
+	if wav, err := w.admin.SoundFile(ctx, "hello"); string(wav) != string(minute.WAV()) {
+		t.Errorf("%d bytes came back: %v", len(wav), err)
+	}
+	_, _, err := w.admin.PutSound(ctx, "long", (minute + "x").WAV())
+	wants(t, err, http.StatusRequestEntityTooLarge, client.CodeTooLarge)
+	_, _, err = w.admin.PutSound(ctx, "song", []byte("ID3"))
+	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
+	for i := range 100 {
+		_, _, err = w.admin.PutSound(ctx, fmt.Sprint(i), minute[:8].WAV())
+	}
+	wants(t, err, http.StatusInsufficientStorage, fsm.Full.String())
+}
+
+func TestFeed(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	for n := range byte(3) {
+		w.owned(&fsm.EndCall{Call: w.place(n+1, "4420711"), Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal})
+	}
+	for query, want := range map[string]string{"limit=2": "[{1} {2}]", "after=2": "[{3}]", "after=3": "[]", "after=18446744073709551615": "[]"} {
+		var got struct{ Items []struct{ Seq int } }
+		body, _, err := w.admin.Raw(t.Context(), http.MethodGet, "/cdrs/feed?"+query, "", nil)
+		if err != nil || json.Unmarshal(body, &got) != nil || fmt.Sprint(got.Items) != want {
+			t.Errorf("%s: %v, want %s: %v", query, got.Items, want, err)
+		}
+	}
+}

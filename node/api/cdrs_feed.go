@@ -1,0 +1,44 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sort"
+
+	"tandem/fsm"
+	"tandem/node/api/client"
+	"tandem/node/cdr"
+)
+
+type followCDRs struct {
+	Reading
+	After uint64 `query:"after" doc:"seq of the last record that you have; absent: from the oldest that is kept"`
+	Limit int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+}
+
+// feed lists records in the order of their numbers. It stops before one that this node lacks, so
+// a program that polls with its last number skips none.
+func (s *server) feed(ctx context.Context, in *followCDRs) (*page[client.CDR], error) {
+	var index, newest uint64
+	var serials fsm.Serials
+	s.cfg.State.View(func(st *fsm.State) { index, newest, serials = st.Index(), st.Counts().CDRs, st.Serials() })
+	// Numbers rise over a restore, too, although the last ones before it may be gone.
+	known := sort.Search(int(newest), func(i int) bool { return serials.CDR(uint64(i)+1) > in.After })
+	span := cdr.Span{First: max(uint64(known)+1, s.cfg.CDRs.Horizon().CDR)}
+	if span.Last = min(span.First+uint64(in.Limit)-1, newest); span.Last < span.First {
+		return listed[client.CDR](ctx, nil, "", index), nil
+	}
+	records, _, err := s.cfg.CDRs.Range(ctx, span, cdr.Span{}, in.Limit)
+	if err != nil {
+		return nil, s.unavailable(err)
+	}
+	slices.SortFunc(records, func(a, b fsm.CDR) int { return cmp.Compare(a.Seq, b.Seq) })
+	var items []client.CDR
+	for i := 0; i < len(records) && records[i].Seq == span.First+uint64(i); i++ {
+		items = append(items, s.showCDR(&records[i], serials))
+	}
+	out := listed(ctx, items, "", index)
+	out.Body.Partial = uint64(len(items)) < span.Len()
+	return out, nil
+}
