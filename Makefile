@@ -46,9 +46,9 @@ deb: build ## bin/tandem.deb: binary, unit, user, man pages, completions
 demo: build ## three nodes on loopback, traffic, the leader killed, a verdict; KEEP=1: stays up for the console
 	bin/tandem demo $(if $(KEEP),--keep)
 
-node/console/node_modules: node/console/package.json
+%/node_modules: %/package.json
 	@.ci/need npm npm
-	@cd node/console && npm install --silent --no-package-lock --ignore-scripts && touch node_modules
+	@cd $* && npm install --silent --no-package-lock --ignore-scripts && touch node_modules
 
 .PHONY: money
 money: ## a million codes imported beside calls, and a price change in 5,000 calls
@@ -96,7 +96,7 @@ race-sim: ## a part of the simulator under the race detector
 	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -timeout 20m ./chaos/sim -seeds 1 -skip 'Stories|Rejoin|TopUps|MoneyRunsOut|EachMoment|PowerCuts|LeastCost|PoorCarrier|AtNight|AreMailed'
 
 .PHONY: e2e
-e2e: console ## acceptance: real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp
+e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## acceptance: real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp
 	@.ci/need chromium chromium
 	@.ci/need certutil libnss3-tools
 	@.ci/need sipp sip-tester

@@ -96,6 +96,7 @@ func TestConsoleJobs(t *testing.T) {
 	d.numberGroup()
 	d.liftFraudIncident()
 	d.reseller()
+	d.controlCalls()
 	d.secondFactor()
 	d.payWhileTheLeaderDies()
 }
