@@ -220,8 +220,8 @@ func (s *State) sameArea(d *decision) (same, known bool) {
 	return from != "" && from == to, from != "" && to != ""
 }
 
-// sellingTable returns the rate table by which a call is sold.
-func (s *State) sellingTable(d *decision) string {
+// ingressTable returns the rate table by which the ingress sells a call; empty: the account's.
+func (s *State) ingressTable(d *decision) string {
 	g, special := d.ingress, ""
 	if g.SameAreaRates != "" || g.UnknownAreaRates != "" {
 		if same, known := s.sameArea(d); same {
@@ -230,5 +230,5 @@ func (s *State) sellingTable(d *decision) string {
 			special = g.UnknownAreaRates
 		}
 	}
-	return cmp.Or(special, g.RateTable, d.account.RateTable)
+	return cmp.Or(special, g.RateTable)
 }

@@ -261,7 +261,7 @@ func (s *State) checkPrice(d *decision, _ *StartCall) {
 	if d.free = s.inside(d); d.free {
 		return
 	}
-	table, dialled := s.sellingTable(d), d.routed()
+	table, dialled := cmp.Or(s.ingressTable(d), d.account.RateTable), d.routed()
 	if !s.set.StripTechPrefix {
 		dialled = d.ingress.TechPrefix + dialled
 	}

@@ -34,7 +34,7 @@ func (s *State) ratingOf(d *decision) Rating {
 	if s.head.Level < levelReports || d.free || d.flags&FlagEmergency != 0 {
 		return Rating{}
 	}
-	r := Rating{Number: d.routed(), Table: d.ingress.RateTable}
+	r := Rating{Number: d.routed(), Table: s.ingressTable(d)}
 	if !s.set.StripTechPrefix {
 		r.TechPrefix = d.ingress.TechPrefix
 	}

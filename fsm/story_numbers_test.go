@@ -113,3 +113,19 @@ func TestLateGatewayIsFound(t *testing.T) {
 	}
 	p.must("set mapping-gateway acme-in routes=carrier-out\nstart c1")
 }
+
+func TestAreaRatesHoldAtTheAnswer(t *testing.T) {
+	p := upgraded(t)
+	p.must("set area berlin prefixes=4930\nset mapping-gateway acme-in same_area_rates=cost\nstart c1 caller=49301 callee=49302\nanswer c1")
+	if c, _ := p.state.Call(call("c1")); c.RateTable != "cost" {
+		t.Errorf("the call is charged by table %q", c.RateTable)
+	}
+}
+
+func TestRedirectServerIsNotDemoted(t *testing.T) {
+	p := upgraded(t)
+	p.must("param ROUTE_QUALITY_CALLS 1\nset routing-gateway carrier-out redirect=pass\nstart c1\nend c1 tried=carrier-out:302\n+1m\nstart c2")
+	if g, _ := p.state.RoutingGateway("carrier-out"); g.Poor() != "" {
+		t.Error(g.Poor())
+	}
+}
