@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -28,14 +29,18 @@ func (t *traffic) apply(b *testing.B, n int, command func(i int) fsm.Body) time.
 	return took
 }
 
+func (t *traffic) do(b *testing.B, body fsm.Body) { t.apply(b, 1, func(int) fsm.Body { return body }) }
+
+const customers = 1000
+
 // startAndEnd returns the time that a batch of calls takes to start, and then to end.
-func (t *traffic) startAndEnd(b *testing.B) (start, end time.Duration) {
+func (t *traffic) startAndEnd(b *testing.B, codes int) (start, end time.Duration) {
 	first := t.started
 	t.started += callsABatch
 	start = t.apply(b, callsABatch, func(i int) fsm.Body {
 		return &fsm.StartCall{
-			Call: callID(first + i), Source: fsm.Addr{IP: ip((first + i) % 20_000), Port: 5060},
-			Caller: "442079460001", Callee: fmt.Sprintf("4%06d12345", (first+i)*7919%100_000),
+			Call: callID(first + i), Source: fsm.Addr{IP: ip((first + i) % customers), Port: 5060},
+			Caller: "442079460001", Callee: fmt.Sprintf("4%05d012345", (first+i)%codes*7919%10_000),
 		}
 	})
 	end = t.apply(b, callsABatch, func(i int) fsm.Body {
@@ -50,56 +55,66 @@ func perCall(batches []time.Duration) float64 {
 	return float64(batches[len(batches)/2]) / callsABatch
 }
 
-// BenchmarkManyGateways starts calls with 500 gateways that have limits, 200 of which match. They
-// belong to 20 or 200 vendors, each with a rate table of 10,000 codes, all called equally often.
+// wholesale returns a state with 500 gateways that have limits, 200 of which match the calls of the
+// traffic. Each vendor has a rate table of its own with 10,000 codes.
+func wholesale(b *testing.B, vendors int) *traffic {
+	s, e := large(b, customers, 100_000, 0)
+	t, dice := &traffic{state: s, entry: e}, rand.New(rand.NewPCG(1, 2))
+	for v := range vendors {
+		id := fmt.Sprint("v", v)
+		t.do(b, &fsm.Put{Record: &fsm.RateTable{ID: id, Currency: "USD"}})
+		for chunk := range 10 {
+			rows := make([]fsm.RateRow, 1000)
+			for i := range rows {
+				rows[i] = fsm.RateRow{Prefix: strconv.Itoa(400_000 + 1000*chunk + i), Price: billing.Price(1 + dice.IntN(9_000_000)), First: 1, Next: 1}
+			}
+			t.do(b, &fsm.ImportRates{Table: id, Version: 1, Chunk: uint32(chunk), Rows: rows})
+		}
+		t.do(b, &fsm.ActivateRates{Table: id, Version: 1, Rows: 10_000})
+		t.do(b, &fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Vendor, Currency: "USD", RateTable: id}})
+	}
+	for i := range 500 {
+		t.do(b, &fsm.Put{Record: &fsm.RoutingGateway{
+			ID: fmt.Sprint("out", i), Account: fmt.Sprint("v", i%vendors), Priority: int32(i / 20), MaxCalls: 1000, Host: "h", Prefixes: []string{fmt.Sprint(4 + i/200)},
+		}})
+	}
+	t.do(b, &fsm.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"}) // no call is answered
+	return t
+}
+
+// BenchmarkManyGateways starts calls to a hundred codes, and to all of them: then the prices
+// come from main memory.
 func BenchmarkManyGateways(b *testing.B) {
 	for _, vendors := range []int{20, 200} {
-		s, e := large(b, 20_000, 100_000, 0)
-		t, dice := traffic{state: s, entry: e}, rand.New(rand.NewPCG(1, 2))
-		do := func(body fsm.Body) { t.apply(b, 1, func(int) fsm.Body { return body }) }
-		for v := range vendors {
-			id := fmt.Sprint("v", v)
-			do(&fsm.Put{Record: &fsm.RateTable{ID: id, Currency: "USD"}})
-			for chunk := range 10 {
-				rows := make([]fsm.RateRow, 1000)
-				for i := range rows {
-					rows[i] = fsm.RateRow{Prefix: fmt.Sprintf("40%d%03d", chunk, i), Price: billing.Price(1 + dice.IntN(9_000_000)), First: 1, Next: 1}
+		b.Run(fmt.Sprint("vendors=", vendors), func(b *testing.B) {
+			t := wholesale(b, vendors)
+			for _, order := range []string{"priority", "priority,cost,asr", "cost"} {
+				t.do(b, &fsm.SetParameter{Name: "ROUTE_ORDER", Value: order})
+				for _, codes := range []int{100, 10_000} {
+					b.Run(fmt.Sprintf("%s/codes=%d", order, codes), func(b *testing.B) {
+						var starts []time.Duration
+						for b.Loop() {
+							start, _ := t.startAndEnd(b, codes)
+							starts = append(starts, start)
+						}
+						b.ReportMetric(perCall(starts), "ns/StartCall")
+					})
 				}
-				do(&fsm.ImportRates{Table: id, Version: 1, Chunk: uint32(chunk), Rows: rows})
 			}
-			do(&fsm.ActivateRates{Table: id, Version: 1, Rows: 10_000})
-			do(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Vendor, Currency: "USD", RateTable: id}})
-		}
-		for i := range 500 {
-			do(&fsm.Put{Record: &fsm.RoutingGateway{
-				ID: fmt.Sprint("out", i), Account: fmt.Sprint("v", i%vendors), Priority: int32(i / 20), MaxCalls: 1000, Host: "h", Prefixes: []string{fmt.Sprint(4 + i/200)},
-			}})
-		}
-		do(&fsm.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"}) // no call is answered
-		for _, order := range []string{"priority", "priority,cost,asr", "cost"} {
-			b.Run(fmt.Sprintf("vendors=%d/%s", vendors, order), func(b *testing.B) {
-				do(&fsm.SetParameter{Name: "ROUTE_ORDER", Value: order})
-				var starts []time.Duration
-				for b.Loop() {
-					start, _ := t.startAndEnd(b)
-					starts = append(starts, start)
-				}
-				b.ReportMetric(perCall(starts), "ns/StartCall")
-			})
-		}
+		})
 	}
 }
 
 // BenchmarkMeters says by how much the meters of quality make Apply dearer. Batches whose
 // attempts are measured alternate with batches whose attempts name no gateway of their plans.
 func BenchmarkMeters(b *testing.B) {
-	s, e := large(b, 100_000, 100_000, 1)
+	s, e := large(b, customers, 100_000, 1)
 	t := traffic{state: s, entry: e}
 	var times [2][]time.Duration
 	for b.Loop() {
 		for i, gateway := range [...]string{"none", "out0"} {
 			t.attempts = []fsm.Attempt{{Gateway: gateway, PDD: time.Second}}
-			start, end := t.startAndEnd(b)
+			start, end := t.startAndEnd(b, 10_000)
 			times[i] = append(times[i], start+end)
 		}
 	}

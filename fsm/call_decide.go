@@ -302,7 +302,7 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 	w := s.routingFor(d)
 	d.order = cmp.Or(d.ingress.Order, s.set.RouteOrder)
 	s.routeIndex().Select(&s.selection, route.Query{
-		Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun, Exhaustive: s.head.Level >= levelReports,
+		Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun, Lazy: s.head.Level >= levelReports,
 	}, w)
 	d.routes, d.standing = w.candidates(s.selection.Candidates), w.standing
 	for _, k := range s.selection.Skipped {
@@ -316,7 +316,7 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 // routingFor prepares the choice of gateways for a decision.
 func (s *State) routingFor(d *decision) *routing {
 	w := &s.routing
-	*w = routing{s: s, d: d, chosen: w.chosen[:0], revenue: route.PerMinute(d.houseRate(), s.set.ExpectedDuration)}
+	*w = routing{s: s, d: d, chosen: w.chosen[:0], quotes: w.quotes, serial: w.serial + 1, revenue: route.PerMinute(d.houseRate(), s.set.ExpectedDuration)}
 	if m := s.members.get(d.node); m != nil {
 		w.unreachable = m.Unreachable
 	}

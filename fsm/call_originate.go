@@ -162,7 +162,7 @@ func (s *State) findPayer(d *decision) {
 // for the number; its limits, number rules and prices hold.
 func (s *State) routeThrough(d *decision, g *RoutingGateway) {
 	w := s.routingFor(d)
-	if why := cmp.Or(s.limitReached(g, s.timeRule(g.TimeRules), nil), w.Refuse(g.ID)); why != route.Usable {
+	if why := cmp.Or(s.limitReached(g, s.timeRule(g.TimeRules), nil), w.take(g, w.lookUp(new(quote), g.Account))); why != route.Usable {
 		d.refuse(NoRoute, "gateway %q does not take %q: %s", g.ID, d.callee, why)
 		return
 	}

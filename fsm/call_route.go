@@ -22,16 +22,36 @@ type routing struct {
 	unreachable []string      // from the node that will dial, sorted
 	revenue     billing.Price // by route.PerMinute
 
-	// The vendor that was looked up last, and its price. Its gateways mostly stand together.
-	vendor *Account
-	price  priced
+	serial uint64  // of the selection
+	quotes []quote // by route.Gateway.Vendor; those of another serial are left from earlier calls
+
+	// The time rules that were evaluated last, which many gateways share, and the one that applies.
+	timeRules []string
+	timed     *TimeRule
+}
+
+// quote is what a vendor asks for a call.
+type quote struct {
+	serial uint64
 	cost   route.Cost
+	vendor *Account // nil: it is not there
+	price  priced
+}
+
+func (w *routing) timeRule(g *RoutingGateway) *TimeRule {
+	if len(g.TimeRules) == 0 {
+		return nil
+	}
+	if !slices.Equal(g.TimeRules, w.timeRules) {
+		w.timeRules, w.timed = g.TimeRules, w.s.timeRule(g.TimeRules)
+	}
+	return w.timed
 }
 
 // Facts returns the state of a gateway.
-func (w *routing) Facts(id string) route.Facts {
-	g := w.s.routings.get(id)
-	timed := w.s.timeRule(g.TimeRules)
+func (w *routing) Facts(found *route.Gateway) route.Facts {
+	g := w.s.routings.get(found.ID)
+	timed := w.timeRule(g)
 	f := route.Facts{Priority: g.Priority, Live: g.Live, Lines: timed.lines(g.MaxCalls), Weight: g.Weight, Skip: w.unavailable(g, timed)}
 	if timed != nil {
 		f.Priority = cmp.Or(timed.Priority, g.Priority)
@@ -75,9 +95,9 @@ func (g *MappingGateway) mayUse(to *RoutingGateway) bool {
 }
 
 // Score ranks a gateway by its cost or quality. An unknown cost ranks last.
-func (w *routing) Score(id string, key route.Key) int64 {
+func (w *routing) Score(g *route.Gateway, key route.Key) int64 {
 	if key != route.ByCost {
-		counts := w.s.quality(id, w.d.routed())
+		counts := w.s.quality(g.ID, w.d.routed())
 		// Calls that are still up have no duration yet, and they are the long ones.
 		talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0 && w.s.head.Level >= levelReports
 		if counts.Attempts() < w.s.set.QualityCalls || talking {
@@ -85,48 +105,61 @@ func (w *routing) Score(id string, key route.Key) int64 {
 		}
 		return counts.Score(key)
 	}
-	if cost := w.costOf(w.s.routings.get(id)); cost.Unknown == route.Usable {
+	if cost := w.quoteFor(g).cost; cost.Unknown == route.Usable {
 		return int64(cost.Caller)
 	}
 	return math.MaxInt64
 }
 
-// costOf looks up the vendor of a gateway and its price for the call.
-func (w *routing) costOf(g *RoutingGateway) route.Cost {
-	if w.vendor != nil && w.vendor.ID == g.Account {
-		return w.cost
+// quoteFor returns the quote of a gateway's vendor, which is looked up once a call.
+func (w *routing) quoteFor(g *route.Gateway) *quote {
+	vendors := w.s.ix.routes.vendors
+	if len(w.quotes) < len(vendors) {
+		w.quotes = make([]quote, len(vendors))
 	}
-	w.vendor, w.cost = w.s.accounts.get(g.Account), route.Cost{Unknown: route.NoClearingRate}
-	if w.vendor == nil {
-		return w.cost
+	q := &w.quotes[g.Vendor]
+	if q.serial != w.serial {
+		w.lookUp(q, vendors[g.Vendor])
+	}
+	return q
+}
+
+// lookUp fills a quote and returns it.
+func (w *routing) lookUp(q *quote, vendor string) *quote {
+	q.serial, q.vendor, q.cost = w.serial, w.s.accounts.get(vendor), route.Cost{Unknown: route.NoClearingRate}
+	if q.vendor == nil {
+		return q
 	}
 	var known bool
-	if w.price, known = w.s.price(w.vendor.RateTable, w.d.routed()); !known {
-		return w.cost
+	if q.price, known = w.s.price(q.vendor.RateTable, w.d.routed()); !known {
+		return q
 	}
-	w.cost = route.Cost{Vendor: route.PerMinute(w.price.rate, w.s.set.ExpectedDuration)}
-	if w.cost.Caller, known = w.s.convert(w.cost.Vendor, w.vendor.Currency, w.d.account.Currency); !known {
-		w.cost.Unknown = route.NoExchangeRate
+	q.cost = route.Cost{Vendor: route.PerMinute(q.price.rate, w.s.set.ExpectedDuration)}
+	if q.cost.Caller, known = w.s.convert(q.cost.Vendor, q.vendor.Currency, w.d.account.Currency); !known {
+		q.cost.Unknown = route.NoExchangeRate
 	}
-	return w.cost
+	return q
 }
 
 // Refuse says why a gateway must not be chosen; one that is usable is taken.
-func (w *routing) Refuse(id string) route.Reason {
-	s, g := w.s, w.s.routings.get(id)
-	cost, pooled := w.costOf(g), ""
-	if w.vendor == nil || s.set.VerifyClearing && !s.creditworthy(w.vendor) {
+func (w *routing) Refuse(g *route.Gateway) route.Reason {
+	return w.take(w.s.routings.get(g.ID), w.quoteFor(g))
+}
+
+func (w *routing) take(g *RoutingGateway, q *quote) route.Reason {
+	s, pooled := w.s, ""
+	if q.vendor == nil || s.set.VerifyClearing && !s.creditworthy(q.vendor) {
 		return route.NoClearingAccount
 	}
 	if w.d.flags&FlagEmergency == 0 { // which also keeps its caller, to be called back
-		if left, capped := w.vendor.Headroom(); capped && left <= 0 {
+		if left, capped := q.vendor.Headroom(); capped && left <= 0 {
 			return route.VendorExhausted
 		}
 		demand := route.Price{Check: g.CheckRate, AllowLoss: g.AllowLoss, MinProfit: g.MinProfit, MinMargin: g.MinMargin, Max: g.MaxRate}
 		if s.head.Level < levelGroups { // nobody can allow a loss yet
 			demand.AllowLoss = !g.CheckRate
 		}
-		if r := cmp.Or(w.refuseNumbers(g), demand.Refuse(w.revenue, cost)); r != route.Usable {
+		if r := cmp.Or(w.refuseNumbers(g), demand.Refuse(w.revenue, q.cost)); r != route.Usable {
 			return r
 		}
 		if g.Pool.List != "" {
@@ -136,14 +169,14 @@ func (w *routing) Refuse(id string) route.Reason {
 		}
 	}
 	w.standing[len(w.chosen)] = g.Standalone
-	w.chosen = append(w.chosen, choice{g, w.price, pooled})
+	w.chosen = append(w.chosen, choice{g, &q.price, pooled})
 	return route.Usable
 }
 
 // refuseNumbers applies a gateway's number rules and its own blacklist.
 func (w *routing) refuseNumbers(g *RoutingGateway) route.Reason {
 	s, d := w.s, w.d
-	if r := s.checkGatewayNumbers(&g.Rules, s.timeRule(g.TimeRules), d, d.caller, d.callee); r != route.Usable {
+	if r := s.checkGatewayNumbers(&g.Rules, w.timeRule(g), d, d.caller, d.callee); r != route.Usable {
 		return r
 	}
 	if (g.Standalone || s.head.Level >= levelBlocks) && d.flags&FlagWhite == 0 && s.blacklist.len() > 0 {
@@ -168,7 +201,7 @@ func (s *State) creditworthy(a *Account) bool {
 // large, and written once.
 type choice struct {
 	gateway *RoutingGateway
-	cost    priced
+	cost    *priced
 	pooled  string
 }
 
@@ -179,7 +212,7 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	}
 	all := make([]Candidate, len(found))
 	for i := range all {
-		g, cost, c := w.chosen[i].gateway, &w.chosen[i].cost, &all[i]
+		g, cost, c := w.chosen[i].gateway, w.chosen[i].cost, &all[i]
 		*c = Candidate{
 			Egress: w.s.ix.out[g.ID].egress, Prefix: found[i].Prefix, Priority: found[i].Priority, Pooled: w.chosen[i].pooled,
 			Cost: cost.rate, CostVer: cost.version, CostPrefix: cost.prefix, CostPeriod: cost.period,

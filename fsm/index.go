@@ -360,21 +360,30 @@ func contains(list []Prefix, a Addr) bool {
 
 // routeIndex finds routing gateways by prefix. It is built at the first call
 // after a change.
-type routeIndex struct{ built *route.Index }
+type routeIndex struct {
+	built   *route.Index
+	vendors []string // by route.Gateway.Vendor
+}
 
 func (x *routeIndex) changed() { x.built = nil }
 
 func (s *State) routeIndex() *route.Index {
 	if s.ix.routes.built == nil {
 		gateways := make([]route.Gateway, 0, s.routings.len())
+		numbers, vendors := map[string]int{}, []string(nil)
 		s.routings.each(func(id string, g *RoutingGateway) {
-			gateways = append(gateways, route.Gateway{ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate})
+			if _, known := numbers[g.Account]; !known { // the numbers differ between replicas, and decide nothing
+				numbers[g.Account], vendors = len(vendors), append(vendors, g.Account)
+			}
+			gateways = append(gateways, route.Gateway{
+				ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate, Fixed: len(g.TimeRules) == 0, Priority: g.Priority, Vendor: numbers[g.Account],
+			})
 		})
 		built, err := route.NewIndex(gateways)
 		if err != nil {
 			panic("fsm: stored gateways: " + err.Error())
 		}
-		s.ix.routes.built = built
+		s.ix.routes = routeIndex{built, vendors}
 	}
 	return s.ix.routes.built
 }

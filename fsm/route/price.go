@@ -37,6 +37,9 @@ func PerMinute(r billing.Rate, expected time.Duration) billing.Price {
 // enough for results to be added and subtracted.
 func Scale(p billing.Price, by, over int64) billing.Price {
 	const most = math.MaxInt64 / 4
+	if p == 0 || by == over { // most rates: this saves a division of 128 bits for each vendor
+		return min(p, most)
+	}
 	if scaled, ok := billing.Scale(p, billing.Price(by), billing.Price(over)); ok {
 		return min(scaled, most)
 	}

@@ -24,7 +24,7 @@ const (
 	MaxCandidates = 8
 	// MaxSkipped is how many gateways that were not chosen a selection names.
 	MaxSkipped = 64
-	// MaxMatched is how many gateways a selection that is not exhaustive looks at, longest prefix first.
+	// MaxMatched is how many gateways an eager selection looks at, longest prefix first.
 	MaxMatched = 256
 )
 
@@ -35,6 +35,11 @@ type Gateway struct {
 	// Terminate ends the search at the length of the prefix by which this
 	// gateway was found.
 	Terminate bool
+	// Fixed says that its [Facts] always have this Priority, so it can be ranked without them.
+	Fixed    bool
+	Priority int32
+	// Vendor is a number of the switch's own for the gateways that have the same prices.
+	Vendor int
 }
 
 // Facts is the state of a gateway at the moment of a call.
@@ -50,16 +55,15 @@ type Facts struct {
 
 // Switch answers for the gateways of one call.
 type Switch interface {
-	// Facts returns the state of a gateway. It is called once for each that
-	// matches, and has to be cheap.
-	Facts(id string) Facts
+	// Facts returns the state of a gateway. It is called at most once for each that matches.
+	Facts(g *Gateway) Facts
 	// Score ranks a gateway by ByCost, ByASR, ByACD or ByPDD; smaller is better. It is
 	// called only for gateways that the keys before have left tied.
-	Score(id string, key Key) int64
+	Score(g *Gateway, key Key) int64
 	// Refuse says why a gateway that could be chosen must not be, or [Usable]:
 	// number rules, blacklist, rates. It is called in the order of choice until
 	// there are enough candidates.
-	Refuse(id string) Reason
+	Refuse(g *Gateway) Reason
 }
 
 // Candidate is a chosen gateway.

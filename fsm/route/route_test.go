@@ -23,13 +23,13 @@ type board struct {
 	refused []string            // which were asked for, in order
 }
 
-func (b *board) Facts(id string) route.Facts { return b.facts[id] }
+func (b *board) Facts(g *route.Gateway) route.Facts { return b.facts[g.ID] }
 
-func (b *board) Score(id string, k route.Key) int64 { return b.scores[id][k-route.ByCost] }
+func (b *board) Score(g *route.Gateway, k route.Key) int64 { return b.scores[g.ID][k-route.ByCost] }
 
-func (b *board) Refuse(id string) route.Reason {
-	b.refused = append(b.refused, id)
-	return b.refuse[id]
+func (b *board) Refuse(g *route.Gateway) route.Reason {
+	b.refused = append(b.refused, g.ID)
+	return b.refuse[g.ID]
 }
 
 // index builds an index from "id: prefix prefix ..."; "!" behind the id is
@@ -190,6 +190,9 @@ func TestSelectAgainstModel(t *testing.T) {
 				Lines: rapid.Uint32Range(0, 4).Draw(t, "lines"), Demoted: rapid.Bool().Draw(t, "demoted"),
 				Skip: rapid.SampledFrom([]route.Reason{0, 0, 0, route.Disabled, route.LinesBusy}).Draw(t, "skip"),
 			}
+			if rapid.Bool().Draw(t, "fixed") {
+				gateways[i].Fixed, gateways[i].Priority = true, b.facts[id].Priority
+			}
 			b.scores[id] = [4]int64(rapid.SliceOfN(rapid.Int64Range(0, 1), 4, 4).Draw(t, "scores"))
 			b.refuse[id] = rapid.SampledFrom([]route.Reason{0, 0, route.NoClearingRate}).Draw(t, "refuse")
 		}
@@ -200,7 +203,9 @@ func TestSelectAgainstModel(t *testing.T) {
 		}
 		var s route.Selection
 		keys := rapid.Permutation(route.KeyNames()[1:]).Draw(t, "order")
-		x.Select(&s, query(callee, strings.Join(keys, ",")), b)
+		q := query(callee, strings.Join(keys, ","))
+		q.Lazy, q.Explain = rapid.Bool().Draw(t, "lazy"), rapid.Bool().Draw(t, "explain")
+		x.Select(&s, q, b)
 		var got []string
 		for _, c := range s.Candidates {
 			got = append(got, c.ID)
@@ -398,6 +403,6 @@ func BenchmarkSelect(b *testing.B) {
 // fixed is a board that refuses nobody.
 type fixed struct{ facts map[string]route.Facts }
 
-func (f *fixed) Facts(id string) route.Facts   { return f.facts[id] }
-func (f *fixed) Score(string, route.Key) int64 { return 0 }
-func (f *fixed) Refuse(string) route.Reason    { return route.Usable }
+func (f *fixed) Facts(g *route.Gateway) route.Facts    { return f.facts[g.ID] }
+func (f *fixed) Score(*route.Gateway, route.Key) int64 { return 0 }
+func (f *fixed) Refuse(*route.Gateway) route.Reason    { return route.Usable }

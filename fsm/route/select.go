@@ -16,9 +16,10 @@ type Query struct {
 	Serial uint64
 	// Explain also lists, as skipped, the gateways that rank behind a full plan.
 	Explain bool
-	// Exhaustive looks at all gateways that match. Otherwise the cheapest one, or the only one
-	// that the ingress may use, can be behind MaxMatched others.
-	Exhaustive bool
+	// Lazy asks for the facts of a gateway only when prefix, priority and cost have brought it to the
+	// front. So it can afford to look at all that match, not only at MaxMatched, and it does not
+	// list a gateway as skipped that would not have been tried anyway.
+	Lazy bool
 }
 
 // Selection is the result of a search. Its zero value is ready; it may be
@@ -28,6 +29,7 @@ type Selection struct {
 	Skipped    []Skip      // at most MaxSkipped
 
 	query   Query
+	index   *Index
 	sw      Switch
 	room    int     // how many candidates are wanted
 	point   uint64  // the call's position in [0, 1) for dividing by weight
@@ -42,11 +44,11 @@ type Selection struct {
 
 // match is a gateway whose prefix matches the callee.
 type match struct {
-	id     string
 	at     int32 // position in the index
 	length int32 // of the prefix
 	score  int64 // by the key at hand
 	facts  Facts
+	asked  bool // until then the facts have only the priority
 }
 
 // goldenRatio is the fractional part of the golden ratio, times 2^64. Its multiples
@@ -64,7 +66,7 @@ const goldenRatio = 0x9e3779b97f4a7c15
 // overflow of gateways that are busy.
 func (x *Index) Select(s *Selection, q Query, sw Switch) {
 	*s = Selection{
-		Candidates: s.Candidates[:0], Skipped: s.Skipped[:0], query: q, sw: sw, room: MaxCandidates, point: q.Serial * goldenRatio,
+		Candidates: s.Candidates[:0], Skipped: s.Skipped[:0], query: q, index: x, sw: sw, room: MaxCandidates, point: q.Serial * goldenRatio,
 		matches: s.matches[:0], seen: s.seen, good: s.good[:0], demoted: s.demoted[:0], suspended: s.suspended[:0], behind: s.behind,
 	}
 	if len(s.seen) < len(x.gateways) {
@@ -79,6 +81,8 @@ func (x *Index) Select(s *Selection, q Query, sw Switch) {
 		s.seen[s.matches[i].at] = false
 	}
 	s.rank(s.good, q.Order[:])
+	slices.Sort(s.demoted) // as they were found, not as their facts were asked for
+	slices.Sort(s.suspended)
 	s.rank(s.demoted, q.Order[:])
 	s.room = 0
 	if len(s.Candidates) == 0 && !s.busy {
@@ -93,53 +97,76 @@ func (x *Index) collect(s *Selection, prefix string) (terminate bool) {
 		if s.seen[at] { // by a longer prefix
 			continue
 		}
-		if len(s.matches) == MaxMatched && !s.query.Exhaustive || len(s.matches) > math.MaxUint16 {
+		if len(s.matches) == MaxMatched && !s.query.Lazy || len(s.matches) > math.MaxUint16 {
 			return true
 		}
 		s.seen[at] = true
 		g, i := &x.gateways[at], uint16(len(s.matches))
-		s.matches = append(s.matches, match{id: g.ID, at: at, length: int32(len(prefix)), facts: s.sw.Facts(g.ID)})
-		f := &s.matches[i].facts
-		switch {
-		case f.Skip == Usable && f.Demoted:
-			s.demoted = append(s.demoted, i)
-		case f.Skip == Usable:
+		s.matches = append(s.matches, match{})
+		m := &s.matches[i]
+		m.at, m.length, m.facts.Priority = at, int32(len(prefix)), g.Priority
+		if s.query.Lazy && g.Fixed && !g.Terminate || !s.setAside(i) {
 			s.good = append(s.good, i)
-		case f.Skip.suspends():
-			s.suspended = append(s.suspended, i)
-		default:
-			s.skip(g.ID, f.Skip)
-			s.busy = s.busy || f.Skip.atLimit()
 		}
-		terminate = terminate || g.Terminate && f.Skip != Disabled && f.Skip != NotAllowed && f.Skip != Closed
+		if skip := m.facts.Skip; g.Terminate && skip != Disabled && skip != NotAllowed && skip != Closed {
+			terminate = true
+		}
 	}
 	return terminate
+}
+
+func (s *Selection) gateway(m *match) *Gateway { return &s.index.gateways[m.at] }
+
+// setAside asks for the facts of a match, unless that has been done, and reports whether they
+// take it out of the good ones.
+func (s *Selection) setAside(i uint16) bool {
+	m := &s.matches[i]
+	if m.asked {
+		return false
+	}
+	switch m.facts, m.asked = s.sw.Facts(s.gateway(m)), true; {
+	case m.facts.Skip == Usable && m.facts.Demoted:
+		s.demoted = append(s.demoted, i)
+	case m.facts.Skip == Usable:
+		return false
+	case m.facts.Skip.suspends():
+		s.suspended = append(s.suspended, i)
+	default:
+		s.skip(m, m.facts.Skip)
+		s.busy = s.busy || m.facts.Skip.atLimit()
+	}
+	return true
 }
 
 // rank offers tied gateways in the order of keys until the plan is full. It sorts no
 // further than that, so an expensive key is evaluated only where it decides something.
 func (s *Selection) rank(tied []uint16, keys []Key) {
-	scored := false
+	key := ByShare
+	if len(keys) > 0 && len(tied) > 1 {
+		key = keys[0]
+	}
+	if key != ByPrefix && key != ByPriority && key != ByCost {
+		tied = slices.DeleteFunc(tied, s.setAside)
+	}
+	if key != ByShare && len(s.Candidates) < s.room {
+		s.score(tied, key)
+	}
 	for len(tied) > 0 && len(s.Candidates) < s.room {
-		if len(tied) == 1 || len(keys) == 0 || keys[0] == ByShare {
+		n := 1
+		if key == ByShare {
 			s.turnFirst(tied)
 			s.offer(&s.matches[tied[0]])
-			tied = tied[1:]
-			continue
+		} else {
+			n = s.bestFirst(tied)
+			s.rank(tied[:n], keys[1:])
 		}
-		if !scored {
-			s.score(tied, keys[0])
-			scored = true
-		}
-		n := s.bestFirst(tied)
-		s.rank(tied[:n], keys[1:])
 		tied = tied[n:]
 	}
 	for _, i := range tied {
 		if m := &s.matches[i]; m.facts.Skip != Usable {
-			s.skip(m.id, m.facts.Skip)
-		} else if s.query.Explain {
-			s.skip(m.id, PlanFull)
+			s.skip(m, m.facts.Skip)
+		} else if s.query.Explain && !s.setAside(i) {
+			s.skip(m, PlanFull)
 		}
 	}
 }
@@ -157,7 +184,7 @@ func (s *Selection) score(tied []uint16, key Key) {
 				m.score = int64(m.facts.Live) << 31 / int64(m.facts.Lines)
 			}
 		default:
-			m.score = s.sw.Score(m.id, key)
+			m.score = s.sw.Score(s.gateway(m), key)
 		}
 	}
 }
@@ -165,10 +192,13 @@ func (s *Selection) score(tied []uint16, key Key) {
 // bestFirst moves the gateways with the best score to the front, keeping the order
 // within both parts, and returns how many they are.
 func (s *Selection) bestFirst(tied []uint16) int {
-	best := int64(math.MaxInt64)
-	for _, i := range tied {
-		best = min(best, s.matches[i].score)
+	best, last := int64(math.MaxInt64), 0
+	for at, i := range tied {
+		if score := s.matches[i].score; score <= best {
+			best, last = score, at
+		}
 	}
+	tied = tied[:last+1] // the others stay where they are
 	front, behind := tied[:0], slices.Grow(s.behind[:0], len(tied))
 	for _, i := range tied {
 		if s.matches[i].score == best {
@@ -207,15 +237,15 @@ func (m *match) weight() uint64 { return uint64(max(m.facts.Weight, 1)) }
 
 // offer makes a gateway the next candidate unless the switch refuses it.
 func (s *Selection) offer(m *match) {
-	if reason := s.sw.Refuse(m.id); reason != Usable {
-		s.skip(m.id, reason)
+	if reason := s.sw.Refuse(s.gateway(m)); reason != Usable {
+		s.skip(m, reason)
 		return
 	}
-	s.Candidates = append(s.Candidates, Candidate{m.id, s.query.Callee[:m.length], m.facts.Priority, m.facts.Skip})
+	s.Candidates = append(s.Candidates, Candidate{s.gateway(m).ID, s.query.Callee[:m.length], m.facts.Priority, m.facts.Skip})
 }
 
-func (s *Selection) skip(id string, r Reason) {
+func (s *Selection) skip(m *match, r Reason) {
 	if len(s.Skipped) < MaxSkipped {
-		s.Skipped = append(s.Skipped, Skip{id, r})
+		s.Skipped = append(s.Skipped, Skip{s.gateway(m).ID, r})
 	}
 }
