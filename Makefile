@@ -125,8 +125,9 @@ survive: build ## 1,000 calls, 20 kills of nodes that own them, with the watchdo
 	@.ci/timed survive env TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 40m -run 'TestSurvive' ./cmd/tandem/e2e
 
 .PHONY: routing
-routing: ## ten simulated minutes of least-cost routing against a model; a carrier that turns bad; toll fraud
+routing: ## ten simulated minutes of least-cost routing against a model; a carrier that turns bad; toll fraud; ten million ported numbers
 	@.ci/timed routing env TANDEM_E2E_FULL=1 go test -count=1 -v -timeout 20m -run 'TestLeastCost|TestPoorCarrier|TestTollFraud' ./chaos/sim
+	@.ci/timed porting env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -run TestRouting ./cmd/tandem/e2e
 
 .PHONY: roll
 roll: build ## roll a live cluster from the last frozen version (ROLL_FROM=COMMIT) and back, restart all nodes

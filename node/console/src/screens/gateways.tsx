@@ -13,6 +13,7 @@ import { type Column, Table } from "../ui/table";
 import { TestCall } from "./call-control";
 import { Records } from "./cdrs";
 import { type Extras, Ref } from "./entities";
+import { Pings } from "./routing";
 import { Quality, qualityColumns } from "./traffic";
 
 type Gateway = MappingGateway & RoutingGateway;
@@ -84,6 +85,7 @@ const gateways = (path: string, by: "ingress" | "egress"): Extras<Gateway> => ({
   tabs: (g) => [
     { name: "traffic", title: t("Traffic"), content: <Quality by={by} name={g.id} /> },
     { name: "cdrs", title: t("Calls"), content: <Records search={{ gateway: g.id }} /> },
+    by === "egress" && may(`POST ${path}/{id}/ping`) && { name: "ping", title: "Ping", content: <Pings gateway={g.id} /> },
   ],
 });
 

@@ -15,13 +15,14 @@ import { Cluster } from "./cluster";
 import { Entities, type Extras } from "./entities";
 import { mappingGateways, routingGateways } from "./gateways";
 import { Help } from "./help";
+import { NumberSearch, numberTables } from "./number-tables";
 import { numberSets } from "./numbers";
 import { Overview } from "./overview";
 import { Parameters } from "./parameters";
 import { AgentOverview, OwnLedger, OwnPrices } from "./portal";
 import { rateTables } from "./rates";
 import { Reconcile } from "./reconcile";
-import { Incidents, Qualities } from "./routing";
+import { fraudRules, Incidents, Qualities } from "./routing";
 import { Simulator } from "./simulator";
 import { sinks } from "./sinks";
 
@@ -74,7 +75,12 @@ export function menu(): [string, Screen[]][] {
     screen("/tokens", t("Tokens"), <Tokens />),
     screen("/help", t("Help"), <Help />, "GET /session"),
   ].flat();
-  const lists = ["/number-lists", "/number-groups"].flatMap((path) => entity(path, numberSets(path)));
+  const lists = [
+    screen("/numbers", t("Find a number"), <NumberSearch />),
+    ...["/number-lists", "/number-groups"].map((path) => entity(path, numberSets(path))),
+    entity("/number-tables", numberTables),
+    entity("/fraud-rules", fraudRules),
+  ].flat();
   const placed = new Set([...traffic, ...lists, ...business, ...system].map((s) => s.path));
   const others = entities.value.flatMap((e) => (placed.has(e.path) ? [] : entity(e.path)));
   return [

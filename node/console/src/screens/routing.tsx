@@ -1,15 +1,17 @@
 // Where operators compare carriers, and decide about customers who look like fraud.
-import { change } from "../lib/api";
+import { useState } from "preact/hooks";
+import { ask, change, transferTimeout } from "../lib/api";
 import { useGet } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, to, useRoute, withQuery } from "../lib/route";
-import { clock, count, duration, label, t } from "../lib/text";
-import type { Incident, Quality } from "../lib/types";
+import { may } from "../lib/session";
+import { clock, count, duration, label, money, t } from "../lib/text";
+import type { DryRun, FraudRule, Incident, Ping, Quality } from "../lib/types";
 import { Failure } from "../ui/feedback";
-import { Action } from "../ui/form";
+import { Action, Form } from "../ui/form";
 import { Badge, Card, Page } from "../ui/layout";
 import { Table } from "../ui/table";
-import { Ref } from "./entities";
+import { type Extras, Ref } from "./entities";
 
 export function Qualities() {
   const { gateway } = useRoute().query;
@@ -86,5 +88,54 @@ export function Incidents() {
         />
       </Card>
     </Page>
+  );
+}
+
+function RuleTrial({ id }: { id: string }) {
+  const [result, setResult] = useState<DryRun>();
+  const run = () => ask<DryRun>("GET", `${child("/fraud-rules", id)}/dry-run`, { timeout: transferTimeout }).then(setResult);
+  return (
+    <Card>
+      <Form submit={t("Try it on the last day")} run={run} />
+      {result && <p>{t("It watches {0} of {1} calls.", count(result.watched), count(result.records))}</p>}
+      {result && (
+        <Table
+          rows={result.findings}
+          empty={t("It would have stopped no further call.")}
+          columns={[
+            [t("Account"), (f) => <Ref path="/accounts" id={f.account} />],
+            [t("Since"), (f) => clock(f.at)],
+            [t("Evidence"), (f) => f.evidence, "wrap"],
+            [t("Refused"), (f) => count(f.refused), "number"],
+            [t("Amount"), (f) => money(f.fees), "number"],
+          ]}
+        />
+      )}
+    </Card>
+  );
+}
+
+export const fraudRules: Extras<FraudRule> = {
+  summary: (rule) => may("GET /fraud-rules/{id}/dry-run") && <RuleTrial id={rule.id} />,
+};
+
+export function Pings({ gateway }: { gateway: string }) {
+  const [pings, setPings] = useState<{ items: Ping[] }>();
+  const run = () => ask<{ items: Ping[] }>("POST", `${child("/gateways/routing", gateway)}/ping`).then(setPings);
+  return (
+    <Card>
+      <Form submit={t("Send OPTIONS")} run={run} />
+      {pings && (
+        <Table
+          rows={pings.items}
+          columns={[
+            [t("Node"), (p) => p.node],
+            [t("Address"), (p) => p.address],
+            [t("Status"), (p) => p.answer],
+            [t("Time"), (p) => `${(1000 * p.took).toFixed(1)} ms`, "number"],
+          ]}
+        />
+      )}
+    </Card>
   );
 }

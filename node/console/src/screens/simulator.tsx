@@ -70,6 +70,7 @@ function stepsOf(s: Simulation, dialled: string): { title: string; refusals: str
       title: t("Numbers"),
       refusals: ["bad-number", "caller-forbidden", "callee-forbidden"],
       passed: `${dialled} → ${s.routing_number ?? s.callee}`,
+      facts: s.lookups?.join(" · "),
     },
     { title: t("Blacklist"), refusals: ["caller-blocked", "callee-blocked"], passed: t("Neither number is blocked.") },
     {
