@@ -9,14 +9,15 @@ import (
 	"sort"
 )
 
-// Chunk is rows in the order of their keys. It has four columns: keys, spans, positions in
-// the fourth column, and the distinct values. Only a chunk that [Merge] has made or
-// [Summary.Add] has accepted may be searched.
+// Chunk is rows in the order of their keys. It has a column of keys, one of spans and one of
+// values. Where that is shorter, the values are positions in a fourth column, the dictionary.
+// Only a chunk that [Merge] has made or [Summary.Add] has accepted may be searched.
 type Chunk []byte
 
 const (
 	// chunkRows keeps a chunk at some ten kilobytes, so that calls do not wait behind it in the log.
-	chunkRows = 8192
+	// With its headers a chunk then just fits into whole pages of the heap.
+	chunkRows = 8192 - 32
 	// MaxChunk is the size of the largest chunk in bytes.
 	MaxChunk = 4 * (columnHeader + 8*chunkRows)
 
@@ -30,9 +31,12 @@ type column struct {
 	data         []byte
 }
 
+func widthOf(values []uint64) int { return (bits.Len64(slices.Max(values)-slices.Min(values)) + 7) / 8 }
+
+func size(values []uint64) int { return columnHeader + len(values)*widthOf(values) }
+
 func appendColumn(out []byte, values []uint64) []byte {
-	base := slices.Min(values)
-	width := (bits.Len64(slices.Max(values)-base) + 7) / 8
+	base, width := slices.Min(values), widthOf(values)
 	out = binary.LittleEndian.AppendUint64(out, base)
 	out = binary.LittleEndian.AppendUint16(out, uint16(len(values)))
 	out = append(out, byte(width))
@@ -52,9 +56,9 @@ func (c *column) at(i int) uint64 {
 
 // packer makes chunks, and reuses its buffers for the next one.
 type packer struct {
-	keys, spans, positions, values []uint64
-	position                       map[uint64]uint64 // by value
-	out                            []byte
+	keys, spans, values, positions, dictionary []uint64
+	position                                   map[uint64]uint64 // by value
+	out                                        []byte
 }
 
 func (p *packer) add(r row) {
@@ -63,42 +67,50 @@ func (p *packer) add(r row) {
 	}
 	at, known := p.position[r.value]
 	if !known {
-		at = uint64(len(p.values))
-		p.position[r.value], p.values = at, append(p.values, r.value)
+		at = uint64(len(p.dictionary))
+		p.position[r.value], p.dictionary = at, append(p.dictionary, r.value)
 	}
-	p.keys, p.spans, p.positions = append(p.keys, r.key), append(p.spans, r.span), append(p.positions, at)
+	p.keys, p.spans = append(p.keys, r.key), append(p.spans, r.span)
+	p.values, p.positions = append(p.values, r.value), append(p.positions, at)
 }
 
 // flush returns the chunk of the rows since the last one.
 func (p *packer) flush() Chunk {
-	p.out = p.out[:0]
-	for _, values := range [...]*[]uint64{&p.keys, &p.spans, &p.positions, &p.values} {
-		p.out, *values = appendColumn(p.out, *values), (*values)[:0]
+	p.out = appendColumn(appendColumn(p.out[:0], p.keys), p.spans)
+	if size(p.positions)+size(p.dictionary) < size(p.values) {
+		p.out = appendColumn(appendColumn(p.out, p.positions), p.dictionary)
+	} else {
+		p.out = appendColumn(p.out, p.values)
 	}
+	p.keys, p.spans, p.values, p.positions, p.dictionary = p.keys[:0], p.spans[:0], p.values[:0], p.positions[:0], p.dictionary[:0]
 	clear(p.position)
 	return slices.Clone(p.out)
 }
 
 // columns is a chunk whose headers have been read.
-type columns struct{ keys, spans, positions, values column }
+type columns struct{ keys, spans, values, dictionary column }
 
 func (c Chunk) columns() (all columns, ok bool) {
-	for _, col := range [...]*column{&all.keys, &all.spans, &all.positions, &all.values} {
+	for _, col := range [...]*column{&all.keys, &all.spans, &all.values, &all.dictionary} {
 		if len(c) < columnHeader {
-			return all, false
+			break
 		}
 		*col = column{base: binary.LittleEndian.Uint64(c), count: int(binary.LittleEndian.Uint16(c[8:])), width: int(c[10])}
 		end := columnHeader + col.count*col.width
-		if col.count == 0 || col.count > chunkRows || col.width > 8 || end > len(c) {
+		if col.count > chunkRows || col.width > 8 || end > len(c) {
 			return all, false
 		}
 		col.data, c = c[columnHeader:end], c[end:]
 	}
-	return all, len(c) == 0 && all.spans.count == all.keys.count && all.positions.count == all.keys.count
+	return all, len(c) == 0 && all.keys.count > 0 && all.spans.count == all.keys.count && all.values.count == all.keys.count
 }
 
 func (c *columns) row(i int) row {
-	return row{c.keys.at(i), c.spans.at(i), c.values.at(int(c.positions.at(i)))}
+	r := row{c.keys.at(i), c.spans.at(i), c.values.at(i)}
+	if c.dictionary.count > 0 {
+		r.value = c.dictionary.at(int(r.value))
+	}
+	return r
 }
 
 func (c Chunk) first() uint64 { return binary.LittleEndian.Uint64(c) }
@@ -120,7 +132,7 @@ func (s Summary) Add(c Chunk) (Summary, error) {
 	for i := range all.keys.count {
 		key, span := all.keys.at(i), all.spans.at(i)
 		switch {
-		case key >= classMask, span >= classNumber, all.positions.at(i) >= uint64(all.values.count):
+		case key >= classMask, span >= classNumber, all.dictionary.count > 0 && all.values.at(i) >= uint64(all.dictionary.count):
 			return s, errChunk
 		case key <= s.Last:
 			return s, fmt.Errorf("%s is not behind %s, where the row before it ends: ranges must not overlap", decode(key), decode(s.Last))

@@ -98,9 +98,9 @@ func TestAgainstMap(t *testing.T) {
 // TestDamagedChunks: a chunk comes from another node, and what passes the check must not
 // make a replica panic.
 func TestDamagedChunks(t *testing.T) {
-	good, _ := load(table{}, "10-20,1\n33,2\n44*,3")
+	good, _ := load(table{}, "10-20,1\n31,1\n32,1\n33,12345678901234567\n44*,1") // with a dictionary
 	for i := range good.chunks[0] {
-		if _, err := (Summary{}).Add(good.chunks[0][:i]); err == nil {
+		if _, err := (Summary{}).Add(good.chunks[0][:i]); err == nil && i != len(good.chunks[0])-columnHeader-2*8 { // but for the dictionary
 			t.Errorf("a chunk that was cut at byte %d passed", i)
 		}
 		for b := range 256 {
