@@ -34,13 +34,13 @@ func (t *traffic) do(b *testing.B, body fsm.Body) { t.apply(b, 1, func(int) fsm.
 const customers = 1000
 
 // startAndEnd returns the time that a batch of calls takes to start, and then to end.
-func (t *traffic) startAndEnd(b *testing.B, codes int) (start, end time.Duration) {
+func (t *traffic) startAndEnd(b *testing.B) (start, end time.Duration) {
 	first := t.started
 	t.started += callsABatch
 	start = t.apply(b, callsABatch, func(i int) fsm.Body {
 		return &fsm.StartCall{
 			Call: callID(first + i), Source: fsm.Addr{IP: ip((first + i) % customers), Port: 5060},
-			Caller: "442079460001", Callee: fmt.Sprintf("4%05d012345", (first+i)%codes*7919%10_000),
+			Caller: "442079460001", Callee: fmt.Sprintf("4%05d012345", (first+i)*7919%10_000),
 		}
 	})
 	end = t.apply(b, callsABatch, func(i int) fsm.Body {
@@ -82,24 +82,21 @@ func wholesale(b *testing.B, vendors int) *traffic {
 	return t
 }
 
-// BenchmarkManyGateways starts calls to a hundred codes, and to all of them: then the prices
-// come from main memory.
+// BenchmarkManyGateways calls all codes equally often, so most prices come from main memory.
 func BenchmarkManyGateways(b *testing.B) {
-	for _, vendors := range []int{20, 200} {
+	for _, vendors := range []int{1, 5, 20, 200} {
 		b.Run(fmt.Sprint("vendors=", vendors), func(b *testing.B) {
 			t := wholesale(b, vendors)
 			for _, order := range []string{"priority", "priority,cost,asr", "cost"} {
 				t.do(b, &fsm.SetParameter{Name: "ROUTE_ORDER", Value: order})
-				for _, codes := range []int{100, 10_000} {
-					b.Run(fmt.Sprintf("%s/codes=%d", order, codes), func(b *testing.B) {
-						var starts []time.Duration
-						for b.Loop() {
-							start, _ := t.startAndEnd(b, codes)
-							starts = append(starts, start)
-						}
-						b.ReportMetric(perCall(starts), "ns/StartCall")
-					})
-				}
+				b.Run(order, func(b *testing.B) {
+					var starts []time.Duration
+					for b.Loop() {
+						start, _ := t.startAndEnd(b)
+						starts = append(starts, start)
+					}
+					b.ReportMetric(perCall(starts), "ns/StartCall")
+				})
 			}
 		})
 	}
@@ -114,7 +111,7 @@ func BenchmarkMeters(b *testing.B) {
 	for b.Loop() {
 		for i, gateway := range [...]string{"none", "out0"} {
 			t.attempts = []fsm.Attempt{{Gateway: gateway, PDD: time.Second}}
-			start, end := t.startAndEnd(b, 10_000)
+			start, end := t.startAndEnd(b)
 			times[i] = append(times[i], start+end)
 		}
 	}

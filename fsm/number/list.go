@@ -74,6 +74,9 @@ func common(a, b string) int {
 // without one n passes only if no allow list is kept. What is denied stays so with
 // a * or # between its digits, since some carriers leave them out.
 func Permitted(allow, deny []string, n string) bool {
+	if len(allow)+len(deny) == 0 {
+		return true
+	}
 	if !permitted(allow, deny, n) {
 		return false
 	}

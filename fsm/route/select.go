@@ -192,11 +192,16 @@ func (s *Selection) score(tied []uint16, key Key) {
 // bestFirst moves the gateways with the best score to the front, keeping the order
 // within both parts, and returns how many they are.
 func (s *Selection) bestFirst(tied []uint16) int {
-	best, last := int64(math.MaxInt64), 0
+	best, count, last := int64(math.MaxInt64), 0, 0
 	for at, i := range tied {
-		if score := s.matches[i].score; score <= best {
-			best, last = score, at
+		if score := s.matches[i].score; score < best {
+			best, count, last = score, 1, at
+		} else if score == best {
+			count, last = count+1, at
 		}
+	}
+	if count == last+1 {
+		return count
 	}
 	tied = tied[:last+1] // the others stay where they are
 	front, behind := tied[:0], slices.Grow(s.behind[:0], len(tied))
