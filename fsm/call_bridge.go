@@ -44,13 +44,13 @@ func (b *TransferCall) complete(c *Call) (Party, *Dial) {
 }
 
 // Questions returns what the servers of lookups have to be asked for the new call.
-func (b *TransferCall) Questions(s *State) []Question {
+func (b *TransferCall) Questions(s *State, at Time) []Question {
 	c := s.calls.get(b.Call)
 	if c == nil {
 		return nil
 	}
 	_, to := b.complete(c)
-	return s.dialQuestions(to)
+	return s.dialQuestions(to, at)
 }
 
 func (p Party) leg() Legs {

@@ -52,12 +52,14 @@ func (b *Originate) dials() (first, second *Dial) {
 }
 
 // Questions returns what the servers of lookups have to be asked for the two calls.
-func (b *Originate) Questions(s *State) (first, second []Question) {
+func (b *Originate) Questions(s *State, at Time) (first, second []Question) {
 	one, two := b.dials()
-	return s.dialQuestions(one), s.dialQuestions(two)
+	return s.dialQuestions(one, at), s.dialQuestions(two, at)
 }
 
-func (s *State) dialQuestions(to *Dial) []Question { return s.questions(s.startOf(to), to) }
+func (s *State) dialQuestions(to *Dial, at Time) []Question {
+	return s.questions(s.startOf(to), to, at)
+}
 
 // following completes a dial with the payer and the number of the party that it is for.
 func (d Dial) following(account, ingress, number string) *Dial {

@@ -127,11 +127,11 @@ type Question struct {
 	Caller, Callee string
 }
 
-// Questions returns those for a call. Servers charge by the query, so a call that is refused
-// for its sender or its numbers has none.
-func (s *State) Questions(b *StartCall) []Question { return s.questions(b, nil) }
+// Questions returns those for a call at a time. Servers charge by the query, so a call that is
+// refused for its sender or its numbers has none.
+func (s *State) Questions(b *StartCall, at Time) []Question { return s.questions(b, nil, at) }
 
-func (s *State) questions(b *StartCall, order *Dial) (all []Question) {
+func (s *State) questions(b *StartCall, order *Dial, at Time) (all []Question) {
 	remote := false
 	s.lookups.ranked().above(nil, func(id string) bool {
 		remote = s.lookups.get(id).URL != ""
@@ -140,6 +140,8 @@ func (s *State) questions(b *StartCall, order *Dial) (all []Question) {
 	if !remote {
 		return nil
 	}
+	s = new(*s)
+	s.now = max(s.head.At, at) // the log of an idle cluster stands still, and time rules do not
 	d := &decision{call: b.Call, dryRun: true, dial: order}
 	if d.run(b, s.findIngress, s.applyDialPlan, s.checkEntry, s.checkBlacklist); d.code != OK {
 		return nil

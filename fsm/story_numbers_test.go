@@ -59,7 +59,7 @@ func tryCallees(p *story, w words) (out string) {
 
 func showQuestions(p *story, w words) (out string) {
 	for _, callee := range w.list[1:] {
-		out += fmt.Sprintf("%s: %d\n", callee, len(p.state.Questions(new(w.callTo(callee)))))
+		out += fmt.Sprintf("%s: %d\n", callee, len(p.state.Questions(new(w.callTo(callee)), p.now)))
 	}
 	return out
 }

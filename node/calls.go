@@ -44,7 +44,7 @@ func (n *Node) openCalls() error {
 	if err != nil {
 		return err
 	}
-	n.lookups = lookup.New(n.replica, n.vault)
+	n.lookups = lookup.New(n.replica, n.LogTime, n.vault)
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: datadir.Derive(n.opts.Secret, "identifiers"),
 		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n, Lookups: n.lookups,

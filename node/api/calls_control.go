@@ -46,7 +46,7 @@ func (s *server) originate(ctx context.Context, in *originateCall) (*object[clie
 			hint("your role places test calls of up to %d s: tandem gateway test GATEWAY NUMBER --account ACCOUNT", maxTestTones)
 	}
 	var first, second []fsm.Question
-	s.cfg.State.View(func(st *fsm.State) { first, second = b.Questions(st) })
+	s.cfg.State.View(func(st *fsm.State) { first, second = b.Questions(st, s.logTime(st)) })
 	b.First.Answers, b.Second.Answers = s.lookUp(ctx, first), s.lookUp(ctx, second)
 	return s.place(ctx, in.Key, in, b)
 }
@@ -63,7 +63,7 @@ func (s *server) transferCall(ctx context.Context, in *transferCall) (*object[cl
 	keep := map[string]fsm.Party{"caller": fsm.ByCaller, "callee": fsm.ByCallee}[in.Body.Keep]
 	b := &fsm.TransferCall{Call: in.id(), Keep: keep, To: dialOf(in.Body.To), Blind: in.Body.Blind}
 	var questions []fsm.Question
-	s.cfg.State.View(func(st *fsm.State) { questions = b.Questions(st) })
+	s.cfg.State.View(func(st *fsm.State) { questions = b.Questions(st, s.logTime(st)) })
 	b.To.Answers = s.lookUp(ctx, questions)
 	return s.place(ctx, in.Key, in, b)
 }

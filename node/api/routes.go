@@ -132,7 +132,7 @@ func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client
 		return nil, err
 	}
 	var questions []fsm.Question
-	s.cfg.State.View(func(st *fsm.State) { questions = st.Questions(&start) })
+	s.cfg.State.View(func(st *fsm.State) { questions = st.Questions(&start, s.logTime(st)) })
 	start.Answers = s.lookUp(ctx, questions)
 	s.cfg.State.View(func(st *fsm.State) {
 		x := st.Simulate(start, fsm.NodeID(s.cfg.Node), s.logTime(st))

@@ -37,6 +37,7 @@ const (
 // Client asks the servers of all lookups for one node.
 type Client struct {
 	state   *replica.Replica
+	now     func() fsm.Time // log time
 	vault   *vault.Vault
 	http    *http.Transport
 	cache   *lru.Cache                 // of cached, by query
@@ -65,10 +66,10 @@ type answer struct {
 }
 
 // New returns a client, which asks servers while [Client.Run] runs.
-func New(state *replica.Replica, passwords *vault.Vault) *Client {
+func New(state *replica.Replica, now func() fsm.Time, passwords *vault.Vault) *Client {
 	cache, _ := lru.New(maxCached) // fails only for a size below one
 	return &Client{
-		state: state, vault: passwords, cache: cache, counts: map[Outcome]uint64{},
+		state: state, now: now, vault: passwords, cache: cache, counts: map[Outcome]uint64{},
 		waiting: make(chan struct{}, maxWaiting), jobs: make(chan func(context.Context), maxWaiting),
 		http: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, MaxConnsPerHost: maxWaiting, MaxIdleConnsPerHost: maxWaiting, IdleConnTimeout: time.Minute,
@@ -94,7 +95,8 @@ func (c *Client) Run(ctx context.Context) error {
 
 // Questions returns what has to be asked before a call is proposed: mostly nothing.
 func (c *Client) Questions(start *fsm.StartCall) (all []fsm.Question) {
-	c.state.View(func(s *fsm.State) { all = s.Questions(start) })
+	now := c.now()
+	c.state.View(func(s *fsm.State) { all = s.Questions(start, now) })
 	return all
 }
 
