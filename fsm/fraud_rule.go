@@ -107,14 +107,23 @@ func (r *FraudRule) release(s *State) Result {
 	return Result{}
 }
 
-// addDefaultFraudRule protects a cluster that has no rule. One that has carried calls before only
-// gets an alarm from it: an upgrade must not cut traffic that was fine the day before.
-func (s *State) addDefaultFraudRule() {
-	r := FraudRule{ID: "high-risk", HighRisk: true}
-	if s.head.Calls > 0 {
-		r.Action = fraud.Alarm
+// addDefaultFraudRules protects a cluster that has no rule. One that has carried calls before only
+// gets an alarm: an upgrade must not cut traffic that was fine the day before. The rules whose
+// limits depend on the customers' business wait, disabled, for a dry run.
+func (s *State) addDefaultFraudRules() {
+	if s.fraudRules.len() > 0 {
+		return
 	}
-	if s.fraudRules.len() == 0 {
+	action, everyCallee := fraud.Block, []string{""}
+	if s.head.Calls > 0 {
+		action = fraud.Alarm
+	}
+	for _, r := range []FraudRule{
+		{ID: "high-risk", HighRisk: true, Action: action},
+		{ID: "expensive-at-night", Disabled: true, MinPrice: 3 * billing.Par / 10, Hours: "22:00-06:00"},
+		{ID: "new-destination", Disabled: true, Prefixes: everyCallee, Limits: fraud.Limits{Learn: 7 * 24 * time.Hour}, Action: fraud.Alarm},
+		{ID: "sim-box", Disabled: true, Prefixes: everyCallee, Limits: fraud.Limits{Short: 200, Sequential: 30, Unanswered: 90}, Action: fraud.Alarm},
+	} {
 		s.fraudRules.put(r.ID, r)
 	}
 }

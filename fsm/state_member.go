@@ -283,7 +283,7 @@ func (s *State) raiseLevel(b *RaiseFeatureLevel) Result {
 	}
 	before := s.head.Level
 	if s.head.Level = b.Level; before < levelReports && b.Level >= levelReports {
-		s.addDefaultFraudRule()
+		s.addDefaultFraudRules()
 		s.reindexFraud() // callers are counted in another form
 	}
 	return Result{}

@@ -106,6 +106,8 @@ func example(e *fsm.Entity, f *schema.Field) string {
 		"package hours": "sat,sun", "exchange rate changes": "2099-01-02=1.1", "package validity": "0", "sources": "198.51.100.64/28",
 		"sink type": "clickhouse", "sink url": "https://db.example.com", "sink table": "cdr",
 		"sink node": "", "sink subject": "", "sink format": "", "sink slow": "", "sink topics": "",
+		"area type": "mobile", "ranges": "4410-4419", "deny_pairs": "44:49", "inbound_caller_plan": "44:0", "inbound_callee_plan": "44:0",
+		"duration_spread": "10", "lookup url": "enum://192.0.2.53/e164.example", "lookup timeout": "1",
 		"user role": "portal", "user password": "",
 	}
 	for _, name := range []string{e.Name + " " + f.Name, f.Name} {

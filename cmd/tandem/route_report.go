@@ -128,7 +128,7 @@ type routed struct {
 func (a *app) routeBatch() *cobra.Command {
 	return a.simulation(&cobra.Command{
 		Use: "batch FILE", Args: cobra.ExactArgs(1), Short: "Show first gateway and profit a minute for each number of a file, one a line",
-		Example: "  tandem route batch numbers.txt --account acme -o csv",
+		Example: "  tandem route batch numbers.txt --account acme -o csv", PreRun: a.allowTimeForFiles,
 	}, a.simulateFile)
 }
 

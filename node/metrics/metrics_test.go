@@ -95,7 +95,7 @@ func TestScrape(t *testing.T) {
 		`tandem_build_info{go=`, `tandem_sip_responses_total{class="2xx",dir="out"} 6`, `tandem_rtp_packets_total 9`,
 		`tandem_alarm{kind="gateway",severity="critical",subject="out"} 1`,
 		`tandem_rtp_ports{state="used"} 2`, `tandem_gateway_up{gateway="out"} 0`, `tandem_gateway_channels{gateway="out",role="routing"} 0`,
-		`tandem_state_bound_usage_ratio{bound="fraud_rule"} 0.03125`, `tandem_lookups_total{lookup="lrn",result="failed"} 2`,
+		`tandem_state_bound_usage_ratio{bound="fraud_rule"} 0.125`, `tandem_lookups_total{lookup="lrn",result="failed"} 2`,
 		`tandem_state_records{kind="account"} 1`, `tandem_state_time_seconds 1`, `tandem_outbox_depth 7`,
 		`tandem_refused_early_total{reason="unknown-source"} 1`, `go_goroutines`, `process_open_fds`,
 	} {

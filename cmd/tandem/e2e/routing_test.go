@@ -67,6 +67,8 @@ func (d *routingDesk) routes(prefix, routing, egress string) {
 	cdrs := d.lab.settled(patience).cdrs
 	if r := cdrs[len(cdrs)-1]; r.Routing != routing || r.Egress != egress {
 		d.t.Errorf("want routing number %q and gateway %s: %+v", routing, egress, r)
+	} else if out := d.tandem(fmt.Sprint("route explain ", r.Seq)); !strings.Contains(out, egress) || !strings.Contains(out, routing) {
+		d.t.Error(out)
 	}
 }
 
