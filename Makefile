@@ -102,6 +102,8 @@ e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## acceptance: real pr
 	@.ci/need sipp sip-tester
 	@.ci/need baresip baresip-core
 	@.ci/need linphonec linphone-cli
+	@.ci/need python3 python3 tzdata
+	@.ci/need pdftotext poppler-utils
 	@.ci/need svmap sipvicious
 	@.ci/need ip iproute2
 	@.ci/need promtool prometheus
@@ -128,6 +130,11 @@ survive: build ## 1,000 calls, 20 kills of nodes that own them, with the watchdo
 routing: ## ten simulated minutes of least-cost routing against a model; a carrier that turns bad; toll fraud; ten million ported numbers
 	@.ci/timed routing env TANDEM_E2E_FULL=1 go test -count=1 -v -timeout 20m -run 'TestLeastCost|TestPoorCarrier|TestTollFraud' ./chaos/sim
 	@.ci/timed porting env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -run TestRouting ./cmd/tandem/e2e
+
+.PHONY: reports
+reports: ## all reports of a week of 200,000 calls against a recount; size and speed at 10 million calls a day
+	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=TestReports
+	go test -run '^$$' -bench . -benchtime 1x -timeout 30m ./node/stats
 
 .PHONY: roll
 roll: build ## roll a live cluster from the last frozen version (ROLL_FROM=COMMIT) and back, restart all nodes

@@ -68,7 +68,7 @@ export function useLoad<T>(key: string | false, load: () => Promise<T>, every = 
 const reading = (path: string, query?: Query) =>
   withQuery(path, { ...query, consistency: status.value?.health === "no-quorum" && "stale" });
 
-export const get = <T>(path: string, query?: Query) => ask<T>("GET", reading(path, query));
+export const get = <T>(path: string, query?: Query, timeout?: number) => ask<T>("GET", reading(path, query), { timeout });
 
 /** useGet follows an answer of the API. A path of false reads nothing. */
 export const useGet = <T>(path: string | false, query?: Query, every?: number) =>

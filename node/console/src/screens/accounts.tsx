@@ -13,6 +13,7 @@ import { Table } from "../ui/table";
 import { Records } from "./cdrs";
 import { type Extras, Ref } from "./entities";
 import { GatewaysOf, Load } from "./gateways";
+import { Statements } from "./reports";
 import { Quality } from "./traffic";
 
 const pathOf = (a: Account) => child("/accounts", a.id);
@@ -42,6 +43,7 @@ export const accounts: Extras<Account> = {
   ),
   tabs: (a) => [
     { name: "ledger", title: t("Ledger"), content: <Ledger of={a} /> },
+    { name: "statements", title: t("Statements"), content: <Statements account={a.id} /> },
     may("GET /traffic") && {
       name: "traffic",
       title: t("Traffic"),

@@ -19,10 +19,12 @@ import { NumberSearch, numberTables } from "./number-tables";
 import { numberSets } from "./numbers";
 import { Overview } from "./overview";
 import { Parameters } from "./parameters";
-import { AgentOverview, OwnLedger, OwnPrices } from "./portal";
+import { AgentOverview, OwnLedger, OwnPrices, OwnStatements } from "./portal";
 import { rateTables } from "./rates";
 import { Reconcile } from "./reconcile";
 import { fraudRules, Incidents, Qualities } from "./routing";
+import { letterheads, Reports, schedules } from "./reports";
+import { Incidents, Qualities } from "./routing";
 import { Simulator } from "./simulator";
 import { sinks } from "./sinks";
 
@@ -54,8 +56,10 @@ export function menu(): [string, Screen[]][] {
       ? []
       : [
           { path: "/ledger", title: t("Ledger"), content: <OwnLedger /> },
+          { path: "/statements", title: t("Statements"), content: <OwnStatements /> },
           { path: "/prices", title: t("Prices"), content: <OwnPrices /> },
         ],
+    screen("/reports", t("Reports"), <Reports />),
     entity("/accounts", accounts),
     entity("/gateways/mapping", mappingGateways),
     entity("/gateways/routing", routingGateways),
@@ -65,6 +69,8 @@ export function menu(): [string, Screen[]][] {
   ].flat();
   const system = [
     screen("/cluster", t("Cluster"), <Cluster />, "GET /nodes"),
+    entity("/report-schedules", schedules),
+    entity("/letterheads", letterheads),
     screen("/params", t("Parameters"), <Parameters />),
     entity("/sinks", sinks),
     screen("/sounds", t("Sounds"), <Sounds />),

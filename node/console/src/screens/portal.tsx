@@ -8,6 +8,7 @@ import { Card, Page } from "../ui/layout";
 import { Table } from "../ui/table";
 import { accounts, Balance, Ledger, Purchases } from "./accounts";
 import { Prices, rateTables } from "./rates";
+import { Statements } from "./reports";
 
 /** useOwnAccount returns the account that the user is confined to, if any. */
 export function useOwnAccount() {
@@ -43,6 +44,11 @@ export function OwnLedger() {
       {account?.type === "client" && <Purchases of={account} />}
     </Page>
   );
+}
+
+export function OwnStatements() {
+  const account = useOwnAccount();
+  return <Page title={t("Statements")}>{account && <Statements account={account.id} />}</Page>;
 }
 
 export function OwnPrices() {

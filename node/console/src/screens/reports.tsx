@@ -1,0 +1,232 @@
+// Reports and statements. The API says which there are and sends each as tables, so none has code of its own here.
+import { change, download, transferTimeout } from "../lib/api";
+import { get, pace, useList, useLoad } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
+import { hasCustomers, isStaff } from "../lib/session";
+import { dateTime, label, t } from "../lib/text";
+import type { Letterhead, Report, ReportKind, ReportSchedule, ReportTable } from "../lib/types";
+import { Bar } from "../ui/chart";
+import { Failure, Task } from "../ui/feedback";
+import { Action, Form, Input, type Values } from "../ui/form";
+import { Badge, Card, Facts, Page } from "../ui/layout";
+import { Table } from "../ui/table";
+import type { Extras } from "./entities";
+
+const periods = ["24h", "today", "yesterday", "this-week", "last-week", "this-month", "last-month"];
+const maxShown = 1000;
+const collections: Values = {
+  account: "/accounts",
+  agent: "/accounts",
+  ingress: "/gateways/mapping",
+  gateway: "/gateways/routing",
+};
+
+const choices = (names: string[]) => [...new Set(names)].map((name): [string, string] => [name, label(name)]);
+
+function saveAs(format: string, kind: string, query: Query, name: string) {
+  return download(withQuery(`${child("/reports", kind)}/file`, { ...query, format }), `${name}.${format}`);
+}
+
+export function Reports() {
+  const { tab, ...query } = useRoute().query;
+  const kinds = useList<ReportKind>("/reports", {}, pace.once).data?.items ?? [];
+  const kind = kinds.find((k) => k.name === tab) ?? kinds.at(0);
+  if (!kind) return <Page title={t("Reports")} />;
+  const path = withQuery(child("/reports", kind.name), query);
+  return (
+    <Page title={t("Reports")} command={command(`report ${kind.name}`, [], query)} curl={curl(path)}>
+      <div class="tabs">
+        {kinds.map((k) => (
+          <a
+            href={to("/reports", { tab: k.name, period: query.period, from: query.from, to: query.to })}
+            aria-current={k === kind}
+          >
+            {t(k.title)}
+          </a>
+        ))}
+      </div>
+      <div class="stack" key={path}>
+        <Question kind={kind} query={query} />
+        {kind.name === "statement" && isStaff() && !query.account ? (
+          <p class="empty">{t("Choose an account.")}</p>
+        ) : (
+          <Answer kind={kind} query={query} />
+        )}
+      </div>
+    </Page>
+  );
+}
+
+type Props = { kind: ReportKind; query: Values };
+
+function Question({ kind, query }: Props) {
+  const selections = kind.selections?.filter((name) => isStaff() || (hasCustomers() && name === "account")) ?? [];
+  const selected = selections.find((name) => query[name]) ?? selections[0];
+  const period = query.period ?? kind.period;
+  const run = ({ only = selected, name, ...values }: Values) =>
+    go(to("/reports", { tab: kind.name, ...values, period: !values.from && values.period, [only]: name }));
+  return (
+    <Form inline submit={t("Show")} run={run}>
+      <Input name="period" title={t("Period")} value={period} options={choices([...periods, period])} />
+      <Input name="from" title={t("From")} type="datetime-local" value={query.from} />
+      <Input name="to" title={t("Until")} type="datetime-local" value={query.to} />
+      {kind.by && <Input name="by" title={t("Rows by")} value={query.by} options={[["", t("As usual")], ...choices(kind.by)]} />}
+      {selections.length > 1 && <Input name="only" title={t("Only one")} value={selected} options={choices(selections)} />}
+      {selected && (
+        <Input
+          name="name"
+          title={selections.length > 1 ? t("Name") : t("Account")}
+          value={query[selected]}
+          suggest={collections[selected]}
+        />
+      )}
+    </Form>
+  );
+}
+
+function Answer({ kind, query }: Props) {
+  const { data: report, error } = useLoad(
+    kind.name,
+    () => get<Report>(child("/reports", kind.name), query, transferTimeout),
+    pace.once,
+  );
+  if (error) return <Failure error={error} />;
+  if (!report) return <Table columns={[]} />;
+  const files = ["pdf", "xlsx", "csv"].map((format) => (
+    <Task title={format.toUpperCase()} run={() => saveAs(format, kind.name, query, report.name)} />
+  ));
+  return (
+    <>
+      <Card title={t(kind.help)} actions={files}>
+        <Facts of={report.facts.map((fact) => [t(fact.label), fact.value])} />
+        {report.notes?.map((note) => (report.partial ? <p class="notice warn">{t(note)}</p> : <small>{t(note)}</small>))}
+      </Card>
+      {report.tables.map((table) => (
+        <Card title={report.tables.length > 1 ? t(table.title) : undefined}>
+          <Numbers of={table} kind={kind} query={query} />
+        </Card>
+      ))}
+    </>
+  );
+}
+
+/** A row of one of these leads to the same report with that selection, by destination or by carrier. */
+const details: Values = { customer: "account", carrier: "account", destination: "destination" };
+
+/** The columns that rows are compared by at a glance. */
+const withBar = ["profit", "gross", "share", "asr", "stopped"];
+
+function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
+  const rows = of.rows as string[][];
+  const totals = (of.totals ?? []) as string[][];
+  if (!rows.length && !totals.length) return <p class="empty">{t("Nothing in this period.")}</p>;
+  const detail = isStaff() && kind.by && !kind.selections?.some((name) => query[name]) && details[of.columns[0].key];
+  const style = (i: number) => (of.columns[i].numeric ? "number" : of.key === "alarms" && !i ? "wrap" : "");
+  const grouped = (text: string, i: number) => (of.columns[i].numeric ? text.replace(/(?<!\.\d*)\B(?=(\d{3})+\b)/g, ",") : text);
+  const most = of.columns.map((c, i) => withBar.includes(c.key) && rows.reduce((n, row) => Math.max(n, Number(row[i])), c.title.endsWith("%") ? 100 : 0));
+
+  function cell(text: string, i: number) {
+    if (detail && text && !i)
+      return <a href={here({ [detail]: text, by: detail === "destination" && "carrier", sort: "" })}>{text}</a>;
+    const loss = of.columns[i].key === "profit" && Number(text) < 0;
+    return (
+      <>
+        <span class={loss ? "loss" : ""}>{grouped(text, i) || "–"}</span> {!!most[i] && <Bar share={Number(text) / most[i]} />}
+      </>
+    );
+  }
+
+  return (
+    <div class="scroll" tabIndex={0}>
+      <table class="report">
+        <thead>
+          <tr>
+            {of.columns.map((c, i) => (
+              <th class={style(i)}>
+                {kind.by && c.numeric ? (
+                  <a href={here({ sort: query.sort === `-${c.key}` ? c.key : `-${c.key}` })}>{t(c.title)}</a>
+                ) : (
+                  t(c.title)
+                )}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.slice(0, maxShown).map((row) => (
+            <tr>
+              {row.map((text, i) => (
+                <td class={style(i)}>{cell(text, i)}</td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+        <tfoot>
+          {totals.map((row) => (
+            <tr>
+              {row.map((text, i) => (
+                <td class={style(i)}>
+                  {t(grouped(text, i))} {!!most[i] && <Bar share={0} />}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tfoot>
+      </table>
+      {rows.length > maxShown && <p class="empty">{t("The first {0} rows. The files have all.", maxShown)}</p>}
+    </div>
+  );
+}
+
+/** Statements lists the last months of an account, for its own people and for the staff. */
+export function Statements({ account }: { account: string }) {
+  const now = new Date();
+  const months = Array.from({ length: 13 }, (_, i) => dateTime(+new Date(now.getFullYear(), now.getMonth() - i)).slice(0, 7));
+  const file = (period: string, format: string) => (
+    <Task
+      title={format.toUpperCase()}
+      run={() => saveAs(format, "statement", { account, period }, `statement-${account}-${period}`)}
+    />
+  );
+  return (
+    <Card>
+      <Table
+        rows={months}
+        link={(period) => to("/reports", { tab: "statement", account, period })}
+        columns={[
+          [t("Month"), (period) => period],
+          ["", (period) => period === months[0] && <Badge tone="plain">{t("Provisional")}</Badge>],
+          ["", (period) => [file(period, "pdf"), " ", file(period, "xlsx")], "number"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export const schedules: Extras<ReportSchedule> = {
+  columns: () => [
+    [t("Report"), (s) => label(s.report)],
+    [t("Every"), (s) => label(s.every)],
+    [t("Next mail"), (s) => (s.paused ? t("Paused") : dateTime(s.next))],
+    [t("Last sent"), (s) => dateTime(s.last_sent)],
+    ["", (s) => (s.error || s.undelivered) && <Badge tone="bad">{t("Not delivered")}</Badge>],
+  ],
+  summary: (s) => [s.error, ...(s.undelivered ?? [])].map((problem) => problem && <p class="notice warn">{problem}</p>),
+};
+
+export const letterheads: Extras<Letterhead> = {
+  actions(letterhead) {
+    async function upload(values: Values) {
+      const bytes = new Uint8Array(await new Blob([values.logo]).arrayBuffer());
+      const logo = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+      await change("PATCH", child("/letterheads", letterhead.id), { body: { logo } });
+    }
+    return (
+      <Action title={t("Upload a logo")} subject={letterhead.id} needs="PATCH /letterheads/{id}" run={upload}>
+        <input type="file" name="logo" accept="image/png,image/jpeg" aria-label={t("Upload a logo")} required />
+        <small>{t("PNG or JPEG, at most 96 kB")}</small>
+      </Action>
+    );
+  },
+};
