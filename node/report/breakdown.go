@@ -64,7 +64,7 @@ func (b breakdown) addTotalled(ctx context.Context, j *job) (sheet, error) {
 	for _, row := range ordered[:min(len(ordered), cmp.Or(j.Limit, b.limit, maxRows))] {
 		t.Rows = append(t.Rows, b.cells(by.label(row, times), row))
 	}
-	for _, row := range slices.SortedFunc(maps.Values(totals), byGroup) {
+	for _, row := range b.telling(totals) {
 		t.Totals = append(t.Totals, b.cells("Total", row))
 	}
 	j.out.Tables = append(j.out.Tables, t)
@@ -106,14 +106,19 @@ func byGroup(a, b *sums) int {
 	return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency))
 }
 
-// order returns the rows that say anything. Those without a value to sort by come last.
-func (b *breakdown) order(rows sheet, sort string) ([]*sums, error) {
-	ordered := slices.DeleteFunc(slices.SortedFunc(maps.Values(rows), byGroup), func(row *sums) bool {
+// telling returns the rows that say anything.
+func (b *breakdown) telling(rows sheet) []*sums {
+	return slices.DeleteFunc(slices.SortedFunc(maps.Values(rows), byGroup), func(row *sums) bool {
 		return row.of[stats.Attempts] < b.leastAttempts || !slices.ContainsFunc(b.columns, func(c column) bool {
 			n, _ := c.value(row)
 			return n != 0
 		})
 	})
+}
+
+// order sorts the rows by a column. Those without a value there come last.
+func (b *breakdown) order(rows sheet, sort string) ([]*sums, error) {
+	ordered := b.telling(rows)
 	if sort == "" {
 		return ordered, nil
 	}

@@ -107,10 +107,10 @@ func (r *blockReader) next() bool {
 	return false
 }
 
-func writeBlock(b *bolt.Bucket, start fsm.Time, cells table) error {
+func writeBlock(b *bolt.Bucket, start fsm.Time, t *table) error {
 	w := blockWriter{bucket: b, start: start}
-	for _, key := range slices.Sorted(maps.Keys(cells)) {
-		w.add([]byte(key), cells[key])
+	for _, key := range slices.Sorted(maps.Keys(t.index)) {
+		w.add([]byte(key), &t.cells[t.index[key]])
 	}
 	return w.flush()
 }

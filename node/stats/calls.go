@@ -65,8 +65,9 @@ func appendCall(facts []fact, r *fsm.CDR) []fact {
 	}}
 	call.countAttempts(int64(max(r.Aggregate, 1)), r.SIPStatus, r.PDD)
 	call.countAbuse(r)
-	if r.Answered != 0 {
-		call.currency, call.costCurrency = r.Currency, r.CostCurrency
+	// Without an answer there is no money, and the call shares the cell of most answered ones.
+	if call.currency, call.costCurrency = r.Currency, r.Currency; r.Answered != 0 {
+		call.costCurrency = r.CostCurrency
 		call.countAnswer(r)
 	}
 	facts = appendAttempts(append(facts, call), &call, r)
@@ -98,7 +99,7 @@ func appendAttempts(facts []fact, call *fact, r *fsm.CDR) []fact {
 		if a.Skipped != "" || answered && a.Gateway == r.Egress {
 			continue
 		}
-		f := fact{unit: Gateway, names: call.names}
+		f := fact{unit: Gateway, names: call.names, currency: r.Currency, costCurrency: r.Currency}
 		if f.names[Gateway] = a.Gateway; a.Gateway != r.Egress {
 			f.names[Carrier] = "" // the record does not say whose it was
 		}

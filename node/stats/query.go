@@ -166,7 +166,7 @@ func (sc *scan) fits(from, to fsm.Time) bool {
 // readOpen reads the minute that is in memory.
 func (sc *scan) readOpen(s *series, index int) {
 	if sc.fits(s.open.at, s.newest+1) {
-		sc.emitTable(s.open.at, s.open.tables[index])
+		sc.emitTable(s.open.at, &s.open.tables[index])
 		return
 	}
 	for t := max(sc.From, s.open.at); t < min(sc.To, s.newest+1); {
@@ -226,6 +226,7 @@ func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 		return ErrTooFine
 	}
 	var b batch
+	var cells table
 	for _, e := range sc.edges {
 		last := min(e.rows.Last, cmp.Or(sc.Last, e.rows.Last))
 		for first := e.rows.First; first <= last; first += stepRows {
@@ -235,22 +236,22 @@ func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 			if budget -= len(b.rows); budget < 0 {
 				return ErrTooFine
 			}
-			cells := table{}
+			cells.reset()
 			for _, r := range b.rows {
 				if e.from <= r.at && r.at < e.to {
-					cells.count(sc.view, b.facts[r.from:r.to])
+					cells.count(&sc.view, b.facts[r.from:r.to])
 				}
 			}
-			sc.emitTable(e.from, cells)
+			sc.emitTable(e.from, &cells)
 		}
 	}
 	return nil
 }
 
-func (sc *scan) emitTable(at fsm.Time, cells table) {
-	for cell, t := range cells {
+func (sc *scan) emitTable(at fsm.Time, t *table) {
+	for cell, i := range t.index {
 		if key, ok := sc.keyOf(at, []byte(cell)); ok {
-			sc.visit(key, t)
+			sc.visit(key, &t.cells[i])
 		}
 	}
 }

@@ -73,6 +73,7 @@ type series struct {
 	stalled time.Time // since when the next row is missing
 	skipped gap
 	batch   batch
+	free    []table // of a minute that is stored
 }
 
 // period is the sums of one minute.
@@ -146,8 +147,11 @@ func (s *series) step() (more bool, _ error) {
 	if span.First > next && len(s.batch.rows) > 0 {
 		s.skipped = gap{span.First - 1, s.batch.rows[0].at}
 	}
-	if err := s.save(s.count(&s.batch), horizon); err != nil {
-		return false, err
+	if ended := s.count(&s.batch); len(ended) > 0 {
+		if err := s.save(ended, horizon); err != nil {
+			return false, err
+		}
+		s.free = ended[0].tables
 	}
 	s.counted.Store(span.Last)
 	return span.Last < spans[len(spans)-1].Last, nil
@@ -162,22 +166,23 @@ func (s *series) count(b *batch) (ended []period) {
 			ended = append(ended, s.open)
 			s.begin(r)
 		}
-		for i, v := range s.views {
-			s.open.tables[i].count(v, b.facts[r.from:r.to])
+		for i := range s.views {
+			s.open.tables[i].count(&s.views[i], b.facts[r.from:r.to])
 		}
 		s.newest = r.at
 	}
 	return ended
 }
 
-// begin opens the minute of a row. It will have about as many cells as the one before.
+// begin opens the minute of a row.
 func (s *series) begin(first row) {
-	tables := make([]table, len(s.views))
-	copy(tables, s.open.tables)
-	for i := range tables {
-		tables[i] = make(table, len(tables[i]))
+	if s.free == nil {
+		s.free = make([]table, len(s.views))
 	}
-	s.open = period{first.seq, first.at, tables}
+	for i := range s.free {
+		s.free[i].reset()
+	}
+	s.open, s.free = period{first.seq, first.at, s.free}, nil
 }
 
 func (s *series) backlog(horizon, last uint64) uint64 {

@@ -17,7 +17,7 @@ import (
 
 // format is raised with any change of what is counted or how it is stored. A file of another
 // format is made anew, after an upgrade and after a rollback.
-const format = 1
+const format = 2
 
 // Beside a bucket for each view and grain, a file has these.
 var (
@@ -25,7 +25,7 @@ var (
 	bucketProgress = []byte("progress")
 )
 
-func (v view) bucket(grain int) []byte { return []byte{byte(v.first), byte(v.second), byte(grain)} }
+func (v *view) bucket(grain int) []byte { return []byte{byte(v.first), byte(v.second), byte(grain)} }
 
 // progress is where counting goes on after a start.
 type progress struct {
@@ -137,9 +137,6 @@ func (s *series) bucketsByTime() [][]byte {
 
 // save stores the minutes that have ended and the progress in one transaction.
 func (s *series) save(ended []period, horizon uint64) error {
-	if len(ended) == 0 {
-		return nil
-	}
 	if s.db == nil {
 		if err := s.create(); err != nil {
 			return fmt.Errorf("create %s: %w", s.path, err)
@@ -161,7 +158,7 @@ func (s *series) save(ended []period, horizon uint64) error {
 // saveMinute stores a minute, and the longer periods that end before the next one with rows.
 func (s *series) saveMinute(tx *bolt.Tx, p *period, next fsm.Time) error {
 	for i, v := range s.views {
-		err := writeBlock(tx.Bucket(v.bucket(0)), p.start(), p.tables[i])
+		err := writeBlock(tx.Bucket(v.bucket(0)), p.start(), &p.tables[i])
 		for g := 1; err == nil && g < len(grains) && floor(next, grains[g]) > p.at; g++ {
 			err = mergeBlocks(tx.Bucket(v.bucket(g)), tx.Bucket(v.bucket(g-1)), g, floor(p.at, grains[g]))
 		}

@@ -56,7 +56,7 @@ type retention struct {
 var (
 	few       = retention{[...]fsm.Time{8 * day, forever, forever, forever}, 5 * minute}
 	hundreds  = retention{[...]fsm.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
-	thousands = retention{[...]fsm.Time{25 * hour, 2 * day, 40 * day, forever}, 5 * minute}
+	thousands = retention{[...]fsm.Time{25 * hour, 9 * day, 40 * day, forever}, 5 * minute}
 	myriads   = retention{[...]fsm.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
 )
 
@@ -87,10 +87,10 @@ var callViews = []view{
 
 var ledgerViews = []view{{Book, Movement, hundreds}, {Book, Payment, few}}
 
-func (v view) has(d Dimension) bool { return d == All || d == v.first || d == v.second }
+func (v *view) has(d Dimension) bool { return d == All || d == v.first || d == v.second }
 
 // unit returns which facts the view counts.
-func (v view) unit() Dimension {
+func (v *view) unit() Dimension {
 	for _, d := range [...]Dimension{Agent, Gateway, Payment} {
 		if v.has(d) {
 			return d
@@ -107,12 +107,27 @@ type fact struct {
 	Totals
 }
 
-// table is the sums of one view over one period, by the keys of their cells.
-type table map[string]*Totals
+// table is the sums of one view over one period. Its memory is used again, so that counting
+// makes next to no garbage.
+type table struct {
+	index map[string]int // of cells, by their keys
+	cells []Totals
+}
 
-func (t table) count(v view, facts []fact) {
+func (t *table) reset() {
+	clear(t.index)
+	t.cells = t.cells[:0]
+}
+
+func (t *table) count(v *view, facts []fact) {
+	if t.index == nil {
+		t.index = map[string]int{}
+	}
 	var buffer [160]byte
-	unit := v.unit()
+	unit, kept := v.unit(), counters
+	if v.second != All {
+		kept = DelayBuckets
+	}
 	for i := range facts {
 		f := &facts[i]
 		if f.unit != unit {
@@ -121,13 +136,14 @@ func (t table) count(v view, facts []fact) {
 		// What neighbours have in common comes first: it is stored once.
 		key := appendName(appendName(appendName(buffer[:0], f.names[v.first]), f.currency), f.costCurrency)
 		key = append(key, f.names[v.second]...)
-		sum := t[string(key)]
-		if sum == nil {
-			sum = new(Totals)
-			t[string(key)] = sum
+		cell, known := t.index[string(key)]
+		if !known {
+			cell = len(t.cells)
+			t.index[string(key)], t.cells = cell, append(t.cells, Totals{})
 		}
-		if sum.Add(&f.Totals); v.second != All {
-			clear(sum[DelayBuckets:])
+		sum := &t.cells[cell]
+		for c, n := range f.Totals[:kept] {
+			sum[c] += n
 		}
 	}
 }
