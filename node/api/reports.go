@@ -42,7 +42,7 @@ func (s *server) addReports(api huma.API) {
 }
 
 func (s *server) reportMaker() report.Maker {
-	return report.Maker{State: s.cfg.State, Stats: s.cfg.Stats, CDRs: s.cfg.CDRs}
+	return report.Maker{State: s.cfg.State, Stats: s.cfg.Stats}
 }
 
 // reportsFor returns the reports that the asker may have, and the account that it is confined to.
@@ -119,7 +119,7 @@ func (x reports) make(ctx context.Context, in *Reporting, use func(*client.Repor
 	case queue <- struct{}{}:
 		defer func() { <-queue }()
 	case <-ctx.Done():
-		return x.refusal(ctx.Err())
+		return x.server.reportProblem(ctx.Err())
 	}
 	maker, agent := x.server.reportMaker(), confinedTo(ctx)
 	maker.ForAgent = agent != "" && agent != in.Account+in.Agent
@@ -127,10 +127,11 @@ func (x reports) make(ctx context.Context, in *Reporting, use func(*client.Repor
 	if err == nil {
 		err = use(r)
 	}
-	return x.refusal(err)
+	return x.server.reportProblem(err)
 }
 
-func (x reports) refusal(err error) error {
+// reportProblem turns an error of reports or statistics, which may be nil, into a problem.
+func (s *server) reportProblem(err error) error {
 	switch wrong, _ := errors.AsType[*report.QueryError](err); {
 	case err == nil:
 		return nil
@@ -147,7 +148,7 @@ func (x reports) refusal(err error) error {
 		p.RetryAfter = retryAfter
 		return p
 	}
-	return x.server.unavailable(err)
+	return s.unavailable(err)
 }
 
 func (x reports) get(ctx context.Context, in *Reporting) (*struct{ Body client.Report }, error) {
@@ -186,5 +187,5 @@ func (x reports) rebuild(ctx context.Context, _ *struct{}) (*object[client.Done]
 	sums := x.server.cfg.Stats
 	err := cmp.Or(sums.Rebuild(ctx), sums.Sync(ctx))
 	done.Count = sums.Backlog(counts.CDRs, counts.Transfers)
-	return &object[client.Done]{Index: done.Index, Body: done}, x.refusal(err)
+	return &object[client.Done]{Index: done.Index, Body: done}, x.server.reportProblem(err)
 }

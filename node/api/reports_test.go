@@ -53,6 +53,21 @@ func TestStatement(t *testing.T) {
 	}
 }
 
+func TestAgentSeesNoEarlierBills(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	w.must(&fsm.Put{Record: &fsm.Account{ID: "broker", Type: fsm.Client, Currency: "USD", IsAgent: true, Commission: 1}})
+	w.must(&fsm.TopUp{Account: "acme", Amount: 1, Memo: "before"})
+	if _, err := w.admin.PatchObject(t.Context(), fsm.SubjectAccount.Entity(), "acme", client.Patch{"agent": "broker"}); err != nil {
+		t.Fatal(err)
+	}
+	w.must(&fsm.TopUp{Account: "acme", Amount: 1, Memo: "since"})
+	_, body := w.request(http.MethodGet, client.Prefix+"/reports/statement?account=acme&period=today", w.agentToken("broker"), "")
+	if strings.Contains(body, "before") || !strings.Contains(body, "since") {
+		t.Error(body)
+	}
+}
+
 func TestWrongReportQueries(t *testing.T) {
 	w := newWorld(t)
 	w.resale()

@@ -55,7 +55,7 @@ func (s *server) traffic(ctx context.Context, in *trafficQuery) (*page[client.Tr
 	}
 	series, err := s.trafficSeries(ctx, q)
 	if err != nil {
-		return nil, s.unavailable(err)
+		return nil, s.reportProblem(err)
 	}
 	var items []client.Traffic
 	for _, name := range slices.Sorted(maps.Keys(series)) {

@@ -60,7 +60,7 @@ func (j *job) alarms() {
 	t := newTable("alarms", "Alarms", 4, "Alarm", "Severity", "Opened", "Closed")
 	for _, e := range found {
 		cause := &e.Alarm.Cause
-		t.Rows = append(t.Rows, []string{cause.Kind + ": " + cause.Subject + " " + cause.Text, cause.Severity.String(), clock(e.Alarm.Opened), clock(e.At)})
+		t.Rows = append(t.Rows, []string{cause.Group + ": " + cause.Subject + " " + cause.Text, cause.Severity.String(), clock(e.Alarm.Opened), clock(e.At)})
 	}
 	j.out.Tables = append(j.out.Tables, t)
 }

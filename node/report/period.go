@@ -126,7 +126,7 @@ func parseMoment(text string, now time.Time) (time.Time, bool) {
 	if date, err := time.Parse(time.DateOnly, text); err == nil {
 		return Midnight(date, now.Location()), true
 	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04"} {
+	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04", "2006-01-02T15:04:05"} {
 		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
 			return t.In(now.Location()), true
 		}

@@ -18,7 +18,6 @@ import (
 
 	"tandem/fsm"
 	"tandem/node/api/client"
-	"tandem/node/cdr"
 	"tandem/node/stats"
 )
 
@@ -47,7 +46,6 @@ type State interface{ View(func(*fsm.State)) }
 type Maker struct {
 	State State
 	Stats *stats.Store
-	CDRs  *cdr.Store
 	// ForAgent leaves out the time before the selected account came to its present agent.
 	ForAgent bool
 }

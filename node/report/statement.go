@@ -5,12 +5,10 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/node/api/client"
-	"tandem/node/cdr"
 	"tandem/node/stats"
 )
 
@@ -68,10 +66,10 @@ func (j *job) summary(of *turnover) {
 
 // payments lists each payment and adjustment.
 func (j *job) payments(ctx context.Context, words language) error {
-	b, amounts := bookOf(&j.account), map[uint64]billing.Amount{}
+	b, amounts := bookOf(&j.account), map[string]billing.Amount{}
 	err := j.Stats.Each(ctx, stats.Query{From: j.start(), To: j.end(), By: stats.Payment, Where: stats.Book, Name: b.name}, func(k stats.Key, t *stats.Totals) {
-		if seq, _ := strconv.ParseUint(k.Name, 10, 64); k.Currency == b.currency && len(amounts) <= maxRows {
-			amounts[seq] = t.Amount(stats.Charge)
+		if k.Currency == b.currency && len(amounts) <= maxRows {
+			amounts[k.Name] = t.Amount(stats.Charge)
 		}
 	})
 	if len(amounts) > maxRows {
@@ -80,14 +78,10 @@ func (j *job) payments(ctx context.Context, words language) error {
 		return err
 	}
 	t, total := newTable("payments", "Payments and adjustments", 2, "Date", "Description", "Amount"), billing.Amount(0)
-	for _, seq := range slices.Sorted(maps.Keys(amounts)) {
-		total += amounts[seq]
-		err := j.CDRs.EachTransfer(cdr.Span{First: seq, Last: seq}, "", func(paid *fsm.Transfer) {
-			t.Rows = append(t.Rows, []string{paid.At.Std().In(j.from.Location()).Format(words.date + " 15:04"), paid.Memo, amounts[seq].String()})
-		})
-		if err != nil {
-			return err
-		}
+	for _, name := range slices.Sorted(maps.Keys(amounts)) {
+		at, memo := stats.PaymentOf(name)
+		t.Rows = append(t.Rows, []string{at.Std().In(j.from.Location()).Format(words.date + " 15:04"), memo, amounts[name].String()})
+		total += amounts[name]
 	}
 	t.Totals = [][]string{{"Total", "", total.String()}}
 	j.out.Tables = append(j.out.Tables, t)

@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -37,10 +38,17 @@ func appendSide(facts []fact, t *fsm.Transfer, book string, gain int64) []fact {
 	}
 	f := fact{names: [dimensions]string{Book: book, Movement: movementOf(t)}, currency: t.Currency, Totals: Totals{Charge: gain}}
 	if facts = append(facts, f); t.Kind == fsm.TransferPayment || t.Kind == fsm.TransferAdjustment {
-		f.unit, f.names[Payment] = Payment, strconv.FormatUint(t.Seq, 10)
+		f.unit, f.names[Payment] = Payment, fmt.Sprintf("%016x%016x%s", t.Seq, uint64(t.At), t.Memo)
 		facts = append(facts, f)
 	}
 	return facts
+}
+
+// PaymentOf reads a name in the dimension [Payment]. It has all that a statement says, which
+// therefore opens no file of an old day. The order of names is that of time.
+func PaymentOf(name string) (at fsm.Time, memo string) {
+	micros, _ := strconv.ParseInt(name[16:32], 16, 64) // written by appendSide
+	return fsm.Time(micros), name[32:]
 }
 
 func movementOf(t *fsm.Transfer) string {

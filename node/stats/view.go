@@ -26,7 +26,7 @@ const (
 
 	Book     // an account of the ledger, such as "client:acme"
 	Movement // CallCharges, CallTaxes, or the kind of the transfer
-	Payment  // the sequence of a payment or an adjustment, in decimal
+	Payment  // one payment or adjustment: see PaymentOf
 	dimensions
 )
 
@@ -57,7 +57,7 @@ var (
 	few       = retention{[...]fsm.Time{8 * day, forever, forever, forever}, 5 * minute}
 	hundreds  = retention{[...]fsm.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
 	thousands = retention{[...]fsm.Time{25 * hour, 9 * day, 40 * day, forever}, 5 * minute}
-	myriads   = retention{[...]fsm.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
+	myriads   = retention{[...]fsm.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
 )
 
 // keeps reports whether the sums of the period of a grain that begins at start are still there.
