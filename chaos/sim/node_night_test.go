@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/schema"
 	"tandem/node"
 	"tandem/node/mail/mailtest"
 )
@@ -86,8 +88,27 @@ func TestCarrierDiesAtNight(t *testing.T) {
 				}
 			})
 		}
+		x.readsInTheMorning(smtp, `carrier cheap: cheap-\d+ does not answer +critical +2000-01-01 03:0[01] +2000-01-01 03:\d\d`)
 		x.finish()
 	})
+}
+
+// readsInTheMorning has the morning report sent in about a minute, and expects a line in it.
+func (x *exchange) readsInTheMorning(smtp *mailtest.Server, line string) {
+	// The other carrier has ended with the traffic: its alarm is not to be mailed.
+	noc := fsm.Subject{Kind: fsm.SubjectChannel, ID: "noc"}
+	x.do(fsm.Patch(noc, schema.Fields{noc.Kind.Entity().Fields().Named("alarms")}))
+	x.do(&fsm.Put{Record: &fsm.ReportSchedule{
+		ID: "morning", Report: "morning", Every: "day", At: time.Now().UTC().Add(70 * time.Second).Format("15:04"), Channel: "noc", To: []string{"boss@example.com"},
+	}})
+	select {
+	case got := <-smtp.Inbox:
+		if x.t.Log(got.Text); !regexp.MustCompile(line).MatchString(got.Text) || len(got.Attachments) != 1 {
+			x.t.Errorf("%q lacks %q, or its PDF", got.Subject, line)
+		}
+	case <-time.After(2 * time.Minute):
+		x.t.Error("no morning report")
+	}
 }
 
 // The death of the leader is one mail, from its successor. The loss of the quorum is another.

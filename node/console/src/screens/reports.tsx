@@ -124,7 +124,9 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
   const detail = isStaff() && kind.by && !kind.selections?.some((name) => query[name]) && details[of.columns[0].key];
   const style = (i: number) => (of.columns[i].numeric ? "number" : of.key === "alarms" && !i ? "wrap" : "");
   const grouped = (text: string, i: number) => (of.columns[i].numeric ? text.replace(/(?<!\.\d*)\B(?=(\d{3})+\b)/g, ",") : text);
-  const most = of.columns.map((c, i) => withBar.includes(c.key) && rows.reduce((n, row) => Math.max(n, Number(row[i])), c.title.endsWith("%") ? 100 : 0));
+  const most = of.columns.map(
+    (c, i) => withBar.includes(c.key) && rows.reduce((n, row) => Math.max(n, Number(row[i])), c.title.endsWith("%") ? 100 : 0),
+  );
 
   function cell(text: string, i: number) {
     if (detail && text && !i)
