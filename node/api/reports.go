@@ -185,7 +185,7 @@ func (x reports) rebuild(ctx context.Context, _ *struct{}) (*object[client.Done]
 	var counts fsm.Counts
 	x.server.cfg.State.View(func(st *fsm.State) { done.Index, done.At, counts = st.Index(), timeOf(st.At()), st.Counts() })
 	sums := x.server.cfg.Stats
-	err := cmp.Or(sums.Rebuild(ctx), sums.Sync(ctx))
+	err := sums.Rebuild(ctx)
 	done.Count = sums.Backlog(counts.CDRs, counts.Transfers)
 	return &object[client.Done]{Index: done.Index, Body: done}, x.server.reportProblem(err)
 }

@@ -141,6 +141,7 @@ func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(K
 		return err
 	})
 	if tx != nil {
+		readAhead(tx)
 		err = errors.Join(sc.readStored(ctx, tx, &open), tx.Rollback())
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	"golang.org/x/sys/unix"
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
@@ -44,6 +45,12 @@ func (p *progress) fields(c *wire.Codec) {
 
 func openFile(path string) (*bolt.DB, error) {
 	return bolt.Open(path, 0o640, &bolt.Options{Timeout: time.Second})
+}
+
+// readAhead takes back bbolt's advice to the kernel that access is random, with which an old
+// month comes from the disk page by page. The transaction keeps the map where it is.
+func readAhead(tx *bolt.Tx) {
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), unix.MADV_NORMAL) // only advice
 }
 
 // load opens the file, if there is one that belongs to the rows.

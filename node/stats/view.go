@@ -57,7 +57,9 @@ var (
 	few       = retention{[...]fsm.Time{8 * day, forever, forever, forever}, 5 * minute}
 	hundreds  = retention{[...]fsm.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
 	thousands = retention{[...]fsm.Time{25 * hour, 9 * day, 40 * day, forever}, 5 * minute}
-	myriads   = retention{[...]fsm.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
+	myriads   = retention{[...]fsm.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
+	// charted is myriads for what the console asks about the last 24 hours.
+	charted = retention{[...]fsm.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
 )
 
 // keeps reports whether the sums of the period of a grain that begins at start are still there.
@@ -80,7 +82,7 @@ var callViews = []view{
 	{Customer, All, hundreds}, {Carrier, All, hundreds}, {Gateway, All, hundreds}, {Agent, All, hundreds},
 	{Ingress, All, thousands}, {Buyer, All, thousands}, {Destination, All, thousands},
 	{CallerCountry, All, thousands}, {CalleeCountry, All, thousands},
-	{Customer, Cause, myriads}, {Ingress, Cause, myriads}, {Carrier, Cause, myriads}, {Gateway, Cause, thousands},
+	{Customer, Cause, charted}, {Ingress, Cause, charted}, {Carrier, Cause, charted}, {Gateway, Cause, thousands},
 	{Customer, Destination, myriads}, {Carrier, Destination, myriads}, {Customer, Carrier, myriads},
 	{Agent, Destination, myriads}, {Agent, Buyer, myriads}, {Agent, Carrier, myriads},
 }

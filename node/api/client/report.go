@@ -105,8 +105,8 @@ func (c *Client) ReportFile(ctx context.Context, kind string, q ReportQuery, for
 	return file, err
 }
 
-// RebuildStatistics has one node count its records again. Done.Count is how many are left
-// for the background.
+// RebuildStatistics has one node count its records again. Done.Count is how many they are;
+// it works them off in the background.
 func (c *Client) RebuildStatistics(ctx context.Context) (d Done, r Receipt, err error) {
 	r, err = c.remove(ctx, "/statistics", nil, &d)
 	return d, r, err
