@@ -22,9 +22,8 @@ import { Parameters } from "./parameters";
 import { AgentOverview, OwnLedger, OwnPrices, OwnStatements } from "./portal";
 import { rateTables } from "./rates";
 import { Reconcile } from "./reconcile";
-import { fraudRules, Incidents, Qualities } from "./routing";
 import { letterheads, Reports, schedules } from "./reports";
-import { Incidents, Qualities } from "./routing";
+import { fraudRules, Incidents, Qualities } from "./routing";
 import { Simulator } from "./simulator";
 import { sinks } from "./sinks";
 
