@@ -77,6 +77,7 @@ func TestConsoleScreens(t *testing.T) {
 	b.click("English", "Sign out")
 
 	b.signIn("northwind", password)
+	b.visitMenu(func(screen string) { b.picture("portal " + screen) })
 	for screen, text := range map[string]string{"Overview": "USD a minute", "Call records": "Normal", "Ledger": "Call record ", "Prices": "Nigeria", "Live calls": "Duration"} {
 		b.click(screen)
 		b.sees(text)
@@ -90,8 +91,8 @@ func TestConsoleScreens(t *testing.T) {
 // visitMenu opens every screen that the user is offered. None may show a refusal.
 func (b *browser) visitMenu(look func(screen string)) {
 	b.t.Helper()
-	for _, screen := range eval[[]string](b, `return [...top.querySelectorAll("nav div a")].map((a) => a.innerText)`) {
-		b.run(`find("nav a", args[0]).click()`, screen)
+	for _, screen := range eval[[]string](b, `return [...top.querySelectorAll("nav details a")].map((a) => a.textContent)`) {
+		b.run(`[...top.querySelectorAll("nav a")].find((a) => a.textContent === args[0]).click()`, screen)
 		b.until(screen+" is loaded", `return !!find("nav [aria-current=page]", args[0]) && !top.querySelector("[aria-busy], [role=alert]")`, screen)
 		look(screen)
 	}

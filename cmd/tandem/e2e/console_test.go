@@ -253,7 +253,7 @@ func (d *desk) copyCommands() {
 	}
 	try()
 	for _, screen := range []string{"Overview", "Live calls", "Blacklist", "Routing gateways", "Rate tables", "Number groups", "Audit trail", "Sessions"} {
-		d.click(screen)
+		d.open(screen, "Screen")
 		try()
 	}
 	d.run(`location.hash = "/cdrs?part=49302&account=blue&answered=true&from=2020-01-01T00:00:00Z"`)

@@ -53,15 +53,15 @@ function Frame({ user }: { user: Identity }) {
         <a class="brand" href={to("/")}>
           <img src="/icon.svg" alt="" /> Tandem
         </a>
-        {menu().map(([title, items]) => (
-          <div hidden={!items.length}>
-            <small>{title}</small>
+        {menu().map(([title, items, folded]) => (
+          <details hidden={!items.length} open={!folded || items.some((item) => item.path === path)}>
+            <summary onClick={(e) => e.stopPropagation()}>{title}</summary>
             {items.map((item) => (
               <a href={to(item.path)} aria-current={item.path === path && "page"}>
                 {item.title}
               </a>
             ))}
-          </div>
+          </details>
         ))}
       </nav>
       <header>

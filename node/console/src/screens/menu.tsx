@@ -39,7 +39,7 @@ function entity<T>(path: string, extras: Extras<T> = {}): Screen[] {
 }
 
 /** menu returns the screens that the user may see, under their headings. */
-export function menu(): [string, Screen[]][] {
+export function menu(): [heading: string, screens: Screen[], folded?: boolean][] {
   const traffic = [
     screen("/", t("Overview"), ownAgent() ? <AgentOverview /> : <Overview />, "GET /session"),
     screen("/alarms", t("Alarms"), <Alarms />),
@@ -91,7 +91,7 @@ export function menu(): [string, Screen[]][] {
   return [
     [t("Traffic"), traffic],
     [t("Business"), business],
-    [t("Rules and lists"), [...lists, ...others]],
+    [t("Rules and lists"), [...lists, ...others], isStaff()],
     [t("System"), system],
   ];
 }

@@ -52,7 +52,13 @@ export function Create({ entity }: { entity: Entity }) {
   return (
     <Form submit={t("Create")} run={create}>
       <Groups entity={entity} item={{ account, agent }}>
-        <Input name={entity.key} title={label(entity.key)} help={t("Cannot be changed later.")} required />
+        <Input
+          name={entity.key}
+          title={label(entity.key)}
+          value={agent && entity.key === "id" ? `${agent}.` : ""}
+          help={t("Cannot be changed later.")}
+          required
+        />
       </Groups>
     </Form>
   );
