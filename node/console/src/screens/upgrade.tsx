@@ -31,10 +31,11 @@ export function Upgrade({ nodes }: { nodes: Node[] }) {
   const youngest = nodes.filter((n) => n.up).sort((a, b) => Date.parse(b.since!) - Date.parse(a.since!))[0];
   const target = begins ? undefined : youngest?.version;
   const step = (n: Node) => stepOf(n, target, cluster);
+  const done = nodes.filter((n) => step(n)[1] === 1).length;
   const actions = (
     <>
-      {t("{0} of {1} nodes", nodes.filter((n) => step(n)[1] === 1).length, nodes.length)}
-      {level > cluster.level && (
+      {t("{0} of {1} nodes", done, nodes.length)}
+      {done === nodes.length && level > cluster.level && (
         <Action
           title={t("Finish the upgrade")}
           primary
