@@ -195,7 +195,7 @@ func (d *routingDesk) showsNumbers() {
 	d.until("the carrier has answered", `return !!find("td", "200")`)
 	d.picture("ping")
 	closeDrawer()
-	d.click("Number tables", "ported")
+	d.open("ported", "Number table")
 	d.sees("Drop a file here")
 	d.lab.file("few.csv", "4915*,49171\n4916*,49172\n")
 	d.do(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{filepath.Join(d.lab.dir, "few.csv")}))
