@@ -84,3 +84,12 @@ func TestPrepaidVendor(t *testing.T) {
 		}
 	}
 }
+
+func TestAvailableTimeOfAnAccountWithPhonesOnly(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	w.script(w.token(client.RoleAdmin), `200 PUT /phones/1002 {"account":"bakery"}`)
+	if s, _, err := w.admin.Simulate(t.Context(), client.SimulateRequest{Account: "bakery", Callee: "4930"}); err != nil || s.Ingress != "phone:1002" {
+		t.Errorf("%+v, %v", s, err)
+	}
+}

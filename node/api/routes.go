@@ -153,6 +153,9 @@ func identify(st *fsm.State, in *client.SimulateRequest, start *fsm.StartCall) e
 		}
 		start.Source = fsm.Addr{IP: a.IP, Port: cmp.Or(a.Port, fsm.SIPPort)}
 	}
+	if in.Ingress == "" && in.Source == "" {
+		in.Ingress = firstIngress(st, in.Account)
+	}
 	if phone, ok := strings.CutPrefix(in.Ingress, "phone:"); ok {
 		start.Phone = phone
 		return nil
@@ -174,7 +177,18 @@ func identify(st *fsm.State, in *client.SimulateRequest, start *fsm.StartCall) e
 	return nil
 }
 
-// ingressOf returns the mapping gateway that a request names, or the first of its account.
+// firstIngress names the first mapping gateway of an account, else its first phone, or "".
+func firstIngress(st *fsm.State, account string) string {
+	if gateways := st.RecordsOf(account, fsm.SubjectMapping.Entity(), "", 1); len(gateways) > 0 {
+		return gateways[0].Subject().ID
+	}
+	if phones := st.RecordsOf(account, fsm.SubjectPhone.Entity(), "", 1); len(phones) > 0 {
+		return "phone:" + phones[0].Subject().ID
+	}
+	return ""
+}
+
+// ingressOf returns the mapping gateway that a request names, or says what it lacks.
 func ingressOf(st *fsm.State, in *client.SimulateRequest) (*fsm.MappingGateway, error) {
 	if g, ok := st.MappingGateway(in.Ingress); ok {
 		return &g, nil
@@ -187,14 +201,7 @@ func ingressOf(st *fsm.State, in *client.SimulateRequest) (*fsm.MappingGateway, 
 	case !ok:
 		return nil, missing(fsm.Subject{Kind: fsm.SubjectAccount, ID: in.Account})
 	}
-	for page := st.MappingGateways("", fsm.MaxPage); len(page) > 0; page = st.MappingGateways(page[len(page)-1].ID, fsm.MaxPage) {
-		for i := range page {
-			if page[i].Account == in.Account {
-				return &page[i], nil
-			}
-		}
-	}
-	return nil, problem(http.StatusConflict, client.CodeConflict, "account %q has no mapping gateway: its calls come from nowhere", in.Account).
+	return nil, problem(http.StatusConflict, client.CodeConflict, "account %q has no mapping gateway or phone: its calls come from nowhere", in.Account).
 		hint("tandem gateway create --role mapping --account %s", in.Account)
 }
 
