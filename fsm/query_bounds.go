@@ -23,11 +23,13 @@ func (s *State) Bounds() []Bound {
 		{"caller_attempt", attempts, fraud.MaxEvents},
 		{"caller_sketch_page", s.sketch.len(), fraud.SketchPages},
 		{"caller_window", callers, fraud.MaxWindows},
+		{"external_call", s.externals.len(), maxExternals},
 		{"fraud_activity", s.activities.len(), maxActivities},
 		{"listed_number", s.ix.listed, maxListed},
 		{"number_table_byte", s.ix.numberBytes, maxNumberBytes},
 		{"phone_alias", len(s.ix.aliases), maxAllAliases},
 		{"quality_meter", s.meters.len(), maxMeters},
+		{"rate_row", s.ix.rateRows, maxRateRows},
 	}
 	for _, e := range entities {
 		used, most := e.store.(store).usage(s)
