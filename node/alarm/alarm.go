@@ -108,7 +108,9 @@ func (l *List) Clear(kind Kind, subject string) {
 // Report says all that is wrong of a kind: alarms of it that are not among them are
 // cleared.
 func (l *List) Report(kind Kind, present ...Alarm) {
-	present = present[:min(len(present), maxOfKind)]
+	if len(present) > maxOfKind { // always the same ones, or they would come and go
+		present = sorted(slices.Clone(present))[:maxOfKind]
+	}
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -92,6 +92,20 @@ func TestListIsBounded(t *testing.T) {
 	}
 }
 
+func TestOneKindCannotFillTheList(t *testing.T) {
+	l := alarm.New("n1", nil)
+	var phones []alarm.Alarm
+	for i := range 1000 {
+		phones = append(phones, alarm.Alarm{Subject: fmt.Sprint(i)})
+	}
+	l.Report(alarm.Phone, phones...)
+	before := subjects(l.All())
+	slices.Reverse(phones)
+	if l.Report(alarm.Phone, phones...); len(l.All()) != 200 || subjects(l.All()) != before {
+		t.Errorf("%d alarms, or others than before", len(l.All()))
+	}
+}
+
 func TestMergeSaysWhoSeesIt(t *testing.T) {
 	at := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 	one := func(node, subject string, since time.Duration) alarm.Alarm {

@@ -110,7 +110,7 @@ func bounded(present []fsm.Symptom, recorded map[fsm.SymptomKey]fsm.Symptom) (ou
 		}
 	}
 	for kind, i := range rest {
-		out[i].Text = fsm.SymptomText(fmt.Sprintf("(%d more) %s", count[kind]-maxSubjects, out[i].Text))
+		out[i].Text = fsm.SymptomText(fmt.Sprintf("(at least %d) %s", count[kind]-maxSubjects, out[i].Text))
 	}
 	return out
 }

@@ -292,17 +292,21 @@ func TestHysteresisAcrossLeaders(t *testing.T) {
 func TestOneCarrierIsOneAlarm(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.business(60)
+		w.with(func() {
+			w.seen = []alarm.Alarm{{Kind: alarm.Quality, Subject: "out0", Severity: alarm.Warning, Since: time.Now()}}
+		})
+		w.after(90 * time.Second) // three rounds of OPTIONS
 		for i := range 60 {
 			w.see(alarm.Gateway, fmt.Sprint("out", i), "is dead")
 			w.after(time.Second / 2)
 		}
 		w.had(stats.Ingress, "in", stats.Totals{stats.Attempts: 100})
-		w.want(time.Hour, "open gateway out0 is dead (and 51 more)") // 49 gateways, the others, and the customer
+		w.want(time.Hour, "open gateway out0 is dead (and 52 more)") // 49 gateways, the others, the demotion and the customer
 		if sent := w.messages(); len(sent) != 1 || sent[0].Alarm.Group != "carrier telco" {
 			t.Errorf("sent %d", len(sent))
 		}
 		w.had(stats.Ingress, "late", stats.Totals{stats.Attempts: 100})
-		w.want(6*time.Minute, "open gateway out0 is dead (and 50 more); open ingress-asr late has 0% of its calls answered (threshold 10)")
+		w.want(6*time.Minute, "open gateway out0 is dead (and 51 more); open ingress-asr late has 0% of its calls answered (threshold 10)")
 	})
 }
 

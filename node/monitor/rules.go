@@ -149,7 +149,12 @@ func network(text string, threshold uint32) metric {
 // ReadyRules returns the rules that every cluster has: one for each check and each metric.
 func ReadyRules() (rules []fsm.AlarmRule) {
 	for _, k := range alarm.Kinds() {
-		rules = append(rules, fsm.AlarmRule{ID: string(k.Kind), For: checkPatience})
+		rule := fsm.AlarmRule{ID: string(k.Kind), For: checkPatience}
+		if k.Kind == alarm.Quality {
+			// A dead gateway is demoted before OPTIONS find it dead. That is to be one message, the graver one.
+			rule.For = 2 * time.Minute
+		}
+		rules = append(rules, rule)
 	}
 	for _, name := range slices.Sorted(maps.Keys(metrics)) {
 		m := metrics[name]

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,7 +23,7 @@ import (
 )
 
 // An operator sets up mail in the console. A carrier dies; a mail and a signed webhook say so, the
-// latter at its second attempt. She takes the alarm on, and it closes when the carrier is back.
+// latter when it is repeated. She takes the alarm on, and it closes when the carrier is back.
 func TestAlarmReachesTheOperator(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -31,10 +32,11 @@ func TestAlarmReachesTheOperator(t *testing.T) {
 	smtp := mailtest.Serve(listener, mailtest.Config{})
 	defer smtp.Close()
 	hooked := make(chan client.Notification, 100)
+	var mended atomic.Bool
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var n client.Notification
 		body, _ := io.ReadAll(r.Body)
-		if json.Unmarshal(body, &n) != nil || webhook.Verify("key", r.Header, body, time.Now()) != nil || n.Change == "opened" && n.Attempt == 1 {
+		if json.Unmarshal(body, &n) != nil || webhook.Verify("key", r.Header, body, time.Now()) != nil || !mended.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
@@ -45,9 +47,17 @@ func TestAlarmReachesTheOperator(t *testing.T) {
 	d := newDesk(t, "100")
 	l := d.lab
 	queriesAnswer := l.prometheus()
+	changes := make(chan string, 100)
+	d.peers.Go(func() {
+		for e, err := range l.api.Events(t.Context(), client.EventQuery{Topics: []string{"alarm"}}) {
+			if err == nil && e.Subject == "reserve" {
+				changes <- e.Type
+			}
+		}
+	})
 	d.create("Channels", "ID", "noc", "URL", "smtp+plain://"+listener.Addr().String(), "From", "tandem@example.com", "To", "noc@example.com")
 	d.click("Send a test")
-	d.sees("has accepted the test message")
+	d.until("the outcome", `return document.body.innerText.includes("has accepted the test message")`)
 	d.picture("alarms channel")
 	if got := arrival(t, smtp.Inbox); !strings.Contains(got.Subject, "tested by olga") {
 		t.Errorf("test mail %q", got.Subject)
@@ -61,14 +71,15 @@ func TestAlarmReachesTheOperator(t *testing.T) {
 	l.must("alarm-rule", "set", "gateway", "--for", "0", "--clear-after", "1s", "--channels", "noc,hook", "--subjects", "reserve")
 	l.must("param", "set", "SS_SIP_OPTIONS_CHECK_PERIOD", "5")
 	l.must("param", "set", "SIP_OPTIONS_MISSES", "1")
-	l.must("gateway", "create", "reserve", "--role", "routing", "--account", "carrier", "--addresses", net.JoinHostPort(otherVendor, strconv.Itoa(vendorPort)))
+	l.must("gateway", "create", "reserve", "--role", "routing", "--account", "carrier", "--prefixes", "44", "--addrs", net.JoinHostPort(otherVendor, strconv.Itoa(vendorPort)))
 
 	if got := arrival(t, smtp.Inbox); got.Subject != "[critical] gateway reserve does not answer" {
 		t.Errorf("mail %q", got.Subject)
 	}
 	d.open("Alarms", "Screen")
 	d.click("Undelivered")
-	d.sees("hook")
+	d.sees("hook", "503")
+	mended.Store(true)
 	d.picture("alarms undelivered")
 	d.click("Not closed", "Acknowledge")
 	d.fill("Note", "ticket 4711")
@@ -83,8 +94,13 @@ func TestAlarmReachesTheOperator(t *testing.T) {
 	}
 
 	d.answerAt(otherVendor)
-	if opened, closed := arrival(t, hooked), arrival(t, hooked); opened.Attempt != 2 || closed.Change != "closed" || len(smtp.Inbox) > 0 {
+	if opened, closed := arrival(t, hooked), arrival(t, hooked); opened.Attempt < 2 || closed.Change != "closed" || len(smtp.Inbox) > 0 {
 		t.Errorf("webhooks %+v, %+v; %d more mails", opened, closed, len(smtp.Inbox))
+	}
+	for _, want := range []string{"alarm.opened", "alarm.acknowledged", "alarm.closed"} {
+		if got := arrival(t, changes); got != want {
+			t.Errorf("event %s, want %s", got, want)
+		}
 	}
 	queriesAnswer()
 }
