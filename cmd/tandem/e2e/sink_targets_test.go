@@ -86,6 +86,12 @@ func TestSinkTargets(t *testing.T) {
 	_, err := postgres.sql(`CREATE TABLE own (note text, LIKE tandem_cdr, PRIMARY KEY (id, ended)) PARTITION BY RANGE (ended);
 		CREATE TABLE own_rest PARTITION OF own DEFAULT; CREATE USER writer PASSWORD 'w'; GRANT SELECT, INSERT ON own TO writer`)
 	check(err)
+	_, err = postgres.sql("CREATE DATABASE postgres_latin ENCODING 'LATIN1' TEMPLATE template0")
+	check(err)
+	latin := *postgres
+	if latin.url += "_latin"; latin.send(sinkPassword, "", nil) == nil {
+		t.Error("a database is accepted that cannot store every caller")
+	}
 	postgres.user = "writer"
 	check(postgres.send("w", "own", records))
 	check(postgres.send("w", "own", records))

@@ -124,14 +124,19 @@ func (f *files) begin(first *Record) error {
 		return err
 	}
 	f.at.Hour, f.at.Size, f.at.Full = hourOf(first), 0, false
-	hour := f.at.Hour.Format(hourLayout)
-	f.at.Name = hour + f.format.suffix
-	if _, err := f.dir.Lstat(f.at.Name); err == nil || !f.at.Hour.After(f.at.Newest) {
-		f.at.Name = fmt.Sprintf("%s-%d%s", hour, first.ID, f.format.suffix)
-	} else {
+	name := f.at.Hour.Format(hourLayout)
+	if f.at.Hour.After(f.at.Newest) && !f.exists(name) {
 		f.at.Newest = f.at.Hour
+	} else if name = fmt.Sprintf("%s-%d", name, first.ID); f.exists(name) {
+		name = fmt.Sprintf("%s-%d", name, f.at.Epoch) // the cursor has been here twice
 	}
+	f.at.Name = name + f.format.suffix
 	return nil
+}
+
+func (f *files) exists(name string) bool {
+	_, err := f.dir.Lstat(name + f.format.suffix)
+	return err == nil
 }
 
 // finish gives the growing file its name.

@@ -81,6 +81,14 @@ func TestStolenPartIsReported(t *testing.T) {
 	wantFiles(t, dir, map[string]string{"2026120112-1.txt": "1 2 3"})
 }
 
+func TestFinishedFilesNeverChange(t *testing.T) {
+	dir := t.TempDir()
+	must(t, deliver(dir, 1, time.Hour, 1))
+	must(t, deliver(dir, 2, time.Hour, 1, 2))
+	must(t, deliver(dir, 3, time.Hour, 1))
+	wantFiles(t, dir, map[string]string{"2026120112.txt": "1", "2026120112-1.txt": "1 2", "2026120112-1-3.txt": "1"})
+}
+
 func TestCallersCannotBreakALine(t *testing.T) {
 	r := &Record{ID: 8, Amends: 7, RawCaller: "=cmd|\"x\",\n\xff", RawCallee: "+4930", Started: noon, Ended: noon, Fee: 1_500_000, EndedBy: "callee", Mode: "mapping"}
 	const clean = "=cmd|\"x\",\ufffd\ufffd"

@@ -44,6 +44,10 @@ func openPostgres(ctx context.Context, c Config) (Target, error) {
 	if p.conn, err = pgconn.ConnectConfig(ctx, config); err != nil {
 		return nil, err
 	}
+	// In a narrower encoding one character, which a caller may choose, would stop the sink.
+	if encoding := p.conn.ParameterStatus("server_encoding"); encoding != "UTF8" && encoding != "SQL_ASCII" {
+		return nil, errors.Join(fmt.Errorf("the database's encoding is %s: create one with ENCODING 'UTF8'", encoding), p.Close())
+	}
 	// Asking first lets a user who may not create anything work with a table that is there.
 	found, err := p.value(ctx, "SELECT to_regclass('"+p.table+"')")
 	if err == nil && found == "" {
