@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"time"
 
@@ -42,7 +43,7 @@ func openPostgres(ctx context.Context, c Config) (Target, error) {
 	}
 	p := &postgres{table: cmp.Or(c.Table, DefaultTable)}
 	if p.conn, err = pgconn.ConnectConfig(ctx, config); err != nil {
-		return nil, err
+		return nil, causeOf(err)
 	}
 	// In a narrower encoding one character, which a caller may choose, would stop the sink.
 	if encoding := p.conn.ParameterStatus("server_encoding"); encoding != "UTF8" && encoding != "SQL_ASCII" {
@@ -59,6 +60,17 @@ func openPostgres(ctx context.Context, c Config) (Target, error) {
 	return p, nil
 }
 
+// causeOf picks the telling part of an error that lists each attempt, with TLS and without.
+func causeOf(err error) error {
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return refusal
+	}
+	if network, ok := errors.AsType[*net.OpError](err); ok {
+		return network
+	}
+	return err
+}
+
 func (p *postgres) Write(ctx context.Context, b Batch) error {
 	if len(b.Records) == 0 {
 		return nil
@@ -72,15 +84,16 @@ func (p *postgres) Write(ctx context.Context, b Batch) error {
 		return err
 	}
 	// Two clusters that shared a table would each drop the other's ids without a word.
-	foreign, err := p.value(ctx, sql(`INSERT INTO $table ($columns) SELECT * FROM $batch ON CONFLICT DO NOTHING;
-		SELECT min(id) FROM $batch b WHERE call_id <> (SELECT call_id FROM $table t WHERE t.id = b.id)`))
+	foreign, err := p.value(ctx, sql(fmt.Sprintf(
+		"SELECT min(id) FROM $batch b JOIN $table t USING (id) WHERE t.id BETWEEN %d AND %d AND t.call_id <> b.call_id",
+		b.Records[0].ID, b.Records[len(b.Records)-1].ID)))
 	if err != nil {
 		return err
 	}
 	if foreign != "" {
 		return fmt.Errorf("table %s has another call under id %s: give each cluster a table of its own", p.table, foreign)
 	}
-	_, err = p.value(ctx, "COMMIT")
+	_, err = p.value(ctx, sql("INSERT INTO $table ($columns) SELECT * FROM $batch ON CONFLICT DO NOTHING; COMMIT"))
 	return err
 }
 

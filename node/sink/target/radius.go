@@ -103,7 +103,7 @@ func (a accounting) stop(r *Record) *radius.Packet {
 	cisco(h323SetupTime, "h323-setup-time", r.Started)
 	cisco(h323ConnectTime, "h323-connect-time", optional(r.Answered))
 	cisco(h323DisconnectTime, "h323-disconnect-time", r.Ended)
-	cisco(h323DisconnectCause, "h323-disconnect-cause", fmt.Sprintf("%X", r.Q850))
+	cisco(h323DisconnectCause, "h323-disconnect-cause", fmt.Sprintf("%X", disconnectCause(r)))
 	cisco(ciscoAVPair, "call-id", r.SIPCallIDA)
 	for _, c := range columns {
 		switch c.name {
@@ -112,6 +112,15 @@ func (a accounting) stop(r *Record) *radius.Packet {
 		}
 	}
 	return p
+}
+
+// disconnectCause is never 0, which Q.850 does not define: most BYEs name no cause.
+func disconnectCause(r *Record) uint8 {
+	const normalClearing, unspecified = 16, 127
+	if r.Failed {
+		return cmp.Or(r.Q850, unspecified)
+	}
+	return cmp.Or(r.Q850, normalClearing)
 }
 
 func attribute(s string) []byte {

@@ -34,7 +34,7 @@ type Record struct {
 	PacketsA, LostA, PacketsB, LostB  uint64
 	SIPCallIDA, SIPCallIDB, Node      string
 
-	// These are for traces, and no columns.
+	// These have no columns.
 	Failed   bool
 	Detail   string
 	Attempts []Attempt
@@ -95,7 +95,7 @@ var columns = []column{
 	{"reason", "why it ended", func(r *Record) any { return r.Reason }},
 	{"ended_by", "caller, callee or server", func(r *Record) any { return r.EndedBy }},
 	{"sip_status", "the final answer", func(r *Record) any { return r.SIPStatus }},
-	{"q850", "the cause", func(r *Record) any { return uint16(r.Q850) }},
+	{"q850", "the cause, or 0 if nobody gave one", func(r *Record) any { return uint16(r.Q850) }},
 	{"currency", "of fee, tax and revenue", func(r *Record) any { return r.Currency }},
 	{"fee", "what the customer pays, before tax", func(r *Record) any { return r.Fee }},
 	{"tax", "on the fee", func(r *Record) any { return r.Tax }},
