@@ -20,7 +20,7 @@ import (
 
 // reportCommands returns the command of all reports, profit as a short form, and those of their settings.
 func (a *app) reportCommands() []*cobra.Command {
-	all := []*cobra.Command{a.entityCommand(fsm.SubjectReportSchedule), a.entityCommand(fsm.SubjectLetterhead, a.logoCommand())}
+	all := []*cobra.Command{a.scheduleCommand(), a.entityCommand(fsm.SubjectLetterhead, a.logoCommand())}
 	var kinds []*cobra.Command
 	for _, k := range report.Kinds() {
 		if kinds = append(kinds, a.reportCommand(k)); k.Name == "profit" {
@@ -128,6 +128,22 @@ func (a *app) rebuildCommand() *cobra.Command {
 		}))
 	})
 	return cmd
+}
+
+func (a *app) scheduleCommand() *cobra.Command {
+	type S = client.ReportSchedule
+	n := a.noun(fsm.SubjectReportSchedule)
+	show := n.show(func(t target) error {
+		_, err := showObject(a, t, []render.Column[S]{
+			col("NEXT", func(s S) any { return s.Next }),
+			col("SENT", func(s S) any { return s.Sent }),
+			col("LAST SENT", func(s S) any { return s.LastSent }),
+			col("ERROR", func(s S) any { return s.Error }),
+			col("UNDELIVERED", func(s S) any { return s.Undelivered }),
+		})
+		return err
+	})
+	return group(n.name(), n.entities[0].Help, n.list(), show, n.create(), n.set(), n.remove())
 }
 
 func (a *app) logoCommand() *cobra.Command {

@@ -264,7 +264,8 @@ def period(start, end):
 
 
 def last_week(zone):
-    today = datetime.now(ZoneInfo(zone)).replace(hour=0, minute=0, second=0, microsecond=0)
+    now = datetime.now(ZoneInfo(zone)) - timedelta(hours=1)  # log time may be behind at midnight
+    today = now.replace(hour=0, minute=0, second=0, microsecond=0)
     return today - 7 * DAY, today
 
 
