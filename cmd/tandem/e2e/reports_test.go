@@ -33,8 +33,7 @@ func TestReports(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	post, l := mailtest.Serve(listener, mailtest.Config{}), initialized(t)
-	defer post.Close()
+	l := initialized(t)
 	first, err := config.Load(filepath.Join(l.dir, l.nodes[0].file()))
 	if err == nil {
 		err = recovery.Seed(first, func(apply func(fsm.Entry) (fsm.Applied, error)) error {
@@ -53,7 +52,7 @@ func TestReports(t *testing.T) {
 		"--footer", "Example Telecom Ltd · VAT GB 123 4567 89 · IBAN GB33 BUKB 2020 1555 5555 55")
 	l.must("letterhead", "logo", "default", l.file("logo.png", "%s", logo(t)))
 	l.counted()
-	l.mailedOnce(post)
+	l.mailedOnce(listener.(*net.TCPListener))
 	l.must("report", "rebuild", "--addr", l.nodes[1].http())
 	l.nodes[2].proc.kill()
 	l.start(l.nodes[2])
@@ -79,16 +78,35 @@ func (l *lab) counted() {
 	}
 }
 
-// mailedOnce moves the leadership while the statements of the last days go out.
-func (l *lab) mailedOnce(post *mailtest.Server) {
+// resumedListener begins with a connection that has been accepted already.
+type resumedListener struct {
+	net.Listener
+	first net.Conn
+}
+
+func (r *resumedListener) Accept() (conn net.Conn, _ error) {
+	if conn, r.first = r.first, nil; conn != nil {
+		return conn, nil
+	}
+	return r.Listener.Accept()
+}
+
+// mailedOnce moves the leadership while the leader waits for the mail server with the first
+// of the last days' statements.
+func (l *lab) mailedOnce(listener *net.TCPListener) {
 	const recipients = 9 // all but the reseller's customer
-	got, moved := map[string]bool{}, false
+	err := listener.SetDeadline(time.Now().Add(time.Minute))
+	first, acceptErr := listener.Accept()
+	if err := cmp.Or(err, acceptErr, listener.SetDeadline(time.Time{})); err != nil {
+		l.t.Fatal(err)
+	}
+	within(l.t, time.Minute, "another node leads", func() (bool, string) {
+		_, why, code := l.command("raft", "transfer") // refused until the others vote
+		return code == 0, why
+	})
+	got, post := map[string]bool{}, mailtest.Serve(&resumedListener{listener, first}, mailtest.Config{})
+	defer post.Close()
 	within(l.t, 5*time.Minute, "all statements are mailed", func() (bool, string) {
-		if len(post.Inbox) > 0 && !moved {
-			_, _, code := l.command("raft", "transfer")
-			moved = code == 0
-			l.t.Logf("leadership moved: %t, after %d mails", moved, len(got)+len(post.Inbox))
-		}
 		var schedule client.ReportSchedule
 		text, _, _ := l.nodes[0].api.Raw(l.t.Context(), "GET", "/report-schedules/daily", "", nil)
 		err := json.Unmarshal(text, &schedule)
