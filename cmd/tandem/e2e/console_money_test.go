@@ -13,7 +13,7 @@ func (d *desk) priceListAndBill() {
 	d.click("For a customer")
 	d.fill("Markup in percent", "12")
 	d.click("Save the price list")
-	d.sees("Done: prices.xlsx")
+	d.until("the list is saved", `return document.body.textContent.includes("Done: prices.xlsx")`)
 	d.picture("job price list")
 
 	d.open("Reconciliation", "Screen")
