@@ -177,9 +177,11 @@ func (b *Play) apply(s *State, _ NodeID) Result {
 		return r
 	}
 	playback, r := s.schedulePlayback(b.Playback)
-	switch {
+	switch k := c.Controlled(); {
 	case r.Code != OK:
-	case playback.Sound != "" && playback.To == c.Controlled().Vacant:
+	case k.Playback.HangUp && k.Playback.Since == c.Started: // or a test call could be kept up at will
+		r = refuse(Conflict, "the call was placed to play a sound and end")
+	case playback.Sound != "" && playback.To == k.Vacant:
 		r = invalid("to", "the call has no such party")
 	default:
 		s.control(b.Call, func(k *Control) { k.Playback = playback })

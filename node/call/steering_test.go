@@ -70,6 +70,27 @@ func TestControl(t *testing.T) {
 			}
 			s.part(s.one, s.two)
 		},
+		"a test call cannot be kept up": func(s *stage) {
+			id := s.order(&fsm.Originate{First: via("gw1", "c1"), Playback: fsm.Playback{Sound: fsm.SoundTone, HangUp: true}})
+			s.pickUp(s.one, 200)
+			s.ledger.apply(&fsm.Play{Call: id}, time.Now())
+			s.released(s.one)
+		},
+		"a callback follows to another address while the second party rings": func(s *stage) {
+			s.order(&fsm.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
+			s.pickUp(s.one, 200)
+			s.pickUp(s.two, 180)
+			s.mu.Lock()
+			s.ears[s.two.addr.Addr()].version = "" // it is called anew
+			s.mu.Unlock()
+			s.displace()
+			s.hears(s.one, nil)
+			s.two.says(200, true)
+			s.converse(s.one, s.two)
+			s.two.sendBye()
+			s.released(s.one)
+			s.books("c2 gw2 normal", "c1 gw1 normal")
+		},
 		"a bridge follows to another address": func(s *stage) {
 			s.order(&fsm.TransferCall{Call: s.established(), To: via("gw2", "")})
 			s.pickUp(s.two, 200)

@@ -1,0 +1,83 @@
+package fsm_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+)
+
+// TestOrdersAtRandom mixes orders with answers, ends and restarts, for a customer with an agent, tax,
+// a package and little money. The story checks the books after each command.
+func TestOrdersAtRandom(t *testing.T) {
+	transferred := 0
+	for seed := range uint64(10) {
+		p, dice := newStory(t), rand.New(rand.NewPCG(seed, 0))
+		p.setUp()
+		for _, line := range []string{
+			"node n1 level=8 at=203.0.113.1", "node n2 level=8", "node n3 level=8", "level to=8",
+			"set account north type=client currency=USD is_agent=true rate_table=cost", "topup north 10",
+			"set account acme agent=north taxes=20", "topup acme 30", "package p time=100s", "buy acme p",
+		} {
+			if out := p.run(line); !strings.HasPrefix(out, "ok") {
+				t.Fatalf("%s: %s", line, out)
+			}
+		}
+		live := func() []fsm.Call { return p.state.Calls(fsm.CallFilter{}, fsm.CallID{}, 0) }
+		answered := map[fsm.CallID]int{}
+		for step := 0; step < 150 || len(live()) > 0; step++ {
+			p.now = p.now.Add(time.Duration(dice.IntN(2000)) * time.Millisecond)
+			p.apply(fsm.Command{Origin: fsm.Origin{Node: "n1", Incarnation: p.incs["n1"]}, Body: anyOrder(dice, live(), step >= 150)})
+			if step%50 == 49 {
+				p.run("node n1 level=8 at=203.0.113.1")
+				p.state = copyOf(t, p.state)
+			}
+			for _, c := range live() {
+				if c.Answered != 0 {
+					answered[c.ID] = 0
+				}
+				k := c.Controlled()
+				peer, _ := p.state.Call(k.Peer)
+				if back := peer.Controlled(); k.Peer != (fsm.CallID{}) && k.Deserted == 0 && back.Peer != c.ID && back.Pending != c.ID {
+					t.Fatalf("seed %d, step %d: a party is left alone, and pays: %+v", seed, step, k)
+				}
+			}
+		}
+		for _, r := range p.cdrs {
+			if answered[r.Call]++; r.Reason == fsm.EndTransferred {
+				transferred++
+			}
+		}
+		for id, n := range answered {
+			if n != 1 {
+				t.Errorf("seed %d: call %x has %d CDRs", seed, id, n)
+			}
+		}
+	}
+	if transferred < 5 {
+		t.Errorf("only %d callers were transferred", transferred)
+	}
+}
+
+func anyOrder(dice *rand.Rand, live []fsm.Call, ending bool) fsm.Body {
+	to := fsm.Dial{Account: "acme", Callee: "4930123"}
+	if len(live) < 4 && !ending {
+		if dice.IntN(2) == 0 {
+			return &fsm.Originate{First: to, Second: to}
+		}
+		return &fsm.StartCall{Call: call(fmt.Sprint(dice.Uint64())), Ingress: "acme-in", Callee: to.Callee, ServiceAddr: "203.0.113.1"}
+	}
+	c := &live[dice.IntN(len(live))]
+	switch n := dice.IntN(5); {
+	case n == 0 || ending:
+		return &fsm.EndCall{Call: c.ID, Epoch: c.Epoch, How: fsm.EndFact, Reason: fsm.EndNormal}
+	case c.Answered == 0:
+		return &fsm.AnswerCall{Call: c.ID, Epoch: c.Epoch}
+	case n <= 2:
+		return &fsm.ExtendCall{Call: c.ID, Epoch: c.Epoch, QuotaSeq: c.QuotaSeq + 1}
+	}
+	return &fsm.TransferCall{Call: c.ID, Keep: fsm.Party(dice.IntN(3)), To: to, Blind: dice.IntN(2) == 0}
+}
