@@ -1,6 +1,10 @@
 package main
 
 import (
+	"encoding/json"
+	"errors"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -63,6 +67,28 @@ func TestHelpTopics(t *testing.T) {
 	} {
 		if out, _ := run("127.0.0.1:1", words(tt.args)...); !strings.Contains(out, tt.want) {
 			t.Errorf("tandem %s lacks %q:\n%s", tt.args, tt.want, out)
+		}
+	}
+}
+
+// Every request that the pages about the API name is in its document.
+func TestManualRequests(t *testing.T) {
+	text, err := os.ReadFile("../../node/api/openapi.json")
+	var api struct{ Paths map[string]map[string]any }
+	if err := errors.Join(err, json.Unmarshal(text, &api)); err != nil {
+		t.Fatal(err)
+	}
+	request := regexp.MustCompile("`(GET|PUT|POST|PATCH|DELETE) (/[^`?]+)")
+	for _, topic := range []string{"api", "control", "vos3000"} {
+		page, _ := manual.Find(topic)
+		found := request.FindAllStringSubmatch(page.Text, -1)
+		if len(found) == 0 {
+			t.Errorf("%s names no request", topic)
+		}
+		for _, m := range found {
+			if api.Paths[m[2]][strings.ToLower(m[1])] == nil {
+				t.Errorf("%s: %s %s is not there", topic, m[1], m[2])
+			}
 		}
 	}
 }
