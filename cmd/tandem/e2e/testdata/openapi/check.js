@@ -26,7 +26,7 @@ async function checkedFetch(url, init = {}) {
   const type = response.headers.get("Content-Type").split(";")[0];
   const content = operation.responses[response.ok ? response.status : "default"]?.content?.[type];
   assert(content, `${path}: ${response.status} ${type} is not in the document`);
-  if (content.schema?.$ref) {
+  if (type.endsWith("json") && content.schema?.$ref) {
     const body = await response.clone().json();
     assert(ajv.validate(`api${content.schema.$ref}`, body), `${path}: ${ajv.errorsText()}\n${JSON.stringify(body)}`);
     assert(response.ok || body.hint, `${path}: a problem without a hint`);
