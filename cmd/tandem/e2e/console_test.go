@@ -96,7 +96,6 @@ func TestConsoleJobs(t *testing.T) {
 	d.numberGroup()
 	d.liftFraudIncident()
 	d.reseller()
-	d.controlCalls()
 	d.secondFactor()
 	d.payWhileTheLeaderDies()
 }

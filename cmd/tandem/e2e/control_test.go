@@ -74,8 +74,9 @@ func TestCallControl(t *testing.T) {
 	}
 }
 
-// controlCalls is a job of TestConsoleJobs.
-func (d *desk) controlCalls() {
+// TestConsoleCallControl stores a sound, and tests, places, plays to and transfers calls in the console.
+func TestConsoleCallControl(t *testing.T) {
+	d := newDesk(t, "100")
 	wav := filepath.Join(d.lab.dir, "notice.wav")
 	writeTone(d.t, wav, 1100)
 	d.open("Sounds", "Screen")
