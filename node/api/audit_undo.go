@@ -58,9 +58,9 @@ func (s *server) undoOf(a *fsm.Audited) func(context.Context, *undoing) error {
 	return nil
 }
 
-// withContents are the entities that their settings do not bring back: prices would be
-// missing, or a fee would be charged again.
-var withContents = []fsm.SubjectKind{fsm.SubjectRateTable, fsm.SubjectSubscription}
+// withContents are the entities that their settings do not bring back: prices or numbers would be
+// missing, a fee would be charged again, or a sink would have lost its place.
+var withContents = []fsm.SubjectKind{fsm.SubjectRateTable, fsm.SubjectNumberTable, fsm.SubjectSubscription, fsm.SubjectSink}
 
 type undoChange struct {
 	Keyed
