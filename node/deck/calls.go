@@ -90,10 +90,7 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 
 // readCallHeading recognises the fields of calls in a row of titles.
 func readCallHeading(line int, cells []string, l finder) (heading, error) {
-	h := heading{line: line, reading: client.DeckReading{Heading: line}}
-	for _, cell := range cells {
-		h.titles = append(h.titles, tidy(cell))
-	}
+	h := heading{line: line, titles: titlesOf(cells), reading: client.DeckReading{Heading: line}}
 	unused := maps.Clone(l.calls.Columns)
 	for _, c := range callColumns {
 		wanted, form := strings.Fields(c.aliases), plain

@@ -140,3 +140,15 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestLongTitlesAreNotRepeated(t *testing.T) {
+	file := []byte("code,cost" + strings.Repeat(".", maxTitleBytes) + ",duration,call-id\n49,x,1,a\n")
+	var o Options
+	o.Layout.Columns.Price = "2"
+	if d, err := Read(file, o); err != nil || len(d.Problems) != 1 || d.Problems[0].Column != "column 2" {
+		t.Errorf("rates: %+v, %v", d, err)
+	}
+	if _, err := ReadCalls(file, CallOptions{}, func(Call) {}); err == nil || len(err.Error()) > maxTitleBytes {
+		t.Errorf("calls: %v", err)
+	}
+}

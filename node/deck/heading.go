@@ -145,14 +145,29 @@ func findHeading(t table, l finder) (found heading, err error) {
 	return found, err
 }
 
+// maxTitleBytes bounds a title, which is repeated in the problem of each row.
+const maxTitleBytes = 256
+
+// titlesOf returns the titles in a row. One that is too long is replaced by its column's number:
+// cutting it short could drop a unit.
+func titlesOf(cells []string) (titles []string) {
+	for i, cell := range cells {
+		title := tidy(cell)
+		if len(title) > maxTitleBytes {
+			title = "column " + strconv.Itoa(i+1)
+		}
+		titles = append(titles, title)
+	}
+	return titles
+}
+
 // readHeading recognises the fields in a row of titles.
 func readHeading(line int, cells []string, l finder) (heading, error) {
 	h := heading{line: line, own: len(cells) >= ownColumns && len(cells) <= len(client.RateColumns) && slices.Equal(cells, client.RateColumns[:len(cells)])}
 	var twice field
 	names := aliases()
-	for i, cell := range cells {
-		title := tidy(cell)
-		h.titles = append(h.titles, title)
+	h.titles = titlesOf(cells)
+	for i, title := range h.titles {
 		f := fieldOf(&names, title)
 		if f == name && h.has(name) && weak(h.name(name)) && !weak(title) {
 			h.columns[name] = 0

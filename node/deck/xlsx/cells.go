@@ -32,15 +32,18 @@ type row struct {
 func (r *row) read(s *scanner) {
 	given, _ := strconv.ParseUint(string(s.attribute('r')), 10, 30) // it may be left out
 	r.number, r.cells = max(r.number+1, int(given)), r.cells[:0]
-	for column := 0; !s.closes("row") && s.next(); {
+	for column, size := 0, 0; !s.closes("row") && s.next(); {
 		if !s.opens("c") {
 			continue
 		}
 		column = columnOf(s.attribute('r'), column+1)
-		switch text := r.cell(s); {
+		text := r.cell(s)
+		switch size += len(text); {
 		case text == "":
 		case column > maxColumns:
 			s.fail("%w: row %d has more than %d columns", ErrTooLarge, r.number, maxColumns)
+		case size > maxRowText:
+			s.fail("%w: row %d has more than %d kB of text", ErrTooLarge, r.number, maxRowText>>10)
 		default:
 			r.cells = append(r.cells, make([]string, max(column-len(r.cells), 0))...)
 			r.cells[column-1] = text
@@ -60,7 +63,7 @@ func (r *row) cell(s *scanner) string {
 	}
 	text := r.shared.at(i)
 	s.spend(len(text))
-	return unescape(text)
+	return text
 }
 
 // columnOf returns the column of a reference such as AB12, from 1.
@@ -103,12 +106,13 @@ const (
 )
 
 func (t *sharedTexts) read(s *scanner) {
-	var block []byte
+	var block, value []byte
 	for size := 0; s.next(); {
 		if !s.opens("si") {
 			continue
 		}
-		block = s.appendValue(block, "si")
+		value = s.appendValue(value[:0], "si")
+		block = append(block, unescape(string(value))...) // here, so that cells share the result
 		if t.ends = append(t.ends, uint32(len(block))); len(t.ends)%blockTexts == 0 {
 			t.blocks, size, block = append(t.blocks, string(block)), size+len(block), block[:0]
 		}

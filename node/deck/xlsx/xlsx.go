@@ -22,10 +22,13 @@ import (
 
 // Bounds of a workbook.
 const (
-	maxParts   = 1000
-	maxSheets  = 50
-	maxColumns = 200     // that have a value
-	maxText    = 1 << 20 // bytes of a cell, of a shared text, or of a part that lists others
+	maxParts     = 1000
+	maxName      = 256       // bytes of the name of a part
+	maxRelations = 1000      // of one part
+	maxRowText   = 128 << 10 // bytes of all cells of a row; Excel allows a cell 32,767 characters
+	maxSheets    = 50
+	maxColumns   = 200     // that have a value
+	maxText      = 1 << 20 // bytes of a cell, of a shared text, or of a part that lists others
 	// maxPasses is how often its unpacked size may be read. Any number of cells can name one long
 	// text, and all sheets one part.
 	maxPasses = 4
@@ -60,6 +63,9 @@ func Open(file []byte, limit int64) (*Book, error) {
 		size += int64(min(f.UncompressedSize64, uint64(limit)+1)) // package zip stops a part that has more than it says
 		if size > limit || len(z.File) > maxParts {
 			return nil, fmt.Errorf("%w: it unpacks to more than %d MB or %d parts", ErrTooLarge, limit>>20, maxParts)
+		}
+		if len(f.Name) > maxName {
+			return nil, fmt.Errorf("%w: a part has a name of more than %d bytes", ErrTooLarge, maxName)
 		}
 		b.parts[strings.ToLower(strings.ReplaceAll(f.Name, `\`, "/"))] = f
 	}
@@ -110,6 +116,9 @@ func (b *Book) relations(part string) (map[string]string, error) {
 	dir, name := path.Split(part)
 	if err := b.decode(dir+"_rels/"+name+".rels", &list); err != nil {
 		return nil, err
+	}
+	if len(list.Relationship) > maxRelations {
+		return nil, fmt.Errorf("%w: more than %d relationships", ErrTooLarge, maxRelations)
 	}
 	related := map[string]string{}
 	for _, r := range list.Relationship {

@@ -49,15 +49,19 @@ func TestReadsAsExcelize(t *testing.T) {
 }
 
 func workbook(t testing.TB, more, texts, rows string) []byte {
-	var file bytes.Buffer
-	z := zip.NewWriter(&file)
-	for name, content := range map[string]string{
+	return zipped(t, map[string]string{
 		"_rels/.rels":         `<R><Relationship Id="a" Type="x/officeDocument" Target="/xl/w.xml"/></R>`,
 		"xl/_rels/w.xml.rels": `<R><Relationship Id="a" Target="S.xml"/><Relationship Type="x/sharedStrings" Target="t.xml"/></R>`,
 		"xl/w.xml":            `<workbook><sheets><sheet name="A" r:id="a"/></sheets>` + more + `</workbook>`,
 		"xl/t.xml":            `<sst>` + texts + `</sst>`,
 		"xl/s.xml":            `<?xml version="1.0"?><sheetData>` + rows + `</sheetData>`,
-	} {
+	})
+}
+
+func zipped(t testing.TB, parts map[string]string) []byte {
+	var file bytes.Buffer
+	z := zip.NewWriter(&file)
+	for name, content := range parts {
 		w, err := z.CreateHeader(&zip.FileHeader{Name: name})
 		if err == nil {
 			_, err = io.WriteString(w, content)
@@ -80,6 +84,7 @@ const (
 
 func TestOddAndHostileWorkbooks(t *testing.T) {
 	long := "<t>" + strings.Repeat("x", maxText/2) + "</t>"
+	wholeRow, cell := "<si><t>_x0041_"+strings.Repeat("x", maxRowText-1)+"</t></si>", `<c t="s"><v>0</v></c>`
 	for want, file := range map[string][]byte{
 		`[[] ["Tokyo" "" "2" "" "A<&amp;>"]] <nil>`: workbook(t, "", oddTexts, oddRows),
 
@@ -88,7 +93,10 @@ func TestOddAndHostileWorkbooks(t *testing.T) {
 		"200 columns":     workbook(t, "", "", `<row><c r="ZZZZZZZZZZZZZZZZ1"><v>1</v></c></row>`),
 		"unpacks to more": workbook(t, "", "", strings.Repeat(long, 9)),
 		"a text of more":  workbook(t, "", "<si>"+strings.Repeat(long, 3)+"</si>", ""),
-		"repeat too much": workbook(t, "", "<si>"+long+"</si>", "<row>"+strings.Repeat(`<c t="s"><v>0</v></c>`, 40)+"</row>"),
+		"repeat too much": workbook(t, "", wholeRow, strings.Repeat("<row>"+cell+"</row>", 160)),
+		"kB of text":      workbook(t, "", wholeRow, "<row>"+cell+cell+"</row>"),
+		"a name of more":  zipped(t, map[string]string{strings.Repeat("d", maxName) + "/w.xml": ""}),
+		"relationships":   zipped(t, map[string]string{"_rels/.rels": "<R>" + strings.Repeat("<Relationship/>", maxRelations+1) + "</R>"}),
 		"50 sheets":       workbook(t, "<sheets>"+strings.Repeat("<sheet/>", maxSheets)+"</sheets>", "", ""),
 		"1904":            workbook(t, `<workbookPr date1904="1"/>`, "", ""),
 	} {
