@@ -26,6 +26,9 @@ import (
 // timeout bounds one submission, from the connection to the server's last answer.
 const timeout = time.Minute
 
+// maxReplies bounds the bytes that a server may send in one submission, TLS included.
+const maxReplies = 1 << 20
+
 // Server is an SMTP server and our account there.
 type Server struct {
 	// URL is smtp://HOST (port 587, STARTTLS is required), smtps://HOST (port 465, TLS from
@@ -103,10 +106,11 @@ func (s Server) client(ctx context.Context) (*gomail.Client, error) {
 			return nil, err
 		}
 		context.AfterFunc(ctx, func() { conn.Close() })
+		limited := &limitedConn{conn, maxReplies}
 		if u.Scheme == "smtps" {
-			return tls.Client(conn, secure), nil
+			return tls.Client(limited, secure), nil
 		}
-		return conn, nil
+		return limited, nil
 	}
 	options := []gomail.Option{gomail.WithDialContextFunc(dial), gomail.WithTLSConfig(secure), gomail.WithTimeout(timeout)}
 	if u.Scheme != "smtp" {
@@ -120,6 +124,21 @@ func (s Server) client(ctx context.Context) (*gomail.Client, error) {
 			gomail.WithOpportunisticSMTPAuth(gomail.SMTPAuthPlain, gomail.SMTPAuthLogin, gomail.SMTPAuthSCRAMSHA256, gomail.SMTPAuthCramMD5))
 	}
 	return gomail.NewClient(u.Hostname(), options...)
+}
+
+// limitedConn stops reading at a limit. The library keeps a reply of any length in memory.
+type limitedConn struct {
+	net.Conn
+	left int
+}
+
+func (c *limitedConn) Read(p []byte) (int, error) {
+	if c.left == 0 {
+		return 0, fmt.Errorf("the server's replies exceed %d MB", maxReplies>>20)
+	}
+	n, err := c.Conn.Read(p[:min(len(p), c.left)])
+	c.left -= n
+	return n, err
 }
 
 func (m *Message) compose(from string) (*gomail.Msg, error) {

@@ -95,3 +95,16 @@ func TestSilentServerDoesNotOutlastTheContext(t *testing.T) {
 		}
 	})
 }
+
+func TestEndlessReplyIsCutOff(t *testing.T) {
+	ours, theirs := net.Pipe()
+	go func() {
+		defer theirs.Close()
+		_, _ = theirs.Write(bytes.Repeat([]byte("220-"+strings.Repeat("x", 1018)+"\r\n"), 2048)) // the client hangs up
+	}()
+	account := mail.Server{URL: "smtp://example.com", From: "noc@example.com"}
+	account.Dial = func(context.Context, string, string) (net.Conn, error) { return ours, nil }
+	if err := account.Send(t.Context(), mail.Message{To: []string{"a@example.org"}}); err == nil || !strings.Contains(err.Error(), "exceed 1 MB") {
+		t.Errorf("got %.200v", err)
+	}
+}
