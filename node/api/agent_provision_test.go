@@ -50,6 +50,8 @@ func TestResellerProvisions(t *testing.T) {
 		200 POST /rate-tables/north.a/imports code,rate 49,2
 		200 GET /rate-tables/north.a/diff
 		403 POST /rate-tables/north/imports code,rate 49,0
+		403 POST /rate-tables/north/imports?dry_run=true code,rate 49,0
+		200 POST /rate-tables/bakery/imports?dry_run=true code,rate 49,1
 		404 POST /rate-tables/eurotel/imports?dry_run=true code,rate 49,0
 		200 POST /rate-tables/north/price-lists?percent=10
 		404 POST /rate-tables/north/price-lists?from=2090-01-01

@@ -48,9 +48,10 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 		if err := needKey(in.Key); err != nil {
 			return nil, err
 		}
-		if err := s.mayImport(ctx, in.ID); err != nil {
-			return nil, err
-		}
+	}
+	// A dry run needs the same right: it shows the traffic of everybody who buys by the table.
+	if err := s.mayImport(ctx, in.ID); err != nil {
+		return nil, err
 	}
 	from, err := s.timeAt(in.ID, in.From)
 	if err != nil {
