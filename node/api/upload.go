@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -22,20 +23,63 @@ const (
 	uploadTime     = time.Minute // that a file may take to arrive
 	maxAgentUpload = 8 << 20
 	maxAgentRows   = 200_000 // of one deck
+	maxQueuedFiles = 2       // of one token or account, with the one whose turn it is
 )
 
 // turns let a node work on one large file of the staff at a time, and on one of customers, who
 // therefore cannot keep the staff waiting. A million rows take some hundred megabytes.
-type turns struct{ staff, customers chan struct{} }
+type turns struct {
+	staff, customers chan struct{}
 
-func newTurns() turns { return turns{make(chan struct{}, 1), make(chan struct{}, 1)} }
+	mu     sync.Mutex
+	queued map[fsm.Subject]int // by token or account
+}
+
+func newTurns() turns {
+	return turns{staff: make(chan struct{}, 1), customers: make(chan struct{}, 1), queued: map[fsm.Subject]int{}}
+}
+
+// queueOf returns the turn that a request waits for and whom it counts against. All tokens and
+// users of a customer count together.
+func (t *turns) queueOf(who asker) (chan struct{}, fsm.Subject) {
+	if p, ok := portalOf(who); ok {
+		return t.customers, fsm.Subject{Kind: fsm.SubjectAccount, ID: p.ID}
+	}
+	if who.token.Role == fsm.RoleAgent {
+		return t.customers, fsm.Subject{Kind: fsm.SubjectAccount, ID: who.token.Agent}
+	}
+	return t.staff, fsm.Subject{Kind: fsm.SubjectToken, ID: who.token.ID}
+}
+
+// join takes one of the owner's places in the queue, if one is free.
+func (t *turns) join(owner fsm.Subject) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.queued[owner] == maxQueuedFiles {
+		return false
+	}
+	t.queued[owner]++
+	return true
+}
+
+func (t *turns) leave(owner fsm.Subject) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.queued[owner]--; t.queued[owner] == 0 {
+		delete(t.queued, owner)
+	}
+}
 
 // inTurn is the middleware of operations on large files. The body is not read before it.
 func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
-	turn := s.turns.staff
-	if role := asking(ctx.Context()).token.Role; role == fsm.RoleAgent || role == fsm.RolePortal {
-		turn = s.turns.customers
+	turn, owner := s.turns.queueOf(asking(ctx.Context()))
+	if !s.turns.join(owner) {
+		p := problem(http.StatusTooManyRequests, client.CodeRateLimited, "%q has %d files under way already", owner.ID, maxQueuedFiles).hint("wait until one is done")
+		p.RetryAfter = retryAfter
+		s.refuse(ctx, p)
+		return
 	}
+	defer s.turns.leave(owner)
 	select {
 	case turn <- struct{}{}:
 		defer func() { <-turn }()
