@@ -196,7 +196,7 @@ func (r *Rights) check() error {
 
 // beyond says why the callee of a call, or its routing number, is beyond some rights, or "".
 func (s *State) beyond(r *Rights, d *decision) string {
-	if r.Reach == ReachInternational && len(r.DenyTypes) == 0 || s.calledPhone(d.callee) != nil {
+	if r.Reach == ReachInternational && len(r.DenyTypes) == 0 || s.calledPhone(d.callee) != nil && !d.throughGateway() {
 		return ""
 	}
 	country := ""

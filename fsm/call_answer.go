@@ -119,7 +119,7 @@ func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 	s.markLast(c, c.LastGrant && !s.canReclaim(c))
 	s.reprice(c)
 	r = Result{Grant: c.grant(c.Granted)}
-	if c.Control != nil {
+	if c.Control != nil && c.Granted > 0 { // a call that cannot pay its new price ends at once, and replaces nobody
 		s.followAnswer(c.ID, *c.Control, c.Answered)
 	}
 	return r

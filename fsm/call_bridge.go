@@ -87,13 +87,14 @@ func (s *State) bridge(id CallID, at Time) {
 	s.desert(k.Peer, id, at)
 	s.control(id, func(k *Control) { k.Peer, k.Vacant = k.Pending, bothLegs&^k.Keep.leg() })
 	if k.Keep == ByCaller && k.Settled == 0 {
-		c.Control.Settled = s.releaseCallee(c, at)
+		r := s.releaseCallee(c, at)
+		c.Control.Settled, c.Control.Final = r.Seq, r
 	}
 }
 
 // releaseCallee settles a call whose caller goes on with somebody else, and returns its CDR. The
 // record stays for the caller's leg, without a price and without a gateway.
-func (s *State) releaseCallee(c *Call, at Time) uint64 {
+func (s *State) releaseCallee(c *Call, at Time) *CDR {
 	r := s.closeBooks(c, ending{at: max(at, c.Answered), reason: EndTransferred, by: ByServer, node: c.Owner})
 	s.write(&r)
 	charged := *c
@@ -103,7 +104,7 @@ func (s *State) releaseCallee(c *Call, at Time) uint64 {
 	c.Flags |= FlagUncounted
 	s.ix.add(c)
 	s.offerUnspent(&charged, &r)
-	return r.Seq
+	return &r
 }
 
 // desert tells a call that another one is gone. Its owner ends it if that was its peer, and has

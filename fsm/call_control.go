@@ -18,6 +18,7 @@ type Control struct {
 	Keep     Party  // who stays when that one answers
 	Deserted Time   // when the peer ended or went to another call: this one has to end, too
 	Settled  uint64 // the CDR that was written when the callee was released; the rest is free
+	Final    *CDR   // that record, which a late fact may correct; never changed
 	Next     Dial   // of a callback: whom to call on the answer
 	Playback Playback
 }
@@ -113,6 +114,7 @@ func (k *Control) fields(c *wire.Codec) {
 	wire.Enum(c, &k.Keep, ByServer)
 	wire.Int(c, &k.Deserted)
 	c.Uint(&k.Settled)
+	wire.Optional(c, &k.Final, each)
 	k.Next.fields(c)
 	k.Playback.fields(c)
 	c.Extra().End()

@@ -81,3 +81,59 @@ func anyOrder(dice *rand.Rand, live []fsm.Call, ending bool) fsm.Body {
 	}
 	return &fsm.TransferCall{Call: c.ID, Keep: fsm.Party(dice.IntN(3)), To: to, Blind: dice.IntN(2) == 0}
 }
+
+// order applies a command, which has to be answered so.
+func (p *story) order(want string, b fsm.Body) {
+	p.t.Helper()
+	if got := p.apply(fsm.Command{Body: b}); !strings.HasPrefix(got, want) {
+		p.t.Fatalf("%s: %s, want %s", b.Kind(), got, want)
+	}
+}
+
+// answerPlaced answers the call that an order has placed.
+func (p *story) answerPlaced() fsm.Call {
+	for _, c := range p.state.Calls(fsm.CallFilter{}, fsm.CallID{}, fsm.MaxPage) {
+		if c.Controlled().Vacant == fsm.LegA {
+			p.order("ok", &fsm.AnswerCall{Call: c.ID, Epoch: c.Epoch})
+			return c
+		}
+	}
+	p.t.Fatal("no call was placed")
+	return fsm.Call{}
+}
+
+func TestByeBeforeTransferAmends(t *testing.T) {
+	p := upgraded(t)
+	p.must("start c1\nanswer c1\n+3m")
+	p.order("ok", &fsm.TransferCall{Call: call("c1"), To: fsm.Dial{Callee: "4930"}, Blind: true})
+	p.must("end c1 by=caller age=2m")
+	if len(p.cdrs) != 2 || p.cdrs[1].Duration != time.Minute {
+		t.Errorf("the call is not amended to a minute: %+v", p.cdrs)
+	}
+}
+
+func TestTransferThatCannotPayReleasesNobody(t *testing.T) {
+	p := upgraded(t)
+	p.must("account poor table=std\ntopup poor 1\nstart c1\nanswer c1")
+	p.order("ok", &fsm.TransferCall{Call: call("c1"), To: fsm.Dial{Account: "poor", Callee: "4930"}})
+	p.must("+1s\nprice std 4930:5/60/60\n+1s")
+	p.answerPlaced()
+	if c, _ := p.state.Call(call("c1")); c.Controlled().Vacant != 0 {
+		t.Error("the callee was released for a call that ends at once")
+	}
+}
+
+func TestTestCallsArePaidAndShort(t *testing.T) {
+	p := upgraded(t)
+	p.must("phone 49301 account=acme\nphone 49302 account=acme\nset routing-gateway carrier-out allow_loss=true")
+	p.must("node n1 level=8 at=10.0.0.1")
+	p.order("ok", &fsm.Originate{
+		First:    fsm.Dial{Account: "acme", Ingress: "phone:49301", Caller: "49301", Callee: "49302", Gateway: "carrier-out"},
+		Playback: fsm.Playback{Sound: fsm.SoundTone, HangUp: true},
+	})
+	c := p.answerPlaced()
+	if c.Reserved == 0 {
+		t.Error("a call through a carrier is free")
+	}
+	p.order("conflict", &fsm.Play{Call: c.ID})
+}

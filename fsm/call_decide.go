@@ -287,7 +287,7 @@ func (s *State) checkPrice(d *decision, _ *StartCall) {
 // findRoutes orders the candidates.
 func (s *State) findRoutes(d *decision, _ *StartCall) {
 	d.maxLength = s.longestCall(d.account)
-	if d.dial != nil && d.dial.Gateway != "" {
+	if d.throughGateway() {
 		s.routeThrough(d, s.routings.get(d.dial.Gateway))
 		return
 	}

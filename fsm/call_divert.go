@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/cluster/wire"
@@ -16,6 +17,7 @@ type DivertCall struct {
 	Epoch     Epoch
 	Candidate uint8 // that has redirected it: those behind it are given up
 	Callee    string
+	Answers   []LookupAnswer // as in [StartCall]
 }
 
 func (b *DivertCall) fields(c *wire.Codec) {
@@ -23,7 +25,9 @@ func (b *DivertCall) fields(c *wire.Codec) {
 	wire.Uint(c, &b.Epoch)
 	c.U8(&b.Candidate)
 	raw(c, &b.Callee)
-	c.Extra().End()
+	x := c.Extra()
+	wire.AddSlice(&x, 1, &b.Answers, maxLookups, each[LookupAnswer])
+	x.End()
 }
 
 // Kind returns [KindDivertCall].
@@ -58,15 +62,28 @@ func (s *State) divertCall(b *DivertCall) Result {
 	return Result{Plan: c.plan()}
 }
 
-// diversion decides whether the caller of a call may reach another number, and how.
-func (s *State) diversion(c *Call, b *DivertCall) *decision {
-	d := &s.decision
+// Questions returns what the servers of lookups have to be asked about the new number.
+func (b *DivertCall) Questions(s *State) []Question {
+	c := s.calls.get(b.Call)
+	if c == nil {
+		return nil
+	}
+	var d decision
+	s.beginDiversion(&d, c, b)
+	return s.questionsOf(&d)
+}
+
+// beginDiversion fills a decision with the payer of a call and its new number. It only reads the state.
+func (s *State) beginDiversion(d *decision, c *Call, b *DivertCall) {
 	*d = decision{
 		call: c.ID, node: c.Owner, account: s.accounts.get(c.Account), ingress: s.mappings.get(c.Ingress),
 		rawCaller: c.RawCaller, rawCallee: b.Callee, caller: c.Caller, flags: c.Flags & (FlagWhite | FlagInbound),
 	}
-	if p := s.phoneNamed(c.Ingress); p != nil {
-		d.phone, d.ingress = p, p.ingress()
+	if name, ok := strings.CutPrefix(c.Ingress, phonePrefix); ok {
+		d.phone = s.phones.get(name)
+	}
+	if d.phone != nil {
+		d.ingress = d.phone.ingress()
 	} else if c.Ingress == "" { // placed by an order
 		d.ingress = &MappingGateway{Account: c.Account}
 	}
@@ -81,11 +98,16 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 	case err != nil || d.callee == "":
 		d.refuse(BadNumber, "callee %q", b.Callee)
 	}
+}
+
+// diversion decides whether the caller of a call may reach another number, and how.
+func (s *State) diversion(c *Call, b *DivertCall) *decision {
+	d := &s.decision
+	s.beginDiversion(d, c, b)
 	if s.head.Level >= levelReports { // the white list may have had the former callee
 		s.checkWhite(d)
 	}
-	// No server of a lookup has been asked for this number.
-	d.run(&StartCall{}, s.applyLookups, s.checkDiverted, s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkAgents, s.checkFraud)
+	d.run(&StartCall{Answers: b.Answers}, s.applyLookups, s.checkDiverted, s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkAgents, s.checkFraud)
 	if d.code != OK {
 		return d
 	}

@@ -46,7 +46,11 @@ func (s *State) endCall(cmd *Command, b *EndCall) Result {
 		c.Answered = 0
 	}
 	e.last = c.legacy(b, &e, s.now)
+	settled := c.Controlled().Final
 	cdr, fee := s.finish(c, e)
+	if settled != nil && b.How == EndFact && e.at < settled.Ended { // the BYE came before the transfer
+		s.amend(b, settled, e.at)
+	}
 	if e.reason == EndOperator && s.head.Level >= levelGroups {
 		s.orphanIfMoved(b.Call)
 	}
@@ -76,7 +80,7 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 		s.desert(k.Pending, c.ID, e.at)
 		if k.Settled != 0 {
 			s.ix.remove(c)
-			s.removeCall(c, e, tombstone{CDR: k.Settled})
+			s.removeCall(c, e, tombstone{CDR: k.Settled, Fee: k.Final.Fee, Final: k.Final})
 			return k.Settled, 0
 		}
 	}

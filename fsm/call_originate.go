@@ -34,7 +34,9 @@ func (b *Originate) apply(s *State, by NodeID) Result {
 		return refuse(Conflict, "no node that takes calls serves a service address")
 	}
 	first, second := b.dials()
+	control := Control{Playback: playback}
 	if second.Callee != "" {
+		control.Next = *second
 		if playback.HangUp {
 			return invalid("play", "it cannot hang up a callback")
 		}
@@ -43,7 +45,7 @@ func (b *Originate) apply(s *State, by NodeID) Result {
 			return refuse(d.code, clip("second call: "+d.detail))
 		}
 	}
-	return s.dial(first, a, Control{Next: b.Second, Playback: playback})
+	return s.dial(first, a, control)
 }
 
 // dials returns both calls with what each takes from the other.
@@ -159,6 +161,10 @@ func (s *State) findPayer(d *decision) {
 		d.refuse(NotFound, "routing gateway %q is not there", to.Gateway)
 	}
 }
+
+// throughGateway reports a call that leaves by a gateway which its order names, even if the
+// callee is a phone of ours.
+func (d *decision) throughGateway() bool { return d.dial != nil && d.dial.Gateway != "" }
 
 // routeThrough plans a test call. The gateway may be disabled, taken for down, or without a prefix
 // for the number; its limits, number rules and prices hold.

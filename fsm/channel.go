@@ -80,8 +80,10 @@ func (c *Channel) fields(w *wire.Codec) {
 func (c *Channel) IsMail() bool { return strings.HasPrefix(c.URL, "smtp") }
 
 // Server returns the URL without its path, in which chat systems keep a token.
-func (c *Channel) Server() string {
-	scheme, host := schemeAndHost(c.URL)
+func (c *Channel) Server() string { return serverOf(c.URL) }
+
+func serverOf(url string) string {
+	scheme, host := schemeAndHost(url)
 	return scheme + "://" + host
 }
 

@@ -49,6 +49,10 @@ func LevelOf(b Body) uint16 {
 		if _, do, err := DecodeBody(b.Do); err == nil {
 			return LevelOf(do)
 		}
+	case *DivertCall:
+		if len(b.Answers) > 0 {
+			return levelReports
+		}
 	case *StartCall:
 		if len(b.Answers) > 0 {
 			return levelReports

@@ -85,7 +85,10 @@ func validLookupURL(url string) error {
 	return errors.New("want such as https://lrn.example/dip?number={callee} or enum://192.0.2.53/e164.example")
 }
 
-func (l *Lookup) admit(*State, *Lookup) Result {
+func (l *Lookup) admit(_ *State, old *Lookup) Result {
+	if old != nil && l.Password != "" && l.Password == old.Password && serverOf(l.URL) != serverOf(old.URL) {
+		return invalid("password", "give it again for the new server")
+	}
 	if l.Table == "" && l.URL == "" {
 		return invalid("table", "a table or a url is needed")
 	}
@@ -131,7 +134,7 @@ type Question struct {
 // refused for its sender or its numbers has none.
 func (s *State) Questions(b *StartCall, at Time) []Question { return s.questions(b, nil, at) }
 
-func (s *State) questions(b *StartCall, order *Dial, at Time) (all []Question) {
+func (s *State) questions(b *StartCall, order *Dial, at Time) []Question {
 	remote := false
 	s.lookups.ranked().above(nil, func(id string) bool {
 		remote = s.lookups.get(id).URL != ""
@@ -143,7 +146,13 @@ func (s *State) questions(b *StartCall, order *Dial, at Time) (all []Question) {
 	s = new(*s)
 	s.now = max(s.head.At, at) // the log of an idle cluster stands still, and time rules do not
 	d := &decision{call: b.Call, dryRun: true, dial: order}
-	if d.run(b, s.findIngress, s.applyDialPlan, s.checkEntry, s.checkBlacklist); d.code != OK {
+	d.run(b, s.findIngress, s.applyDialPlan, s.checkEntry, s.checkBlacklist)
+	return s.questionsOf(d)
+}
+
+// questionsOf returns the questions about the numbers of a decision that stands so far.
+func (s *State) questionsOf(d *decision) (all []Question) {
+	if d.code != OK {
 		return nil
 	}
 	s.eachLookup(d, func(l *Lookup) {

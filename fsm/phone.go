@@ -165,7 +165,7 @@ func (p *Phone) full() bool { return p.MaxCalls > 0 && p.LiveIn+p.LiveOut >= p.M
 // inside reports a call between two phones of one account, which costs nothing unless
 // the operator wants it to.
 func (s *State) inside(d *decision) bool {
-	if d.phone == nil || s.set.PriceInside {
+	if d.phone == nil || s.set.PriceInside || d.throughGateway() {
 		return false
 	}
 	callee := s.calledPhone(d.callee)

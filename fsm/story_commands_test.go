@@ -258,7 +258,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		return &fsm.UpdateLegs{Call: call(w.at(1)), Epoch: p.epoch(w), ServiceAddr: w.text("service", "")}
 	},
 	"divert": func(p *story, w words) fsm.Body {
-		return &fsm.DivertCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("candidate", 0)), Callee: w.text("to", "")}
+		return &fsm.DivertCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("candidate", 0)), Callee: w.text("to", ""), Answers: w.answers()}
 	},
 	"beat": func(_ *story, w words) fsm.Body {
 		b := &fsm.Beat{Unreachable: w.many("unreachable")}

@@ -129,3 +129,9 @@ func TestRedirectServerIsNotDemoted(t *testing.T) {
 		t.Error(g.Poor())
 	}
 }
+
+func TestLookupPasswordStaysWithItsServer(t *testing.T) {
+	p := upgraded(t)
+	p.order("ok", &fsm.Put{Record: &fsm.Lookup{ID: "lrn", URL: "https://lrn.example/{callee}", Password: "sealed"}})
+	p.order("invalid", &fsm.Put{Record: &fsm.Lookup{ID: "lrn", URL: "https://other.example/{callee}", Password: "sealed"}})
+}

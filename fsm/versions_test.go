@@ -102,6 +102,8 @@ func example(e *fsm.Entity, f *schema.Field) string {
 		"time_zone": "UTC", "email": "a@example.com", "logo": "", "report schedule to": "b@example.com", "report schedule at": "06:30",
 		"networks": "203.0.113.0/24", "hours": "peak", "route_order": "cost,asr",
 		"service_address": "", "ingress": "", "agent": "", // name what is not there yet
+		"agent_networks": "198.51.100.128/25", "quiet_hours": "sat,sun", "channel from": "b@example.com", "channel to": "c@example.com",
+		"channel url": "smtps://mail.example.com", "channel delay": "9", "channel format": "", "channel template": "",
 		"taxes": "19", "commission": "5", "discount": "10", "prepaid": "false", "max_owed": "0", "until": "2099-06-01",
 		"package hours": "sat,sun", "exchange rate changes": "2099-01-02=1.1", "package validity": "0", "sources": "198.51.100.64/28",
 		"sink type": "clickhouse", "sink url": "https://db.example.com", "sink table": "cdr",

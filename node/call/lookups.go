@@ -7,15 +7,27 @@ import "tandem/fsm"
 func (c *Control) submit(cmd Command, done func(fsm.Result, error)) {
 	if start, ok := cmd.Body.(*fsm.StartCall); ok && c.cfg.Lookups != nil {
 		if questions := c.cfg.Lookups.Questions(start); len(questions) > 0 {
-			informed, cmd := *start, cmd // the call may read its own meanwhile
-			c.cfg.Lookups.Ask(questions, func(answers []fsm.LookupAnswer) {
-				informed.Answers, cmd.Body = answers, &informed
-				c.cfg.Proposer.Submit(cmd, done)
-			})
+			informed := *start // the call may read its own meanwhile
+			c.submitAnswered(cmd, &informed, questions, &informed.Answers, done)
+			return
+		}
+	}
+	if divert, ok := cmd.Body.(*fsm.DivertCall); ok && c.cfg.Lookups != nil {
+		if questions := c.cfg.Lookups.DiversionQuestions(divert); len(questions) > 0 {
+			informed := *divert
+			c.submitAnswered(cmd, &informed, questions, &informed.Answers, done)
 			return
 		}
 	}
 	c.cfg.Proposer.Submit(cmd, done)
+}
+
+// submitAnswered proposes a command with another body, once the answers have been put into that.
+func (c *Control) submitAnswered(cmd Command, body fsm.Body, questions []fsm.Question, into *[]fsm.LookupAnswer, done func(fsm.Result, error)) {
+	c.cfg.Lookups.Ask(questions, func(answers []fsm.LookupAnswer) {
+		*into, cmd.Body = answers, body
+		c.cfg.Proposer.Submit(cmd, done)
+	})
 }
 
 // lookingUp returns how many calls wait for a server. They say nothing about the cluster's load.

@@ -93,6 +93,12 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 }
 
+// DiversionQuestions returns what has to be asked before a redirection is proposed.
+func (c *Client) DiversionQuestions(b *fsm.DivertCall) (all []fsm.Question) {
+	c.state.View(func(s *fsm.State) { all = b.Questions(s) })
+	return all
+}
+
 // Questions returns what has to be asked before a call is proposed: mostly nothing.
 func (c *Client) Questions(start *fsm.StartCall) (all []fsm.Question) {
 	now := c.now()
