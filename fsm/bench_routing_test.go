@@ -87,6 +87,7 @@ func BenchmarkManyGateways(b *testing.B) {
 	for _, vendors := range []int{1, 5, 20, 200} {
 		b.Run(fmt.Sprint("vendors=", vendors), func(b *testing.B) {
 			t := wholesale(b, vendors)
+			indexRates(b, t.state)
 			for _, order := range []string{"priority", "priority,cost,asr", "cost"} {
 				t.do(b, &fsm.SetParameter{Name: "ROUTE_ORDER", Value: order})
 				b.Run(order, func(b *testing.B) {
@@ -117,4 +118,16 @@ func BenchmarkMeters(b *testing.B) {
 	}
 	b.ReportMetric(perCall(times[1]), "ns/call")
 	b.ReportMetric(100*(perCall(times[1])/perCall(times[0])-1), "%dearer")
+}
+
+// indexRates builds the indexes of all rate tables, as a node does beside Apply.
+func indexRates(b testing.TB, s *fsm.State) {
+	for _, t := range s.RateTables("", fsm.MaxPage) {
+		chunks, _ := s.RateChunks(t.ID, t.Active)
+		index, err := fsm.BuildRates(chunks, nil)
+		if err != nil {
+			b.Fatal(err)
+		}
+		s.InstallRates(index)
+	}
 }
