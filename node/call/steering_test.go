@@ -111,6 +111,8 @@ func (w *world) transfer() {
 	settle()
 	w.two.says(200, true)
 	settle()
+	w.ledger.mu.Lock()
+	defer w.ledger.mu.Unlock()
 	w.check(w.ledger.state.Check())
 }
 
