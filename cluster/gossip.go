@@ -313,7 +313,9 @@ type gossipLink struct {
 	l       net.Listener
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	done    chan struct{}
+	open    context.Context // ends with Shutdown
+	shut    context.CancelFunc
+	dialing sync.RWMutex // held for reading by each dial, so that Shutdown can wait for them
 	once    sync.Once
 	readers sync.WaitGroup
 }
@@ -336,8 +338,9 @@ func newGossipLink(n Network, advertise string) (*gossipLink, error) {
 		l.Close()
 		return nil, fmt.Errorf("open gossip socket: %w", err)
 	}
-	g := &gossipLink{network: n, addr: addr, pc: pc, l: l, done: make(chan struct{}),
+	g := &gossipLink{network: n, addr: addr, pc: pc, l: l,
 		packets: make(chan *memberlist.Packet, maxPackets), streams: make(chan net.Conn)}
+	g.open, g.shut = context.WithCancel(context.Background())
 	g.readers.Go(g.read)
 	g.readers.Go(g.accept)
 	return g, nil
@@ -349,7 +352,7 @@ func (g *gossipLink) read() {
 		n, from, err := g.pc.ReadFrom(buf)
 		if err != nil {
 			select {
-			case <-g.done:
+			case <-g.open.Done():
 				return
 			default:
 			}
@@ -374,7 +377,7 @@ func (g *gossipLink) accept() {
 		}
 		select {
 		case g.streams <- c:
-		case <-g.done:
+		case <-g.open.Done():
 			c.Close()
 			return
 		}
@@ -398,7 +401,9 @@ func (g *gossipLink) WriteTo(b []byte, addr string) (time.Time, error) {
 }
 
 func (g *gossipLink) DialTimeout(addr string, d time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
+	g.dialing.RLock()
+	defer g.dialing.RUnlock()
+	ctx, cancel := context.WithTimeout(g.open, d)
 	defer cancel()
 	return g.network.Dial(ctx, addr, ProtoGossip)
 }
@@ -408,10 +413,12 @@ func (g *gossipLink) StreamCh() <-chan net.Conn           { return g.streams }
 
 func (g *gossipLink) Shutdown() error {
 	g.once.Do(func() {
-		close(g.done)
+		g.shut()
 		g.pc.Close()
 		g.l.Close()
 		g.readers.Wait()
+		g.dialing.Lock()
+		defer g.dialing.Unlock()
 	})
 	return nil
 }
