@@ -6,18 +6,20 @@ import (
 )
 
 const (
-	// MinThrottled is the rate of new calls a second that no throttle goes below: less
+	// MinThrottled is the rate of new calls a second up to which none is refused: less
 	// is no load, and what makes set-up slow then is none of the callers' doing.
 	MinThrottled = 100
 	// queueTarget is how much longer a call may wait under full load than on an idle cluster.
-	queueTarget = 30 * time.Millisecond
+	queueTarget = 50 * time.Millisecond
 	// maxBaseDelay bounds what counts as the delay of an idle cluster.
 	maxBaseDelay = 200 * time.Millisecond
 	// minWindow calls may always wait, and maxBurst more as long as the node is not overloaded.
-	minWindow, maxBurst = 8, 100
-	// standingAfter is how long a queue must last to be an overload and not a slow write, and
-	// how long an overload must refuse nobody to be over.
+	minWindow, maxBurst = 8, 50
+	// standingAfter is how long a queue must last to be an overload and not a slow write.
 	standingAfter = time.Second
+	// overAfter is how long an overload must refuse nobody to be over. Near the capacity it comes
+	// and goes, and each new beginning would let a queue build up for standingAfter.
+	overAfter = 5 * time.Second
 	// sampleEvery is how often rates are measured, smoothOver the time that they are averaged over.
 	sampleEvery, smoothOver = 50 * time.Millisecond, 400 * time.Millisecond
 )
@@ -33,12 +35,13 @@ const (
 type Throttle struct {
 	mu       sync.Mutex    // guards what follows
 	rate     float64       // calls served a second
+	demand   float64       // calls offered a second
 	base     time.Duration // of a commit on the idle cluster
 	standing time.Duration // for how long the window has been full while commits were made
 	burst    float64       // calls taken beyond the window and the usual rate
 	refused  time.Time     // when the last call was
 	share    float64       // of new calls that is refused, 0 to 1
-	free     bucket        // what is always taken
+	free     bucket        // what is taken beyond the window while the demand is low
 
 	// The present sample.
 	sampled           time.Time
@@ -63,7 +66,7 @@ func (t *Throttle) Admit(now time.Time, waiting int, delay func() (d time.Durati
 		t.standing, t.burst = 0, 0
 	case !t.overloaded(now) && t.standing < standingAfter && t.burst < maxBurst:
 		t.burst++
-	case !free:
+	case !free || t.demand > 1.5*MinThrottled:
 		t.refused = now
 		return false
 	}
@@ -81,7 +84,7 @@ func (t *Throttle) Share(now time.Time) float64 {
 	return t.share
 }
 
-func (t *Throttle) overloaded(now time.Time) bool { return now.Sub(t.refused) < standingAfter }
+func (t *Throttle) overloaded(now time.Time) bool { return now.Sub(t.refused) < overAfter }
 
 func (t *Throttle) full(waiting int) bool {
 	return float64(waiting) >= max(minWindow, t.rate*(t.base+queueTarget).Seconds())
@@ -96,6 +99,7 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 	if served > t.rate || !t.full(waiting) || t.overloaded(now) {
 		t.rate += weight * (served - t.rate)
 	}
+	t.demand += weight * (float64(t.offered)/elapsed.Seconds() - t.demand)
 	t.share += weight * (float64(t.offered-t.admitted)/float64(max(t.offered, 1)) - t.share)
 	if d, committing := delay(); committing {
 		t.standing += elapsed
@@ -105,7 +109,7 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 			t.base += time.Duration(weight * float64(min(d, maxBaseDelay)-t.base))
 		}
 	} else if served == 0 {
-		// Nothing commits, as after a leader's death. His callers come here as well.
+		// Nothing commits, as after a leader's death. Its callers come here as well.
 		t.burst -= t.rate * elapsed.Seconds()
 	}
 	t.burst = max(t.burst-t.rate*elapsed.Seconds(), 0)

@@ -81,3 +81,13 @@ func TestThrottleRefusesNobodyAtLowRates(t *testing.T) {
 		t.Errorf("%.3f of four times as many are refused: the test proves nothing", refused)
 	}
 }
+
+// An overloaded node that slows down to less than MinThrottled builds no queue either.
+func TestThrottleFollowsAFallingCapacity(t *testing.T) {
+	q := &queue{capacity: 500, commit: 2 * time.Millisecond, now: time.Unix(1000, 0)}
+	q.serve(1000, 5*time.Second)
+	q.capacity = MinThrottled / 2
+	if _, served, delay := q.serve(1000, 10*time.Second); served < 0.95*q.capacity || delay > 4*queueTarget {
+		t.Errorf("%.0f calls a second, delay up to %v", served, delay)
+	}
+}

@@ -37,7 +37,7 @@ const maxPending = 32_768
 // a query or a snapshot does not wait for it, nor do more than maxLinger rows.
 const (
 	writeBehind = 5 * time.Second
-	maxLinger   = maxPending / 4
+	maxLinger   = maxPending / 16
 )
 
 // roomEvery is how often rows are written again that found no room.
