@@ -7,6 +7,7 @@
 #
 # For calls between machines run one of the services on each. The host's network is
 # used on purpose: a bridge would stand between RTP and its thousands of ports.
+# The image has no root certificates: for mail, webhooks and sinks over TLS mount /etc/ssl/certs.
 x-node: &node
   build:
     context: ../..
