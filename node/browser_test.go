@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/node"
 	"tandem/node/config"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -139,7 +140,7 @@ func (b *browser) serve() {
 // TestBrowser: a phone in a web page registers at one node over WebSocket, and is
 // called through another.
 func TestBrowser(t *testing.T) {
-	port := freePort(t, "127.0.0.42")
+	port := node.FreePort(t, "127.0.0.42")
 	l := newLab(t, func(c *config.Config) {
 		c.SIP.Transports, c.SIP.WebPort, c.SIP.Origins = []string{"udp", "tcp", "ws"}, port, []string{webPage}
 	})

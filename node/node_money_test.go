@@ -10,6 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/node"
 	"tandem/node/cdr"
 )
 
@@ -17,7 +18,7 @@ import (
 func (l *lab) carrier(ring time.Duration, rtp bool) *load.Carrier {
 	l.t.Helper()
 	carrier, err := load.NewCarrier(load.CarrierConfig{
-		Listen: listen, Addr: netip.MustParseAddrPort(fmt.Sprintf("127.0.0.52:%d", freePort(l.t, "127.0.0.52"))),
+		Listen: listen, Addr: netip.MustParseAddrPort(fmt.Sprintf("127.0.0.52:%d", node.FreePort(l.t, "127.0.0.52"))),
 		Ring: ring, RTP: rtp,
 	})
 	if err != nil {
@@ -31,7 +32,7 @@ func (l *lab) carrier(ring time.Duration, rtp bool) *load.Carrier {
 func (l *lab) callers(cfg load.CallersConfig) *load.Callers {
 	l.t.Helper()
 	cfg.Listen = listen
-	cfg.Addr = netip.MustParseAddrPort(fmt.Sprintf("127.0.0.51:%d", freePort(l.t, "127.0.0.51")))
+	cfg.Addr = netip.MustParseAddrPort(fmt.Sprintf("127.0.0.51:%d", node.FreePort(l.t, "127.0.0.51")))
 	cfg.Targets = []netip.AddrPort{l.sip(0), l.sip(1), l.sip(2)}
 	callers, err := load.NewCallers(cfg)
 	if err != nil {

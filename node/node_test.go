@@ -28,16 +28,6 @@ type lab struct {
 	stops []func()
 }
 
-func freePort(t *testing.T, ip string) uint16 {
-	t.Helper()
-	l, err := net.Listen("tcp", ip+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return uint16(l.Addr().(*net.TCPAddr).Port)
-}
-
 // newLab starts the nodes, with their configuration changed first.
 func newLab(t *testing.T, change ...func(*config.Config)) *lab {
 	t.Helper()
@@ -49,7 +39,7 @@ func newLab(t *testing.T, change ...func(*config.Config)) *lab {
 			{Name: "n3", IP: netip.MustParseAddr("127.0.0.43")},
 		},
 		Ports: setup.Ports{
-			Cluster: freePort(t, "127.0.0.41"), SIP: freePort(t, "127.0.0.41"), HTTP: freePort(t, "127.0.0.41"), Media: "30000-30999",
+			Cluster: node.FreePort(t, "127.0.0.41"), SIP: node.FreePort(t, "127.0.0.41"), HTTP: node.FreePort(t, "127.0.0.41"), Media: "30000-30999",
 		},
 	}, time.Now())
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/node"
 	"tandem/node/config"
 	"tandem/node/datadir"
 	"tandem/node/recovery"
@@ -22,7 +23,7 @@ func alone(t *testing.T) (*lab, string) {
 	t.Helper()
 	made, err := setup.Run(setup.Config{
 		Dir: t.TempDir(), Nodes: []setup.Node{{Name: "n1", IP: netip.MustParseAddr("127.0.0.44")}},
-		Ports: setup.Ports{Cluster: freePort(t, "127.0.0.44"), SIP: freePort(t, "127.0.0.44"), HTTP: freePort(t, "127.0.0.44"), Media: "30000-30999"},
+		Ports: setup.Ports{Cluster: node.FreePort(t, "127.0.0.44"), SIP: node.FreePort(t, "127.0.0.44"), HTTP: node.FreePort(t, "127.0.0.44"), Media: "30000-30999"},
 	}, time.Now())
 	if err != nil {
 		t.Fatal(err)

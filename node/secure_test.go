@@ -73,7 +73,7 @@ func (answering) UnmatchedResponse(*sip.Response)      {}
 func TestSecureListener(t *testing.T) {
 	cert, key := selfSigned(t)
 	secure, err := loadSecure(&config.SIP{
-		Transports: []string{"udp", "tls", "wss"}, TLSPort: freePort(t), WebPort: freePort(t),
+		Transports: []string{"udp", "tls", "wss"}, TLSPort: FreePort(t, "127.0.0.1"), WebPort: FreePort(t, "127.0.0.1"),
 		Certificate: cert, Key: key, Peers: cert, Origins: []string{"https://phone.example.com"},
 	})
 	if err != nil {
@@ -140,16 +140,6 @@ func dialUntil(t *testing.T, at string, cfg *tls.Config) net.Conn {
 	}
 	t.Fatal(err)
 	return nil
-}
-
-func freePort(t *testing.T) uint16 {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return netip.MustParseAddrPort(l.Addr().String()).Port()
 }
 
 func TestSecureNamesTheKey(t *testing.T) {
