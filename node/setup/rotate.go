@@ -195,10 +195,16 @@ func lines(files ...[]byte) string {
 // Finish makes the new keys those of the cluster's directory. The old ones are kept in
 // "retired": backups of their time need them.
 func (r *Rotation) Finish(now time.Time) (retired string, err error) {
-	retired = filepath.Join(r.root, dirRetired, now.UTC().Format("2006-01-02T150405"))
-	if err := os.MkdirAll(filepath.Dir(retired), 0o700); err != nil {
+	dir := filepath.Join(r.root, dirRetired)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
+	earlier, err := os.ReadDir(dir)
+	if err != nil {
+		return "", err
+	}
+	// The number tells two rotations of one second apart.
+	retired = filepath.Join(dir, fmt.Sprintf("%s-%03d", now.UTC().Format("2006-01-02T150405"), len(earlier)+1))
 	if err := os.Rename(filepath.Join(r.root, dirPKI), retired); err != nil {
 		return "", err
 	}

@@ -310,3 +310,22 @@ func TestAddedNodeMustFit(t *testing.T) {
 		}
 	}
 }
+
+func TestRotationsInOneSecond(t *testing.T) {
+	dir, now := t.TempDir(), time.Now()
+	if _, err := setup.Run(three(dir), now); err != nil {
+		t.Fatal(err)
+	}
+	var last string
+	for range 3 {
+		r, err := setup.Rotate(dir, now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		retired, err := r.Finish(now)
+		if err != nil || retired <= last {
+			t.Fatalf("keys retired to %q after %q: %v", retired, last, err)
+		}
+		last = retired
+	}
+}
