@@ -183,63 +183,77 @@ func (t *Tariff) Len() int { return t.rows }
 // Lookup returns the value and the length of the longest prefix of number. A
 // character that no prefix may have ends the number.
 func (t *Tariff) Lookup(number string) (value uint32, prefixLen int, ok bool) {
-	w := t.walk(number)
-	for w.next() {
-		value, prefixLen, ok = w.value, w.length, true
+	s := t.Search()
+	for s.next != nil {
+		s.enter(*s.next, number)
 	}
-	return value, prefixLen, ok
+	return s.Result()
 }
 
-// walk is a descent along one number, from valued node to valued node.
-type walk struct {
-	nodes  []node
-	number string
-	at     uint32 // the node to enter next
-	done   bool   // there is none
-	pos    int    // digits of number consumed on the way there
-	length int    // after next: of the prefix found
-	value  uint32 // after next: its value
+// Search is a descent in one tariff along a number. The zero Search finds nothing.
+type Search struct {
+	tariff *Tariff
+	next   *node // nil: the search is over
+	value  uint32
+	pos    uint8 // digits consumed on the way to next
+	length uint8 // of the longest prefix so far
+	found  bool
 }
 
-func (t *Tariff) walk(number string) walk {
-	return walk{nodes: t.nodes, number: number, done: len(t.nodes) == 0}
+// Search returns a search for [LookupAll].
+func (t *Tariff) Search() Search {
+	if len(t.nodes) == 0 {
+		return Search{}
+	}
+	return Search{tariff: t, next: &t.nodes[0]}
 }
 
-// next goes on to the next longer prefix of the number and reports whether
-// there is one.
-func (w *walk) next() bool {
-	for !w.done {
-		n := &w.nodes[w.at]
-		label := n.shape >> labelAt
-		for range n.shape >> lengthAt & digitMask {
-			if w.pos == len(w.number) || digit(w.number[w.pos]) != label&digitMask {
-				w.done = true
-				return false
+// Result returns what [Tariff.Lookup] would have returned.
+func (s *Search) Result() (value uint32, prefixLen int, ok bool) {
+	return s.value, int(s.length), s.found
+}
+
+// LookupAll looks one number up in many tariffs. A look-up mostly waits for main memory, so they
+// descend abreast: the processor then fetches the nodes of one level all at once.
+func LookupAll(searches []Search, number string) {
+	var level [32]node
+	for some := range slices.Chunk(searches, len(level)) {
+		for more := true; more; {
+			more = false
+			for i := range some {
+				if n := some[i].next; n != nil {
+					level[i] = *n
+				}
 			}
-			label >>= digitBits
-			w.pos++
-		}
-		w.length, w.value = w.pos, n.value
-		w.descend(n)
-		if n.shape&hasValue != 0 {
-			return true
+			for i := range some {
+				if s := &some[i]; s.next != nil {
+					s.enter(level[i], number)
+					more = more || s.next != nil
+				}
+			}
 		}
 	}
-	return false
 }
 
-// descend chooses the child of n for the next digit.
-func (w *walk) descend(n *node) {
-	if w.pos == len(w.number) {
-		w.done = true
+// enter follows the number through the next node, and chooses the child for the digit behind it.
+func (s *Search) enter(n node, number string) {
+	s.next = nil
+	pos, label := int(s.pos), n.shape>>labelAt
+	for range n.shape >> lengthAt & digitMask {
+		if pos == len(number) || digit(number[pos]) != label&digitMask {
+			return
+		}
+		label >>= digitBits
+		pos++
+	}
+	if n.shape&hasValue != 0 {
+		s.value, s.length, s.found = n.value, uint8(pos), true
+	}
+	if pos == len(number) {
 		return
 	}
-	bit := uint64(1) << digit(w.number[w.pos]) // that of noDigit is no child's
-	children := n.shape & childrenOf
-	if children&bit == 0 {
-		w.done = true
-		return
+	bit := uint64(1) << digit(number[pos]) // that of noDigit is no child's
+	if children := n.shape & childrenOf; children&bit != 0 {
+		s.next, s.pos = &s.tariff.nodes[int(n.first)+bits.OnesCount64(children&(bit-1))], uint8(pos+1)
 	}
-	w.at = n.first + uint32(bits.OnesCount64(children&(bit-1)))
-	w.pos++
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // apply applies a batch and returns how long that took.
-func (t *traffic) apply(b *testing.B, n int, command func(i int) fsm.Body) time.Duration {
+func (t *traffic) apply(b testing.TB, n int, command func(i int) fsm.Body) time.Duration {
 	t.entry.Commands, t.entry.At = nil, t.entry.At.Add(time.Millisecond)
 	for i := range n {
 		t.add(command(i))
@@ -29,7 +29,7 @@ func (t *traffic) apply(b *testing.B, n int, command func(i int) fsm.Body) time.
 	return took
 }
 
-func (t *traffic) do(b *testing.B, body fsm.Body) { t.apply(b, 1, func(int) fsm.Body { return body }) }
+func (t *traffic) do(b testing.TB, body fsm.Body) { t.apply(b, 1, func(int) fsm.Body { return body }) }
 
 const customers = 1000
 

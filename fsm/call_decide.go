@@ -301,7 +301,7 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 	}
 	w := s.routingFor(d)
 	d.order = cmp.Or(d.ingress.Order, s.set.RouteOrder)
-	s.routeIndex().Select(&s.selection, route.Query{
+	w.index.Select(&s.selection, route.Query{
 		Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun, Lazy: s.head.Level >= levelReports,
 	}, w)
 	d.routes, d.standing = w.candidates(s.selection.Candidates), w.standing
@@ -311,16 +311,6 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 	if len(d.routes) == 0 {
 		d.refuse(NoRoute, "no gateway for %q%s%s", d.callee, d.ported, reasons(d.skipped))
 	}
-}
-
-// routingFor prepares the choice of gateways for a decision.
-func (s *State) routingFor(d *decision) *routing {
-	w := &s.routing
-	*w = routing{s: s, d: d, chosen: w.chosen[:0], quotes: w.quotes, serial: w.serial + 1, revenue: route.PerMinute(d.houseRate(), s.set.ExpectedDuration)}
-	if m := s.members.get(d.node); m != nil {
-		w.unreachable = m.Unreachable
-	}
-	return w
 }
 
 func reasons(skipped []Skip) string {

@@ -22,20 +22,49 @@ type routing struct {
 	unreachable []string      // from the node that will dial, sorted
 	revenue     billing.Price // by route.PerMinute
 
-	serial uint64  // of the selection
-	quotes []quote // by route.Gateway.Vendor; those of another serial are left from earlier calls
+	serial uint64 // of the selection
+
+	// Records are looked up once, not for each call: the pointers to them hold until one of their
+	// tables moves a record.
+	index    *routeIndex
+	moves    uint64
+	gateways []bookmark // by route.Ref
+	quotes   []quote    // as routeIndex.vendors
 
 	// The time rules that were evaluated last, which many gateways share, and the one that applies.
 	timeRules []string
 	timed     *TimeRule
 }
 
-// quote is what a vendor asks for a call.
-type quote struct {
-	serial uint64
-	cost   route.Cost
-	vendor *Account // nil: it is not there
-	price  priced
+// bookmark is where the record of a gateway was at some count of moves.
+type bookmark struct {
+	moves   uint64
+	gateway *RoutingGateway
+}
+
+// routingFor prepares the choice of gateways for a decision.
+func (s *State) routingFor(d *decision) *routing {
+	w := &s.routing
+	if x := s.routeIndex(); x != w.index {
+		w.index, w.gateways, w.quotes = x, make([]bookmark, len(x.vendorOf)), make([]quote, len(x.vendors))
+	}
+	*w = routing{
+		s: s, d: d, chosen: w.chosen[:0], serial: w.serial + 1, revenue: route.PerMinute(d.houseRate(), s.set.ExpectedDuration),
+		index: w.index, gateways: w.gateways, quotes: w.quotes,
+		moves: 1 + s.routings.moves() + s.accounts.moves() + s.prices.moves() + s.versions.moves() + s.chunks.moves(),
+	}
+	if m := s.members.get(d.node); m != nil {
+		w.unreachable = m.Unreachable
+	}
+	return w
+}
+
+func (w *routing) gateway(g route.Ref) *RoutingGateway {
+	b := &w.gateways[g]
+	if b.moves != w.moves {
+		*b = bookmark{w.moves, w.s.routings.get(w.index.ID(g))}
+	}
+	return b.gateway
 }
 
 func (w *routing) timeRule(g *RoutingGateway) *TimeRule {
@@ -48,11 +77,12 @@ func (w *routing) timeRule(g *RoutingGateway) *TimeRule {
 	return w.timed
 }
 
-// Facts returns the state of a gateway.
-func (w *routing) Facts(found *route.Gateway) route.Facts {
-	g := w.s.routings.get(found.ID)
+// Facts fills in the state of a gateway.
+func (w *routing) Facts(found route.Ref, f *route.Facts) {
+	g := w.gateway(found)
 	timed := w.timeRule(g)
-	f := route.Facts{Priority: g.Priority, Live: g.Live, Lines: timed.lines(g.MaxCalls), Weight: g.Weight, Skip: w.unavailable(g, timed)}
+	f.Priority, f.Live, f.Lines, f.Weight = g.Priority, g.Live, timed.lines(g.MaxCalls), g.Weight
+	f.Skip, f.Demoted = w.unavailable(g, timed), false
 	if timed != nil {
 		f.Priority = cmp.Or(timed.Priority, g.Priority)
 	}
@@ -62,7 +92,6 @@ func (w *routing) Facts(found *route.Gateway) route.Facts {
 		}
 		f.Demoted = g.tripped() != route.Usable
 	}
-	return f
 }
 
 // unavailable says why a gateway takes no call of this ingress now, whatever its numbers.
@@ -95,9 +124,9 @@ func (g *MappingGateway) mayUse(to *RoutingGateway) bool {
 }
 
 // Score ranks a gateway by its cost or quality. An unknown cost ranks last.
-func (w *routing) Score(g *route.Gateway, key route.Key) int64 {
+func (w *routing) Score(g route.Ref, key route.Key) int64 {
 	if key != route.ByCost {
-		counts := w.s.quality(g.ID, w.d.routed())
+		counts := w.s.quality(w.index.ID(g), w.d.routed())
 		// Calls that are still up have no duration yet, and they are the long ones.
 		talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0 && w.s.head.Level >= levelReports
 		if counts.Attempts() < w.s.set.QualityCalls || talking {
@@ -111,42 +140,12 @@ func (w *routing) Score(g *route.Gateway, key route.Key) int64 {
 	return math.MaxInt64
 }
 
-// quoteFor returns the quote of a gateway's vendor, which is looked up once a call.
-func (w *routing) quoteFor(g *route.Gateway) *quote {
-	vendors := w.s.ix.routes.vendors
-	if len(w.quotes) < len(vendors) {
-		w.quotes = make([]quote, len(vendors))
-	}
-	q := &w.quotes[g.Vendor]
-	if q.serial != w.serial {
-		w.lookUp(q, vendors[g.Vendor])
-	}
-	return q
-}
-
-// lookUp fills a quote and returns it.
-func (w *routing) lookUp(q *quote, vendor string) *quote {
-	q.serial, q.vendor, q.cost = w.serial, w.s.accounts.get(vendor), route.Cost{Unknown: route.NoClearingRate}
-	if q.vendor == nil {
-		return q
-	}
-	var known bool
-	if q.price, known = w.s.price(q.vendor.RateTable, w.d.routed()); !known {
-		return q
-	}
-	q.cost = route.Cost{Vendor: route.PerMinute(q.price.rate, w.s.set.ExpectedDuration)}
-	if q.cost.Caller, known = w.s.convert(q.cost.Vendor, q.vendor.Currency, w.d.account.Currency); !known {
-		q.cost.Unknown = route.NoExchangeRate
-	}
-	return q
-}
-
 // Refuse says why a gateway must not be chosen; one that is usable is taken.
-func (w *routing) Refuse(g *route.Gateway) route.Reason {
-	return w.take(w.s.routings.get(g.ID), w.quoteFor(g))
+func (w *routing) Refuse(g route.Ref) route.Reason {
+	return w.take(w.gateway(g), w.index.egresses[g], w.quoteFor(g))
 }
 
-func (w *routing) take(g *RoutingGateway, q *quote) route.Reason {
+func (w *routing) take(g *RoutingGateway, egress *Egress, q *quote) route.Reason {
 	s, pooled := w.s, ""
 	if q.vendor == nil || s.set.VerifyClearing && !s.creditworthy(q.vendor) {
 		return route.NoClearingAccount
@@ -169,7 +168,7 @@ func (w *routing) take(g *RoutingGateway, q *quote) route.Reason {
 		}
 	}
 	w.standing[len(w.chosen)] = g.Standalone
-	w.chosen = append(w.chosen, choice{g, &q.price, pooled})
+	w.chosen = append(w.chosen, choice{g, egress, &q.price, pooled})
 	return route.Usable
 }
 
@@ -201,6 +200,7 @@ func (s *State) creditworthy(a *Account) bool {
 // large, and written once.
 type choice struct {
 	gateway *RoutingGateway
+	egress  *Egress
 	cost    *priced
 	pooled  string
 }
@@ -213,10 +213,8 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	all := make([]Candidate, len(found))
 	for i := range all {
 		g, cost, c := w.chosen[i].gateway, w.chosen[i].cost, &all[i]
-		*c = Candidate{
-			Egress: w.s.ix.out[g.ID].egress, Prefix: found[i].Prefix, Priority: found[i].Priority, Pooled: w.chosen[i].pooled,
-			Cost: cost.rate, CostVer: cost.version, CostPrefix: cost.prefix, CostPeriod: cost.period,
-		}
+		c.Egress, c.Prefix, c.Priority, c.Pooled = w.chosen[i].egress, found[i].Prefix, found[i].Priority, w.chosen[i].pooled
+		c.Cost, c.CostVer, c.CostPrefix, c.CostPeriod = cost.rate, cost.version, cost.prefix, cost.period
 		c.Caller, c.Callee = w.s.sentTo(g, w.d.call, cmp.Or(c.Pooled, w.d.caller), w.d.callee)
 		if g.Spread > 0 {
 			c.Egress = new(*c.Egress)

@@ -76,7 +76,7 @@ func (w *routing) merit(c route.Candidate) Merit {
 	if c.Despite != route.Usable {
 		m.Trouble = c.Despite.String()
 	}
-	if cost := w.lookUp(new(quote), g.Account).cost; cost.Unknown == route.Usable {
+	if cost := w.quoteOne(g.Account).cost; cost.Unknown == route.Usable {
 		m.Profit = new(w.revenue - cost.Caller)
 	}
 	return m

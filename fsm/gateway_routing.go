@@ -192,14 +192,14 @@ func (g *RoutingGateway) admit(s *State, old *RoutingGateway) Result {
 	}
 	s.regroup(old, g)
 	s.ix.out[g.ID] = outlet{plans, g.egress()}
-	s.ix.routes.changed()
+	s.ix.routes = nil
 	return Result{}
 }
 
 func (g *RoutingGateway) release(s *State) Result {
 	s.regroup(g, &RoutingGateway{})
 	delete(s.ix.out, g.ID)
-	s.ix.routes.changed()
+	s.ix.routes = nil
 	return Result{}
 }
 

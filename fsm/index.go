@@ -17,7 +17,7 @@ import (
 type indexes struct {
 	referrers  referrers
 	sources    sourceIndex
-	routes     routeIndex
+	routes     *routeIndex       // nil: to be built
 	plansIn    map[string]plans  // of mapping gateways
 	out        map[string]outlet // of routing gateways
 	plansTimed map[string]plans  // of time rules
@@ -361,29 +361,32 @@ func contains(list []Prefix, a Addr) bool {
 // routeIndex finds routing gateways by prefix. It is built at the first call
 // after a change.
 type routeIndex struct {
-	built   *route.Index
-	vendors []string // by route.Gateway.Vendor
+	*route.Index
+	vendors []string // clearing accounts
+	// By route.Ref. These numbers differ between replicas, and decide nothing.
+	vendorOf []uint16 // position in vendors
+	egresses []*Egress
 }
 
-func (x *routeIndex) changed() { x.built = nil }
-
-func (s *State) routeIndex() *route.Index {
-	if s.ix.routes.built == nil {
-		gateways := make([]route.Gateway, 0, s.routings.len())
-		numbers, vendors := map[string]int{}, []string(nil)
-		s.routings.each(func(id string, g *RoutingGateway) {
-			if _, known := numbers[g.Account]; !known { // the numbers differ between replicas, and decide nothing
-				numbers[g.Account], vendors = len(vendors), append(vendors, g.Account)
-			}
-			gateways = append(gateways, route.Gateway{
-				ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate, Fixed: len(g.TimeRules) == 0, Priority: g.Priority, Vendor: numbers[g.Account],
-			})
-		})
-		built, err := route.NewIndex(gateways)
-		if err != nil {
-			panic("fsm: stored gateways: " + err.Error())
-		}
-		s.ix.routes = routeIndex{built, vendors}
+func (s *State) routeIndex() *routeIndex {
+	if s.ix.routes != nil {
+		return s.ix.routes
 	}
-	return s.ix.routes.built
+	x, numbers := new(routeIndex), map[string]uint16{}
+	gateways := make([]route.Gateway, 0, s.routings.len())
+	s.routings.each(func(id string, g *RoutingGateway) {
+		if _, known := numbers[g.Account]; !known {
+			numbers[g.Account], x.vendors = uint16(len(x.vendors)), append(x.vendors, g.Account)
+		}
+		x.vendorOf, x.egresses = append(x.vendorOf, numbers[g.Account]), append(x.egresses, s.ix.out[id].egress)
+		gateways = append(gateways, route.Gateway{
+			ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate, Fixed: len(g.TimeRules) == 0, Priority: g.Priority,
+		})
+	})
+	var err error
+	if x.Index, err = route.NewIndex(gateways); err != nil {
+		panic("fsm: stored gateways: " + err.Error())
+	}
+	s.ix.routes = x
+	return x
 }

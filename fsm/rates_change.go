@@ -41,6 +41,9 @@ type changed struct {
 	prefixes []string
 }
 
+// reaches reports whether a code of at least some length was changed; nil has none.
+func (c *changed) reaches(length int) bool { return c != nil && slices.Max(c.lengths[length:]) > 0 }
+
 func (x *indexes) noteChange(k changeKey) {
 	c := x.changed[k.versionKey]
 	if c == nil {

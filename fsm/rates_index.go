@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -107,6 +108,7 @@ func BuildRates(c RateChunks, pause func()) (*Rates, error) {
 		chunk := &c.chunks[i]
 		for j, r := range chunk.rows {
 			if j > 0 && r.prefix == chunk.rows[j-1].prefix {
+				codes[len(codes)-1] |= severalRows
 				continue
 			}
 			codes = append(codes, uint32(i)<<chunkAt|uint32(j))
@@ -121,10 +123,11 @@ func BuildRates(c RateChunks, pause func()) (*Rates, error) {
 	return &Rates{key: versionKey{c.Table, c.Version}, began: c.began, chunks: c.chunks, tariff: tariff}, nil
 }
 
-// A tariff's value is the chunk, and the place of the prefix's first row in it.
+// A tariff's value is the chunk, whether the prefix has several rows, and the place of the first.
 const (
-	chunkAt = 16
-	rowMask = 1<<chunkAt - 1
+	chunkAt     = 16
+	severalRows = 1 << 15
+	rowMask     = severalRows - 1
 )
 
 // InstallRates hands an index to the state, which makes look-ups faster and changes no
@@ -155,7 +158,11 @@ func (r *Rates) appendCode(to []RateRow, prefix string) []RateRow {
 func (r *Rates) longest(to []RateRow, number string) ([]RateRow, int) {
 	if r.tariff != nil {
 		if value, n, ok := r.tariff.Lookup(number); ok {
-			return r.chunks[value>>chunkAt].appendCode(to, int(value&rowMask), number[:n]), n
+			chunk, at := &r.chunks[value>>chunkAt], int(value&rowMask)
+			if value&severalRows == 0 { // no text has to be fetched
+				return append(to, chunk.Row(at)), n
+			}
+			return chunk.appendCode(to, at, number[:n]), n
 		}
 		return nil, -1
 	}
@@ -222,11 +229,7 @@ func (s *State) priceAt(table, number string, at Time) (priced, bool) {
 	if row == nil {
 		return priced{}, false
 	}
-	rounding := t.Rounding
-	if rounding == (billing.Rounding{}) {
-		rounding = s.rounding
-	}
-	p := priced{rate: row.rate(rounding), table: table, version: version, prefix: row.Prefix, area: row.Area, period: row.Period}
+	p := priced{rate: row.rate(cmp.Or(t.Rounding, s.rounding)), table: table, version: version, prefix: row.Prefix, area: row.Area, period: row.Period}
 	if t.Split && (row.Period != "" || len(rows) > 1) {
 		p.rate.Changes = s.moment(t, at).changesOf(rows, row.Price, Time(s.set.MaxCallTime/time.Microsecond))
 	}

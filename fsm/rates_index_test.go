@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/route"
 )
 
 func installIndex(t testing.TB, s *fsm.State, table string, version uint64) {
@@ -56,5 +58,70 @@ func TestPricesWithAndWithoutIndex(t *testing.T) {
 			}
 		}
 		installIndex(t, s, "std", 2)
+	}
+}
+
+// Routing looks prices up in its own way, and remembers where the vendors' records are. Whatever
+// changes meanwhile, it has to find what a plain look-up finds.
+func TestQuotesAgainstLookup(t *testing.T) {
+	const vendors = 30
+	random := rand.New(rand.NewPCG(7, 8))
+	s, e := large(t, 1, 1, 0)
+	log, tables, version := traffic{state: s, entry: e}, map[string]string{}, uint64(0)
+	do := func(b fsm.Body) { log.do(t, b) }
+	name := func(i int) string { return "v" + strconv.Itoa(i) }
+	price := func() billing.Price { return billing.Price(1 + random.IntN(1e6)) }
+	deck := func(table string) {
+		soon := fsm.InstantOf(e.At) + fsm.Instant(1+random.IntN(60))
+		rows := []fsm.RateRow{{Prefix: "4", Price: price()}}
+		for _, prefix := range []string{"40", "4000"} {
+			both := []fsm.RateRow{{Prefix: prefix, Price: price(), Until: soon}, {Prefix: prefix, Price: price(), From: soon}}
+			rows = append(rows, both[random.IntN(2):1+random.IntN(2)]...)
+		}
+		version++
+		do(&fsm.ImportRates{Table: table, Version: version, Rows: rows})
+		do(&fsm.ActivateRates{Table: table, Version: version, Rows: uint32(len(rows))})
+	}
+	buyBy := func(vendor, table string) {
+		tables[vendor] = table
+		do(&fsm.Put{Record: &fsm.Account{ID: vendor, Type: fsm.Vendor, Currency: "USD", RateTable: table}})
+	}
+	for i := range vendors {
+		do(&fsm.Put{Record: &fsm.RateTable{ID: name(i), Currency: "USD"}})
+		deck(name(i))
+		buyBy(name(i), name(i))
+		do(&fsm.Put{Record: &fsm.RoutingGateway{ID: name(i), Account: name(i), Host: "h", Prefixes: []string{"4"}}})
+	}
+	do(&fsm.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
+	do(&fsm.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
+	for i := range 600 {
+		e.At = e.At.Add(time.Second)
+		switch some := name(random.IntN(vendors)); random.IntN(6) {
+		case 0:
+			deck(some)
+		case 1:
+			buyBy(some, name(random.IntN(vendors)))
+		case 2:
+			do(&fsm.SetRate{Table: some, Row: fsm.RateRow{Prefix: "40000"[:1+random.IntN(5)], Price: price()}})
+		case 3: // records that change under a view move
+			view := s.Snapshot()
+			buyBy(some, name(random.IntN(vendors)))
+			view.Release()
+		}
+		var want []billing.Price
+		for _, table := range tables {
+			row, _, _ := s.LookupRate(table, "4000000", e.At)
+			want = append(want, row.Price)
+		}
+		slices.Sort(want)
+		do(&fsm.StartCall{Call: callID(i), Source: fsm.Addr{IP: ip(0), Port: 5060}, Callee: "4000000"})
+		call, _ := s.Call(callID(i))
+		for j := range route.MaxCandidates {
+			c := call.Candidates[j]
+			if row, _, _ := s.LookupRate(tables[c.Gateway], "4000000", e.At); c.Cost.Price != want[j] || c.CostPrefix != row.Prefix {
+				t.Fatalf("call %d, candidate %d: %s by %q, want %s by %q", i, j, c.Cost.Price, c.CostPrefix, want[j], row.Prefix)
+			}
+		}
+		do(&fsm.EndCall{Call: callID(i), Epoch: 1, How: fsm.EndFact, By: fsm.ByCaller, Reason: fsm.EndCanceled})
 	}
 }

@@ -82,6 +82,18 @@ func (r *packedRate) unpack(texts string) RateRow {
 	}
 }
 
+// holds reports whether a row is in force at a time, whatever the hour.
+func (r *packedRate) holds(at Instant) bool {
+	return r.from <= at && (r.until == 0 || at < r.until) && uint8(r.period) == 0
+}
+
+// terms is [RateRow.rate] without unpacking the texts.
+func (r *packedRate) terms(to *billing.Rate, rounding billing.Rounding) {
+	to.Price, to.ConnectFee, to.Rounding, to.Changes = r.price, r.connectFee, rounding, nil
+	to.First, to.Next = billing.Seconds(r.first), billing.Seconds(r.next)
+	to.Minimum, to.Free = billing.Seconds(r.minimum), billing.Seconds(r.free)
+}
+
 // appendCode appends the rows from a place on, as long as they have a prefix.
 func (p *PackedRates) appendCode(to []RateRow, at int, prefix string) []RateRow {
 	for ; at < p.Len() && p.Prefix(at) == prefix; at++ {

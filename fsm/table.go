@@ -19,6 +19,7 @@ type table[K comparable, V any] interface {
 	remove(K) bool
 	take(K) *V
 	len() int
+	moves() uint64
 	each(func(K, *V))
 	keys() []K
 	ranked() *ranks[K]
@@ -37,6 +38,7 @@ type layered[K comparable, V any] struct {
 	layers  []layer[K, V] // a key counts in the highest layer that has it; never empty
 	frozen  int           // layers[:frozen] belong to views; below len(layers)
 	count   int
+	moved   uint64          // see moves
 	sum     sum128          // of all records' hashes, as of the last rehash
 	dirty   []K             // records that were written since; may name some twice, or removed ones
 	viewed  bool            // a view may be reading dirty: only append to it
@@ -81,6 +83,10 @@ func newTable[K comparable, V any](s shape[K, V]) *layered[K, V] {
 }
 
 func (t *layered[K, V]) len() int { return t.count }
+
+// moves counts the records that were added, copied or removed. As long as it stays the same, get
+// returns the same pointer for each key.
+func (t *layered[K, V]) moves() uint64 { return t.moved }
 
 // find returns the record of k, whose hash it is given, and its layer, -1 when
 // no layer has it. The record may be gone.
@@ -128,6 +134,7 @@ func (t *layered[K, V]) writable(hash uint64, r *record[K, V], i int) *record[K,
 }
 
 func (t *layered[K, V]) insert(hash uint64, r *record[K, V], i int) {
+	t.moved++
 	l := &t.layers[i]
 	if i > 0 {
 		l.keys = append(l.keys, r.key)
@@ -200,6 +207,7 @@ func (t *layered[K, V]) unlink(hash uint64, r *record[K, V]) {
 	k := r.key
 	t.sum = t.sum.sub(r.sum)
 	t.count--
+	t.moved++
 	if t.ranks != nil {
 		t.ranks.remove(k)
 	}

@@ -34,6 +34,8 @@ func TestTable(t *testing.T) {
 			want map[int]int
 		}
 		var views []pinned
+		var pointers [highestKey + 1]*int
+		var moves uint64
 		key := rapid.IntRange(0, highestKey)
 		t.Repeat(map[string]func(*rapid.T){
 			"put": func(t *rapid.T) {
@@ -95,7 +97,12 @@ func TestTable(t *testing.T) {
 					if got := tab.get(k); (got != nil) != there || there && *got != v {
 						t.Fatalf("%d: %v, want %d, %t", k, got, v, there)
 					}
+					if tab.moves() == moves && tab.get(k) != pointers[k] {
+						t.Fatalf("%d has moved uncounted", k)
+					}
+					pointers[k] = tab.get(k)
 				}
+				moves = tab.moves()
 			},
 		})
 		tab.rehash(&h)

@@ -74,9 +74,10 @@ func common(a, b string) int {
 // without one n passes only if no allow list is kept. What is denied stays so with
 // a * or # between its digits, since some carriers leave them out.
 func Permitted(allow, deny []string, n string) bool {
-	if len(allow)+len(deny) == 0 {
-		return true
-	}
+	return len(allow)+len(deny) == 0 || permittedBare(allow, deny, n) // short enough to be inlined
+}
+
+func permittedBare(allow, deny []string, n string) bool {
 	if !permitted(allow, deny, n) {
 		return false
 	}

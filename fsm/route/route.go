@@ -13,6 +13,7 @@ package route
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"tandem/fsm/number"
@@ -38,8 +39,6 @@ type Gateway struct {
 	// Fixed says that its [Facts] always have this Priority, so it can be ranked without them.
 	Fixed    bool
 	Priority int32
-	// Vendor is a number of the switch's own for the gateways that have the same prices.
-	Vendor int
 }
 
 // Facts is the state of a gateway at the moment of a call.
@@ -53,17 +52,23 @@ type Facts struct {
 	Skip Reason
 }
 
+// Ref is the position of a gateway in the list that the [Index] was built from.
+type Ref uint16
+
 // Switch answers for the gateways of one call.
 type Switch interface {
-	// Facts returns the state of a gateway. It is called at most once for each that matches.
-	Facts(g *Gateway) Facts
+	// Facts fills in the state of a gateway. It is called at most once for each that matches.
+	Facts(g Ref, f *Facts)
+	// Quote names gateways before it is asked for their cost or whether it refuses them:
+	// prices are cheaper to look up together.
+	Quote(gateways []Ref)
 	// Score ranks a gateway by ByCost, ByASR, ByACD or ByPDD; smaller is better. It is
 	// called only for gateways that the keys before have left tied.
-	Score(g *Gateway, key Key) int64
+	Score(g Ref, key Key) int64
 	// Refuse says why a gateway that could be chosen must not be, or [Usable]:
 	// number rules, blacklist, rates. It is called in the order of choice until
 	// there are enough candidates.
-	Refuse(g *Gateway) Reason
+	Refuse(g Ref) Reason
 }
 
 // Candidate is a chosen gateway.
@@ -83,18 +88,26 @@ type Skip struct {
 // Index finds routing gateways by prefix. It is immutable.
 type Index struct {
 	gateways []Gateway
-	prefixes map[string][]int32 // of gateways, ascending by id
+	prefixes map[string][]match // ascending by id
 	lengths  number.Lengths     // of prefixes; bit 0: the empty prefix
 }
 
-// NewIndex builds the index of a set of gateways. The cost is that of all
+// NewIndex builds the index of up to 65,536 gateways. The cost is that of all
 // their prefixes, so who changes many gateways builds it once, at the next
 // call. Errors name the gateway: a prefix that is none, an id that is there twice.
 func NewIndex(gateways []Gateway) (*Index, error) {
-	x := &Index{gateways: slices.Clone(gateways), prefixes: map[string][]int32{}}
-	slices.SortFunc(x.gateways, func(a, b Gateway) int { return cmp.Compare(a.ID, b.ID) })
-	for i, g := range x.gateways {
-		if i > 0 && x.gateways[i-1].ID == g.ID {
+	if len(gateways) > math.MaxUint16+1 {
+		return nil, fmt.Errorf("%d gateways: too many", len(gateways))
+	}
+	x := &Index{gateways: slices.Clone(gateways), prefixes: map[string][]match{}}
+	byID := make([]Ref, len(gateways))
+	for i := range byID {
+		byID[i] = Ref(i)
+	}
+	slices.SortFunc(byID, x.compareIDs)
+	for i, ref := range byID {
+		g := &gateways[ref]
+		if i > 0 && gateways[byID[i-1]].ID == g.ID {
 			return nil, fmt.Errorf("gateway %q: twice", g.ID)
 		}
 		prefixes, err := number.Prefixes(g.Prefixes)
@@ -102,9 +115,14 @@ func NewIndex(gateways []Gateway) (*Index, error) {
 			return nil, fmt.Errorf("gateway %q: %w", g.ID, err)
 		}
 		for _, p := range prefixes {
-			x.prefixes[p] = append(x.prefixes[p], int32(i))
+			x.prefixes[p] = append(x.prefixes[p], match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: g.Fixed && !g.Terminate})
 			x.lengths |= 1 << len(p)
 		}
 	}
 	return x, nil
 }
+
+// ID returns the id of a gateway.
+func (x *Index) ID(g Ref) string { return x.gateways[g].ID }
+
+func (x *Index) compareIDs(a, b Ref) int { return cmp.Compare(x.ID(a), x.ID(b)) }

@@ -21,15 +21,32 @@ type board struct {
 	refuse  map[string]route.Reason
 	scores  map[string][4]int64 // from ByCost on
 	refused []string            // which were asked for, in order
+	index   *route.Index
+	quoted  []route.Ref
 }
 
-func (b *board) Facts(g *route.Gateway) route.Facts { return b.facts[g.ID] }
+func (b *board) run(x *route.Index, s *route.Selection, q route.Query) {
+	b.index, b.quoted = x, nil
+	x.Select(s, q, b)
+}
 
-func (b *board) Score(g *route.Gateway, k route.Key) int64 { return b.scores[g.ID][k-route.ByCost] }
+func (b *board) Quote(g []route.Ref) { b.quoted = append(b.quoted, g...) }
 
-func (b *board) Refuse(g *route.Gateway) route.Reason {
-	b.refused = append(b.refused, g.ID)
-	return b.refuse[g.ID]
+func (b *board) Facts(g route.Ref, to *route.Facts) { *to = b.facts[b.index.ID(g)] }
+
+func (b *board) Score(g route.Ref, k route.Key) int64 {
+	if k == route.ByCost && !slices.Contains(b.quoted, g) {
+		panic("cost without a quote")
+	}
+	return b.scores[b.index.ID(g)][k-route.ByCost]
+}
+
+func (b *board) Refuse(g route.Ref) route.Reason {
+	if !slices.Contains(b.quoted, g) {
+		panic("offer without a quote")
+	}
+	b.refused = append(b.refused, b.index.ID(g))
+	return b.refuse[b.index.ID(g)]
 }
 
 // index builds an index from "id: prefix prefix ..."; "!" behind the id is
@@ -128,7 +145,8 @@ func TestSelect(t *testing.T) {
 	var s route.Selection // reused: nothing of one search may be left in the next
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			index(t, tt.index...).Select(&s, query(tt.callee, "prefix,priority,load"), &board{facts: tt.facts, refuse: tt.refuse})
+			b := &board{facts: tt.facts, refuse: tt.refuse}
+			b.run(index(t, tt.index...), &s, query(tt.callee, "prefix,priority,load"))
 			if got := show(&s); got != tt.want {
 				t.Errorf("%s: %q, want %q", tt.callee, got, tt.want)
 			}
@@ -139,7 +157,7 @@ func TestSelect(t *testing.T) {
 func TestSelectAsksInOrder(t *testing.T) {
 	b := &board{facts: map[string]route.Facts{"a": {Priority: 1}, "d": {Skip: route.Disabled}}}
 	var s route.Selection
-	index(t, "a: 44", "b: 44", "c: 4", "d: 4").Select(&s, query("4420", ""), b)
+	b.run(index(t, "a: 44", "b: 44", "c: 4", "d: 4"), &s, query("4420", ""))
 	if diff := gocmp.Diff([]string{"b", "a", "c"}, b.refused); diff != "" {
 		t.Error(diff)
 	}
@@ -157,7 +175,8 @@ func TestBounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	var s route.Selection
-	x.Select(&s, query("44", ""), &board{facts: facts})
+	b := &board{facts: facts}
+	b.run(x, &s, query("44", ""))
 	if len(s.Candidates) != 0 || len(s.Skipped) != route.MaxSkipped {
 		t.Errorf("%d candidates, %d skipped", len(s.Candidates), len(s.Skipped))
 	}
@@ -205,7 +224,7 @@ func TestSelectAgainstModel(t *testing.T) {
 		keys := rapid.Permutation(route.KeyNames()[1:]).Draw(t, "order")
 		q := query(callee, strings.Join(keys, ","))
 		q.Lazy, q.Explain = rapid.Bool().Draw(t, "lazy"), rapid.Bool().Draw(t, "explain")
-		x.Select(&s, q, b)
+		b.run(x, &s, q)
 		var got []string
 		for _, c := range s.Candidates {
 			got = append(got, c.ID)
@@ -317,7 +336,7 @@ func TestShares(t *testing.T) {
 	for range 100 {
 		first := map[string]int{}
 		for range 100 {
-			x.Select(&s, q, b)
+			b.run(x, &s, q)
 			first[s.Candidates[0].ID]++
 			q.Serial++
 		}
@@ -375,14 +394,14 @@ func TestReasons(t *testing.T) {
 // BenchmarkSelect is one search among 50 gateways with 20 prefixes each.
 func BenchmarkSelect(b *testing.B) {
 	gateways := make([]route.Gateway, 50)
-	facts := map[string]route.Facts{}
+	facts := make([]route.Facts, len(gateways))
 	for i := range gateways {
 		g := &gateways[i]
 		g.ID = fmt.Sprintf("gw-%02d", i)
 		for p := range 20 {
 			g.Prefixes = append(g.Prefixes, fmt.Sprintf("4%d", (i+p)%100))
 		}
-		facts[g.ID] = route.Facts{Priority: int32(i % 3), Live: uint32(i), Lines: 100}
+		facts[i] = route.Facts{Priority: int32(i % 3), Live: uint32(i), Lines: 100}
 	}
 	x, err := route.NewIndex(gateways)
 	if err != nil {
@@ -401,8 +420,9 @@ func BenchmarkSelect(b *testing.B) {
 }
 
 // fixed is a board that refuses nobody.
-type fixed struct{ facts map[string]route.Facts }
+type fixed struct{ facts []route.Facts }
 
-func (f *fixed) Facts(g *route.Gateway) route.Facts    { return f.facts[g.ID] }
-func (f *fixed) Score(*route.Gateway, route.Key) int64 { return 0 }
-func (f *fixed) Refuse(*route.Gateway) route.Reason    { return route.Usable }
+func (f *fixed) Quote([]route.Ref)                  {}
+func (f *fixed) Facts(g route.Ref, to *route.Facts) { *to = f.facts[g] }
+func (f *fixed) Score(route.Ref, route.Key) int64   { return 0 }
+func (f *fixed) Refuse(route.Ref) route.Reason      { return route.Usable }

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"math"
 	"math/bits"
 	"slices"
@@ -31,24 +32,43 @@ type Selection struct {
 	query   Query
 	index   *Index
 	sw      Switch
-	room    int     // how many candidates are wanted
-	point   uint64  // the call's position in [0, 1) for dividing by weight
-	matches []match // every gateway that was looked at
-	seen    []bool  // by position in the index; all false between searches
-	busy    bool    // some gateway is at a limit
+	room    int    // how many more candidates are wanted, if all that are queued are taken
+	point   uint64 // the call's position in [0, 1) for dividing by weight
+	matched int    // gateways so far
+	busy    bool   // some gateway is at a limit
 
-	// Positions in matches, by standing.
-	good, demoted, suspended []uint16
-	behind                   []uint16 // scratch of bestFirst
+	good, demoted, suspended []rival
+	queue                    []verdict // in the order of choice; see settle
+
+	// By Ref.
+	seen  []bool
+	facts []Facts // of those that were asked for them
+
+	// Scratch.
+	places []int
+	front  []rival
+	refs   []Ref
 }
 
-// match is a gateway whose prefix matches the callee.
+// match is a gateway with one of its prefixes.
 type match struct {
-	at     int32 // position in the index
-	length int32 // of the prefix
-	score  int64 // by the key at hand
-	facts  Facts
-	asked  bool // until then the facts have only the priority
+	priority int32
+	gateway  Ref
+	length   uint8 // of the prefix
+	deferred bool  // its facts have not been asked for
+}
+
+// rival is a match that is being ranked. Hundreds are passed over several times for each call,
+// so it is small and holds all that a pass reads.
+type rival struct {
+	match
+	score int64 // by the key at hand
+}
+
+// verdict is a gateway that is skipped, or Usable and to be offered to the switch.
+type verdict struct {
+	match
+	reason Reason
 }
 
 // goldenRatio is the fractional part of the golden ratio, times 2^64. Its multiples
@@ -65,192 +85,268 @@ const goldenRatio = 0x9e3779b97f4a7c15
 // candidate: it may be back, and the call has nothing to lose. It does not get the
 // overflow of gateways that are busy.
 func (x *Index) Select(s *Selection, q Query, sw Switch) {
-	*s = Selection{
-		Candidates: s.Candidates[:0], Skipped: s.Skipped[:0], query: q, index: x, sw: sw, room: MaxCandidates, point: q.Serial * goldenRatio,
-		matches: s.matches[:0], seen: s.seen, good: s.good[:0], demoted: s.demoted[:0], suspended: s.suspended[:0], behind: s.behind,
-	}
-	if len(s.seen) < len(x.gateways) {
-		s.seen = make([]bool, len(x.gateways))
-	}
+	s.begin(x, q, sw)
 	for n := min(len(q.Callee), number.MaxDigits); n >= 0; n-- {
-		if x.lengths>>n&1 != 0 && x.collect(s, q.Callee[:n]) {
+		if x.lengths>>n&1 != 0 && s.collect(x.prefixes[q.Callee[:n]]) {
 			break
 		}
 	}
-	for i := range s.matches {
-		s.seen[s.matches[i].at] = false
-	}
 	s.rank(s.good, q.Order[:])
-	slices.Sort(s.demoted) // as they were found, not as their facts were asked for
-	slices.Sort(s.suspended)
-	s.rank(s.demoted, q.Order[:])
+	s.rank(x.asFound(s.demoted), q.Order[:])
+	s.settle()
 	s.room = 0
 	if len(s.Candidates) == 0 && !s.busy {
 		s.room = 1
 	}
-	s.rank(s.suspended, q.Order[:])
+	s.rank(x.asFound(s.suspended), q.Order[:])
+	s.settle()
+}
+
+func (s *Selection) begin(x *Index, q Query, sw Switch) {
+	s.query, s.index, s.sw = q, x, sw
+	s.room, s.point, s.matched, s.busy = MaxCandidates, q.Serial*goldenRatio, 0, false
+	s.Candidates, s.Skipped = s.Candidates[:0], s.Skipped[:0]
+	s.good, s.demoted, s.suspended = s.good[:0], s.demoted[:0], s.suspended[:0]
+	if n := len(x.gateways); len(s.seen) != n {
+		s.seen, s.facts = make([]bool, n), make([]Facts, n)
+	}
+	clear(s.seen)
+}
+
+// asFound sorts gateways as they were found, not as their facts were asked for.
+func (x *Index) asFound(rivals []rival) []rival {
+	slices.SortFunc(rivals, func(a, b rival) int {
+		return cmp.Or(cmp.Compare(b.length, a.length), x.compareIDs(a.gateway, b.gateway))
+	})
+	return rivals
 }
 
 // collect adds the gateways of one prefix and reports whether the search ends with them.
-func (x *Index) collect(s *Selection, prefix string) (terminate bool) {
-	for _, at := range x.prefixes[prefix] {
-		if s.seen[at] { // by a longer prefix
+func (s *Selection) collect(matches []match) (terminate bool) {
+	good, seen, lazy := s.good, s.seen, s.query.Lazy
+	for _, m := range matches {
+		if seen[m.gateway] { // by a longer prefix
 			continue
 		}
-		if len(s.matches) == MaxMatched && !s.query.Lazy || len(s.matches) > math.MaxUint16 {
-			return true
+		seen[m.gateway] = true
+		if lazy && m.deferred {
+			good = append(good, rival{match: m})
+			continue
 		}
-		s.seen[at] = true
-		g, i := &x.gateways[at], uint16(len(s.matches))
-		s.matches = append(s.matches, match{})
-		m := &s.matches[i]
-		m.at, m.length, m.facts.Priority = at, int32(len(prefix)), g.Priority
-		if s.query.Lazy && g.Fixed && !g.Terminate || !s.setAside(i) {
-			s.good = append(s.good, i)
+		if s.matched++; s.matched > MaxMatched && !lazy {
+			terminate = true
+			break
 		}
-		if skip := m.facts.Skip; g.Terminate && skip != Disabled && skip != NotAllowed && skip != Closed {
+		if r := (rival{match: m}); s.ask(&r) {
+			good = append(good, r)
+		}
+		if skip := s.facts[m.gateway].Skip; s.index.gateways[m.gateway].Terminate && skip != Disabled && skip != NotAllowed && skip != Closed {
 			terminate = true
 		}
 	}
+	s.good = good
 	return terminate
 }
 
-func (s *Selection) gateway(m *match) *Gateway { return &s.index.gateways[m.at] }
-
-// setAside asks for the facts of a match, unless that has been done, and reports whether they
-// take it out of the good ones.
-func (s *Selection) setAside(i uint16) bool {
-	m := &s.matches[i]
-	if m.asked {
-		return false
-	}
-	switch m.facts, m.asked = s.sw.Facts(s.gateway(m)), true; {
-	case m.facts.Skip == Usable && m.facts.Demoted:
-		s.demoted = append(s.demoted, i)
-	case m.facts.Skip == Usable:
-		return false
-	case m.facts.Skip.suspends():
-		s.suspended = append(s.suspended, i)
+// ask gets the facts of a gateway and reports whether they leave it among the good ones.
+func (s *Selection) ask(r *rival) (good bool) {
+	f := &s.facts[r.gateway]
+	s.sw.Facts(r.gateway, f)
+	switch r.priority, r.deferred = f.Priority, false; {
+	case f.Skip == Usable && f.Demoted:
+		s.demoted = append(s.demoted, *r)
+	case f.Skip == Usable:
+		return true
+	case f.Skip.suspends():
+		s.suspended = append(s.suspended, *r)
 	default:
-		s.skip(m, m.facts.Skip)
-		s.busy = s.busy || m.facts.Skip.atLimit()
+		s.queue = append(s.queue, verdict{r.match, f.Skip})
+		s.busy = s.busy || f.Skip.atLimit()
 	}
-	return true
+	return false
+}
+
+// askAll gets the facts that were deferred and returns the gateways that keep their standing.
+func (s *Selection) askAll(tied []rival) []rival {
+	kept := 0
+	for i := range tied {
+		if r := &tied[i]; r.deferred && !s.ask(r) {
+			continue
+		}
+		if kept < i {
+			tied[kept] = tied[i]
+		}
+		kept++
+	}
+	return tied[:kept]
 }
 
 // rank offers tied gateways in the order of keys until the plan is full. It sorts no
 // further than that, so an expensive key is evaluated only where it decides something.
-func (s *Selection) rank(tied []uint16, keys []Key) {
+func (s *Selection) rank(tied []rival, keys []Key) {
+	if len(tied) == 0 {
+		return
+	}
+	if len(keys) > 0 && keys[0] == ByPrefix && tied[0].length == tied[len(tied)-1].length {
+		keys = keys[1:] // they stand as they were found, so all have one prefix
+	}
 	key := ByShare
 	if len(keys) > 0 && len(tied) > 1 {
 		key = keys[0]
 	}
 	if key != ByPrefix && key != ByPriority && key != ByCost {
-		tied = slices.DeleteFunc(tied, s.setAside)
+		tied = s.askAll(tied)
 	}
-	if key != ByShare && len(s.Candidates) < s.room {
+	if s.room > 0 {
 		s.score(tied, key)
 	}
-	for len(tied) > 0 && len(s.Candidates) < s.room {
+	for len(tied) > 0 && s.room > 0 {
 		n := 1
 		if key == ByShare {
 			s.turnFirst(tied)
-			s.offer(&s.matches[tied[0]])
+			s.offer(tied[0].match)
 		} else {
 			n = s.bestFirst(tied)
 			s.rank(tied[:n], keys[1:])
 		}
 		tied = tied[n:]
 	}
-	for _, i := range tied {
-		if m := &s.matches[i]; m.facts.Skip != Usable {
-			s.skip(m, m.facts.Skip)
-		} else if s.query.Explain && !s.setAside(i) {
-			s.skip(m, PlanFull)
+	s.leaveOut(tied)
+}
+
+// leaveOut accounts for gateways of one standing that the plan has no room for.
+func (s *Selection) leaveOut(rest []rival) {
+	for i := range rest {
+		switch r := &rest[i]; {
+		case !r.deferred && s.facts[r.gateway].Skip != Usable:
+			s.queue = append(s.queue, verdict{r.match, s.facts[r.gateway].Skip})
+		case !s.query.Explain:
+			return
+		case !r.deferred || s.ask(r):
+			s.queue = append(s.queue, verdict{r.match, PlanFull})
 		}
 	}
 }
 
-func (s *Selection) score(tied []uint16, key Key) {
-	for _, i := range tied {
-		switch m := &s.matches[i]; key {
-		case ByPrefix:
-			m.score = -int64(m.length)
-		case ByPriority:
-			m.score = int64(m.facts.Priority)
-		case ByLoad:
-			m.score = 0 // a gateway without a limit is never loaded
-			if m.facts.Lines > 0 {
-				m.score = int64(m.facts.Live) << 31 / int64(m.facts.Lines)
-			}
-		default:
-			m.score = s.sw.Score(s.gateway(m), key)
+// score scores gateways by a key; by ByShare it is their weight.
+func (s *Selection) score(tied []rival, key Key) {
+	each := func(score func(*rival) int64) {
+		for i := range tied {
+			tied[i].score = score(&tied[i])
 		}
 	}
+	switch key {
+	case ByShare:
+		each(func(r *rival) int64 { return int64(max(s.facts[r.gateway].Weight, 1)) })
+	case ByPrefix:
+		each(func(r *rival) int64 { return -int64(r.length) })
+	case ByPriority:
+		each(func(r *rival) int64 { return int64(r.priority) })
+	case ByLoad:
+		each(func(r *rival) int64 { return s.facts[r.gateway].load() })
+	case ByCost:
+		refs := s.refs[:0]
+		for i := range tied {
+			refs = append(refs, tied[i].gateway)
+		}
+		s.refs = refs
+		s.sw.Quote(refs)
+		fallthrough
+	default:
+		each(func(r *rival) int64 { return s.sw.Score(r.gateway, key) })
+	}
+}
+
+// load is the fraction of busy lines, times 2^31. A gateway without a limit is never loaded.
+func (f *Facts) load() int64 {
+	if f.Lines == 0 {
+		return 0
+	}
+	return int64(f.Live) << 31 / int64(f.Lines)
 }
 
 // bestFirst moves the gateways with the best score to the front, keeping the order
 // within both parts, and returns how many they are.
-func (s *Selection) bestFirst(tied []uint16) int {
-	best, count, last := int64(math.MaxInt64), 0, 0
-	for at, i := range tied {
-		if score := s.matches[i].score; score < best {
-			best, count, last = score, 1, at
-		} else if score == best {
-			count, last = count+1, at
+func (s *Selection) bestFirst(tied []rival) int {
+	best, places := int64(math.MaxInt64), s.places[:0]
+	for i := range tied {
+		if score := tied[i].score; score <= best {
+			if score < best {
+				best, places = score, places[:0]
+			}
+			places = append(places, i)
 		}
 	}
-	if count == last+1 {
-		return count
+	front := s.front[:0]
+	for _, at := range places {
+		front = append(front, tied[at])
 	}
-	tied = tied[:last+1] // the others stay where they are
-	front, behind := tied[:0], slices.Grow(s.behind[:0], len(tied))
-	for _, i := range tied {
-		if s.matches[i].score == best {
-			front = append(front, i)
-		} else {
-			behind = append(behind, i)
+	// The others close the gaps, from the last one on.
+	for i, gaps := len(places)-1, 1; i >= 0; i, gaps = i-1, gaps+1 {
+		from := 0
+		if i > 0 {
+			from = places[i-1] + 1
+		}
+		if from < places[i] {
+			copy(tied[from+gaps:], tied[from:places[i]])
 		}
 	}
-	copy(tied[len(front):], behind)
-	s.behind = behind
-	return len(front)
+	s.places, s.front = places, front
+	return copy(tied, front)
 }
 
 // turnFirst moves the gateway whose turn it is to the front. The weights divide [0, 1)
 // into intervals, and the call's point lies in one of them. That interval is stretched
 // to [0, 1) for the next choice, so what one gateway fails is shared by weight again.
-func (s *Selection) turnFirst(tied []uint16) {
+func (s *Selection) turnFirst(tied []rival) {
 	var total uint64
-	for _, i := range tied {
-		total += s.matches[i].weight()
+	for i := range tied {
+		total += uint64(tied[i].score)
 	}
 	whole, fraction := bits.Mul64(s.point, total)
-	for at, i := range tied {
-		weight := s.matches[i].weight()
+	for i := range tied {
+		weight := uint64(tied[i].score)
 		if whole < weight {
 			s.point, _ = bits.Div64(whole, fraction, weight)
-			copy(tied[1:], tied[:at])
-			tied[0] = i
+			turn := tied[i]
+			copy(tied[1:], tied[:i])
+			tied[0] = turn
 			return
 		}
 		whole -= weight
 	}
 }
 
-func (m *match) weight() uint64 { return uint64(max(m.facts.Weight, 1)) }
-
-// offer makes a gateway the next candidate unless the switch refuses it.
-func (s *Selection) offer(m *match) {
-	if reason := s.sw.Refuse(s.gateway(m)); reason != Usable {
-		s.skip(m, reason)
-		return
+// offer makes a gateway the next candidate unless the switch refuses it. The switch is not asked
+// until the offers would fill the plan, so that it can quote them together.
+func (s *Selection) offer(m match) {
+	s.queue = append(s.queue, verdict{m, Usable})
+	if s.room--; s.room == 0 {
+		s.settle()
 	}
-	s.Candidates = append(s.Candidates, Candidate{s.gateway(m).ID, s.query.Callee[:m.length], m.facts.Priority, m.facts.Skip})
 }
 
-func (s *Selection) skip(m *match, r Reason) {
-	if len(s.Skipped) < MaxSkipped {
-		s.Skipped = append(s.Skipped, Skip{s.gateway(m).ID, r})
+// settle turns the queue into candidates and skipped gateways.
+func (s *Selection) settle() {
+	s.refs = s.refs[:0]
+	for _, v := range s.queue {
+		if v.reason == Usable {
+			s.refs = append(s.refs, v.gateway)
+		}
 	}
+	s.sw.Quote(s.refs)
+	for _, v := range s.queue {
+		id := s.index.ID(v.gateway)
+		if v.reason == Usable {
+			if v.reason = s.sw.Refuse(v.gateway); v.reason == Usable {
+				s.Candidates = append(s.Candidates, Candidate{id, s.query.Callee[:v.length], v.priority, s.facts[v.gateway].Skip})
+				continue
+			}
+			s.room++
+		}
+		if len(s.Skipped) < MaxSkipped {
+			s.Skipped = append(s.Skipped, Skip{id, v.reason})
+		}
+	}
+	s.queue = s.queue[:0]
 }
