@@ -10,6 +10,9 @@ const (
 	// checkpointEvery is the distance of the indexes at which replicas compare
 	// their hashes (RULES.md, rule 11).
 	checkpointEvery = 1024
+	// hashAhead entries before a checkpoint share its work, or all replicas would stop for it at
+	// once. More of them would hash many calls that are over by then.
+	hashAhead = checkpointEvery / 4
 	// keptCheckpoints is how many a replica remembers for those who lag.
 	keptCheckpoints = 64
 )
@@ -88,10 +91,10 @@ func (t *layered[K, V]) total(h *hasher) sum128 {
 	return sum
 }
 
-// rehash brings every table's sum up to date.
-func (s *State) rehash() {
+// rehash brings every table's sum up to date with the first of some parts of its changes.
+func (s *State) rehash(parts int) {
 	for _, t := range s.tables {
-		t.rehash(&s.hasher)
+		t.rehash(&s.hasher, parts)
 	}
 }
 
@@ -100,7 +103,7 @@ func (s *State) checkpoint() {
 	if len(s.checkpoints) == keptCheckpoints {
 		s.checkpoints = slices.Delete(s.checkpoints, 0, 1)
 	}
-	s.rehash()
+	s.rehash(1)
 	s.checkpoints = append(s.checkpoints, Checkpoint{Index: s.index, Hash: s.Hash()})
 }
 

@@ -140,7 +140,7 @@ func (s *State) importNumbers(b *ImportNumbers) Result {
 	t.Staged.Summary = summary
 	s.numberChunks.put(key, b.Data)
 	s.ix.numberBytes += len(b.Data)
-	s.rehash() // otherwise the next checkpoint would hash a thousand chunks at once
+	s.numberChunks.rehash(&s.hasher, 1) // large, and it never changes
 	return Result{}
 }
 

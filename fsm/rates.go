@@ -145,7 +145,8 @@ func (s *State) importRates(b *ImportRates) Result {
 	s.ix.rateRows += len(b.Rows)
 	s.versions.put(k, v)
 	s.chunks.put(chunkKey{k, b.Chunk}, rateChunk{PackRates(b.Rows)})
-	delete(s.ix.rates, k) // it lacks these rows
+	s.chunks.rehash(&s.hasher, 1) // large, and it never changes
+	delete(s.ix.rates, k)         // it lacks these rows
 	s.event(Event{Kind: EventRates, ID: b.Table, Version: b.Version})
 	return Result{Count: uint64(v.Rows)}
 }

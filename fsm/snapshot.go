@@ -180,7 +180,7 @@ func Restore(r io.Reader) (*State, error) {
 	if err := s.Check(); err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
-	s.rehash()
+	s.rehash(1)
 	if plant.On(plant.TwiceCDR) && s.head.CDRs > 0 {
 		s.head.CDRs--
 	}

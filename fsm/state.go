@@ -144,7 +144,7 @@ type shelf interface {
 
 // books is what a table does for the state's hash and for snapshots.
 type books interface {
-	rehash(*hasher)
+	rehash(h *hasher, parts int)
 	total(*hasher) sum128
 	load(payload []byte) error
 	number() recordKind
@@ -233,6 +233,8 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	if index%checkpointEvery == 0 || s.comparing {
 		s.comparing = false
 		s.checkpoint()
+	} else if left := int(checkpointEvery - index%checkpointEvery); left < hashAhead {
+		s.rehash(left + 1)
 	}
 	out := s.out
 	s.out = Applied{}

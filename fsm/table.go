@@ -20,6 +20,7 @@ type table[K comparable, V any] interface {
 	take(K) *V
 	len() int
 	moves() uint64
+	rehash(h *hasher, parts int)
 	each(func(K, *V))
 	keys() []K
 	ranked() *ranks[K]
@@ -40,8 +41,7 @@ type layered[K comparable, V any] struct {
 	count   int
 	moved   uint64          // see moves
 	sum     sum128          // of all records' hashes, as of the last rehash
-	dirty   []K             // records that were written since; may name some twice, or removed ones
-	viewed  bool            // a view may be reading dirty: only append to it
+	dirty   []K             // records that were written since; may name some twice, or removed ones; views share its array
 	ranks   *ranks[K]       // nil unless the shape is paged
 	removed []*record[K, V] // in this entry, with no view to see them: free when it is over
 	free    []*record[K, V] // at most maxFree, to be used again
@@ -232,9 +232,14 @@ func (t *layered[K, V]) recycle() {
 	t.removed = t.removed[:0]
 }
 
-// rehash brings the sum up to date with what was written since the last time.
-func (t *layered[K, V]) rehash(h *hasher) {
-	for _, k := range t.dirty {
+// rehash brings the sum up to date with the oldest of some parts of what was written since.
+func (t *layered[K, V]) rehash(h *hasher, parts int) {
+	if len(t.dirty) < parts {
+		return
+	}
+	part := t.dirty[:len(t.dirty)/parts]
+	t.dirty = t.dirty[len(part):]
+	for _, k := range part {
 		hash := hashKey(t.seed, k)
 		r, i := t.find(hash, k)
 		if r == nil || r.gone || !r.dirty {
@@ -246,8 +251,8 @@ func (t *layered[K, V]) rehash(h *hasher) {
 		t.sum = t.sum.add(r.sum)
 		r.dirty = false
 	}
-	if t.dirty = t.dirty[:0]; t.viewed {
-		t.dirty, t.viewed = nil, false
+	if len(t.dirty) == 0 {
+		t.dirty = nil
 	}
 }
 
@@ -257,7 +262,7 @@ func (t *layered[K, V]) freeze() frozenTable {
 		t.layers = append(t.layers, layer[K, V]{})
 	}
 	// The highest layer is empty: all others hold the whole table.
-	t.frozen, t.viewed = len(t.layers)-1, true
+	t.frozen = len(t.layers) - 1
 	return &tableView[K, V]{
 		shape:  t.shape,
 		seed:   t.seed,

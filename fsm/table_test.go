@@ -87,7 +87,7 @@ func TestTable(t *testing.T) {
 				tab.thaw()
 			},
 			"merge":  func(t *rapid.T) { tab.merge(rapid.IntRange(0, 3).Draw(t, "steps")) },
-			"rehash": func(t *rapid.T) { tab.rehash(&h) },
+			"rehash": func(t *rapid.T) { tab.rehash(&h, rapid.IntRange(1, 3).Draw(t, "parts")) },
 			"": func(t *rapid.T) {
 				if tab.len() != len(want) || !slices.Equal(tab.keys(), slices.Sorted(maps.Keys(want))) {
 					t.Fatalf("has %v (%d), want %v", tab.keys(), tab.len(), want)
@@ -105,12 +105,12 @@ func TestTable(t *testing.T) {
 				moves = tab.moves()
 			},
 		})
-		tab.rehash(&h)
+		tab.rehash(&h, 1)
 		other := newNumbers()
 		for k, v := range want {
 			other.put(k, v)
 		}
-		other.rehash(&h)
+		other.rehash(&h, 1)
 		if tab.sum != other.sum {
 			t.Fatalf("sum %x after changes, %x of the same records", tab.sum, other.sum)
 		}
