@@ -80,7 +80,7 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 		s.desert(k.Pending, c.ID, e.at)
 		if k.Settled != 0 {
 			s.ix.remove(c)
-			s.removeCall(c, e, tombstone{CDR: k.Settled, Fee: k.Final.Fee, Final: k.Final})
+			s.removeCall(c, e, tombstone{CDR: k.Settled, Fee: k.Final.Fee, Final: pack(s.hasher.codec, k.Final)})
 			return k.Settled, 0
 		}
 	}
@@ -92,7 +92,7 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 		t.CDR = r.Seq
 	}
 	if c.Answered != 0 {
-		t.Final = new(r)
+		t.Final = pack(s.hasher.codec, &r)
 	}
 	s.removeCall(c, e, t)
 	s.offerUnspent(c, &r)
@@ -131,11 +131,10 @@ func (s *State) removeCall(c *Call, e ending, t tombstone) {
 	if p := s.phoneNamed(c.Ingress); p != nil && p.LiveOut > 0 {
 		p.LiveOut--
 	}
-	if e.last == nil {
-		s.calls.remove(c.ID)
-	} else {
-		e.last.keep(s.calls.take(c.ID))
+	if e.last != nil {
+		e.last.keep(s.hasher.codec, s.calls.edit(c.ID))
 	}
+	s.calls.remove(c.ID)
 	t.At, t.Last = s.now, e.last
 	s.addTombstone(c.ID, t)
 	s.event(Event{Kind: EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})
@@ -212,8 +211,9 @@ func (r *CDR) tried(gateway string) {
 func (s *State) endedAlready(cmd *Command, b *EndCall) Result {
 	t := s.ended.get(b.Call)
 	if t != nil && b.How == EndFact && t.Final != nil {
-		if at := s.eventTime(cmd, max(t.Final.Ringing, t.Final.Answered)); at < t.Final.Ended {
-			s.amend(b, t.Final, at)
+		final := t.Final.unpack()
+		if at := s.eventTime(cmd, max(final.Ringing, final.Answered)); at < final.Ended {
+			s.amend(b, final, at)
 		}
 	}
 	return s.gone(b.Call)

@@ -152,7 +152,7 @@ func (s *State) amend(b *EndCall, was *CDR, at Time) {
 		s.oweVendor(&r, v, TransferAmendment, min(r.CostRate.Cost(r.Duration), was.Cost))
 	}
 	s.write(&r)
-	t.Final, t.Fee = &r, r.Fee
+	t.Final, t.Fee = pack(s.hasher.codec, &r), r.Fee
 }
 
 // charged is how a sale stands before an amendment.

@@ -227,7 +227,7 @@ func (s *State) verifyNames(bad func(format string, args ...any)) {
 		}
 	}
 	for _, id := range s.ended.keys() {
-		if t := s.ended.get(id); t.Left && t.Last == nil || t.Last != nil && (t.Last.Call.ID != id || int(t.Last.Call.Candidate) >= len(t.Last.Call.Candidates)) {
+		if t := s.ended.get(id); t.Left && t.Last == nil || t.Last != nil && !t.Last.fits(id) {
 			bad("ended call %x", id)
 		}
 	}
@@ -266,4 +266,10 @@ func (s *State) verifyVersion(k versionKey) error {
 		return fmt.Errorf("rate table %s, version %d: %d rows of %d: %w", k.Table, k.Version, rows, v.Rows, ErrSnapshot)
 	}
 	return nil
+}
+
+// fits reports whether an orphan is that of a call, and is at one of its candidates.
+func (o *Orphan) fits(id CallID) bool {
+	c := o.Call()
+	return c.ID == id && int(c.Candidate) < len(c.Candidates)
 }

@@ -43,10 +43,7 @@ const (
 )
 
 // each describes an element of a list, for wire.Slice and wire.Optional.
-func each[T any, P interface {
-	*T
-	fielder
-}](c *wire.Codec, v *T) {
+func each[T any, P pointerTo[T]](c *wire.Codec, v *T) {
 	P(v).fields(c)
 }
 

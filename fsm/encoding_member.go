@@ -48,10 +48,14 @@ func (p *FencingVote) fields(c *wire.Codec) {
 }
 
 func (o *Orphan) fields(c *wire.Codec) {
-	if c.Decoding() {
-		o.Call = new(Call)
+	switch {
+	case c.Decoding():
+		o.label(o.call.read(c))
+	case o.epochs > 0:
+		o.Call().fields(c)
+	default:
+		c.Fixed(o.call)
 	}
-	o.Call.fields(c)
 	wire.Int(c, &o.Ended)
 	wire.Enum(c, &o.By, ByServer)
 	wire.Enum(c, &o.Reason, EndTransferred)

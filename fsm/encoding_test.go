@@ -23,7 +23,7 @@ func records() []fielder {
 		new(RateRow), new(BlacklistEntry),
 		new(Member), new(Transfer), new(Call), new(CDR), new(Attempt), new(Owner),
 		new(MediaStats), new(Result), new(Plan), new(Grant), &Candidate{Egress: new(Egress)}, new(Skip), new(Addr), new(Prefix),
-		new(Origin), new(ServiceAddress), new(Address), new(FencingVote), &Orphan{Call: new(Call)}, new(Day), new(Profile), new(Identity), new(Secret), new(Binding), new(Contact), new(Flow),
+		new(Origin), new(ServiceAddress), new(Address), new(FencingVote), &Orphan{call: encode(nil, new(Call))}, new(Day), new(Profile), new(Identity), new(Secret), new(Binding), new(Contact), new(Flow),
 		new(Share), new(Usage), new(external), new(Purchase), new(Prepaid), new(PendingRates), new(rateVersion), new(Audited),
 		new(Zone), new(Removal), new(generation), new(parameter), new(revision), new(adminResult), new(tombstone), new(rateChunk), new(rateChange),
 	}
@@ -37,10 +37,28 @@ func records() []fielder {
 // one each time: small enough for every bound and enumeration.
 func fill(t testing.TB, v reflect.Value, n *int) {
 	t.Helper()
-	if v.Type() == reflect.TypeFor[PackedRates]() {
+	fillAll := func(pointers ...any) {
+		for _, p := range pointers {
+			fill(t, reflect.ValueOf(p).Elem(), n)
+		}
+	}
+	switch p := v.Addr().Interface().(type) {
+	case *PackedRates:
 		var rows []RateRow
-		fill(t, reflect.ValueOf(&rows).Elem(), n)
-		v.Set(reflect.ValueOf(PackRates(rows)))
+		fillAll(&rows)
+		*p = PackRates(rows)
+		return
+	case *packed[CDR, *CDR]:
+		var r *CDR
+		fillAll(&r)
+		*p = encode(nil, r)
+		return
+	case *Orphan:
+		var c *Call
+		*n++
+		fillAll(&c, &p.Ended, &p.By, &p.Reason, &p.Status, &p.Q850, &p.Notified)
+		p.call = encode(nil, c)
+		p.label(c)
 		return
 	}
 	*n++
@@ -94,7 +112,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			if err := decode(encode(nil, r), back); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(r, back); diff != "" {
+			if diff := cmp.Diff(r, back, cmp.AllowUnexported(Orphan{}, process{})); diff != "" {
 				t.Errorf("lost or changed (-was +is):\n%s", diff)
 			}
 		})

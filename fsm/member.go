@@ -56,21 +56,6 @@ type FencingVote struct {
 	Incarnation uint64
 }
 
-// Orphan is an ended call whose owner died so soon afterwards that its legs may not have heard
-// of the end. The failover target notifies them, by BYE or by a final answer to the INVITE,
-// and commits nothing.
-type Orphan struct {
-	// Call is the record as the call ended, without offer, media, attempts and
-	// history; it never changes. Owner, Incarnation and Epoch are those of the failover target.
-	Call     *Call
-	Ended    Time // in the log
-	By       Party
-	Reason   EndReason
-	Status   uint16 // final status of an unanswered call
-	Q850     uint8
-	Notified Legs // that know already
-}
-
 // Legs is a set of the legs of a call.
 type Legs uint8
 

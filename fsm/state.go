@@ -190,9 +190,9 @@ type tombstone struct {
 	Code  Code // of StartCall: OK, or its refusal
 	CDR   uint64
 	Fee   billing.Amount
-	Final *CDR    // of an answered call, as amended last: a late fact may correct it; never changed
-	Last  *Orphan // what telling its legs takes; nil: they know, or nothing was dialled; never changed
-	Left  bool    // its owner has died since: Last names the failover target
+	Final packed[CDR, *CDR] // of an answered call, as amended last: a late fact may correct it
+	Last  *Orphan           // what telling its legs takes; nil: they know, or nothing was dialled; never changed
+	Left  bool              // its owner has died since: Last names the failover target
 }
 
 // New returns an empty state.

@@ -261,7 +261,7 @@ func (t *tombstone) fields(c *wire.Codec) {
 	wire.Enum(c, &t.Code, lastCode)
 	c.Uint(&t.CDR)
 	wire.Int(c, &t.Fee)
-	wire.Optional(c, &t.Final, each)
+	t.Final.optional(c)
 	wire.Optional(c, &t.Last, each)
 	c.Bool(&t.Left)
 	c.Extra().End()

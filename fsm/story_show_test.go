@@ -158,7 +158,7 @@ var shows = map[string]func(*story, words) string{
 		var b strings.Builder
 		n := fsm.NodeID(w.at(1))
 		for _, o := range p.state.Orphans(n, p.incs[n]) {
-			c := o.Call
+			c := o.Call()
 			fmt.Fprintf(&b, "%s ended %s as %s, %s %d: epoch %d at %s of %s#%d", callName(c.ID), p.since(o.Ended), c.State, o.Reason, o.Status, c.Epoch, c.ServiceAddr, c.Owner, c.Incarnation)
 			for leg, name := range map[fsm.Legs]string{fsm.LegA: "the caller", fsm.LegB: "the callee"} {
 				if o.Notified&leg != 0 {

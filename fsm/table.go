@@ -17,7 +17,6 @@ type table[K comparable, V any] interface {
 	edit(K) *V
 	put(K, V) *V
 	remove(K) bool
-	take(K) *V
 	len() int
 	moves() uint64
 	rehash(h *hasher, parts int)
@@ -187,19 +186,6 @@ func (t *layered[K, V]) remove(k K) bool {
 		t.removed = append(t.removed, r)
 	}
 	return true
-}
-
-// take deletes a record that is there and returns its value, which is the
-// caller's from then on.
-func (t *layered[K, V]) take(k K) *V {
-	hash := hashKey(t.seed, k)
-	r, i := t.find(hash, k)
-	if i < t.frozen {
-		c := *r
-		r = &c
-	}
-	t.unlink(hash, r)
-	return &r.value
 }
 
 // unlink takes a record out of the table.

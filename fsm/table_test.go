@@ -58,17 +58,6 @@ func TestTable(t *testing.T) {
 				}
 				delete(want, k)
 			},
-			"take": func(t *rapid.T) {
-				k := key.Draw(t, "key")
-				if v, there := want[k]; there {
-					own := tab.take(k)
-					if *own != v {
-						t.Fatalf("took %d of %d, want %d", *own, k, v)
-					}
-					*own++ // views must not see it
-					delete(want, k)
-				}
-			},
 			"freeze": func(t *rapid.T) {
 				views = append(views, pinned{tab.freeze().(*tableView[int, int]), maps.Clone(want)})
 			},

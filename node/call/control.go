@@ -291,7 +291,7 @@ func (c *Control) Moved(id fsm.CallID) {
 // Orphan takes over the end of a call whose owner died before both legs knew of it: they are
 // notified, and nothing is committed. The caller may repeat itself.
 func (c *Control) Orphan(o fsm.Orphan, at fsm.Time) {
-	c.shard(o.Call.ID).post(item{id: o.Call.ID, ev: orphaned{orphan: o, at: at}, sure: true})
+	c.shard(o.ID).post(item{id: o.ID, ev: orphaned{orphan: o, record: o.Call(), at: at}, sure: true})
 }
 
 // Shortened tells that the state has taken a part of a call's grant back.

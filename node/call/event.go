@@ -86,6 +86,7 @@ type (
 	endedElsewhere struct{ reason fsm.EndReason }
 	orphaned       struct {
 		orphan fsm.Orphan
+		record *fsm.Call
 		at     fsm.Time
 	}
 	moved        struct{}

@@ -90,12 +90,12 @@ func (s *shard) dropListener(l *Listener) {
 func (s *shard) addOrphan(ev orphaned) *entry {
 	c := s.control
 	o := &ev.orphan
-	call, err := fromRecord(o.Call, &s.kit, c.listenerFor)
+	call, err := fromRecord(ev.record, &s.kit, c.listenerFor)
 	if err != nil {
-		c.log.Warn("legs of an ended call are not notified", "call", idText(o.Call.ID), "err", err)
+		c.log.Warn("legs of an ended call are not notified", "call", idText(o.ID), "err", err)
 		return nil
 	}
-	if o.Notified&fsm.LegA == 0 && call.takeover.mayWait(o.Call, ev.at) {
+	if o.Notified&fsm.LegA == 0 && call.takeover.mayWait(ev.record, ev.at) {
 		if call.setup.tx, err = call.listener.endpoint.Load().Restore(call.setup.invite); err != nil {
 			c.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
 		}

@@ -17,11 +17,11 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 	tk.phase, tk.setup.final = over, true
 	for i := range tk.legs {
 		l := &tk.legs[i]
-		l.dialog.Jump(uint32(min(o.Call.Epoch-1, maxJumps)))
-		answered := o.Call.State == fsm.CallAnswered && l.dialog.CallID != ""
+		l.dialog.Jump(uint32(min(ev.record.Epoch-1, maxJumps)))
+		answered := ev.record.State == fsm.CallAnswered && l.dialog.CallID != ""
 		l.open, l.acked, l.closed = answered, true, o.Notified&l.bit() != 0
 	}
-	if o.Call.State == fsm.CallAnswered {
+	if ev.record.State == fsm.CallAnswered {
 		if tk.setup.tx != nil {
 			tk.repeatAnswer(now)
 		}

@@ -166,11 +166,11 @@ func (f *Agent) NotifyOrphans() {
 	}
 	at := f.cfg.State.LogTime()
 	for _, o := range left {
-		if _, done := f.notified[o.Call.ID]; done || !f.serves(o.Call.ServiceAddr) {
+		if _, done := f.notified[o.ID]; done || !f.serves(o.ServiceAddr) {
 			continue
 		}
-		f.notified[o.Call.ID] = struct{}{}
-		if l := f.listeners.Find(o.Call.ServiceAddr); l == nil || !l.Handed || at.Sub(o.Ended) < tellsWithin {
+		f.notified[o.ID] = struct{}{}
+		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || at.Sub(o.Ended) < tellsWithin {
 			f.calls.Orphan(o, at)
 		}
 	}
