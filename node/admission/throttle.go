@@ -20,6 +20,9 @@ const (
 	// overAfter is how long an overload must refuse nobody to be over. Near the capacity it comes
 	// and goes, and each new beginning would let a queue build up for standingAfter.
 	overAfter = 5 * time.Second
+	// idleAfter is how long an overloaded node must serve few calls until it takes their delay for
+	// that of an idle cluster. A shorter dip is the overload's own doing.
+	idleAfter = 3 * time.Second
 	// sampleEvery is how often rates are measured, smoothOver the time that they are averaged over.
 	sampleEvery, smoothOver = 50 * time.Millisecond, 400 * time.Millisecond
 )
@@ -38,6 +41,7 @@ type Throttle struct {
 	demand   float64       // calls offered a second
 	base     time.Duration // of a commit on the idle cluster
 	standing time.Duration // for how long the window has been full while commits were made
+	sparse   time.Duration // for how long few calls have been served
 	burst    float64       // calls taken beyond the window and the usual rate
 	refused  time.Time     // when the last call was
 	share    float64       // of new calls that is refused, 0 to 1
@@ -103,9 +107,12 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 	t.share += weight * (float64(t.offered-t.admitted)/float64(max(t.offered, 1)) - t.share)
 	if d, committing := delay(); committing {
 		t.standing += elapsed
+		if t.sparse += elapsed; t.rate >= 1.2*MinThrottled {
+			t.sparse = 0
+		}
 		if d < t.base {
 			t.base = d
-		} else if idle := t.rate < 1.2*MinThrottled; idle {
+		} else if t.sparse > 0 && !t.overloaded(now) || t.sparse > idleAfter {
 			t.base += time.Duration(weight * float64(min(d, maxBaseDelay)-t.base))
 		}
 	} else if served == 0 {
