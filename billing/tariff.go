@@ -3,7 +3,6 @@ package billing
 import (
 	"fmt"
 	"math/bits"
-	"slices"
 	"sort"
 	"unicode/utf8"
 )
@@ -87,7 +86,7 @@ func BuildTariff(rows []Row) (*Tariff, error) {
 }
 
 // BuildTariffOf is [BuildTariff] for n rows that are kept in another form. It calls pause, which
-// may be nil, after each few thousand of them.
+// may be nil, after each thousand or so of them.
 func BuildTariffOf(n int, row func(int) Row, pause func()) (*Tariff, error) {
 	b := treeBuilder{row: row, pause: pause}
 	for i := range n {
@@ -101,7 +100,10 @@ func BuildTariffOf(n int, row func(int) Row, pause func()) (*Tariff, error) {
 	}
 	b.nodes = make([]node, 1, n+n/4)
 	b.build(0, 0, n, 0)
-	return &Tariff{nodes: slices.Clone(b.nodes), rows: n}, nil
+	if cap(b.nodes)-len(b.nodes) > len(b.nodes)/8 {
+		b.resize(len(b.nodes))
+	}
+	return &Tariff{nodes: b.nodes, rows: n}, nil
 }
 
 // rowFault says what is wrong with row i behind the rows before it.
@@ -133,10 +135,21 @@ type treeBuilder struct {
 }
 
 func (b *treeBuilder) step() {
-	const between = 4096
+	const between = 1024
 	if b.steps++; b.pause != nil && b.steps%between == 0 {
 		b.pause()
 	}
+}
+
+// resize moves the nodes one by one: nothing could interrupt a copy of all of them, and the garbage
+// collector would hold the whole program until it is over.
+func (b *treeBuilder) resize(room int) {
+	nodes := make([]node, len(b.nodes), room)
+	for i, n := range b.nodes {
+		b.step()
+		nodes[i] = n
+	}
+	b.nodes = nodes
 }
 
 // build fills node at for rows[lo:hi], which share their first depth digits. It
@@ -171,7 +184,10 @@ func (b *treeBuilder) build(at, lo, hi, depth int) {
 	}
 	n.first = uint32(len(b.nodes))
 	b.nodes[at] = n
-	b.nodes = append(b.nodes, make([]node, children)...)
+	if need := len(b.nodes) + children; need > cap(b.nodes) {
+		b.resize(need + need/4)
+	}
+	b.nodes = b.nodes[:len(b.nodes)+children]
 	for i := range children {
 		b.build(int(n.first)+i, ends[i], ends[i+1], depth+1)
 	}
@@ -217,7 +233,8 @@ func (s *Search) Result() (value uint32, prefixLen int, ok bool) {
 // descend abreast: the processor then fetches the nodes of one level all at once.
 func LookupAll(searches []Search, number string) {
 	var level [32]node
-	for some := range slices.Chunk(searches, len(level)) {
+	for from := 0; from < len(searches); from += len(level) {
+		some := searches[from:min(from+len(level), len(searches))]
 		for more := true; more; {
 			more = false
 			for i := range some {

@@ -32,7 +32,7 @@ const (
 	kindError   uint8 = 3 // body is the text
 
 	maxFrame  = MaxMessage + 1024
-	maxPrompt = 4096 // a frame of at most so many bytes has its memory at once
+	maxPrompt = 64 << 10 // a frame of at most so many bytes has its memory at once
 )
 
 func (m *message) code(c *wire.Codec) {

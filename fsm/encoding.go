@@ -242,7 +242,8 @@ func decode(b []byte, r fielder) error {
 
 // appendFrame appends a record in a frame of its own.
 func appendFrame(dst []byte, kind frameKind, version uint8, r fielder) []byte {
-	return wire.AppendFrame(dst, version, uint8(kind), encode(nil, r))
+	const usual = 128 // saves four steps of growth
+	return wire.AppendFrame(dst, version, uint8(kind), encode(make([]byte, 0, usual), r))
 }
 
 // decodeFrame reads a record that has a frame of its own.

@@ -97,7 +97,7 @@ func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 }
 
 // BuildRates builds the index of a version, beside Apply. It calls pause, which may be nil,
-// after each few thousand rows.
+// after each thousand rows or so.
 func BuildRates(c RateChunks, pause func()) (*Rates, error) {
 	n := 0
 	for i := range c.chunks {
@@ -105,6 +105,9 @@ func BuildRates(c RateChunks, pause func()) (*Rates, error) {
 	}
 	codes := make([]uint32, 0, n)
 	for i := range c.chunks {
+		if pause != nil && i > 0 {
+			pause()
+		}
 		chunk := &c.chunks[i]
 		for j, r := range chunk.rows {
 			if j > 0 && r.prefix == chunk.rows[j-1].prefix {

@@ -68,6 +68,10 @@ func Parse(body []byte) (Description, error) {
 	if err != nil {
 		return Description{}, err
 	}
+	return parseLines(lines)
+}
+
+func parseLines(lines []sdpLine) (Description, error) {
 	p := parser{direction: SendRecv}
 	for _, line := range lines {
 		if err := p.line(line); err != nil {

@@ -60,16 +60,15 @@ func sectionsOf(body []byte) ([]part, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := Parse(body); err != nil {
+	if _, err := parseLines(lines); err != nil {
 		return nil, err
 	}
-	parts := []part{{}}
-	for _, l := range lines {
+	parts, first := make([]part, 1, 2), 0
+	for i, l := range lines {
 		if l.kind == 'm' {
-			parts = append(parts, part{fields: strings.Fields(l.value)})
+			parts, first = append(parts, part{fields: strings.Fields(l.value)}), i
 		}
-		p := &parts[len(parts)-1]
-		p.lines = append(p.lines, l)
+		parts[len(parts)-1].lines = lines[first : i+1 : i+1]
 	}
 	return parts, nil
 }

@@ -24,15 +24,15 @@ type Rewriting struct {
 // keys, and all else is kept byte for byte.
 // A c= of 0.0.0.0 (hold) stays. Errors wrap ErrSDP or are ErrNoAudio.
 func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
-	d, err := Parse(body)
+	lines, err := splitSDP(body)
+	if err != nil {
+		return nil, err
+	}
+	d, err := parseLines(lines)
 	if err != nil {
 		return nil, err
 	}
 	audio, err := d.Audio()
-	if err != nil {
-		return nil, err
-	}
-	lines, err := splitSDP(body)
 	if err != nil {
 		return nil, err
 	}

@@ -142,13 +142,16 @@ func (l *leg) sendBye(headers []sip.Header) {
 	l.sendRequest(ask{leg: l.side, to: forBye, req: req})
 }
 
+// usualRecord is room for most records of a dialog or an INVITE.
+const usualRecord = 768
+
 func (l *leg) record() []byte {
 	l.dialog.SDPSent, l.dialog.SDPReceived = l.version, l.received
 	r := legRecord{dialog: l.dialog, listener: l.listener.ip, acked: l.acked, sent: l.sent, update: l.update, device: l.device, mark: l.mark}
 	if t := &l.timing; !t.probing {
 		r.interval, r.ours = t.interval, t.ours
 	}
-	e := wire.Encoder(nil)
+	e := wire.Encoder(make([]byte, 0, usualRecord))
 	if r.wire(e); e.Err() == nil && e.Len() <= maxDialog {
 		return e.Buffer()
 	}

@@ -381,7 +381,7 @@ func (s *setup) inviteRecord() []byte {
 	for _, st := range s.media.secondary {
 		r.secondary = append(r.secondary, media.StreamState{Section: st.section, State: media.State{Port: st.ports}})
 	}
-	e := wire.Encoder(nil)
+	e := wire.Encoder(make([]byte, 0, usualRecord))
 	if r.wire(e); e.Err() != nil {
 		return nil
 	}

@@ -141,7 +141,9 @@ type reader struct {
 	area    string // of the row before: neighbours share it
 	codes   []string
 	block   []fsm.RateRow // not packed yet
-	priced  [4]priced     // room for the row that is being read
+	entries [][]entry     // by block: one list that grows would be copied while nothing else may run
+	rows    int
+	priced  [4]priced // room for the row that is being read
 	current Row
 	// expanded counts the codes of wrong rows, too: they cost the same to write out.
 	expanded int
@@ -188,7 +190,7 @@ func (r *reader) read(source table) error {
 	return nil
 }
 
-func (r *reader) full() bool { return max(r.deck.Len(), r.expanded) > r.o.MaxRows }
+func (r *reader) full() bool { return max(r.rows, r.expanded) > r.o.MaxRows }
 
 // blockRows is how many rows are packed together, here and in one command: so few that calls are
 // not kept waiting behind it.
@@ -196,7 +198,12 @@ const blockRows = 1024
 
 func (r *reader) add(row *Row) {
 	d := r.deck
-	d.order = append(d.order, entry{int32(d.Len()), row.Line, row.Until, row.Close})
+	if len(r.block) == 0 {
+		r.entries = append(r.entries, make([]entry, 0, blockRows))
+	}
+	last := &r.entries[len(r.entries)-1]
+	*last = append(*last, entry{int32(r.rows), row.Line, row.Until, row.Close})
+	r.rows++
 	if r.block = append(r.block, row.RateRow); len(r.block) == blockRows {
 		d.blocks, r.block = append(d.blocks, fsm.PackRates(r.block)), r.block[:0]
 	}
@@ -248,6 +255,7 @@ func clip(s string) string {
 func (r *reader) finish() {
 	d := r.deck
 	d.blocks = append(d.blocks, fsm.PackRates(r.block))
+	d.order, r.entries = slices.Concat(r.entries...), nil
 	if d.Total == 0 && d.Wrong == 0 {
 		r.problem(r.head.line+1, none, "", "there are no rates")
 	}

@@ -181,6 +181,9 @@ type ring struct {
 
 func (r *ring) add(e event) {
 	if len(r.events) < maxKept {
+		if n := len(r.events); n == cap(r.events) { // in few steps: Apply waits for each
+			r.events = append(make([]event, 0, min(max(8*n, 8), maxKept)), r.events...)
+		}
 		r.events = append(r.events, e)
 		return
 	}

@@ -18,7 +18,7 @@ type rateVersion struct {
 }
 
 // indexes are the versions of rate tables whose index may have to be made. A million rows take
-// a second or two, so that is not left to the reconciliation, which has addresses to take over.
+// some seconds, so that is not left to the reconciliation, which has addresses to take over.
 type indexes struct {
 	wake chan struct{} // capacity 1
 
@@ -53,7 +53,7 @@ func (x *indexes) take() []rateVersion {
 
 // indexPause leaves the processor to calls while an index is built. Until it is there, a look-up
 // only takes some microseconds more.
-const indexPause = 2 * time.Millisecond
+const indexPause = time.Millisecond
 
 // RunIndexes makes the indexes that are wanted until ctx ends.
 func (r *Replica) RunIndexes(ctx context.Context) error {
