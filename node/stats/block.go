@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/klauspost/compress/zstd"
 	bolt "go.etcd.io/bbolt"
 
 	"tandem/fsm"
@@ -15,10 +16,37 @@ import (
 
 // A block is the cells of one view in one period, in the order of their keys. It is written
 // once, in chunks that are found by the period's start and their last key. A cell is the
-// length of what its key shares with the one before, the rest of the key, and its totals.
+// length of what its key shares with the one before, the rest of the key, and its totals. A chunk
+// is its cells, compressed if that pays, a byte that says so, and a checksum.
 
 // chunkSize is where a chunk ends: a query for one name reads about so much of each block.
-const chunkSize = 16 << 10
+const chunkSize = 64 << 10
+
+// leastCompressed is the size from which on a chunk is compressed.
+const leastCompressed = 1 << 10
+
+// The forms of a chunk.
+const (
+	plainChunk byte = iota
+	zstdChunk
+)
+
+// codec compresses chunks. It is safe for concurrent use, and takes its memory when first used.
+type codec struct {
+	encoder *zstd.Encoder
+	decoder *zstd.Decoder
+}
+
+func newCodec() codec {
+	// Numbers hardly repeat, so most is gained by the entropy coding of literals.
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false),
+		zstd.WithWindowSize(2*chunkSize), zstd.WithAllLitEntropyCompression(true), zstd.WithEncoderLevel(zstd.SpeedFastest))
+	decoder, decoderErr := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(4*chunkSize))
+	if err = errors.Join(err, decoderErr); err != nil {
+		panic("stats: the options of zstd are constants: " + err.Error())
+	}
+	return codec{encoder, decoder}
+}
 
 // ErrDamaged means that stored sums are not what was written.
 var ErrDamaged = errors.New("the statistics on this node's disk are damaged")
@@ -29,6 +57,7 @@ func timeOfKey(key []byte) fsm.Time { return fsm.Time(binary.BigEndian.Uint64(ke
 
 // blockWriter takes cells in the order of their keys.
 type blockWriter struct {
+	codec
 	bucket              *bolt.Bucket
 	start               fsm.Time
 	chunk, last, totals []byte
@@ -51,7 +80,11 @@ func (w *blockWriter) flush() error {
 	if len(w.chunk) == 0 || w.err != nil {
 		return w.err
 	}
-	key, value := append(timeKey(w.start), w.last...), bytes.Clone(binary.BigEndian.AppendUint32(w.chunk, crc32.ChecksumIEEE(w.chunk)))
+	stored := append(w.chunk, plainChunk)
+	if len(w.chunk) >= leastCompressed {
+		stored = append(w.encoder.EncodeAll(w.chunk, nil), zstdChunk)
+	}
+	key, value := append(timeKey(w.start), w.last...), bytes.Clone(binary.BigEndian.AppendUint32(stored, crc32.ChecksumIEEE(stored)))
 	w.chunk, w.last = w.chunk[:0], w.last[:0]
 	w.bucket.FillPercent = 1 // keys only ever grow
 	return w.bucket.Put(key, value)
@@ -71,24 +104,31 @@ type blockReader struct {
 	key, totals []byte // of the present cell
 	err         error
 
+	codec
 	cursor        *bolt.Cursor
 	start, prefix []byte
 	rest          []byte // of the chunk
+	unpacked      []byte // its memory is used again
 }
 
-func readBlock(b *bolt.Bucket, start fsm.Time, prefix []byte) *blockReader {
-	r := &blockReader{cursor: b.Cursor(), start: timeKey(start), prefix: prefix}
+// seek goes to the beginning of a block.
+func (r *blockReader) seek(b *bolt.Bucket, start fsm.Time, prefix []byte) {
+	r.cursor, r.start, r.prefix = b.Cursor(), timeKey(start), prefix
 	r.load(r.cursor.Seek(append(timeKey(start), prefix...)))
-	return r
 }
 
 func (r *blockReader) load(key, chunk []byte) {
+	r.rest = nil
 	switch end := len(chunk) - crc32.Size; {
 	case !bytes.HasPrefix(key, r.start):
 	case end <= 0 || crc32.ChecksumIEEE(chunk[:end]) != binary.BigEndian.Uint32(chunk[end:]):
 		r.err = ErrDamaged
+	case chunk[end-1] == plainChunk:
+		r.rest = chunk[:end-1]
 	default:
-		r.rest = chunk[:end]
+		if r.unpacked, r.err = r.decoder.DecodeAll(chunk[:end-1], r.unpacked[:0]); r.err == nil {
+			r.rest = r.unpacked
+		}
 	}
 }
 
@@ -98,6 +138,7 @@ func (r *blockReader) next() bool {
 		suffix, rest := cutSized(r.rest[n:])
 		r.key = append(r.key[:shared], suffix...)
 		if r.totals, r.rest = cutSized(rest); len(r.rest) == 0 {
+			r.totals = bytes.Clone(r.totals) // the next chunk takes this one's place
 			r.load(r.cursor.Next())
 		}
 		if bytes.Compare(r.key, r.prefix) >= 0 {
@@ -107,26 +148,28 @@ func (r *blockReader) next() bool {
 	return false
 }
 
-func writeBlock(b *bolt.Bucket, start fsm.Time, t *table) error {
-	w := blockWriter{bucket: b, start: start}
+func (c codec) writeBlock(b *bolt.Bucket, start fsm.Time, t *table) error {
+	w := blockWriter{codec: c, bucket: b, start: start}
+	var totals Totals
 	for _, key := range slices.Sorted(maps.Keys(t.index)) {
-		w.add([]byte(key), &t.cells[t.index[key]])
+		w.add([]byte(key), t.totals(&totals, t.index[key]))
 	}
 	return w.flush()
 }
 
 // mergeBlocks makes the block of a grain from those of the next finer one, cell by cell, so
 // that a day of millions of cells is never unpacked in memory.
-func mergeBlocks(coarse, fine *bolt.Bucket, grain int, start fsm.Time) error {
+func (c codec) mergeBlocks(coarse, fine *bolt.Bucket, grain int, start fsm.Time) error {
 	var parts []*blockReader
 	for t := start; t < start+grains[grain]; t += grains[grain-1] {
-		if r := readBlock(fine, t, nil); r.next() {
+		r := &blockReader{codec: c}
+		if r.seek(fine, t, nil); r.next() {
 			parts = append(parts, r)
 		} else if r.err != nil {
 			return r.err
 		}
 	}
-	w := blockWriter{bucket: coarse, start: start}
+	w := blockWriter{codec: c, bucket: coarse, start: start}
 	for key := []byte(nil); len(parts) > 0; {
 		key = append(key[:0], slices.MinFunc(parts, func(a, b *blockReader) int { return bytes.Compare(a.key, b.key) }).key...)
 		var sum Totals

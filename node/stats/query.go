@@ -110,10 +110,11 @@ func (s *Store) Complete(ctx context.Context, from fsm.Time, lastCDR, lastTransf
 // scan is a query under way.
 type scan struct {
 	Query
-	view  view
-	visit func(Key, *Totals)
-	names map[string]string // so that each is allocated once
-	edges []edge
+	view   view
+	visit  func(Key, *Totals)
+	names  map[string]string // so that each is allocated once
+	edges  []edge
+	reader blockReader
 }
 
 // edge is a part of the period, within one step and one day, that no sums fit into.
@@ -123,8 +124,8 @@ type edge struct {
 }
 
 func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(Key, *Totals)) error {
-	sc := &scan{Query: q, view: view{first: q.Where, second: q.By}, visit: visit, names: map[string]string{}}
-	index := slices.IndexFunc(s.views, func(v view) bool { return v.has(q.By) && v.has(q.Where) })
+	sc := &scan{Query: q, view: view{first: q.Where, second: q.By}, visit: visit, names: map[string]string{}, reader: blockReader{codec: s.codec}}
+	index := viewFor(s.views, q.Where, q.By)
 	if index >= 0 {
 		sc.view = s.views[index]
 	}
@@ -250,9 +251,10 @@ func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 }
 
 func (sc *scan) emitTable(at fsm.Time, t *table) {
+	var totals Totals
 	for cell, i := range t.index {
 		if key, ok := sc.keyOf(at, []byte(cell)); ok {
-			sc.visit(key, &t.cells[i])
+			sc.visit(key, t.totals(&totals, i))
 		}
 	}
 }
@@ -262,8 +264,8 @@ func (sc *scan) emitBlock(b *bolt.Bucket, start fsm.Time) error {
 	if sc.selects() && sc.Where == sc.view.first {
 		prefix = appendName(nil, sc.Name)
 	}
-	r, t := readBlock(b, start, prefix), new(Totals)
-	for r.next() {
+	r, t := &sc.reader, new(Totals)
+	for r.seek(b, start, prefix); r.next(); {
 		if key, ok := sc.keyOf(start, r.key); ok {
 			clear(t[:])
 			t.addEncoded(r.totals)

@@ -145,18 +145,24 @@ func year(b *testing.B) *series {
 	return all
 }
 
-// BenchmarkYear is the size of a year's sums, and the time for an old month in Shanghai.
+// BenchmarkYear is the size of a year's sums, and the time for a month in Shanghai: of each
+// selection with each kind of rows, in the oldest month that has their sums.
 func BenchmarkYear(b *testing.B) {
 	s := year(b)
 	file, err := os.Stat(s.path)
 	must(b, err)
-	for name, q := range map[string]Query{
-		"by customer": {By: Customer}, "by gateway": {By: Gateway}, "by destination": {By: Destination}, "by cause": {By: Cause},
-		"a customer by destination": {By: Destination, Where: Customer, Name: "customer-200"},
-		"a carrier by destination":  {By: Destination, Where: Carrier, Name: "carrier-200"},
-		"a destination by customer": {By: Customer, Where: Destination, Name: "Country 200 Mobile"},
-	} {
-		q.From, q.To = midnight+34*day-8*hour, midnight+65*day-8*hour
+	titles := [dimensions]string{"all", "customer", "ingress", "carrier", "gateway", "agent", "buyer", "destination", "cause", "caller", "callee"}
+	busiest := [dimensions]string{Customer: "customer-200", Ingress: "customer-200", Carrier: "carrier-200", Gateway: "carrier-200", Destination: "Country 200 Mobile"}
+	measure := func(where, by Dimension) {
+		first := time.Date(2026, time.December, 1, -8, 0, 0, 0, time.UTC).In(time.FixedZone("CST", 8*3600))
+		if v := callViews[viewFor(callViews, where, by)]; v.retention == rare || by == All && v.retention == thousands {
+			first = first.AddDate(0, 9, 0)
+		}
+		q := Query{From: fsm.Time(first.UnixMicro()), To: fsm.Time(first.AddDate(0, 1, 0).UnixMicro()), By: by, Where: where, Name: busiest[where]}
+		name := titles[where] + " by " + titles[by]
+		for t := q.From + hour; by == All && t < q.To; t += hour {
+			q.Cuts, name = append(q.Cuts, t), titles[where]+" by hour"
+		}
 		b.Run(name, func(b *testing.B) {
 			begun := cpuTime(b)
 			for b.Loop() {
@@ -168,5 +174,14 @@ func BenchmarkYear(b *testing.B) {
 			b.ReportMetric(float64((cpuTime(b)-begun).Milliseconds())/float64(b.N), "cpu-ms")
 			b.ReportMetric(float64(file.Size())/1e9, "GB")
 		})
+	}
+	for where, by := range reportPairs {
+		switch {
+		case where == by:
+			measure(All, by)
+			measure(where, All)
+		case where != Agent: // the wholesaler has none
+			measure(where, by)
+		}
 	}
 }

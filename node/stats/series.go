@@ -59,6 +59,7 @@ type series struct {
 	path   string
 	views  []view
 	source source
+	codec  codec
 
 	counted  atomic.Uint64 // sequence of the last row
 	restarts atomic.Uint64
@@ -92,7 +93,7 @@ type gap struct {
 }
 
 func newSeries(path string, views []view, from source) *series {
-	return &series{path: path, views: views, source: from, turn: make(chan struct{}, 1)}
+	return &series{path: path, views: views, source: from, codec: newCodec(), turn: make(chan struct{}, 1)}
 }
 
 func (s *series) exclusively(ctx context.Context, do func() error) error {
@@ -159,17 +160,22 @@ func (s *series) step() (more bool, _ error) {
 
 // count adds rows to the open minute, and returns the minutes that they have ended.
 func (s *series) count(b *batch) (ended []period) {
-	for _, r := range b.rows {
-		if s.open.first == 0 {
+	for rows := b.rows; len(rows) > 0; {
+		if r := rows[0]; s.open.first == 0 {
 			s.begin(r)
 		} else if r.at >= s.open.start()+minute {
 			ended = append(ended, s.open)
 			s.begin(r)
 		}
-		for i := range s.views {
-			s.open.tables[i].count(&s.views[i], b.facts[r.from:r.to])
+		// One view after the other takes a run of rows, while its table is in the cache.
+		n := 1
+		for n < len(rows) && rows[n].from == rows[n-1].to && rows[n].at < s.open.start()+minute {
+			n++
 		}
-		s.newest = r.at
+		for i := range s.views {
+			s.open.tables[i].count(&s.views[i], b.facts[rows[0].from:rows[n-1].to])
+		}
+		s.newest, rows = rows[n-1].at, rows[n:]
 	}
 	return ended
 }

@@ -18,7 +18,7 @@ import (
 
 // format is raised with any change of what is counted or how it is stored. A file of another
 // format is made anew, after an upgrade and after a rollback.
-const format = 2
+const format = 3
 
 // Beside a bucket for each view and grain, a file has these.
 var (
@@ -165,9 +165,9 @@ func (s *series) save(ended []period, horizon uint64) error {
 // saveMinute stores a minute, and the longer periods that end before the next one with rows.
 func (s *series) saveMinute(tx *bolt.Tx, p *period, next fsm.Time) error {
 	for i, v := range s.views {
-		err := writeBlock(tx.Bucket(v.bucket(0)), p.start(), &p.tables[i])
+		err := s.codec.writeBlock(tx.Bucket(v.bucket(0)), p.start(), &p.tables[i])
 		for g := 1; err == nil && g < len(grains) && floor(next, grains[g]) > p.at; g++ {
-			err = mergeBlocks(tx.Bucket(v.bucket(g)), tx.Bucket(v.bucket(g-1)), g, floor(p.at, grains[g]))
+			err = s.codec.mergeBlocks(tx.Bucket(v.bucket(g)), tx.Bucket(v.bucket(g-1)), g, floor(p.at, grains[g]))
 		}
 		if err != nil {
 			return err
@@ -180,9 +180,11 @@ func (s *series) saveMinute(tx *bolt.Tx, p *period, next fsm.Time) error {
 func (s *series) thin(tx *bolt.Tx, since fsm.Time) error {
 	now := s.open.start()
 	for _, v := range s.views {
-		for g, age := range v.age {
-			if err := dropBlocks(tx.Bucket(v.bucket(g)), since-age, now-age, func(start fsm.Time) bool { return v.keeps(g, start, now) }); err != nil {
-				return err
+		for g := range grains {
+			for _, age := range [...]fsm.Time{v.age[g], v.longest()} {
+				if err := dropBlocks(tx.Bucket(v.bucket(g)), since-age, now-age, func(start fsm.Time) bool { return v.keeps(g, start, now) }); err != nil {
+					return err
+				}
 			}
 		}
 	}

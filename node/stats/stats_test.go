@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	bolt "go.etcd.io/bbolt"
 
 	"tandem/billing"
 	"tandem/fsm"
@@ -158,6 +159,32 @@ func TestOldMonthsNeedNoRecount(t *testing.T) {
 	if err := s.calls.each(t.Context(), november, 0, func(Key, *Totals) {}); !errors.Is(err, ErrTooFine) {
 		t.Errorf("from the middle of the month: %v", err)
 	}
+}
+
+func TestLastMonthHasAllPairs(t *testing.T) {
+	rows := calls(100*2, every(12*hour))
+	s := newStore(t, rows[:65*2]...) // up to the last day of December
+	november := func(where, by Dimension) error {
+		must(t, s.Sync(t.Context()))
+		q := Query{From: midnight + 4*day - 13*hour, To: midnight + 34*day - 13*hour, By: by, Where: where, EveryName: true}
+		return s.calls.each(t.Context(), q, 0, func(Key, *Totals) {})
+	}
+	for where, by := range reportPairs {
+		must(t, november(where, by))
+	}
+	must(t, s.rows.Fill(rows, nil))
+	if err := november(Ingress, CallerCountry); !errors.Is(err, ErrTooFine) {
+		t.Errorf("a rare pair in February: %v", err)
+	}
+	must(t, s.calls.db.View(func(tx *bolt.Tx) error {
+		for g := range grains {
+			key, _ := tx.Bucket((&view{first: Ingress, second: CallerCountry}).bucket(g)).Cursor().First()
+			if key != nil && timeOfKey(key) < midnight+35*day {
+				t.Errorf("sums of grain %d from %v are still there", g, timeOfKey(key).Std())
+			}
+		}
+		return nil
+	}))
 }
 
 func TestLastRow(t *testing.T) {

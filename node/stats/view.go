@@ -2,6 +2,7 @@ package stats
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"tandem/fsm"
@@ -32,10 +33,12 @@ const (
 
 // Lengths of log time.
 const (
-	minute  = fsm.Time(time.Minute / time.Microsecond)
-	hour    = 60 * minute
-	day     = 24 * hour
-	forever = fsm.Time(math.MaxInt64 / 2)
+	minute = fsm.Time(time.Minute / time.Microsecond)
+	hour   = 60 * minute
+	day    = 24 * hour
+	// lastMonth reaches back to the beginning of the month before this one, in any time zone.
+	lastMonth = 64 * day
+	forever   = fsm.Time(math.MaxInt64 / 2)
 )
 
 // grains are the lengths of the periods that have sums.
@@ -56,14 +59,21 @@ type retention struct {
 var (
 	few       = retention{[...]fsm.Time{8 * day, forever, forever, forever}, 5 * minute}
 	hundreds  = retention{[...]fsm.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
-	thousands = retention{[...]fsm.Time{25 * hour, 9 * day, 40 * day, forever}, 5 * minute}
+	thousands = retention{[...]fsm.Time{25 * hour, 9 * day, lastMonth, forever}, 5 * minute}
 	myriads   = retention{[...]fsm.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
 	// charted is myriads for what the console asks about the last 24 hours.
 	charted = retention{[...]fsm.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
+	// rare is for pairs that are seldom asked for. A year of all of them would double the file.
+	rare = retention{[...]fsm.Time{2 * hour, 2 * hour, 2 * day, lastMonth}, hour}
 )
+
+func (r *retention) longest() fsm.Time { return r.age[len(grains)-1] }
 
 // keeps reports whether the sums of the period of a grain that begins at start are still there.
 func (r *retention) keeps(grain int, start, now fsm.Time) bool {
+	if now-start > r.longest() {
+		return false
+	}
 	before, after := day, day // hours make up the last and the first day in UTC
 	if grains[grain] < hour {
 		before, after = 14*hour, 12*hour // the extremes of time zones
@@ -77,7 +87,7 @@ type view struct {
 	retention     // zero: it is not stored
 }
 
-var callViews = []view{
+var callViews = withRarePairs([]view{
 	{All, All, few}, {Cause, All, few},
 	{Customer, All, hundreds}, {Carrier, All, hundreds}, {Gateway, All, hundreds}, {Agent, All, hundreds},
 	{Ingress, All, thousands}, {Buyer, All, thousands}, {Destination, All, thousands},
@@ -85,6 +95,36 @@ var callViews = []view{
 	{Customer, Cause, charted}, {Ingress, Cause, charted}, {Carrier, Cause, charted}, {Gateway, Cause, thousands},
 	{Customer, Destination, myriads}, {Carrier, Destination, myriads}, {Customer, Carrier, myriads},
 	{Agent, Destination, myriads}, {Agent, Buyer, myriads}, {Agent, Carrier, myriads},
+	{Customer, Ingress, myriads}, {Carrier, Gateway, myriads}, {Agent, Ingress, myriads},
+})
+
+// reportPairs yields each selection of a report with each kind of rows.
+func reportPairs(yield func(where, by Dimension) bool) {
+	for _, where := range [...]Dimension{Customer, Carrier, Agent, Ingress, Gateway, Destination} {
+		for _, by := range [...]Dimension{Customer, Carrier, Ingress, Gateway, Destination, Cause, CallerCountry, CalleeCountry} {
+			if where == Agent && by == Customer {
+				by = Buyer
+			}
+			if !yield(where, by) {
+				return
+			}
+		}
+	}
+}
+
+// withRarePairs adds the pairs that reports can ask for and no view has.
+func withRarePairs(views []view) []view {
+	for where, by := range reportPairs {
+		if viewFor(views, where, by) < 0 {
+			views = append(views, view{where, by, rare})
+		}
+	}
+	return views
+}
+
+// viewFor returns the position of the first view with two dimensions, or -1.
+func viewFor(views []view, a, b Dimension) int {
+	return slices.IndexFunc(views, func(v view) bool { return v.has(a) && v.has(b) })
 }
 
 var ledgerViews = []view{{Book, Movement, hundreds}, {Book, Payment, few}}
@@ -112,8 +152,15 @@ type fact struct {
 // table is the sums of one view over one period. Its memory is used again, so that counting
 // makes next to no garbage.
 type table struct {
-	index map[string]int // of cells, by their keys
-	cells []Totals
+	index map[string]int // where the counters of a cell begin, by its key
+	cells []int64
+	width Counter // of a cell: pairs have no histograms
+}
+
+// totals copies the counters of a cell.
+func (t *table) totals(to *Totals, cell int) *Totals {
+	copy(to[:t.width], t.cells[cell:])
+	return to
 }
 
 func (t *table) reset() {
@@ -126,9 +173,9 @@ func (t *table) count(v *view, facts []fact) {
 		t.index = map[string]int{}
 	}
 	var buffer [160]byte
-	unit, kept := v.unit(), counters
-	if v.second != All {
-		kept = DelayBuckets
+	unit := v.unit()
+	if t.width = counters; v.second != All {
+		t.width = DelayBuckets
 	}
 	for i := range facts {
 		f := &facts[i]
@@ -140,11 +187,12 @@ func (t *table) count(v *view, facts []fact) {
 		key = append(key, f.names[v.second]...)
 		cell, known := t.index[string(key)]
 		if !known {
-			cell = len(t.cells)
-			t.index[string(key)], t.cells = cell, append(t.cells, Totals{})
+			t.index[string(key)] = len(t.cells)
+			t.cells = append(t.cells, f.Totals[:t.width]...)
+			continue
 		}
-		sum := &t.cells[cell]
-		for c, n := range f.Totals[:kept] {
+		sum := t.cells[cell:][:t.width]
+		for c, n := range f.Totals[:t.width] {
 			sum[c] += n
 		}
 	}
