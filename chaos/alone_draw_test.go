@@ -84,9 +84,9 @@ func (a *alone) moneyStep() {
 	version := 2 + a.index
 	switch a.dice.IntN(4) {
 	case 0:
-		a.do(&fsm.ImportRates{Table: "sell", Version: version, Rows: []fsm.RateRow{{
+		a.do(&fsm.ImportRates{Table: "sell", Version: version, Rows: fsm.PackRates([]fsm.RateRow{{
 			Prefix: "86", Price: billing.Price(1+a.dice.IntN(90)) * 1_000_000, First: 1, Next: 1,
-		}}})
+		}})})
 		a.do(&fsm.ActivateRates{Table: "sell", Version: version, Rows: 1})
 	case 1:
 		a.do(&fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: fmt.Sprint(4420, a.dice.IntN(4))}, For: 10 * time.Second})

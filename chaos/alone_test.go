@@ -59,7 +59,7 @@ func newAlone(seed uint64) *alone {
 	}
 	for table, price := range map[string]billing.Price{"sell": 60_000_000, "buy": 30_000_000} {
 		a.do(&fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}})
-		a.do(&fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}}})
+		a.do(&fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
 		a.do(&fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	for i, id := range []string{"acme", "blue"} {

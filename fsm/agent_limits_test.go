@@ -80,11 +80,11 @@ func TestRowsOfABranch(t *testing.T) {
 		for i := range rows {
 			rows[i].Prefix = strconv.Itoa(1_000_000 + 1000*chunk + i)
 		}
-		if r := do(&fsm.ImportRates{Table: "own", Version: 1, Chunk: uint32(chunk), Rows: rows}); (r.Code == fsm.Full) != (chunk == 1000) {
+		if r := do(&fsm.ImportRates{Table: "own", Version: 1, Chunk: uint32(chunk), Rows: fsm.PackRates(rows)}); (r.Code == fsm.Full) != (chunk == 1000) {
 			t.Fatalf("chunk %d: %s %s", chunk, r.Code, r.Detail)
 		}
 	}
-	if r := do(&fsm.ImportRates{Table: "own", Version: 2, Rows: rows}); r.Code != fsm.OK {
+	if r := do(&fsm.ImportRates{Table: "own", Version: 2, Rows: fsm.PackRates(rows)}); r.Code != fsm.OK {
 		t.Errorf("the refused import keeps its room: %s", r.Detail)
 	}
 }

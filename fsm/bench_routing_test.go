@@ -68,7 +68,7 @@ func wholesale(b *testing.B, vendors int) *traffic {
 			for i := range rows {
 				rows[i] = fsm.RateRow{Prefix: strconv.Itoa(400_000 + 1000*chunk + i), Price: billing.Price(1 + dice.IntN(9_000_000)), First: 1, Next: 1}
 			}
-			t.do(b, &fsm.ImportRates{Table: id, Version: 1, Chunk: uint32(chunk), Rows: rows})
+			t.do(b, &fsm.ImportRates{Table: id, Version: 1, Chunk: uint32(chunk), Rows: fsm.PackRates(rows)})
 		}
 		t.do(b, &fsm.ActivateRates{Table: id, Version: 1, Rows: 10_000})
 		t.do(b, &fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Vendor, Currency: "USD", RateTable: id}})

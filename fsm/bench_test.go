@@ -37,7 +37,7 @@ func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Ent
 			for j := range rows {
 				rows[j] = fsm.RateRow{Prefix: fmt.Sprintf("4%06d", i+j), Price: 10_000_000, First: 1, Next: 1}
 			}
-			apply(&fsm.ImportRates{Table: t, Version: 1, Chunk: uint32(i / chunk), Rows: rows})
+			apply(&fsm.ImportRates{Table: t, Version: 1, Chunk: uint32(i / chunk), Rows: fsm.PackRates(rows)})
 		}
 		apply(&fsm.ActivateRates{Table: t, Version: 1, Rows: uint32(prefixes)})
 		installIndex(b, s, t, 1)

@@ -252,14 +252,14 @@ func (s *State) verifyVersion(k versionKey) error {
 		if chunk == nil || chunk.Rows.Len() == 0 {
 			return fmt.Errorf("rate table %s, version %d: chunk %d is not there: %w", k.Table, k.Version, i, ErrSnapshot)
 		}
-		stored := chunk.Rows.Unpack()
-		for j := range stored {
+		stored := &chunk.Rows
+		for j := range stored.Len() {
 			if err := checkRow(c, stored, j, &seen); err != nil {
 				return fmt.Errorf("rate table %s, version %d: %w: %w", k.Table, k.Version, err, ErrSnapshot)
 			}
 		}
-		seen.Last = stored[len(stored)-1].Prefix
-		seen.Rows += uint32(len(stored))
+		seen.Last = stored.Prefix(stored.Len() - 1)
+		seen.Rows += uint32(stored.Len())
 	}
 	rows := seen.Rows
 	if rows != v.Rows {

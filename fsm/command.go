@@ -258,7 +258,7 @@ type ImportRates struct {
 	Table   string
 	Version uint64
 	Chunk   uint32 // from 0, dense
-	Rows    []RateRow
+	Rows    PackedRates
 }
 
 // ActivateRates makes a complete version the one that new calls are priced by.

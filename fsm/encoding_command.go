@@ -131,7 +131,7 @@ func (b *ImportRates) fields(c *wire.Codec) {
 	name(c, &b.Table)
 	c.Uint(&b.Version)
 	c.U32(&b.Chunk)
-	wire.Slice(c, &b.Rows, maxRows, each[RateRow])
+	b.Rows.fields(c)
 	c.Extra().End()
 }
 

@@ -314,7 +314,7 @@ func TestBounds(t *testing.T) {
 	for i := range rows {
 		rows[i].Area, rows[i].Prefix = strings.Repeat("a", maxName), strings.Repeat("4", maxNumber)
 	}
-	if _, err := AppendCommand(nil, &Command{Body: &ImportRates{Rows: rows}}); !errors.Is(err, wire.ErrTooLong) {
+	if _, err := AppendCommand(nil, &Command{Body: &ImportRates{Rows: PackRates(rows)}}); !errors.Is(err, wire.ErrTooLong) {
 		t.Errorf("a chunk of %d long rows: %v", maxRows, err)
 	}
 }

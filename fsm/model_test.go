@@ -122,7 +122,7 @@ func newModel(t *rapid.T) *model {
 	for _, b := range []fsm.Body{
 		&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: 1},
 		&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}},
-		&fsm.ImportRates{Table: "std", Version: 1, Rows: rows},
+		&fsm.ImportRates{Table: "std", Version: 1, Rows: fsm.PackRates(rows)},
 		&fsm.ActivateRates{Table: "std", Version: 1, Rows: uint32(len(rows))},
 		&fsm.Put{Record: &fsm.Account{ID: "a", Type: fsm.Client, Currency: "USD", RateTable: "std"}},
 		&fsm.Put{Record: &fsm.Account{ID: "b", Type: fsm.Client, Currency: "USD", RateTable: "std", MaxCalls: 3}},

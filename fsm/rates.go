@@ -113,38 +113,38 @@ func (s *State) importRates(b *ImportRates) Result {
 	case b.Version == 0:
 		return invalid("version", "0: count from 1")
 	case b.Chunk < v.Chunks:
-		if s.chunks.get(chunkKey{k, b.Chunk}).Rows.Equal(PackRates(b.Rows)) {
-			return Result{Count: uint64(len(b.Rows))}
+		if s.chunks.get(chunkKey{k, b.Chunk}).Rows.Equal(b.Rows) {
+			return Result{Count: uint64(b.Rows.Len())}
 		}
 		return refuse(Conflict, fmt.Sprintf("version %d has another chunk %d", b.Version, b.Chunk))
 	case b.Version == t.Active || b.Version == t.Previous || t.Activated(b.Version) && s.head.Level >= levelReports:
 		return refuse(Conflict, fmt.Sprintf("version %d was activated: it never changes", b.Version))
 	case b.Chunk > v.Chunks:
 		return refuse(Conflict, fmt.Sprintf("chunk %d came, %d is next", b.Chunk, v.Chunks))
-	case b.Chunk >= maxChunks || s.ix.rateRows+len(b.Rows) > maxRateRows:
+	case b.Chunk >= maxChunks || s.ix.rateRows+b.Rows.Len() > maxRateRows:
 		return refuse(Full, fmt.Sprintf("%d rows in all rate tables", s.ix.rateRows))
-	case t.Agent != "" && s.head.Level >= levelReports && s.branchRateRows(t.Agent)+len(b.Rows) > maxBranchRateRows:
+	case t.Agent != "" && s.head.Level >= levelReports && s.branchRateRows(t.Agent)+b.Rows.Len() > maxBranchRateRows:
 		s.dropUnfinished(t, 0) // or they would keep the room from every later import
 		return refuse(Full, fmt.Sprintf("%d rows in all versions of the rate tables of a reseller's branch", maxBranchRateRows))
-	case len(b.Rows) == 0:
+	case b.Rows.Len() == 0:
 		return invalid("rows", "none in chunk %d", b.Chunk)
 	}
 	c := s.clock(t.Calendar)
-	for i := range b.Rows {
-		if err := checkRow(c, b.Rows, i, &v); err != nil {
+	for i := range b.Rows.Len() {
+		if err := checkRow(c, &b.Rows, i, &v); err != nil {
 			return invalid("rows", "%d of chunk %d: %v", i, b.Chunk, err)
 		}
 	}
-	v.Last = b.Rows[len(b.Rows)-1].Prefix
+	v.Last = b.Rows.Prefix(b.Rows.Len() - 1)
 	if b.Chunk == 0 {
 		v.Began, v.At = s.index, s.now
 		s.dropUnfinished(t, maxAbandoned-1)
 	}
 	v.Chunks++
-	v.Rows += uint32(len(b.Rows))
-	s.ix.rateRows += len(b.Rows)
+	v.Rows += uint32(b.Rows.Len())
+	s.ix.rateRows += b.Rows.Len()
 	s.versions.put(k, v)
-	s.chunks.put(chunkKey{k, b.Chunk}, rateChunk{PackRates(b.Rows)})
+	s.chunks.put(chunkKey{k, b.Chunk}, rateChunk{b.Rows})
 	s.chunks.rehash(&s.hasher, 1) // large, and it never changes
 	delete(s.ix.rates, k)         // it lacks these rows
 	s.event(Event{Kind: EventRates, ID: b.Table, Version: b.Version})
@@ -156,24 +156,24 @@ const maxTimes = 64
 
 // checkRow validates a row of a chunk. Prefixes ascend over all chunks of a version;
 // rows of one prefix are in one chunk, ordered by period and time.
-func checkRow(c clock, rows []RateRow, i int, v *rateVersion) error {
-	r := &rows[i]
+func checkRow(c clock, rows *PackedRates, i int, v *rateVersion) error {
+	r := rows.Row(i)
 	if err := r.check(c); err != nil {
 		return err
 	}
 	last, first := v.Last, v.Rows == 0
 	if i > 0 {
-		last, first = rows[i-1].Prefix, false
+		last, first = rows.Prefix(i-1), false
 	}
 	switch {
 	case first || r.Prefix > last:
 		return nil
 	case r.Prefix < last || i == 0:
 		return fmt.Errorf("prefix %q behind %q: not sorted", r.Prefix, last)
-	case i >= maxTimes && rows[i-maxTimes].Prefix == r.Prefix:
+	case i >= maxTimes && rows.Prefix(i-maxTimes) == r.Prefix:
 		return fmt.Errorf("prefix %q: more than %d rows", r.Prefix, maxTimes)
 	}
-	return r.follows(&rows[i-1])
+	return r.follows(new(rows.Row(i - 1)))
 }
 
 // follows verifies that a row may stand behind another one of its prefix: they are

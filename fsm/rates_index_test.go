@@ -38,7 +38,7 @@ func TestPricesWithAndWithoutIndex(t *testing.T) {
 		}
 	}
 	for i := range 8 {
-		do(&fsm.ImportRates{Table: "std", Version: 2, Chunk: uint32(i), Rows: rows[1000*i:][:1000]})
+		do(&fsm.ImportRates{Table: "std", Version: 2, Chunk: uint32(i), Rows: fsm.PackRates(rows[1000*i:][:1000])})
 	}
 	do(&fsm.ActivateRates{Table: "std", Version: 2, Rows: 8000})
 	for range 500 {
@@ -79,7 +79,7 @@ func TestQuotesAgainstLookup(t *testing.T) {
 			rows = append(rows, both[random.IntN(2):1+random.IntN(2)]...)
 		}
 		version++
-		do(&fsm.ImportRates{Table: table, Version: version, Rows: rows})
+		do(&fsm.ImportRates{Table: table, Version: version, Rows: fsm.PackRates(rows)})
 		do(&fsm.ActivateRates{Table: table, Version: version, Rows: uint32(len(rows))})
 	}
 	buyBy := func(vendor, table string) {

@@ -31,25 +31,35 @@ func (t textRef) in(texts string) string { return texts[t>>8:][:uint8(t)] }
 
 // PackRates packs some thousand rows, whose texts have at most 255 bytes.
 func PackRates(rows []RateRow) PackedRates {
-	var texts strings.Builder
-	add := func(text string, before textRef) textRef {
-		if before.in(texts.String()) == text { // neighbours mostly share their area
-			return before
-		}
-		at := texts.Len()
-		texts.WriteString(text)
-		return textRef(at<<8 | len(text))
-	}
-	packed, last := make([]packedRate, len(rows)), packedRate{}
+	var k ratePacker
+	packed := make([]packedRate, len(rows))
 	for i := range rows {
-		r := &rows[i]
-		last = packedRate{
-			r.Price, r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until,
-			add(r.Prefix, last.prefix), add(r.Area, last.area), add(r.Period, last.period),
-		}
-		packed[i] = last
+		packed[i] = k.pack(&rows[i])
 	}
-	return PackedRates{texts.String(), packed}
+	return PackedRates{k.texts.String(), packed}
+}
+
+// ratePacker collects the texts of rows.
+type ratePacker struct {
+	texts strings.Builder
+	last  packedRate
+}
+
+func (k *ratePacker) pack(r *RateRow) packedRate {
+	k.last = packedRate{
+		r.Price, r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until,
+		k.add(r.Prefix, k.last.prefix), k.add(r.Area, k.last.area), k.add(r.Period, k.last.period),
+	}
+	return k.last
+}
+
+func (k *ratePacker) add(text string, before textRef) textRef {
+	if before.in(k.texts.String()) == text { // neighbours mostly share their area
+		return before
+	}
+	at := k.texts.Len()
+	k.texts.WriteString(text)
+	return textRef(at<<8 | len(text))
 }
 
 // Len returns the number of rows.
@@ -60,15 +70,6 @@ func (p *PackedRates) Prefix(i int) string { return p.rows[i].prefix.in(p.texts)
 
 // Row returns a row.
 func (p *PackedRates) Row(i int) RateRow { return p.rows[i].unpack(p.texts) }
-
-// Unpack returns all rows.
-func (p *PackedRates) Unpack() []RateRow {
-	rows := make([]RateRow, p.Len())
-	for i := range rows {
-		rows[i] = p.Row(i)
-	}
-	return rows
-}
 
 // Equal reports whether both have the same rows.
 func (p PackedRates) Equal(o PackedRates) bool {
@@ -112,13 +113,17 @@ func seek(chunks []PackedRates, prefix string) (chunk, row int) {
 }
 
 func (p *PackedRates) fields(c *wire.Codec) {
+	var row RateRow
 	if c.Decoding() {
-		var rows []RateRow
-		wire.Slice(c, &rows, maxRows, each)
-		*p = PackRates(rows)
+		var k ratePacker
+		wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
+			row = RateRow{}
+			row.fields(c)
+			*r = k.pack(&row)
+		})
+		p.texts = k.texts.String()
 		return
 	}
-	var row RateRow
 	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
 		row = r.unpack(p.texts)
 		row.fields(c)

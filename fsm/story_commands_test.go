@@ -105,7 +105,7 @@ var commands = map[string]func(*story, words) fsm.Body{
 		}}
 	},
 	"import": func(p *story, w words) fsm.Body {
-		return &fsm.ImportRates{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Rows: p.rows(w)}
+		return &fsm.ImportRates{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Rows: fsm.PackRates(p.rows(w))}
 	},
 	"activate": func(p *story, w words) fsm.Body {
 		return &fsm.ActivateRates{

@@ -143,9 +143,9 @@ func (l *lab) objects(carrier netip.AddrPort) {
 	l.t.Helper()
 	for table, p := range map[string]string{"sell": "0.06", "buy": "0.03"} {
 		l.do(0, &fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}})
-		l.do(1, &fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{
+		l.do(1, &fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{
 			{Prefix: "86", Price: price(l.t, p), First: 1, Next: 1},
-		}})
+		})})
 		l.do(2, &fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	l.do(0, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})

@@ -98,7 +98,7 @@ func (d *day) merchant(ctx context.Context) {
 	for v := uint64(2); ctx.Err() == nil; v++ {
 		t := chaos.Tariff{Table: "sell", Version: v, Price: billing.Price(60_000_000 + 60_000*v)}
 		rows := []fsm.RateRow{{Prefix: "86", Price: t.Price, First: 1, Next: 1}}
-		d.insist(int(v), fmt.Sprintf("rates-%d", v), &fsm.ImportRates{Table: t.Table, Version: v, Rows: rows})
+		d.insist(int(v), fmt.Sprintf("rates-%d", v), &fsm.ImportRates{Table: t.Table, Version: v, Rows: fsm.PackRates(rows)})
 		t.Asked, t.Done = d.insist(int(v), fmt.Sprintf("activate-%d", v), &fsm.ActivateRates{Table: t.Table, Version: v, Rows: 1})
 		d.recorder.Tariff(t)
 		time.Sleep(2 * time.Second)

@@ -42,7 +42,7 @@ func newMarket(t *testing.T, seed uint64) *market {
 // party creates an account with one price for all numbers, and returns an address for it.
 func (m *market) party(id string, kind fsm.AccountType, price billing.Price) netip.Addr {
 	m.do(&fsm.Put{Record: &fsm.RateTable{ID: id, Currency: "USD"}})
-	m.do(&fsm.ImportRates{Table: id, Version: 1, Rows: []fsm.RateRow{{Prefix: "8", Price: price, First: 1, Next: 1}}})
+	m.do(&fsm.ImportRates{Table: id, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "8", Price: price, First: 1, Next: 1}})})
 	m.do(&fsm.ActivateRates{Table: id, Version: 1, Rows: 1})
 	m.recorder.Tariff(chaos.Tariff{Table: id, Version: 1, Price: price, Done: time.Since(m.start)})
 	m.do(&fsm.Put{Record: &fsm.Account{ID: id, Type: kind, Currency: "USD", RateTable: id}})

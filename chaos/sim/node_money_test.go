@@ -17,7 +17,7 @@ func (x *exchange) client(a fsm.Account, perSecond, funds billing.Amount) {
 	a.Type, a.Currency, a.RateTable = fsm.Client, "USD", a.ID
 	price := billing.Price(perSecond) * 60 * 1000
 	x.do(&fsm.Put{Record: &fsm.RateTable{ID: a.ID, Currency: "USD"}})
-	x.do(&fsm.ImportRates{Table: a.ID, Version: 1, Rows: []fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}}})
+	x.do(&fsm.ImportRates{Table: a.ID, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
 	x.do(&fsm.ActivateRates{Table: a.ID, Version: 1, Rows: 1})
 	x.recorder.Tariff(chaos.Tariff{Table: a.ID, Version: 1, Price: price, Done: time.Since(x.start)})
 	x.do(&fsm.Put{Record: &a})

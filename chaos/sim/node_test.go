@@ -241,7 +241,7 @@ func (x *exchange) provision(funds billing.Amount) {
 	x.t.Helper()
 	for table, price := range map[string]billing.Price{"sell": 60_000_000, "buy": 30_000_000} {
 		x.do(&fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}})
-		x.do(&fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}}})
+		x.do(&fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
 		x.do(&fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	x.recorder.Tariff(chaos.Tariff{Table: "sell", Version: 1, Price: 60_000_000, Done: time.Since(x.start)})

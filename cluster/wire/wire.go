@@ -167,7 +167,10 @@ func (c *Codec) Uint(v *uint64) {
 		}
 		return
 	}
-	if u, n, err := uvarint(c.buf[c.pos:]); err != nil {
+	if c.pos < len(c.buf) && c.buf[c.pos] < oneByte {
+		*v = uint64(c.buf[c.pos])
+		c.pos++
+	} else if u, n, err := uvarint(c.buf[c.pos:]); err != nil {
 		c.Fail("integer: %w", err)
 	} else {
 		c.pos += n

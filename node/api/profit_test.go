@@ -24,7 +24,7 @@ func (w *world) resale() client.ExternalCall {
 		price := map[string]billing.Price{"north": 300e6, "bakery": 600e6, "eurotel": 200e6}[a.ID]
 		a.RateTable, a.AllowDebt = a.ID, true
 		w.must(&fsm.Put{Record: &fsm.RateTable{ID: a.ID, Currency: a.Currency, Agent: a.Agent}})
-		w.must(&fsm.ImportRates{Table: a.ID, Version: 1, Rows: []fsm.RateRow{{Prefix: "49", Area: "Germany", Price: price, First: 1, Next: 1}}})
+		w.must(&fsm.ImportRates{Table: a.ID, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "49", Area: "Germany", Price: price, First: 1, Next: 1}})})
 		w.must(&fsm.ActivateRates{Table: a.ID, Version: 1, Rows: 1})
 		w.must(&fsm.Put{Record: &a})
 	}

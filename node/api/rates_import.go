@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// chunkEvery spreads the chunks of a million rows over eight seconds, so that they leave the log
+	// chunkEvery spreads the chunks of a million rows over ten seconds, so that they leave the log
 	// and the processors to calls.
-	chunkEvery = 8 * time.Millisecond
+	chunkEvery = 10 * time.Millisecond
 	// maxImport bounds a file: about two million rows; they are in memory while they are read.
 	maxImport = 128 << 20
 	// fewCodes may always lose their price; of more, a fifth only when that was asked for.
@@ -260,7 +260,7 @@ func (s *server) importVersion(ctx context.Context, in *importRates, last *fsm.A
 	pace := time.NewTicker(chunkEvery)
 	defer pace.Stop()
 	for i := 0; i < len(rows) && !done; i++ {
-		chunk := &fsm.ImportRates{Table: in.ID, Version: last.Version, Chunk: uint32(i), Rows: rows[i].Unpack()}
+		chunk := &fsm.ImportRates{Table: in.ID, Version: last.Version, Chunk: uint32(i), Rows: rows[i]}
 		key := "" // a thousand keys would push out those of the token's payments
 		if i == 0 {
 			key = in.Key + "/0"

@@ -215,9 +215,9 @@ func (l *ledger) setUp(t testing.TB, funds string, source string, gateways map[s
 	l.must(t, &fsm.Put{Record: &fsm.RateTable{ID: "retail", Currency: "EUR"}})
 	l.must(t, &fsm.Put{Record: &fsm.RateTable{ID: "cost", Currency: "EUR"}})
 	for table, price := range map[string]string{"retail": "0.60", "cost": "0.30"} {
-		l.must(t, &fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{
+		l.must(t, &fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{
 			{Prefix: "44", Area: "UK", Price: price4(t, price), First: 1, Next: 1},
-		}})
+		})})
 		l.must(t, &fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	l.must(t, &fsm.Put{Record: &fsm.Account{ID: "c1", Type: fsm.Client, Currency: "EUR", RateTable: "retail"}})

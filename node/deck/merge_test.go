@@ -75,7 +75,9 @@ func TestMerge(t *testing.T) {
 			chunks, out, _ := Merge(slices.Values(rowsOf(old)), read(t, tt.deck), tt.mode, fsm.InstantOf(testNow()))
 			var rows []fsm.RateRow
 			for _, chunk := range chunks {
-				rows = append(rows, chunk.Unpack()...)
+				for i := range chunk.Len() {
+					rows = append(rows, chunk.Row(i))
+				}
 			}
 			var got []string
 			for _, r := range rows {

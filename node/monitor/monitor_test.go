@@ -159,7 +159,7 @@ func (w *world) had(by stats.Dimension, name string, c stats.Totals) {
 // business makes the customer acme, and the carrier telco with some gateways.
 func (w *world) business(gateways int) {
 	w.do(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
-	w.do(&fsm.ImportRates{Table: "std", Version: 1, Rows: []fsm.RateRow{{Prefix: "49", Price: 1000, First: 1, Next: 1}}})
+	w.do(&fsm.ImportRates{Table: "std", Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "49", Price: 1000, First: 1, Next: 1}})})
 	w.do(&fsm.ActivateRates{Table: "std", Version: 1, Rows: 1})
 	w.do(&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", RateTable: "std"}})
 	w.do(&fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD", RateTable: "std"}})

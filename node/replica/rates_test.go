@@ -36,10 +36,10 @@ func TestRatesOfManyChunks(t *testing.T) {
 		replicatest.Apply(t, r, 2, &fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
 		r.Changes.Take()
 		for i := range uint32(30) {
-			replicatest.Apply(t, r, uint64(3+i), &fsm.ImportRates{Table: "std", Version: 1, Chunk: i, Rows: []fsm.RateRow{{Prefix: fmt.Sprintf("86%02d", i), First: 1, Next: 1}}})
+			replicatest.Apply(t, r, uint64(3+i), &fsm.ImportRates{Table: "std", Version: 1, Chunk: i, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: fmt.Sprintf("86%02d", i), First: 1, Next: 1}})})
 		}
 		replicatest.Apply(t, r, 33, &fsm.ActivateRates{Table: "std", Version: 1, Rows: 30})
-		replicatest.Apply(t, r, 34, &fsm.ImportRates{Table: "std", Version: 2, Rows: []fsm.RateRow{{Prefix: "1"}}})
+		replicatest.Apply(t, r, 34, &fsm.ImportRates{Table: "std", Version: 2, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "1"}})})
 		events, _ := r.Changes.Take()
 		for _, e := range events {
 			r.WantRates(e.ID, e.Version)

@@ -135,7 +135,7 @@ func (a *archive) provision(accounts int) {
 	a.apply(0, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	for table, price := range map[string]billing.Price{"old-sell": 60_000_000, "old-buy": 30_000_000} {
 		a.apply(0, &fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}},
-			&fsm.ImportRates{Table: table, Version: 1, Rows: []fsm.RateRow{{Prefix: "7", Price: price, First: 1, Next: 1}}},
+			&fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "7", Price: price, First: 1, Next: 1}})},
 			&fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	a.apply(0, &fsm.Put{Record: &fsm.Account{ID: "old-carrier", Type: fsm.Vendor, Currency: "USD", RateTable: "old-buy"}},

@@ -118,7 +118,7 @@ func (w *week) prices(a *fsm.Account, level int, increment uint16) {
 	}
 	slices.SortFunc(rows, func(a, b fsm.RateRow) int { return cmp.Compare(a.Prefix, b.Prefix) })
 	w.put(&fsm.RateTable{ID: a.ID, Currency: a.Currency})
-	w.must(&fsm.ImportRates{Table: a.ID, Version: 1, Rows: rows}, &fsm.ActivateRates{Table: a.ID, Version: 1, Rows: uint32(len(rows))})
+	w.must(&fsm.ImportRates{Table: a.ID, Version: 1, Rows: fsm.PackRates(rows)}, &fsm.ActivateRates{Table: a.ID, Version: 1, Rows: uint32(len(rows))})
 }
 
 func (w *week) call() {

@@ -100,7 +100,7 @@ func priceList(table string, percent billing.Price) []fsm.Body {
 	}
 	return []fsm.Body{
 		&fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}},
-		&fsm.ImportRates{Table: table, Version: 1, Rows: rows},
+		&fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates(rows)},
 		&fsm.ActivateRates{Table: table, Version: 1, Rows: uint32(len(rows))},
 	}
 }
