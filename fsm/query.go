@@ -165,6 +165,21 @@ func (s *State) Tokens(after string, limit int) []Token { return list(s.tokens, 
 // Member returns a node.
 func (s *State) Member(id NodeID) (Member, bool) { return one(s.members, id) }
 
+// InCharge returns the node that does what is done once for the cluster, such as alarms and
+// scheduled mail, or "". That is the leader; a witness has no keys and no records, so while one
+// leads it is the first full node that is up.
+func (s *State) InCharge(leader NodeID) NodeID {
+	if m := s.members.get(leader); m == nil || !m.Witness {
+		return leader
+	}
+	for _, m := range s.Members() {
+		if m.Up && !m.Witness {
+			return m.Node
+		}
+	}
+	return ""
+}
+
 // Members returns all nodes that ever were up, by name.
 func (s *State) Members() []Member { return s.members.page(nil, maxMembers, nil) }
 

@@ -368,7 +368,7 @@ func (n *Node) Run(ctx context.Context) error {
 func (n *Node) mailer() *mailing.Sender {
 	return &mailing.Sender{
 		Reports: report.Maker{State: n, Stats: n.stats}, Proposer: n.proposer, Channels: n.channels, Alarms: n.alarms, Log: n.log,
-		Leads: func() bool { return n.cluster.Status().Leader == string(n.id) },
+		InCharge: func() bool { return n.replica.InCharge(n.cluster.Status()) },
 	}
 }
 

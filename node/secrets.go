@@ -40,7 +40,7 @@ const resealEvery = 10 * time.Second
 
 // reseal has the state sealed with the newest key, once it is another one.
 func (n *Node) reseal(ctx context.Context) {
-	if len(n.keys()) < 2 || !n.Serving() || n.cluster.Status().Leader != string(n.id) {
+	if len(n.keys()) < 2 || !n.Serving() || !n.replica.InCharge(n.cluster.Status()) {
 		return
 	}
 	for stale := n.staleSecrets(fsm.MaxResealed); len(stale) > 0 && ctx.Err() == nil; stale = n.staleSecrets(fsm.MaxResealed) {

@@ -69,9 +69,9 @@ func Horizon(s *fsm.State) cdr.Horizon {
 	return h
 }
 
-// forget proposes, on the leader, that days are forgotten which nobody needs.
+// forget proposes, on the node in charge, that days are forgotten which nobody needs.
 func (k *Keeper) forget(ctx context.Context) {
-	if k.Witness || k.Cluster.Status().Leader != string(k.Node) {
+	if k.Witness || !k.State.InCharge(k.Cluster.Status()) {
 		return
 	}
 	var before, oldest int32

@@ -1,5 +1,5 @@
 // Package monitor watches the cluster by its alarm rules and sends the messages about alarms.
-// On the leader it collects what all nodes' checks have found (package alarm), measures what the
+// On the node in charge it collects what all nodes' checks have found (package alarm), measures what the
 // rules name, and reports the symptoms that differ from those in the state.
 //
 // It never opens or closes an alarm, which Apply does, and it remembers nothing that the next
@@ -108,7 +108,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 func (m *Monitor) inCharge(st *cluster.Status) (yes bool) {
 	m.cfg.Node.View(func(s *fsm.State) {
 		self, _ := s.Member(fsm.NodeID(st.ID))
-		yes = st.Leader == st.ID && self.Up && !self.Witness && s.Level() >= fsm.LevelOf(&fsm.ReportSymptoms{})
+		yes = s.InCharge(fsm.NodeID(st.Leader)) == self.Node && self.Up && s.Level() >= fsm.LevelOf(&fsm.ReportSymptoms{})
 	})
 	return yes
 }

@@ -262,6 +262,20 @@ func TestQuietClusterCommitsNothing(t *testing.T) {
 	})
 }
 
+func TestWhileAWitnessLeads(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.do(&fsm.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level})
+		w.do(&fsm.NodeUp{Node: "arbiter", Incarnation: 1, Level: fsm.Level, Witness: true})
+		w.had(stats.Gateway, "x", stats.Totals{stats.Attempts: 100, stats.Declined: 100})
+		for want, leader := range []string{"n2", "arbiter"} {
+			w.with(func() { w.status.Leader = leader })
+			if w.after(15 * time.Minute); len(w.messages()) != want {
+				t.Errorf("%s leads, and n1 has sent %v", leader, w.messages())
+			}
+		}
+	})
+}
+
 func TestHysteresisAcrossLeaders(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		answers := func(n int64) {

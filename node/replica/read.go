@@ -3,6 +3,7 @@ package replica
 import (
 	"net/netip"
 
+	"tandem/cluster"
 	"tandem/fsm"
 )
 
@@ -31,4 +32,10 @@ func Prefix(p fsm.Prefix) netip.Prefix {
 // AddrPort converts an address of the state.
 func AddrPort(a fsm.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16(a.IP).Unmap(), a.Port)
+}
+
+// InCharge reports whether a node is the one that [fsm.State.InCharge] names.
+func (r *Replica) InCharge(st cluster.Status) (yes bool) {
+	r.View(func(s *fsm.State) { yes = s.InCharge(fsm.NodeID(st.Leader)) == fsm.NodeID(st.ID) })
+	return yes
 }

@@ -49,7 +49,7 @@ type Sender struct {
 	Reports  report.Maker
 	Proposer Proposer
 	Channels channel.Opener
-	Leads    func() bool
+	InCharge func() bool
 	Alarms   *alarm.List
 	Log      *slog.Logger
 }
@@ -63,7 +63,7 @@ func (s *Sender) SendDue(ctx context.Context) {
 		s.Reports.State.View(func(st *fsm.State) { schedules = st.ReportSchedules() })
 		s.raiseAlarms(schedules)
 		for i := range schedules {
-			if s.Leads() && s.advance(ctx, &schedules[i]) {
+			if s.InCharge() && s.advance(ctx, &schedules[i]) {
 				progress = true
 			}
 		}

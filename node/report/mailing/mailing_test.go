@@ -39,7 +39,7 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(w.server.Close)
 	w.Sender = Sender{
 		Reports: report.Maker{State: w, Stats: stats.New(rows, nil)}, Proposer: w,
-		Leads: func() bool { return true }, Alarms: alarm.New("n1", log), Log: log,
+		InCharge: func() bool { return true }, Alarms: alarm.New("n1", log), Log: log,
 	}
 	w.at("2026-12-22 12:00")
 	w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
