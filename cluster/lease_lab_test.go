@@ -83,12 +83,11 @@ func (l *ledger) peers() ([]cluster.LeaseMember, uint64) {
 	return slices.Clone(l.roster.set), l.roster.version
 }
 
-// up says whether an incarnation is in force.
-func (l *ledger) up(id string, incarnation uint64) bool {
+// standing says whether an incarnation has been announced, and whether it is still in force.
+func (l *ledger) standing(id string, incarnation uint64) (announced, up bool) {
 	set, _ := l.peers()
-	return slices.ContainsFunc(set, func(m cluster.LeaseMember) bool {
-		return m.ID == id && m.Incarnation == incarnation && m.Up
-	})
+	i := slices.IndexFunc(set, func(m cluster.LeaseMember) bool { return m.ID == id && m.Incarnation == incarnation })
+	return i >= 0, i >= 0 && set[i].Up
 }
 
 // leaseLab is a lab whose nodes announce themselves, declare each other dead and
@@ -158,13 +157,13 @@ func (l *leaseLab) begin(n *labNode) {
 				continue // frozen
 			}
 			k := c.Incarnation()
-			switch {
-			case m.up(n.id, k):
+			switch announced, up := m.standing(n.id, k); {
+			case up:
 				if known != k {
 					known = k
 					c.Announced()
 				}
-			case known == k, n.fenced(): // declared dead
+			case announced, n.fenced(): // declared dead, perhaps before it has seen itself up
 				if _, err := c.Renew(); err != nil {
 					l.t.Error(err)
 				}
@@ -250,6 +249,10 @@ func (l *leaseLab) await(what string, most time.Duration, is func() bool) {
 			return
 		}
 		time.Sleep(5 * time.Millisecond)
+	}
+	for _, n := range l.live() {
+		members, _ := n.m.peers()
+		l.t.Logf("%s: incarnation %d, lease %t, members %v, %+v", n.id, n.c.Incarnation(), n.c.Lease(), members, n.c.Status())
 	}
 	l.t.Fatalf("after %v it is not so that %s", most, what)
 }
