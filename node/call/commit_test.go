@@ -205,12 +205,15 @@ func TestAnswerWithoutLeader(t *testing.T) {
 		settle()
 		w.ledger.setDeaf(true)
 		w.one.says(200, true)
-		settle()
-		w.one.sendBye()
 		pause(time.Second)
+		w.one.sendBye()
+		pause(2 * time.Second)
 		w.ledger.setDeaf(false)
 		settle()
 		w.caller.want(100, 200)
+		if d := w.ledger.lastCDR(t).Duration.Round(time.Second); d != time.Second {
+			t.Errorf("charged for %s, want the second between the callee's 200 and its BYE", d)
+		}
 		if w.caller.count(sip.BYE) != 1 || w.one.byeStatus() != 200 {
 			t.Errorf("caller got %d BYEs, callee's BYE %d", w.caller.count(sip.BYE), w.one.byeStatus())
 		}

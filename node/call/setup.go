@@ -42,7 +42,7 @@ type setup struct {
 	arrived    time.Time
 	warning    string        // why the INVITE cannot be used (RFC 3261 section 20.43)
 	answer     *sip.Response // our 200
-	earlyBye   *request      // a BYE that came while AnswerCall was under way
+	earlyBye   *deferredBye  // a BYE that came while AnswerCall was under way
 	earlyEnd   fsm.EndReason // a decision that came then
 
 	startBy  deadline // StartCall takes too long

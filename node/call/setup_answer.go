@@ -63,7 +63,7 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	}
 	s.phase = answering
 	s.media.closeRefused()
-	s.answerBy.set(now.Add(s.kit.cfg.CommitWait))
+	s.answerBy.set(now.Add(s.answerPatience()))
 	s.proposeAnswer(now, t)
 }
 
@@ -96,7 +96,17 @@ func (s *setup) proposeAnswer(now time.Time, t *attempt) {
 	}
 	body.DialogA, body.DialogB, body.Media = s.journal.record(t)
 	s.journal.dropQueued(fsm.KindProgress)
-	s.journal.commit(now, cluster.PriorityUrgent, body)
+	s.journal.propose(cluster.PriorityUrgent, body, now, now.Add(s.answerPatience()))
+}
+
+// answerPatience is how long an answer may wait for its commit. That of a call which we have placed
+// may complete a transfer and release the former party, even after we have given up. So it waits
+// for as long as the callee does.
+func (s *setup) answerPatience() time.Duration {
+	if s.legs[media.A].vacant() {
+		return ackTime
+	}
+	return s.kit.cfg.CommitWait
 }
 
 // answered takes the outcome of AnswerCall.
@@ -105,7 +115,7 @@ func (s *setup) answered(now time.Time, ev committed) {
 		return // given up before
 	}
 	switch {
-	case ev.err != nil:
+	case ev.err != nil, ev.result.Code == fsm.StaleCommand && s.legs[media.A].vacant(): // past its deadline
 		s.answerTimedOut(now)
 		return
 	case ev.result.Code == fsm.StaleEpoch:
@@ -126,7 +136,7 @@ func (s *setup) answered(now time.Time, ev committed) {
 	s.connect(now)
 	switch {
 	case s.earlyBye != nil:
-		s.teardown.hungUp(now, *s.earlyBye)
+		s.teardown.hungUp(now, s.earlyBye.bye, s.earlyBye.at)
 	case s.earlyEnd != 0:
 		s.teardown.decide(now, s.earlyEnd)
 	}

@@ -243,13 +243,13 @@ func (td *teardown) bye(now time.Time, ev request) {
 	case hunting: // the caller ends an early dialog (RFC 3261 section 15)
 		td.setup.callerCanceled(now, canceled{cancel: ev.req})
 	case answering: // first things first: the answer is being committed
-		td.setup.earlyBye = &ev
+		td.setup.earlyBye = &deferredBye{ev, now}
 	case talking:
-		td.hungUp(now, ev)
+		td.hungUp(now, ev, now)
 	case ending:
 		if td.end.How == fsm.EndDecision && td.legs[media.A].open && !td.outboxed {
 			// The fact needs no epoch and is final: it takes the decision's place.
-			td.hungUp(now, ev)
+			td.hungUp(now, ev, now)
 		}
 	}
 }
@@ -257,19 +257,20 @@ func (td *teardown) bye(now time.Time, ev request) {
 // hungUp ends an answered call by the BYE of one leg. That of the callee waits until the
 // caller has shown that it is there: otherwise the owner of a dear number could forge an
 // INVITE, answer it, and hang up before the ACK is missed.
-func (td *teardown) hungUp(now time.Time, ev request) {
+func (td *teardown) hungUp(now time.Time, ev request, since time.Time) {
 	switch {
 	case ev.leg == media.B && td.end != nil && td.end.Reason == fsm.EndUnacknowledged:
 	case ev.leg == media.B && td.phase == talking && td.setup.mayBeForged():
 		td.setup.releaseAnswer(now)
-		td.deferred = &deferredBye{ev, now}
+		td.deferred = &deferredBye{ev, since}
 	default:
 		td.journal.dropQueued(fsm.KindEndCall)
-		td.endByBye(now, ev, now)
+		td.endByBye(now, ev, since)
 	}
 }
 
-// deferredBye is a BYE of the callee that waits for the caller's ACK.
+// deferredBye is a BYE that waits for the commit of the answer or for the caller's ACK. The call
+// is charged until it came.
 type deferredBye struct {
 	bye request
 	at  time.Time
