@@ -19,13 +19,16 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/node/api/client"
 )
 
 const (
-	// maxKept is for each topic, so that a flood of calls does not push out a payment: 7 MB each.
+	// maxKept is for each topic, so that a flood of calls does not push out a payment: 5 MB each.
 	maxKept = 32_768
+	// pageSize is the most bytes of encoded notices that share an allocation.
+	pageSize = 32 << 10
 	// maxRead is about how many events of a topic one Read returns; an entry is never split.
 	maxRead = 250
 )
@@ -62,17 +65,34 @@ type Feed struct {
 	mu     sync.RWMutex // guards the fields below
 	end    Position
 	topics map[string]*ring
+	coder  *wire.Codec
 }
 
+// event keeps its notice encoded. As strings, those of a busy node were half of all that the
+// garbage collector had to mark.
 type event struct {
-	id Position
-	at fsm.Time
-	fsm.Notice
+	id     Position
+	at     fsm.Time
+	notice []byte // never changed
+}
+
+func noticeFields(c *wire.Codec, n *fsm.Notice) {
+	wire.Text(c, &n.Type, math.MaxInt32)
+	for _, text := range [...]*string{&n.Account, &n.Subject, &n.Reason, &n.Caller, &n.Callee, &n.Ingress, &n.Egress, &n.Currency} {
+		c.String(text, math.MaxInt32)
+	}
+	c.Fixed(n.Call[:])
+	c.Uint(&n.CDR)
+	wire.Int(c, &n.Duration)
+	wire.Int(c, &n.Amount)
+	wire.Int(c, &n.Balance)
+	c.Uint(&n.Alarm)
+	c.U8((*uint8)(&n.Severity))
 }
 
 // New returns the empty feed of a generation of the cluster.
 func New(generation uint32) *Feed {
-	f := &Feed{end: Position{Generation: generation}, topics: map[string]*ring{}}
+	f := &Feed{end: Position{Generation: generation}, topics: map[string]*ring{}, coder: wire.Encoder(nil)}
 	f.Reset(0)
 	return f
 }
@@ -93,7 +113,10 @@ func (f *Feed) Publish(index uint64, at fsm.Time, notices []fsm.Notice) {
 	defer f.mu.Unlock()
 	f.end.Index = index
 	for i := range notices {
-		f.topics[notices[i].Type.Topic()].add(event{Position{f.end.Generation, index, uint32(i + 1)}, at, notices[i]})
+		f.coder.Reset(f.coder.Buffer()[:0])
+		noticeFields(f.coder, &notices[i])
+		r := f.topics[notices[i].Type.Topic()]
+		r.add(event{Position{f.end.Generation, index, uint32(i + 1)}, at, r.keep(f.coder.Buffer())})
 	}
 }
 
@@ -118,9 +141,10 @@ func (f *Feed) Read(after Position, filter Filter) (out []client.Event, next Pos
 		out = append(out, client.Event{ID: after.String(), Type: client.EventGap})
 	}
 	slices.SortFunc(found, func(a, b event) int { return a.id.compare(b.id) })
-	for i := range found {
-		if selects(filter.Accounts, found[i].Account) {
-			out = append(out, found[i].show())
+	for _, e := range found {
+		var n fsm.Notice
+		if noticeFields(wire.Decoder(e.notice), &n); selects(filter.Accounts, n.Account) {
+			out = append(out, e.show(n))
 		}
 	}
 	return out, next
@@ -152,22 +176,22 @@ func (f *Feed) copyAfter(after Position, topics []string) (found []event, next P
 	return found, next, gap
 }
 
-func (e *event) show() client.Event {
+func (e *event) show(n fsm.Notice) client.Event {
 	out := client.Event{
-		ID: e.id.String(), Type: string(e.Type), At: client.Time{Time: e.at.Std()}, Account: e.Account, Subject: e.Subject, Reason: e.Reason,
-		Caller: e.Caller, Callee: e.Callee, Ingress: e.Ingress, Egress: e.Egress, CDR: e.CDR, Duration: client.Seconds(e.Duration), Currency: e.Currency,
+		ID: e.id.String(), Type: string(n.Type), At: client.Time{Time: e.at.Std()}, Account: n.Account, Subject: n.Subject, Reason: n.Reason,
+		Caller: n.Caller, Callee: n.Callee, Ingress: n.Ingress, Egress: n.Egress, CDR: n.CDR, Duration: client.Seconds(n.Duration), Currency: n.Currency,
 	}
-	if e.Call != (fsm.CallID{}) {
-		out.Call = hex.EncodeToString(e.Call[:])
+	if n.Call != (fsm.CallID{}) {
+		out.Call = hex.EncodeToString(n.Call[:])
 	}
-	if e.Alarm != 0 {
-		out.Alarm, out.Severity = e.Alarm, e.Severity.String()
+	if n.Alarm != 0 {
+		out.Alarm, out.Severity = n.Alarm, n.Severity.String()
 	}
-	if e.Currency != "" {
-		out.Amount = &e.Amount
+	if n.Currency != "" {
+		out.Amount = &n.Amount
 	}
-	if e.Type == fsm.NoticeBalance || e.Type == fsm.NoticeCharge {
-		out.Balance = &e.Balance
+	if n.Type == fsm.NoticeBalance || n.Type == fsm.NoticeCharge {
+		out.Balance = &n.Balance
 	}
 	return out
 }
@@ -177,6 +201,16 @@ type ring struct {
 	events  []event
 	oldest  int
 	dropped Position // events up to here are unknown
+	page    []byte   // holds the newest notices
+}
+
+// keep returns a copy of an encoded notice. A page is freed with the last of its events.
+func (r *ring) keep(notice []byte) []byte {
+	if cap(r.page)-len(r.page) < len(notice) {
+		r.page = make([]byte, 0, max(min(2*cap(r.page), pageSize), len(notice)))
+	}
+	r.page = append(r.page, notice...)
+	return r.page[len(r.page)-len(notice):]
 }
 
 func (r *ring) add(e event) {

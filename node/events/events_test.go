@@ -3,7 +3,9 @@ package events
 import (
 	"slices"
 	"testing"
+	"testing/quick"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
 )
 
@@ -70,5 +72,19 @@ func TestFloodOfOneTopic(t *testing.T) {
 	}
 	if got := readAll(f, begin, Filter{}); len(got) != maxKept+2 || !slices.Equal(got[:3], []string{"gap", "1-1-1", "1-12-1"}) {
 		t.Errorf("%d events, first %v", len(got), got[:3])
+	}
+}
+
+// A field that is added to notices must not be forgotten here.
+func TestNoticeIsKeptWhole(t *testing.T) {
+	same := func(n fsm.Notice) bool {
+		var back fsm.Notice
+		c := wire.Encoder(nil)
+		noticeFields(c, &n)
+		noticeFields(wire.Decoder(c.Buffer()), &back)
+		return back == n
+	}
+	if err := quick.Check(same, nil); err != nil {
+		t.Error(err)
 	}
 }
