@@ -47,7 +47,7 @@ type Peer struct {
 	Applied     uint64
 	LastLog     uint64
 	Snapshot    uint64
-	Lag         uint64        // entries behind this node's commit index
+	Lag         uint64        // entries behind the commit index, as far as this node knows it
 	WallOffset  time.Duration // its wall clock minus ours
 	DiskStalled time.Duration
 	Witness     bool
@@ -70,6 +70,10 @@ func (c *Cluster) Status() Status {
 	for _, m := range c.gossip.all() {
 		s.Members = append(s.Members, Member{ID: m.id, Addr: m.addr, Alive: m.alive, Since: m.since})
 	}
+	commit := s.Commit
+	if rep, ok := c.reports.get(info.id); ok {
+		commit = max(commit, rep.Commit) // a follower that lags does not know it from its own
+	}
 	for _, srv := range c.servers() {
 		p := Peer{ID: string(srv.ID), Addr: string(srv.Address), Voter: srv.Suffrage == raft.Voter,
 			Leader: string(srv.ID) == info.id, LastContact: -1}
@@ -84,9 +88,7 @@ func (c *Cluster) Status() Status {
 			p.Commit, p.Applied, p.LastLog, p.Snapshot = s.Commit, s.Applied, s.LastLog, s.Snapshot
 		}
 		p.Since, p.Healthy = c.healthySince(p.ID)
-		if p.LastLog < s.Commit {
-			p.Lag = s.Commit - p.LastLog
-		}
+		p.Lag = commit - min(p.LastLog, commit)
 		s.Peers = append(s.Peers, p)
 	}
 	slices.SortFunc(s.Peers, func(a, b Peer) int { return strings.Compare(a.ID, b.ID) })

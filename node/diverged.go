@@ -40,7 +40,7 @@ func keepIn(dir string) func(name string) (io.WriteCloser, error) {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return nil, fmt.Errorf("directory for copies of the state: %w", err)
 		}
-		name = time.Now().UTC().Format("20060102T150405Z-") + name
+		name = time.Now().UTC().Format("20060102T150405.000000Z-") + name
 		return os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_WRONLY|os.O_EXCL, 0o600)
 	}
 }

@@ -110,7 +110,7 @@ func (a *app) chaosRun(ctx context.Context, name string, o chaosOptions) error {
 		s.Traffic.CPS = o.cps
 	}
 	if o.html == "" {
-		o.html = fmt.Sprintf("chaos-%s-%s.html", s.Name, time.Now().UTC().Format("20060102T1504"))
+		o.html = fmt.Sprintf("chaos-%s-%s.html", s.Name, time.Now().UTC().Format("20060102T150405"))
 	}
 	exe, err := os.Executable()
 	if err != nil {
