@@ -484,7 +484,8 @@ func TestCopiedDataDirectory(t *testing.T) {
 		l.kill(n)
 		l.move(n, "10.0.0.9")
 		l.restart(n) // the others may still see it at its old address
-		time.Sleep(20 * time.Second)
+		// Gossip exchanges all it knows after 10 to 20 s.
+		time.Sleep(25 * time.Second)
 		if p := l.peer(n.id); p == nil || p.Addr != n.cfg.Advertise {
 			t.Errorf("peer %+v, want it at %s", p, n.cfg.Advertise)
 		}
