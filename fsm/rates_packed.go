@@ -29,9 +29,13 @@ type textRef uint32
 
 func (t textRef) in(texts string) string { return texts[t>>8:][:uint8(t)] }
 
+// About so many bytes have the packed texts of a row, and an encoded row.
+const usualTexts, usualRow = 10, 36
+
 // PackRates packs some thousand rows, whose texts have at most 255 bytes.
 func PackRates(rows []RateRow) PackedRates {
 	var k ratePacker
+	k.texts.Grow(len(rows) * usualTexts)
 	packed := make([]packedRate, len(rows))
 	for i := range rows {
 		packed[i] = k.pack(&rows[i])
@@ -117,13 +121,17 @@ func (p *PackedRates) fields(c *wire.Codec) {
 	if c.Decoding() {
 		var k ratePacker
 		wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
-			row = RateRow{}
+			if room := cap(p.rows) * usualTexts; k.texts.Cap() < room {
+				k.texts.Grow(room - k.texts.Len())
+			}
+			row = RateRow{Area: row.Area}
 			row.fields(c)
 			*r = k.pack(&row)
 		})
 		p.texts = k.texts.String()
 		return
 	}
+	c.Grow(p.Len() * usualRow)
 	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
 		row = r.unpack(p.texts)
 		row.fields(c)

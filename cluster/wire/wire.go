@@ -68,6 +68,9 @@ func Encoder(buf []byte) *Codec { return &Codec{buf: buf} }
 // that it decodes refers to b, except by [Codec.Borrow].
 func Decoder(b []byte) *Codec { return &Codec{buf: b, decoding: true} }
 
+// Grow makes room in an encoder for n more bytes.
+func (c *Codec) Grow(n int) { c.buf = slices.Grow(c.buf, n) }
+
 // Reset starts again in the same direction: an encoder appends to b, a decoder
 // consumes it.
 func (c *Codec) Reset(b []byte) { c.buf, c.pos, c.err = b, 0, nil }
@@ -247,7 +250,9 @@ func (c *Codec) String(v *string, limit int) {
 		c.buf = append(c.buf, *v...)
 		return
 	}
-	*v = string(c.take(n))
+	if text := c.take(n); *v != string(text) { // a text that repeats is allocated once
+		*v = string(text)
+	}
 }
 
 // Bytes encodes at most limit bytes behind their length. Nil and empty are the

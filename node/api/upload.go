@@ -24,6 +24,9 @@ const (
 	maxAgentUpload = 8 << 20
 	maxAgentRows   = 200_000 // of one deck
 	maxQueuedFiles = 2       // of one token or account, with the one whose turn it is
+
+	// A file is taken at half a gigabit a second, so that it leaves the line and the processors to calls.
+	uploadStep, uploadEvery = 128 << 10, 2 * time.Millisecond
 )
 
 // turns let a node work on one large file of the staff at a time, and on one of customers, who
@@ -120,13 +123,18 @@ func uploaded(ctx context.Context, limit int64) ([]byte, error) {
 		return nil, tooLarge
 	}
 	file := bytes.NewBuffer(make([]byte, 0, r.ContentLength+bytes.MinRead))
-	switch n, err := file.ReadFrom(io.LimitReader(r.Body, limit+1)); {
-	case err != nil:
-		return nil, badField("body", "", "has not arrived: %v", err)
-	case n > limit:
-		return nil, tooLarge
+	pace := time.NewTicker(uploadEvery)
+	defer pace.Stop()
+	for ; ; <-pace.C {
+		switch n, err := file.ReadFrom(io.LimitReader(r.Body, uploadStep)); {
+		case err != nil:
+			return nil, badField("body", "", "has not arrived: %v", err)
+		case int64(file.Len()) > limit:
+			return nil, tooLarge
+		case n < uploadStep:
+			return file.Bytes(), nil
+		}
 	}
-	return file.Bytes(), nil
 }
 
 // maxRowsFor returns how many codes a deck of the asker may have.

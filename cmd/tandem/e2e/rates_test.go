@@ -137,7 +137,7 @@ func TestLargeDecks(t *testing.T) {
 		if t.Logf("%s in %v", filepath.Base(file), took); full() && took > 20*time.Second {
 			t.Fail()
 		}
-		time.Sleep(length(0, 2*time.Second)) // the nodes build their indexes
+		time.Sleep(length(0, 6*time.Second)) // the nodes build their indexes
 	}
 	marks = append(marks, time.Now())
 	calls := finish()
