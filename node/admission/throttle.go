@@ -10,13 +10,17 @@ const (
 	// is no load, and what makes set-up slow then is none of the callers' doing.
 	MinThrottled = 100
 	// queueTarget is how much longer a call may wait under full load than on an idle cluster.
-	queueTarget = 50 * time.Millisecond
+	queueTarget = 30 * time.Millisecond
+	// queueSlack is how much longer still near the capacity, where the queue of a slow moment
+	// drains by itself and each refusal is lost work. None is left once slackUntil is refused.
+	queueSlack, slackUntil = 40 * time.Millisecond, 0.25
 	// maxBaseDelay bounds what counts as the delay of an idle cluster.
 	maxBaseDelay = 200 * time.Millisecond
 	// minWindow calls may always wait, and maxBurst more as long as the node is not overloaded.
 	minWindow, maxBurst = 8, 50
-	// standingAfter is how long a queue must last to be an overload and not a slow write.
-	standingAfter = time.Second
+	// standingAfter is how long a queue must last to be an overload and not a slow write. The time in
+	// which it shrinks does not count.
+	standingAfter = 150 * time.Millisecond
 	// overAfter is how long an overload must refuse nobody to be over. Near the capacity it comes
 	// and goes, and each new beginning would let a queue build up for standingAfter.
 	overAfter = 5 * time.Second
@@ -25,6 +29,8 @@ const (
 	idleAfter = 3 * time.Second
 	// sampleEvery is how often rates are measured, smoothOver the time that they are averaged over.
 	sampleEvery, smoothOver = 50 * time.Millisecond, 400 * time.Millisecond
+	// shareOver is the time that the refused part is averaged over.
+	shareOver = 2 * time.Second
 )
 
 // Throttle keeps a node from taking more new calls than the cluster can set up. Beyond
@@ -40,7 +46,7 @@ type Throttle struct {
 	rate     float64       // calls served a second
 	demand   float64       // calls offered a second
 	base     time.Duration // of a commit on the idle cluster
-	standing time.Duration // for how long the window has been full while commits were made
+	standing time.Duration // for how long the window has been full while commits were made and the queue did not shrink
 	sparse   time.Duration // for how long few calls have been served
 	burst    float64       // calls taken beyond the window and the usual rate
 	refused  time.Time     // when the last call was
@@ -91,7 +97,8 @@ func (t *Throttle) Share(now time.Time) float64 {
 func (t *Throttle) overloaded(now time.Time) bool { return now.Sub(t.refused) < overAfter }
 
 func (t *Throttle) full(waiting int) bool {
-	return float64(waiting) >= max(minWindow, t.rate*(t.base+queueTarget).Seconds())
+	slack := queueSlack.Seconds() * max(1-t.share/slackUntil, 0)
+	return float64(waiting) >= max(minWindow, t.rate*((t.base+queueTarget).Seconds()+slack))
 }
 
 // sample brings the measurements up to date. Called with mu held.
@@ -104,9 +111,11 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 		t.rate += weight * (served - t.rate)
 	}
 	t.demand += weight * (float64(t.offered)/elapsed.Seconds() - t.demand)
-	t.share += weight * (float64(t.offered-t.admitted)/float64(max(t.offered, 1)) - t.share)
+	t.share += min(float64(elapsed)/float64(shareOver), 1) * (float64(t.offered-t.admitted)/float64(max(t.offered, 1)) - t.share)
 	if d, committing := delay(); committing {
-		t.standing += elapsed
+		if waiting >= t.waiting {
+			t.standing += elapsed
+		}
 		if t.sparse += elapsed; t.rate >= 1.2*MinThrottled {
 			t.sparse = 0
 		}

@@ -71,6 +71,18 @@ func TestThrottleBearsAStall(t *testing.T) {
 	}
 }
 
+// At the capacity, pauses such as those of the garbage collector cost few calls.
+func TestThrottleRidesOutPauses(t *testing.T) {
+	q := &queue{capacity: 550, commit: 2 * time.Millisecond, now: time.Unix(1000, 0)}
+	q.serve(600, 5*time.Second)
+	for i := range 10 {
+		q.stalled = q.now.Add(50 * time.Millisecond)
+		if refused, _, _ := q.serve(500, time.Second); i > 2 && refused > 0.005 {
+			t.Errorf("second %d: %.3f are refused", i, refused)
+		}
+	}
+}
+
 // Commits that are slow with hardly any calls refuse none: it is the disk, or somebody else.
 func TestThrottleRefusesNobodyAtLowRates(t *testing.T) {
 	q := &queue{capacity: 10, commit: time.Second, now: time.Unix(1000, 0)}
@@ -87,7 +99,7 @@ func TestThrottleFollowsAFallingCapacity(t *testing.T) {
 	q := &queue{capacity: 500, commit: 2 * time.Millisecond, now: time.Unix(1000, 0)}
 	q.serve(1000, 5*time.Second)
 	q.capacity = MinThrottled / 2
-	if _, served, delay := q.serve(1000, 10*time.Second); served < 0.95*q.capacity || delay > 4*queueTarget {
+	if _, served, delay := q.serve(1000, 10*time.Second); served < 0.95*q.capacity || delay.Seconds() > minWindow/q.capacity {
 		t.Errorf("%.0f calls a second, delay up to %v", served, delay)
 	}
 }
