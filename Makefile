@@ -168,7 +168,7 @@ office: build ## five phones behind one NAT for ten minutes, two of them without
 
 .PHONY: overload
 overload: build ## half, once, twice and four times CAPACITY=600 calls a second
-	bin/tandem bench --split-cores --held 0 --each 60s --cps $$(($(CAPACITY) / 2)),$(CAPACITY),$$(($(CAPACITY) * 2)),$$(($(CAPACITY) * 4))
+	bin/tandem bench --split-cores --held 0 --each 15s --rounds 4 --cps $$(($(CAPACITY) / 2)),$(CAPACITY),$$(($(CAPACITY) * 2)),$$(($(CAPACITY) * 4))
 
 .PHONY: soak
 soak: build ## SOAK=2h of calls with a fault every 20 s: nothing is lost, nothing piles up

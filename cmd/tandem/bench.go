@@ -23,6 +23,7 @@ func (a *app) benchCommand() *cobra.Command {
 	f := cmd.Flags()
 	cps := f.Float64Slice("cps", []float64{50, 200}, "steps, new calls a second")
 	each := f.Duration("each", 10*time.Second, "length of a step")
+	rounds := f.Int("rounds", 1, "go through the steps of calls so often and add them up, on a machine whose speed drifts")
 	talk := f.Duration("talk", time.Second, "talk time of each call")
 	aliasFlags(cmd, map[string]string{"hold": "talk"}) // hold time, as VOS3000 says
 	rtp := f.Bool("rtp", false, "with voice")
@@ -42,7 +43,8 @@ func (a *app) benchCommand() *cobra.Command {
 		var results []bench.Result
 		p := a.printer()
 		err = bench.Run(cmd.Context(), bench.Config{
-			Exe: exe, Steps: *cps, Each: *each, Talk: *talk, RTP: *rtp, Held: *held, Signalling: *signalling, OneNode: *one, SplitCores: *split,
+			Exe: exe, Steps: *cps, Each: *each, Rounds: *rounds, Talk: *talk, RTP: *rtp, Held: *held,
+			Signalling: *signalling, OneNode: *one, SplitCores: *split,
 			Report: func(r bench.Result) {
 				if results = append(results, r); r.CPS == 0 {
 					return

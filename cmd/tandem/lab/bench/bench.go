@@ -18,6 +18,8 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
+	"sync"
 	"time"
 
 	"tandem/billing"
@@ -36,6 +38,9 @@ type Config struct {
 	Talk  time.Duration
 	RTP   bool
 	Held  int // calls that stay up at once to measure memory; 0: none
+	// Rounds is how often the steps are gone through, at least once. The result of a step is that of
+	// all its turns, so a machine whose speed drifts slows all steps alike.
+	Rounds int
 	// Signalling lets media pass by the nodes, which then need no ports for it.
 	Signalling bool
 	// OneNode places all calls at the first node.
@@ -119,12 +124,8 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		return err
 	}
 	cfg.Report(r)
-	for _, cps := range cfg.Steps {
-		r, err := step(ctx, cfg, c, cps)
-		if err != nil {
-			return err
-		}
-		cfg.Report(r)
+	if err := steps(ctx, cfg, c); err != nil {
+		return err
 	}
 	if cfg.Held == 0 {
 		return nil
@@ -182,7 +183,7 @@ func answer(ctx context.Context, cfg Config) (func() error, error) {
 	}, nil
 }
 
-func (cfg Config) callers(c *local.Cluster, cps float64, calls int, talk time.Duration) (*load.Callers, error) {
+func (cfg Config) callers(c *local.Cluster, cps float64, calls int, talk time.Duration, ended func(load.Outcome)) (*load.Callers, error) {
 	var targets []netip.AddrPort
 	for i := range c.Nodes() {
 		if i == 0 || !cfg.OneNode {
@@ -191,7 +192,7 @@ func (cfg Config) callers(c *local.Cluster, cps float64, calls int, talk time.Du
 	}
 	return load.NewCallers(load.CallersConfig{
 		Listen: listen, Addr: netip.AddrPortFrom(customer(), sipPort), Targets: targets,
-		CPS: cps, Calls: calls, Talk: talk, RTP: cfg.RTP,
+		CPS: cps, Calls: calls, Talk: talk, RTP: cfg.RTP, OnEnd: ended,
 	})
 }
 
@@ -210,41 +211,91 @@ func rest(ctx context.Context, cfg Config, c *local.Cluster) (Result, error) {
 	return Result{CPU: spent.Seconds() / took.Seconds(), Entries: float64(after-before) / took.Seconds()}, err
 }
 
-// step places calls at a rate and divides what the nodes spent by them.
-func step(ctx context.Context, cfg Config, c *local.Cluster, cps float64) (Result, error) {
-	callers, err := cfg.callers(c, cps, max(1, int(cps*cfg.Each.Seconds())), cfg.Talk)
+// steps reports each step after its last turn.
+func steps(ctx context.Context, cfg Config, c *local.Cluster) error {
+	all := make([]step, len(cfg.Steps))
+	for left := max(cfg.Rounds, 1); left > 0; left-- {
+		for i, cps := range cfg.Steps {
+			if err := all[i].turn(ctx, cfg, c, cps); err != nil {
+				return err
+			}
+			if left == 1 {
+				cfg.Report(all[i].result(cps))
+			}
+		}
+	}
+	return nil
+}
+
+// step is the sums of the calls at one rate.
+type step struct {
+	placed, failed, shed, completed int
+	offered, took, cpu              time.Duration
+	entries                         uint64
+
+	mu     sync.Mutex // guards setups during a turn
+	setups []time.Duration
+}
+
+func (s *step) ended(o load.Outcome) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if o.Setup > 0 {
+		s.setups = append(s.setups, o.Setup)
+	}
+}
+
+// turn places calls at a rate, and waits until the nodes are done with them.
+func (s *step) turn(ctx context.Context, cfg Config, c *local.Cluster, cps float64) error {
+	callers, err := cfg.callers(c, cps, max(1, int(cps*cfg.Each.Seconds())), cfg.Talk, s.ended)
 	if err != nil {
-		return Result{}, err
+		return err
 	}
 	before, err := commits(ctx, c)
 	if err != nil {
-		return Result{}, err
+		return err
 	}
 	began, cpu := time.Now(), c.CPU()
 	report, err := callers.Run(ctx)
 	if err != nil {
-		return Result{}, err
+		return err
 	}
 	if ctx.Err() != nil {
-		return Result{}, ctx.Err()
+		return ctx.Err()
 	}
 	idle, cancel := context.WithTimeout(ctx, idleWait)
 	defer cancel()
 	if err := c.Idle(idle, 0); err != nil {
-		return Result{}, err
+		return err
 	}
 	spent, took := c.CPU()-cpu, time.Since(began)
 	after, err := commits(ctx, c)
 	if err != nil {
-		return Result{}, err
+		return err
 	}
+	s.placed += report.Placed
+	s.failed += report.Failed() + report.Cut + report.ByesLost
+	s.shed += report.Refused[503]
+	s.completed += report.Completed
+	s.offered, s.took, s.cpu, s.entries = s.offered+cfg.Each, s.took+took, s.cpu+spent, s.entries+after-before
+	return nil
+}
+
+func (s *step) result(cps float64) Result {
+	slices.Sort(s.setups)
 	return Result{
-		CPS: cps, Calls: report.Placed, Failed: report.Failed() + report.Cut + report.ByesLost,
-		Shed: report.Refused[503], Served: float64(report.Answered) / cfg.Each.Seconds(),
-		SetupP50: report.SetupP50, SetupP99: report.SetupP99, SetupMax: report.SetupMax,
-		CPU: spent.Seconds() / took.Seconds(), CPUPer: spent / time.Duration(max(1, report.Completed)),
-		Events: eventsPerCall * float64(report.Completed) / took.Seconds(), Entries: float64(after-before) / took.Seconds(),
-	}, nil
+		CPS: cps, Calls: s.placed, Failed: s.failed, Shed: s.shed, Served: float64(len(s.setups)) / s.offered.Seconds(),
+		SetupP50: percentile(s.setups, 50), SetupP99: percentile(s.setups, 99), SetupMax: percentile(s.setups, 100),
+		CPU: s.cpu.Seconds() / s.took.Seconds(), CPUPer: s.cpu / time.Duration(max(1, s.completed)),
+		Events: eventsPerCall * float64(s.completed) / s.took.Seconds(), Entries: float64(s.entries) / s.took.Seconds(),
+	}
+}
+
+func percentile(sorted []time.Duration, p int) time.Duration {
+	if len(sorted) == 0 {
+		return 0
+	}
+	return sorted[min(len(sorted)*p/100, len(sorted)-1)]
 }
 
 func commits(ctx context.Context, c *local.Cluster) (uint64, error) {
@@ -258,7 +309,7 @@ func held(ctx context.Context, cfg Config, c *local.Cluster) (Result, error) {
 	before := memory(c)
 	rate := max(holdRate, float64(cfg.Held)/holdTime)
 	building := time.Duration(float64(cfg.Held) / rate * float64(time.Second))
-	callers, err := cfg.callers(c, rate, cfg.Held, building+2*settle+cfg.Each)
+	callers, err := cfg.callers(c, rate, cfg.Held, building+2*settle+cfg.Each, nil)
 	if err != nil {
 		return Result{}, err
 	}

@@ -104,7 +104,7 @@ func events(ctx context.Context, c *local.Cluster, tokens []string, rate float64
 	slices.Sort(with.latencies)
 	return EventResult{
 		Rate: rate, Events: with.sent, Failed: with.failed, PerSec: float64(with.sent) / with.took.Seconds(),
-		Entries: float64(after-before) / with.took.Seconds(), P50: with.quantile(50), P99: with.quantile(99),
+		Entries: float64(after-before) / with.took.Seconds(), P50: percentile(with.latencies, 50), P99: percentile(with.latencies, 99),
 		CPU: with.cpuEach() - without.cpuEach(), API: without.cpuEach(),
 	}, nil
 }
@@ -125,14 +125,6 @@ type flood struct {
 }
 
 func (f *flood) cpuEach() time.Duration { return f.cpu / time.Duration(max(1, f.sent)) }
-
-// quantile returns that percentile of the sorted latencies.
-func (f *flood) quantile(percent int) time.Duration {
-	if len(f.latencies) == 0 {
-		return 0
-	}
-	return f.latencies[(len(f.latencies)-1)*percent/100]
-}
 
 // burst deletes a package that is not there, again and again, evenly from all
 // nodes, and expects the problem with the given code each time.
