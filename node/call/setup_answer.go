@@ -63,7 +63,7 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	}
 	s.phase = answering
 	s.media.closeRefused()
-	s.answerBy.set(now.Add(s.answerPatience()))
+	s.answerBy.set(now.Add(s.kit.cfg.CommitWait))
 	s.proposeAnswer(now, t)
 }
 
@@ -96,17 +96,7 @@ func (s *setup) proposeAnswer(now time.Time, t *attempt) {
 	}
 	body.DialogA, body.DialogB, body.Media = s.journal.record(t)
 	s.journal.dropQueued(fsm.KindProgress)
-	s.journal.propose(cluster.PriorityUrgent, body, now, now.Add(s.answerPatience()))
-}
-
-// answerPatience is how long an answer may wait for its commit. That of a call which we have placed
-// may complete a transfer and release the former party, even after we have given up. So it waits
-// for as long as the callee does.
-func (s *setup) answerPatience() time.Duration {
-	if s.legs[media.A].vacant() {
-		return ackTime
-	}
-	return s.kit.cfg.CommitWait
+	s.journal.commit(now, cluster.PriorityUrgent, body)
 }
 
 // answered takes the outcome of AnswerCall.
@@ -115,7 +105,7 @@ func (s *setup) answered(now time.Time, ev committed) {
 		return // given up before
 	}
 	switch {
-	case ev.err != nil, ev.result.Code == fsm.StaleCommand && s.legs[media.A].vacant(): // past its deadline
+	case ev.err != nil:
 		s.answerTimedOut(now)
 		return
 	case ev.result.Code == fsm.StaleEpoch:

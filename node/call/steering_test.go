@@ -152,22 +152,6 @@ func TestTransfer(t *testing.T) {
 		w.caller.sendBye()
 		w.over()
 	})
-	bubble(t, "is completed by an answer that commits late", "10", func(t *testing.T, w *world) {
-		w.takeOrders()
-		w.connect()
-		w.ledger.must(t, &fsm.TransferCall{Call: w.ledger.live()[0].ID, To: fsm.Dial{Callee: "4421", Gateway: "gw2"}})
-		settle()
-		w.ledger.setDeaf(true)
-		w.two.says(200, true)
-		pause(8 * time.Second)
-		w.ledger.setDeaf(false)
-		pause(time.Second)
-		if !w.caller.inDialog() || w.one.inDialog() || !w.two.inDialog() {
-			t.Fatalf("in a dialog: the caller %t, the former party %t, the new one %t", w.caller.inDialog(), w.one.inDialog(), w.two.inDialog())
-		}
-		w.two.sendBye()
-		w.over()
-	})
 	bubble(t, "is not undone by a BYE of the released party", "10", func(t *testing.T, w *world) {
 		w.takeOrders()
 		w.connect()

@@ -243,7 +243,7 @@ func (td *teardown) bye(now time.Time, ev request) {
 	case hunting: // the caller ends an early dialog (RFC 3261 section 15)
 		td.setup.callerCanceled(now, canceled{cancel: ev.req})
 	case answering: // first things first: the answer is being committed
-		td.setup.earlyBye = &deferredBye{ev, now}
+		td.setup.earlyBye = cmp.Or(td.setup.earlyBye, &deferredBye{ev, now})
 	case talking:
 		td.hungUp(now, ev, now)
 	case ending:
