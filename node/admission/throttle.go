@@ -19,7 +19,7 @@ const (
 	// minWindow calls may always wait, and maxBurst more as long as the node is not overloaded.
 	minWindow, maxBurst = 8, 50
 	// standingAfter is how long a queue must last to be an overload and not a slow write. The time in
-	// which it shrinks does not count.
+	// which it shrinks is taken off.
 	standingAfter = 150 * time.Millisecond
 	// overAfter is how long an overload must refuse nobody to be over. Near the capacity it comes
 	// and goes, and each new beginning would let a queue build up for standingAfter.
@@ -115,6 +115,8 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 	if d, committing := delay(); committing {
 		if waiting >= t.waiting {
 			t.standing += elapsed
+		} else {
+			t.standing = max(t.standing-elapsed, 0)
 		}
 		if t.sparse += elapsed; t.rate >= 1.2*MinThrottled {
 			t.sparse = 0
