@@ -78,6 +78,7 @@ const (
 	settle   = 2 * time.Second
 	idleWait = 30 * time.Second
 	restTime = 3 * time.Second
+	recovery = 6 * time.Second // between rounds: nodes remember an overload for 5 s
 	// A call that is answered commits four commands: start, ring, answer, end.
 	eventsPerCall = 4
 )
@@ -222,6 +223,9 @@ func steps(ctx context.Context, cfg Config, c *local.Cluster) error {
 			if left == 1 {
 				cfg.Report(all[i].result(cps))
 			}
+		}
+		if left > 1 {
+			sleep(ctx, recovery)
 		}
 	}
 	return nil
