@@ -184,9 +184,10 @@ func (s *State) highRisk(n string) bool {
 	return (risky && len(n) > longestExtension || a != nil && (a.Type == AreaPremium || a.Type == AreaSatellite)) && s.calledPhone(n) == nil
 }
 
-// Watches reports whether a rule would have counted a past call.
+// Watches reports whether a rule would have counted a past call. Those that a rule has stopped
+// count, too: they are the attack that rules are tuned on.
 func (s *State) Watches(r *FraudRule, c *CDR) bool {
-	return c.Egress != "" && c.Amends == 0 && r.watchesAccount(c.Account) && s.watchesAt(r, c.Started) &&
+	return (c.Egress != "" || c.StoppedAsFraud()) && c.Amends == 0 && r.watchesAccount(c.Account) && s.watchesAt(r, c.Started) &&
 		s.watchesCallee(r, c.Callee, c.Ported, c.Rate) && !s.Emergency(c.Callee)
 }
 

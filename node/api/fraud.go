@@ -76,6 +76,9 @@ func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRu
 	return out, nil
 }
 
+// stoppedTalk is how long a call that a rule has refused or ended is taken to have lasted without it.
+const stoppedTalk = time.Minute
+
 // watchedCalls returns, by account, the calls of the last day that a rule counts, and
 // notes in run how far it has read.
 func (s *server) watchedCalls(ctx context.Context, rule *fsm.FraudRule, run *client.DryRun) (map[string][]fsm.PastCall, error) {
@@ -83,9 +86,12 @@ func (s *server) watchedCalls(ctx context.Context, rule *fsm.FraudRule, run *cli
 	var err error
 	run.Records, run.Since, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *fsm.CDR) {
 		if st.Watches(rule, r) {
-			calls[r.Account] = append(calls[r.Account], fsm.PastCall{
-				Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: r.Fee,
-			})
+			call := fsm.PastCall{Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: r.Fee}
+			if r.StoppedAsFraud() {
+				call.Talk = max(call.Talk, stoppedTalk)
+				call.End = max(call.End, int64(r.Started.Add(stoppedTalk)))
+			}
+			calls[r.Account] = append(calls[r.Account], call)
 		}
 	})
 	return calls, err

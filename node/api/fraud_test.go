@@ -1,0 +1,32 @@
+package api
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+	"tandem/fsm/fraud"
+)
+
+// The attack that one rule has stopped shows in the dry run of that rule, and of a laxer one.
+func TestDryRunSeesWhatWasStopped(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+	rule := fsm.FraudRule{ID: "strict", Prefixes: []string{"86"}, Limits: fraud.Limits{Parallel: 3}}
+	w.must(&fsm.Put{Record: new(rule)})
+	rule.ID, rule.Disabled, rule.Limits.Parallel = "lax", true, 8
+	w.must(&fsm.Put{Record: &rule})
+	source, _ := fsm.ParseAddr("192.0.2.10:5060")
+	for i := range 10 {
+		w.wait(time.Second)
+		w.tryOwned(&fsm.StartCall{Call: fsm.CallID{1, byte(i)}, Source: source, Caller: "44200", Callee: fmt.Sprint(8613800 + i)})
+	}
+	for id, refused := range map[string]int{"strict": 7, "lax": 2} {
+		run, err := w.admin.DryRunFraudRule(t.Context(), id)
+		if err != nil || len(run.Findings) != 1 || run.Findings[0].Refused != refused {
+			t.Errorf("%s: %+v, %v; want %d calls refused", id, run, err, refused)
+		}
+	}
+}
