@@ -41,13 +41,13 @@ func balanceAlarm(a *fsm.Account) alarm.Alarm {
 			Meaning: "the vendor's gateways are skipped when that is used up", Next: "pay the vendor; tandem account debit " + a.ID + " AMOUNT",
 		}
 	}
-	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency)}
+	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency), Next: "tell the customer; tandem account topup " + a.ID + " AMOUNT"}
 }
 
 func fraudAlarms(incidents []fsm.Incident) (out []alarm.Alarm) {
 	for _, i := range incidents {
 		text := fmt.Sprintf("%s, such as to %s (action: %s)", i.Evidence, i.Callee, i.Action)
-		out = append(out, alarm.Alarm{Subject: i.Account + "/" + i.Rule, Text: text})
+		out = append(out, alarm.Alarm{Subject: i.Account + "/" + i.Rule, Text: text, Next: "tandem fraud list; ask the customer, then tandem fraud clear " + i.Account})
 	}
 	return out
 }

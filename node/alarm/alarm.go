@@ -28,9 +28,11 @@ import (
 // Severity says how urgent an alarm is.
 type Severity = fsm.Severity
 
-// Checks use these two severities; a rule may give their findings any.
+// The severities of checks; a rule may give their findings another one.
 const (
 	Critical = fsm.Critical // it makes the cluster degraded
+	Major    = fsm.Major    // money is being lost fast
+	Minor    = fsm.Minor    // calls, records or money are lost unless somebody acts
 	Warning  = fsm.Warning
 )
 

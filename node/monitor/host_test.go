@@ -47,7 +47,7 @@ func TestHostGauges(t *testing.T) {
 }
 
 func TestPeerSpeaksOnlyForItself(t *testing.T) {
-	said, out := []alarm.Alarm{{Kind: "external"}, {Kind: alarm.Disk, Severity: 2, Nodes: make([]string, 999)}}, wire.Encoder(nil)
+	said, out := []alarm.Alarm{{Kind: "external"}, {Kind: alarm.Disk, Nodes: make([]string, 999)}}, wire.Encoder(nil)
 	wire.Slice(out, &said, maxFindings, finding)
 	got, err := findingsOf("n2", out.Buffer())
 	if err != nil || len(got) != 1 || fmt.Sprint(got[0].Nodes, got[0].Severity) != "[n2] warning" {

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -103,10 +104,7 @@ func findingsOf(peer string, answer []byte) (found []alarm.Alarm, _ error) {
 	in := wire.Decoder(answer)
 	wire.Slice(in, &found, maxFindings, finding)
 	for i := range found {
-		a := &found[i]
-		if a.Nodes = []string{peer}; a.Severity != alarm.Critical {
-			a.Severity = alarm.Warning // which was 2 in programs with only two severities
-		}
+		found[i].Nodes, found[i].Severity = []string{peer}, cmp.Or(found[i].Severity, alarm.Warning)
 	}
 	return slices.DeleteFunc(found, func(a alarm.Alarm) bool { return !a.Kind.Known() }), in.Finish()
 }
