@@ -128,7 +128,7 @@ func (a *app) gatewayTest() *cobra.Command {
 			return err
 		}
 		type R = client.CDR
-		err = render.Object(a.printer(), r, append(cdrColumns(),
+		err = render.Object(a.printer(), r, append(cdrSummary(),
 			col("PDD", func(r R) any { return r.PDD }),
 			col("CODEC", func(r R) any { return r.Codec }),
 			col("PACKETS HEARD", func(r R) any { return r.MediaB.Packets }),

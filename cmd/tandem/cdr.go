@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -39,6 +40,19 @@ func cdrColumns() []render.Column[client.CDR] {
 		col("BY", func(r R) any { return r.EndedBy }),
 		col("ESTIMATED", func(r R) any { return r.Estimated }),
 	}
+}
+
+// cdrSummary is for people, who would take a cost in another currency for one in that of the fee.
+func cdrSummary() []render.Column[client.CDR] {
+	columns := cdrColumns()
+	cost := slices.IndexFunc(columns, func(c render.Column[client.CDR]) bool { return c.Head == "COST" })
+	columns[cost].Value = func(r client.CDR) any {
+		if r.Cost != 0 && r.CostCurrency != r.Currency {
+			return r.Cost.String() + " " + r.CostCurrency
+		}
+		return r.Cost
+	}
+	return columns
 }
 
 // id is a number that people copy: it is printed as commands take it.
@@ -121,7 +135,7 @@ func (a *app) cdrSearch() *cobra.Command {
 		if partial {
 			a.warnPartial()
 		}
-		columns := cdrColumns()
+		columns := cdrSummary()
 		if a.flags.format == render.CSV {
 			columns = cdrBilling()
 		}
@@ -190,7 +204,7 @@ func cdrDetails() []render.Column[client.CDR] {
 	rate := func(pick func(R) *client.CallRate) func(R) any {
 		return func(r R) any { return rateText(pick(r)) }
 	}
-	return append(cdrColumns(),
+	return append(cdrSummary(),
 		col("CALL", func(r R) any { return r.Call }),
 		col("STARTED", func(r R) any { return r.Started }),
 		col("RINGING", func(r R) any { return r.Ringing }),
