@@ -60,6 +60,9 @@ func (c RateChunks) Has(chunks []PackedRates) bool {
 	return slices.EqualFunc(c.chunks, chunks, PackedRates.Equal)
 }
 
+// Changed reports whether single prices were changed since the import.
+func (c RateChunks) Changed() bool { return len(c.changes) > 0 }
+
 // From yields the rows from a prefix on, in order, as single changes have left them, but for
 // those that have ended. Each is good until the next.
 func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {

@@ -23,7 +23,10 @@ func (a *app) rateAt() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return render.Object(a.printer(), rate, rateColumns())
+		if err := render.Object(a.printer(), rate, rateColumns()); err != nil || !rate.Assumed {
+			return err
+		}
+		return a.say("this is version %d, which was imported later: older prices are not kept, but each CDR has its own\n", rate.Version)
 	})
 	return cmd
 }

@@ -79,7 +79,7 @@ func (a *app) rateImport() *cobra.Command {
 		if !ask {
 			err = a.say("%s", preview(done))
 		}
-		return cmp.Or(err, a.imported(table, done))
+		return cmp.Or(err, a.imported(table, q.Mode != "replace", done))
 	})
 	return cmd
 }
@@ -114,12 +114,14 @@ func importSummary(table string, done client.Import) string {
 		table, done.Rows, done.Added, done.Removed, done.Raised, done.Lowered, done.Altered, done.Unchanged)
 	if !done.From.IsZero() {
 		what += ", from " + done.From.Local().Format("2006-01-02 15:04 MST")
+	} else if done.Later > 0 {
+		what += fmt.Sprintf(", %d at a later date", done.Later)
 	}
 	return what
 }
 
 // imported tells what an import has changed, or would.
-func (a *app) imported(table string, done client.Import) error {
+func (a *app) imported(table string, amends bool, done client.Import) error {
 	what := importSummary(table, done)
 	if done.DryRun && a.flags.format != render.Table {
 		return render.Object(a.printer(), done, []render.Column[client.Import]{col("WHAT", func(client.Import) any { return what })})
@@ -127,14 +129,18 @@ func (a *app) imported(table string, done client.Import) error {
 	if done.DryRun {
 		return a.say("%s (dry run, nothing was changed)\n", what)
 	}
-	undo := ""
-	if done.Previous != 0 {
-		undo = "tandem rate rollback " + settings.Quote(table)
-		if !done.From.IsZero() {
-			undo += fmt.Sprintf(" --version %d", done.Version)
-		}
+	ch := change{What: what + fmt.Sprintf(", version %d", done.Version), Index: done.Index, Object: done}
+	switch rollback := "tandem rate rollback " + settings.Quote(table); {
+	case done.Version == 0:
+		ch.What = what + ": nothing to change"
+	case done.Pending && amends:
+		ch.What += fmt.Sprintf(" in place of %d, which was to come", done.Previous)
+	case done.Pending:
+		ch.Undo = rollback + fmt.Sprintf(" --version %d", done.Version)
+	case done.Previous != 0:
+		ch.Undo = rollback
 	}
-	return a.changed(change{What: what + fmt.Sprintf(", version %d", done.Version), Index: done.Index, Undo: undo, Object: done})
+	return a.changed(ch)
 }
 
 // readBy says which columns of a file were taken for what.
@@ -151,6 +157,9 @@ func preview(done client.Import) string {
 	var b strings.Builder
 	r := &done.Reading
 	b.WriteString(readBy(r))
+	if len(r.Ignored) > 0 {
+		fmt.Fprintf(&b, "not read: %s\n", strings.Join(r.Ignored, ", "))
+	}
 	if r.Notes > 0 {
 		fmt.Fprintf(&b, "left out: %s without code and price\n", count(r.Notes, "row"))
 	}
@@ -176,6 +185,10 @@ func preview(done client.Import) string {
 			fmt.Fprintf(&b, " and %d more", done.Removed-10)
 		}
 		b.WriteByte('\n')
+	}
+	if !done.Until.IsZero() {
+		fmt.Fprintf(&b, "on %s a price list that was imported earlier replaces all of this; to keep it, import it again with --from %s\n",
+			done.Until.Local().Format("2006-01-02 15:04 MST"), done.Until.Format(time.RFC3339))
 	}
 	return b.String()
 }

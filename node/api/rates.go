@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -68,8 +69,7 @@ func csvResponse() *huma.Response {
 // version returns a rate table with the rows of a version; 0: that in force now.
 func (s *server) version(id string, version uint64) (priceList, error) {
 	if version == 0 {
-		l, _, err := s.rowsAt(id, now(), 0)
-		return l, err
+		return s.priceListOf(id, func(t fsm.RateTable) uint64 { return t.InForce(now()) })
 	}
 	var l priceList
 	var found bool
@@ -137,11 +137,12 @@ func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], e
 		return nil, err
 	}
 	var row fsm.RateRow
-	var table, found bool
+	var table, found, assumed bool
 	var index, version uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		_, table = st.RateTable(in.ID)
 		row, version, found = st.LookupRate(in.ID, n.Digits, cmp.Or(at, max(now(), st.At())))
+		assumed = at != 0 && slices.ContainsFunc(st.RateVersions(in.ID), func(v fsm.RateVersion) bool { return v.Version == version && at < v.At })
 		index = st.Index()
 	})
 	switch {
@@ -151,7 +152,7 @@ func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], e
 		return nil, notThere("a rate of table %q for %s", in.ID, n.Digits).hint("tandem rate list %s", in.ID)
 	}
 	out := &object[client.Rate]{Index: index, Body: showRate(&row)}
-	out.Body.Version = version
+	out.Body.Version, out.Body.Assumed = version, assumed
 	return out, nil
 }
 

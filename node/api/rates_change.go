@@ -81,7 +81,11 @@ func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate]
 				break
 			}
 			if row.Period == period && row.From.Time() <= at {
-				out.Body = showRate(row)
+				shown := *row
+				if end := fsm.InstantOf(replacedAt(&t, at)); end != 0 && (row.Until == 0 || row.Until > end) {
+					shown.Until = end
+				}
+				out.Body = showRate(&shown)
 			}
 		}
 	})

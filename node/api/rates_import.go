@@ -21,8 +21,8 @@ const (
 	chunkEvery = 10 * time.Millisecond
 	// maxImport bounds a file: about two million rows; they are in memory while they are read.
 	maxImport = 128 << 20
-	// fewCodes may always lose their price; of more, a fifth only when that was asked for.
-	fewCodes = 10
+	// fewCodes is the size below which a single code is more than a fifth of a table.
+	fewCodes = 5
 )
 
 type importRates struct {
@@ -57,8 +57,7 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 	if err != nil {
 		return nil, err
 	}
-	start := max(now(), from)
-	d, err := s.readDeck(ctx, in, start)
+	d, err := s.readDeck(ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -70,30 +69,76 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 		}
 		version = begun.Index
 	}
-	old, done, err := s.rowsAt(in.ID, start, version)
+	start := max(now(), from)
+	old, err := s.baseOf(in, max(start, d.Begins.Time()), start, version)
 	if err != nil {
 		return nil, err
 	}
-	rows, out, lost := deck.Merge(old.rows.From(""), d, deck.Mode(in.Mode), fsm.InstantOf(start))
-	if out.Removed >= fewCodes && 5*out.Removed > out.Removed+out.Raised+out.Lowered+out.Altered+out.Unchanged && !in.Accept && !in.DryRun && !done {
+	rows, out, lost := deck.Merge(old.rows.From(""), d, deck.Mode(in.Mode), fsm.InstantOf(max(now(), old.begins)), fsm.InstantOf(start))
+	if had := out.Removed + out.Raised + out.Lowered + out.Altered + out.Unchanged; had >= fewCodes && 5*out.Removed > had && !in.Accept && !in.DryRun && !old.done {
 		return nil, problem(http.StatusConflict, client.CodeConflict, "%d codes of rate table %q would lose their price, more than a fifth of all: nothing was changed", out.Removed, in.ID).
 			hint("look at it with --dry-run; repeat with --yes if it is meant, or with --mode update to keep them")
 	}
 	out.Called = s.called(ctx, in.ID, lost)
 	out.Table, out.DryRun, out.Previous = in.ID, in.DryRun, old.rows.Version
+	out.Pending, out.Until = old.begins != 0, timeOf(replacedAt(&old.table, old.begins))
 	if start == from {
 		out.From = timeOf(from)
 	}
-	if !in.DryRun {
+	// The same file once more must not push out the version that a rollback returns to.
+	if !in.DryRun && (old.done || out.Pending || !old.rows.Has(rows) || old.rows.Changed()) {
 		r, err := s.importVersion(ctx, in, &fsm.ActivateRates{
-			Table: in.ID, Version: version, Rows: uint32(out.Rows), From: from, Since: version, Memo: in.Memo,
-		}, rows, done)
+			Table: in.ID, Version: version, Rows: uint32(out.Rows), From: old.begins, Since: version, Memo: in.Memo,
+		}, rows, old.done)
 		if err != nil {
 			return nil, err
 		}
 		out.Version, out.Index = version, r.Index
 	}
 	return &object[client.Import]{Index: max(out.Index, old.index), Body: out}, nil
+}
+
+// importBase is the version that an import changes.
+type importBase struct {
+	priceList
+	begins fsm.Time // of the version that comes of it; 0: at once
+	done   bool     // the import has made that version already, and this is a retry
+}
+
+// baseOf finds what an import changes. A whole price list becomes a version that begins at start.
+// An amendment becomes dated rows in the version that is in force at its first date: as a version
+// to come it would take back whatever else is changed until then.
+func (s *server) baseOf(in *importRates, first, start fsm.Time, version uint64) (b importBase, err error) {
+	amends := in.Mode != string(deck.Replace)
+	b.priceList, err = s.priceListOf(in.ID, func(t fsm.RateTable) uint64 {
+		if b.done = version != 0 && t.Activated(version); t.Active == version {
+			t.Active = t.Previous
+		}
+		if amends {
+			for _, p := range t.Pending {
+				if p.From <= first && p.From > now() {
+					b.begins = p.From
+				}
+			}
+			return t.InForce(first)
+		}
+		if start > now() {
+			b.begins = start
+		}
+		t.Pending = slices.DeleteFunc(slices.Clone(t.Pending), func(p fsm.PendingRates) bool { return p.Version == version })
+		return t.InForce(start)
+	})
+	return b, err
+}
+
+// replacedAt returns when the first version to come begins after a time, or 0.
+func replacedAt(t *fsm.RateTable, after fsm.Time) fsm.Time {
+	for _, p := range t.Pending {
+		if p.From > max(after, now()) {
+			return p.From
+		}
+	}
+	return 0
 }
 
 // mayImport asks ahead what Apply decides at the activation, since chunks have no author.
@@ -163,8 +208,8 @@ func (s *server) called(ctx context.Context, table string, codes []string) []cli
 
 // readDeck reads the file as the table's layout says. Wrong rows are refused all
 // together.
-func (s *server) readDeck(ctx context.Context, in *importRates, start fsm.Time) (*deck.Deck, error) {
-	o := deck.Options{Now: start, MaxRows: maxRowsFor(ctx), CodesOnly: in.Mode == string(deck.Close)}
+func (s *server) readDeck(ctx context.Context, in *importRates) (*deck.Deck, error) {
+	o := deck.Options{Dated: in.From != "", MaxRows: maxRowsFor(ctx), CodesOnly: in.Mode == string(deck.Close)}
 	var t fsm.RateTable
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) {
@@ -224,31 +269,18 @@ type priceList struct {
 	index uint64
 }
 
-// rowsAt returns a rate table with the rows that are in force at a time, before an
-// import makes a version; done says that it has.
-func (s *server) rowsAt(id string, at fsm.Time, version uint64) (l priceList, done bool, err error) {
+// priceListOf returns a rate table with the rows of the version that is picked from it.
+func (s *server) priceListOf(id string, pick func(fsm.RateTable) uint64) (l priceList, err error) {
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) {
 		l.table, found = st.RateTable(id)
-		t := l.table
-		if done = version != 0 && (t.Active == version || t.Previous == version); t.Active == version {
-			t.Active = t.Previous
-		}
-		t.Pending = nil
-		for _, p := range l.table.Pending {
-			if p.Version != version {
-				t.Pending = append(t.Pending, p)
-			} else {
-				done = true
-			}
-		}
-		l.rows, _ = st.RateChunks(id, t.InForce(at))
+		l.rows, _ = st.RateChunks(id, pick(l.table))
 		l.index = st.Index()
 	})
 	if !found {
-		return l, false, notThere("rate table %q", id).hint("tandem rate table list")
+		return l, notThere("rate table %q", id).hint("tandem rate table list")
 	}
-	return l, done, nil
+	return l, nil
 }
 
 // importVersion sends the chunks of a version and activates it. One that has come

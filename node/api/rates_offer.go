@@ -54,7 +54,7 @@ func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, 
 		return nil, err
 	}
 	from = max(from, now())
-	l, _, err := s.rowsAt(in.ID, from, 0)
+	l, err := s.priceListOf(in.ID, func(t fsm.RateTable) uint64 { return t.InForce(from) })
 	if err != nil {
 		return nil, err
 	}

@@ -249,6 +249,68 @@ func TestImportRefusesLoss(t *testing.T) {
 	}
 }
 
+// What is acknowledged holds, in whichever order amendments and single prices come, until a
+// whole price list replaces it; and the answer says when that is.
+func TestAmendmentsKeepEachOther(t *testing.T) {
+	w := newWorld(t)
+	ctx, c := t.Context(), w.admin
+	w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+	day := func(d int) string { return fmt.Sprintf("%d-02-%02d", time.Now().Year()+1, d) }
+	imported := func(mode, from, rows string) client.Import {
+		t.Helper()
+		out, err := c.ImportRates(ctx, "std", []byte("code,rate,effective date\n"+rows), client.ImportQuery{Mode: mode, From: from})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out
+	}
+	imported("replace", "", "4,9\n44,1\n45,1\n46,1\n")
+	imported("update", day(11), "44,2\n")
+	imported("close", day(4), "45,0\n")
+	whole := imported("replace", day(20), "4,9\n44,5\n46,5\n")
+	if out := imported("update", "", "47,3\n"); out.Until.Format(time.DateOnly) != day(20) {
+		t.Errorf("it is said to hold until %v", out.Until)
+	}
+	if r, _, err := c.SetRate(ctx, "std", "46", client.RateChange{Price: 4 * billing.Par}); err != nil || r.Until.Format(time.DateOnly) != day(20) {
+		t.Errorf("%+v, %v", r, err)
+	}
+	if out := imported("update", "", "46,6,"+day(25)+"\n"); !out.Pending || out.Previous != whole.Version || !out.Until.IsZero() {
+		t.Errorf("an amendment of the list to come: %+v", out)
+	}
+	for d, want := range map[int]string{1: "1 1 4 3", 4: "1 9 4 3", 11: "2 9 4 3", 20: "5 9 5 9", 25: "5 9 6 9"} {
+		var got []string
+		for _, code := range []string{"44", "45", "46", "47"} {
+			r, _, err := c.RateOf(ctx, "std", code, day(d))
+			if got = append(got, strings.TrimSuffix(r.Price.String(), ".00")); err != nil || r.Assumed {
+				t.Errorf("%+v, %v", r, err)
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("on %s: %v, want %s", day(d), got, want)
+		}
+	}
+	if r, _, err := c.RateOf(ctx, "std", "44", "2001-01-01"); err != nil || !r.Assumed {
+		t.Errorf("before the oldest version: %+v, %v", r, err)
+	}
+}
+
+func TestImportingTwiceKeepsTheWayBack(t *testing.T) {
+	w := newWorld(t)
+	ctx, c := t.Context(), w.admin
+	w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+	for _, price := range []string{"1", "2", "2"} {
+		if _, err := c.ImportRates(ctx, "std", []byte("code,rate\n44,"+price+"\n"), client.ImportQuery{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, _, err := c.RollbackRates(ctx, "std", 0); err != nil {
+		t.Fatal(err)
+	}
+	if r, _, err := c.RateOf(ctx, "std", "44", ""); err != nil || r.Price.String() != "1.00" {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
 // Prices change from a day on where the table's calendar is, one by one and as a whole.
 func TestRateChanges(t *testing.T) {
 	w := newWorld(t)

@@ -33,7 +33,7 @@ type CallOptions struct {
 	Layout client.DeckLayout // sheet, separator, decimal sign and order of dates
 	// Columns gives titles by field: caller, callee, start, time, duration, cost, call-id.
 	Columns  map[string]string
-	Zone     *time.Location // of times that name none; nil: UTC
+	Zone     *time.Location // of times that name none, not even in their title; nil: UTC
 	Currency string         // a file that names another one is refused
 }
 
@@ -62,7 +62,8 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 	if named := head.reading.Currency; named != "" && named != o.Currency {
 		return head.reading, unclear("its amounts are in %s, the account in %s", named, o.Currency)
 	}
-	r := callReader{o: o, head: head, style: styleOf(o.Layout, head, nil), unit: time.Second}
+	zone, _ := zoneIn(head.name(from))
+	r := callReader{o: o, head: head, style: styleOf(o.Layout, head, nil), unit: time.Second, zone: cmp.Or(zone, o.Zone, time.UTC)}
 	if strings.Contains(strings.ToLower(head.name(duration)), "min") {
 		r.unit = time.Minute
 	}
@@ -123,7 +124,8 @@ type callReader struct {
 	o     CallOptions
 	head  heading
 	style style
-	unit  time.Duration // of durations
+	unit  time.Duration  // of durations
+	zone  *time.Location // of times that name none
 }
 
 // learn looks at rows until it knows how numbers and dates are written. In a month's calls
@@ -186,17 +188,6 @@ func (r *callReader) length(value string, unit time.Duration) (time.Duration, er
 
 // start reads a date, whose time of day may have a column of its own.
 func (r *callReader) start(date, timeOfDay string) (time.Time, error) {
-	if t, err := time.Parse(time.RFC3339, date); err == nil {
-		return t, nil
-	}
-	t, err := r.style.dateOf(date)
-	if err == nil && t.Equal(t.Truncate(24*time.Hour)) && !strings.Contains(date, ":") {
-		if strings.Count(timeOfDay, ":") == 1 {
-			timeOfDay += ":00"
-		}
-		var since time.Duration
-		since, err = r.length(timeOfDay, 24*time.Hour) // a spreadsheet keeps it as a part of the day
-		t = t.Add(since)
-	}
-	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), 0, cmp.Or(r.o.Zone, time.UTC)), err
+	s, err := r.style.stampOf(date, timeOfDay)
+	return s.in(r.zone), err
 }

@@ -41,7 +41,11 @@ func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 		if part == "" {
 			continue
 		}
-		from, to, err := span(part, country != "", d)
+		means := d
+		if a, b, _ := strings.Cut(part, "-"); d == dashUnknown && part != cell && len(a) == 3 && len(b) == 3 && a[:2] == b[:2] {
+			means = dashRange // neighbours in a list, such as 207-209
+		}
+		from, to, err := span(part, country != "", means)
 		if err != nil {
 			return dst, err
 		}

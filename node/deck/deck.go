@@ -5,7 +5,7 @@
 // makes of one. [ReadCalls] reads a carrier's calls from the same formats, and [Offer] makes
 // the list that a customer gets.
 //
-//	d, err := deck.Read(file, deck.Options{Layout: layout, Zone: zone, Now: now})
+//	d, err := deck.Read(file, deck.Options{Layout: layout, Zone: zone})
 //	if len(d.Problems) > 0 { ... }         // each with its row and column
 //	m := deck.Merge(rowsInForce, d, deck.Replace, ...)
 package deck
@@ -38,8 +38,9 @@ const (
 // Options are what a reader knows beside the file.
 type Options struct {
 	Layout client.DeckLayout
-	Zone   fsm.Zone // of dates without a time
-	Now    fsm.Time // earlier dates are in force already
+	Zone   fsm.Zone // of dates that name none
+	// Dated: the operator says when the list counts, in place of a remark above its heading.
+	Dated bool
 	// CodesOnly: the file takes codes out of service, and needs no prices.
 	CodesOnly bool
 	MaxRows   int // 0: [MaxRows]
@@ -65,7 +66,8 @@ type Deck struct {
 	Reading  client.DeckReading // how the file was understood
 	Total    int                // rows with prices, right and wrong
 	Wrong    int
-	Problems []Problem // at most 1,000 of the wrong ones, by row
+	Problems []Problem   // at most 1,000 of the wrong ones, by row
+	Begins   fsm.Instant // of its earliest row; 0: one has no date
 
 	priceColumn string            // the title of the price that a merge compares
 	blocks      []fsm.PackedRates // the rows in the order of the file
@@ -150,6 +152,8 @@ type reader struct {
 	// What the row before had: most have the same.
 	counted counted
 	dated   [2]dated
+	// announced is the date of the whole list; 0: it has none.
+	announced fsm.Instant
 }
 
 // counted is a text and the increments that it means.
@@ -158,10 +162,10 @@ type counted struct {
 	minimum, first, next uint16
 }
 
-// dated is a text and the time that it means.
+// dated is a date, the time of day beside it, and the time that they mean.
 type dated struct {
-	value string
-	at    fsm.Instant
+	value, clock string
+	at           fsm.Instant
 }
 
 type sampled struct {
@@ -203,7 +207,9 @@ func (r *reader) add(row *Row) {
 	}
 	last := &r.entries[len(r.entries)-1]
 	*last = append(*last, entry{int32(r.rows), row.Line, row.Until, row.Close})
-	r.rows++
+	if r.rows++; r.rows == 1 || row.From < d.Begins {
+		d.Begins = row.From
+	}
 	if r.block = append(r.block, row.RateRow); len(r.block) == blockRows {
 		d.blocks, r.block = append(d.blocks, fsm.PackRates(r.block)), r.block[:0]
 	}
@@ -216,6 +222,7 @@ func (r *reader) learn() {
 		return
 	}
 	r.known, r.style = true, styleOf(r.o.Layout, r.head, r.sample)
+	r.announce()
 	for _, s := range r.sample {
 		if !r.full() { // a few rows of ranges can be millions of codes
 			r.row(s.line, s.cells)

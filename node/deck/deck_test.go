@@ -59,7 +59,7 @@ func describe(t *testing.T, file, layout string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Now: testNow()}
+	o := Options{}
 	if o.Zone, err = fsm.ParseZone("+01:00"); err != nil {
 		t.Fatal(err)
 	}
@@ -80,6 +80,9 @@ func describe(t *testing.T, file, layout string) string {
 	fmt.Fprintf(&b, "row %d of %s%s%s:", r.Heading, strings.TrimSpace(r.Encoding+" "+r.Separator), r.Sheet, strings.TrimRight(" in "+r.Currency, " in"))
 	for _, c := range r.Columns {
 		fmt.Fprintf(&b, " %s=%q", c.Field, c.Title)
+	}
+	if len(r.Ignored) > 0 {
+		fmt.Fprintf(&b, " but not %q", r.Ignored)
 	}
 	fmt.Fprintf(&b, "\n%d rows, %d wrong, %d notes\n", d.Total, d.Wrong, r.Notes)
 	for _, p := range d.Problems {
@@ -127,7 +130,7 @@ func FuzzRead(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
-		d, err := Read(file, Options{Now: testNow(), Layout: client.DeckLayout{Dates: "day-month-year"}})
+		d, err := Read(file, Options{Layout: client.DeckLayout{Dates: "day-month-year"}})
 		if err != nil || d.Wrong > 0 {
 			return
 		}

@@ -34,9 +34,9 @@ const (
 	peak    // price of the period of that name, as offPeak and weekend
 	offPeak //
 	weekend //
-	caller  // of a file of calls, as the next four
+	clock   // time of day that belongs to from
+	caller  // of a file of calls, as the next three
 	callee
-	clock
 	duration
 	callID
 	fields // how many there are
@@ -64,6 +64,7 @@ func aliases() [fields]string {
 		from: "from effectivedate effective effectivefrom validfrom startdate datefrom fromdate activationdate startingdate dateeffective " +
 			"effectivestartdate effdate gueltigab gültigab date effectivedatetime validitydate",
 		until:   "until to enddate validto validuntil expirydate expires expirationdate dateto todate effectiveto effectiveenddate expiry discontinueddate",
+		clock:   "effectivetime activationtime",
 		days:    "days weekdays day weekday dayofweek daysofweek",
 		period:  "period timeperiod timeclass timeband hours",
 		change:  "change changes status changetype ratechange action changecode changestatus ratestatus pricechange codestatus changeinrate",
@@ -88,8 +89,9 @@ type heading struct {
 	line    int
 	columns [fields]int // place of each field from 1; 0: there is none
 	titles  []string
-	score   int  // how much of it was recognised
-	own     bool // it is that of our own export: everything is meant as it stands
+	remarks []string // the rows above it
+	score   int      // how much of it was recognised
+	own     bool     // it is that of our own export: everything is meant as it stands
 	cents   bool
 	partial bool // codes are called those of an area: that of the country belongs before them
 	reading client.DeckReading
@@ -115,7 +117,7 @@ func (h *heading) name(f field) string {
 
 // findHeading looks for the first row that names a code and a price.
 func findHeading(t table, l finder) (found heading, err error) {
-	var titles []string
+	var remarks []string
 	seen, read := 0, readHeading
 	if l.calls != nil {
 		read = readCallHeading
@@ -129,10 +131,11 @@ func findHeading(t table, l finder) (found heading, err error) {
 			found, err = h, problem
 		}
 		if problem == nil {
-			found.currencyOf(titles)
+			found.remarks = remarks
+			found.currencyOf(remarks)
 			return false
 		}
-		titles = append(titles, cells...)
+		remarks = append(remarks, strings.Join(strings.Fields(strings.Join(cells, " ")), " "))
 		seen++
 		return l.Heading == 0 && seen < maxTitle
 	})
@@ -194,6 +197,7 @@ func readHeading(line int, cells []string, l finder) (heading, error) {
 	if twice != none && !chosen(l.DeckLayout, twice) {
 		return h, unclear("row %d has two columns for the same: %q is one; the table's layout has to say which", line, h.name(twice))
 	}
+	h.guess()
 	h.settle()
 	if h.has(code) && h.has(areaCode) {
 		return h, unclear("row %d has %q and %q: the table's layout has to say which is the code", line, h.name(code), h.name(areaCode))
@@ -207,6 +211,30 @@ func readHeading(line int, cells []string, l finder) (heading, error) {
 	return h, h.units()
 }
 
+// guess takes columns of dates and increments by a part of their title. Left out, they would
+// change what calls cost without an error.
+func (h *heading) guess() {
+	for i, title := range h.titles {
+		word := plain(title)
+		has := func(parts ...string) bool {
+			return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(word, p) })
+		}
+		f := none
+		switch {
+		case slices.Contains(h.columns[:], i+1), has("old", "previous", "last", "current"):
+		case has("enddate", "until", "expir", "validto"):
+			f = until
+		case has("effective", "valid", "start") && has("date", "from"):
+			f = from
+		case has("increment", "interval") && has("first", "initial") == has("next", "subsequent") && !h.has(first) && !h.has(next):
+			f = increments
+		}
+		if f != none && !h.has(f) {
+			h.columns[f] = i + 1
+		}
+	}
+}
+
 // settle gives fields that may mean something else the place that is left.
 func (h *heading) settle() {
 	move := func(to, from field) {
@@ -218,6 +246,7 @@ func (h *heading) settle() {
 	move(code, areaCode)
 	move(code, country)
 	move(price, oldPrice)
+	move(from, clock)
 	if h.has(offPeak) && !h.has(peak) {
 		move(price, offPeak)
 	}
@@ -248,8 +277,9 @@ func fieldOf(names *[fields]string, title string) field {
 	return none
 }
 
-// plain returns a title's letters and digits, without units and currencies.
+// plain returns a title's letters and digits, without units, currencies and time zones.
 func plain(title string) string {
+	_, title = zoneIn(title)
 	words := strings.FieldsFunc(strings.ToLower(title), func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) })
 	left := slices.DeleteFunc(slices.Clone(words), func(w string) bool {
 		switch w {
@@ -309,16 +339,21 @@ func chosenColumns(l *client.DeckLayout) [fields]string {
 	}
 }
 
-// describe says which columns were taken for what.
+// describe says which columns were taken for what, and which for nothing.
 func (h *heading) describe() {
 	h.reading.Heading = h.line
 	for f, label := range [...]string{
 		code: "code", country: "country code", areaCode: "area code", name: "name", price: "price", connectFee: "connect fee", increments: "increments",
 		first: "first increment", next: "next increment", minimum: "minimum", free: "free seconds", from: "from", until: "until",
-		days: "days", period: "period", change: "change", peak: "price of peak", offPeak: "price of off-peak", weekend: "price of weekend",
+		clock: "time", days: "days", period: "period", change: "change", peak: "price of peak", offPeak: "price of off-peak", weekend: "price of weekend",
 	} {
 		if label != "" && h.has(field(f)) {
 			h.reading.Columns = append(h.reading.Columns, client.DeckColumn{Field: label, Title: h.name(field(f))})
+		}
+	}
+	for i, title := range h.titles {
+		if title != "" && !slices.Contains(h.columns[:], i+1) {
+			h.reading.Ignored = append(h.reading.Ignored, title)
 		}
 	}
 }

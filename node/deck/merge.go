@@ -27,12 +27,12 @@ const (
 	maxNamed = 50
 )
 
-// Merge returns the rows that a table has when a deck has come into force at a time,
-// what that changes, and the codes that lose their price. old are the rows of the table in order. A code of the deck is
-// wholly as the deck says, from its first date there; until then it keeps what it has.
-// The rows come in chunks of one command each, with those of a code together.
-func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now fsm.Instant) (chunks []fsm.PackedRates, out client.Import, lost []string) {
-	m := merger{column: d.priceColumn, mode: mode, now: now}
+// Merge returns the rows of a version that begins at now, what a deck changes in it, and the
+// codes that lose their price. old are the rows of the table in order. No row of the deck counts
+// before from. A code of the deck is wholly as the deck says, from its first date there; until then
+// it keeps what it has. The rows come in chunks of one command each, with those of a code together.
+func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now, from fsm.Instant) (chunks []fsm.PackedRates, out client.Import, lost []string) {
+	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from)}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
 	m.out.Reading = d.Reading
 	file, says := d.order, []Row(nil)
@@ -97,18 +97,18 @@ func groups(rows iter.Seq[*fsm.RateRow]) iter.Seq[[]fsm.RateRow] {
 }
 
 type merger struct {
-	column string
-	mode   Mode
-	now    fsm.Instant
-	chunks []fsm.PackedRates
-	rows   []fsm.RateRow // not packed yet
-	out    client.Import
-	lost   []string
+	column    string
+	mode      Mode
+	now, from fsm.Instant
+	chunks    []fsm.PackedRates
+	rows      []fsm.RateRow // not packed yet
+	out       client.Import
+	lost      []string
 }
 
 // code settles what one code has, and is said to have.
 func (m *merger) code(was []fsm.RateRow, says []Row) {
-	was = slices.DeleteFunc(was, func(r fsm.RateRow) bool { return r.Until != 0 && r.Until <= m.now })
+	was = m.shortest(was)
 	start := len(m.rows)
 	if len(says) == 0 {
 		if m.mode != Replace {
@@ -121,9 +121,34 @@ func (m *merger) code(was []fsm.RateRow, says []Row) {
 	slices.SortFunc(now, func(a, b fsm.RateRow) int {
 		return cmp.Or(cmp.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
 	})
+	now = m.shortest(now)
+	m.rows = m.rows[:start+len(now)]
 	if len(was) > 0 || len(now) > 0 {
 		m.count(was, now, says)
 	}
+}
+
+// shortest writes the ordered rows of a code in one form, so that they can be compared: without
+// what is over, without dates that have passed, and without a date at which nothing changes.
+func (m *merger) shortest(rows []fsm.RateRow) []fsm.RateRow {
+	out := rows[:0]
+	for _, r := range rows {
+		if r.Until != 0 && r.Until <= max(m.now, r.From) {
+			continue
+		}
+		if r.From <= m.now {
+			r.From = 0
+		}
+		if n := len(out); n > 0 && out[n-1].Until == r.From {
+			longer := r
+			if longer.From, longer.Until = out[n-1].From, out[n-1].Until; longer == out[n-1] {
+				out[n-1].Until = r.Until
+				continue
+			}
+		}
+		out = append(out, r)
+	}
+	return out
 }
 
 // named takes the rows of the deck, and keeps those that there are until its first date.
@@ -133,16 +158,15 @@ func (m *merger) named(was []fsm.RateRow, says []Row) {
 		cut = min(cut, says[i].From)
 		if m.mode != Close && !says[i].Close {
 			r := says[i].RateRow
+			r.From = max(r.From, m.from)
 			if r.Area == "" && len(was) > 0 { // the file has no names
 				r.Area = was[0].Area
 			}
 			m.rows = append(m.rows, r)
 		}
 	}
+	cut = max(cut, m.from)
 	for _, r := range was {
-		if cut <= m.now || r.From >= cut {
-			continue
-		}
 		if r.Until == 0 || r.Until > cut {
 			r.Until = cut
 		}

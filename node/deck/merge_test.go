@@ -22,7 +22,7 @@ const before = `prefix,area,price,connect_fee,first,next,minimum,free,from,until
 
 func read(t *testing.T, text string) *Deck {
 	t.Helper()
-	d, err := Read([]byte(text), Options{Now: testNow()})
+	d, err := Read([]byte(text), Options{})
 	if err != nil || d.Wrong > 0 {
 		t.Fatal(err, d)
 	}
@@ -61,6 +61,13 @@ func TestMerge(t *testing.T) {
 			`1 0.005/1/1 "USA"|33 0.01/1/1 "France"|44 0.01/60/60 "UK" until 2027-01-01T00:00:00Z|49 0.02/1/1 "Germany"|49 0.01/1/1 "Germany" at sat,sun|53 0.60/1/1 "Cuba"`,
 			"0 1 0 0 0 4 1",
 		},
+		{
+			"the same terms from a later date", Update, "code,rate,effective date\n1,0.005,2027-01-01\n33,0.01,2026-01-01\n", "", "0 0 0 0 0 5 0",
+		},
+		{
+			"imported late", Replace, "code,rate,effective date\n1,0.004,2026-01-01\n1,0.006,2026-11-01\n1,0.007,2027-01-01\n",
+			`1 0.006/1/1 "USA" until 2027-01-01T00:00:00Z|1 0.007/1/1 "USA" from 2027-01-01T00:00:00Z`, "0 4 1 0 0 0 1",
+		},
 		{"close", Close, "code,rate\n1,0\n33,0\n44,0\n49,0\n", `53 0.60/1/1 "Cuba"`, "0 4 0 0 0 1 0"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -72,7 +79,7 @@ func TestMerge(t *testing.T) {
 				}
 				tt.rows = strings.Join(same, "|")
 			}
-			chunks, out, _ := Merge(slices.Values(rowsOf(old)), read(t, tt.deck), tt.mode, fsm.InstantOf(testNow()))
+			chunks, out, _ := Merge(slices.Values(rowsOf(old)), read(t, tt.deck), tt.mode, fsm.InstantOf(testNow()), 0)
 			var rows []fsm.RateRow
 			for _, chunk := range chunks {
 				for i := range chunk.Len() {
@@ -103,7 +110,7 @@ func TestMoves(t *testing.T) {
 	}
 	deck.WriteString("7,1\n")
 	old.WriteString("7,0.1\n")
-	_, out, _ := Merge(slices.Values(rowsOf(read(t, old.String()))), read(t, deck.String()), Replace, fsm.InstantOf(testNow()))
+	_, out, _ := Merge(slices.Values(rowsOf(read(t, old.String()))), read(t, deck.String()), Replace, fsm.InstantOf(testNow()), 0)
 	if len(out.Moves) != 10 || out.Moves[0].Prefix != "7" || out.Moves[0].Row != 32 || out.Moves[1].Prefix != "39" || len(out.Tenfold) != 1 || out.Raised != 30 {
 		t.Errorf("%+v", out)
 	}
@@ -119,11 +126,11 @@ func BenchmarkMillion(b *testing.B) {
 	file := []byte(text.String())
 	for b.Loop() {
 		start := time.Now()
-		d, err := Read(file, Options{Now: testNow()})
+		d, err := Read(file, Options{})
 		if err != nil || d.Wrong > 0 || d.Len() != 1_000_000 {
 			b.Fatal(err, d.Len())
 		}
 		b.ReportMetric(time.Since(start).Seconds(), "s/read")
-		Merge(slices.Values(rowsOf(d)), d, Replace, fsm.InstantOf(testNow()))
+		Merge(slices.Values(rowsOf(d)), d, Replace, fsm.InstantOf(testNow()), 0)
 	}
 }

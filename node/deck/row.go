@@ -3,12 +3,14 @@ package deck
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/node/api/client"
 )
 
 // failure is what is wrong with one cell.
@@ -214,50 +216,95 @@ func (r *reader) fees(row *Row, cells []string) *failure {
 // dates reads from when and until when a price holds. Columns with times of the day
 // are hours.
 func (r *reader) dates(row *Row, cells []string) *failure {
+	row.From = r.announced
 	for i, x := range [...]struct {
 		field field
+		clock string
 		to    *fsm.Instant
-	}{{from, &row.From}, {until, &row.Until}} {
+	}{{from, r.head.at(cells, clock), &row.From}, {until, "", &row.Until}} {
 		value := r.head.at(cells, x.field)
-		if value == "" || value == "-" || timeOfDay(value) {
+		if undated(value) || timeOfDay(value) {
 			continue
 		}
-		if last := &r.dated[i]; last.value != value {
-			t, err := r.instant(value, x.field == until)
+		if last := &r.dated[i]; last.value != value || last.clock != x.clock {
+			t, err := r.instant(x.field, value, x.clock)
 			if err != nil {
 				return &failure{x.field, value, err}
 			}
-			*last = dated{strings.Clone(value), t}
+			*last = dated{strings.Clone(value), strings.Clone(x.clock), t}
 		}
 		*x.to = r.dated[i].at
 	}
-	now := fsm.InstantOf(r.o.Now)
-	if row.From <= now {
-		row.From = 0
+	if row.Until != 0 && row.Until <= row.From {
+		return &failure{until, r.head.at(cells, until), errors.New("is before it begins")}
 	}
-	if row.Until != 0 && row.Until <= max(row.From, now) {
-		return &failure{until, r.head.at(cells, until), errors.New("is over, or before it begins")}
+	if row.Close && row.Until != 0 { // the row shows the price that ends then
+		row.From, row.Until = row.Until, 0
 	}
 	return nil
 }
 
-// instant returns the time that a date means. The last day of a price is still its own.
-func (r *reader) instant(value string, end bool) (fsm.Instant, error) {
-	if t, err := time.Parse(time.RFC3339, value); err == nil { // as exports have it
-		return fsm.Instant(max(t.Unix(), 0)), nil
-	}
-	t, err := r.style.dateOf(value)
+// instant returns the time that a date of a column means. The last day of a price is still its
+// own. A beginning in another century and an end in one to come, such as 9999-12-31, are none.
+func (r *reader) instant(f field, value, clock string) (fsm.Instant, error) {
+	s, err := r.style.stampOf(value, clock)
 	if err != nil {
 		return 0, err
 	}
-	if end && t.Hour() == 0 && t.Minute() == 0 && t.Second() == 0 {
-		t = t.AddDate(0, 0, 1)
-	}
-	if t.Year() < 2000 || t.Year() > 2099 {
+	switch year := s.wall.Year(); {
+	case f == from && year < 2000, f == until && year > 2099:
+		return 0, nil
+	case year < 2000 || year > 2099:
 		return 0, errors.New("a year from 2000 to 2099 is possible")
 	}
-	return fsm.InstantOf(r.o.Zone.Time(fsm.Time(t.UnixMicro()))), nil
+	h, m, sec := s.wall.Clock()
+	switch exact := s.timed && s.zone != nil; { // as our exports have it
+	case f != until:
+	case h == 23 && m == 59 && (sec == 59 || !exact):
+		s.wall = s.wall.Truncate(time.Minute).Add(time.Minute)
+	case h+m+sec == 0 && !exact && !strings.Contains(value, "24:00"):
+		s.wall = s.wall.AddDate(0, 0, 1)
+	}
+	if zone, _ := zoneIn(r.head.name(f)); zone != nil || s.zone != nil {
+		return fsm.Instant(s.in(zone).Unix()), nil
+	}
+	return fsm.InstantOf(r.o.Zone.Time(fsm.Time(s.wall.UnixMicro()))), nil
 }
+
+// announce takes the date of the whole list from a remark above its heading, such as
+// "Effective: 4 January 2027". Where rows have a column of dates, those count.
+func (r *reader) announce() {
+	if r.head.has(from) || r.o.Dated {
+		return
+	}
+	for _, remark := range r.head.remarks {
+		words := strings.Fields(strings.ReplaceAll(remark, ": ", " "))
+		at := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, "effective") || strings.EqualFold(w, "valid") })
+		if at < 0 {
+			continue
+		}
+		words = words[at+1:]
+		for len(words) > 0 && slices.Contains([]string{"date", "from", "as", "of", "on", "since"}, strings.ToLower(words[0])) {
+			words = words[1:]
+		}
+		for n := min(len(words), maxDateWords); n > 0; n-- {
+			date := strings.TrimRight(strings.Join(words[:n], " "), ".,;")
+			t, err := r.instant(from, date, "")
+			if errors.Is(err, errDateOrder) {
+				r.problem(r.head.line, none, date, "the date above the heading: %v", err)
+				return
+			}
+			if err == nil {
+				r.announced = t
+				r.deck.Reading.Columns = append(r.deck.Reading.Columns, client.DeckColumn{Field: "from", Title: clip(remark)})
+				return
+			}
+		}
+	}
+}
+
+// maxDateWords is the length of "Monday 4 January 2027 6:00 PM GMT +1".
+const maxDateWords = 8
 
 func timeOfDay(value string) bool {
 	hour, minute, ok := strings.Cut(value, ":")

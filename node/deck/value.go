@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"tandem/billing"
 	"tandem/node/api/client"
@@ -172,69 +171,6 @@ func incrementsOf(value string) (minimum, first, next uint16, err error) {
 }
 
 var errIncrements = errors.New("want seconds such as 60/1, or one number for both increments")
-
-// orderOf says whether the day or the month comes first in a date, if it shows.
-func orderOf(value string) string {
-	a, b, ok := slashed(value)
-	switch {
-	case !ok || a == b:
-		return ""
-	case a > 12 && b <= 12:
-		return "dmy"
-	case b > 12 && a <= 12:
-		return "mdy"
-	}
-	return ""
-}
-
-// slashed returns the first two numbers of a date such as 1/2/2026.
-func slashed(value string) (a, b int, ok bool) {
-	value, _, _ = strings.Cut(value, " ")
-	parts := strings.FieldsFunc(value, func(c rune) bool { return c == '/' || c == '-' })
-	if len(parts) != 3 || len(parts[0]) > 2 {
-		return 0, 0, false
-	}
-	a, errA := strconv.Atoi(parts[0])
-	b, errB := strconv.Atoi(parts[1])
-	return a, b, errA == nil && errB == nil
-}
-
-// dateOf reads a date, with a time or without.
-func (s *style) dateOf(value string) (time.Time, error) {
-	if a, b, ok := slashed(value); ok {
-		order := s.dates
-		if a == b || order == "" && (a > 12 || b > 12) {
-			order = "dmy"
-			if b > 12 {
-				order = "mdy"
-			}
-		}
-		layouts := map[string][]string{
-			"dmy": {"2/1/2006 15:04:05", "2/1/2006 15:04", "2/1/2006", "2/1/06"}, "mdy": {"1/2/2006 15:04:05", "1/2/2006 15:04", "1/2/2006", "1/2/06"},
-		}[order]
-		if layouts == nil {
-			return time.Time{}, errors.New("is the day or the month first? the table's layout can say it (dates: day-month-year or month-day-year)")
-		}
-		return parseTime(strings.ReplaceAll(value, "-", "/"), layouts)
-	}
-	if n, err := strconv.ParseFloat(value, 64); err == nil && s.sheet && n > 36_525 && n < 73_051 { // days since 1899-12-30, from 2000 to 2100
-		return time.Date(1899, 12, 30, 0, 0, 0, 0, time.UTC).Add(time.Duration(n*86_400+0.5) * time.Second), nil
-	}
-	return parseTime(value, []string{
-		time.DateOnly, "2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006/01/02", "2006/1/2", "2006-1-2", "20060102", "2.1.2006", "2.1.06", "2.1.2006 15:04",
-		"2.1.2006 15:04:05", "2006/01/02 15:04:05", "20060102150405",
-		"2-Jan-2006", "2-Jan-06", "2 Jan 2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006", "2/Jan/2006", "Jan-2-2006",
-	})
-}
-
-func parseTime(value string, layouts []string) (time.Time, error) {
-	for _, l := range layouts {
-		if t, err := time.Parse(l, value); err == nil {
-			return t, nil
-		}
-	}
-	return time.Time{}, errors.New("no date that is known here, such as 2026-01-31")
-}
 
 // priceOf reads a price by the minute.
 func (s *style) priceOf(value string, cents bool) (billing.Price, string, error) {

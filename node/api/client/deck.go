@@ -49,6 +49,7 @@ type DeckReading struct {
 	Sheet     string       `json:"sheet,omitempty"`
 	Heading   int          `json:"heading" doc:"Row that names the columns"`
 	Columns   []DeckColumn `json:"columns" nullable:"false"`
+	Ignored   []string     `json:"ignored,omitempty" doc:"Titles of the columns that were not read"`
 	Currency  string       `json:"currency,omitempty" doc:"That the file names"`
 	Notes     int          `json:"notes,omitempty" doc:"Rows left out that have neither code nor price"`
 }
@@ -90,7 +91,7 @@ type CodeCalls struct {
 // Import is what an import does, or would do.
 type Import struct {
 	Table     string      `json:"table"`
-	Version   uint64      `json:"version,omitempty" doc:"Version that was made; absent in a dry run"`
+	Version   uint64      `json:"version,omitempty" doc:"Version that was made; absent in a dry run, and when nothing changes"`
 	Rows      int         `json:"rows" doc:"Rates that the table has then"`
 	Codes     int         `json:"codes" doc:"Codes in the file"`
 	Added     int         `json:"added" doc:"Codes that the table did not have"`
@@ -108,7 +109,9 @@ type Import struct {
 	DryRun    bool        `json:"dry_run,omitempty"`
 	Index     uint64      `json:"index,omitempty" doc:"Log index at which the import was complete"`
 	Previous  uint64      `json:"previous,omitempty" doc:"Version that was in force before"`
-	From      Time        `json:"from,omitzero" doc:"When the version comes into force; absent: at once"`
+	From      Time        `json:"from,omitzero" doc:"When all of it comes into force; absent: at once, or at the dates of the rows"`
+	Pending   bool        `json:"pending,omitempty" doc:"The version is still to come. That of an amendment takes the place of the previous one"`
+	Until     Time        `json:"until,omitzero" doc:"When a price list that was imported earlier replaces all of this"`
 }
 
 // ImportRates brings a price list of any make into a table. If a row is wrong, nothing

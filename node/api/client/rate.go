@@ -34,6 +34,7 @@ type Rate struct {
 	Until      Time           `json:"until,omitzero" doc:"In force until then"`
 	Period     string         `json:"period,omitempty" doc:"Hours that it is for; absent: all that no other rate of the prefix is for"`
 	Version    uint64         `json:"version,omitempty" doc:"That has it; only of the rate of a number"`
+	Assumed    bool           `json:"assumed,omitempty" doc:"The time that was asked for is before the oldest version that is kept, which answers instead"`
 }
 
 // RateQuery selects the rates of a table's active version, by prefix.

@@ -3,7 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { ask, change, newKey } from "../lib/api";
 import type { Loaded } from "../lib/data";
 import { go, here, type Query, withQuery } from "../lib/route";
-import { count, instant, label, money, percent, t } from "../lib/text";
+import { count, dateTime, instant, label, money, percent, t } from "../lib/text";
 import type { Import, PriceMove } from "../lib/types";
 import { Failure, toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
@@ -75,7 +75,7 @@ function Review({ path, file, query }: { path: string; file: File; query: Query 
       body: file,
       key,
     });
-    toast(t("Imported as version {0}.", done.version));
+    toast(done.version ? t("Imported as version {0}.", done.version) : t("The table has these prices already."));
     go(here({ tab: "versions" }));
   }
 
@@ -83,6 +83,7 @@ function Review({ path, file, query }: { path: string; file: File; query: Query 
     <>
       <Card title={`2 · ${t("Columns")}`}>
         <Facts of={preview.reading.columns.map((column) => [label(column.field), column.title])} />
+        {preview.reading.ignored && <p class="notice">{t("Not read: {0}", preview.reading.ignored.join(", "))}</p>}
       </Card>
       <Card title={`3 · ${t("What would change")}`}>
         <Changes of={preview} />
@@ -117,6 +118,9 @@ function Changes({ of }: { of: Import }) {
       </div>
       {of.tenfold.length > 0 && (
         <p class="notice warn">{t("Ten times the old price, or a tenth. Is a decimal sign lost? {0}", prefixes(of.tenfold))}</p>
+      )}
+      {of.until && (
+        <p class="notice warn">{t("On {0} a price list that was imported earlier replaces all of this.", dateTime(of.until))}</p>
       )}
       {of.called.length > 0 && (
         <p class="notice warn">{t("Called in the last seven days, and about to lose their price: {0}", prefixes(of.called))}</p>

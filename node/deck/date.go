@@ -1,0 +1,221 @@
+package deck
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// Errors about dates.
+var (
+	errDate      = errors.New("no date that is known here, such as 2026-01-31")
+	errDateOrder = errors.New("is the day or the month first? the table's layout can say it (dates: day-month-year or month-day-year)")
+	errClock     = errors.New("no time of day that is known here, such as 18:30")
+	errZone      = errors.New("no time zone that is known here, such as UTC or GMT+2")
+)
+
+// stamp is a date as it is written. Where it names no zone, the reader's counts.
+type stamp struct {
+	wall  time.Time      // what the clock shows, as UTC
+	zone  *time.Location // nil: it names none
+	timed bool           // it has a time of day
+}
+
+// in returns the time that is meant, given the zone of stamps that name none.
+func (s stamp) in(zone *time.Location) time.Time {
+	if s.zone != nil {
+		zone = s.zone
+	}
+	w := s.wall
+	return time.Date(w.Year(), w.Month(), w.Day(), w.Hour(), w.Minute(), w.Second(), w.Nanosecond(), zone)
+}
+
+// stampOf reads a day, and the time of day and zone that may follow it. The time of day may
+// also have a cell of its own.
+func (s *style) stampOf(value, clock string) (out stamp, err error) {
+	day, rest := splitDate(value)
+	if out.wall, err = s.dayOf(day); err != nil {
+		return out, err
+	}
+	out.timed = !out.wall.Equal(out.wall.Truncate(24 * time.Hour))
+	if !out.timed && !strings.Contains(rest, ":") {
+		rest = strings.TrimSpace(clock + " " + rest)
+	}
+	if rest != "" && unicode.IsDigit(rune(rest[0])) {
+		var since time.Duration
+		if since, rest, err = s.clockOf(rest); err != nil {
+			return out, err
+		}
+		out.wall, out.timed = out.wall.Add(since), true
+	}
+	if rest != "" {
+		if out.zone = zoneOf(rest); out.zone == nil {
+			return out, errZone
+		}
+	}
+	return out, nil
+}
+
+// splitDate cuts a date in front of its time of day or its zone.
+func splitDate(value string) (day, rest string) {
+	at := len(value)
+	if space := strings.LastIndexByte(value, ' '); space > 0 && zoneOf(value[space+1:]) != nil {
+		at = space
+	}
+	if colon := strings.IndexByte(value[:at], ':'); colon >= 0 {
+		at = len(strings.TrimRight(value[:colon], "0123456789"))
+	}
+	return strings.TrimRight(strings.TrimSuffix(value[:at], "T"), " ,"), strings.TrimSpace(value[at:])
+}
+
+// dayOf reads a day. A spreadsheet's number and the form 20260131183000 include a time of day.
+func (s *style) dayOf(day string) (time.Time, error) {
+	if t, err := time.Parse(time.DateOnly, day); err == nil {
+		return t, nil
+	}
+	if a, b, ok := slashed(day); ok {
+		day = strings.ReplaceAll(day, "-", "/")
+		switch {
+		case s.dates == "mdy", s.dates == "" && b > 12:
+			return parseDay(day, "1/2/2006", "1/2/06")
+		case s.dates == "dmy", a > 12, a == b:
+			return parseDay(day, "2/1/2006", "2/1/06")
+		}
+		return time.Time{}, errDateOrder
+	}
+	if n, err := strconv.ParseFloat(day, 64); err == nil && s.sheet && n >= 1 && n < lastSerial {
+		return time.Unix(int64(n*86_400+0.5)+firstSerial, 0).UTC(), nil
+	}
+	if !strings.ContainsFunc(day, unicode.IsLetter) {
+		return parseDay(day, "2006/1/2", "2006-1-2", "2006.1.2", "2.1.2006", "2.1.06", "20060102", "20060102150405")
+	}
+	words := strings.FieldsFunc(day, func(c rune) bool { return strings.ContainsRune(" ,./-", c) })
+	if len(words) == 4 {
+		words = words[1:] // the day of the week
+	}
+	for i, w := range words {
+		if unicode.IsDigit(rune(w[0])) {
+			words[i] = strings.TrimRight(w, "stndrh") // 1st, 22nd
+		}
+	}
+	return parseDay(strings.Join(words, " "), "2 Jan 2006", "2 Jan 06", "2 January 2006", "Jan 2 2006", "January 2 2006", "2006 Jan 2", "2Jan2006", "2Jan06")
+}
+
+// Spreadsheets count days from 1899-12-30, which is given in Unix seconds, to the end of 9999.
+const firstSerial, lastSerial = -2_209_161_600, 2_958_466
+
+func parseDay(value string, layouts ...string) (time.Time, error) {
+	for _, l := range layouts {
+		if t, err := time.Parse(l, value); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, errDate
+}
+
+// clockOf reads the time of day that a text begins with, such as 18:30, 6:30:00.5 PM, or a
+// spreadsheet's fraction of a day.
+func (s *style) clockOf(text string) (since time.Duration, rest string, err error) {
+	if n, err := strconv.ParseFloat(text, 64); err == nil && s.sheet && n < 1 {
+		return time.Duration(n*86_400+0.5) * time.Second, "", nil
+	}
+	rest = strings.TrimLeft(text, "0123456789:.")
+	clock, hour := text[:len(text)-len(rest)], "15"
+	if rest = strings.TrimSpace(rest); len(rest) >= 2 && (strings.EqualFold(rest[:2], "AM") || strings.EqualFold(rest[:2], "PM")) {
+		clock, hour, rest = strings.ToUpper(rest[:2])+clock, "PM3", strings.TrimSpace(rest[2:])
+	}
+	if clock == "24:00" || clock == "24:00:00" {
+		return 24 * time.Hour, rest, nil
+	}
+	layout := hour + ":04"
+	if strings.Count(clock, ":") == 2 {
+		layout += ":05"
+	}
+	t, err := time.Parse(layout, clock)
+	if err != nil {
+		return 0, "", errClock
+	}
+	return t.Sub(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC)), rest, nil
+}
+
+// zoneOf reads Z, UTC, GMT+2, +05:30 or an abbreviation that has one meaning in the world, which
+// CST, BST and IST have not. It returns nil for anything else.
+func zoneOf(text string) *time.Location {
+	text = strings.ToUpper(strings.ReplaceAll(strings.Trim(text, "()"), " ", ""))
+	if hours, ok := namedZones[text]; ok {
+		return time.FixedZone("", hours*3600)
+	}
+	text = strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(text, "GMT"), "UTC"), "UTC")
+	if len(text) < 2 || text[0] != '+' && text[0] != '-' {
+		return nil
+	}
+	digits := strings.Replace(text[1:], ":", "", 1)
+	if len(digits) <= 2 {
+		digits += "00"
+	}
+	n, err := strconv.ParseUint(digits, 10, 16)
+	if err != nil || n/100 > 14 || n%100 > 59 {
+		return nil
+	}
+	offset := int(n/100*3600 + n%100*60)
+	if text[0] == '-' {
+		offset = -offset
+	}
+	return time.FixedZone("", offset)
+}
+
+// namedZones are hours east of Greenwich.
+var namedZones = map[string]int{
+	"Z": 0, "UTC": 0, "GMT": 0, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "MSK": 3, "HKT": 8, "SGT": 8, "JST": 9,
+	"EST": -5, "EDT": -4, "PST": -8, "PDT": -7,
+}
+
+// zoneIn returns the zone that a title such as "Effective Date (GMT+1)" ends with, or nil, and
+// the title without it.
+func zoneIn(title string) (zone *time.Location, rest string) {
+	for i := range len(title) - 1 {
+		if strings.IndexByte(" (_", title[i]) >= 0 {
+			if zone = zoneOf(title[i+1:]); zone != nil {
+				return zone, title[:i]
+			}
+		}
+	}
+	return nil, title
+}
+
+// undated reports whether a cell says in words that there is no date.
+func undated(value string) bool {
+	if value == "" || unicode.IsDigit(rune(value[0])) {
+		return value == ""
+	}
+	return slices.Contains([]string{"", "na", "none", "null", "open", "now", "current", "immediate", "immediately", "indefinite"}, plain(value))
+}
+
+// orderOf says whether the day or the month comes first in a date, if it shows.
+func orderOf(value string) string {
+	a, b, ok := slashed(value)
+	switch {
+	case !ok || a == b:
+		return ""
+	case a > 12 && b <= 12:
+		return "dmy"
+	case b > 12 && a <= 12:
+		return "mdy"
+	}
+	return ""
+}
+
+// slashed returns the first two numbers of a date such as 1/2/2026.
+func slashed(value string) (a, b int, ok bool) {
+	value, _, _ = strings.Cut(value, " ")
+	parts := strings.FieldsFunc(value, func(c rune) bool { return c == '/' || c == '-' })
+	if len(parts) != 3 || len(parts[0]) > 2 {
+		return 0, 0, false
+	}
+	a, errA := strconv.Atoi(parts[0])
+	b, errB := strconv.Atoi(parts[1])
+	return a, b, errA == nil && errB == nil
+}
