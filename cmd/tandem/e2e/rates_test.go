@@ -67,7 +67,7 @@ func TestPricesChangeDuringCalls(t *testing.T) {
 	l, half := newLab(t, "1000", ""), length(4*time.Second, 51*time.Second)
 	change := time.Now().Add(half).Truncate(time.Second)
 	from := "--from=" + change.UTC().Format(time.RFC3339)
-	l.must("rate", "import", "sell", l.file("next.csv", "code,rate\n49,0.98\n"), "--mode=update", from)
+	l.must("rate", "import", "sell", l.file("next.csv", "%s", strings.Replace(sellRates, "49,0.0145", "49,0.98", 1)), from)
 	l.must("rate", "set", "buy", "4", "0.5", from)
 	finish := l.steadyCalls(time.Second)
 	time.Sleep(time.Until(change.Add(-time.Second)))
@@ -141,10 +141,6 @@ func TestLargeDecks(t *testing.T) {
 	}
 	marks = append(marks, time.Now())
 	calls := finish()
-	slices.SortFunc(calls, func(a, b load.Outcome) int { return int(b.Setup - a.Setup) })
-	for _, c := range calls[:length(0, 30)] {
-		t.Logf("slow: at %s, %v on %s", c.Start.UTC().Format("15:04:05.000"), c.Setup, c.Target)
-	}
 	for i, file := range files {
 		for _, m := range l.nodes {
 			before, during := setupP99(t, calls, m, marks), setupP99(t, calls, m, marks[i+1:])
