@@ -57,7 +57,7 @@ func (a *app) reconciled(found *client.Reconciliation) error {
 		return err
 	}
 	type S = client.FindingSum
-	return render.List(a.printer(), found.Sums, []render.Column[S]{
+	err := render.List(a.printer(), found.Sums, []render.Column[S]{
 		col("FINDING", func(s S) any { return s.Finding }),
 		col("CALLS", func(s S) any { return s.Calls }),
 		col("OUR COST", func(s S) any { return s.Ours }),
@@ -65,4 +65,22 @@ func (a *app) reconciled(found *client.Reconciliation) error {
 		col("DISPUTED", func(s S) any { return s.Disputed }),
 		col("CUR", func(S) any { return found.Currency }),
 	})
+	if err != nil || !mostlyUnpaired(found.Sums) {
+		return err
+	}
+	return a.say("most of the file's calls are unknown here: look at --zone and --prefix before you dispute them\n")
+}
+
+// mostlyUnpaired reports whether we lack more of the carrier's calls than we have.
+func mostlyUnpaired(sums []client.FindingSum) bool {
+	balance := 0
+	for _, s := range sums {
+		switch s.Finding {
+		case "only theirs":
+			balance += s.Calls
+		case "matched", "other duration", "other price":
+			balance -= s.Calls
+		}
+	}
+	return balance > 0
 }

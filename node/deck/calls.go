@@ -42,12 +42,15 @@ var callColumns = []struct {
 	field         field
 	name, aliases string
 }{
-	{caller, "caller", "caller callingnumber calling anumber ani cli callerid src source from callere164"},
-	{callee, "callee", "callee callednumber called bnumber dnis cld dialednumber diallednumber dst destinationnumber calleee164 number to destination"},
-	{from, "start", "connecttime answertime answered datetime calldate startdate date starttime start setuptime timestamp calltime time"},
+	{caller, "caller", "caller callingnumber calling callingparty callingpartynumber callernumber anumber aparty ani cli callerid src source sourcenumber " +
+		"originatingnumber origination fromnumber from callere164"},
+	{callee, "callee", "callee callednumber called calledparty calledpartynumber calleenumber bnumber bparty dnis cld dialednumber diallednumber " +
+		"dialeddigits dialleddigits numberdialed numberdialled dst destinationnumber terminatingnumber tonumber calleee164 number to destination"},
+	{from, "start", "connecttime connectiontime answertime answered answer datetime calldatetime startdatetime calldate startdate date starttime " +
+		"callstarttime callstart start begintime setuptime timestamp calltime time"},
 	{clock, "time", "time starttime calltime"},
-	{duration, "duration", "billsec duration callduration billedduration billableduration holdtime seconds minutes"},
-	{price, "cost", "cost amount charge chargedamount callcost totalcost total fee price"},
+	{duration, "duration", "billsec duration callduration billedduration billableduration chargedduration billed billable holdtime talktime seconds minutes"},
+	{price, "cost", "cost amount charge charges chargedamount billedamount callcost callcharge totalcost totalcharge totalamount total fee price"},
 	{callID, "call-id", "sipcallid callid"},
 }
 
@@ -188,6 +191,14 @@ func (r *callReader) length(value string, unit time.Duration) (time.Duration, er
 
 // start reads a date, whose time of day may have a column of its own.
 func (r *callReader) start(date, timeOfDay string) (time.Time, error) {
+	if n, err := strconv.ParseInt(date, 10, 64); err == nil { // Unix time has ten digits, or thirteen with milliseconds
+		switch len(date) {
+		case 10:
+			return time.Unix(n, 0), nil
+		case 13:
+			return time.UnixMilli(n), nil
+		}
+	}
 	s, err := r.style.stampOf(date, timeOfDay)
 	return s.in(r.zone), err
 }

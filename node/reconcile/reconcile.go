@@ -12,6 +12,7 @@ import (
 	"context"
 	"hash/maphash"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/billing"
@@ -109,13 +110,19 @@ func (r *Report) pairByTime(ctx context.Context, exact bool) {
 				break
 			}
 			o := r.ours.at(our.place)
-			fits := !r.ours.paired(our.place) && o.Callee == c.Callee && o.Started-slack <= c.Answered && (c.Caller == "" || c.Caller == o.Caller)
+			fits := !r.ours.paired(our.place) && o.Callee == c.Callee && o.Started-slack <= c.Answered && sameCaller(o.Caller, c.Caller)
 			if fits && (r.rules.judge(&o, &c) == Matched || !exact && c.Duration > 0) {
 				r.pair(our.place, their.place)
 				break
 			}
 		}
 	}
+}
+
+// sameCaller allows for a carrier who lists no caller, or lists it without its country code.
+func sameCaller(ours, theirs string) bool {
+	const shortestNational = 6
+	return theirs == "" || theirs == ours || len(theirs) >= shortestNational && strings.HasSuffix(ours, theirs)
 }
 
 // judge accepts our duration as it was talked or as it is billed: carriers list either.

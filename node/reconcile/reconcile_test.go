@@ -87,6 +87,24 @@ func BenchmarkMillion(b *testing.B) {
 	}
 }
 
+func TestBillsOfOtherMakes(t *testing.T) {
+	const at = 1_800_000_000_000 // 2027-01-15 08:00 UTC
+	for _, file := range []string{
+		"Call Date;Call Time;Calling Party;Called Party;Duration (sec);Rate;Amount\n15.01.2027;08:00:00;020 7946 0001;4930123456;60;0,5;0,01\n",
+		"timestamp,src,dst,billsec,price,total charge\n1800000000,442079460001,4930123456,60,0.5,0.01\n",
+		"Connect Time (GMT-5),CLI,Dialed Digits,Billed Duration,Cost\n1/15/2027 3:00:00 AM,,4930123456,1:00,0.01\n",
+	} {
+		bill, err := ReadBill([]byte(file), deck.CallOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ours := listOf(Call{Number: 1, Caller: "442079460001", Callee: "4930123456", Started: at, Answered: at, Duration: time.Minute, Cost: 10_000})
+		if sums := compare(t, ours, &bill.Calls, Rules{}).Sums(); sums[Matched].Calls != 1 {
+			t.Errorf("%s%+v", file, sums)
+		}
+	}
+}
+
 func TestRedialsAndDoubleBilling(t *testing.T) {
 	call := func(at int64, talk time.Duration, cost billing.Amount) Call {
 		return Call{Number: 1, Callee: "1", Started: at, Answered: at, Duration: talk * time.Second, Billed: time.Minute, Cost: cost}
