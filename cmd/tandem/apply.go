@@ -15,7 +15,7 @@ func (a *app) applyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "apply -f FILE.toml", Args: cobra.NoArgs, Short: "Bring the cluster's objects to what files say",
 		Long: "Creates and changes accounts, gateways, rate tables, packages, number lists and parameters, and makes payments\n" +
-			"once for each key. It deletes nothing. Applying the same file again changes nothing.",
+			"once for each key. It deletes nothing. Applying the same file again changes nothing.\ntandem help apply shows what a file may have.",
 		Example: "  tandem apply -f deploy/examples/three-nodes/objects.toml --dry-run",
 		PreRun:  a.allowTimeForFiles,
 	}

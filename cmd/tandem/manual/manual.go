@@ -21,7 +21,7 @@ var files embed.FS
 
 // order is how the pages are listed: as a newcomer needs them.
 var order = []string{
-	"start", "console", "network", "trunks", "phones", "routing", "rates", "money", "agents", "reports", "numbers", "porting", "blacklist", "fraud",
+	"start", "console", "network", "trunks", "phones", "apply", "routing", "rates", "money", "agents", "reports", "numbers", "porting", "blacklist", "fraud",
 	"calls", "control", "sinks", "events", "cluster", "backup", "security", "alarms", "monitoring", "chaos", "api", "vos3000",
 }
 

@@ -173,7 +173,7 @@ func (d *Document) read(title string, table map[string]any) (id string, _ error)
 	case e != nil && e.Path != "":
 		own, settings = schema.Of(grow(&d.Objects, Object{Entity: e, Settings: table})), e.Fields()
 	default:
-		return "", schema.ErrUnknown
+		return "", fmt.Errorf("%w: tandem help apply says what a file may have", schema.ErrUnknown)
 	}
 	_, err := slices.Concat(own, settings).Import(table)
 	for _, f := range own {
