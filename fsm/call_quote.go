@@ -36,12 +36,13 @@ func (w *routing) quoteOne(vendor string) *quote {
 // Quote looks up the prices of the gateways' vendors, each once a call.
 func (w *routing) Quote(gateways []route.Ref) {
 	batch := make([]*quote, 0, quotedAtOnce)
+	quotes, vendorOf, serial := w.quotes, w.index.vendorOf, w.serial
 	for _, g := range gateways {
-		q := w.quoteFor(g)
-		if q.serial == w.serial {
+		q := &quotes[vendorOf[g]]
+		if q.serial == serial {
 			continue
 		}
-		if q.serial = w.serial; !w.locate(q, g) {
+		if q.serial = serial; !w.locate(q, g) {
 			w.lookUp(q)
 		} else if batch = append(batch, q); len(batch) == quotedAtOnce {
 			w.lookUpAll(batch)

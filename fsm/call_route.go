@@ -123,21 +123,32 @@ func (g *MappingGateway) mayUse(to *RoutingGateway) bool {
 	return named != g.DenyRoutes
 }
 
-// Score ranks a gateway by its cost or quality. An unknown cost ranks last.
-func (w *routing) Score(g route.Ref, key route.Key) int64 {
+// Score ranks gateways by their cost or quality. An unknown cost ranks last.
+func (w *routing) Score(gateways []route.Ref, key route.Key, scores []int64) {
 	if key != route.ByCost {
-		counts := w.s.quality(w.index.ID(g), w.d.routed())
-		// Calls that are still up have no duration yet, and they are the long ones.
-		talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0 && w.s.head.Level >= levelReports
-		if counts.Attempts() < w.s.set.QualityCalls || talking {
-			return route.Unmeasured
+		for i, g := range gateways {
+			scores[i] = w.scoreQuality(g, key)
 		}
-		return counts.Score(key)
+		return
 	}
-	if cost := w.quoteFor(g).cost; cost.Unknown == route.Usable {
-		return int64(cost.Caller)
+	w.Quote(gateways)
+	quotes, vendorOf := w.quotes, w.index.vendorOf
+	for i, g := range gateways {
+		scores[i] = math.MaxInt64
+		if cost := &quotes[vendorOf[g]].cost; cost.Unknown == route.Usable {
+			scores[i] = int64(cost.Caller)
+		}
 	}
-	return math.MaxInt64
+}
+
+func (w *routing) scoreQuality(g route.Ref, key route.Key) int64 {
+	counts := w.s.quality(w.index.ID(g), w.d.routed())
+	// Calls that are still up have no duration yet, and they are the long ones.
+	talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0 && w.s.head.Level >= levelReports
+	if counts.Attempts() < w.s.set.QualityCalls || talking {
+		return route.Unmeasured
+	}
+	return counts.Score(key)
 }
 
 // Refuse says why a gateway must not be chosen; one that is usable is taken.

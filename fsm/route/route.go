@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"tandem/fsm/number"
 )
@@ -59,12 +60,12 @@ type Ref uint16
 type Switch interface {
 	// Facts fills in the state of a gateway. It is called at most once for each that matches.
 	Facts(g Ref, f *Facts)
-	// Quote names gateways before it is asked for their cost or whether it refuses them:
-	// prices are cheaper to look up together.
+	// Quote names gateways before it is asked whether it refuses them: prices are cheaper to
+	// look up together.
 	Quote(gateways []Ref)
-	// Score ranks a gateway by ByCost, ByASR, ByACD or ByPDD; smaller is better. It is
+	// Score fills in how gateways rank by ByCost, ByASR, ByACD or ByPDD; smaller is better. It is
 	// called only for gateways that the keys before have left tied.
-	Score(g Ref, key Key) int64
+	Score(gateways []Ref, key Key, scores []int64)
 	// Refuse says why a gateway that could be chosen must not be, or [Usable]:
 	// number rules, blacklist, rates. It is called in the order of choice until
 	// there are enough candidates.
@@ -88,8 +89,16 @@ type Skip struct {
 // Index finds routing gateways by prefix. It is immutable.
 type Index struct {
 	gateways []Gateway
-	prefixes map[string][]match // ascending by id
-	lengths  number.Lengths     // of prefixes; bit 0: the empty prefix
+	prefixes map[string]matches
+	lengths  number.Lengths // of prefixes; bit 0: the empty prefix
+}
+
+// matches are the gateways that have one prefix.
+type matches struct {
+	rivals []rival // ascending by id
+	// particular says that one of them cannot wait for its facts, or may also be found by another
+	// prefix of the same number. Otherwise a lazy search takes them all without a look.
+	particular bool
 }
 
 // NewIndex builds the index of up to 65,536 gateways. The cost is that of all
@@ -99,7 +108,7 @@ func NewIndex(gateways []Gateway) (*Index, error) {
 	if len(gateways) > math.MaxUint16+1 {
 		return nil, fmt.Errorf("%d gateways: too many", len(gateways))
 	}
-	x := &Index{gateways: slices.Clone(gateways), prefixes: map[string][]match{}}
+	x := &Index{gateways: slices.Clone(gateways), prefixes: map[string]matches{}}
 	byID := make([]Ref, len(gateways))
 	for i := range byID {
 		byID[i] = Ref(i)
@@ -114,12 +123,26 @@ func NewIndex(gateways []Gateway) (*Index, error) {
 		if err != nil {
 			return nil, fmt.Errorf("gateway %q: %w", g.ID, err)
 		}
+		deferred, nested := g.Fixed && !g.Terminate, nest(prefixes)
 		for _, p := range prefixes {
-			x.prefixes[p] = append(x.prefixes[p], match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: g.Fixed && !g.Terminate})
+			m := x.prefixes[p]
+			m.rivals = append(m.rivals, rival{match: match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: deferred}})
+			m.particular = m.particular || nested || !deferred
+			x.prefixes[p] = m
 			x.lengths |= 1 << len(p)
 		}
 	}
 	return x, nil
+}
+
+// nest reports whether one of some sorted prefixes begins with another.
+func nest(prefixes []string) bool {
+	for i := 1; i < len(prefixes); i++ {
+		if strings.HasPrefix(prefixes[i], prefixes[i-1]) {
+			return true
+		}
+	}
+	return false
 }
 
 // ID returns the id of a gateway.

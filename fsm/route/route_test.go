@@ -34,11 +34,10 @@ func (b *board) Quote(g []route.Ref) { b.quoted = append(b.quoted, g...) }
 
 func (b *board) Facts(g route.Ref, to *route.Facts) { *to = b.facts[b.index.ID(g)] }
 
-func (b *board) Score(g route.Ref, k route.Key) int64 {
-	if k == route.ByCost && !slices.Contains(b.quoted, g) {
-		panic("cost without a quote")
+func (b *board) Score(gateways []route.Ref, k route.Key, scores []int64) {
+	for i, g := range gateways {
+		scores[i] = b.scores[b.index.ID(g)][k-route.ByCost]
 	}
-	return b.scores[b.index.ID(g)][k-route.ByCost]
 }
 
 func (b *board) Refuse(g route.Ref) route.Reason {
@@ -422,7 +421,7 @@ func BenchmarkSelect(b *testing.B) {
 // fixed is a board that refuses nobody.
 type fixed struct{ facts []route.Facts }
 
-func (f *fixed) Quote([]route.Ref)                  {}
-func (f *fixed) Facts(g route.Ref, to *route.Facts) { *to = f.facts[g] }
-func (f *fixed) Score(route.Ref, route.Key) int64   { return 0 }
-func (f *fixed) Refuse(route.Ref) route.Reason      { return route.Usable }
+func (f *fixed) Quote([]route.Ref)                            {}
+func (f *fixed) Facts(g route.Ref, to *route.Facts)           { *to = f.facts[g] }
+func (f *fixed) Score(_ []route.Ref, _ route.Key, to []int64) { clear(to) }
+func (f *fixed) Refuse(route.Ref) route.Reason                { return route.Usable }

@@ -48,6 +48,7 @@ type Selection struct {
 	places []int
 	front  []rival
 	refs   []Ref
+	scores []int64
 }
 
 // match is a gateway with one of its prefixes.
@@ -108,7 +109,7 @@ func (s *Selection) begin(x *Index, q Query, sw Switch) {
 	s.Candidates, s.Skipped = s.Candidates[:0], s.Skipped[:0]
 	s.good, s.demoted, s.suspended = s.good[:0], s.demoted[:0], s.suspended[:0]
 	if n := len(x.gateways); len(s.seen) != n {
-		s.seen, s.facts = make([]bool, n), make([]Facts, n)
+		s.seen, s.facts, s.refs, s.scores = make([]bool, n), make([]Facts, n), make([]Ref, n), make([]int64, n)
 	}
 	clear(s.seen)
 }
@@ -122,25 +123,29 @@ func (x *Index) asFound(rivals []rival) []rival {
 }
 
 // collect adds the gateways of one prefix and reports whether the search ends with them.
-func (s *Selection) collect(matches []match) (terminate bool) {
+func (s *Selection) collect(found matches) (terminate bool) {
 	good, seen, lazy := s.good, s.seen, s.query.Lazy
-	for _, m := range matches {
-		if seen[m.gateway] { // by a longer prefix
+	if lazy && !found.particular {
+		s.good = append(good, found.rivals...)
+		return false
+	}
+	for _, r := range found.rivals {
+		if seen[r.gateway] { // by a longer prefix
 			continue
 		}
-		seen[m.gateway] = true
-		if lazy && m.deferred {
-			good = append(good, rival{match: m})
+		seen[r.gateway] = true
+		if lazy && r.deferred {
+			good = append(good, r)
 			continue
 		}
 		if s.matched++; s.matched > MaxMatched && !lazy {
 			terminate = true
 			break
 		}
-		if r := (rival{match: m}); s.ask(&r) {
+		if s.ask(&r) {
 			good = append(good, r)
 		}
-		if skip := s.facts[m.gateway].Skip; s.index.gateways[m.gateway].Terminate && skip != Disabled && skip != NotAllowed && skip != Closed {
+		if skip := s.facts[r.gateway].Skip; s.index.gateways[r.gateway].Terminate && skip != Disabled && skip != NotAllowed && skip != Closed {
 			terminate = true
 		}
 	}
@@ -244,16 +249,15 @@ func (s *Selection) score(tied []rival, key Key) {
 		each(func(r *rival) int64 { return int64(r.priority) })
 	case ByLoad:
 		each(func(r *rival) int64 { return s.facts[r.gateway].load() })
-	case ByCost:
-		refs := s.refs[:0]
-		for i := range tied {
-			refs = append(refs, tied[i].gateway)
-		}
-		s.refs = refs
-		s.sw.Quote(refs)
-		fallthrough
 	default:
-		each(func(r *rival) int64 { return s.sw.Score(r.gateway, key) })
+		refs, scores := s.refs[:len(tied)], s.scores[:len(tied)]
+		for i := range tied {
+			refs[i] = tied[i].gateway
+		}
+		s.sw.Score(refs, key, scores)
+		for i := range tied {
+			tied[i].score = scores[i]
+		}
 	}
 }
 
