@@ -119,17 +119,19 @@ func largeDeck(t *testing.T, codes, variant int, write func(io.Writer, iter.Seq[
 }
 
 // Two large decks are imported into the table that prices the calls. At full length, which needs
-// the machine for itself, each takes 20 s at most and does not double any node's set-up p99.
+// the machine for itself, each takes 20 s at most and does not double any node's set-up p99. Imports
+// alternate with quiet times for some rounds, so that a machine whose speed drifts slows both alike.
 func TestLargeDecks(t *testing.T) {
 	l, codes := newLab(t, "10000", ""), length(60_000, 1_000_000)
 	files := []string{l.file("deck.xlsx", "%s", largeDeck(t, codes, 0, deck.WriteXLSX)), l.file("deck.csv", "%s", largeDeck(t, codes, 1, deck.WriteCSV))}
 	finish := l.steadyCalls(0)
 	time.Sleep(length(0, 2*time.Second))
-	marks := []time.Time{time.Now()}
-	time.Sleep(length(time.Second, 20*time.Second))
-	for _, file := range files {
+	var quiet []timeSpan
+	importing := map[string][]timeSpan{}
+	for _, file := range slices.Repeat(files, length(1, 3)) {
+		rested := time.Now()
+		time.Sleep(length(time.Second/2, 12*time.Second))
 		begun := time.Now()
-		marks = append(marks, begun)
 		if out := l.must("rate", "import", "sell", file, "--mode=update"); !strings.Contains(out, fmt.Sprint(codes+4, " rates")) {
 			t.Error(out)
 		}
@@ -138,12 +140,12 @@ func TestLargeDecks(t *testing.T) {
 			t.Fail()
 		}
 		time.Sleep(length(0, 6*time.Second)) // the nodes build their indexes
+		quiet, importing[file] = append(quiet, timeSpan{rested, begun}), append(importing[file], timeSpan{begun, time.Now()})
 	}
-	marks = append(marks, time.Now())
 	calls := finish()
-	for i, file := range files {
+	for _, file := range files {
 		for _, m := range l.nodes {
-			before, during := setupP99(t, calls, m, marks), setupP99(t, calls, m, marks[i+1:])
+			before, during := setupP99(t, calls, m, quiet), setupP99(t, calls, m, importing[file])
 			t.Logf("%s: set-up p99 on %s %v, before %v", filepath.Base(file), m.name, during, before)
 			if full() && during > 2*before {
 				t.Fail()
@@ -153,11 +155,13 @@ func TestLargeDecks(t *testing.T) {
 	l.balanced(l.settled(40 * time.Second))
 }
 
-// setupP99 is of the calls to a node between the first two marks.
-func setupP99(t *testing.T, calls []load.Outcome, m *member, marks []time.Time) time.Duration {
+type timeSpan struct{ from, to time.Time }
+
+// setupP99 is of the calls to a node that began within some spans.
+func setupP99(t *testing.T, calls []load.Outcome, m *member, spans []timeSpan) time.Duration {
 	times := []time.Duration{0}
 	for _, c := range calls {
-		if c.Target.String() == m.sip() && c.Start.After(marks[0]) && c.Start.Before(marks[1]) {
+		if c.Target.String() == m.sip() && slices.ContainsFunc(spans, func(s timeSpan) bool { return c.Start.After(s.from) && c.Start.Before(s.to) }) {
 			if times = append(times, c.Setup); c.Setup == 0 {
 				t.Errorf("not answered: %+v", c)
 			}
