@@ -176,8 +176,9 @@ var namedZones = map[string]int{
 // zoneIn returns the zone that a title such as "Effective Date (GMT+1)" ends with, or nil, and
 // the title without it.
 func zoneIn(title string) (zone *time.Location, rest string) {
-	for i := range len(title) - 1 {
-		if strings.IndexByte(" (_", title[i]) >= 0 {
+	const longest = len(" (GMT + 05:30)")
+	for i := max(len(title)-longest, 0); i < len(title); i++ {
+		if strings.IndexByte(" (_", title[i]) >= 0 && strings.ContainsFunc(title[i:], unicode.IsLetter) { // not "Interval -1"
 			if zone = zoneOf(title[i+1:]); zone != nil {
 				return zone, title[:i]
 			}

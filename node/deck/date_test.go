@@ -42,3 +42,14 @@ func TestStamps(t *testing.T) {
 		}
 	}
 }
+
+func TestZonesInTitles(t *testing.T) {
+	for title, want := range map[string]string{
+		"Effective Date (GMT + 05:30)": "Effective Date", "valid_from_utc": "valid_from", "Start CET": "Start",
+		"Interval -1": "Interval -1", "Dial Codes A-Z": "Dial Codes A-Z", "": "",
+	} {
+		if zone, rest := zoneIn(title); rest != want || (zone == nil) != (rest == title) {
+			t.Errorf("%q: %q and %v", title, rest, zone)
+		}
+	}
+}

@@ -294,7 +294,7 @@ func (r *reader) announce() {
 				r.problem(r.head.line, none, date, "the date above the heading: %v", err)
 				return
 			}
-			if err == nil {
+			if t != 0 {
 				r.announced = t
 				r.deck.Reading.Columns = append(r.deck.Reading.Columns, client.DeckColumn{Field: "from", Title: clip(remark)})
 				return
