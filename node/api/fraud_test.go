@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/fsm/fraud"
 )
 
 // The attack that one rule has stopped shows in the dry run of that rule, and of a laxer one.
@@ -14,7 +13,8 @@ func TestDryRunSeesWhatWasStopped(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
-	rule := fsm.FraudRule{ID: "strict", Prefixes: []string{"86"}, Limits: fraud.Limits{Parallel: 3}}
+	rule := fsm.FraudRule{ID: "strict", Prefixes: []string{"86"}}
+	rule.Limits.Parallel = 3
 	w.must(&fsm.Put{Record: new(rule)})
 	rule.ID, rule.Disabled, rule.Limits.Parallel = "lax", true, 8
 	w.must(&fsm.Put{Record: &rule})
