@@ -130,7 +130,7 @@ func (x *intrusion) forgedCalls(t *testing.T) {
 			t.Errorf("the call to %s costs %s", r.Callee, r.Fee)
 		}
 	}
-	x.reports(t, 0, `tandem_calls_unacknowledged_total{gateway="acme"} 3`, `tandem_alarm{kind="no-ack",severity="warning",subject="acme"}`)
+	x.reports(t, 0, `tandem_calls_unacknowledged_total{gateway="acme"} 3`, `tandem_alarm{kind="no-ack",severity="minor",subject="acme"}`)
 }
 
 func (x *intrusion) reports(t *testing.T, node int, metrics ...string) {
