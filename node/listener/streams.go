@@ -78,12 +78,12 @@ func (s *streams) Accept() (net.Conn, error) {
 		if err == nil {
 			conn, err := l.Accept()
 			if err == nil {
-				return s.keep(conn)
+				conn, err = s.keep(conn)
 			}
-			if s.serves(l) {
-				return nil, err
+			if err == nil || s.serves(l) {
+				return conn, err
 			}
-			continue
+			continue // cut meanwhile, which must not end the endpoint
 		}
 		if !reported && time.Since(began) > busyAfter {
 			reported = true

@@ -187,3 +187,42 @@ func TestPortOfAnotherProgram(t *testing.T) {
 		}
 	})
 }
+
+// lastComer is a port whose connection is accepted just as the port is cut.
+type lastComer struct {
+	*pipes
+	cut func()
+}
+
+func (l lastComer) Accept() (net.Conn, error) {
+	defer l.cut()
+	return l.pipes.Accept()
+}
+
+// TestConnectionDuringTheCut: an error of Accept would end the endpoint, and with it the
+// relay, which still carries the voice of an address that is being handed over.
+func TestConnectionDuringTheCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		host := &oneHost{}
+		s := newStreams(host, netip.MustParseAddrPort("192.0.2.1:5060"), true)
+		defer s.Close()
+		if _, err := s.open(); err != nil {
+			t.Fatal(err)
+		}
+		port, _ := host.port()
+		s.listener = lastComer{port, s.Cut}
+		accepted := make(chan error, 1)
+		go func() {
+			_, err := s.Accept()
+			accepted <- err
+		}()
+		near, far := net.Pipe()
+		port.conns <- near
+		if !ended(far) {
+			t.Error("the connection outlives the address")
+		}
+		if synctest.Wait(); len(accepted) > 0 {
+			t.Errorf("Accept has returned before Close: %v", <-accepted)
+		}
+	})
+}
