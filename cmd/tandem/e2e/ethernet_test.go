@@ -30,6 +30,8 @@ import (
 type ethernet struct {
 	t    *testing.T
 	edit func(string) string // changes the configuration files that install makes; may be nil
+	// files limits the descriptors of a node; 0: to those of the test.
+	files int
 }
 
 // host is a machine, or what stands for one: a network namespace.

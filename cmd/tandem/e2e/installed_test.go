@@ -125,7 +125,11 @@ func (s *installed) file(i int) string {
 // start begins a life of a node.
 func (s *installed) start(i int) {
 	s.t.Helper()
-	s.procs[i] = launch(s.t, s.dir, fmt.Sprintf("n%d", i+1), s.hosts[i].command(s.exe, "serve", "--config", s.file(i)))
+	serve := []string{s.exe, "serve", "--config", s.file(i)}
+	if s.files > 0 {
+		serve = append([]string{"prlimit", fmt.Sprint("--nofile=", s.files)}, serve...)
+	}
+	s.procs[i] = launch(s.t, s.dir, fmt.Sprintf("n%d", i+1), s.hosts[i].command(serve[0], serve[1:]...))
 }
 
 // kill ends a node without notice; its watchdog sees that, unless it is killed first.

@@ -27,9 +27,14 @@ func (s *installed) busy() *voices {
 
 // TestFloods: 50 sources flood SIP, HTTP, the cluster port and gossip at once, while the
 // leader is killed and started again. It is back soon, no call fails, operators get in, and
-// the logs stay short. The short form sends fewer datagrams, since it shares its machine.
+// the logs stay short.
+//
+// Silent connections are closed after 5 s, so it takes 820 a second to fill the API at its usual
+// size, which a small machine may not reach. In the short form the nodes have few descriptors,
+// a quarter of which is the size of the API, and fewer datagrams are sent.
 func TestFloods(t *testing.T) {
 	e := newEthernet(t)
+	e.files = length(4096, 0)
 	s, a := e.install("--service", movingAddresses), e.attacker()
 	calls := s.busy()
 	s.tandem("phone", "create", "2001", "--account", "acme", "--password", "long-enough-1") // now anybody is heard
