@@ -211,7 +211,7 @@ type Search struct {
 	tariff *Tariff
 	next   *node // nil: the search is over
 	value  uint32
-	pos    uint8 // digits consumed on the way to next
+	pos    uint8 // digits that have been looked at
 	length uint8 // of the longest prefix so far
 	found  bool
 }
@@ -228,6 +228,10 @@ func (t *Tariff) Search() Search {
 func (s *Search) Result() (value uint32, prefixLen int, ok bool) {
 	return s.value, int(s.length), s.found
 }
+
+// Depth returns how many digits have decided the result: it is that of all numbers which begin
+// with them. It is above the length of the number where more digits could lead to another one.
+func (s *Search) Depth() int { return int(s.pos) }
 
 // LookupAll looks one number up in many tariffs. A look-up mostly waits for main memory, so they
 // descend abreast: the processor then fetches the nodes of one level all at once.
@@ -258,6 +262,7 @@ func (s *Search) enter(n node, number string) {
 	pos, label := int(s.pos), n.shape>>labelAt
 	for range n.shape >> lengthAt & digitMask {
 		if pos == len(number) || digit(number[pos]) != label&digitMask {
+			s.pos = uint8(pos + 1)
 			return
 		}
 		label >>= digitBits
@@ -266,11 +271,14 @@ func (s *Search) enter(n node, number string) {
 	if n.shape&hasValue != 0 {
 		s.value, s.length, s.found = n.value, uint8(pos), true
 	}
-	if pos == len(number) {
+	children := n.shape & childrenOf
+	if s.pos = uint8(pos); children == 0 {
 		return
 	}
-	bit := uint64(1) << digit(number[pos]) // that of noDigit is no child's
-	if children := n.shape & childrenOf; children&bit != 0 {
-		s.next, s.pos = &s.tariff.nodes[int(n.first)+bits.OnesCount64(children&(bit-1))], uint8(pos+1)
+	if s.pos++; pos == len(number) {
+		return
+	}
+	if bit := uint64(1) << digit(number[pos]); children&bit != 0 { // that of noDigit is no child's
+		s.next = &s.tariff.nodes[int(n.first)+bits.OnesCount64(children&(bit-1))]
 	}
 }

@@ -130,8 +130,22 @@ func TestTariffIsLongestPrefix(t *testing.T) {
 			if ok != (len(want) > 0) || ok && (billing.Row{Prefix: number[:length], Value: value}) != want[0] {
 				t.Fatalf("Lookup(%q) = %d, %d, %t, want %v", number, value, length, ok, want)
 			}
+			checkDepth(t, tariff, number, numbers)
 		}
 	})
+}
+
+// checkDepth verifies that LookupAll finds what Lookup finds for all numbers that begin alike.
+func checkDepth(t *rapid.T, tariff *billing.Tariff, number string, others []string) {
+	searches := []billing.Search{tariff.Search()}
+	billing.LookupAll(searches, number)
+	want, depth := fmt.Sprint(searches[0].Result()), searches[0].Depth()
+	for _, other := range others {
+		alike := other == number || depth <= len(number) && strings.HasPrefix(other, number[:depth])
+		if alike && fmt.Sprint(tariff.Lookup(other)) != want {
+			t.Fatalf("%d digits of %q give %s, but not for %q", depth, number, want, other)
+		}
+	}
 }
 
 // worldRows returns n distinct rows with the shape of a carrier's A-Z list: 5

@@ -83,6 +83,7 @@ func wholesale(b *testing.B, vendors int) *traffic {
 }
 
 // BenchmarkManyGateways calls all codes equally often, so most prices come from main memory.
+// The first call to each code since a change of settings is reported apart.
 func BenchmarkManyGateways(b *testing.B) {
 	for _, vendors := range []int{1, 5, 20, 200} {
 		b.Run(fmt.Sprint("vendors=", vendors), func(b *testing.B) {
@@ -91,12 +92,17 @@ func BenchmarkManyGateways(b *testing.B) {
 			for _, order := range []string{"priority", "priority,cost,asr", "cost"} {
 				t.do(b, &fsm.SetParameter{Name: "ROUTE_ORDER", Value: order})
 				b.Run(order, func(b *testing.B) {
-					var starts []time.Duration
+					var firsts, starts []time.Duration
+					for range 10_000/callsABatch + 1 {
+						start, _ := t.startAndEnd(b)
+						firsts = append(firsts, start)
+					}
 					for b.Loop() {
 						start, _ := t.startAndEnd(b)
 						starts = append(starts, start)
 					}
 					b.ReportMetric(perCall(starts), "ns/StartCall")
+					b.ReportMetric(perCall(firsts), "ns/first")
 				})
 			}
 		})

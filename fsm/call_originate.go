@@ -170,7 +170,7 @@ func (d *decision) throughGateway() bool { return d.dial != nil && d.dial.Gatewa
 // for the number; its limits, number rules and prices hold.
 func (s *State) routeThrough(d *decision, g *RoutingGateway) {
 	w := s.routingFor(d)
-	if why := cmp.Or(s.limitReached(g, s.timeRule(g.TimeRules), nil), w.take(g, s.ix.out[g.ID].egress, w.quoteOne(g.Account))); why != route.Usable {
+	if why := cmp.Or(s.limitReached(g, s.timeRule(g.TimeRules), nil), w.take(g, new(s.ix.out[g.ID]), w.quoteOne(g.Account))); why != route.Usable {
 		d.refuse(NoRoute, "gateway %q does not take %q: %s", g.ID, d.callee, why)
 		return
 	}

@@ -2,22 +2,40 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 
 	"tandem/billing"
 	"tandem/fsm/route"
 )
 
-// quote is what a vendor asks for a call, and where its prices are.
+// offer is what a vendor asks for a call.
+type offer struct {
+	cost  route.Cost
+	price priced
+}
+
+// score ranks an offer by cost. An unknown one ranks last.
+func (o *offer) score() int64 {
+	if o.cost.Unknown != route.Usable {
+		return math.MaxInt64
+	}
+	return int64(o.cost.Caller)
+}
+
+// quote is the offer of a vendor, and where its prices are.
 type quote struct {
-	serial uint64 // of the selection that cost and price are for
-	cost   route.Cost
+	serial uint64 // of the selection that the offer is for
 
 	moves  uint64     // at which the pointers were looked up
 	vendor *Account   // nil: it is not there
 	table  *RateTable // nil: it has none
 	rates  *Rates
 
-	price priced
+	// The deck has this price for all numbers that begin with the same depth digits, until a time.
+	depth int
+	until Time // 0: that is not known
+
+	offer
 }
 
 // quotedAtOnce is about as many fetches from main memory as a processor has under way.
@@ -33,8 +51,8 @@ func (w *routing) quoteOne(vendor string) *quote {
 	return q
 }
 
-// Quote looks up the prices of the gateways' vendors, each once a call.
-func (w *routing) Quote(gateways []route.Ref) {
+// lookUpQuotes looks up the prices of the gateways' vendors, each once a call.
+func (w *routing) lookUpQuotes(gateways []route.Ref) {
 	batch := make([]*quote, 0, quotedAtOnce)
 	quotes, vendorOf, serial := w.quotes, w.index.vendorOf, w.serial
 	for _, g := range gateways {
@@ -57,10 +75,7 @@ func (w *routing) Quote(gateways []route.Ref) {
 // locate brings the pointers of a quote up to date, and reports whether they lead to a built index.
 func (w *routing) locate(q *quote, g route.Ref) bool {
 	s := w.s
-	if q.moves != w.moves {
-		q.moves, q.vendor, q.table = w.moves, s.accounts.get(w.index.vendors[w.index.vendorOf[g]]), nil
-	}
-	if q.vendor == nil {
+	if w.locateVendor(q, g); q.vendor == nil {
 		return false
 	}
 	if q.table == nil || q.table.ID != q.vendor.RateTable {
@@ -78,9 +93,15 @@ func (w *routing) locate(q *quote, g route.Ref) bool {
 	return q.rates.tariff != nil
 }
 
+func (w *routing) locateVendor(q *quote, g route.Ref) {
+	if q.moves != w.moves {
+		q.moves, q.vendor, q.table = w.moves, w.s.accounts.get(w.index.vendors[w.index.vendorOf[g]]), nil
+	}
+}
+
 // lookUp fills a quote.
 func (w *routing) lookUp(q *quote) {
-	q.cost = route.Cost{Unknown: route.NoClearingRate}
+	q.cost, q.until = route.Cost{Unknown: route.NoClearingRate}, 0
 	if q.vendor == nil {
 		return
 	}
@@ -108,13 +129,17 @@ func (w *routing) lookUpAll(quotes []*quote) {
 	now := InstantOf(s.now)
 	for i, q := range quotes {
 		value, length, ok := searches[i].Result()
-		if !ok || value&severalRows != 0 || !rows[i].holds(now) || s.ix.changed[q.rates.key].reaches(length) {
+		q.depth, q.until = searches[i].Depth(), cmp.Or(rows[i].until, math.MaxUint32).Time() // where instants wrap
+		switch {
+		case ok && (value&severalRows != 0 || !rows[i].holds(now)), s.ix.changed[q.rates.key].reaches(length):
 			w.lookUp(q)
-			continue
+		case !ok:
+			q.offer = offer{cost: route.Cost{Unknown: route.NoClearingRate}}
+		default:
+			rows[i].terms(&q.price.rate, cmp.Or(q.table.Rounding, s.rounding))
+			q.price.version, q.price.prefix, q.price.period = q.rates.key.Version, number[:length], ""
+			w.appraise(q)
 		}
-		rows[i].terms(&q.price.rate, cmp.Or(q.table.Rounding, s.rounding))
-		q.price.version, q.price.prefix, q.price.period = q.rates.key.Version, number[:length], ""
-		w.appraise(q)
 	}
 }
 

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
@@ -31,6 +30,12 @@ type routing struct {
 	gateways []bookmark // by route.Ref
 	quotes   []quote    // as routeIndex.vendors
 
+	memo     quoteMemo
+	recalled *destination // of the callee; nil: no cost has been asked for
+	depth    int          // digits that lead to it
+	known    []memoScore  // scratch: its scores
+	missing  []route.Ref  // scratch: what it lacks
+
 	// The time rules that were evaluated last, which many gateways share, and the one that applies.
 	timeRules []string
 	timed     *TimeRule
@@ -46,13 +51,12 @@ type bookmark struct {
 func (s *State) routingFor(d *decision) *routing {
 	w := &s.routing
 	if x := s.routeIndex(); x != w.index {
-		w.index, w.gateways, w.quotes = x, make([]bookmark, len(x.vendorOf)), make([]quote, len(x.vendors))
+		*w = routing{index: x, gateways: make([]bookmark, len(x.vendorOf)), quotes: make([]quote, len(x.vendors))}
 	}
-	*w = routing{
-		s: s, d: d, chosen: w.chosen[:0], serial: w.serial + 1, revenue: route.PerMinute(d.houseRate(), s.set.ExpectedDuration),
-		index: w.index, gateways: w.gateways, quotes: w.quotes,
-		moves: 1 + s.routings.moves() + s.accounts.moves() + s.prices.moves() + s.versions.moves() + s.chunks.moves(),
-	}
+	w.s, w.d, w.serial, w.revenue = s, d, w.serial+1, route.PerMinute(d.houseRate(), s.set.ExpectedDuration)
+	w.chosen, w.standing = w.chosen[:0], [route.MaxCandidates]bool{}
+	w.unreachable, w.recalled, w.timeRules, w.timed = nil, nil, nil, nil
+	w.moves = 1 + s.routings.moves() + s.accounts.moves() + s.prices.moves() + s.versions.moves() + s.chunks.moves()
 	if m := s.members.get(d.node); m != nil {
 		w.unreachable = m.Unreachable
 	}
@@ -123,21 +127,14 @@ func (g *MappingGateway) mayUse(to *RoutingGateway) bool {
 	return named != g.DenyRoutes
 }
 
-// Score ranks gateways by their cost or quality. An unknown cost ranks last.
-func (w *routing) Score(gateways []route.Ref, key route.Key, scores []int64) {
-	if key != route.ByCost {
-		for i, g := range gateways {
-			scores[i] = w.scoreQuality(g, key)
-		}
+// Score ranks gateways by their cost or quality.
+func (w *routing) Score(tied []route.Rival, key route.Key) {
+	if key == route.ByCost {
+		w.scoreCosts(tied)
 		return
 	}
-	w.Quote(gateways)
-	quotes, vendorOf := w.quotes, w.index.vendorOf
-	for i, g := range gateways {
-		scores[i] = math.MaxInt64
-		if cost := &quotes[vendorOf[g]].cost; cost.Unknown == route.Usable {
-			scores[i] = int64(cost.Caller)
-		}
+	for i := range tied {
+		tied[i].Score = w.scoreQuality(tied[i].Ref(), key)
 	}
 }
 
@@ -153,10 +150,10 @@ func (w *routing) scoreQuality(g route.Ref, key route.Key) int64 {
 
 // Refuse says why a gateway must not be chosen; one that is usable is taken.
 func (w *routing) Refuse(g route.Ref) route.Reason {
-	return w.take(w.gateway(g), w.index.egresses[g], w.quoteFor(g))
+	return w.take(w.gateway(g), &w.index.outlets[g], w.quoteFor(g))
 }
 
-func (w *routing) take(g *RoutingGateway, egress *Egress, q *quote) route.Reason {
+func (w *routing) take(g *RoutingGateway, out *outlet, q *quote) route.Reason {
 	s, pooled := w.s, ""
 	if q.vendor == nil || s.set.VerifyClearing && !s.creditworthy(q.vendor) {
 		return route.NoClearingAccount
@@ -169,7 +166,7 @@ func (w *routing) take(g *RoutingGateway, egress *Egress, q *quote) route.Reason
 		if s.head.Level < levelGroups { // nobody can allow a loss yet
 			demand.AllowLoss = !g.CheckRate
 		}
-		if r := cmp.Or(w.refuseNumbers(g), demand.Refuse(w.revenue, q.cost)); r != route.Usable {
+		if r := cmp.Or(w.refuseNumbers(g, out), demand.Refuse(w.revenue, q.cost)); r != route.Usable {
 			return r
 		}
 		if g.Pool.List != "" {
@@ -179,15 +176,17 @@ func (w *routing) take(g *RoutingGateway, egress *Egress, q *quote) route.Reason
 		}
 	}
 	w.standing[len(w.chosen)] = g.Standalone
-	w.chosen = append(w.chosen, choice{g, egress, &q.price, pooled})
+	w.chosen = append(w.chosen, choice{g, out, &q.price, pooled})
 	return route.Usable
 }
 
 // refuseNumbers applies a gateway's number rules and its own blacklist.
-func (w *routing) refuseNumbers(g *RoutingGateway) route.Reason {
+func (w *routing) refuseNumbers(g *RoutingGateway, out *outlet) route.Reason {
 	s, d := w.s, w.d
-	if r := s.checkGatewayNumbers(&g.Rules, w.timeRule(g), d, d.caller, d.callee); r != route.Usable {
-		return r
+	if out.ruled {
+		if r := s.checkGatewayNumbers(&g.Rules, w.timeRule(g), d, d.caller, d.callee); r != route.Usable {
+			return r
+		}
 	}
 	if (g.Standalone || s.head.Level >= levelBlocks) && d.flags&FlagWhite == 0 && s.blacklist.len() > 0 {
 		if k, ok := s.callerBlock(d, g.ID); ok {
@@ -211,7 +210,7 @@ func (s *State) creditworthy(a *Account) bool {
 // large, and written once.
 type choice struct {
 	gateway *RoutingGateway
-	egress  *Egress
+	outlet  *outlet
 	cost    *priced
 	pooled  string
 }
@@ -223,10 +222,13 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	}
 	all := make([]Candidate, len(found))
 	for i := range all {
-		g, cost, c := w.chosen[i].gateway, w.chosen[i].cost, &all[i]
-		c.Egress, c.Prefix, c.Priority, c.Pooled = w.chosen[i].egress, found[i].Prefix, found[i].Priority, w.chosen[i].pooled
+		g, out, cost, c := w.chosen[i].gateway, w.chosen[i].outlet, w.chosen[i].cost, &all[i]
+		c.Egress, c.Prefix, c.Priority, c.Pooled = out.egress, found[i].Prefix, found[i].Priority, w.chosen[i].pooled
 		c.Cost, c.CostVer, c.CostPrefix, c.CostPeriod = cost.rate, cost.version, cost.prefix, cost.period
-		c.Caller, c.Callee = w.s.sentTo(g, w.d.call, cmp.Or(c.Pooled, w.d.caller), w.d.callee)
+		c.Caller, c.Callee = cmp.Or(c.Pooled, w.d.caller), w.d.callee
+		if out.ruled {
+			c.Caller, c.Callee = w.s.sentTo(g, w.d.call, c.Caller, c.Callee)
+		}
 		if g.Spread > 0 {
 			c.Egress = new(*c.Egress)
 			c.Limit -= time.Duration(number.Seed(w.d.call[:], "duration spread") % uint64(g.Spread)).Truncate(time.Second)

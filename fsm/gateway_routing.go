@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"time"
 
 	"tandem/billing"
@@ -191,7 +192,7 @@ func (g *RoutingGateway) admit(s *State, old *RoutingGateway) Result {
 		g.resetBreakers()
 	}
 	s.regroup(old, g)
-	s.ix.out[g.ID] = outlet{plans, g.egress()}
+	s.ix.out[g.ID] = g.outlet(plans)
 	s.ix.routes = nil
 	return Result{}
 }
@@ -207,6 +208,11 @@ func (g *RoutingGateway) release(s *State) Result {
 type outlet struct {
 	plans  plans
 	egress *Egress
+	ruled  bool // it may have rules for numbers, itself or by time; most have none
+}
+
+func (g *RoutingGateway) outlet(p plans) outlet {
+	return outlet{p, g.egress(), len(g.TimeRules) > 0 || !reflect.ValueOf(g.Rules).IsZero()}
 }
 
 // egress returns what calls take from a gateway's settings.

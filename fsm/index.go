@@ -117,7 +117,7 @@ func (s *State) reindex() {
 		s.ix.known(g)
 		s.ix.plansIn[id] = mustCompile(&g.Rules, false)
 	})
-	s.routings.each(func(id string, g *RoutingGateway) { s.ix.out[id] = outlet{mustCompile(&g.Rules, true), g.egress()} })
+	s.routings.each(func(id string, g *RoutingGateway) { s.ix.out[id] = g.outlet(mustCompile(&g.Rules, true)) })
 	s.phones.each(func(n string, p *Phone) {
 		s.ix.users[p.user()] = n
 		s.ix.plansIn[phonePrefix+n] = mustCompile(&p.Rules, false)
@@ -365,7 +365,7 @@ type routeIndex struct {
 	vendors []string // clearing accounts
 	// By route.Ref. These numbers differ between replicas, and decide nothing.
 	vendorOf []uint16 // position in vendors
-	egresses []*Egress
+	outlets  []outlet
 }
 
 func (s *State) routeIndex() *routeIndex {
@@ -378,7 +378,7 @@ func (s *State) routeIndex() *routeIndex {
 		if _, known := numbers[g.Account]; !known {
 			numbers[g.Account], x.vendors = uint16(len(x.vendors)), append(x.vendors, g.Account)
 		}
-		x.vendorOf, x.egresses = append(x.vendorOf, numbers[g.Account]), append(x.egresses, s.ix.out[id].egress)
+		x.vendorOf, x.outlets = append(x.vendorOf, numbers[g.Account]), append(x.outlets, s.ix.out[id])
 		gateways = append(gateways, route.Gateway{
 			ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate, Fixed: len(g.TimeRules) == 0, Priority: g.Priority,
 		})

@@ -284,7 +284,12 @@ func (s *State) tidy() {
 }
 
 // event adds a consequence that nodes act on.
-func (s *State) event(e Event) { s.out.Events = append(s.out.Events, e) }
+func (s *State) event(e Event) {
+	s.out.Events = append(s.out.Events, e)
+	if e.Kind == EventConfig || e.Kind == EventRates {
+		s.routing.memo = quoteMemo{}
+	}
+}
 
 // refuse is a result without effects.
 func refuse(c Code, detail string) Result { return Result{Code: c, Detail: detail} }

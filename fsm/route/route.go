@@ -63,9 +63,9 @@ type Switch interface {
 	// Quote names gateways before it is asked whether it refuses them: prices are cheaper to
 	// look up together.
 	Quote(gateways []Ref)
-	// Score fills in how gateways rank by ByCost, ByASR, ByACD or ByPDD; smaller is better. It is
-	// called only for gateways that the keys before have left tied.
-	Score(gateways []Ref, key Key, scores []int64)
+	// Score fills in how gateways rank by ByCost, ByASR, ByACD or ByPDD. It is called only for
+	// those that the keys before have left tied.
+	Score(tied []Rival, key Key)
 	// Refuse says why a gateway that could be chosen must not be, or [Usable]:
 	// number rules, blacklist, rates. It is called in the order of choice until
 	// there are enough candidates.
@@ -95,7 +95,7 @@ type Index struct {
 
 // matches are the gateways that have one prefix.
 type matches struct {
-	rivals []rival // ascending by id
+	rivals []Rival // ascending by id
 	// particular says that one of them cannot wait for its facts, or may also be found by another
 	// prefix of the same number. Otherwise a lazy search takes them all without a look.
 	particular bool
@@ -126,7 +126,7 @@ func NewIndex(gateways []Gateway) (*Index, error) {
 		deferred, nested := g.Fixed && !g.Terminate, nest(prefixes)
 		for _, p := range prefixes {
 			m := x.prefixes[p]
-			m.rivals = append(m.rivals, rival{match: match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: deferred}})
+			m.rivals = append(m.rivals, Rival{match: match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: deferred}})
 			m.particular = m.particular || nested || !deferred
 			x.prefixes[p] = m
 			x.lengths |= 1 << len(p)

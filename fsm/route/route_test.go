@@ -34,9 +34,9 @@ func (b *board) Quote(g []route.Ref) { b.quoted = append(b.quoted, g...) }
 
 func (b *board) Facts(g route.Ref, to *route.Facts) { *to = b.facts[b.index.ID(g)] }
 
-func (b *board) Score(gateways []route.Ref, k route.Key, scores []int64) {
-	for i, g := range gateways {
-		scores[i] = b.scores[b.index.ID(g)][k-route.ByCost]
+func (b *board) Score(tied []route.Rival, k route.Key) {
+	for i := range tied {
+		tied[i].Score = b.scores[b.index.ID(tied[i].Ref())][k-route.ByCost]
 	}
 }
 
@@ -421,7 +421,7 @@ func BenchmarkSelect(b *testing.B) {
 // fixed is a board that refuses nobody.
 type fixed struct{ facts []route.Facts }
 
-func (f *fixed) Quote([]route.Ref)                            {}
-func (f *fixed) Facts(g route.Ref, to *route.Facts)           { *to = f.facts[g] }
-func (f *fixed) Score(_ []route.Ref, _ route.Key, to []int64) { clear(to) }
-func (f *fixed) Refuse(route.Ref) route.Reason                { return route.Usable }
+func (f *fixed) Quote([]route.Ref)                  {}
+func (f *fixed) Facts(g route.Ref, to *route.Facts) { *to = f.facts[g] }
+func (f *fixed) Score([]route.Rival, route.Key)     {}
+func (f *fixed) Refuse(route.Ref) route.Reason      { return route.Usable }

@@ -37,7 +37,7 @@ type Selection struct {
 	matched int    // gateways so far
 	busy    bool   // some gateway is at a limit
 
-	good, demoted, suspended []rival
+	good, demoted, suspended []Rival
 	queue                    []verdict // in the order of choice; see settle
 
 	// By Ref.
@@ -46,9 +46,8 @@ type Selection struct {
 
 	// Scratch.
 	places []int
-	front  []rival
+	front  []Rival
 	refs   []Ref
-	scores []int64
 }
 
 // match is a gateway with one of its prefixes.
@@ -59,12 +58,15 @@ type match struct {
 	deferred bool  // its facts have not been asked for
 }
 
-// rival is a match that is being ranked. Hundreds are passed over several times for each call,
+// Rival is a gateway that is being ranked. Hundreds are passed over several times for each call,
 // so it is small and holds all that a pass reads.
-type rival struct {
+type Rival struct {
 	match
-	score int64 // by the key at hand
+	Score int64 // by the key at hand; smaller is better
 }
+
+// Ref returns which gateway it is.
+func (r *Rival) Ref() Ref { return r.gateway }
 
 // verdict is a gateway that is skipped, or Usable and to be offered to the switch.
 type verdict struct {
@@ -109,14 +111,14 @@ func (s *Selection) begin(x *Index, q Query, sw Switch) {
 	s.Candidates, s.Skipped = s.Candidates[:0], s.Skipped[:0]
 	s.good, s.demoted, s.suspended = s.good[:0], s.demoted[:0], s.suspended[:0]
 	if n := len(x.gateways); len(s.seen) != n {
-		s.seen, s.facts, s.refs, s.scores = make([]bool, n), make([]Facts, n), make([]Ref, n), make([]int64, n)
+		s.seen, s.facts = make([]bool, n), make([]Facts, n)
 	}
 	clear(s.seen)
 }
 
 // asFound sorts gateways as they were found, not as their facts were asked for.
-func (x *Index) asFound(rivals []rival) []rival {
-	slices.SortFunc(rivals, func(a, b rival) int {
+func (x *Index) asFound(rivals []Rival) []Rival {
+	slices.SortFunc(rivals, func(a, b Rival) int {
 		return cmp.Or(cmp.Compare(b.length, a.length), x.compareIDs(a.gateway, b.gateway))
 	})
 	return rivals
@@ -154,7 +156,7 @@ func (s *Selection) collect(found matches) (terminate bool) {
 }
 
 // ask gets the facts of a gateway and reports whether they leave it among the good ones.
-func (s *Selection) ask(r *rival) (good bool) {
+func (s *Selection) ask(r *Rival) (good bool) {
 	f := &s.facts[r.gateway]
 	s.sw.Facts(r.gateway, f)
 	switch r.priority, r.deferred = f.Priority, false; {
@@ -172,7 +174,7 @@ func (s *Selection) ask(r *rival) (good bool) {
 }
 
 // askAll gets the facts that were deferred and returns the gateways that keep their standing.
-func (s *Selection) askAll(tied []rival) []rival {
+func (s *Selection) askAll(tied []Rival) []Rival {
 	kept := 0
 	for i := range tied {
 		if r := &tied[i]; r.deferred && !s.ask(r) {
@@ -188,7 +190,7 @@ func (s *Selection) askAll(tied []rival) []rival {
 
 // rank offers tied gateways in the order of keys until the plan is full. It sorts no
 // further than that, so an expensive key is evaluated only where it decides something.
-func (s *Selection) rank(tied []rival, keys []Key) {
+func (s *Selection) rank(tied []Rival, keys []Key) {
 	if len(tied) == 0 {
 		return
 	}
@@ -212,15 +214,27 @@ func (s *Selection) rank(tied []rival, keys []Key) {
 			s.offer(tied[0].match)
 		} else {
 			n = s.bestFirst(tied)
-			s.rank(tied[:n], keys[1:])
+			s.rankTies(tied[:n], keys[1:])
 		}
 		tied = tied[n:]
 	}
 	s.leaveOut(tied)
 }
 
+// rankTies ranks each run of equal scores by further keys.
+func (s *Selection) rankTies(sorted []Rival, keys []Key) {
+	for len(sorted) > 0 {
+		n := 1
+		for n < len(sorted) && sorted[n].Score == sorted[0].Score {
+			n++
+		}
+		s.rank(sorted[:n], keys)
+		sorted = sorted[n:]
+	}
+}
+
 // leaveOut accounts for gateways of one standing that the plan has no room for.
-func (s *Selection) leaveOut(rest []rival) {
+func (s *Selection) leaveOut(rest []Rival) {
 	for i := range rest {
 		switch r := &rest[i]; {
 		case !r.deferred && s.facts[r.gateway].Skip != Usable:
@@ -234,30 +248,23 @@ func (s *Selection) leaveOut(rest []rival) {
 }
 
 // score scores gateways by a key; by ByShare it is their weight.
-func (s *Selection) score(tied []rival, key Key) {
-	each := func(score func(*rival) int64) {
+func (s *Selection) score(tied []Rival, key Key) {
+	each := func(score func(*Rival) int64) {
 		for i := range tied {
-			tied[i].score = score(&tied[i])
+			tied[i].Score = score(&tied[i])
 		}
 	}
 	switch key {
 	case ByShare:
-		each(func(r *rival) int64 { return int64(max(s.facts[r.gateway].Weight, 1)) })
+		each(func(r *Rival) int64 { return int64(max(s.facts[r.gateway].Weight, 1)) })
 	case ByPrefix:
-		each(func(r *rival) int64 { return -int64(r.length) })
+		each(func(r *Rival) int64 { return -int64(r.length) })
 	case ByPriority:
-		each(func(r *rival) int64 { return int64(r.priority) })
+		each(func(r *Rival) int64 { return int64(r.priority) })
 	case ByLoad:
-		each(func(r *rival) int64 { return s.facts[r.gateway].load() })
+		each(func(r *Rival) int64 { return s.facts[r.gateway].load() })
 	default:
-		refs, scores := s.refs[:len(tied)], s.scores[:len(tied)]
-		for i := range tied {
-			refs[i] = tied[i].gateway
-		}
-		s.sw.Score(refs, key, scores)
-		for i := range tied {
-			tied[i].score = scores[i]
-		}
+		s.sw.Score(tied, key)
 	}
 }
 
@@ -269,19 +276,14 @@ func (f *Facts) load() int64 {
 	return int64(f.Live) << 31 / int64(f.Lines)
 }
 
-// bestFirst moves the gateways with the best score to the front, keeping the order
-// within both parts, and returns how many they are.
-func (s *Selection) bestFirst(tied []rival) int {
-	best, places := int64(math.MaxInt64), s.places[:0]
-	for i := range tied {
-		if score := tied[i].score; score <= best {
-			if score < best {
-				best, places = score, places[:0]
-			}
-			places = append(places, i)
-		}
+// bestFirst moves to the front, sorted by score, as many gateways as the plan has room for and
+// all that tie with the last of them, and returns how many they are. Equal ones keep their
+// order, and so do those that stay behind.
+func (s *Selection) bestFirst(tied []Rival) int {
+	if !slices.ContainsFunc(tied, func(r Rival) bool { return r.Score != tied[0].Score }) {
+		return len(tied)
 	}
-	front := s.front[:0]
+	places, front := s.bestPlaces(tied), s.front[:0]
 	for _, at := range places {
 		front = append(front, tied[at])
 	}
@@ -295,21 +297,51 @@ func (s *Selection) bestFirst(tied []rival) int {
 			copy(tied[from+gaps:], tied[from:places[i]])
 		}
 	}
-	s.places, s.front = places, front
-	return copy(tied, front)
+	// Fewer than a plan are better than the last, so few have to pass others.
+	for at, r := range front {
+		for ; at > 0 && tied[at-1].Score > r.Score; at-- {
+			tied[at] = tied[at-1]
+		}
+		tied[at] = r
+	}
+	s.front = front
+	return len(front)
+}
+
+// bestPlaces returns where the gateways of bestFirst are, in ascending order.
+func (s *Selection) bestPlaces(tied []Rival) []int {
+	var best [MaxCandidates]int64 // the smallest scores so far, ascending
+	for i := range best {
+		best[i] = math.MaxInt64
+	}
+	places, cutoff := s.places[:0], best[0]
+	for i := range tied {
+		score := tied[i].Score
+		if score > cutoff {
+			continue
+		}
+		if places = append(places, i); score < cutoff {
+			for j, b := range &best { // without a branch, which could not be predicted
+				best[j], score = min(b, score), max(b, score)
+			}
+			cutoff = best[s.room-1]
+		}
+	}
+	s.places = slices.DeleteFunc(places, func(at int) bool { return tied[at].Score > cutoff })
+	return s.places
 }
 
 // turnFirst moves the gateway whose turn it is to the front. The weights divide [0, 1)
 // into intervals, and the call's point lies in one of them. That interval is stretched
 // to [0, 1) for the next choice, so what one gateway fails is shared by weight again.
-func (s *Selection) turnFirst(tied []rival) {
+func (s *Selection) turnFirst(tied []Rival) {
 	var total uint64
 	for i := range tied {
-		total += uint64(tied[i].score)
+		total += uint64(tied[i].Score)
 	}
 	whole, fraction := bits.Mul64(s.point, total)
 	for i := range tied {
-		weight := uint64(tied[i].score)
+		weight := uint64(tied[i].Score)
 		if whole < weight {
 			s.point, _ = bits.Div64(whole, fraction, weight)
 			turn := tied[i]

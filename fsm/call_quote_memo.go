@@ -1,0 +1,195 @@
+package fsm
+
+import (
+	"slices"
+
+	"tandem/fsm/route"
+)
+
+// quoteMemo remembers what the vendors ask for the destinations that were routed by cost. The
+// decks of 200 vendors are 200 searches through main memory; here all that concerns one
+// destination lies side by side.
+//
+// Replicas remember different things, so it holds only what a look-up would find again: it is
+// forgotten with any event of settings or rates, which a version that comes into force also is
+// (see [State.event]), and when the first of its prices or any exchange rate ends. The zero
+// quoteMemo is empty.
+type quoteMemo struct {
+	roots map[string]*destination // by the currency of the caller
+	until Time
+	size  int // bytes, roughly
+}
+
+// destination stands for all numbers that begin with the digits that lead to it.
+type destination struct {
+	next   [10]*destination
+	scores []memoScore // by vendor; nil: none is known
+	offers []memoOffer // of the first vendors with a score that were chosen
+}
+
+// memoScore is [offer.score] plus one; 0 is not known.
+type memoScore uint64
+
+type memoOffer struct {
+	vendor uint16
+	offer
+}
+
+const (
+	// maxMemoSize is 15,000 destinations of 200 vendors. A memo that is full begins anew.
+	maxMemoSize   = 48 << 20
+	maxMemoOffers = 2 * route.MaxCandidates
+
+	destinationSize, scoreSize, offerSize = 128, 8, 176
+)
+
+// scoreCosts ranks gateways by what the call costs there.
+func (w *routing) scoreCosts(tied []route.Rival) {
+	const unknown = -1
+	if w.recalled == nil {
+		w.recall()
+	}
+	w.known = append(w.known[:0], w.recalled.scores...) // one sweep fetches them sooner than many probes
+	known, vendorOf, missing := w.known, w.index.vendorOf, w.missing[:0]
+	for i := range tied {
+		r := &tied[i]
+		if r.Score = unknown; len(known) != 0 {
+			r.Score = int64(known[vendorOf[r.Ref()]] - 1)
+		}
+		if r.Score == unknown {
+			missing = append(missing, r.Ref())
+		}
+	}
+	if w.missing = missing; len(missing) == 0 {
+		return
+	}
+	w.lookUpQuotes(missing)
+	for i := range tied {
+		if r := &tied[i]; r.Score == unknown {
+			r.Score = w.quoteFor(r.Ref()).score()
+		}
+	}
+	w.keepScores(missing)
+}
+
+// recall finds the longest beginning of the callee for which any scores are known.
+func (w *routing) recall() {
+	m, currency, number := &w.memo, w.d.account.Currency, decimalStart(w.d.routed())
+	if w.s.now >= m.until || m.size > maxMemoSize {
+		*m = quoteMemo{roots: map[string]*destination{}, until: w.s.nextExchange()}
+	}
+	at := m.roots[currency]
+	if at == nil {
+		at = new(destination)
+		m.roots[currency] = at
+	}
+	w.recalled, w.depth = at, 0
+	for i := range len(number) {
+		if at = at.next[number[i]-'0']; at == nil {
+			return
+		}
+		if at.scores != nil {
+			w.recalled, w.depth = at, i+1
+		}
+	}
+}
+
+// keepScores adds the scores of some gateways that have been looked up to those recalled. If
+// more digits have decided them, that makes a destination of its own.
+func (w *routing) keepScores(gateways []route.Ref) {
+	m, number, depth := &w.memo, decimalStart(w.d.routed()), w.depth
+	gateways = slices.DeleteFunc(gateways, func(g route.Ref) bool {
+		q := w.quoteFor(g)
+		return q.until == 0 || q.depth > len(number)
+	})
+	if len(gateways) == 0 {
+		return
+	}
+	for _, g := range gateways {
+		q := w.quoteFor(g)
+		depth, m.until = max(depth, q.depth), min(m.until, q.until)
+	}
+	to := w.recalled
+	for i := w.depth; i < depth; i++ {
+		next := &to.next[number[i]-'0']
+		if *next == nil {
+			*next = new(destination)
+			m.size += destinationSize
+		}
+		to = *next
+	}
+	if to.scores == nil {
+		to.scores = make([]memoScore, len(w.quotes))
+		m.size += scoreSize * len(to.scores)
+		copy(to.scores, w.recalled.scores)
+	}
+	for _, g := range gateways {
+		to.scores[w.index.vendorOf[g]] = memoScore(w.quoteFor(g).score()) + 1
+	}
+	w.recalled, w.depth = to, depth
+}
+
+// Quote fills the quotes of gateways that are about to be chosen.
+func (w *routing) Quote(gateways []route.Ref) {
+	to := w.recalled
+	if to == nil || to.scores == nil {
+		w.lookUpQuotes(gateways)
+		return
+	}
+	missing := w.missing[:0]
+	for _, g := range gateways {
+		if kept := to.offerOf(w.index.vendorOf[g]); kept == nil {
+			missing = append(missing, g)
+		} else if q := w.quoteFor(g); q.serial != w.serial {
+			w.locateVendor(q, g)
+			q.serial, q.offer = w.serial, *kept
+		}
+	}
+	w.missing = missing
+	w.lookUpQuotes(missing)
+	w.keepOffers(missing)
+}
+
+// keepOffers adds the offers of some gateways that have been looked up to those recalled. An offer
+// holds where and as long as its score does.
+func (w *routing) keepOffers(gateways []route.Ref) {
+	to := w.recalled
+	before := cap(to.offers)
+	for i, g := range gateways {
+		if v := w.index.vendorOf[g]; to.scores[v] != 0 && len(to.offers) < maxMemoOffers && to.offerOf(v) == nil {
+			room := min(len(gateways)-i, len(w.quotes)-len(to.offers))
+			to.offers = append(slices.Grow(to.offers, room), memoOffer{v, w.quoteFor(g).offer})
+		}
+	}
+	w.memo.size += offerSize * (cap(to.offers) - before)
+}
+
+func (d *destination) offerOf(vendor uint16) *offer {
+	for i := range d.offers {
+		if o := &d.offers[i]; o.vendor == vendor {
+			return &o.offer
+		}
+	}
+	return nil
+}
+
+// decimalStart returns a number up to its first * or #.
+func decimalStart(number string) string {
+	for i := range len(number) {
+		if number[i]-'0' > 9 {
+			return number[:i]
+		}
+	}
+	return number
+}
+
+// nextExchange returns when any currency gets its next value.
+func (s *State) nextExchange() Time {
+	next := latestTime
+	s.exchangeRates.each(func(_ string, x *ExchangeRate) {
+		for i := len(x.Changes) - 1; i >= 0 && x.Changes[i].From > s.now; i-- {
+			next = min(next, x.Changes[i].From)
+		}
+	})
+	return next
+}

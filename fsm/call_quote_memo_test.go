@@ -1,0 +1,217 @@
+package fsm_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm"
+)
+
+// market is a state whose vendors change their prices in every way there is.
+type market struct {
+	traffic
+	t       *testing.T
+	dice    *rand.Rand
+	version uint64
+}
+
+const marketVendors = 12
+
+var marketCurrencies = [...]string{"USD", "EUR"}
+
+func newMarket(t *testing.T, vendors int) *market {
+	s, e := large(t, 2, 1, 0)
+	m := &market{traffic: traffic{state: s, entry: e}, t: t, dice: rand.New(rand.NewPCG(9, 10))}
+	m.do(t, &fsm.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
+	m.do(t, &fsm.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
+	for i, currency := range marketCurrencies {
+		id := fmt.Sprint("c", i)
+		m.do(t, &fsm.Put{Record: &fsm.RateTable{ID: id, Currency: currency}})
+		m.do(t, &fsm.SetRate{Table: id, Row: fsm.RateRow{Prefix: "4", Price: 900_000}})
+		m.do(t, &fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: currency, RateTable: id, AllowDebt: true}})
+		m.do(t, &fsm.Put{Record: &fsm.MappingGateway{ID: fmt.Sprint("a", i), Account: id, Addrs: []fsm.Prefix{{IP: ip(i), Bits: 128}}}})
+	}
+	for v := range vendors {
+		prefix := "4"
+		if v >= marketVendors {
+			prefix = "5" // which nobody calls
+		}
+		m.do(t, &fsm.Put{Record: &fsm.RateTable{ID: vendorName(v), Currency: marketCurrencies[v%2]}})
+		m.buy(v, v)
+		m.do(t, &fsm.Put{Record: &fsm.RoutingGateway{ID: vendorName(v), Account: vendorName(v), Priority: int32(v % 3), Host: "h", Prefixes: []string{prefix}}})
+	}
+	return m
+}
+
+func vendorName(v int) string { return fmt.Sprint("v", v) }
+
+func (m *market) buy(vendor, table int) {
+	m.do(m.t, &fsm.Put{Record: &fsm.Account{ID: vendorName(vendor), Type: fsm.Vendor, Currency: marketCurrencies[vendor%2], RateTable: vendorName(table)}})
+}
+
+func (m *market) price() billing.Price { return billing.Price(1 + m.dice.IntN(1_000_000)) }
+
+func (m *market) soon() fsm.Time {
+	return m.entry.At.Add(time.Duration(1+m.dice.IntN(90)) * time.Second)
+}
+
+func (m *market) code(characters string, most int) string {
+	code := "4"
+	for range m.dice.IntN(most) {
+		code += string(characters[m.dice.IntN(len(characters))])
+	}
+	return code
+}
+
+func (m *market) activate(vendor int, rows []fsm.RateRow, from fsm.Time) {
+	m.version++
+	m.do(m.t, &fsm.ImportRates{Table: vendorName(vendor), Version: m.version, Rows: fsm.PackRates(rows)})
+	m.do(m.t, &fsm.ActivateRates{Table: vendorName(vendor), Version: m.version, Rows: uint32(len(rows)), From: from})
+}
+
+// deck gives a vendor some codes of any length, a few of which have dates.
+func (m *market) deck(vendor int, from fsm.Time) {
+	codes := map[string]bool{}
+	for range 1 + m.dice.IntN(8) {
+		codes[m.code("010101#", 4)] = true
+	}
+	var rows []fsm.RateRow
+	for _, code := range slices.Sorted(maps.Keys(codes)) {
+		row := fsm.RateRow{Prefix: code, Price: m.price(), ConnectFee: billing.Amount(m.dice.IntN(2) * 500), First: 60, Next: 1}
+		switch at := fsm.InstantOf(m.soon()); m.dice.IntN(12) {
+		case 0:
+			row.From = at
+		case 1:
+			row.Until = at
+		case 2:
+			rows, row.From = append(rows, fsm.RateRow{Prefix: code, Price: m.price(), Until: at}), at
+		}
+		rows = append(rows, row)
+	}
+	m.activate(vendor, rows, from)
+}
+
+func (m *market) change() {
+	switch v := m.dice.IntN(marketVendors); m.dice.IntN(8) {
+	case 0:
+		m.deck(v, 0)
+	case 1:
+		m.deck(v, m.soon())
+	case 2:
+		m.deck(v, 0)
+		m.call(0, "40")
+		m.do(m.t, &fsm.RollbackRates{Table: vendorName(v)})
+	case 3:
+		m.buy(v, (v+2*m.dice.IntN(3))%marketVendors)
+	case 4:
+		m.do(m.t, &fsm.SetRate{Table: vendorName(v), Row: fsm.RateRow{Prefix: m.code("01", 4), Price: m.price()}})
+	case 5:
+		m.do(m.t, &fsm.Put{Record: &fsm.ExchangeRate{ID: "EUR", Value: 2000 * m.price(), Changes: []fsm.ExchangeChange{{From: m.soon(), Value: 2000 * m.price()}}}})
+	case 6:
+		m.do(m.t, &fsm.SetParameter{Name: "ROUTE_EXPECTED_DURATION", Value: fmt.Sprint(10 + m.dice.IntN(100))})
+	case 7:
+		m.do(m.t, &fsm.SetParameter{Name: "ROUTE_ORDER", Value: [...]string{"cost", "priority,cost"}[m.dice.IntN(2)]})
+	}
+}
+
+func (m *market) invite(customer int, callee string) fsm.StartCall {
+	m.started++
+	return fsm.StartCall{Call: callID(m.started), Source: fsm.Addr{IP: ip(customer), Port: 5060}, Callee: callee}
+}
+
+// place starts and ends a call, and returns its plan; nil: it was refused.
+func (m *market) place(b fsm.StartCall) *fsm.Plan {
+	m.entry.Commands = nil
+	m.add(&b)
+	m.add(&fsm.EndCall{Call: b.Call, Epoch: 1, How: fsm.EndFact, By: fsm.ByCaller, Reason: fsm.EndCanceled})
+	return m.state.Apply(m.state.Index()+1, *m.entry).Results[0].Plan
+}
+
+// call compares the plan of a call with that of a simulation, which remembers nothing, and
+// returns how many candidates it has.
+func (m *market) call(customer int, callee string) int {
+	b := m.invite(customer, callee)
+	want := m.state.Simulate(b, "n1", m.entry.At).Candidates
+	var got []fsm.Candidate
+	if plan := m.place(b); plan != nil {
+		got = plan.Candidates
+	}
+	if !reflect.DeepEqual(got, want) {
+		m.t.Fatalf("call %d to %s:\n got %+v\nwant %+v", m.started, callee, got, want)
+	}
+	return len(got)
+}
+
+// Replicas remember the prices of different calls, so that must not change a plan.
+func TestMemoChangesNoPlan(t *testing.T) {
+	const calls = 8000
+	m, routed := newMarket(t, marketVendors), 0
+	for v := range marketVendors {
+		m.deck(v, 0)
+	}
+	for range calls {
+		if m.entry.At = m.entry.At.Add(700 * time.Millisecond); m.dice.IntN(60) == 0 {
+			m.change()
+		}
+		if m.call(m.dice.IntN(2), m.code("0101012#", 6)) > 0 {
+			routed++
+		}
+	}
+	if routed < calls/2 {
+		t.Errorf("only %d of %d calls had a plan", routed, calls)
+	}
+}
+
+// A price may be remembered, but not the balance of its vendor, whose record a snapshot moves.
+func TestMemoSeesAVendorsMoney(t *testing.T) {
+	m := newMarket(t, 2)
+	m.activate(0, []fsm.RateRow{{Prefix: "4", Price: 1}}, 0)
+	m.do(t, &fsm.Put{Record: &fsm.Account{ID: "v0", Type: fsm.Vendor, Currency: "USD", RateTable: "v0", Prepaid: true}})
+	before := m.call(0, "40")
+	defer m.state.Snapshot().Release()
+	m.do(t, &fsm.TopUp{Account: "v0", Amount: -billing.Unit})
+	if after := m.call(0, "40"); before != 1 || after != 2 {
+		t.Errorf("%d candidates before the payment and %d after it, want 1 and 2", before, after)
+	}
+}
+
+// A leader with a wrong clock may take the log beyond the dates of rates. Replicas still have to agree.
+func TestMemoEndsWithTheLastInstant(t *testing.T) {
+	m := newMarket(t, 3)
+	for v := range 3 {
+		m.activate(v, []fsm.RateRow{{Prefix: "4", Price: 1, From: fsm.InstantOf(m.entry.At)}}, 0)
+	}
+	m.do(t, &fsm.Put{Record: &fsm.MappingGateway{ID: "a0", Account: "a0", Addrs: []fsm.Prefix{{IP: ip(0), Bits: 128}}}})
+	for _, at := range []fsm.Time{m.entry.At, (1 << 32) * 1_000_000} {
+		if m.entry.At = at; m.call(0, "4000000") == 0 {
+			t.Errorf("no plan at %d", at)
+		}
+	}
+}
+
+// Callers choose the numbers, and with them how many destinations there are to remember.
+func TestMemoIsBounded(t *testing.T) {
+	const vendors, codes = 2000, 4000
+	m := newMarket(t, vendors)
+	rows := make([]fsm.RateRow, codes)
+	for i := range rows {
+		rows[i] = fsm.RateRow{Prefix: fmt.Sprint(40_000 + i), Price: 1}
+	}
+	m.activate(0, rows, 0)
+	largest := 0
+	for _, row := range rows {
+		if m.place(m.invite(0, row.Prefix)) == nil {
+			t.Fatalf("%s has no plan", row.Prefix)
+		}
+		largest = max(largest, m.state.MemoSize())
+	}
+	if largest < fsm.MaxMemoSize || largest > fsm.MaxMemoSize+16*vendors {
+		t.Errorf("the memo grew to %d bytes, want %d and one destination", largest, fsm.MaxMemoSize)
+	}
+}
