@@ -195,7 +195,7 @@ func (a *app) rateDiff() *cobra.Command {
 func (a *app) rateRollback() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback TABLE", Short: "Bring the version before back into force, or withdraw one that is to come",
-		Long: "Brings the version before back into force; once more, and it is undone. With --version a version that is\nto come is withdrawn.",
+		Long: "Brings the version before back into force; once more, and it is undone. With --version a version that is\nto come is withdrawn: the whole list, with all amendments to it.",
 	}
 	version := cmd.Flags().Uint64("version", 0, "one that is to come")
 	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {

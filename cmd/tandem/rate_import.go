@@ -79,7 +79,7 @@ func (a *app) rateImport() *cobra.Command {
 		if !ask {
 			err = a.say("%s", preview(done))
 		}
-		return cmp.Or(err, a.imported(table, q.Mode != "replace", done))
+		return cmp.Or(err, a.imported(table, q.Mode != "replace" || done.From.IsZero(), done))
 	})
 	return cmd
 }
@@ -185,6 +185,9 @@ func preview(done client.Import) string {
 			fmt.Fprintf(&b, " and %d more", done.Removed-10)
 		}
 		b.WriteByte('\n')
+	}
+	if len(done.Superseded) > 0 {
+		fmt.Fprintf(&b, "prices to come that the file takes back: %s\n", strings.Join(done.Superseded, ", "))
 	}
 	if !done.Until.IsZero() {
 		fmt.Fprintf(&b, "on %s a price list that was imported earlier replaces all of this; to keep it, import it again with --from %s\n",

@@ -85,8 +85,7 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 	if start == from {
 		out.From = timeOf(from)
 	}
-	// The same file once more must not push out the version that a rollback returns to.
-	if !in.DryRun && (old.done || out.Pending || !old.rows.Has(rows) || old.rows.Changed()) {
+	if !in.DryRun && old.needsVersion(in, &out) {
 		r, err := s.importVersion(ctx, in, &fsm.ActivateRates{
 			Table: in.ID, Version: version, Rows: uint32(out.Rows), From: old.begins, Since: version, Memo: in.Memo,
 		}, rows, old.done)
@@ -105,11 +104,22 @@ type importBase struct {
 	done   bool     // the import has made that version already, and this is a retry
 }
 
-// baseOf finds what an import changes. A whole price list becomes a version that begins at start.
-// An amendment becomes dated rows in the version that is in force at its first date: as a version
-// to come it would take back whatever else is changed until then.
+// needsVersion reports whether an import makes a version. The same file once more must not push out
+// the one that a rollback returns to. But a whole list takes single changes in, and one to come
+// takes back those that are made until then.
+func (b *importBase) needsVersion(in *importRates, out *client.Import) bool {
+	if b.done || out.Added+out.Removed+out.Raised+out.Lowered+out.Altered > 0 {
+		return true
+	}
+	scheduled := slices.ContainsFunc(b.table.Pending, func(p fsm.PendingRates) bool { return p.From == b.begins })
+	return in.Mode == string(deck.Replace) && (b.rows.Changed() || b.begins != 0 && !scheduled)
+}
+
+// baseOf finds what an import changes. A whole price list with a start to come becomes a version that
+// begins then. Anything else becomes dated rows in the version that is in force at its first date: as
+// a version to come it would take back whatever else is changed until then.
 func (s *server) baseOf(in *importRates, first, start fsm.Time, version uint64) (b importBase, err error) {
-	amends := in.Mode != string(deck.Replace)
+	amends := in.Mode != string(deck.Replace) || start <= now()
 	b.priceList, err = s.priceListOf(in.ID, func(t fsm.RateTable) uint64 {
 		if b.done = version != 0 && t.Activated(version); t.Active == version {
 			t.Active = t.Previous
@@ -122,9 +132,7 @@ func (s *server) baseOf(in *importRates, first, start fsm.Time, version uint64) 
 			}
 			return t.InForce(first)
 		}
-		if start > now() {
-			b.begins = start
-		}
+		b.begins = start
 		t.Pending = slices.DeleteFunc(slices.Clone(t.Pending), func(p fsm.PendingRates) bool { return p.Version == version })
 		return t.InForce(start)
 	})
@@ -344,11 +352,14 @@ func (s *server) timeAt(table, text string) (fsm.Time, error) {
 	if text == "" {
 		return 0, nil
 	}
-	if t, err := time.Parse(time.RFC3339, text); err == nil {
-		return fsm.Time(t.UnixMicro()), nil
-	}
-	for _, layout := range localLayouts() {
-		if t, err := time.Parse(layout, text); err == nil {
+	for _, layout := range append(localLayouts(), time.RFC3339) {
+		switch t, err := time.Parse(layout, text); {
+		case err != nil:
+		case t.Year() > deck.LastYear:
+			return 0, badField("from", text, "prices have dates up to %d", deck.LastYear)
+		case layout == time.RFC3339:
+			return fsm.Time(t.UnixMicro()), nil
+		default:
 			var zone fsm.Zone
 			s.cfg.State.View(func(st *fsm.State) {
 				t, _ := st.RateTable(table)

@@ -65,7 +65,7 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 	if named := head.reading.Currency; named != "" && named != o.Currency {
 		return head.reading, unclear("its amounts are in %s, the account in %s", named, o.Currency)
 	}
-	zone, _ := zoneIn(head.name(from))
+	zone := cmp.Or(zoneOfTitle(head.name(from)).zone, zoneOfTitle(head.name(clock)).zone)
 	r := callReader{o: o, head: head, style: styleOf(o.Layout, head, nil), unit: time.Second, zone: cmp.Or(zone, o.Zone, time.UTC)}
 	if strings.Contains(strings.ToLower(head.name(duration)), "min") {
 		r.unit = time.Minute
@@ -83,7 +83,11 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 			head.reading.Notes++ // a total, or a remark
 		default:
 			var c Call
-			if c, wrong = r.call(line, cells); wrong == nil {
+			switch c, wrong = r.call(line, cells); {
+			case wrong != nil:
+			case c.At.IsZero() && head.has(from):
+				head.reading.Notes++ // it was not answered
+			default:
 				each(c)
 			}
 		}
@@ -156,7 +160,7 @@ func (r *callReader) call(line int, cells []string) (c Call, err error) {
 	if c.Cost, err = r.cost(at(price)); err != nil {
 		return c, wrong(price)
 	}
-	if r.head.has(from) {
+	if r.head.has(from) && (at(from) != "" || c.Duration != 0 || c.Cost != 0) { // a call that failed has no time of answer
 		if c.At, err = r.start(at(from), at(clock)); err != nil {
 			return c, wrong(from)
 		}

@@ -2,6 +2,8 @@ package deck
 
 import (
 	"errors"
+	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,6 +43,9 @@ func (s *style) stampOf(value, clock string) (out stamp, err error) {
 		return out, err
 	}
 	out.timed = !out.wall.Equal(out.wall.Truncate(24 * time.Hour))
+	if isClock(clock) && strings.Trim(rest, "0:") == "" { // a program's way to write a day
+		rest = ""
+	}
 	if !out.timed && !strings.Contains(rest, ":") {
 		rest = strings.TrimSpace(clock + " " + rest)
 	}
@@ -62,7 +67,7 @@ func (s *style) stampOf(value, clock string) (out stamp, err error) {
 // splitDate cuts a date in front of its time of day or its zone.
 func splitDate(value string) (day, rest string) {
 	at := len(value)
-	if space := strings.LastIndexByte(value, ' '); space > 0 && zoneOf(value[space+1:]) != nil {
+	for space := strings.LastIndexByte(value, ' '); space > 0 && zoneOf(value[space+1:]) != nil; space = strings.LastIndexByte(value[:at], ' ') {
 		at = space
 	}
 	if colon := strings.IndexByte(value[:at], ':'); colon >= 0 {
@@ -89,20 +94,27 @@ func (s *style) dayOf(day string) (time.Time, error) {
 	if n, err := strconv.ParseFloat(day, 64); err == nil && s.sheet && n >= 1 && n < lastSerial {
 		return time.Unix(int64(n*86_400+0.5)+firstSerial, 0).UTC(), nil
 	}
+	if t, err := parseDay(day, "1.2.2006", "1.2.06"); err == nil && s.dates == "mdy" {
+		return t, nil
+	}
 	if !strings.ContainsFunc(day, unicode.IsLetter) {
 		return parseDay(day, "2006/1/2", "2006-1-2", "2006.1.2", "2.1.2006", "2.1.06", "20060102", "20060102150405")
 	}
 	words := strings.FieldsFunc(day, func(c rune) bool { return strings.ContainsRune(" ,./-", c) })
-	if len(words) == 4 {
-		words = words[1:] // the day of the week
+	if words = slices.DeleteFunc(words, func(w string) bool { return w == "of" }); len(words) == 4 && weekday.MatchString(words[0]) {
+		words = words[1:]
 	}
 	for i, w := range words {
 		if unicode.IsDigit(rune(w[0])) {
 			words[i] = strings.TrimRight(w, "stndrh") // 1st, 22nd
+		} else if strings.EqualFold(w, "Sept") {
+			words[i] = "Sep"
 		}
 	}
 	return parseDay(strings.Join(words, " "), "2 Jan 2006", "2 Jan 06", "2 January 2006", "Jan 2 2006", "January 2 2006", "2006 Jan 2", "2Jan2006", "2Jan06")
 }
+
+var weekday = regexp.MustCompile(`(?i)^(mon|tue|wed|thu|fri|sat|sun)`)
 
 // Spreadsheets count days from 1899-12-30, which is given in Unix seconds, to the end of 9999.
 const firstSerial, lastSerial = -2_209_161_600, 2_958_466
@@ -185,6 +197,54 @@ func zoneIn(title string) (zone *time.Location, rest string) {
 		}
 	}
 	return nil, title
+}
+
+var (
+	zoneName = regexp.MustCompile(`(?:^|[^\pL])((?i:GMT|UTC)(?: ?[+-] ?\d\d?(?:[:.]?\d\d?)?)?|CES?T|EES?T|MSK|HKT|SGT|JST|[EP][SD]T)(?:[^\pL]|$)`)
+	// otherZone has several meanings, or rules that nodes may not agree on.
+	otherZone = regexp.MustCompile(`\b([CMA][SD]T|[BI]ST|AE[SD]T|SAST|[EW]AT|WES?T|(Africa|America|Asia|Australia|Europe|Pacific)/\w+)\b`)
+)
+
+// zoneOfTitle finds the time zone in the title of a date.
+func zoneOfTitle(title string) namedZone {
+	if zone, _ := zoneIn(title); zone != nil {
+		return namedZone{zone: zone}
+	}
+	return zoneNamedIn(title)
+}
+
+// leadingZone finds the time zone that a text begins with.
+func leadingZone(text string) namedZone {
+	if first, _, _ := strings.Cut(text, " "); zoneNamedIn(first) == (namedZone{}) {
+		return namedZone{}
+	}
+	return zoneNamedIn(text)
+}
+
+// zoneNamedIn finds a time zone anywhere in a text.
+func zoneNamedIn(text string) namedZone {
+	name := otherZone.FindString(text)
+	if m := zoneName.FindStringSubmatch(text); m != nil {
+		if zone := zoneOf(m[1]); zone != nil {
+			return namedZone{zone: zone}
+		}
+		name = m[1]
+	}
+	if name == "" {
+		return namedZone{}
+	}
+	return namedZone{err: fmt.Errorf("is in %s, which is %w; if the layout names the column (from), the table's zone counts", name, errZone)}
+}
+
+// timeOfDay reports whether a cell has a time such as 18:30 and no date.
+func timeOfDay(value string) bool {
+	hour, minute, ok := strings.Cut(value, ":")
+	return ok && len(hour) <= 2 && isNumber(hour) && len(minute) >= 2 && !anyDate.MatchString(minute)
+}
+
+// isClock reports whether a cell has one time of day, or a spreadsheet's fraction of a day.
+func isClock(value string) bool {
+	return timeOfDay(value) && !strings.Contains(value, "-") || strings.HasPrefix(value, "0.")
 }
 
 // undated reports whether a cell says in words that there is no date.

@@ -152,8 +152,8 @@ type reader struct {
 	// What the row before had: most have the same.
 	counted counted
 	dated   [2]dated
-	// announced is the date of the whole list; 0: it has none.
-	announced fsm.Instant
+
+	calendar calendar
 }
 
 // counted is a text and the increments that it means.
@@ -222,7 +222,7 @@ func (r *reader) learn() {
 		return
 	}
 	r.known, r.style = true, styleOf(r.o.Layout, r.head, r.sample)
-	r.announce()
+	r.readCalendar()
 	for _, s := range r.sample {
 		if !r.full() { // a few rows of ranges can be millions of codes
 			r.row(s.line, s.cells)

@@ -61,7 +61,7 @@ func aliases() [fields]string {
 		next:    "next nextincrement nextinterval subsequentinterval subsequentincrement additionalincrement interval2 increment2 intervaln 2ndinterval 2ndincrement subsequent incrementalperiod",
 		minimum: "minimum minimumduration minduration minimumtime mintime",
 		free:    "free freeseconds freetime graceperiod",
-		from: "from effectivedate effective effectivefrom validfrom startdate datefrom fromdate activationdate startingdate dateeffective " +
+		from: "from effectivedate effective effectivefrom effectiveon validfrom startdate datefrom fromdate activationdate startingdate dateeffective " +
 			"effectivestartdate effdate gueltigab gültigab date effectivedatetime validitydate",
 		until:   "until to enddate validto validuntil expirydate expires expirationdate dateto todate effectiveto effectiveenddate expiry discontinueddate",
 		clock:   "effectivetime activationtime",
@@ -93,6 +93,7 @@ type heading struct {
 	score   int      // how much of it was recognised
 	own     bool     // it is that of our own export: everything is meant as it stands
 	cents   bool
+	anyTime bool // the column of the clock is one only where it has a time of day
 	partial bool // codes are called those of an area: that of the country belongs before them
 	reading client.DeckReading
 }
@@ -222,10 +223,12 @@ func (h *heading) guess() {
 		f := none
 		switch {
 		case slices.Contains(h.columns[:], i+1), has("old", "previous", "last", "current"):
-		case has("enddate", "until", "expir", "validto"):
+		case has("enddate", "until", "expir", "validto"), has("till", "todate", "through", "thru") && has("valid", "effective"):
 			f = until
 		case has("effective", "valid", "start") && has("date", "from"):
 			f = from
+		case (word == "time" || word == "starttime") && h.has(from) && !slices.ContainsFunc(h.titles, func(t string) bool { return plain(t) == "endtime" }):
+			f, h.anyTime = clock, !h.has(clock)
 		case has("increment", "interval") && has("first", "initial") == has("next", "subsequent") && !h.has(first) && !h.has(next):
 			f = increments
 		}

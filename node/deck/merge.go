@@ -3,6 +3,7 @@ package deck
 import (
 	"cmp"
 	"iter"
+	"math"
 	"slices"
 	"time"
 
@@ -16,7 +17,7 @@ type Mode string
 
 // The modes.
 const (
-	Replace Mode = "replace" // they lose their price
+	Replace Mode = "replace" // they lose their price, at its first date
 	Update  Mode = "update"  // they keep it
 	Close   Mode = "close"   // they keep it; those that it names lose theirs
 )
@@ -32,7 +33,7 @@ const (
 // before from. A code of the deck is wholly as the deck says, from its first date there; until then
 // it keeps what it has. The rows come in chunks of one command each, with those of a code together.
 func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now, from fsm.Instant) (chunks []fsm.PackedRates, out client.Import, lost []string) {
-	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from)}
+	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from), begins: max(now, from, d.Begins)}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
 	m.out.Reading = d.Reading
 	file, says := d.order, []Row(nil)
@@ -100,6 +101,7 @@ type merger struct {
 	column    string
 	mode      Mode
 	now, from fsm.Instant
+	begins    fsm.Instant // of the earliest row
 	chunks    []fsm.PackedRates
 	rows      []fsm.RateRow // not packed yet
 	out       client.Import
@@ -108,29 +110,29 @@ type merger struct {
 
 // code settles what one code has, and is said to have.
 func (m *merger) code(was []fsm.RateRow, says []Row) {
-	was = m.shortest(was)
+	was = m.shortest(was, math.MaxUint32)
 	start := len(m.rows)
-	if len(says) == 0 {
-		if m.mode != Replace {
-			m.rows = append(m.rows, was...)
-		}
-	} else {
+	switch {
+	case len(says) > 0:
 		m.named(was, says)
+	case m.mode != Replace:
+		m.rows = append(m.rows, was...)
+	default:
+		for _, r := range was {
+			if r.Until = endBy(r, m.begins); r.Until > max(r.From, m.now) {
+				m.rows = append(m.rows, r)
+			}
+		}
 	}
-	now := m.rows[start:]
-	slices.SortFunc(now, func(a, b fsm.RateRow) int {
-		return cmp.Or(cmp.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
-	})
-	now = m.shortest(now)
-	m.rows = m.rows[:start+len(now)]
-	if len(was) > 0 || len(now) > 0 {
+	if now := m.rows[start:]; len(was) > 0 || len(now) > 0 {
 		m.count(was, now, says)
 	}
 }
 
 // shortest writes the ordered rows of a code in one form, so that they can be compared: without
-// what is over, without dates that have passed, and without a date at which nothing changes.
-func (m *merger) shortest(rows []fsm.RateRow) []fsm.RateRow {
+// what is over, without dates that have passed, and from some time on without a date at which
+// nothing changes. One before that stays: a price that is set later may end there.
+func (m *merger) shortest(rows []fsm.RateRow, since fsm.Instant) []fsm.RateRow {
 	out := rows[:0]
 	for _, r := range rows {
 		if r.Until != 0 && r.Until <= max(m.now, r.From) {
@@ -139,7 +141,7 @@ func (m *merger) shortest(rows []fsm.RateRow) []fsm.RateRow {
 		if r.From <= m.now {
 			r.From = 0
 		}
-		if n := len(out); n > 0 && out[n-1].Until == r.From {
+		if n := len(out); n > 0 && out[n-1].Until == r.From && r.From >= since {
 			longer := r
 			if longer.From, longer.Until = out[n-1].From, out[n-1].Until; longer == out[n-1] {
 				out[n-1].Until = r.Until
@@ -151,11 +153,11 @@ func (m *merger) shortest(rows []fsm.RateRow) []fsm.RateRow {
 	return out
 }
 
-// named takes the rows of the deck, and keeps those that there are until its first date.
+// named takes the rows of the deck, and keeps those that there are until these take over.
 func (m *merger) named(was []fsm.RateRow, says []Row) {
-	cut := says[0].From
+	start, first := len(m.rows), says[0].From
 	for i := range says {
-		cut = min(cut, says[i].From)
+		first = min(first, says[i].From)
 		if m.mode != Close && !says[i].Close {
 			r := says[i].RateRow
 			r.From = max(r.From, m.from)
@@ -165,13 +167,51 @@ func (m *merger) named(was []fsm.RateRow, says []Row) {
 			m.rows = append(m.rows, r)
 		}
 	}
-	cut = max(cut, m.from)
 	for _, r := range was {
-		if r.Until == 0 || r.Until > cut {
-			r.Until = cut
-		}
+		r.Until = endBy(r, max(takeOver(says, r.Period, first), m.from))
 		m.rows = append(m.rows, r)
 	}
+	now := m.rows[start:]
+	slices.SortFunc(now, func(a, b fsm.RateRow) int {
+		return cmp.Or(cmp.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
+	})
+	now = m.shortest(now, max(first, m.from))
+	m.rows = m.rows[:start+len(now)]
+	if m.supersedes(was, now) && len(m.out.Superseded) < maxNamed {
+		m.out.Superseded = append(m.out.Superseded, was[0].Prefix)
+	}
+}
+
+func endBy(r fsm.RateRow, latest fsm.Instant) fsm.Instant {
+	return min(cmp.Or(r.Until, latest), latest)
+}
+
+// takeOver returns when the ordered rows of a deck take the place of an old one for some period: at
+// their first date for that period. An old price for all hours fills the gaps until each of their
+// periods has begun; any other ends at first, their earliest date.
+func takeOver(says []Row, period string, first fsm.Instant) fsm.Instant {
+	last := first
+	for i := range says {
+		if says[i].Period == period {
+			return says[i].From
+		}
+		if i == 0 || says[i].Period != says[i-1].Period {
+			last = max(last, says[i].From)
+		}
+	}
+	if period == "" {
+		return last
+	}
+	return first
+}
+
+// supersedes reports whether a price that was to come for a code no longer does.
+func (m *merger) supersedes(was, now []fsm.RateRow) bool {
+	return slices.ContainsFunc(was, func(old fsm.RateRow) bool {
+		return old.From > m.now && !slices.ContainsFunc(now, func(r fsm.RateRow) bool {
+			return r.Period == old.Period && r.Price == old.Price && r.From <= old.From && (r.Until == 0 || r.Until > old.From)
+		})
+	})
 }
 
 // count says what has become of a code.
@@ -187,7 +227,7 @@ func (m *merger) count(was, now []fsm.RateRow, says []Row) {
 		return
 	case len(was) == 0:
 		m.out.Added++
-	case after == nil || after.Until != 0:
+	case after == nil || after.Until != 0, before.Period == "" && somePeriodOnly(now):
 		m.out.Removed++
 		m.lost = append(m.lost, was[0].Prefix)
 		m.out.Lost = m.lost[:min(len(m.lost), maxNamed)]
@@ -204,6 +244,15 @@ func (m *merger) count(was, now []fsm.RateRow, says []Row) {
 		m.out.Later++
 	}
 }
+
+// somePeriodOnly reports whether ordered rows are all for one period, which is not the whole week.
+func somePeriodOnly(rows []fsm.RateRow) bool {
+	period := rows[0].Period
+	return period != "" && period != wholeWeek && period == rows[len(rows)-1].Period
+}
+
+// wholeWeek is how [fsm.Hours] prints all of them.
+const wholeWeek = "mon-sun"
 
 // present returns the row that is in force for most hours, or the first that will be.
 func present(rows []fsm.RateRow, now fsm.Instant) *fsm.RateRow {

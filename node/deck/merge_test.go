@@ -2,11 +2,13 @@ package deck
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"tandem/billing"
 	"tandem/fsm"
 )
 
@@ -97,6 +99,48 @@ func TestMerge(t *testing.T) {
 				t.Errorf("%s, want %s", says, tt.says)
 			}
 		})
+	}
+}
+
+// Amendments that come early and late, against a price for each day.
+func TestMergeAgainstDays(t *testing.T) {
+	const codes, days = 3, 30
+	dice := rand.New(rand.NewPCG(1, 2))
+	day := func(d int) fsm.Instant { return fsm.Instant(time.Date(2027, 1, d, 0, 0, 0, 0, time.UTC).Unix()) }
+	for range 50 {
+		var rows []*fsm.RateRow
+		var want [codes][days]billing.Price // 0: closed
+		for now := 1; now < 12; now += 1 + dice.IntN(3) {
+			from, file := max(now, dice.IntN(2)*dice.IntN(25)), "code,rate,effective date,status\n"
+			for c := range codes {
+				for d := 1 + dice.IntN(20); d < days; d += 1 + dice.IntN(20) {
+					p := dice.IntN(4)
+					file += fmt.Sprintf("%d,%d,2027-01-%02d,%s\n", c+1, p, d, [4]string{"closed"}[p])
+					for later := max(d, from); later < days; later++ {
+						want[c][later] = billing.Price(p) * billing.Par
+					}
+				}
+			}
+			chunks, _, _ := Merge(slices.Values(rows), read(t, file), Update, day(now), day(from))
+			var got [codes][days]billing.Price
+			rows = nil
+			for _, chunk := range chunks {
+				for i := range chunk.Len() {
+					r := chunk.Row(i)
+					for d := now; d < days; d++ {
+						if r.From <= day(d) && (r.Until == 0 || r.Until > day(d)) {
+							got[r.Prefix[0]-'1'][d] += r.Price
+						}
+					}
+					rows = append(rows, &r)
+				}
+			}
+			for c := range codes {
+				if !slices.Equal(got[c][now:], want[c][now:]) {
+					t.Fatalf("code %d from day %d:\n got %v\nwant %v\nafter %s", c+1, now, got[c][now:], want[c][now:], file)
+				}
+			}
+		}
 	}
 }
 

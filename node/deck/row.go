@@ -3,14 +3,11 @@ package deck
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
 )
 
 // failure is what is wrong with one cell.
@@ -102,7 +99,7 @@ func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 	if text := h.at(cells, name); text != r.area || text == "" {
 		r.area = strings.Clone(shorten(strings.Join(strings.Fields(text), " ")))
 	}
-	row.Area = r.area
+	row.Area, row.Close = r.area, r.o.CodesOnly
 	for _, read := range [...]func(*Row, []string) *failure{r.closing, r.increments, r.fees, r.dates, r.hours} {
 		if f := read(row, cells); f != nil {
 			return nil, f
@@ -111,7 +108,7 @@ func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 	if len(row.Period) > maxName {
 		return nil, &failure{period, row.Period, fmt.Errorf("more than %d characters", maxName)}
 	}
-	if row.Close = row.Close || r.o.CodesOnly; row.Close {
+	if row.Close {
 		return []priced{{period: row.Period}}, nil
 	}
 	return r.prices(row.Period, cells)
@@ -211,104 +208,6 @@ func (r *reader) fees(row *Row, cells []string) *failure {
 		return &failure{connectFee, value, err}
 	}
 	return nil
-}
-
-// dates reads from when and until when a price holds. Columns with times of the day
-// are hours.
-func (r *reader) dates(row *Row, cells []string) *failure {
-	row.From = r.announced
-	for i, x := range [...]struct {
-		field field
-		clock string
-		to    *fsm.Instant
-	}{{from, r.head.at(cells, clock), &row.From}, {until, "", &row.Until}} {
-		value := r.head.at(cells, x.field)
-		if undated(value) || timeOfDay(value) {
-			continue
-		}
-		if last := &r.dated[i]; last.value != value || last.clock != x.clock {
-			t, err := r.instant(x.field, value, x.clock)
-			if err != nil {
-				return &failure{x.field, value, err}
-			}
-			*last = dated{strings.Clone(value), strings.Clone(x.clock), t}
-		}
-		*x.to = r.dated[i].at
-	}
-	if row.Until != 0 && row.Until <= row.From {
-		return &failure{until, r.head.at(cells, until), errors.New("is before it begins")}
-	}
-	if row.Close && row.Until != 0 { // the row shows the price that ends then
-		row.From, row.Until = row.Until, 0
-	}
-	return nil
-}
-
-// instant returns the time that a date of a column means. The last day of a price is still its
-// own. A beginning in another century and an end in one to come, such as 9999-12-31, are none.
-func (r *reader) instant(f field, value, clock string) (fsm.Instant, error) {
-	s, err := r.style.stampOf(value, clock)
-	if err != nil {
-		return 0, err
-	}
-	switch year := s.wall.Year(); {
-	case f == from && year < 2000, f == until && year > 2099:
-		return 0, nil
-	case year < 2000 || year > 2099:
-		return 0, errors.New("a year from 2000 to 2099 is possible")
-	}
-	h, m, sec := s.wall.Clock()
-	switch exact := s.timed && s.zone != nil; { // as our exports have it
-	case f != until:
-	case h == 23 && m == 59 && (sec == 59 || !exact):
-		s.wall = s.wall.Truncate(time.Minute).Add(time.Minute)
-	case h+m+sec == 0 && !exact && !strings.Contains(value, "24:00"):
-		s.wall = s.wall.AddDate(0, 0, 1)
-	}
-	if zone, _ := zoneIn(r.head.name(f)); zone != nil || s.zone != nil {
-		return fsm.Instant(s.in(zone).Unix()), nil
-	}
-	return fsm.InstantOf(r.o.Zone.Time(fsm.Time(s.wall.UnixMicro()))), nil
-}
-
-// announce takes the date of the whole list from a remark above its heading, such as
-// "Effective: 4 January 2027". Where rows have a column of dates, those count.
-func (r *reader) announce() {
-	if r.head.has(from) || r.o.Dated {
-		return
-	}
-	for _, remark := range r.head.remarks {
-		words := strings.Fields(strings.ReplaceAll(remark, ": ", " "))
-		at := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, "effective") || strings.EqualFold(w, "valid") })
-		if at < 0 {
-			continue
-		}
-		words = words[at+1:]
-		for len(words) > 0 && slices.Contains([]string{"date", "from", "as", "of", "on", "since"}, strings.ToLower(words[0])) {
-			words = words[1:]
-		}
-		for n := min(len(words), maxDateWords); n > 0; n-- {
-			date := strings.TrimRight(strings.Join(words[:n], " "), ".,;")
-			t, err := r.instant(from, date, "")
-			if errors.Is(err, errDateOrder) {
-				r.problem(r.head.line, none, date, "the date above the heading: %v", err)
-				return
-			}
-			if t != 0 {
-				r.announced = t
-				r.deck.Reading.Columns = append(r.deck.Reading.Columns, client.DeckColumn{Field: "from", Title: clip(remark)})
-				return
-			}
-		}
-	}
-}
-
-// maxDateWords is the length of "Monday 4 January 2027 6:00 PM GMT +1".
-const maxDateWords = 8
-
-func timeOfDay(value string) bool {
-	hour, minute, ok := strings.Cut(value, ":")
-	return ok && len(hour) <= 2 && len(minute) >= 2
 }
 
 // hours reads the period that a price is for.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
@@ -164,5 +165,8 @@ func (a applier) rates(t Object, missing bool, s *Step) error {
 		s.Index = would.Index
 	}
 	s.Note = fmt.Sprintf("%d rates: %d new, %d gone, %d raised, %d lowered", would.Rows, would.Added, would.Removed, would.Raised, would.Lowered)
+	if !would.Until.IsZero() {
+		s.Note += fmt.Sprintf("; on %s a list that was imported earlier replaces them", would.Until.Local().Format(time.DateOnly))
+	}
 	return nil
 }

@@ -90,28 +90,29 @@ type CodeCalls struct {
 
 // Import is what an import does, or would do.
 type Import struct {
-	Table     string      `json:"table"`
-	Version   uint64      `json:"version,omitempty" doc:"Version that was made; absent in a dry run, and when nothing changes"`
-	Rows      int         `json:"rows" doc:"Rates that the table has then"`
-	Codes     int         `json:"codes" doc:"Codes in the file"`
-	Added     int         `json:"added" doc:"Codes that the table did not have"`
-	Removed   int         `json:"removed" doc:"Codes that lose their price"`
-	Raised    int         `json:"raised" doc:"Prices that go up"`
-	Lowered   int         `json:"lowered" doc:"Prices that go down"`
-	Altered   int         `json:"altered" doc:"The same price with other terms"`
-	Unchanged int         `json:"unchanged" doc:"Codes that stay wholly as they are"`
-	Later     int         `json:"later" doc:"Codes whose price changes at a time to come"`
-	Moves     []PriceMove `json:"moves" nullable:"false" doc:"The ten largest"`
-	Tenfold   []PriceMove `json:"tenfold" nullable:"false" doc:"Prices of ten times the old one, or a tenth: often a lost decimal sign"`
-	Lost      []string    `json:"lost" nullable:"false" doc:"Some of the codes that lose their price"`
-	Called    []CodeCalls `json:"called" nullable:"false" doc:"Codes that lose their price although calls went there in the last 7 days"`
-	Reading   DeckReading `json:"reading"`
-	DryRun    bool        `json:"dry_run,omitempty"`
-	Index     uint64      `json:"index,omitempty" doc:"Log index at which the import was complete"`
-	Previous  uint64      `json:"previous,omitempty" doc:"Version that was in force before"`
-	From      Time        `json:"from,omitzero" doc:"When all of it comes into force; absent: at once, or at the dates of the rows"`
-	Pending   bool        `json:"pending,omitempty" doc:"The version is still to come. That of an amendment takes the place of the previous one"`
-	Until     Time        `json:"until,omitzero" doc:"When a price list that was imported earlier replaces all of this"`
+	Table      string      `json:"table"`
+	Version    uint64      `json:"version,omitempty" doc:"Version that was made; absent in a dry run, and when nothing changes"`
+	Rows       int         `json:"rows" doc:"Rates that the table has then"`
+	Codes      int         `json:"codes" doc:"Codes in the file"`
+	Added      int         `json:"added" doc:"Codes that the table did not have"`
+	Removed    int         `json:"removed" doc:"Codes that lose their price"`
+	Raised     int         `json:"raised" doc:"Prices that go up"`
+	Lowered    int         `json:"lowered" doc:"Prices that go down"`
+	Altered    int         `json:"altered" doc:"The same price with other terms"`
+	Unchanged  int         `json:"unchanged" doc:"Codes that stay wholly as they are"`
+	Later      int         `json:"later" doc:"Codes whose price changes at a time to come"`
+	Moves      []PriceMove `json:"moves" nullable:"false" doc:"The ten largest"`
+	Tenfold    []PriceMove `json:"tenfold" nullable:"false" doc:"Prices of ten times the old one, or a tenth: often a lost decimal sign"`
+	Lost       []string    `json:"lost" nullable:"false" doc:"Some of the codes that lose their price"`
+	Superseded []string    `json:"superseded,omitzero" nullable:"false" doc:"Some of the codes with a price to come that the file takes back"`
+	Called     []CodeCalls `json:"called" nullable:"false" doc:"Codes that lose their price although calls went there in the last 7 days"`
+	Reading    DeckReading `json:"reading"`
+	DryRun     bool        `json:"dry_run,omitempty"`
+	Index      uint64      `json:"index,omitempty" doc:"Log index at which the import was complete"`
+	Previous   uint64      `json:"previous,omitempty" doc:"Version that was in force before"`
+	From       Time        `json:"from,omitzero" doc:"When all of it comes into force; absent: at once, or at the dates of the rows"`
+	Pending    bool        `json:"pending,omitempty" doc:"The version is still to come. That of an amendment takes the place of the previous one"`
+	Until      Time        `json:"until,omitzero" doc:"When a price list that was imported earlier replaces all of this"`
 }
 
 // ImportRates brings a price list of any make into a table. If a row is wrong, nothing

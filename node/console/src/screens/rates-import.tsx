@@ -119,6 +119,7 @@ function Changes({ of }: { of: Import }) {
       {of.tenfold.length > 0 && (
         <p class="notice warn">{t("Ten times the old price, or a tenth. Is a decimal sign lost? {0}", prefixes(of.tenfold))}</p>
       )}
+      {of.superseded && <p class="notice warn">{t("Prices to come that the file takes back: {0}", of.superseded.join(", "))}</p>}
       {of.until && (
         <p class="notice warn">{t("On {0} a price list that was imported earlier replaces all of this.", dateTime(of.until))}</p>
       )}

@@ -1,0 +1,138 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/node/api/client"
+)
+
+// clerk keeps a rate table that begins as sevenCodes. In its files and dates, @ is February of next year.
+type clerk struct {
+	t *testing.T
+	w *world
+}
+
+const sevenCodes = "code,rate\n4,9\n44,1\n45,1\n46,1\n47,1\n48,1\n49,1\n"
+
+func inFebruary(text string) string {
+	return strings.ReplaceAll(text, "@", fmt.Sprintf("%d-02-", time.Now().Year()+1))
+}
+
+func (c clerk) try(mode, from, file string) (client.Import, error) {
+	return c.w.admin.ImportRates(c.t.Context(), "std", []byte(inFebruary(file)), client.ImportQuery{Mode: mode, From: inFebruary(from)})
+}
+
+func (c clerk) imports(mode, from, file string) client.Import {
+	c.t.Helper()
+	out, err := c.try(mode, from, file)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return out
+}
+
+func (c clerk) sets(code string, p billing.Price, from string) {
+	c.t.Helper()
+	if _, _, err := c.w.admin.SetRate(c.t.Context(), "std", code, client.RateChange{Price: p * billing.Par, From: inFebruary(from)}); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c clerk) finds(code, at string, p billing.Price) {
+	c.t.Helper()
+	if r, _, err := c.w.admin.RateOf(c.t.Context(), "std", code, inFebruary(at)); err != nil || r.Price != p*billing.Par {
+		c.t.Errorf("%s costs %s on %s by %q (%v), want %d", code, r.Price, at, r.Prefix, err, p)
+	}
+}
+
+func allAt(price string) string { return strings.ReplaceAll(sevenCodes, ",1", ","+price) }
+
+// A price begins and ends when it was said to, or the answer tells otherwise.
+func TestImportsKeepTheirDates(t *testing.T) {
+	for name, story := range map[string]func(c clerk){
+		"a dated list takes codes away on its day": func(c clerk) {
+			c.imports("replace", "", "Effective: @20\n"+strings.TrimSuffix(allAt("2"), "49,2\n"))
+			c.finds("49", "@19", 1)
+			c.finds("49", "@20", 9)
+		},
+		"a newer list follows one to come": func(c clerk) {
+			c.imports("replace", "@10", allAt("2"))
+			c.imports("replace", "", "Effective: @25\n"+allAt("3"))
+			c.finds("44", "@24", 2)
+			c.finds("44", "@25", 3)
+		},
+		"a list takes back the one that it corrects": func(c clerk) {
+			c.imports("replace", "", "Effective: @20\n"+allAt("2"))
+			c.imports("replace", "", "Effective: @10\n"+allAt("3"))
+			c.finds("44", "@09", 1)
+			c.finds("44", "@21", 3)
+		},
+		"codes close at their end date": func(c clerk) {
+			c.imports("close", "", "Code,End Date\n44,@20\n")
+			c.finds("44", "@20", 1)
+			c.finds("44", "@21", 9)
+		},
+		"an amendment across a list to come says how to keep it": func(c clerk) {
+			const file = "code,rate,effective date\n44,2,@10\n45,3,@25\n"
+			c.imports("replace", "@20", sevenCodes)
+			c.imports("update", c.imports("update", "", file).Until.Format(time.RFC3339), file)
+			c.finds("44", "@10", 2)
+			c.finds("44", "@20", 2)
+			c.finds("45", "@24", 1)
+			c.finds("45", "@25", 3)
+		},
+		"prices to come that are taken back are named": func(c clerk) {
+			c.sets("44", 5, "@20")
+			c.sets("45", 2, "@20")
+			if out := c.imports("update", "@10", "code,rate\n44,2\n45,2\n"); !slices.Equal(out.Superseded, []string{"44"}) {
+				c.t.Errorf("taken back: %v", out.Superseded)
+			}
+		},
+		"the end of a promotion outlives another import": func(c clerk) {
+			c.sets("44", 1, "@20")
+			c.imports("update", "", "code,rate\n49,2\n")
+			c.sets("44", 5, "@10")
+			c.finds("44", "@20", 1)
+		},
+		"each period has its own date": func(c clerk) {
+			c.imports("update", "", "code,rate,period\n44,2,00:00-12:00\n44,3,12:00-24:00\n")
+			c.imports("update", "", "code,rate,period,effective date\n44,4,12:00-24:00,@01\n44,5,00:00-12:00,@20\n45,4,12:00-24:00,@01\n45,5,00:00-12:00,@20\n")
+			c.finds("44", "@10 06:00", 2)
+			c.finds("45", "@10 06:00", 1)
+			c.finds("45", "@10 18:00", 4)
+		},
+		"the same file makes no version": func(c clerk) {
+			const amendment = "code,rate\n44,2\n"
+			c.imports("update", "", amendment)
+			c.sets("45", 3, "")
+			c.imports("replace", "@20", sevenCodes)
+			if again := c.imports("update", "", amendment).Version + c.imports("replace", "@20", sevenCodes).Version; again != 0 {
+				c.t.Errorf("version %d", again)
+			}
+		},
+		"a date beyond those of prices is refused": func(c clerk) {
+			_, err := c.try("update", "2127-01-04", "code,rate\n44,2\n")
+			wants(c.t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
+		},
+		"prices for Sundays alone are a loss": func(c clerk) {
+			const file = "code,rate,days\n4,9,sun\n44,1,sun\n45,1,sun\n46,1,sun\n47,1,sun\n48,1,sun\n49,1,sun\n"
+			_, err := c.try("replace", "", file)
+			wants(c.t, err, http.StatusConflict, client.CodeConflict)
+			c.imports("replace", "", strings.ReplaceAll(file, "sun", "mon-sun"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := clerk{t, newWorld(t)}
+			c.w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+			c.imports("replace", "", sevenCodes)
+			story(c)
+		})
+	}
+}
