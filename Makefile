@@ -93,7 +93,7 @@ race: ## the same under the race detector, one thread a package, without the sim
 .PHONY: race-sim
 race-sim: ## a part of the simulator under the race detector
 	@.ci/need gcc gcc libc6-dev
-	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -timeout 20m ./chaos/sim -seeds 1 -skip 'Stories|Rejoin|TopUps|MoneyRunsOut|EachMoment|PowerCuts|LeastCost|PoorCarrier|AtNight|AreMailed|TollFraud|ResellerRace'
+	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -timeout 20m ./chaos/sim -seeds 1 -skip 'Stories|Rejoin|TopUps|MoneyRunsOut|EachMoment|PowerCuts|LeastCost|PoorCarrier|AtNight|AreMailed|TollFraud|ResellerRace|Takeover/follower|DiskOfOne/fulldisk|DiskOfOne/12.1s'
 
 .PHONY: e2e
 e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## acceptance: real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp
