@@ -131,6 +131,8 @@ func (a *app) imported(table string, amends bool, done client.Import) error {
 	}
 	ch := change{What: what + fmt.Sprintf(", version %d", done.Version), Index: done.Index, Object: done}
 	switch rollback := "tandem rate rollback " + settings.Quote(table); {
+	case done.Version == 0 && a.flags.format == render.Table:
+		return a.unchanged("%s", what)
 	case done.Version == 0:
 		ch.What = what + ": nothing to change"
 	case done.Pending && amends:
