@@ -74,7 +74,8 @@ func (b *books) change(name string, base, do fsm.Body) *fsm.Change {
 		next := do.(*fsm.Put).Record
 		do = fsm.Patch(next.Subject(), schema.Of(next).Unlike(schema.Of(base.(*fsm.Put).Record)))
 	}
-	c, err := fsm.MakeChange(fsm.Author{Token: "t1", Name: name, From: "192.0.2.9"}, do)
+	encoded, err := fsm.AppendBody(nil, "", do)
+	c := &fsm.Change{By: fsm.Author{Token: "t1", Name: name, From: "192.0.2.9"}, Do: encoded}
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -215,7 +215,7 @@ type Node struct {
 
 	awake        awake              // whether what sockets give is new
 	resting      chan chan struct{} // has the reconciliation leave everything
-	pulse        chan chan struct{} // has the reconciliation take a turn
+	turns        chan chan struct{} // has the reconciliation take a turn
 	contradicted chan struct{}      // capacity 1: the others agree that this node's state is wrong
 }
 
@@ -237,7 +237,7 @@ func New(opts Options) (*Node, error) {
 	n := &Node{
 		opts: opts, id: fsm.NodeID(opts.Cluster.ID), log: opts.Logger,
 		started: time.Now(), listeners: listener.NewSet(),
-		resting: make(chan chan struct{}), pulse: make(chan chan struct{}),
+		resting: make(chan chan struct{}), turns: make(chan chan struct{}),
 		contradicted: make(chan struct{}, 1),
 	}
 	if n.awake.boot = opts.Cluster.Boot; n.awake.boot == nil {
@@ -280,6 +280,7 @@ func New(opts Options) (*Node, error) {
 		Node: n.id, Witness: opts.Witness, State: n.replica, Cluster: n.cluster, CDRs: opts.CDRs, Serving: n.Serving, Propose: n.Propose, Logger: n.log,
 	})
 	n.handleSources()
+	n.handleCatchUp()
 	n.handleTrace()
 	n.handleOperate()
 	n.handleKeys()

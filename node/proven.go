@@ -2,16 +2,11 @@ package node
 
 import (
 	"context"
-	"log/slog"
 	"net/netip"
-	"sync"
-	"time"
 )
 
 const (
 	rpcProven = "phones.proven"
-	// tellWait bounds the wait for a peer that is notified of a source.
-	tellWait = time.Second
 	// maxProven sources wait to be broadcast.
 	maxProven = 256
 )
@@ -38,27 +33,9 @@ func (n *Node) broadcastProven(ctx context.Context) error {
 				ip := (<-n.proven).As16()
 				body = append(body, ip[:]...)
 			}
-			n.tellPeers(ctx, slog.LevelDebug, rpcProven, body)
+			n.tellPeers(ctx, rpcProven, body)
 		}
 	}
-}
-
-// tellPeers calls all other nodes and waits for them.
-func (n *Node) tellPeers(ctx context.Context, failed slog.Level, method string, body []byte) {
-	ctx, cancel := context.WithTimeout(ctx, tellWait)
-	defer cancel()
-	var all sync.WaitGroup
-	for _, m := range n.cluster.Status().Members {
-		if m.ID == string(n.id) || !m.Alive {
-			continue
-		}
-		all.Go(func() {
-			if _, err := n.cluster.Call(ctx, m.ID, method, body); err != nil {
-				n.log.Log(ctx, failed, "peer not notified of a source", "node", m.ID, "method", method, "err", err)
-			}
-		})
-	}
-	all.Wait()
 }
 
 // handleSources takes over what other nodes know of sources.

@@ -14,13 +14,9 @@ const pulsePoll = 20 * time.Millisecond
 // taken a turn, and its replica has applied what was committed at the call. It
 // says what hangs when ctx ends before. A node without a leader lives.
 func (n *Node) Pulse(ctx context.Context) error {
-	turn := make(chan struct{})
-	select {
-	case n.pulse <- turn:
-	case <-ctx.Done():
+	if n.reconciled(ctx) != nil {
 		return errors.New("the reconciliation hangs")
 	}
-	<-turn
 	commit := n.cluster.Status().Commit
 	for {
 		applied := n.cluster.Status().Applied

@@ -29,20 +29,21 @@ func (n *Node) reconcile(ctx context.Context) error {
 		case left := <-n.resting:
 			n.listeners.LeaveAll()
 			close(left)
-		case turn := <-n.pulse:
-			close(turn)
+		case taken := <-n.turns:
+			n.follow(ctx)
+			close(taken)
 		case <-look.C:
 			n.failover.SyncAddresses(ctx)
 			n.failover.CheckIncarnation()
 		case <-n.replica.Changes.Wake():
-			events, all := n.replica.Changes.Take()
-			n.follow(ctx, events, all)
+			n.follow(ctx)
 		}
 	}
 }
 
 // follow acts on what has changed: first on addresses, since calls need them.
-func (n *Node) follow(ctx context.Context, events []fsm.Event, all bool) {
+func (n *Node) follow(ctx context.Context) {
+	events, all := n.replica.Changes.Take()
 	config, listeners, members, blocked := all, all, all, false
 	for _, e := range events {
 		config = config || e.Kind == fsm.EventConfig
@@ -160,15 +161,21 @@ func gatewayID(g fsm.MappingGateway) string { return g.ID }
 func routeID(g fsm.RoutingGateway) string   { return g.ID }
 
 // rest has the reconciliation leave everything, and waits for that.
-func (n *Node) rest(ctx context.Context) error {
-	left := make(chan struct{})
+func (n *Node) rest(ctx context.Context) error { return ask(ctx, n.resting) }
+
+// reconciled returns when the node has acted on all that its replica had applied at the call.
+func (n *Node) reconciled(ctx context.Context) error { return ask(ctx, n.turns) }
+
+// ask hands the reconciliation a request, and waits until it is done.
+func ask(ctx context.Context, requests chan<- chan struct{}) error {
+	done := make(chan struct{})
 	select {
-	case n.resting <- left:
+	case requests <- done:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	select {
-	case <-left:
+	case <-done:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

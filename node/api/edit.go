@@ -155,18 +155,14 @@ const maxWrongSettings = 32
 
 // submit commits the command of an edit and answers with the object.
 func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *fsm.Put) (*object[T], error) {
-	var err error
-	if e.change.Do, err = fsm.AppendBody(nil, "", do); err != nil {
-		return nil, x.server.unavailable(err)
-	}
 	if e.pinned && e.change.If != fsm.IfNew {
 		if e.change.If == fsm.IfCurrent && e.change.Revision != e.revision {
 			e.revision = 0 // no record has both revisions, and none has this one
 		}
 		e.change.If, e.change.Revision = fsm.IfCurrent, e.revision
 	}
-	r, err := x.server.propose(ctx, key, &e.change)
-	if x.server.note(ctx, do, r, err); err != nil {
+	r, err := x.server.change(ctx, key, e.change, do)
+	if err != nil {
 		return nil, err
 	}
 	return x.find(e.about.ID, r.Index)

@@ -210,26 +210,40 @@ func (s *server) commit(ctx context.Context, key string, body fsm.Body) (fsm.Res
 }
 
 // commitAs is commit for a change that has a precondition or a digest of its request.
-func (s *server) commitAs(ctx context.Context, key string, change fsm.Change, body fsm.Body) (r fsm.Result, err error) {
+func (s *server) commitAs(ctx context.Context, key string, change fsm.Change, body fsm.Body) (fsm.Result, error) {
 	change.By = authorOf(ctx)
+	return s.change(ctx, key, change, body)
+}
+
+// commitAt commits a change of a record, provided that it still has the revision that was read.
+func (s *server) commitAt(ctx context.Context, key string, by fsm.Author, revision uint64, body fsm.Body) (*object[client.Done], error) {
+	r, err := s.change(ctx, key, fsm.Change{By: by, If: fsm.IfCurrent, Revision: revision}, body)
+	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: timeOf(r.At)}}, err
+}
+
+// change commits body within a change, and returns when it is in force.
+func (s *server) change(ctx context.Context, key string, change fsm.Change, body fsm.Body) (r fsm.Result, err error) {
 	if change.Do, err = fsm.AppendBody(nil, "", body); err != nil {
 		return fsm.Result{}, s.unavailable(err)
 	}
 	r, err = s.propose(ctx, key, &change)
 	s.note(ctx, body, r, err)
+	if err == nil && judgedLocally(fsm.About(body).Kind) {
+		s.cfg.Operator.Spread(ctx, r.Index)
+	}
 	return r, err
 }
 
-// commitAt commits a change of a record, provided that it still has the revision that was read.
-func (s *server) commitAt(ctx context.Context, key string, by fsm.Author, revision uint64, body fsm.Body) (*object[client.Done], error) {
-	change, err := fsm.MakeChange(by, body)
-	if err != nil {
-		return nil, s.unavailable(err)
+// judgedLocally reports whether nodes let calls or requests in by their own copy of such
+// records. Everything else is read inside Apply or behind a read index, and so is in force
+// with its commit (RULES.md, rule 13).
+func judgedLocally(kind fsm.SubjectKind) bool {
+	switch kind {
+	case fsm.SubjectMapping, fsm.SubjectRouting, fsm.SubjectPhone, fsm.SubjectLookup, fsm.SubjectBlacklistEntry,
+		fsm.SubjectParameter, fsm.SubjectToken, fsm.SubjectUser:
+		return true
 	}
-	change.If, change.Revision = fsm.IfCurrent, revision
-	r, err := s.propose(ctx, key, change)
-	s.note(ctx, body, r, err)
-	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: timeOf(r.At)}}, err
+	return false
 }
 
 // note writes a change into this node's log; the audit trail is in the state.

@@ -102,6 +102,7 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 			hint("after several failures wait, or ask an administrator: tandem user unlock NAME")
 	}
 	s.log.Info("signed in", "user", user.ID, "from", who.from)
+	s.cfg.Operator.Spread(ctx, r.Index) // the next request may go to another node
 	proof := proofOf(user.ID, made)
 	if p := s.bySession(&who, proof); p != nil {
 		return nil, p

@@ -262,6 +262,9 @@ func (w *world) Remove(_ context.Context, node string, force bool) error {
 	return w.err
 }
 
+// Spread implements Operator: there is no other replica to wait for.
+func (*world) Spread(context.Context, uint64) {}
+
 // request makes a plain HTTP request and returns the answer with its body.
 func (w *world) request(method, path, token, body string, headers ...string) (*http.Response, string) {
 	w.t.Helper()
