@@ -41,13 +41,27 @@ type Change struct {
 	Request Hash
 }
 
+// MakeChange makes a change of a command.
+func MakeChange(by Author, do Body) (*Change, error) {
+	encoded, err := AppendBody(nil, "", do)
+	return &Change{By: by, Do: encoded}, err
+}
+
 // authored applies a command if its precondition holds.
 func (s *State) authored(cmd *Command, c *Change) Result {
 	_, do, err := DecodeBody(c.Do)
 	if err != nil {
 		return refuse(Invalid, clip(err.Error()))
 	}
-	about := About(do)
+	about := subjectOf(do)
+	switch b := do.(type) { // what nodes do all the time, and operators now and then
+	case *EndCall:
+		about = b.Call.subject()
+	case userCommand:
+		about = b.user()
+	case *DropBinding:
+		about = Subject{SubjectPhone, b.Number}
+	}
 	if about == (Subject{}) {
 		return refuse(Unsupported, fmt.Sprintf("%s is no change that an operator asks for", do.Kind()))
 	}
@@ -70,20 +84,6 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 		s.countChange(c.By.Agent)
 	}
 	return r
-}
-
-// About returns what the command of a [Change] is about; the zero Subject: operators do not
-// ask for it.
-func About(do Body) Subject {
-	switch b := do.(type) { // what nodes do all the time, and operators now and then
-	case *EndCall:
-		return b.Call.subject()
-	case userCommand:
-		return b.user()
-	case *DropBinding:
-		return Subject{SubjectPhone, b.Number}
-	}
-	return subjectOf(do)
 }
 
 func (id CallID) subject() Subject { return Subject{SubjectCall, hex.EncodeToString(id[:])} }

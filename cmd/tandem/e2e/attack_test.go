@@ -162,7 +162,7 @@ func (l *lab) spoofed(t *testing.T) {
 	})
 	for i, answer := range answers {
 		bye := inside("BYE", answer, customer, 1_000_000)
-		if got := customer.ask(l.nodes[i%len(l.nodes)], bye, 3*time.Second); !strings.HasPrefix(got, "SIP/2.0 200") {
+		if got := customer.insist(l.nodes[i%len(l.nodes)], bye); !strings.HasPrefix(got, "SIP/2.0 200") {
 			t.Errorf("the right BYE of call %d got %q", i, got)
 		}
 	}
@@ -243,6 +243,16 @@ func (r *raw) ask(to *member, text string, within time.Duration) string {
 			return got
 		}
 	}
+}
+
+// insist is ask with the repetitions of a peer, for a socket that is too full to take the first
+// answer.
+func (r *raw) insist(to *member, text string) (answer string) {
+	r.t.Helper()
+	for wait := 500 * time.Millisecond; answer == "" && wait <= 4*time.Second; wait *= 2 {
+		answer = r.ask(to, text, wait)
+	}
+	return answer
 }
 
 // outside is a request outside of dialogs.

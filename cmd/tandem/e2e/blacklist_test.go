@@ -52,7 +52,7 @@ func TestCallerBlacklisted(t *testing.T) {
 		t.Errorf("%d attempts passed and %d were refused, want %d and %d",
 			passed, refused, attackLimit-1, attackAttempts-attackLimit+1)
 	}
-	if slowest := flagged(); slowest > knownAfter {
+	if slowest := flagged(); slowest > knownAfter() {
 		t.Errorf("the block was known on all nodes after %v", slowest)
 	}
 	block := l.block(caller)
@@ -74,8 +74,9 @@ func TestCallerBlacklisted(t *testing.T) {
 	l.balanced(l.settled(20 * time.Second))
 }
 
-// knownAfter is how long it may take until all nodes refuse a caller.
-const knownAfter = 250 * time.Millisecond
+// knownAfter is how long it may take until all nodes show a block; in the short form other
+// tests have the processors. Refusals do not wait for it: they are decided in Apply.
+func knownAfter() time.Duration { return length(2*time.Second, 250*time.Millisecond) }
 
 // attack makes short calls of one caller through all nodes at once.
 func (l *lab) attack(caller string, attempts int) (passed, refused int) {

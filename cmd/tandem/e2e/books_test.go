@@ -24,9 +24,11 @@ type books struct {
 	byCall map[string][]client.CDR // by the customer's Call-ID; amendments stand beside what they amend
 }
 
-// settled waits until no call is live and all nodes have the same records.
+// settled waits until no call is live and all nodes have the same records. Those that are
+// written later are no part of the books: refusals are reported for seconds after an attack.
 func (l *lab) settled(limit time.Duration) *books {
 	l.t.Helper()
+	var last uint64
 	within(l.t, limit, "all calls are over, on all nodes", func() (bool, string) {
 		var seen []uint64
 		for _, m := range l.nodes {
@@ -39,13 +41,13 @@ func (l *lab) settled(limit time.Duration) *books {
 			}
 			seen = append(seen, s.CDRs)
 		}
-		same := slices.Min(seen) == slices.Max(seen)
-		return same, fmt.Sprintf("sequences of the last CDRs: %v", seen)
+		last = slices.Max(seen)
+		return slices.Min(seen) == last, fmt.Sprintf("sequences of the last CDRs: %v", seen)
 	})
 	b := &books{byCall: map[string][]client.CDR{}}
 	query := client.CDRQuery{Page: client.Page{Limit: 1000}}
 	for i, m := range l.nodes {
-		rows := all(l.t, query, m.api.CDRs)
+		rows := slices.DeleteFunc(all(l.t, query, m.api.CDRs), func(c client.CDR) bool { return c.Seq > last })
 		slices.Reverse(rows)
 		if i == 0 {
 			b.cdrs = rows

@@ -40,7 +40,7 @@ func breaks(r *rand.Rand, text string) string {
 // broken sends thousands of INVITEs that are wrong in one to three places, and looks
 // after each of them whether the node still answers.
 func (l *lab) broken(t *testing.T) {
-	customer := newRaw(t, customerIP)
+	customer, asker := newRaw(t, customerIP), newRaw(t, customerIP) // repeated refusals fill the socket of the first
 	var slowest time.Duration
 	for i := range length(2000, 50_000) {
 		m := l.nodes[i%len(l.nodes)]
@@ -48,7 +48,7 @@ func (l *lab) broken(t *testing.T) {
 		text := breaks(rand.New(rand.NewPCG(uint64(i), 0)), invite)
 		customer.send(m, text)
 		began := time.Now()
-		if customer.ask(m, outside("OPTIONS", m, customer, fmt.Sprintf("alive%d", i)), longestSilence()) == "" {
+		if asker.ask(m, outside("OPTIONS", m, asker, fmt.Sprintf("alive%d", i)), longestSilence()) == "" {
 			t.Fatalf("%s is silent after\n%q", m.name, text)
 		}
 		slowest = max(slowest, time.Since(began))

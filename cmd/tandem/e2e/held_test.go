@@ -277,6 +277,10 @@ func (s *held) finish(others ...load.Outcome) {
 		for left := p.calls / 2; left > 0; time.Sleep(100 * time.Millisecond) {
 			left -= max(1, p.carrier.HangUp(min(left, atOnce)))
 		}
+		within(s.t, 10*time.Second, "the carrier's BYEs have reached the callers", func() (bool, string) {
+			up := p.callers.Established()
+			return up <= p.calls-p.calls/2, fmt.Sprintf("%d of %d %s calls are up", up, p.calls, p.name)
+		})
 		for p.callers.HangUp(atOnce) > 0 {
 			time.Sleep(100 * time.Millisecond)
 		}

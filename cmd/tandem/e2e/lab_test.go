@@ -4,6 +4,7 @@ package e2e_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -191,20 +192,19 @@ func (l *lab) leader() *member {
 	return found
 }
 
-// listening waits until somebody has taken a port, for UDP or for TCP.
-func (l *lab) listening(ip string, port int) {
-	l.t.Helper()
-	addr := net.JoinHostPort(ip, strconv.Itoa(port))
-	within(l.t, 10*time.Second, "somebody listens on "+addr, func() (bool, string) {
-		datagram, udp := net.ListenPacket("udp", addr)
-		if udp == nil {
-			_ = datagram.Close()
+// listening waits until somebody has taken a port, for UDP or for TCP. It asks the kernel,
+// since whoever tries a port takes it for a moment.
+func listening(t *testing.T, host string, port int) {
+	t.Helper()
+	ip := net.ParseIP(host).To4()
+	place := fmt.Sprintf(" %02X%02X%02X%02X:%04X 00000000:0000 ", ip[3], ip[2], ip[1], ip[0], port)
+	within(t, 10*time.Second, fmt.Sprintf("somebody listens on %s:%d", host, port), func() (bool, string) {
+		datagrams, udp := os.ReadFile("/proc/net/udp")
+		streams, tcp := os.ReadFile("/proc/net/tcp")
+		if err := errors.Join(udp, tcp); err != nil {
+			return false, err.Error()
 		}
-		stream, tcp := net.Listen("tcp", addr)
-		if tcp == nil {
-			_ = stream.Close()
-		}
-		return udp != nil || tcp != nil, "the port is free"
+		return strings.Contains(string(datagrams)+string(streams), place), "the port is free"
 	})
 }
 

@@ -168,7 +168,8 @@ func (r *run) fill(text, party string) string {
 }
 
 func (r *run) test(t *testing.T) {
-	r.id, r.dir = fmt.Sprintf("m%d", r.number), t.TempDir()
+	// It is looked for in all messages. With a zero, no name that a node makes up has it by chance.
+	r.id, r.dir = fmt.Sprintf("m%04d", r.number), t.TempDir()
 	r.prepare(t)
 	heard := r.play(t)
 	for _, party := range r.row.parties() {
@@ -256,7 +257,7 @@ func (r *run) play(t *testing.T) map[string][]message {
 			ends <- end{party, cmd.Run(), out}
 		}()
 		if !calls(party) {
-			r.listening(t, party)
+			listening(t, r.ip(party), r.port(party))
 		}
 	}
 	heard := map[string][]message{}
@@ -325,21 +326,3 @@ func (r *run) awaitStart(ctx context.Context, party string) {
 }
 
 const startEvery = 5 * time.Millisecond
-
-// listening waits until a carrier has its port. It asks the kernel, since whoever
-// tries a port takes it for a moment.
-func (r *run) listening(t *testing.T, party string) {
-	t.Helper()
-	ip := net.ParseIP(r.ip(party)).To4()
-	place := fmt.Sprintf(" %02X%02X%02X%02X:%04X 00000000:0000 ", ip[3], ip[2], ip[1], ip[0], r.port(party))
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(startEvery) {
-		sockets, err := os.ReadFile("/proc/net/" + r.via)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if bytes.Contains(sockets, []byte(place)) {
-			return
-		}
-	}
-	t.Errorf("%s does not listen", party)
-}

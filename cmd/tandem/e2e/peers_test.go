@@ -146,13 +146,13 @@ func (l *lab) fails(t *testing.T, c traffic, status int, tried ...string) {
 // heard checks what a carrier has seen of the three calls.
 func (l *lab) heard(t *testing.T, carrier *sipp, fine func(*phone) bool) {
 	t.Helper()
-	calls := carrier.calls()
-	if len(calls) != len(l.nodes) {
-		t.Errorf("%s got %d calls", carrier.name, len(calls))
-	}
-	for id, p := range calls {
-		if !fine(p) {
-			t.Errorf("%s saw of call %s only %+v", carrier.name, id, *p)
+	within(t, 10*time.Second, carrier.name+" has seen the calls", func() (bool, string) {
+		calls := carrier.calls()
+		for id, p := range calls {
+			if !fine(p) {
+				return false, fmt.Sprintf("of call %s only %+v", id, *p)
+			}
 		}
-	}
+		return len(calls) == len(l.nodes), fmt.Sprintf("%d calls", len(calls))
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -46,7 +47,7 @@ func TestRoll(t *testing.T) {
 func TestRollingRestart(t *testing.T) {
 	s := newHeld(t, holding{voice: length(40, 200), cps: 20})
 	churn := s.churn(length(5.0, 20.0))
-	var moves, others []time.Duration // what calls heard that moved, and those that stayed meanwhile
+	var moves, others []time.Duration // p99 of what calls heard in each move; all that the others heard meanwhile
 	for i := range s.c.Nodes() {
 		s.quiet()
 		s.gaps()
@@ -71,13 +72,15 @@ func TestRollingRestart(t *testing.T) {
 				others = append(others, gaps...)
 				continue
 			}
-			moves = append(moves, gaps...)
 			p50, p99, longest := percentiles(gaps)
+			moves = append(moves, p99)
 			t.Logf("%s stopped and back: %d calls, silent for p50 %v, p99 %v, at most %v", s.c.Name(i), len(gaps), round(p50), round(p99), round(longest))
 		}
 	}
 	const goal = 40 * time.Millisecond // two packets
-	_, moved, _ := percentiles(moves)
+	// The short form shares its processors: one move may meet a pause of just that node.
+	slices.Sort(moves)
+	moved := moves[len(moves)-length(2, 1)]
 	_, stayed, longest := percentiles(others) // the machine's fault
 	t.Logf("calls that did not move were silent for p99 %v, at most %v", round(stayed), round(longest))
 	if moved > stayed+goal {

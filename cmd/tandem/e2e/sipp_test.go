@@ -98,7 +98,7 @@ func (l *lab) vendor(scenario string) *sipp {
 func (l *lab) carrier(name, scenario string, port int, edits []string, args ...string) *sipp {
 	l.t.Helper()
 	s := l.sipp(name, scenario, edits, vendorIP, port, args...)
-	l.listening(vendorIP, port)
+	listening(l.t, vendorIP, port)
 	return s
 }
 
