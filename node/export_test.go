@@ -1,28 +1,40 @@
 package node
 
 import (
+	"context"
 	"net"
-	"sync"
+	"os"
+	"strconv"
+	"sync/atomic"
 	"testing"
 )
 
 // Seal seals a gateway's password as the API does.
 func (n *Node) Seal(gateway, password string) string { return n.vault.Seal(gateway, password) }
 
-// givenPorts are those that FreePort has returned.
-var givenPorts sync.Map
+// CatchUp returns when the node acts on the entry at index.
+func (n *Node) CatchUp(ctx context.Context, index uint64) error {
+	if err := n.cluster.WaitApplied(ctx, index); err != nil {
+		return err
+	}
+	return n.reconciled(ctx)
+}
 
-// FreePort returns a port that nobody listens on, and never the same one twice, as the kernel may.
+// The ports of labs lie below those that the kernel gives to whoever dials: a lab takes the same
+// port on all its addresses, and the connections of the lab before it linger there.
+const firstPort, ports = 28_000, 2_000
+
+var triedPorts atomic.Int32
+
+// FreePort returns a port that nobody listens on, another one each time.
 func FreePort(t *testing.T, ip string) uint16 {
 	t.Helper()
-	l, err := net.Listen("tcp", ip+":0")
-	if err != nil {
-		t.Fatal(err)
+	for range ports {
+		port := firstPort + (100*os.Getpid()+int(triedPorts.Add(1)))%ports // apart from a test beside this one
+		if l, err := net.Listen("tcp", net.JoinHostPort(ip, strconv.Itoa(port))); err == nil && l.Close() == nil {
+			return uint16(port)
+		}
 	}
-	defer l.Close()
-	port := uint16(l.Addr().(*net.TCPAddr).Port)
-	if _, given := givenPorts.LoadOrStore(port, true); given {
-		return FreePort(t, ip)
-	}
-	return port
+	t.Fatalf("no port is free on %s", ip)
+	return 0
 }

@@ -182,12 +182,6 @@ func TestFlows(t *testing.T) {
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
 	phone, caller := newUA(t, "127.0.0.71"), newUA(t, "127.0.0.51")
-	l.eventually("phones are heard", func() bool {
-		var known bool
-		l.nodes[1].View(func(s *fsm.State) { _, known = s.Phone(number) })
-		return known
-	})
-	time.Sleep(100 * time.Millisecond) // the gate follows the state
 	phone.register(l.sip(1), number, "wonder")
 	if res := caller.invite("sip:"+number+"@"+l.sip(0).String(), l.sip(0)); res.Status != 200 {
 		t.Fatalf("a call to the phone at another node: %d %s", res.Status, res.Reason)
@@ -327,16 +321,6 @@ func TestPhoneComesBack(t *testing.T) {
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
 	caller := newUA(t, "127.0.0.51")
-	l.eventually("phones are heard", func() bool {
-		for i := range l.nodes {
-			var known bool
-			if l.nodes[i].View(func(s *fsm.State) { _, known = s.Phone(number) }); !known {
-				return false
-			}
-		}
-		return true
-	})
-	time.Sleep(100 * time.Millisecond) // the gate follows the state
 	for round, hangsUp := range []bool{false, true} {
 		first := newUA(t, "127.0.0.71")
 		first.register(l.sip(1), number, "wonder")
@@ -349,7 +333,7 @@ func TestPhoneComesBack(t *testing.T) {
 		first.stop()
 		again := newUA(t, "127.0.0.74") // from the next network
 		again.register(l.sip(2), number, "wonder")
-		time.Sleep(100 * time.Millisecond) // all nodes know
+		l.catchUp(l.nodes[2].Cluster().Applied())
 		if hangsUp {
 			dialog.Routes = "" // its way there is another one now
 			req := dialog.Request(sip.BYE)

@@ -167,15 +167,17 @@ func TestBlacklistCountsOverAllNodes(t *testing.T) {
 	}
 	l.eventually("the block expires", func() bool {
 		gone := true
-		for _, n := range l.nodes {
-			n.View(func(s *fsm.State) { gone = gone && len(s.BlacklistEntriesOf("442079460000")) == 0 })
+		for i, n := range l.nodes {
+			n.View(func(s *fsm.State) {
+				there, late := len(s.BlacklistEntriesOf("442079460000")) > 0, s.At().Sub(block.Until)
+				if there && late > time.Second || !there && late < 0 {
+					t.Errorf("node %d: blocked is %v, %v after the end by its log", i+1, there, late)
+				}
+				gone = gone && !there
+			})
 		}
 		return gone
 	})
-	late := l.nodes[0].LogTime().Sub(block.Until)
-	if late < 0 || late > time.Second {
-		t.Errorf("the block ended %v after its time, want 0 to 1s", late)
-	}
 
 	l.do(0, &fsm.Put{Record: &fsm.NumberList{Name: "whitelist", Numbers: []string{"442079460001"}}})
 	if r := attack("442079460001", attempts); r.Answered != attempts {

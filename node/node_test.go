@@ -92,7 +92,7 @@ func (l *lab) sip(i int) netip.AddrPort {
 	return netip.AddrPortFrom(netip.MustParseAddr(l.files[i].Address[0].IP), l.files[i].SIP.Port)
 }
 
-// do commits a command through node i.
+// do commits a command through node i, and waits until all that serve act on it.
 func (l *lab) do(i int, body fsm.Body) fsm.Result {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), 10*time.Second)
@@ -104,7 +104,23 @@ func (l *lab) do(i int, body fsm.Body) fsm.Result {
 	if r.Code != fsm.OK {
 		l.t.Fatalf("%T: code %v: %s", body, r.Code, r.Detail)
 	}
+	l.catchUp(r.Index)
 	return r
+}
+
+// catchUp waits until all nodes that serve act on the entry at index.
+func (l *lab) catchUp(index uint64) {
+	l.t.Helper()
+	ctx, cancel := context.WithTimeout(l.t.Context(), 10*time.Second)
+	defer cancel()
+	for i, n := range l.nodes {
+		if !n.Serving() {
+			continue
+		}
+		if err := n.CatchUp(ctx, index); err != nil {
+			l.t.Fatalf("node %d does not come to index %d: %v", i+1, index, err)
+		}
+	}
 }
 
 // eventually polls until ok.
@@ -187,12 +203,13 @@ func TestCallsThroughThreeNodes(t *testing.T) {
 	l.same(calls)
 }
 
-// announced waits until all nodes serve.
+// announced waits until all nodes serve, and act on what the first one knows.
 func (l *lab) announced() {
 	l.t.Helper()
 	for i := range l.nodes {
 		l.eventually("node serves", l.nodes[i].Serving)
 	}
+	l.catchUp(l.nodes[0].Cluster().Applied())
 }
 
 // run runs a part beside the test until the test ends.

@@ -95,7 +95,7 @@ func TestStrikes(t *testing.T) {
 		Nodes: nodes, Leader: leader,
 		Transfer: func(_ context.Context, n string) error { handed = append(handed, n); return nil },
 		Notify: func(f chaos.Fault, over bool) {
-			if f.Kind == chaos.Transfer && !over {
+			if f.Kind == chaos.Pause && over { // before the end of the run heals everything
 				mu.Lock()
 				defer mu.Unlock()
 				paused = state(t, all[0].pid())

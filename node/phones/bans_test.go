@@ -52,22 +52,21 @@ func TestGuessing(t *testing.T) {
 func TestManyUsersGuessed(t *testing.T) {
 	w := newWorld(t)
 	const contact = "Contact: <sip:a@198.51.100.7>"
+	hasty := func(user, password string) *phone { // its answers are put off
+		p := w.phone(user, password)
+		p.hasty = true
+		return p
+	}
 	for i := range 8 {
-		w.phone(fmt.Sprint(2001+i), "guess").register()
+		hasty(fmt.Sprint(2001+i), "guess").register()
 	}
 	var block fsm.BlacklistEntry
 	w.View(func(s *fsm.State) { block, _ = s.AddressBan(fsm.AddrFrom4([4]byte{127, 0, 0, 1}, 0), "") })
 	if block.Manual || block.Limit != 5 {
 		t.Fatalf("the state says %+v", block)
 	}
-	for end := time.Now().Add(10 * time.Second); ; {
-		a := w.phone("1001", "wonder").register(contact)
-		if a.status == 200 {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("a phone that has its password is not heard there: %+v", a)
-		}
+	if a := hasty("1001", "wonder").register(contact); a.status != 200 {
+		t.Fatalf("a phone that has its password is not heard there: %+v", a)
 	}
 }
 

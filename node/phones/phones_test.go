@@ -167,6 +167,7 @@ type phone struct {
 	cseq           int
 	count          int
 	once           bool // it sends nothing again
+	hasty          bool // it repeats its credentials as soon as anything else
 }
 
 func (w *world) phone(user, password string) *phone {
@@ -215,20 +216,28 @@ func (p *phone) send(method string, challenge []string, lines ...string) answer 
 	for _, line := range lines {
 		text += line + "\r\n"
 	}
-	for range 6 {
+	pause := shortPause
+	if challenge != nil && !p.hasty && !p.once {
+		pause = longPause // a wrong password counts each time that it comes
+	}
+	for end := time.Now().Add(longPause); time.Now().Before(end); {
 		if _, err := p.conn.Write([]byte(text + "\r\n")); err != nil {
 			p.t.Fatal(err)
 		}
-		if a := p.read(); a.status != 0 || p.once {
+		if a := p.read(pause); a.status != 0 || p.once {
 			return a
 		}
 	}
 	return answer{}
 }
 
-func (p *phone) read() answer {
+// How long a phone waits for an answer that may not come, and for one that will.
+const shortPause, longPause = 100 * time.Millisecond, 10 * time.Second
+
+// read waits for an answer. A phone that repeats itself passes over those to earlier requests.
+func (p *phone) read(within time.Duration) answer {
 	p.t.Helper()
-	if err := p.conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
+	if err := p.conn.SetReadDeadline(time.Now().Add(within)); err != nil {
 		p.t.Fatal(err)
 	}
 	b := make([]byte, 4096)
@@ -241,6 +250,9 @@ func (p *phone) read() answer {
 	header, err := r.ReadMIMEHeader()
 	if err != nil {
 		p.t.Fatal(err)
+	}
+	if cseq, _ := strconv.Atoi(strings.Fields(header.Get("CSeq"))[0]); cseq < p.cseq && !p.once {
+		return p.read(within)
 	}
 	status, _ := strconv.Atoi(strings.Fields(first)[1])
 	return answer{status, header, string(b[:n])}
@@ -374,14 +386,14 @@ func TestCallersAreAsked(t *testing.T) {
 	p := w.phone("1001", "wonder")
 	a := p.send("INVITE", nil)
 	for a.status == 100 {
-		a = p.read()
+		a = p.read(longPause)
 	}
 	if a.status != 407 || len(a.header.Values("Proxy-Authenticate")) != 2 {
 		t.Fatalf("got %+v", a)
 	}
 	a = p.send("INVITE", a.header.Values("Proxy-Authenticate"))
-	for a.status == 100 || a.status == 407 { // the 407 is repeated until its ACK
-		a = p.read()
+	for a.status == 100 {
+		a = p.read(longPause)
 	}
 	if a.status != 480 || a.header.Get("X-Number") != "1001" {
 		t.Errorf("got %+v", a)

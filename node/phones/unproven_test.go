@@ -36,7 +36,7 @@ func TestUnknownSources(t *testing.T) {
 		if _, err := short.conn.Write([]byte(text)); err != nil {
 			t.Fatal(err)
 		}
-		sent, got = sent+len(text), got+len(short.read().text)
+		sent, got = sent+len(text), got+len(short.read(shortPause).text)
 	}
 	if got == 0 || got > sent+maxAdvance {
 		t.Errorf("%d bytes got %d", sent, got)

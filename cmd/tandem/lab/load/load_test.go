@@ -97,7 +97,7 @@ func TestCallsThatChange(t *testing.T) {
 	}{
 		{
 			"held", load.CarrierConfig{Early: true, RTP: true},
-			load.CallersConfig{Talk: 300 * time.Millisecond, Change: 50 * time.Millisecond, RTP: true},
+			load.CallersConfig{Talk: 2 * time.Second, Change: 50 * time.Millisecond, RTP: true},
 			func(o load.Outcome) bool {
 				return o.Answered() && o.Changes > 1 && o.Refused == 0 && !o.Cut && o.Gap() > 0
 			},
@@ -118,11 +118,8 @@ func TestCallsThatChange(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			tc.carrier.Listen, tc.carrier.Addr = listen, free(t)
-			tc.carrier.OnEnd = func(o load.LegOutcome) {
-				if !tc.far(o) || o.Callee != "861300000000" {
-					t.Errorf("leg %+v", o)
-				}
-			}
+			legs := make(chan load.LegOutcome, 1)
+			tc.carrier.OnEnd = func(o load.LegOutcome) { legs <- o }
 			carrier, err := load.NewCarrier(tc.carrier)
 			if err != nil {
 				t.Fatal(err)
@@ -143,6 +140,14 @@ func TestCallsThatChange(t *testing.T) {
 			go func() { done <- carrier.Run(ctx) }()
 			if _, err := callers.Run(ctx); err != nil {
 				t.Error(err)
+			}
+			select {
+			case o := <-legs:
+				if !tc.far(o) || o.Callee != "861300000000" {
+					t.Errorf("leg %+v", o)
+				}
+			case <-time.After(10 * time.Second):
+				t.Error("the carrier's leg does not end")
 			}
 			cancel()
 			if err := <-done; err != nil {
