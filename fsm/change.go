@@ -41,12 +41,6 @@ type Change struct {
 	Request Hash
 }
 
-// MakeChange makes a change of a command.
-func MakeChange(by Author, do Body) (*Change, error) {
-	encoded, err := AppendBody(nil, "", do)
-	return &Change{By: by, Do: encoded}, err
-}
-
 // authored applies a command if its precondition holds.
 func (s *State) authored(cmd *Command, c *Change) Result {
 	_, do, err := DecodeBody(c.Do)

@@ -10,8 +10,8 @@ import (
 // date: peers repeat themselves meanwhile.
 const confirmWait = 2 * time.Second
 
-// confirmer asks the cluster whether the local replica is up to date, in rounds
-// that all who ask share. Call control bounds how many ask.
+// confirmer asks the cluster whether replicas are up to date, in rounds that all who
+// ask share. Call control and the API bound how many ask.
 type confirmer struct {
 	wake chan struct{} // capacity 1: somebody waits
 	ask  func(context.Context) error
@@ -24,7 +24,7 @@ func newConfirmer(ask func(context.Context) error) *confirmer {
 	return &confirmer{wake: make(chan struct{}, 1), ask: ask}
 }
 
-// Confirm calls done once everything that was committed before is applied here.
+// Confirm calls done when a round has ended that began after the call.
 func (c *confirmer) Confirm(done func(ok bool)) {
 	c.mu.Lock()
 	c.waiting = append(c.waiting, done)

@@ -199,7 +199,8 @@ type Node struct {
 	balances   balanceScan                               // belongs to lookForAlarms
 	refreshing sync.Mutex                                // one refreshAdmission at a time: the last one has the newest state
 
-	confirmer *confirmer
+	confirmer *confirmer    // that this node has what the cluster has committed
+	spreader  *confirmer    // that all nodes act on what this one has
 	conflicts atomic.Uint64 // claims of other hosts to our addresses
 	alarms    *alarm.List   // what is wrong here
 	channels  channel.Opener
@@ -273,7 +274,7 @@ func New(opts Options) (*Node, error) {
 	n.channels = channel.Opener{Vault: n.vault, Dial: opts.Dial}
 	n.proven = make(chan netip.Addr, maxProven)
 	n.admission = admission.New(n.report)
-	n.confirmer = newConfirmer(n.upToDate)
+	n.confirmer, n.spreader = newConfirmer(n.upToDate), newConfirmer(n.spreadRound)
 	n.stats = stats.New(opts.CDRs, n.log)
 	n.ring, n.sinks = trace.New(opts.Trace), n.newSinks()
 	n.archive = archive.New(archive.Config{
@@ -326,6 +327,7 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.run("cdr retention", n.archive.Retain)
 	if n.opts.HTTP != nil {
 		edge.run("statistics", n.stats.Run)
+		edge.run("spreading", n.spreader.run)
 		edge.run("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
 	}
 	if n.files != nil {

@@ -18,18 +18,30 @@ const (
 // Spread implements [api.Operator]. A majority commits, and each node brings its views up to
 // date beside Apply: without this wait the first call from a new gateway could meet a node
 // to which it is an unknown source (RULES.md, rule 13). A node that is too slow follows later.
-func (n *Node) Spread(ctx context.Context, index uint64) {
+func (n *Node) Spread(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, tellWait)
+	defer cancel()
+	done := make(chan struct{})
+	n.spreader.Confirm(func(bool) { close(done) })
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// spreadRound has all nodes catch up with this one. Changes share it, so that they take one
+// place, however many they are, on the connections that calls are committed over.
+func (n *Node) spreadRound(ctx context.Context) error {
+	index := n.cluster.Applied()
 	c := wire.Encoder(nil)
 	c.Uint(&index)
 	var peers sync.WaitGroup
 	defer peers.Wait()
 	peers.Go(func() { n.tellPeers(ctx, rpcCatchUp, c.Buffer()) })
-	if err := n.catchUp(ctx, index); err != nil {
-		n.log.Debug("a change is not in force here yet", "index", index, "err", err)
-	}
+	return n.catchUp(ctx, index)
 }
 
-// handleCatchUp answers the Spread of peers.
+// handleCatchUp answers the rounds of peers.
 func (n *Node) handleCatchUp() {
 	n.cluster.Handle(rpcCatchUp, func(ctx context.Context, _ string, req []byte) ([]byte, error) {
 		var index uint64

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -96,6 +97,31 @@ func TestChangesAreInForceWhenAnswered(t *testing.T) {
 		report := d.traffic(load.CallersConfig{CPS: 1000, Calls: 1, Talk: time.Second, Targets: []netip.AddrPort{at(slow.home, 5060)}}, nil)
 		if report.Answered != 1 {
 			t.Errorf("the first call of a new gateway was refused: %v", report.Refused)
+		}
+		d.finish()
+	})
+}
+
+// The changes of a batch wait for a slow node once.
+func TestBatchWaitsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDesk(t, 3)
+		d.provision(100 * billing.Unit)
+		leader, slow := d.roles()
+		slow.Disk.Edit(func(f *sim.DiskFaults) { f.StoreDelay = 300 * time.Millisecond })
+		var last client.Receipt
+		began := time.Now()
+		err := d.api(leader, d.admin).Batch(t.Context(), func(c *client.Client) (err error) {
+			for i := 0; i < 20 && err == nil; i++ {
+				_, last, err = c.PutMappingGateway(t.Context(), fmt.Sprint("in", i), client.MappingSettings{Account: "acme", Addrs: []string{fmt.Sprint("10.0.3.", i)}})
+			}
+			return err
+		})
+		if took := time.Since(began); err != nil || took > time.Second {
+			t.Errorf("20 changes took %v: %v", took, err)
+		}
+		if applied := slow.running().Cluster().Applied(); applied < last.Index {
+			t.Errorf("the slow node has applied %d, the batch has ended at %d", applied, last.Index)
 		}
 		d.finish()
 	})

@@ -26,12 +26,13 @@ type asker struct {
 	request  *http.Request
 	from     string // IP address
 	reason   string // the purpose, if one was given
+	batch    string // as in [client.HeaderBatch]
 }
 
 func askerOf(r *http.Request) asker {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr) // none on a connection without addresses, in a test
 	reason := strings.ToValidUTF8(r.Header.Get(client.HeaderReason), "")
-	return asker{request: r, from: host, reason: reason[:min(len(reason), maxReason)]}
+	return asker{request: r, from: host, reason: reason[:min(len(reason), maxReason)], batch: r.Header.Get(client.HeaderBatch)}
 }
 
 type askerKey struct{}
@@ -63,6 +64,9 @@ func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 			return
 		}
 		s.cfg.Authenticated(ctx.Context())
+		if who.batch == client.BatchEnds {
+			s.cfg.Operator.Spread(ctx.Context())
+		}
 	}
 	next(huma.WithValue(ctx, askerKey{}, who))
 }

@@ -24,8 +24,9 @@ type Operator interface {
 	Transfer(ctx context.Context) error
 	// Remove takes a node out of consensus; force allows fewer than three voters.
 	Remove(ctx context.Context, node string, force bool) error
-	// Spread waits, for a bounded time, until all nodes that serve act on the entry at index.
-	Spread(ctx context.Context, index uint64)
+	// Spread waits, for a bounded time, until all nodes that serve act on what this one
+	// has applied.
+	Spread(ctx context.Context)
 }
 
 func (s *server) addNodes(api huma.API) {

@@ -228,19 +228,18 @@ func (s *server) change(ctx context.Context, key string, change fsm.Change, body
 	}
 	r, err = s.propose(ctx, key, &change)
 	s.note(ctx, body, r, err)
-	if err == nil && judgedLocally(fsm.About(body).Kind) {
-		s.cfg.Operator.Spread(ctx, r.Index)
+	if err == nil && setsUp(body) && asking(ctx).batch != client.BatchGoesOn {
+		s.cfg.Operator.Spread(ctx)
 	}
 	return r, err
 }
 
-// judgedLocally reports whether nodes let calls or requests in by their own copy of such
-// records. Everything else is read inside Apply or behind a read index, and so is in force
-// with its commit (RULES.md, rule 13).
-func judgedLocally(kind fsm.SubjectKind) bool {
-	switch kind {
-	case fsm.SubjectMapping, fsm.SubjectRouting, fsm.SubjectPhone, fsm.SubjectLookup, fsm.SubjectBlacklistEntry,
-		fsm.SubjectParameter, fsm.SubjectToken, fsm.SubjectUser:
+// setsUp reports whether a command changes what nodes look up in their own replicas before
+// they take a call or a request. Money, prices and calls are read inside Apply or behind a read
+// index, and so are in force with their commit (RULES.md, rule 13).
+func setsUp(body fsm.Body) bool {
+	switch body.(type) {
+	case *fsm.Put, *fsm.Delete, *fsm.SetParameter, *fsm.ActivateNumbers, *fsm.PutBlacklistEntry, *fsm.DeleteBlacklistEntry, *fsm.EndSession:
 		return true
 	}
 	return false

@@ -102,7 +102,7 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 			hint("after several failures wait, or ask an administrator: tandem user unlock NAME")
 	}
 	s.log.Info("signed in", "user", user.ID, "from", who.from)
-	s.cfg.Operator.Spread(ctx, r.Index) // the next request may go to another node
+	s.cfg.Operator.Spread(ctx) // the next request may go to another node
 	proof := proofOf(user.ID, made)
 	if p := s.bySession(&who, proof); p != nil {
 		return nil, p
@@ -153,6 +153,9 @@ func (s *server) identity(who asker) client.Identity {
 
 func (s *server) signOut(ctx context.Context, me *signedIn, _ *struct{}) (*withCookie[client.Done], error) {
 	r, err := s.propose(ctx, "", &fsm.EndSession{User: me.user.ID, Session: me.session.ID})
+	if err == nil {
+		s.cfg.Operator.Spread(ctx)
+	}
 	return &withCookie[client.Done]{asking(ctx).cookie(""), client.Done{Index: r.Index, At: timeOf(r.At)}}, err
 }
 

@@ -263,7 +263,7 @@ func (w *world) Remove(_ context.Context, node string, force bool) error {
 }
 
 // Spread implements Operator: there is no other replica to wait for.
-func (*world) Spread(context.Context, uint64) {}
+func (*world) Spread(context.Context) {}
 
 // request makes a plain HTTP request and returns the answer with its body.
 func (w *world) request(method, path, token, body string, headers ...string) (*http.Response, string) {

@@ -37,7 +37,16 @@ type Step struct {
 // Apply brings the cluster to what the document says, object by object, and
 // stops at the first that is refused: running it again goes on from there.
 func (d *Document) Apply(ctx context.Context, c *client.Client, o Options) error {
-	a := applier{ctx, c, o}
+	return c.Batch(ctx, func(c *client.Client) error { return applier{ctx, c, o}.document(d) })
+}
+
+type applier struct {
+	ctx context.Context
+	c   *client.Client
+	o   Options
+}
+
+func (a applier) document(d *Document) error {
 	for _, p := range d.Parameters {
 		if err := a.parameter(p); err != nil {
 			return fmt.Errorf("parameter %s: %w", p.Name, err)
@@ -62,12 +71,6 @@ func (d *Document) Apply(ctx context.Context, c *client.Client, o Options) error
 		}
 	}
 	return nil
-}
-
-type applier struct {
-	ctx context.Context
-	c   *client.Client
-	o   Options
 }
 
 func (a applier) report(s Step) {

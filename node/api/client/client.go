@@ -41,6 +41,14 @@ const (
 	HeaderKey   = "Idempotency-Key" // of a mutation
 	// HeaderReason says what a change is for; the audit trail keeps it.
 	HeaderReason = "X-Tandem-Reason"
+	// HeaderBatch spares each of many changes its wait for the slowest node.
+	HeaderBatch = "X-Tandem-Batch"
+)
+
+// The values of [HeaderBatch].
+const (
+	BatchGoesOn = "more" // this change is answered with its commit
+	BatchEnds   = "end"  // this request, of any kind, waits for the changes before it
 )
 
 // Config says where the API is and who asks.
@@ -65,6 +73,7 @@ type Config struct {
 type Client struct {
 	bases []string
 	cfg   Config
+	batch string // for [HeaderBatch]
 }
 
 // New returns a client. The error names the address that cannot be used.
@@ -87,6 +96,16 @@ func New(cfg Config) (*Client, error) {
 		c.bases = append(c.bases, base)
 	}
 	return c, nil
+}
+
+// Batch lets do make many changes, and waits once, not for each, until all nodes act on them.
+// It returns the error of do.
+func (c *Client) Batch(ctx context.Context, do func(*Client) error) error {
+	within, last := *c, *c
+	within.batch, last.batch = BatchGoesOn, BatchEnds
+	err := do(&within)
+	_, _, _ = last.send(ctx, request{method: http.MethodGet, path: "/session"}) // the changes hold without it, a moment later
+	return err
 }
 
 // baseURL completes an address.
@@ -240,6 +259,9 @@ func (c *Client) do(ctx context.Context, base string, r request) (*http.Response
 	}
 	if c.cfg.Reason != "" {
 		req.Header.Set(HeaderReason, c.cfg.Reason)
+	}
+	if c.batch != "" {
+		req.Header.Set(HeaderBatch, c.batch)
 	}
 	for name, values := range r.header {
 		req.Header[name] = values
