@@ -157,6 +157,26 @@ func (s span) named() string {
 	return strings.Join(parts, ",")
 }
 
+// Week is a set of the minutes of a week, a bit each, from Monday 00:00.
+type Week [(7*minutesDay + 63) / 64]uint64
+
+// Week returns the minutes that are within the hours.
+func (h Hours) Week() (w Week) {
+	for _, s := range h {
+		from, length := int(s.from), int(s.to-s.from+minutesDay)%minutesDay
+		if length == 0 {
+			from, length = 0, minutesDay
+		}
+		for day := range 7 {
+			for i := 0; i < length && s.days&(1<<day) != 0; i++ {
+				minute := (day*minutesDay + from + i) % (7 * minutesDay)
+				w[minute/64] |= 1 << (minute % 64)
+			}
+		}
+	}
+	return w
+}
+
 // has reports whether a local time is within the hours.
 func (h Hours) has(l localTime) bool {
 	for _, s := range h {

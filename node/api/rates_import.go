@@ -217,7 +217,7 @@ func (s *server) called(ctx context.Context, table string, codes []string) []cli
 // readDeck reads the file as the table's layout says. Wrong rows are refused all
 // together.
 func (s *server) readDeck(ctx context.Context, in *importRates) (*deck.Deck, error) {
-	o := deck.Options{Dated: in.From != "", MaxRows: maxRowsFor(ctx), CodesOnly: in.Mode == string(deck.Close)}
+	o := deck.Options{Now: now(), Dated: in.From != "", MaxRows: maxRowsFor(ctx), CodesOnly: in.Mode == string(deck.Close)}
 	var t fsm.RateTable
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) {

@@ -54,6 +54,17 @@ func (c clerk) finds(code, at string, p billing.Price) {
 
 func allAt(price string) string { return strings.ReplaceAll(sevenCodes, ",1", ","+price) }
 
+const withStatus = "code,rate,effective date,end date,status\n"
+
+// byHalves prices the seven codes at 2 before noon and at 3 after it, from a date.
+func byHalves(date string) string {
+	file := "code,rate,period,effective date\n"
+	for code := range strings.FieldsSeq("4 44 45 46 47 48 49") {
+		file += fmt.Sprintf("%s,2,00:00-12:00,%s\n%[1]s,3,12:00-24:00,%[2]s\n", code, date)
+	}
+	return file
+}
+
 // A price begins and ends when it was said to, or the answer tells otherwise.
 func TestImportsKeepTheirDates(t *testing.T) {
 	for name, story := range map[string]func(c clerk){
@@ -107,6 +118,45 @@ func TestImportsKeepTheirDates(t *testing.T) {
 			c.finds("44", "@10 06:00", 2)
 			c.finds("45", "@10 06:00", 1)
 			c.finds("45", "@10 18:00", 4)
+		},
+		"a code moves to another name": func(c clerk) {
+			c.imports("update", "", withStatus+"44,1,2026-01-01,@10,Deleted\n44,2,@10,,New\n45,1,2026-01-01,@09,Deleted\n45,2,@10,,New\n"+
+				"46,,,@10,Deleted\n46,2,@10,,New\n47,,,@09,Deleted\n47,2,@10,,New\n48,2,@10,,New\n48,1,@10,,Deleted\n")
+			for _, code := range []string{"44", "45", "46", "47", "48"} {
+				c.finds(code, "@09 23:59", 1)
+				c.finds(code, "@10", 2)
+				c.finds(code, "@12", 2)
+			}
+		},
+		"a deleted code has its last price": func(c clerk) {
+			c.imports("update", "", withStatus+"43,5,2026-01-01,@20,Deleted\n44,0,2026-01-01,@20,Deleted\n")
+			c.finds("43", "@20", 5)
+			c.finds("43", "@21", 9)
+			c.finds("44", "@20", 1)
+			c.finds("44", "@21", 9)
+		},
+		"a block begins at its date, and no price overrules it": func(c clerk) {
+			c.imports("update", "", withStatus+"44,,@10,@20,Blocked\n")
+			c.finds("44", "@09", 1)
+			c.finds("44", "@15", 9)
+			_, err := c.try("update", "", withStatus+"45,,@10,,Blocked\n45,2,@10,,\n")
+			wants(c.t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
+		},
+		"prices by period follow flat ones without a loss": func(c clerk) {
+			c.imports("replace", "", byHalves("@10"))
+			c.finds("44", "@09 18:00", 1)
+			c.finds("44", "@10 18:00", 3)
+		},
+		"hours without a price are a loss": func(c clerk) {
+			c.imports("replace", "", byHalves(""))
+			if out := c.imports("update", "", "code,rate,period\n44,4,12:00-24:00\n45,4,00:00-08:00\n45,5,08:00-24:00\n"); !slices.Equal(out.Lost, []string{"44"}) {
+				c.t.Errorf("lost: %v", out.Lost)
+			}
+			if out := c.imports("update", "", "code,rate,period,effective date\n46,4,00:00-08:00,@01\n46,5,08:00-24:00,@20\n"); !slices.Equal(out.Lost, []string{"46"}) {
+				c.t.Errorf("lost from 08:00 to 12:00, for 19 days: %v", out.Lost)
+			}
+			c.finds("46", "@10 06:00", 4)
+			c.finds("46", "@10 18:00", 3)
 		},
 		"the same file makes no version": func(c clerk) {
 			const amendment = "code,rate\n44,2\n"

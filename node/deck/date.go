@@ -1,6 +1,7 @@
 package deck
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -213,8 +214,14 @@ func zoneOfTitle(title string) namedZone {
 	return zoneNamedIn(title)
 }
 
+// spelledZone is a zone such as "Eastern Standard Time (EST)" at the beginning of a text.
+var spelledZone = regexp.MustCompile(`^\W*(?:[A-Z][a-z]+ ){1,3}Time\b(?: \([^)]+\))?`)
+
 // leadingZone finds the time zone that a text begins with.
 func leadingZone(text string) namedZone {
+	if spelled := spelledZone.FindString(text); spelled != "" {
+		return cmp.Or(zoneNamedIn(spelled), unknownZone(spelled))
+	}
 	if first, _, _ := strings.Cut(text, " "); zoneNamedIn(first) == (namedZone{}) {
 		return namedZone{}
 	}
@@ -233,8 +240,15 @@ func zoneNamedIn(text string) namedZone {
 	if name == "" {
 		return namedZone{}
 	}
-	return namedZone{err: fmt.Errorf("is in %s, which is %w; if the layout names the column (from), the table's zone counts", name, errZone)}
+	return unknownZone(name)
 }
+
+func unknownZone(name string) namedZone {
+	return namedZone{err: fmt.Errorf("is in %s, which is %w; %s", clip(name), errZone, byLayout)}
+}
+
+// byLayout is the way out when a remark or a title leaves the dates of a column open.
+const byLayout = "if the layout names the column (from), the table's zone counts"
 
 // timeOfDay reports whether a cell has a time such as 18:30 and no date.
 func timeOfDay(value string) bool {
@@ -249,10 +263,14 @@ func isClock(value string) bool {
 
 // undated reports whether a cell says in words that there is no date.
 func undated(value string) bool {
-	if value == "" || unicode.IsDigit(rune(value[0])) {
-		return value == ""
-	}
-	return slices.Contains([]string{"", "na", "none", "null", "open", "now", "current", "immediate", "immediately", "indefinite"}, plain(value))
+	return saysOneOf(value, "open", "now", "current", "immediate", "immediately", "indefinite") || unfilled(value)
+}
+
+// unfilled reports whether a cell is as good as empty.
+func unfilled(value string) bool { return value == "" || saysOneOf(value, "", "na", "none", "null") }
+
+func saysOneOf(value string, words ...string) bool {
+	return value != "" && !unicode.IsDigit(rune(value[0])) && slices.Contains(words, plain(value))
 }
 
 // orderOf says whether the day or the month comes first in a date, if it shows.

@@ -39,6 +39,7 @@ const (
 type Options struct {
 	Layout client.DeckLayout
 	Zone   fsm.Zone // of dates that name none
+	Now    fsm.Time // 0: no date is known to be still to come
 	// Dated: the operator says when the list counts, in place of a remark above its heading.
 	Dated bool
 	// CodesOnly: the file takes codes out of service, and needs no prices.
@@ -51,7 +52,16 @@ type Row struct {
 	fsm.RateRow
 	Line  int32 // of the file, from 1
 	Close bool  // the carrier serves the code no more, from RateRow.From on
+	end   ending
 }
+
+// ending is what else a row says of a code's end.
+type ending uint8
+
+const (
+	atEndDate ending = 1 + iota // the code is deleted at the end date of the row
+	blocked                     // whatever price it has
+)
 
 // Problem is something in the file that cannot be right.
 type Problem struct {
@@ -79,6 +89,7 @@ type entry struct {
 	place, line int32
 	until       fsm.Instant
 	close       bool
+	end         ending
 }
 
 // Len returns the number of rows.
@@ -88,7 +99,7 @@ func (d *Deck) Len() int { return len(d.order) }
 func (d *Deck) Row(i int) Row { return d.unpack(d.order[i]) }
 
 func (d *Deck) unpack(e entry) Row {
-	r := Row{d.blocks[e.place/blockRows].Row(int(e.place % blockRows)), e.line, e.close}
+	r := Row{d.blocks[e.place/blockRows].Row(int(e.place % blockRows)), e.line, e.close, e.end}
 	r.Until = e.until
 	return r
 }
@@ -124,12 +135,22 @@ func Read(file []byte, o Options) (*Deck, error) {
 		return nil, err
 	}
 	o.MaxRows = cmp.Or(o.MaxRows, MaxRows)
-	r := &reader{o: o, head: head, deck: &Deck{Reading: head.reading, priceColumn: cmp.Or(head.name(price), head.name(offPeak), head.name(peak))}}
-	if err := r.read(source); err != nil {
+	r := newReader(o, head)
+	if err = r.read(source); err == nil && r.remarked(r.footer) != (calendar{}) {
+		head.remarks = slices.Concat(head.remarks, r.footer) // what stands below the rows is about their dates
+		r = newReader(o, head)
+		err = r.read(source)
+	}
+	if err != nil {
 		return nil, err
 	}
 	r.finish()
 	return r.deck, nil
+}
+
+func newReader(o Options, head heading) *reader {
+	d := &Deck{Reading: head.reading, priceColumn: cmp.Or(head.name(price), head.name(offPeak), head.name(peak))}
+	return &reader{o: o, head: head, deck: d}
 }
 
 // reader makes rows of the cells below a heading.
@@ -154,6 +175,7 @@ type reader struct {
 	dated   [2]dated
 
 	calendar calendar
+	footer   []string // the remarks since the last price
 }
 
 // counted is a text and the increments that it means.
@@ -206,9 +228,13 @@ func (r *reader) add(row *Row) {
 		r.entries = append(r.entries, make([]entry, 0, blockRows))
 	}
 	last := &r.entries[len(r.entries)-1]
-	*last = append(*last, entry{int32(r.rows), row.Line, row.Until, row.Close})
-	if r.rows++; r.rows == 1 || row.From < d.Begins {
-		d.Begins = row.From
+	*last = append(*last, entry{int32(r.rows), row.Line, row.Until, row.Close, row.end})
+	begins := row.From
+	if row.end == atEndDate { // what is new of it is its end
+		begins = max(row.From, row.Until)
+	}
+	if r.rows++; r.rows == 1 || begins < d.Begins {
+		d.Begins = begins
 	}
 	if r.block = append(r.block, row.RateRow); len(r.block) == blockRows {
 		d.blocks, r.block = append(d.blocks, fsm.PackRates(r.block)), r.block[:0]
@@ -277,10 +303,14 @@ func (r *reader) finish() {
 	for _, e := range d.order {
 		row := d.unpack(e)
 		if n := len(kept); n > 0 && before.Prefix == row.Prefix && before.Period == row.Period {
-			if !r.follow(&before, &row) {
+			switch {
+			case moves(&before, &row):
+				kept = kept[:n-1]
+			case moves(&row, &before) || !r.follow(&before, &row):
 				continue
+			default:
+				kept[n-1].until = before.Until
 			}
-			kept[n-1].until = before.Until
 		}
 		if n := len(kept); n >= maxTimes && d.code(kept[n-maxTimes]) == row.Prefix {
 			r.problem(int(row.Line), code, row.Prefix, "has more than %d prices", maxTimes)
@@ -290,6 +320,16 @@ func (r *reader) finish() {
 	}
 	d.order = kept
 	slices.SortStableFunc(d.Problems, func(a, b Problem) int { return cmp.Compare(a.Row, b.Row) })
+}
+
+// moves reports whether a code is deleted only to go on under another name, at the price of another
+// row: from the same date, or from the last day of the deleted one.
+func moves(deleted, priced *Row) bool {
+	const day = 25 * 60 * 60 // the longest
+	if !deleted.Close || deleted.end == blocked || priced.Close || priced.end == atEndDate || priced.From > deleted.From {
+		return false
+	}
+	return priced.From == deleted.From || deleted.end == atEndDate && deleted.From-priced.From <= day
 }
 
 // follow lets a row for the same code and period begin when the one before ends. It is

@@ -1,10 +1,7 @@
 package deck
 
 import (
-	"cmp"
 	"errors"
-	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +21,7 @@ type calendar struct {
 	zones     [2]namedZone // of beginnings and of ends
 	announced string       // the date above the heading; empty: there is none
 	wall      time.Time    // what it says
+	timed     bool         // with a time of day
 	remark    string       // that has it
 	unread    error        // why it cannot be used
 	used      bool
@@ -54,22 +52,30 @@ func (r *reader) dates(row *Row, cells []string) (f *failure) {
 		}
 		begins, hour = "", begins
 	}
-	if begins == "" {
+	if unfilled(begins) {
 		begins = r.useAnnounced()
+	} else {
+		begins = r.zoned(begins, cells)
 	}
 	if row.From, f = r.date(from, begins, hour); f != nil {
 		return f
 	}
-	if row.Until, f = r.date(until, ends, ""); f != nil {
+	if row.Until, f = r.date(until, r.zoned(ends, cells), ""); f != nil {
 		return f
 	}
 	if row.Until != 0 && row.Until <= row.From {
 		return &failure{until, ends, errors.New("is before it begins")}
 	}
-	if row.Close && row.Until != 0 { // the row shows the price that ends then
-		row.From, row.Until = row.Until, 0
-	}
 	return nil
+}
+
+// zoned returns a date with the zone that its row has in a column of its own.
+func (r *reader) zoned(date string, cells []string) string {
+	named := r.head.at(cells, zone)
+	if unfilled(named) || undated(date) || zoneOf(named) == nil && chosen(&r.o.Layout, from) {
+		return date
+	}
+	return date + " " + named
 }
 
 // date is instant for the field from or until. Most rows have the dates of the one before.
@@ -118,89 +124,13 @@ func (r *reader) instant(f field, value, clock string) (fsm.Instant, error) {
 	return fsm.InstantOf(r.o.Zone.Time(fsm.Time(s.wall.UnixMicro()))), nil
 }
 
-var (
-	// announcement is a remark such as "Effective Date (GMT): 4 January 2027", in label and date.
-	announcement = regexp.MustCompile(`(?i)\b(?:effective|valid)((?:[\s:=/,-]|\([^)]*\)|\b(?:date|time|from|as|of|on|since|at)\b)+)(.*)`)
-	// anyDate is found in all that could be meant as a date, and dateStart begins it.
-	anyDate   = regexp.MustCompile(`20\d\d|\d[./-]\w+[./-]\d\d`)
-	dateStart = regexp.MustCompile(`(?i)^(\d|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec|mon|tue|wed|thu|fri|sat|sun)`)
-	timeSpan  = regexp.MustCompile(`(?i)^\d+ (\w+ )?(hour|day|week|month)`)
-	// laterClock is a time of day behind a date, in a form that is not read.
-	laterClock = regexp.MustCompile(`(?i)^((from|effective|start|time)\W*)*\d\d?(:\d\d| ?[ap]m\b|h\b)`)
-	// zoneRemark is one such as "All times are in GMT", up to the zone.
-	zoneRemark = regexp.MustCompile(`(?i)(?:time ?zone|all (?:times|dates)|(?:times|dates) are)\W*(?:(?:are|is|in) )*(.*)`)
-)
-
-// readCalendar reads what the titles and the remarks above them say of dates.
-func (r *reader) readCalendar() {
-	c, h := &r.calendar, &r.head
-	var general namedZone
-	for _, remark := range h.remarks {
-		remark = remark[:min(len(remark), maxRemark)]
-		if m := zoneRemark.FindStringSubmatch(remark); m != nil {
-			general = cmp.Or(general, leadingZone(m[1]))
-		}
-		for m := announcement.FindStringSubmatch(remark); m != nil && !r.o.Dated; m = announcement.FindStringSubmatch(m[2]) {
-			r.announce(remark, m[1], m[2])
-		}
-	}
-	c.zones[0] = cmp.Or(zoneOfTitle(h.name(from)), zoneOfTitle(h.name(clock)), c.zones[0], general)
-	c.zones[1] = cmp.Or(zoneOfTitle(h.name(until)), c.zones[0])
-}
-
-// maxRemark is how many bytes of a remark are searched.
-const maxRemark = 1000
-
-// announce takes the date of the whole list from the text behind a label in a remark.
-func (r *reader) announce(remark, label, text string) {
-	c := &r.calendar
-	switch date, s, err := r.style.leadingDate(text); {
-	case err != nil && !meantAsDate(label, text), err == nil && s.wall.Year() < firstYear:
-	case c.remark == "":
-		c.announced, c.wall, c.remark, c.unread, c.zones[0] = date, s.wall, remark, err, zoneNamedIn(label)
-	case !s.wall.Equal(c.wall):
-		c.unread = errors.New("another remark has another one")
-	}
-}
-
-// meantAsDate tells a date that cannot be read from a sentence such as "valid 30 days from 1 May 2027".
-func meantAsDate(label, text string) bool {
-	first, _, _ := strings.Cut(text, " ")
-	return anyDate.MatchString(text) && !undated(first) && !timeSpan.MatchString(text) &&
-		(dateStart.MatchString(text) || strings.Contains(strings.ToLower(label), "date"))
-}
-
-// maxDateWords is the length of "Monday 4 January 2027 6:00 PM GMT +1".
-const maxDateWords = 8
-
-// leadingDate returns the date that a text begins with. The rest must not begin with a time or a zone.
-func (s *style) leadingDate(text string) (string, stamp, error) {
-	words := slices.DeleteFunc(strings.Fields(text), func(w string) bool { return strings.EqualFold(w, "at") || w == "-" })
-	why := errDate
-	for n := min(len(words), maxDateWords); n > 0; n-- {
-		date, rest := strings.TrimRight(strings.Join(words[:n], " "), ".,;"), strings.Join(words[n:], " ")
-		switch at, err := s.stampOf(date, ""); {
-		case errors.Is(err, errDateOrder):
-			why = err
-		case err != nil:
-		case leadingZone(rest) != namedZone{}:
-			return "", stamp{}, errZone
-		case laterClock.MatchString(rest):
-			return "", stamp{}, errClock
-		default:
-			return date, at, nil
-		}
-	}
-	return "", stamp{}, why
-}
-
 // useAnnounced returns the date above the heading, or "". The first row that needs it has that
 // noted, or what is wrong with it.
 func (r *reader) useAnnounced() string {
 	c := &r.calendar
 	if c.remark != "" && !c.used {
 		if c.used = true; c.unread != nil {
-			r.problem(r.head.line, none, c.remark, "the date above the heading: %v; --from can say when the list begins", c.unread)
+			r.problem(r.head.line, none, c.remark, "the date of the list: %v; --from can say when the list begins", c.unread)
 			c.announced = ""
 		} else {
 			r.deck.Reading.Columns = append(r.deck.Reading.Columns, client.DeckColumn{Field: "from", Title: clip(c.remark)})

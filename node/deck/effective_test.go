@@ -10,7 +10,7 @@ import (
 
 // A date that is left out lets a price begin at once. So it is read, or the file is refused.
 func TestBeginnings(t *testing.T) {
-	const plain, titled = "\nCode,Rate\n44,1", "Code,Rate,"
+	const plain, titled, dated = "\nCode,Rate\n44,1", "Code,Rate,", "\nCode,Rate,Effective Date\n44,1,2027-01-04"
 	zone, err := fsm.ParseZone("+01:00")
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func TestBeginnings(t *testing.T) {
 		{"Effective: 2027-01-04\nNOC opening times: 9-17 EST\nRates and dates for Asia/Pacific" + plain, "2027-01-03 23:00"},
 		{"Effective: 2027-01-04\nTime zone: GMT+5.5" + plain, "is in GMT+5.5"},
 		{"Rates are effective upon receipt. (c) 2026" + plain, "at once"},
-		{"This offer is valid 30 days from 20 December 2026" + plain, "at once"},
+		{"This offer is valid 30 days from 20 November 2026" + plain, "at once"},
 		{"Valid 30 days; effective 4 January 2027" + plain, "2027-01-03 23:00"},
 		{"Valid up to 31 December 2027" + plain, "at once"},
 		{"Increases are effective 7 days after notice" + plain, "at once"},
@@ -50,6 +50,38 @@ func TestBeginnings(t *testing.T) {
 		{"Effective: 4 January 2027\nCode,Rate,Effective Time\n44,1,18:00", "2027-01-04 17:00"},
 		{"Effective: 4 January 2027\nCode,Rate,Effective Date\n44,1,", "2027-01-03 23:00"},
 		{"Effective: week 3 of 2027\nCode,Rate,Effective Date\n44,1,2027-01-04", "2027-01-03 23:00"},
+		{"Effective: 4 January 2027\nCode,Rate,Effective Date\n44,1,-\n45,1,N/A", "2027-01-03 23:00"},
+		{"Effective: 4 January 2027\nCode,Rate,Effective Date\n44,1,immediately", "at once"},
+		{"Start Date: 2027-01-04" + plain, "2027-01-03 23:00"},
+		{"Activation Date: 2027-01-04" + plain, "2027-01-03 23:00"},
+		{"Gültig ab: 04.01.2027" + plain, "2027-01-03 23:00"},
+		{"EffectiveDate,2027-01-04" + plain, "2027-01-03 23:00"},
+		{"Effective_Date,2027-01-04" + plain, "2027-01-03 23:00"},
+		{"Effective starting January 4 2027" + plain, "2027-01-03 23:00"},
+		{"Contract start date: 2020-01-01\nEffective: 2027-01-04" + plain, "2027-01-03 23:00"},
+		{"Rates are effective for all traffic from 4 January 2027" + plain, "still to come"},
+		{"Customer,Effective Date,Currency\nAcme,2027-01-04,USD" + plain, "still to come"},
+		{"En vigor: 01/02/2027" + plain, "still to come"},
+		{"Issued: 2026-01-04\nExpiry date: Friday 31 December 2027\nNext update: 2027-02-01" + plain, "at once"},
+		{"Prices of 4 January 2027" + dated, "2027-01-03 23:00"},
+		{"Effective Date: 2027-01-04\nEffective Time: 18:00 GMT" + plain, "time of day in a remark"},
+		{"Effective Date: 2027-01-04\nEffective Time: 00:00 GMT" + plain, "2027-01-04 00:00"},
+		{"Effective: 4 January 2027 (18:00 GMT)" + plain, "no time of day"},
+		{"Effective: 4 January 2027 1800 GMT" + plain, "no time of day"},
+		{"Effective: 4 January 2027 00:00 hrs EST" + plain, "2027-01-04 05:00"},
+		{"Effective: 4 January 2027 00:00 Eastern Time" + plain, "no time zone"},
+		{"Effective: 4 January 2027 00:00 EST" + dated, "2027-01-04 05:00"},
+		{"Time zone: -05:00" + dated, "2027-01-04 05:00"},
+		{"Time zone - GMT" + dated, "2027-01-04 00:00"},
+		{"Time zone: US/Eastern" + dated, "is in US/Eastern"},
+		{"Time zone: Eastern Standard Time (EST)" + dated, "2027-01-04 05:00"},
+		{"All rates are effective at 00:00 EST on the date shown" + dated, "2027-01-04 05:00"},
+		{"All rates are effective at 18:00 GMT on the date shown" + dated, "time of day in a remark"},
+		{"Increases are effective 24h after notice" + dated, "2027-01-03 23:00"},
+		{dated + "\nAll times are EST", "2027-01-04 05:00"},
+		{plain + "\n\nEffective: 4 January 2027", "2027-01-03 23:00"},
+		{titled + "Effective Date,Time Zone\n44,1,2027-01-04,EST", "2027-01-04 05:00"},
+		{titled + "Effective Date,Effective Time,Time Zone\n44,1,2027-01-04,18:00,GMT+2", "2027-01-04 16:00"},
 		{titled + "Effective Time\n44,1,18:00", "without a date"},
 		{titled + "Effective Date,Effective Time (GMT+8)\n44,1,2027-01-04,06:00", "2027-01-03 22:00"},
 		{titled + "Effective Date,Effective Time\n44,1,2027-01-04 00:00:00,18:00", "2027-01-04 17:00"},
@@ -67,7 +99,7 @@ func TestBeginnings(t *testing.T) {
 		{titled + "Effective Date,End Date,Status\n44,1,2027-01-04,2099-12-31,Deleted", "2027-01-03 23:00"},
 		{titled + "Effective Date (GMT),End Date,Status\n44,1,2026-01-04,2027-01-04,Deleted", "2027-01-05 00:00"},
 	} {
-		d, err := Read([]byte(tt[0]+"\n"), Options{Zone: zone})
+		d, err := Read([]byte(tt[0]+"\n"), Options{Zone: zone, Now: testNow()})
 		if err != nil {
 			t.Fatalf("%q: %v", tt[0], err)
 		}
@@ -90,6 +122,27 @@ func TestSerialAboveHeading(t *testing.T) {
 		if r.readCalendar(); r.calendar.announced != want || r.calendar.unread != nil {
 			t.Errorf("%q: %+v", remark, r.calendar)
 		}
+	}
+}
+
+// Below its label, a number of a sheet is a date, too.
+func TestSerialBelowLabel(t *testing.T) {
+	r := reader{o: Options{Now: testNow()}, style: style{sheet: true}}
+	if c := r.remarked([]string{"Customer Effective Date", "Acme 46391"}); c.unread == nil {
+		t.Errorf("it is left out: %+v", c)
+	}
+	if c := r.remarked([]string{"Customer Account", "Acme 46391"}); c != (calendar{}) {
+		t.Errorf("a number is taken for a date: %+v", c)
+	}
+}
+
+// A layout that says where the heading is leaves nothing out that stands above it.
+func TestRemarksAboveAChosenHeading(t *testing.T) {
+	var o Options
+	o.Layout.Heading = 2
+	d, err := Read([]byte("Effective: 2027-01-04,EUR\nCode,Rate\n44,1\n"), o)
+	if want := time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC); err != nil || int64(d.Begins) != want.Unix() || d.Reading.Currency != "EUR" {
+		t.Errorf("%+v, %v, want %v", d, err, want)
 	}
 }
 

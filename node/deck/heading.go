@@ -35,6 +35,7 @@ const (
 	offPeak //
 	weekend //
 	clock   // time of day that belongs to from
+	zone    // of from and until
 	caller  // of a file of calls, as the next three
 	callee
 	duration
@@ -65,6 +66,7 @@ func aliases() [fields]string {
 			"effectivestartdate effdate gueltigab gültigab date effectivedatetime validitydate",
 		until:   "until to enddate validto validuntil expirydate expires expirationdate dateto todate effectiveto effectiveenddate expiry discontinueddate",
 		clock:   "effectivetime activationtime",
+		zone:    "timezone tz",
 		days:    "days weekdays day weekday dayofweek daysofweek",
 		period:  "period timeperiod timeclass timeband hours",
 		change:  "change changes status changetype ratechange action changecode changestatus ratestatus pricechange codestatus changeinrate",
@@ -125,6 +127,7 @@ func findHeading(t table, l finder) (found heading, err error) {
 	}
 	failed := t(func(line int, cells []string) bool {
 		if l.Heading != 0 && line < l.Heading {
+			remarks = withRemark(remarks, cells)
 			return true
 		}
 		h, problem := read(line, cells, l)
@@ -136,7 +139,7 @@ func findHeading(t table, l finder) (found heading, err error) {
 			found.currencyOf(remarks)
 			return false
 		}
-		remarks = append(remarks, strings.Join(strings.Fields(strings.Join(cells, " ")), " "))
+		remarks = withRemark(remarks, cells)
 		seen++
 		return l.Heading == 0 && seen < maxTitle
 	})
@@ -147,6 +150,14 @@ func findHeading(t table, l finder) (found heading, err error) {
 		return found, unclear("there are no rows")
 	}
 	return found, err
+}
+
+// withRemark adds the text of a row that is no price to the first maxTitle of them.
+func withRemark(remarks, cells []string) []string {
+	if len(remarks) == maxTitle || blank(cells) {
+		return remarks
+	}
+	return append(remarks, strings.Join(strings.Fields(strings.Join(cells, " ")), " "))
 }
 
 // maxTitleBytes bounds a title, which is repeated in the problem of each row.
@@ -348,7 +359,7 @@ func (h *heading) describe() {
 	for f, label := range [...]string{
 		code: "code", country: "country code", areaCode: "area code", name: "name", price: "price", connectFee: "connect fee", increments: "increments",
 		first: "first increment", next: "next increment", minimum: "minimum", free: "free seconds", from: "from", until: "until",
-		clock: "time", days: "days", period: "period", change: "change", peak: "price of peak", offPeak: "price of off-peak", weekend: "price of weekend",
+		clock: "time", zone: "time zone", days: "days", period: "period", change: "change", peak: "price of peak", offPeak: "price of off-peak", weekend: "price of weekend",
 	} {
 		if label != "" && h.has(field(f)) {
 			h.reading.Columns = append(h.reading.Columns, client.DeckColumn{Field: label, Title: h.name(field(f))})

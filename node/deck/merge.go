@@ -33,7 +33,7 @@ const (
 // before from. A code of the deck is wholly as the deck says, from its first date there; until then
 // it keeps what it has. The rows come in chunks of one command each, with those of a code together.
 func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now, from fsm.Instant) (chunks []fsm.PackedRates, out client.Import, lost []string) {
-	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from), begins: max(now, from, d.Begins)}
+	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from), begins: max(now, from, d.Begins), weeks: weeks{}}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
 	m.out.Reading = d.Reading
 	file, says := d.order, []Row(nil)
@@ -102,6 +102,7 @@ type merger struct {
 	mode      Mode
 	now, from fsm.Instant
 	begins    fsm.Instant // of the earliest row
+	weeks     weeks
 	chunks    []fsm.PackedRates
 	rows      []fsm.RateRow // not packed yet
 	out       client.Import
@@ -168,7 +169,7 @@ func (m *merger) named(was []fsm.RateRow, says []Row) {
 		}
 	}
 	for _, r := range was {
-		r.Until = endBy(r, max(takeOver(says, r.Period, first), m.from))
+		r.Until = endBy(r, max(m.takeOver(says, r.Period, first), m.from))
 		m.rows = append(m.rows, r)
 	}
 	now := m.rows[start:]
@@ -188,19 +189,25 @@ func endBy(r fsm.RateRow, latest fsm.Instant) fsm.Instant {
 
 // takeOver returns when the ordered rows of a deck take the place of an old one for some period: at
 // their first date for that period. An old price for all hours fills the gaps until each of their
-// periods has begun; any other ends at first, their earliest date.
-func takeOver(says []Row, period string, first fsm.Instant) fsm.Instant {
-	last := first
+// periods has begun. Any other ends when the first begins that shares hours with it, else at first,
+// their earliest date.
+func (m *merger) takeOver(says []Row, period string, first fsm.Instant) fsm.Instant {
+	last, shared := first, fsm.Instant(math.MaxUint32)
 	for i := range says {
 		if says[i].Period == period {
 			return says[i].From
 		}
 		if i == 0 || says[i].Period != says[i-1].Period {
-			last = max(last, says[i].From)
+			if last = max(last, says[i].From); m.weeks.overlap(period, says[i].Period) {
+				shared = min(shared, says[i].From)
+			}
 		}
 	}
-	if period == "" {
+	switch {
+	case period == "":
 		return last
+	case shared <= last:
+		return shared
 	}
 	return first
 }
@@ -227,7 +234,7 @@ func (m *merger) count(was, now []fsm.RateRow, says []Row) {
 		return
 	case len(was) == 0:
 		m.out.Added++
-	case after == nil || after.Until != 0, before.Period == "" && somePeriodOnly(now):
+	case after == nil || after.Until != 0, m.losesHours(was, now):
 		m.out.Removed++
 		m.lost = append(m.lost, was[0].Prefix)
 		m.out.Lost = m.lost[:min(len(m.lost), maxNamed)]
@@ -245,15 +252,6 @@ func (m *merger) count(was, now []fsm.RateRow, says []Row) {
 	}
 }
 
-// somePeriodOnly reports whether ordered rows are all for one period, which is not the whole week.
-func somePeriodOnly(rows []fsm.RateRow) bool {
-	period := rows[0].Period
-	return period != "" && period != wholeWeek && period == rows[len(rows)-1].Period
-}
-
-// wholeWeek is how [fsm.Hours] prints all of them.
-const wholeWeek = "mon-sun"
-
 // present returns the row that is in force for most hours, or the first that will be.
 func present(rows []fsm.RateRow, now fsm.Instant) *fsm.RateRow {
 	for i := range rows {
@@ -270,7 +268,7 @@ func present(rows []fsm.RateRow, now fsm.Instant) *fsm.RateRow {
 // last returns the row that is in force for most hours in the end.
 func last(rows []fsm.RateRow) (found *fsm.RateRow) {
 	for i := range rows {
-		if found == nil || rows[i].Period == found.Period {
+		if found == nil || rows[i].Period == found.Period || found.Until != 0 && rows[i].Until == 0 {
 			found = &rows[i]
 		}
 	}

@@ -22,9 +22,11 @@ func (r *reader) row(line int, cells []string) {
 	h := &r.head
 	if h.note(cells) {
 		r.deck.Reading.Notes++
+		r.footer = withRemark(r.footer, cells)
 		return
 	}
 	r.deck.Total++
+	r.footer = r.footer[:0]
 	for i := len(h.titles); i < len(cells); i++ {
 		if strings.TrimSpace(cells[i]) != "" {
 			r.problem(line, none, "", "%d columns, the heading has %d", len(cells), len(h.titles))
@@ -108,6 +110,9 @@ func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 	if len(row.Period) > maxName {
 		return nil, &failure{period, row.Period, fmt.Errorf("more than %d characters", maxName)}
 	}
+	if row.Close && row.Until != 0 {
+		r.endsLater(row, cells)
+	}
 	if row.Close {
 		return []priced{{period: row.Period}}, nil
 	}
@@ -128,13 +133,32 @@ func (r *reader) closing(row *Row, cells []string) *failure {
 			continue
 		}
 		switch plain(r.head.at(cells, f)) {
-		case "closed", "close", "deleted", "delete", "removed", "remove", "discontinued", "blocked", "withdrawn", "terminated", "na", "noservice", "notavailable", "closedcode", "codeclosed", "codedeleted", "deletion", "d":
-			if value := plain(r.head.at(cells, f)); value != "d" || f == change {
-				row.Close = true
-			}
+		case "closed", "close", "deleted", "delete", "removed", "remove", "discontinued", "withdrawn", "terminated", "na", "noservice", "notavailable", "closedcode", "codeclosed", "codedeleted", "deletion":
+			row.Close = true
+		case "d":
+			row.Close = row.Close || f == change
+		case "blocked":
+			row.Close, row.end = true, blocked
 		}
 	}
 	return nil
+}
+
+// endsLater settles a row that takes a code out of service and has an end date. A block begins at
+// its first date. Anything else holds until the end: with the price that the row shows, if any.
+func (r *reader) endsLater(row *Row, cells []string) {
+	if row.end == blocked && !r.o.CodesOnly {
+		row.Until = 0
+		return
+	}
+	row.end = atEndDate
+	if !r.o.CodesOnly {
+		if prices, f := r.prices(row.Period, cells); f == nil && prices[0].price > 0 {
+			row.Close = false
+			return
+		}
+	}
+	row.From, row.Until = row.Until, 0
 }
 
 func (r *reader) increments(row *Row, cells []string) (f *failure) {

@@ -1,0 +1,180 @@
+package deck
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/fsm"
+)
+
+var (
+	// announcement is a remark such as "Effective Date (GMT): 4 January 2027", in label and date.
+	announcement = regexp.MustCompile(`(?i)(?:\b(?:effective|valid|g(?:ü|ue)ltig)|^\W*(?:start|activation))` +
+		`((?:[_\s]?date\b|[\s:=/,-]|\([^)]*\)|\b(?:date|time|from|as|of|on|since|at|starting|ab)\b)+)(.*)`)
+	// anyDate is found in all that could be meant as a date, and dateStart begins it.
+	anyDate   = regexp.MustCompile(`20\d\d|\d[./-]\w+[./-]\d\d`)
+	dateStart = regexp.MustCompile(`(?i)^(\d|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec|mon|tue|wed|thu|fri|sat|sun)`)
+	timeSpan  = regexp.MustCompile(`(?i)^\d+ (\w+ )?(hour|day|week|month)`)
+	// laterClock is a time of day behind a date, in a form that is not read.
+	laterClock = regexp.MustCompile(`(?i)^\W*((from|effective|start|time)\W*)*(\d\d?(:\d\d| ?[ap]m\b|h\b)|\d{4} ?(GMT|UTC|Z|h)\b)`)
+	// zoneRemark is one such as "All times are in GMT", in label and zone.
+	zoneRemark = regexp.MustCompile(`(?i)(time ?zone|all (?:times|dates)|(?:times|dates) are)[^\w+-]*(?:- +)?(?:(?:are|is|in) )*(.*)`)
+	// notBeginning ends the words before a date that is about something else.
+	notBeginning = regexp.MustCompile(`(?i)\b(until|till|to|through|thru|before|by|due|end|ends|expir\w+|next \w+|bis|sent|issued?)\b\W*((date|on|the)\W*)*$`)
+)
+
+// readCalendar reads what the titles and the remarks say of dates.
+func (r *reader) readCalendar() {
+	h := &r.head
+	c := r.remarked(h.remarks)
+	c.zones[0] = cmp.Or(zoneOfTitle(h.name(from)), zoneOfTitle(h.name(clock)), c.zones[0])
+	c.zones[1] = cmp.Or(zoneOfTitle(h.name(until)), c.zones[0])
+	r.calendar = c
+}
+
+// remarked returns what remarks say of dates; the zero calendar: nothing.
+func (r *reader) remarked(remarks []string) (c calendar) {
+	var general, hourly namedZone
+	coming, labelled := "", false
+	for _, remark := range remarks {
+		remark = remark[:min(len(remark), maxRemark)]
+		general = cmp.Or(general, zoneOfRemark(remark))
+		if coming == "" && r.hasDateToCome(remark, labelled) {
+			coming = remark
+		}
+		labelled = announcement.MatchString(remark)
+		for m := announcement.FindStringSubmatch(remark); m != nil; m = announcement.FindStringSubmatch(m[2]) {
+			hourly = cmp.Or(hourly, r.hourOf(m[2]))
+			if !r.o.Dated {
+				r.announce(&c, remark, m[1], m[2])
+			}
+		}
+	}
+	if c.remark == "" && coming != "" && !r.o.Dated {
+		c.remark, c.unread = coming, errors.New("it is still to come, and may be that of the prices")
+	}
+	if c.zones[0] = cmp.Or(c.zones[0], general, hourly); hourly.err != nil && !c.timed {
+		c.zones[0] = hourly
+	}
+	return c
+}
+
+// zoneOfRemark returns the zone that a remark gives to all dates.
+func zoneOfRemark(remark string) namedZone {
+	m := zoneRemark.FindStringSubmatch(remark)
+	if m == nil {
+		return namedZone{}
+	}
+	named := leadingZone(m[2])
+	if named != (namedZone{}) || m[2] == "" || !strings.HasSuffix(strings.ToLower(m[1]), "zone") {
+		return named
+	}
+	first, _, _ := strings.Cut(m[2], " ")
+	if named.zone = zoneOf(first); named.zone == nil {
+		return unknownZone(m[2])
+	}
+	return named
+}
+
+// hourOf reads the text of a remark such as "Rates are effective at 00:00 EST on the date shown". Days
+// that begin at any other time than midnight are an error.
+func (r *reader) hourOf(text string) namedZone {
+	switch since, rest, err := r.style.clockOf(text); {
+	case err != nil || !strings.Contains(text, ":") || anyDate.MatchString(text):
+		return namedZone{}
+	case since > time.Minute: // 00:01 is a way to say midnight
+		return namedZone{err: fmt.Errorf("has its time of day in a remark (%s): write it beside the date; %s", clip(text), byLayout)}
+	default:
+		return leadingZone(strings.TrimPrefix(rest, "hrs "))
+	}
+}
+
+// hasDateToCome reports whether a remark has a day that could be the first of its list. Below a
+// label, that may be a number of a sheet.
+func (r *reader) hasDateToCome(remark string, labelled bool) bool {
+	if r.o.Now == 0 || !labelled && !anyDate.MatchString(remark) {
+		return false
+	}
+	const longestDay = 5 // words, as in "Monday 4th of January 2027"
+	words := strings.Fields(remark)
+	for i := 0; i < len(words); i++ {
+		for n := min(len(words)-i, longestDay); n > 0; n-- {
+			day, ok := r.latestDay(strings.Join(words[i:i+n], " "), labelled)
+			if !ok {
+				continue
+			}
+			if fsm.Time(day.UnixMicro()) > r.o.Now && day.Year() <= LastYear && !notBeginning.MatchString(strings.Join(words[:i], " ")) {
+				return true
+			}
+			i += n - 1
+			break
+		}
+	}
+	return false
+}
+
+// latestDay returns the day that a text is; of two that it may be, the later one.
+func (r *reader) latestDay(text string, serial bool) (latest time.Time, ok bool) {
+	text, _ = splitDate(strings.Trim(text, "().,;:"))
+	if !dateStart.MatchString(text) {
+		return latest, false
+	}
+	for _, order := range [...]string{"dmy", "mdy"} {
+		s := style{dates: cmp.Or(r.style.dates, order), sheet: serial && r.style.sheet}
+		if day, err := s.dayOf(text); err == nil && day.After(latest) {
+			latest, ok = day, true
+		}
+	}
+	return latest, ok
+}
+
+// maxRemark is how many bytes of a remark are searched.
+const maxRemark = 1000
+
+// announce takes the date of the whole list from the text behind a label in a remark.
+func (r *reader) announce(c *calendar, remark, label, text string) {
+	switch date, s, err := r.style.leadingDate(text); {
+	case err != nil && !meantAsDate(label, text), err == nil && s.wall.Year() < firstYear:
+	case c.remark == "":
+		c.announced, c.wall, c.timed, c.remark, c.unread = date, s.wall, s.timed, remark, err
+		c.zones[0] = cmp.Or(namedZone{zone: s.zone}, zoneNamedIn(label))
+	case !s.wall.Equal(c.wall):
+		c.unread = errors.New("another remark has another one")
+	}
+}
+
+// meantAsDate tells a date that cannot be read from a sentence such as "valid 30 days from 1 May 2027".
+func meantAsDate(label, text string) bool {
+	first, _, _ := strings.Cut(text, " ")
+	return anyDate.MatchString(text) && !undated(first) && !timeSpan.MatchString(text) &&
+		(dateStart.MatchString(text) || strings.Contains(strings.ToLower(label), "date"))
+}
+
+// maxDateWords is the length of "Monday 4 January 2027 6:00 PM GMT +1".
+const maxDateWords = 8
+
+// leadingDate returns the date that a text begins with. The rest must not begin with a time or a zone.
+func (s *style) leadingDate(text string) (string, stamp, error) {
+	words := slices.DeleteFunc(strings.Fields(text), func(w string) bool { return strings.EqualFold(w, "at") || w == "hrs" || w == "-" })
+	why := errDate
+	for n := min(len(words), maxDateWords); n > 0; n-- {
+		date, rest := strings.TrimRight(strings.Join(words[:n], " "), ".,;"), strings.Join(words[n:], " ")
+		switch at, err := s.stampOf(date, ""); {
+		case errors.Is(err, errDateOrder):
+			why = err
+		case err != nil:
+		case laterClock.MatchString(rest):
+			return "", stamp{}, errClock
+		case leadingZone(rest) != namedZone{}:
+			return "", stamp{}, errZone
+		default:
+			return date, at, nil
+		}
+	}
+	return "", stamp{}, why
+}
