@@ -45,6 +45,7 @@ type Cluster struct {
 	disk      *diskMonitor
 	replica   *replica
 	raft      *raft.Raft
+	raftEnd   raftEnd
 	link      *raftLink
 	gossip    *gossip
 	rpc       *rpc
@@ -92,7 +93,7 @@ func Open(cfg Config) (*Cluster, error) {
 	c := &Cluster{
 		cfg: cfg, log: cfg.Logger,
 		clock: &logClock{}, leader: newLeaderWatch(), differed: map[string]uint64{},
-		reports: &reports{last: map[string]report{}}, ready: make(chan struct{}), dead: make(chan struct{}),
+		reports: &reports{last: map[string]report{}}, ready: make(chan struct{}), dead: make(chan struct{}), raftEnd: make(raftEnd),
 	}
 	c.door = &door{Network: cfg.Network, standing: cfg.Standing, log: c.log, guests: map[*guest]bool{}}
 	c.cfg.Network = c.door
@@ -134,7 +135,7 @@ func Open(cfg Config) (*Cluster, error) {
 // assemble makes the parts that need raft and gossip.
 func (c *Cluster) assemble() {
 	c.sequencer = &sequencer{
-		raft: c.raft, clock: c.clock, median: c.median, survey: c.pingAll, wantsTick: c.cfg.Machine.WantsTick,
+		raft: c.raft, raftEnd: c.raftEnd, clock: c.clock, median: c.median, survey: c.pingAll, wantsTick: c.cfg.Machine.WantsTick,
 		hint: c.link.hint, wake: make(chan struct{}, 1),
 	}
 	c.proposer = &proposer{
@@ -261,6 +262,7 @@ func (c *Cluster) closeRaft() error {
 	c.link.gate.close()
 	c.disk.close()
 	err := c.raft.Shutdown().Error()
+	close(c.raftEnd)
 	c.link.stopHints()
 	c.link.CloseStreams()
 	return errors.Join(err, c.link.Close())

@@ -41,7 +41,7 @@ func (p *pilot) yield() {
 		return // a member would lose its leader
 	}
 	p.yielded = time.Now()
-	if err := c.raft.LeadershipTransferToServer(to.ID, to.Address).Error(); err != nil {
+	if err := c.raftEnd.await(c.raft.LeadershipTransferToServer(to.ID, to.Address)); err != nil {
 		c.log.Warn("leadership not handed over", "node", string(to.ID), "err", err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,6 +34,8 @@ type ledger struct {
 	sizes  []int // commands in each entry
 	roster roster
 	died   func(*cluster.Death)
+
+	slow atomic.Int64 // nanoseconds that an entry takes
 }
 
 type ledgerState struct {
@@ -43,6 +46,9 @@ type ledgerState struct {
 }
 
 func (l *ledger) Apply(index uint64, at int64, commands []cluster.Envelope) ([][]byte, error) {
+	if slow := l.slow.Load(); slow > 0 {
+		time.Sleep(time.Duration(slow))
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.state.At = append(l.state.At, at)

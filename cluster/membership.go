@@ -117,7 +117,7 @@ func (p *pilot) bootstrap() {
 		return // members are sorted by name
 	}
 	servers = servers[:c.cfg.Expect]
-	if err := c.raft.BootstrapCluster(raft.Configuration{Servers: servers}).Error(); err != nil {
+	if err := c.raftEnd.await(c.raft.BootstrapCluster(raft.Configuration{Servers: servers})); err != nil {
 		c.log.Warn("bootstrap", "err", err)
 		return
 	}
@@ -177,7 +177,7 @@ func (p *pilot) promote(servers []raft.Server) {
 
 // changed waits for a change of the configuration and reports it.
 func (p *pilot) changed(node, text string, f raft.IndexFuture) {
-	if err := f.Error(); err != nil {
+	if err := p.c.raftEnd.await(f); err != nil {
 		p.c.log.Warn("membership", "node", node, "change", text, "err", err)
 		return
 	}
@@ -283,17 +283,4 @@ func (c *Cluster) Transfer(ctx context.Context) error {
 		return c.wait(ctx, c.raft.LeadershipTransferToServer(to.ID, to.Address))
 	}
 	return c.wait(ctx, c.raft.LeadershipTransfer())
-}
-
-// wait waits for a future of raft. The goroutine behind it belongs to raft, which
-// answers every future at the latest when it stops.
-func (c *Cluster) wait(ctx context.Context, f raft.Future) error {
-	done := make(chan error, 1) // one answer, perhaps after the wait was given up
-	go func() { done <- f.Error() }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -123,7 +123,7 @@ func (c *Cluster) leaderIndex() (uint64, error) {
 		return 0, ErrNoLeader
 	}
 	index := c.raft.CommitIndex()
-	if err := c.raft.VerifyLeader().Error(); err != nil {
+	if err := c.raftEnd.await(c.raft.VerifyLeader()); err != nil {
 		return 0, fmt.Errorf("verify leader: %w", err)
 	}
 	return index, nil

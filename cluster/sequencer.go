@@ -27,6 +27,7 @@ const (
 // node that does not lead it refuses everything.
 type sequencer struct {
 	raft      *raft.Raft
+	raftEnd   raftEnd
 	clock     *logClock
 	median    func() time.Time      // of the members' wall clocks
 	survey    func(context.Context) // asks the members for their clocks
@@ -154,7 +155,7 @@ func (s *sequencer) open(ctx context.Context) {
 // newest entry; then an entry without commands gives the term its first log time and
 // makes reads and proposals possible.
 func (s *sequencer) begin(ctx context.Context, term uint64) error {
-	if err := s.raft.Barrier(0).Error(); err != nil || ctx.Err() != nil {
+	if err := s.raftEnd.await(s.raft.Barrier(0)); err != nil || ctx.Err() != nil {
 		return err // not the leader any more; raft tells when we are again
 	}
 	if _, live := s.clock.now(); !live {
@@ -169,7 +170,7 @@ func (s *sequencer) begin(ctx context.Context, term uint64) error {
 	s.leading, s.term, s.last = true, term, time.Now()
 	s.mu.Unlock()
 	f := s.raft.Apply(encodeEntry(at, nil), 0)
-	if err := f.Error(); err != nil || s.raft.CurrentTerm() != term {
+	if err := s.raftEnd.await(f); err != nil || s.raft.CurrentTerm() != term {
 		s.resign()
 		return err
 	}
@@ -232,7 +233,7 @@ func (s *sequencer) propose(flights *sync.WaitGroup, entry []item[pending]) {
 	s.entries.Add(1)
 	s.commands.Add(uint64(len(entry)))
 	flights.Go(func() {
-		out, err := answerOf(f, len(entry))
+		out, err := s.answerOf(f, len(entry))
 		if err == nil {
 			s.hint(origins(entry), committed{term, f.Index()})
 		}
@@ -249,9 +250,9 @@ func (s *sequencer) propose(flights *sync.WaitGroup, entry []item[pending]) {
 // answerOf waits for an entry and returns an outcome for each of its n commands.
 // Whatever goes wrong, the commands are to be sent again: whether the entry was
 // committed is for the state machine to find out by their numbers.
-func answerOf(f raft.ApplyFuture, n int) ([]outcome, error) {
+func (s *sequencer) answerOf(f raft.ApplyFuture, n int) ([]outcome, error) {
 	out := make([]outcome, n)
-	err := f.Error()
+	err := s.raftEnd.await(f)
 	if err == nil {
 		a, ok := f.Response().(applied)
 		switch {

@@ -1,0 +1,29 @@
+package cluster_test
+
+import (
+	"testing"
+	"time"
+
+	"tandem/cluster"
+)
+
+// A leader stops although raft drops the entries that are committed and not applied yet. Whether
+// it does is left to chance, so the test is repeated.
+func TestLeaderStopsWithEntriesUnderWay(t *testing.T) {
+	for range 20 {
+		bubble(t, 1, func(t *testing.T, l *lab) {
+			n := l.leader()
+			n.m.slow.Store(int64(10 * time.Second))
+			for range 3 {
+				n.cluster().Submit(cluster.Command{Body: []byte("x")}, func(cluster.Result, error) {})
+				time.Sleep(100 * time.Millisecond)
+			}
+			n.stop()
+			select {
+			case <-n.ended:
+			case <-time.After(time.Minute):
+				t.Fatal("it has not stopped after a minute")
+			}
+		})
+	}
+}
