@@ -220,15 +220,16 @@ func (l *lab) sameHashes() {
 	var wait sync.WaitGroup
 	for range askers {
 		wait.Go(func() {
-			for range every {
-				_, r, err := l.api.SetParameter(l.t.Context(), parameter, p.Value)
-				if err != nil {
-					l.t.Errorf("set %s: %v", parameter, err)
-					return
+			err := l.api.Batch(l.t.Context(), func(c *client.Client) error {
+				for range every {
+					if _, r, err := c.SetParameter(l.t.Context(), parameter, p.Value); err != nil || r.Index >= next {
+						return err
+					}
 				}
-				if r.Index >= next {
-					return
-				}
+				return nil
+			})
+			if err != nil {
+				l.t.Errorf("set %s: %v", parameter, err)
 			}
 		})
 	}

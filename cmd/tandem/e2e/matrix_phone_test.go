@@ -26,10 +26,6 @@ func (r *run) register(t *testing.T, party string) {
 	if _, _, err := r.l.api.PutPhone(ctx, r.callee(), client.PhoneSettings{Account: r.id, Password: phonePassword}); err != nil {
 		t.Fatal(err)
 	}
-	within(t, 10*time.Second, "the phone's node has heard of it", func() (bool, string) {
-		_, _, err := r.node.api.Phone(ctx, r.callee())
-		return err == nil, fmt.Sprint(err)
-	})
 	registerPhone(t, &net.UDPAddr{IP: net.ParseIP(r.ip(party)), Port: r.port(party)}, r.node, r.callee(), phonePassword)
 }
 

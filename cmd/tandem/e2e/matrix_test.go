@@ -66,8 +66,12 @@ func TestMatrix(t *testing.T) {
 }
 
 // matrixParameters let a session of 90 s be refreshed after 9 s, or end after 45 s, and a
-// call go to three gateways.
+// call go to three gateways. Phones are probed as seldom as can be: no ladder expects it.
 const matrixParameters = `
+[[parameter]]
+name  = "SS_ENDPOINTTIMETOLIVE"
+value = "3600"
+
 [[parameter]]
 name  = "SS_SIP_SESSION_UPDATE_SEGMENT"
 value = "10"
