@@ -203,7 +203,7 @@ func zoneIn(title string) (zone *time.Location, rest string) {
 var (
 	zoneName = regexp.MustCompile(`(?:^|[^\pL])((?i:GMT|UTC)(?: ?[+-] ?\d\d?(?:[:.]?\d\d?)?)?|CES?T|EES?T|MSK|HKT|SGT|JST|[EP][SD]T)(?:[^\pL]|$)`)
 	// otherZone has several meanings, or rules that nodes may not agree on.
-	otherZone = regexp.MustCompile(`\b([CMA][SD]T|[BI]ST|AE[SD]T|SAST|[EW]AT|WES?T|(Africa|America|Asia|Australia|Europe|Pacific)/\w+)\b`)
+	otherZone = regexp.MustCompile(`\b([CMA][SD]T|[BI]ST|AE[SD]T|SAST|[EW]AT|WES?T|(Africa|America|Asia|Australia|Europe|Pacific|US)/\w+)\b`)
 )
 
 // zoneOfTitle finds the time zone in the title of a date.
@@ -220,7 +220,7 @@ var spelledZone = regexp.MustCompile(`^\W*(?:[A-Z][a-z]+ ){1,3}Time\b(?: \([^)]+
 // leadingZone finds the time zone that a text begins with.
 func leadingZone(text string) namedZone {
 	if spelled := spelledZone.FindString(text); spelled != "" {
-		return cmp.Or(zoneNamedIn(spelled), unknownZone(spelled))
+		return cmp.Or(zoneNamedIn(strings.Replace(spelled, "Greenwich Mean Time", "GMT", 1)), unknownZone(spelled))
 	}
 	if first, _, _ := strings.Cut(text, " "); zoneNamedIn(first) == (namedZone{}) {
 		return namedZone{}
@@ -244,11 +244,8 @@ func zoneNamedIn(text string) namedZone {
 }
 
 func unknownZone(name string) namedZone {
-	return namedZone{err: fmt.Errorf("is in %s, which is %w; %s", clip(name), errZone, byLayout)}
+	return namedZone{err: fmt.Errorf("is in %s, which is %w; if the layout names the column (from), the table's zone counts", clip(name), errZone)}
 }
-
-// byLayout is the way out when a remark or a title leaves the dates of a column open.
-const byLayout = "if the layout names the column (from), the table's zone counts"
 
 // timeOfDay reports whether a cell has a time such as 18:30 and no date.
 func timeOfDay(value string) bool {

@@ -136,8 +136,9 @@ func Read(file []byte, o Options) (*Deck, error) {
 	}
 	o.MaxRows = cmp.Or(o.MaxRows, MaxRows)
 	r := newReader(o, head)
-	if err = r.read(source); err == nil && r.remarked(r.footer) != (calendar{}) {
-		head.remarks = slices.Concat(head.remarks, r.footer) // what stands below the rows is about their dates
+	err = r.read(source)
+	if below := r.datesBelow(); err == nil && len(below) > 0 {
+		head.remarks = slices.Concat(head.remarks, below)
 		r = newReader(o, head)
 		err = r.read(source)
 	}
@@ -184,10 +185,13 @@ type counted struct {
 	minimum, first, next uint16
 }
 
-// dated is a date, the time of day beside it, and the time that they mean.
+// written is a date with the time of day and the zone that stand in cells of their own.
+type written struct{ value, clock, zone string }
+
+// dated is a date, and the time that it means.
 type dated struct {
-	value, clock string
-	at           fsm.Instant
+	written
+	at fsm.Instant
 }
 
 type sampled struct {

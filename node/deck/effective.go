@@ -54,13 +54,11 @@ func (r *reader) dates(row *Row, cells []string) (f *failure) {
 	}
 	if unfilled(begins) {
 		begins = r.useAnnounced()
-	} else {
-		begins = r.zoned(begins, cells)
 	}
-	if row.From, f = r.date(from, begins, hour); f != nil {
+	if row.From, f = r.date(from, written{begins, hour, h.at(cells, zone)}); f != nil {
 		return f
 	}
-	if row.Until, f = r.date(until, r.zoned(ends, cells), ""); f != nil {
+	if row.Until, f = r.date(until, written{ends, "", h.at(cells, zone)}); f != nil {
 		return f
 	}
 	if row.Until != 0 && row.Until <= row.From {
@@ -69,35 +67,26 @@ func (r *reader) dates(row *Row, cells []string) (f *failure) {
 	return nil
 }
 
-// zoned returns a date with the zone that its row has in a column of its own.
-func (r *reader) zoned(date string, cells []string) string {
-	named := r.head.at(cells, zone)
-	if unfilled(named) || undated(date) || zoneOf(named) == nil && chosen(&r.o.Layout, from) {
-		return date
-	}
-	return date + " " + named
-}
-
 // date is instant for the field from or until. Most rows have the dates of the one before.
-func (r *reader) date(f field, value, clock string) (fsm.Instant, *failure) {
-	if undated(value) {
+func (r *reader) date(f field, w written) (fsm.Instant, *failure) {
+	if undated(w.value) {
 		return 0, nil
 	}
 	last := &r.dated[f-from]
-	if last.value != value || last.clock != clock {
-		t, err := r.instant(f, value, clock)
+	if last.written != w {
+		t, err := r.instant(f, w)
 		if err != nil {
-			return 0, &failure{f, value, err}
+			return 0, &failure{f, w.value, err}
 		}
-		*last = dated{strings.Clone(value), strings.Clone(clock), t}
+		*last = dated{written{strings.Clone(w.value), strings.Clone(w.clock), strings.Clone(w.zone)}, t}
 	}
 	return last.at, nil
 }
 
 // instant returns the time that a date of a column means; 0: none. The last day of a price is
 // still its own.
-func (r *reader) instant(f field, value, clock string) (fsm.Instant, error) {
-	s, err := r.style.stampOf(value, clock)
+func (r *reader) instant(f field, w written) (fsm.Instant, error) {
+	s, err := r.style.stampOf(w.value, w.clock)
 	if err != nil {
 		return 0, err
 	}
@@ -112,14 +101,20 @@ func (r *reader) instant(f field, value, clock string) (fsm.Instant, error) {
 	case f != until:
 	case h == 23 && m == 59 && (sec == 59 || !exact):
 		s.wall = s.wall.Truncate(time.Minute).Add(time.Minute)
-	case h+m+sec == 0 && !exact && !strings.Contains(value, "24:00"):
+	case h+m+sec == 0 && !exact && !strings.Contains(w.value, "24:00"):
 		s.wall = s.wall.AddDate(0, 0, 1)
 	}
-	switch named := r.calendar.zones[f-from]; {
+	named := r.calendar.zones[f-from]
+	if named == (namedZone{}) && !unfilled(w.zone) {
+		if named.zone = zoneOf(w.zone); named.zone == nil {
+			named = unknownZone(w.zone)
+		}
+	}
+	switch {
+	case s.zone == nil && named.err != nil && !chosen(&r.o.Layout, from):
+		return 0, named.err
 	case s.zone != nil || named.zone != nil:
 		return fsm.Instant(s.in(named.zone).Unix()), nil
-	case named.err != nil && !chosen(&r.o.Layout, from):
-		return 0, named.err
 	}
 	return fsm.InstantOf(r.o.Zone.Time(fsm.Time(s.wall.UnixMicro()))), nil
 }

@@ -157,7 +157,8 @@ func withRemark(remarks, cells []string) []string {
 	if len(remarks) == maxTitle || blank(cells) {
 		return remarks
 	}
-	return append(remarks, strings.Join(strings.Fields(strings.Join(cells, " ")), " "))
+	text := strings.Join(strings.Fields(strings.Join(cells, " ")), " ")
+	return append(remarks, strings.Clone(text[:min(len(text), maxRemark)]))
 }
 
 // maxTitleBytes bounds a title, which is repeated in the problem of each row.

@@ -86,9 +86,21 @@ func (m *merger) losesHours(was, now []fsm.RateRow) bool {
 	if !slices.ContainsFunc(was, byPeriod) && !slices.ContainsFunc(now, byPeriod) {
 		return false
 	}
-	losesAt := func(at fsm.Instant) bool { return !m.weeks.cover(periodsAt(now, at), periodsAt(was, at)) }
-	return losesAt(m.now) || slices.ContainsFunc(now, func(r fsm.RateRow) bool { return r.Until > m.now && losesAt(r.Until) })
+	var ends []fsm.Instant
+	for i := range now {
+		if now[i].Until > m.now {
+			ends = append(ends, now[i].Until)
+		}
+	}
+	slices.Sort(ends)
+	ends = slices.Compact(ends)
+	return slices.ContainsFunc(append(ends[max(0, len(ends)-maxEnds):], m.now), func(at fsm.Instant) bool {
+		return !m.weeks.cover(periodsAt(now, at), periodsAt(was, at))
+	})
 }
+
+// maxEnds is how many end dates of a code, its last ones, are searched for lost hours.
+const maxEnds = 4
 
 // periodsAt returns those of the rows that are in force at a time.
 func periodsAt(rows []fsm.RateRow, at fsm.Instant) (periods []string) {

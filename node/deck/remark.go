@@ -23,9 +23,13 @@ var (
 	// laterClock is a time of day behind a date, in a form that is not read.
 	laterClock = regexp.MustCompile(`(?i)^\W*((from|effective|start|time)\W*)*(\d\d?(:\d\d| ?[ap]m\b|h\b)|\d{4} ?(GMT|UTC|Z|h)\b)`)
 	// zoneRemark is one such as "All times are in GMT", in label and zone.
-	zoneRemark = regexp.MustCompile(`(?i)(time ?zone|all (?:times|dates)|(?:times|dates) are)[^\w+-]*(?:- +)?(?:(?:are|is|in) )*(.*)`)
+	zoneRemark = regexp.MustCompile(`(?i)(time ?zones?\b ?:?|all (?:times|dates)|(?:times|dates) are)[^\w+-]*(?:- +)?(?:(?:are|is|in) )*(.*)`)
 	// notBeginning ends the words before a date that is about something else.
-	notBeginning = regexp.MustCompile(`(?i)\b(until|till|to|through|thru|before|by|due|end|ends|expir\w+|next \w+|bis|sent|issued?)\b\W*((date|on|the)\W*)*$`)
+	notBeginning = regexp.MustCompile(`(?i)(\d -|\b(until|till|to|through|thru|before|by|than|due|end|ends|expir\w+|next \w+|bis|sent|issued?|generated)\b)` +
+		`(\([^)]*\)|\W|date|on|the)*$`)
+	// atOnce says that a list has no date, and ofHours that a remark is about prices by the hour.
+	atOnce  = regexp.MustCompile(`(?i)\b(effective|valid)( date| from)?\W+immediate`)
+	ofHours = regexp.MustCompile(`(?i)peak|night|weekend|\d:\d\d\W*([ap]m\W*)?(-|to|until|till|and)\W*\d\d?:\d\d`)
 )
 
 // readCalendar reads what the titles and the remarks say of dates.
@@ -37,29 +41,46 @@ func (r *reader) readCalendar() {
 	r.calendar = c
 }
 
+// datesBelow returns the remarks below the rows that are about their dates. Most that name a date
+// there are about something else: it counts if the remark is a label and a date and no more, and
+// nothing above the rows says when they begin.
+func (r *reader) datesBelow() []string {
+	open := r.calendar.announced == "" && !slices.ContainsFunc(r.head.remarks, atOnce.MatchString)
+	return slices.DeleteFunc(r.footer, func(remark string) bool {
+		label := announcement.FindStringIndex(remark)
+		if label != nil && label[0] == 0 && open {
+			c := r.remarked([]string{remark})
+			last := remark[strings.LastIndexAny(remark, " :")+1:]
+			return c.unread == nil && (c.announced == "" || !strings.HasSuffix(c.announced, strings.TrimRight(last, ".,;")))
+		}
+		return label != nil || zoneOfRemark(remark) == namedZone{}
+	})
+}
+
 // remarked returns what remarks say of dates; the zero calendar: nothing.
 func (r *reader) remarked(remarks []string) (c calendar) {
 	var general, hourly namedZone
 	coming, labelled := "", false
 	for _, remark := range remarks {
-		remark = remark[:min(len(remark), maxRemark)]
 		general = cmp.Or(general, zoneOfRemark(remark))
 		if coming == "" && r.hasDateToCome(remark, labelled) {
 			coming = remark
 		}
 		labelled = announcement.MatchString(remark)
 		for m := announcement.FindStringSubmatch(remark); m != nil; m = announcement.FindStringSubmatch(m[2]) {
-			hourly = cmp.Or(hourly, r.hourOf(m[2]))
+			if !ofHours.MatchString(remark) {
+				hourly = cmp.Or(hourly, r.hourOf(m[2]))
+			}
 			if !r.o.Dated {
 				r.announce(&c, remark, m[1], m[2])
 			}
 		}
 	}
-	if c.remark == "" && coming != "" && !r.o.Dated {
+	if c.remark == "" && coming != "" && !r.o.Dated && !slices.ContainsFunc(remarks, atOnce.MatchString) {
 		c.remark, c.unread = coming, errors.New("it is still to come, and may be that of the prices")
 	}
-	if c.zones[0] = cmp.Or(c.zones[0], general, hourly); hourly.err != nil && !c.timed {
-		c.zones[0] = hourly
+	if c.zones[0] = cmp.Or(c.zones[0], general, namedZone{zone: hourly.zone}); !c.timed {
+		c.zones[0].err = cmp.Or(c.zones[0].err, hourly.err)
 	}
 	return c
 }
@@ -70,12 +91,9 @@ func zoneOfRemark(remark string) namedZone {
 	if m == nil {
 		return namedZone{}
 	}
-	named := leadingZone(m[2])
-	if named != (namedZone{}) || m[2] == "" || !strings.HasSuffix(strings.ToLower(m[1]), "zone") {
-		return named
-	}
 	first, _, _ := strings.Cut(m[2], " ")
-	if named.zone = zoneOf(first); named.zone == nil {
+	named := cmp.Or(leadingZone(m[2]), namedZone{zone: zoneOf(first)})
+	if named == (namedZone{}) && strings.HasSuffix(m[1], ":") && !unfilled(first) && !strings.HasSuffix(first, ":") {
 		return unknownZone(m[2])
 	}
 	return named
@@ -88,7 +106,7 @@ func (r *reader) hourOf(text string) namedZone {
 	case err != nil || !strings.Contains(text, ":") || anyDate.MatchString(text):
 		return namedZone{}
 	case since > time.Minute: // 00:01 is a way to say midnight
-		return namedZone{err: fmt.Errorf("has its time of day in a remark (%s): write it beside the date; %s", clip(text), byLayout)}
+		return namedZone{err: fmt.Errorf("has its time of day in a remark (%s): write it beside the date, or name the column (from) in the layout to do without", clip(text))}
 	default:
 		return leadingZone(strings.TrimPrefix(rest, "hrs "))
 	}
@@ -104,7 +122,7 @@ func (r *reader) hasDateToCome(remark string, labelled bool) bool {
 	words := strings.Fields(remark)
 	for i := 0; i < len(words); i++ {
 		for n := min(len(words)-i, longestDay); n > 0; n-- {
-			day, ok := r.latestDay(strings.Join(words[i:i+n], " "), labelled)
+			day, ok := r.meantDay(strings.Join(words[i:i+n], " "), labelled)
 			if !ok {
 				continue
 			}
@@ -118,22 +136,29 @@ func (r *reader) hasDateToCome(remark string, labelled bool) bool {
 	return false
 }
 
-// latestDay returns the day that a text is; of two that it may be, the later one.
-func (r *reader) latestDay(text string, serial bool) (latest time.Time, ok bool) {
+// meantDay returns the day that a text is. Of two that it may be, one of the last weeks is the day
+// on which the list was written; else it is the later one.
+func (r *reader) meantDay(text string, serial bool) (meant time.Time, ok bool) {
+	const recent = 31 * 24 * time.Hour
 	text, _ = splitDate(strings.Trim(text, "().,;:"))
 	if !dateStart.MatchString(text) {
-		return latest, false
+		return meant, false
 	}
 	for _, order := range [...]string{"dmy", "mdy"} {
 		s := style{dates: cmp.Or(r.style.dates, order), sheet: serial && r.style.sheet}
-		if day, err := s.dayOf(text); err == nil && day.After(latest) {
-			latest, ok = day, true
+		day, err := s.dayOf(text)
+		switch age := r.o.Now.Sub(fsm.Time(day.UnixMicro())); {
+		case err != nil:
+		case day.Year() >= firstYear && day.Year() <= LastYear && age >= 0 && age < recent:
+			return day, true
+		case day.After(meant):
+			meant, ok = day, true
 		}
 	}
-	return latest, ok
+	return meant, ok
 }
 
-// maxRemark is how many bytes of a remark are searched.
+// maxRemark is how many bytes of a remark are kept.
 const maxRemark = 1000
 
 // announce takes the date of the whole list from the text behind a label in a remark.
