@@ -130,7 +130,7 @@ func FuzzRead(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
-		d, err := Read(file, Options{Layout: client.DeckLayout{Dates: "day-month-year"}})
+		d, err := Read(file, Options{Layout: client.DeckLayout{Dates: "day-month-year"}, Now: testNow()})
 		if err != nil || d.Wrong > 0 {
 			return
 		}
