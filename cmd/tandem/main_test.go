@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,6 +60,9 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
+// measured is what the command line takes from its own clock.
+var measured = regexp.MustCompile(`drained in [0-9.]+m?s`)
+
 // replay runs the commands of a transcript, keeping its comments.
 func replay(t *testing.T, transcript string) string {
 	api := newFakeAPI()
@@ -74,6 +78,7 @@ func replay(t *testing.T, transcript string) string {
 			continue
 		}
 		printed, code := run(srv.URL, words(command)...)
+		printed = measured.ReplaceAllString(printed, "drained in 0s")
 		fmt.Fprintf(&out, "%s\n%s", line, strings.ReplaceAll(printed, srv.URL, "http://127.0.0.1:8443"))
 		if code != 0 {
 			fmt.Fprintf(&out, "exit %d\n", code)

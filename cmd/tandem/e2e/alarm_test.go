@@ -89,7 +89,7 @@ func TestAlarmReachesTheOperator(t *testing.T) {
 	d.click("Critical")
 	d.sees("Symptoms", "olga: ticket 4711")
 	d.picture("alarms one")
-	if status := l.must("status"); !strings.Contains(status, "acknowledged by olga") {
+	if status := l.status(); !strings.Contains(status, "acknowledged by olga") {
 		t.Errorf("status:\n%s", status)
 	}
 

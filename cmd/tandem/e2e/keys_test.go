@@ -46,7 +46,7 @@ func TestKeysChangeUnderCalls(t *testing.T) {
 	l.shows("first", 5*time.Second)
 	l.file("sip.crt", "%s", crt)
 	l.shows("second", 20*time.Second)
-	if status := l.must("status"); !strings.Contains(status, "sip until ") {
+	if status := l.status(); !strings.Contains(status, "sip until ") {
 		t.Errorf("status does not say when the certificate ends:\n%s", status)
 	}
 

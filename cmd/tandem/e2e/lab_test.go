@@ -192,6 +192,18 @@ func (l *lab) leader() *member {
 	return found
 }
 
+// status returns what "tandem status" prints when all is well. It does not wait for a leader, as
+// other commands do.
+func (l *lab) status() (out string) {
+	l.t.Helper()
+	within(l.t, 10*time.Second, "the status is good", func() (bool, string) {
+		stdout, stderr, code := l.command("status")
+		out = stdout
+		return code == 0, stdout + stderr
+	})
+	return out
+}
+
 // listening waits until somebody has taken a port, for UDP or for TCP. It asks the kernel,
 // since whoever tries a port takes it for a moment.
 func listening(t *testing.T, host string, port int) {

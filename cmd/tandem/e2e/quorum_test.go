@@ -100,8 +100,9 @@ func (s *held) silence(text string) {
 	outcomes := end()
 	var slowest time.Duration
 	for _, o := range outcomes {
-		inTime := func(since time.Time) bool { return o.Start.After(since) && o.Start.Before(since.Add(back)) }
-		failed := !o.Answered() && !inTime(begun) && !inTime(over)
+		struck := o.Finished.After(begun) && o.Start.Before(begun.Add(back)) // also one that was just being set up
+		healing := o.Start.After(over) && o.Start.Before(over.Add(back))
+		failed := !o.Answered() && !struck && !healing
 		if failed || o.Cut || o.ByeLost {
 			s.t.Errorf("%s: a call %v after it began: %+v", text, round(o.Start.Sub(begun)), o)
 		}

@@ -46,7 +46,7 @@ func TestGameDay(t *testing.T) {
 	if code := game.wait(2 * time.Minute); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
-	if out := l.must("status"); strings.Contains(out, "on purpose") {
+	if out := l.status(); strings.Contains(out, "on purpose") {
 		t.Errorf("something is still broken:\n%s", out)
 	}
 }

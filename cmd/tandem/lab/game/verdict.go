@@ -149,6 +149,10 @@ func (m *match) records(ctx context.Context, node int) ([]client.CDR, error) {
 	if m.cfg.Staging == nil {
 		return m.cluster.CDRs(ctx, node)
 	}
+	// Nobody has waited until this cluster is idle. A read that asks the leader has the node catch up.
+	if _, err := m.cluster.Client(node).LedgerSums(ctx); err != nil {
+		return nil, fmt.Errorf("%s does not catch up: %w", m.cluster.Name(node), err)
+	}
 	return m.cluster.CDRsFrom(ctx, node, m.begin)
 }
 
