@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -142,8 +143,23 @@ func (c echoing) WriteTo(b []byte, to net.Addr) (int, error) {
 // callers place, cancel, change and end calls, and callees answer, half a millisecond
 // later in each second. All goes well, and nobody says anything more than twice.
 func TestMovesAtEachMoment(t *testing.T) {
+	// An address is deaf for so short a time that a sweep may step over it.
+	const sweeps = 5
+	missed := []string{"INVITE", "CANCEL", "BYE"}
+	for seed := uint64(1); seed <= sweeps && len(missed) > 0; seed++ {
+		repeated := sweepMoves(t, seed)
+		missed = slices.DeleteFunc(missed, func(method string) bool { return repeated[method] > 0 })
+	}
+	if len(missed) > 0 {
+		t.Errorf("no %v fell into a move", missed)
+	}
+}
+
+// sweepMoves returns how many requests of each method had to be repeated.
+func sweepMoves(t *testing.T, seed uint64) map[string]int {
+	repeated := map[string]int{}
 	synctest.Test(t, func(t *testing.T) {
-		d := newDay(t, 1, wires[0].link, opens(time.Millisecond))
+		d := newDay(t, seed, wires[0].link, opens(time.Millisecond))
 		d.provision(100 * billing.Unit)
 		d.limits.Refusals = []int{487} // to who has cancelled
 		const moves, every, step = 100, time.Second, 500 * time.Microsecond
@@ -169,7 +185,6 @@ func TestMovesAtEachMoment(t *testing.T) {
 				t.Errorf("a call at %v went wrong: %+v", d.began(o), o.Outcome)
 			}
 		}
-		repeated := map[string]int{}
 		for text, times := range d.heard.said {
 			method, _, _ := strings.Cut(text, " ")
 			if times > 1 {
@@ -179,12 +194,9 @@ func TestMovesAtEachMoment(t *testing.T) {
 				t.Errorf("said %d times:\n%s", times, text)
 			}
 		}
-		for _, method := range []string{"INVITE", "CANCEL", "BYE"} {
-			if repeated[method] == 0 {
-				t.Errorf("no %s fell into a move", method)
-			}
-		}
+		t.Log("repeated:", repeated)
 	})
+	return repeated
 }
 
 // speaking is a network that counts what a node says in signalling.
