@@ -32,7 +32,7 @@ func TestKillInEachState(t *testing.T) {
 		{state: "after 100", kill: 200 * time.Millisecond, last: "100 INVITE"},
 		{state: "ringing", kill: time.Second, last: "180"},
 		{state: "early media", kill: time.Second, last: "183", early: true},
-		{state: "between 200 and ACK", kill: time.Second, cue: "SIP/2.0 200", last: "200 ACK"},
+		{state: "between 200 and ACK", kill: time.Second, cue: "ACK", last: "200 ACK"}, // it has sent its own, and not got the caller's
 		{state: "talking", kill: 5 * time.Second, last: "200 ACK"},
 		{state: "hold", kill: 5 * time.Second, last: "200 ACK", change: 3 * time.Second},
 		{state: "re-INVITE pending", kill: 4 * time.Second, cue: "INVITE", last: "INVITE", change: 3 * time.Second},
