@@ -35,7 +35,7 @@ build: ## static bin/tandem with its version in it, and its bill of materials
 
 .PHONY: generate
 generate: ## what follows from the descriptions of settings: the client's types, openapi.json; and the console's bundle
-	go generate ./node/api/client ./node/console
+	go generate ./node/client ./node/api/console
 	go test ./node/api -run TestDocument -update
 
 .PHONY: deb
@@ -61,8 +61,8 @@ console-full: ## the console at all widths, and its budgets with 20,000 live cal
 	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=ConsoleBudgets
 
 .PHONY: console
-console: node/console/node_modules ## the sources of the console: types, against those of the API, and format
-	@.ci/timed console npm --prefix node/console --silent run check
+console: node/api/console/node_modules ## the sources of the console: types, against those of the API, and format
+	@.ci/timed console npm --prefix node/api/console --silent run check
 
 # What computes goes first, two targets at a time, since some of it has one thread;
 # what has real time in it comes after that, alone.
@@ -76,7 +76,7 @@ check: $(STATICCHECK) ## gofmt, vet, staticcheck, the house rules, go.mod
 	@bad=$$(git ls-files -z '*.go' | xargs -0r gofmt -l); [[ -z $$bad ]] || { echo "gofmt -w these: $$bad"; exit 1; }
 	@.ci/timed vet go vet -tags e2e ./...
 	@.ci/timed staticcheck $(STATICCHECK) -tags e2e ./...
-	@.ci/timed tidy go test -count=1 .
+	@.ci/timed tidy go test -count=1 ./cmd/tidy
 	@.ci/timed go.mod go mod tidy -diff
 
 .PHONY: unit
@@ -134,7 +134,7 @@ routing: ## ten simulated minutes of least-cost routing against a model; a carri
 .PHONY: reports
 reports: ## all reports of a week of 200,000 calls against a recount; size and speed at 10 million calls a day
 	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=TestReports
-	go test -run '^$$' -bench . -benchtime 1x -timeout 30m ./node/stats
+	go test -run '^$$' -bench . -benchtime 1x -timeout 30m ./node/data/stats
 
 .PHONY: roll
 roll: build ## roll a live cluster from the last frozen version (ROLL_FROM=COMMIT) and back, restart all nodes

@@ -8,13 +8,13 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/media"
-	"tandem/node/address"
-	"tandem/node/alarm"
 	"tandem/node/call"
-	"tandem/node/datadir"
+	"tandem/node/edge/ingress"
 	"tandem/node/failover"
-	"tandem/node/ingress"
-	"tandem/node/listener"
+	"tandem/node/failover/address"
+	"tandem/node/failover/listener"
+	"tandem/node/host/datadir"
+	"tandem/node/notify/alarm"
 	"tandem/sip"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/alarm"
 	"tandem/node/monitor"
+	"tandem/node/notify/alarm"
 )
 
 // alarmsEvery is how often a node looks whether something is wrong with it.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"tandem/fsm"
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 // balanceScan goes through the accounts a page at a time, since Apply waits meanwhile.

@@ -9,8 +9,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/alarm"
-	"tandem/node/stats"
+	"tandem/node/data/stats"
+	"tandem/node/notify/alarm"
 )
 
 // Single calls lose money all the time where increments differ, so losses are judged over a while.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/backup"
-	"tandem/node/cdr"
-	"tandem/node/datadir"
+	"tandem/node/data/backup"
+	"tandem/node/data/cdr"
+	"tandem/node/host/datadir"
 )
 
 // backupRows is how many rows are read at once for a backup.

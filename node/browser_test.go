@@ -14,7 +14,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/config"
+	"tandem/node/host/config"
 	"tandem/sip"
 	"tandem/sip/auth"
 )

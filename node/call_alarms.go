@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 func TestUnacknowledgedCallsByGateway(t *testing.T) {

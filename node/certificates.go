@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"tandem/node/alarm"
-	"tandem/node/api/client"
-	"tandem/node/config"
+	"tandem/node/client"
+	"tandem/node/host/config"
+	"tandem/node/notify/alarm"
 )
 
 const (

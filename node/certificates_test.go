@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 // The end of a certificate is an alarm thirty days before, and a grave one seven days

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/node/address"
-	"tandem/node/config"
-	"tandem/node/datadir"
+	"tandem/node/failover/address"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
 )
 
 // Check finds what keeps a node of a valid configuration from working on this host: files

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"tandem/node"
-	"tandem/node/config"
-	"tandem/node/datadir"
-	"tandem/node/setup"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
+	"tandem/node/host/setup"
 )
 
 // TestCheck: what cannot work on this host is refused before the start, with key and line.

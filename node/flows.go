@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/replica"
+	"tandem/node/data/replica"
 	"tandem/sip"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/cdr"
+	"tandem/node/data/cdr"
 	"tandem/sip"
 	"tandem/sip/auth"
 )

@@ -9,7 +9,7 @@ import (
 
 	"tandem/cluster/pki"
 	"tandem/cluster/transport"
-	"tandem/node/datadir"
+	"tandem/node/host/datadir"
 )
 
 // generationWait bounds how long a node's first start waits for peers that do not answer.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/cdr"
+	"tandem/node/data/cdr"
 )
 
 // wire is a socket of a peer that keeps no rules.

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"tandem/node/api"
-	"tandem/node/metrics"
-	"tandem/node/rtpstats"
+	"tandem/node/call/rtpstats"
+	"tandem/node/monitor/metrics"
 )
 
 // openAPI makes the API's handler.

@@ -14,9 +14,9 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/cdr"
-	"tandem/node/config"
-	"tandem/node/setup"
+	"tandem/node/data/cdr"
+	"tandem/node/host/config"
+	"tandem/node/host/setup"
 )
 
 // lab is three nodes in one process on loopback, with real sockets, TLS and

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"tandem/fsm"
-	"tandem/node/replica"
+	"tandem/node/data/replica"
 )
 
 // reaches says whether signalling may go to an address that a peer has named in a Contact or a

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"tandem/fsm"
-	"tandem/node/gateways"
-	"tandem/node/health"
-	"tandem/node/listener"
-	"tandem/node/replica"
+	"tandem/node/data/replica"
+	"tandem/node/edge/gateways"
+	"tandem/node/edge/health"
+	"tandem/node/failover/listener"
 	"tandem/sip"
 )
 

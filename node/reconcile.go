@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/admission"
-	"tandem/node/replica"
+	"tandem/node/data/replica"
+	"tandem/node/edge/admission"
 )
 
 // lookEvery is how often the service addresses are compared without any event: one

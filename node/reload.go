@@ -12,8 +12,8 @@ import (
 
 	"tandem/cluster/pki"
 	"tandem/cluster/transport"
-	"tandem/node/config"
-	"tandem/node/datadir"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/config"
-	"tandem/node/datadir"
-	"tandem/node/recovery"
-	"tandem/node/setup"
+	"tandem/node/data/recovery"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
+	"tandem/node/host/setup"
 )
 
 // alone starts one node that is a cluster.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/node/api/client"
-	"tandem/node/datadir"
+	"tandem/node/client"
+	"tandem/node/host/datadir"
 )
 
 // rpcKeys asks a node for the names of its keys, or has it use others.

@@ -6,7 +6,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/replica"
+	"tandem/node/data/replica"
 )
 
 // digestSizes are the lengths of digests (MD5, SHA-256): what is sealed is longer.

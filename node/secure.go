@@ -8,8 +8,8 @@ import (
 	"os"
 	"slices"
 
-	"tandem/node/config"
-	"tandem/node/listener"
+	"tandem/node/failover/listener"
+	"tandem/node/host/config"
 	"tandem/sip"
 )
 

@@ -20,9 +20,9 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/config"
-	"tandem/node/gateways"
-	"tandem/node/listener"
+	"tandem/node/edge/gateways"
+	"tandem/node/failover/listener"
+	"tandem/node/host/config"
 	"tandem/sip"
 )
 

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/config"
-	"tandem/node/gateways"
-	"tandem/node/health"
-	"tandem/node/listener"
-	"tandem/node/replica"
+	"tandem/node/data/replica"
+	"tandem/node/edge/gateways"
+	"tandem/node/edge/health"
+	"tandem/node/failover/listener"
+	"tandem/node/host/config"
 	"tandem/sip"
 )
 

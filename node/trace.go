@@ -11,8 +11,8 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/node/call"
-	"tandem/node/sink"
-	"tandem/node/trace"
+	"tandem/node/data/trace"
+	"tandem/node/office/sink"
 	"tandem/sip"
 )
 

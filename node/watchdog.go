@@ -10,10 +10,10 @@ import (
 
 	"tandem/cluster"
 	"tandem/cluster/transport"
-	"tandem/node/address"
-	"tandem/node/config"
-	"tandem/node/datadir"
-	"tandem/node/watchdog"
+	"tandem/node/failover/address"
+	"tandem/node/failover/watchdog"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
 )
 
 // OpenExitNotifier makes the voice by which a node's watchdog speaks to the peers,

@@ -10,7 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 // shows says whether a node's list has an alarm.

@@ -11,8 +11,8 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/cdr"
-	"tandem/node/health"
+	"tandem/node/data/cdr"
+	"tandem/node/edge/health"
 )
 
 // zone is a name server with one name.

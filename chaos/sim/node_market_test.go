@@ -14,7 +14,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/cdr"
+	"tandem/node/data/cdr"
 )
 
 // cent is a price of 0.01 a minute.

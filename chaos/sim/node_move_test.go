@@ -16,7 +16,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/listener"
+	"tandem/node/failover/listener"
 )
 
 // busy is the network of a machine that has other work: opening a socket takes a moment,

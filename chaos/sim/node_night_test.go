@@ -16,7 +16,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/schema"
 	"tandem/node"
-	"tandem/node/mail/mailtest"
+	"tandem/node/notify/mail/mailtest"
 )
 
 // mailServer starts an SMTP server that gets all alarms.

@@ -15,7 +15,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 const apiPort = 8443

@@ -11,7 +11,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/node"
-	"tandem/node/cdr"
+	"tandem/node/data/cdr"
 	"tandem/node/failover"
 )
 

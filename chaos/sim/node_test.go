@@ -26,8 +26,8 @@ import (
 	"tandem/fsm"
 	"tandem/media"
 	"tandem/node"
-	"tandem/node/cdr"
-	"tandem/node/trace"
+	"tandem/node/data/cdr"
+	"tandem/node/data/trace"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) alarmCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 
 	"tandem/cmd/tandem/objects"
 	"tandem/cmd/tandem/render"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) applyCommand() *cobra.Command {

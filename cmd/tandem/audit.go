@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/render"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) auditCommand() *cobra.Command {

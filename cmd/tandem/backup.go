@@ -13,10 +13,10 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/node"
-	"tandem/node/backup"
-	"tandem/node/config"
-	"tandem/node/datadir"
-	"tandem/node/recovery"
+	"tandem/node/data/backup"
+	"tandem/node/data/recovery"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
 )
 
 func (a *app) backupCommand() *cobra.Command {

@@ -12,7 +12,7 @@ import (
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // whitelist is the number list that stands above every blacklist.

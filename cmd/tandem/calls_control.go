@@ -13,7 +13,7 @@ import (
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // dialFlags adds the flags that say how a number is called.

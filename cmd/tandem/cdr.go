@@ -13,7 +13,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/render"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) cdrCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) cdrCharge() *cobra.Command {

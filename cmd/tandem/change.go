@@ -7,7 +7,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // change is what a mutating command did: what changed, at which index, and how

@@ -15,8 +15,8 @@ import (
 
 	"tandem/cmd/tandem/lab/game"
 	"tandem/cmd/tandem/lab/local"
-	"tandem/node/api/client"
-	"tandem/node/faults"
+	"tandem/node/client"
+	"tandem/node/host/faults"
 )
 
 // stagingOptions say how a cluster is struck that others run.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/node/api/client"
-	"tandem/node/datadir"
-	"tandem/node/setup"
+	"tandem/node/client"
+	"tandem/node/host/datadir"
+	"tandem/node/host/setup"
 )
 
 func (a *app) clusterCommand() *cobra.Command {

@@ -10,7 +10,7 @@ import (
 
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // namer lists the names of one kind of object, each with what people know it by.

@@ -11,8 +11,8 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/node"
-	"tandem/node/config"
-	"tandem/node/datadir"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
 )
 
 func (a *app) configCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) currencyCommand() *cobra.Command {

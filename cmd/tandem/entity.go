@@ -19,7 +19,7 @@ import (
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // noun makes the commands that every entity has, from its description. One noun may stand

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) eventsCommand() *cobra.Command {

@@ -13,10 +13,10 @@ import (
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/node"
-	"tandem/node/api/client"
-	"tandem/node/config"
-	"tandem/node/datadir"
-	"tandem/node/setup"
+	"tandem/node/client"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
+	"tandem/node/host/setup"
 )
 
 // The exit codes.

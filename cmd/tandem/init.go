@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/settings"
-	"tandem/node/address"
-	"tandem/node/config"
-	"tandem/node/datadir"
-	"tandem/node/setup"
+	"tandem/node/failover/address"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
+	"tandem/node/host/setup"
 )
 
 func (a *app) initCommand() *cobra.Command {

@@ -21,8 +21,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"tandem/cmd/tandem/objects"
-	"tandem/node/api/client"
-	"tandem/node/config"
+	"tandem/node/client"
+	"tandem/node/host/config"
 )
 
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata")

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) networkImport() *cobra.Command {

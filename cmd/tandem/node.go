@@ -11,7 +11,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) nodeCommand() *cobra.Command {

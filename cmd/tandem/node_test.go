@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Ctrl-C on "node drain" ends the watching and not the drain.

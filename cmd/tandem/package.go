@@ -10,7 +10,7 @@ import (
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) packageCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) paramCommand() *cobra.Command {

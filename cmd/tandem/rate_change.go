@@ -10,7 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) rateAt() *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // customerDeck says what a customer gets of a rate table.

@@ -16,7 +16,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // importTimeout is how long an import may take when no --timeout is given: a million

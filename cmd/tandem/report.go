@@ -13,9 +13,9 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/report"
-	"tandem/node/report/export"
+	"tandem/node/client"
+	"tandem/node/office/report"
+	"tandem/node/office/report/export"
 )
 
 // reportCommands returns the command of all reports, profit as a short form, and those of their settings.

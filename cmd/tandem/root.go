@@ -17,7 +17,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // globals are the flags of all commands. Each may come from the environment

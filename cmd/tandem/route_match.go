@@ -8,7 +8,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) routeMatch() *cobra.Command {

@@ -17,8 +17,8 @@ import (
 
 	"tandem/cmd/tandem/service"
 	"tandem/node"
-	"tandem/node/config"
 	"tandem/node/failover"
+	"tandem/node/host/config"
 )
 
 func (a *app) serveCommand() *cobra.Command {

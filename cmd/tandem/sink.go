@@ -10,8 +10,8 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	sinks "tandem/node/sink/target"
+	"tandem/node/client"
+	sinks "tandem/node/office/sink/target"
 )
 
 func (a *app) sinkCommand() *cobra.Command {

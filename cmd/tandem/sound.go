@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/render"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) soundCommand() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) tokenCommand() *cobra.Command {

@@ -12,7 +12,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/render"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) trafficCommand() *cobra.Command {

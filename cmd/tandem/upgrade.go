@@ -10,7 +10,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/upgrade"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (a *app) upgradeCommand() *cobra.Command {

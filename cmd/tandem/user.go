@@ -10,8 +10,8 @@ import (
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
 	"tandem/node/api"
-	"tandem/node/api/client"
-	"tandem/node/config"
+	"tandem/node/client"
+	"tandem/node/host/config"
 )
 
 func (a *app) userCommand() *cobra.Command {

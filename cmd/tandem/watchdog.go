@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/node"
-	"tandem/node/address"
-	"tandem/node/config"
-	"tandem/node/watchdog"
+	"tandem/node/failover/address"
+	"tandem/node/failover/watchdog"
+	"tandem/node/host/config"
 )
 
 // watchdogCommand is the watchdog of a node: "tandem serve" starts it, nobody

@@ -10,7 +10,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestAccountLifecycle(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // script makes requests, a line each: STATUS METHOD PATH BODY. It returns all answers.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (w *world) agentToken(agent string) string {

@@ -9,9 +9,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/alarm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 	"tandem/node/monitor"
+	"tandem/node/notify/alarm"
 )
 
 func (s *server) addAlarms(api huma.API) {

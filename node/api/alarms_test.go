@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/webhook"
+	"tandem/node/client"
+	"tandem/node/notify/webhook"
 )
 
 func TestAlarmOperations(t *testing.T) {

@@ -31,15 +31,15 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/alarm"
-	"tandem/node/api/client"
-	"tandem/node/cdr"
-	"tandem/node/console"
-	"tandem/node/events"
-	"tandem/node/health"
-	"tandem/node/stats"
-	"tandem/node/trace"
-	"tandem/node/vault"
+	"tandem/node/api/console"
+	"tandem/node/client"
+	"tandem/node/data/cdr"
+	"tandem/node/data/events"
+	"tandem/node/data/stats"
+	"tandem/node/data/trace"
+	"tandem/node/edge/health"
+	"tandem/node/host/vault"
+	"tandem/node/notify/alarm"
 )
 
 // Proposer commits commands.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // plain is a state machine behind nothing.

@@ -15,7 +15,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (s *server) addAudit(api huma.API) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 type verifyAudit struct {

@@ -11,7 +11,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // editor has the operations of an entity for those who do not know its type. An undo goes

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // asker is who makes a request.

@@ -10,7 +10,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Every operation of the document, asked with every role: exactly the roles that

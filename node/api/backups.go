@@ -9,7 +9,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (s *server) addBackups(api huma.API) {

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"testing"
 
-	"tandem/node/api/client"
-	"tandem/node/backup"
+	"tandem/node/client"
+	"tandem/node/data/backup"
 )
 
 // A backup arrives whole, or its reader sees that it is not.

@@ -13,7 +13,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/number"
-	"tandem/node/api/client"
+	"tandem/node/client"
 	"tandem/sip"
 )
 

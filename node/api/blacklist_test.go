@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // randomCalls makes the same calls in each world, and returns how many were refused.

@@ -10,8 +10,8 @@ import (
 
 	"tandem/fsm"
 	"tandem/media"
-	"tandem/node/api/client"
 	"tandem/node/call"
+	"tandem/node/client"
 )
 
 func (s *server) addCallControl(api huma.API) {

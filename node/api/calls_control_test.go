@@ -10,7 +10,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/media"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // callingWorld has a node with an address to call from.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 type searchCalls struct {

@@ -11,8 +11,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/cdr"
+	"tandem/node/client"
+	"tandem/node/data/cdr"
 )
 
 func (s *server) addCDRs(api huma.API) {

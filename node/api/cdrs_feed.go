@@ -7,8 +7,8 @@ import (
 	"sort"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/cdr"
+	"tandem/node/client"
+	"tandem/node/data/cdr"
 )
 
 type followCDRs struct {

@@ -8,8 +8,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/channel"
+	"tandem/node/client"
+	"tandem/node/notify/channel"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/chaos"
-	"tandem/node/api/client"
-	"tandem/node/faults"
+	"tandem/node/client"
+	"tandem/node/host/faults"
 )
 
 // Breaker breaks this node on purpose; the seam is [faults.Faults].

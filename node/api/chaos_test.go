@@ -8,7 +8,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // TestGame: what is broken on purpose is shown to everybody, by a node that has no

@@ -12,9 +12,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/alarm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 	"tandem/node/monitor"
+	"tandem/node/notify/alarm"
 )
 
 func (s *server) addCluster(api huma.API) {

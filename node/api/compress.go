@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // compressed shrinks the JSON that signed-in users read, since the console polls and may be

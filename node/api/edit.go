@@ -13,7 +13,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Expecting is what a client knows of an object that it replaces.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // One locks an account while another changes its limits: both are told that it was done,

@@ -12,8 +12,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"tandem/node/api/client"
-	"tandem/node/events"
+	"tandem/node/client"
+	"tandem/node/data/events"
 )
 
 const (

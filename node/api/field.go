@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // badField is a problem with one field of a request.

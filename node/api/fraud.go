@@ -10,8 +10,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/cdr"
+	"tandem/node/client"
+	"tandem/node/data/cdr"
 )
 
 // maxDryRun bounds the records that a dry run reads, newest first.

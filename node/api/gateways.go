@@ -4,7 +4,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 	"tandem/sip/auth"
 )
 

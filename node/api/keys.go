@@ -6,7 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Keyring changes the keys of any node of the cluster.

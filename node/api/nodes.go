@@ -12,8 +12,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/backup"
+	"tandem/node/client"
+	"tandem/node/data/backup"
 )
 
 // Operator does to the cluster what an operator asks for, from any node.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // second brings up another node with a service address.

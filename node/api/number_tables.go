@@ -12,7 +12,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/numtable"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Bounds of a file of numbers, which is parsed as it arrives: its bytes when it is unpacked, and its time.

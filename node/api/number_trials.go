@@ -10,7 +10,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/number"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 type testNumber struct {

@@ -8,7 +8,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/number"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (s *server) addNumbers(api huma.API) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestNumberImports(t *testing.T) {

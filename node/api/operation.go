@@ -16,7 +16,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // What an operation's metadata says: the roles that may use it, and that its

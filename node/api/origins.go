@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // origins returns where a browser finds the cluster's nodes: at their cluster addresses,

@@ -8,7 +8,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (s *server) addPackages(api huma.API) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestPackageLifecycle(t *testing.T) {

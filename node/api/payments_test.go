@@ -7,7 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestPaymentsAreFoundAndUndone(t *testing.T) {

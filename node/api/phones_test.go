@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/vault"
+	"tandem/node/client"
+	"tandem/node/host/vault"
 	"tandem/sip/auth"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Each portal user tries every operation on every object. No answer has anything of the

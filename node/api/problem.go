@@ -14,7 +14,7 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // refusal is a problem as handlers return it: huma takes status, content type

@@ -7,7 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // resale adds the reseller north with its customer bakery, and a vendor in euros. A minute

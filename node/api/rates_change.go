@@ -7,8 +7,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/deck"
+	"tandem/node/client"
+	"tandem/node/office/deck"
 )
 
 func (s *server) addRateChanges(api huma.API) {

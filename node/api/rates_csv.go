@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 const csvType = "text/csv"

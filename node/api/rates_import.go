@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/cdr"
-	"tandem/node/deck"
+	"tandem/node/client"
+	"tandem/node/data/cdr"
+	"tandem/node/office/deck"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // clerk keeps a rate table that begins as sevenCodes. In its files and dates, @ is February of next year.

@@ -9,8 +9,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/deck"
+	"tandem/node/client"
+	"tandem/node/office/deck"
 )
 
 func (s *server) addPriceLists(api huma.API) {

@@ -11,7 +11,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestRateTableLifecycle(t *testing.T) {

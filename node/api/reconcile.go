@@ -14,9 +14,9 @@ import (
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
-	"tandem/node/deck"
-	"tandem/node/reconcile"
+	"tandem/node/client"
+	"tandem/node/office/deck"
+	"tandem/node/office/reconcile"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestReconcile(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/report"
-	"tandem/node/report/export"
-	"tandem/node/stats"
+	"tandem/node/client"
+	"tandem/node/data/stats"
+	"tandem/node/office/report"
+	"tandem/node/office/report/export"
 )
 
 // reports serves reports. One can take a core for seconds, so they wait for their turn:

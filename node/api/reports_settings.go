@@ -6,10 +6,10 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/report"
-	"tandem/node/report/export"
-	"tandem/node/report/mailing"
+	"tandem/node/client"
+	"tandem/node/office/report"
+	"tandem/node/office/report/export"
+	"tandem/node/office/report/mailing"
 )
 
 func (s *server) addReportSettings(api huma.API) {

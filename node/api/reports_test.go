@@ -10,8 +10,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/report"
+	"tandem/node/client"
+	"tandem/node/office/report"
 )
 
 func TestStatement(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // RescueLifetime is how long a rescue token is good.

@@ -13,7 +13,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // resource is an entity as the API serves it: R is its record, S and T are the client's

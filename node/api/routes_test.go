@@ -3,7 +3,7 @@ package api
 import (
 	"testing"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestResumeGateway(t *testing.T) {

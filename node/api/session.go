@@ -14,8 +14,8 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
-	"tandem/node/login"
+	"tandem/node/client"
+	"tandem/node/host/login"
 	"tandem/sip"
 )
 

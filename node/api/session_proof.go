@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // A session is proven in two ways. Its cookie, which no script can read, survives a reload

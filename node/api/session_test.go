@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/login"
+	"tandem/node/client"
+	"tandem/node/host/login"
 )
 
 const userPassword = "seven lazy herons"

@@ -10,8 +10,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/sink/target"
+	"tandem/node/client"
+	"tandem/node/office/sink/target"
 )
 
 // addSinks leaves all changes to administrators: a sink gets every call, and has nodes connect

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestSinkKeepsItsPassword(t *testing.T) {

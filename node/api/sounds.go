@@ -8,7 +8,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/media"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func (s *server) addSounds(api huma.API) {

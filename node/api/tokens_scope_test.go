@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestScopesAndNetworks(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/trace"
+	"tandem/node/client"
+	"tandem/node/data/trace"
 )
 
 func (s *server) addTraces(api huma.API) {

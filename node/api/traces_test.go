@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/trace"
+	"tandem/node/client"
+	"tandem/node/data/trace"
 )
 
 // ring answers for all nodes; one of them is silent.

@@ -15,8 +15,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/stats"
+	"tandem/node/client"
+	"tandem/node/data/stats"
 )
 
 func (s *server) addTraffic(api huma.API) {

@@ -15,8 +15,8 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/deck"
+	"tandem/node/client"
+	"tandem/node/office/deck"
 )
 
 const (

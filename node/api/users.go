@@ -9,8 +9,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/login"
+	"tandem/node/client"
+	"tandem/node/host/login"
 )
 
 func (s *server) addUsers(api huma.API) {

@@ -19,14 +19,14 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/backup"
-	"tandem/node/cdr"
-	"tandem/node/events"
-	"tandem/node/faults"
-	"tandem/node/stats"
-	"tandem/node/trace"
-	"tandem/node/vault"
+	"tandem/node/client"
+	"tandem/node/data/backup"
+	"tandem/node/data/cdr"
+	"tandem/node/data/events"
+	"tandem/node/data/stats"
+	"tandem/node/data/trace"
+	"tandem/node/host/faults"
+	"tandem/node/host/vault"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -16,8 +16,8 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/media"
-	"tandem/node/alarm"
-	"tandem/node/lookup"
+	"tandem/node/call/lookup"
+	"tandem/node/notify/alarm"
 	"tandem/sip"
 	"tandem/sip/auth"
 )

@@ -9,7 +9,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/media"
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 // The ports of a call are chosen before its first commit, which stores them, and are opened

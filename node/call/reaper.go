@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 // Bounds of the reaper: what ends calls of which nothing shows that they are still

@@ -9,7 +9,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/media"
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 	"tandem/sip"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/listener"
+	"tandem/node/failover/listener"
 )
 
 // SyncAddresses opens the service addresses that the state gives to this process and

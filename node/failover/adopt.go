@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/listener"
+	"tandem/node/failover/listener"
 )
 
 const (

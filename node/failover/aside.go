@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/node/listener"
+	"tandem/node/failover/listener"
 )
 
 // A node whose disk hangs, or is full, applies nothing any more: its new calls wait in

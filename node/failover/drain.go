@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/listener"
+	"tandem/node/failover/listener"
 )
 
 // drainPoll is how often a drain's progress is looked at.

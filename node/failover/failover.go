@@ -18,8 +18,8 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/node/call"
-	"tandem/node/listener"
-	"tandem/node/metrics"
+	"tandem/node/failover/listener"
+	"tandem/node/monitor/metrics"
 )
 
 // State is the local replica.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/listener"
+	"tandem/node/failover/listener"
 )
 
 // Planned moves of addresses. Callers notice nothing but one retransmission: an

@@ -8,9 +8,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/alarm"
-	"tandem/node/api/client"
-	"tandem/node/channel"
+	"tandem/node/client"
+	"tandem/node/notify/alarm"
+	"tandem/node/notify/channel"
 )
 
 // deliver sends the messages that are due. Each channel has its own goroutine, so a server

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 // scope says which symptoms are one alarm.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/cluster/wire"
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 func TestHostGauges(t *testing.T) {

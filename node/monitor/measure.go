@@ -8,7 +8,7 @@ import (
 	"tandem/billing"
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/stats"
+	"tandem/node/data/stats"
 )
 
 // measure returns the values of a metric by subject. A subject with too few calls has none.

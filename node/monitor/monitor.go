@@ -21,9 +21,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/alarm"
-	"tandem/node/api/client"
-	"tandem/node/stats"
+	"tandem/node/client"
+	"tandem/node/data/stats"
+	"tandem/node/notify/alarm"
 )
 
 const (

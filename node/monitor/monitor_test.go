@@ -14,10 +14,10 @@ import (
 	"tandem/billing"
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/alarm"
-	"tandem/node/api/client"
+	"tandem/node/client"
+	"tandem/node/data/stats"
 	"tandem/node/monitor"
-	"tandem/node/stats"
+	"tandem/node/notify/alarm"
 )
 
 // world is a state machine with a monitor, whose inputs a test sets.

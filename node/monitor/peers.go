@@ -11,7 +11,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/cluster/wire"
-	"tandem/node/alarm"
+	"tandem/node/notify/alarm"
 )
 
 const (

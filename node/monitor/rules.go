@@ -12,8 +12,8 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/alarm"
-	"tandem/node/stats"
+	"tandem/node/data/stats"
+	"tandem/node/notify/alarm"
 )
 
 // What holds for a rule that does not say otherwise.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"tandem/fsm"
-	"tandem/node/alarm"
-	"tandem/node/api/client"
+	"tandem/node/client"
+	"tandem/node/notify/alarm"
 )
 
 // Current returns the alarms that are not closed, the gravest first: those of the state, brought

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
-	"tandem/node/mail/mailtest"
-	"tandem/node/webhook"
+	"tandem/node/client"
+	"tandem/node/notify/mail/mailtest"
+	"tandem/node/notify/webhook"
 )
 
 // An operator sets up mail in the console. A carrier dies; a mail and a signed webhook say so, the

@@ -18,8 +18,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/node/backup"
-	"tandem/node/cdr"
+	"tandem/node/data/backup"
+	"tandem/node/data/cdr"
 )
 
 // archive is what a cluster has after long use. The state machine makes it of the

@@ -23,7 +23,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/node/datadir"
+	"tandem/node/host/datadir"
 )
 
 // attacker is a machine of the Ethernet that sends packets in anybody's name.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // emptied moves a node's data away, leaves what "tandem init" made, and returns

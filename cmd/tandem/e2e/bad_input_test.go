@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // The customers of this test are told apart by their ports.

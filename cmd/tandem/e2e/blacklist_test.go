@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // The limit of the tests: the thirtieth attempt within a minute is the first

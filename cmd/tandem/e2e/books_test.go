@@ -15,7 +15,7 @@ import (
 	"github.com/shopspring/decimal"
 
 	"tandem/billing"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // books are the records of a cluster whose calls are over.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // browse opens the console of a node from the desk, in a browser that trusts the cluster's CA.

@@ -45,7 +45,7 @@ var consoleScreens = []struct{ name, address, text string }{
 // Every screen of "tandem demo --keep" has data, fits a phone, and passes axe.
 func TestConsoleScreens(t *testing.T) {
 	b, password := showcase(t)
-	axe, err := os.ReadFile("../../../node/console/node_modules/axe-core/axe.min.js")
+	axe, err := os.ReadFile("../../../node/api/console/node_modules/axe-core/axe.min.js")
 	if err != nil {
 		t.Fatalf("%v: run make console", err)
 	}

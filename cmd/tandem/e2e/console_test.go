@@ -17,7 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"tandem/cmd/tandem/lab/load"
-	"tandem/node/login"
+	"tandem/node/host/login"
 )
 
 const (

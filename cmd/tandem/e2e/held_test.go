@@ -22,7 +22,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/objects"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // held is a cluster with calls that are up all the time while something is done

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"tandem/cmd/tandem/lab/local"
-	"tandem/node/api/client"
-	"tandem/node/config"
+	"tandem/node/client"
+	"tandem/node/host/config"
 )
 
 // installed is a cluster of three hosts of an Ethernet, set up by "tandem init" alone, and

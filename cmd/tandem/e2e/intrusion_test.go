@@ -19,8 +19,8 @@ import (
 
 	"tandem/cmd/tandem/objects"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/datadir"
+	"tandem/node/client"
+	"tandem/node/host/datadir"
 )
 
 // intrusion is a cluster with a customer, a carrier, a bystander and an attacker.

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // The addresses of the tests, all on loopback. Those of the nodes are written by

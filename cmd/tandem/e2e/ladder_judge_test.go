@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // message is one that sipp has written down.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 	"tandem/sip/auth"
 )
 

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // sideBySide is how many rows of the matrix are played at once: they wait much and

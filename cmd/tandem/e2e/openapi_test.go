@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // TestOpenAPI has tools that we did not write validate a node's document and generate a client

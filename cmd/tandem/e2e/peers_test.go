@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Gateways of the peers' test, by what their carriers do. All fall back to the

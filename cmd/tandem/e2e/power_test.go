@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // All nodes lose power under load. Whatever was acknowledged is there after they

@@ -16,7 +16,7 @@ import (
 	"tandem/chaos"
 	faults "tandem/chaos/live"
 	"tandem/cmd/tandem/lab/load"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // back is when new calls and the calls of a silent node are both back at the latest.

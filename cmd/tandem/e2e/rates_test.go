@@ -18,8 +18,8 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
-	"tandem/node/api/client"
-	"tandem/node/deck"
+	"tandem/node/client"
+	"tandem/node/office/deck"
 )
 
 // steadyCalls makes 50 calls a second through all nodes, until finish returns them.

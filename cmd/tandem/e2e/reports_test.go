@@ -19,10 +19,10 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/config"
-	"tandem/node/mail/mailtest"
-	"tandem/node/recovery"
+	"tandem/node/client"
+	"tandem/node/data/recovery"
+	"tandem/node/host/config"
+	"tandem/node/notify/mail/mailtest"
 )
 
 // TestReports gives one node a week of business, which the others fetch from it. A script

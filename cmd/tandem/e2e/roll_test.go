@@ -21,7 +21,7 @@ import (
 	"tandem/cmd/tandem/upgrade"
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // A live cluster is rolled from the program of the commit before to this one and

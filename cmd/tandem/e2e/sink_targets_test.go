@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/sink/target"
+	"tandem/node/office/sink/target"
 )
 
 // sampleRecords are a call that is amended twice, one at a loss, and a flood from a hostile caller.

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/node/api/client"
-	"tandem/node/webhook"
+	"tandem/node/client"
+	"tandem/node/notify/webhook"
 )
 
 // hookReceiver keeps the bodies of signed messages, and refuses every fifth request.

@@ -17,7 +17,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/objects"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // voices are calls with voice to a cluster on an Ethernet: from a customer, who may be

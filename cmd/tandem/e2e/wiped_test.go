@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/metrics"
+	"tandem/node/monitor/metrics"
 )
 
 // A node of a cluster with many accounts and records loses its disk. It gets all of

@@ -7,7 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/settings"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Options say how a document is applied.

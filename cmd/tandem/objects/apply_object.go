@@ -11,7 +11,7 @@ import (
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // objects applies objects in the order of their entities. A reference that goes against that

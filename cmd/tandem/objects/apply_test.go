@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tandem/cmd/tandem/objects"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // server keeps what is PUT, rates and payments, and normalises as a node does: a

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // PriceList is what a customer gets of a rate table: as a file, as the prices of another table,

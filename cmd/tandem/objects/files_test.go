@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tandem/cmd/tandem/objects"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 func TestPriceList(t *testing.T) {

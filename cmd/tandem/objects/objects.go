@@ -25,8 +25,8 @@ import (
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/schema"
-	"tandem/node/api/client"
-	"tandem/node/config"
+	"tandem/node/client"
+	"tandem/node/host/config"
 )
 
 // Document is the content of a file, in the order in which it is applied.

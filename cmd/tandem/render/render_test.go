@@ -7,7 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/render"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 type row struct {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Text prints a value for people: thousands apart, times in the printer's zone,

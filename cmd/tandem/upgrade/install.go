@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Install puts a program at path in one step: whoever starts it gets the old one

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Fleet is the way to every node of a cluster.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // poll is how often a run looks whether what it waits for has come.

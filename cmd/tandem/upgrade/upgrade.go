@@ -17,7 +17,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Config says what to do and how.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // world is a cluster that plays its part: a drain takes a moment, a restart makes

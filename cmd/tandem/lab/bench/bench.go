@@ -26,7 +26,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/objects"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Config says what to measure.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tandem/cmd/tandem/lab/local"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // EventResult is what bare events cost at one rate.

@@ -7,7 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/objects"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // The money of the demo. Prices grow with the prefix, so that a wrong rate shows.

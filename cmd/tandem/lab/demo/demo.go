@@ -24,7 +24,7 @@ import (
 	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/objects"
 	"tandem/cmd/tandem/render"
-	"tandem/node/config"
+	"tandem/node/host/config"
 )
 
 // Config says how long and how hard.

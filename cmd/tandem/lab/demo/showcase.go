@@ -10,9 +10,9 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/fsm"
-	"tandem/node/api/client"
-	"tandem/node/config"
-	"tandem/node/recovery"
+	"tandem/node/client"
+	"tandem/node/data/recovery"
+	"tandem/node/host/config"
 )
 
 // Showcase runs a small wholesaler until ctx ends, for people to look around in the

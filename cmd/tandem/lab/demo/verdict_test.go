@@ -8,7 +8,7 @@ import (
 
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/render"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // What the killed node had is told apart; a failure counts unless the call was in

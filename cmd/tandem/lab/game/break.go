@@ -9,7 +9,7 @@ import (
 
 	"tandem/chaos"
 	"tandem/chaos/live"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/local"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // Result is a game day as it was: what the report shows.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"net/netip"
 
-	"tandem/node/setup"
+	"tandem/node/host/setup"
 )
 
 // Member is a node that somebody else runs.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"syscall"
 
-	"tandem/node/datadir"
+	"tandem/node/host/datadir"
 )
 
 // issued lists what "tandem init" puts into a node's directory, and its log. All

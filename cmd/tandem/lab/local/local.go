@@ -26,9 +26,9 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/node/api/client"
-	"tandem/node/config"
-	"tandem/node/setup"
+	"tandem/node/client"
+	"tandem/node/host/config"
+	"tandem/node/host/setup"
 )
 
 // Config says what to run.

@@ -12,7 +12,7 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos/live"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // ErrNoLeader says that no running node knows a leader.

@@ -7,7 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/local"
-	"tandem/node/api/client"
+	"tandem/node/client"
 )
 
 // A charge is right to the last unit or it is wrong.

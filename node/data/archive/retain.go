@@ -1,0 +1,162 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"tandem/cluster"
+	"tandem/cluster/wire"
+	"tandem/fsm"
+	"tandem/node/data/cdr"
+)
+
+const (
+	rpcMissing = "cdr.missing"
+	// retainEvery is how often the rows that are too old are looked for.
+	retainEvery = 10 * time.Minute
+	// retainWait bounds the question to a member whether it misses rows.
+	retainWait = 3 * time.Second
+	// retainGrace is how many days longer rows are kept for a member that misses some
+	// of them, or does not answer. It bounds the disk; then they go, with an alarm.
+	retainGrace = 30
+)
+
+// Retain has the cluster forget the CDRs and transfers of days that are over their time.
+// The state machine keeps the horizon, so that all nodes agree on what is expired and
+// what is missing (RULES.md, rule 8).
+func (k *Keeper) Retain(ctx context.Context) error {
+	t := time.NewTicker(retainEvery)
+	defer t.Stop()
+	for {
+		if k.Serving() {
+			k.forget(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-t.C:
+		}
+	}
+}
+
+// expire deletes what is forgotten. A store that was just opened does not know what that
+// is, and would miss it.
+func (k *Keeper) expire() {
+	var h cdr.Horizon
+	k.State.View(func(s *fsm.State) { h = Horizon(s) })
+	if err := k.CDRs.Expire(h); err != nil {
+		k.Logger.Error("old cdrs not deleted", "err", err)
+	}
+}
+
+// Horizon is where the kept rows begin.
+func Horizon(s *fsm.State) cdr.Horizon {
+	if day, _ := s.Horizon(); day == 0 {
+		return cdr.Horizon{} // nothing was ever forgotten
+	}
+	counts := s.Counts()
+	h := cdr.Horizon{CDR: counts.CDRs + 1, Transfer: counts.Transfers + 1}
+	for _, d := range s.Days() {
+		if d.First != 0 {
+			h.CDR = min(h.CDR, d.First)
+		}
+		if d.FirstTransfer != 0 {
+			h.Transfer = min(h.Transfer, d.FirstTransfer)
+		}
+	}
+	return h
+}
+
+// forget proposes, on the node in charge, that days are forgotten which nobody needs.
+func (k *Keeper) forget(ctx context.Context) {
+	if k.Witness || !k.State.InCharge(k.Cluster.Status()) {
+		return
+	}
+	var before, oldest int32
+	k.State.View(func(s *fsm.State) {
+		before = firstKept(s)
+		if days := s.Days(); s.Params().CDRDays > 0 && len(days) > 0 {
+			oldest = days[0].Day
+		} else {
+			oldest = before // kept for ever, or nothing there
+		}
+	})
+	if oldest >= before {
+		return
+	}
+	if err := k.complete(ctx); err != nil {
+		if oldest >= before-retainGrace {
+			k.Logger.Warn("old cdrs are kept: a member may miss some of them", "err", err)
+			return
+		}
+		k.Logger.Error("alarm", "kind", "cdr", "text", fmt.Sprintf("cdrs are deleted %d days after their time, although a member may miss some of them: %v", retainGrace, err))
+	}
+	r, err := k.Propose(ctx, cluster.PriorityStart, "", &fsm.ForgetDays{Before: before})
+	if err != nil || r.Code != fsm.OK {
+		k.Logger.Warn("old cdrs not forgotten", "code", r.Code, "detail", r.Detail, "err", err)
+	}
+}
+
+// firstKept returns the oldest day that stays. Days wait for a sink that has not had them,
+// but for no longer than retainGrace: a forgotten sink must not fill the disks.
+func firstKept(s *fsm.State) int32 {
+	due := fsm.DayOf(s.At()) - int32(s.Params().CDRDays)
+	return max(min(due, s.OldestUndeliveredDay()), due-retainGrace)
+}
+
+// incomplete says whether this node misses a row on its disk. One that is full keeps
+// rows waiting: nobody must wait for them, since deleting old ones makes room.
+func (k *Keeper) incomplete(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, retainWait)
+	defer cancel()
+	if err := k.CDRs.SyncAll(ctx); err != nil {
+		return false, err
+	}
+	_, missing := k.gap()
+	return missing, nil
+}
+
+// complete returns nil if no member misses a row.
+func (k *Keeper) complete(ctx context.Context) error {
+	if missing, err := k.incomplete(ctx); err != nil || missing {
+		return errors.Join(err, fmt.Errorf("%s may have gaps", k.Node))
+	}
+	var members []fsm.Member
+	k.State.View(func(s *fsm.State) { members = s.Members() })
+	for _, m := range members {
+		if m.Node == k.Node {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, retainWait)
+		b, err := k.Cluster.Call(ctx, string(m.Node), rpcMissing, nil)
+		cancel()
+		if err != nil {
+			return fmt.Errorf("%s does not answer: %w", m.Node, err)
+		}
+		var missing bool
+		d := wire.Decoder(b)
+		d.Bool(&missing)
+		if err := d.Finish(); err != nil {
+			return fmt.Errorf("%s: %w", m.Node, err)
+		}
+		if missing {
+			return fmt.Errorf("%s has gaps", m.Node)
+		}
+	}
+	return nil
+}
+
+// handleMissing tells the leader whether this node misses rows.
+func (k *Keeper) handleMissing() {
+	k.Cluster.HandleAll(rpcMissing, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+		missing, err := k.incomplete(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c := wire.Encoder(nil)
+		c.Bool(&missing)
+		return c.Buffer(), c.Err()
+	})
+}

@@ -1,0 +1,233 @@
+// Package events keeps the newest notices of the state machine for subscribers: calls,
+// balances, phones and alarms.
+//
+// Every node has the same events under the same ids, so a subscriber can go on at any of them.
+// They are in memory only, and Apply never waits for a reader: one that falls too far behind
+// gets an event of the type "gap".
+//
+//	feed.Publish(index, at, state.Notices())  // after each entry
+//	list, next := feed.Read(after, filter)
+package events
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+
+	"tandem/cluster/wire"
+	"tandem/fsm"
+	"tandem/node/client"
+)
+
+const (
+	// maxKept is for each topic, so that a flood of calls does not push out a payment: 5 MB each.
+	maxKept = 32_768
+	// pageSize is the most bytes of encoded notices that share an allocation.
+	pageSize = 32 << 10
+	// maxRead is about how many events of a topic one Read returns; an entry is never split.
+	maxRead = 250
+)
+
+// Position is a place between two events.
+type Position struct {
+	Generation uint32
+	Index      uint64 // of a log entry
+	Count      uint32 // events of that entry before the place; 0: all
+}
+
+// String returns the id of the event before the position.
+func (p Position) String() string { return fmt.Sprintf("%d-%d-%d", p.Generation, p.Index, p.Count) }
+
+// ParsePosition is the inverse of String.
+func ParsePosition(id string) (p Position, ok bool) {
+	_, err := fmt.Sscanf(id, "%d-%d-%d", &p.Generation, &p.Index, &p.Count)
+	return p, err == nil && p.String() == id
+}
+
+func (p Position) compare(o Position) int {
+	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(cmp.Or(p.Count, math.MaxUint32), cmp.Or(o.Count, math.MaxUint32)))
+}
+
+// Filter selects events. An empty list selects all.
+type Filter struct{ Topics, Accounts []string }
+
+func selects(list []string, name string) bool { return len(list) == 0 || slices.Contains(list, name) }
+
+// Feed is the events of one node. It is safe for concurrent use.
+type Feed struct {
+	closed atomic.Bool
+
+	mu     sync.RWMutex // guards the fields below
+	end    Position
+	topics map[string]*ring
+	coder  *wire.Codec
+}
+
+// event keeps its notice encoded. As strings, those of a busy node were half of all that the
+// garbage collector had to mark.
+type event struct {
+	id     Position
+	at     fsm.Time
+	notice []byte // never changed
+}
+
+func noticeFields(c *wire.Codec, n *fsm.Notice) {
+	wire.Text(c, &n.Type, math.MaxInt32)
+	for _, text := range [...]*string{&n.Account, &n.Subject, &n.Reason, &n.Caller, &n.Callee, &n.Ingress, &n.Egress, &n.Currency} {
+		c.String(text, math.MaxInt32)
+	}
+	c.Fixed(n.Call[:])
+	c.Uint(&n.CDR)
+	wire.Int(c, &n.Duration)
+	wire.Int(c, &n.Amount)
+	wire.Int(c, &n.Balance)
+	c.Uint(&n.Alarm)
+	c.U8((*uint8)(&n.Severity))
+}
+
+// New returns the empty feed of a generation of the cluster.
+func New(generation uint32) *Feed {
+	f := &Feed{end: Position{Generation: generation}, topics: map[string]*ring{}, coder: wire.Encoder(nil)}
+	f.Reset(0)
+	return f
+}
+
+// Reset says that a snapshot has replaced the entries up to an index, whose events are unknown.
+func (f *Feed) Reset(index uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.end.Index = index
+	for _, topic := range fsm.Topics() {
+		f.topics[topic] = &ring{dropped: f.end}
+	}
+}
+
+// Publish copies the notices of an entry.
+func (f *Feed) Publish(index uint64, at fsm.Time, notices []fsm.Notice) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.end.Index = index
+	for i := range notices {
+		f.coder.Reset(f.coder.Buffer()[:0])
+		noticeFields(f.coder, &notices[i])
+		r := f.topics[notices[i].Type.Topic()]
+		r.add(event{Position{f.end.Generation, index, uint32(i + 1)}, at, r.keep(f.coder.Buffer())})
+	}
+}
+
+// Close tells subscribers that the node stops, so that they go on at another one.
+func (f *Feed) Close() { f.closed.Store(true) }
+
+// Closed reports whether Close was called.
+func (f *Feed) Closed() bool { return f.closed.Load() }
+
+// End returns the position after the newest event.
+func (f *Feed) End() Position {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.end
+}
+
+// Read returns the next events after a position, in order, and where to go on. If some may be
+// missing, the first one has the type [client.EventGap].
+func (f *Feed) Read(after Position, filter Filter) (out []client.Event, next Position) {
+	found, next, gap := f.copyAfter(after, filter.Topics)
+	if gap {
+		out = append(out, client.Event{ID: after.String(), Type: client.EventGap})
+	}
+	slices.SortFunc(found, func(a, b event) int { return a.id.compare(b.id) })
+	for _, e := range found {
+		var n fsm.Notice
+		if noticeFields(wire.Decoder(e.notice), &n); selects(filter.Accounts, n.Account) {
+			out = append(out, e.show(n))
+		}
+	}
+	return out, next
+}
+
+func (f *Feed) copyAfter(after Position, topics []string) (found []event, next Position, gap bool) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	if after.Generation != f.end.Generation { // a restored cluster uses the indexes again
+		after, gap = Position{}, true
+	} else if after.compare(f.end) >= 0 {
+		return nil, after, false
+	}
+	next = f.end
+	var rings []*ring
+	for topic, r := range f.topics {
+		if selects(topics, topic) {
+			rings, gap = append(rings, r), gap || after.compare(r.dropped) < 0
+			if i := r.after(after) + maxRead; i < len(r.events) {
+				next.Index = min(next.Index, r.at(i).id.Index)
+			}
+		}
+	}
+	for _, r := range rings {
+		for i, end := r.after(after), r.after(next); i < end; i++ {
+			found = append(found, *r.at(i))
+		}
+	}
+	return found, next, gap
+}
+
+func (e *event) show(n fsm.Notice) client.Event {
+	out := client.Event{
+		ID: e.id.String(), Type: string(n.Type), At: client.Time{Time: e.at.Std()}, Account: n.Account, Subject: n.Subject, Reason: n.Reason,
+		Caller: n.Caller, Callee: n.Callee, Ingress: n.Ingress, Egress: n.Egress, CDR: n.CDR, Duration: client.Seconds(n.Duration), Currency: n.Currency,
+	}
+	if n.Call != (fsm.CallID{}) {
+		out.Call = hex.EncodeToString(n.Call[:])
+	}
+	if n.Alarm != 0 {
+		out.Alarm, out.Severity = n.Alarm, n.Severity.String()
+	}
+	if n.Currency != "" {
+		out.Amount = &n.Amount
+	}
+	if n.Type == fsm.NoticeBalance || n.Type == fsm.NoticeCharge {
+		out.Balance = &n.Balance
+	}
+	return out
+}
+
+// ring is the newest events of a topic. It grows to maxKept.
+type ring struct {
+	events  []event
+	oldest  int
+	dropped Position // events up to here are unknown
+	page    []byte   // holds the newest notices
+}
+
+// keep returns a copy of an encoded notice. A page is freed with the last of its events.
+func (r *ring) keep(notice []byte) []byte {
+	if cap(r.page)-len(r.page) < len(notice) {
+		r.page = make([]byte, 0, max(min(2*cap(r.page), pageSize), len(notice)))
+	}
+	r.page = append(r.page, notice...)
+	return r.page[len(r.page)-len(notice):]
+}
+
+func (r *ring) add(e event) {
+	if len(r.events) < maxKept {
+		if n := len(r.events); n == cap(r.events) { // in few steps: Apply waits for each
+			r.events = append(make([]event, 0, min(max(8*n, 8), maxKept)), r.events...)
+		}
+		r.events = append(r.events, e)
+		return
+	}
+	r.dropped, r.events[r.oldest] = r.events[r.oldest].id, e
+	r.oldest = (r.oldest + 1) % maxKept
+}
+
+func (r *ring) at(i int) *event { return &r.events[(r.oldest+i)%len(r.events)] }
+
+// after returns the place of the first event after a position.
+func (r *ring) after(p Position) int {
+	return sort.Search(len(r.events), func(i int) bool { return r.at(i).id.compare(p) > 0 })
+}

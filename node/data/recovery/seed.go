@@ -1,0 +1,41 @@
+package recovery
+
+import (
+	"bytes"
+	"log/slog"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
+)
+
+// Seed gives a new cluster a past, as a demonstration needs one. History applies entries
+// to an empty state machine; the state and the records that result go into the empty data
+// directory of the first node, as those of a backup would.
+func Seed(file config.Config, history func(apply func(fsm.Entry) (fsm.Applied, error)) error) error {
+	r, err := openRecovery(file, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	r.out.Generation = r.id.Generation
+	_, err = r.run(func() error {
+		r.machine.begun = true // there is no older generation to end
+		state := fsm.New(fsm.Config{HashKey: datadir.HashKey(r.secret)})
+		err := history(func(e fsm.Entry) (fsm.Applied, error) {
+			applied := state.Apply(state.Index()+1, e)
+			return applied, r.cdrs.Append(&applied)
+		})
+		if err != nil {
+			return err
+		}
+		view := state.Snapshot()
+		defer view.Release()
+		image := bytes.NewBuffer(cluster.BackupHead{Index: state.Index(), At: int64(state.At())}.Bytes())
+		if _, err := view.WriteTo(image); err != nil {
+			return err
+		}
+		return r.recover(image)
+	})
+	return err
+}

@@ -1,0 +1,55 @@
+package replica_test
+
+import (
+	"bytes"
+	"testing"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/node/data/replica"
+	"tandem/node/data/replica/replicatest"
+)
+
+// A snapshot carries the state and its records add up to the hash that was kept.
+func TestSnapshotIsVerified(t *testing.T) {
+	r, _ := replicatest.New(t, nil)
+	replicatest.Apply(t, r, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	replicatest.Apply(t, r, 2, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
+	w, err := r.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file bytes.Buffer
+	if _, err := w.WriteTo(&file); err != nil {
+		t.Fatal(err)
+	}
+	w.Release()
+	if n := r.Broken.Load(); n != 0 {
+		t.Errorf("%d snapshots are broken", n)
+	}
+	other, _ := replicatest.New(t, nil)
+	if err := other.Restore(&file); err != nil {
+		t.Fatal(err)
+	}
+	var a, b fsm.Hash
+	r.Update(func(s *fsm.State) { a = s.Hash() })
+	other.Update(func(s *fsm.State) { b = s.Hash() })
+	if a != b {
+		t.Errorf("restored to %x, want %x", b, a)
+	}
+	if _, all := other.Changes.Take(); !all {
+		t.Error("after a restore nothing would be compared")
+	}
+}
+
+// What cannot be decoded stops the replica with the index and the sender.
+func TestUndecodableEntry(t *testing.T) {
+	r, _ := replicatest.New(t, nil)
+	_, err := r.Apply(7, 1, []cluster.Envelope{{Node: "n2", Body: []byte{1, 250, 0}}})
+	if err == nil || !bytes.Contains([]byte(err.Error()), []byte("entry 7, command 0 from n2")) {
+		t.Errorf("err = %v", err)
+	}
+	if replica.CheckBody([]byte{1, 250, 0}) == nil {
+		t.Error("the body would have reached the log")
+	}
+}

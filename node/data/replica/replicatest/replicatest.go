@@ -1,0 +1,74 @@
+// Package replicatest gives tests a replica without a cluster.
+//
+// It never runs consensus: [New] makes the replica with a store in a temporary directory,
+// and [Apply] hands it entries as if they had been committed.
+package replicatest
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/node/data/cdr"
+	"tandem/node/data/replica"
+)
+
+// T is what the functions need of a test.
+type T interface {
+	Helper()
+	TempDir() string
+	Cleanup(func())
+	Error(...any)
+	Fatal(...any)
+	Fatalf(string, ...any)
+}
+
+// New returns a replica and its running CDR store.
+func New(t T, log *slog.Logger) (*replica.Replica, *cdr.Store) {
+	t.Helper()
+	cdrs, err := cdr.Open(t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- cdrs.Run(ctx) }()
+	t.Cleanup(func() {
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	return replica.New([16]byte{1}, cdrs, cmp.Or(log, slog.New(slog.DiscardHandler))), cdrs
+}
+
+// Apply commits commands at the second of their index.
+func Apply(t T, r *replica.Replica, index uint64, bodies ...fsm.Body) {
+	t.Helper()
+	ApplyAt(t, r, index, time.Duration(index)*time.Second, bodies...)
+}
+
+// ApplyAt commits commands at a log time. The test fails if one is refused.
+func ApplyAt(t T, r *replica.Replica, index uint64, at time.Duration, bodies ...fsm.Body) {
+	t.Helper()
+	var entry []cluster.Envelope
+	for i, body := range bodies {
+		b, err := fsm.AppendBody(nil, "", body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		entry = append(entry, cluster.Envelope{Node: "n1", Incarnation: 1, Seq: index*100 + uint64(i), Low: 1, Body: b})
+	}
+	results, err := r.Apply(index, at.Microseconds(), entry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range results {
+		if res, err := fsm.DecodeResult(b); err != nil || res.Code != fsm.OK {
+			t.Fatalf("%v %v", res, err)
+		}
+	}
+}

@@ -1,0 +1,179 @@
+package stats
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/data/cdr"
+)
+
+// callSource reads CDRs.
+type callSource struct{ rows *cdr.Store }
+
+func (s callSource) stored() ([]cdr.Span, uint64) {
+	spans, _ := s.rows.OnDisk()
+	return spans, s.rows.Horizon().CDR
+}
+
+func (s callSource) read(span cdr.Span, account string, b *batch) error {
+	var amendments []fsm.CDR
+	err := s.rows.EachCDR(span, account, func(r *fsm.CDR) {
+		if r.Amends != 0 {
+			amendments = append(amendments, *r)
+			return
+		}
+		b.add(r.Seq, r.At, appendCall(b.facts, r))
+	})
+	if err != nil {
+		return err
+	}
+	for i := range amendments {
+		r := &amendments[i]
+		was, err := s.rows.Superseded(r)
+		if err != nil {
+			return err
+		}
+		b.add(r.Seq, r.At, appendAmendment(b.facts, r, &was))
+	}
+	return nil
+}
+
+// appendAmendment takes a call back as it was, and counts it as it is.
+func appendAmendment(facts []fact, is, was *fsm.CDR) []fact {
+	if was.Seq == 0 {
+		return facts // it has expired
+	}
+	for _, f := range appendCall(nil, was) {
+		for i := range f.Totals {
+			f.Totals[i] = -f.Totals[i]
+		}
+		facts = append(facts, f)
+	}
+	return appendCall(facts, is)
+}
+
+// appendCall appends the facts of a call, of its attempts and of its agents.
+func appendCall(facts []fact, r *fsm.CDR) []fact {
+	call := fact{names: [dimensions]string{
+		Customer: r.Account, Ingress: r.Ingress, Carrier: r.Vendor, Gateway: r.Egress, Buyer: r.Buyer(""),
+		Destination: cmp.Or(r.Area, r.RatePrefix), Cause: strconv.Itoa(int(r.SIPStatus)) + " " + r.Reason.String(),
+		CallerCountry: callingCode(r.Caller), CalleeCountry: callingCode(r.Callee),
+	}}
+	call.countAttempts(int64(max(r.Aggregate, 1)), r.SIPStatus, r.PDD)
+	call.countAbuse(r)
+	// Without an answer there is no money, and the call shares the cell of most answered ones.
+	if call.currency, call.costCurrency = r.Currency, r.Currency; r.Answered != 0 {
+		call.costCurrency = r.CostCurrency
+		call.countAnswer(r)
+	}
+	facts = appendAttempts(append(facts, call), &call, r)
+	for i := range r.Agents {
+		share, f := &r.Agents[i], call
+		f.unit, f.names[Agent], f.names[Buyer] = Agent, share.Account, r.Buyer(share.Account)
+		income, paid, _ := r.Margin(share.Account)
+		t := &f.Totals
+		t[Income], t[Charge], t[Tax], t[Shared] = int64(income), int64(paid), int64(share.TaxRate.Of(paid)), int64(paid-r.Revenue())
+		if t[Billed] = 0; r.Answered != 0 && share.Commission == 0 {
+			t[Billed] = int64(share.Rate.Billed(r.Duration-r.OverGrant) / time.Second)
+		} else {
+			t[Commissioned] = t[Answered]
+		}
+		facts = append(facts, f)
+	}
+	return facts
+}
+
+// appendAttempts appends the call as each gateway has seen it.
+func appendAttempts(facts []fact, call *fact, r *fsm.CDR) []fact {
+	answered := r.Answered != 0 && r.Egress != ""
+	if answered {
+		facts = append(facts, *call)
+		facts[len(facts)-1].unit = Gateway
+	}
+	for i := range r.Attempts {
+		a := &r.Attempts[i]
+		if a.Skipped != "" || answered && a.Gateway == r.Egress {
+			continue
+		}
+		f := fact{unit: Gateway, names: call.names, currency: r.Currency, costCurrency: r.Currency}
+		if f.names[Gateway] = a.Gateway; a.Gateway != r.Egress {
+			f.names[Carrier] = "" // the record does not say whose it was
+		}
+		if a.Status != r.SIPStatus {
+			f.names[Cause] = strconv.Itoa(int(a.Status)) + " " + fsm.EndFailed.String()
+		}
+		f.countAttempts(1, a.Status, a.PDD)
+		facts = append(facts, f)
+	}
+	return facts
+}
+
+func (t *Totals) countAttempts(n int64, status uint16, pdd time.Duration) {
+	t[Attempts] = n
+	if pdd > 0 {
+		t[Rung], t[Delay] = 1, pdd.Milliseconds()
+		t.observe(DelayBuckets, pdd)
+	}
+	// ITU-T E.425: busy, no answer and rejection by the terminal are no failures of the network.
+	if slices.Contains([]uint16{480, 486, 487, 600, 603}, status) || status == 408 && pdd > 0 {
+		t[Declined] = n
+	}
+}
+
+func (t *Totals) countAbuse(r *fsm.CDR) {
+	switch {
+	case r.StoppedAsFraud():
+		t[Fraud] = t[Attempts]
+	case r.Reason == fsm.EndBlocked:
+		t[Blocked] = t[Attempts]
+	case r.Reason == fsm.EndUnknownSource, r.Reason == fsm.EndWrongAddress, r.Reason == fsm.EndForbidden:
+		t[Unauthorised] = t[Attempts]
+	}
+}
+
+func (t *Totals) countAnswer(r *fsm.CDR) {
+	t[Answered], t[Talk], t[Billed] = 1, r.Duration.Milliseconds(), int64(r.Billed/time.Second)
+	t[Charge], t[Tax], t[Shared] = int64(r.Fee), int64(r.Tax()), int64(r.Fee-r.Revenue())
+	if r.CostCurrency != "" {
+		t[Cost], t[CostTax], t[CostBilled] = int64(r.Cost), int64(r.CostTax()), int64(r.CostRate.Billed(r.Duration)/time.Second)
+	}
+	if len(r.Prepaid) > 0 && r.Buyer("") == r.Account {
+		t[PackageRevenue], t[PackageCost] = int64(r.Revenue()), t[Cost]
+	}
+	if t.observe(TalkBuckets, r.Duration); r.Duration < ShortCall {
+		t[Short] = 1
+	}
+	if r.MediaA.Packets > 0 && r.MediaB.Packets > 0 {
+		t[Scored], t[Score] = 1, min(score(r.MediaA), score(r.MediaB))
+	}
+}
+
+// score estimates the MOS of one direction in hundredths, by the E-model (ITU-T G.107) for
+// G.711 with loss concealment and a buffer of twice the jitter. It uses integers, so that
+// all processors agree.
+func score(m fsm.MediaStats) int64 {
+	loss := int64(min(m.Lost*10_000/max(m.Packets+m.Lost, 1), 10_000)) // hundredths of a percent
+	r := min(max(9320-9500*loss/(loss+2510)-5*m.Jitter.Milliseconds(), 0), 10_000)
+	return max(100+(35e7*r+7*r*(r-6000)*(10_000-r))/1e10, 100)
+}
+
+// twoDigitCodes are the calling codes of E.164 with two digits. 1 and 7 have one, all others three.
+const twoDigitCodes = "20 27 30 31 32 33 34 36 39 40 41 43 44 45 46 47 48 49 51 52 53 54 55 56 57 58 60 61 62 63 64 65 66 81 82 84 86 90 91 92 93 94 95 98"
+
+// callingCode returns the country of an international number, and "" for any other.
+func callingCode(number string) string {
+	const shortest = 7
+	switch number = strings.TrimPrefix(number, "00"); {
+	case len(number) < shortest || number[0] == '0' || strings.ContainsAny(number[:3], "*#"):
+		return ""
+	case number[0] == '1' || number[0] == '7':
+		return number[:1]
+	case strings.Contains(twoDigitCodes, number[:2]):
+		return number[:2]
+	}
+	return number[:3]
+}

@@ -1,0 +1,62 @@
+package stats
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"tandem/fsm"
+	"tandem/node/data/cdr"
+)
+
+// Names of [Movement] for the money that CDRs account for.
+const (
+	CallCharges = "calls"
+	CallTaxes   = "call tax"
+)
+
+// ledgerSource reads transfers.
+type ledgerSource struct{ rows *cdr.Store }
+
+func (s ledgerSource) stored() ([]cdr.Span, uint64) {
+	_, spans := s.rows.OnDisk()
+	return spans, s.rows.Horizon().Transfer
+}
+
+func (s ledgerSource) read(span cdr.Span, book string, b *batch) error {
+	return s.rows.EachTransfer(span, book, func(t *fsm.Transfer) { b.add(t.Seq, t.At, appendTransfer(b.facts, t)) })
+}
+
+func appendTransfer(facts []fact, t *fsm.Transfer) []fact {
+	return appendSide(appendSide(facts, t, t.Debit, -int64(t.Amount)), t, t.Credit, int64(t.Amount))
+}
+
+// appendSide appends one side of a transfer, if that is a customer or a carrier.
+func appendSide(facts []fact, t *fsm.Transfer, book string, gain int64) []fact {
+	if !strings.HasPrefix(book, "client:") && !strings.HasPrefix(book, "vendor:") {
+		return facts
+	}
+	f := fact{names: [dimensions]string{Book: book, Movement: movementOf(t)}, currency: t.Currency, Totals: Totals{Charge: gain}}
+	if facts = append(facts, f); t.Kind == fsm.TransferPayment || t.Kind == fsm.TransferAdjustment {
+		f.unit, f.names[Payment] = Payment, fmt.Sprintf("%016x%016x%s", t.Seq, uint64(t.At), t.Memo)
+		facts = append(facts, f)
+	}
+	return facts
+}
+
+// PaymentOf reads a name in the dimension [Payment]. It has all that a statement says, which
+// therefore opens no file of an old day. The order of names is that of time.
+func PaymentOf(name string) (at fsm.Time, memo string) {
+	micros, _ := strconv.ParseInt(name[16:32], 16, 64) // written by appendSide
+	return fsm.Time(micros), name[32:]
+}
+
+func movementOf(t *fsm.Transfer) string {
+	switch {
+	case t.Kind == fsm.TransferCharge, t.Kind == fsm.TransferCost, t.Kind == fsm.TransferAmendment:
+		return CallCharges
+	case t.Kind == fsm.TransferTax && t.CDR != 0:
+		return CallTaxes
+	}
+	return t.Kind.String()
+}

@@ -1,0 +1,187 @@
+package stats
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/node/data/cdr"
+)
+
+// wholesaler makes up the calls of a switch with 10 million a day: 200 customers on 400
+// trunks, 30 carriers on 60, 1,500 destinations. All are as uneven as Zipf's law has it,
+// each customer calls 300 of the destinations, and each destination has four carriers.
+type wholesaler struct {
+	random                            *rand.Rand
+	customer, area                    *rand.Zipf
+	customers, carriers, areas, codes []string
+}
+
+const callsADay = 10_000_000
+
+func newWholesaler() *wholesaler {
+	names := func(format string, n int) (out []string) {
+		for i := range n {
+			out = append(out, fmt.Sprintf(format, 200+i))
+		}
+		return out
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	return &wholesaler{
+		random, rand.NewZipf(random, 1.2, 2, 199), rand.NewZipf(random, 1.2, 2, 299),
+		names("customer-%d", 400), names("carrier-%d", 60), names("Country %d Mobile", 1500), names("%d12345678", 200),
+	}
+}
+
+func (w *wholesaler) call(seq uint64) fsm.CDR {
+	n := w.random.IntN
+	customer, area, at := int(w.customer.Uint64()), int(w.area.Uint64()), midnight+fsm.Time(seq-1)*(day/callsADay)
+	area = 5*area + (customer+area)%5
+	carrier := (area + n(4)) % 30
+	r := fsm.CDR{
+		Seq: seq, At: at, Ended: at, Account: w.customers[customer], Ingress: w.customers[2*customer+n(2)],
+		Vendor: w.carriers[carrier], Egress: w.carriers[2*carrier+n(2)], Area: w.areas[area],
+		Caller: w.codes[w.area.Uint64()%200], Callee: w.codes[area%200], SIPCallIDA: "4f2a6c1e9b7d4e0f@10.0.0.1",
+		Currency: "USD", Reason: fsm.EndNormal, PDD: time.Duration(500+n(6000)) * time.Millisecond,
+		SIPStatus: []uint16{200, 200, 200, 200, 404, 480, 486, 487, 487, 503}[n(10)],
+	}
+	r.Attempts = []fsm.Attempt{{Gateway: r.Egress, Status: r.SIPStatus, PDD: r.PDD}}
+	if r.SIPStatus == 200 {
+		r.Duration = time.Duration(w.random.ExpFloat64()*180e3) * time.Millisecond
+		r.Answered, r.Billed, r.CostCurrency = at.Add(-r.Duration), r.Duration, "USD"
+		r.CostRate = billing.Rate{First: 1, Next: 1}
+		r.Fee, r.Cost = billing.Amount(r.Duration.Milliseconds()), billing.Amount(r.Duration.Milliseconds()*8/10)
+		r.MediaA, r.MediaB = fsm.MediaStats{Packets: 9000, Lost: uint64(n(90))}, fsm.MediaStats{Packets: 9000}
+	}
+	return r
+}
+
+// BenchmarkIngest is the work for one call, from reading its rows to the sums on the disk.
+func BenchmarkIngest(b *testing.B) {
+	const n = 75_000 // more than ten minutes
+	s, w := newStore(b), newWholesaler()
+	var cdrs []fsm.CDR
+	var transfers []fsm.Transfer
+	for seq := range uint64(n) {
+		r := w.call(seq + 1)
+		if cdrs = append(cdrs, r); r.Answered != 0 {
+			for _, book := range []string{"client:" + r.Account, "vendor:" + r.Vendor} {
+				transfers = append(transfers, fsm.Transfer{
+					Seq: uint64(len(transfers) + 1), At: r.At, Kind: fsm.TransferCharge, Debit: book, Credit: "house:revenue", Amount: r.Fee, Currency: "USD",
+				})
+			}
+		}
+	}
+	must(b, s.rows.Fill(cdrs, transfers))
+	begun := cpuTime(b)
+	for b.Loop() {
+		must(b, s.Rebuild(b.Context()))
+		must(b, s.Sync(b.Context()))
+	}
+	b.ReportMetric(float64((cpuTime(b)-begun).Microseconds())/float64(b.N*n), "cpu-µs/call")
+}
+
+func cpuTime(b *testing.B) time.Duration {
+	var used syscall.Rusage
+	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &used))
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
+}
+
+// As a source the wholesaler has one day, and the row that ends it.
+func (*wholesaler) stored() ([]cdr.Span, uint64) {
+	return []cdr.Span{{First: 1, Last: callsADay + 1}}, 0
+}
+
+func (w *wholesaler) read(span cdr.Span, _ string, b *batch) error {
+	for seq := span.First; seq <= span.Last; seq++ {
+		r := w.call(seq)
+		b.add(seq, r.At, appendCall(b.facts, &r))
+	}
+	return nil
+}
+
+// year counts one day, and copies its last block of each grain to all periods of a year that are kept.
+func year(b *testing.B) *series {
+	one, all := newSeries(filepath.Join(b.TempDir(), "day"), callViews, newWholesaler()), newSeries(filepath.Join(b.TempDir(), "year"), callViews, nil)
+	b.Cleanup(func() { must(b, all.close()) })
+	defer func() { must(b, one.close()) }()
+	_, err := one.follow(b.Context(), callsADay)
+	must(b, err)
+	must(b, all.create())
+	now := midnight + 365*day
+	all.begin(row{seq: 365*callsADay + 1, at: now})
+	all.loaded = true
+	model, err := one.db.Begin(false)
+	must(b, err)
+	defer model.Rollback()
+	for first := midnight; first < now; first += day {
+		must(b, all.db.Update(func(tx *bolt.Tx) error {
+			for t := first; t < first+day; t += minute {
+				must(b, tx.Bucket(bucketMinutes).Put(timeKey(t), binary.BigEndian.AppendUint64(nil, uint64(1+(t-midnight)/(day/callsADay)))))
+			}
+			for _, v := range callViews {
+				for g, length := range grains {
+					from, to := model.Bucket(v.bucket(g)).Cursor(), tx.Bucket(v.bucket(g))
+					to.FillPercent = 1
+					for t := first; t < first+day; t += length {
+						for key, chunk := from.Seek(timeKey(midnight + day - length)); key != nil && v.keeps(g, t, now); key, chunk = from.Next() {
+							must(b, to.Put(append(timeKey(t), key[8:]...), chunk))
+						}
+					}
+				}
+			}
+			return nil
+		}))
+	}
+	return all
+}
+
+// BenchmarkYear is the size of a year's sums, and the time for a month in Shanghai: of each
+// selection with each kind of rows, in the oldest month that has their sums.
+func BenchmarkYear(b *testing.B) {
+	s := year(b)
+	file, err := os.Stat(s.path)
+	must(b, err)
+	titles := [dimensions]string{"all", "customer", "ingress", "carrier", "gateway", "agent", "buyer", "destination", "cause", "caller", "callee"}
+	busiest := [dimensions]string{Customer: "customer-200", Ingress: "customer-200", Carrier: "carrier-200", Gateway: "carrier-200", Destination: "Country 200 Mobile"}
+	measure := func(where, by Dimension) {
+		first := time.Date(2026, time.December, 1, -8, 0, 0, 0, time.UTC).In(time.FixedZone("CST", 8*3600))
+		if v := callViews[viewFor(callViews, where, by)]; v.retention == rare || by == All && v.retention == thousands {
+			first = first.AddDate(0, 9, 0)
+		}
+		q := Query{From: fsm.Time(first.UnixMicro()), To: fsm.Time(first.AddDate(0, 1, 0).UnixMicro()), By: by, Where: where, Name: busiest[where]}
+		name := titles[where] + " by " + titles[by]
+		for t := q.From + hour; by == All && t < q.To; t += hour {
+			q.Cuts, name = append(q.Cuts, t), titles[where]+" by hour"
+		}
+		b.Run(name, func(b *testing.B) {
+			begun := cpuTime(b)
+			for b.Loop() {
+				attempts := map[string]int64{}
+				if must(b, s.each(b.Context(), q, 0, func(k Key, t *Totals) { attempts[k.Name] += t[Attempts] })); len(attempts) == 0 {
+					b.Fatal("no sums")
+				}
+			}
+			b.ReportMetric(float64((cpuTime(b)-begun).Milliseconds())/float64(b.N), "cpu-ms")
+			b.ReportMetric(float64(file.Size())/1e9, "GB")
+		})
+	}
+	for where, by := range reportPairs {
+		switch {
+		case where == by:
+			measure(All, by)
+			measure(where, All)
+		case where != Agent: // the wholesaler has none
+			measure(where, by)
+		}
+	}
+}

@@ -1,0 +1,215 @@
+package stats
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+	"golang.org/x/sys/unix"
+
+	"tandem/cluster/wire"
+	"tandem/fsm"
+	"tandem/node/data/cdr"
+)
+
+// format is raised with any change of what is counted or how it is stored. A file of another
+// format is made anew, after an upgrade and after a rollback.
+const format = 3
+
+// Beside a bucket for each view and grain, a file has these.
+var (
+	bucketMinutes  = []byte("minutes") // the first sequence of each minute with rows
+	bucketProgress = []byte("progress")
+)
+
+func (v *view) bucket(grain int) []byte { return []byte{byte(v.first), byte(v.second), byte(grain)} }
+
+// progress is where counting goes on after a start.
+type progress struct {
+	format  uint64
+	next    row // the first one of the open minute
+	skipped gap
+}
+
+func (p *progress) fields(c *wire.Codec) {
+	c.Uint(&p.format)
+	c.Uint(&p.next.seq)
+	wire.Int(c, &p.next.at)
+	c.Uint(&p.skipped.last)
+	wire.Int(c, &p.skipped.before)
+}
+
+func openFile(path string) (*bolt.DB, error) {
+	return bolt.Open(path, 0o640, &bolt.Options{Timeout: time.Second})
+}
+
+// readAhead takes back bbolt's advice to the kernel that access is random, with which an old
+// month comes from the disk page by page. The transaction keeps the map where it is.
+func readAhead(tx *bolt.Tx) {
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), unix.MADV_NORMAL) // only advice
+}
+
+// load opens the file, if there is one that belongs to the rows.
+func (s *series) load() (err error) {
+	if s.loaded {
+		return nil
+	}
+	if _, err := os.Stat(s.path); errors.Is(err, fs.ErrNotExist) {
+		s.loaded = true
+		return nil
+	}
+	if s.db, err = openFile(s.path); err != nil {
+		return fmt.Errorf("open %s: %w", s.path, err)
+	}
+	var p progress
+	err = s.db.View(func(tx *bolt.Tx) error {
+		if tx.Bucket(bucketProgress) == nil {
+			return ErrDamaged
+		}
+		c := wire.Decoder(tx.Bucket(bucketProgress).Get(bucketProgress))
+		p.fields(c)
+		return c.Finish()
+	})
+	if err != nil || p.format != format {
+		return s.discard()
+	}
+	if err := s.batch.load(s.source, cdr.Span{First: p.next.seq, Last: p.next.seq}, ""); err != nil {
+		return err
+	}
+	if len(s.batch.rows) == 0 || s.batch.rows[0].at != p.next.at {
+		return s.discard() // the rows have been replaced
+	}
+	s.begin(p.next)
+	s.counted.Store(p.next.seq - 1)
+	s.loaded, s.skipped = true, p.skipped
+	return nil
+}
+
+// unload forgets what is in memory. Closing the file waits for the queries that read it.
+func (s *series) unload() (err error) {
+	if s.db != nil {
+		err = s.db.Close()
+	}
+	s.db, s.loaded, s.open, s.skipped = nil, false, period{}, gap{}
+	s.counted.Store(0)
+	s.restarts.Add(1)
+	return err
+}
+
+// discard drops all sums.
+func (s *series) discard() error {
+	err := errors.Join(s.unload(), os.RemoveAll(s.path))
+	s.loaded = err == nil
+	return err
+}
+
+// create makes the file under another name first: bbolt crashes on one whose first pages
+// a full disk has cut short.
+func (s *series) create() error {
+	draft := s.path + ".new"
+	if err := os.RemoveAll(draft); err != nil {
+		return err
+	}
+	db, err := openFile(draft)
+	if err != nil {
+		return err
+	}
+	s.db = db
+	if err := os.Rename(draft, s.path); err != nil {
+		return err
+	}
+	return db.Update(func(tx *bolt.Tx) error {
+		for _, name := range append(s.bucketsByTime(), bucketProgress) {
+			if _, err := tx.CreateBucket(name); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (s *series) bucketsByTime() [][]byte {
+	names := [][]byte{bucketMinutes}
+	for _, v := range s.views {
+		for grain := range grains {
+			names = append(names, v.bucket(grain))
+		}
+	}
+	return names
+}
+
+// save stores the minutes that have ended and the progress in one transaction.
+func (s *series) save(ended []period, horizon uint64) error {
+	if s.db == nil {
+		if err := s.create(); err != nil {
+			return fmt.Errorf("create %s: %w", s.path, err)
+		}
+	}
+	return s.db.Update(func(tx *bolt.Tx) error {
+		periods := append(ended, s.open)
+		for i := range ended {
+			if err := s.saveMinute(tx, &periods[i], periods[i+1].start()); err != nil {
+				return err
+			}
+		}
+		c := wire.Encoder(nil)
+		(&progress{format, row{seq: s.open.first, at: s.open.at}, s.skipped}).fields(c)
+		return errors.Join(s.thin(tx, ended[0].start()), s.expire(tx, horizon), tx.Bucket(bucketProgress).Put(bucketProgress, c.Buffer()))
+	})
+}
+
+// saveMinute stores a minute, and the longer periods that end before the next one with rows.
+func (s *series) saveMinute(tx *bolt.Tx, p *period, next fsm.Time) error {
+	for i, v := range s.views {
+		err := s.codec.writeBlock(tx.Bucket(v.bucket(0)), p.start(), &p.tables[i])
+		for g := 1; err == nil && g < len(grains) && floor(next, grains[g]) > p.at; g++ {
+			err = s.codec.mergeBlocks(tx.Bucket(v.bucket(g)), tx.Bucket(v.bucket(g-1)), g, floor(p.at, grains[g]))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return tx.Bucket(bucketMinutes).Put(timeKey(p.start()), binary.BigEndian.AppendUint64(nil, p.first))
+}
+
+// thin drops the sums that have become too old since an earlier minute was open.
+func (s *series) thin(tx *bolt.Tx, since fsm.Time) error {
+	now := s.open.start()
+	for _, v := range s.views {
+		for g := range grains {
+			for _, age := range [...]fsm.Time{v.age[g], v.longest()} {
+				if err := dropBlocks(tx.Bucket(v.bucket(g)), since-age, now-age, func(start fsm.Time) bool { return v.keeps(g, start, now) }); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// expire drops the oldest day if its rows have expired.
+func (s *series) expire(tx *bolt.Tx, horizon uint64) error {
+	oldest, _ := tx.Bucket(bucketMinutes).Cursor().First()
+	end := floor(timeOfKey(oldest), day) + day
+	if end > s.open.start() || firstRow(tx, end, s.open.first) > horizon {
+		return nil
+	}
+	for _, name := range s.bucketsByTime() {
+		if err := dropBlocks(tx.Bucket(name), 0, end, func(fsm.Time) bool { return false }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// firstRow returns the first sequence of the stored minutes that begin at t or later, or otherwise.
+func firstRow(tx *bolt.Tx, t fsm.Time, otherwise uint64) uint64 {
+	if key, seq := tx.Bucket(bucketMinutes).Cursor().Seek(timeKey(t)); key != nil {
+		return binary.BigEndian.Uint64(seq)
+	}
+	return otherwise
+}

@@ -1,0 +1,252 @@
+package stats
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	bolt "go.etcd.io/bbolt"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/node/data/cdr"
+)
+
+var midnight = fsm.Time(time.Date(2026, 10, 28, 0, 0, 0, 0, time.UTC).UnixMicro())
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// closing runs a part's shutdown at the end of the test.
+func closing(t testing.TB, run func(context.Context) error) {
+	t.Cleanup(func() { must(t, run(t.Context())) })
+}
+
+func newStore(t testing.TB, cdrs ...fsm.CDR) *Store {
+	rows, err := cdr.Open(t.TempDir(), nil)
+	must(t, err)
+	closing(t, rows.Run)
+	must(t, rows.Fill(cdrs, nil))
+	s := New(rows, nil)
+	closing(t, s.Run)
+	return s
+}
+
+func sum(t *testing.T, s *Store, q Query) map[string]*Totals {
+	t.Helper()
+	if q.To == 0 {
+		q.To = forever
+	}
+	must(t, s.Sync(t.Context()))
+	sums, err := s.Sum(t.Context(), q)
+	must(t, err)
+	return sums
+}
+
+// calls returns answered calls, each some time after the one before.
+func calls(n int, pause func() fsm.Time) (out []fsm.CDR) {
+	at := midnight
+	for i := range n {
+		out = append(out, fsm.CDR{
+			Seq: uint64(i + 1), At: at, Ended: at, Answered: 1, Account: fmt.Sprint("customer", i%11), Ingress: fmt.Sprint("in", i%3),
+			Area: fmt.Sprint("area", i%7), Currency: "USD", Fee: billing.Amount(i + 1),
+		})
+		at += pause()
+	}
+	return out
+}
+
+func every(pause fsm.Time) func() fsm.Time { return func() fsm.Time { return pause } }
+
+func TestWhatACallCounts(t *testing.T) {
+	first := fsm.CDR{
+		Seq: 1, At: midnight - 1, Ended: midnight - 1, Answered: 1, Account: "acme", Egress: "good", Callee: "493012345", SIPStatus: 200,
+		Duration: time.Minute, PDD: time.Second, Currency: "USD", Fee: 30, Agents: []fsm.Share{{Account: "north", Fee: 25}},
+		Attempts: []fsm.Attempt{{Gateway: "off", Skipped: "down"}, {Gateway: "bad", Status: 503}, {Gateway: "good", Status: 200}},
+	}
+	second := first
+	second.Seq, second.At, second.Amends, second.Fee = 2, midnight, 1, 28
+	refused := fsm.CDR{Seq: 3, At: midnight, Ended: midnight, Callee: first.Callee, Reason: fsm.EndBlocked, Aggregate: 7}
+	third := second
+	third.Seq, third.Fee, third.Duration = 4, 26, 5*time.Second
+	s := newStore(t, first, second, refused, third)
+
+	want := map[string]*Totals{
+		"good": {Attempts: 1, Answered: 1, Rung: 1, Delay: 1000, Talk: 5000, Short: 1, Charge: 26, Shared: 1, DelayBuckets + 1: 1, TalkBuckets: 1},
+		"bad":  {Attempts: 1},
+	}
+	if diff := cmp.Diff(want, sum(t, s, Query{By: Gateway})); diff != "" {
+		t.Error(diff)
+	}
+	if got := sum(t, s, Query{By: Buyer, Where: Agent, Name: "north"})["acme"]; got[Income] != 26 || got[Charge] != 25 || got.Revenue() != 25 {
+		t.Errorf("the reseller: %v", got)
+	}
+	if got := sum(t, s, Query{By: CalleeCountry, From: midnight})["49"]; got[Charge] != -4 || got[Attempts] != 7 || got[Blocked] != 7 {
+		t.Errorf("the day of the amendments: %v", got)
+	}
+}
+
+// Any period equals a recount: whichever grains are left of it, and across restarts.
+func TestEqualsRecount(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	lengths := []fsm.Time{1, minute / 4, minute, 5 * minute, hour, day}
+	rows := calls(600, func() fsm.Time { return fsm.Time(random.Int64N(int64(lengths[random.IntN(len(lengths))]))) })
+	s := newStore(t)
+	for part := range slices.Chunk(rows, 170) {
+		must(t, s.rows.Fill(part, nil))
+		must(t, s.Sync(t.Context()))
+		must(t, s.calls.unload())
+	}
+	type group struct {
+		name string
+		step int
+	}
+	for i := range 100 {
+		var times []fsm.Time
+		for range 4 {
+			near := rows[len(rows)-1-random.IntN([]int{3, 40, len(rows)}[i%3])].At + fsm.Time(random.IntN(2))
+			times = append(times, floor(near, lengths[random.IntN(len(lengths))]))
+		}
+		slices.Sort(times)
+		q := []Query{{}, {Where: Customer, Name: "customer1"}, {Where: Destination, Name: "area2"}, {Where: Ingress, Name: "in1"}}[i%4]
+		q.From, q.Cuts, q.To, q.By = times[0], times[1:3], times[3], []Dimension{All, Customer, Destination}[random.IntN(3)]
+		want, got := map[group]billing.Amount{}, map[group]billing.Amount{}
+		for _, r := range rows {
+			names := map[Dimension]string{Customer: r.Account, Destination: r.Area, Ingress: r.Ingress}
+			if step := slices.IndexFunc(times, func(t fsm.Time) bool { return r.At < t }); step > 0 && names[q.Where] == q.Name {
+				want[group{names[q.By], step - 1}] += r.Fee
+			}
+		}
+		must(t, s.Each(t.Context(), q, func(k Key, t *Totals) { got[group{k.Name, k.Step}] += t.Amount(Charge) }))
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Fatalf("%+v:\n%s", q, diff)
+		}
+	}
+}
+
+func TestBlocksOfManyChunks(t *testing.T) {
+	rows := calls(4000, every(minute/700))
+	for i := range rows {
+		rows[i].Area = fmt.Sprint(i, " has a name of some length")
+	}
+	s, found := newStore(t, rows...), 0
+	for i := range 11 {
+		found += len(sum(t, s, Query{By: Destination, Where: Customer, Name: rows[i].Account}))
+	}
+	if found != len(rows) {
+		t.Errorf("%d destinations of %d", found, len(rows))
+	}
+}
+
+func TestOldMonthsNeedNoRecount(t *testing.T) {
+	s := newStore(t, calls(50*6, every(4*hour))...)
+	must(t, s.Sync(t.Context()))
+	november := Query{From: midnight + 4*day - 8*hour, To: midnight + 34*day - 8*hour, By: Customer, Where: Destination, Name: "area1"}
+	must(t, s.calls.each(t.Context(), november, 0, func(Key, *Totals) {}))
+	november.From += 10 * day
+	if err := s.calls.each(t.Context(), november, 0, func(Key, *Totals) {}); !errors.Is(err, ErrTooFine) {
+		t.Errorf("from the middle of the month: %v", err)
+	}
+}
+
+func TestLastMonthHasAllPairs(t *testing.T) {
+	rows := calls(100*2, every(12*hour))
+	s := newStore(t, rows[:65*2]...) // up to the last day of December
+	november := func(where, by Dimension) error {
+		must(t, s.Sync(t.Context()))
+		q := Query{From: midnight + 4*day - 13*hour, To: midnight + 34*day - 13*hour, By: by, Where: where, EveryName: true}
+		return s.calls.each(t.Context(), q, 0, func(Key, *Totals) {})
+	}
+	for where, by := range reportPairs {
+		must(t, november(where, by))
+	}
+	must(t, s.rows.Fill(rows, nil))
+	if err := november(Ingress, CallerCountry); !errors.Is(err, ErrTooFine) {
+		t.Errorf("a rare pair in February: %v", err)
+	}
+	must(t, s.calls.db.View(func(tx *bolt.Tx) error {
+		for g := range grains {
+			key, _ := tx.Bucket((&view{first: Ingress, second: CallerCountry}).bucket(g)).Cursor().First()
+			if key != nil && timeOfKey(key) < midnight+35*day {
+				t.Errorf("sums of grain %d from %v are still there", g, timeOfKey(key).Std())
+			}
+		}
+		return nil
+	}))
+}
+
+func TestLastRow(t *testing.T) {
+	s := newStore(t, calls(5, every(0))...)
+	if got := sum(t, s, Query{To: midnight + 1, Last: 3})[""][Attempts]; got != 3 {
+		t.Errorf("%d calls", got)
+	}
+}
+
+func TestGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rows := calls(10, every(minute))
+		s := newStore(t, slices.Concat(rows[:3], rows[5:])...)
+		expect := func(attempts int64, from fsm.Time, complete bool) {
+			t.Helper()
+			if got := sum(t, s, Query{})[""][Attempts]; got != attempts || s.Complete(t.Context(), from, 10, 0) != complete {
+				t.Fatalf("%d attempts, want %d and complete %t", got, attempts, complete)
+			}
+		}
+		expect(3, 0, false)
+		time.Sleep(gapPatience)
+		expect(8, 0, false)
+		expect(8, rows[6].At, true)
+		must(t, s.calls.unload())
+		must(t, s.rows.Fill(rows, nil))
+		expect(10, 0, true)
+	})
+}
+
+func TestSumsExpireWithTheirRows(t *testing.T) {
+	rows := calls(8, every(12*hour))
+	s := newStore(t, rows[:7]...)
+	must(t, s.Sync(t.Context()))
+	must(t, errors.Join(s.rows.Expire(cdr.Horizon{CDR: 3, Transfer: 1}), s.rows.Fill(rows[7:], nil)))
+	kept := sum(t, s, Query{})
+	must(t, s.Rebuild(t.Context()))
+	if rebuilt := sum(t, s, Query{}); kept[""][Attempts] != 6 || !cmp.Equal(kept, rebuilt) {
+		t.Errorf("kept %v, rebuilt %v", kept[""], rebuilt[""])
+	}
+}
+
+func TestDamagedAndForeignFiles(t *testing.T) {
+	s := newStore(t, calls(10, every(minute))...)
+	must(t, errors.Join(s.Sync(t.Context()), s.calls.unload()))
+	file, err := os.ReadFile(s.calls.path)
+	must(t, err)
+	must(t, os.WriteFile(s.calls.path, bytes.ReplaceAll(file, []byte("USD"), []byte("USE")), 0o600))
+	if _, err := s.Sum(t.Context(), Query{To: forever}); !errors.Is(err, ErrDamaged) {
+		t.Errorf("damaged: %v", err)
+	}
+	must(t, s.Rebuild(t.Context()))
+	other := newStore(t, calls(4, every(hour))...)
+	must(t, os.WriteFile(other.calls.path, file, 0o600))
+	if a, b := sum(t, s, Query{})[""][Attempts], sum(t, other, Query{})[""][Attempts]; a != 10 || b != 4 {
+		t.Errorf("%d calls after a rebuild, %d with the file of other rows", a, b)
+	}
+}
+
+func TestCallingCode(t *testing.T) {
+	for number, want := range map[string]string{"12125550100": "1", "00442071234567": "44", "35312345678": "353", "02071234567": "", "112": ""} {
+		if got := callingCode(number); got != want {
+			t.Errorf("%s: %q, want %q", number, got, want)
+		}
+	}
+}

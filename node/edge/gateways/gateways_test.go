@@ -1,0 +1,97 @@
+package gateways
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/fsm"
+	"tandem/node/data/replica"
+	"tandem/node/edge/health"
+	"tandem/sip"
+)
+
+// TestGatewaysKnowTheirAddresses: whose an address is follows from the state, the
+// alternate address of checks included.
+func TestGatewaysKnowTheirAddresses(t *testing.T) {
+	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := &Directory{Check: check}
+	addr := func(text string) fsm.Addr {
+		a, err := fsm.ParseAddr(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	}
+	network, err := fsm.ParsePrefix("192.0.2.0/28")
+	if err != nil {
+		t.Fatal(err)
+	}
+	params := fsm.DefaultParams()
+	peers := g.Configure(
+		[]fsm.MappingGateway{{ID: "in", Addrs: []fsm.Prefix{network}}},
+		[]fsm.RoutingGateway{
+			{ID: "out", Addrs: []fsm.Addr{addr("203.0.113.1:5060"), addr("203.0.113.2:5060")}, Check: addr("203.0.113.9:5080")},
+			{ID: "named", Host: "carrier.example"},
+		}, params)
+	for _, tc := range []struct {
+		gateway string
+		ingress bool
+		ip      string
+		want    bool
+	}{
+		{"in", true, "192.0.2.15", true}, {"in", true, "192.0.2.16", false}, {"in", false, "192.0.2.15", false},
+		{"out", false, "203.0.113.2", true}, {"out", false, "203.0.113.9", true}, {"out", true, "203.0.113.2", false},
+		{"named", false, "203.0.113.2", false}, {"", true, "192.0.2.15", false},
+	} {
+		if got := g.Belongs(tc.gateway, tc.ingress, netip.MustParseAddr(tc.ip)); got != tc.want {
+			t.Errorf("%s belongs to %q: %v", tc.ip, tc.gateway, got)
+		}
+	}
+	for _, ip := range []string{"203.0.113.1", "203.0.113.2", "203.0.113.9"} {
+		if !slices.Contains(peers, netip.PrefixFrom(netip.MustParseAddr(ip), 32)) {
+			t.Errorf("the watchdog does not know %s", ip)
+		}
+	}
+	if g.params.Load().TimerC != params.TimerC {
+		t.Error("parameters are not taken")
+	}
+}
+
+// TestOptionsCarryOurName: a trunk that knows us by the name of our certificate answers
+// OPTIONS only if Contact and From have it, and only if it is called by its own.
+func TestOptionsCarryOurName(t *testing.T) {
+	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	packet, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer packet.Close()
+	e, err := sip.New(sip.Config{Packet: packet, Handler: struct{ sip.Handler }{}, Public: "192.0.2.1:5060"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := &Directory{Check: check}
+	named, plain := fsm.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), fsm.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
+	g.Configure(nil, []fsm.RoutingGateway{
+		{ID: "teams", Host: "sip.teams.example:5061", Addrs: []fsm.Addr{named}, Via: "tls", Profile: fsm.Profile{OurName: "sbc.example.com"}},
+		{ID: "telco", Addrs: []fsm.Addr{plain}, Via: "tls"},
+	}, fsm.DefaultParams())
+	for to, want := range map[fsm.Addr][2]string{
+		named: {"sip:sip.teams.example:5061", "sip:check@sbc.example.com:5061;transport=tls"},
+		plain: {"sip:203.0.113.2:5061", "sip:check@192.0.2.1:5061;transport=tls"},
+	} {
+		req := g.question(e, replica.AddrPort(to), sip.TLS)
+		if req.URI != want[0] || req.Headers.Get("Contact") != "<"+want[1]+">" || !strings.HasPrefix(req.From, "<"+want[1]+">") {
+			t.Errorf("OPTIONS %s with Contact %s, From %s, want %s", req.URI, req.Headers.Get("Contact"), req.From, want)
+		}
+	}
+}

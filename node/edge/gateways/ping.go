@@ -1,0 +1,38 @@
+package gateways
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/data/replica"
+	"tandem/node/edge/health"
+)
+
+// Ping sends OPTIONS to all addresses of a routing gateway at once, also of one that is disabled
+// or never checked. It changes nothing about the gateway's health.
+func (d *Directory) Ping(ctx context.Context, g *fsm.RoutingGateway) (all []health.Ping, _ error) {
+	var addrs []netip.AddrPort
+	for _, a := range g.Addrs {
+		addrs = append(addrs, replica.AddrPort(a))
+	}
+	if len(addrs) == 0 {
+		addrs = d.Resolve(g.Host, viaOf(g), 0)
+	}
+	results, sent := make(chan health.Ping, len(addrs)), time.Now()
+	for _, addr := range addrs {
+		d.probeGateway(health.Peer{Addr: addr, Via: viaOf(g)}, func(status int) {
+			results <- health.Ping{Addr: addr, Status: status, Took: time.Since(sent)}
+		})
+	}
+	for range addrs {
+		select {
+		case p := <-results:
+			all = append(all, p)
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return all, nil
+}

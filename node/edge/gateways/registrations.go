@@ -1,0 +1,190 @@
+package gateways
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"encoding/base32"
+	"net/netip"
+	"strings"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/node/call"
+	"tandem/node/data/replica"
+	"tandem/node/edge/trunks"
+	"tandem/sip"
+)
+
+// RefreshTrunks keeps the registrations whose service address is this node's: the
+// state names one for each gateway, so that one node registers.
+func (d *Directory) RefreshTrunks() {
+	if !d.cfg.Failover.Announced() {
+		return
+	}
+	d.refreshing.Lock()
+	defer d.refreshing.Unlock()
+	type wish struct {
+		gateway fsm.RoutingGateway
+		service fsm.Address
+	}
+	var wishes []wish
+	mine := map[netip.Addr]bool{}
+	d.cfg.State.View(func(s *fsm.State) {
+		for _, a := range s.Addresses() {
+			ip, err := netip.ParseAddr(a.IP)
+			mine[ip] = err == nil && a.Owner == d.cfg.Node && a.Incarnation == d.cfg.Cluster.Incarnation()
+		}
+		for _, g := range replica.All(s.RoutingGateways, func(g fsm.RoutingGateway) string { return g.ID }) {
+			if a, ok := s.Registrant(&g); ok && a.Owner == d.cfg.Node {
+				wishes = append(wishes, wish{g, a})
+			}
+		}
+	})
+	var wanted []trunks.Trunk
+	for _, w := range wishes {
+		if t, ok := d.trunk(&w.gateway, w.service); ok {
+			wanted = append(wanted, t)
+		}
+	}
+	d.Trunks.Configure(wanted, func(service netip.Addr) bool { return mine[service] })
+}
+
+// trunk is a registration as it has to be kept; false: the registrar has no address yet.
+func (d *Directory) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok bool) {
+	via, _ := sip.ParseTransport(viaOf(g))
+	ip := netip.MustParseAddr(at.IP)
+	t = trunks.Trunk{Gateway: g.ID, ServiceAddr: ip, Via: via, Domain: g.Host, Expires: g.Login.Expires}
+	if len(g.Addrs) > 0 {
+		t.To = replica.AddrPort(g.Addrs[0])
+	} else if found := d.Resolve(g.Host, viaOf(g), 0); len(found) > 0 {
+		t.To = found[0]
+	}
+	l := d.cfg.Listeners.Get(ip)
+	if !t.To.IsValid() || l == nil {
+		return t, false
+	}
+	if t.Domain == "" {
+		t.Domain = t.To.Addr().String()
+		if t.To.Addr().Is6() {
+			t.Domain = "[" + t.Domain + "]"
+		}
+	}
+	if t.As, ok = d.Login(g.ID); !ok {
+		t.As.User = g.Login.User // a registrar may know us by our address
+	}
+	r := &g.Registration
+	if r.Mark == "" || d.logTime().Sub(r.Marked) > markLifetime {
+		d.renewMark(g.ID, at.IP)
+	}
+	if r.Mark == "" {
+		return t, false // the next change of the state brings it
+	}
+	t.Contact = l.Endpoint.Contact(t.As.User, via) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
+	return t, true
+}
+
+const (
+	// contactMark is the parameter of our Contact by which calls over a registration are
+	// known: a registrar repeats the URI as it is (RFC 3261 section 16.6, step 2).
+	contactMark = "reg"
+	// markLifetime is how long a mark is used. It travels in the clear, so it must not be good
+	// for ever; and each change of our Contact is one that a registrar may get wrong.
+	markLifetime = 24 * time.Hour
+	// MarksEvery is how often the age of marks is looked at.
+	MarksEvery = time.Hour
+)
+
+// markNames writes the names of gateways into marks.
+func markNames() *base32.Encoding { return base32.StdEncoding.WithPadding(base32.NoPadding) }
+
+// markOf is a mark as it stands in a Contact: with the gateway that it belongs to.
+func markOf(gateway, mark string) string {
+	return strings.ToLower(markNames().EncodeToString([]byte(gateway)) + "." + mark)
+}
+
+// renewMark commits a new random mark. It is registered when the state has it, so that
+// whoever inherits the address knows the calls that come by it.
+func (d *Directory) renewMark(gateway, service string) {
+	body := &fsm.Registered{Gateway: gateway, ServiceAddr: service, Mark: rand.Text()}
+	now := time.Now()
+	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(r fsm.Result, err error) {
+		if err != nil || r.Code != fsm.OK {
+			d.cfg.Logger.Warn("registration has no new mark", "gateway", gateway, "code", r.Code, "err", err)
+		}
+	})
+}
+
+// IngressOf returns the mapping gateway that a call over a registration of ours belongs
+// to, and the routing gateway that we have registered with, or nothing. The mark alone is
+// no proof, since it travels in the clear: the call has to come from that gateway.
+func (d *Directory) IngressOf(req *sip.Request) (ingress, over string) {
+	if !strings.Contains(req.URI, contactMark+"=") {
+		return "", ""
+	}
+	uri, err := sip.ParseURI(req.URI)
+	if err != nil {
+		return "", ""
+	}
+	mark, _ := uri.Param(contactMark)
+	name, _, _ := strings.Cut(mark, ".")
+	id, err := markNames().DecodeString(strings.ToUpper(name))
+	if err != nil {
+		return "", ""
+	}
+	var g fsm.RoutingGateway
+	d.cfg.State.View(func(s *fsm.State) { g, _ = s.RoutingGateway(string(id)) })
+	known := false
+	for _, m := range []string{g.Registration.Mark, g.Registration.Former} {
+		known = known || m != "" && hmac.Equal([]byte(strings.ToLower(mark)), []byte(markOf(g.ID, m)))
+	}
+	src := req.Source.Addr.Addr().Unmap()
+	if !known || !g.Login.Register || g.Login.Ingress == "" || !g.Login.Anywhere && !d.Belongs(g.ID, false, src) {
+		return "", ""
+	}
+	return g.Login.Ingress, g.ID
+}
+
+// sendRegister implements trunks.Config.Send.
+func (d *Directory) sendRegister(service netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error {
+	l := d.cfg.Listeners.Get(service)
+	if l == nil || !d.cfg.Failover.Serving() || !l.CanSend() {
+		return trunks.ErrNotHere
+	}
+	_, err := l.Endpoint.Request(req, sip.Options{FirstResponse: wait}, func(res *sip.Response, err error) {
+		if err != nil || res.Status >= 200 {
+			done(res, err)
+		}
+	})
+	return err
+}
+
+// registered commits how a registration went, if the state does not know.
+func (d *Directory) registered(r trunks.Report) {
+	service, known := r.ServiceAddr.String(), false
+	d.cfg.State.View(func(s *fsm.State) {
+		g, ok := s.RoutingGateway(r.Gateway)
+		old := g.Registration
+		known = !ok || int(old.Status) == r.Status && old.ServiceAddr == service && old.Node == d.cfg.Node
+	})
+	if known {
+		return
+	}
+	d.cfg.Logger.Info("registration", "gateway", r.Gateway, "service_address", service, "status", r.Status, "reason", r.Reason)
+	body := &fsm.Registered{Gateway: r.Gateway, ServiceAddr: service, Status: uint16(r.Status), Reason: clipped(r.Reason)}
+	now := time.Now()
+	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(_ fsm.Result, err error) {
+		if err != nil {
+			d.cfg.Logger.Warn("registration not noted", "gateway", r.Gateway, "err", err)
+		}
+	})
+}
+
+// registeredWait is how long the outcome of a registration waits for a leader.
+const registeredWait = 10 * time.Second
+
+// clipped bounds a reason phrase of a peer.
+func clipped(s string) string {
+	const most = 200
+	return strings.ToValidUTF8(s[:min(len(s), most)], "?")
+}

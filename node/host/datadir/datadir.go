@@ -1,0 +1,147 @@
+// Package datadir reads and replaces what identifies a node on its disk: cluster.json,
+// certificates and keys.
+//
+// It never opens the log or the stores beside them, and replaces files only as a whole.
+// [Of] gives the directory of a configuration.
+package datadir
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"tandem/cluster/pki"
+	"tandem/cluster/store"
+	"tandem/fsm"
+	"tandem/node/host/config"
+)
+
+// The files of a data directory, made by "tandem init".
+const (
+	FileCA         = "pki/ca.pem"
+	FileCert       = "pki/node.pem"
+	FileKey        = "pki/node.key"
+	FileGossipKey  = "pki/gossip.key"  // see ReadKeys
+	FileClusterKey = "pki/cluster.key" // the same
+	FileNamesKey   = "pki/names.key"   // see NamesKey
+	FileCluster    = "cluster.json"
+	FileOutbox     = "outbox.db"
+	DirCDRs        = "cdr"
+)
+
+// Dir is a node's data directory.
+type Dir struct {
+	Root string
+	Node string // whose it has to be
+}
+
+// Of returns the data directory that a configuration names.
+func Of(file *config.Config) Dir { return Dir{file.Node.DataDir, file.Node.Name} }
+
+// Path returns where a file of the directory is.
+func (d Dir) Path(name string) string { return filepath.Join(d.Root, name) }
+
+// Identity is what cluster.json says.
+type Identity struct {
+	ClusterID  string     `json:"cluster_id"`
+	Generation uint32     `json:"generation"`
+	AdminToken AdminToken `json:"admin_token"`
+	// AdminPassword is the hash of the first password of the user admin.
+	AdminPassword string `json:"admin_password,omitempty"`
+}
+
+// AdminToken is the first administrator's token, without its secret.
+type AdminToken struct {
+	ID     string `json:"id"`
+	SHA256 string `json:"sha256"` // hex
+}
+
+// ErrNotInitialized says that the data directory was not made by "tandem init".
+var ErrNotInitialized = errors.New("data directory is not initialized")
+
+// Identity reads who this node is and which cluster it belongs to.
+func (d Dir) Identity() (Identity, pki.Credentials, error) {
+	var id Identity
+	b, err := os.ReadFile(d.Path(FileCluster))
+	if errors.Is(err, fs.ErrNotExist) {
+		return id, pki.Credentials{}, &config.Error{
+			Key: "node.data_dir", Problem: d.Root + " was not made by \"tandem init\": it has no " + FileCluster, Cause: ErrNotInitialized,
+		}
+	}
+	if err != nil {
+		return id, pki.Credentials{}, err
+	}
+	if err := json.Unmarshal(b, &id); err != nil {
+		return id, pki.Credentials{}, fmt.Errorf("%s: %w", d.Path(FileCluster), err)
+	}
+	var pem [3][]byte
+	for i, name := range []string{FileCert, FileKey, FileCA} {
+		if pem[i], err = os.ReadFile(d.Path(name)); err != nil {
+			return id, pki.Credentials{}, err
+		}
+	}
+	creds, err := pki.Load(pem[0], pem[1], pem[2])
+	if err != nil {
+		return id, creds, &config.Error{Key: "node.data_dir", Problem: d.Path("pki") + ": " + err.Error(), Cause: err}
+	}
+	switch {
+	case creds.ClusterID != id.ClusterID:
+		return id, creds, &config.Error{Key: "node.data_dir", Problem: fmt.Sprintf(
+			"%s is of cluster %s, the certificate beside it of %s: one of them was copied from elsewhere", d.Path(FileCluster), id.ClusterID, creds.ClusterID)}
+	case creds.Node != d.Node:
+		return id, creds, &config.Error{Key: "node.name", Problem: fmt.Sprintf(
+			"%q, but the certificate in %s is for %q", d.Node, d.Path("pki"), creds.Node)}
+	}
+	return id, creds, nil
+}
+
+// Token returns the first token, with an empty ID if there is none.
+func (id Identity) Token() (fsm.Token, error) {
+	if id.AdminToken.ID == "" {
+		return fsm.Token{}, nil
+	}
+	hash, err := hex.DecodeString(id.AdminToken.SHA256)
+	if err != nil || len(hash) != 32 {
+		return fsm.Token{}, fmt.Errorf("%s: admin_token.sha256: want 64 hex digits", FileCluster)
+	}
+	return fsm.Token{ID: id.AdminToken.ID, Name: "admin", Hash: [32]byte(hash), Role: "admin"}, nil
+}
+
+// WriteIdentity replaces cluster.json.
+func (d Dir) WriteIdentity(id Identity) error {
+	b, err := json.MarshalIndent(id, "", "  ")
+	if err != nil {
+		return err
+	}
+	fresh := d.Path(FileCluster) + ".new"
+	if err := writeSynced(fresh, append(b, '\n')); err != nil {
+		return err
+	}
+	if err := os.Rename(fresh, d.Path(FileCluster)); err != nil {
+		return err
+	}
+	return Sync(d.Root)
+}
+
+// Used returns the path of data that a node has left, or nothing.
+func (d Dir) Used() (string, error) {
+	for _, name := range []string{FileOutbox, DirCDRs} {
+		if _, err := os.Lstat(d.Path(name)); !errors.Is(err, fs.ErrNotExist) {
+			return d.Path(name), err
+		}
+	}
+	return store.Used(d.Root)
+}
+
+// Sync puts a directory's names on the disk.
+func Sync(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}

@@ -1,0 +1,355 @@
+// Package setup makes what has to be there before a node's first start: the
+// cluster's CA, a certificate and keys for each node, the first administrator's
+// token, and a configuration file.
+//
+// It writes one directory for the cluster, which is to be kept away from the
+// nodes, and one for each node, which is the node's data directory. It never
+// overwrites a file, and it never stores the administrator's token in clear.
+//
+//	made, err := setup.Run(setup.Config{Dir: "tandem", Nodes: []setup.Node{{Name: "n1", IP: ip}}}, time.Now())
+//	fmt.Println(made.Token)
+//
+// Run again on the same directory with other nodes, it issues them certificates
+// of the same cluster.
+package setup
+
+import (
+	"cmp"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tandem/cluster/pki"
+	"tandem/node/client"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
+	"tandem/node/host/login"
+)
+
+// Node is a node to be set up.
+type Node struct {
+	Name string
+	IP   netip.Addr // the host's own
+	// Service is where calls come in, an address that no host has: it moves when the node
+	// dies. Zero: IP, which cannot move.
+	Service netip.Addr
+	Public  netip.Addr // what leads there from outside; zero: nothing does
+	// Witness: it votes and stores, and has no service address.
+	Witness bool
+}
+
+// Config says what to make.
+type Config struct {
+	Dir     string // one sub-directory a node, and "cluster"
+	Nodes   []Node
+	DataDir string // data_dir in the configuration files; empty: the node's directory
+	// Interface has the addresses that move; empty: the one in whose network they lie.
+	Interface string
+	Ports     Ports
+	Chaos     bool // the nodes may be broken on purpose: for tests and staging only
+}
+
+// Ports are those of every node; a zero is the configuration's default.
+type Ports struct {
+	Cluster, SIP, HTTP uint16
+	Media              string
+}
+
+// Made is what was made.
+type Made struct {
+	ClusterID string
+	Token     string // the administrator's, in clear; empty when nodes were added
+	Password  string // of the user admin, likewise
+	Nodes     []MadeNode
+}
+
+// MadeNode is one of the nodes.
+type MadeNode struct {
+	Name   string
+	File   string // configuration file
+	API    string // host:port
+	Joined bool   // added to a cluster that was there
+	Calls  string // where peers send calls; empty: it takes none
+	Move   string // how they outlive the node: address.Netlink, ...
+}
+
+// The files of the cluster's directory beside those that nodes have too.
+const (
+	dirCluster = "cluster"
+	fileCAKey  = "pki/ca.key"
+	fileConfig = "tandem.toml"
+)
+
+// ErrExists says that a node's directory is there already.
+var ErrExists = errors.New("is there already")
+
+// Run makes the directories, or nothing.
+func Run(cfg Config, now time.Time) (made Made, err error) {
+	dir, err := filepath.Abs(cfg.Dir)
+	if err != nil {
+		return Made{}, err
+	}
+	cfg.Dir = dir
+	if len(cfg.Nodes) == 0 {
+		return Made{}, errors.New("no nodes")
+	}
+	nodes, old, err := members(dir)
+	if err != nil {
+		return Made{}, err
+	}
+	if err := cfg.check(nodes, old); err != nil {
+		return Made{}, err
+	}
+	var begun []string
+	defer func() {
+		if err != nil { // a full disk: what is half made could neither be used nor made again
+			for _, d := range begun {
+				err = errors.Join(err, os.RemoveAll(d))
+			}
+			made = Made{}
+		}
+	}()
+	root := filepath.Join(dir, dirCluster)
+	if _, err := os.Lstat(root); errors.Is(err, fs.ErrNotExist) {
+		begun = append(begun, root)
+		made.Password = client.NewPassword()
+		if made.Token, err = found(root, made.Password, now); err != nil {
+			return Made{}, err
+		}
+	}
+	ca, shared, err := load(root)
+	if err != nil {
+		return Made{}, err
+	}
+	made.ClusterID = ca.ClusterID
+	for _, n := range cfg.Nodes {
+		begun = append(begun, filepath.Join(dir, n.Name))
+		m, err := cfg.issue(ca, shared, n, old, now)
+		if err != nil {
+			return Made{}, fmt.Errorf("node %s: %w", n.Name, err)
+		}
+		made.Nodes = append(made.Nodes, m)
+	}
+	return made, nil
+}
+
+// check finds what is wrong before anything is made: a cluster that was half
+// made would have a token that nobody has seen.
+func (cfg *Config) check(there []Node, old []string) error {
+	full := func(n Node) bool { return !n.Witness }
+	if len(old) == 0 && !slices.ContainsFunc(cfg.Nodes, full) {
+		return errors.New("a cluster of witnesses takes no calls: it needs a full node")
+	}
+	names := map[string]bool{}
+	for _, n := range cfg.Nodes {
+		switch {
+		case names[n.Name]:
+			return fmt.Errorf("node %s is given twice", n.Name)
+		case n.Name == dirCluster:
+			return fmt.Errorf("%q is no name for a node: the cluster's own files lie in that directory", dirCluster)
+		}
+		names[n.Name] = true
+		dir := filepath.Join(cfg.Dir, n.Name)
+		if _, err := os.Lstat(dir); err == nil {
+			return fmt.Errorf("%s: %w", dir, ErrExists)
+		}
+	}
+	all := append(there, cfg.Nodes...)
+	if err := cmp.Or(checkHosts(all), checkService(all)); err != nil {
+		return err
+	}
+	for _, n := range cfg.Nodes {
+		dir := filepath.Join(cfg.Dir, n.Name)
+		if _, err := config.Parse(filepath.Join(dir, fileConfig), cfg.text(n, dir, old)); err != nil {
+			return fmt.Errorf("node %s: %w", n.Name, err)
+		}
+	}
+	return nil
+}
+
+// checkHosts wants hosts that can reach each other, each with an address of its own.
+func checkHosts(nodes []Node) error {
+	for i, n := range nodes {
+		for _, other := range nodes[:i] {
+			switch {
+			case n.IP == other.IP:
+				return fmt.Errorf("nodes %s and %s both have %s: each needs an address of its own; if one replaces the other, remove the old directory first", other.Name, n.Name, n.IP)
+			case n.Public.IsValid() && n.Public == other.Public:
+				return fmt.Errorf("nodes %s and %s both have the public address %s: a NAT can lead it to only one of them", other.Name, n.Name, n.Public)
+			case n.IP.Is4() != other.IP.Is4() || n.IP.IsLoopback() != other.IP.IsLoopback():
+				return fmt.Errorf("node %s at %s cannot reach node %s at %s: use one kind of address for all hosts", n.Name, n.IP, other.Name, other.IP)
+			}
+		}
+	}
+	return nil
+}
+
+// checkService wants addresses that move for all nodes or for none, and none of them twice.
+func checkService(nodes []Node) error {
+	taken, without := map[netip.Addr]string{}, ""
+	for _, n := range nodes {
+		taken[n.IP] = n.Name
+		if !n.Witness && !n.Service.IsValid() {
+			without = n.Name
+		}
+	}
+	for _, n := range nodes {
+		switch other, double := taken[n.Service]; {
+		case !n.Service.IsValid():
+		case n.Witness:
+			return fmt.Errorf("node %s is a witness: no calls come there, and it needs no service address", n.Name)
+		case without != "":
+			return fmt.Errorf("node %s has a service address of its own and node %s has none: calls of one of them would go on otherwise than those of the other", n.Name, without)
+		case double:
+			return fmt.Errorf("%s is an address of node %s already: calls of node %s need one that no host has", n.Service, other, n.Name)
+		}
+		taken[n.Service] = n.Name
+	}
+	return nil
+}
+
+// members returns the nodes that are there already, and their cluster addresses.
+func members(dir string) (nodes []Node, addrs []string, err error) {
+	files, err := filepath.Glob(filepath.Join(dir, "*", fileConfig))
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, f := range files {
+		c, err := config.Load(f)
+		if err != nil {
+			return nil, nil, err
+		}
+		n := Node{Name: c.Node.Name, IP: netip.MustParseAddr(c.Cluster.Bind), Witness: c.Witness()} // Load has validated it
+		if len(c.Address) > 0 && c.Address[0].IP != c.Cluster.Bind {
+			n.Service = netip.MustParseAddr(c.Address[0].IP)
+		}
+		nodes, addrs = append(nodes, n), append(addrs, c.Advertise())
+	}
+	return nodes, addrs, nil
+}
+
+// found makes a cluster: its CA, keys, first token and first user.
+func found(root, password string, now time.Time) (token string, err error) {
+	ca, err := pki.CreateCA(pki.NewClusterID(), now)
+	if err != nil {
+		return "", err
+	}
+	credential := client.NewCredential()
+	hash := credential.Hash()
+	identity, err := json.MarshalIndent(datadir.Identity{
+		ClusterID: ca.ClusterID, Generation: 1, AdminPassword: login.Hash(password),
+		AdminToken: datadir.AdminToken{ID: credential.ID, SHA256: hex.EncodeToString(hash[:])},
+	}, "", "  ")
+	if err != nil {
+		return "", err
+	}
+	return credential.String(), write(root, map[string][]byte{
+		datadir.FileCA:         ca.CertPEM,
+		fileCAKey:              ca.KeyPEM,
+		datadir.FileGossipKey:  key(),
+		datadir.FileClusterKey: key(),
+		datadir.FileCluster:    append(identity, '\n'),
+	})
+}
+
+func key() []byte { return []byte(hex.EncodeToString(pki.NewGossipKey()) + "\n") }
+
+// load reads a cluster's directory: its CA, and the files that every node gets.
+func load(root string) (pki.CA, map[string][]byte, error) {
+	shared := map[string][]byte{}
+	for _, name := range []string{datadir.FileCA, fileCAKey, datadir.FileGossipKey, datadir.FileClusterKey, datadir.FileCluster} {
+		b, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			return pki.CA{}, nil, err
+		}
+		shared[name] = b
+	}
+	if b, err := os.ReadFile(filepath.Join(root, datadir.FileNamesKey)); err == nil {
+		shared[datadir.FileNamesKey] = b
+	}
+	ca, err := pki.LoadCA(shared[datadir.FileCA], shared[fileCAKey])
+	delete(shared, fileCAKey)
+	if err != nil {
+		return ca, nil, err
+	}
+	shared[datadir.FileCluster], err = newest(filepath.Dir(root), ca.ClusterID, shared[datadir.FileCluster])
+	return ca, shared, err
+}
+
+// newest returns the identity of the cluster's newest generation. A restore writes it down
+// where it was made, in the directory of a node: a further node with the one before would
+// be refused by all others.
+func newest(dir, clusterID string, identity []byte) ([]byte, error) {
+	var best datadir.Identity
+	if err := json.Unmarshal(identity, &best); err != nil {
+		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, dirCluster, datadir.FileCluster), err)
+	}
+	files, err := filepath.Glob(filepath.Join(dir, "*", datadir.FileCluster))
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range files {
+		text, err := os.ReadFile(f)
+		if err != nil {
+			return nil, err
+		}
+		var id datadir.Identity
+		if err := json.Unmarshal(text, &id); err != nil {
+			return nil, fmt.Errorf("%s: %w", f, err)
+		}
+		if id.ClusterID == clusterID && id.Generation > best.Generation {
+			best, identity = id, text
+		}
+	}
+	return identity, nil
+}
+
+// issue makes a node's directory.
+func (cfg *Config) issue(ca pki.CA, shared map[string][]byte, n Node, old []string, now time.Time) (MadeNode, error) {
+	creds, err := ca.IssueNode(n.Name, []string{n.IP.String(), "localhost"}, now)
+	if err != nil {
+		return MadeNode{}, err
+	}
+	dir := filepath.Join(cfg.Dir, n.Name)
+	text := cfg.text(n, dir, old)
+	file := filepath.Join(dir, fileConfig)
+	parsed, err := config.Parse(file, text)
+	if err != nil {
+		return MadeNode{}, err
+	}
+	files := map[string][]byte{datadir.FileCert: creds.CertPEM, datadir.FileKey: creds.KeyPEM, fileConfig: text}
+	for name, content := range shared {
+		files[name] = content
+	}
+	m := MadeNode{Name: n.Name, File: file, API: parsed.HTTP.Listen, Joined: len(old) > 0}
+	if !n.Witness {
+		m.Calls, m.Move = parsed.Address[0].Public, parsed.Address[0].Move
+	}
+	return m, write(dir, files)
+}
+
+// write makes files that only their owner can read.
+func write(dir string, files map[string][]byte) error {
+	for name, content := range files {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			return err
+		}
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		_, err = f.Write(content)
+		if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+// Package channel turns a channel of the replicated state into a sender of mail or webhooks,
+// and words messages about alarms for people, chat systems and programs.
+//
+// It never decides what is sent or when. It opens a password for each message and keeps none.
+//
+//	server, err := opener.Mail(&c)
+//	err = opener.Notify(ctx, &c, &notification)
+package channel
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+
+	"tandem/fsm"
+	"tandem/node/client"
+	"tandem/node/host/vault"
+	"tandem/node/notify/mail"
+	"tandem/node/notify/webhook"
+)
+
+// Opener makes senders of channels.
+type Opener struct {
+	Vault *vault.Vault
+	// Dial connects; nil: the kernel's network.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// Mail returns the server of a mail channel.
+func (o Opener) Mail(c *fsm.Channel) (mail.Server, error) {
+	password, err := o.password(c)
+	return mail.Server{URL: c.URL, User: c.User, Password: password, From: c.From, Dial: o.Dial}, err
+}
+
+// Webhook returns the endpoint of a webhook channel.
+func (o Opener) Webhook(c *fsm.Channel) (webhook.Endpoint, error) {
+	secret, err := o.password(c)
+	return webhook.Endpoint{URL: strings.ReplaceAll(c.URL, "{password}", secret), Secret: secret, Dial: o.Dial}, err
+}
+
+func (o Opener) password(c *fsm.Channel) (string, error) {
+	owner, sealed := c.Sealed()
+	if *sealed == "" {
+		return "", nil
+	}
+	password, err := o.Vault.Open(owner, *sealed)
+	if err != nil {
+		return "", fmt.Errorf("password of channel %q: %w", c.ID, err)
+	}
+	return password, nil
+}
+
+// Notify makes one attempt to send a message about an alarm.
+func (o Opener) Notify(ctx context.Context, c *fsm.Channel, n *client.Notification) error {
+	body, contentType, err := render(c, n)
+	if err != nil {
+		return err
+	}
+	if c.IsMail() {
+		server, err := o.Mail(c)
+		if err != nil {
+			return err
+		}
+		return server.Send(ctx, mail.Message{ID: n.ID, To: c.To, Subject: summary(n), Text: string(body)})
+	}
+	endpoint, err := o.Webhook(c)
+	if err != nil {
+		return err
+	}
+	return endpoint.Post(ctx, webhook.Message{ID: n.ID, Attempt: int(n.Attempt), ContentType: contentType, Body: body})
+}
+
+// Reason returns an error of a sender as one short line. It may quote a hostile server.
+func Reason(err error) string { return fsm.SymptomText(err.Error()) }

@@ -1,0 +1,124 @@
+package channel
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/client"
+)
+
+// maxMessage bounds the text for people, since Discord and WeCom refuse more than about 2,000 bytes.
+// The list of further symptoms is cut to fit.
+const maxMessage = 1900
+
+// templates are the bodies that chat systems expect.
+var templates = map[string]string{
+	"text":     `{message}`,
+	"slack":    `{"text":"{message}"}`,
+	"telegram": `{"text":"{message}"}`,
+	"discord":  `{"content":"{message}","allowed_mentions":{"parse":[]}}`,
+	"dingtalk": `{"msgtype":"text","text":{"content":"{message}"}}`,
+	"wecom":    `{"msgtype":"text","text":{"content":"{message}"}}`,
+	"feishu":   `{"msg_type":"text","content":{"text":"{message}"}}`,
+}
+
+var (
+	placeholder = regexp.MustCompile(`\{\w+\}`)
+	jsonStart   = regexp.MustCompile(`^[\s\[]*\{\s*"`)
+)
+
+// CheckTemplate says why a channel's template cannot be used, or returns nil.
+func CheckTemplate(c *fsm.Channel) error {
+	_, _, err := render(c, &client.Notification{})
+	return err
+}
+
+// render returns the body of a message. Templates have placeholders and no logic, so none can
+// loop, and in JSON every value is escaped without the author's having to think of it.
+func render(c *fsm.Channel, n *client.Notification) (body []byte, contentType string, err error) {
+	template := cmp.Or(c.Template, templates[c.Format])
+	if template == "" && !c.IsMail() {
+		body, err = json.Marshal(n)
+		return body, "application/json", err
+	}
+	values, isJSON := placeholders(n), jsonStart.MatchString(template)
+	body = placeholder.ReplaceAllFunc([]byte(cmp.Or(template, templates["text"])), func(name []byte) []byte {
+		value, known := values[string(name)]
+		if !known {
+			err = fmt.Errorf("%s is none of %s", name, strings.Join(slices.Sorted(maps.Keys(values)), " "))
+		}
+		if isJSON {
+			quoted, _ := json.Marshal(value) // a string always can be
+			return quoted[1 : len(quoted)-1]
+		}
+		return []byte(value)
+	})
+	if !isJSON {
+		return body, "text/plain; charset=utf-8", err
+	}
+	if err == nil && !json.Valid(body) {
+		err = errors.New("it is no valid JSON; placeholders stand within quotes")
+	}
+	return body, "application/json", err
+}
+
+func placeholders(n *client.Notification) map[string]string {
+	a := &n.Alarm
+	return map[string]string{
+		"{summary}": summary(n), "{message}": message(n), "{change}": n.Change, "{cluster}": n.Cluster, "{repeated}": fmt.Sprint(n.Attempt > 1),
+		"{id}": fmt.Sprint(a.ID), "{state}": a.State, "{group}": a.Group, "{severity}": a.Severity, "{kind}": a.Kind,
+		"{subject}": a.Subject, "{text}": a.Text, "{meaning}": a.Meaning, "{next}": a.Next, "{since}": utc(a.Since),
+	}
+}
+
+// summary is a message in one line: "[critical, repeated] gateway telco-1 does not answer (and 39 more)".
+func summary(n *client.Notification) string {
+	tags := n.Alarm.Severity
+	switch {
+	case n.Alarm.State == fsm.AlarmClosed.String():
+		tags = n.Alarm.State
+	case n.Change != fsm.ChangeOpened.String():
+		tags += ", " + n.Change
+	}
+	if n.Attempt > 1 {
+		tags += ", repeated"
+	}
+	return "[" + tags + "] " + n.Alarm.Headline()
+}
+
+// message is the text for people.
+func message(n *client.Notification) string {
+	var b strings.Builder
+	a := &n.Alarm
+	fmt.Fprintf(&b, "%s\n\nAbout: %s\nSince: %s\n", summary(n), a.Group, utc(a.Since))
+	if a.Closed.IsZero() {
+		fmt.Fprintf(&b, "Means: %s\nNext:  %s\n", a.Meaning, a.Next)
+	} else {
+		fmt.Fprintf(&b, "Until: %s\nNext:  nothing, it is over; tandem alarm history %d\n", utc(a.Closed), a.ID)
+	}
+	if a.ID != 0 && a.State == fsm.AlarmOpen.String() {
+		fmt.Fprintf(&b, "Take it on: tandem alarm ack %d\n", a.ID)
+	}
+	fmt.Fprintf(&b, "From:  node %s of Tandem cluster %s\n", n.Node, n.Cluster)
+	if n.Attempt > 1 {
+		fmt.Fprintf(&b, "\nThis is attempt %d: you may have got this message before.\n", n.Attempt)
+	}
+	for i, y := range a.Others {
+		if b.Len()+len(y.Line()) > maxMessage {
+			fmt.Fprintf(&b, "\nand %d more: tandem alarm show %d", len(a.Others)-i, a.ID)
+			break
+		}
+		b.WriteString("\n- " + y.Line())
+	}
+	return b.String()
+}
+
+func utc(t client.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }

@@ -1,0 +1,208 @@
+package deck
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tandem/billing"
+	"tandem/node/client"
+)
+
+// MaxCalls bounds the rows of a carrier's file of calls.
+const MaxCalls = 3_000_000
+
+// Call is a row of a carrier's file of calls.
+type Call struct {
+	Row            int
+	CallID         string
+	Caller, Callee string    // as written
+	At             time.Time // zero: the file does not say
+	Duration       time.Duration
+	Cost           billing.Amount
+}
+
+// CallOptions say what a file of calls does not say itself.
+type CallOptions struct {
+	Layout client.DeckLayout // sheet, separator, decimal sign and order of dates
+	// Columns gives titles by field: caller, callee, start, time, duration, cost, call-id.
+	Columns  map[string]string
+	Zone     *time.Location // of times that name none, not even in their title; nil: UTC
+	Currency string         // a file that names another one is refused
+}
+
+// callColumns are the fields of a call, with what carriers call them, best first.
+var callColumns = []struct {
+	field         field
+	name, aliases string
+}{
+	{caller, "caller", "caller callingnumber calling callingparty callingpartynumber callernumber anumber aparty ani cli callerid src source sourcenumber " +
+		"originatingnumber origination fromnumber from callere164"},
+	{callee, "callee", "callee callednumber called calledparty calledpartynumber calleenumber bnumber bparty dnis cld dialednumber diallednumber " +
+		"dialeddigits dialleddigits numberdialed numberdialled dst destinationnumber terminatingnumber tonumber calleee164 number to destination"},
+	{from, "start", "connecttime connectiontime answertime answered answer datetime calldatetime startdatetime calldate startdate date starttime " +
+		"callstarttime callstart start begintime setuptime timestamp calltime time"},
+	{clock, "time", "time starttime calltime"},
+	{duration, "duration", "billsec duration callduration billedduration billableduration chargedduration billed billable holdtime talktime seconds minutes"},
+	{price, "cost", "cost amount charge charges chargedamount billedamount callcost callcharge totalcost totalcharge totalamount total fee price"},
+	{callID, "call-id", "sipcallid callid"},
+}
+
+// ReadCalls reads a carrier's calls from any format that [Read] takes, and says how it has
+// understood the file. The first row that cannot be read ends it: sums without that row
+// would be wrong.
+func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading, error) {
+	source, head, err := open(file, finder{DeckLayout: &o.Layout, calls: &o})
+	if err != nil {
+		return client.DeckReading{}, err
+	}
+	if named := head.reading.Currency; named != "" && named != o.Currency {
+		return head.reading, unclear("its amounts are in %s, the account in %s", named, o.Currency)
+	}
+	zone := cmp.Or(zoneOfTitle(head.name(from)).zone, zoneOfTitle(head.name(clock)).zone)
+	r := callReader{o: o, head: head, style: styleOf(o.Layout, head, nil), unit: time.Second, zone: cmp.Or(zone, o.Zone, time.UTC)}
+	if strings.Contains(strings.ToLower(head.name(duration)), "min") {
+		r.unit = time.Minute
+	}
+	if err := source(r.learn); err != nil {
+		return head.reading, err
+	}
+	var wrong error
+	err = source(func(line int, cells []string) bool {
+		switch {
+		case line-head.line > MaxCalls:
+			wrong = tooMany(MaxCalls, "calls")
+		case line <= head.line || blank(cells):
+		case !strings.ContainsAny(head.at(cells, callee)+head.at(cells, from), "0123456789") && head.at(cells, callID) == "":
+			head.reading.Notes++ // a total, or a remark
+		default:
+			var c Call
+			switch c, wrong = r.call(line, cells); {
+			case wrong != nil:
+			case c.At.IsZero() && head.has(from):
+				head.reading.Notes++ // it was not answered
+			default:
+				each(c)
+			}
+		}
+		return wrong == nil
+	})
+	return head.reading, cmp.Or(err, wrong)
+}
+
+// readCallHeading recognises the fields of calls in a row of titles.
+func readCallHeading(line int, cells []string, l finder) (heading, error) {
+	h := heading{line: line, titles: titlesOf(cells), reading: client.DeckReading{Heading: line}}
+	unused := maps.Clone(l.calls.Columns)
+	for _, c := range callColumns {
+		wanted, form := strings.Fields(c.aliases), plain
+		if title := l.calls.Columns[c.name]; title != "" {
+			wanted, form = []string{strings.ToLower(title)}, strings.ToLower
+		}
+		for _, alias := range wanted {
+			i := slices.IndexFunc(h.titles, func(title string) bool { return form(title) == alias })
+			if i >= 0 && !slices.Contains(h.columns[:], i+1) {
+				h.columns[c.field] = i + 1
+				h.score++
+				h.reading.Columns = append(h.reading.Columns, client.DeckColumn{Field: c.name, Title: h.titles[i]})
+				delete(unused, c.name)
+				break
+			}
+		}
+	}
+	found := clip(strings.Join(h.titles, ", "))
+	if len(unused) > 0 {
+		return h, unclear("no column for %s among %s", strings.Join(slices.Sorted(maps.Keys(unused)), ", "), found)
+	}
+	if !h.has(duration) || !h.has(price) || !h.has(callID) && !(h.has(callee) && h.has(from)) {
+		return h, unclear("no row names duration and cost, with callee and start or with call-id; found %s", found)
+	}
+	return h, h.units()
+}
+
+// callReader makes calls of the cells below a heading.
+type callReader struct {
+	o     CallOptions
+	head  heading
+	style style
+	unit  time.Duration  // of durations
+	zone  *time.Location // of times that name none
+}
+
+// learn looks at rows until it knows how numbers and dates are written. In a month's calls
+// the order of day and month shows only on the 13th.
+func (r *callReader) learn(line int, cells []string) (more bool) {
+	if line <= r.head.line {
+		return true
+	}
+	date := r.head.at(cells, from)
+	r.style.decimal = cmp.Or(r.style.decimal, decimalOf(r.head.at(cells, price)))
+	r.style.dates = cmp.Or(r.style.dates, orderOf(date))
+	_, _, ambiguous := slashed(date)
+	return r.style.decimal == 0 || ambiguous && r.style.dates == ""
+}
+
+func (r *callReader) call(line int, cells []string) (c Call, err error) {
+	at := func(f field) string { return r.head.at(cells, f) }
+	wrong := func(f field) error {
+		return unclear("row %d, column %q, %q: %v", line, r.head.name(f), clip(at(f)), err)
+	}
+	c = Call{Row: line, CallID: at(callID), Caller: at(caller), Callee: at(callee)}
+	if c.Duration, err = r.length(at(duration), r.unit); err != nil {
+		return c, wrong(duration)
+	}
+	if c.Cost, err = r.cost(at(price)); err != nil {
+		return c, wrong(price)
+	}
+	if r.head.has(from) && (at(from) != "" || c.Duration != 0 || c.Cost != 0) { // a call that failed has no time of answer
+		if c.At, err = r.start(at(from), at(clock)); err != nil {
+			return c, wrong(from)
+		}
+	}
+	return c, nil
+}
+
+// cost reads an amount, rounded to millionths.
+func (r *callReader) cost(value string) (billing.Amount, error) {
+	p, currency, err := r.style.priceOf(cmp.Or(value, "0"), r.head.cents)
+	if currency != "" && currency != r.o.Currency {
+		return 0, fmt.Errorf("the account is in %s", r.o.Currency)
+	}
+	return billing.Amount((p + 500) / 1000), err
+}
+
+// length reads 1:05, 0:01:05, or a number of units.
+func (r *callReader) length(value string, unit time.Duration) (time.Duration, error) {
+	if strings.Contains(value, ":") {
+		unit = time.Second
+	}
+	sum := 0.0
+	for part := range strings.SplitSeq(cmp.Or(value, "0"), ":") {
+		text, unclear := r.style.number(part)
+		n, err := strconv.ParseFloat(text, 64)
+		if sum = 60*sum + n; unclear != nil || err != nil || !(n >= 0 && sum*unit.Hours() <= 1000) {
+			return 0, errors.New("want a number, or a time such as 0:01:05")
+		}
+	}
+	return time.Duration(math.Round(sum*unit.Seconds()*1000)) * time.Millisecond, nil
+}
+
+// start reads a date, whose time of day may have a column of its own.
+func (r *callReader) start(date, timeOfDay string) (time.Time, error) {
+	if n, err := strconv.ParseInt(date, 10, 64); err == nil { // Unix time has ten digits, or thirteen with milliseconds
+		switch len(date) {
+		case 10:
+			return time.Unix(n, 0), nil
+		case 13:
+			return time.UnixMilli(n), nil
+		}
+	}
+	s, err := r.style.stampOf(date, timeOfDay)
+	return s.in(r.zone), err
+}

@@ -1,0 +1,407 @@
+package deck
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"tandem/node/client"
+)
+
+// field is what a column is about.
+type field uint8
+
+const (
+	none field = iota
+	code
+	country // code, before that of the area
+	areaCode
+	name
+	price
+	oldPrice
+	connectFee
+	increments
+	first
+	next
+	minimum
+	free
+	from
+	until
+	days
+	period
+	change
+	peak    // price of the period of that name, as offPeak and weekend
+	offPeak //
+	weekend //
+	clock   // time of day that belongs to from
+	zone    // of from and until
+	caller  // of a file of calls, as the next three
+	callee
+	duration
+	callID
+	fields // how many there are
+)
+
+// aliases are what carriers call the columns, without spaces, signs and units.
+func aliases() [fields]string {
+	return [fields]string{
+		code: "code codes prefix prefixes dialcode dialcodes dialingcode dialingcodes diallingcode dialledcode dialprefix destinationcode " +
+			"numberprefix numberrange phonecode telephonecode digits e164 e164code codelist npanxx dialedprefix callprefix vorwahl indicatif prefijo prefisso",
+		country:  "countrycode countrycodes cc countryprefix ctrycode countrydialcode isdcode",
+		areaCode: "areacode areacodes citycode citycodes citiescode localcode regioncode networkcode ndc carriercode breakout breakoutcode areaprefix zonecode",
+		name: "area destination destinationname areaname name description region zone location country countryname operator network " +
+			"destinations countryregion carrier zielname destino ziel",
+		price: "price rate rates newrate newprice cost tariff charge priceperminute rateperminute buyrate sellrate voicerate callrate " +
+			"futurerate futureprice proposedrate preis tarif prix precio tarifa perminute pricesecond ratesecond termrate terminationrate",
+		oldPrice:   "oldrate oldprice currentrate currentprice previousrate previousprice existingrate lastrate",
+		connectFee: "connectfee connectionfee setupfee setupcharge connectioncharge connectioncost callsetupfee callsetup surcharge setup connect",
+		increments: "billingincrement billingincrements interval intervals increment increments billinginterval billing billingterms billingterm " +
+			"rounding charginginterval billingunit billingcycle billingpulse pulse chargingincrement roundingrules billingrule billingscheme taktung",
+		first:   "first firstincrement firstinterval initialinterval initialincrement interval1 increment1 1stinterval 1stincrement initialperiod minimumperiod initial",
+		next:    "next nextincrement nextinterval subsequentinterval subsequentincrement additionalincrement interval2 increment2 intervaln 2ndinterval 2ndincrement subsequent incrementalperiod",
+		minimum: "minimum minimumduration minduration minimumtime mintime",
+		free:    "free freeseconds freetime graceperiod",
+		from: "from effectivedate effective effectivefrom effectiveon validfrom startdate datefrom fromdate activationdate startingdate dateeffective " +
+			"effectivestartdate effdate gueltigab gültigab date effectivedatetime validitydate",
+		until:   "until to enddate validto validuntil expirydate expires expirationdate dateto todate effectiveto effectiveenddate expiry discontinueddate",
+		clock:   "effectivetime activationtime",
+		zone:    "timezone tz",
+		days:    "days weekdays day weekday dayofweek daysofweek",
+		period:  "period timeperiod timeclass timeband hours",
+		change:  "change changes status changetype ratechange action changecode changestatus ratestatus pricechange codestatus changeinrate",
+		peak:    "peakrate peakprice peak peakcost",
+		offPeak: "offpeakrate offpeakprice offpeak offpeakcost",
+		weekend: "weekendrate weekendprice weekend weekendcost",
+	}
+}
+
+// finder is what the search for a heading goes by.
+type finder struct {
+	*client.DeckLayout
+	codesOnly bool
+	calls     *CallOptions // nil: it is a price list
+}
+
+// ownColumns is how many columns an export of ours has at least.
+const ownColumns = 8
+
+// heading is the row that names the columns.
+type heading struct {
+	line    int
+	columns [fields]int // place of each field from 1; 0: there is none
+	titles  []string
+	remarks []string // the rows above it
+	score   int      // how much of it was recognised
+	own     bool     // it is that of our own export: everything is meant as it stands
+	cents   bool
+	anyTime bool // the column of the clock is one only where it has a time of day
+	partial bool // codes are called those of an area: that of the country belongs before them
+	reading client.DeckReading
+}
+
+// at returns the cell of a field, or "".
+func (h *heading) at(cells []string, f field) string {
+	if i := h.columns[f]; i > 0 && i <= len(cells) {
+		return tidy(cells[i-1])
+	}
+	return ""
+}
+
+func (h *heading) has(f field) bool { return h.columns[f] > 0 }
+
+// name returns what the file calls a field.
+func (h *heading) name(f field) string {
+	if i := h.columns[f]; i > 0 {
+		return h.titles[i-1]
+	}
+	return ""
+}
+
+// findHeading looks for the first row that names a code and a price.
+func findHeading(t table, l finder) (found heading, err error) {
+	var remarks []string
+	seen, read := 0, readHeading
+	if l.calls != nil {
+		read = readCallHeading
+	}
+	failed := t(func(line int, cells []string) bool {
+		if l.Heading != 0 && line < l.Heading {
+			remarks = withRemark(remarks, cells)
+			return true
+		}
+		h, problem := read(line, cells, l)
+		if h.score > found.score || found.titles == nil {
+			found, err = h, problem
+		}
+		if problem == nil {
+			found.remarks = remarks
+			found.currencyOf(remarks)
+			return false
+		}
+		remarks = withRemark(remarks, cells)
+		seen++
+		return l.Heading == 0 && seen < maxTitle
+	})
+	switch {
+	case failed != nil:
+		return found, failed
+	case found.titles == nil:
+		return found, unclear("there are no rows")
+	}
+	return found, err
+}
+
+// withRemark adds the text of a row that is no price to the first maxTitle of them.
+func withRemark(remarks, cells []string) []string {
+	if len(remarks) == maxTitle || blank(cells) {
+		return remarks
+	}
+	text := strings.Join(strings.Fields(strings.Join(cells, " ")), " ")
+	return append(remarks, strings.Clone(text[:min(len(text), maxRemark)]))
+}
+
+// maxTitleBytes bounds a title, which is repeated in the problem of each row.
+const maxTitleBytes = 256
+
+// titlesOf returns the titles in a row. One that is too long is replaced by its column's number:
+// cutting it short could drop a unit.
+func titlesOf(cells []string) (titles []string) {
+	for i, cell := range cells {
+		title := tidy(cell)
+		if len(title) > maxTitleBytes {
+			title = "column " + strconv.Itoa(i+1)
+		}
+		titles = append(titles, title)
+	}
+	return titles
+}
+
+// readHeading recognises the fields in a row of titles.
+func readHeading(line int, cells []string, l finder) (heading, error) {
+	h := heading{line: line, own: len(cells) >= ownColumns && len(cells) <= len(client.RateColumns) && slices.Equal(cells, client.RateColumns[:len(cells)])}
+	var twice field
+	names := aliases()
+	h.titles = titlesOf(cells)
+	for i, title := range h.titles {
+		f := fieldOf(&names, title)
+		if f == name && h.has(name) && weak(h.name(name)) && !weak(title) {
+			h.columns[name] = 0
+		}
+		if f == none || f == name && h.has(name) {
+			continue
+		}
+		if h.columns[f] > 0 {
+			twice = f
+			continue
+		}
+		h.columns[f] = i + 1
+		h.score++
+	}
+	if err := h.choose(l.DeckLayout); err != nil {
+		return h, err
+	}
+	if c := chosenColumns(l.DeckLayout); isNumber(c[code]) && isNumber(c[price]) && decimalOf(h.name(price)) != 0 {
+		h.line-- // there is no heading: the layout names the columns by their numbers
+		for i := range h.titles {
+			h.titles[i] = "column " + strconv.Itoa(i+1)
+		}
+	}
+	if twice != none && !chosen(l.DeckLayout, twice) {
+		return h, unclear("row %d has two columns for the same: %q is one; the table's layout has to say which", line, h.name(twice))
+	}
+	h.guess()
+	h.settle()
+	if h.has(code) && h.has(areaCode) {
+		return h, unclear("row %d has %q and %q: the table's layout has to say which is the code", line, h.name(code), h.name(areaCode))
+	}
+	if !h.has(code) || !h.has(price) && !h.has(peak) && !l.codesOnly {
+		h.score = min(h.score, 1) // nothing else makes a heading
+		return h, unclear("no row names a column with codes and one with prices, such as %s; found %s: the table's layout can say which they are",
+			strings.Join(client.RateColumns[:3], ", "), clip(strings.Join(h.titles, ", ")))
+	}
+	h.describe()
+	return h, h.units()
+}
+
+// guess takes columns of dates and increments by a part of their title. Left out, they would
+// change what calls cost without an error.
+func (h *heading) guess() {
+	for i, title := range h.titles {
+		word := plain(title)
+		has := func(parts ...string) bool {
+			return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(word, p) })
+		}
+		f := none
+		switch {
+		case slices.Contains(h.columns[:], i+1), has("old", "previous", "last", "current"):
+		case has("enddate", "until", "expir", "validto"), has("till", "todate", "through", "thru") && has("valid", "effective"):
+			f = until
+		case has("effective", "valid", "start") && has("date", "from"):
+			f = from
+		case (word == "time" || word == "starttime") && h.has(from) && !slices.ContainsFunc(h.titles, func(t string) bool { return plain(t) == "endtime" }):
+			f, h.anyTime = clock, !h.has(clock)
+		case has("increment", "interval") && has("first", "initial") == has("next", "subsequent") && !h.has(first) && !h.has(next):
+			f = increments
+		}
+		if f != none && !h.has(f) {
+			h.columns[f] = i + 1
+		}
+	}
+}
+
+// settle gives fields that may mean something else the place that is left.
+func (h *heading) settle() {
+	move := func(to, from field) {
+		if !h.has(to) && h.has(from) {
+			h.columns[to], h.columns[from] = h.columns[from], 0
+		}
+	}
+	h.partial = !h.has(code) && h.has(areaCode) && h.has(country)
+	move(code, areaCode)
+	move(code, country)
+	move(price, oldPrice)
+	move(from, clock)
+	if h.has(offPeak) && !h.has(peak) {
+		move(price, offPeak)
+	}
+}
+
+// weak says whether a title names more than the place that a code is for.
+func weak(title string) bool {
+	switch plain(title) {
+	case "country", "countryname", "region", "operator", "network", "carrier", "location":
+		return true
+	}
+	return false
+}
+
+// fieldOf recognises a title.
+func fieldOf(names *[fields]string, title string) field {
+	word := plain(title)
+	if word == "" {
+		return none
+	}
+	for f := code; f < fields; f++ {
+		for alias := range strings.FieldsSeq(names[f]) {
+			if alias == word {
+				return f
+			}
+		}
+	}
+	return none
+}
+
+// plain returns a title's letters and digits, without units, currencies and time zones.
+func plain(title string) string {
+	_, title = zoneIn(title)
+	words := strings.FieldsFunc(strings.ToLower(title), func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) })
+	left := slices.DeleteFunc(slices.Clone(words), func(w string) bool {
+		switch w {
+		case "per", "min", "mins", "minute", "in", "the", "of", "s", "sec", "secs", "seconds", "cent", "cents", "dd", "mm", "yyyy", "yy", "hh", "ss", "gmt", "utc":
+			return true
+		}
+		return len(w) == 3 && isCurrency(strings.ToUpper(w))
+	})
+	if len(left) == 0 {
+		left = words
+	}
+	return strings.Join(left, "")
+}
+
+func isCurrency(text string) bool {
+	switch text {
+	case "USD", "EUR", "GBP", "CHF", "CAD", "AUD", "JPY", "CNY", "INR", "AED", "RUB", "TRY", "BRL", "ZAR", "SEK", "NOK", "DKK", "PLN", "CZK", "HKD", "SGD", "MXN":
+		return true
+	}
+	return false
+}
+
+// choose applies the columns that a layout names, by title or by number.
+func (h *heading) choose(l *client.DeckLayout) error {
+	for f, title := range chosenColumns(l) {
+		if title == "" {
+			continue
+		}
+		i := slices.IndexFunc(h.titles, func(t string) bool { return strings.EqualFold(t, strings.TrimSpace(title)) })
+		if n, err := strconv.Atoi(title); i < 0 && err == nil && n > 0 && n <= len(h.titles) {
+			i = n - 1
+		}
+		if i < 0 {
+			return unclear("the layout wants the column %q, which row %d has not", title, h.line)
+		}
+		for other := range h.columns {
+			if h.columns[other] == i+1 {
+				h.columns[other] = 0
+			}
+		}
+		h.columns[f] = i + 1
+		h.score += 2
+	}
+	return nil
+}
+
+func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
+
+func chosen(l *client.DeckLayout, f field) bool { return chosenColumns(l)[f] != "" }
+
+func chosenColumns(l *client.DeckLayout) [fields]string {
+	c := &l.Columns
+	return [fields]string{
+		code: c.Code, country: c.CountryCode, areaCode: c.AreaCode, name: c.Name, price: c.Price, connectFee: c.ConnectFee,
+		increments: c.Increments, first: c.First, next: c.Next, minimum: c.Minimum, free: c.Free, from: c.From, until: c.Until,
+		period: c.Period, change: c.Change,
+	}
+}
+
+// describe says which columns were taken for what, and which for nothing.
+func (h *heading) describe() {
+	h.reading.Heading = h.line
+	for f, label := range [...]string{
+		code: "code", country: "country code", areaCode: "area code", name: "name", price: "price", connectFee: "connect fee", increments: "increments",
+		first: "first increment", next: "next increment", minimum: "minimum", free: "free seconds", from: "from", until: "until",
+		clock: "time", zone: "time zone", days: "days", period: "period", change: "change", peak: "price of peak", offPeak: "price of off-peak", weekend: "price of weekend",
+	} {
+		if label != "" && h.has(field(f)) {
+			h.reading.Columns = append(h.reading.Columns, client.DeckColumn{Field: label, Title: h.name(field(f))})
+		}
+	}
+	for i, title := range h.titles {
+		if title != "" && !slices.Contains(h.columns[:], i+1) {
+			h.reading.Ignored = append(h.reading.Ignored, title)
+		}
+	}
+}
+
+// units finds out what the prices are in, as far as the heading says it.
+func (h *heading) units() error {
+	title := strings.ToLower(h.name(price))
+	words := strings.FieldsFunc(title, func(c rune) bool { return !unicode.IsLetter(c) })
+	for _, w := range words {
+		switch w {
+		case "cent", "cents", "ct", "cts", "pence":
+			h.cents = true
+		case "sec", "second", "seconds":
+			return unclear("prices by the second (%q): those by the minute are needed", h.name(price))
+		}
+	}
+	h.currencyOf([]string{h.name(price)})
+	return nil
+}
+
+// currencyOf takes the currency that titles name, if it is one alone.
+func (h *heading) currencyOf(titles []string) {
+	found := map[string]bool{}
+	for _, title := range titles {
+		for _, w := range strings.FieldsFunc(title, func(c rune) bool { return !unicode.IsLetter(c) }) {
+			if isCurrency(w) {
+				found[w] = true
+			}
+		}
+	}
+	if len(found) == 1 && h.reading.Currency == "" {
+		for c := range found {
+			h.reading.Currency = c
+		}
+	}
+}

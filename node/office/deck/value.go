@@ -1,0 +1,223 @@
+package deck
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"tandem/billing"
+	"tandem/node/client"
+)
+
+// style is how a file writes what can be written in two ways.
+type style struct {
+	decimal byte   // '.' or ','; 0: nothing has shown it
+	dates   string // "dmy" or "mdy"; empty: nothing has shown it
+	dash    dash
+	full    bool // codes have the country's code already
+	sheet   bool // numbers come from a spreadsheet's cells
+}
+
+// styleOf learns it from the layout, and from the first rows.
+func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
+	s := style{
+		decimal: map[string]byte{"point": '.', "comma": ','}[l.Decimal],
+		dates:   map[string]string{"day-month-year": "dmy", "month-day-year": "mdy"}[l.Dates],
+		dash:    map[string]dash{"range": dashRange, "joined": dashJoined}[l.Codes],
+		sheet:   h.reading.Sheet != "",
+	}
+	countries, other := map[string]bool{}, false
+	var seen [dashJoined + 1]bool
+	for i := range sample {
+		cells := sample[i].cells
+		for _, f := range [...]field{price, connectFee, peak, offPeak, weekend} {
+			if s.decimal == 0 {
+				s.decimal = decimalOf(h.at(cells, f))
+			}
+		}
+		for _, f := range [...]field{from, until} {
+			if s.dates == "" {
+				s.dates = orderOf(h.at(cells, f))
+			}
+		}
+		at := h.at(cells, code)
+		if a, b, ok := strings.Cut(at, "-"); ok && !strings.ContainsAny(at, ",;/") && !strings.Contains(b, "-") {
+			seen[couldBe(strings.TrimSpace(a), strings.TrimSpace(b), h.has(country))] = true
+		}
+		if cc := strings.TrimLeft(h.at(cells, country), "+0"); cc != "" {
+			countries[cc] = true
+			other = other || !strings.HasPrefix(strings.TrimLeft(at, "+0"), cc)
+		}
+	}
+	if s.dash == dashUnknown && seen[dashRange] != seen[dashJoined] { // else it means both, or nobody knows
+		s.dash = dashRange
+		if seen[dashJoined] {
+			s.dash = dashJoined
+		}
+	}
+	// Codes that all begin with that of their country have it already. With few of them
+	// that may be chance, and what the column is called decides.
+	s.full = len(countries) > 0 && !other && (!h.partial || len(countries) > 2)
+	return s
+}
+
+// decimalOf returns the decimal sign of a number, if it cannot be another one.
+func decimalOf(value string) byte {
+	value = strings.Trim(value, "$€£¥ ABCDEFGHIJKLMNOPQRSTUVWXYZ")
+	point, comma := strings.LastIndexByte(value, '.'), strings.LastIndexByte(value, ',')
+	at := max(point, comma)
+	switch {
+	case at < 0:
+		return 0
+	case point >= 0 && comma >= 0: // 1.234,56
+	case strings.Count(value, value[at:at+1]) > 1: // 1,234,567
+		return 0
+	case len(value)-at == 4 && strings.TrimLeft(value[:at], "0") != "": // 1,234
+		return 0
+	}
+	return value[at]
+}
+
+// number returns a decimal number as Go and package billing write it.
+func (s *style) number(value string) (string, error) {
+	if scientific(value) || s.sheet && len(value) > 12 {
+		// A spreadsheet keeps 0.0145 as 1.4500000000000001E-2: the shortest number that
+		// means the same is what was typed.
+		f, err := strconv.ParseFloat(value, 64)
+		if !s.sheet || err != nil {
+			return "", errScientific
+		}
+		return strconv.FormatFloat(f, 'f', -1, 64), nil
+	}
+	if strings.IndexByte(value, ',') < 0 {
+		if own := decimalOf(value); own == '.' && s.decimal == ',' && !s.sheet {
+			return "", errors.New("a decimal point, where other rows have a comma")
+		}
+		if s.decimal != ',' || strings.IndexByte(value, '.') < 0 || s.sheet {
+			return value, nil
+		}
+	}
+	own := decimalOf(value)
+	switch {
+	case own == 0 && s.decimal == 0:
+		return "", errors.New("is the comma a decimal one? the table's layout can say it (decimal: comma or point)")
+	case own != 0 && s.decimal != 0 && own != s.decimal:
+		return "", errors.New("a decimal comma, where other rows have a point")
+	case own == 0:
+		own = s.decimal
+	}
+	groups := ","
+	if own == ',' {
+		groups = "."
+	}
+	return strings.Replace(strings.ReplaceAll(value, groups, ""), ",", ".", 1), nil
+}
+
+// amount removes the currency around a number, and returns it when it says which.
+func amount(value string) (number, currency string) {
+	for sign, name := range map[string]string{"€": "EUR", "£": "GBP", "$": ""} {
+		if strings.Contains(value, sign) {
+			value, currency = strings.Replace(value, sign, "", 1), name
+		}
+	}
+	value = strings.TrimSpace(value)
+	for _, word := range strings.Fields(value) {
+		if isCurrency(word) {
+			value, currency = strings.TrimSpace(strings.Replace(value, word, "", 1)), word
+		}
+	}
+	return value, currency
+}
+
+// incrementsOf reads how talk is counted: 60/1, 1/1/1 with a minimum first, 30-6,
+// 60 + 60. One increment alone is both.
+func incrementsOf(value string) (minimum, first, next uint16, err error) {
+	words := strings.FieldsFunc(strings.ToLower(value), func(c rune) bool { return c < '0' || c > '9' && c != '.' && (c < 'a' || c > 'z') })
+	var all []uint16
+	for _, w := range words {
+		w = strings.TrimRight(w, "abcdefghijklmnopqrstuvwxyz")
+		if w == "" {
+			continue // sec, and
+		}
+		n, err := strconv.ParseUint(strings.TrimSuffix(w, ".0"), 10, 16)
+		if err != nil || n == 0 || n > 86_400 {
+			return 0, 0, 0, errIncrements
+		}
+		all = append(all, uint16(n))
+	}
+	if len(all) == 0 {
+		switch strings.Join(words, " ") {
+		case "second", "seconds", "per second", "sec", "per sec":
+			all = []uint16{1}
+		case "minute", "minutes", "per minute", "min", "per min":
+			all = []uint16{60}
+		}
+	} else if strings.Contains(strings.ToLower(value), "min") {
+		return 0, 0, 0, errIncrements
+	}
+	switch len(all) {
+	case 1:
+		return 0, all[0], all[0], nil
+	case 2:
+		return 0, all[0], all[1], nil
+	case 3:
+		if minimum = all[0]; minimum <= all[1] {
+			minimum = 0
+		}
+		return minimum, all[1], all[2], nil
+	}
+	return 0, 0, 0, errIncrements
+}
+
+var errIncrements = errors.New("want seconds such as 60/1, or one number for both increments")
+
+// priceOf reads a price by the minute.
+func (s *style) priceOf(value string, cents bool) (billing.Price, string, error) {
+	text, currency, err := value, "", error(nil)
+	if s.decimal == ',' || s.sheet && len(value) > exactDigits || !plainNumber(value) {
+		value, currency = amount(value)
+		text, err = s.number(value)
+	}
+	if err != nil {
+		return 0, "", err
+	}
+	p, err := billing.ParsePrice(text)
+	switch {
+	case err != nil && strings.Trim(text, "0123456789.") != "":
+		return 0, "", errors.New("want a number")
+	case err != nil:
+		return 0, "", err
+	case p < 0:
+		return 0, "", errors.New("is negative")
+	case cents && p%100 != 0:
+		return 0, "", errors.New("more than nine decimals of a unit")
+	case cents:
+		p /= 100
+	}
+	if p > maxPrice {
+		return 0, "", fmt.Errorf("more than %s a minute", maxPrice)
+	}
+	return p, currency, nil
+}
+
+// plainNumber reports whether a text is digits with a point at most.
+func plainNumber(text string) bool {
+	for i := range len(text) {
+		if c := text[i]; c != '.' && (c < '0' || c > '9') {
+			return false
+		}
+	}
+	return text != ""
+}
+
+// Bounds of what the state machine keeps.
+const (
+	maxPrice      = billing.Price(1_000_000_000_000_000)
+	maxConnectFee = 1_000_000 * billing.Unit
+	maxTimes      = 64 // rows of one code
+	maxName       = 64
+)
+
+// exactDigits is the length up to which a number of a workbook has nothing to be rounded off.
+const exactDigits = 10

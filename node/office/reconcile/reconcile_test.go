@@ -1,0 +1,126 @@
+package reconcile
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/node/office/deck"
+)
+
+// A carrier whose clock is off bills so many calls, a third of them with their Call-ID and
+// one in a hundred wrongly. Exactly those are found.
+func findPlanted(t testing.TB, calls int) {
+	random := rand.New(rand.NewPCG(1, 2))
+	file := []byte("Start Time;ANI;DNIS;Duration;Amount;Call-ID\n")
+	var ours []Call
+	want, disputed := map[int]string{}, billing.Amount(0)
+	for i := range calls {
+		at, seconds := time.Unix(18e8, 0).Add(time.Duration(i)*50*time.Millisecond), 1+random.IntN(600)
+		c := Call{
+			Number: uint64(i + 1), CallID: fmt.Sprintf("%040d", i), Caller: fmt.Sprint(4420000000 + i), Callee: fmt.Sprint(8613800000000 + random.IntN(500)),
+			Started: at.UnixMilli() - 9000, Answered: at.UnixMilli(), Duration: time.Duration(seconds) * time.Second, Cost: billing.Amount(200 * seconds),
+		}
+		planted, cost, id := Matched, c.Cost, []string{c.CallID, "", "theirs"}[i%3]
+		if i%100 == 0 {
+			planted = Finding(1 + random.IntN(4))
+			want[i] = planted.String()
+		}
+		switch planted {
+		case OnlyTheirs:
+			disputed += cost
+		case OtherDuration:
+			seconds, cost, disputed = seconds+6, cost+1200, disputed+1200
+		case OtherPrice:
+			cost -= 150
+		}
+		if planted != OnlyTheirs {
+			ours = append(ours, c)
+		}
+		if planted != OnlyOurs {
+			at = at.Add(time.Duration(3-9*(i%2)) * time.Second) // of the answer, or of the INVITE
+			file = fmt.Appendf(file, "%s;+%s;00%s;%d;%s;%s\n", at.UTC().Format(time.DateTime), c.Caller, c.Callee, seconds, cost, id)
+		}
+	}
+	bill, err := ReadBill(file, deck.CallOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, got := compare(t, listOf(ours...), &bill.Calls, Rules{Time: 5 * time.Second, Duration: time.Second, Cost: 100}), map[int]string{}
+	for o := range report.outcomes {
+		if caller, _ := strconv.Atoi(cmp.Or(o.ours, o.theirs).Caller); o.finding != Matched {
+			got[caller-4420000000] = o.finding.String()
+		}
+	}
+	if sums := report.Sums(); !maps.Equal(got, want) || sums[total].Calls != calls || sums[total].Disputed != disputed {
+		t.Errorf("%d differences, want %d; want %s disputed: %+v", len(got), len(want), disputed, sums)
+	}
+}
+
+func listOf(calls ...Call) *List {
+	l := new(List)
+	for _, c := range calls {
+		l.Add(c)
+	}
+	return l
+}
+
+func compare(t testing.TB, ours, theirs *List, rules Rules) *Report {
+	r, err := Compare(t.Context(), ours, theirs, rules)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestPlantedDifferences(t *testing.T) { findPlanted(t, 100_000) }
+
+func BenchmarkMillion(b *testing.B) {
+	for b.Loop() {
+		findPlanted(b, 1_000_000)
+	}
+}
+
+func TestBillsOfOtherMakes(t *testing.T) {
+	const at = 1_800_000_000_000 // 2027-01-15 08:00 UTC
+	for _, file := range []string{
+		"Call Date;Call Time;Calling Party;Called Party;Duration (sec);Rate;Amount\n15.01.2027;08:00:00;020 7946 0001;4930123456;60;0,5;0,01\n",
+		"timestamp,src,dst,billsec,price,total charge\n1800000000,442079460001,4930123456,60,0.5,0.01\n",
+		"Connect Time (GMT-5),CLI,Dialed Digits,Billed Duration,Cost\n1/15/2027 3:00:00 AM,,4930123456,1:00,0.01\n",
+	} {
+		bill, err := ReadBill([]byte(file), deck.CallOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ours := listOf(Call{Number: 1, Caller: "442079460001", Callee: "4930123456", Started: at, Answered: at, Duration: time.Minute, Cost: 10_000})
+		if sums := compare(t, ours, &bill.Calls, Rules{}).Sums(); sums[Matched].Calls != 1 {
+			t.Errorf("%s%+v", file, sums)
+		}
+	}
+}
+
+func TestRedialsAndDoubleBilling(t *testing.T) {
+	call := func(at int64, talk time.Duration, cost billing.Amount) Call {
+		return Call{Number: 1, Callee: "1", Started: at, Answered: at, Duration: talk * time.Second, Billed: time.Minute, Cost: cost}
+	}
+	ours := listOf(call(1000, 2, 2), call(4000, 50, 50), call(20_000, 7, 60), call(99_000, 1, 1))
+	theirs := listOf(call(0, 0, 0), call(2000, 50, 50), call(2000, 50, 50), call(3000, 2, 2), call(20_000, 60, 60))
+	sums := compare(t, ours, theirs, Rules{Time: 5 * time.Second, To: 50_000}).Sums()
+	if sums[Matched].Calls != 3 || sums[total].Calls != 4 || sums[OnlyTheirs].Disputed != 50 {
+		t.Errorf("%+v", sums)
+	}
+}
+
+func TestReportKeepsWithheldCallers(t *testing.T) {
+	var file strings.Builder
+	r := compare(t, listOf(Call{Number: 7, Caller: "4420", Callee: "86", Answered: 1000, Cost: 10_000}), listOf(), Rules{})
+	if err := deck.WriteCSV(&file, r.Rows); err != nil || !strings.HasSuffix(file.String(), "\nonly ours,1970-01-01 00:00:01,,86,,0.00,,,,7,0.000,0.01\n") {
+		t.Errorf("%v\n%s", err, &file)
+	}
+}

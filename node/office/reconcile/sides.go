@@ -1,0 +1,88 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/client"
+	"tandem/node/data/cdr"
+	"tandem/node/office/deck"
+)
+
+// Bill is a carrier's file of calls.
+type Bill struct {
+	Calls       List
+	Reading     client.DeckReading
+	First, Last int64 // of its times, in Unix milliseconds; 0: it has none
+}
+
+// ReadBill reads a file as [deck.ReadCalls] does.
+func ReadBill(file []byte, o deck.CallOptions) (b *Bill, err error) {
+	b = new(Bill)
+	b.Reading, err = deck.ReadCalls(file, o, func(c deck.Call) {
+		at := max(c.At.UnixMilli(), 0)
+		b.First, b.Last = min(cmp.Or(b.First, at), at), max(b.Last, at)
+		b.Calls.Add(Call{
+			Number: uint64(c.Row), CallID: c.CallID, Caller: c.Caller, Callee: c.Callee,
+			Started: at, Answered: at, Duration: c.Duration, Billed: c.Duration, Cost: c.Cost,
+		})
+	})
+	return b, err
+}
+
+// longestCall is how long after a period the records of its calls are looked for: they are
+// kept by their end.
+const longestCall = 24 * time.Hour
+
+// ErrTooMany says that a period has more calls than are compared at once.
+var ErrTooMany = fmt.Errorf("we have more than %d calls in the period", deck.MaxCalls)
+
+// Ours collects the calls that a vendor has carried around the period of the rules, as they stand
+// after amendments.
+func Ours(ctx context.Context, store *cdr.Store, serials fsm.Serials, vendor string, rules Rules) (*List, error) {
+	from, to := fsm.Time(rules.From*1000).Add(-rules.Time), fsm.Time(rules.To*1000).Add(rules.Time)
+	calls, amended := new(List), map[uint64]fsm.CDR{}
+	err := eachRecord(ctx, store, cdr.Query{Account: vendor, Answered: true, From: from, To: to.Add(longestCall)}, func(r *fsm.CDR) error {
+		switch {
+		case r.Vendor != vendor || r.Started > to:
+		case r.Amends != 0:
+			if first := serials.CDR(r.Amends); r.Seq > amended[first].Seq {
+				amended[first] = *r
+			}
+		case calls.Len() == deck.MaxCalls:
+			return ErrTooMany
+		default:
+			calls.Add(Call{
+				Number: serials.CDR(r.Seq), CallID: r.SIPCallIDB, Caller: r.SentCaller, Callee: strings.TrimPrefix(r.SentCallee, rules.Prefix),
+				Started: r.Started.Std().UnixMilli(), Answered: r.Answered.Std().UnixMilli(),
+				Duration: r.Duration, Billed: r.CostRate.Billed(r.Duration), Cost: r.Cost,
+			})
+		}
+		return nil
+	})
+	for i := range calls.count {
+		c := calls.record(i)
+		if r, ok := amended[c.number]; ok {
+			c.number, c.cost = serials.CDR(r.Seq), r.Cost
+			c.duration, c.billed = uint32(r.Duration.Milliseconds()), uint32(r.CostRate.Billed(r.Duration).Milliseconds())
+		}
+	}
+	return calls, err
+}
+
+func eachRecord(ctx context.Context, store *cdr.Store, q cdr.Query, visit func(*fsm.CDR) error) error {
+	for q.Limit = cdr.MaxLimit; ; {
+		page, err := store.Search(ctx, q)
+		for i := 0; i < len(page.CDRs) && err == nil; i++ {
+			err = visit(&page.CDRs[i])
+		}
+		if err != nil || page.Next == 0 {
+			return err
+		}
+		q.Before, q.Day = page.Next, page.Day
+	}
+}

@@ -1,0 +1,36 @@
+package reconcile
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/data/cdr"
+)
+
+func TestOursCountsTheLastAmendment(t *testing.T) {
+	store, err := cdr.Open(t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	running.Go(func() { _ = store.Run(t.Context()) }) // the search reports its errors
+	t.Cleanup(running.Wait)
+	const at = fsm.Time(18e14)
+	record := func(seq, amends uint64, vendor string, talk time.Duration) fsm.CDR {
+		return fsm.CDR{Seq: seq, Amends: amends, Vendor: vendor, SentCallee: "7749", Started: at, Answered: at, Ended: at.Add(talk), Duration: talk}
+	}
+	if err := store.Append(&fsm.Applied{Index: 1, CDRs: []fsm.CDR{
+		record(1, 0, "telco", time.Hour), record(2, 1, "telco", time.Minute), record(3, 0, "other", time.Hour), record(4, 1, "telco", time.Second),
+	}}); err != nil {
+		t.Fatal(err)
+	}
+	ours, err := Ours(t.Context(), store, fsm.New(fsm.Config{}).Serials(), "telco", Rules{From: 18e11, To: 18e11 + 1, Prefix: "77"})
+	if err != nil || ours.Len() != 1 {
+		t.Fatal(ours.Len(), err)
+	}
+	if c := ours.at(0); c.Number != 4 || c.Duration != time.Second || c.Callee != "49" {
+		t.Errorf("%+v", c)
+	}
+}

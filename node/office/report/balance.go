@@ -1,0 +1,124 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/node/data/stats"
+)
+
+// book is an account of the ledger in one currency.
+type book struct{ name, currency string }
+
+func bookOf(a *fsm.Account) book { return book{a.Type.String() + ":" + a.ID, a.Currency} }
+
+// turnover is how a balance has come about.
+type turnover struct {
+	closing billing.Amount
+	gained  map[string]billing.Amount // in the period, by the names of stats.Movement
+}
+
+func (t *turnover) opening() billing.Amount {
+	opening := t.closing
+	for _, amount := range t.gained {
+		opening -= amount
+	}
+	return opening
+}
+
+// ledger has the turnover of some books.
+type ledger map[book]*turnover
+
+func (l ledger) at(b book) *turnover {
+	if l[b] == nil {
+		l[b] = &turnover{gained: map[string]billing.Amount{}}
+	}
+	return l[b]
+}
+
+// readLedger returns the turnover of the selected account, or of all. Old transfers expire, so
+// balances are worked out backwards from those of the state, all as of one log index.
+func (j *job) readLedger(ctx context.Context) (ledger, error) {
+	l, q := ledger{}, stats.Query{From: j.start(), By: stats.Movement, Where: stats.Book, EveryName: j.Account == "", Name: bookOf(&j.account).name}
+	j.State.View(func(s *fsm.State) {
+		q.To, q.Last = s.At()+1, s.Counts().Transfers
+		if a, ok := s.Account(j.Account); ok {
+			l.at(bookOf(&a)).closing = a.Balance.Funds
+		}
+		for after := ""; q.EveryName && len(l) <= maxRows; {
+			page := s.Accounts(after, fsm.MaxPage)
+			if len(page) == 0 {
+				break
+			}
+			for i := range page {
+				l.at(bookOf(&page[i])).closing, after = page[i].Balance.Funds, page[i].ID
+			}
+		}
+	})
+	if err := j.Stats.Sync(ctx); err != nil || q.Last == 0 {
+		return l, err
+	}
+	if j.Stats.Backlog(0, q.Last) > 0 {
+		return nil, ErrIncomplete
+	}
+	q.Cuts = []fsm.Time{j.end()}
+	err := j.Stats.Each(ctx, q, func(k stats.Key, t *stats.Totals) {
+		const isoCode = 3 // the seconds of packages have longer names
+		if len(k.Currency) != isoCode || len(l) > maxRows {
+			return
+		}
+		if b := l.at(book{k.Selected, k.Currency}); k.Step == 0 {
+			b.gained[k.Name] += t.Amount(stats.Charge)
+		} else {
+			b.closing -= t.Amount(stats.Charge)
+		}
+	})
+	if len(l) > maxRows {
+		return nil, errTooLarge
+	}
+	return l, err
+}
+
+// end returns where sums end: all tables of a period that is not over stop at the same time.
+func (j *job) end() fsm.Time { return min(logTime(j.to), j.now+1) }
+
+// balance adds a table of customers and one of carriers.
+func (j *job) balance(ctx context.Context) error {
+	l, err := j.readLedger(ctx)
+	books := slices.SortedFunc(maps.Keys(l), func(a, b book) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency)) })
+	for _, side := range []struct{ prefix, title string }{{"client:", "Customers"}, {"vendor:", "Carriers"}} {
+		t := newTable(strings.ToLower(side.title), side.title, 2, "Account", "Currency", "Opening", "Payments", "Calls", "Other", "Tax", "Closing")
+		totals := ledger{}
+		for _, b := range books {
+			if account, ok := strings.CutPrefix(b.name, side.prefix); ok && (l[b].closing != 0 || len(l[b].gained) > 0) {
+				t.Rows = append(t.Rows, l[b].cells(account, b.currency))
+				totals.at(book{currency: b.currency}).add(l[b])
+			}
+		}
+		for b, total := range totals {
+			t.Totals = append(t.Totals, total.cells("Total", b.currency))
+		}
+		slices.SortFunc(t.Totals, slices.Compare)
+		j.out.Tables = append(j.out.Tables, t)
+	}
+	return err
+}
+
+func (t *turnover) add(o *turnover) {
+	t.closing += o.closing
+	for movement, amount := range o.gained {
+		t.gained[movement] += amount
+	}
+}
+
+func (t *turnover) cells(account, currency string) []string {
+	opening, calls := t.opening(), t.gained[stats.CallCharges]
+	payments, tax := t.gained["payment"]+t.gained["adjustment"], t.gained[stats.CallTaxes]+t.gained["tax"]
+	other := t.closing - opening - payments - calls - tax
+	return []string{account, currency, opening.String(), payments.String(), calls.String(), other.String(), tax.String(), t.closing.String()}
+}

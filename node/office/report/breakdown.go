@@ -1,0 +1,202 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/node/client"
+	"tandem/node/data/stats"
+)
+
+// breakdown describes a table of calls, with a row for each name or step of time.
+type breakdown struct {
+	key, title    string // empty: those of the report
+	by            string // empty: the query says
+	money         money
+	columns       []column
+	compared      []string // columns that get the value of a week before beside them
+	sort          string   // empty: by name
+	limit         int
+	leastAttempts int64
+}
+
+// add adds the table to a report.
+func (b breakdown) add(j *job, ctx context.Context) error {
+	_, err := b.addTotalled(ctx, j)
+	return err
+}
+
+// addTotalled adds the table and returns its totals.
+func (b breakdown) addTotalled(ctx context.Context, j *job) (sheet, error) {
+	by, times := groupings[cmp.Or(b.by, j.By)], []time.Time{j.from}
+	if by.step > 0 && j.from.Before(j.to) {
+		if times = j.steps(by.step); len(times) > maxSteps {
+			return nil, &QueryError{"by", j.By, fmt.Sprintf("makes more than %d rows: ask for less time", maxSteps)}
+		}
+		if b.limit == 0 {
+			b.sort = ""
+		}
+	}
+	times = append(times, j.to)
+	for i, t := range times {
+		times[i] = min(logTime(t), j.now+1).Std().In(t.Location()) // a part of today is compared with a part of that day
+	}
+	rows, err := j.sum(ctx, by.dimension, b.money, times)
+	if err != nil {
+		return nil, err
+	}
+	totals, err := b.compare(ctx, j, by, rows, times)
+	if err != nil {
+		return nil, err
+	}
+	ordered, err := b.order(rows, cmp.Or(j.Sort, b.sort))
+	if err != nil {
+		return nil, err
+	}
+	t := b.blank(j, by)
+	for _, row := range ordered[:min(len(ordered), cmp.Or(j.Limit, b.limit, maxRows))] {
+		t.Rows = append(t.Rows, b.cells(by.label(row, times), row))
+	}
+	for _, row := range b.telling(totals) {
+		t.Totals = append(t.Totals, b.cells("Total", row))
+	}
+	j.out.Tables = append(j.out.Tables, t)
+	return totals, nil
+}
+
+// compare gives rows and columns the values of a week before, and returns the totals. A longer
+// period would overlap with itself, and a week without calls says nothing.
+func (b *breakdown) compare(ctx context.Context, j *job, by grouping, rows sheet, times []time.Time) (sheet, error) {
+	if len(b.compared) == 0 || times[len(times)-1].Sub(times[0]) >= 8*day {
+		return rows.totals(), nil
+	}
+	before, err := j.sum(ctx, by.dimension, b.money, weekEarlier(times))
+	if errors.Is(err, stats.ErrTooFine) {
+		j.note("The week before is no longer kept at this detail.")
+		err = nil
+	}
+	if len(before) == 0 {
+		return rows.totals(), err
+	}
+	for g, row := range before {
+		rows.at(g).before = row // also traffic that has vanished gets a row
+	}
+	totals := rows.totals()
+	for g, row := range before.totals() {
+		totals[g].before = row
+	}
+	var columns []column
+	for _, c := range b.columns {
+		if columns = append(columns, c); slices.Contains(b.compared, c.key) {
+			columns = append(columns, c.weekBefore())
+		}
+	}
+	b.columns = columns
+	return totals, nil
+}
+
+func byGroup(a, b *sums) int {
+	return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency))
+}
+
+// telling returns the rows that say anything.
+func (b *breakdown) telling(rows sheet) []*sums {
+	return slices.DeleteFunc(slices.SortedFunc(maps.Values(rows), byGroup), func(row *sums) bool {
+		return row.of[stats.Attempts] < b.leastAttempts || !slices.ContainsFunc(b.columns, func(c column) bool {
+			n, _ := c.value(row)
+			return n != 0
+		})
+	})
+}
+
+// order sorts the rows by a column. Those without a value there come last.
+func (b *breakdown) order(rows sheet, sort string) ([]*sums, error) {
+	ordered := b.telling(rows)
+	if sort == "" {
+		return ordered, nil
+	}
+	key, descending := strings.CutPrefix(sort, "-")
+	var keys []string
+	for _, c := range b.columns {
+		keys = append(keys, c.key)
+	}
+	i := slices.Index(keys, key)
+	if i < 0 {
+		return nil, &QueryError{"sort", sort, "is no column: want " + strings.Join(keys, ", ")}
+	}
+	rank := func(row *sums) float64 {
+		n, d := b.columns[i].value(row)
+		if d == 0 {
+			return math.Inf(1)
+		} else if descending {
+			n = -n
+		}
+		return float64(n) / float64(d)
+	}
+	slices.SortStableFunc(ordered, func(x, y *sums) int { return cmp.Compare(rank(x), rank(y)) })
+	return ordered, nil
+}
+
+func (b *breakdown) blank(j *job, by grouping) client.ReportTable {
+	t := newTable(cmp.Or(b.key, j.kind.Name), cmp.Or(b.title, j.kind.Title), 1, by.title)
+	for _, c := range b.columns {
+		t.Columns = append(t.Columns, client.ReportColumn{Key: c.key, Title: c.title, Numeric: true})
+	}
+	if b.money != noMoney {
+		t.Columns = append(t.Columns, client.ReportColumn{Key: "currency", Title: "Currency"})
+	}
+	return t
+}
+
+func (b *breakdown) cells(label string, row *sums) []string {
+	cells := []string{label}
+	for _, c := range b.columns {
+		cells = append(cells, c.text(row))
+	}
+	if b.money != noMoney {
+		cells = append(cells, row.currency)
+	}
+	return cells
+}
+
+func (g grouping) label(row *sums, times []time.Time) string {
+	switch g.step {
+	case 0:
+		return row.name
+	case day:
+		return times[row.step].Format(time.DateOnly)
+	}
+	return times[row.step].Format(dateAndMinute)
+}
+
+const dateAndMinute = "2006-01-02 15:04"
+
+// distribution adds the histograms.
+func (j *job) distribution(ctx context.Context) error {
+	rows, err := j.sum(ctx, stats.All, noMoney, []time.Time{j.from, j.to})
+	if err != nil {
+		return err
+	}
+	all := &rows.at(group{}).of
+	histogram := func(key, title string, first, whole stats.Counter) {
+		t, bounds := newTable(key, title, 1, "Seconds", "Calls", "Share %"), stats.Bounds(first)
+		for i, n := range all[first : first+stats.Buckets] {
+			label := fmt.Sprintf("%d and more", bounds[i])
+			if i+1 < len(bounds) {
+				label = fmt.Sprintf("%d to %d", bounds[i], bounds[i+1])
+			}
+			t.Rows = append(t.Rows, []string{label, fmt.Sprint(n), fraction(100*n, all[whole], 1)})
+		}
+		j.out.Tables = append(j.out.Tables, t)
+	}
+	histogram("pdd", "Post-dial delay", stats.DelayBuckets, stats.Rung)
+	histogram("duration", "Duration", stats.TalkBuckets, stats.Answered)
+	return nil
+}

@@ -1,0 +1,94 @@
+package report
+
+import (
+	"math/big"
+	"slices"
+	"strings"
+
+	"tandem/billing"
+	"tandem/node/client"
+	"tandem/node/data/stats"
+)
+
+// column is a number that is computed from sums. It is a fraction, so that it is rounded once.
+type column struct {
+	key, title string
+	decimals   int                                        // or exact
+	value      func(*sums) (numerator, denominator int64) // a denominator of 0: there is none
+}
+
+// exact marks money, which is never rounded.
+const exact = -1
+
+func count(key, title string, c stats.Counter) column {
+	return column{key, title, 0, func(s *sums) (int64, int64) { return s.of[c], 1 }}
+}
+
+func percent(key, title string, part, whole stats.Counter) column {
+	return column{key, title, 1, func(s *sums) (int64, int64) { return 100 * s.of[part], s.of[whole] }}
+}
+
+func amount(key, title string, value func(*sums) int64) column {
+	return column{key, title, exact, func(s *sums) (int64, int64) { return value(s), 1 }}
+}
+
+func attempts() column { return count("attempts", "Attempts", stats.Attempts) }
+
+func minutes() column {
+	return column{"minutes", "Minutes", 2, func(s *sums) (int64, int64) { return s.of[stats.Talk], 60_000 }}
+}
+
+// weekBefore returns the column for the same row seven days earlier.
+func (c column) weekBefore() column {
+	return column{c.key + "_before", "Week before", c.decimals, func(s *sums) (int64, int64) {
+		if s.before == nil {
+			return 0, 0
+		}
+		return c.value(s.before)
+	}}
+}
+
+func (c column) text(s *sums) string {
+	n, d := c.value(s)
+	if c.decimals == exact {
+		return billing.Amount(n).String()
+	}
+	return fraction(n, d, c.decimals)
+}
+
+func fraction(n, d int64, decimals int) string {
+	if d == 0 {
+		return ""
+	}
+	return big.NewRat(n, d).FloatString(decimals)
+}
+
+// newTable returns a table whose first columns are text and the others numbers.
+func newTable(key, title string, texts int, columns ...string) client.ReportTable {
+	t := client.ReportTable{Key: key, Title: title, Rows: [][]string{}}
+	for i, title := range columns {
+		key := strings.ReplaceAll(strings.ToLower(strings.TrimSuffix(title, " %")), " ", "_")
+		t.Columns = append(t.Columns, client.ReportColumn{Key: key, Title: title, Numeric: i >= texts})
+	}
+	return t
+}
+
+// alignDecimals gives all numbers of a column as many decimals as the longest has.
+func alignDecimals(t *client.ReportTable) {
+	decimals := func(number string) int {
+		_, digits, _ := strings.Cut(number, ".")
+		return len(digits)
+	}
+	rows := slices.Concat(t.Rows, t.Totals)
+	for i, c := range t.Columns {
+		most := 0
+		for _, row := range rows {
+			most = max(most, decimals(row[i]))
+		}
+		for _, row := range rows {
+			if c.Numeric && row[i] != "" {
+				row[i] += strings.Repeat("0", most-decimals(row[i]))
+			}
+		}
+	}
+}

@@ -1,0 +1,166 @@
+// Package export writes a report as text, CSV, XLSX or PDF.
+//
+// It knows tables, not reports, and never computes a number. Cells may come from other
+// companies' files: none becomes a formula or an escape of a terminal.
+package export
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode"
+
+	"tandem/node/client"
+	"tandem/node/office/deck"
+)
+
+// File is a written report.
+type File struct {
+	Name string
+	Type string // such as application/pdf
+	Data []byte
+}
+
+// Types are the media types of the formats.
+var Types = map[string]string{
+	"csv": "text/csv", "xlsx": "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet", "pdf": "application/pdf",
+}
+
+// As returns a report in one of [Types].
+func As(format string, r *client.Report) (File, error) {
+	write := map[string]func(io.Writer, *client.Report) error{"csv": CSV, "xlsx": writeXLSX, "pdf": writePDF}[format]
+	if write == nil {
+		return File{}, fmt.Errorf("format %q: want csv, xlsx or pdf", format)
+	}
+	var out bytes.Buffer
+	err := write(&out, r)
+	return File{r.Name + "." + format, Types[format], out.Bytes()}, err
+}
+
+// CSV writes the keys of the columns and the rows. Of several tables each has its title
+// and its totals, too; a single one is for programs, which would add those to their sums.
+func CSV(out io.Writer, r *client.Report) error {
+	var lines [][]any
+	for i, t := range r.Tables {
+		if i > 0 {
+			lines = append(lines, nil)
+		}
+		if len(r.Tables) > 1 {
+			lines, t.Rows = append(lines, []any{t.Title}), slices.Concat(t.Rows, t.Totals)
+		}
+		var keys []any
+		for _, c := range t.Columns {
+			keys = append(keys, c.Key)
+		}
+		lines = append(lines, keys)
+		for _, row := range t.Rows {
+			cells := make([]any, len(row))
+			for i, cell := range row {
+				if cells[i] = cell; t.Columns[i].Numeric {
+					cells[i] = deck.Number(cell)
+				}
+			}
+			lines = append(lines, cells)
+		}
+	}
+	return deck.WriteCSV(out, slices.Values(lines))
+}
+
+// Text returns a report for a terminal or the body of a mail.
+func Text(r *client.Report) string {
+	var b strings.Builder
+	fmt.Fprintln(&b, r.Title)
+	for _, f := range r.Facts {
+		fmt.Fprintf(&b, "%s: %s\n", f.Label, printable(f.Value))
+	}
+	for _, t := range r.Tables {
+		if fmt.Fprintln(&b); t.Title != r.Title {
+			fmt.Fprintln(&b, t.Title)
+		}
+		if len(t.Rows)+len(t.Totals) == 0 {
+			fmt.Fprintln(&b, "none")
+			continue
+		}
+		rows, widths := display(&t, r.Language), make([]int, len(t.Columns))
+		for _, row := range rows {
+			for i, cell := range row {
+				widths[i] = max(widths[i], textWidth(cell))
+			}
+		}
+		for _, row := range rows {
+			for i, cell := range row {
+				fill := strings.Repeat(" ", widths[i]-textWidth(cell))
+				if row[i] = cell + fill; t.Columns[i].Numeric {
+					row[i] = fill + cell
+				}
+			}
+			fmt.Fprintln(&b, strings.TrimRight(strings.Join(row, "  "), " "))
+		}
+	}
+	if len(r.Notes) > 0 {
+		fmt.Fprintf(&b, "\n%s\n", strings.Join(r.Notes, "\n"))
+	}
+	return b.String()
+}
+
+// textWidth counts the cells of a terminal that a text takes.
+func textWidth(text string) (width int) {
+	for _, r := range text {
+		if width++; unicode.Is(unicode.Han, r) {
+			width++
+		}
+	}
+	return width
+}
+
+// display returns the head, the rows and the totals of a table as people read them.
+func display(t *client.ReportTable, language string) [][]string {
+	rows := [][]string{nil}
+	for _, c := range t.Columns {
+		rows[0] = append(rows[0], c.Title)
+	}
+	for n, row := range slices.Concat(t.Rows, t.Totals) {
+		shown := make([]string, len(row))
+		for i, cell := range row {
+			if shown[i] = printable(cell); t.Columns[i].Numeric {
+				shown[i] = localNumber(cell, language)
+			}
+			if n < len(t.Rows) {
+				shown[i] = cmp.Or(shown[i], "-")
+			}
+		}
+		rows = append(rows, shown)
+	}
+	return rows
+}
+
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, text)
+}
+
+// localNumber writes a decimal number as a language does.
+func localNumber(number, language string) string {
+	thousands, point := ",", "."
+	switch language {
+	case "de", "es":
+		thousands, point = ".", ","
+	case "fr", "ru":
+		thousands, point = " ", ","
+	}
+	whole, decimals, fractional := strings.Cut(number, ".")
+	for i := len(whole) - 3; i > 0 && whole[i-1] != '-'; i -= 3 {
+		whole = whole[:i] + thousands + whole[i:]
+	}
+	if fractional {
+		return whole + point + decimals
+	}
+	return whole
+}

@@ -1,0 +1,217 @@
+package export
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"codeberg.org/go-pdf/fpdf"
+	"golang.org/x/image/font/sfnt"
+
+	"tandem/node/client"
+)
+
+// Measures of a page, in millimetres.
+const (
+	margin                = 20.0
+	footHeight            = 26.0
+	padding               = 1.5 // at each side of a cell
+	logoWidth, logoHeight = 60.0, 18.0
+)
+
+const (
+	// portraitColumns is how many columns fit on an upright page.
+	portraitColumns = 7
+	// maxPDFRows bounds a table, at about 500 pages.
+	maxPDFRows = 20_000
+	muted      = 100
+)
+
+// ErrTooLong refuses a table of more than maxPDFRows.
+var ErrTooLong = errors.New("a table in a PDF has at most 20,000 rows")
+
+// document is a PDF being written.
+type document struct {
+	*fpdf.Fpdf
+	report        *client.Report
+	width, bottom float64 // of the type area
+	y             float64
+
+	fonts  map[string]*sfnt.Font
+	font   fontChoice
+	buffer sfnt.Buffer
+}
+
+func writePDF(out io.Writer, r *client.Report) error {
+	orientation := "P"
+	for _, t := range r.Tables {
+		if len(t.Rows) > maxPDFRows {
+			return ErrTooLong
+		}
+		if len(t.Columns) > portraitColumns {
+			orientation = "L"
+		}
+	}
+	d := &document{Fpdf: fpdf.New(orientation, "mm", "A4", ""), report: r, fonts: map[string]*sfnt.Font{}}
+	width, height := d.GetPageSize()
+	d.width, d.bottom = width-2*margin, height-footHeight
+	d.SetTitle(r.Title+" "+cmp.Or(r.Number, r.Facts[0].Value), true)
+	d.SetLang(r.Language)
+	d.newPage()
+	d.letterhead()
+	d.heading()
+	for i := range r.Tables {
+		d.table(&r.Tables[i])
+	}
+	d.feet()
+	return d.Output(out)
+}
+
+func (d *document) newPage() {
+	d.AddPage()
+	d.y = margin
+}
+
+func (d *document) letterhead() {
+	from := &d.report.Issuer
+	if from.Name == "" {
+		return
+	}
+	// A logo that cannot be read was not set through the API. It must not keep statements from going out.
+	if logo, err := Logo(from.Logo); err == nil {
+		options := fpdf.ImageOptions{ImageType: "png"}
+		if size := d.RegisterImageOptionsReader("logo", options, bytes.NewReader(logo)); size != nil {
+			d.ImageOptions("logo", margin, d.y, min(logoWidth, logoHeight*size.Width()/size.Height()), 0, false, options, 0, "")
+		}
+	}
+	d.y = max(d.party(from, margin+d.width/2, style{size: 9, right: true, grey: muted}), d.y+logoHeight) + 12
+}
+
+func (d *document) party(p *client.Party, x float64, s style) float64 {
+	y := d.paragraph(p.Name, x, d.y, d.width/2, style{size: s.size + 1, bold: true, right: s.right})
+	for _, line := range p.Address {
+		y = d.paragraph(line, x, y, d.width/2, s)
+	}
+	return y
+}
+
+// heading sets the title and the facts, beside the recipient if there is one.
+func (d *document) heading() {
+	const labelWidth = 27
+	r, x, end := d.report, margin, d.y
+	if r.Recipient.Name != "" {
+		x, end = margin+d.width/2+8, d.party(&r.Recipient, margin, style{size: 10})
+	}
+	width := margin + d.width - x
+	y := d.paragraph(r.Title, x, d.y-1, width, style{size: 18, bold: true}) + 2
+	for _, f := range r.Facts {
+		d.paragraph(f.Label, x, y, labelWidth, style{size: 9, grey: muted})
+		y = d.paragraph(f.Value, x+labelWidth, y, width-labelWidth, style{size: 9}) + 0.5
+	}
+	for _, note := range r.Notes {
+		y = d.paragraph(note, x, y+1, width, style{size: 8, grey: muted})
+	}
+	d.y = max(y, end)
+}
+
+// grid is the measures of a table.
+type grid struct {
+	columns []client.ReportColumn
+	widths  []float64
+	size    float64
+}
+
+// measure gives each column the width of its cells. The widest column of text takes what is
+// left, and wraps; where too little is left, the type becomes smaller. Numbers never wrap.
+func (d *document) measure(t *client.ReportTable, rows [][]string) grid {
+	const leastText, air = 40, 6
+	g, widest, sum := grid{t.Columns, make([]float64, len(t.Columns)), 9}, 0, 0.0
+	for i, c := range t.Columns {
+		for _, row := range rows {
+			g.widths[i] = max(g.widths[i], d.widthOf(row[i], style{size: g.size, bold: true})+0.1)
+		}
+		if sum += g.widths[i]; !c.Numeric && g.widths[i] > g.widths[widest] {
+			widest = i
+		}
+	}
+	room := d.width - 2*padding*float64(len(g.widths))
+	scale := min(room/(sum-max(g.widths[widest]-leastText, 0)), 1)
+	extra := min(max(room-sum, 0)/float64(len(g.widths)), air)
+	for i := range g.widths {
+		g.widths[i] = g.widths[i]*scale + extra
+		room -= g.widths[i]
+	}
+	g.widths[widest] += room
+	g.size *= scale
+	return g
+}
+
+func (d *document) table(t *client.ReportTable) {
+	const leastRoom = 30 // for a title, a head and a row
+	rows := display(t, d.report.Language)
+	g := d.measure(t, rows)
+	if d.y += 8; d.y+leastRoom > d.bottom {
+		d.newPage()
+	}
+	if t.Title != d.report.Title {
+		d.y = d.paragraph(t.Title, margin+padding, d.y, d.width, style{size: 11, bold: true}) + 1.5
+	}
+	d.head(g, rows[0])
+	for n, row := range rows[1:] {
+		needed := d.heightOf(g, row)
+		if n == len(t.Rows)-1 { // totals do not stand alone on a page
+			needed += float64(len(t.Totals)) * d.heightOf(g, nil)
+		}
+		if d.y+needed > d.bottom {
+			d.newPage()
+			d.head(g, rows[0])
+		}
+		if n == len(t.Rows) {
+			d.rule(d.y, 0)
+		} else if n > 0 {
+			d.rule(d.y, 225)
+		}
+		d.row(g, row, n >= len(t.Rows))
+	}
+}
+
+func (d *document) head(g grid, titles []string) {
+	d.SetFillColor(236, 240, 245)
+	d.Rect(margin, d.y, d.width, d.heightOf(g, titles), "F")
+	d.row(g, titles, true)
+}
+
+func (d *document) heightOf(g grid, row []string) float64 {
+	s, lines := style{size: g.size}, []int{1}
+	for i, cell := range row {
+		lines = append(lines, len(d.wrap(cell, g.widths[i], s)))
+	}
+	return float64(slices.Max(lines))*s.leading() + padding
+}
+
+func (d *document) row(g grid, row []string, bold bool) {
+	x, top := margin+padding, d.y+padding/2
+	for i, cell := range row {
+		d.y = max(d.y, d.paragraph(cell, x, top, g.widths[i], style{size: g.size, bold: bold, right: g.columns[i].Numeric})+padding/2)
+		x += g.widths[i] + 2*padding
+	}
+}
+
+func (d *document) rule(y float64, grey int) {
+	d.SetDrawColor(grey, grey, grey)
+	d.Line(margin, y, margin+d.width, y)
+}
+
+// feet sets the foot of each page, once their number is known.
+func (d *document) feet() {
+	top, split := d.bottom+6, d.width*2/3
+	for page := 1; page <= d.PageCount(); page++ {
+		d.SetPage(page)
+		d.rule(top-1.5, 200)
+		d.paragraph(d.report.Issuer.Footer, margin, top, split-padding, style{size: 7.5, grey: muted})
+		d.paragraph(fmt.Sprintf("%s   %d / %d", d.report.Number, page, d.PageCount()), margin+split, top, d.width-split, style{size: 7.5, grey: muted, right: true})
+	}
+}

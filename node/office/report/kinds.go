@@ -1,0 +1,135 @@
+package report
+
+import (
+	"context"
+	"slices"
+
+	"tandem/node/client"
+	"tandem/node/data/stats"
+)
+
+// kind is a report that can be asked for.
+type kind struct {
+	client.ReportKind
+	make func(*job, context.Context) error
+}
+
+// forAccount reports whether it is meant for the selected account, whose days then count.
+func (k *kind) forAccount() bool {
+	return k.Name == "statement" || k.Name == "bill" || k.Name == "settlement"
+}
+
+// balances reports whether it has balances, which are right or worthless.
+func (k *kind) balances() bool { return k.Name == "statement" || k.Name == "balance" }
+
+// Kinds returns all reports.
+func Kinds() (out []client.ReportKind) {
+	for _, k := range kinds() {
+		out = append(out, k.ReportKind)
+	}
+	return out
+}
+
+func kindNamed(name string) kind {
+	for _, k := range kinds() {
+		if k.Name == name {
+			return k
+		}
+	}
+	return kind{}
+}
+
+func kinds() []kind {
+	account, calls := []string{"account"}, []string{"account", "ingress", "gateway", "destination"}
+	of := func(name, title, period, by string, selections []string, make func(*job, context.Context) error, help string) kind {
+		k := kind{client.ReportKind{Name: name, Title: title, Help: help, Period: period, Selections: selections}, make}
+		if by != "" {
+			all := []string{"customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "day", "hour", "5m"}
+			k.By = append([]string{by}, slices.DeleteFunc(all, func(other string) bool { return other == by })...)
+		}
+		return k
+	}
+	return []kind{
+		of("morning", "Morning report", "24h", "", nil, (*job).morning, "What broke, what was earned, and what is to be billed"),
+		of("profit", "Profit", "24h", "customer", append(calls, "agent"), profit().add, "Revenue, cost and profit of calls, the worst first"),
+		of("statement", "Statement", "last-month", "", account, (*job).statement, "The statement of one account, in its language and time zone"),
+		of("bill", "Bill", "this-month", "customer", calls, bill().add, "What customers were charged for calls"),
+		of("settlement", "Settlement", "this-month", "carrier", calls, settlement().add, "What carriers are owed for calls"),
+		of("balance", "Balances", "this-month", "", account, (*job).balance, "Opening balance, movements and closing balance of each account"),
+		of("traffic", "Traffic", "24h", "gateway", calls, traffic().add, "ASR, NER, ACD, PDD and MOS, beside those of a week before"),
+		of("causes", "Causes", "24h", "", calls, causes().add, "Why calls ended or failed"),
+		of("distribution", "Distribution", "24h", "", calls, (*job).distribution, "How long calls took to ring, and how long they lasted"),
+		of("fraud", "Fraud", "24h", "customer", calls, fraud().add, "Stopped attempts, short calls and jumps in traffic"),
+		of("top", "Top", "24h", "destination", calls, top().add, "The ten with the most minutes"),
+		of("worst", "Worst", "24h", "destination", calls, worst().add, "The ten with the lowest NER, of those with 20 attempts or more"),
+	}
+}
+
+func profit() breakdown {
+	return breakdown{money: margins, sort: "profit", columns: []column{
+		count("calls", "Calls", stats.Answered), minutes(),
+		amount("revenue", "Revenue", func(s *sums) int64 { return s.revenue }),
+		amount("cost", "Cost", func(s *sums) int64 { return s.cost }),
+		amount("profit", "Profit", func(s *sums) int64 { return s.revenue - s.cost }),
+		{"margin", "Margin %", 1, func(s *sums) (int64, int64) { return 100 * (s.revenue - s.cost), s.revenue }},
+	}}
+}
+
+func top() breakdown {
+	b := profit()
+	b.sort, b.limit = "-minutes", 10
+	return b
+}
+
+func bill() breakdown {
+	calls := column{"calls", "Calls", 0, func(s *sums) (int64, int64) { return s.of[stats.Answered] - s.of[stats.Commissioned], 1 }}
+	return breakdown{money: charges, columns: append([]column{calls}, billed(stats.Billed, stats.Charge, stats.Tax)...)}
+}
+
+func settlement() breakdown {
+	return breakdown{money: costs, columns: append([]column{count("calls", "Calls", stats.Answered)}, billed(stats.CostBilled, stats.Cost, stats.CostTax)...)}
+}
+
+func billed(seconds, net, tax stats.Counter) []column {
+	return []column{
+		{"billed_minutes", "Billed minutes", 2, func(s *sums) (int64, int64) { return s.of[seconds], 60 }},
+		amount("net", "Net", func(s *sums) int64 { return s.of[net] }),
+		amount("tax", "Tax", func(s *sums) int64 { return s.of[tax] }),
+		amount("gross", "Gross", func(s *sums) int64 { return s.of[net] + s.of[tax] }),
+	}
+}
+
+func traffic() breakdown {
+	return breakdown{sort: "-attempts", compared: []string{"attempts", "asr", "ner", "acd", "pdd", "mos"}, columns: []column{
+		attempts(), count("answered", "Answered", stats.Answered), minutes(),
+		percent("asr", "ASR %", stats.Answered, stats.Attempts),
+		{"ner", "NER %", 1, func(s *sums) (int64, int64) {
+			return 100 * (s.of[stats.Answered] + s.of[stats.Declined]), s.of[stats.Attempts]
+		}},
+		{"acd", "ACD s", 1, func(s *sums) (int64, int64) { return s.of[stats.Talk], 1000 * s.of[stats.Answered] }},
+		{"pdd", "PDD s", 2, func(s *sums) (int64, int64) { return s.of[stats.Delay], 1000 * s.of[stats.Rung] }},
+		{"mos", "MOS", 2, func(s *sums) (int64, int64) { return s.of[stats.Score], 100 * s.of[stats.Scored] }},
+	}}
+}
+
+func worst() breakdown {
+	b := traffic()
+	b.sort, b.limit, b.leastAttempts, b.compared = "ner", 10, 20, []string{"asr", "ner"}
+	return b
+}
+
+func causes() breakdown {
+	share := column{"share", "Share %", 1, func(s *sums) (int64, int64) { return 100 * s.of[stats.Attempts], s.total.of[stats.Attempts] }}
+	return breakdown{by: "cause", sort: "-attempts", compared: []string{"attempts", "share"}, columns: []column{attempts(), share}}
+}
+
+func fraud() breakdown {
+	return breakdown{sort: "-stopped", compared: []string{"attempts", "minutes"}, columns: []column{
+		attempts(),
+		{"stopped", "Stopped", 0, func(s *sums) (int64, int64) {
+			return s.of[stats.Fraud] + s.of[stats.Blocked] + s.of[stats.Unauthorised], 1
+		}},
+		count("fraud_rules", "Fraud rules", stats.Fraud), count("blacklist", "Blacklist", stats.Blocked), count("unauthorised", "Unauthorised", stats.Unauthorised),
+		percent("short", "Short calls %", stats.Short, stats.Answered), minutes(),
+	}}
+}

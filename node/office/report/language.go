@@ -1,0 +1,105 @@
+package report
+
+import (
+	"cmp"
+	"time"
+
+	"tandem/node/client"
+)
+
+// language is how a statement is worded.
+type language struct {
+	code   string
+	column int    // in phrases; -1: English
+	date   string // layout
+}
+
+func languageOf(code string) language {
+	for _, l := range []language{{"de", 0, "02.01.2006"}, {"es", 1, "02/01/2006"}, {"fr", 2, "02/01/2006"}, {"ru", 3, "02.01.2006"}, {"zh", 4, time.DateOnly}} {
+		if l.code == code {
+			return l
+		}
+	}
+	return language{"en", -1, time.DateOnly}
+}
+
+func (l language) say(english string) string {
+	if l.column < 0 {
+		return english
+	}
+	return cmp.Or(phrases[english][l.column], english)
+}
+
+// translate translates what a statement says by itself. Destinations and memos stay.
+func (l language) translate(r *client.Report) {
+	r.Language, r.Title = l.code, l.say(r.Title)
+	for i := range r.Facts {
+		r.Facts[i].Label = l.say(r.Facts[i].Label)
+	}
+	for i := range r.Notes {
+		r.Notes[i] = l.say(r.Notes[i])
+	}
+	for _, summary := range r.Tables[0].Rows {
+		summary[0] = l.say(summary[0])
+	}
+	for i := range r.Tables {
+		t := &r.Tables[i]
+		t.Title, t.Totals[0][0] = l.say(t.Title), l.say(t.Totals[0][0])
+		for i := range t.Columns {
+			t.Columns[i].Title = l.say(t.Columns[i].Title)
+		}
+	}
+}
+
+var phrases = map[string][5]string{
+	"Statement":       {"Kontoauszug", "Extracto de cuenta", "Relevé de compte", "Выписка по счёту", "对账单"},
+	"Period":          {"Zeitraum", "Periodo", "Période", "Период", "账期"},
+	"Time zone":       {"Zeitzone", "Zona horaria", "Fuseau horaire", "Часовой пояс", "时区"},
+	"Account":         {"Konto", "Cuenta", "Compte", "Лицевой счёт", "账户"},
+	"Currency":        {"Währung", "Moneda", "Devise", "Валюта", "币种"},
+	"Number":          {"Nummer", "Número", "Numéro", "Номер", "编号"},
+	"Summary":         {"Übersicht", "Resumen", "Récapitulatif", "Сводка", "汇总"},
+	"Item":            {"Posten", "Concepto", "Poste", "Статья", "项目"},
+	"Amount":          {"Betrag", "Importe", "Montant", "Сумма", "金额"},
+	"Opening balance": {"Anfangssaldo", "Saldo inicial", "Solde initial", "Входящий остаток", "期初余额"},
+	"Closing balance": {"Endsaldo", "Saldo final", "Solde final", "Исходящий остаток", "期末余额"},
+	"Payments":        {"Zahlungen", "Pagos", "Paiements", "Платежи", "付款"},
+	"Adjustments":     {"Korrekturen", "Ajustes", "Ajustements", "Корректировки", "调整"},
+	"Calls":           {"Gespräche", "Llamadas", "Appels", "Вызовы", "通话"},
+	"Tax on calls":    {"Steuer auf Gespräche", "Impuestos sobre llamadas", "Taxes sur les appels", "Налог на вызовы", "通话税额"},
+	"Rents":           {"Grundgebühren", "Cuotas", "Abonnements", "Абонентская плата", "租金"},
+	"Packages":        {"Pakete", "Bonos", "Forfaits", "Пакеты", "套餐"},
+	"Minimum spend":   {"Mindestumsatz", "Consumo mínimo", "Minimum de consommation", "Минимальный платёж", "最低消费"},
+	"Tax on other charges": {
+		"Steuer auf sonstige Entgelte", "Impuestos sobre otros cargos",
+		"Taxes sur les autres frais", "Налог на прочие услуги", "其他费用税额",
+	},
+	"Bonus credit":         {"Bonusguthaben", "Saldo promocional", "Crédit offert", "Бонус", "赠送金额"},
+	"Expired bonus credit": {"Verfallenes Bonusguthaben", "Saldo promocional caducado", "Crédit offert expiré", "Истёкший бонус", "过期赠送金额"},
+	"Commission":           {"Provision", "Comisión", "Commission", "Комиссия", "佣金"},
+	"Arrears deferred or repaid": {
+		"Gestundete oder getilgte Rückstände", "Atrasos aplazados o pagados",
+		"Arriérés reportés ou réglés", "Отсрочка или погашение долга", "欠费挂账或补缴",
+	},
+	"Payments and adjustments": {
+		"Zahlungen und Korrekturen", "Pagos y ajustes",
+		"Paiements et ajustements", "Платежи и корректировки", "付款与调整",
+	},
+	"Date":                 {"Datum", "Fecha", "Date", "Дата", "日期"},
+	"Description":          {"Beschreibung", "Descripción", "Libellé", "Описание", "说明"},
+	"Calls by destination": {"Gespräche nach Ziel", "Llamadas por destino", "Appels par destination", "Вызовы по направлениям", "按目的地统计的通话"},
+	"Destination":          {"Ziel", "Destino", "Destination", "Направление", "目的地"},
+	"Billed minutes":       {"Berechnete Minuten", "Minutos facturados", "Minutes facturées", "Минуты", "计费分钟"},
+	"Net":                  {"Netto", "Base", "HT", "Без налога", "不含税"},
+	"Tax":                  {"Steuer", "Impuestos", "Taxes", "Налог", "税额"},
+	"Gross":                {"Brutto", "Total", "TTC", "С налогом", "含税"},
+	"Total":                {"Summe", "Total", "Total", "Итого", "合计"},
+	"Provisional: the period is not over.": {
+		"Vorläufig: Der Zeitraum ist nicht beendet.", "Provisional: el periodo no ha terminado.",
+		"Provisoire : la période n'est pas terminée.", "Предварительно: период не завершён.", "临时账单：账期尚未结束。",
+	},
+	"A positive balance is in your favour.": {
+		"Ein positiver Saldo ist Ihr Guthaben.", "Un saldo positivo es a su favor.",
+		"Un solde positif est en votre faveur.", "Положительный остаток означает сальдо в вашу пользу.", "余额为正表示您有结余。",
+	},
+}

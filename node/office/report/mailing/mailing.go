@@ -1,0 +1,223 @@
+// Package mailing sends the reports of schedules by mail.
+//
+// It keeps nothing: which mail is next follows from the replicated state. The leader claims a
+// mail in the log, sends it, and commits that it is sent, even if it no longer leads by then.
+// So a change of the leader neither loses nor repeats one. Only if the node dies or is cut off
+// between the server's acceptance and that commit is the mail sent again, under the same
+// Message-ID: SMTP cannot be asked whether it has arrived.
+package mailing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/node/client"
+	"tandem/node/notify/alarm"
+	"tandem/node/notify/channel"
+	"tandem/node/notify/mail"
+	"tandem/node/office/report"
+	"tandem/node/office/report/export"
+)
+
+const (
+	// Every is how often a leader should look for mail that is due.
+	Every = 10 * time.Second
+	// maxRefusals is how often a mail is tried that is refused for good. Then it is given up,
+	// so that one wrong address does not hold up the statements of all other customers.
+	maxRefusals = 3
+	// maxBodyRows is how many rows of each table the text of a mail shows.
+	maxBodyRows = 20
+	// stopGrace is how long a node that is stopping goes on with a mail that it has claimed.
+	stopGrace = 5 * time.Second
+)
+
+// Proposer commits commands.
+type Proposer interface {
+	Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
+}
+
+// Sender sends scheduled reports.
+type Sender struct {
+	Reports  report.Maker
+	Proposer Proposer
+	Channels channel.Opener
+	InCharge func() bool
+	Alarms   *alarm.List
+	Log      *slog.Logger
+}
+
+// SendDue sends all mail that is due, if this node leads. Schedules take turns, so that
+// thousands of statements do not delay the morning report.
+func (s *Sender) SendDue(ctx context.Context) {
+	for progress := true; progress && ctx.Err() == nil; {
+		progress = false
+		var schedules []fsm.ReportSchedule
+		s.Reports.State.View(func(st *fsm.State) { schedules = st.ReportSchedules() })
+		s.raiseAlarms(schedules)
+		for i := range schedules {
+			if s.InCharge() && s.advance(ctx, &schedules[i]) {
+				progress = true
+			}
+		}
+	}
+}
+
+func (s *Sender) raiseAlarms(schedules []fsm.ReportSchedule) {
+	var found []alarm.Alarm
+	for _, r := range schedules {
+		if problems := slices.Concat([]string{r.Error}, r.Undelivered); cmp.Or(problems...) != "" && !r.Paused {
+			found = append(found, alarm.Alarm{Subject: r.ID, Text: "has mail that was not delivered: " + cmp.Or(problems...), Next: "tandem report-schedule show " + r.ID})
+		}
+	}
+	s.Alarms.Report(alarm.Mailing, found...)
+}
+
+// advance deals with the next mail of a schedule, and reports whether the one after it may follow.
+func (s *Sender) advance(ctx context.Context, schedule *fsm.ReportSchedule) bool {
+	var r run
+	var now fsm.Time
+	var account fsm.Account
+	s.Reports.State.View(func(st *fsm.State) {
+		r, now = nextRun(st, schedule), st.At()
+		account, _ = st.Account(r.Account)
+	})
+	if r.Paused || now < r.Wait || now.Std().Before(r.due) {
+		return false
+	}
+	step := fsm.AdvanceMailing{Schedule: r.ID, Mailing: fsm.Mailing{Day: dayNumber(r.end)}}
+	if r.forEachCustomer() {
+		if account = s.nextCustomer(&r); account.ID == "" {
+			step.Step = fsm.MailingSkipped
+			return s.conclude(ctx, step)
+		}
+		step.Mailing.Account = account.ID
+	}
+	if end, err := s.Reports.Check(r.Report, r.query(account.ID)); err == nil && now.Std().Before(end) {
+		return false // it is still the last day where the customer is
+	}
+	message, err := s.compose(ctx, &r, &account)
+	// The lease begins later than this deadline does, however long the claim takes.
+	deadline := time.Now().Add(fsm.MailingLease / 2)
+	claim, claimErr := s.Proposer.Propose(ctx, cluster.PriorityStart, "", new(step))
+	if claimErr != nil || claim.Code != fsm.OK {
+		return false
+	}
+	ctx, cancel := withGrace(ctx)
+	defer cancel()
+	if err == nil {
+		err = s.send(ctx, deadline, r.Channel, message)
+	}
+	if step.Step, step.Claim = fsm.MailingSent, uint32(claim.Count); err != nil {
+		s.Log.Warn("report not sent", "schedule", r.ID, "account", account.ID, "err", err)
+		step.Step, step.Error = fsm.MailingFailed, channel.Reason(fmt.Errorf("%s: %w", cmp.Or(account.ID, r.Report), err))
+		if hopeless(err) && step.Claim >= maxRefusals {
+			step.Step = fsm.MailingSkipped
+		}
+	}
+	return s.conclude(ctx, step)
+}
+
+// withGrace returns a context that ends stopGrace after its parent.
+func withGrace(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(parent))
+	stop := context.AfterFunc(parent, func() { time.AfterFunc(stopGrace, cancel) })
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// nextCustomer returns the next one who gets a statement, or the zero account. Those of
+// resellers get none: the mail would tell them who the operator is.
+func (s *Sender) nextCustomer(r *run) (next fsm.Account) {
+	after, end := "", report.Midnight(r.end, r.zone)
+	if r.Done.Day == dayNumber(r.end) {
+		after = r.Done.Account
+	}
+	for more := true; more && next.ID == ""; {
+		s.Reports.State.View(func(st *fsm.State) {
+			page := st.Accounts(after, fsm.MaxPage)
+			more = len(page) > 0
+			for i := 0; i < len(page) && next.ID == ""; i++ {
+				a := &page[i]
+				if after = a.ID; a.Type == fsm.Client && len(a.Email) > 0 && a.Created.Std().Before(end) && !st.Resold(a) {
+					next = *a
+				}
+			}
+		})
+	}
+	return next
+}
+
+var errNoRecipient = errors.New("the account has no email")
+
+func (s *Sender) compose(ctx context.Context, r *run, account *fsm.Account) (mail.Message, error) {
+	m := mail.Message{To: r.To}
+	if len(m.To) == 0 {
+		if m.To = account.Email; len(m.To) == 0 {
+			return m, errNoRecipient
+		}
+	}
+	made, err := s.Reports.Make(ctx, r.Report, r.query(account.ID))
+	if err != nil {
+		return m, err
+	}
+	if made.Partial && r.Claims < maxRefusals { // after that it goes out with its warning
+		return m, report.ErrIncomplete
+	}
+	file, err := export.As(cmp.Or(r.Format, "pdf"), made)
+	m.ID = fmt.Sprintf("%s.%d.%s", r.ID, r.Since, made.Name)
+	m.Subject = strings.Join(strings.Fields(made.Title+" "+account.ID), " ") + ", " + made.Facts[0].Value
+	m.Text, m.Attachments = export.Text(abridged(*made)), []mail.Attachment{mail.Attachment(file)}
+	return m, err
+}
+
+func abridged(r client.Report) *client.Report {
+	r.Tables = slices.Clone(r.Tables)
+	for i, t := range r.Tables {
+		if len(t.Rows) > maxBodyRows {
+			r.Tables[i].Rows = append(t.Rows[:maxBodyRows:maxBodyRows], []string{"…"})
+		}
+	}
+	return &r
+}
+
+func (s *Sender) send(ctx context.Context, deadline time.Time, through string, m mail.Message) error {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	var c fsm.Channel
+	s.Reports.State.View(func(st *fsm.State) { c, _ = st.Channel(through) })
+	server, err := s.Channels.Mail(&c)
+	if err != nil {
+		return err
+	}
+	return server.Send(ctx, m)
+}
+
+// hopeless reports whether time alone will not help against an error.
+func hopeless(err error) bool {
+	_, wrong := errors.AsType[*report.QueryError](err)
+	return wrong || mail.Permanent(err) || errors.Is(err, errNoRecipient) || report.TooLarge(err) || errors.Is(err, export.ErrTooLong)
+}
+
+// conclude commits what became of a mail, through an election if need be.
+func (s *Sender) conclude(ctx context.Context, step fsm.AdvanceMailing) bool {
+	for {
+		if r, err := s.Proposer.Propose(ctx, cluster.PriorityExtend, "", &step); err == nil && r.Code != fsm.StaleCommand {
+			return r.Code == fsm.OK
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(time.Second):
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/node/client"
+	"tandem/node/data/stats"
+)
+
+// movements are the lines between the opening and the closing balance.
+var movements = [...]struct{ name, title string }{
+	{"payment", "Payments"}, {"adjustment", "Adjustments"}, {stats.CallCharges, "Calls"}, {stats.CallTaxes, "Tax on calls"},
+	{"rent", "Rents"}, {"package", "Packages"}, {"minimum", "Minimum spend"}, {"tax", "Tax on other charges"},
+	{"gift", "Bonus credit"}, {"lapse", "Expired bonus credit"}, {"commission", "Commission"}, {"arrears", "Arrears deferred or repaid"},
+}
+
+// statement adds an account's balances and all that lies between them. Its summary is the ledger's.
+func (j *job) statement(ctx context.Context) error {
+	a, words := &j.account, languageOf(j.account.Language)
+	j.Sort, j.Limit = "", 0
+	l, err := j.readLedger(ctx)
+	if err != nil {
+		return err
+	}
+	turnover := l.at(bookOf(a))
+	j.summary(turnover)
+	if err := cmp.Or(j.payments(ctx, words), j.calls(ctx, turnover, words)); err != nil {
+		return err
+	}
+	j.out.Recipient = client.Party{Name: cmp.Or(a.Name, a.ID), Address: lines(a.Address)}
+	j.out.Facts[0].Value = j.period.text(words.date)
+	j.fact("Currency", a.Currency)
+	// A number stands for one content: whole days, in the account's own zone, that are over.
+	if _, _, whole := j.days(); logTime(j.to) > j.now {
+		j.note("Provisional: the period is not over.")
+	} else if whole && j.Zone == a.TimeZone {
+		j.out.Number = a.ID + "-" + j.period.code()
+		j.fact("Number", j.out.Number)
+	}
+	j.note("A positive balance is in your favour.")
+	words.translate(j.out)
+	return nil
+}
+
+func (j *job) summary(of *turnover) {
+	t, rest := newTable("summary", "Summary", 1, "Item", "Amount"), maps.Clone(of.gained)
+	line := func(title string, amount billing.Amount) { t.Rows = append(t.Rows, []string{title, amount.String()}) }
+	line("Opening balance", of.opening())
+	for _, m := range movements {
+		if rest[m.name] != 0 {
+			line(m.title, rest[m.name])
+		}
+		delete(rest, m.name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(rest)) { // a new kind of transfer must not go missing
+		line(name, rest[name])
+	}
+	t.Totals = [][]string{{"Closing balance", of.closing.String()}}
+	j.out.Tables = append(j.out.Tables, t)
+}
+
+// payments lists each payment and adjustment.
+func (j *job) payments(ctx context.Context, words language) error {
+	b, amounts := bookOf(&j.account), map[string]billing.Amount{}
+	err := j.Stats.Each(ctx, stats.Query{From: j.start(), To: j.end(), By: stats.Payment, Where: stats.Book, Name: b.name}, func(k stats.Key, t *stats.Totals) {
+		if k.Currency == b.currency && len(amounts) <= maxRows {
+			amounts[k.Name] = t.Amount(stats.Charge)
+		}
+	})
+	if len(amounts) > maxRows {
+		return errTooLarge
+	} else if err != nil || len(amounts) == 0 {
+		return err
+	}
+	t, total := newTable("payments", "Payments and adjustments", 2, "Date", "Description", "Amount"), billing.Amount(0)
+	for _, name := range slices.Sorted(maps.Keys(amounts)) {
+		at, memo := stats.PaymentOf(name)
+		t.Rows = append(t.Rows, []string{at.Std().In(j.from.Location()).Format(words.date + " 15:04"), memo, amounts[name].String()})
+		total += amounts[name]
+	}
+	t.Totals = [][]string{{"Total", "", total.String()}}
+	j.out.Tables = append(j.out.Tables, t)
+	return nil
+}
+
+// calls lists the calls by destination. Their records and the ledger differ only where a
+// transfer was refused, as at the largest possible balance: then a line says by how much.
+func (j *job) calls(ctx context.Context, of *turnover, words language) error {
+	b, net, tax, sign := bill(), stats.Charge, stats.Tax, billing.Amount(-1)
+	if j.account.Type == fsm.Vendor {
+		b, net, tax, sign = settlement(), stats.Cost, stats.CostTax, 1
+	}
+	b.key, b.title, b.by = "calls", "Calls by destination", "destination"
+	totals, err := b.addTotalled(ctx, j)
+	if err != nil {
+		return err
+	}
+	t, total := &j.out.Tables[len(j.out.Tables)-1], totals.at(group{currency: j.account.Currency})
+	t.Rows = slices.DeleteFunc(t.Rows, func(row []string) bool { return row[len(row)-1] != total.currency })
+	rest := sums{group: total.group}
+	rest.of[net], rest.of[tax] = int64(sign*of.gained[stats.CallCharges])-total.of[net], int64(sign*of.gained[stats.CallTaxes])-total.of[tax]
+	if total.of.Add(&rest.of); rest.of != (stats.Totals{}) {
+		t.Rows = append(t.Rows, b.cells(words.say("Adjustments"), &rest))
+	}
+	last := len(t.Columns) - 1 // the currency, which the head names
+	t.Columns, t.Totals = t.Columns[:last], [][]string{b.cells("Total", total)[:last]}
+	for i := range t.Rows {
+		t.Rows[i] = t.Rows[i][:last]
+	}
+	return nil
+}

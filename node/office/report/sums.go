@@ -1,0 +1,187 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/node/data/stats"
+)
+
+// money says which money a table shows, and so which currency tells its rows apart.
+type money uint8
+
+const (
+	noMoney money = iota
+	charges       // in the customers' currencies
+	costs         // in the carriers'
+	margins       // both, in BASE_CURRENCY where there is an exchange rate
+)
+
+// group names a row.
+type group struct {
+	name     string
+	step     int
+	currency string
+}
+
+// sums are what a row is computed from.
+type sums struct {
+	group
+	of            stats.Totals
+	revenue, cost int64
+	total         *sums // of all rows in its currency
+	before        *sums // a week earlier; nil: there were no calls
+}
+
+// sheet is the rows of a table by their groups.
+type sheet map[group]*sums
+
+func (s sheet) at(g group) *sums {
+	row := s[g]
+	if row == nil {
+		row = &sums{group: g}
+		s[g] = row
+	}
+	return row
+}
+
+// totals returns a row for each currency.
+func (s sheet) totals() sheet {
+	totals := sheet{}
+	for _, row := range s {
+		t := totals.at(group{currency: row.currency})
+		t.of.Add(&row.of)
+		t.revenue, t.cost, t.total, row.total = t.revenue+row.revenue, t.cost+row.cost, t, t
+	}
+	return totals
+}
+
+// grouping is what rows can be: names in a dimension, or steps of time.
+type grouping struct {
+	title     string
+	dimension stats.Dimension
+	step      time.Duration
+}
+
+var groupings = map[string]grouping{
+	"customer": {"Customer", stats.Customer, 0}, "carrier": {"Carrier", stats.Carrier, 0},
+	"ingress": {"Ingress", stats.Ingress, 0}, "gateway": {"Gateway", stats.Gateway, 0},
+	"destination": {"Destination", stats.Destination, 0}, "cause": {"Cause", stats.Cause, 0},
+	"caller-country": {"Caller country", stats.CallerCountry, 0}, "callee-country": {"Callee country", stats.CalleeCountry, 0},
+	"day": {"Day", stats.All, day}, "hour": {"Hour", stats.All, time.Hour}, "5m": {"Time", stats.All, 5 * time.Minute},
+}
+
+// queries returns what has to be added up for the selected calls. The times are the
+// beginning of each step, and the end.
+func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Query {
+	q := stats.Query{By: by, Name: j.account.ID + j.Ingress + j.Gateway + j.Destination}
+	for _, t := range times {
+		q.Cuts = append(q.Cuts, max(logTime(t), j.account.Created, j.kept))
+	}
+	q.From, q.To, q.Cuts = q.Cuts[0], q.Cuts[len(times)-1], q.Cuts[1:len(times)-1]
+	if m == margins && by == stats.Customer && q.Name == j.Agent {
+		q.By = stats.Buyer // a reseller stands for its customers
+	}
+	switch {
+	case j.Agent != "":
+		q.Where = stats.Agent
+	case j.account.Type == fsm.Vendor:
+		q.Where = stats.Carrier
+	case j.Account != "":
+		branch := q
+		q.Where, branch.Where = stats.Customer, stats.Agent
+		if by == stats.Customer {
+			branch.By = stats.Buyer
+		}
+		if j.account.IsAgent || j.kind.forAccount() { // it may have been one
+			return []stats.Query{q, branch}
+		}
+	case j.Ingress != "":
+		q.Where = stats.Ingress
+	case j.Gateway != "":
+		q.Where = stats.Gateway
+	case j.Destination != "":
+		q.Where = stats.Destination
+	}
+	return []stats.Query{q}
+}
+
+// sum adds up the selected calls.
+func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time.Time) (sheet, error) {
+	rows, foreign, size := sheet{}, map[int32]sheet{}, 0
+	valued := func(g group, currency string, day int32) *sums {
+		if g.currency = currency; currency == j.base {
+			return rows.at(g)
+		}
+		if foreign[day] == nil {
+			foreign[day] = sheet{}
+		}
+		if foreign[day][g] == nil {
+			size++
+		}
+		return foreign[day].at(g)
+	}
+	full := func() bool { return len(rows) > maxRows || size > maxForeignSums }
+	visit := func(k stats.Key, t *stats.Totals) {
+		g := group{k.Name, k.Step, [...]string{charges: k.Currency, costs: k.CostCurrency, margins: k.Currency}[m]}
+		switch {
+		case full(), m != noMoney && g.currency == "":
+		case m != margins:
+			rows.at(g).of.Add(t)
+		case j.Agent != "":
+			row := rows.at(g)
+			row.of.Add(t)
+			row.revenue, row.cost = row.revenue+t[stats.Income], row.cost+t[stats.Charge]
+		default:
+			row := valued(g, k.Currency, k.Day)
+			row.of.Add(t)
+			row.revenue += int64(t.Revenue())
+			valued(g, cmp.Or(k.CostCurrency, k.Currency), k.Day).cost += t[stats.Cost]
+		}
+	}
+	for _, q := range j.queries(by, m, times) {
+		if err := j.Stats.Each(ctx, q, visit); err != nil {
+			return nil, err
+		}
+	}
+	if j.convert(foreign, rows); full() {
+		return nil, errTooLarge
+	}
+	return rows, nil
+}
+
+// maxForeignSums bounds the daily sums that wait for their conversion, at 500 bytes each.
+const maxForeignSums = 5 * maxRows
+
+// convert adds the sums of UTC days to rows, at each day's last exchange rate.
+func (j *job) convert(foreign map[int32]sheet, rows sheet) {
+	for day, sheet := range foreign {
+		closing := min(startOfDay(day+1)-1, j.now)
+		for g, part := range sheet {
+			var revenue, cost billing.Amount
+			sold, bought := g, g
+			j.State.View(func(s *fsm.State) {
+				revenue, sold.currency = s.InBase(billing.Amount(part.revenue), g.currency, closing)
+				cost, bought.currency = s.InBase(billing.Amount(part.cost), g.currency, closing)
+			})
+			rows.at(sold).of.Add(&part.of)
+			rows.at(sold).revenue += int64(revenue)
+			rows.at(bought).cost += int64(cost)
+		}
+	}
+}
+
+// weekEarlier returns times seven days earlier by the clock, in order also where the clocks have changed.
+func weekEarlier(times []time.Time) []time.Time {
+	times = slices.Clone(times)
+	for i := range times {
+		if times[i] = times[i].AddDate(0, 0, -7); i > 0 && times[i].Before(times[i-1]) {
+			times[i] = times[i-1]
+		}
+	}
+	return times
+}

@@ -1,0 +1,65 @@
+package sink
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/data/trace"
+	"tandem/node/office/sink/hep"
+)
+
+const (
+	captureRetry = time.Second
+	// captureHealed is how long a capture must not fail to count as working: HEP has no acknowledgements.
+	captureHealed = 15 * time.Second
+)
+
+// capture is a sink of SIP messages. Each node sends its own, and there is no cursor.
+type capture struct {
+	*hep.Exporter
+	sink    string
+	node    fsm.NodeID
+	invalid error // the settings cannot be used
+	failure atomic.Pointer[failure]
+}
+
+type failure struct {
+	text string
+	at   time.Time
+}
+
+func newCapture(cfg *Config, k *fsm.Sink) *capture {
+	t, err := cfg.targetOf(k)
+	exporter := hep.New(hep.Config{URL: t.URL, Password: t.Password, Node: string(cfg.ID), Dialer: t.Dialer, Correlate: cfg.callerLeg})
+	return &capture{Exporter: exporter, sink: k.ID, node: cfg.ID, invalid: err}
+}
+
+// callerLeg returns the Call-ID of the caller for that of a leg towards a gateway.
+func (c *Config) callerLeg(sipCallID string) string {
+	var call fsm.Call
+	if id, ok := c.CallOf(sipCallID); ok {
+		c.Node.View(func(s *fsm.State) { call, _ = s.Call(id) })
+	}
+	return call.SIPCallID
+}
+
+func (c *capture) run(ctx context.Context) {
+	for ok := true; ok; ok = sleep(ctx, captureRetry) {
+		err := c.invalid
+		if err == nil {
+			err = c.Run(ctx)
+		}
+		if ctx.Err() == nil {
+			c.failure.Store(&failure{errorText(c.node, err), time.Now()})
+		}
+	}
+}
+
+// Capture shows a SIP message to the sinks that take them. It neither waits nor keeps m.Raw.
+func (s *Service) Capture(m trace.Message) {
+	for _, c := range *s.captures.Load() {
+		c.Capture(m)
+	}
+}

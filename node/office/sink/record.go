@@ -1,0 +1,50 @@
+package sink
+
+import (
+	"encoding/hex"
+	"net/netip"
+
+	"tandem/fsm"
+	"tandem/node/office/sink/target"
+)
+
+// recordOf numbers a CDR as the API does, so that ids stay unique across a restore (RULES.md, rule 19).
+func recordOf(r *fsm.CDR, serials fsm.Serials) target.Record {
+	out := target.Record{
+		ID: serials.CDR(r.Seq), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(),
+		Account: r.Account, Vendor: r.Vendor, Ingress: r.Ingress, Egress: r.Egress, SourceIP: ipOf(r.Source), EgressIP: ipOf(r.EgressAddr),
+		RawCaller: r.RawCaller, RawCallee: r.RawCallee, Caller: r.Caller, Callee: r.Callee, SentCaller: r.SentCaller, SentCallee: r.SentCallee,
+		Prefix: r.RatePrefix, Area: r.Area, Started: r.Started.Std(), Ended: r.Ended.Std(), Booked: r.At.Std(),
+		PDD: r.PDD, Duration: r.Duration, Billed: r.Billed, Count: max(r.Aggregate, 1),
+		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Estimated: r.Estimated,
+		Currency: r.Currency, Fee: r.Fee, Tax: r.Tax(), Revenue: r.Revenue(), CostCurrency: r.CostCurrency, Cost: r.Cost, CostTax: r.CostTax(),
+		Codec: r.Codec, PacketsA: r.MediaA.Packets, LostA: r.MediaA.Lost, PacketsB: r.MediaB.Packets, LostB: r.MediaB.Lost,
+		SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB, Node: string(r.Node), Failed: failed(r), Detail: r.Detail,
+	}
+	if r.Call != (fsm.CallID{}) {
+		out.Call = hex.EncodeToString(r.Call[:])
+	}
+	if r.Answered != 0 {
+		out.Answered = r.Answered.Std()
+	}
+	if r.Answered != 0 && r.Vendor != "" {
+		out.CostBilled = r.CostRate.Billed(r.Duration)
+	}
+	if r.EndedBy != 0 {
+		out.EndedBy = r.EndedBy.String()
+	}
+	for _, a := range r.Attempts {
+		if a.Skipped == "" {
+			out.Attempts = append(out.Attempts, target.Attempt{Gateway: a.Gateway, Address: ipOf(a.Address), Start: a.Start, PDD: a.PDD, Status: a.Status})
+		}
+	}
+	return out
+}
+
+// ipOf returns an address without its port.
+func ipOf(a fsm.Addr) string {
+	if a.IsZero() {
+		return ""
+	}
+	return netip.AddrFrom16(a.IP).Unmap().String()
+}

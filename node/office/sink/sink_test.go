@@ -1,0 +1,176 @@
+package sink
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/node/data/cdr"
+	"tandem/node/notify/alarm"
+)
+
+// world is one node with a sink of files, in virtual time.
+type world struct {
+	*Service
+	t *testing.T
+
+	mu         sync.Mutex // the fields below
+	state      *fsm.State
+	leaderless bool
+}
+
+func inWorld(t *testing.T, story func(*testing.T, *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		store, err := cdr.Open(t.TempDir(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := &world{t: t, state: fsm.New(fsm.Config{})}
+		w.Service = New(Config{Limits: Limits{Dir: t.TempDir()}, ID: "n1", Node: w, CDRs: store, Alarms: alarm.New("n1", nil), Logger: slog.New(slog.DiscardHandler)})
+		var parts sync.WaitGroup
+		t.Cleanup(parts.Wait)
+		for _, run := range []func(context.Context) error{store.Run, w.Run} {
+			parts.Go(func() { w.check(run(t.Context())) })
+		}
+		w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+		w.apply(&fsm.RaiseFeatureLevel{Level: fsm.Level})
+		w.apply(&fsm.Put{Record: &fsm.Sink{ID: "s", Type: fsm.SinkFile, Node: "n1", Format: "jsonl"}})
+		story(t, w)
+	})
+}
+
+func (w *world) check(err error) {
+	if err != nil {
+		w.t.Error(err)
+	}
+}
+
+func (w *world) Serving() bool     { return true }
+func (w *world) LogTime() fsm.Time { return fsm.Time(time.Now().UnixMicro()) }
+
+func (w *world) View(f func(*fsm.State)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f(w.state)
+}
+
+func (w *world) Propose(_ context.Context, _ cluster.Priority, _ string, body fsm.Body) (fsm.Result, error) {
+	var leaderless bool
+	if w.View(func(*fsm.State) { leaderless = w.leaderless }); leaderless {
+		return fsm.Result{}, cluster.ErrNoLeader
+	}
+	return w.apply(body).Results[0], nil
+}
+
+func (w *world) apply(body fsm.Body) (done fsm.Applied) {
+	w.View(func(s *fsm.State) {
+		done = s.Apply(s.Index()+1, fsm.Entry{At: w.LogTime(), Commands: []fsm.Command{{Body: body}}})
+	})
+	return done
+}
+
+// book makes a CDR of a call that ended some time ago. It is not stored yet.
+func (w *world) book(ago time.Duration) []fsm.CDR {
+	return w.apply(&fsm.Refused{Reason: fsm.EndBlocked, Count: 1, First: ago, Last: ago}).CDRs
+}
+
+func (w *world) store(cdrs []fsm.CDR) { w.check(w.cfg.CDRs.Fill(cdrs, nil)) }
+
+// expect lets the sink work for a while, and compares its alarm and its files.
+func (w *world) expect(alarm string, ids ...uint64) {
+	w.t.Helper()
+	time.Sleep(2 * alarmPatience)
+	synctest.Wait()
+	var got []uint64
+	names, _ := filepath.Glob(filepath.Join(w.cfg.Dir, "s", "2*"))
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		w.check(err)
+		for line := range strings.Lines(string(text)) {
+			var r struct{ ID uint64 }
+			w.check(json.Unmarshal([]byte(line), &r))
+			got = append(got, r.ID)
+		}
+	}
+	raised := "none"
+	for _, a := range w.cfg.Alarms.All() {
+		raised = a.Text
+	}
+	if !slices.Equal(got, ids) || !strings.Contains(raised, alarm) {
+		w.t.Errorf("delivered %v with alarm %q, want %v with %q", got, raised, ids, alarm)
+	}
+}
+
+func TestWaitsAtAGap(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.store(w.book(0))
+		missing := w.book(0)
+		w.store(w.book(time.Hour)) // stored under yesterday, and so read first
+		w.expect("lacks the next CDR", 1)
+		w.store(missing)
+		w.expect("none", 1, 2, 3)
+	})
+}
+
+func TestIDsAfterARestore(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.store(w.book(0))
+		w.View(func(s *fsm.State) { w.check(s.BeginGeneration(2)) })
+		w.store(w.book(0))
+		w.expect("none", 1, 1<<40|2)
+	})
+}
+
+func TestSeekWhileTheCursorWaitsForALeader(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.View(func(*fsm.State) { w.leaderless = true })
+		w.store(w.book(0))
+		w.expect("none", 1)
+		w.apply(&fsm.SeekSink{Sink: "s"})
+		w.View(func(*fsm.State) { w.leaderless = false })
+		w.expect("none", 1, 1)
+	})
+}
+
+func TestRetentionPassesTheCursor(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.book(0)
+		w.expect("lacks the next CDR")
+		tomorrow := w.LogTime().Add(24 * time.Hour)
+		w.View(func(s *fsm.State) { s.Apply(s.Index()+1, fsm.Entry{At: tomorrow}) })
+		w.store(w.book(0))
+		w.apply(&fsm.ForgetDays{Before: fsm.DayOf(tomorrow)})
+		w.expect("has missed 1 CDRs", 2)
+	})
+}
+
+func TestSelection(t *testing.T) {
+	const second = 1_000_000
+	traces := fsm.Sink{Type: fsm.SinkOTLP}
+	for name, c := range map[string]struct {
+		sink fsm.Sink
+		cdr  fsm.CDR
+		want bool
+	}{
+		"another account":    {fsm.Sink{Accounts: []string{"a"}}, fsm.CDR{Account: "b"}, false},
+		"its vendor":         {fsm.Sink{Accounts: []string{"a"}}, fsm.CDR{Vendor: "a"}, true},
+		"not answered":       {fsm.Sink{Answered: true}, fsm.CDR{}, false},
+		"no route":           {traces, fsm.CDR{Reason: fsm.EndNoRoute}, true},
+		"rang for long":      {traces, fsm.CDR{Reason: fsm.EndNoAnswer, Ringing: second, Ended: 60 * second}, false},
+		"gave up in silence": {traces, fsm.CDR{Reason: fsm.EndCanceled, Ended: 5 * second}, true},
+	} {
+		if selects(&c.sink, &c.cdr) != c.want {
+			t.Errorf("%s: selected is not %v", name, c.want)
+		}
+	}
+}

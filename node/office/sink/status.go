@@ -1,0 +1,87 @@
+package sink
+
+import (
+	"fmt"
+	"time"
+
+	"tandem/fsm"
+	"tandem/node/client"
+	"tandem/node/notify/alarm"
+)
+
+const (
+	alarmPatience = time.Minute // a database may restart without waking anybody
+	alarmBacklog  = 100_000
+	alarmLostFor  = 24 * time.Hour
+)
+
+// Status says how a sink is doing: for the cluster, or for this node if it takes SIP messages.
+func (s *Service) Status(st *fsm.State, k *fsm.Sink) client.SinkStatus {
+	p := &k.Progress
+	out := client.SinkStatus{
+		State: client.SinkOK, Runner: string(st.SinkRunner(k)), Backlog: st.SinkBacklog(k),
+		Delivered: p.Delivered, DeliveredAt: timeOf(p.DeliveredAt), Lost: p.Lost, Error: p.Error, FailingSince: timeOf(p.FailingSince),
+	}
+	if k.TakesCDRs() {
+		out.Cursor = st.Serials().CDR(p.Cursor)
+	}
+	for _, c := range *s.captures.Load() {
+		if c.sink == k.ID {
+			out.Runner, out.Delivered, out.Lost = string(c.node), c.Sent.Load(), c.Dropped.Load()
+			if f := c.failure.Load(); f != nil && time.Since(f.at) < captureHealed {
+				out.Error = f.text
+			}
+		}
+	}
+	switch {
+	case k.Paused:
+		out.State = client.SinkPaused
+	case out.Runner == "":
+		out.State, out.Error = client.SinkFailing, "its node is down"
+	case out.Error != "":
+		out.State = client.SinkFailing
+	}
+	return out
+}
+
+// Statuses returns that of each sink.
+func (s *Service) Statuses() map[string]client.SinkStatus {
+	out := map[string]client.SinkStatus{}
+	s.cfg.Node.View(func(st *fsm.State) {
+		for _, k := range st.Sinks() {
+			out[k.ID] = s.Status(st, &k)
+		}
+	})
+	return out
+}
+
+func (s *Service) reportAlarms() {
+	var alarms []alarm.Alarm
+	now := s.cfg.Node.LogTime()
+	s.cfg.Node.View(func(st *fsm.State) {
+		for _, k := range st.Sinks() {
+			a := alarm.Alarm{Subject: k.ID, Next: "tandem sink show " + k.ID, After: alarmPatience}
+			status, lost := s.Status(st, &k), k.Progress.Lost > 0 && now.Sub(k.Progress.LostAt) < alarmLostFor
+			switch {
+			case lost && k.TakesCDRs():
+				a.Text, a.After = fmt.Sprintf("has missed %d CDRs", status.Lost), 0
+				a.Severity, a.Meaning = alarm.Critical, "they were deleted before they could be delivered; only a backup has them"
+			case status.State == client.SinkFailing:
+				a.Text = "gets nothing: " + status.Error
+			case status.Backlog >= alarmBacklog:
+				a.Text = fmt.Sprintf("is %d CDRs behind", status.Backlog)
+			default:
+				continue
+			}
+			alarms = append(alarms, a)
+		}
+	})
+	s.cfg.Alarms.Report(alarm.Sink, alarms...)
+}
+
+func timeOf(t fsm.Time) client.Time {
+	if t == 0 {
+		return client.Time{}
+	}
+	return client.Time{Time: t.Std()}
+}
