@@ -8,8 +8,7 @@ import (
 )
 
 // Access is how a mapping gateway proves itself by a password instead of by its
-// address. Its addresses, if it has any, bound where that counts. Feature
-// level 5.
+// address. Its addresses, if it has any, bound where that counts.
 type Access struct {
 	User string // whom it authenticates as; empty: its address says who calls
 	Digests

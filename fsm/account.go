@@ -93,11 +93,11 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 1, "name", &a.Name, shortText, "Name for people").Common()
 	schema.Add(d, 2, "type", &a.Type, accountType, "A client pays us; a vendor is paid, as the clearing account of routing gateways").Required()
 	schema.Add(d, 3, "currency", &a.Currency, currencyCode, "Currency of its money (ISO 4217), such as USD").Required()
-	schema.Add(d, 10, "language", &a.Language, statementLanguage, "Language of its statements").Default("en").Since(levelReports)
-	schema.Add(d, 11, "time_zone", &a.TimeZone, shortText, "Time zone of its statements, such as Europe/Berlin").Default("that of TIME_ZONE").Since(levelReports)
-	schema.Add(d, 12, "address", &a.Address, longText, "Postal address, with semicolons between its lines").Since(levelReports)
-	schema.Add(d, 13, "email", &a.Email, mailRecipients, "Where scheduled statements are sent").Since(levelReports)
-	schema.Add(d, 19, "note", &a.Note, longText, "Free text for people").Since(levelGroups)
+	schema.Add(d, 10, "language", &a.Language, statementLanguage, "Language of its statements").Default("en")
+	schema.Add(d, 11, "time_zone", &a.TimeZone, shortText, "Time zone of its statements, such as Europe/Berlin").Default("that of TIME_ZONE")
+	schema.Add(d, 12, "address", &a.Address, longText, "Postal address, with semicolons between its lines")
+	schema.Add(d, 13, "email", &a.Email, mailRecipients, "Where scheduled statements are sent")
+	schema.Add(d, 19, "note", &a.Note, longText, "Free text for people")
 	d.Group("money")
 	schema.Add(d, 20, "credit", &a.Balance.Credit, moneyAmount, "How far the balance may go below zero").Common().VOS("limitMoney")
 	schema.Add(d, 21, "allow_debt", &a.AllowDebt, schema.Bool, "Calls go on when the money is used up: anti-overdraft is off")
@@ -105,16 +105,16 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 23, "advance", &a.Advance, schema.Duration, "Talk time that a call has to be able to pay for before it starts")
 	schema.Add(d, 24, "max_spend", &a.MaxSpend, moneyAmount, "Most that may be spent in a day").Default("no limit")
 	schema.Add(d, 25, "low_balance", &a.LowBalance, signedAmount, "Balance below which the account is reported; of a vendor, what calls may still cost")
-	schema.Add(d, 30, "prepaid", &a.Prepaid, schema.Bool, "We pay this vendor ahead: its gateways are skipped when that is used up").Since(levelGroups)
-	schema.Add(d, 31, "max_owed", &a.MaxOwed, moneyAmount, "The gateways of this vendor are skipped when we owe it so much").Default("no limit").Since(levelGroups)
-	schema.Add(d, 35, "taxes", &a.Taxes, taxList, "Taxes on top of its prices, as PERCENT or PERCENT:CALLS").Since(levelGroups)
+	schema.Add(d, 30, "prepaid", &a.Prepaid, schema.Bool, "We pay this vendor ahead: its gateways are skipped when that is used up")
+	schema.Add(d, 31, "max_owed", &a.MaxOwed, moneyAmount, "The gateways of this vendor are skipped when we owe it so much").Default("no limit")
+	schema.Add(d, 35, "taxes", &a.Taxes, taxList, "Taxes on top of its prices, as PERCENT or PERCENT:CALLS")
 	d.Group("agents")
-	schema.Add(d, 40, "agent", &a.Agent, accountRef, "The agent whose customer it is").Default("none").VOS("agentAccount").Since(levelGroups)
-	schema.Add(d, 41, "is_agent", &a.IsAgent, schema.Bool, "It may have customers, and pays for their calls by its own rate table").Since(levelGroups)
-	schema.Add(d, 42, "commission", &a.Commission, exactPercent, "The agent does not pay for its customers' calls, but earns so many percent of their fees").Since(levelGroups)
-	schema.Add(d, 43, "agent_numbers", &a.AgentNumbers, prefixList, "Prefixes of the numbers for which the reseller may create phones").Default("none").Since(levelReports)
-	schema.Add(d, 44, "agent_networks", &a.AgentNetworks, networkList, "Networks in which the reseller may create mapping gateways").Default("none").Since(levelReports)
-	schema.Add(d, 45, "agent_changes", &a.AgentChanges, changeCount, "Most changes and payments that the reseller may make in a day").Default("1000").Since(levelReports)
+	schema.Add(d, 40, "agent", &a.Agent, accountRef, "The agent whose customer it is").Default("none").VOS("agentAccount")
+	schema.Add(d, 41, "is_agent", &a.IsAgent, schema.Bool, "It may have customers, and pays for their calls by its own rate table")
+	schema.Add(d, 42, "commission", &a.Commission, exactPercent, "The agent does not pay for its customers' calls, but earns so many percent of their fees")
+	schema.Add(d, 43, "agent_numbers", &a.AgentNumbers, prefixList, "Prefixes of the numbers for which the reseller may create phones").Default("none")
+	schema.Add(d, 44, "agent_networks", &a.AgentNetworks, networkList, "Networks in which the reseller may create mapping gateways").Default("none")
+	schema.Add(d, 45, "agent_changes", &a.AgentChanges, changeCount, "Most changes and payments that the reseller may make in a day").Default("1000")
 	d.Group("limits")
 	schema.Add(d, 50, "locked", &a.Locked, schema.Bool, "All its calls are refused").Common().VOS("lockType")
 	schema.Add(d, 51, "expiry", &a.Expiry, pointInTime, "Its calls are refused from then on").Default("never").VOS("validTime")
@@ -168,14 +168,14 @@ func (a *Account) admit(s *State, old *Account) Result {
 		if old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0 || old.Arrears != 0 {
 			return refuse(Conflict, fmt.Sprintf("account %q has money or calls: type and currency stay", a.ID))
 		}
-		if user := s.misfit(a); user != "" && s.head.Level >= levelCurrencies {
+		if user := s.misfit(a); user != "" {
 			return refuse(Conflict, fmt.Sprintf("account %q is used by %s, which its new type or currency does not fit", a.ID, user))
 		}
 	}
 	if r := s.admitBranch(a, old); r.Code != OK {
 		return r
 	}
-	if a.Agent != old.Agent && s.head.Level >= levelReports {
+	if a.Agent != old.Agent {
 		a.Moved = s.now
 	}
 	var err error
@@ -198,10 +198,6 @@ func (a *Account) Headroom() (billing.Amount, bool) {
 	left, ok := a.MaxOwed.Sub(a.Balance.Funds)
 	return left, ok && a.capped()
 }
-
-// levelCurrencies is the feature level from which on an account keeps the type and the
-// currency that its gateways and phones were checked with.
-const levelCurrencies = 6
 
 // misfit returns a gateway or phone that could not be set up with the account as it is
 // to be, or "": its calls would be charged by prices in another currency.

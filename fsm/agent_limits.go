@@ -21,9 +21,6 @@ var changeCount = schema.Count("changes")
 
 // agentLimit names the limit that keeps a reseller from changing or creating a record, or "".
 func (s *State) agentLimit(agent string, about Subject) string {
-	if s.head.Level < levelReports {
-		return ""
-	}
 	if a := s.accounts.get(agent); a.ChangesDay == s.day() && a.Changes >= cmp.Or(a.AgentChanges, defaultAgentChanges) {
 		return fmt.Sprintf("%d changes today; the provider can raise agent_changes", a.Changes)
 	}
@@ -44,9 +41,6 @@ func (s *State) agentLimit(agent string, about Subject) string {
 }
 
 func (s *State) countChange(agent string) {
-	if s.head.Level < levelReports {
-		return
-	}
 	a := s.accounts.edit(agent)
 	if a.ChangesDay != s.day() {
 		a.ChangesDay, a.Changes = s.day(), 0

@@ -58,8 +58,8 @@ func TestHostileReseller(t *testing.T) {
 	}
 }
 
-// newest raises a large state to the newest level, and returns how commands are applied to it.
-func newest(s *fsm.State, e *fsm.Entry) func(fsm.Body) fsm.Result {
+// applier returns a function that applies one command to a large state.
+func applier(s *fsm.State, e *fsm.Entry) func(fsm.Body) fsm.Result {
 	t := traffic{entry: e}
 	do := func(b fsm.Body) fsm.Result {
 		e.Commands = nil
@@ -68,12 +68,11 @@ func newest(s *fsm.State, e *fsm.Entry) func(fsm.Body) fsm.Result {
 		return s.Apply(s.Index()+1, *e).Results[0]
 	}
 	do(&fsm.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level})
-	do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	return do
 }
 
 func TestRowsOfABranch(t *testing.T) {
-	do := newest(large(t, 1, 1, 0))
+	do := applier(large(t, 1, 1, 0))
 	do(&fsm.Put{Record: &fsm.RateTable{ID: "own", Currency: "USD", Agent: "a0"}})
 	rows := make([]fsm.RateRow, 1000)
 	for chunk := range 1001 {

@@ -23,14 +23,12 @@ var agentSettings = map[SubjectKind][]string{
 		"language", "time_zone", "address",
 		"name", "type", "currency", "agent", "rate_table", "credit", "allow_debt", "advance", "max_spend", "low_balance", "taxes",
 		"locked", "expiry", "access_ips", "max_calls", "max_cps", "max_duration", "allow_callee", "block_callee",
+		"is_agent", "commission",
 	},
-	SubjectPhone: {"password", "rate_table", "lock_in", "lock_out", "max_in", "max_out", "max_calls", "monthly_fee", "monthly_min", "monthly_max"},
-}
-
-// provisionSettings are added to them from feature level 8 on.
-var provisionSettings = map[SubjectKind][]string{
-	SubjectAccount:   {"is_agent", "commission"},
-	SubjectPhone:     {"account", "max_contacts", "nat"},
+	SubjectPhone: {
+		"account", "password", "rate_table", "lock_in", "lock_out", "max_in", "max_out", "max_calls", "max_contacts", "nat",
+		"monthly_fee", "monthly_min", "monthly_max",
+	},
 	SubjectMapping:   {"account", "rate_table", "addrs", "port", "tech_prefix", "username", "password", "disabled", "max_calls", "nat"},
 	SubjectRateTable: {"currency", "rounding", "split", "agent", "deck"},
 }
@@ -105,41 +103,18 @@ func (s *State) checkAgent(agent string, do Body, about Subject) Result {
 // beyondAgent says why an agent may not ask for a change, or "". It is decided here and not
 // by the API, since an account may leave the branch while the command is under way.
 func (s *State) beyondAgent(agent string, do Body, about Subject) string {
-	a, account := s.accounts.get(agent), s.AccountOf(about)
+	a := s.accounts.get(agent)
 	if a == nil || !a.Resells() {
 		return "only a reseller changes its customers"
 	}
-	if s.head.Level >= levelReports {
-		return s.beyondReseller(a, do, about)
-	}
-	below := account != agent && s.InBranch(agent, account)
-	switch b := do.(type) {
-	case *TopUp, *Delete:
-		if below && about.Kind == SubjectAccount {
-			return ""
-		}
-	case *SetRate, *RollbackRates:
-		if s.InBranch(agent, account) {
-			return ""
-		}
-	case *Put:
-		if below || account == "" && about.Kind == SubjectAccount {
-			return s.settingBeyondAgent(a, b)
-		}
-	}
-	return fmt.Sprintf("%s is not one of its customers, or theirs", about)
-}
-
-// beyondReseller is the rule from feature level 8 on: a reseller also provisions its branch.
-func (s *State) beyondReseller(a *Account, do Body, about Subject) string {
 	if a.Locked || a.expired(s.now) {
 		return "its account is locked or has expired"
 	}
 	old := s.Record(about)
-	if b, ok := do.(*Put); ok && old == nil && provisionSettings[about.Kind] != nil {
+	if b, ok := do.(*Put); ok && old == nil && agentSettings[about.Kind] != nil {
 		return cmp.Or(s.creationBeyond(a, b.Record), s.settingBeyondAgent(a, b))
 	}
-	if provisionSettings[about.Kind] != nil && s.manages(a, about.Kind, accountOf(old)) {
+	if agentSettings[about.Kind] != nil && s.manages(a, about.Kind, accountOf(old)) {
 		switch b := do.(type) {
 		case *TopUp, *SetRate, *RollbackRates, *ActivateRates:
 			return ""
@@ -199,7 +174,7 @@ func (s *State) settingBeyondAgent(a *Account, b *Put) string {
 	}
 	for _, f := range schema.Of(b.Record).Where(b.changes).Unlike(schema.Of(cmp.Or(old, about.blank()))) {
 		switch value := f.String(); {
-		case !slices.Contains(agentSettings[about.Kind], f.Name) && (s.head.Level < levelReports || !slices.Contains(provisionSettings[about.Kind], f.Name)):
+		case !slices.Contains(agentSettings[about.Kind], f.Name):
 			return fmt.Sprintf("%s is set by the provider", f.Name)
 		case f.Name == "agent" && !s.InBranch(a.ID, value):
 			return "the setting agent has to name itself, or an agent below it"

@@ -135,13 +135,6 @@ type alarmCommand interface {
 	changeAlarms(*State) Result
 }
 
-func (s *State) changeAlarms(b alarmCommand) Result {
-	if s.head.Level < levelReports {
-		return refuse(Unsupported, fmt.Sprintf("this needs feature level %d, %d is in force", levelReports, s.head.Level))
-	}
-	return b.changeAlarms(s)
-}
-
 func (s *State) editAlarmTotals() *AlarmTotals {
 	if t := s.alarmTotals.edit(0); t != nil {
 		return t

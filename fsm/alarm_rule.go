@@ -47,7 +47,7 @@ var (
 )
 
 var alarmRuleEntity = Entity{
-	Kind: SubjectAlarmRule, Name: "alarm rule", Path: "/alarm-rules", Key: "id", Since: levelReports,
+	Kind: SubjectAlarmRule, Name: "alarm rule", Path: "/alarm-rules", Key: "id",
 	Help:  "When an alarm opens and closes",
 	store: storeOf(MaxAlarmRules, validName, func(s *State) table[string, AlarmRule] { return s.alarmRules }),
 }

@@ -55,10 +55,6 @@ func TestAlarmsAreBounded(t *testing.T) {
 	apply := func(b fsm.Body) fsm.Result {
 		return s.Apply(s.Index()+1, fsm.Entry{At: 1, Commands: []fsm.Command{{Body: b}}}).Results[0]
 	}
-	if r := apply(&fsm.BackupTaken{}); r.Code != fsm.Unsupported {
-		t.Errorf("below the feature level: %v", r.Code)
-	}
-	apply(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	apply(&fsm.Put{Record: &fsm.Channel{ID: "hook", URL: "https://example.com", Alarms: fsm.Major, SendClosed: true}})
 	for range 5001 {
 		apply(&fsm.SetAlarm{ID: apply(&fsm.RaiseAlarm{Subject: "ups", Text: "fails"}).Count, State: fsm.AlarmClosed})
@@ -98,13 +94,12 @@ func TestAlarmsInAnyOrder(t *testing.T) {
 	}
 	rapid.Check(t, func(r *rapid.T) {
 		p := newStory(t)
-		p.run("node n1 inc=1 level=8")
-		p.run("level to=8")
+		p.run("node n1 inc=1")
 		p.run("set channel c url=https://example.com alarms=major send_closed=true")
 		for _, line := range append(rapid.SliceOfN(rapid.SampledFrom(lines), 30, 60).Draw(r, "lines"), "symptoms -a/x -b/x -b/y", "+3m", "symptoms") {
 			p.run(line)
 		}
-		if p.state.Level() < 8 || len(p.state.Alarms())+len(p.state.Symptoms()) > 0 || p.state.AlarmsDue(p.now) {
+		if len(p.state.Alarms())+len(p.state.Symptoms()) > 0 || p.state.AlarmsDue(p.now) {
 			r.Fatalf("left: %s", p.run("alarms"))
 		}
 	})

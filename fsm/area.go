@@ -65,7 +65,7 @@ func (t AreaType) String() string { return areaType.Values[t] }
 func (r Reach) String() string { return callReach.Values[r] }
 
 var areaEntity = Entity{
-	Kind: SubjectArea, Name: "area", Path: "/areas", Key: "id", Since: levelReports,
+	Kind: SubjectArea, Name: "area", Path: "/areas", Key: "id",
 	Help:  "Destinations with their types, for rights such as no premium or only domestic",
 	store: storeOf(maxAreas, validName, func(s *State) table[string, Area] { return s.areas }),
 }
@@ -181,9 +181,9 @@ type Rights struct {
 }
 
 func (r *Rights) describe(d *schema.Description, first uint16) {
-	schema.Add(d, first, "reach", &r.Reach, callReach, "How far from the home area calls may go; internal is to phones of this switch").VOS("callLevel").Since(levelReports)
-	schema.Add(d, first+1, "home_area", &r.HomeArea, areaRef, "Area from which local and domestic are reckoned").Since(levelReports)
-	schema.Add(d, first+2, "deny_types", &r.DenyTypes, areaTypes, "Types of areas that may not be called, such as premium,satellite").Since(levelReports)
+	schema.Add(d, first, "reach", &r.Reach, callReach, "How far from the home area calls may go; internal is to phones of this switch").VOS("callLevel")
+	schema.Add(d, first+1, "home_area", &r.HomeArea, areaRef, "Area from which local and domestic are reckoned")
+	schema.Add(d, first+2, "deny_types", &r.DenyTypes, areaTypes, "Types of areas that may not be called, such as premium,satellite")
 }
 
 // check asks for a home area, since the caller's number is whatever an intruder sends.

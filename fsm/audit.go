@@ -144,7 +144,7 @@ func (r settingsOf) fields(c *wire.Codec) { schema.Wire(c, r.Record) }
 
 // audit adds a change to the trail and gives the record its revision.
 func (s *State) audit(a Audited) {
-	if last := s.trail.get(s.head.Changes); last != nil && s.head.Level >= levelUsers {
+	if last := s.trail.get(s.head.Changes); last != nil {
 		a.Previous = last.Hash()
 	}
 	s.head.Changes++

@@ -14,8 +14,7 @@ func (a *Audited) Hash() [32]byte { return sha256.Sum256(encode(nil, a)) }
 func VerifyTrail(changes []Audited) error {
 	for i := 1; i < len(changes); i++ {
 		newer, older := &changes[i-1], &changes[i]
-		unchained := newer.Previous == [32]byte{} && older.Previous == [32]byte{} // both are from before levelUsers
-		if !unchained && newer.Previous != older.Hash() {
+		if newer.Previous != older.Hash() {
 			return fmt.Errorf("change %d: %w", newer.Seq-1, ErrChain)
 		}
 	}

@@ -28,7 +28,7 @@ func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Ent
 			}
 		}
 	}
-	apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level}, &fsm.RaiseFeatureLevel{Level: fsm.Level})
+	apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	for _, t := range []string{"std", "cost"} {
 		apply(&fsm.Put{Record: &fsm.RateTable{ID: t, Currency: "USD"}})
 		const chunk = 1000
@@ -208,7 +208,7 @@ func BenchmarkNodeDown(b *testing.B) {
 
 // BenchmarkSetRate changes single prices among a million.
 func BenchmarkSetRate(b *testing.B) {
-	do := newest(large(b, 0, 1_000_000, 0))
+	do := applier(large(b, 0, 1_000_000, 0))
 	set := func(i int) {
 		if r := do(&fsm.SetRate{Table: "std", Row: fsm.RateRow{Prefix: fmt.Sprintf("4%06d", i%9000*97), Price: 1}}); r.Code != fsm.OK {
 			b.Fatal(r.Detail)
@@ -223,7 +223,7 @@ func BenchmarkSetRate(b *testing.B) {
 func BenchmarkPoorExtension(b *testing.B) {
 	const calls = 10_000
 	s, e := large(b, 1, 1, 1)
-	do := newest(s, e)
+	do := applier(s, e)
 	for i := range calls {
 		do(&fsm.StartCall{Call: callID(i), Source: fsm.Addr{IP: ip(0)}, Callee: fmt.Sprint("4000000", i)})
 		if r := do(&fsm.AnswerCall{Call: callID(i), Epoch: 1}); r.Code != fsm.OK {

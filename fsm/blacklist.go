@@ -58,7 +58,7 @@ func (w windowStore) DropWindow(k fraud.Key) { w.s.windows.remove(k) }
 // counter returns the key under which a number's calls through an account are
 // counted.
 func (s *State) counter(list BlacklistKind, scope, account, n string) fraud.Key {
-	if bare := number.Bare(n); fraud.Countable(bare) && s.head.Level >= levelReports {
+	if bare := number.Bare(n); fraud.Countable(bare) {
 		n = bare // or a * in another place would make another caller of each attempt
 	}
 	k := fraud.Key{List: uint8(list), Scope: scope, Account: account, Number: n}
@@ -168,18 +168,13 @@ func rangOut(ringing Time, reason EndReason) bool {
 	return ringing != 0 && (reason == EndCanceled || reason == EndTimeout || reason == EndNoAnswer)
 }
 
-// levelBlocks is the feature level from which on nothing that is counted shortens an
-// entry of the dynamic blacklist, and gateways without counts of their own keep to
-// the entries that name them.
-const levelBlocks = 6
-
 // blockNumber puts a number on a list, with the evidence.
 func (s *State) blockNumber(k fraud.Key, e fraud.Evidence, lifetime time.Duration, by NodeID, sample string) {
 	old, until := s.blacklist.get(k), s.now.Add(lifetime)
 	switch {
 	case old == nil && s.blacklist.len() >= maxBlacklistEntries:
 		return // a full list blocks no more; what is on it expires
-	case old != nil && s.head.Level >= levelBlocks && (old.Until == 0 || old.Until > until):
+	case old != nil && (old.Until == 0 || old.Until > until):
 		return // an operator's, mostly: a call that is refused for something else is counted, too
 	}
 	b := BlacklistEntry{

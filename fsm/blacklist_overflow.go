@@ -17,7 +17,7 @@ func (s *State) sketchPlace(k fraud.Key) (page uint32, hash uint64) {
 // and its count has to be reset by an answer, which a sketch cannot do.
 func (w windowStore) Spill(k fraud.Key, attempts int) {
 	s := w.s
-	if BlacklistKind(k.List) != Malicious || s.head.Level < levelReports {
+	if BlacklistKind(k.List) != Malicious {
 		return
 	}
 	n, hash := s.sketchPlace(k)

@@ -11,7 +11,7 @@ import (
 // TestFloodHidesNoCaller pushes a caller out of the exact windows between each two of its attempts.
 func TestFloodHidesNoCaller(t *testing.T) {
 	const windows = 20
-	p := upgraded(t)
+	p := funded(t)
 	p.must("param SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT 5")
 	for attempt := 1; attempt <= 5; attempt++ {
 		p.state = copyOf(t, p.state)

@@ -112,7 +112,7 @@ func (s *State) checkAgents(d *decision, _ *StartCall) {
 			d.refuse(CalleeForbidden, "callee %q %s, by agent %q", d.callee, s.beyond(&a.Rights, d), a.ID)
 		case a.MaxCalls > 0 && live >= int(a.MaxCalls) && !counted:
 			d.refuse(AccountLimit, "agent %q: %d calls", a.ID, live)
-		case a.MaxCPS > 0 && s.head.Level >= levelReports && !counted && a.nextCall(s.now).calls > a.MaxCPS:
+		case a.MaxCPS > 0 && !counted && a.nextCall(s.now).calls > a.MaxCPS:
 			d.refuse(CPSLimit, "agent %q: %d calls a second", a.ID, a.MaxCPS)
 		}
 	}
@@ -121,11 +121,9 @@ func (s *State) checkAgents(d *decision, _ *StartCall) {
 // countStart counts a new call against the calls a second of its payers.
 func (s *State) countStart(c *Call) {
 	for payer := range c.payers {
-		if payer == c.Account || s.head.Level >= levelReports {
-			a := s.accounts.edit(payer)
-			w := a.nextCall(s.now)
-			a.SecondWindow, a.SecondCalls = w.start, w.calls
-		}
+		a := s.accounts.edit(payer)
+		w := a.nextCall(s.now)
+		a.SecondWindow, a.SecondCalls = w.start, w.calls
 	}
 }
 
@@ -136,7 +134,7 @@ func (s *State) longestCall(a *Account) time.Duration {
 		return longest
 	}
 	for above := range s.agentsOf(a) {
-		if above.Resells() && s.head.Level >= levelReports {
+		if above.Resells() {
 			longest = min(longest, cmp.Or(above.MaxDuration, longest))
 		}
 	}

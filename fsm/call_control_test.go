@@ -18,7 +18,7 @@ func TestOrdersAtRandom(t *testing.T) {
 		p, dice := newStory(t), rand.New(rand.NewPCG(seed, 0))
 		p.setUp()
 		for _, line := range []string{
-			"node n1 level=8 at=203.0.113.1", "node n2 level=8", "node n3 level=8", "level to=8",
+			"node n1 at=203.0.113.1",
 			"set account north type=client currency=USD is_agent=true rate_table=cost", "topup north 10",
 			"set account acme agent=north taxes=20", "topup acme 30", "package p time=100s", "buy acme p",
 		} {
@@ -32,7 +32,7 @@ func TestOrdersAtRandom(t *testing.T) {
 			p.now = p.now.Add(time.Duration(dice.IntN(2000)) * time.Millisecond)
 			p.apply(fsm.Command{Origin: fsm.Origin{Node: "n1", Incarnation: p.incs["n1"]}, Body: anyOrder(dice, live(), step >= 150)})
 			if step%50 == 49 {
-				p.run("node n1 level=8 at=203.0.113.1")
+				p.run("node n1 at=203.0.113.1")
 				p.state = copyOf(t, p.state)
 			}
 			for _, c := range live() {
@@ -103,7 +103,7 @@ func (p *story) answerPlaced() fsm.Call {
 }
 
 func TestByeBeforeTransferAmends(t *testing.T) {
-	p := upgraded(t)
+	p := funded(t)
 	p.must("start c1\nanswer c1\n+3m")
 	p.order("ok", &fsm.TransferCall{Call: call("c1"), To: fsm.Dial{Callee: "4930"}, Blind: true})
 	p.must("end c1 by=caller age=2m")
@@ -113,7 +113,7 @@ func TestByeBeforeTransferAmends(t *testing.T) {
 }
 
 func TestTransferThatCannotPayReleasesNobody(t *testing.T) {
-	p := upgraded(t)
+	p := funded(t)
 	p.must("account poor table=std\ntopup poor 1\nstart c1\nanswer c1")
 	p.order("ok", &fsm.TransferCall{Call: call("c1"), To: fsm.Dial{Account: "poor", Callee: "4930"}})
 	p.must("+1s\nprice std 4930:5/60/60\n+1s")
@@ -124,9 +124,9 @@ func TestTransferThatCannotPayReleasesNobody(t *testing.T) {
 }
 
 func TestTestCallsArePaidAndShort(t *testing.T) {
-	p := upgraded(t)
+	p := funded(t)
 	p.must("phone 49301 account=acme\nphone 49302 account=acme\nset routing-gateway carrier-out allow_loss=true")
-	p.must("node n1 level=8 at=10.0.0.1")
+	p.must("node n1 at=10.0.0.1")
 	p.order("ok", &fsm.Originate{
 		First:    fsm.Dial{Account: "acme", Ingress: "phone:49301", Caller: "49301", Callee: "49302", Gateway: "carrier-out"},
 		Playback: fsm.Playback{Sound: fsm.SoundTone, HangUp: true},

@@ -142,9 +142,7 @@ func (s *State) findIngress(d *decision, b *StartCall) {
 func (s *State) checkEntry(d *decision, b *StartCall) {
 	if s.Emergency(d.givenCallee) || d.callee != d.givenCallee && s.Emergency(d.callee) {
 		d.flags |= FlagEmergency
-		if s.head.Level >= levelReports {
-			d.ported = Porting{} // a routing number would take the call anywhere, past every check
-		}
+		d.ported = Porting{} // a routing number would take the call anywhere, past every check
 		return
 	}
 	s.checkWhite(d)
@@ -170,7 +168,7 @@ func (s *State) checkEntry(d *decision, b *StartCall) {
 // routing number that the customer has sent with it.
 func (s *State) checkWhite(d *decision) {
 	callee := s.eitherListed(listWhite, d.givenCallee, d.callee)
-	if callee && s.head.Level >= levelReports {
+	if callee {
 		d.ported = Porting{}
 	}
 	if d.flags &^= FlagWhite; callee || s.eitherListed(listWhite, d.givenCaller, d.caller) {
@@ -302,7 +300,7 @@ func (s *State) findRoutes(d *decision, _ *StartCall) {
 	w := s.routingFor(d)
 	d.order = cmp.Or(d.ingress.Order, s.set.RouteOrder)
 	w.index.Select(&s.selection, route.Query{
-		Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun, Lazy: s.head.Level >= levelReports,
+		Callee: d.routed(), Order: d.order, Serial: s.head.Calls, Explain: d.dryRun,
 	}, w)
 	d.routes, d.standing = w.candidates(s.selection.Candidates), w.standing
 	for _, k := range s.selection.Skipped {

@@ -104,9 +104,7 @@ func (s *State) beginDiversion(d *decision, c *Call, b *DivertCall) {
 func (s *State) diversion(c *Call, b *DivertCall) *decision {
 	d := &s.decision
 	s.beginDiversion(d, c, b)
-	if s.head.Level >= levelReports { // the white list may have had the former callee
-		s.checkWhite(d)
-	}
+	s.checkWhite(d) // the white list may have had the former callee
 	d.run(&StartCall{Answers: b.Answers}, s.applyLookups, s.checkDiverted, s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkAgents, s.checkFraud)
 	if d.code != OK {
 		return d

@@ -51,7 +51,7 @@ func (s *State) endCall(cmd *Command, b *EndCall) Result {
 	if settled != nil && b.How == EndFact && e.at < settled.Ended { // the BYE came before the transfer
 		s.amend(b, settled, e.at)
 	}
-	if e.reason == EndOperator && s.head.Level >= levelGroups {
+	if e.reason == EndOperator {
 		s.orphanIfMoved(b.Call)
 	}
 	return Result{CDR: cdr, Fee: fee}

@@ -75,8 +75,6 @@ func (s *State) chargeExternal(cmd *Command, b *ChargeExternal) Result {
 	id := CallID(s.hasher.body(&Command{Body: &ChargeExternal{Account: b.Account, Reference: b.Reference}}))
 	body := s.hasher.body(cmd)
 	switch first := s.externals.get(id); {
-	case s.head.Level < levelGroups:
-		return refuse(Unsupported, fmt.Sprintf("this needs feature level %d, %d is in force", levelGroups, s.head.Level))
 	case first != nil && first.Body == body:
 		return Result{CDR: first.CDR, Fee: first.Fee}
 	case first != nil:

@@ -99,7 +99,7 @@ func (s *State) recordScreening(d *decision) {
 // intruder searches for a prefix that gets through.
 func (s *State) countInvalid(d *decision) {
 	k := watchKey{invalidCallsRule, d.account.ID}
-	if s.set.InvalidLimit == 0 || s.head.Level < levelGroups || s.incidents.get(k) != nil {
+	if s.set.InvalidLimit == 0 || s.incidents.get(k) != nil {
 		return
 	}
 	a := s.accounts.edit(k.Account)

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 	"time"
 
@@ -12,14 +11,6 @@ import (
 // LongestPlayback bounds the repetitions of a sound. After a longer pause in a party's stream
 // SRTP could not tell whether its sequence number has wrapped (RFC 3711 section 3.3.1).
 const LongestPlayback = 10 * time.Minute
-
-// obey applies an order of third-party call control.
-func (s *State) obey(b callOrder, by NodeID) Result {
-	if s.head.Level < levelReports {
-		return refuse(Unsupported, fmt.Sprintf("call control needs feature level %d, %d is in force", levelReports, s.head.Level))
-	}
-	return b.apply(s, by)
-}
 
 func (b *Originate) apply(s *State, by NodeID) Result {
 	playback, r := s.schedulePlayback(b.Playback)

@@ -28,7 +28,7 @@ const reclaimBatch = 8
 // surpluses returns those of the calls that share a payer, the client or a reseller, with an
 // answered call: up to limit of the ringing ones, and as many of the answered.
 func (s *State) surpluses(poor *Call, payer string, limit int) (all []surplus) {
-	if s.head.Level < levelGroups || poor.Granted >= poor.MaxLength {
+	if poor.Granted >= poor.MaxLength {
 		return nil
 	}
 	horizon := max(poor.Answered.Add(poor.Granted), s.now).Add(reclaimNotice)
@@ -81,10 +81,6 @@ func (s *State) reclaimFor(poor *Call) {
 		_, change := poor.resized(payer, poor.Granted+time.Second)
 		lacks := -change - free
 		if lacks <= 0 || !limited {
-			continue
-		}
-		if s.head.Level < levelReports {
-			s.reclaimFrom(s.surpluses(poor, payer, maxLiveCalls), payer, lacks)
 			continue
 		}
 		for range len(s.ix.paidBy[payer]) {

@@ -14,9 +14,6 @@ func TestCallsDoNotStarveEachOther(t *testing.T) {
 	} {
 		p := newStory(t)
 		p.setUp()
-		for _, line := range []string{"node n1 level=8", "node n2 level=8", "node n3 level=8", "level to=8"} {
-			p.run(line)
-		}
 		for _, line := range []string{"import std version=2 49:" + rate, "activate std version=2 rows=1", "topup acme 4", "set routing-gateway carrier-out allow_loss=true"} {
 			p.run(line)
 		}

@@ -11,7 +11,7 @@ import (
 // answer. Where a table has no price for it any more, that of the start stays.
 
 // Rating is what the prices of a call are looked up by. It is zero for a call that keeps the
-// terms of its start: a free one, an emergency call, or one from before feature level 8.
+// terms of its start: a free call or an emergency call.
 type Rating struct {
 	Number     string
 	Table      string // of the ingress; empty: the account's
@@ -31,7 +31,7 @@ func (r *Rating) fields(c *wire.Codec) {
 }
 
 func (s *State) ratingOf(d *decision) Rating {
-	if s.head.Level < levelReports || d.free || d.flags&FlagEmergency != 0 {
+	if d.free || d.flags&FlagEmergency != 0 {
 		return Rating{}
 	}
 	r := Rating{Number: d.routed(), Table: s.ingressTable(d)}

@@ -141,7 +141,7 @@ func (w *routing) Score(tied []route.Rival, key route.Key) {
 func (w *routing) scoreQuality(g route.Ref, key route.Key) int64 {
 	counts := w.s.quality(w.index.ID(g), w.d.routed())
 	// Calls that are still up have no duration yet, and they are the long ones.
-	talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0 && w.s.head.Level >= levelReports
+	talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0
 	if counts.Attempts() < w.s.set.QualityCalls || talking {
 		return route.Unmeasured
 	}
@@ -163,9 +163,6 @@ func (w *routing) take(g *RoutingGateway, out *outlet, q *quote) route.Reason {
 			return route.VendorExhausted
 		}
 		demand := route.Price{Check: g.CheckRate, AllowLoss: g.AllowLoss, MinProfit: g.MinProfit, MinMargin: g.MinMargin, Max: g.MaxRate}
-		if s.head.Level < levelGroups { // nobody can allow a loss yet
-			demand.AllowLoss = !g.CheckRate
-		}
 		if r := cmp.Or(w.refuseNumbers(g, out), demand.Refuse(w.revenue, q.cost)); r != route.Usable {
 			return r
 		}
@@ -188,7 +185,7 @@ func (w *routing) refuseNumbers(g *RoutingGateway, out *outlet) route.Reason {
 			return r
 		}
 	}
-	if (g.Standalone || s.head.Level >= levelBlocks) && d.flags&FlagWhite == 0 && s.blacklist.len() > 0 {
+	if d.flags&FlagWhite == 0 && s.blacklist.len() > 0 {
 		if k, ok := s.callerBlock(d, g.ID); ok {
 			d.hits = append(d.hits, k)
 			return route.CallerBlocked

@@ -66,9 +66,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 		in = s.mappings.edit(in.ID)
 		in.Live++
 		in.CallsTotal++
-		if s.head.Level >= levelGroups {
-			in.countCall(s.now, b.Source)
-		}
+		in.countCall(s.now, b.Source)
 	}
 	c := s.calls.put(b.Call, Call{
 		ID: b.Call, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1, State: CallStarting,
@@ -185,9 +183,6 @@ func (s *State) record(r CDR) uint64 {
 	return r.Seq
 }
 
-// levelRefusedNumbers is the feature level from which on a refusal by a node has its numbers in the CDR.
-const levelRefusedNumbers = 7
-
 // refusedCalls records calls that a node refused by itself, in bulk (RULES.md, rule 9).
 func (s *State) refusedCalls(cmd *Command, b *Refused) Result {
 	if b.Count == 0 {
@@ -205,7 +200,7 @@ func (s *State) refusedCalls(cmd *Command, b *Refused) Result {
 	}
 	if illegal {
 		r.Mode = ModeIllegal
-	} else if s.head.Level >= levelRefusedNumbers { // support looks for a customer's call by its numbers; those that are none stay empty
+	} else { // support looks for a customer's call by its numbers; those that are none stay empty
 		caller, _ := number.Normalise(b.Caller)
 		callee, _ := number.Normalise(b.Callee)
 		r.Caller, r.Callee = caller.Digits, callee.Digits

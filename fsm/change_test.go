@@ -19,7 +19,7 @@ type books struct {
 func newBooks(t *testing.T) *books {
 	b := &books{t: t, state: fsm.New(fsm.Config{})}
 	for _, body := range []fsm.Body{
-		&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level}, &fsm.RaiseFeatureLevel{Level: fsm.Level},
+		&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level},
 		&fsm.Put{Record: &fsm.RateTable{ID: "sell", Currency: "USD"}},
 		&fsm.Put{Record: new(account("acme", fsm.Client))},
 		&fsm.Put{Record: new(account("telco", fsm.Vendor))},

@@ -43,7 +43,7 @@ var (
 )
 
 var channelEntity = Entity{
-	Kind: SubjectChannel, Name: "channel", Path: "/channels", Key: "id", Since: levelReports,
+	Kind: SubjectChannel, Name: "channel", Path: "/channels", Key: "id",
 	Help:  "Mail servers, webhooks and chats that messages are sent to",
 	store: storeOf(maxChannels, validName, func(s *State) table[string, Channel] { return s.channels }),
 }

@@ -110,7 +110,7 @@ type StartCall struct {
 	ServiceAddr string // service address that the INVITE came to, as the text of its IP
 	Phone       string // number of the phone that has authenticated; empty: the source says who calls
 	// Ingress is the mapping gateway that has proven itself otherwise than by its
-	// source; empty: the source says who calls. Feature level 5.
+	// source; empty: the source says who calls.
 	Ingress string
 	// Over is the routing gateway over whose registration of ours the call came.
 	Over string

@@ -59,7 +59,7 @@ func (x *ExchangeRate) At(t Time) billing.Price {
 const maxCurrencies = 500
 
 var exchangeRateEntity = Entity{
-	Kind: SubjectExchangeRate, Name: "exchange rate", Path: "/exchange-rates", Key: "id", Since: levelGroups,
+	Kind: SubjectExchangeRate, Name: "exchange rate", Path: "/exchange-rates", Key: "id",
 	Help:  "What a currency is worth, for comparing prices",
 	store: storeOf(maxCurrencies, validCurrency, func(s *State) table[string, ExchangeRate] { return s.exchangeRates }),
 }

@@ -89,7 +89,8 @@ func exhaust(t *testing.T, calls, increment int) {
 	if billed+left != 60*billing.Unit {
 		t.Errorf("billed %s, left %s of 60", billed, left)
 	}
-	if asked > 10*calls {
+	// Near the end the calls take reservations back from each other, as in TestCallsDoNotStarveEachOther.
+	if asked > 40*calls {
 		t.Errorf("%d extensions for %d calls", asked, calls)
 	}
 	t.Logf("%d extensions, %s left", asked, left)

@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/billing"
@@ -45,7 +44,7 @@ var (
 )
 
 var fraudRuleEntity = Entity{
-	Kind: SubjectFraudRule, Name: "fraud rule", Path: "/fraud-rules", Key: "id", Since: levelGroups,
+	Kind: SubjectFraudRule, Name: "fraud rule", Path: "/fraud-rules", Key: "id",
 	Help:  "Limits on each customer's calls to risky destinations",
 	store: storeOf(maxFraudRules, validName, func(s *State) table[string, FraudRule] { return s.fraudRules }),
 }
@@ -66,7 +65,7 @@ func (r *FraudRule) Describe(d *schema.Description) {
 	schema.Add(d, 21, "list", &r.List, listRef, "It watches the callees of this number list")
 	schema.Add(d, 22, "min_price", &r.MinPrice, minutePrice, "It watches callees whose first minute costs the customer at least this").Common()
 	schema.Add(d, 23, "high_risk", &r.HighRisk, schema.Bool, "It watches the built-in high-risk codes, as does a rule that names no callees")
-	schema.Add(d, 24, "types", &r.Types, areaTypes, "It watches callees in areas of these types").Since(levelReports)
+	schema.Add(d, 24, "types", &r.Types, areaTypes, "It watches callees in areas of these types")
 	d.Group("when")
 	schema.Add(d, 40, "hours", &r.Hours, longText, "When it applies: such as mon-fri 08:00-18:00, or a period of the calendar").Default("always")
 	schema.Add(d, 41, "calendar", &r.Calendar, calendarRef, "Has the time zone, holidays and periods").Default("TIME_ZONE, no holidays")
@@ -107,19 +106,12 @@ func (r *FraudRule) release(s *State) Result {
 	return Result{}
 }
 
-// addDefaultFraudRules protects a cluster that has no rule. One that has carried calls before only
-// gets an alarm: an upgrade must not cut traffic that was fine the day before. The rules whose
-// limits depend on the customers' business wait, disabled, for a dry run.
+// addDefaultFraudRules gives a new cluster its first rules. The rules whose limits depend on the customers' business
+// are disabled, so that the operator can try them in a dry run first.
 func (s *State) addDefaultFraudRules() {
-	if s.fraudRules.len() > 0 {
-		return
-	}
-	action, everyCallee := fraud.Block, []string{""}
-	if s.head.Calls > 0 {
-		action = fraud.Alarm
-	}
+	everyCallee := []string{""}
 	for _, r := range []FraudRule{
-		{ID: "high-risk", HighRisk: true, Action: action},
+		{ID: "high-risk", HighRisk: true, Action: fraud.Block},
 		{ID: "expensive-at-night", Disabled: true, MinPrice: 3 * billing.Par / 10, Hours: "22:00-06:00"},
 		{ID: "new-destination", Disabled: true, Prefixes: everyCallee, Limits: fraud.Limits{Learn: 7 * 24 * time.Hour}, Action: fraud.Alarm},
 		{ID: "sim-box", Disabled: true, Prefixes: everyCallee, Limits: fraud.Limits{Short: 200, Sequential: 30, Unanswered: 90}, Action: fraud.Alarm},
@@ -134,7 +126,7 @@ func (s *State) fraudLimits(r *FraudRule, account string) fraud.Limits {
 	l := r.Limits
 	if l == (fraud.Limits{Window: l.Window}) {
 		l.Parallel, l.Calls, l.Spend = 10, 100, 25*billing.Unit
-		if a := s.accounts.get(account); a != nil && s.head.Level >= levelReports {
+		if a := s.accounts.get(account); a != nil {
 			converted, _ := billing.Scale(l.Spend, billing.Par, s.valueOf(a.Currency, s.now))
 			l.Spend = cmp.Or(converted, l.Spend)
 		}
@@ -173,10 +165,6 @@ func (s *State) watchesCallee(r *FraudRule, callee string, ported Porting, rate 
 // Premium and satellite areas count, too; extensions and our own phones do not.
 func (s *State) highRisk(n string) bool {
 	codes := [...]string{"1242", "1246", "1473", "1809", "1829", "1849", "1876", "1900", "242", "246", "870", "881", "882", "883", "979"}
-	if s.head.Level < levelReports {
-		_, found := number.Longest(codes[:], strings.TrimPrefix(number.Bare(n), "00"))
-		return found
-	}
 	const longestExtension = 6
 	international := number.International(n)
 	_, risky := number.Longest(codes[:], international)

@@ -16,67 +16,27 @@
 // answer that it computed from an older state.
 package fsm
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
-// Level is the newest feature level that this binary can apply. A change of any
-// outcome of Apply, fix or feature, sits behind a higher level.
-const Level uint16 = 8
+// Level is the newest feature level that this program supports. A cluster starts at level 1. After the first release,
+// any change to an outcome of Apply, whether a fix or a feature, takes effect only at a higher level.
+const Level uint16 = 1
 
-// levelGroups is the feature level that has brought number groups and notes.
-const levelGroups = 7
-
-// levelReports is the feature level that has brought reports, alarms and sinks.
-const levelReports = 8
-
-// LevelOf returns the feature level that has to be in force before a command may
-// stand in the log: programs below it could not even read it.
-func LevelOf(b Body) uint16 {
-	switch b := b.(type) {
-	case *ClearIncidents:
-		return levelGroups
-	case *ImportNumbers, *ActivateNumbers, *AdvanceMailing:
-		return levelReports
-	case *SetParameter:
-		p, _ := LookupParameter(b.Name)
-		return max(p.Since, 1)
-	case *Registered:
-		return levelLogins
-	case *ChargeExternal:
-		return levelGroups
-	case *AdvanceSink, *SeekSink:
-		return levelReports
-	case *Change:
-		if _, do, err := DecodeBody(b.Do); err == nil {
-			return LevelOf(do)
-		}
-	case *DivertCall:
-		if len(b.Answers) > 0 {
-			return levelReports
-		}
-	case *StartCall:
-		if len(b.Answers) > 0 {
-			return levelReports
-		}
-		if b.Ingress != "" {
-			return levelLogins
-		}
-	case *TopUp:
-		if b.Type != 0 || b.Method != "" || b.Reference != "" || b.Undoes != 0 {
-			return levelGroups
-		}
-	case callOrder:
-		return levelReports
-	case alarmCommand:
-		return levelReports
-	case userCommand:
-		return levelUsers
-	case *Put:
-		return b.level()
-	case *Delete:
-		return max(b.Entity.Entity().Since, 1)
-	}
-	return 1
+// Features describes what one version of the program can apply. The zero value describes this program. Tests use
+// other values to run a later version beside it.
+type Features struct {
+	// Level is the newest supported feature level. Zero means [Level].
+	Level uint16
+	// Since holds the level that introduced each kind of command that was added after level 1. Such a command must
+	// stay out of the log until its level is in force, because older programs cannot decode it.
+	Since map[Kind]uint16
 }
+
+// Newest returns the newest supported feature level.
+func (f Features) Newest() uint16 { return cmp.Or(f.Level, Level) }
 
 // Time is log time: microseconds since the Unix epoch, UTC. It is stamped by
 // the leader, monotonic by construction, and the only clock the state knows.

@@ -126,13 +126,13 @@ func (r *NumberRules) Describe(d *schema.Description) {
 	schema.Add(d, 10, "callee_black", &r.CalleeBlack, listRef, "Number list: not these callees")
 	schema.Add(d, 11, "lengths", (*number.Lengths)(&r.Lengths), numberLengths, "Allowed lengths of the callee, such as 3-15,17").Default("all")
 	r.Rights.describe(d, 12)
-	schema.Add(d, 15, "same_area", &r.SameArea, restriction, "Calls whose caller and callee are at home in one area").Since(levelReports)
-	schema.Add(d, 16, "to_phones", &r.ToPhones, restriction, "Calls to phones of this switch").Since(levelReports)
-	schema.Add(d, 17, "deny_pairs", &r.DenyPairs, pairList, "Prefixes of callers with those of the callees that they may not call, such as 8625:8610").Since(levelReports)
-	schema.Add(d, 18, "allow_forwarder", &r.AllowForwarder, prefixList, "Prefixes of the numbers whose forwarded calls pass").Default("all").Since(levelReports)
-	schema.Add(d, 19, "deny_forwarder", &r.DenyForwarder, prefixList, "Prefixes of numbers whose forwarded calls are refused").Since(levelReports)
-	schema.Add(d, 20, "caller_table", &r.CallerTable, numberTableRef, "Number table: a caller in it is replaced by its value").Since(levelReports)
-	schema.Add(d, 21, "callee_table", &r.CalleeTable, numberTableRef, "Number table: a callee in it is replaced by its value").Since(levelReports)
+	schema.Add(d, 15, "same_area", &r.SameArea, restriction, "Calls whose caller and callee are at home in one area")
+	schema.Add(d, 16, "to_phones", &r.ToPhones, restriction, "Calls to phones of this switch")
+	schema.Add(d, 17, "deny_pairs", &r.DenyPairs, pairList, "Prefixes of callers with those of the callees that they may not call, such as 8625:8610")
+	schema.Add(d, 18, "allow_forwarder", &r.AllowForwarder, prefixList, "Prefixes of the numbers whose forwarded calls pass").Default("all")
+	schema.Add(d, 19, "deny_forwarder", &r.DenyForwarder, prefixList, "Prefixes of numbers whose forwarded calls are refused")
+	schema.Add(d, 20, "caller_table", &r.CallerTable, numberTableRef, "Number table: a caller in it is replaced by its value")
+	schema.Add(d, 21, "callee_table", &r.CalleeTable, numberTableRef, "Number table: a callee in it is replaced by its value")
 }
 
 func (t *Transform) describe(d *schema.Description) {

@@ -26,7 +26,7 @@ var (
 )
 
 var gatewayGroupEntity = Entity{
-	Kind: SubjectGatewayGroup, Name: "gateway group", Path: "/gateway-groups", Key: "id", Since: levelGroups,
+	Kind: SubjectGatewayGroup, Name: "gateway group", Path: "/gateway-groups", Key: "id",
 	Help:  "Routing gateways with common limits",
 	store: storeOf(maxGateways, validName, func(s *State) table[string, GatewayGroup] { return s.gatewayGroups }),
 }

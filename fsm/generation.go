@@ -7,10 +7,6 @@ import (
 	"tandem/cluster/wire"
 )
 
-// levelGenerations is the feature level from which on the state knows where its
-// generations begin.
-const levelGenerations = 3
-
 // maxGenerations bounds those that a state remembers. Their numbers leave room for
 // the sequence in what a JavaScript reader can count to.
 const maxGenerations = 4096
@@ -39,8 +35,7 @@ var ErrGenerations = errors.New("too many generations")
 
 // BeginGeneration notes that what is written from now on belongs to a new
 // generation of the cluster. It is called between two entries, before the state is
-// the first one of its new log; again with the same number it does nothing. The
-// feature level has to be at least 3 when the state is written.
+// the first one of its new log; again with the same number it does nothing.
 func (s *State) BeginGeneration(number uint32) error {
 	old := s.head.Generations
 	if len(old) > 0 && old[len(old)-1].Number >= number {

@@ -2,7 +2,6 @@ package fsm_test
 
 import (
 	"bytes"
-	"fmt"
 	"testing"
 
 	"tandem/fsm"
@@ -24,13 +23,6 @@ func TestGenerations(t *testing.T) {
 		}
 	}
 	p.run("topup acme 5")
-	for _, n := range []string{"n1", "n2", "n3"} {
-		p.run(fmt.Sprintf("node %s level=%d", n, fsm.Level))
-	}
-	p.run(fmt.Sprintf("level to=%d", fsm.Level))
-	if p.state.Level() != fsm.Level {
-		t.Fatalf("feature level %d is in force", p.state.Level())
-	}
 	restored, err := fsm.Restore(bytes.NewReader(snapshotOf(t, p.state)))
 	if err != nil || restored.Hash() != p.state.Hash() {
 		t.Fatalf("restored another state: %v", err)

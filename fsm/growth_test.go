@@ -88,8 +88,8 @@ func TestDescriptions(t *testing.T) {
 	for _, e := range entities {
 		fields := e.Fields()
 		for _, f := range fields {
-			if fields.Named(f.Name) != f || f.Name == e.Key || f.Help == "" || f.Since > Level || f.Ref != "" && EntityNamed(f.Ref) == nil {
-				t.Errorf("%s, %s: want a name of its own, help, and a level and a reference that exist", e.Name, f.Name)
+			if fields.Named(f.Name) != f || f.Name == e.Key || f.Help == "" || f.Ref != "" && EntityNamed(f.Ref) == nil {
+				t.Errorf("%s, %s: want a name of its own, help, and a reference that exists", e.Name, f.Name)
 			}
 		}
 		// Each call makes the state hash its account and gateways again.

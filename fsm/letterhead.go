@@ -24,7 +24,7 @@ const (
 )
 
 var letterheadEntity = Entity{
-	Kind: SubjectLetterhead, Name: "letterhead", Path: "/letterheads", Key: "id", Since: levelReports,
+	Kind: SubjectLetterhead, Name: "letterhead", Path: "/letterheads", Key: "id",
 	Help:  "Address and logo on statements: ours is named default, a reseller's like its account",
 	store: storeOf(maxLetterheads, validName, func(s *State) table[string, Letterhead] { return s.letterheads }),
 }

@@ -5,12 +5,8 @@ import (
 	"time"
 )
 
-// levelLogins is the feature level from which on the state knows credentials towards
-// gateways, and of gateways.
-const levelLogins = 5
-
 // Login is how we prove to a routing gateway who we are, and whether we register
-// there. Feature level 5.
+// there.
 type Login struct {
 	User string // whom we authenticate as; empty: the gateway gets no credentials
 	// Password is sealed by the node that took it. Apply keeps it and cannot read it.

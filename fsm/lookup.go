@@ -37,7 +37,7 @@ var (
 )
 
 var lookupEntity = Entity{
-	Kind: SubjectLookup, Name: "lookup", Path: "/lookups", Key: "id", Since: levelReports,
+	Kind: SubjectLookup, Name: "lookup", Path: "/lookups", Key: "id",
 	Help:  "Ported numbers and external blacklists: a table, or a server that is asked by HTTP or ENUM",
 	store: storeOf(maxLookups, validName, func(s *State) table[string, Lookup] { return s.lookups }),
 }

@@ -23,7 +23,7 @@ func (p *story) must(lines string) {
 	}
 }
 
-// shadowed returns a story at the newest level, with a second replica that is killed at
+// shadowed returns a story with a second replica that is killed at
 // random: it comes back from an older snapshot, applies the log again, and has to agree.
 func shadowed(t *testing.T, random *rand.Rand) *story {
 	p := newStory(t)
@@ -45,7 +45,7 @@ func shadowed(t *testing.T, random *rand.Rand) *story {
 		}
 		log = append(log, entry)
 	}
-	p.must("setup\nnode n1 level=8\nnode n2 level=8\nnode n3 level=8\nlevel to=8")
+	p.must("setup")
 	return p
 }
 

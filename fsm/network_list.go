@@ -29,7 +29,7 @@ const (
 var networkSet = schema.List(ipNetwork, maxNetworks).Normalised(disjoint)
 
 var networkListEntity = Entity{
-	Kind: SubjectNetworkList, Name: "network list", Path: "/network-lists", Key: "id", Since: levelGroups,
+	Kind: SubjectNetworkList, Name: "network list", Path: "/network-lists", Key: "id",
 	Help:  "IP networks from which customers may not call or register, or the only ones from which they may",
 	store: storeOf(maxNetworkLists, validName, func(s *State) table[string, NetworkList] { return s.networkLists }),
 }

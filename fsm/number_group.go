@@ -19,7 +19,7 @@ type NumberGroup struct {
 }
 
 var numberGroupEntity = Entity{
-	Kind: SubjectNumberGroup, Name: "number group", Path: "/number-groups", Key: "id", Since: levelGroups,
+	Kind: SubjectNumberGroup, Name: "number group", Path: "/number-groups", Key: "id",
 	Help:  "Numbers and prefixes that number lists share",
 	store: storeOf(maxLists, validName, func(s *State) table[string, NumberGroup] { return s.groups }),
 }
@@ -48,8 +48,8 @@ func (g *NumberGroup) Describe(d *schema.Description) {
 	d.Group("numbers")
 	schema.Add(d, 1, "numbers", &g.Numbers, numberSet, "Whole numbers").Common().Bulky()
 	schema.Add(d, 2, "prefixes", &g.Prefixes, prefixList, "All numbers that begin with one of these").Common()
-	schema.Add(d, 3, "ranges", &g.Ranges, rangeList, "All numbers from one to another, such as 4420700-4420799").Common().Since(levelReports)
-	schema.Add(d, 4, "table", &g.Table, numberTableRef, "Number table whose rows are members, too: for millions of them").Common().Since(levelReports)
+	schema.Add(d, 3, "ranges", &g.Ranges, rangeList, "All numbers from one to another, such as 4420700-4420799").Common()
+	schema.Add(d, 4, "table", &g.Table, numberTableRef, "Number table whose rows are members, too: for millions of them").Common()
 	schema.Add(d, 19, "note", &g.Note, longText, "Free text for people").Common()
 }
 

@@ -32,7 +32,7 @@ func (l *NumberList) key() *string { return &l.Name }
 func (l *NumberList) Describe(d *schema.Description) {
 	d.Group("numbers")
 	schema.Add(d, 1, "numbers", &l.Numbers, numberSet, "Whole numbers").Common().Bulky()
-	schema.Add(d, 2, "groups", &l.Groups, groupRefs, "Number groups whose members are on the list, too").Common().Since(levelGroups)
+	schema.Add(d, 2, "groups", &l.Groups, groupRefs, "Number groups whose members are on the list, too").Common()
 	schema.Add(d, 10, "memo", &l.Memo, longText, "Free text for people").Common()
 }
 

@@ -39,7 +39,7 @@ const (
 var numberTableRef = schema.Ref("number table")
 
 var numberTableEntity = Entity{
-	Kind: SubjectNumberTable, Name: "number table", Path: "/number-tables", Key: "id", Since: levelReports,
+	Kind: SubjectNumberTable, Name: "number table", Path: "/number-tables", Key: "id",
 	Help:  "Millions of numbers from a file: ported numbers, large groups, translations",
 	store: storeOf(maxNumberTables, validName, func(s *State) table[string, NumberTable] { return s.numberTables }),
 }

@@ -57,12 +57,12 @@ func (p *Package) Describe(d *schema.Description) {
 	schema.Add(d, 5, "prefixes", &p.Prefixes, prefixList, "Callees that it is for").Common().Default("all")
 	schema.Add(d, 6, "validity", &p.Validity, schema.Duration, "Time from the purchase in which it has to be used").Common().Default("no end")
 	schema.Add(d, 7, "priority", &p.Priority, priorityRank, "Smaller is used first; then what ends first, then what was bought first").Common()
-	schema.Add(d, 8, "hours", &p.Hours, packageHours, "When its talk time may be used, such as mon-fri 18:00-08:00; sat,sun").Default("always").Since(levelGroups)
+	schema.Add(d, 8, "hours", &p.Hours, packageHours, "When its talk time may be used, such as mon-fri 18:00-08:00; sat,sun").Default("always")
 	d.Group("subscription")
-	schema.Add(d, 20, "period", &p.Period, rentPeriod, "How often a subscription pays the price and gets time and gift anew").Common().Since(levelGroups)
-	schema.Add(d, 21, "gift", &p.Gift, moneyAmount, "Money for calls in each period; what is not used lapses").Since(levelGroups)
-	schema.Add(d, 22, "min_spend", &p.MinSpend, moneyAmount, "What the calls of a period fall short of it is charged at its end").Since(levelGroups)
-	schema.Add(d, 23, "rate_table", &p.RateTable, rateTableRef, "Prices that go before the subscriber's own, where it has one for the number").Since(levelGroups)
+	schema.Add(d, 20, "period", &p.Period, rentPeriod, "How often a subscription pays the price and gets time and gift anew").Common()
+	schema.Add(d, 21, "gift", &p.Gift, moneyAmount, "Money for calls in each period; what is not used lapses")
+	schema.Add(d, 22, "min_spend", &p.MinSpend, moneyAmount, "What the calls of a period fall short of it is charged at its end")
+	schema.Add(d, 23, "rate_table", &p.RateTable, rateTableRef, "Prices that go before the subscriber's own, where it has one for the number")
 }
 
 func (p *Package) fields(c *wire.Codec) {
@@ -235,7 +235,7 @@ func (s *State) roomFor(a *Account, p *Package) Result {
 	if s.purchases.len() >= maxPurchases || len(s.ix.purchases[a.ID]) >= maxPurchasesEach {
 		return refuse(Full, fmt.Sprintf("account %q has %d packages", a.ID, len(s.ix.purchases[a.ID])))
 	}
-	if _, err := a.Balance.Post(-p.Price); (err == nil || s.head.Level >= levelGroups) && s.soldOut(p) {
+	if s.soldOut(p) {
 		return refuse(Full, fmt.Sprintf("package %q: accounts have as much of it as can be counted", p.ID))
 	}
 	return Result{}

@@ -45,9 +45,7 @@ func TestFlatRates(t *testing.T) {
 // TestManyFlatRates: who has more seconds than a duration can say has enough.
 func TestManyFlatRates(t *testing.T) {
 	p, _ := flatRates(t, 1, 30)
-	for _, line := range []string{"node n1 level=6", "node n2 level=6", "node n3 level=6", "level to=6", "ingress a account=a0 addr=192.0.2.77"} {
-		p.run(line)
-	}
+	p.run("ingress a account=a0 addr=192.0.2.77")
 	p.now = p.now.Add(time.Second)
 	if out := p.run("start c1 from=192.0.2.77:5060"); !strings.HasPrefix(out, "ok") {
 		t.Error(out)

@@ -51,7 +51,6 @@ type Parameter struct {
 	Default  string
 	Vendor   string // the vendor's default; empty: not stated, or a parameter of ours
 	About    string
-	Since    uint16 // feature level; 0: from the beginning
 
 	none  int64             // what None is in Params
 	field func(*Params) any // where its value goes

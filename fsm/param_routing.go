@@ -40,7 +40,7 @@ func routingParameters() []Parameter {
 			field: func(p *Params) any { return &p.ProbeEvery },
 		},
 		Parameter{
-			Name: "ROUTE_STALL_TIME", Kind: ParameterTime, Unit: "s", Min: 1, Max: 3600, Optional: true, Default: "15", Since: levelReports,
+			Name: "ROUTE_STALL_TIME", Kind: ParameterTime, Unit: "s", Min: 1, Max: 3600, Optional: true, Default: "15",
 			About: "a gateway is demoted when ROUTE_QUALITY_CALLS calls in a row, and all further ones for so long, have not been answered",
 			field: func(p *Params) any { return &p.StallTime },
 		},

@@ -50,7 +50,7 @@ func sipParameters() []Parameter {
 			About: "networks whose unknown sources get an answer", field: func(p *Params) any { return &p.TrustedNetworks },
 		},
 		Parameter{
-			Name: "MEDIA_DENIED_NETWORKS", Kind: ParameterNetworks, Optional: true, Default: None, Since: levelReports,
+			Name: "MEDIA_DENIED_NETWORKS", Kind: ParameterNetworks, Optional: true, Default: None,
 			About: "networks that no media is sent to: SDP that names them is refused", field: func(p *Params) any { return &p.DeniedMedia },
 		},
 		onOff("SS_TCP_CLOSE_RESET", "0", "",

@@ -102,9 +102,6 @@ func (s *State) topUp(b *TopUp) Result {
 	if p.Amount > 0 {
 		s.replenished(b.Account)
 	}
-	if s.head.Level < levelGroups {
-		return Result{}
-	}
 	s.keepPayment(&p)
 	return Result{Count: p.Number}
 }

@@ -12,7 +12,6 @@ func TestOldestPaymentIsForgotten(t *testing.T) {
 	apply := func(b fsm.Body, times int) fsm.Code {
 		return s.Apply(s.Index()+1, fsm.Entry{At: 1, Commands: slices.Repeat([]fsm.Command{{Body: b}}, times)}).Results[0].Code
 	}
-	apply(&fsm.RaiseFeatureLevel{Level: fsm.Level}, 1)
 	apply(&fsm.Put{Record: &fsm.Account{ID: "a", Type: fsm.Client, Currency: "USD"}}, 1)
 	first := &fsm.TopUp{Account: "a", Amount: 1, Reference: "first"}
 	apply(first, 1)

@@ -15,10 +15,6 @@ type means struct {
 	others  uint32         // live calls beside this one
 }
 
-// levelFlatRates is the feature level from which on an account may have more seconds
-// than a duration can say: of many packages, more than any call needs is enough.
-const levelFlatRates = 6
-
 // means returns what an account has at a time for a call, which need not be live yet.
 func (s *State) means(a *Account, c *Call, at Time) means {
 	m := means{others: a.Live}
@@ -33,9 +29,7 @@ func (s *State) means(a *Account, c *Call, at Time) means {
 	for p := range s.usable(a.ID, c.Ported.routed(c.Callee), at) {
 		m.seconds += p.Balance.Available()
 	}
-	if s.head.Level >= levelFlatRates {
-		m.seconds = min(m.seconds, billing.AmountOf(maxPackageTime))
-	}
+	m.seconds = min(m.seconds, billing.AmountOf(maxPackageTime))
 	return m
 }
 

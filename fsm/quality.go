@@ -56,7 +56,7 @@ func (s *State) measureFailures(c *Call, next int, attempts []Attempt) {
 		}
 		s.measureAttempt(c, k, route.OutcomeOf(a.Status, a.PDD > 0), a)
 		switch g := s.routings.edit(k.Gateway); {
-		case g == nil || s.head.Level < levelReports:
+		case g == nil:
 		case a.Status/100 == 3 && k.Profile.Redirect != RedirectFail: // a redirect server has done its job
 			g.Stall = route.Stall{}
 		case i > int(c.Candidate): // it was dialled without a commit
@@ -67,7 +67,7 @@ func (s *State) measureFailures(c *Call, next int, attempts []Attempt) {
 
 // attempted notes that a call was sent to a gateway. For a demoted one it was the trial call.
 func (s *State) attempted(g *RoutingGateway) {
-	if s.set.StallTime > 0 && s.head.Level >= levelReports {
+	if s.set.StallTime > 0 {
 		g.Stall.Attempt(s.set.QualityCalls, s.set.StallTime, int64(s.now))
 	} else {
 		g.Stall = route.Stall{}

@@ -117,13 +117,13 @@ func (s *State) importRates(b *ImportRates) Result {
 			return Result{Count: uint64(b.Rows.Len())}
 		}
 		return refuse(Conflict, fmt.Sprintf("version %d has another chunk %d", b.Version, b.Chunk))
-	case b.Version == t.Active || b.Version == t.Previous || t.Activated(b.Version) && s.head.Level >= levelReports:
+	case b.Version == t.Active || b.Version == t.Previous || t.Activated(b.Version):
 		return refuse(Conflict, fmt.Sprintf("version %d was activated: it never changes", b.Version))
 	case b.Chunk > v.Chunks:
 		return refuse(Conflict, fmt.Sprintf("chunk %d came, %d is next", b.Chunk, v.Chunks))
 	case b.Chunk >= maxChunks || s.ix.rateRows+b.Rows.Len() > maxRateRows:
 		return refuse(Full, fmt.Sprintf("%d rows in all rate tables", s.ix.rateRows))
-	case t.Agent != "" && s.head.Level >= levelReports && s.branchRateRows(t.Agent)+b.Rows.Len() > maxBranchRateRows:
+	case t.Agent != "" && s.branchRateRows(t.Agent)+b.Rows.Len() > maxBranchRateRows:
 		s.dropUnfinished(t, 0) // or they would keep the room from every later import
 		return refuse(Full, fmt.Sprintf("%d rows in all versions of the rate tables of a reseller's branch", maxBranchRateRows))
 	case b.Rows.Len() == 0:

@@ -106,9 +106,6 @@ func (s *State) setRate(b *SetRate) Result {
 // withPast adds to the new rows of a code those that have ended lately, the newest first as far
 // as there is room. They price calls that were answered before the change and come after it.
 func (s *State) withPast(rows, old []RateRow, change RateRow) []RateRow {
-	if s.head.Level < levelReports {
-		return rows
-	}
 	now, forgotten := InstantOf(s.now), InstantOf(s.now.Add(-externalWindow))
 	all := slices.Clone(rows)
 	for _, r := range slices.Backward(old) {

@@ -27,7 +27,7 @@ func TestPricesWithAndWithoutIndex(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	code := func() string { return strconv.Itoa(1e6 + random.IntN(1e6))[1+random.IntN(5):] }
 	s, e := large(t, 0, 1, 0)
-	do, prices := newest(s, e), map[string]billing.Price{} // 0: none in force
+	do, prices := applier(s, e), map[string]billing.Price{} // 0: none in force
 	for len(prices) < 8000 {
 		prices[code()] = billing.Price(random.IntN(4))
 	}

@@ -52,7 +52,7 @@ func (t *RateTable) Describe(d *schema.Description) {
 	schema.Add(d, 2, "rounding", &t.Rounding, feeRounding, "How durations and fees are rounded").Default("as the system's parameters say")
 	schema.Add(d, 3, "calendar", &t.Calendar, calendarRef, "Calendar that names periods and has the time zone").Common().Default("TIME_ZONE, no names")
 	schema.Add(d, 4, "split", &t.Split, schema.Bool, "Calls that go on into other hours are charged by parts, not by their start")
-	schema.Add(d, 10, "agent", &t.Agent, accountRef, "The reseller that sets its prices, for its customers").Default("none").Since(levelGroups)
+	schema.Add(d, 10, "agent", &t.Agent, accountRef, "The reseller that sets its prices, for its customers").Default("none")
 	d.Group("import")
 	schema.Add(d, 20, "deck", &t.Layout, deckLayout, "How its files are read, where they do not say it themselves")
 }

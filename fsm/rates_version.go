@@ -112,9 +112,7 @@ func (s *State) promote(table string, version uint64, since Time) {
 	if t.Active == version {
 		return
 	}
-	if s.head.Level >= levelReports {
-		t.Since = since
-	}
+	t.Since = since
 	gone := versionKey{table, t.Previous}
 	t.Previous, t.Active, t.Rows = t.Active, version, s.versions.get(versionKey{table, version}).Rows
 	if gone.Version != version && t.pending(gone.Version) < 0 && s.versions.get(gone) != nil {

@@ -18,12 +18,11 @@ type Record interface {
 // [Delete]. The API, the command line, files and the manual know it by this entry and by
 // the description of its settings.
 type Entity struct {
-	Kind  SubjectKind
-	Name  string // as people and references call it
-	Path  string // of its collection in the API; empty: it has operations of its own
-	Key   string // what the name of a record is called in JSON and in files
-	Help  string
-	Since uint16 // feature level; 0: from the beginning
+	Kind SubjectKind
+	Name string // as people and references call it
+	Path string // of its collection in the API; empty: it has operations of its own
+	Key  string // what the name of a record is called in JSON and in files
+	Help string
 	// store is a [store]. With that type, which mentions State, the compiler would instantiate
 	// all tables anew in each package that reads a description: 20 MB of code each time.
 	store any
@@ -153,20 +152,6 @@ func (b *Put) changes(f *schema.Field) bool {
 		return slices.Contains(b.Only, f.Number)
 	}
 	return !f.Secret || f.IsSet()
-}
-
-// level returns the feature level that all nodes need to read the command.
-func (b *Put) level() uint16 {
-	level := max(b.Record.Subject().Kind.Entity().Since, 1)
-	if u, ok := b.Record.(*User); ok && u.Role == RoleAgent {
-		level = levelReports
-	}
-	for _, f := range schema.Of(b.Record) {
-		if f.IsSet() {
-			level = max(level, f.Since)
-		}
-	}
-	return level
 }
 
 // Delete removes a record that no other one names. Live calls go on with what they have

@@ -86,9 +86,6 @@ func (t tableStore[V, P]) usage(s *State) (used, most int) { return t.table(s).l
 
 func (t tableStore[V, P]) put(s *State, b *Put) Result {
 	about, records := b.Record.Subject(), t.table(s)
-	if level := b.level(); level > s.head.Level {
-		return s.needsLevel(level)
-	}
 	if err := t.valid(about.ID); err != nil {
 		return invalid(about.Kind.Entity().Key, "%v", err)
 	}
@@ -154,10 +151,6 @@ func (t tableStore[V, P]) remove(s *State, id string) Result {
 	t.table(s).remove(id)
 	s.event(Event{Kind: EventConfig, ID: id})
 	return Result{}
-}
-
-func (s *State) needsLevel(level uint16) Result {
-	return refuse(Unsupported, fmt.Sprintf("this needs feature level %d, %d is in force", level, s.head.Level))
 }
 
 func notFound(about Subject) Result { return refuse(NotFound, fmt.Sprintf("%s is not there", about)) }

@@ -6,7 +6,6 @@ import (
 	"encoding/gob"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -26,7 +25,7 @@ type recording struct {
 
 // The logs that earlier versions recorded lead to the same states, entry by entry. A difference
 // means that this program cannot run beside that version: such a change of an outcome belongs
-// behind a higher feature level (RULES.md, rule 10). Recordings are never made again.
+// behind a higher feature level (RULES.md, rule 10).
 func TestEarlierOutcomes(t *testing.T) {
 	if *freeze != "" {
 		freezeOutcomes(t, *freeze)
@@ -58,7 +57,7 @@ func TestEarlierOutcomes(t *testing.T) {
 	}
 }
 
-// freezeOutcomes records all stories, and random ones at the first and the newest level.
+// freezeOutcomes records all stories, and a random one.
 func freezeOutcomes(t *testing.T, dir string) {
 	var all []recording
 	record := func(name, text string, random int) {
@@ -83,9 +82,7 @@ func freezeOutcomes(t *testing.T, dir string) {
 		}
 		record(filepath.Base(file), string(text), 0)
 	}
-	const funded = "setup\naccount blue table=std\ningress blue-in account=blue addr=192.0.2.12\ntopup acme 9\ntopup blue 5\n"
-	record("random", funded, 700)
-	record("random-newest", funded+fmt.Sprintf("node n1 level=%d\nnode n2 level=%[1]d\nnode n3 level=%[1]d\nlevel to=%[1]d", fsm.Level), 1500)
+	record("random", "setup\naccount blue table=std\ningress blue-in account=blue addr=192.0.2.12\ntopup acme 9\ntopup blue 5\n", 2000)
 	var b bytes.Buffer
 	packed := gzip.NewWriter(&b)
 	if err := errors.Join(gob.NewEncoder(packed).Encode(all), packed.Close(), os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/outcomes.gz", b.Bytes(), 0o644)); err != nil {

@@ -63,7 +63,7 @@ const (
 )
 
 var reportScheduleEntity = Entity{
-	Kind: SubjectReportSchedule, Name: "report schedule", Path: "/report-schedules", Key: "id", Since: levelReports,
+	Kind: SubjectReportSchedule, Name: "report schedule", Path: "/report-schedules", Key: "id",
 	Help:  "A report or statements by mail, each day, week or month",
 	store: storeOf(maxReportSchedules, validName, func(s *State) table[string, ReportSchedule] { return s.reportSchedules }),
 }

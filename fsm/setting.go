@@ -8,9 +8,6 @@ func (s *State) setParameter(b *SetParameter) Result {
 	if err != nil {
 		return refuse(Invalid, clip(err.Error()))
 	}
-	if level := LevelOf(b); level > s.head.Level {
-		return s.needsLevel(level)
-	}
 	s.params.put(key, parameter{value})
 	s.resolve()
 	s.reindexFraud() // what is counted together may have changed

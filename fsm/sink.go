@@ -55,7 +55,7 @@ const (
 )
 
 var sinkEntity = Entity{
-	Kind: SubjectSink, Name: "sink", Path: "/sinks", Key: "id", Since: levelReports,
+	Kind: SubjectSink, Name: "sink", Path: "/sinks", Key: "id",
 	Help:  "Other systems that receive CDRs, events or SIP messages",
 	store: storeOf(maxSinks, validSinkName, func(s *State) table[string, Sink] { return s.sinks }),
 }

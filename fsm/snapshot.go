@@ -141,8 +141,12 @@ func (s *shape[K, V]) encode(c *wire.Codec, k K, v *V) {
 }
 
 // Restore reads a snapshot. Its state goes on as the one that wrote it.
-func Restore(r io.Reader) (*State, error) {
-	s := New(Config{})
+func Restore(r io.Reader) (*State, error) { return Features{}.Restore(r) }
+
+// Restore is like the function [Restore], for a program with these features. A snapshot of a higher feature level
+// is rejected with an error that wraps [ErrSnapshot].
+func (f Features) Restore(r io.Reader) (*State, error) {
+	s := blank(Config{Features: f})
 	frames := wire.NewReader(r, snapshotVersion)
 	if err := s.restoreHeader(frames); err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
@@ -203,8 +207,8 @@ func (s *State) restoreHeader(frames *wire.Reader) error {
 	if err := c.Finish(); err != nil {
 		return err
 	}
-	if s.head.Level > Level {
-		return fmt.Errorf("feature level %d, this program knows %d: %w", s.head.Level, Level, ErrSnapshot)
+	if s.head.Level > s.supported {
+		return fmt.Errorf("feature level %d, this program knows %d: %w", s.head.Level, s.supported, ErrSnapshot)
 	}
 	s.hasher.key = s.head.HashKey
 	s.now = s.head.At

@@ -25,7 +25,7 @@ const (
 )
 
 var soundEntity = Entity{
-	Kind: SubjectSound, Name: "sound", Key: "id", Since: levelReports,
+	Kind: SubjectSound, Name: "sound", Key: "id",
 	Help:  "A recording that can be played into calls",
 	store: storeOf(maxSounds, validName, func(s *State) table[string, Sound] { return s.sounds }),
 }

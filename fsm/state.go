@@ -31,6 +31,8 @@ const (
 
 // Config is what a state machine has to know before its first entry.
 type Config struct {
+	// Features limits the feature level that the state can be raised to.
+	Features Features
 	// HashKey keys the record hashes. It is the same on all replicas and secret
 	// from callers; a restored state has the key of its snapshot.
 	HashKey [16]byte
@@ -43,6 +45,8 @@ type State struct {
 	index uint64
 	now   Time // of the entry that is being applied
 	out   Applied
+
+	supported uint16 // newest feature level of this program; not replicated
 
 	letterheads     table[string, Letterhead]
 	reportSchedules table[string, ReportSchedule]
@@ -195,9 +199,17 @@ type tombstone struct {
 	Left  bool              // its owner has died since: Last names the failover target
 }
 
-// New returns an empty state.
+// New returns the state of a new cluster, which holds only the default fraud rules.
 func New(cfg Config) *State {
-	s := &State{head: header{HashKey: cfg.HashKey, Level: 1}}
+	s := blank(cfg)
+	s.addDefaultFraudRules()
+	s.reindex()
+	return s
+}
+
+// blank returns a state without records.
+func blank(cfg Config) *State {
+	s := &State{head: header{HashKey: cfg.HashKey, Level: 1}, supported: cfg.Features.Newest()}
 	s.hasher = newHasher(cfg.HashKey)
 	s.build()
 	s.reindex()

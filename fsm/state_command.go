@@ -223,9 +223,9 @@ func (s *State) administer(cmd *Command) Result {
 	case *ClearIncidents:
 		return s.clearIncidents(b)
 	case callOrder:
-		return s.obey(b, cmd.Origin.Node)
+		return b.apply(s, cmd.Origin.Node)
 	case alarmCommand:
-		return s.changeAlarms(b)
+		return b.changeAlarms(s)
 	case userCommand:
 		return s.changeUser(b)
 	case *TopUp:

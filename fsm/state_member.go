@@ -278,13 +278,9 @@ func (s *State) raiseLevel(b *RaiseFeatureLevel) Result {
 		}
 	}
 	// Behind the members: this answer depends on the program, and replicas may run different ones.
-	if b.Level > Level {
-		return refuse(Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, Level))
+	if b.Level > s.supported {
+		return refuse(Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, s.supported))
 	}
-	before := s.head.Level
-	if s.head.Level = b.Level; before < levelReports && b.Level >= levelReports {
-		s.addDefaultFraudRules()
-		s.reindexFraud() // callers are counted in another form
-	}
+	s.head.Level = b.Level
 	return Result{}
 }

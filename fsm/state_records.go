@@ -217,9 +217,7 @@ func (h *header) fields(c *wire.Codec) {
 	c.Fixed(h.Link[:])
 	i32(c, &h.Horizon)
 	c.Fixed(h.Forgotten[:])
-	if h.Level >= levelGenerations {
-		wire.Slice(c, &h.Generations, maxGenerations, func(c *wire.Codec, g *generation) { g.fields(c) })
-	}
+	wire.Slice(c, &h.Generations, maxGenerations, func(c *wire.Codec, g *generation) { g.fields(c) })
 	x := c.Extra()
 	wire.AddSlice(&x, 1, &h.Removals, maxRemovals, each[Removal])
 	wire.Add(&x, 2, &h.Changes, (*wire.Codec).Uint)

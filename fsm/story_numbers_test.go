@@ -9,7 +9,6 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
-	"tandem/fsm/fraud"
 	"tandem/fsm/numtable"
 )
 
@@ -64,24 +63,15 @@ func showQuestions(p *story, w words) (out string) {
 	return out
 }
 
-// upgraded returns a story at feature level 8, which has run some lines before that.
-func upgraded(t *testing.T, before ...string) *story {
+// funded returns the usual story, in which the customer has plenty of money.
+func funded(t *testing.T) *story {
 	p := newStory(t)
-	p.must("setup\ntopup acme 100000\n" + strings.Join(before, "\n"))
-	p.must("node n1 level=8\nnode n2 level=8\nnode n3 level=8\nlevel to=8")
+	p.must("setup\ntopup acme 100000")
 	return p
 }
 
-func TestUpgradeCutsNoTraffic(t *testing.T) {
-	for want, p := range map[fraud.Action]*story{fraud.Block: upgraded(t), fraud.Alarm: upgraded(t, "start c1")} {
-		if r := p.state.Record(fsm.Subject{Kind: fsm.SubjectFraudRule, ID: "high-risk"}).(*fsm.FraudRule); r.Action != want {
-			t.Errorf("the default rule has the action %s, want %s", r.Action, want)
-		}
-	}
-}
-
 func TestDefaultSpendIsInBaseCurrency(t *testing.T) {
-	p := upgraded(t)
+	p := funded(t)
 	p.must("account tokyo currency=JPY\nset exchange-rate JPY value=0.01")
 	for fee, want := range map[billing.Amount]int{2499: 0, 2500: 1} {
 		calls := []fsm.PastCall{{Start: 1, End: 2, Fee: fee * billing.Unit}, {Start: 3, End: 4}}
@@ -92,7 +82,7 @@ func TestDefaultSpendIsInBaseCurrency(t *testing.T) {
 }
 
 func TestDurationSpread(t *testing.T) {
-	p := upgraded(t)
+	p := funded(t)
 	p.must("set routing-gateway carrier-out max_duration=60s duration_spread=10s")
 	var limits []time.Duration
 	for i := range 200 {
@@ -107,7 +97,7 @@ func TestDurationSpread(t *testing.T) {
 
 // TestLateGatewayIsFound: gateways that an ingress may not use must not hide the one that it may.
 func TestLateGatewayIsFound(t *testing.T) {
-	p := upgraded(t)
+	p := funded(t)
 	for i := range 300 {
 		p.must(fmt.Sprintf("egress a%d account=carrier prefixes=49", i))
 	}
@@ -115,7 +105,7 @@ func TestLateGatewayIsFound(t *testing.T) {
 }
 
 func TestAreaRatesHoldAtTheAnswer(t *testing.T) {
-	p := upgraded(t)
+	p := funded(t)
 	p.must("set area berlin prefixes=4930\nset mapping-gateway acme-in same_area_rates=cost\nstart c1 caller=49301 callee=49302\nanswer c1")
 	if c, _ := p.state.Call(call("c1")); c.RateTable != "cost" {
 		t.Errorf("the call is charged by table %q", c.RateTable)
@@ -123,7 +113,7 @@ func TestAreaRatesHoldAtTheAnswer(t *testing.T) {
 }
 
 func TestRedirectServerIsNotDemoted(t *testing.T) {
-	p := upgraded(t)
+	p := funded(t)
 	p.must("param ROUTE_QUALITY_CALLS 1\nset routing-gateway carrier-out redirect=pass\nstart c1\nend c1 tried=carrier-out:302\n+1m\nstart c2")
 	if g, _ := p.state.RoutingGateway("carrier-out"); g.Poor() != "" {
 		t.Error(g.Poor())
@@ -131,7 +121,7 @@ func TestRedirectServerIsNotDemoted(t *testing.T) {
 }
 
 func TestLookupPasswordStaysWithItsServer(t *testing.T) {
-	p := upgraded(t)
+	p := funded(t)
 	p.order("ok", &fsm.Put{Record: &fsm.Lookup{ID: "lrn", URL: "https://lrn.example/{callee}", Password: "sealed"}})
 	p.order("invalid", &fsm.Put{Record: &fsm.Lookup{ID: "lrn", URL: "https://other.example/{callee}", Password: "sealed"}})
 }

@@ -84,7 +84,7 @@ var (
 )
 
 var subscriptionEntity = Entity{
-	Kind: SubjectSubscription, Name: "subscription", Path: "/subscriptions", Key: "id", Since: levelGroups,
+	Kind: SubjectSubscription, Name: "subscription", Path: "/subscriptions", Key: "id",
 	Help:  "A package that an account rents, period after period",
 	store: storeOf(maxSubscriptions, validName, func(s *State) table[string, Subscription] { return s.subscriptions }),
 }

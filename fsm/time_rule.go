@@ -27,7 +27,7 @@ const (
 var timeRuleRefs = schema.List(schema.Ref("time rule"), maxTimeRulesEach)
 
 var timeRuleEntity = Entity{
-	Kind: SubjectTimeRule, Name: "time rule", Path: "/time-rules", Key: "id", Since: levelGroups,
+	Kind: SubjectTimeRule, Name: "time rule", Path: "/time-rules", Key: "id",
 	Help:  "Lines, priority and number rules of gateways during some hours",
 	store: storeOf(maxTimeRules, validName, func(s *State) table[string, TimeRule] { return s.timeRules }),
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 
 	"tandem/cluster/wire"
@@ -47,9 +46,9 @@ func (t *Token) Describe(d *schema.Description) {
 	schema.Add(d, 2, "role", &t.Role, tokenRole, "What it may do").Required()
 	schema.Add(d, 3, "expires", &t.Expires, pointInTime, "It is refused from then on").Default("never")
 	schema.Add(d, 4, "secret", &t.Hash, tokenHash, "Shown once, when the token is made")
-	schema.Add(d, 5, "agent", &t.Agent, accountRef, "With the role agent: whose branch it sees and changes").Since(levelGroups)
-	schema.Add(d, 6, "scopes", &t.Scopes, tokenScopes, "The only collections and operations that it may use").Since(levelReports)
-	schema.Add(d, 7, "networks", &t.Networks, networkList, "The only addresses that it may be used from").Since(levelReports)
+	schema.Add(d, 5, "agent", &t.Agent, accountRef, "With the role agent: whose branch it sees and changes")
+	schema.Add(d, 6, "scopes", &t.Scopes, tokenScopes, "The only collections and operations that it may use")
+	schema.Add(d, 7, "networks", &t.Networks, networkList, "The only addresses that it may be used from")
 }
 
 func (t *Token) fields(c *wire.Codec) {
@@ -62,16 +61,7 @@ func (t *Token) fields(c *wire.Codec) {
 // UsableFrom reports whether the token may be used from an address.
 func (t *Token) UsableFrom(a Addr) bool { return len(t.Networks) == 0 || contains(t.Networks, a) }
 
-// levelChaos is the feature level from which on tokens may break nodes on purpose.
-const levelChaos uint16 = 4
-
 func (t *Token) admit(s *State, old *Token) Result {
-	if t.Role == "chaos" && s.head.Level < levelChaos {
-		return refuse(Unsupported, fmt.Sprintf("the role chaos needs feature level %d, %d is in force", levelChaos, s.head.Level))
-	}
-	if t.Role == "auditor" && s.head.Level < levelUsers {
-		return refuse(Unsupported, fmt.Sprintf("the role auditor needs feature level %d, %d is in force", levelUsers, s.head.Level))
-	}
 	if a := s.accounts.get(t.Agent); (t.Role == RoleAgent) != (a != nil) || a != nil && !a.IsAgent {
 		return invalid("agent", "the role agent needs an account that is one, and no other role is limited to one")
 	}

@@ -15,9 +15,6 @@ const (
 	maxUserName = 48 // with a prefix it has to fit where the id of a token does
 )
 
-// levelUsers is the feature level of users, auditors and the chain of the audit trail.
-const levelUsers = 7
-
 // RolePortal is the role of a customer's or carrier's own people.
 const RolePortal = "portal"
 
@@ -46,7 +43,7 @@ type User struct {
 }
 
 var userEntity = Entity{
-	Kind: SubjectUser, Name: "user", Path: "/users", Key: "id", Since: levelUsers,
+	Kind: SubjectUser, Name: "user", Path: "/users", Key: "id",
 	Help:  "People who sign in to the console",
 	store: storeOf(maxUsers, validUserName, func(s *State) table[string, User] { return s.users }),
 }
@@ -111,7 +108,7 @@ func (u *User) admit(s *State, old *User) Result {
 
 // AgentMaySet reports whether a reseller may change a setting of its customers' records.
 func AgentMaySet(kind SubjectKind, setting string) bool {
-	return slices.Contains(agentSettings[kind], setting) || slices.Contains(provisionSettings[kind], setting)
+	return slices.Contains(agentSettings[kind], setting)
 }
 
 // MayComeFrom reports whether an IP address is among the user's networks.

@@ -102,7 +102,7 @@ func (b *SignIn) apply(s *State, u *User) Result {
 // not be able to push changes out of it. That is why it has no customers' sign-ins, no single
 // failures, and only the first of a user's overlapping lock-outs.
 func (b *SignIn) audit(s *State, u *User, admitted bool) {
-	if s.head.Level < levelReports || u.Account != "" {
+	if u.Account != "" {
 		return
 	}
 	s.audit(Audited{

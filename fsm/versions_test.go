@@ -20,8 +20,8 @@ import (
 var freeze = flag.String("freeze", "", "add this version's bytes as a new directory below testdata/versions")
 
 // Each directory of testdata/versions has a log that an earlier version wrote, the snapshot
-// that it led to, and the settings in it as the API shows them. They are never rewritten;
-// a release adds its own:
+// that it led to, and the settings in it as the API shows them. A released version is never
+// rewritten. Until the first release, level-1 is recorded again whenever an outcome changes:
 //
 //	go test ./fsm -run Earlier -freeze testdata/versions/NAME
 func TestEarlierVersions(t *testing.T) {
@@ -144,10 +144,6 @@ func freezeVersion(t *testing.T, dir string) {
 			t.Errorf("%+v: %s", body, out)
 		}
 	}
-	for _, m := range p.state.Members() {
-		p.run(fmt.Sprintf("node %s level=%d", m.Node, fsm.Level))
-	}
-	must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	must(&fsm.Put{Record: new(account(filledVendor, fsm.Vendor))})
 	must(&fsm.Put{Record: new(token())})
 	for _, e := range fsm.Entities() {

@@ -20,7 +20,7 @@ import (
 
 // newFailover makes the agent that follows the ownership of addresses and calls.
 func (n *Node) newFailover() *failover.Agent {
-	self := fsm.NodeUp{Node: n.id, Level: fsm.Level, Version: n.opts.Version, Witness: n.opts.Witness}
+	self := fsm.NodeUp{Node: n.id, Level: n.opts.Features.Newest(), Version: n.opts.Version, Witness: n.opts.Witness}
 	for _, a := range n.opts.Addresses {
 		if a.Name == "" && a.Public.IsValid() {
 			a.Name = a.Public.String()

@@ -73,6 +73,8 @@ type Options struct {
 	Version string // of the build, shown to operators
 	Zone    string
 	Witness bool
+	// Features lets a test run the node as a later version of the program.
+	Features fsm.Features
 
 	CDRs *cdr.Store
 	// Outbox configures the durable queue of settlements; the node fills in
@@ -251,7 +253,7 @@ func New(opts Options) (*Node, error) {
 		opts.Keys = [][]byte{opts.Secret}
 	}
 	n.keyring.Store(&opts.Keys)
-	n.replica = replica.New(datadir.HashKey(opts.Secret), opts.CDRs, n.log)
+	n.replica = replica.New(fsm.Config{HashKey: datadir.HashKey(opts.Secret), Features: opts.Features}, opts.CDRs, n.log)
 	n.failover = n.newFailover()
 	n.replica.Applied, n.replica.Feed = n.noteChange, events.New(opts.Cluster.Generation)
 	opts.Cluster.Machine = n.replica
@@ -267,7 +269,7 @@ func New(opts Options) (*Node, error) {
 	if n.cluster, err = cluster.Open(opts.Cluster); err != nil {
 		return nil, err
 	}
-	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level}
+	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level, n.opts.Features}
 	if n.vault, err = vault.New(datadir.DeriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}

@@ -20,13 +20,13 @@ type proposer struct {
 	// commands of one that it does not know.
 	announced func(context.Context) error
 	// level is the feature level in force.
-	level func() uint16
+	level    func() uint16
+	features fsm.Features
 }
 
-// tooNew refuses a command that nodes of an older program could not even read: the
-// state machine would say the same, if it could be asked (RULES.md, rule 10).
+// tooNew refuses a command that nodes of an older program could not decode (RULES.md, rule 10).
 func (p proposer) tooNew(body fsm.Body) (r fsm.Result, refused bool) {
-	needed := fsm.LevelOf(body)
+	needed := p.features.Since[body.Kind()]
 	if needed <= 1 {
 		return r, false
 	}
@@ -114,7 +114,7 @@ func (n *Node) firstToken(ctx context.Context) {
 		return
 	}
 	// A new cluster has nothing that an older program would have to read.
-	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.RaiseFeatureLevel{Level: fsm.Level})
+	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.RaiseFeatureLevel{Level: n.opts.Features.Newest()})
 	if err != nil || r.Code != fsm.OK {
 		n.log.Warn("feature level not raised", "code", r.Code, "detail", r.Detail, "err", err)
 	}

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"fmt"
 	"testing"
 
 	"tandem/cluster"
@@ -11,8 +10,9 @@ import (
 // What an older program of the cluster could not read is refused before it is sent, and
 // the operator reads which level it needs.
 func TestCommandAboveTheLevelInForce(t *testing.T) {
-	for level, refused := range map[uint16]bool{1: true, fsm.Level: false} {
-		p := proposer{level: func() uint16 { return level }}
+	later := fsm.Features{Level: 2, Since: map[fsm.Kind]uint16{fsm.KindRegistered: 2}}
+	for level, refused := range map[uint16]bool{1: true, 2: false} {
+		p := proposer{level: func() uint16 { return level }, features: later}
 		body := &fsm.Registered{Gateway: "telco"}
 		if _, got := p.tooNew(body); got != refused {
 			t.Errorf("level %d: refused is %v", level, got)
@@ -21,7 +21,7 @@ func TestCommandAboveTheLevelInForce(t *testing.T) {
 			continue
 		}
 		r, err := p.commit(t.Context(), cluster.PriorityStart, "", body) // without a cluster: it must not be asked
-		if want := fmt.Sprintf("this needs feature level %d, 1 is in force", fsm.LevelOf(body)); err != nil || r.Code != fsm.Unsupported || r.Detail != want {
+		if want := "this needs feature level 2, 1 is in force"; err != nil || r.Code != fsm.Unsupported || r.Detail != want {
 			t.Errorf("%v %v %q, want %q", r.Code, err, r.Detail, want)
 		}
 	}

@@ -35,7 +35,6 @@ type market struct {
 func newMarket(t *testing.T, seed uint64) *market {
 	roomy := func(o *node.Options) { o.Media.Last = 29999 }
 	m := &market{exchange: newExchange(t, seed, roomy), legs: map[string][]load.LegOutcome{}, calls: map[string][]load.Outcome{}}
-	m.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	return m
 }
 

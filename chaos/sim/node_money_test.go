@@ -33,7 +33,6 @@ func TestResellerRace(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(1) // the vendor takes 500 a second
-				d.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 				d.client(fsm.Account{ID: "top", IsAgent: true}, 600, 100*billing.Unit)
 				d.client(fsm.Account{ID: "middle", IsAgent: true, Agent: "top"}, 800, 800*seconds)
 				d.client(fsm.Account{ID: "shop", Agent: "middle", Taxes: []fsm.Tax{{Percent: billing.Whole / 5}}}, 1100, 100*billing.Unit)
@@ -68,7 +67,6 @@ func TestMidnightInAnElection(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
-		d.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 		d.do(&fsm.SetParameter{Name: "TIME_ZONE", Value: "-00:01"}) // virtual time begins with the year 2000
 		d.do(&fsm.Put{Record: &fsm.Package{ID: "daily", Currency: "USD", Period: fsm.RentDaily, Price: 30, Gift: 20, MinSpend: 10}})
 		for i := range subscribers {
@@ -100,7 +98,6 @@ func TestPriceRisesBeyondTheFunds(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(1)
-		d.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 		d.client(fsm.Account{ID: "shop"}, 1000, 10*billing.Unit)
 		d.do(&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "shop", Addrs: []fsm.Prefix{{IP: customer.As16(), Bits: 128}}}})
 		rise := fsm.RateRow{Prefix: "86", Price: 60_000_000, ConnectFee: 11 * billing.Unit, From: fsm.Instant(time.Now().Unix() + 2)}

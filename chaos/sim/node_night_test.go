@@ -26,7 +26,6 @@ func (x *exchange) mailServer() *mailtest.Server {
 	if err != nil {
 		x.t.Fatal(err)
 	}
-	x.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	x.do(&fsm.Put{Record: &fsm.Channel{
 		ID: "noc", URL: "smtp+plain://" + addr.String(), From: "tandem@example.com", To: []string{"noc@example.com"}, Alarms: fsm.Warning,
 	}})

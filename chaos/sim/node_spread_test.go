@@ -36,7 +36,6 @@ func newDesk(t *testing.T, seed uint64) *desk {
 		}
 	})}
 	admin := client.NewCredential()
-	d.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	d.do(&fsm.Put{Record: &fsm.Token{ID: admin.ID, Name: "admin", Role: client.RoleAdmin, Hash: admin.Hash()}})
 	d.admin = admin.String()
 	operator := d.Net.Host("operator", netip.MustParseAddr("10.0.2.9")).Start()

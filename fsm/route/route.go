@@ -26,8 +26,6 @@ const (
 	MaxCandidates = 8
 	// MaxSkipped is how many gateways that were not chosen a selection names.
 	MaxSkipped = 64
-	// MaxMatched is how many gateways an eager selection looks at, longest prefix first.
-	MaxMatched = 256
 )
 
 // Gateway is what the index knows of a routing gateway.

@@ -163,7 +163,7 @@ func TestSelectAsksInOrder(t *testing.T) {
 }
 
 func TestBounds(t *testing.T) {
-	gateways := make([]route.Gateway, route.MaxMatched+50)
+	gateways := make([]route.Gateway, 300)
 	facts := map[string]route.Facts{}
 	for i := range gateways {
 		gateways[i] = route.Gateway{ID: fmt.Sprintf("g%04d", i), Prefixes: []string{"4"}}
@@ -222,7 +222,7 @@ func TestSelectAgainstModel(t *testing.T) {
 		var s route.Selection
 		keys := rapid.Permutation(route.KeyNames()[1:]).Draw(t, "order")
 		q := query(callee, strings.Join(keys, ","))
-		q.Lazy, q.Explain = rapid.Bool().Draw(t, "lazy"), rapid.Bool().Draw(t, "explain")
+		q.Explain = rapid.Bool().Draw(t, "explain")
 		b.run(x, &s, q)
 		var got []string
 		for _, c := range s.Candidates {

@@ -17,10 +17,6 @@ type Query struct {
 	Serial uint64
 	// Explain also lists, as skipped, the gateways that rank behind a full plan.
 	Explain bool
-	// Lazy asks for the facts of a gateway only when prefix, priority and cost have brought it to the
-	// front. So it can afford to look at all that match, not only at MaxMatched, and it does not
-	// list a gateway as skipped that would not have been tried anyway.
-	Lazy bool
 }
 
 // Selection is the result of a search. Its zero value is ready; it may be
@@ -29,13 +25,12 @@ type Selection struct {
 	Candidates []Candidate // in the order in which they are to be tried
 	Skipped    []Skip      // at most MaxSkipped
 
-	query   Query
-	index   *Index
-	sw      Switch
-	room    int    // how many more candidates are wanted, if all that are queued are taken
-	point   uint64 // the call's position in [0, 1) for dividing by weight
-	matched int    // gateways so far
-	busy    bool   // some gateway is at a limit
+	query Query
+	index *Index
+	sw    Switch
+	room  int    // how many more candidates are wanted, if all that are queued are taken
+	point uint64 // the call's position in [0, 1) for dividing by weight
+	busy  bool   // some gateway is at a limit
 
 	good, demoted, suspended []Rival
 	queue                    []verdict // in the order of choice; see settle
@@ -84,6 +79,9 @@ const goldenRatio = 0x9e3779b97f4a7c15
 // gateway that is disabled or closed, or that this ingress may not use, terminates nothing; one
 // that is merely busy or out of service does.
 //
+// Select asks for the facts of a gateway only when prefix, priority and cost have brought it to the front. A gateway
+// that would not have been tried anyway is therefore not listed as skipped.
+//
 // If every gateway of the number is suspended, the best one of them is the only
 // candidate: it may be back, and the call has nothing to lose. It does not get the
 // overflow of gateways that are busy.
@@ -107,7 +105,7 @@ func (x *Index) Select(s *Selection, q Query, sw Switch) {
 
 func (s *Selection) begin(x *Index, q Query, sw Switch) {
 	s.query, s.index, s.sw = q, x, sw
-	s.room, s.point, s.matched, s.busy = MaxCandidates, q.Serial*goldenRatio, 0, false
+	s.room, s.point, s.busy = MaxCandidates, q.Serial*goldenRatio, false
 	s.Candidates, s.Skipped = s.Candidates[:0], s.Skipped[:0]
 	s.good, s.demoted, s.suspended = s.good[:0], s.demoted[:0], s.suspended[:0]
 	if n := len(x.gateways); len(s.seen) != n {
@@ -126,8 +124,8 @@ func (x *Index) asFound(rivals []Rival) []Rival {
 
 // collect adds the gateways of one prefix and reports whether the search ends with them.
 func (s *Selection) collect(found matches) (terminate bool) {
-	good, seen, lazy := s.good, s.seen, s.query.Lazy
-	if lazy && !found.particular {
+	good, seen := s.good, s.seen
+	if !found.particular {
 		s.good = append(good, found.rivals...)
 		return false
 	}
@@ -136,13 +134,9 @@ func (s *Selection) collect(found matches) (terminate bool) {
 			continue
 		}
 		seen[r.gateway] = true
-		if lazy && r.deferred {
+		if r.deferred {
 			good = append(good, r)
 			continue
-		}
-		if s.matched++; s.matched > MaxMatched && !lazy {
-			terminate = true
-			break
 		}
 		if s.ask(&r) {
 			good = append(good, r)

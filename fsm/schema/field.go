@@ -25,7 +25,6 @@ type Field struct {
 	Bulky    bool   // lists of records leave it out
 	Default  string // what zero means, where that does not go without saying
 	VOS      string // VOS3000's name
-	Since    uint16 // feature level; 0: from the beginning
 
 	value
 }

@@ -130,6 +130,3 @@ func (s Setting) Within(low, high int64) Setting {
 
 // VOS gives the name that users of VOS3000 know the setting by.
 func (s Setting) VOS(name string) Setting { return s.with(func(f *Field) { f.VOS = name }) }
-
-// Since gives the feature level that introduced the setting.
-func (s Setting) Since(level uint16) Setting { return s.with(func(f *Field) { f.Since = level }) }

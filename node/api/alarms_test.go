@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
 	"tandem/node/client"
 	"tandem/node/notify/webhook"
 )
@@ -21,7 +20,6 @@ func TestAlarmOperations(t *testing.T) {
 	}))
 	defer hook.Close()
 	w := newWorld(t)
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	admin, operator, auditor := w.token(client.RoleAdmin), w.token(client.RoleOperator), w.token(client.RoleAuditor)
 	channel := `{"url":"` + hook.URL + `/{password}","password":"s3cret","alarms":"major"}`
 	for _, step := range []struct {

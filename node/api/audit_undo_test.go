@@ -101,7 +101,6 @@ func TestSignInsAreAudited(t *testing.T) {
 
 func TestAuditChain(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	auditor := w.as(client.RoleAuditor)
 	noted, err := auditor.VerifyAudit(ctx, "")
 	if err != nil {

@@ -17,7 +17,6 @@ import (
 // the document names pass, and the administrator.
 func TestRoleMatrix(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	_, text := w.request(http.MethodGet, "/api/v1/openapi.json", "", "")
 	var doc struct {
 		Paths map[string]map[string]struct {

@@ -32,7 +32,7 @@ func (s *server) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, e
 			panic(http.ErrAbortHandler)
 		}
 		s.log.Info("backup written", "index", m.Index, "state", m.State, "cdrs", m.CDRs, "transfers", m.Transfers)
-		// The client may hang up as soon as it has the seal. Below the feature level of alarms this is refused.
+		// The client may hang up as soon as it has the seal.
 		noting, cancel := context.WithTimeout(context.WithoutCancel(ctx.Context()), 5*time.Second)
 		defer cancel()
 		if _, err := s.cfg.Proposer.Propose(noting, cluster.PriorityStart, "", &fsm.BackupTaken{}); err != nil {

@@ -17,7 +17,6 @@ import (
 func callingWorld(t *testing.T) *world {
 	w := newWorld(t)
 	w.business()
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	w.must(&fsm.NodeUp{Node: "n9", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "203.0.113.99"}}})
 	return w
 }

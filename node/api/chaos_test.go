@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
 	"tandem/node/client"
 )
 
@@ -15,7 +14,6 @@ import (
 // leader, too, and only the role chaos may change it.
 func TestGame(t *testing.T) {
 	w := newWorld(t)
-	w.apply("", &fsm.RaiseFeatureLevel{Level: fsm.Level})
 	chaos, viewer := w.as(client.RoleChaos), w.as(client.RoleViewer)
 	w.breakWith(cluster.ErrNoLeader)
 	game := client.GameRequest{Reason: "game day 12", For: client.Seconds(10 * time.Second), Faults: []string{"10s slowdisk n2 300ms for 5s"}}

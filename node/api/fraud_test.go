@@ -12,7 +12,6 @@ import (
 func TestDryRunSeesWhatWasStopped(t *testing.T) {
 	w := newWorld(t)
 	w.business()
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	rule := fsm.FraudRule{ID: "strict", Prefixes: []string{"86"}}
 	rule.Limits.Parallel = 3
 	w.must(&fsm.Put{Record: new(rule)})

@@ -14,7 +14,6 @@ import (
 
 func TestNumberImports(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	w.must(&fsm.Put{Record: &fsm.NumberTable{ID: "ported"}})
 	c, ctx := w.as(client.RoleRouting), t.Context()
 	has := func(want string) {
@@ -66,7 +65,6 @@ func TestNumberImports(t *testing.T) {
 
 func TestNumberOwners(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	w.business()
 	for n, aliases := range map[string][]string{"100": {"4415", "4430"}, "4410": nil, "44100": nil, "4420": nil, "4421": nil} {
 		w.must(&fsm.Put{Record: &fsm.Phone{Number: n, Account: "acme", Aliases: aliases}})

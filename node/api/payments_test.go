@@ -12,7 +12,6 @@ import (
 
 func TestPaymentsAreFoundAndUndone(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	ctx, c := t.Context(), w.as(client.RoleBilling)
 	w.must(&fsm.Put{Record: &fsm.Account{ID: "blue", Type: fsm.Client, Currency: "USD"}})
 	wired := client.Payment{Amount: 30 * billing.Unit, Method: "bank", Reference: "R-1"}
@@ -59,7 +58,6 @@ func TestPaymentsAreFoundAndUndone(t *testing.T) {
 
 func TestPrepaidVendor(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	w.business()
 	for _, step := range []struct {
 		change  client.Patch

@@ -15,7 +15,6 @@ import (
 func (w *world) resale() client.ExternalCall {
 	w.t.Helper()
 	w.business()
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	for _, a := range []fsm.Account{
 		{ID: "north", Type: fsm.Client, Currency: "USD", IsAgent: true, Note: "haggles"},
 		{ID: "bakery", Type: fsm.Client, Currency: "USD", Agent: "north", Taxes: []fsm.Tax{{Percent: billing.Whole / 10}}},

@@ -29,7 +29,6 @@ type visitor struct {
 // user creates a user, and returns a browser that has not signed in yet.
 func (w *world) user(id string, settings client.Patch) *visitor {
 	w.t.Helper()
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	settings["password"] = userPassword
 	if _, err := w.admin.CreateObject(w.t.Context(), fsm.SubjectUser.Entity(), id, settings); err != nil {
 		w.t.Fatal(err)

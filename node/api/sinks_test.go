@@ -13,7 +13,6 @@ import (
 
 func TestSinkKeepsItsPassword(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	settings := client.SinkSettings{Type: fsm.SinkPostgres, URL: "postgres://db/cdr", Username: "u", Password: "open sesame"}
 	if k, _, err := w.admin.PutSink(ctx, "db", settings); err != nil || !k.HasPassword || k.Password != "" {
 		t.Fatalf("%+v, %v", k, err)
@@ -42,7 +41,6 @@ func TestSinkKeepsItsPassword(t *testing.T) {
 
 func TestSeekSink(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	w.must(&fsm.Put{Record: &fsm.Sink{ID: "s", Type: fsm.SinkFile, Node: "n1"}})
 	for range 3 {
 		w.must(&fsm.Refused{Reason: fsm.EndBlocked, Count: 1})

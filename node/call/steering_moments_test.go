@@ -80,7 +80,6 @@ func (w *world) takeOrders() {
 		Node: "n1", Incarnation: w.ledger.incarnation() + 1, Level: fsm.Level,
 		Addresses: []fsm.ServiceAddress{{IP: netipAddr(nodeAddr).Addr().String()}},
 	})
-	w.ledger.must(w.t, &fsm.RaiseFeatureLevel{Level: fsm.Level})
 	w.ledger.must(w.t, &fsm.Put{Record: &fsm.Account{ID: "c2", Type: fsm.Client, Currency: "EUR", RateTable: "retail"}})
 	w.ledger.must(w.t, &fsm.TopUp{Account: "c2", Amount: 10_000_000})
 }

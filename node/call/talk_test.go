@@ -33,7 +33,6 @@ func TestCall(t *testing.T) {
 // The first call has reserved half of the money. It gives some back, and ends with the others.
 func TestShortenedGrant(t *testing.T) {
 	bubble(t, "five calls, money for 400 s", "4", func(t *testing.T, w *world) {
-		w.ledger.must(t, &fsm.RaiseFeatureLevel{Level: fsm.Level})
 		for range 5 {
 			w.caller.call("4420")
 			settle()

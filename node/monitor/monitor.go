@@ -108,7 +108,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 func (m *Monitor) inCharge(st *cluster.Status) (yes bool) {
 	m.cfg.Node.View(func(s *fsm.State) {
 		self, _ := s.Member(fsm.NodeID(st.ID))
-		yes = s.InCharge(fsm.NodeID(st.Leader)) == self.Node && self.Up && s.Level() >= fsm.LevelOf(&fsm.ReportSymptoms{})
+		yes = s.InCharge(fsm.NodeID(st.Leader)) == self.Node && self.Up
 	})
 	return yes
 }

@@ -40,7 +40,6 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, state: fsm.New(fsm.Config{}), status: cluster.Status{ID: "n1", Leader: "n1"}}
 		w.do(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-		w.do(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 		w.do(&fsm.Put{Record: &fsm.Channel{ID: "noc", URL: "https://example.com", Alarms: fsm.Warning}})
 		w.start()
 		defer func() { w.stop() }()

@@ -60,7 +60,7 @@ var weekNetworks = []string{"Fixed", "Mobile", "Capital", "Premium"}
 func (w *week) play(calls int, mailServer string) {
 	start := fsm.Time(time.Now().Add(-weekSeconds * time.Second).Truncate(time.Second).UnixMicro())
 	w.now, w.random, w.pending = start, rand.New(rand.NewPCG(20, 1)), map[int][]fsm.Command{}
-	w.must(&fsm.NodeUp{Node: "past", Incarnation: 1, Level: fsm.Level}, &fsm.RaiseFeatureLevel{Level: fsm.Level})
+	w.must(&fsm.NodeUp{Node: "past", Incarnation: 1, Level: fsm.Level})
 	w.found()
 	w.put(&fsm.Channel{ID: "post", URL: "smtp+plain://" + mailServer, From: "billing@example.com"})
 	w.after(weekSeconds-3*daySeconds, 0, &fsm.Put{Record: &fsm.ReportSchedule{ID: "daily", Report: "statement", Every: "day", At: "13:00", Channel: "post"}})

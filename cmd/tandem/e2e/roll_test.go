@@ -123,7 +123,7 @@ func (s *held) roll(exe, version string) error {
 // fill creates an object of every entity of the last frozen version, with all its settings, and
 // returns the check that every node still has them.
 func (s *held) fill() (intact func()) {
-	text, err := os.ReadFile("../../../fsm/testdata/versions/level-7/settings.json")
+	text, err := os.ReadFile("../../../fsm/testdata/versions/level-1/settings.json")
 	all, bad := schema.Decode(text)
 	var doc objects.Document
 	for name, settings := range all {

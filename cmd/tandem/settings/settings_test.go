@@ -57,7 +57,7 @@ func TestBadFlags(t *testing.T) {
 
 // What a change prints as its undo brings back each setting of each entity, set or not.
 func TestUndo(t *testing.T) {
-	text, err := os.ReadFile("../../../fsm/testdata/versions/2026-12/settings.json")
+	text, err := os.ReadFile("../../../fsm/testdata/versions/level-1/settings.json")
 	filled, bad := schema.Decode(text)
 	if err != nil || bad != nil {
 		t.Fatal(err, bad)

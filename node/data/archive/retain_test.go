@@ -17,7 +17,6 @@ func TestRetentionWaitsForSinks(t *testing.T) {
 		return firstKept(s)
 	}
 	on(100, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	on(100, &fsm.RaiseFeatureLevel{Level: fsm.Level})
 	on(100, &fsm.Put{Record: &fsm.Sink{ID: "s", Type: fsm.SinkFile, Node: "n1"}})
 	on(100, &fsm.Refused{Reason: fsm.EndBlocked, Count: 1})
 	waiting, overdue, caughtUp := on(520, &fsm.Tick{}), on(531, &fsm.Tick{}), on(531, &fsm.SeekSink{Sink: "s", Next: 2})

@@ -161,7 +161,7 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 	if r.cdrs, err = cdr.Open(r.dir.Path(datadir.DirCDRs), r.log); err != nil {
 		return Recovered{}, err
 	}
-	r.machine = &successor{cdrs: r.cdrs, Replica: replica.New(datadir.HashKey(r.secret), r.cdrs, r.log), out: &r.out}
+	r.machine = &successor{cdrs: r.cdrs, Replica: replica.New(fsm.Config{HashKey: datadir.HashKey(r.secret)}, r.cdrs, r.log), out: &r.out}
 	ctx, stop := context.WithCancel(context.Background())
 	written := make(chan error, 1)
 	go func() { written <- r.cdrs.Run(ctx) }()

@@ -87,7 +87,7 @@ func (r *recovery) transfersOf(dir string, behind uint64) (last uint64, moved []
 		stop()
 		err = errors.Join(err, <-written)
 	}()
-	old := replica.New(datadir.HashKey(r.secret), rows, r.log)
+	old := replica.New(fsm.Config{HashKey: datadir.HashKey(r.secret)}, rows, r.log)
 	if err := cluster.Replay(cluster.Remains{ClusterID: r.id.ClusterID, Log: log, Stable: log, Snapshots: snapshots}, old); err != nil {
 		return 0, nil, err
 	}

@@ -28,19 +28,20 @@ type Replica struct {
 	Applied func(index uint64, cmd *fsm.Command, r *fsm.Result) // hears of each command; nil: nobody does
 	Broken  atomic.Uint64                                       // snapshots whose records do not add up to the hash that was kept
 
-	log     *slog.Logger
-	cdrs    *cdr.Store
-	indexes *indexes
+	log      *slog.Logger
+	cdrs     *cdr.Store
+	indexes  *indexes
+	features fsm.Features
 
 	mu    sync.RWMutex // state: Apply writes, everybody reads
 	state *fsm.State
 }
 
-// New returns an empty replica whose hashes have a key, and which writes its records to cdrs.
-func New(key [16]byte, cdrs *cdr.Store, log *slog.Logger) *Replica {
+// New returns the replica of a new cluster, which writes its records to cdrs.
+func New(cfg fsm.Config, cdrs *cdr.Store, log *slog.Logger) *Replica {
 	return &Replica{
 		log: log, cdrs: cdrs, Changes: newChanges(), indexes: newIndexes(),
-		state: fsm.New(fsm.Config{HashKey: key}),
+		state: fsm.New(cfg), features: cfg.Features,
 	}
 }
 
@@ -109,7 +110,7 @@ func (r *Replica) Snapshot() (cluster.SnapshotWriter, error) {
 
 // Restore implements cluster.Machine.
 func (r *Replica) Restore(from io.Reader) error {
-	state, err := fsm.Restore(from)
+	state, err := r.features.Restore(from)
 	if err != nil {
 		return err
 	}

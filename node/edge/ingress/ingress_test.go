@@ -175,7 +175,7 @@ func TestNewCallsOverARegistration(t *testing.T) {
 	f := &Filter{Admission: admission.New(nil), State: state, Open: new(atomic.Bool)}
 	f.Gateways, _ = gateways.New(gateways.Config{State: state})
 	replicatest.Apply(t, f.State, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.1"}}})
-	replicatest.Apply(t, f.State, 2, &fsm.RaiseFeatureLevel{Level: fsm.Level},
+	replicatest.Apply(t, f.State, 2,
 		&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}},
 		&fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD"}},
 		&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "acme", MaxCPS: most, Addrs: []fsm.Prefix{{Bits: 128}}}},

@@ -44,7 +44,7 @@ func sources(t *testing.T) Sources {
 	st := fsm.New(fsm.Config{})
 	vendor := fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD"}
 	gateway := fsm.RoutingGateway{ID: "out", Account: "telco", Host: "sip.example", Prefixes: []string{"44"}, Disabled: true, Login: fsm.Login{User: "u", Register: true}}
-	for i, body := range []fsm.Body{&fsm.RaiseFeatureLevel{Level: fsm.Level}, &fsm.Put{Record: &vendor}, &fsm.Put{Record: &gateway}} {
+	for i, body := range []fsm.Body{&fsm.Put{Record: &vendor}, &fsm.Put{Record: &gateway}} {
 		done := st.Apply(uint64(i+1), fsm.Entry{At: 1_000_000, Commands: []fsm.Command{{Body: body}}})
 		if r := done.Results[0]; r.Code != fsm.OK {
 			t.Fatal(r.Detail)

@@ -43,7 +43,6 @@ func inWorld(t *testing.T, story func(*testing.T, *world)) {
 			parts.Go(func() { w.check(run(t.Context())) })
 		}
 		w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-		w.apply(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 		w.apply(&fsm.Put{Record: &fsm.Sink{ID: "s", Type: fsm.SinkFile, Node: "n1", Format: "jsonl"}})
 		story(t, w)
 	})

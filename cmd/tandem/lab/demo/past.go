@@ -30,7 +30,7 @@ type past struct {
 func playPast(apply func(fsm.Entry) (fsm.Applied, error)) error {
 	end := time.Now()
 	p := &past{apply: apply, now: end.Add(-day - time.Hour), pending: map[int64][]fsm.Body{}}
-	p.must(&fsm.NodeUp{Node: pastNode, Incarnation: 1, Level: fsm.Level}, &fsm.RaiseFeatureLevel{Level: fsm.Level})
+	p.must(&fsm.NodeUp{Node: pastNode, Incarnation: 1, Level: fsm.Level})
 	p.must(founding()...)
 	for ; !p.now.After(end) && p.err == nil; p.now = p.now.Add(time.Second) {
 		p.must(p.pending[p.now.Unix()]...)

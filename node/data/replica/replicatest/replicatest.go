@@ -42,7 +42,7 @@ func New(t T, log *slog.Logger) (*replica.Replica, *cdr.Store) {
 			t.Error(err)
 		}
 	})
-	return replica.New([16]byte{1}, cdrs, cmp.Or(log, slog.New(slog.DiscardHandler))), cdrs
+	return replica.New(fsm.Config{HashKey: [16]byte{1}}, cdrs, cmp.Or(log, slog.New(slog.DiscardHandler))), cdrs
 }
 
 // Apply commits commands at the second of their index.

@@ -43,7 +43,6 @@ func newWorld(t *testing.T) *world {
 	}
 	w.at("2026-12-22 12:00")
 	w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	w.apply(&fsm.RaiseFeatureLevel{Level: fsm.Level})
 	w.put(&fsm.Channel{ID: "post", URL: "smtp+plain://" + l.Addr().String(), From: "we@example.com"})
 	return w
 }
