@@ -15,13 +15,6 @@ import (
 // backupRows is how many rows are read at once for a backup.
 const backupRows = 1000
 
-func rowsIn(spans []cdr.Span) (rows uint64) {
-	for _, s := range spans {
-		rows += s.Len()
-	}
-	return rows
-}
-
 // Backup writes the cluster's state, as of everything that was acknowledged
 // before the call, and the records and transfers up to there.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error) {
@@ -39,8 +32,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
 	var counts fsm.Counts
 	n.replica.View(func(s *fsm.State) { counts = s.Counts() })
 	n.archive.Fill(ctx) // a node that was away has not fetched all from the others yet
-	cdrs, transfers := n.opts.CDRs.Missing(counts.CDRs, counts.Transfers)
-	out.Lacks(rowsIn(cdrs) + rowsIn(transfers))
+	out.Lacks(n.opts.CDRs.MissingRows(counts.CDRs, counts.Transfers))
 	for first := uint64(1); first <= max(counts.CDRs, counts.Transfers); first += backupRows {
 		span := cdr.Span{First: first, Last: first + backupRows - 1}
 		cdrs, transfers, err := n.opts.CDRs.Range(ctx, span, span, 2*backupRows)

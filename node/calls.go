@@ -52,7 +52,7 @@ func (n *Node) openCalls() error {
 		PeerDown: n.gateways.Check.PeerDown, Resolve: n.gateways.Resolve, Find: n.gateways.Find,
 		Belongs: n.gateways.Belongs, Reaches: n.reaches, Leaves: n.gateways.Leaves, Login: n.gateways.Login, Params: n.gateways.Params,
 		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.gateways.Backoff(), ReaperDryRun: n.reaperDryRun,
-		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Alarm: n.callAlarm, Unacknowledged: n.unacked.add, Logger: n.log,
+		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Alarm: n.callAlarm, Unacknowledged: n.unacked.Add, Logger: n.log,
 	})
 	if err != nil {
 		return err

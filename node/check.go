@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/node/failover/address"
+	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
 )
@@ -68,7 +69,7 @@ func (o *opening) checkFiles() error {
 			return wrong("cannot be used: "+err.Error(), err)
 		}
 	}
-	_, err := loadSecure(&o.file.SIP)
+	_, err := certs.Load(&o.file.SIP)
 	return err
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"tandem/node/api"
 	"tandem/node/call/rtpstats"
+	"tandem/node/failover"
 	"tandem/node/monitor/metrics"
 )
 
@@ -48,8 +49,8 @@ func (n *Node) sources() metrics.Sources {
 	s.RefusedSignIns = n.refusedSignIns.Load
 	s.Visitors = n.web.TurnedAway
 	s.Sinks = n.sinks.Statuses
-	s.Unacknowledged = n.unacked.totals
-	s.Takeover = func() metrics.Takeover {
+	s.Unacknowledged = n.unacked.Totals
+	s.Takeover = func() failover.Takeover {
 		t := n.failover.Stats()
 		t.Conflicts = n.conflicts.Load()
 		return t

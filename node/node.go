@@ -47,10 +47,12 @@ import (
 	"tandem/node/failover"
 	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
+	"tandem/node/host/certs"
 	"tandem/node/host/datadir"
 	"tandem/node/host/faults"
 	"tandem/node/host/vault"
 	"tandem/node/monitor"
+	"tandem/node/monitor/checks"
 	"tandem/node/notify/alarm"
 	"tandem/node/notify/channel"
 	"tandem/node/office/report"
@@ -104,7 +106,7 @@ type Options struct {
 	Faults *faults.Faults
 
 	// Room says how much of the data directory's file system is free; nil: nobody knows.
-	Room Room
+	Room checks.Room
 	// Proc is where procfs is mounted; empty: the host is not measured.
 	Proc string
 
@@ -138,7 +140,7 @@ type Address struct {
 type SIP struct {
 	Port       uint16
 	TCP        bool
-	Secure     Secure
+	Secure     certs.Secure
 	CommitWait time.Duration
 	MaxCalls   int
 	MaxCPS     int              // new calls a second; 0: no limit
@@ -178,7 +180,7 @@ type Node struct {
 	outbox    *outbox.Box
 	vault     *vault.Vault                    // of passwords in the state
 	keyring   atomic.Pointer[[][]byte]        // the cluster's keys, the newest one first
-	secured   atomic.Pointer[Secure]          // certificates of SIP that were loaded since the start; nil: none
+	secured   atomic.Pointer[certs.Secure]    // certificates of SIP that were loaded since the start; nil: none
 	creds     atomic.Pointer[pki.Credentials] // within the cluster; nil: a test's
 	files     *files                          // nil: there are none
 	admission *admission.Control
@@ -198,7 +200,6 @@ type Node struct {
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // service addresses and their public names, with where they are bound
 	leaderless atomic.Bool                               // no leader is known: a UDP caller hears nothing yet
-	balances   balanceScan                               // belongs to lookForAlarms
 	refreshing sync.Mutex                                // one refreshAdmission at a time: the last one has the newest state
 
 	confirmer *confirmer    // that this node has what the cluster has committed
@@ -208,7 +209,8 @@ type Node struct {
 	channels  channel.Opener
 	findings  *monitor.Peers
 	monitor   *monitor.Monitor
-	unacked   *unacknowledged
+	unacked   *checks.Unacknowledged
+	checker   *checks.Checker
 	handler   http.Handler   // of the API
 	web       web.Server     // of its port
 	opened    []func() error // what Open made, closed after Run
@@ -247,7 +249,7 @@ func New(opts Options) (*Node, error) {
 		n.awake.boot = sinceBoot
 	}
 	n.alarms = alarm.New(string(n.id), n.log)
-	n.unacked = newUnacknowledged(n.alarms)
+	n.unacked = checks.NewUnacknowledged(n.alarms)
 	n.web = web.New()
 	if len(opts.Keys) == 0 {
 		opts.Keys = [][]byte{opts.Secret}
@@ -336,9 +338,9 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })
 	}
 	edge.run("monitor", n.monitor.Run)
-	edge.every(alarmsEvery, func(context.Context) { n.lookForAlarms() })
+	edge.every(checks.Every, n.checker.Check)
 	if !n.opts.Witness {
-		edge.every(lossEvery, n.lookForLosses)
+		edge.every(checks.LossEvery, n.checker.CheckLosses)
 	}
 	edge.run("confirmation", n.confirmer.run)
 	if n.calls != nil {

@@ -22,9 +22,11 @@ import (
 	"tandem/node/edge/health"
 	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
+	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
 	"tandem/node/host/faults"
+	"tandem/node/monitor/checks"
 	"tandem/sip/auth"
 )
 
@@ -128,7 +130,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 			Port: o.file.SIP.Port, TCP: slices.Contains(o.file.SIP.Transports, "tcp"),
 			CommitWait: time.Duration(o.file.SIP.CommitWait), MaxCalls: o.file.SIP.MaxCalls, MaxCPS: o.file.SIP.MaxCPS,
 		},
-		Outbox: outbox.Config{BootID: bootID(), Boot: sinceBoot}, Room: roomIn(o.file.Node.DataDir), Proc: "/proc",
+		Outbox: outbox.Config{BootID: bootID(), Boot: sinceBoot}, Room: checks.RoomIn(o.file.Node.DataDir), Proc: "/proc",
 	}
 	if o.file.Chaos.Enabled {
 		opts.Faults = faults.New(o.file.Node.Name, o.log)
@@ -137,7 +139,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if opts.FirstToken, err = id.Token(); err != nil {
 		return Options{}, err
 	}
-	if opts.SIP.Secure, err = loadSecure(&o.file.SIP); err != nil {
+	if opts.SIP.Secure, err = certs.Load(&o.file.SIP); err != nil {
 		return Options{}, err
 	}
 	opts.Sinks.Dir = cmp.Or(o.file.Sinks.Dir, o.dir.Path("export"))

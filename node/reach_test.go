@@ -9,6 +9,7 @@ import (
 	"tandem/node/edge/gateways"
 	"tandem/node/edge/health"
 	"tandem/node/failover/listener"
+	"tandem/node/host/certs"
 	"tandem/sip"
 )
 
@@ -19,7 +20,7 @@ func TestCertificatesCarryTheGatewaysName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{gateways: &gateways.Directory{Check: check}, opts: Options{SIP: SIP{Secure: Secure{TLSPort: 5061}}}}
+	n := &Node{gateways: &gateways.Directory{Check: check}, opts: Options{SIP: SIP{Secure: certs.Secure{TLSPort: 5061}}}}
 	named, unnamed := fsm.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), fsm.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
 	n.gateways.Configure(nil, []fsm.RoutingGateway{
 		{ID: "named", Host: "sip.telco.example:5061", Addrs: []fsm.Addr{named}, Via: "tls"},

@@ -12,6 +12,7 @@ import (
 
 	"tandem/cluster/pki"
 	"tandem/cluster/transport"
+	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
 )
@@ -68,7 +69,7 @@ func (n *Node) lookAtFiles(now time.Time) {
 func (n *Node) reload(now time.Time) error {
 	f := n.files
 	f.stamp, f.made = f.o.stamp(), now.Round(0)
-	secure, err := loadSecure(&f.o.file.SIP)
+	secure, err := certs.Load(&f.o.file.SIP)
 	if err == nil {
 		n.secured.Store(&secure)
 	}

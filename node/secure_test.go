@@ -22,6 +22,7 @@ import (
 	"tandem/fsm"
 	"tandem/node/edge/gateways"
 	"tandem/node/failover/listener"
+	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/sip"
 )
@@ -72,12 +73,15 @@ func (answering) UnmatchedResponse(*sip.Response)      {}
 // none, and to a peer that has the address in his.
 func TestSecureListener(t *testing.T) {
 	cert, key := selfSigned(t)
-	secure, err := loadSecure(&config.SIP{
+	secure, err := certs.Load(&config.SIP{
 		Transports: []string{"udp", "tls", "wss"}, TLSPort: FreePort(t, "127.0.0.1"), WebPort: FreePort(t, "127.0.0.1"),
 		Certificate: cert, Key: key, Peers: cert, Origins: []string{"https://phone.example.com"},
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+	if all := secure.Certificates(); len(all) != 1 || all[0].Name != "sip" || !all[0].Ends.Equal(secure.Certificate.Leaf.NotAfter) {
+		t.Errorf("certificates: %+v", all)
 	}
 	n := &Node{opts: Options{Network: listener.SystemNetwork{}, SIP: SIP{Secure: secure}}, gateways: new(gateways.Directory)}
 	l := listener.New(&listener.Config{Network: n.opts.Network}, fsm.Address{IP: "127.0.0.1"})
@@ -102,7 +106,7 @@ func TestSecureListener(t *testing.T) {
 	}()
 
 	at := netip.AddrPortFrom(l.IP, secure.TLSPort).String()
-	ours := secure.client("127.0.0.1", Trunk{})
+	ours := secure.Client("127.0.0.1", certs.Trunk{})
 	for name, client := range map[string]*tls.Config{"shows ours": ours, "shows none": {RootCAs: ours.RootCAs, ServerName: "127.0.0.1"}} {
 		nc := dialUntil(t, at, client)
 		fmt.Fprintf(nc, "OPTIONS sip:127.0.0.1 SIP/2.0\r\nVia: SIP/2.0/TLS 127.0.0.1;branch=z9hG4bK%d\r\nFrom: <sip:a@h>;tag=a\r\n"+
@@ -152,7 +156,7 @@ func TestSecureNamesTheKey(t *testing.T) {
 		{config.SIP{Transports: []string{"wss"}, Certificate: cert, Key: key, Peers: key}, "sip.peers"},
 		{config.SIP{Transports: []string{"udp"}}, ""},
 	} {
-		_, err := loadSecure(&tt.cfg)
+		_, err := certs.Load(&tt.cfg)
 		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%v: %v, want %q", tt.cfg.Transports, err, tt.want)
 		}

@@ -20,6 +20,7 @@ import (
 	"tandem/node/edge/gateways"
 	"tandem/node/edge/health"
 	"tandem/node/failover/listener"
+	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/sip"
 )
@@ -36,7 +37,7 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 		}
 	}
 	file := config.SIP{Transports: []string{"tls"}, TLSPort: 5061, Certificate: cert, Key: key, Peers: cert, Trunks: dir}
-	secure, err := loadSecure(&file)
+	secure, err := certs.Load(&file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +95,7 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, "telco.key")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := loadSecure(&file); err == nil || !strings.Contains(err.Error(), "sip.trunks: gateway telco") {
+	if _, err := certs.Load(&file); err == nil || !strings.Contains(err.Error(), "sip.trunks: gateway telco") {
 		t.Errorf("a certificate without its key: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/node"
+	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
 )
@@ -37,7 +38,7 @@ func (a *app) configCheckCommand() *cobra.Command {
 			return unfit(err)
 		}
 		if !*elsewhere {
-			err = node.CheckCertificates(c, time.Now())
+			err = certs.Check(c, time.Now())
 		}
 		if err != nil {
 			return &failure{Code: exitFailed, What: file + ": " + err.Error(), Next: "renew it; a node that runs takes the new one by itself"}

@@ -14,7 +14,7 @@ import (
 // (bin, data) is no part of the layout.
 var folders = []string{
 	"cmd", "billing", "fsm", "sip", "media", "cluster", "node", "chaos", "deploy",
-	".ci", ".git", "bin", "data",
+	".ci", ".git", ".github", "bin", "data",
 }
 
 // imports says which packages of this module a package may import beside those
@@ -24,23 +24,28 @@ var imports = map[string][]string{
 	"billing":      {},
 	"fsm":          {"billing", "cluster/wire", "chaos/plant"},
 	"cluster/wire": {},
-	"fsm/number":   {"billing", "cluster/wire"},
-	"fsm/schema":   {"cluster/wire"},
-	"fsm/numtable": {"cluster/wire"},
-	"fsm/route":    {"billing", "cluster/wire", "fsm/number"},
-	"fsm/fraud":    {"billing", "cluster/wire"},
 	"media":        {},
 	"sip":          {},
 	"cluster":      {"fsm", "cluster/wire", "chaos/plant"},
-	"node":         {"fsm", "fsm/schema", "cluster/wire", "fsm/number", "fsm/numtable", "billing", "sip", "media", "cluster", "chaos", "chaos/plant"},
+	"node":         {"fsm", "cluster/wire", "billing", "sip", "media", "cluster", "chaos", "chaos/plant"},
 	"chaos":        {"fsm", "billing"},
 	"chaos/plant":  {},
 	"chaos/sim":    {"chaos", "node", "cluster", "sip"},
 	"chaos/live":   {"chaos"},
 	"deploy/chaos": {},
-	"cmd":          {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "fsm/schema", "billing", "cmd/tandem/lab/load"},
+	"cmd":          {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load"},
 
 	"cmd/tandem/lab/load": {"sip", "media"},
+}
+
+// orders lists the children of fsm and node from high to low. A package may import the packages in its own child
+// folder and in the folders after it. The parent package may import all of them, and none of them may import it.
+var orders = map[string][]string{
+	"fsm": {
+		"access", "exports", "alarms", "calls", "members", "fraud", "directory", "ledger", "rates", "lists", "core",
+		"table", "route", "number", "numtable", "schema",
+	},
+	"node": {"api", "monitor", "office", "edge", "failover", "call", "data", "notify", "host", "client"},
 }
 
 // homes says where a library may be imported; the longest matching path binds.
@@ -88,7 +93,7 @@ func (h *house) checkFolders() {
 }
 
 // checkReasons is the last part of rule 2: ARCHITECTURE.md has a line for each
-// row of the import table, and names the sub-packages that have one.
+// row of the import table.
 func (h *house) checkReasons() {
 	const name = "ARCHITECTURE.md"
 	text, err := os.ReadFile(filepath.Join(h.root, name))
@@ -103,11 +108,7 @@ func (h *house) checkReasons() {
 		}
 	}
 	for row := range rows {
-		want := "| `" + row + "` |"
-		if row != "fsm" && within(row, "fsm") {
-			want = "`" + row + "`"
-		}
-		if !strings.Contains(string(text), want) {
+		if !strings.Contains(string(text), "| `"+row+"` |") {
 			h.findings = append(h.findings, finding{name, 0, 2, "no line for " + row + ": say what it may import and why"})
 		}
 	}
@@ -123,6 +124,10 @@ func (h *house) checkImports(p *pkg) {
 		}
 		if !ok {
 			h.report(f, f.syntax.Package, 2, "package %s has no row in the import table", from)
+			continue
+		}
+		if orders[row] != nil && from != row && rank(from) == 0 {
+			h.report(f, f.syntax.Package, 2, "package %s has no place in the import order of %s", from, row)
 			continue
 		}
 		for _, spec := range f.syntax.Imports {
@@ -166,14 +171,22 @@ func refuseOwn(from, row, to string, test bool) string {
 	switch {
 	case target == "chaos/sim" && !test && row != target:
 		return "the simulator is for _test packages only"
-	case from != "fsm" && within(from, "fsm") && to == "fsm":
-		return "fsm imports its sub-packages, never the reverse"
-	case target == row, slices.Contains(imports[row], target), row == "fsm" && within(target, "fsm"):
+	case target == row && rank(to) < rank(from):
+		return "a package imports only those after it in the order " + row + ", " + strings.Join(orders[row], ", ")
+	case target == row, slices.Contains(imports[row], target):
 		return ""
 	case len(imports[row]) == 0:
 		return row + " imports nothing of this module"
 	}
 	return row + " may import " + strings.Join(imports[row], ", ")
+}
+
+// rank returns the position of a package in its entry of orders, counted from 1. It returns 0 for the parent package
+// and for packages that no order lists.
+func rank(path string) int {
+	parent, rest, _ := strings.Cut(path, "/")
+	child, _, _ := strings.Cut(rest, "/")
+	return slices.Index(orders[parent], child) + 1
 }
 
 // reach returns the import paths of the packages of this module that the given

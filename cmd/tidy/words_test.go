@@ -52,7 +52,7 @@ func (h *house) checkWords(f *file) {
 			for _, advice := range advise(vague, id.Name) {
 				h.report(f, id.Pos(), 25, "%s", advice)
 			}
-			if term := ambiguous[id.Name]; term != "" && (dir == "billing" || dir == "fsm") {
+			if term := ambiguous[id.Name]; term != "" && (dir == "billing" || within(dir, "fsm")) {
 				h.report(f, id.Pos(), 25, "%q: say %s", id.Name, term)
 			}
 		}

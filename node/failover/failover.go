@@ -19,7 +19,6 @@ import (
 	"tandem/fsm"
 	"tandem/node/call"
 	"tandem/node/failover/listener"
-	"tandem/node/monitor/metrics"
 )
 
 // State is the local replica.
@@ -87,11 +86,28 @@ func (f *Agent) propose(ctx context.Context, body fsm.Body) (r fsm.Result, err e
 	return r, err
 }
 
+// Takeover holds the state and the counters of node failover on this node.
+type Takeover struct {
+	Serving   bool          // takes calls: announced, and leased
+	Leased    bool          // may speak to the outside
+	LeaseLeft time.Duration // without a further answer; below 0: it has run out
+	Draining  bool
+	Open      int // service addresses
+	Leaving   int // of others, or about to be: their relays go on for a grace
+
+	Taken      uint64 // addresses opened
+	HandedOver uint64 // addresses given to another node
+	Declared   uint64 // lives of others that this node declared dead
+	Fenced     uint64 // lives of its own that others declared dead
+	Aside      uint64 // lives of its own that it ended, since its disk hung
+	Conflicts  uint64 // addresses that another host answered for
+}
+
 // Stats returns what the agent has done since the start of the process.
-func (f *Agent) Stats() metrics.Takeover {
+func (f *Agent) Stats() Takeover {
 	open, leaving := f.listeners.Count()
 	n := &f.counters
-	return metrics.Takeover{
+	return Takeover{
 		Serving: f.Serving(), Leased: f.cluster.Lease(), LeaseLeft: f.cluster.LeaseLeft(), Draining: f.draining(), Open: open, Leaving: leaving,
 		Taken: n.taken.Load(), HandedOver: n.handedOver.Load(), Declared: n.declared.Load(), Fenced: n.fenced.Load(), Aside: n.aside.Load(),
 	}

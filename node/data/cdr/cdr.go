@@ -234,6 +234,15 @@ func (s *Store) Missing(lastCDR, lastTransfer uint64) (cdrs, transfers []Span) {
 	return s.days.missing(lastCDR, lastTransfer, &writing, &pending)
 }
 
+// MissingRows returns the number of CDRs and transfers in the gaps that [Store.Missing] reports.
+func (s *Store) MissingRows(lastCDR, lastTransfer uint64) (rows uint64) {
+	cdrs, transfers := s.Missing(lastCDR, lastTransfer)
+	for _, span := range append(cdrs, transfers...) {
+		rows += span.Len()
+	}
+	return rows
+}
+
 // Span is a range of sequence numbers, both ends included.
 type Span struct{ First, Last uint64 }
 

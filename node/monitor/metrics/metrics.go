@@ -30,6 +30,7 @@ import (
 	"tandem/node/edge/admission"
 	"tandem/node/edge/health"
 	"tandem/node/edge/phones"
+	"tandem/node/failover"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 )
@@ -52,7 +53,7 @@ type Sources struct {
 	Media          func() []media.Totals  // of each service address
 	Outbox         interface{ Len() int } // settlements that wait
 	Sinks          func() map[string]client.SinkStatus
-	Takeover       func() Takeover
+	Takeover       func() failover.Takeover
 	Alarms         func() []alarm.Alarm
 	APILimited     func() map[[2]string]uint64
 	RefusedSignIns func() uint64

@@ -26,6 +26,7 @@ import (
 	"tandem/node/edge/admission"
 	"tandem/node/edge/health"
 	"tandem/node/edge/phones"
+	"tandem/node/failover"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 )
@@ -155,7 +156,7 @@ func (w whole) Collect(out chan<- prometheus.Metric) {
 	}
 	s.add(CallsActive, 0)
 	s.add(CallsPending, 0)
-	s.takeover(Takeover{Serving: true, Open: 1}, cluster.Counters{LeaseLost: 1})
+	s.takeover(failover.Takeover{Serving: true, Open: 1}, cluster.Counters{LeaseLost: 1})
 }
 
 // Each documented name is collected, once, by the rules of Prometheus.

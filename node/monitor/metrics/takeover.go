@@ -1,29 +1,11 @@
 package metrics
 
 import (
-	"time"
-
 	"tandem/cluster"
+	"tandem/node/failover"
 )
 
-// Takeover is what keeps calls alive when nodes die, as its node counts it.
-type Takeover struct {
-	Serving   bool          // takes calls: announced, and leased
-	Leased    bool          // may speak to the outside
-	LeaseLeft time.Duration // without a further answer; below 0: it has run out
-	Draining  bool
-	Open      int // service addresses
-	Leaving   int // of others, or about to be: their relays go on for a grace
-
-	Taken      uint64 // addresses opened
-	HandedOver uint64 // addresses given to another node
-	Declared   uint64 // lives of others that this node declared dead
-	Fenced     uint64 // lives of its own that others declared dead
-	Aside      uint64 // lives of its own that it ended, since its disk hung
-	Conflicts  uint64 // addresses that another host answered for
-}
-
-func (s *scrape) takeover(t Takeover, n cluster.Counters) {
+func (s *scrape) takeover(t failover.Takeover, n cluster.Counters) {
 	s.flag(Serving, t.Serving)
 	s.flag(LeaseHeld, t.Leased)
 	s.flag(Draining, t.Draining)

@@ -1,4 +1,4 @@
-package node
+package checks
 
 import (
 	"strconv"
@@ -12,21 +12,21 @@ import (
 func TestUnacknowledgedCallsByGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alarms := alarm.New("n1", nil)
-		u := newUnacknowledged(alarms)
+		u := NewUnacknowledged(alarms)
 		for range unacknowledgedAlarm {
-			time.Sleep(callAlarmFor)
-			u.add("seldom")
+			time.Sleep(CallAlarmFor)
+			u.Add("seldom")
 		}
 		for range unacknowledgedAlarm {
-			u.add("often")
+			u.Add("often")
 		}
 		if all := alarms.All(); len(all) != 1 || all[0].Subject != "often" {
 			t.Errorf("alarms: %+v", all)
 		}
 		for i := range maxUnacknowledged {
-			u.add(strconv.Itoa(i))
+			u.Add(strconv.Itoa(i))
 		}
-		if got := u.totals(); got["seldom"] != unacknowledgedAlarm || got["others"] != 2 {
+		if got := u.Totals(); got["seldom"] != unacknowledgedAlarm || got["others"] != 2 {
 			t.Errorf("totals: %v", got)
 		}
 	})

@@ -1,4 +1,4 @@
-package node
+package checks
 
 import (
 	"fmt"
@@ -14,10 +14,10 @@ type balanceScan struct {
 }
 
 // lookAtBusiness reports fraud, poor carriers and customers who run out of money.
-func (n *Node) lookAtBusiness(scan *balanceScan) {
+func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	var incidents, poor []alarm.Alarm
-	now := n.LogTime()
-	n.replica.View(func(s *fsm.State) {
+	now := c.Node.LogTime()
+	c.Node.View(func(s *fsm.State) {
 		incidents, poor = fraudAlarms(s.Incidents(now)), qualityAlarms(s)
 		most := int(s.Params().LowBalances)
 		scan.after = s.LowBalances(scan.after, func(a *fsm.Account) {
@@ -26,10 +26,10 @@ func (n *Node) lookAtBusiness(scan *balanceScan) {
 			}
 		})
 	})
-	n.alarms.Report(alarm.Fraud, incidents...)
-	n.alarms.Report(alarm.Quality, poor...)
+	c.Alarms.Report(alarm.Fraud, incidents...)
+	c.Alarms.Report(alarm.Quality, poor...)
 	if scan.after == "" {
-		n.alarms.Report(alarm.Balance, scan.found...)
+		c.Alarms.Report(alarm.Balance, scan.found...)
 		scan.found = nil
 	}
 }

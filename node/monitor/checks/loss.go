@@ -1,4 +1,4 @@
-package node
+package checks
 
 import (
 	"context"
@@ -16,23 +16,24 @@ import (
 // Single calls lose money all the time where increments differ, so losses are judged over a while.
 const (
 	lossWindow = 15 * time.Minute
-	lossEvery  = 20 * time.Second
+	// LossEvery is how often a node calls [Checker.CheckLosses].
+	LossEvery = 20 * time.Second
 )
 
-// lookForLosses reports customers and vendors whose calls have lately cost more than they brought.
-func (n *Node) lookForLosses(ctx context.Context) {
-	now := n.LogTime()
+// CheckLosses reports customers and vendors whose calls have lately cost more than they brought.
+func (c *Checker) CheckLosses(ctx context.Context) {
+	now := c.Node.LogTime()
 	q := stats.Query{To: fsm.Time(now.Std().Truncate(time.Minute).Add(time.Minute).UnixMicro())}
 	q.From = q.To.Add(-lossWindow)
 	var found []alarm.Alarm
 	for _, q.By = range []stats.Dimension{stats.Carrier, stats.Customer} {
-		totals, err := n.stats.Margins(ctx, q)
+		totals, err := c.Stats.Margins(ctx, q)
 		if err != nil {
-			n.log.Debug("losses not looked for", "err", err)
+			c.Logger.Debug("losses not looked for", "err", err)
 			return
 		}
 		for _, account := range slices.Sorted(maps.Keys(totals)) {
-			if sum, currency := n.sumInBase(totals[account], now); sum < 0 {
+			if sum, currency := c.sumInBase(totals[account], now); sum < 0 {
 				found = append(found, alarm.Alarm{
 					Subject: account, Text: fmt.Sprintf("calls have lost %s %s in %.0f minutes", -sum, currency, lossWindow.Minutes()),
 					Next: "tandem profit --by destination --from 1h --account " + account,
@@ -40,12 +41,12 @@ func (n *Node) lookForLosses(ctx context.Context) {
 			}
 		}
 	}
-	n.alarms.Report(alarm.Loss, found...)
+	c.Alarms.Report(alarm.Loss, found...)
 }
 
 // sumInBase adds up amounts by currency. It is 0 where an exchange rate for that is missing.
-func (n *Node) sumInBase(amounts map[string]billing.Amount, at fsm.Time) (sum billing.Amount, currency string) {
-	n.replica.View(func(s *fsm.State) {
+func (c *Checker) sumInBase(amounts map[string]billing.Amount, at fsm.Time) (sum billing.Amount, currency string) {
+	c.Node.View(func(s *fsm.State) {
 		for from, amount := range amounts {
 			amount, to := s.InBase(amount, from, at)
 			if currency != "" && currency != to {

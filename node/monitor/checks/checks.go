@@ -1,20 +1,32 @@
-package node
+// Package checks finds what is wrong with one node and with what the node sees: its disk, lease, clock and
+// certificates, the other nodes, gateways, phones, fraud, low balances and losses.
+//
+// It only reports its findings to the node's [alarm.List] and never opens an alarm of the cluster; package monitor
+// does that. A node calls [Checker.Check] and [Checker.CheckLosses] periodically.
+package checks
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"strings"
 	"syscall"
 	"time"
 
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/node/monitor"
+	"tandem/node/data/cdr"
+	"tandem/node/data/stats"
+	"tandem/node/edge/admission"
+	"tandem/node/edge/gateways"
+	"tandem/node/failover"
+	"tandem/node/failover/listener"
+	"tandem/node/host/certs"
 	"tandem/node/notify/alarm"
 )
 
-// alarmsEvery is how often a node looks whether something is wrong with it.
-const alarmsEvery = time.Second
+// Every is how often a node looks whether something is wrong with it.
+const Every = time.Second
 
 // Patience with what is usual after a start, and mends itself.
 const (
@@ -41,45 +53,70 @@ const (
 // Room says how much of the data directory's file system is free.
 type Room func() (free, total uint64, err error)
 
-// lookForAlarms reports what is wrong with this node and what it sees of the others.
-func (n *Node) lookForAlarms() {
-	n.lookAtBusiness(&n.balances)
-	st := n.cluster.Status()
-	self := string(n.id)
-	n.alarms.Report(alarm.Disk, n.diskAlarm(&st)...)
-	n.alarms.Report(alarm.State, stateAlarms(&st, n.cluster.Differing())...)
-	n.alarms.Report(alarm.Quorum, quorumAlarm(&st)...)
+// Node is the node that is checked.
+type Node interface {
+	ID() fsm.NodeID
+	View(func(*fsm.State))
+	LogTime() fsm.Time
+	Certificates() []certs.Certificate
+}
+
+// Checker runs the checks of one node. All exported fields are required unless their comment says otherwise.
+type Checker struct {
+	Node      Node
+	Cluster   *cluster.Cluster
+	Alarms    *alarm.List // receives the findings
+	CDRs      *cdr.Store
+	Stats     *stats.Store
+	Failover  *failover.Agent
+	Listeners *listener.Set
+	Throttle  *admission.Throttle
+	Gateways  *gateways.Directory // nil on a node that handles no calls
+	Room      Room                // nil if the free disk space is unknown
+	Logger    *slog.Logger
+
+	balances balanceScan // used only by Check
+}
+
+// Check reports what is wrong with this node and what it sees of the others.
+func (c *Checker) Check(context.Context) {
+	c.lookAtBusiness(&c.balances)
+	st := c.Cluster.Status()
+	self := string(c.Node.ID())
+	c.Alarms.Report(alarm.Disk, c.diskAlarm(&st)...)
+	c.Alarms.Report(alarm.State, stateAlarms(&st, c.Cluster.Differing())...)
+	c.Alarms.Report(alarm.Quorum, quorumAlarm(&st)...)
 	var lease, clock, records []alarm.Alarm
-	if n.announced() && !n.leased() {
+	if c.Failover.Announced() && !c.Cluster.Lease() {
 		lease = append(lease, alarm.Alarm{Subject: self, Text: "does not reach a majority of the nodes", After: leasePatience})
 	}
-	if off := n.cluster.ClockOff(); off != 0 {
+	if off := c.Cluster.ClockOff(); off != 0 {
 		clock = append(clock, alarm.Alarm{Subject: self, Text: fmt.Sprintf("its clock is %s off the other nodes'", off.Round(time.Second/10))})
 	}
-	if rows := n.missingRows(); rows > 0 {
+	if rows := c.missingRows(); rows > 0 {
 		records = append(records, alarm.Alarm{Subject: self, Text: fmt.Sprintf("lacks %d call records and transfers", rows), After: recordsPatience})
 	}
-	for _, a := range n.unreachable() {
-		n.alarms.Raise(a)
+	for _, a := range c.unreachable() {
+		c.Alarms.Raise(a)
 	}
 	var overload []alarm.Alarm
-	if share := n.throttle.Share(time.Now()); share > 0 {
+	if share := c.Throttle.Share(time.Now()); share > 0 {
 		overload = append(overload, alarm.Alarm{Subject: self, Text: fmt.Sprintf("refuses %.0f%% of new calls", 100*share), After: overloadPatience})
 	}
-	n.alarms.Report(alarm.Overload, overload...)
-	n.alarms.Report(alarm.Certificate, n.certificateAlarms(time.Now())...)
-	n.alarms.Report(alarm.Lease, lease...)
-	n.alarms.Report(alarm.Clock, clock...)
-	n.alarms.Report(alarm.Records, records...)
+	c.Alarms.Report(alarm.Overload, overload...)
+	c.Alarms.Report(alarm.Certificate, certificateAlarms(self, c.Node.Certificates(), time.Now())...)
+	c.Alarms.Report(alarm.Lease, lease...)
+	c.Alarms.Report(alarm.Clock, clock...)
+	c.Alarms.Report(alarm.Records, records...)
 	var away, logins, unheard []alarm.Alarm
-	var gateways []string
-	n.replica.View(func(s *fsm.State) {
-		away, logins, gateways, unheard = awayAlarms(s), loginAlarms(s), n.silentGateways(s), phoneAlarms(s)
+	var silent []string
+	c.Node.View(func(s *fsm.State) {
+		away, logins, silent, unheard = awayAlarms(s), loginAlarms(s), c.silentGateways(s), phoneAlarms(s)
 	})
-	n.alarms.Report(alarm.Node, away...)
-	n.alarms.Report(alarm.Registration, logins...)
-	n.alarms.Report(alarm.Phone, unheard...)
-	n.alarms.Report(alarm.Gateway, gatewayAlarms(gateways)...)
+	c.Alarms.Report(alarm.Node, away...)
+	c.Alarms.Report(alarm.Registration, logins...)
+	c.Alarms.Report(alarm.Phone, unheard...)
+	c.Alarms.Report(alarm.Gateway, gatewayAlarms(silent)...)
 }
 
 // phoneAlarms names the phones that are not heard somewhere, since their passwords were
@@ -98,17 +135,17 @@ func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {
 }
 
 // diskAlarm says that this node's disk hangs or is full, or nearly so.
-func (n *Node) diskAlarm(st *cluster.Status) []alarm.Alarm {
+func (c *Checker) diskAlarm(st *cluster.Status) []alarm.Alarm {
 	a := alarm.Alarm{Subject: st.ID}
 	switch {
 	case st.DiskStalled > diskWarning && st.DiskFull:
 		a.Text = "its disk is full"
-	case st.DiskStalled > diskWarning || n.failover.SteppedAside():
+	case st.DiskStalled > diskWarning || c.Failover.SteppedAside():
 		a.Text = fmt.Sprintf("its disk hangs: a write has been waiting for %s", st.DiskStalled.Round(time.Second))
-	case n.opts.Room == nil:
+	case c.Room == nil:
 		return nil
 	default:
-		free, total, err := n.opts.Room()
+		free, total, err := c.Room()
 		if err != nil || free >= roomBytes || free > total/roomShare {
 			return nil
 		}
@@ -178,11 +215,11 @@ func loginAlarms(s *fsm.State) (out []alarm.Alarm) {
 }
 
 // silentGateways names the gateways that do not answer this node.
-func (n *Node) silentGateways(s *fsm.State) (out []string) {
-	if n.gateways == nil {
+func (c *Checker) silentGateways(s *fsm.State) (out []string) {
+	if c.Gateways == nil {
 		return nil
 	}
-	for _, id := range n.gateways.Check.AllDown() {
+	for _, id := range c.Gateways.Check.AllDown() {
 		if g, ok := s.RoutingGateway(id); ok && !g.Disabled {
 			out = append(out, id)
 		}
@@ -197,31 +234,8 @@ func gatewayAlarms(down []string) (out []alarm.Alarm) {
 	return out
 }
 
-// missingRows counts the records and transfers that this node has still to fetch.
-func (n *Node) missingRows() uint64 {
-	var c fsm.Counts
-	n.replica.View(func(s *fsm.State) { c = s.Counts() })
-	cdrs, transfers := n.opts.CDRs.Missing(c.CDRs, c.Transfers)
-	return rowsIn(cdrs) + rowsIn(transfers)
-}
-
-// openMonitor makes what turns the findings of all nodes into the cluster's alarms.
-func (n *Node) openMonitor() {
-	host := &monitor.Host{Proc: n.opts.Proc, Room: n.opts.Room, RefusedSignIns: n.refusedSignIns.Load}
-	if n.outbox != nil {
-		host.Unsettled = n.outbox.Len
-	}
-	n.findings = monitor.NewPeers(n.cluster, n.alarms, host)
-	n.monitor = monitor.New(monitor.Config{
-		Node: n, Status: n.cluster.Status, Stats: n.stats, Gauges: n.findings.Gauges, Notify: n.channels.Notify, Logger: n.log,
-	})
-}
-
-// Alarms returns what the checks of this node and the others find wrong.
-func (n *Node) Alarms(ctx context.Context) []alarm.Alarm { return n.findings.Alarms(ctx) }
-
-// roomIn looks at the file system of a directory.
-func roomIn(dir string) Room {
+// RoomIn looks at the file system of a directory.
+func RoomIn(dir string) Room {
 	return func() (free, total uint64, err error) {
 		var fs syscall.Statfs_t
 		if err := syscall.Statfs(dir, &fs); err != nil {
@@ -234,28 +248,35 @@ func roomIn(dir string) Room {
 
 // unreachable are the service addresses that the state gives to this process and that do
 // not lead to it: the kernel has the last word.
-func (n *Node) unreachable() (out []alarm.Alarm) {
-	if n.calls == nil || !n.Serving() {
+func (c *Checker) unreachable() (out []alarm.Alarm) {
+	if c.Gateways == nil || !c.Failover.Serving() {
 		return nil // another alarm says so
 	}
 	var mine []fsm.Address
-	n.replica.View(func(s *fsm.State) { mine = s.OwnedAddresses(n.id, n.cluster.Incarnation()) })
+	c.Node.View(func(s *fsm.State) { mine = s.OwnedAddresses(c.Node.ID(), c.Cluster.Incarnation()) })
 	for _, a := range mine {
 		why := "its ports are not open, as the log says"
-		if l := n.listeners.Find(a.IP); l != nil {
+		if l := c.Listeners.Find(a.IP); l != nil {
 			why = l.Absence()
 		}
 		if why == "" {
 			continue
 		}
-		next := "on " + string(n.id) + ": ip address show; tandem config check FILE"
+		next := "on " + string(c.Node.ID()) + ": ip address show; tandem config check FILE"
 		if a.Move == fsm.MoveNetlink {
 			next += "; does another host have " + a.IP + "?"
 		}
 		out = append(out, alarm.Alarm{
-			Kind: alarm.Address, Subject: a.IP, Text: "is given to " + string(n.id) + ", which does not have it: " + why, Next: next,
-			After: addressPatience, For: 3 * alarmsEvery,
+			Kind: alarm.Address, Subject: a.IP, Text: "is given to " + string(c.Node.ID()) + ", which does not have it: " + why, Next: next,
+			After: addressPatience, For: 3 * Every,
 		})
 	}
 	return out
+}
+
+// missingRows counts the records and transfers that this node has still to fetch.
+func (c *Checker) missingRows() uint64 {
+	var counts fsm.Counts
+	c.Node.View(func(s *fsm.State) { counts = s.Counts() })
+	return c.CDRs.MissingRows(counts.CDRs, counts.Transfers)
 }

@@ -1,0 +1,33 @@
+package node
+
+import (
+	"context"
+
+	"tandem/node/monitor"
+	"tandem/node/monitor/checks"
+	"tandem/node/notify/alarm"
+)
+
+// openMonitor makes what turns the findings of all nodes into the cluster's alarms.
+func (n *Node) openMonitor() {
+	n.checker = &checks.Checker{
+		Node: n, Cluster: n.cluster, Alarms: n.alarms, CDRs: n.opts.CDRs, Stats: n.stats, Failover: n.failover,
+		Listeners: n.listeners, Throttle: &n.throttle, Gateways: n.gateways, Room: n.opts.Room, Logger: n.log,
+	}
+	host := &monitor.Host{Proc: n.opts.Proc, Room: n.opts.Room, RefusedSignIns: n.refusedSignIns.Load}
+	if n.outbox != nil {
+		host.Unsettled = n.outbox.Len
+	}
+	n.findings = monitor.NewPeers(n.cluster, n.alarms, host)
+	n.monitor = monitor.New(monitor.Config{
+		Node: n, Status: n.cluster.Status, Stats: n.stats, Gauges: n.findings.Gauges, Notify: n.channels.Notify, Logger: n.log,
+	})
+}
+
+// Alarms returns what the checks of this node and the others find wrong.
+func (n *Node) Alarms(ctx context.Context) []alarm.Alarm { return n.findings.Alarms(ctx) }
+
+// callAlarm shows an alarm of call control.
+func (n *Node) callAlarm(kind alarm.Kind, text string) {
+	n.alarms.Raise(alarm.Alarm{Kind: kind, Subject: string(n.id), Text: text, For: checks.CallAlarmFor})
+}

@@ -1,0 +1,47 @@
+package checks
+
+import (
+	"fmt"
+	"time"
+
+	"tandem/node/host/certs"
+	"tandem/node/notify/alarm"
+)
+
+const (
+	// endsSoon and endsNow are how long before the end of a certificate its alarm begins,
+	// and when that is critical.
+	endsSoon = 30 * 24 * time.Hour
+	endsNow  = 7 * 24 * time.Hour
+	// certificatePatience is for a renewal that is under way.
+	certificatePatience = 30 * time.Second
+)
+
+// certificateAlarms reports the certificates that have expired or will expire soon.
+func certificateAlarms(node string, certificates []certs.Certificate, now time.Time) (all []alarm.Alarm) {
+	for _, c := range certificates {
+		left := c.Ends.Sub(now)
+		if left > endsSoon {
+			continue
+		}
+		a := alarm.Alarm{Subject: node + " " + c.Name, Text: "ends in " + days(left), Severity: alarm.Warning, After: certificatePatience}
+		if left <= endsNow {
+			a.Severity = alarm.Critical
+		}
+		if left <= 0 {
+			a.Text = "has expired on " + c.Ends.UTC().Format(time.DateOnly)
+		}
+		if c.Name == "cluster ca" || c.Name == "cluster node" {
+			a.Next = "tandem cluster rotate"
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+func days(d time.Duration) string {
+	if n := int(d / (24 * time.Hour)); n != 1 {
+		return fmt.Sprintf("%d days", n)
+	}
+	return "1 day"
+}
