@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/cluster/wire"
@@ -246,16 +245,17 @@ func (c clock) edge(t Time, all []Hours) Time {
 	return end
 }
 
-// period brings a rate's period in its usual form, and refuses one that its table's
-// calendar does not have.
-func (c clock) period(text string) (string, error) {
-	text = strings.TrimSpace(text)
+// checkPeriod rejects a rate's period unless it is empty, a period of the calendar, or hours in their canonical form.
+func (c clock) checkPeriod(text string) error {
 	if text == "" || c.calendar != nil && c.calendar.hours(text) != "" {
-		return text, nil
+		return nil
 	}
 	h, err := ParseHours(text)
 	if err != nil {
-		return "", fmt.Errorf("period %.*q is neither one of the table's calendar nor hours such as mon-fri 08:00-18:00", maxName, text)
+		return fmt.Errorf("period %.*q is neither one of the table's calendar nor hours such as mon-fri 08:00-18:00", maxName, text)
 	}
-	return h.String(), nil
+	if h.String() != text {
+		return fmt.Errorf("period %q: write %q", text, h)
+	}
+	return nil
 }

@@ -12,26 +12,49 @@ import (
 // ErrInvariant: the books or the counters of a state do not add up.
 var ErrInvariant = errors.New("broken invariant")
 
-// Check verifies what has to hold at every index: in each currency all balances sum up to
-// zero; what accounts have reserved is the sum of their live calls' reservations; counters of
-// live calls are right; no account that may not owe has less than nothing available; and
-// addresses are served by members. Its cost is that of the whole state: it is for tests,
-// checkers and restores.
+// Check verifies the invariants that must hold after every entry. In each currency the balances sum to zero. No account
+// without an overdraft has less than zero available. Reservations and call counters match the live calls. Reseller
+// hierarchies are valid, rates name only existing periods, and service addresses are served by members. The error wraps
+// [ErrInvariant]. Check reads the whole state, so it is meant for tests and for restored copies.
 func (s *State) Check() error {
-	if err := s.checkSums(); err != nil {
-		return err
-	}
-	reserved := map[string]billing.Amount{}
-	accounts, ingresses, egresses := map[string]uint32{}, map[string]uint32{}, map[string]uint32{}
+	return errors.Join(s.checkRestored(), s.checkSums(), s.checkLimitsKept(), s.checkSellers(), s.checkGateways(), s.checkOwners(), s.checkPeriods())
+}
+
+// checkRestored verifies only the invariants without which Apply would panic. [Restore] insists on no others, so that
+// a bug in a business rule cannot keep a cluster from starting.
+func (s *State) checkRestored() error {
+	reserved, live := map[string]billing.Amount{}, map[string]uint32{}
 	s.calls.each(func(_ CallID, c *Call) {
 		for payer, amount := range c.payers {
 			reserved[payer] += amount
 		}
-		accounts[c.Account]++
-		ingresses[c.Ingress]++
-		egresses[c.gateway()]++
+		live[c.Account]++
 	})
-	return errors.Join(s.checkAccounts(reserved, accounts), s.checkSellers(), s.checkPurchases(), s.checkGateways(ingresses, egresses), s.checkOwners(), s.checkAlarms())
+	return errors.Join(s.checkAccounts(reserved, live), s.checkPurchases(), s.checkAlarms())
+}
+
+// checkLimitsKept verifies that no balance is below its limit.
+func (s *State) checkLimitsKept() error {
+	first := ""
+	s.accounts.each(func(id string, a *Account) {
+		if b := a.Balance; !b.Overdraft && b.Available() < 0 {
+			first = earlier(first, fmt.Sprintf("account %s has %s available", id, b.Available()))
+		}
+	})
+	if first != "" {
+		return fmt.Errorf("%s: %w", first, ErrInvariant)
+	}
+	return nil
+}
+
+// checkPeriods verifies that the calendar of each rate table has the periods that its rates name.
+func (s *State) checkPeriods() error {
+	for _, k := range s.versions.keys() {
+		if err := s.verifyVersion(k, s.clock(s.prices.get(k.Table).Calendar).checkPeriod); err != nil {
+			return fmt.Errorf("%w: %w", err, ErrInvariant)
+		}
+	}
+	return nil
 }
 
 // checkOwners verifies that each address is served by a process that the members
@@ -66,11 +89,9 @@ func (s *State) checkAccounts(reserved map[string]billing.Amount, live map[strin
 			first = earlier(first, fmt.Sprintf("account %s has reserved %s, its calls %s", id, b.Reserved, reserved[id]))
 		case a.Live != live[id]:
 			first = earlier(first, fmt.Sprintf("account %s counts %d calls, there are %d", id, a.Live, live[id]))
-		case !b.Overdraft && b.Available() < 0:
-			first = earlier(first, fmt.Sprintf("account %s has %s available", id, b.Available()))
 		}
 	})
-	for id := range live {
+	for id := range reserved {
 		if s.accounts.get(id) == nil {
 			first = earlier(first, fmt.Sprintf("a live call is charged to account %s, which is not there", id))
 		}
@@ -106,7 +127,12 @@ func (s *State) checkPurchases() error {
 	return nil
 }
 
-func (s *State) checkGateways(ingresses, egresses map[string]uint32) error {
+func (s *State) checkGateways() error {
+	ingresses, egresses := map[string]uint32{}, map[string]uint32{}
+	s.calls.each(func(_ CallID, c *Call) {
+		ingresses[c.Ingress]++
+		egresses[c.gateway()]++
+	})
 	first := ""
 	s.mappings.each(func(id string, g *MappingGateway) {
 		if g.Live != ingresses[id] {
@@ -159,8 +185,9 @@ func (s *State) verify() error {
 	}
 	s.verifyNames(bad)
 	for _, k := range s.versions.keys() {
-		if err := s.verifyVersion(k); err != nil {
-			errs = append(errs, err)
+		// A rate whose period is unknown is never in force, which Apply can work with.
+		if err := s.verifyVersion(k, func(string) error { return nil }); err != nil {
+			bad("%v", err)
 		}
 	}
 	for _, id := range s.prices.keys() {
@@ -241,21 +268,21 @@ func pendingVersions(t *RateTable) (versions []uint64) {
 }
 
 // verifyVersion checks the rows of a version.
-func (s *State) verifyVersion(k versionKey) error {
+func (s *State) verifyVersion(k versionKey, checkPeriod func(string) error) error {
 	v, t := s.versions.get(k), s.prices.get(k.Table)
 	if t == nil {
-		return fmt.Errorf("rate table %s of version %d is not there: %w", k.Table, k.Version, ErrSnapshot)
+		return fmt.Errorf("rate table %s of version %d is not there", k.Table, k.Version)
 	}
-	c, seen := s.clock(t.Calendar), rateVersion{}
+	var seen rateVersion
 	for i := range min(v.Chunks, maxChunks) {
 		chunk := s.chunks.get(chunkKey{k, i})
 		if chunk == nil || chunk.Rows.Len() == 0 {
-			return fmt.Errorf("rate table %s, version %d: chunk %d is not there: %w", k.Table, k.Version, i, ErrSnapshot)
+			return fmt.Errorf("rate table %s, version %d: chunk %d is not there", k.Table, k.Version, i)
 		}
 		stored := &chunk.Rows
 		for j := range stored.Len() {
-			if err := checkRow(c, stored, j, &seen); err != nil {
-				return fmt.Errorf("rate table %s, version %d: %w: %w", k.Table, k.Version, err, ErrSnapshot)
+			if err := checkRow(checkPeriod, stored, j, &seen); err != nil {
+				return fmt.Errorf("rate table %s, version %d: %w", k.Table, k.Version, err)
 			}
 		}
 		seen.Last = stored.Prefix(stored.Len() - 1)
@@ -263,7 +290,7 @@ func (s *State) verifyVersion(k versionKey) error {
 	}
 	rows := seen.Rows
 	if rows != v.Rows {
-		return fmt.Errorf("rate table %s, version %d: %d rows of %d: %w", k.Table, k.Version, rows, v.Rows, ErrSnapshot)
+		return fmt.Errorf("rate table %s, version %d: %d rows of %d", k.Table, k.Version, rows, v.Rows)
 	}
 	return nil
 }

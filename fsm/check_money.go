@@ -40,7 +40,7 @@ func (s *State) checkSellers() error {
 		for _, h := range c.Agents {
 			// A price may rise unforeseen while a call rings, so only steady ones are exact.
 			steady := len(h.Rate.Changes) == 0 && c.Answered.Sub(c.Started) < longestSetUp/2
-			if s.accounts.get(h.Account) == nil || steady && c.Flags&FlagEmergency == 0 && h.Reserved != h.Rate.Cost(c.Granted) {
+			if steady && c.Flags&FlagEmergency == 0 && h.Reserved != h.Rate.Cost(c.Granted) {
 				bad("call %x may talk for %s, agent %s has reserved %s", id, c.Granted, h.Account, h.Reserved)
 			}
 		}

@@ -9,6 +9,10 @@ import (
 // tombstoneLifetime is how long an ended call is remembered (RULES.md, rule 4).
 const tombstoneLifetime = 60 * time.Second
 
+// ImportTimeout is how long an import of rates or numbers may take, from its first chunk to its activation. After
+// that time the import counts as abandoned, and its chunks are deleted.
+const ImportTimeout = time.Hour
+
 // expire clears away what is past its time, in bounded steps: every reader checks a record's
 // time itself, so nothing depends on when it goes.
 func (s *State) expire() {
@@ -26,6 +30,8 @@ func (s *State) expire() {
 	expireFrom(&s.ix.bookings, s.now, s.bookDue)
 	expireFrom(&s.ix.externals, s.now, func(due dueKey[CallID]) bool { return s.externals.remove(due.key) })
 	expireFrom(&s.ix.activation, s.now, s.activatePending)
+	expireFrom(&s.ix.rateImports, s.now, s.expireRateImport)
+	expireFrom(&s.ix.numberImports, s.now, s.expireNumberImport)
 	expireFrom(&s.ix.blacklist, s.now, func(due dueKey[fraud.Key]) bool {
 		if b := s.blacklist.get(due.key); b == nil || b.Until != due.at {
 			return false

@@ -71,7 +71,7 @@ func someCommands(f *testing.F, seed uint64) (b []byte) {
 }
 
 // FuzzRestore changes a byte of a record in a snapshot, under a checksum that is
-// right. What is accepted has to work.
+// right. Apply must not panic on a state that is accepted, and must keep the invariants if they held.
 func FuzzRestore(f *testing.F) {
 	var snapshots [][]byte
 	for seed := range uint64(3) {
@@ -114,6 +114,7 @@ func FuzzRestore(f *testing.F) {
 		}
 		p := newStory(t)
 		p.state, p.index, p.now = s, s.Index(), s.At()
+		p.damaged = s.Check() != nil
 		for _, line := range []string{"node n1 inc=99", "start c1", "start x1", "answer x1", "extend x1", "end c1", "end c2", "beat", "end x1", "tick", "+70s", "tick"} {
 			p.run(line)
 		}

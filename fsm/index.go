@@ -15,43 +15,45 @@ import (
 // restored state builds them anew: nothing here may depend on how the records
 // came about.
 type indexes struct {
-	referrers  referrers
-	sources    sourceIndex
-	routes     *routeIndex       // nil: to be built
-	plansIn    map[string]plans  // of mapping gateways
-	out        map[string]outlet // of routing gateways
-	plansTimed map[string]plans  // of time rules
-	pooled     map[string]int    // live calls by their number of a caller pool
-	watched    map[watchKey]int  // live calls that a fraud rule counts
-	rates      map[versionKey]*Rates
-	changed    map[versionKey]*changed
-	activation schedule[dueKey[string], struct{}] // of pending versions, by table
-	rateRows   int
-	listed     int                 // numbers in all lists
-	purchases  map[string][]uint64 // of an account, in order of use
-	lapses     schedule[dueKey[purchaseKey], struct{}]
-	owned      callSets[NodeID]
-	served     map[process]int  // live calls
-	paidBy     callSets[string] // by client and by reseller
-	surplus    map[string]*surplusIndex
-	starved    map[string]callSets[string] // by reseller and client: those whose grant is the last for lack of money
-	payments   paymentIndex
-	silent     callSets[NodeID]
-	sums       sums
-	lastGrants map[string]int // live calls of an account whose grant is the last
-	ended      tombstoneQueue
-	orphans    tombstoneQueue // those of them that may have legs to be notified
-	blacklist  schedule[dueKey[fraud.Key], struct{}]
-	addresses  int // blocked ones, not numbers
-	keys       schedule[dueKey[string], struct{}]
-	keysOf     map[string]*schedule[dueKey[string], struct{}] // by token
-	logins     map[string]string                              // mapping gateways by whom they authenticate as
-	users      map[string]string                              // numbers of phones by whom they authenticate as
-	bound      map[string][]string                            // ids of bindings by number, in order
-	expiring   schedule[dueKey[bindingKey], struct{}]
-	watch      watch
-	meters     schedule[dueKey[meterKey], struct{}] // each once, by its review
-	trail      int                                  // bytes of records in the audit trail
+	referrers     referrers
+	sources       sourceIndex
+	routes        *routeIndex       // nil: to be built
+	plansIn       map[string]plans  // of mapping gateways
+	out           map[string]outlet // of routing gateways
+	plansTimed    map[string]plans  // of time rules
+	pooled        map[string]int    // live calls by their number of a caller pool
+	watched       map[watchKey]int  // live calls that a fraud rule counts
+	rates         map[versionKey]*Rates
+	changed       map[versionKey]*changed
+	activation    schedule[dueKey[string], struct{}]     // of pending versions, by table
+	rateImports   schedule[dueKey[versionKey], struct{}] // timeouts of rate imports
+	numberImports schedule[dueKey[string], struct{}]     // timeouts of number imports, by table
+	rateRows      int
+	listed        int                 // numbers in all lists
+	purchases     map[string][]uint64 // of an account, in order of use
+	lapses        schedule[dueKey[purchaseKey], struct{}]
+	owned         callSets[NodeID]
+	served        map[process]int  // live calls
+	paidBy        callSets[string] // by client and by reseller
+	surplus       map[string]*surplusIndex
+	starved       map[string]callSets[string] // by reseller and client: those whose grant is the last for lack of money
+	payments      paymentIndex
+	silent        callSets[NodeID]
+	sums          sums
+	lastGrants    map[string]int // live calls of an account whose grant is the last
+	ended         tombstoneQueue
+	orphans       tombstoneQueue // those of them that may have legs to be notified
+	blacklist     schedule[dueKey[fraud.Key], struct{}]
+	addresses     int // blocked ones, not numbers
+	keys          schedule[dueKey[string], struct{}]
+	keysOf        map[string]*schedule[dueKey[string], struct{}] // by token
+	logins        map[string]string                              // mapping gateways by whom they authenticate as
+	users         map[string]string                              // numbers of phones by whom they authenticate as
+	bound         map[string][]string                            // ids of bindings by number, in order
+	expiring      schedule[dueKey[bindingKey], struct{}]
+	watch         watch
+	meters        schedule[dueKey[meterKey], struct{}] // each once, by its review
+	trail         int                                  // bytes of records in the audit trail
 
 	numberBytes  int              // of all number tables
 	areas        claims           // by prefix
@@ -106,6 +108,7 @@ func (s *State) reindex() {
 	s.ix.blacklist.order = byDue(fraud.Key.Compare)
 	s.ix.lapses.order = byDue(purchaseKey.compare)
 	s.ix.activation.order = byDue(strings.Compare)
+	s.ix.rateImports.order, s.ix.numberImports.order = byDue(versionKey.compare), byDue(strings.Compare)
 	s.ix.keys.order = byDue(strings.Compare)
 	s.ix.expiring.order = byDue(bindingKey.compare)
 	s.ix.sums = s.sumUp()
@@ -126,7 +129,11 @@ func (s *State) reindex() {
 		s.ix.bind(k)
 		s.ix.expiring.push(dueKey[bindingKey]{b.Expires, k}, struct{}{})
 	})
-	s.versions.each(func(_ versionKey, v *rateVersion) { s.ix.rateRows += int(v.Rows) })
+	s.versions.each(func(k versionKey, v *rateVersion) {
+		s.ix.rateRows += int(v.Rows)
+		s.ix.rateImports.push(dueKey[versionKey]{v.At.Add(ImportTimeout), k}, struct{}{})
+	})
+	s.numberTables.each(func(_ string, t *NumberTable) { s.scheduleNumberImport(t) })
 	s.changes.each(func(k changeKey, _ *rateChange) { s.ix.noteChange(k) })
 	s.prices.each(func(id string, t *RateTable) {
 		for _, p := range t.Pending {

@@ -123,25 +123,51 @@ func (s *State) importNumbers(b *ImportNumbers) Result {
 	if stored := s.numberChunks.get(key); stored != nil && bytes.Equal(*stored, b.Data) {
 		return Result{}
 	}
-	if b.Chunk == 0 && b.Version > max(t.Active.Version, t.Previous.Version, t.Staged.Version) {
-		s.dropNumbers(t.ID, &t.Staged)
-		t.Staged = NumberVersion{Version: b.Version, At: s.now}
+	first := b.Chunk == 0 && b.Version > max(t.Active.Version, t.Previous.Version, t.Staged.Version)
+	staged, freed := t.Staged, 0
+	if first { // it replaces an unfinished import
+		staged, freed = NumberVersion{Version: b.Version, At: s.now}, int(t.Staged.Bytes)
 	}
-	summary, err := t.Staged.Add(b.Data)
-	switch {
-	case b.Version == 0 || b.Version != t.Staged.Version || b.Chunk != t.Staged.Chunks:
+	if b.Version == 0 || b.Version != staged.Version || b.Chunk != staged.Chunks {
 		return t.overtaken()
-	case err != nil:
-		return invalid("rows", "%v", err)
-	case s.ix.numberBytes+len(b.Data) > maxNumberBytes:
-		s.dropNumbers(t.ID, &t.Staged)
-		return refuse(Full, fmt.Sprintf("%d MiB in all versions of all number tables", maxNumberBytes>>20))
 	}
-	t.Staged.Summary = summary
+	var r Result
+	summary, err := staged.Add(b.Data)
+	if err != nil {
+		r = invalid("rows", "%v", err)
+	} else if s.ix.numberBytes-freed+len(b.Data) > maxNumberBytes {
+		r = refuse(Full, fmt.Sprintf("%d MiB in all versions of all number tables", maxNumberBytes>>20))
+	}
+	if first == (r.Code == OK) { // a first chunk replaces the staged version, and a rejected later chunk ends it
+		s.dropNumbers(t.ID, &t.Staged)
+	}
+	if r.Code != OK {
+		return r
+	}
+	staged.Summary = summary
+	if t.Staged = staged; first {
+		s.scheduleNumberImport(t)
+	}
 	s.numberChunks.put(key, b.Data)
 	s.ix.numberBytes += len(b.Data)
 	s.numberChunks.rehash(&s.hasher, 1) // large, and it never changes
 	return Result{}
+}
+
+func (s *State) scheduleNumberImport(t *NumberTable) {
+	if t.Staged.Version != 0 {
+		s.ix.numberImports.push(dueKey[string]{t.Staged.At.Add(ImportTimeout), t.ID}, struct{}{})
+	}
+}
+
+// expireNumberImport discards an import that has not been activated within [ImportTimeout].
+func (s *State) expireNumberImport(due dueKey[string]) bool {
+	t := s.numberTables.get(due.key)
+	if t == nil || t.Staged.Version == 0 || t.Staged.At.Add(ImportTimeout) != due.at {
+		return false
+	}
+	s.dropNumbers(t.ID, &s.numberTables.edit(t.ID).Staged)
+	return true
 }
 
 func (t *NumberTable) overtaken() Result {

@@ -213,11 +213,11 @@ func (s *State) buyPackage(b *BuyPackage) Result {
 	case p.rented():
 		return refuse(Conflict, fmt.Sprintf("package %q has a period, a gift, a minimum or prices: it takes a subscription", p.ID))
 	}
-	if r := s.roomFor(a, p); r.Code != OK {
-		return r
-	}
 	if gross := s.taxRate(a, "").Gross(p.Price); gross > p.Price && !a.covers(gross) {
 		return refuse(Conflict, fmt.Sprintf("account %q cannot pay %s, the price with tax", a.ID, gross))
+	}
+	if r := s.roomFor(a, p); r.Code != OK {
+		return r
 	}
 	price := Transfer{Kind: TransferPackage, Amount: p.Price, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
 	if _, err := s.post(price, a.book(), s.bookOf(s.sellerOf(a), houseRevenue, a.Currency)); err != nil {

@@ -91,6 +91,9 @@ func (s *State) topUp(b *TopUp) Result {
 	if r.Code != OK {
 		return r
 	}
+	if _, err := a.Balance.Post(p.Amount); err != nil { // checked first, because bookOf may create a ledger account
+		return refuse(Invalid, clip(a.ledger()+": "+err.Error()))
+	}
 	t := Transfer{Kind: TransferPayment, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
 	if p.Type >= PaymentAdjustment {
 		t.Kind = TransferAdjustment

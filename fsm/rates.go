@@ -117,21 +117,24 @@ func (s *State) importRates(b *ImportRates) Result {
 			return Result{Count: uint64(b.Rows.Len())}
 		}
 		return refuse(Conflict, fmt.Sprintf("version %d has another chunk %d", b.Version, b.Chunk))
-	case b.Version == t.Active || b.Version == t.Previous || t.Activated(b.Version):
+	case t.Activated(b.Version):
 		return refuse(Conflict, fmt.Sprintf("version %d was activated: it never changes", b.Version))
 	case b.Chunk > v.Chunks:
 		return refuse(Conflict, fmt.Sprintf("chunk %d came, %d is next", b.Chunk, v.Chunks))
 	case b.Chunk >= maxChunks || s.ix.rateRows+b.Rows.Len() > maxRateRows:
+		s.discardImport(k)
 		return refuse(Full, fmt.Sprintf("%d rows in all rate tables", s.ix.rateRows))
 	case t.Agent != "" && s.branchRateRows(t.Agent)+b.Rows.Len() > maxBranchRateRows:
 		s.dropUnfinished(t, 0) // or they would keep the room from every later import
 		return refuse(Full, fmt.Sprintf("%d rows in all versions of the rate tables of a reseller's branch", maxBranchRateRows))
 	case b.Rows.Len() == 0:
+		s.discardImport(k)
 		return invalid("rows", "none in chunk %d", b.Chunk)
 	}
 	c := s.clock(t.Calendar)
 	for i := range b.Rows.Len() {
-		if err := checkRow(c, &b.Rows, i, &v); err != nil {
+		if err := checkRow(c.checkPeriod, &b.Rows, i, &v); err != nil {
+			s.discardImport(k)
 			return invalid("rows", "%d of chunk %d: %v", i, b.Chunk, err)
 		}
 	}
@@ -139,6 +142,7 @@ func (s *State) importRates(b *ImportRates) Result {
 	if b.Chunk == 0 {
 		v.Began, v.At = s.index, s.now
 		s.dropUnfinished(t, maxAbandoned-1)
+		s.ix.rateImports.push(dueKey[versionKey]{s.now.Add(ImportTimeout), k}, struct{}{})
 	}
 	v.Chunks++
 	v.Rows += uint32(b.Rows.Len())
@@ -156,9 +160,9 @@ const maxTimes = 64
 
 // checkRow validates a row of a chunk. Prefixes ascend over all chunks of a version;
 // rows of one prefix are in one chunk, ordered by period and time.
-func checkRow(c clock, rows *PackedRates, i int, v *rateVersion) error {
+func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, v *rateVersion) error {
 	r := rows.Row(i)
-	if err := r.check(c); err != nil {
+	if err := r.check(checkPeriod); err != nil {
 		return err
 	}
 	last, first := v.Last, v.Rows == 0
@@ -188,7 +192,7 @@ func (r *RateRow) follows(before *RateRow) error {
 func (r *RateRow) ended(at Instant) bool { return r.Until != 0 && r.Until <= at }
 
 // check validates a row by itself.
-func (r *RateRow) check(c clock) error {
+func (r *RateRow) check(checkPeriod func(string) error) error {
 	if err := number.Valid(r.Prefix); err != nil {
 		return err
 	}
@@ -202,10 +206,8 @@ func (r *RateRow) check(c clock) error {
 	case r.Until != 0 && r.Until <= r.From:
 		return fmt.Errorf("prefix %q ends before it begins", r.Prefix)
 	}
-	if period, err := c.period(r.Period); err != nil {
+	if err := checkPeriod(r.Period); err != nil {
 		return err
-	} else if period != r.Period {
-		return fmt.Errorf("period %q: write %q", r.Period, period)
 	}
 	return r.rate(billing.Rounding{}).Validate()
 }

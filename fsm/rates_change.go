@@ -72,7 +72,7 @@ func (s *State) setRate(b *SetRate) Result {
 	row := b.Row
 	row.Until, row.From = 0, max(row.From, InstantOf(s.now))
 	c := s.clock(t.Calendar)
-	if err := row.check(c); err != nil {
+	if err := row.check(c.checkPeriod); err != nil {
 		return invalid("rate", "%v", err)
 	}
 	k := versionKey{t.ID, t.InForce(row.From.Time())}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"tandem/billing"
+	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/schema"
 )
@@ -109,6 +110,9 @@ func (t *RateTable) admit(s *State, old *RateTable) Result {
 	priced := old.Active != 0 || len(old.Pending) > 0
 	if k := s.calendars.get(old.Calendar); priced && old.Calendar != t.Calendar && k != nil && len(k.Periods) > 0 {
 		return refuse(Conflict, fmt.Sprintf("rate table %q may have prices by the periods of calendar %q: it stays", t.ID, old.Calendar))
+	}
+	if old.Calendar != t.Calendar && !plant.On(plant.StaleImport) {
+		s.dropUnfinished(old, 0) // their periods were checked against the old calendar
 	}
 	return Result{}
 }

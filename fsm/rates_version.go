@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tandem/billing"
+	"tandem/chaos/plant"
 )
 
 // InstantOf returns the whole second that a log time is in.
@@ -52,6 +53,21 @@ func (s *State) dropUnfinished(t *RateTable, keep int) {
 	}
 }
 
+// discardImport removes a version that has not been activated, and reports whether there was such a version.
+func (s *State) discardImport(k versionKey) bool {
+	if s.versions.get(k) == nil || s.prices.get(k.Table).Activated(k.Version) || plant.On(plant.StaleImport) {
+		return false
+	}
+	s.dropVersion(k)
+	return true
+}
+
+// expireRateImport discards an import that has not been activated within [ImportTimeout].
+func (s *State) expireRateImport(due dueKey[versionKey]) bool {
+	v := s.versions.get(due.key)
+	return v != nil && v.At.Add(ImportTimeout) == due.at && s.discardImport(due.key)
+}
+
 // activateRates makes a complete version the one that prices new calls, now or at a
 // time to come. Calls that are answered keep their rate.
 func (s *State) activateRates(b *ActivateRates) Result {
@@ -67,8 +83,10 @@ func (s *State) activateRates(b *ActivateRates) Result {
 	case v.Rows != b.Rows:
 		return refuse(Conflict, fmt.Sprintf("version %d has %d rows, not %d: the import is not complete", b.Version, v.Rows, b.Rows))
 	case b.Since != 0 && t.Changed > b.Since:
+		s.discardImport(k)
 		return refuse(Conflict, fmt.Sprintf("prices of rate table %q have changed since the import began: import again", b.Table))
 	case b.From > s.now && t.pending(b.Version) < 0 && len(t.Pending) >= maxPending:
+		s.discardImport(k)
 		return refuse(Full, fmt.Sprintf("rate table %q has %d versions to come", b.Table, len(t.Pending)))
 	case b.From > s.now && b.Version == t.Active:
 		return refuse(Conflict, fmt.Sprintf("version %d is in force already", b.Version))

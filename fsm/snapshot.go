@@ -181,7 +181,7 @@ func (f Features) Restore(r io.Reader) (*State, error) {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
 	s.reindex()
-	if err := s.Check(); err != nil {
+	if err := s.checkRestored(); err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
 	s.rehash(1)

@@ -77,6 +77,7 @@ func firstDifference(want, got string) string {
 // story plays a transcript: one state, and beside it one that is restored from
 // a snapshot now and then and must never differ.
 type story struct {
+	damaged   bool // the state came from a snapshot that already broke an invariant
 	t         *testing.T
 	state     *fsm.State
 	now       fsm.Time
@@ -255,7 +256,7 @@ func (p *story) apply(cmd fsm.Command) string {
 	verify := p.predict(&cmd)
 	out := p.state.Apply(p.index, e)
 	verify(&out.Results[0])
-	if err := p.state.Check(); err != nil {
+	if err := p.state.Check(); err != nil && !p.damaged {
 		p.t.Errorf("after %+v: %v", cmd.Body, err)
 	}
 	p.cdrs = append(p.cdrs, out.CDRs...)

@@ -22,9 +22,10 @@ const (
 	NoEpoch         Bug = "no-epoch"         // a call's former owner may still decide
 	WallClock       Bug = "wall-clock"       // log time follows the wall clock at once
 	NoFencingVote   Bug = "no-fencing-vote"  // a node is declared dead without a majority's fencing votes
+	StaleImport     Bug = "stale-import"     // a failed rate import stays, even after its table gets another calendar
 )
 
 // Bugs lists them all.
 func Bugs() []Bug {
-	return []Bug{EarlyAck, MissingFsync, DoubleApply, NoFencing, StaleRead, LostReservation, TwiceCDR, NoEpoch, WallClock, NoFencingVote}
+	return []Bug{EarlyAck, MissingFsync, DoubleApply, NoFencing, StaleRead, LostReservation, TwiceCDR, NoEpoch, WallClock, NoFencingVote, StaleImport}
 }

@@ -1,0 +1,109 @@
+package fsm_test
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/fsm"
+	"tandem/fsm/numtable"
+)
+
+// An import can end without an activation in several ways. None of them may leave rows behind, and the state must be
+// restorable even if the table gets a calendar that lacks the periods of those rows.
+func TestUnfinishedRateImportLeavesNothing(t *testing.T) {
+	chunk := func(n uint32, prefix, period string) fsm.Body {
+		return &fsm.ImportRates{Table: "new", Version: 1, Chunk: n, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: prefix, Price: 1, Period: period}})}
+	}
+	otherCalendar := &fsm.Put{Record: &fsm.RateTable{ID: "new", Currency: "USD", Calendar: "uk"}}
+	for name, c := range map[string]struct {
+		later bool // the import times out before the command
+		then  fsm.Body
+		want  fsm.Code
+	}{
+		"invalid chunk":   {then: chunk(1, "449", "weekend"), want: fsm.Invalid},
+		"calendar change": {then: otherCalendar},
+		"timeout":         {later: true, then: &fsm.Tick{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, now := fsm.New(fsm.Config{}), fsm.Time(1e15)
+			apply := func(b fsm.Body, want fsm.Code) {
+				t.Helper()
+				if r := s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []fsm.Command{{Body: b}}}).Results[0]; r.Code != want {
+					t.Fatalf("%s: got %s (%s), want %s", b.Kind(), r.Code, r.Detail, want)
+				}
+			}
+			apply(&fsm.Put{Record: &fsm.Calendar{ID: "work", Periods: []fsm.Period{{Name: "peak", Hours: "mon-fri 08:00-18:00"}}}}, fsm.OK)
+			apply(&fsm.Put{Record: &fsm.Calendar{ID: "uk", Periods: []fsm.Period{{Name: "weekend", Hours: "sat,sun"}}}}, fsm.OK)
+			apply(&fsm.Put{Record: &fsm.RateTable{ID: "new", Currency: "USD", Calendar: "work"}}, fsm.OK)
+			apply(chunk(0, "441", "peak"), fsm.OK)
+			s = restored(t, s) // the timeout must survive a restart
+			if c.later {
+				now = now.Add(fsm.ImportTimeout)
+			}
+			apply(c.then, c.want)
+			if versions, rows := s.RateVersions("new"), s.Counts().RateRows; len(versions) != 0 || rows != 0 {
+				t.Errorf("left behind: versions %v, %d rows", versions, rows)
+			}
+			apply(otherCalendar, fsm.OK)
+			restored(t, s)
+		})
+	}
+}
+
+func TestUnfinishedNumberImportLeavesNothing(t *testing.T) {
+	s, now := fsm.New(fsm.Config{}), fsm.Time(1e15)
+	apply := func(b fsm.Body) fsm.Code {
+		return s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []fsm.Command{{Body: b}}}).Results[0].Code
+	}
+	runs, err := numtable.Read(strings.NewReader("4930111"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	good, bad := slices.Collect(numtable.Merge(runs))[0], numtable.Chunk{0xff}
+	apply(&fsm.Put{Record: &fsm.NumberTable{ID: "ported"}})
+	staged := func() uint64 {
+		return s.Record(fsm.Subject{Kind: fsm.SubjectNumberTable, ID: "ported"}).(*fsm.NumberTable).Staged.Version
+	}
+	for i, step := range []struct {
+		version uint64
+		chunk   uint32
+		data    numtable.Chunk
+		want    fsm.Code
+		staged  uint64
+	}{
+		{1, 0, good, fsm.OK, 1},
+		{2, 0, bad, fsm.Invalid, 1}, // a rejected import does not disturb another one
+		{1, 1, bad, fsm.Invalid, 0},
+		{3, 0, good, fsm.OK, 3},
+	} {
+		got := apply(&fsm.ImportNumbers{Table: "ported", Version: step.version, Chunk: step.chunk, Data: step.data})
+		if got != step.want || staged() != step.staged {
+			t.Fatalf("step %d: got %s with version %d staged, want %s with version %d", i, got, staged(), step.want, step.staged)
+		}
+	}
+	s, now = restored(t, s), now.Add(fsm.ImportTimeout)
+	if apply(&fsm.Tick{}); staged() != 0 {
+		t.Errorf("version %d is still staged after the timeout", staged())
+	}
+}
+
+// restored returns a copy of a state that has gone through a snapshot.
+func restored(t *testing.T, s *fsm.State) *fsm.State {
+	t.Helper()
+	var b bytes.Buffer
+	view := s.Snapshot()
+	defer view.Release()
+	if _, err := view.WriteTo(&b); err != nil {
+		t.Fatal(err)
+	}
+	back, err := fsm.Restore(&b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := back.Check(); err != nil || back.Hash() != s.Hash() {
+		t.Fatalf("the restored state differs: %v", err)
+	}
+	return back
+}
