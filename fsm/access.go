@@ -10,12 +10,12 @@ import (
 // Access is how a mapping gateway proves itself by a password instead of by its
 // address. Its addresses, if it has any, bound where that counts.
 type Access struct {
-	User string // whom it authenticates as; empty: its address says who calls
+	User string // digest username; if empty, the source address identifies the gateway
 	Digests
 }
 
-// Digests check the answers of a user: HA1 by algorithm (RFC 7616 section 3.4.2), sealed
-// by the node that took the password. Apply keeps them and cannot read them.
+// Digests holds a user's HA1 hashes, one per algorithm, for verifying digest responses (RFC 7616 section 3.4.2). The
+// node that received the password encrypts the hashes, so Apply stores them but cannot read them.
 type Digests struct{ Realm, SHA256, MD5 string }
 
 var sealedDigests = schema.Secret(each[Digests], func(d *Digests) bool { return *d != Digests{} })
@@ -27,7 +27,8 @@ func (d *Digests) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Secret returns what checks an answer of the gateway, sealed.
+// Secret returns the gateway's encrypted HA1 hash for the algorithm "SHA-256" or "MD5". It reports false if the gateway
+// has no username, the realm differs or the algorithm is unknown.
 func (a *Access) Secret(algorithm, realm string) (sealed string, ok bool) {
 	switch {
 	case a.User == "" || a.Realm != realm:
@@ -39,7 +40,8 @@ func (a *Access) Secret(algorithm, realm string) (sealed string, ok bool) {
 	return "", false
 }
 
-// checkAccess refuses a gateway whose calls could not be distinguished from those of others.
+// checkAccess rejects a mapping gateway whose calls could not be distinguished from the calls of another gateway or
+// phone.
 func (s *State) checkAccess(g *MappingGateway) Result {
 	switch other := s.ix.sources.tie(g); {
 	case g.Access.User != "":
@@ -52,7 +54,7 @@ func (s *State) checkAccess(g *MappingGateway) Result {
 	return Result{}
 }
 
-// checkUsername refuses a user that another gateway or phone authenticates as.
+// checkUsername returns Conflict if another gateway or phone already authenticates with the username.
 func (s *State) checkUsername(user string, of Subject) Result {
 	for _, other := range []Subject{{SubjectMapping, s.ix.logins[user]}, {SubjectPhone, s.ix.users[user]}} {
 		if other.ID != "" && other != of {
@@ -62,7 +64,7 @@ func (s *State) checkUsername(user string, of Subject) Result {
 	return Result{}
 }
 
-// known enters a mapping gateway by what it proves itself with: its address, or its user.
+// known indexes a mapping gateway by its username or, if it has none, by its source addresses.
 func (x *indexes) known(g *MappingGateway) {
 	if g.Access.User != "" {
 		x.logins[g.Access.User] = g.ID
@@ -79,7 +81,9 @@ func (x *indexes) unknown(g *MappingGateway) {
 	x.sources.remove(g)
 }
 
-// proven finds the ingress of a call that has proven itself otherwise than by its source.
+// proven looks up the mapping gateway of a call that was identified by something other than its source address. It
+// rejects the call with UnknownSource if the gateway does not exist, and with WrongAddress if the gateway may not call
+// from that source.
 func (s *State) proven(d *decision, b *StartCall) {
 	d.ingress = s.mappings.get(b.Ingress)
 	switch g := d.ingress; {
@@ -90,7 +94,7 @@ func (s *State) proven(d *decision, b *StartCall) {
 	}
 }
 
-// GatewayOf returns the mapping gateway that authenticates as a user.
+// GatewayOf returns the mapping gateway that authenticates with the given username.
 func (s *State) GatewayOf(user string) (MappingGateway, bool) {
 	return one(s.mappings, s.ix.logins[user])
 }

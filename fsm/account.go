@@ -10,18 +10,17 @@ import (
 	"tandem/fsm/schema"
 )
 
-// AccountType is who an account belongs to.
+// AccountType says whether an account belongs to a customer, a carrier or the operator of the switch (the house).
 type AccountType uint8
 
 // The account types.
 const (
-	Client AccountType = 1 // pays us
-	Vendor AccountType = 2 // we pay; clearing account of routing gateways
-	House  AccountType = 3 // cash, revenue, cost, loss; made by the state itself
+	Client AccountType = 1 // a customer, who pays us
+	Vendor AccountType = 2 // a carrier, whom we pay for calls through its routing gateways
+	House  AccountType = 3 // our own cash, revenue, cost and loss accounts; created automatically
 )
 
-// Account is a customer's or vendor's account. Money fields (Balance and the
-// counters) change by transfers and calls alone.
+// Account is the account of a customer or carrier. Only transfers and calls change its funds and counters.
 type Account struct {
 	ID          string
 	Name        string
@@ -32,46 +31,47 @@ type Account struct {
 	Locked      bool
 	AccessIPs   []Prefix // enforced when SS_ACCESS_IP_CHECK is 1; empty: any
 	RateTable   string
-	AllowDebt   bool           // true turns anti-overdraft off
-	Advance     time.Duration  // at least so much talk time must be affordable; 0: one quota
-	MaxSpend    billing.Amount // per day; 0: none
-	MaxCalls    uint32         // concurrent; 0: none
-	MaxCPS      uint32         // new calls per second, cluster-wide; 0: none
-	AllowCallee []string       // prefixes; empty: all
-	BlockCallee []string       // prefixes
+	AllowDebt   bool           // calls continue when the money is used up (anti-overdraft off)
+	Advance     time.Duration  // talk time that a new call must be able to pay for; 0: one quota
+	MaxSpend    billing.Amount // daily spending limit; 0: no limit
+	MaxCalls    uint32         // limit on concurrent calls; 0: no limit
+	MaxCPS      uint32         // limit on new calls per second, cluster-wide; 0: no limit
+	AllowCallee []string       // prefixes that may be called; empty: all
+	BlockCallee []string       // prefixes that may not be called
 	Rights      Rights
 	LowBalance  billing.Amount
-	Prepaid     bool           // of a vendor: we may owe it nothing
-	MaxOwed     billing.Amount // of a vendor; 0: no limit, unless Prepaid
-	MaxDuration time.Duration  // 0: system
+	Prepaid     bool           // carriers only: we pay in advance and may owe nothing
+	MaxOwed     billing.Amount // carriers only: the most we may owe; 0: no limit, unless Prepaid
+	MaxDuration time.Duration  // maximum call duration; 0: the system default
 	Note        string
 	Taxes       []Tax
-	Agent       string // whose customer it is; empty: the house's
+	Agent       string // the agent whose customer this is; empty: a direct customer
 	IsAgent     bool
-	Commission  billing.Percent // of an agent; 0: it resells
-	// What the house lets a reseller's token give out and do.
+	Commission  billing.Percent // agents only: share of its customers' fees; 0: the agent is a reseller
+	// The number prefixes and networks that a reseller's API token may assign, and how many changes it may make per
+	// day.
 	AgentNumbers  []string
 	AgentNetworks []Prefix
 	AgentChanges  uint32
 
-	// For its statements.
+	// Settings for the account's statements.
 	Language, TimeZone, Address string
 	Email                       []string
 
-	// What the state keeps, and no [Put] changes.
+	// The state machine maintains the following fields. A [Put] does not change them.
 	Created      Time
-	Arrears      billing.Amount // came due and could not be paid yet
-	Spent        billing.Amount // of the day that SpentDay names
+	Arrears      billing.Amount // charges that are due but could not be paid yet
+	Spent        billing.Amount // amount charged on the day SpentDay
 	SpentDay     int32
-	Live         uint32 // live calls
+	Live         uint32 // number of live calls
 	CallsTotal   uint64
 	SecondWindow Time // start of the current second of the CPS counter
 	SecondCalls  uint32
-	InvalidCalls uint32 // in a row
-	Moved        Time   // when it last got another agent
+	InvalidCalls uint32 // number of consecutive invalid calls
+	Moved        Time   // when Agent last changed
 	ChangesDay   int32
-	Changes      uint32 // that it has made as an agent on that day
-	Spilled      Time   // when attempts of its callers last went into the sketch
+	Changes      uint32 // changes that this agent made on the day ChangesDay
+	Spilled      Time   // when its callers' attempts were last counted in the fraud sketch
 }
 
 var accountType = schema.Enum[AccountType]("", "client", "vendor")
@@ -188,19 +188,19 @@ func (a *Account) admit(s *State, old *Account) Result {
 	return Result{}
 }
 
-// capped reports whether there is a limit to what we may owe a vendor. Such a vendor can be
-// paid ahead, which takes its balance below zero.
+// capped reports whether there is a limit on what we may owe a carrier. Such a carrier can be paid in advance, which
+// makes its balance negative.
 func (a *Account) capped() bool { return a.Prepaid || a.MaxOwed > 0 }
 
-// Headroom returns what calls through a vendor may still cost, and whether that is limited.
-// Calls count when they end.
+// Headroom returns how much more we may spend on calls through a carrier, and whether there is a limit at all. A call
+// counts toward the limit only when it ends.
 func (a *Account) Headroom() (billing.Amount, bool) {
 	left, ok := a.MaxOwed.Sub(a.Balance.Funds)
 	return left, ok && a.capped()
 }
 
-// misfit returns a gateway or phone that could not be set up with the account as it is
-// to be, or "": its calls would be charged by prices in another currency.
+// misfit returns the name of a gateway, phone or subscription that would be invalid with the account's new settings,
+// for example because its prices are in another currency. It returns "" if there is none.
 func (s *State) misfit(a *Account) string {
 	return s.ix.referrers.first(a.Subject(), func(by Subject) bool {
 		switch by.Kind {
@@ -215,7 +215,8 @@ func (s *State) misfit(a *Account) string {
 	})
 }
 
-// checkPayer refuses an account that cannot pay for calls at the prices of a table.
+// checkPayer rejects an account that cannot pay for calls priced by the rate table: the account must be a customer, use
+// the table's currency and be allowed to use the table.
 func (s *State) checkPayer(a *Account, table string) Result {
 	if a.Type != Client {
 		return invalid("account", "%q is no client", a.ID)
@@ -243,7 +244,7 @@ func (a *Account) release(s *State) Result {
 
 func (a *Account) expired(at Time) bool { return a.Expiry != 0 && at >= a.Expiry }
 
-// countCalls counts the live calls that match.
+// countCalls returns the number of live calls for which match returns true.
 func (s *State) countCalls(match func(*Call) bool) (n uint32) {
 	s.calls.each(func(_ CallID, c *Call) {
 		if match(c) {
@@ -253,8 +254,8 @@ func (s *State) countCalls(match func(*Call) bool) (n uint32) {
 	return n
 }
 
-// earlier returns the first text in order that is not empty, so that what a
-// scan in map order reports does not depend on it.
+// earlier returns the lexically smaller string, treating an empty a as unset. It makes the result of a map scan
+// independent of the iteration order.
 func earlier(a, b string) string {
 	if a == "" || b < a {
 		return b
@@ -262,7 +263,7 @@ func earlier(a, b string) string {
 	return a
 }
 
-// vendor reports whether a candidate of the call is paid to an account.
+// vendor reports whether any of the call's candidates belongs to the given carrier account.
 func (c *Call) vendor(account string) bool {
 	for i := range c.Candidates {
 		if c.Candidates[i].Vendor == account {
@@ -272,13 +273,11 @@ func (c *Call) vendor(account string) bool {
 	return false
 }
 
-// spendable returns what calls of an account may still reserve today, and whether that is
-// limited at all.
+// spendable returns how much money the account's calls may still reserve today, and whether there is a limit at all.
 func (s *State) spendable(a *Account) (billing.Amount, bool) {
 	free, limited := a.Balance.Available().Plus(-a.Arrears), !a.Balance.Overdraft
 	if a.MaxSpend > 0 {
-		// What may be spent in a day counts reservations too, so that parallel calls cannot pass it
-		// together.
+		// Reservations count toward the daily spending limit, so that concurrent calls cannot exceed it together.
 		left, ok := a.MaxSpend.Sub(s.SpentToday(a))
 		if !ok {
 			left = 0
@@ -302,7 +301,7 @@ func (s *State) SpentToday(a *Account) billing.Amount {
 	return a.Spent
 }
 
-// spend counts a fee towards the day's limit.
+// spend counts a fee toward the account's daily spending limit.
 func (s *State) spend(a *Account, fee billing.Amount) {
 	if day := s.day(); a.SpentDay != day {
 		a.Spent, a.SpentDay = 0, day
@@ -312,16 +311,17 @@ func (s *State) spend(a *Account, fee billing.Amount) {
 	}
 }
 
-// day returns the number of the day of the present log time.
+// day returns the day number of the current log time in the system time zone.
 func (s *State) day() int32 { return s.set.Zone.Day(s.now) }
 
-// rateWindow is the window of a rate limit: how many calls came since its start.
+// rateWindow counts the calls that have arrived since the start of a rate limit's current window.
 type rateWindow struct {
 	start Time
 	calls uint32
 }
 
-// after returns the window with one more call at now.
+// after returns the window with one more call counted at now. It starts a new window if the period, one second by
+// default, has elapsed.
 func (w rateWindow) after(now Time, period time.Duration) rateWindow {
 	if period <= 0 {
 		period = time.Second
@@ -333,14 +333,14 @@ func (w rateWindow) after(now Time, period time.Duration) rateWindow {
 	return w
 }
 
-// nextCall returns the account's window of a second with one more call.
+// nextCall returns the account's calls-per-second window with one more call counted.
 func (a *Account) nextCall(now Time) rateWindow {
 	return rateWindow{a.SecondWindow, a.SecondCalls}.after(now, time.Second)
 }
 
-// LowBalances looks at a page of accounts behind an id. It calls f for each customer whose
-// balance is below its own threshold or the system's, and for each vendor with whom our money
-// runs out. It returns where to go on, or "".
+// LowBalances scans up to MaxPage accounts whose IDs sort after the given ID. It calls f for each customer whose
+// balance is below its own threshold or the system's, and for each carrier whose [Account.Headroom] is used up or below
+// its threshold. Locked accounts are skipped. It returns the ID to continue after, or "" at the end.
 func (s *State) LowBalances(after string, f func(*Account)) (next string) {
 	seen := 0
 	s.accounts.ranked().above(&after, func(id string) bool {

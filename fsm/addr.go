@@ -7,32 +7,32 @@ import (
 	"strings"
 )
 
-// ErrAddress: a text is no address or network.
+// ErrAddress reports that a string is not a valid address or network.
 var ErrAddress = errors.New("not an address")
 
-// Addr is a transport address: an IP (IPv4 in its mapped form) and a port.
-// Package net is out of bounds here, and values must compare and hash cheaply.
+// Addr is a transport address: an IP address (IPv4 in its mapped form) and a port. The type exists because this package
+// may not import package net, and because addresses must be cheap to compare and hash.
 type Addr struct {
 	IP   [16]byte
 	Port uint16 // 0: none
 }
 
-// Prefix is a network: an IP and how many leading bits count (32 or 128 for one
-// host; IPv4 bits are counted from the mapped form's 96).
+// Prefix is an IP network: an address and a prefix length. IPv4 is stored in mapped form, so its length is offset by
+// 96: an IPv4 /32 has Bits 128.
 type Prefix struct {
 	IP   [16]byte
-	Bits uint8 // of 128
+	Bits uint8 // prefix length, 0 to 128
 }
 
 // mappedBits is the length of ::ffff:0:0/96, the network of mapped IPv4
 // addresses (RFC 4291 section 2.5.5.2).
 const mappedBits = 96
 
-// AddrFrom16 returns the address of 16 bytes, as netip.Addr.As16 gives them for
-// IPv4 and IPv6 alike.
+// AddrFrom16 returns the Addr for a 16-byte IP address, in the form that netip.Addr.As16 returns for both IPv4 and
+// IPv6.
 func AddrFrom16(ip [16]byte, port uint16) Addr { return Addr{IP: ip, Port: port} }
 
-// AddrFrom4 returns the address of 4 bytes.
+// AddrFrom4 returns the Addr for a 4-byte IPv4 address.
 func AddrFrom4(ip [4]byte, port uint16) Addr {
 	a := Addr{Port: port}
 	a.IP[10], a.IP[11] = 0xff, 0xff
@@ -40,7 +40,7 @@ func AddrFrom4(ip [4]byte, port uint16) Addr {
 	return a
 }
 
-// IsZero reports whether a is no address at all.
+// IsZero reports whether a is the zero Addr.
 func (a Addr) IsZero() bool { return a == Addr{} }
 
 // Is4 reports whether a is an IPv4 address.
@@ -53,10 +53,10 @@ func is4(ip [16]byte) bool {
 	return [12]byte(ip[:12]) == [12]byte{10: 0xff, 11: 0xff}
 }
 
-// Host returns the network that holds nothing but a.
+// Host returns the network that contains only the IP address of a.
 func (a Addr) Host() Prefix { return Prefix{IP: a.IP, Bits: 128} }
 
-// Masked returns p without the bits that do not count.
+// Masked returns p with all bits after the prefix length set to zero.
 func (p Prefix) Masked() Prefix {
 	for i := range p.IP {
 		switch bits := int(p.Bits) - 8*i; {
@@ -69,13 +69,13 @@ func (p Prefix) Masked() Prefix {
 	return p
 }
 
-// Contains reports whether a is in p, whatever its port.
+// Contains reports whether the network p contains a. The port is ignored.
 func (p Prefix) Contains(a Addr) bool {
 	return Prefix{a.IP, p.Bits}.Masked() == p.Masked()
 }
 
-// ParseAddr reads "192.0.2.1:5060", "[2001:db8::1]:5060", or an IP alone, with or
-// without brackets; then the port is 0. Zones are no part of an address here.
+// ParseAddr parses "192.0.2.1:5060", "[2001:db8::1]:5060", or an IP address alone, in which case the port is 0 and the
+// brackets around IPv6 are optional. IPv6 zones are not supported. Errors wrap [ErrAddress].
 func ParseAddr(s string) (Addr, error) {
 	host, port := s, ""
 	if bracketed, ok := strings.CutPrefix(s, "["); ok {
@@ -103,9 +103,8 @@ func ParseAddr(s string) (Addr, error) {
 	return a, nil
 }
 
-// ParsePrefix reads "192.0.2.0/24", "2001:db8::/32", or an IP alone, which is the
-// network of this host. Bits of the host part have to be 0, so that a
-// misplaced length is noticed.
+// ParsePrefix parses "192.0.2.0/24", "2001:db8::/32", or an IP address alone, which means a single host. The host bits
+// must be zero, so that a mistyped length is noticed. Errors wrap [ErrAddress].
 func ParsePrefix(s string) (Prefix, error) {
 	host, length, hasLength := strings.Cut(s, "/")
 	ip, ok := parseIP(strings.Trim(host, "[]"))
@@ -132,8 +131,8 @@ func ParsePrefix(s string) (Prefix, error) {
 
 func badAddress(s string) error { return fmt.Errorf("%.*q: %w", maxName, s, ErrAddress) }
 
-// String returns the address as ParseAddr reads it: "192.0.2.1:5060",
-// "[2001:db8::1]:5060", without a port the IP alone, and "" for the zero Addr.
+// String returns the address in the form that ParseAddr accepts: "192.0.2.1:5060", "[2001:db8::1]:5060", or the IP
+// address alone if the port is 0. It returns "" for the zero Addr.
 func (a Addr) String() string {
 	switch {
 	case a.IsZero():
@@ -146,7 +145,7 @@ func (a Addr) String() string {
 	return "[" + string(appendIP(nil, a.IP)) + "]:" + strconv.Itoa(int(a.Port))
 }
 
-// String returns the network as ParsePrefix reads it; a host has no length.
+// String returns the network in the form that ParsePrefix accepts. The length is omitted for a single host.
 func (p Prefix) String() string {
 	bits := int(p.Bits)
 	if p.Is4() {
@@ -158,10 +157,10 @@ func (p Prefix) String() string {
 	return string(appendIP(nil, p.IP)) + "/" + strconv.Itoa(bits)
 }
 
-// MarshalText returns String.
+// MarshalText returns the same text as String.
 func (a Addr) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
 
-// UnmarshalText reads as ParseAddr does; the empty text is the zero Addr.
+// UnmarshalText parses text with ParseAddr. Empty text yields the zero Addr.
 func (a *Addr) UnmarshalText(text []byte) (err error) {
 	if len(text) == 0 {
 		*a = Addr{}
@@ -171,10 +170,10 @@ func (a *Addr) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// MarshalText returns String.
+// MarshalText returns the same text as String.
 func (p Prefix) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// UnmarshalText reads as ParsePrefix does.
+// UnmarshalText parses text with ParsePrefix.
 func (p *Prefix) UnmarshalText(text []byte) (err error) {
 	*p, err = ParsePrefix(string(text))
 	return err

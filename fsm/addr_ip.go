@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// parseIP reads an IP address in its textual form. IPv4 comes back mapped. An
-// IPv4 part of an IPv6 address is read, an IPv6 zone is not.
+// parseIP parses an IP address and returns IPv4 in mapped form. It accepts an IPv4 suffix in an IPv6 address, but not
+// an IPv6 zone.
 func parseIP(s string) (ip [16]byte, ok bool) {
 	if !strings.Contains(s, ":") {
 		return parse4(s)
@@ -23,7 +23,7 @@ func parseIP(s string) (ip [16]byte, ok bool) {
 		return [16]byte(append(front, make([]byte, 16)...)), len(front) == 16
 	}
 	back, ok := parseGroups(tail, true)
-	if !ok || len(front)+len(back) > 14 { // "::" stands for one group at least
+	if !ok || len(front)+len(back) > 14 { // "::" stands for at least one group
 		return ip, false
 	}
 	copy(ip[:], front)
@@ -31,8 +31,8 @@ func parseIP(s string) (ip [16]byte, ok bool) {
 	return ip, true
 }
 
-// parseGroups reads groups of 16 bits with colons between them, the last of
-// which may be an IPv4 address where the address ends there.
+// parseGroups parses colon-separated 16-bit groups. If last is true, s is the end of the address and its final group
+// may be an IPv4 address.
 func parseGroups(s string, last bool) ([]byte, bool) {
 	if s == "" {
 		return nil, true
@@ -53,8 +53,7 @@ func parseGroups(s string, last bool) ([]byte, bool) {
 	return b, true
 }
 
-// parse4 reads four decimal numbers. A leading zero is refused: some programs
-// take it for octal.
+// parse4 parses a dotted-decimal IPv4 address. It rejects leading zeros because some programs read them as octal.
 func parse4(s string) (ip [16]byte, ok bool) {
 	words := strings.Split(s, ".")
 	if len(words) != 4 {
@@ -71,8 +70,8 @@ func parse4(s string) (ip [16]byte, ok bool) {
 	return ip, true
 }
 
-// appendIP appends the canonical text of an address (RFC 5952): IPv4 in dots,
-// IPv6 with the first longest run of zero groups elided.
+// appendIP appends the canonical text of an address (RFC 5952): IPv4 in dotted decimal, and IPv6 with the first longest
+// run of zero groups elided.
 func appendIP(dst []byte, ip [16]byte) []byte {
 	if is4(ip) {
 		for i, b := range ip[12:] {

@@ -6,12 +6,11 @@ import (
 	"slices"
 )
 
-// maxAddresses bounds the service addresses of the cluster: every member may
-// have as many as its configuration.
+// maxAddresses limits the service addresses in the cluster. It allows every member to configure the maximum number.
 const maxAddresses = maxMembers * maxAddrs
 
-// checkAddresses refuses a configuration that cannot be served: what is no
-// address, or has two homes.
+// checkAddresses validates the service addresses in a node's configuration. It returns Invalid for a malformed entry,
+// Conflict for an address that another node has configured, and Full if there would be too many.
 func (s *State) checkAddresses(b *NodeUp) Result {
 	if b.Witness && len(b.Addresses) > 0 {
 		return invalid("addresses", "a witness serves none")
@@ -24,7 +23,7 @@ func (s *State) checkAddresses(b *NodeUp) Result {
 		default:
 			return invalid("addresses", "move %q: bind, netlink, hook or reinvite", a.Move)
 		}
-		// One address, one name.
+		// Require the canonical form, so that each address has only one spelling.
 		if ip, ok := parseIP(a.IP); !ok || string(appendIP(nil, ip)) != a.IP {
 			return invalid("addresses", "%q is no IP address in its usual form", a.IP)
 		}
@@ -44,8 +43,8 @@ func (s *State) checkAddresses(b *NodeUp) Result {
 	return Result{}
 }
 
-// configure brings the addresses in line with the configuration of a node that is
-// coming up. What another node serves stays there, and comes back by HandOver.
+// configure updates the service addresses to match the configuration of a node that is starting. An address that
+// another node currently serves stays with that node until a HandOver returns it.
 func (s *State) configure(b *NodeUp) {
 	for _, own := range b.Addresses {
 		a := s.addresses.edit(own.IP)
@@ -78,15 +77,15 @@ func (s *State) configure(b *NodeUp) {
 	s.sweepAddresses()
 }
 
-// serve gives an address to a process, or to nobody.
+// serve assigns an address to an incarnation of a node, or to no node if n is empty, and increments the address's
+// epoch.
 func (s *State) serve(a *Address, n NodeID, incarnation uint64) {
 	a.Owner, a.Incarnation, a.Since = n, incarnation, s.now
 	a.Epoch++
 	s.event(Event{Kind: EventAddress, ID: a.IP, Node: n})
 }
 
-// sweepAddresses removes addresses that nobody has configured and that carry no
-// calls.
+// sweepAddresses removes service addresses that are in no node's configuration and carry no calls.
 func (s *State) sweepAddresses() {
 	var homeless []string
 	s.addresses.each(func(ip string, a *Address) {
@@ -108,7 +107,7 @@ func (s *State) sweepAddresses() {
 	}
 }
 
-// addressesOf returns the addresses that a node serves, in order.
+// addressesOf returns the sorted addresses that a node serves.
 func (s *State) addressesOf(n NodeID) []string {
 	var ips []string
 	s.addresses.each(func(ip string, a *Address) {
@@ -120,8 +119,8 @@ func (s *State) addressesOf(n NodeID) []string {
 	return ips
 }
 
-// handOver moves an address with its calls from its owner, who asks for it, to
-// another node.
+// handOver moves a service address and its calls to another node at the request of the current owner. Result.Count is
+// the number of calls moved.
 func (s *State) handOver(cmd *Command, b *HandOver) Result {
 	a := s.addresses.get(b.IP)
 	if a == nil {
@@ -141,7 +140,8 @@ func (s *State) handOver(cmd *Command, b *HandOver) Result {
 		return refuse(Conflict, fmt.Sprintf("node %s is draining", b.To))
 	}
 	served := a.Owner == from.Node && a.Incarnation == from.Incarnation
-	// One that cannot move may be away from home still, if it could before.
+	// An address that cannot move may still be away from its home node, because it was movable earlier. It is allowed
+	// to return home.
 	moves := a.Move != MoveReinvite || served && b.To == a.Home
 	if moves && !served {
 		return refuse(StaleEpoch, a.served())
@@ -155,7 +155,7 @@ func (s *State) handOver(cmd *Command, b *HandOver) Result {
 	return Result{Count: uint64(n)}
 }
 
-// served says who serves an address.
+// served describes the address's current owner for error messages.
 func (a *Address) served() string {
 	return fmt.Sprintf("address %s is served by %s since epoch %d", a.IP, cmp.Or(string(a.Owner), "nobody"), a.Epoch)
 }

@@ -8,24 +8,25 @@ import (
 	"tandem/billing"
 )
 
-// An agent is a client with customers of its own. A reseller buys their calls at its own
-// rate table and sells them at theirs. An agent on commission buys nothing: its customers
-// pay whomever it would pay, and it earns a part of that.
+// An agent is a customer that has customers of its own. There are two kinds. A reseller buys its customers' calls at
+// the prices of its own rate table and sells them at the prices of their rate tables. A commission agent buys nothing:
+// its customers pay the seller that the agent itself would pay, and the agent earns a share of those fees.
 //
-// Whoever sells keeps books of their own in the ledger. What a reseller's customers pay in
-// and spend never touches its balance, so it cannot make money by crediting them.
+// Each seller has its own accounts in the ledger. The payments and charges of a reseller's customers never touch the
+// reseller's balance, so it cannot create money by crediting them.
 
-// maxAgents is how many agents may stand between a customer and the house.
+// maxAgents is the maximum number of agents between a customer and the house (the operator of the switch).
 const maxAgents = 4
 
-// Resells reports whether the account is an agent that buys and sells its customers' calls.
+// Resells reports whether the account is a reseller: an agent that buys and sells its customers' calls instead of
+// earning a commission.
 func (a *Account) Resells() bool { return a.IsAgent && a.Commission == 0 }
 
-// CustomerSince returns since when the account is where it is. Earlier records under its name are
-// of another seller's time, or of another account, and none of its agents' business.
+// CustomerSince returns when the account was created or last changed its agent. Earlier records under its name belong
+// to another seller or another account, and its current agents must not see them.
 func (a *Account) CustomerSince() Time { return max(a.Created, a.Moved) }
 
-// agentsOf yields the agents above an account, the nearest first.
+// agentsOf yields the agents above an account, starting with the nearest.
 func (s *State) agentsOf(a *Account) iter.Seq[*Account] {
 	return func(yield func(*Account) bool) {
 		for i, at := 0, a; i < maxAgents && at.Agent != ""; i++ {
@@ -36,7 +37,7 @@ func (s *State) agentsOf(a *Account) iter.Seq[*Account] {
 	}
 }
 
-// InBranch reports whether an account is an agent itself or anywhere below it.
+// InBranch reports whether account is in the branch of agent, which consists of the agent and all accounts below it.
 func (s *State) InBranch(agent, account string) bool {
 	a := s.accounts.get(account)
 	if a == nil {
@@ -50,10 +51,10 @@ func (s *State) InBranch(agent, account string) bool {
 	return account == agent
 }
 
-// Resold reports whether an account buys from a reseller, and not from the house.
+// Resold reports whether an account buys from a reseller rather than from the house.
 func (s *State) Resold(a *Account) bool { return s.sellerOf(a) != "" }
 
-// sellerOf returns the reseller that an account buys from; empty: the house.
+// sellerOf returns the reseller that an account buys from, or "" if it buys from the house.
 func (s *State) sellerOf(a *Account) string {
 	for above := range s.agentsOf(a) {
 		if above.Resells() {
@@ -63,8 +64,8 @@ func (s *State) sellerOf(a *Account) string {
 	return ""
 }
 
-// admitBranch checks the place of an account among agents. An agent with customers stays
-// where and what it is, so a look upwards is enough to rule out cycles and long chains.
+// admitBranch validates an account's position in the agent hierarchy. An agent that has customers cannot change its own
+// agent or its kind, so checking the agents above the account is enough to rule out cycles and overlong chains.
 func (s *State) admitBranch(a, old *Account) Result {
 	switch {
 	case (a.IsAgent || a.Agent != "") && a.Type != Client:
@@ -99,7 +100,7 @@ func (s *State) admitBranch(a, old *Account) Result {
 	return s.checkOwnPrices(a, a.RateTable)
 }
 
-// book is an account of the ledger that is about to be debited or credited.
+// book is a ledger account that is about to be debited or credited.
 type book struct {
 	name    string
 	balance *billing.Balance
@@ -107,13 +108,14 @@ type book struct {
 
 func (a *Account) book() book { return book{a.ledger(), &a.Balance} }
 
-// bookOf returns an account of the house, or the one that a reseller has in its place.
+// bookOf returns the named house account or, if seller is not empty, that reseller's equivalent account.
 func (s *State) bookOf(seller, house, currency string) book {
 	name := bookName(seller, house)
 	return book{name, s.house(name, currency)}
 }
 
-// bookName makes such as "agent:north:revenue" of "house:revenue".
+// bookName returns a seller's name for a house account. For example, "house:revenue" becomes "agent:north:revenue" for
+// the reseller "north".
 func bookName(seller, house string) string {
 	if seller == "" {
 		return house
@@ -121,7 +123,8 @@ func bookName(seller, house string) string {
 	return "agent:" + seller + strings.TrimPrefix(house, "house")
 }
 
-// post is transfer between two books. A negative amount moves the other way.
+// post records a transfer between two ledger accounts and returns its sequence number. A negative amount reverses the
+// direction.
 func (s *State) post(t Transfer, debit, credit book) (uint64, error) {
 	if t.Amount < 0 {
 		t.Amount, debit, credit = -t.Amount, credit, debit

@@ -7,19 +7,20 @@ import (
 	"tandem/fsm/schema"
 )
 
-// The bounds of the state, the audit trail and the list of payments are shared by everybody.
-// These keep one reseller from using them up.
+// All accounts share the size limits of the state, the audit trail and the list of payments. These limits keep a single
+// reseller from exhausting them.
 const (
-	defaultAgentChanges = 1000      // a day
-	maxBranchRateRows   = 1_000_000 // in all versions of all tables
+	defaultAgentChanges = 1000      // changes per day
+	maxBranchRateRows   = 1_000_000 // summed over all versions of all rate tables in the branch
 )
 
-// maxBranchRecords is how many records of a kind a reseller may bring its branch to.
+// maxBranchRecords is the number of records of each kind at which a reseller may no longer create more in its branch.
 var maxBranchRecords = map[SubjectKind]int{SubjectAccount: maxCustomers, SubjectPhone: 10_000, SubjectMapping: 500, SubjectRateTable: 50}
 
 var changeCount = schema.Count("changes")
 
-// agentLimit names the limit that keeps a reseller from changing or creating a record, or "".
+// agentLimit describes the limit that keeps a reseller from changing or creating a record. It returns "" if no limit is
+// reached.
 func (s *State) agentLimit(agent string, about Subject) string {
 	if a := s.accounts.get(agent); a.ChangesDay == s.day() && a.Changes >= cmp.Or(a.AgentChanges, defaultAgentChanges) {
 		return fmt.Sprintf("%d changes today; the provider can raise agent_changes", a.Changes)
@@ -48,7 +49,8 @@ func (s *State) countChange(agent string) {
 	a.Changes++
 }
 
-// branchRateRows counts the rows of all tables under the highest reseller of an agent's branch.
+// branchRateRows counts the rows in all versions of all rate tables in the branch of the topmost reseller above agent,
+// or of agent itself if there is none.
 func (s *State) branchRateRows(agent string) (rows int) {
 	for above := range s.agentsOf(s.accounts.get(agent)) {
 		if above.Resells() {

@@ -11,13 +11,14 @@ import (
 	"tandem/fsm/schema"
 )
 
-// RoleAgent is the role of a token that is confined to the branch of an agent.
+// RoleAgent is the role of an API token that is restricted to an agent's branch.
 const RoleAgent = "agent"
 
-// maxCustomers bounds the records that refer to one agent when its token adds a customer.
+// maxCustomers limits the records that may refer to one agent. It is checked when an agent's token adds a customer.
 const maxCustomers = 10_000
 
-// agentSettings are what a reseller may change below itself. Routes are for the house alone.
+// agentSettings lists the settings that a reseller may change in its customers' records. Only the house may change
+// routing.
 var agentSettings = map[SubjectKind][]string{
 	SubjectAccount: {
 		"language", "time_zone", "address",
@@ -33,7 +34,8 @@ var agentSettings = map[SubjectKind][]string{
 	SubjectRateTable: {"currency", "rounding", "split", "agent", "deck"},
 }
 
-// AccountOf returns the account that a record is or belongs to; empty: none.
+// AccountOf returns the ID of the account that a record belongs to, or "" if there is none. An account belongs to
+// itself.
 func (s *State) AccountOf(about Subject) string { return accountOf(s.Record(about)) }
 
 func accountOf(record Record) string {
@@ -52,7 +54,7 @@ func accountOf(record Record) string {
 	return ""
 }
 
-// branch yields an agent and the records that name it or an account below it, in any order.
+// branch yields, in no particular order, an agent and all records that refer to it or to an account below it.
 func (s *State) branch(agent string) iter.Seq[Subject] {
 	return func(yield func(Subject) bool) {
 		for todo := []Subject{{SubjectAccount, agent}}; len(todo) > 0 && yield(todo[0]); todo = todo[1:] {
@@ -65,7 +67,7 @@ func (s *State) branch(agent string) iter.Seq[Subject] {
 	}
 }
 
-// BranchRecords is [State.Records] within the branch of an agent.
+// BranchRecords is like [State.Records] but returns only records in an agent's branch.
 func (s *State) BranchRecords(agent string, e *Entity, after string, limit int) (out []Record) {
 	var found []Subject
 	for at := range s.branch(agent) {
@@ -82,7 +84,8 @@ func (s *State) BranchRecords(agent string, e *Entity, after string, limit int) 
 	return out
 }
 
-// AgentMay returns the refusal that an agent would get for a command now, or the zero Result.
+// AgentMay returns the rejection that a command from the agent would get now, or the zero Result if the command is
+// allowed.
 func (s *State) AgentMay(agent string, do Body) Result {
 	return s.reader().checkAgent(agent, do, subjectOf(do))
 }
@@ -100,8 +103,8 @@ func (s *State) checkAgent(agent string, do Body, about Subject) Result {
 	return Result{}
 }
 
-// beyondAgent says why an agent may not ask for a change, or "". It is decided here and not
-// by the API, since an account may leave the branch while the command is under way.
+// beyondAgent returns the reason why an agent may not make a change, or "" if it may. The state machine decides this
+// rather than the API, because an account may leave the branch while the command is in flight.
 func (s *State) beyondAgent(agent string, do Body, about Subject) string {
 	a := s.accounts.get(agent)
 	if a == nil || !a.Resells() {
@@ -127,8 +130,8 @@ func (s *State) beyondAgent(agent string, do Body, about Subject) string {
 	return fmt.Sprintf("%s is not one of its customers, or theirs", about)
 }
 
-// manages reports whether the records of an account are a reseller's to change. Of its own, only
-// rate tables are: they have the prices of its customers.
+// manages reports whether a reseller may change records of the given kind that belong to an account. Of its own records
+// it may change only rate tables, which hold the prices for its customers.
 func (s *State) manages(a *Account, kind SubjectKind, account string) bool {
 	return s.InBranch(a.ID, account) && (account != a.ID || kind == SubjectRateTable)
 }
@@ -143,12 +146,13 @@ func (s *State) creationBeyond(a *Account, r Record) string {
 	return a.notAllotted(r)
 }
 
-// inNamespace reports whether an agent may take a name. Names are shared by everybody: with a free
-// choice it could take one that the house is about to use, or has used.
+// inNamespace reports whether an agent may use a name, which must start with the agent's ID and a dot. Names are
+// global, so an unrestricted agent could take a name that the house has used or is about to use.
 func (a *Account) inNamespace(name string) bool { return strings.HasPrefix(name, a.ID+".") }
 
-// notAllotted says which number or address of a record the house has not given to a reseller, or
-// "". A phone gets everybody's calls to its number, a gateway all calls from its addresses.
+// notAllotted returns an error message if a record has a number or address that the house has not allotted to the
+// reseller, and "" otherwise. This matters because a phone receives all calls to its number, and a mapping gateway
+// claims all calls from its addresses.
 func (a *Account) notAllotted(record Record) string {
 	switch r := record.(type) {
 	case *Phone:
@@ -187,7 +191,7 @@ func (s *State) settingBeyondAgent(a *Account, b *Put) string {
 		case f.Name == "addrs" && a.notAllotted(b.Record) != "":
 			return a.notAllotted(b.Record)
 		case (f.Name == "port" || f.Name == "tech_prefix" || f.Name == "username") && a.notAllotted(old) != "":
-			return a.notAllotted(old) // they tell its calls from those of others at that address
+			return a.notAllotted(old) // these settings separate its calls from other gateways' at that address
 		case f.Name == "rate_table" && value != "" && value != a.RateTable && !s.InBranch(a.ID, s.AccountOf(Subject{SubjectRateTable, value})):
 			return fmt.Sprintf("it has no rate table %q", value)
 		}
@@ -195,7 +199,8 @@ func (s *State) settingBeyondAgent(a *Account, b *Put) string {
 	return ""
 }
 
-// checkOwnPrices refuses a table by which an agent would set what it, or anybody outside its branch, pays.
+// checkOwnPrices rejects an agent's rate table for any account that is not below that agent. Otherwise the agent could
+// set the prices that it, or an account outside its branch, pays.
 func (s *State) checkOwnPrices(a *Account, table string) Result {
 	if t := s.prices.get(table); t != nil && t.Agent != "" && !s.InBranch(t.Agent, a.Agent) {
 		return invalid("rate_table", "%q belongs to agent %q, and is for its customers alone", table, t.Agent)
@@ -203,7 +208,8 @@ func (s *State) checkOwnPrices(a *Account, table string) Result {
 	return Result{}
 }
 
-// outsider names a user of a table that is no customer of the table's agent, or "".
+// outsider returns the name of a record that uses the rate table but does not belong to a customer of the table's
+// agent, or "" if there is none.
 func (s *State) outsider(t *RateTable) string {
 	if t.Agent == "" {
 		return ""

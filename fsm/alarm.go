@@ -13,12 +13,12 @@ import (
 // Severity says how urgent an alarm is.
 type Severity uint8
 
-// The severities of ITU-T X.733, the gravest first.
+// The severities of ITU-T X.733, most severe first.
 const (
-	Critical Severity = 1 + iota // calls or money suffer, or will with the next failure: act now
+	Critical Severity = 1 + iota // calls or money are affected, or will be at the next failure: act now
 	Major                        // service is degraded: act within hours
 	Minor                        // act today
-	Warning                      // nobody suffers yet: act within days
+	Warning                      // nothing is affected yet: act within days
 )
 
 var (
@@ -29,7 +29,7 @@ var (
 // String returns the severity's name.
 func (v Severity) String() string { return named(severityNames, int(v)) }
 
-// SeverityNamed returns the severity of a name, or 0.
+// SeverityNamed returns the severity with the given name, or 0 if the name is unknown.
 func SeverityNamed(name string) Severity { return Severity(max(slices.Index(severityNames, name), 0)) }
 
 // AlarmState says what operators have done about an alarm.
@@ -38,8 +38,8 @@ type AlarmState uint8
 // The states of an alarm.
 const (
 	AlarmOpen         AlarmState = iota
-	AlarmAcknowledged            // somebody sees to it: no reminders, but it opens again if it worsens
-	AlarmSilenced                // no messages at all until a time
+	AlarmAcknowledged            // being handled: no reminders, but it reopens if it worsens
+	AlarmSilenced                // no messages are sent until Alarm.Until
 	AlarmClosed
 )
 
@@ -48,29 +48,29 @@ var alarmStateNames = []string{"open", "acknowledged", "silenced", "closed"}
 // String returns the state's name.
 func (v AlarmState) String() string { return named(alarmStateNames, int(v)) }
 
-// AlarmStateNamed returns the state of a name, or AlarmOpen.
+// AlarmStateNamed returns the state with the given name, or AlarmOpen if the name is unknown.
 func AlarmStateNamed(name string) AlarmState {
 	return AlarmState(max(slices.Index(alarmStateNames, name), 0))
 }
 
-// Alarm is the symptoms of one carrier, node or customer, as one thing to see to.
+// Alarm groups the symptoms of one carrier, node or customer into a single incident for operators to handle.
 type Alarm struct {
-	ID       uint64 // dense
+	ID       uint64 // sequential, without gaps
 	State    AlarmState
-	Cause    Symptom // the first of its gravest symptoms, kept when it is gone; its group is the alarm's
+	Cause    Symptom // first most severe symptom, kept after it clears; Group is the alarm's key
 	Opened   Time
-	Until    Time   // the end of a silence
-	By, Note string // of the operator who set the state
-	Notified Time   // when channels were last given a message
-	Sent     []Sent // replaced as a whole
+	Until    Time   // when a silence ends
+	By, Note string // the operator who set the state, and the operator's note
+	Notified Time   // when messages were last queued for channels
+	Sent     []Sent // last message per channel; replaced, never modified in place
 }
 
-// AlarmChange is what happens to an alarm.
+// AlarmChange is a kind of change to an alarm.
 type AlarmChange uint8
 
-// The changes. The first ones are numbered as the states that they lead to.
+// The kinds of change. The first four have the same values as the states that they lead to.
 const (
-	ChangeReopened AlarmChange = iota // by an operator, or at the end of a silence
+	ChangeReopened AlarmChange = iota // by an operator, or because a silence ended
 	ChangeAcknowledged
 	ChangeSilenced
 	ChangeClosed
@@ -86,34 +86,34 @@ func (v AlarmChange) String() string {
 
 // AlarmEvent is one change in the history of alarms.
 type AlarmEvent struct {
-	Seq    uint64 // dense
+	Seq    uint64 // sequential, without gaps
 	At     Time
 	Change AlarmChange
-	// Alarm is as the change left it, without Sent. If it has worsened, Cause is the new symptom.
+	// Alarm is the alarm after the change, without Sent. If the alarm has worsened, Cause is the new symptom.
 	Alarm Alarm
 }
 
-// maxAlarmEvents bounds the history, at about 500 bytes an event: the oldest go.
+// maxAlarmEvents limits the alarm history, which takes about 500 bytes per event. The oldest events are dropped.
 const maxAlarmEvents = 10_000
 
-// AlarmTotals is what the state counts about alarms.
+// AlarmTotals holds the cluster's counters for alarms and their messages.
 type AlarmTotals struct {
-	Alarms, Events, Deliveries uint64 // numbers of the last ones
+	Alarms, Events, Deliveries uint64 // the last ID or sequence number assigned to each
 	Delivered                  uint64
-	DroppedSymptoms            uint64 // reports beyond the bound of symptoms
-	DroppedDeliveries          uint64 // undelivered when newer ones took their place
-	Backup                     Time   // of the last backup; before the first, since when one is expected
+	DroppedSymptoms            uint64 // reports dropped because there were too many symptoms
+	DroppedDeliveries          uint64 // undelivered messages dropped to make room for newer messages
+	Backup                     Time   // time of the last backup or, before the first, when monitoring began
 }
 
-// alarmTables is the part of the state that is about alarms.
+// alarmTables holds the tables of the state that concern alarms.
 type alarmTables struct {
 	channels    table[string, Channel]
 	alarmRules  table[string, AlarmRule]
 	symptoms    table[SymptomKey, Symptom]
-	alarms      table[string, Alarm] // by group; closed ones are only in the history
+	alarms      table[string, Alarm] // keyed by group; closed alarms exist only in the history
 	alarmEvents table[uint64, AlarmEvent]
 	deliveries  table[uint64, Delivery]
-	alarmTotals table[uint64, AlarmTotals] // one record, of key 0
+	alarmTotals table[uint64, AlarmTotals] // a single record with key 0
 }
 
 func (s *State) buildAlarms() {
@@ -129,7 +129,7 @@ func (s *State) buildAlarms() {
 	s.alarmTotals = addTable(s, shape[uint64, AlarmTotals]{kind: recordAlarmTotals, key: serial, value: (*AlarmTotals).fields, order: cmp.Compare[uint64]})
 }
 
-// alarmCommand is a command about alarms.
+// alarmCommand is implemented by the commands that change alarmTables.
 type alarmCommand interface {
 	Body
 	changeAlarms(*State) Result
@@ -142,7 +142,7 @@ func (s *State) editAlarmTotals() *AlarmTotals {
 	return s.alarmTotals.put(0, AlarmTotals{Backup: s.now})
 }
 
-// recordAlarm adds a change to the history.
+// recordAlarm adds a change to the alarm history and emits a notification for it.
 func (s *State) recordAlarm(change AlarmChange, a Alarm) {
 	totals := s.editAlarmTotals()
 	totals.Events++
@@ -154,17 +154,17 @@ func (s *State) recordAlarm(change AlarmChange, a Alarm) {
 	}
 }
 
-// Alarms returns those that are not closed, by group.
+// Alarms returns the alarms that are not closed, sorted by group.
 func (s *State) Alarms() []Alarm { return allOf(s.alarms) }
 
-// AlarmTotals returns what the state counts about alarms.
+// AlarmTotals returns the counters for alarms and their messages.
 func (s *State) AlarmTotals() AlarmTotals {
 	totals, _ := one(s.alarmTotals, 0)
 	return totals
 }
 
-// AlarmEvents returns, newest first, at most limit events that match. They are those before
-// a sequence number, unless that is 0.
+// AlarmEvents returns up to limit matching events, newest first. If before is not 0, it returns only events with a
+// lower sequence number.
 func (s *State) AlarmEvents(before uint64, limit int, match func(*AlarmEvent) bool) (out []AlarmEvent) {
 	seq := s.AlarmTotals().Events
 	if before != 0 {
@@ -178,8 +178,8 @@ func (s *State) AlarmEvents(before uint64, limit int, match func(*AlarmEvent) bo
 	return out
 }
 
-// checkAlarms verifies that each confirmed symptom has its alarm, and that only a silence
-// keeps an alarm without one.
+// checkAlarms verifies that every confirmed symptom has an alarm, and that every alarm without a confirmed symptom is
+// silenced.
 func (s *State) checkAlarms() error {
 	groups := map[string]bool{}
 	for _, y := range s.Symptoms() {
@@ -196,7 +196,7 @@ func (s *State) checkAlarms() error {
 	return nil
 }
 
-// allOf returns copies of all records of a small table, in order.
+// allOf returns copies of all records of a small table, in key order.
 func allOf[K comparable, V any](t table[K, V]) []V {
 	out := make([]V, 0, t.len())
 	for _, k := range t.keys() {
@@ -205,7 +205,7 @@ func allOf[K comparable, V any](t table[K, V]) []V {
 	return out
 }
 
-// BackupTaken says that a node has written a whole backup.
+// BackupTaken records that a node has written a complete backup.
 type BackupTaken struct{}
 
 // Kind returns [KindBackupTaken].

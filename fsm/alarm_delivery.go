@@ -10,14 +10,16 @@ import (
 )
 
 const (
-	// maxDeliveries is after how many newer messages an undelivered one is dropped.
+	// maxDeliveries is the number of newer messages after which an undelivered message is dropped.
 	maxDeliveries = 10_000
-	// defaultDelay spans a round of OPTIONS, in which the gateways of a carrier are found dead one by one.
+	// defaultDelay is how long a message waits before it is sent. It covers one round of OPTIONS checks, during which a
+	// carrier's gateways are found to be down one after another.
 	defaultDelay = 45 * time.Second
-	// attemptLease is when an attempt without an outcome is taken to have died with its node.
-	// Senders give up sooner.
+	// attemptLease is the time after which a delivery attempt with no reported outcome is assumed to have died with its
+	// node. Senders time out sooner.
 	attemptLease = 90 * time.Second
-	// The pause after a failed attempt doubles from firstRetry to lastRetry, for deliveryPatience.
+	// The delay after a failed attempt doubles from firstRetry up to lastRetry. Delivery is abandoned after
+	// deliveryPatience.
 	firstRetry       = 10 * time.Second
 	lastRetry        = 15 * time.Minute
 	deliveryPatience = 24 * time.Hour
@@ -28,19 +30,19 @@ type Delivery struct {
 	ID       uint64
 	Channel  string
 	Event    AlarmEvent
-	After    uint64 // the message before it about the same alarm, which it does not overtake
-	Attempts uint32 // that were begun
-	Due      Time   // of the next attempt; 0: it was given up
-	Error    string // of the last attempt
+	After    uint64 // ID of the previous message about this alarm, which must be sent first
+	Attempts uint32 // number of attempts started
+	Due      Time   // time of the next attempt; 0: delivery was abandoned
+	Error    string // error of the last attempt
 }
 
-// Sent names the last message about an alarm to a channel.
+// Sent identifies the last message about an alarm that was queued for a channel.
 type Sent struct {
 	Channel  string
 	Delivery uint64
 }
 
-// Deliveries returns at most limit messages behind an ID that have not arrived, oldest first.
+// Deliveries returns up to limit undelivered messages with IDs greater than after, oldest first.
 func (s *State) Deliveries(after uint64, limit int) []Delivery {
 	return s.deliveries.page(&after, limit, nil)
 }
@@ -56,7 +58,8 @@ func (s *State) FailedDeliveries() map[string]int {
 	return failed
 }
 
-// NextDeliveries returns, by channel, the message that has been due the longest at a time.
+// NextDeliveries returns, for each channel, the message that has been due the longest at the given time. It skips
+// messages that are waiting for an earlier message about the same alarm.
 func (s *State) NextDeliveries(at Time) map[string]Delivery {
 	next := map[string]Delivery{}
 	s.deliveries.each(func(_ uint64, d *Delivery) {
@@ -70,7 +73,7 @@ func (s *State) NextDeliveries(at Time) map[string]Delivery {
 	return next
 }
 
-// Subscribers returns the channels that want to hear of any of these symptoms.
+// Subscribers returns the channels that subscribe to any of the symptoms. Symptoms that have cleared are ignored.
 func (s *State) Subscribers(symptoms []Symptom) []Channel {
 	return slices.DeleteFunc(s.Channels(), func(c Channel) bool {
 		return !slices.ContainsFunc(symptoms, func(y Symptom) bool { return y.Gone == 0 && s.subscribes(&c, &y) })
@@ -82,8 +85,8 @@ func (s *State) subscribes(c *Channel, y *Symptom) bool {
 	return y.Severity <= c.Alarms || rule != nil && slices.Contains(rule.Channels, c.ID)
 }
 
-// announceAlarm queues a message for the subscribers of some symptoms. A channel hears only
-// once that an alarm has opened.
+// announceAlarm queues a message for each channel that subscribes to one of the symptoms, unless the alarm is silenced.
+// A channel is told only once that an alarm has opened.
 func (s *State) announceAlarm(a *Alarm, change AlarmChange, symptoms []Symptom) {
 	if a.State == AlarmSilenced {
 		return
@@ -96,8 +99,8 @@ func (s *State) announceAlarm(a *Alarm, change AlarmChange, symptoms []Symptom) 
 	}
 }
 
-// enqueue queues a message that waits at least for delay. A message shows the alarm as it is
-// when it is sent, so one that is still waiting covers all later changes but the end.
+// enqueue queues a message that is sent no sooner than delay from now. A message shows the alarm as it is at the time
+// of sending, so a message that is still waiting also covers all later changes except closing.
 func (s *State) enqueue(a *Alarm, change AlarmChange, c *Channel, delay time.Duration) {
 	d := Delivery{Channel: c.ID, Event: AlarmEvent{At: s.now, Change: change, Alarm: *a}, After: a.lastSent(c.ID), Due: s.now}
 	d.Event.Alarm.Sent = nil
@@ -130,7 +133,7 @@ func (s *State) withdrawMessages(a *Alarm) {
 	}
 }
 
-// lastSent returns the ID of the last message about the alarm to a channel, or 0.
+// lastSent returns the ID of the last message about the alarm that was queued for a channel, or 0 if there is none.
 func (a *Alarm) lastSent(channel string) uint64 {
 	if i := slices.IndexFunc(a.Sent, func(m Sent) bool { return m.Channel == channel }); i >= 0 {
 		return a.Sent[i].Delivery
@@ -138,14 +141,14 @@ func (a *Alarm) lastSent(channel string) uint64 {
 	return 0
 }
 
-// Deliver begins an attempt to send a message, or reports its outcome. A node sends only after
-// the beginning is committed: no two nodes make the same attempt, and whoever makes the
-// next one knows that the message may have arrived.
+// Deliver starts an attempt to send a message, or reports the attempt's outcome. A node sends only after the start is
+// committed. As a result, no two nodes make the same attempt, and the node that makes the next attempt knows that the
+// message may already have arrived.
 type Deliver struct {
 	ID      uint64
 	Attempt uint32
 	Done    bool
-	Error   string // of an attempt that is done; empty: the message has arrived
+	Error   string // outcome if Done; empty: the message was delivered
 }
 
 // Kind returns [KindDeliver].
@@ -171,8 +174,8 @@ func (b *Deliver) changeAlarms(s *State) Result {
 	return Result{}
 }
 
-// Redeliver has the failed messages of a channel tried at once, also those that were given
-// up, or discards them. Result.Count says how many there were.
+// Redeliver retries a channel's failed messages immediately, including abandoned messages, or discards them.
+// Result.Count is the number of messages affected.
 type Redeliver struct {
 	Channel string
 	Discard bool

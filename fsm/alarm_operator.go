@@ -11,11 +11,11 @@ import (
 	"tandem/cluster/wire"
 )
 
-// ExternalAlarm is the kind of the symptoms that [RaiseAlarm] brings.
+// ExternalAlarm is the kind of the symptoms that [RaiseAlarm] creates.
 const ExternalAlarm = "external"
 
 const (
-	maxExternalAlarms = 200 // so that another system cannot crowd out our own
+	maxExternalAlarms = 200 // keeps another system from crowding out our own alarms
 	maxSilence        = 31 * 24 * time.Hour
 )
 
@@ -23,7 +23,7 @@ const (
 type SetAlarm struct {
 	ID       uint64
 	State    AlarmState
-	For      time.Duration // of a silence
+	For      time.Duration // length of a silence, at most 31 days
 	By, Note string
 }
 
@@ -50,11 +50,11 @@ func (b *SetAlarm) changeAlarms(s *State) Result {
 		return Result{}
 	}
 	s.moveAlarm(a, b, symptoms)
-	s.reviewAlarms() // only a silence may have kept it
+	s.reviewAlarms() // the alarm may have existed only because it was silenced
 	return Result{}
 }
 
-// moveAlarm gives an alarm, which has these symptoms, another state.
+// moveAlarm changes the state of an alarm that has the given symptoms, updates its messages and records the change.
 func (s *State) moveAlarm(a Alarm, to *SetAlarm, symptoms []Symptom) {
 	a.State, a.By, a.Note, a.Until = to.State, to.By, to.Note, 0
 	switch to.State {
@@ -81,8 +81,8 @@ func (s *State) moveAlarm(a Alarm, to *SetAlarm, symptoms []Symptom) {
 	}
 }
 
-// RaiseAlarm opens an alarm for another system, or updates the one of the same subject. It
-// stays until [SetAlarm] closes it. Result.Count is its ID.
+// RaiseAlarm opens an alarm on behalf of another system, or updates the external alarm with the same subject. The alarm
+// remains until [SetAlarm] closes it. Result.Count is the alarm's ID.
 type RaiseAlarm struct {
 	Subject    string
 	Severity   Severity

@@ -9,12 +9,12 @@ import (
 	"tandem/fsm/schema"
 )
 
-// AlarmRule says when a metric, or a check that the nodes make by themselves, is worth an
-// alarm. Its name is the kind of the symptoms that it finds.
+// AlarmRule says when a metric, or a built-in check of the nodes, raises an alarm. The rule's ID is the kind of the
+// symptoms that it produces.
 type AlarmRule struct {
 	ID         string
 	Disabled   bool
-	Metric     string // empty: the rule is about the check of its name
+	Metric     string // empty: the rule configures the built-in check named ID
 	Subjects   []string
 	Except     []string
 	Threshold  uint32
@@ -32,7 +32,7 @@ type AlarmRule struct {
 	Next       string
 }
 
-// MaxAlarmRules bounds the rules, the ready ones included.
+// MaxAlarmRules limits the number of alarm rules, including the predefined rules.
 const MaxAlarmRules = 200
 
 var (
@@ -107,24 +107,25 @@ func (r *AlarmRule) admit(s *State, old *AlarmRule) Result {
 	return cmp.Or(s.checkHours(r.Calendar, r.Hours), s.checkHours(r.Calendar, r.QuietHours))
 }
 
-// Watches reports whether the rule is about a subject.
+// Watches reports whether the rule applies to a subject.
 func (r *AlarmRule) Watches(subject string) bool {
 	return (len(r.Subjects) == 0 || slices.Contains(r.Subjects, subject)) && !slices.Contains(r.Except, subject)
 }
 
-// AlarmRuleApplies reports whether a rule is in force at a time.
+// AlarmRuleApplies reports whether a rule is enabled and in effect at the given time.
 func (s *State) AlarmRuleApplies(r *AlarmRule, at Time) bool {
 	return !r.Disabled && (r.Hours == "" || s.within(r.Calendar, r.Hours, at)) && (r.QuietHours == "" || !s.within(r.Calendar, r.QuietHours, at))
 }
 
-// AlarmRule returns the rule of a name. If there is none it returns the zero rule, whose defaults then hold.
+// AlarmRule returns the rule with the given ID. If there is none, it returns false and the zero rule, which stands for
+// the defaults.
 func (s *State) AlarmRule(id string) (AlarmRule, bool) { return one(s.alarmRules, id) }
 
-// AlarmRules returns all rules by name.
+// AlarmRules returns all rules, sorted by ID.
 func (s *State) AlarmRules() []AlarmRule { return list(s.alarmRules, "", MaxPage) }
 
-// InstallAlarmRules adds those of the program's ready rules that the state lacks. They come
-// by the log, so that a newer program can bring others without a feature level.
+// InstallAlarmRules adds the predefined rules that the state does not have yet. The rules travel through the log, so
+// that a release can add rules without changing the behaviour of Apply.
 type InstallAlarmRules struct{ Rules []AlarmRule }
 
 // Kind returns [KindInstallAlarmRules].
@@ -136,7 +137,7 @@ func (b *InstallAlarmRules) fields(c *wire.Codec) {
 }
 
 func (b *InstallAlarmRules) changeAlarms(s *State) (r Result) {
-	s.editAlarmTotals() // the age of the backup counts from now on
+	s.editAlarmTotals() // starts the clock for the backup age
 	for i := range b.Rules {
 		if rule := &b.Rules[i]; s.alarmRules.get(rule.ID) == nil {
 			r = cmp.Or(r, alarmRuleEntity.store.(store).put(s, &Put{Record: rule}))

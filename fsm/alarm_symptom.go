@@ -10,38 +10,38 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Bounds of symptoms.
+// Limits on the number of symptoms.
 const (
-	MaxReported = 100  // by one command
-	maxSymptoms = 4000 // in the state; the last tenth is kept for critical ones
+	MaxReported = 100  // per list in one ReportSymptoms command
+	maxSymptoms = 4000 // in the state; the last tenth is reserved for critical symptoms
 )
 
-// SymptomKey names a symptom.
+// SymptomKey identifies a symptom.
 type SymptomKey struct {
-	Kind    string // the name of its rule
-	Subject string // a gateway, an account, a node, an address
+	Kind    string // ID of the alarm rule
+	Subject string // the affected gateway, account, node or address
 }
 
-// Symptom is one thing that is wrong with one subject.
+// Symptom is one problem with one subject, such as a node or a gateway.
 type Symptom struct {
 	SymptomKey
-	Group     string // symptoms of one group are one alarm: "carrier telco"
-	Secondary bool   // it probably follows from another one of the group, and causes no message of its own
+	Group     string // symptoms in the same group form one alarm, e.g. "carrier telco"
+	Secondary bool   // probably caused by another symptom in the group; sends no message
 	Severity  Severity
-	Text      string   // what is wrong with the subject: "does not answer"
-	Meaning   string   // for calls and money
-	Next      string   // a command, or what to do
-	Nodes     []string // that see it
+	Text      string   // what is wrong with the subject, e.g. "does not answer"
+	Meaning   string   // the impact on calls and money
+	Next      string   // the command to run or the action to take next
+	Nodes     []string // the nodes that see the problem
 
-	// What the state keeps.
+	// The state machine maintains the remaining fields.
 	Since     Time
-	Reported  Time // last
-	Gone      Time // since when it has been absent; 0: it is present
-	Confirmed bool // it has lasted as long as its rule asks, and is part of an alarm
+	Reported  Time // time of the latest report
+	Gone      Time // when the symptom cleared; 0: it is still present
+	Confirmed bool // it has lasted as long as its rule requires and is part of an alarm
 }
 
-// SymptomText makes any text fit for a symptom or a delivery: one line of bounded length. It
-// may quote a hostile peer, and ends up in terminals and mail.
+// SymptomText sanitizes text for use in a symptom or delivery, reducing it to one line of limited length. The text may
+// quote a hostile peer, and it ends up in terminals and email.
 func SymptomText(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
@@ -52,8 +52,8 @@ func SymptomText(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxMemo)], "")
 }
 
-// Compare orders the symptoms of an alarm: present before gone, causes before what follows
-// from them, then the gravest and the oldest.
+// Compare orders the symptoms of an alarm: present before cleared, causes before secondary symptoms, then the most
+// severe first, and then the oldest first.
 func (y Symptom) Compare(o Symptom) int {
 	rank := func(y *Symptom) (n int) {
 		if y.Gone != 0 {
@@ -67,17 +67,17 @@ func (y Symptom) Compare(o Symptom) int {
 	return cmp.Or(rank(&y)-rank(&o), cmp.Compare(y.Severity, o.Severity), cmp.Compare(y.Since, o.Since), y.compare(o.SymptomKey))
 }
 
-// Symptoms returns all symptoms, also those that are not confirmed yet, by kind and subject.
+// Symptoms returns all symptoms, including unconfirmed symptoms, sorted by kind and subject.
 func (s *State) Symptoms() []Symptom { return allOf(s.symptoms) }
 
-// SymptomsOf returns those of an alarm.
+// SymptomsOf returns the confirmed symptoms that belong to an alarm.
 func (s *State) SymptomsOf(a *Alarm) []Symptom {
 	return slices.DeleteFunc(s.Symptoms(), func(y Symptom) bool { return !y.Confirmed || y.Group != a.Cause.Group })
 }
 
-// ReportSymptoms says which symptoms have come, changed or gone. Apply decides by the rules and
-// by log time which alarms open and close, so a new leader goes on where the old one stopped.
-// An empty report lets time take effect.
+// ReportSymptoms reports the symptoms that have appeared, changed or cleared. Apply uses the alarm rules and log time
+// to decide which alarms open and close, so a new leader continues where the previous leader stopped. An empty report
+// applies only the changes that have become due with time.
 type ReportSymptoms struct {
 	Present []Symptom
 	Absent  []SymptomKey
@@ -103,13 +103,14 @@ func (b *ReportSymptoms) changeAlarms(s *State) Result {
 	return Result{}
 }
 
-// putSymptom adds or updates a symptom, and reports whether there was room.
+// putSymptom adds or updates a symptom. It reports false if there is no room for a new symptom.
 func (s *State) putSymptom(y Symptom) bool {
 	y.Severity = cmp.Or(y.Severity, Critical)
 	y.Since, y.Reported, y.Gone, y.Confirmed = s.now, s.now, 0, false
 	switch old, count := s.symptoms.get(y.SymptomKey), s.symptoms.len(); {
 	case old != nil && old.Confirmed:
-		// It stays in its alarm. If it is graver than the alarm ever was, it is confirmed anew and so worsens it.
+		// The symptom stays in its alarm. If it is now more severe than the alarm has ever been, it must be confirmed
+		// again, which worsens the alarm.
 		y.Since, y.Group, y.Secondary = old.Since, old.Group, old.Secondary
 		y.Confirmed = y.Severity >= min(old.Severity, s.alarms.get(y.Group).Cause.Severity)
 	case old != nil:
@@ -121,7 +122,7 @@ func (s *State) putSymptom(y Symptom) bool {
 	return true
 }
 
-// AlarmsDue reports whether an empty [ReportSymptoms] would change anything at a time.
+// AlarmsDue reports whether an empty [ReportSymptoms] would change anything at the given time.
 func (s *State) AlarmsDue(at Time) (due bool) {
 	s.symptoms.each(func(_ SymptomKey, y *Symptom) { due = due || s.symptomDue(y, at) })
 	s.alarms.each(func(_ string, a *Alarm) { due = due || s.alarmDue(a, at) })
@@ -138,7 +139,7 @@ func (s *State) symptomDue(y *Symptom, at Time) bool {
 	return !y.Confirmed && at.Sub(y.Since) >= rule.For
 }
 
-// alarmDue reports whether an alarm's silence is over, or a reminder is to be sent.
+// alarmDue reports whether an alarm's silence has ended or a reminder is due.
 func (s *State) alarmDue(a *Alarm, at Time) bool {
 	if a.State == AlarmSilenced {
 		return at >= a.Until
@@ -147,9 +148,10 @@ func (s *State) alarmDue(a *Alarm, at Time) bool {
 	return a.State == AlarmOpen && rule.Remind > 0 && at.Sub(a.Notified) >= rule.Remind
 }
 
-// reviewAlarms brings the alarms in line with the symptoms and the time.
+// reviewAlarms confirms and drops the symptoms that are due. It then opens, reopens or closes alarms to match, and
+// queues reminders.
 func (s *State) reviewAlarms() {
-	groups := map[string][]Symptom{} // the confirmed ones
+	groups := map[string][]Symptom{} // confirmed symptoms by group
 	var ripe []Symptom
 	for _, y := range s.Symptoms() {
 		switch due := s.symptomDue(&y, s.now); {
@@ -172,7 +174,7 @@ func (s *State) reviewAlarms() {
 	for _, a := range s.Alarms() {
 		symptoms, due := groups[a.Cause.Group], s.alarmDue(&a, s.now)
 		switch {
-		case len(symptoms) == 0 && (a.State != AlarmSilenced || due): // a silence covers the ups and downs of a repair
+		case len(symptoms) == 0 && (a.State != AlarmSilenced || due): // a silence outlasts symptoms that come and go during a repair
 			s.moveAlarm(a, &SetAlarm{State: AlarmClosed}, nil)
 		case due && a.State == AlarmSilenced:
 			s.moveAlarm(a, &SetAlarm{State: AlarmOpen}, symptoms)
@@ -183,7 +185,8 @@ func (s *State) reviewAlarms() {
 	}
 }
 
-// confirmSymptom opens an alarm for a symptom, or adds it to the one that has others of its group.
+// confirmSymptom marks a symptom as confirmed and adds it to its group's alarm, opening the alarm if there is none. The
+// slice others holds the group's other confirmed symptoms.
 func (s *State) confirmSymptom(y Symptom, others []Symptom) {
 	y.Confirmed = true
 	s.symptoms.put(y.SymptomKey, y)
@@ -202,8 +205,8 @@ func (s *State) confirmSymptom(y Symptom, others []Symptom) {
 	s.alarms.put(y.Group, a)
 }
 
-// regroupDelay is how long a message about further symptoms waits for more of them, unless
-// the alarm has become graver.
+// regroupDelay is how long a message about additional symptoms waits for more symptoms to arrive. It does not apply if
+// the alarm has become more severe.
 const regroupDelay = 5 * time.Minute
 
 func (s *State) worsenAlarm(a *Alarm, by Symptom) {
@@ -212,7 +215,8 @@ func (s *State) worsenAlarm(a *Alarm, by Symptom) {
 	if graver {
 		a.Cause, delay = by, 0
 	}
-	// More of the same right after the start is part of the opening: one line in the history, not forty.
+	// Similar symptoms that arrive just after the alarm opens count as part of the opening, so that the history gets
+	// one entry instead of dozens.
 	opening := !graver && a.State == AlarmOpen && s.now.Sub(a.Opened) < defaultDelay
 	if a.State == AlarmAcknowledged {
 		a.State, a.By, a.Note = AlarmOpen, "", ""

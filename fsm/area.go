@@ -10,14 +10,14 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Area is a destination with its type: a city, a state, a mobile network, a premium service.
-// A number belongs to the area that has its longest prefix.
+// Area is a destination and its type, such as a city, a state, a mobile network or a premium service. A number belongs
+// to the area with the longest matching prefix.
 type Area struct {
 	ID        string
 	Prefixes  []string // sorted
 	Type      AreaType
 	Country   string
-	Locations string // number table
+	Locations string // number table that maps its numbers to a prefix of their home area
 	Note      string
 }
 
@@ -31,21 +31,21 @@ const (
 	AreaTollFree
 	AreaPremium
 	AreaSatellite
-	AreaEmergency // its prefixes are whole numbers, since such calls pass without money
+	AreaEmergency // lists whole numbers, not prefixes, since such calls skip the money check
 )
 
-// Reach is how far calls may go. Each includes those behind it.
+// Reach is a calling permission that says how far calls may go. Each value includes the values declared after it.
 type Reach uint8
 
-// The reaches.
+// The values of Reach, from the widest to the narrowest.
 const (
 	ReachInternational Reach = iota
 	ReachDomestic
 	ReachLocal
-	ReachInternal // to phones of this switch
+	ReachInternal // only to phones on this switch
 )
 
-// Bounds of areas: their number, and that of all their prefixes.
+// Limits on the number of areas and on the total number of their prefixes.
 const (
 	maxAreas        = 100_000
 	maxAreaPrefixes = 1_000_000
@@ -113,7 +113,7 @@ func (a *Area) release(s *State) Result {
 	return Result{}
 }
 
-// claims says to which record each number or prefix belongs.
+// claims maps each number or prefix to the ID of the record that it belongs to.
 type claims map[string]string
 
 func (c claims) replace(id string, old, next []string) {
@@ -125,14 +125,15 @@ func (c claims) replace(id string, old, next []string) {
 	}
 }
 
-// Place is what the areas say of a number.
+// Place describes a number according to the configured areas.
 type Place struct {
-	Area    string // where it is at home; empty: unknown
+	Area    string // the number's home area; empty: unknown
 	Type    AreaType
 	Country string
 }
 
-// areaOf returns the area of an international number, or nil, and the length of its prefix.
+// areaOf returns the area of an international number and the length of the matching prefix, or nil if there is none.
+// Emergency areas are ignored.
 func (s *State) areaOf(n string) (*Area, int) {
 	for length := len(n); length > 0 && len(s.ix.areas) > 0; length-- {
 		if id, ok := s.ix.areas[n[:length]]; ok {
@@ -158,7 +159,7 @@ func (s *State) placeOf(n string) Place {
 			p.Area = home.ID
 		}
 	}
-	// The global services are known without an area.
+	// Well-known premium and satellite prefixes are recognized even without a configured area.
 	if code, _ := number.Longest([]string{"1900", "979"}, n); len(code) > length {
 		p.Type = AreaPremium
 	} else if code, _ := number.Longest([]string{"870", "881", "88216"}, n); len(code) > length {
@@ -167,7 +168,7 @@ func (s *State) placeOf(n string) Place {
 	return p
 }
 
-// Emergency reports whether a number is on the list "emergency", or one of an emergency area.
+// Emergency reports whether a number is on the "emergency" list or belongs to an emergency area.
 func (s *State) Emergency(n string) bool {
 	id, ok := s.ix.areas[n]
 	return ok && s.areas.get(id).Type == AreaEmergency || s.listed(listEmergency, n)
@@ -186,7 +187,8 @@ func (r *Rights) describe(d *schema.Description, first uint16) {
 	schema.Add(d, first+2, "deny_types", &r.DenyTypes, areaTypes, "Types of areas that may not be called, such as premium,satellite")
 }
 
-// check asks for a home area, since the caller's number is whatever an intruder sends.
+// check requires a home area for the local and domestic reaches. The area cannot be derived from the caller's number,
+// because an intruder can send any number.
 func (r *Rights) check() error {
 	if (r.Reach == ReachLocal || r.Reach == ReachDomestic) && r.HomeArea == "" {
 		return fmt.Errorf("home_area: the reach %s needs one", r.Reach)
@@ -194,7 +196,8 @@ func (r *Rights) check() error {
 	return nil
 }
 
-// beyond says why the callee of a call, or its routing number, is beyond some rights, or "".
+// beyond returns the reason why the rights do not allow a call's callee or its routing number, or "" if the call is
+// allowed.
 func (s *State) beyond(r *Rights, d *decision) string {
 	if r.Reach == ReachInternational && len(r.DenyTypes) == 0 || s.calledPhone(d.callee) != nil && !d.throughGateway() {
 		return ""
@@ -214,13 +217,14 @@ func (s *State) beyond(r *Rights, d *decision) string {
 	return ""
 }
 
-// sameArea reports whether caller and callee are at home in one area, and whether both have one.
+// sameArea reports whether the caller and the callee have the same home area, and whether both areas are known.
 func (s *State) sameArea(d *decision) (same, known bool) {
 	from, to := s.placeOf(d.caller).Area, s.placeOf(d.routed()).Area
 	return from != "" && from == to, from != "" && to != ""
 }
 
-// ingressTable returns the rate table by which the ingress sells a call; empty: the account's.
+// ingressTable returns the rate table with which the mapping gateway prices a call, or "" if the account's table
+// applies.
 func (s *State) ingressTable(d *decision) string {
 	g, special := d.ingress, ""
 	if g.SameAreaRates != "" || g.UnknownAreaRates != "" {

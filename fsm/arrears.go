@@ -2,9 +2,9 @@ package fsm
 
 import "tandem/billing"
 
-// Some charges come due whether or not an account can pay them, such as a minimum spend.
-// No balance goes below its limit for them: what is lacking is booked as arrears, and
-// collected from the next money that becomes available.
+// Some charges, such as a minimum spend, fall due whether or not the account can pay them. They never take a balance
+// below its credit limit. The shortfall is recorded as arrears and collected from the next money that becomes
+// available.
 
 // payable returns how much of an amount the account can pay now.
 func (a *Account) payable(amount billing.Amount) billing.Amount {
@@ -14,20 +14,21 @@ func (a *Account) payable(amount billing.Amount) billing.Amount {
 	return min(amount, max(a.Balance.Available(), 0))
 }
 
-// covers reports whether the account can pay an amount beside its arrears.
+// covers reports whether the account can pay an amount in addition to its arrears.
 func (a *Account) covers(amount billing.Amount) bool {
 	_, err := a.Balance.Post(-amount.Plus(a.Arrears))
 	return amount == 0 || err == nil
 }
 
-// demand moves t.Amount from an account to a book of its seller, or a negative amount
-// back. It is false, and nothing has moved, only where a sum would be out of range.
+// demand moves t.Amount from an account to one of its seller's ledger accounts, recording any shortfall as arrears. A
+// negative amount moves the other way. It reports false, without moving anything, only if a balance would be out of
+// range.
 func (s *State) demand(a *Account, t Transfer, to book) bool {
 	if _, err := to.balance.Post(t.Amount); err != nil {
 		return false
 	}
 	if unpaid := t.Amount - a.payable(t.Amount); unpaid > 0 {
-		// The seller advances it, so that the account's statement shows the whole charge.
+		// The seller advances the shortfall, so that the account's statement shows the full charge.
 		advance := Transfer{Kind: TransferArrears, Amount: unpaid, Currency: a.Currency, Memo: t.Memo}
 		if _, err := s.post(advance, s.bookOf(s.sellerOf(a), houseArrears, a.Currency), a.book()); err != nil {
 			return false
@@ -38,7 +39,7 @@ func (s *State) demand(a *Account, t Transfer, to book) bool {
 	return err == nil
 }
 
-// bill demands an amount that is not for a call, and the tax on it.
+// bill charges an account an amount that is not for a call, plus tax. Any shortfall becomes arrears.
 func (s *State) bill(a *Account, kind TransferKind, amount billing.Amount, memo string) {
 	t := Transfer{Kind: kind, Amount: amount, Currency: a.Currency, Memo: memo}
 	if amount > 0 && s.demand(a, t, s.bookOf(s.sellerOf(a), houseRevenue, a.Currency)) {
@@ -46,15 +47,15 @@ func (s *State) bill(a *Account, kind TransferKind, amount billing.Amount, memo 
 	}
 }
 
-// billTax demands the tax on a transfer that is not for a call.
+// billTax charges the tax on a transfer that is not for a call.
 func (s *State) billTax(a *Account, t Transfer) {
 	if t.Kind, t.Amount = TransferTax, s.taxRate(a, "").Of(t.Amount); t.Amount > 0 {
 		s.demand(a, t, s.bookOf(s.sellerOf(a), houseTax, a.Currency))
 	}
 }
 
-// replenished gives money that has become available to what waits for it: to arrears
-// first, then to rents, then to calls.
+// replenished distributes money that has become available in an account: first to arrears, then to unpaid
+// subscriptions, and then to calls.
 func (s *State) replenished(account string) {
 	if a := s.accounts.get(account); a.Arrears > 0 {
 		a = s.accounts.edit(account)

@@ -9,37 +9,36 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Bounds of the audit trail: the oldest changes go. Export them to keep them longer.
+// Limits on the audit trail. The oldest changes are dropped, so export them to keep them longer.
 const (
 	maxTrail      = 20_000
 	maxTrailBytes = 32 << 20
-	// maxKeptValue is the longest value that is kept with a change; of a longer one, such
-	// as a list of thousands of numbers, the trail says only that it changed.
+	// maxKeptValue is the size in bytes of the largest value stored with a change. For a larger value, such as a list
+	// of thousands of numbers, the audit trail records only that it changed.
 	maxKeptValue = 16 << 10
 )
 
-// Audited is one change of the audit trail.
+// Audited is one entry in the audit trail.
 type Audited struct {
-	Seq    uint64 // dense; of a record that was changed, its revision
+	Seq    uint64 // sequential, without gaps; also the revision of the changed record
 	At     Time
 	Index  uint64
 	By     Author
 	About  Subject
-	Action Kind // the command
-	// Before and After are the settings that changed, as [Audited.Records] reads them;
-	// empty: the record was not there. Of a command that changes no record, After is the
-	// command.
+	Action Kind // the kind of command
+	// Before and After hold the encoded settings that changed; [Audited.Records] decodes them. An empty value means
+	// that the record did not exist. For a command that changes no settings, After holds the encoded command.
 	Before []byte
 	After  []byte
-	// Withheld are the numbers of settings that changed and are in neither: they are secret,
-	// or too long.
+	// Withheld lists the numbers of the settings that changed but are omitted from Before and After because they are
+	// secret or too long.
 	Withheld []uint16
-	Previous [32]byte // the [Audited.Hash] of the change before
+	Previous [32]byte // the [Audited.Hash] of the previous change
 }
 
 func (a *Audited) size() int { return len(a.Before) + len(a.After) }
 
-// subjectOf says what an administrative command is about; the zero Subject: it is none.
+// subjectOf returns the subject of an administrative command, or the zero Subject for any other command.
 func subjectOf(b Body) Subject {
 	switch b := b.(type) {
 	case *Put:
@@ -92,7 +91,7 @@ func subjectOf(b Body) Subject {
 	return Subject{}
 }
 
-// recording applies an administrative command and writes down who asked for it.
+// recording applies an administrative command and, if it succeeds, records it and its author in the audit trail.
 func (s *State) recording(cmd *Command, by Author, about Subject) Result {
 	before := s.Record(about)
 	r := s.administer(cmd)
@@ -109,11 +108,11 @@ func (s *State) recording(cmd *Command, by Author, about Subject) Result {
 	return r
 }
 
-// changesSettings says whether commands of a kind give a record another revision.
+// changesSettings reports whether commands of this kind change a record's settings, and therefore its revision.
 func (k Kind) changesSettings() bool { return k == KindPut || k == KindDelete || k == KindSetParameter }
 
-// compare keeps what differs between two copies of a record, of which one may be nil, and
-// reports whether anything does. It clears all else in the copies.
+// compare stores in a the settings that differ between two copies of a record, and reports whether there are any. One
+// of the copies may be nil. It resets all other settings in both copies.
 func (a *Audited) compare(before, after Record) (differs bool) {
 	was, is := schema.Of(cmp.Or(before, a.About.blank())), schema.Of(cmp.Or(after, a.About.blank()))
 	for i := range is {
@@ -137,12 +136,13 @@ func (a *Audited) compare(before, after Record) (differs bool) {
 	return differs || before == nil || after == nil
 }
 
-// settingsOf encodes a record without its name and its counters.
+// settingsOf encodes only a record's settings, without its ID and counters.
 type settingsOf struct{ Record }
 
 func (r settingsOf) fields(c *wire.Codec) { schema.Wire(c, r.Record) }
 
-// audit adds a change to the trail and gives the record its revision.
+// audit appends a change to the audit trail, updates the record's revision and drops the oldest changes if the trail is
+// full.
 func (s *State) audit(a Audited) {
 	if last := s.trail.get(s.head.Changes); last != nil {
 		a.Previous = last.Hash()
@@ -164,7 +164,7 @@ func (s *State) audit(a Audited) {
 	}
 }
 
-// revision is the change that made a record what it is.
+// revision holds the audit sequence number of the last change to a record's settings.
 type revision struct{ Seq uint64 }
 
 func (r *revision) fields(c *wire.Codec) {
@@ -172,7 +172,8 @@ func (r *revision) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Revision returns the revision of a record's settings: another one after each change.
+// Revision returns the revision of a record's settings, which increases with every change. It returns 0 if no revision
+// is recorded.
 func (s *State) Revision(about Subject) uint64 {
 	if r := s.revisions.get(about); r != nil {
 		return r.Seq
@@ -180,8 +181,8 @@ func (s *State) Revision(about Subject) uint64 {
 	return 0
 }
 
-// Trail returns at most limit changes before a sequence, newest first; 0: from the last
-// one. Match chooses; nil: all.
+// Trail returns up to limit changes with sequence numbers below before, newest first. If before is 0, it starts at the
+// latest change. If match is not nil, it returns only the changes that match.
 func (s *State) Trail(before uint64, limit int, match func(*Audited) bool) (out []Audited) {
 	if before == 0 || before > s.head.Changes {
 		before = s.head.Changes + 1
@@ -198,9 +199,8 @@ func (s *State) Trail(before uint64, limit int, match func(*Audited) bool) (out 
 	return out
 }
 
-// Records returns the record before and after a change of settings. Only the settings that
-// changed are set in them, and none where the record was not there. Both are nil for other
-// commands.
+// Records returns the record as it was before and after a change of settings. Only the settings that changed are filled
+// in, and a record that did not exist is blank. Both results are nil for other commands.
 func (a *Audited) Records() (before, after Record) {
 	read := func(b []byte) Record {
 		r := a.About.blank()
@@ -212,7 +212,7 @@ func (a *Audited) Records() (before, after Record) {
 	return read(a.Before), read(a.After)
 }
 
-// Command returns the command of a change that is not one of settings, or nil.
+// Command returns the command that made the change, or nil if it was a change of settings.
 func (a *Audited) Command() Body {
 	body := newBody(a.Action)
 	if a.Action.changesSettings() || body == nil || decode(a.After, body) != nil {

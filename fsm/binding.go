@@ -8,14 +8,15 @@ import (
 	"time"
 )
 
-// Flow is the way to a phone: what its REGISTER came by (RFC 5626 section 3.3).
+// Flow is the connection or NAT mapping over which a phone's REGISTER arrived and through which the phone can be
+// reached (RFC 5626 section 3.3).
 type Flow struct {
 	ServiceAddr string // service address
 	Via         string // "udp", "tcp", "tls", "ws", "wss"
-	Peer        Addr   // where it came from
-	// Node and Incarnation are the process that has it, and ID is its name for the
-	// connection, which ends with the process. An empty ID stands for datagrams:
-	// whoever serves ServiceAddr reaches the phone.
+	Peer        Addr   // source address of the REGISTER
+	// Node and Incarnation identify the process that holds the flow, and ID is that process's name for the connection.
+	// The connection ends with the process. An empty ID means UDP, in which case any node that serves ServiceAddr can
+	// reach the phone.
 	Node        NodeID
 	Incarnation uint64
 	ID          string
@@ -24,13 +25,13 @@ type Flow struct {
 // Contact is one contact of a REGISTER.
 type Contact struct {
 	URI      string
-	Instance string        // +sip.instance, with RegID (RFC 5626); empty: URI alone names it
+	Instance string        // +sip.instance (RFC 5626), used with RegID; empty: identified by URI
 	RegID    uint32        // reg-id
-	Q        uint16        // thousandths
-	For      time.Duration // until it expires; 0: it goes
+	Q        uint16        // q-value in thousandths
+	For      time.Duration // time until it expires; 0: remove the contact
 }
 
-// id names the contact among those of its phone.
+// id returns the string that identifies the contact among its phone's contacts.
 func (c *Contact) id() string {
 	if c.Instance != "" && c.RegID != 0 {
 		return fmt.Sprintf("%s;%d", c.Instance, c.RegID)
@@ -38,32 +39,32 @@ func (c *Contact) id() string {
 	return c.URI
 }
 
-// Binding is a contact at which a phone can be reached.
+// Binding is a registered contact at which a phone can be reached.
 type Binding struct {
 	Number    string
-	ID        string // names it among those of its phone
+	ID        string // unique among the phone's bindings
 	Contact   string // URI
 	Path      []string
 	Flow      Flow
 	Q         uint16
-	CallID    string // of the newest REGISTER
+	CallID    string // Call-ID of the latest REGISTER
 	CSeq      uint32
 	UserAgent string
-	Since     Time // of the first REGISTER
-	Renewed   Time // of the newest
+	Since     Time // time of the first REGISTER
+	Renewed   Time // time of the latest REGISTER
 	Expires   Time
 }
 
-// bindingKey names a binding in the cluster.
+// bindingKey identifies a binding across the cluster.
 type bindingKey struct{ Number, ID string }
 
 func (k bindingKey) compare(l bindingKey) int {
 	return cmp.Or(strings.Compare(k.Number, l.Number), strings.Compare(k.ID, l.ID))
 }
 
-// putBinding takes a REGISTER: all of its contacts, or none (RFC 3261 section
-// 10.3). One that came by another node at the same time, or again, changes
-// nothing.
+// putBinding applies a REGISTER, accepting either all of its contacts or none (RFC 3261 section 10.3). A duplicate,
+// whether retransmitted or received by another node at the same time, changes nothing. Result.Count is the phone's
+// number of bindings.
 func (s *State) putBinding(cmd *Command, b *PutBinding) Result {
 	p := s.phones.get(b.Number)
 	if p == nil {
@@ -93,7 +94,7 @@ func (s *State) putBinding(cmd *Command, b *PutBinding) Result {
 		}
 		if old := s.bindings.get(k); old != nil {
 			if old.CallID == b.CallID && old.CSeq == b.CSeq {
-				continue // the same REGISTER again
+				continue // duplicate REGISTER
 			}
 			n.Since = old.Since
 		}
@@ -105,8 +106,8 @@ func (s *State) putBinding(cmd *Command, b *PutBinding) Result {
 
 const maxBindings = 1_000_000
 
-// mayRegister says whether a phone may register from an address: its account may
-// be locked, have expired, or allow other addresses only.
+// mayRegister returns OK if a phone may register from an address. Otherwise it returns UnknownAccount, Locked, Expired
+// or WrongAddress, according to the phone's account.
 func (s *State) mayRegister(p *Phone, from Addr) Code {
 	a := s.accounts.get(p.Account)
 	switch {
@@ -122,8 +123,8 @@ func (s *State) mayRegister(p *Phone, from Addr) Code {
 	return OK
 }
 
-// outdated refuses a REGISTER that is older than what is known of a contact: of
-// one client (Call-ID), a higher CSeq is newer.
+// outdated rejects a REGISTER that is older than the stored binding of one of its contacts, meaning that it has the
+// same Call-ID and a lower CSeq.
 func (s *State) outdated(b *PutBinding) Result {
 	for i := range b.Contacts {
 		id := b.Contacts[i].id()
@@ -138,9 +139,9 @@ func (s *State) outdated(b *PutBinding) Result {
 	return Result{}
 }
 
-// admitContacts sees to it that the contacts of a REGISTER fit. A phone that has all
-// it may have loses the one that was renewed the longest time ago, or is
-// refused, as SS_ENDPOINT_REGISTER_REPLACE says.
+// admitContacts makes room for the contacts of a REGISTER. If the phone would exceed its limit,
+// SS_ENDPOINT_REGISTER_REPLACE decides whether the least recently renewed bindings are removed or the REGISTER is
+// rejected with Full.
 func (s *State) admitContacts(p *Phone, b *PutBinding) Result {
 	after := map[string]bool{}
 	for _, id := range s.ix.bound[p.Number] {
@@ -163,7 +164,7 @@ func (s *State) admitContacts(p *Phone, b *PutBinding) Result {
 	case !s.set.ReplaceBindings || len(b.Contacts) > most:
 		return refuse(Full, fmt.Sprintf("phone %s may have %d contacts", p.Number, most))
 	}
-	for i := range b.Contacts { // what is renewed stays
+	for i := range b.Contacts { // never evict a contact that is being renewed
 		delete(after, b.Contacts[i].id())
 	}
 	var oldest []*Binding
@@ -177,7 +178,7 @@ func (s *State) admitContacts(p *Phone, b *PutBinding) Result {
 	return Result{}
 }
 
-// dropBinding removes contacts of a phone.
+// dropBinding removes the matching bindings of a phone. Result.Count is the number removed.
 func (s *State) dropBinding(b *DropBinding) Result {
 	if s.phones.get(b.Number) == nil {
 		return refuse(NotFound, fmt.Sprintf("phone %q is not there", b.Number))
@@ -215,7 +216,7 @@ func (s *State) bind(k bindingKey, b Binding) {
 	s.ix.expiring.push(dueKey[bindingKey]{b.Expires, k}, struct{}{})
 }
 
-// unbind removes a binding, if it is there.
+// unbind removes a binding if it exists.
 func (s *State) unbind(k bindingKey) {
 	if s.bindings.remove(k) {
 		s.ix.unbind(k)
@@ -225,8 +226,7 @@ func (s *State) unbind(k bindingKey) {
 	}
 }
 
-// unbindDead removes what cannot be reached any more: connections of processes
-// that are gone, and what has expired.
+// unbindDead removes a phone's bindings that have expired or whose connection belonged to a process that has ended.
 func (s *State) unbindDead(n string) {
 	for _, id := range slices.Clone(s.ix.bound[n]) {
 		k := bindingKey{n, id}
@@ -249,7 +249,7 @@ func (s *State) expireBindings() {
 	})
 }
 
-// flowOwner returns the node that can use a flow, or "".
+// flowOwner returns the node that can use a flow, or "" if there is none.
 func (s *State) flowOwner(f *Flow) NodeID {
 	n, incarnation := f.Node, f.Incarnation
 	if a := s.addresses.get(f.ServiceAddr); a != nil && f.ID == "" {
@@ -273,7 +273,7 @@ func (s *State) reachable(n string) []*Binding {
 	return out
 }
 
-// bind enters a binding of a phone, unbind takes it out.
+// bind adds a binding to the index of its phone's bindings.
 func (x *indexes) bind(k bindingKey) {
 	i, _ := slices.BinarySearch(x.bound[k.Number], k.ID)
 	x.bound[k.Number] = slices.Insert(x.bound[k.Number], i, k.ID)
@@ -291,14 +291,13 @@ func (x *indexes) unbind(k bindingKey) {
 // Phone returns a phone by its number.
 func (s *State) Phone(n string) (Phone, bool) { return one(s.phones, n) }
 
-// PhoneOf returns the phone that authenticates as a user.
+// PhoneOf returns the phone that authenticates with the given username.
 func (s *State) PhoneOf(user string) (Phone, bool) { return one(s.phones, s.ix.users[user]) }
 
-// Phones returns at most limit phones behind a number, by number.
+// Phones returns up to limit phones whose numbers sort after the given number, in order.
 func (s *State) Phones(after string, limit int) []Phone { return list(s.phones, after, limit) }
 
-// Bindings returns all contacts of a phone that have not expired, best first:
-// those that can be reached now, then the others.
+// Bindings returns all unexpired bindings of a phone. The reachable bindings come first, in order of preference.
 func (s *State) Bindings(n string) []Binding {
 	var out []Binding
 	there := map[string]bool{}
@@ -314,7 +313,7 @@ func (s *State) Bindings(n string) []Binding {
 	return out
 }
 
-// FlowOwner returns the node that can use a flow now, and false when none can.
+// FlowOwner returns the node that can use a flow now. It reports false if no node can.
 func (s *State) FlowOwner(f Flow) (NodeID, bool) {
 	n := s.flowOwner(&f)
 	return n, n != ""

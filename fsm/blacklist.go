@@ -11,15 +11,14 @@ import (
 	"tandem/fsm/number"
 )
 
-// watch is what the dynamic blacklist counts beside the records: it follows
-// from them.
+// watch holds the dynamic blacklist's in-memory counters, which are derived from the replicated records.
 type watch struct {
 	malicious *fraud.Tracker
 	noAnswer  *fraud.Tracker
 	live      fraud.Live
 }
 
-// reindexFraud builds the watch anew, after a restore or a change of the rules.
+// reindexFraud rebuilds the dynamic blacklist's counters after a restore or a change of the rules.
 func (s *State) reindexFraud() {
 	s.ix.watch = watch{
 		malicious: fraud.NewTracker(s.windowsOf(Malicious)),
@@ -38,10 +37,10 @@ func (s *State) windowsOf(list BlacklistKind) iter.Seq2[fraud.Key, fraud.Window]
 	}
 }
 
-// windowStore lets package fraud keep its windows among the records.
+// windowStore lets package fraud store its counting windows in the replicated state.
 type windowStore struct{ s *State }
 
-// Window returns a window.
+// Window returns the counting window for a key, and whether it exists.
 func (w windowStore) Window(k fraud.Key) (fraud.Window, bool) {
 	if v := w.s.windows.get(k); v != nil {
 		return *v, true
@@ -55,11 +54,11 @@ func (w windowStore) SetWindow(k fraud.Key, v fraud.Window) { w.s.windows.put(k,
 // DropWindow removes a window.
 func (w windowStore) DropWindow(k fraud.Key) { w.s.windows.remove(k) }
 
-// counter returns the key under which a number's calls through an account are
-// counted.
+// counter returns the key under which a number's calls through an account are counted. If CrossAccount is set, all
+// accounts share one key.
 func (s *State) counter(list BlacklistKind, scope, account, n string) fraud.Key {
 	if bare := number.Bare(n); fraud.Countable(bare) {
-		n = bare // or a * in another place would make another caller of each attempt
+		n = bare // otherwise, moving a * would make each attempt a different caller
 	}
 	k := fraud.Key{List: uint8(list), Scope: scope, Account: account, Number: n}
 	if s.set.CrossAccount {
@@ -70,9 +69,9 @@ func (s *State) counter(list BlacklistKind, scope, account, n string) fraud.Key 
 
 const uncounted = FlagEmergency | FlagWhite | FlagUncounted
 
-// countAttempt counts an INVITE in the windows of its caller, as the customer sent it: a
-// dial plan may give all callers one number, or each call another. The attempt that
-// trips a rule is refused, whatever else was decided about it.
+// countAttempt counts an INVITE against its caller's limits. It uses the caller number as the customer sent it, because
+// a dial plan may give all callers the same number or each call a different number. The attempt that trips a rule is
+// rejected, whatever else was decided about it.
 func (s *State) countAttempt(d *decision) {
 	if d.account == nil || d.flags&uncounted != 0 || d.code == CallerBlocked || d.code == CalleeBlocked {
 		return
@@ -90,8 +89,8 @@ func (s *State) countAttempt(d *decision) {
 	if s.set.MaliciousLimit == 0 {
 		return
 	}
-	// A gateway that keeps a list of its own counts what would come to it, and
-	// loses only itself.
+	// A routing gateway with its own blacklist counts the attempts that would be sent to it. If its limit is reached,
+	// only that gateway is removed from the plan.
 	for d.code == OK && d.standing[0] {
 		gateway := d.routes[0].Gateway
 		e, tripped := s.countMalicious(d, gateway)
@@ -111,7 +110,8 @@ func (s *State) countAttempt(d *decision) {
 	}
 }
 
-// countMalicious counts an attempt in one scope, and blocks the caller there at the limit.
+// countMalicious counts an attempt in one scope and reports whether it reached the limit. If so, it blocks the caller
+// in that scope. A dry run changes nothing.
 func (s *State) countMalicious(d *decision, scope string) (fraud.Evidence, bool) {
 	k := s.counter(Malicious, scope, d.account.ID, d.givenCaller)
 	rule := fraud.Rule{Limit: s.set.MaliciousLimit, Within: s.set.MaliciousWindow, Spilled: s.spilled(k)}
@@ -123,7 +123,7 @@ func (s *State) countMalicious(d *decision, scope string) (fraud.Evidence, bool)
 	e, tripped := s.ix.watch.malicious.Count(windowStore{s}, k, rule, int64(s.now))
 	if tripped {
 		s.blockNumber(k, e, s.set.MaliciousExpire, d.node, d.callee)
-		if s.blacklist.get(k) == nil { // the list is full: its count has to keep the caller out
+		if s.blacklist.get(k) == nil { // the blacklist is full, so the count must keep the caller blocked
 			windowStore{s}.Spill(k, int(e.Count-rule.Spilled))
 		}
 		d.hits = append(d.hits, k)
@@ -131,14 +131,15 @@ func (s *State) countMalicious(d *decision, scope string) (fraud.Evidence, bool)
 	return e, tripped
 }
 
-// watchStart counts a live call of its caller, watchEnd no longer.
+// watchStart adds a call to its caller's count of concurrent calls.
 func (s *State) watchStart(c *Call) {
 	if s.set.ConcurrentLimit > 0 && c.Flags&uncounted == 0 {
 		s.ix.watch.live.Start(s.counter(Concurrent, "", c.Account, c.givenCaller()))
 	}
 }
 
-// watchEnd also counts calls in a row that the callee did not answer.
+// watchEnd removes a call from its caller's count of concurrent calls. It also counts consecutive calls that the callee
+// did not answer, and blocks the callee at the limit.
 func (s *State) watchEnd(c *Call, e ending) {
 	if s.set.ConcurrentLimit > 0 && c.Flags&uncounted == 0 {
 		s.ix.watch.live.End(s.counter(Concurrent, "", c.Account, c.givenCaller()))
@@ -162,20 +163,20 @@ func (s *State) watchEnd(c *Call, e ending) {
 	}
 }
 
-// rangOut reports whether an unanswered call counts against its callee. A 480 without
-// ringing says something about the carrier, not about the callee.
+// rangOut reports whether an unanswered call counts against its callee. The call must have rung, because a 480 without
+// ringing reflects on the carrier rather than the callee.
 func rangOut(ringing Time, reason EndReason) bool {
 	return ringing != 0 && (reason == EndCanceled || reason == EndTimeout || reason == EndNoAnswer)
 }
 
-// blockNumber puts a number on a list, with the evidence.
+// blockNumber adds a number to the dynamic blacklist for the given lifetime, together with the evidence.
 func (s *State) blockNumber(k fraud.Key, e fraud.Evidence, lifetime time.Duration, by NodeID, sample string) {
 	old, until := s.blacklist.get(k), s.now.Add(lifetime)
 	switch {
 	case old == nil && s.blacklist.len() >= maxBlacklistEntries:
-		return // a full list blocks no more; what is on it expires
+		return // a full blacklist takes no new entries until old entries expire
 	case old != nil && (old.Until == 0 || old.Until > until):
-		return // an operator's, mostly: a call that is refused for something else is counted, too
+		return // keep a longer (usually manual) entry; rejected calls are counted too
 	}
 	b := BlacklistEntry{
 		Number: k.Number, List: BlacklistKind(k.List), Scope: k.Scope, Account: k.Account,
@@ -196,7 +197,7 @@ func (s *State) enlist(k fraud.Key, b BlacklistEntry) {
 	s.event(Event{Kind: EventBlocked, ID: b.Number})
 }
 
-// unlist removes an entry and says so.
+// unlist removes a blacklist entry and emits EventUnblocked.
 func (s *State) unlist(k fraud.Key) {
 	if s.blacklist.remove(k) {
 		if BlacklistKind(k.List) == Addresses {
@@ -206,10 +207,10 @@ func (s *State) unlist(k fraud.Key) {
 	}
 }
 
-// longestBlock bounds an entry with an end: a hundred years.
+// longestBlock is the maximum lifetime of a blacklist entry that expires: 100 years.
 const longestBlock = 100 * 365 * 24 * time.Hour
 
-// putBlacklistEntry adds a manual entry, or replaces one.
+// putBlacklistEntry adds or replaces a manual blacklist entry.
 func (s *State) putBlacklistEntry(put *PutBlacklistEntry) Result {
 	b := &put.BlacklistEntry
 	if b.List == Addresses {
@@ -247,8 +248,8 @@ func (s *State) putBlacklistEntry(put *PutBlacklistEntry) Result {
 	return Result{}
 }
 
-// deleteBlacklistEntry removes the entries of a number from a list and scope, whichever
-// account's traffic made them.
+// deleteBlacklistEntry removes a number's entries in one list and scope, for all accounts. Result.Count is the number
+// removed.
 func (s *State) deleteBlacklistEntry(b *DeleteBlacklistEntry) Result {
 	var found []fraud.Key
 	s.blacklist.each(func(k fraud.Key, _ *BlacklistEntry) {

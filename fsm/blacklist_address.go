@@ -7,11 +7,11 @@ import (
 	"tandem/fsm/fraud"
 )
 
-// maxBlockedAddresses bounds the addresses that nodes have blocked for wrong passwords: an
-// attacker with many addresses must not fill the list that numbers are on.
+// maxBlockedAddresses limits the addresses that nodes block automatically after wrong passwords. Numbers share the same
+// blacklist, and an attacker with many addresses must not be able to fill it.
 const maxBlockedAddresses = 20_000
 
-// putAddress blocks an address, or one user there.
+// putAddress bans an IP address, or a single user at that address.
 func (s *State) putAddress(put *PutBlacklistEntry) Result {
 	b := &put.BlacklistEntry
 	ip, ok := parseIP(b.Number)
@@ -32,7 +32,7 @@ func (s *State) putAddress(put *PutBlacklistEntry) Result {
 	case old == nil && (s.blacklist.len() >= maxBlacklistEntries || !n.Manual && s.ix.addresses >= maxBlockedAddresses):
 		return refuse(Full, fmt.Sprintf("%d addresses in the dynamic blacklist", s.ix.addresses))
 	case old != nil && old.Manual && !n.Manual:
-		return Result{} // an operator's stays as it is
+		return Result{} // an automatic ban never replaces a manual ban
 	case old != nil:
 		n.Since = old.Since
 	}
@@ -46,8 +46,8 @@ func (s *State) putAddress(put *PutBlacklistEntry) Result {
 	return Result{}
 }
 
-// AddressBan returns the entry that blocks a user at an address, or with an empty user
-// everybody there.
+// AddressBan returns the entry that bans a user at an address. If user is empty, it returns the entry that bans the
+// whole address.
 func (s *State) AddressBan(ip Addr, user string) (BlacklistEntry, bool) {
 	if s.ix.addresses == 0 {
 		return BlacklistEntry{}, false
@@ -55,7 +55,7 @@ func (s *State) AddressBan(ip Addr, user string) (BlacklistEntry, bool) {
 	return one(s.blacklist, fraud.Key{List: uint8(Addresses), Scope: user, Number: string(appendIP(nil, ip.IP))})
 }
 
-// UserBans returns the addresses from which a user is not heard.
+// UserBans returns the entries that ban a user at an address.
 func (s *State) UserBans(user string) []BlacklistEntry {
 	if s.ix.addresses == 0 {
 		return nil

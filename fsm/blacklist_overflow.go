@@ -2,19 +2,19 @@ package fsm
 
 import "tandem/fsm/fraud"
 
-// The attempts of malicious callers for which the exact windows or the blacklist have no room
-// are counted in a sketch, so that a flood of other callers hides nobody. Its counts may be too
-// high, so it is consulted only for the accounts that have put something into it.
+// When the exact windows or the blacklist have no room for a malicious caller, its attempts are counted in a sketch (an
+// approximate counter of fixed size), so that it cannot hide in a flood of other callers. The sketch may overcount, so
+// it is consulted only for accounts that have added to it.
 
-// sketchPlace returns the page of a caller, and the hash of its counters there. The hash is
-// keyed, or a caller could choose numbers that collide with somebody else's.
+// sketchPlace returns a caller's page in the sketch and the hash that selects its counters in that page. The hash is
+// keyed so that a caller cannot choose numbers that collide with another caller's.
 func (s *State) sketchPlace(k fraud.Key) (page uint32, hash uint64) {
 	sum := sipHash(s.head.HashKey, []byte(k.Scope+"/"+k.Account+"/"+k.Number))
 	return uint32(sum.hi % fraud.SketchPages), sum.lo
 }
 
-// Spill counts attempts that have lost their window. A forgotten callee is only blocked later,
-// and its count has to be reset by an answer, which a sketch cannot do.
+// Spill counts in the sketch the attempts of a malicious caller whose exact window was dropped. Unanswered callees are
+// not counted: forgetting a callee only delays its block, and an answer must reset its count, which a sketch cannot do.
 func (w windowStore) Spill(k fraud.Key, attempts int) {
 	s := w.s
 	if BlacklistKind(k.List) != Malicious {
@@ -34,7 +34,8 @@ func (w windowStore) Spill(k fraud.Key, attempts int) {
 	}
 }
 
-// spilled returns at least the attempts of a caller within the window that its own window lacks.
+// spilled returns the number of a caller's recent attempts that are in the sketch instead of its exact window. The
+// result may be too high, but not too low.
 func (s *State) spilled(k fraud.Key) uint32 {
 	if s.sketch.len() == 0 {
 		return 0

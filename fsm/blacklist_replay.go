@@ -5,16 +5,16 @@ import (
 	"tandem/fsm/number"
 )
 
-// BlacklistReplay tries parameters of the dynamic blacklist on past calls. It treats
-// gateways that keep a list of their own like all others.
+// BlacklistReplay simulates the dynamic blacklist on past calls with the given parameters. It treats gateways that have
+// their own blacklist like all other gateways.
 type BlacklistReplay struct {
 	Params   Params
 	attempts []fraud.PastAttempt
 }
 
-// Add takes a record, unless the blacklist does not count such a call.
+// Add adds a CDR to the simulation, unless the blacklist does not count such a call.
 func (b *BlacklistReplay) Add(s *State, r *CDR) {
-	given, _ := number.Normalise(r.RawCaller) // what is no number is not counted
+	given, _ := number.Normalise(r.RawCaller) // an invalid number is not counted
 	exempt := s.listed(listEmergency, r.Callee) || s.listed(listWhite, r.Callee) || s.eitherListed(listWhite, given.Digits, r.Caller)
 	if exempt || r.Ingress == "" || r.Amends != 0 {
 		return

@@ -10,26 +10,26 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Calendar names hours of the week in a time zone, and says which days count as
-// another day of the week. Rate tables have prices by its periods.
+// Calendar defines named periods of the week in a time zone, and special days that count as another day of the week.
+// Rate tables use its periods for time-of-day prices.
 type Calendar struct {
 	ID      string
-	Zone    Zone // without a name: that of TIME_ZONE
+	Zone    Zone // if Zone.Name is empty, TIME_ZONE applies
 	Periods []Period
-	Special []SpecialDay // by day
+	Special []SpecialDay // sorted by Day
 }
 
-// Period is a name for some hours.
+// Period is a named set of hours of the week, such as "peak" for "mon-fri 08:00-18:00".
 type Period struct{ Name, Hours string }
 
-// SpecialDay is a day that counts as another one: a holiday as a Sunday.
+// SpecialDay is a date that counts as another day of the week, such as a holiday that counts as a Sunday.
 type SpecialDay struct {
-	Day  int32 // number of the zone's day since 1970-01-01
-	As   uint8 // 1: Monday, to 7
+	Day  int32 // days since 1970-01-01 in the calendar's time zone
+	As   uint8 // the day it counts as: 1 (Monday) to 7 (Sunday)
 	Name string
 }
 
-// Bounds of calendars.
+// Limits on the number of calendars, and on the periods and special days in each.
 const (
 	maxCalendars = 1000
 	maxPeriods   = 16
@@ -73,7 +73,7 @@ func (s *SpecialDay) describe(d *schema.Description) {
 }
 
 var (
-	// People write the name of a zone; the node that is given it adds its table.
+	// Users give only the name of a time zone. The node that receives the request adds the zone's table of UTC offsets.
 	timeZone = schema.Custom(schema.Shape{Kind: schema.KindString}, each[Zone], func(z *Zone) bool { return z.Name != "" },
 		func(z Zone) string { return z.Name }, func(name string) (Zone, error) { return Zone{Name: name}, nil })
 	calendarDate = schema.Scalar(schema.Shape{Kind: schema.KindString}, i32, printDate, parseDate)
@@ -141,7 +141,7 @@ func (t *Transition) fields(c *wire.Codec) {
 	wire.Int(c, &t.Offset)
 }
 
-// admit keeps the names of periods while others may use them.
+// admit validates the time zone and rejects the removal of a period while another record uses the calendar.
 func (k *Calendar) admit(s *State, old *Calendar) Result {
 	if _, err := ParseZone(k.Zone.String()); k.Zone.Name != "" && err != nil {
 		return invalid("zone", "%v", err)
@@ -156,7 +156,7 @@ func (k *Calendar) admit(s *State, old *Calendar) Result {
 	return Result{}
 }
 
-// hours returns the hours of a period, or "" when there is none of the name.
+// hours returns the hours of the named period, or "" if there is no such period.
 func (k *Calendar) hours(period string) string {
 	for i := range k.Periods {
 		if k.Periods[i].Name == period {
@@ -166,8 +166,8 @@ func (k *Calendar) hours(period string) string {
 	return ""
 }
 
-// clock tells the time where a calendar is. It may lack one: then the zone is the
-// system's, and no day is special.
+// clock converts log time to the local time of a calendar. Without a calendar it uses the system time zone and has no
+// special days.
 type clock struct {
 	zone     *Zone
 	calendar *Calendar // nil: none
@@ -184,13 +184,14 @@ func (s *State) clock(calendar string) clock {
 	return c
 }
 
-// ZoneOf returns the time zone of a calendar; without one it is that of TIME_ZONE.
+// ZoneOf returns the time zone of a calendar. It returns TIME_ZONE if there is no such calendar or the calendar has no
+// zone.
 func (s *State) ZoneOf(calendar string) Zone { return *s.clock(calendar).zone }
 
-// localTime is a time of the week somewhere, in minutes of its day.
+// localTime is a local time of the week: a day of the week and the minutes since midnight.
 type localTime struct {
 	minute           int16
-	today, yesterday uint8 // 0: Monday; special days are what they count as
+	today, yesterday uint8 // 0: Monday; a special day has the weekday that it counts as
 }
 
 // at returns the local time at a log time.
@@ -201,7 +202,7 @@ func (c clock) at(t Time) localTime {
 	}
 }
 
-// weekday returns what a day counts as.
+// weekday returns the day of the week that day number n counts as, where 0 is Monday.
 func (c clock) weekday(n int32) uint8 {
 	if c.calendar != nil {
 		i, ok := slices.BinarySearchFunc(c.calendar.Special, n, func(d SpecialDay, n int32) int { return int(d.Day) - int(n) })
@@ -209,12 +210,12 @@ func (c clock) weekday(n int32) uint8 {
 			return c.calendar.Special[i].As - 1
 		}
 	}
-	const thursday = 3 // 1970-01-01
+	const thursday = 3 // 1970-01-01 was a Thursday
 	return uint8(((n+thursday)%7 + 7) % 7)
 }
 
-// hours returns the hours that a rate's period stands for. One that there is not has
-// none.
+// hours returns the hours of a rate's period, which is either the name of a calendar period or literal hours. It
+// returns nil for an unknown period.
 func (c clock) hours(period string) Hours {
 	if c.calendar != nil {
 		if text := c.calendar.hours(period); text != "" {
@@ -228,8 +229,8 @@ func (c clock) hours(period string) Hours {
 	return h
 }
 
-// edge returns the first time behind another one at which some hours may begin or
-// end: at one of their minutes, at midnight, or when the clocks change.
+// edge returns the first time after t at which any of the given hours may begin or end: at one of their boundaries, at
+// midnight, or when the UTC offset changes.
 func (c clock) edge(t Time, all []Hours) Time {
 	minute, next := c.at(t).minute, int16(minutesDay)
 	for _, h := range all {

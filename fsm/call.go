@@ -6,7 +6,7 @@ import (
 	"tandem/billing"
 )
 
-// CallState is how far a call is.
+// CallState is the stage that a live call has reached.
 type CallState uint8
 
 // The states of a live call.
@@ -16,12 +16,12 @@ const (
 	CallAnswered
 )
 
-// Call is a live call: who owns it, what it may spend, and everything that
-// another node needs to take it over. A record is a value, replaced whole.
+// Call is the replicated record of a live call: its owner, what it may spend, and everything that another node needs to
+// take it over. The record is a value that is replaced as a whole.
 type Call struct {
 	ID          CallID
 	Owner       NodeID
-	Incarnation uint64 // of the owner
+	Incarnation uint64 // incarnation of the owner
 	Epoch       Epoch
 	State       CallState
 	Account     string
@@ -35,7 +35,7 @@ type Call struct {
 	SIPCallID   string
 	Candidates  []Candidate
 	Skipped     []Skip
-	Candidate   uint8 // that rings or answered
+	Candidate   uint8 // index of the candidate that is ringing or has answered
 	Rate        billing.Rate
 	RateTable   string
 	RateVer     uint64
@@ -47,8 +47,8 @@ type Call struct {
 	Granted     time.Duration // talk time covered by Reserved
 	LastGrant   bool
 	MaxLength   time.Duration
-	MediaMode   MediaMode    // of the plan
-	Policy      SourcePolicy // of the ingress, as NAT
+	MediaMode   MediaMode    // as decided in the plan
+	Policy      SourcePolicy // from the mapping gateway, as is NAT
 	NAT         bool
 	Started     Time
 	Ringing     Time
@@ -65,18 +65,18 @@ type Call struct {
 	Attempts    []Attempt
 	Owners      []Owner
 	Flags       CallFlags
-	Profile     Profile   // of the ingress
-	ServiceAddr string    // service address that its Contacts and SDP carry; empty: unknown
-	Prepaid     []Prepaid // what it has reserved of packages: the beginning of Granted, before Reserved
-	RatePeriod  string    // hours that the rate is for; empty: all. Changes of the rate count from Started until the answer
+	Profile     Profile   // profile of the ingress
+	ServiceAddr string    // service address in the call's Contact headers and SDP; empty: unknown
+	Prepaid     []Prepaid // package time reserved; covers the start of Granted, before money does
+	RatePeriod  string    // rate's hours (empty: all); Rate.Changes count from Started until answered
 	Ported      Porting
-	GivenCaller string          // before the dial plan of the ingress, if that changed it
-	FraudRules  []string        // that count it
-	Screened    billing.Amount  // what they have counted of its fee
-	TaxRate     billing.Percent // the account has reserved it on top of Reserved
+	GivenCaller string          // caller before the mapping gateway's dial plan, if the plan changed it
+	FraudRules  []string        // the fraud rules that count this call
+	Screened    billing.Amount  // how much of the fee the fraud rules have counted
+	TaxRate     billing.Percent // the account reserves this tax in addition to Reserved
 	Agents      []Share
-	Rating      Rating   // until the answer
-	Control     *Control // nil: no order has touched it
+	Rating      Rating   // kept only until the call is answered
+	Control     *Control // nil unless a call control order has affected the call
 }
 
 // CallFlags are properties of a call fixed at its start.
@@ -84,11 +84,11 @@ type CallFlags uint8
 
 // The flags of a call.
 const (
-	FlagEmergency CallFlags = 1 << iota // callee is on the emergency list: skips lock, money, limits, lists
+	FlagEmergency CallFlags = 1 << iota // emergency callee: skips the lock, money, limit and list checks
 	FlagWhite                           // caller or callee is white-listed: never counted by the blacklist
-	FlagSilent                          // its owner's last Beat said that no RTP arrives
-	FlagUncounted                       // caller takes no part in blacklist counts: anonymous, or too short
-	FlagInbound                         // came over a registration of ours: reaches phones alone
+	FlagSilent                          // the owner's last Beat reported that no RTP is arriving
+	FlagUncounted                       // caller is anonymous or too short for the blacklist to count
+	FlagInbound                         // arrived over one of our own registrations; may reach only phones
 )
 
 // Owner is one entry of a call's owner history.
@@ -101,29 +101,29 @@ type Owner struct {
 // Party is a side of a call.
 type Party uint8
 
-// Who ended a call.
+// The parties that can end a call.
 const (
 	ByCaller Party = 1 + iota
 	ByCallee
 	ByServer
 )
 
-// EndReason is why a call ended or was refused: the CDR's end reason.
+// EndReason says why a call ended or was rejected. It is recorded in the CDR.
 type EndReason uint8
 
-// The end reasons. Numbers are on the wire and never reused.
+// The end reasons. Their values are part of the wire format and are never reused.
 const (
 	EndNormal EndReason = 1 + iota
 	EndCanceled
 	EndBusy
 	EndNoAnswer
-	EndRejected // other final answers of the callee's side
-	EndFailed   // no candidate could deliver
+	EndRejected // any other final response from the callee's side
+	EndFailed   // no candidate could complete the call
 	EndCredit   // reserved money used up
-	EndLimit    // longest call
+	EndLimit    // maximum call duration reached
 	EndMediaTimeout
 	EndOperator
-	EndReaped // no proof of life (estimated)
+	EndReaped // no proof of life; the end time is estimated
 	EndTimeout
 	EndInternal
 	EndUnknownSource
@@ -142,25 +142,25 @@ const (
 	EndVoided
 	EndMalformed
 	EndOverload
-	EndOffline  // the phone that was called is not registered
-	EndRestored // it was live in a state that a new generation began with (estimated)
-	// EndUnacknowledged means that the caller never confirmed the answer. The INVITE may have been
-	// forged, so nobody is charged.
+	EndOffline  // the called phone is not registered
+	EndRestored // live in the state that a restore started from; the end time is estimated
+	// EndUnacknowledged means that the caller never acknowledged the answer. The INVITE may have been forged, so nobody
+	// is charged.
 	EndUnacknowledged
-	EndTransferred // the callee was released, and the caller went on with another call
+	EndTransferred // the callee was released and the caller was transferred to another call
 )
 
-// Attempt is one INVITE to one candidate (a CDR field).
+// Attempt records one INVITE to one candidate. Attempts are stored in the CDR.
 type Attempt struct {
 	Gateway string
 	Address Addr
 	Callee  string
 	Caller  string
-	Start   time.Duration // after StartCall's event
-	PDD     time.Duration // to the first 18x other than 100; 0: none came
-	Status  uint16        // final answer; 0: none
+	Start   time.Duration // time since the call started
+	PDD     time.Duration // post-dial delay until the first 18x; 0: none arrived
+	Status  uint16        // final SIP status; 0: none
 	Q850    uint8
-	Skipped string // "down", ...; empty: it was tried
+	Skipped string // why it was skipped, e.g. "down"; empty: it was tried
 	CallID  string // SIP Call-ID of the leg
 }
 
@@ -172,7 +172,7 @@ type MediaStats struct {
 	Jitter  time.Duration
 }
 
-// BillingMode says what a CDR was billed on.
+// BillingMode says on what basis a CDR was billed.
 type BillingMode int8
 
 // The billing modes.
@@ -184,13 +184,13 @@ const (
 	ModeIllegal  BillingMode = 9 // our sub-code for illegal calls
 )
 
-// CDR is the record of one call or refused attempt, written once. Times are log
-// time. Amounts are in Currency (fee) and CostCurrency (cost).
+// CDR is the call detail record of one call or rejected attempt. It is written once and never changed. Times are in log
+// time. Fee is in Currency, and Cost is in CostCurrency.
 type CDR struct {
-	Seq          uint64 // dense over the cluster
-	Index        uint64 // log index that wrote it
+	Seq          uint64 // sequential across the cluster, without gaps
+	Index        uint64 // index of the log entry that wrote the CDR
 	Call         CallID
-	Amends       uint64 // sequence of the record that this one corrects; 0: none
+	Amends       uint64 // Seq of the CDR that this CDR corrects; 0: none
 	Mode         BillingMode
 	Account      string
 	Vendor       string
@@ -213,7 +213,7 @@ type CDR struct {
 	Answered     Time
 	Ended        Time
 	PDD          time.Duration
-	Duration     time.Duration // answer to end
+	Duration     time.Duration // talk time, from answer to end
 	Billed       time.Duration
 	EndedBy      Party
 	Reason       EndReason
@@ -234,25 +234,25 @@ type CDR struct {
 	CostCurrency string
 	Fee          billing.Amount
 	Cost         billing.Amount
-	Reserved     billing.Amount // at the end
-	OverGrant    time.Duration  // talk time beyond the grant, not charged to the client
-	Estimated    bool           // ended without a message; charged to the last proof of life
-	Aggregate    uint32         // refused attempts that this record stands for; 0 and 1: one
+	Reserved     billing.Amount // money that was reserved when the call ended
+	OverGrant    time.Duration  // talk time beyond the grant, not charged to the customer
+	Estimated    bool           // no end was reported; charged up to the last proof of life
+	Aggregate    uint32         // number of rejected attempts that this CDR represents; 0 means 1
 	Attempts     []Attempt
 	Owners       []Owner
-	Node         NodeID // that proposed the end
+	Node         NodeID // the node that proposed the end of the call
 	Detail       string
-	ChargeSeq    uint64 // transfers; 0: none
+	ChargeSeq    uint64 // Seq of the fee's transfer, as CostSeq is of the cost's; 0: none
 	CostSeq      uint64
-	Link         Hash      // of the chain over all records: see Chain
-	At           Time      // log time of its writing, which never falls with Seq
-	Prepaid      []Prepaid // what it took of packages; Fee is for the rest
-	RatePeriod   string    // hours that the rates are for; empty: all
+	Link         Hash      // link in the hash chain over all CDRs; see Chain
+	At           Time      // log time when written; never decreases as Seq increases
+	Prepaid      []Prepaid // package time used; Fee covers the rest of the call
+	RatePeriod   string    // hours in which the rate applies; empty: all
 	CostPeriod   string
-	TaxRate      billing.Percent // on Fee
-	CostTaxRate  billing.Percent // on Cost
+	TaxRate      billing.Percent // tax rate on Fee
+	CostTaxRate  billing.Percent // tax rate on Cost
 	Agents       []Share
 	Ported       Porting
-	Skipped      []Skip // the first gateways that matched and were left out of the plan
-	Peer         CallID // the call that a callback or a transfer has connected it with, or was to
+	Skipped      []Skip // the first matching gateways that were left out of the plan
+	Peer         CallID // the call that a callback or transfer connected it to, or was meant to
 }

@@ -11,16 +11,16 @@ import (
 	"tandem/fsm/number"
 )
 
-// Share is the part that one agent has in a call, on the terms of the call's start. Lists
-// of shares begin with the customer's own agent and are replaced, never written to.
+// Share is one agent's part in a call, on the terms in effect when the call started. A slice of shares starts with the
+// customer's own agent. Such slices are replaced, never modified in place.
 type Share struct {
 	Account    string
-	Commission billing.Percent // 0: it is a reseller, and pays by Rate
+	Commission billing.Percent // 0: the agent is a reseller and pays according to Rate
 	Rate       billing.Rate
 	TaxRate    billing.Percent
 	Reserved   billing.Amount // before tax
-	Fee        billing.Amount // in a CDR: what the reseller has paid, before tax
-	Earned     billing.Amount // in a CDR: the commission
+	Fee        billing.Amount // CDRs only: what the reseller paid, before tax
+	Earned     billing.Amount // CDRs only: the commission earned
 }
 
 func (h *Share) pays() bool { return h.Commission == 0 }
@@ -37,7 +37,7 @@ func (h *Share) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// sellerAmong returns the first reseller; empty: there is none, and the house sells.
+// sellerAmong returns the first reseller in shares, or "" if there is none and the house is the seller.
 func sellerAmong(shares []Share) string {
 	for i := range shares {
 		if shares[i].pays() {
@@ -47,14 +47,14 @@ func sellerAmong(shares []Share) string {
 	return ""
 }
 
-// Involves reports whether an account is the client, an agent or the vendor of a call.
+// Involves reports whether an account is the customer, an agent or the carrier of a call.
 func (r *CDR) Involves(account string) bool {
 	_, _, agent := r.Margin(account)
 	return agent || r.Account == account || r.Vendor == account
 }
 
-// Margin returns what a call has brought an agent and what it has cost it, before tax.
-// Commissions that a reseller has paid out are taken off its revenue.
+// Margin returns an agent's revenue and cost for a call, before tax, and whether the agent was involved in it.
+// Commissions that a reseller paid out are deducted from its revenue.
 func (r *CDR) Margin(agent string) (revenue, cost billing.Amount, involved bool) {
 	revenue = r.Fee
 	for i := range r.Agents {
@@ -72,14 +72,15 @@ func (r *CDR) Margin(agent string) (revenue, cost billing.Amount, involved bool)
 	return revenue, 0, false
 }
 
-// Revenue returns what a call has brought the house, before tax: the fee of the highest
-// reseller, or else the client's, less the commissions on it.
+// Revenue returns the house's revenue for a call, before tax. This is the fee of the topmost reseller, or of the
+// customer if there is no reseller, minus the commissions paid on that fee.
 func (r *CDR) Revenue() billing.Amount {
 	revenue, _, _ := r.Margin("")
 	return revenue
 }
 
-// Buyer returns the account that a call was sold to by an agent, or with "" by the house.
+// Buyer returns the account to which an agent sold the call. If agent is "", it returns the account that bought from
+// the house.
 func (r *CDR) Buyer(agent string) string {
 	buyer := r.Account
 	for i := 0; i < len(r.Agents) && r.Agents[i].Account != agent; i++ {
@@ -90,7 +91,8 @@ func (r *CDR) Buyer(agent string) string {
 	return buyer
 }
 
-// checkAgents refuses a call that one of the resellers above its account could not make itself.
+// checkAgents prices a call for each agent above its account, and rejects the call if one of the resellers could not
+// make it itself.
 func (s *State) checkAgents(d *decision, _ *StartCall) {
 	if d.account.Agent == "" || d.free {
 		return
@@ -118,7 +120,7 @@ func (s *State) checkAgents(d *decision, _ *StartCall) {
 	}
 }
 
-// countStart counts a new call against the calls a second of its payers.
+// countStart counts a new call toward the calls-per-second limits of its customer and resellers.
 func (s *State) countStart(c *Call) {
 	for payer := range c.payers {
 		a := s.accounts.edit(payer)
@@ -127,7 +129,7 @@ func (s *State) countStart(c *Call) {
 	}
 }
 
-// longestCall returns how long the system, an account and its resellers let a call last.
+// longestCall returns the maximum call duration that the system, the account and its resellers allow.
 func (s *State) longestCall(a *Account) time.Duration {
 	longest := s.set.MaxCallTime
 	if !s.set.LimitAccounts {
@@ -141,7 +143,8 @@ func (s *State) longestCall(a *Account) time.Duration {
 	return min(longest, cmp.Or(a.MaxDuration, longest))
 }
 
-// priceAgents finds the terms of each agent for a call at a time.
+// priceAgents determines each agent's rate or commission for a call at the given time. It rejects the call with NoRate
+// if a reseller has no rate, except for emergency calls.
 func (s *State) priceAgents(d *decision, at Time) {
 	for a := range s.agentsOf(d.account) {
 		h := Share{Account: a.ID, Commission: a.Commission}
@@ -156,8 +159,7 @@ func (s *State) priceAgents(d *decision, at Time) {
 	}
 }
 
-// houseRate returns the rate at which the house sells a call, which is what a gateway's
-// cost has to be compared with.
+// houseRate returns the rate at which the house sells a call. A routing gateway's cost must be compared with this rate.
 func (d *decision) houseRate() billing.Rate {
 	for _, h := range slices.Backward(d.agents) {
 		if h.pays() {
@@ -167,8 +169,8 @@ func (d *decision) houseRate() billing.Rate {
 	return d.price.rate
 }
 
-// reservingRate returns the rate that money is reserved by. Until a call is answered
-// nobody knows which of its prices will apply.
+// reservingRate returns the rate used to reserve money. Until the call is answered it is not known which of the rate's
+// prices will apply, so the highest is used.
 func (c *Call) reservingRate(r billing.Rate) billing.Rate {
 	if c.Answered == 0 {
 		return r.Ceiling(longestSetUp)
@@ -176,8 +178,8 @@ func (c *Call) reservingRate(r billing.Rate) billing.Rate {
 	return r
 }
 
-// limitByAgents cuts the next quota of a call down to what every reseller can pay, or
-// names one that can pay for nothing more. The call need not be live yet.
+// limitByAgents reduces a call's next quota to what every reseller can pay. If a reseller cannot pay for any more talk
+// time, its ID is returned in short. The call does not have to be live yet.
 func (s *State) limitByAgents(c *Call, next quota) (_ quota, short string) {
 	for _, h := range c.Agents {
 		if !h.pays() {
@@ -204,8 +206,8 @@ func (s *State) limitByAgents(c *Call, next quota) (_ quota, short string) {
 	return next, ""
 }
 
-// reserveAgents makes the resellers' reservations those for the talk time that a call is
-// granted. Only an emergency call is granted more than they can pay: it takes what there is.
+// reserveAgents adjusts the resellers' reservations to cover the talk time granted to a call. Only an emergency call is
+// granted more than the resellers can pay; it reserves whatever is available.
 func (s *State) reserveAgents(c *Call) {
 	talk := c.Granted
 	if c.Flags&FlagEmergency != 0 {
@@ -228,7 +230,8 @@ func (s *State) reserveAgents(c *Call) {
 	}
 }
 
-// answerAgents does for resellers what answerAtHours does for the client.
+// answerAgents does for the resellers what answerAtHours does for the customer: it makes price changes count from the
+// answer and adjusts the reservations.
 func (s *State) answerAgents(c *Call) {
 	if slices.ContainsFunc(c.Agents, func(h Share) bool { return len(h.Rate.Changes) > 0 }) {
 		c.Agents = sharesSince(c.Agents, c.Answered.Sub(c.Started))
@@ -237,7 +240,7 @@ func (s *State) answerAgents(c *Call) {
 	}
 }
 
-// sharesSince lets the changes of the resellers' prices count from a later time.
+// sharesSince returns a copy of shares whose price changes are measured from a point that is later by passed.
 func sharesSince(shares []Share, passed time.Duration) []Share {
 	shares = slices.Clone(shares)
 	for i := range shares {
@@ -246,7 +249,7 @@ func sharesSince(shares []Share, passed time.Duration) []Share {
 	return shares
 }
 
-// payers yields the accounts that a call has reserved money of, and how much with tax.
+// payers yields each account in which a call has reserved money, and the reserved amount including tax.
 func (c *Call) payers(yield func(account string, reserved billing.Amount) bool) {
 	if !yield(c.Account, c.TaxRate.Gross(c.Reserved)) {
 		return
@@ -258,7 +261,8 @@ func (c *Call) payers(yield func(account string, reserved billing.Amount) bool) 
 	}
 }
 
-// fundedBranch tells the customers whose calls may have waited for a reseller's money.
+// fundedBranch emits EventAccountFunded for each customer whose calls may have been limited by the reseller's lack of
+// money.
 func (s *State) fundedBranch(agent string) {
 	for _, customer := range slices.Sorted(maps.Keys(s.ix.starved[agent])) {
 		for id := range s.ix.starved[agent][customer] {

@@ -7,7 +7,8 @@ import (
 	"tandem/fsm/route"
 )
 
-// gone answers a command about a call that is not live.
+// gone returns the result for a command about a call that is not live: CallEnded if the call has a tombstone, and
+// UnknownCall otherwise.
 func (s *State) gone(id CallID) Result {
 	if t := s.ended.get(id); t != nil {
 		return Result{Code: CallEnded, CDR: t.CDR, Fee: t.Fee}
@@ -15,7 +16,8 @@ func (s *State) gone(id CallID) Result {
 	return Result{Code: UnknownCall}
 }
 
-// present returns a live call for its owner, who has to know its epoch.
+// present returns a live call if epoch is its current epoch. Otherwise it returns nil and StaleEpoch, CallEnded or
+// UnknownCall.
 func (s *State) present(id CallID, epoch Epoch) (*Call, Result) {
 	c := s.calls.get(id)
 	if c == nil {
@@ -27,7 +29,7 @@ func (s *State) present(id CallID, epoch Epoch) (*Call, Result) {
 	return c, Result{}
 }
 
-// progress notes that a candidate rings.
+// progress records that a candidate is ringing.
 func (s *State) progress(cmd *Command, b *Progress) Result {
 	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
 	if c == nil {
@@ -51,7 +53,7 @@ func (s *State) progress(cmd *Command, b *Progress) Result {
 	return Result{Grant: c.grant(c.Granted)}
 }
 
-// dialogs replaces what has changed. Nil is unchanged.
+// dialogs replaces the call's stored dialogs and media state. A nil argument leaves that part unchanged.
 func (c *Call) dialogs(a, b, media []byte) {
 	for _, part := range []struct {
 		now *[]byte
@@ -63,8 +65,8 @@ func (c *Call) dialogs(a, b, media []byte) {
 	}
 }
 
-// updateLegs replaces what has changed in a call's legs. The service address must be one of
-// the owner's: calls follow their address.
+// updateLegs stores changes to a call's legs. It returns Conflict if the call's owner does not serve the new service
+// address, because calls move together with their address.
 func (s *State) updateLegs(cmd *Command, b *UpdateLegs) Result {
 	c, r := s.present(b.Call, b.Epoch)
 	if c == nil {
@@ -87,8 +89,8 @@ func (s *State) updateLegs(cmd *Command, b *UpdateLegs) Result {
 	return Result{Grant: c.grant(min(c.Granted, longestQuota))}
 }
 
-// answerCall starts the charge. One candidate of a call can win; a cancelled
-// call has no winner.
+// answerCall marks a call as answered and starts charging for it. Only one candidate can win; any other gets LostRace.
+// A cancelled call cannot be answered.
 func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 	c, r := s.present(b.Call, b.Epoch)
 	if c == nil {
@@ -119,14 +121,14 @@ func (s *State) answerCall(cmd *Command, b *AnswerCall) Result {
 	s.markLast(c, c.LastGrant && !s.canReclaim(c))
 	s.reprice(c)
 	r = Result{Grant: c.grant(c.Granted)}
-	if c.Control != nil && c.Granted > 0 { // a call that cannot pay its new price ends at once, and replaces nobody
+	if c.Control != nil && c.Granted > 0 { // a call that cannot pay its new price ends at once and replaces no party
 		s.followAnswer(c.ID, *c.Control, c.Answered)
 	}
 	return r
 }
 
-// answerAtHours lets the changes of a call's price count from its answer. Until then
-// the highest price was reserved, since nobody knew when that would be.
+// answerAtHours makes a call's time-of-day price changes count from its answer, and releases the money that is no
+// longer needed. Until the answer, money was reserved at the highest price because the answer time was unknown.
 func (s *State) answerAtHours(c *Call) {
 	c.Rate = c.Rate.Since(c.Answered.Sub(c.Started))
 	needed := c.Cover().Cost(c.Granted)
@@ -140,8 +142,8 @@ func (s *State) answerAtHours(c *Call) {
 	s.funded(c.Account)
 }
 
-// extendCall reserves the next quota. Asked for a quota that it has, a call gets the same
-// answer again.
+// extendCall reserves the next quota of an answered call, or returns NoFunds. A repeated request for the current quota
+// gets the same grant again.
 func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	c, r := s.present(b.Call, b.Epoch)
 	if c == nil {
@@ -172,7 +174,8 @@ func (s *State) extendCall(cmd *Command, b *ExtendCall) Result {
 	return Result{Grant: c.grant(c.Granted - before)}
 }
 
-// reserveQuota adds a quota to the grant of an answered call, if every payer can afford one.
+// reserveQuota adds a quota to the grant of an answered call. It reports false if any payer cannot afford another
+// quota.
 func (s *State) reserveQuota(c *Call) bool {
 	a := s.accounts.edit(c.Account)
 	now := quota{granted: c.Granted, prepaid: c.prepaid(), reserved: c.Reserved, last: c.LastGrant}
@@ -202,7 +205,7 @@ func (s *State) reserveQuota(c *Call) bool {
 	return true
 }
 
-// raise puts the reservation of the next quota in the place of the present one.
+// raise replaces the customer's current reservation for a call with the reservation for the next quota.
 func (s *State) raise(c *Call, now, next quota) (quota, error) {
 	a, from, to := s.accounts.edit(c.Account), c.TaxRate.Gross(now.reserved), c.TaxRate.Gross(next.reserved)
 	reserved, err := a.Balance.Extend(from, to)

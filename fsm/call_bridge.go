@@ -19,12 +19,13 @@ func (b *TransferCall) apply(s *State, _ NodeID) Result {
 	case k.Pending != CallID{}:
 		return refuse(Conflict, fmt.Sprintf("call %x is being set up for it: wait, or end that one", k.Pending))
 	}
-	// Calls of one address move together, so that the bridge is always within one relay.
+	// Use the same service address for the new call. The calls of an address move together, so both bridged calls
+	// always share one media relay.
 	r = s.dial(to, &Address{IP: c.ServiceAddr, Owner: c.Owner, Incarnation: c.Incarnation}, Control{Peer: b.Call})
 	if r.Code != OK {
 		return r
 	}
-	if s.calls.get(b.Call) == nil { // the attempt has tripped a fraud rule, which has ended it
+	if s.calls.get(b.Call) == nil { // the new call tripped a fraud rule, which ended the original call
 		s.desert(r.Call, b.Call, s.now)
 		return s.gone(b.Call)
 	}
@@ -35,7 +36,7 @@ func (b *TransferCall) apply(s *State, _ NodeID) Result {
 	return r
 }
 
-// complete returns who stays and whom to call, with the defaults that follow from the call.
+// complete returns the party that stays and the destination to dial, filling in defaults from the call.
 func (b *TransferCall) complete(c *Call) (Party, *Dial) {
 	if b.Keep == ByCallee || b.Keep == 0 && c.Controlled().Vacant == LegA {
 		return ByCallee, b.To.following(c.Account, c.Ingress, c.Callee)
@@ -43,7 +44,7 @@ func (b *TransferCall) complete(c *Call) (Party, *Dial) {
 	return cmp.Or(b.Keep, ByCaller), b.To.following(c.Account, c.Ingress, c.givenCaller())
 }
 
-// Questions returns what the servers of lookups have to be asked for the new call.
+// Questions returns the queries that must be sent to lookup servers for the new call.
 func (b *TransferCall) Questions(s *State, at Time) []Question {
 	c := s.calls.get(b.Call)
 	if c == nil {
@@ -60,8 +61,8 @@ func (p Party) leg() Legs {
 	return LegB
 }
 
-// followAnswer does what was waiting for the answer of a call that we have placed. It is part of
-// the same entry, so no failure can come between the two.
+// followAnswer performs the actions that were waiting for an originated call to be answered: bridging it, or dialling
+// the second party of a callback. It runs in the same log entry as the answer, so no failure can come between the two.
 func (s *State) followAnswer(id CallID, k Control, at Time) {
 	if peer := s.calls.get(k.Peer); peer != nil && peer.Controlled().Pending == id {
 		s.bridge(k.Peer, at)
@@ -77,7 +78,7 @@ func (s *State) followAnswer(id CallID, k Control, at Time) {
 	}
 }
 
-// bridge makes the pending call the peer of a call, and releases whom it replaces.
+// bridge makes a call's pending call its peer, and releases the party or peer that is replaced.
 func (s *State) bridge(id CallID, at Time) {
 	c := s.calls.edit(id)
 	k := c.Controlled()
@@ -92,8 +93,8 @@ func (s *State) bridge(id CallID, at Time) {
 	}
 }
 
-// releaseCallee settles a call whose caller goes on with somebody else, and returns its CDR. The
-// record stays for the caller's leg, without a price and without a gateway.
+// releaseCallee settles a call whose caller is being transferred, and returns its CDR. The call record remains for the
+// caller's leg, without a price or a gateway.
 func (s *State) releaseCallee(c *Call, at Time) *CDR {
 	r := s.closeBooks(c, ending{at: max(at, c.Answered), reason: EndTransferred, by: ByServer, node: c.Owner})
 	s.write(&r)
@@ -107,8 +108,8 @@ func (s *State) releaseCallee(c *Call, at Time) *CDR {
 	return &r
 }
 
-// desert tells a call that another one is gone. Its owner ends it if that was its peer, and has
-// the media statistics for the CDR.
+// desert notifies the call id that the call by is gone. If by was its peer, the owner of id then ends the call. This is
+// left to the owner because it has the media statistics for the CDR.
 func (s *State) desert(id, by CallID, at Time) {
 	if id == (CallID{}) {
 		return

@@ -6,58 +6,58 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Third-party call control (RULES.md, Call control). Each number that we dial on an operator's
-// order is a call of its own, with its own decision, reservation and CDR, and without a caller's
-// leg. Two calls that have one party each can be bridged.
+// Third-party call control (RULES.md, Call control). Each number dialled on an operator's order is a separate call,
+// with its own routing decision, reservation and CDR, but without a caller's leg. Two calls that have one party each
+// can be bridged.
 
-// Control is what orders have made of a call. Its owner brings the call in line with it.
+// Control is the state that call control orders have set for a call. The call's owner makes the call match it.
 type Control struct {
-	Vacant   Legs   // the side without a party: there never was one, or a transfer has released it
-	Peer     CallID // the call that takes the place of that side, once both are answered
+	Vacant   Legs   // the side that has no party: it never had one, or a transfer released it
+	Peer     CallID // the call that replaces the vacant side once both calls are answered
 	Pending  CallID // the call that is being set up to become the peer
-	Keep     Party  // who stays when that one answers
-	Deserted Time   // when the peer ended or went to another call: this one has to end, too
-	Settled  uint64 // the CDR that was written when the callee was released; the rest is free
-	Final    *CDR   // that record, which a late fact may correct; never changed
-	Next     Dial   // of a callback: whom to call on the answer
+	Keep     Party  // the party that stays when Pending is answered
+	Deserted Time   // when the peer ended or joined another call; this call must then end too
+	Settled  uint64 // Seq of the CDR written when the callee was released; the rest is free
+	Final    *CDR   // that CDR, kept so that a late BYE can amend it; never modified
+	Next     Dial   // callbacks only: the party to dial when this call is answered
 	Playback Playback
 }
 
-// Dial says whom to call, and at whose expense.
+// Dial specifies the number to call and the account that pays for the call.
 type Dial struct {
 	Account string
-	Ingress string // mapping gateway or "phone:NUMBER" of the account, whose rules and prices apply; empty: none
+	Ingress string // mapping gateway or "phone:NUMBER" whose rules and prices apply; optional
 	Caller  string
 	Callee  string
-	Gateway string         // the only routing gateway to try; empty: as routing decides
+	Gateway string         // the only routing gateway to try; empty: normal routing
 	Answers []LookupAnswer // as in [StartCall]
 }
 
-// Playback is a sound that parties hear in the place of each other.
+// Playback is a request to play a sound to the parties of a call. They hear the sound instead of each other.
 type Playback struct {
 	Sound  string // empty: none
 	To     Legs
 	Times  uint16
-	HangUp bool          // the call ends with it
-	Since  Time          // set by Apply; it does not begin before the answer
-	Length time.Duration // set by Apply: of all repetitions
+	HangUp bool          // end the call when the playback ends
+	Since  Time          // start time, set by Apply; playback never starts before the answer
+	Length time.Duration // total length of all repetitions, set by Apply
 }
 
-// Originate places a call. With Second it is a callback: when the first party answers, the second
-// one is called and the two are bridged. Result.Call names the first call.
+// Originate places a call. If Second is set, the call is a callback: when the first party answers, the second party is
+// called and the two are bridged. Result.Call is the ID of the first call.
 type Originate struct {
 	First, Second Dial
-	Playback      Playback // for the first party, on its answer
+	Playback      Playback // played to the first party when it answers
 }
 
-// TransferCall connects one party of an answered call with another number. Result.Call names the
-// new call. Without an account in To, whoever pays for this call pays for that one.
+// TransferCall connects one party of an answered call to another number. Result.Call is the ID of the new call. If To
+// names no account, the account of the existing call pays for the new call.
 type TransferCall struct {
 	Call CallID
-	Keep Party // 0: the caller, if there is one
+	Keep Party // the party that stays; 0: the caller, or the callee if there is no caller
 	To   Dial
-	// Blind releases the other party at once. Otherwise that waits for the answer, and a
-	// transfer that fails changes nothing.
+	// Blind releases the other party immediately. Otherwise the other party is released when the new call is answered,
+	// and a failed transfer changes nothing.
 	Blind bool
 }
 
@@ -67,7 +67,7 @@ type Play struct {
 	Playback Playback
 }
 
-// callOrder is a command of third-party call control.
+// callOrder is implemented by the third-party call control commands.
 type callOrder interface {
 	Body
 	subject() Subject
@@ -87,7 +87,7 @@ func (b *Originate) subject() Subject    { return Subject{SubjectAccount, b.Firs
 func (b *TransferCall) subject() Subject { return b.Call.subject() }
 func (b *Play) subject() Subject         { return b.Call.subject() }
 
-// Controlled returns a copy of Call.Control, which is zero for most calls.
+// Controlled returns a copy of Call.Control, or the zero Control if it is nil, as it is for most calls.
 func (c *Call) Controlled() Control {
 	if c.Control == nil {
 		return Control{}
@@ -95,10 +95,11 @@ func (c *Call) Controlled() Control {
 	return *c.Control
 }
 
-// Ends returns when a playback is over, in a call that was answered at a time.
+// Ends returns when the playback ends in a call that was answered at the given time.
 func (p *Playback) Ends(answered Time) Time { return max(p.Since, answered).Add(p.Length) }
 
-// control changes the Control of a live call and tells its owner. Views share the old value.
+// control changes the Control of a live call and notifies its owner. It modifies a copy, because views of the state
+// share the old value.
 func (s *State) control(id CallID, change func(*Control)) {
 	if c := s.calls.edit(id); c != nil {
 		c.Control = new(c.Controlled())

@@ -13,39 +13,40 @@ import (
 	"tandem/fsm/route"
 )
 
-// decision is what StartCall makes of an INVITE, before anything is changed.
-// Apply carries it out; Simulate shows it.
+// decision is the outcome of evaluating a StartCall, before the call is created. Apply carries it out, and Simulate
+// reports it.
 type decision struct {
 	code      Code
 	detail    string
 	call      CallID
-	node      NodeID          // that will dial
-	dryRun    bool            // nothing is counted
-	dial      *Dial           // the order that opens the call; nil: an INVITE does
+	node      NodeID          // the node that will dial
+	dryRun    bool            // if true, the attempt is not counted
+	dial      *Dial           // the order that places the call; nil for an incoming INVITE
 	ingress   *MappingGateway // nil: unknown source
-	phone     *Phone          // that calls; ingress stands for it
-	timed     *TimeRule       // of the ingress; nil: none applies
+	phone     *Phone          // the calling phone, if any; ingress is then derived from it
+	timed     *TimeRule       // the mapping gateway's time rule in effect; nil: none
 	account   *Account
-	rawCaller string // as received, where the ingress looks for it
+	rawCaller string // as received, in the header that the mapping gateway takes it from
 	rawCallee string
 	caller    string
 	callee    string
 	ported    Porting
-	forwarder string // as received; empty: the call was not forwarded
-	// Both before the dial plan of the ingress. Lists see a number in both forms.
+	forwarder string // forwarding number as received; empty: the call was not forwarded
+	// The caller and callee before the mapping gateway's dial plan. Number lists are checked against both the original
+	// and the rewritten numbers.
 	givenCaller, givenCallee string
 
 	flags     CallFlags
-	hits      []fraud.Key // entries of the blacklist that refused the call, or kept it from a gateway
+	hits      []fraud.Key // blacklist entries that rejected the call or excluded a gateway
 	fraud     screening
 	price     priced
 	tax       billing.Percent
 	agents    []Share
-	free      bool // emergency: nothing has a price
+	free      bool // the call is not charged, e.g. an emergency call without a rate
 	order     route.Order
 	routes    []Candidate
 	skipped   []Skip
-	standing  [route.MaxCandidates]bool // of routes: keeps a blacklist of its own
+	standing  [route.MaxCandidates]bool // for each route: whether its gateway has its own blacklist
 	quota     quota
 	maxLength time.Duration
 }
@@ -54,9 +55,9 @@ func (d *decision) refuse(c Code, format string, args ...any) {
 	d.code, d.detail = c, clip(fmt.Sprintf(format, args...))
 }
 
-// decide runs the whole decision and, unless it is a dry run, counts the attempt. The first
-// reason to refuse ends it; the order is that of cost and of what may be disclosed. The result
-// is valid until the next decision.
+// decide evaluates a new call and, unless dryRun is set, counts the attempt. It stops at the first reason to reject the
+// call. The checks are ordered by their cost and by what a rejection may disclose to the caller. The result is valid
+// only until the next decision.
 func (s *State) decide(b *StartCall, node NodeID, dryRun bool) *decision {
 	s.decision = decision{call: b.Call, node: node, dryRun: dryRun}
 	return s.runDecision(b)
@@ -72,7 +73,7 @@ func (s *State) runDecision(b *StartCall) *decision {
 	return d
 }
 
-// run takes steps until the call is refused.
+// run executes the steps in order until one of them rejects the call.
 func (d *decision) run(b *StartCall, steps ...func(*decision, *StartCall)) {
 	for _, step := range steps {
 		if d.code == OK {
@@ -81,10 +82,11 @@ func (d *decision) run(b *StartCall, steps ...func(*decision, *StartCall)) {
 	}
 }
 
-// findIngress finds who sent the INVITE, and what number it is for.
+// findIngress identifies the mapping gateway or phone that sent the INVITE and its account, and normalises the caller
+// and callee numbers.
 func (s *State) findIngress(d *decision, b *StartCall) {
 	callee, err := number.Normalise(b.Callee)
-	// A caller that is no number is anonymous; the raw text goes into the CDR.
+	// A caller that is not a valid number is treated as anonymous. The raw text still goes into the CDR.
 	caller, _ := number.Normalise(b.Caller)
 	d.rawCaller, d.rawCallee, d.forwarder = b.Caller, b.Callee, b.Identity.Diversion
 	d.caller, d.callee = caller.Digits, callee.Digits
@@ -137,12 +139,12 @@ func (s *State) findIngress(d *decision, b *StartCall) {
 	}
 }
 
-// checkEntry applies what does not depend on the number, after finding out
-// whether the number is above that.
+// checkEntry applies the checks that do not depend on the number: disabled gateway, locked or expired account, and
+// source address. Emergency calls are recognized first and skip these checks.
 func (s *State) checkEntry(d *decision, b *StartCall) {
 	if s.Emergency(d.givenCallee) || d.callee != d.givenCallee && s.Emergency(d.callee) {
 		d.flags |= FlagEmergency
-		d.ported = Porting{} // a routing number would take the call anywhere, past every check
+		d.ported = Porting{} // a routing number could send the call anywhere, bypassing all checks
 		return
 	}
 	s.checkWhite(d)
@@ -156,7 +158,7 @@ func (s *State) checkEntry(d *decision, b *StartCall) {
 		d.refuse(Locked, "account %q is locked", a.ID)
 	case a.expired(s.now):
 		d.refuse(Expired, "account %q expired", a.ID)
-	case d.dial != nil: // it comes from no address
+	case d.dial != nil: // an originated call has no source address to check
 	case fence != "":
 		d.refuse(WrongAddress, "account %q may not call from there: network list %q", a.ID, fence)
 	case s.set.CheckAccessIP && len(a.AccessIPs) > 0 && !contains(a.AccessIPs, b.Source):
@@ -164,8 +166,8 @@ func (s *State) checkEntry(d *decision, b *StartCall) {
 	}
 }
 
-// checkWhite looks for the numbers on the white list. A listed callee does not vouch for a
-// routing number that the customer has sent with it.
+// checkWhite sets FlagWhite if the caller or callee is on the white list. For a white-listed callee it discards any
+// routing number that the customer sent, because the listing does not cover that number.
 func (s *State) checkWhite(d *decision) {
 	callee := s.eitherListed(listWhite, d.givenCallee, d.callee)
 	if callee {
@@ -176,10 +178,10 @@ func (s *State) checkWhite(d *decision) {
 	}
 }
 
-// The names of the system's lists.
+// The names of the system-wide number lists.
 const (
-	listEmergency = "emergency" // skips lock, money, limits and lists
-	listWhite     = "whitelist" // above every blacklist
+	listEmergency = "emergency" // calls skip the lock, money, limit and list checks
+	listWhite     = "whitelist" // overrides every blacklist
 )
 
 func (s *State) listed(list, n string) bool {
@@ -187,14 +189,13 @@ func (s *State) listed(list, n string) bool {
 	return l != nil && (number.Listed(l.Numbers, n) || slices.ContainsFunc(l.Groups, func(id string) bool { return s.inGroup(id, n) }))
 }
 
-// banned is listed for numbers that must not pass: as they are, or without a * or #, which
-// some carriers leave out.
+// banned is like listed, but for deny lists. It also matches the number with * and # removed, because some carriers
+// strip those characters.
 func (s *State) banned(list, n string) bool {
 	return s.listed(list, n) || s.listed(list, number.Bare(n))
 }
 
-// checkBlacklist looks for the numbers in the dynamic blacklist, in the scope of
-// the whole cluster.
+// checkBlacklist rejects a call whose caller or callee has a cluster-wide entry in the dynamic blacklist.
 func (s *State) checkBlacklist(d *decision, _ *StartCall) {
 	if d.flags&(FlagEmergency|FlagWhite) != 0 || s.blacklist.len() == 0 {
 		return
@@ -208,7 +209,7 @@ func (s *State) checkBlacklist(d *decision, _ *StartCall) {
 	}
 }
 
-// checkDestination applies the account's authorisation.
+// checkDestination rejects a callee that the account's prefix lists or calling rights do not allow.
 func (s *State) checkDestination(d *decision, _ *StartCall) {
 	a := d.account
 	for _, n := range [...]string{d.callee, d.routed()} {
@@ -222,8 +223,8 @@ func (s *State) checkDestination(d *decision, _ *StartCall) {
 	}
 }
 
-// checkLimits applies the limits on calls a second and at once. They are exact
-// over the cluster, because all calls are counted here.
+// checkLimits applies the limits on calls per second and on concurrent calls. The limits are exact across the cluster,
+// because all calls are counted here.
 func (s *State) checkLimits(d *decision, b *StartCall) {
 	a, g := d.account, d.ingress
 	if s.calls.len() >= maxLiveCalls {
@@ -253,8 +254,7 @@ func (s *State) checkLimits(d *decision, b *StartCall) {
 	}
 }
 
-// checkPrice finds what the call costs, and whether the account may spend more
-// today.
+// checkPrice looks up the call's selling price and checks the account's daily spending limit.
 func (s *State) checkPrice(d *decision, _ *StartCall) {
 	if d.free = s.inside(d); d.free {
 		return
@@ -282,7 +282,7 @@ func (s *State) checkPrice(d *decision, _ *StartCall) {
 	}
 }
 
-// findRoutes orders the candidates.
+// findRoutes selects and orders the call's candidates, or rejects the call if there are none.
 func (s *State) findRoutes(d *decision, _ *StartCall) {
 	d.maxLength = s.longestCall(d.account)
 	if d.throughGateway() {
@@ -323,11 +323,11 @@ func reasons(skipped []Skip) string {
 	return b.String()
 }
 
-// longestSetUp is above the time from the start of a call to the end of its first
-// quota: a change of its price until then is reserved for as if it had come already.
+// longestSetUp is an upper bound on the time from the start of a call to the end of its first quota. If the price rises
+// within this time, money is reserved as if it had already risen.
 const longestSetUp = time.Hour
 
-// findMoney reserves the first quota.
+// findMoney computes the call's first quota, or rejects the call if the customer or a reseller cannot pay for it.
 func (s *State) findMoney(d *decision, _ *StartCall) {
 	a := d.account
 	if d.flags&FlagEmergency != 0 {
@@ -369,7 +369,7 @@ func (s *State) findMoney(d *decision, _ *StartCall) {
 	}
 }
 
-// prospect returns as much of the call that is being decided as its money depends on.
+// prospect returns a partial Call with the fields that are needed to compute its reservation.
 func (d *decision) prospect() Call {
 	return Call{
 		ID: d.call, Account: d.account.ID, Ingress: d.ingress.ID, Callee: d.callee, Ported: d.ported,
@@ -377,7 +377,8 @@ func (d *decision) prospect() Call {
 	}
 }
 
-// emergencyQuota covers the whole call and reserves what there is for it.
+// emergencyQuota returns a quota that covers the whole of an emergency call. It reserves only as much money as is
+// available.
 func (s *State) emergencyQuota(d *decision) quota {
 	q := quota{granted: d.maxLength, last: true}
 	if d.free {

@@ -10,12 +10,12 @@ import (
 	"tandem/fsm/route"
 )
 
-// DivertCall asks for gateways to the number that one of them has named in place of the
-// one that it was sent (a 302). The call has to be one that nobody has answered.
+// DivertCall requests new candidates after a gateway has redirected the call to another number with a 302 response. The
+// call must be unanswered.
 type DivertCall struct {
 	Call      CallID
 	Epoch     Epoch
-	Candidate uint8 // that has redirected it: those behind it are given up
+	Candidate uint8 // the candidate that redirected; later candidates are dropped
 	Callee    string
 	Answers   []LookupAnswer // as in [StartCall]
 }
@@ -33,9 +33,9 @@ func (b *DivertCall) fields(c *wire.Codec) {
 // Kind returns [KindDivertCall].
 func (*DivertCall) Kind() Kind { return KindDivertCall }
 
-// divertCall plans a call anew for another number. What forbids a number to the caller forbids
-// this one. The caller pays for the number that was dialled, knowing no other price: so the
-// new number may not be dearer, nor cost us more than the caller pays.
+// divertCall plans a call again for a new number. The new number is subject to the same restrictions as a number that
+// the caller dials. The caller knows only the price of the dialled number and pays that price, so the new number must
+// not be more expensive, nor cost us more than the caller pays.
 func (s *State) divertCall(b *DivertCall) Result {
 	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
 	if c == nil {
@@ -48,7 +48,7 @@ func (s *State) divertCall(b *DivertCall) Result {
 	if d.code != OK {
 		return refuse(d.code, d.detail)
 	}
-	kept := c.Candidates[:b.Candidate+1] // legs are named by their places
+	kept := c.Candidates[:b.Candidate+1] // keep their indexes, from which the names of legs are derived
 	room := min(maxCandidates-len(kept), len(d.routes))
 	if room <= 0 {
 		return refuse(NoRoute, "the call has been sent on too often")
@@ -62,7 +62,7 @@ func (s *State) divertCall(b *DivertCall) Result {
 	return Result{Plan: c.plan()}
 }
 
-// Questions returns what the servers of lookups have to be asked about the new number.
+// Questions returns the queries that must be sent to lookup servers for the new number.
 func (b *DivertCall) Questions(s *State) []Question {
 	c := s.calls.get(b.Call)
 	if c == nil {
@@ -73,7 +73,7 @@ func (b *DivertCall) Questions(s *State) []Question {
 	return s.questionsOf(&d)
 }
 
-// beginDiversion fills a decision with the payer of a call and its new number. It only reads the state.
+// beginDiversion initializes a decision with the call's payer and the new number. It does not change the state.
 func (s *State) beginDiversion(d *decision, c *Call, b *DivertCall) {
 	*d = decision{
 		call: c.ID, node: c.Owner, account: s.accounts.get(c.Account), ingress: s.mappings.get(c.Ingress),
@@ -84,12 +84,12 @@ func (s *State) beginDiversion(d *decision, c *Call, b *DivertCall) {
 	}
 	if d.phone != nil {
 		d.ingress = d.phone.ingress()
-	} else if c.Ingress == "" { // placed by an order
+	} else if c.Ingress == "" { // an originated call without a mapping gateway
 		d.ingress = &MappingGateway{Account: c.Account}
 	}
 	callee, err := number.Normalise(b.Callee)
 	if err == nil {
-		d.callee, err = callee.Whole(nil) // local to a place: not the number with the same digits
+		d.callee, err = callee.Whole(nil) // reject a local number: the same digits may be another global number
 	}
 	d.givenCaller, d.givenCallee = c.givenCaller(), d.callee
 	switch {
@@ -100,7 +100,7 @@ func (s *State) beginDiversion(d *decision, c *Call, b *DivertCall) {
 	}
 }
 
-// diversion decides whether the caller of a call may reach another number, and how.
+// diversion decides whether a call may be redirected to another number, and over which gateways.
 func (s *State) diversion(c *Call, b *DivertCall) *decision {
 	d := &s.decision
 	s.beginDiversion(d, c, b)
@@ -116,7 +116,7 @@ func (s *State) diversion(c *Call, b *DivertCall) *decision {
 			return d
 		}
 	}
-	d.price.rate, d.agents = c.Rate, c.Agents // what a gateway may cost follows from what the caller pays
+	d.price.rate, d.agents = c.Rate, c.Agents // a gateway's allowed cost depends on what the caller actually pays
 	s.findRoutes(d, nil)
 	return d
 }

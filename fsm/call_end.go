@@ -8,8 +8,8 @@ import (
 	"tandem/chaos/plant"
 )
 
-// endCall ends a call. The first EndCall wins. A fact, a peer's BYE at a time,
-// is taken from any owner there was; a decision needs the present epoch (RULES.md, rule 1).
+// endCall ends a call. The first EndCall wins. A fact, such as a peer's BYE at a given time, is accepted from any
+// current or former owner. A decision of our own needs the call's current epoch (RULES.md, rule 1).
 func (s *State) endCall(cmd *Command, b *EndCall) Result {
 	c := s.calls.get(b.Call)
 	if c == nil {
@@ -32,23 +32,22 @@ func (s *State) endCall(cmd *Command, b *EndCall) Result {
 		e.reason, e.by = EndVoided, ByServer
 	}
 	if (e.reason == EndReaped || e.reason == EndRestored) && b.How == EndDecision {
-		// Nobody knows when it ended: it was alive then, and is charged no further.
+		// The real end time is unknown, so the call is charged only up to its last proof of life.
 		e.estimated = true
 		if !b.Dated {
 			e.at = max(s.alive(c), c.Started, c.Ringing, c.Answered)
 		}
 	}
 	if (e.reason == EndCommitTimeout || e.reason == EndUnacknowledged) && b.How == EndDecision {
-		// AnswerCall came after its owner had given it up, sent the caller 504 and released the
-		// callee: for both of them the call was never answered. Nor was it for a caller who never
-		// heard of it.
+		// The call counts as unanswered. Either AnswerCall was committed after the owner had timed out, sent 504 to the
+		// caller and released the callee, or the caller never acknowledged the answer.
 		c = s.calls.edit(c.ID)
 		c.Answered = 0
 	}
 	e.last = c.legacy(b, &e, s.now)
 	settled := c.Controlled().Final
 	cdr, fee := s.finish(c, e)
-	if settled != nil && b.How == EndFact && e.at < settled.Ended { // the BYE came before the transfer
+	if settled != nil && b.How == EndFact && e.at < settled.Ended { // the BYE arrived before the transfer
 		s.amend(b, settled, e.at)
 	}
 	if e.reason == EndOperator {
@@ -57,7 +56,7 @@ func (s *State) endCall(cmd *Command, b *EndCall) Result {
 	return Result{CDR: cdr, Fee: fee}
 }
 
-// ending is how a call ends.
+// ending describes how a call ended.
 type ending struct {
 	at        Time
 	reason    EndReason
@@ -73,7 +72,8 @@ type ending struct {
 	last      *Orphan // for the tombstone
 }
 
-// finish settles a call on both sides, writes its CDR and removes it.
+// finish settles a call with the customer and the carrier, writes its CDR if one is required, and removes the call. It
+// returns the CDR's sequence number, or 0 if there is none, and the fee.
 func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	if k := c.Control; k != nil {
 		s.desert(k.Peer, c.ID, e.at)
@@ -86,7 +86,7 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	}
 	r := s.closeBooks(c, e)
 	t := tombstone{Fee: r.Fee}
-	// Whoever has given an order learns its outcome from the CDR, so there always is one.
+	// A call affected by a call control order always gets a CDR, because the API client learns the outcome from it.
 	if c.Answered != 0 || c.Control != nil || e.reason == EndUnacknowledged || s.set.RecordZero && (e.by != ByServer || s.set.RecordHangUp) {
 		s.write(&r)
 		t.CDR = r.Seq
@@ -99,8 +99,8 @@ func (s *State) finish(c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	return t.CDR, r.Fee
 }
 
-// closeBooks turns the reservations of a call into charges, takes it off its gateway and out of
-// the indexes, and returns the CDR that is to be written next.
+// closeBooks converts a call's reservations into charges and removes the call from its routing gateway and from the
+// indexes. It returns the call's CDR, which must be the next CDR written.
 func (s *State) closeBooks(c *Call, e ending) CDR {
 	r := c.cdr(e)
 	r.Seq, r.Index, r.At = s.head.CDRs+1, s.index, s.now
@@ -109,7 +109,7 @@ func (s *State) closeBooks(c *Call, e ending) CDR {
 			s.release(s.accounts.edit(payer), reserved)
 		}
 	}
-	covered, _ := c.Cover().Split(r.Duration) // nothing of a call that was not answered
+	covered, _ := c.Cover().Split(r.Duration) // zero for an unanswered call
 	s.settlePrepaid(c, covered, &r)
 	if c.Answered != 0 {
 		s.settle(c, &r)
@@ -122,7 +122,8 @@ func (s *State) closeBooks(c *Call, e ending) CDR {
 	return r
 }
 
-// removeCall takes a call off its account and ingress, and leaves a tombstone in its place.
+// removeCall removes a call from the live counts of its account and its mapping gateway or phone, and replaces the call
+// with a tombstone.
 func (s *State) removeCall(c *Call, e ending, t tombstone) {
 	s.accounts.edit(c.Account).Live--
 	if in := s.mappings.edit(c.Ingress); in != nil && in.Live > 0 {
@@ -140,7 +141,7 @@ func (s *State) removeCall(c *Call, e ending, t tombstone) {
 	s.event(Event{Kind: EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})
 }
 
-// offerUnspent lets the payers of a settled call use what it had reserved and did not need.
+// offerUnspent lets the payers of a settled call use the part of its reservations that was not spent.
 func (s *State) offerUnspent(c *Call, r *CDR) {
 	if covered, _ := c.Cover().Split(r.Duration); r.Fee < c.Reserved || covered < c.prepaid() {
 		s.replenished(c.Account)
@@ -152,7 +153,7 @@ func (s *State) offerUnspent(c *Call, r *CDR) {
 	}
 }
 
-// note adds to the detail of a CDR what could not be done.
+// note appends text to the CDR's Detail, to record something that could not be done.
 func (r *CDR) note(text string) {
 	if r.Detail != "" {
 		text = r.Detail + "; " + text
@@ -160,10 +161,10 @@ func (r *CDR) note(text string) {
 	r.Detail = clip(text)
 }
 
-// maxRecordedSkips bounds the skipped gateways that a CDR names: it is kept for a year.
+// maxRecordedSkips limits the skipped gateways listed in a CDR, because CDRs are kept for a year.
 const maxRecordedSkips = 8
 
-// cdr returns the record of a call that ends, without money.
+// cdr returns the CDR of a call that is ending, without the fee and cost.
 func (c *Call) cdr(e ending) CDR {
 	k := c.candidate()
 	r := CDR{
@@ -195,7 +196,7 @@ func (c *Call) cdr(e ending) CDR {
 	return r
 }
 
-// tried takes from the last attempt at a gateway what was sent there.
+// tried fills in the address, Call-ID and post-dial delay from the last attempt at the gateway.
 func (r *CDR) tried(gateway string) {
 	if t := lastAttempt(r.Attempts, gateway); t != nil {
 		r.EgressAddr, r.SIPCallIDB, r.PDD = t.Address, t.CallID, t.PDD
@@ -206,8 +207,8 @@ func (r *CDR) tried(gateway string) {
 	}
 }
 
-// endedAlready answers an EndCall for a call that is not live. A fact with an
-// earlier end than the one that was charged corrects the charge (RULES.md, rule 1).
+// endedAlready handles an EndCall for a call that is not live. If it reports a fact with an earlier end time than was
+// charged, the charge is corrected (RULES.md, rule 1).
 func (s *State) endedAlready(cmd *Command, b *EndCall) Result {
 	t := s.ended.get(b.Call)
 	if t != nil && b.How == EndFact && t.Final != nil {

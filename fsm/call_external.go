@@ -10,9 +10,9 @@ import (
 	"tandem/fsm/number"
 )
 
-// ChargeExternal charges a call that another switch has carried as if it had been ours:
-// with packages, agents and taxes, and only if every level can pay. A repetition gets the
-// first Result.CDR and Result.Fee, with Result.Count 0 in place of 1.
+// ChargeExternal charges for a call that another switch carried, applying packages, agents and taxes as for our own
+// calls. It succeeds only if the customer and every reseller can pay. Result.Count is 1 the first time. A repeated
+// command returns the original Result.CDR and Result.Fee with Result.Count 0.
 type ChargeExternal struct {
 	Account   string
 	Reference string // unique among the account's external calls
@@ -20,16 +20,16 @@ type ChargeExternal struct {
 	Callee    string
 	Answered  Time
 	Duration  time.Duration
-	Vendor    string // is owed its cost; empty: nobody
+	Vendor    string // the carrier that is owed the cost; empty: none
 }
 
-// Bounds of external calls. A reference is remembered for as long as its call would be
-// accepted, so none is ever charged twice.
+// Limits on external calls. A reference is remembered for as long as its call would be accepted, so no call is ever
+// charged twice.
 const (
 	maxExternals    = 2_000_000
-	externalWindow  = 7 * 24 * time.Hour // from the answer
+	externalWindow  = 7 * 24 * time.Hour // how long after its answer a call is accepted
 	longestExternal = 24 * time.Hour
-	externalSkew    = time.Minute // by which the other switch's clock may be ahead
+	externalSkew    = time.Minute // how far the other switch's clock may be ahead
 )
 
 // external remembers a call that was charged by [ChargeExternal].
@@ -40,8 +40,8 @@ type external struct {
 	Fee   billing.Amount
 }
 
-// Filed returns the time that a CDR is stored and searched by: its end, but for an external
-// call its charge, so that days which have been reported stay as they are.
+// Filed returns the time by which a CDR is stored and searched. This is normally the end of the call. For an external
+// call it is the time of the charge, so that days that have already been reported do not change.
 func (r *CDR) Filed() Time {
 	if r.Mode == ModeExternal {
 		return r.At
@@ -109,7 +109,8 @@ func (s *State) chargeExternal(cmd *Command, b *ChargeExternal) Result {
 	return Result{CDR: r.Seq, Fee: r.Fee, Count: 1}
 }
 
-// priceExternal returns the call with the terms of all parties at its answer, or a refusal.
+// priceExternal builds a Call with the prices that applied to all parties at its answer time. On failure it returns nil
+// and the rejection.
 func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	a := s.accounts.get(b.Account)
 	if a == nil || a.Type != Client {
@@ -119,7 +120,7 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	if err != nil {
 		return nil, invalid("callee", "%v", err)
 	}
-	caller, _ := number.Normalise(b.Caller) // one that is no number is anonymous
+	caller, _ := number.Normalise(b.Caller) // a caller that is not a valid number is anonymous
 	d := decision{account: a, callee: callee.Digits}
 	p, ok := s.sellingPrice(a, a.RateTable, d.callee, b.Answered)
 	if s.priceAgents(&d, b.Answered); !ok || d.code != OK {
@@ -142,7 +143,8 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	}, Result{}
 }
 
-// coverExternal notes what each level has to pay, and returns the time that packages pay for.
+// coverExternal sets the amounts that the customer and each reseller must pay, and returns the talk time that packages
+// cover.
 func (s *State) coverExternal(c *Call) time.Duration {
 	cover := billing.Cover{Rate: c.Rate}
 	if c.Rate.Cost(c.Granted) > 0 {

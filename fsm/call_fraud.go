@@ -7,16 +7,16 @@ import (
 	"tandem/fsm/fraud"
 )
 
-// maxActivities bounds the pairs of customer and fraud rule that are counted, at about 450
-// bytes each. Beyond it a further pair is held only to the limit of calls at once.
+// maxActivities limits the number of (customer, fraud rule) pairs that have counters, which take about 450 bytes each.
+// For any further pair, only the limit on concurrent calls is enforced.
 const maxActivities = 500_000
 
-// invalidCallsRule names the incidents of SS_CALLAUTH_INVALID_COUNT.
+// invalidCallsRule is the rule name of the incidents that SS_CALLAUTH_INVALID_COUNT opens.
 const invalidCallsRule = "invalid-calls"
 
-// screening is what the fraud rules make of a new call.
+// screening is the result of applying the fraud rules to a new call.
 type screening struct {
-	rules     []string // that count it
+	rules     []string // the rules that count the call
 	breaches  []breach
 	refusedBy string
 }
@@ -67,14 +67,14 @@ func (s *State) screen(d *decision, r *FraudRule) {
 	}
 }
 
-// suspect refuses a call by the first rule that wants to.
+// suspect rejects a call with FraudSuspected, unless it is already rejected.
 func (d *decision) suspect(rule, evidence string) {
 	if d.code == OK {
 		d.code, d.detail, d.fraud.refusedBy = FraudSuspected, fraudDetail(rule, evidence), rule
 	}
 }
 
-// recordScreening carries out what checkFraud has found.
+// recordScreening applies the findings of checkFraud to the state: it opens incidents and updates the fraud counters.
 func (s *State) recordScreening(d *decision) {
 	if d.account == nil {
 		return
@@ -95,8 +95,8 @@ func (s *State) recordScreening(d *decision) {
 	}
 }
 
-// countInvalid blocks an account after too many invalid calls in a row, which is how an
-// intruder searches for a prefix that gets through.
+// countInvalid blocks an account after too many consecutive invalid calls. That pattern is typical of an intruder who
+// is searching for a prefix that gets through.
 func (s *State) countInvalid(d *decision) {
 	k := watchKey{invalidCallsRule, d.account.ID}
 	if s.set.InvalidLimit == 0 || s.incidents.get(k) != nil {
@@ -112,8 +112,8 @@ func (s *State) countInvalid(d *decision) {
 	}
 }
 
-// screenTalk counts what a live call has cost since it was last looked at, and reports
-// whether it may go on. A few long calls break no other limit than that of money.
+// screenTalk counts a live call's fee since the last check toward its fraud rules, and reports whether the call may
+// continue. This catches a few long calls, which exceed only the spending limit.
 func (s *State) screenTalk(c *Call) bool {
 	if len(c.FraudRules) == 0 {
 		return true
@@ -127,7 +127,7 @@ func (s *State) screenTalk(c *Call) bool {
 	return s.calls.get(c.ID) != nil
 }
 
-// screenEnd counts the end of a call.
+// screenEnd counts a finished call's remaining fee and its duration toward its fraud rules.
 func (s *State) screenEnd(c *Call, cdr *CDR) {
 	s.eachActivity(c.Account, c.FraudRules, func(r *FraudRule, a *fraud.Activity) {
 		limits := s.fraudLimits(r, c.Account)
@@ -143,7 +143,7 @@ func (s *State) countSpend(c *Call, total billing.Amount) {
 	c.Screened = total
 }
 
-// eachActivity calls f for those of the rules that still watch an account.
+// eachActivity calls f with the account's counters for each of the given rules that still applies to the account.
 func (s *State) eachActivity(account string, rules []string, f func(*FraudRule, *fraud.Activity)) {
 	for _, id := range rules {
 		if r := s.fraudRules.get(id); r != nil && !r.Disabled && r.watchesAccount(account) {
@@ -154,7 +154,8 @@ func (s *State) eachActivity(account string, rules []string, f func(*FraudRule, 
 	}
 }
 
-// activity returns an activity to be changed, or nil if there is no room for it.
+// activity returns the fraud counters for k, ready to be modified, and creates them if needed. It returns nil if
+// maxActivities is reached.
 func (s *State) activity(k watchKey) *fraud.Activity {
 	if a := s.activities.edit(k); a != nil || s.activities.len() >= maxActivities {
 		return a

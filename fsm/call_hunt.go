@@ -7,15 +7,14 @@ import (
 	"tandem/fsm/route"
 )
 
-// SeizeGateway asks for room at the gateway that a call hunts on to. The owner sends it
-// before it dials a candidate that is [Egress.Limited]; StartCall has seized the first
-// one. The answer is OK, with a new plan if the gateway has a caller pool, or
-// GatewayLimit with the limit in its detail.
+// SeizeGateway claims capacity at the next gateway during route failover. The call's owner sends it before dialling a
+// candidate that is [Egress.Limited]; StartCall has already seized the first candidate. The result is OK, with a new
+// plan if the gateway has a caller pool, or GatewayLimit with the name of the limit in its detail.
 type SeizeGateway struct {
 	Call      CallID
 	Epoch     Epoch
 	Candidate uint8
-	Attempts  []Attempt // until now
+	Attempts  []Attempt // the attempts made so far
 }
 
 func (b *SeizeGateway) fields(c *wire.Codec) {
@@ -29,7 +28,8 @@ func (b *SeizeGateway) fields(c *wire.Codec) {
 // Kind returns [KindSeizeGateway].
 func (*SeizeGateway) Kind() Kind { return KindSeizeGateway }
 
-// hunting returns an unanswered call that has a candidate, for its owner; or nil and the refusal.
+// hunting returns a live, unanswered call after checking the epoch and the candidate index. Otherwise it returns nil
+// and the rejection, which is LostRace if the call has been answered.
 func (s *State) hunting(id CallID, epoch Epoch, candidate uint8) (*Call, Result) {
 	c, r := s.present(id, epoch)
 	switch {
@@ -48,7 +48,7 @@ func (s *State) seizeGateway(b *SeizeGateway) Result {
 		return r
 	}
 	if b.Candidate == c.Candidate {
-		return c.seized() // a former owner has seized it
+		return c.seized() // a former owner has already seized this candidate
 	}
 	candidates, limit := s.roomAt(c, b.Candidate)
 	if limit != route.Usable {
@@ -57,7 +57,7 @@ func (s *State) seizeGateway(b *SeizeGateway) Result {
 	c = s.calls.edit(b.Call)
 	c.Candidates = candidates
 	s.tryCandidate(c, b.Candidate, b.Attempts)
-	// Whoever rang before has failed: after a failover the call resumes at this candidate.
+	// Any candidate that was ringing has failed. After a node failover, the call resumes at this candidate.
 	c.State, c.DialogB, c.Attempts = CallStarting, nil, b.Attempts
 	return c.seized()
 }
@@ -69,8 +69,9 @@ func (c *Call) seized() Result {
 	return Result{Plan: c.plan()}
 }
 
-// roomAt returns the candidates with which a call can go on to one of them, or the limit
-// that is in the way. The number that was planned from a caller pool may be taken by now.
+// roomAt checks whether the gateway of candidate next has capacity for the call. It returns the candidates to continue
+// with, or the limit that was reached. It picks the number from a caller pool again, because the planned number may be
+// in use by now.
 func (s *State) roomAt(c *Call, next uint8) ([]Candidate, route.Reason) {
 	g := s.routings.get(c.Candidates[next].Gateway)
 	if g == nil || c.Flags&FlagEmergency != 0 {
@@ -79,7 +80,7 @@ func (s *State) roomAt(c *Call, next uint8) ([]Candidate, route.Reason) {
 	if limit := s.limitReached(g, s.timeRule(g.TimeRules), s.routings.get(c.gateway())); limit != route.Usable || g.Pool.List == "" {
 		return c.Candidates, limit
 	}
-	candidates := slices.Clone(c.Candidates) // plans and snapshots share the old ones
+	candidates := slices.Clone(c.Candidates) // plans and snapshots share the old slice
 	k := &candidates[next]
 	if k.Pooled = s.poolNumber(g, c.ID); k.Pooled == "" {
 		return nil, route.PoolBusy
@@ -88,8 +89,8 @@ func (s *State) roomAt(c *Call, next uint8) ([]Candidate, route.Reason) {
 	return candidates, route.Usable
 }
 
-// limitReached returns the limit that leaves a gateway no room for one more call, or
-// Usable. If that call comes from another gateway, the line that it gives up is free.
+// limitReached returns the limit that keeps a gateway from taking another call, or Usable. If the call is moving from
+// the gateway from, the line that it releases there counts as free.
 func (s *State) limitReached(g *RoutingGateway, timed *TimeRule, from *RoutingGateway) route.Reason {
 	switch lines := timed.lines(g.MaxCalls); {
 	case timed != nil && timed.Closed:

@@ -9,14 +9,13 @@ import (
 	"tandem/fsm/route"
 )
 
-// Porting is what an INVITE says of a number that may have moved to another network
-// (RFC 4694).
+// Porting holds the number portability parameters of an INVITE (RFC 4694).
 type Porting struct {
-	Routing string // number that route and price follow; empty: the one that was called
-	Dipped  bool   // the database of ported numbers has been asked
+	Routing string // routing number, used for routing and rating; empty: use the callee
+	Dipped  bool   // the number portability database has been queried
 }
 
-// String is the routing number as it stands behind the called one in a detail.
+// String returns " (routed as NUMBER)" for appending to the callee in a message, or "" if there is no routing number.
 func (p Porting) String() string {
 	if p.Routing == "" {
 		return ""
@@ -24,29 +23,30 @@ func (p Porting) String() string {
 	return " (routed as " + p.Routing + ")"
 }
 
-// routed returns the number that route and price of a call follow.
+// routed returns the number used to route and rate a call: the routing number if there is one, and otherwise the
+// callee.
 func (p Porting) routed(callee string) string { return cmp.Or(p.Routing, callee) }
 
 func (d *decision) routed() string { return d.ported.routed(d.callee) }
 
-// complete gives numbers that are local to a place what they have for the rest of the
-// world, and takes the routing number of a ported one. A caller from a place that is not
-// known is nobody; such a callee is refused, since the same digits may be somebody else's.
+// complete expands local numbers to their global form using their phone-context, and records the routing number of a
+// ported callee. A caller with an unknown context becomes anonymous. A callee with an unknown context is an error,
+// because the same digits may belong to another subscriber.
 func (s *State) complete(d *decision, caller, callee number.Number) error {
 	in := &d.ingress.Profile
 	var places []number.Place
 	if in.Contexts != "" && caller.Context+callee.Context != "" {
-		places, _ = number.ParsePlaces(in.Contexts) // it was checked when it was set
+		places, _ = number.ParsePlaces(in.Contexts) // validated when the setting was stored
 	}
 	d.caller, _ = caller.Whole(places)
-	if d.phone != nil && !number.Listed(d.phone.Aliases, d.caller) { // whoever else it says it is
+	if d.phone != nil && !number.Listed(d.phone.Aliases, d.caller) { // a phone may present only its own number or an alias
 		d.caller = d.phone.Number
 	}
 	if in.Porting.Or(s.set.RoutePorted) {
 		d.ported = Porting{Routing: callee.Routing, Dipped: callee.Dipped}
 	}
 	if s.Emergency(d.callee) {
-		return nil // wherever it is called
+		return nil // emergency numbers are valid in any context
 	}
 	callee.Digits = d.callee // without the tech prefix
 	whole, err := callee.Whole(places)
@@ -56,8 +56,9 @@ func (s *State) complete(d *decision, caller, callee number.Number) error {
 	return err
 }
 
-// plainPrice reports that a number costs what it says. Some carriers leave * and #
-// out: behind the prefix that has made the price, they would make another number of it.
+// plainPrice reports whether a dialled number matches the same rate prefix when * and # are removed from the digits
+// after that prefix. Some carriers strip these characters, which could turn the number into a destination with a
+// different price.
 func (s *State) plainPrice(table, dialled, prefix string) bool {
 	rest := dialled[len(prefix):]
 	if number.Bare(rest) == rest {
@@ -67,7 +68,8 @@ func (s *State) plainPrice(table, dialled, prefix string) bool {
 	return ok && p.prefix == prefix
 }
 
-// applyDialPlan rewrites both numbers by the dial plan of the ingress.
+// applyDialPlan rewrites the caller and callee with the dial plans and translation tables of the mapping gateway and
+// its time rule.
 func (s *State) applyDialPlan(d *decision, _ *StartCall) {
 	if r := &d.ingress.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
 		d.rewrite(s.ix.plansIn[d.ingress.ID], "ingress")
@@ -93,7 +95,7 @@ func (d *decision) rewrite(p plans, owner string) {
 	}
 }
 
-// checkIngressRules applies the number rules of the ingress.
+// checkIngressRules applies the number rules of the mapping gateway.
 func (s *State) checkIngressRules(d *decision, _ *StartCall) {
 	if d.flags&FlagEmergency != 0 {
 		return
@@ -121,10 +123,9 @@ func (s *State) checkGatewayNumbers(own *NumberRules, timed *TimeRule, d *decisi
 	return s.checkNumbers(&timed.Rules, d, caller, callee)
 }
 
-// checkNumbers applies the rules of a gateway to a call that reaches it with these
-// numbers. What is forbidden in one form of a number is so in all: as dialled, as
-// rewritten, and as ported. The system's white list is above black lists, not above
-// prefixes that a gateway cannot carry.
+// checkNumbers applies a gateway's number rules to a call that reaches it with the given numbers. A number is forbidden
+// if any of its forms is forbidden: as dialled, as rewritten or as ported. The system's white list overrides
+// blacklists, but not the prefixes that a gateway cannot carry.
 func (s *State) checkNumbers(r *NumberRules, d *decision, caller, callee string) route.Reason {
 	black := func(list string, forms ...string) bool {
 		return list != "" && d.flags&FlagWhite == 0 && slices.ContainsFunc(forms, func(n string) bool { return s.banned(list, n) })
@@ -148,7 +149,7 @@ func (s *State) checkNumbers(r *NumberRules, d *decision, caller, callee string)
 	case slices.ContainsFunc(r.DenyPairs, d.between):
 		return route.PairForbidden
 	case d.forwarder != "":
-		// One that is no number has no prefix, like an anonymous caller.
+		// A forwarder that is not a valid number matches no prefix, like an anonymous caller.
 		if n, _ := number.Normalise(d.forwarder); !number.Permitted(r.AllowForwarder, r.DenyForwarder, n.Digits) {
 			return route.ForwarderForbidden
 		}
@@ -156,7 +157,7 @@ func (s *State) checkNumbers(r *NumberRules, d *decision, caller, callee string)
 	return route.Usable
 }
 
-// between reports whether any forms of the call's numbers begin with a pair of prefixes.
+// between reports whether some form of the caller and some form of the callee start with the pair's prefixes.
 func (d *decision) between(p Pair) bool {
 	begins := func(prefix string, forms ...string) bool {
 		return slices.ContainsFunc(forms, func(n string) bool { return strings.HasPrefix(n, prefix) || strings.HasPrefix(number.Bare(n), prefix) })
@@ -164,7 +165,7 @@ func (d *decision) between(p Pair) bool {
 	return begins(p.Caller, d.givenCaller, d.caller) && begins(p.Callee, d.givenCallee, d.callee, d.ported.Routing)
 }
 
-// eitherListed reports whether a list has a number before or after the dial plan.
+// eitherListed reports whether a list contains a number in its form before or after the dial plan.
 func (s *State) eitherListed(list, given, rewritten string) bool {
 	return s.listed(list, given) || rewritten != given && s.listed(list, rewritten)
 }

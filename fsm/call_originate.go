@@ -8,8 +8,8 @@ import (
 	"tandem/fsm/route"
 )
 
-// LongestPlayback bounds the repetitions of a sound. After a longer pause in a party's stream
-// SRTP could not tell whether its sequence number has wrapped (RFC 3711 section 3.3.1).
+// LongestPlayback limits the total length of a playback, including repetitions. After a longer gap in a party's stream,
+// SRTP could not tell whether the sequence number has wrapped (RFC 3711 section 3.3.1).
 const LongestPlayback = 10 * time.Minute
 
 func (b *Originate) apply(s *State, by NodeID) Result {
@@ -31,7 +31,8 @@ func (b *Originate) apply(s *State, by NodeID) Result {
 		if playback.HangUp {
 			return invalid("play", "it cannot hang up a callback")
 		}
-		// Nobody is disturbed, and charged, for a second call that is bound to be refused.
+		// Check the second call first, so that the first party is not called and charged for a callback that is certain
+		// to be rejected.
 		if d, _ := s.decideDial(second, a, true); d.code != OK {
 			return refuse(d.code, clip("second call: "+d.detail))
 		}
@@ -39,12 +40,12 @@ func (b *Originate) apply(s *State, by NodeID) Result {
 	return s.dial(first, a, control)
 }
 
-// dials returns both calls with what each takes from the other.
+// dials returns the two calls to place, each completed with defaults from the other.
 func (b *Originate) dials() (first, second *Dial) {
 	return b.First.following("", "", b.Second.Callee), b.Second.following(b.First.Account, b.First.Ingress, b.First.Callee)
 }
 
-// Questions returns what the servers of lookups have to be asked for the two calls.
+// Questions returns the queries that must be sent to lookup servers for each of the two calls.
 func (b *Originate) Questions(s *State, at Time) (first, second []Question) {
 	one, two := b.dials()
 	return s.dialQuestions(one, at), s.dialQuestions(two, at)
@@ -54,7 +55,8 @@ func (s *State) dialQuestions(to *Dial, at Time) []Question {
 	return s.questions(s.startOf(to), to, at)
 }
 
-// following completes a dial with the payer and the number of the party that it is for.
+// following returns a copy of d in which a missing payer and caller number are taken from the party that the call is
+// placed for.
 func (d Dial) following(account, ingress, number string) *Dial {
 	if d.Account == "" {
 		d.Account, d.Ingress = account, cmp.Or(d.Ingress, ingress)
@@ -63,7 +65,8 @@ func (d Dial) following(account, ingress, number string) *Dial {
 	return &d
 }
 
-// addressToCallFrom prefers IPv4, which most gateways have, and then the node that was asked.
+// addressToCallFrom picks the service address for an originated call, or returns nil if there is none. It prefers IPv4,
+// which most gateways support, and then an address of the node that received the request.
 func (s *State) addressToCallFrom(asked NodeID) (best *Address) {
 	bestScore := 0
 	for _, ip := range s.addresses.keys() {
@@ -85,11 +88,11 @@ func (s *State) addressToCallFrom(asked NodeID) (best *Address) {
 	return best
 }
 
-// dial opens a call without a caller's leg for the owner of an address, or refuses it as it
-// would an INVITE.
+// dial starts a call without a caller's leg on the node that owns the address from. The call passes the same checks as
+// an incoming INVITE.
 func (s *State) dial(to *Dial, from *Address, control Control) Result {
 	d, start := s.decideDial(to, from, false)
-	if d.code == NotFound { // a mistake in the order, and no attempt of a customer
+	if d.code == NotFound { // an error in the order, not a customer's call attempt
 		return refuse(d.code, d.detail)
 	}
 	r := s.carryOut(&Command{Origin: Origin{Node: from.Owner, Incarnation: from.Incarnation}}, start, d)
@@ -103,7 +106,8 @@ func (s *State) dial(to *Dial, from *Address, control Control) Result {
 	return Result{Call: start.Call}
 }
 
-// startOf returns the numbers of a dial as an INVITE of its ingress would have them.
+// startOf returns a StartCall with the numbers of a Dial as its mapping gateway would send them in an INVITE, including
+// the tech prefix.
 func (s *State) startOf(to *Dial) *StartCall {
 	start := &StartCall{Caller: to.Caller, Callee: to.Callee, Answers: to.Answers}
 	if g := s.mappings.get(to.Ingress); g != nil && g.TechPrefix != "" {
@@ -119,7 +123,7 @@ func (s *State) decideDial(to *Dial, from *Address, dryRun bool) (*decision, *St
 	return s.runDecision(start), start
 }
 
-// newCallID returns an identifier that follows from the place in the log.
+// newCallID returns an unused call ID that is derived deterministically from the position in the log.
 func (s *State) newCallID() CallID {
 	for n := s.head.Calls; ; n++ {
 		c := s.hasher.begin(byte(recordCall))
@@ -132,7 +136,8 @@ func (s *State) newCallID() CallID {
 	}
 }
 
-// findPayer finds the ingress that an order names. An account by itself has one without rules.
+// findPayer looks up the mapping gateway or phone that an order names. If the order names only an account, it uses an
+// empty mapping gateway without rules. It rejects the call with NotFound if a named record does not exist.
 func (s *State) findPayer(d *decision) {
 	to := d.dial
 	if number, ok := strings.CutPrefix(to.Ingress, phonePrefix); ok {
@@ -153,12 +158,12 @@ func (s *State) findPayer(d *decision) {
 	}
 }
 
-// throughGateway reports a call that leaves by a gateway which its order names, even if the
-// callee is a phone of ours.
+// throughGateway reports whether the call's order names a routing gateway. Such a call leaves through that gateway even
+// if the callee is one of our phones.
 func (d *decision) throughGateway() bool { return d.dial != nil && d.dial.Gateway != "" }
 
-// routeThrough plans a test call. The gateway may be disabled, taken for down, or without a prefix
-// for the number; its limits, number rules and prices hold.
+// routeThrough plans a test call through a specific gateway. The gateway may be disabled, be considered down, or have
+// no prefix for the number. Its limits, number rules and prices still apply.
 func (s *State) routeThrough(d *decision, g *RoutingGateway) {
 	w := s.routingFor(d)
 	if why := cmp.Or(s.limitReached(g, s.timeRule(g.TimeRules), nil), w.take(g, new(s.ix.out[g.ID]), w.quoteOne(g.Account))); why != route.Usable {
@@ -176,7 +181,7 @@ func (b *Play) apply(s *State, _ NodeID) Result {
 	playback, r := s.schedulePlayback(b.Playback)
 	switch k := c.Controlled(); {
 	case r.Code != OK:
-	case k.Playback.HangUp && k.Playback.Since == c.Started: // or a test call could be kept up at will
+	case k.Playback.HangUp && k.Playback.Since == c.Started: // otherwise a test call could be prolonged indefinitely
 		r = refuse(Conflict, "the call was placed to play a sound and end")
 	case playback.Sound != "" && playback.To == k.Vacant:
 		r = invalid("to", "the call has no such party")
@@ -186,7 +191,7 @@ func (b *Play) apply(s *State, _ NodeID) Result {
 	return r
 }
 
-// schedulePlayback completes a playback that is to begin now.
+// schedulePlayback validates a playback that starts now and fills in its legs, start time and length.
 func (s *State) schedulePlayback(p Playback) (Playback, Result) {
 	length := time.Second
 	switch sound := s.sounds.get(p.Sound); {
@@ -204,7 +209,7 @@ func (s *State) schedulePlayback(p Playback) (Playback, Result) {
 	return p, Result{}
 }
 
-// answeredCall returns a call that can take orders.
+// answeredCall returns a live, answered call that can accept call control orders, or nil and the rejection.
 func (s *State) answeredCall(id CallID) (*Call, Result) {
 	switch c := s.calls.get(id); {
 	case c == nil:

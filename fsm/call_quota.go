@@ -8,27 +8,26 @@ import (
 
 // Lengths of quotas (RULES.md, rule 3).
 const (
-	shortestQuota = 15 * time.Second // longer than a failover, unless less money is left
+	shortestQuota = 15 * time.Second // outlasts a node failover; a quota is shorter only if money is short
 	longestQuota  = 300 * time.Second
-	extendBefore  = 8 * time.Second // at least: longer than the worst election and takeover
+	extendBefore  = 8 * time.Second // minimum lead time; longer than the slowest election and takeover
 )
 
-// quota is how far a call's means go: the talk time from its answer that they pay
-// for.
+// quota is the total talk time, measured from the answer, that a call's reserved money and package seconds pay for.
 type quota struct {
 	granted  time.Duration
-	prepaid  time.Duration  // the beginning of it, paid by the seconds of packages
-	reserved billing.Amount // pays for the rest
-	last     bool           // what is left pays for no further increment
+	prepaid  time.Duration  // the first part of granted, paid with package seconds
+	reserved billing.Amount // money that pays for the rest
+	last     bool           // no further billing increment can be granted
 }
 
-// next returns the quota of one unit that follows, given what may still be reserved and how
-// many other calls the account has; no call needs more than most. It is false
-// when the money pays for no further increment.
+// next returns the quota that follows q when the call is paid in a single unit, either money or package seconds. The
+// argument free is how much may still be reserved, others is the number of the account's other live calls, and most is
+// the maximum call duration. It reports false if free does not pay for another billing increment.
 //
-// A rich account's quotas take a share of what is available, so that calls do not come back
-// often and leave enough for others; at least shortestQuota when every live call could have as
-// much. A poorer account's money is shared equally, to the last increment.
+// If the account has plenty of money, each quota takes a fraction of it, so that calls need few extensions and leave
+// enough for other calls. The quota is at least shortestQuota if every live call could have that much. Otherwise the
+// money is shared equally, down to the last increment.
 func (q quota) next(r billing.Rate, free billing.Amount, limited bool, others uint32, most time.Duration) (quota, bool) {
 	most = r.Through(most)
 	if q.granted >= most {
@@ -59,7 +58,7 @@ func (q quota) next(r billing.Rate, free billing.Amount, limited bool, others ui
 	return n, true
 }
 
-// afford returns how far a sum pays beyond the present reservation, at most to longest.
+// afford returns the total talk time that the current reservation plus sum pays for, up to longest.
 func (q quota) afford(r billing.Rate, sum billing.Amount, longest time.Duration) time.Duration {
 	total, ok := q.reserved.Add(sum)
 	if !ok {
@@ -72,11 +71,11 @@ func (q quota) afford(r billing.Rate, sum billing.Amount, longest time.Duration)
 	return min(d, longest)
 }
 
-// step returns the end of the next increment.
+// step returns the end of the next billing increment.
 func (q quota) step(r billing.Rate) time.Duration { return r.Through(q.granted + time.Second) }
 
-// floor returns the last end of an increment up to d, and at least one beyond
-// what is granted.
+// floor rounds d down to the end of a billing increment, but returns at least one increment more than is already
+// granted.
 func (q quota) floor(r billing.Rate, d time.Duration) time.Duration {
 	end := r.Through(d)
 	if end <= d {
@@ -88,8 +87,8 @@ func (q quota) floor(r billing.Rate, d time.Duration) time.Duration {
 	return max(end, q.step(r))
 }
 
-// grant returns what the owner of a call may do with its present reservation, whose
-// newest quota is as long as said.
+// grant returns the Grant that tells a call's owner how long the call may last and when to extend it. The argument
+// newest is the length of the most recent quota.
 func (c *Call) grant(newest time.Duration) Grant {
 	g := Grant{QuotaSeq: c.QuotaSeq, For: c.Granted, Last: c.LastGrant}
 	if c.Answered == 0 {

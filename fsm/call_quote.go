@@ -8,13 +8,13 @@ import (
 	"tandem/fsm/route"
 )
 
-// offer is what a vendor asks for a call.
+// offer is a carrier's price for a call.
 type offer struct {
 	cost  route.Cost
 	price priced
 }
 
-// score ranks an offer by cost. An unknown one ranks last.
+// score returns the offer's cost for ranking. An offer with an unknown cost ranks last.
 func (o *offer) score() int64 {
 	if o.cost.Unknown != route.Usable {
 		return math.MaxInt64
@@ -22,36 +22,37 @@ func (o *offer) score() int64 {
 	return int64(o.cost.Caller)
 }
 
-// quote is the offer of a vendor, and where its prices are.
+// quote is a carrier's offer, together with cached pointers to the carrier's prices.
 type quote struct {
-	serial uint64 // of the selection that the offer is for
+	serial uint64 // serial number of the route selection that the offer is for
 
-	moves  uint64     // at which the pointers were looked up
-	vendor *Account   // nil: it is not there
-	table  *RateTable // nil: it has none
+	moves  uint64     // value of routing.moves when the pointers were looked up
+	vendor *Account   // nil: the account does not exist
+	table  *RateTable // nil: the carrier has no rate table
 	rates  *Rates
 
-	// The deck has this price for all numbers that begin with the same depth digits, until a time.
+	// The price is the same for all numbers that share the first depth digits, and is valid up to the time until.
 	depth int
-	until Time // 0: that is not known
+	until Time // 0: unknown
 
 	offer
 }
 
-// quotedAtOnce is about as many fetches from main memory as a processor has under way.
+// quotedAtOnce is the batch size for price lookups. It is roughly the number of main memory fetches that a processor
+// can have in flight.
 const quotedAtOnce = 24
 
-// quoteFor returns the quote of a gateway's vendor, which Quote has filled.
+// quoteFor returns the quote of a gateway's carrier. Quote must have filled it in.
 func (w *routing) quoteFor(g route.Ref) *quote { return &w.quotes[w.index.vendorOf[g]] }
 
-// quoteOne returns the quote of a vendor outside a selection.
+// quoteOne returns a carrier's quote outside of a route selection.
 func (w *routing) quoteOne(vendor string) *quote {
 	q := &quote{vendor: w.s.accounts.get(vendor)}
 	w.lookUp(q)
 	return q
 }
 
-// lookUpQuotes looks up the prices of the gateways' vendors, each once a call.
+// lookUpQuotes looks up the prices of the gateways' carriers, once per carrier and call.
 func (w *routing) lookUpQuotes(gateways []route.Ref) {
 	batch := make([]*quote, 0, quotedAtOnce)
 	quotes, vendorOf, serial := w.quotes, w.index.vendorOf, w.serial
@@ -72,7 +73,7 @@ func (w *routing) lookUpQuotes(gateways []route.Ref) {
 	}
 }
 
-// locate brings the pointers of a quote up to date, and reports whether they lead to a built index.
+// locate refreshes a quote's cached pointers, and reports whether they lead to rates whose prefix index has been built.
 func (w *routing) locate(q *quote, g route.Ref) bool {
 	s := w.s
 	if w.locateVendor(q, g); q.vendor == nil {
@@ -99,7 +100,7 @@ func (w *routing) locateVendor(q *quote, g route.Ref) {
 	}
 }
 
-// lookUp fills a quote.
+// lookUp fills in a quote's price and cost for the current call.
 func (w *routing) lookUp(q *quote) {
 	q.cost, q.until = route.Cost{Unknown: route.NoClearingRate}, 0
 	if q.vendor == nil {
@@ -111,8 +112,9 @@ func (w *routing) lookUp(q *quote) {
 	}
 }
 
-// lookUpAll is lookUp for located quotes. The decks of many vendors fit into no cache, so it
-// fetches their rows together. A code with more to it than one row in force is left to lookUp.
+// lookUpAll is like lookUp for a batch of quotes that locate has prepared. The rate tables of many carriers do not fit
+// in the CPU cache, so it fetches their rows together. It falls back to lookUp for any prefix that is more complex than
+// a single row currently in effect.
 func (w *routing) lookUpAll(quotes []*quote) {
 	var searches [quotedAtOnce]billing.Search
 	var rows [quotedAtOnce]packedRate
@@ -129,7 +131,7 @@ func (w *routing) lookUpAll(quotes []*quote) {
 	now := InstantOf(s.now)
 	for i, q := range quotes {
 		value, length, ok := searches[i].Result()
-		q.depth, q.until = searches[i].Depth(), cmp.Or(rows[i].until, math.MaxUint32).Time() // where instants wrap
+		q.depth, q.until = searches[i].Depth(), cmp.Or(rows[i].until, math.MaxUint32).Time() // no end: use the last instant before wraparound
 		switch {
 		case ok && (value&severalRows != 0 || !rows[i].holds(now)), s.ix.changed[q.rates.key].reaches(length):
 			w.lookUp(q)
@@ -143,7 +145,7 @@ func (w *routing) lookUpAll(quotes []*quote) {
 	}
 }
 
-// appraise calculates the cost of a quote from its price.
+// appraise computes a quote's cost per minute from its price, in both the carrier's and the customer's currency.
 func (w *routing) appraise(q *quote) {
 	q.cost = route.Cost{Vendor: route.PerMinute(q.price.rate, w.s.set.ExpectedDuration)}
 	var known bool

@@ -6,28 +6,26 @@ import (
 	"tandem/fsm/route"
 )
 
-// quoteMemo remembers what the vendors ask for the destinations that were routed by cost. The
-// decks of 200 vendors are 200 searches through main memory; here all that concerns one
-// destination lies side by side.
+// quoteMemo caches the carriers' prices for destinations that were routed by least cost. Without it, 200 carriers mean
+// 200 searches through main memory per call. The cache keeps all data for one destination together.
 //
-// Replicas remember different things, so it holds only what a look-up would find again: it is
-// forgotten with any event of settings or rates, which a version that comes into force also is
-// (see [State.event]), and when the first of its prices or any exchange rate ends. The zero
-// quoteMemo is empty.
+// Each replica caches different entries, so the cache may hold only results that a fresh lookup would also return. It
+// is cleared on every settings or rates event, including a rate version taking effect (see [State.event]), and as soon
+// as any cached price or any exchange rate expires. The zero quoteMemo is empty.
 type quoteMemo struct {
-	roots map[string]*destination // by the currency of the caller
+	roots map[string]*destination // keyed by the customer's currency
 	until Time
-	size  int // bytes, roughly
+	size  int // approximate size in bytes
 }
 
-// destination stands for all numbers that begin with the digits that lead to it.
+// destination is a node in a trie of digits. It represents all numbers that start with the digits on the path to it.
 type destination struct {
 	next   [10]*destination
-	scores []memoScore // by vendor; nil: none is known
-	offers []memoOffer // of the first vendors with a score that were chosen
+	scores []memoScore // indexed by carrier; nil: no scores are known
+	offers []memoOffer // offers of the first chosen carriers that have a score
 }
 
-// memoScore is [offer.score] plus one; 0 is not known.
+// memoScore is [offer.score] plus one, so that 0 means not cached.
 type memoScore uint64
 
 type memoOffer struct {
@@ -36,20 +34,21 @@ type memoOffer struct {
 }
 
 const (
-	// maxMemoSize is 15,000 destinations of 200 vendors. A memo that is full begins anew.
+	// maxMemoSize is the size limit in bytes, enough for 15,000 destinations with 200 carriers. A full cache is
+	// cleared.
 	maxMemoSize   = 48 << 20
 	maxMemoOffers = 2 * route.MaxCandidates
 
 	destinationSize, scoreSize, offerSize = 128, 8, 176
 )
 
-// scoreCosts ranks gateways by what the call costs there.
+// scoreCosts scores gateways by the cost of the call, using cached scores where possible.
 func (w *routing) scoreCosts(tied []route.Rival) {
 	const unknown = -1
 	if w.recalled == nil {
 		w.recall()
 	}
-	w.known = append(w.known[:0], w.recalled.scores...) // one sweep fetches them sooner than many probes
+	w.known = append(w.known[:0], w.recalled.scores...) // one sequential copy is faster than many random reads
 	known, vendorOf, missing := w.known, w.index.vendorOf, w.missing[:0]
 	for i := range tied {
 		r := &tied[i]
@@ -72,7 +71,8 @@ func (w *routing) scoreCosts(tied []route.Rival) {
 	w.keepScores(missing)
 }
 
-// recall finds the longest beginning of the callee for which any scores are known.
+// recall finds the longest prefix of the callee that has cached scores. It first clears the cache if it has expired or
+// is full.
 func (w *routing) recall() {
 	m, currency, number := &w.memo, w.d.account.Currency, decimalStart(w.d.routed())
 	if w.s.now >= m.until || m.size > maxMemoSize {
@@ -94,8 +94,8 @@ func (w *routing) recall() {
 	}
 }
 
-// keepScores adds the scores of some gateways that have been looked up to those recalled. If
-// more digits have decided them, that makes a destination of its own.
+// keepScores caches the scores that were just looked up for the given gateways. If the scores depend on more digits
+// than the recalled destination has, it creates a longer destination for them.
 func (w *routing) keepScores(gateways []route.Ref) {
 	m, number, depth := &w.memo, decimalStart(w.d.routed()), w.depth
 	gateways = slices.DeleteFunc(gateways, func(g route.Ref) bool {
@@ -129,7 +129,7 @@ func (w *routing) keepScores(gateways []route.Ref) {
 	w.recalled, w.depth = to, depth
 }
 
-// Quote fills the quotes of gateways that are about to be chosen.
+// Quote fills in the quotes of gateways that are about to be chosen.
 func (w *routing) Quote(gateways []route.Ref) {
 	to := w.recalled
 	if to == nil || to.scores == nil {
@@ -150,8 +150,8 @@ func (w *routing) Quote(gateways []route.Ref) {
 	w.keepOffers(missing)
 }
 
-// keepOffers adds the offers of some gateways that have been looked up to those recalled. An offer
-// holds where and as long as its score does.
+// keepOffers caches the offers that were just looked up for the given gateways in the recalled destination. An offer is
+// valid for the same numbers and the same time as its score.
 func (w *routing) keepOffers(gateways []route.Ref) {
 	to := w.recalled
 	before := cap(to.offers)
@@ -173,7 +173,7 @@ func (d *destination) offerOf(vendor uint16) *offer {
 	return nil
 }
 
-// decimalStart returns a number up to its first * or #.
+// decimalStart returns the part of a number before its first * or #.
 func decimalStart(number string) string {
 	for i := range len(number) {
 		if number[i]-'0' > 9 {
@@ -183,7 +183,7 @@ func decimalStart(number string) string {
 	return number
 }
 
-// nextExchange returns when any currency gets its next value.
+// nextExchange returns the next time at which any exchange rate changes.
 func (s *State) nextExchange() Time {
 	next := latestTime
 	s.exchangeRates.each(func(_ string, x *ExchangeRate) {

@@ -8,25 +8,24 @@ import (
 	"tandem/billing"
 )
 
-// A quota is sized before anybody knows how many calls will follow. So when a call cannot
-// pay for its next increment, it takes back money that other calls of the account have
-// reserved for a later time (RULES.md, rule 3).
+// A quota is sized before it is known how many more calls will follow. Therefore, when a call cannot pay for its next
+// billing increment, it reclaims money that other calls of the account have reserved for later (RULES.md, rule 3).
 
-// reclaimNotice is how much longer than the call in need another one may talk at least.
-// Its owner has that long to learn of the shorter grant.
+// reclaimNotice is the minimum time by which a shortened grant outlasts the grant of the call that needs the money. It
+// gives the shortened call's owner time to learn of the change.
 const reclaimNotice = 2 * time.Second
 
-// surplus is what a call has reserved for later than another one needs money.
+// surplus describes a call that has reserved money for a time later than when another call needs it.
 type surplus struct {
 	call  *Call
-	needs time.Duration // the part of its grant that stays in any case
+	needs time.Duration // the part of the call's grant that cannot be reclaimed
 }
 
-// reclaimBatch is how many calls are compared at a time for which of them gives.
+// reclaimBatch is the number of calls compared at a time to decide which of them gives up money.
 const reclaimBatch = 8
 
-// surpluses returns those of the calls that share a payer, the client or a reseller, with an
-// answered call: up to limit of the ringing ones, and as many of the answered.
+// surpluses returns the calls that could give money to the answered call poor because they share its payer, which is
+// the customer or a reseller. It returns up to limit answered calls and up to limit ringing calls.
 func (s *State) surpluses(poor *Call, payer string, limit int) (all []surplus) {
 	if poor.Granted >= poor.MaxLength {
 		return nil
@@ -48,7 +47,7 @@ func (s *State) surpluses(poor *Call, payer string, limit int) (all []surplus) {
 	return all
 }
 
-// canReclaim reports whether other calls have anything to give to this one.
+// canReclaim reports whether any other call has reserved money that it could give to the call poor.
 func (s *State) canReclaim(poor *Call) bool {
 	for payer := range poor.payers {
 		if len(s.surpluses(poor, payer, 1)) > 0 {
@@ -58,8 +57,8 @@ func (s *State) canReclaim(poor *Call) bool {
 	return false
 }
 
-// resized returns the least grant that covers a talk time by the increments of one payer,
-// and how much less that payer would reserve for it. Prepaid seconds stay.
+// resized returns the smallest grant that covers a talk time in one payer's billing increments, and the amount by which
+// that payer's reservation would shrink. Reserved package seconds are kept.
 func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration, freed billing.Amount) {
 	prepaid := c.prepaid()
 	for i := range c.Agents {
@@ -74,7 +73,8 @@ func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration,
 	return prepaid + paid, c.TaxRate.Gross(c.Reserved) - c.TaxRate.Gross(rate.Cost(paid))
 }
 
-// reclaimFor frees money until the next increment of a call can be paid.
+// reclaimFor shortens the grants of other calls until the call poor can pay for its next billing increment, or nothing
+// more can be freed.
 func (s *State) reclaimFor(poor *Call) {
 	for payer := range poor.payers {
 		free, limited := s.spendable(s.accounts.get(payer))
@@ -92,8 +92,8 @@ func (s *State) reclaimFor(poor *Call) {
 	}
 }
 
-// reclaimFrom frees an amount and returns how much of it still lacks. The calls that are
-// furthest ahead give first: half of their lead if that is enough, else all of it.
+// reclaimFrom tries to free the amount lacks from the given calls, and returns how much is still missing. The calls
+// with the largest surplus give first: half of the surplus if that is enough, and otherwise all of it.
 func (s *State) reclaimFrom(all []surplus, payer string, lacks billing.Amount) billing.Amount {
 	slices.SortFunc(all, func(a, b surplus) int {
 		return cmp.Or(cmp.Compare(b.call.Granted-b.needs, a.call.Granted-a.needs), a.call.ID.compare(b.call.ID))
@@ -110,7 +110,7 @@ func (s *State) reclaimFrom(all []surplus, payer string, lacks billing.Amount) b
 	return lacks
 }
 
-// shorten gives a call a smaller quota and tells its owner.
+// shorten reduces a call's grant, releases the freed money and notifies the call's owner.
 func (s *State) shorten(c *Call, granted time.Duration) {
 	reserved := min(billing.Cover{Prepaid: c.prepaid(), Rate: c.reservingRate(c.Rate)}.Cost(granted), c.Reserved)
 	s.release(s.accounts.edit(c.Account), c.TaxRate.Gross(c.Reserved)-c.TaxRate.Gross(reserved))
@@ -120,8 +120,8 @@ func (s *State) shorten(c *Call, granted time.Duration) {
 	s.event(Event{Kind: EventGrantShortened, Call: c.ID, Node: c.Owner})
 }
 
-// markLast notes whether the owner of a call may stop asking for more. Every change of a grant
-// ends with it, which keeps the indexes right.
+// markLast records whether the call's current grant is its last, in which case the owner need not ask for more. Every
+// change of a grant must end with markLast, which keeps the indexes up to date.
 func (s *State) markLast(c *Call, last bool) {
 	if c.LastGrant == last {
 		s.ix.putSurplus(c)

@@ -7,16 +7,16 @@ import (
 	"tandem/cluster/wire"
 )
 
-// A call is admitted and routed by the prices at its start, and charged by those at its
-// answer. Where a table has no price for it any more, that of the start stays.
+// A call is admitted and routed using the prices at its start, but charged using the prices at its answer. If a rate
+// table no longer has a price for the call, the price from the start applies.
 
 // Rating is what the prices of a call are looked up by. It is zero for a call that keeps the
 // terms of its start: a free call or an emergency call.
 type Rating struct {
 	Number     string
-	Table      string // of the ingress; empty: the account's
-	TechPrefix string // that the client's table has before the number
-	// After a redirection, the candidates from DivertedAt on carry the call to another number.
+	Table      string // the mapping gateway's rate table; empty: the account's table
+	TechPrefix string // prepended to Number for the lookup in the customer's rate table
+	// After a redirection, the candidates from index DivertedAt onward carry the call to the number Diverted.
 	Diverted   string
 	DivertedAt uint8
 }
@@ -41,9 +41,9 @@ func (s *State) ratingOf(d *decision) Rating {
 	return r
 }
 
-// reprice gives a call that has just been answered the prices of that moment. If a payer's has
-// changed, the first quota is reserved anew. It is empty, and the owner ends the call at once,
-// if somebody cannot pay the first increment now.
+// reprice applies the current prices to a call that has just been answered. If any payer's price has changed, the first
+// quota is reserved again. If a payer cannot afford the first billing increment, the grant is empty and the owner ends
+// the call immediately.
 func (s *State) reprice(c *Call) {
 	rating := c.Rating
 	if rating.Number == "" {
@@ -101,11 +101,11 @@ func (s *State) repriceVendor(c *Call, by *Rating) {
 		return
 	}
 	p, ok := s.priceAt(v.RateTable, cmp.Or(by.Diverted, by.Number), c.Answered)
-	p.rate = p.rate.Since(c.Started.Sub(c.Answered)) // a candidate's changes count from the start
+	p.rate = p.rate.Since(c.Started.Sub(c.Answered)) // a candidate's price changes count from the start of the call
 	if !ok || p.rate.Equal(k.Cost) && p.version == k.CostVer && p.prefix == k.CostPrefix && p.period == k.CostPeriod {
 		return
 	}
-	c.Candidates = slices.Clone(c.Candidates) // the owner's plan shares them
+	c.Candidates = slices.Clone(c.Candidates) // the owner's plan shares the slice
 	k = c.candidate()
 	k.Cost, k.CostVer, k.CostPrefix, k.CostPeriod = p.rate, p.version, p.prefix, p.period
 }

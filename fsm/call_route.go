@@ -11,43 +11,44 @@ import (
 	"tandem/fsm/route"
 )
 
-// routing answers package route for the gateways of one call, and collects
-// those that are chosen.
+// routing supplies package route with information about the gateways for one call, and collects the gateways that are
+// chosen.
 type routing struct {
 	s           *State
 	d           *decision
 	chosen      []choice
 	standing    [route.MaxCandidates]bool
-	unreachable []string      // from the node that will dial, sorted
-	revenue     billing.Price // by route.PerMinute
+	unreachable []string      // gateways that the dialling node cannot reach, sorted
+	revenue     billing.Price // the house's selling price, as computed by route.PerMinute
 
-	serial uint64 // of the selection
+	serial uint64 // serial number of the current route selection
 
-	// Records are looked up once, not for each call: the pointers to them hold until one of their
-	// tables moves a record.
+	// Pointers to records are cached across calls. They stay valid until one of their tables moves a record, which
+	// changes moves.
 	index    *routeIndex
 	moves    uint64
-	gateways []bookmark // by route.Ref
-	quotes   []quote    // as routeIndex.vendors
+	gateways []bookmark // indexed by route.Ref
+	quotes   []quote    // indexed like routeIndex.vendors
 
 	memo     quoteMemo
-	recalled *destination // of the callee; nil: no cost has been asked for
-	depth    int          // digits that lead to it
-	known    []memoScore  // scratch: its scores
-	missing  []route.Ref  // scratch: what it lacks
+	recalled *destination // the callee's entry in memo; nil: no cost was requested yet
+	depth    int          // length of the prefix of recalled
+	known    []memoScore  // scratch: a copy of the scores of recalled
+	missing  []route.Ref  // scratch: gateways that recalled has no data for
 
-	// The time rules that were evaluated last, which many gateways share, and the one that applies.
+	// The last evaluated list of time rules and the rule in it that applies. They are cached because many gateways
+	// share the same list.
 	timeRules []string
 	timed     *TimeRule
 }
 
-// bookmark is where the record of a gateway was at some count of moves.
+// bookmark is a cached pointer to a gateway's record. It is valid while moves equals routing.moves.
 type bookmark struct {
 	moves   uint64
 	gateway *RoutingGateway
 }
 
-// routingFor prepares the choice of gateways for a decision.
+// routingFor prepares the route selection for a decision.
 func (s *State) routingFor(d *decision) *routing {
 	w := &s.routing
 	if x := s.routeIndex(); x != w.index {
@@ -81,7 +82,7 @@ func (w *routing) timeRule(g *RoutingGateway) *TimeRule {
 	return w.timed
 }
 
-// Facts fills in the state of a gateway.
+// Facts fills in a gateway's priority, load and availability for package route.
 func (w *routing) Facts(found route.Ref, f *route.Facts) {
 	g := w.gateway(found)
 	timed := w.timeRule(g)
@@ -98,7 +99,8 @@ func (w *routing) Facts(found route.Ref, f *route.Facts) {
 	}
 }
 
-// unavailable says why a gateway takes no call of this ingress now, whatever its numbers.
+// unavailable returns the reason why a routing gateway currently takes no calls from this call's mapping gateway,
+// regardless of the numbers. It returns Usable if there is none.
 func (w *routing) unavailable(g *RoutingGateway, timed *TimeRule) route.Reason {
 	switch {
 	case g.Disabled:
@@ -118,7 +120,7 @@ func (w *routing) unavailable(g *RoutingGateway, timed *TimeRule) route.Reason {
 	return route.Usable
 }
 
-// mayUse reports whether the calls of an ingress may go to a gateway.
+// mayUse reports whether the mapping gateway's calls may go to a routing gateway.
 func (g *MappingGateway) mayUse(to *RoutingGateway) bool {
 	if len(g.Routes)+len(g.RouteGroups) == 0 {
 		return true
@@ -140,7 +142,7 @@ func (w *routing) Score(tied []route.Rival, key route.Key) {
 
 func (w *routing) scoreQuality(g route.Ref, key route.Key) int64 {
 	counts := w.s.quality(w.index.ID(g), w.d.routed())
-	// Calls that are still up have no duration yet, and they are the long ones.
+	// Calls that are still in progress have no duration yet, and they tend to be the long calls.
 	talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0
 	if counts.Attempts() < w.s.set.QualityCalls || talking {
 		return route.Unmeasured
@@ -148,7 +150,8 @@ func (w *routing) scoreQuality(g route.Ref, key route.Key) int64 {
 	return counts.Score(key)
 }
 
-// Refuse says why a gateway must not be chosen; one that is usable is taken.
+// Refuse returns the reason why a gateway must not be chosen. If the gateway is usable, Refuse adds it to the chosen
+// gateways and returns Usable.
 func (w *routing) Refuse(g route.Ref) route.Reason {
 	return w.take(w.gateway(g), &w.index.outlets[g], w.quoteFor(g))
 }
@@ -158,7 +161,7 @@ func (w *routing) take(g *RoutingGateway, out *outlet, q *quote) route.Reason {
 	if q.vendor == nil || s.set.VerifyClearing && !s.creditworthy(q.vendor) {
 		return route.NoClearingAccount
 	}
-	if w.d.flags&FlagEmergency == 0 { // which also keeps its caller, to be called back
+	if w.d.flags&FlagEmergency == 0 { // an emergency call also keeps its caller ID, so it can be called back
 		if left, capped := q.vendor.Headroom(); capped && left <= 0 {
 			return route.VendorExhausted
 		}
@@ -198,13 +201,12 @@ func (w *routing) refuseNumbers(g *RoutingGateway, out *outlet) route.Reason {
 	return route.Usable
 }
 
-// creditworthy reports whether a clearing account may be used.
+// creditworthy reports whether a carrier's account may be used: it is not locked, expired or over its credit limit.
 func (s *State) creditworthy(a *Account) bool {
 	return !a.Locked && (a.Expiry == 0 || s.now < a.Expiry) && (a.Balance.Overdraft || a.Balance.Available() >= 0)
 }
 
-// choice is a gateway that a candidate is made of when all are known: they are
-// large, and written once.
+// choice is a chosen gateway. Candidates are large, so they are built only once, after all choices are known.
 type choice struct {
 	gateway *RoutingGateway
 	outlet  *outlet
@@ -212,7 +214,7 @@ type choice struct {
 	pooled  string
 }
 
-// candidates returns what was chosen, with the numbers as they are sent.
+// candidates builds the candidates for the chosen gateways, with the numbers rewritten as they will be sent.
 func (w *routing) candidates(found []route.Candidate) []Candidate {
 	if len(found) == 0 {
 		return nil
@@ -234,7 +236,7 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	return all
 }
 
-// sentTo returns two numbers as the dial plans of a routing gateway rewrite them.
+// sentTo returns the caller and callee as rewritten by a routing gateway's translation tables and dial plans.
 func (s *State) sentTo(g *RoutingGateway, call CallID, caller, callee string) (string, string) {
 	if timed := s.timeRule(g.TimeRules); timed != nil {
 		caller, callee = s.translated(&timed.Rules, caller, callee)
@@ -247,13 +249,14 @@ func (s *State) sentTo(g *RoutingGateway, call CallID, caller, callee string) (s
 	return caller, callee
 }
 
-// callerBlock returns the entry that blocks a caller in a scope.
+// callerBlock returns the key of the blacklist entry that blocks the call's caller in a scope.
 func (s *State) callerBlock(d *decision, scope string) (fraud.Key, bool) {
 	for _, list := range [...]BlacklistKind{Malicious, Concurrent} {
 		if k, ok := s.block(list, scope, d.account.ID, d.givenCaller); ok {
 			return k, true
 		}
-		// A dial plan may give a whole trunk one number. Only an operator blocks them all.
+		// A dial plan may give all callers on a trunk the same number, so only a manual entry blocks the rewritten
+		// number.
 		if k, ok := s.block(list, scope, d.account.ID, d.caller); ok && s.blacklist.get(k).Manual {
 			return k, true
 		}
@@ -261,7 +264,7 @@ func (s *State) callerBlock(d *decision, scope string) (fraud.Key, bool) {
 	return fraud.Key{}, false
 }
 
-// calleeBlock returns the entry that blocks a callee in a scope.
+// calleeBlock returns the key of the blacklist entry that blocks the call's callee in a scope.
 func (s *State) calleeBlock(d *decision, scope string) (fraud.Key, bool) {
 	if k, ok := s.block(NoAnswer, scope, d.account.ID, d.callee); ok {
 		return k, true
@@ -269,8 +272,7 @@ func (s *State) calleeBlock(d *decision, scope string) (fraud.Key, bool) {
 	return s.block(NoAnswer, scope, d.account.ID, d.givenCallee)
 }
 
-// block returns an entry that is in force for a number, also where only * or # tell the
-// two apart.
+// block is like blocked, but also tries the number with * and # removed.
 func (s *State) block(list BlacklistKind, scope, account, n string) (fraud.Key, bool) {
 	k, ok := s.blocked(list, scope, account, n)
 	if bare := number.Bare(n); !ok && bare != n {
@@ -279,9 +281,10 @@ func (s *State) block(list BlacklistKind, scope, account, n string) (fraud.Key, 
 	return k, ok
 }
 
-// blocked returns an entry that is in force, for the account or for all.
+// blocked returns the key of an unexpired blacklist entry for a number, either for the given account or for all
+// accounts.
 func (s *State) blocked(list BlacklistKind, scope, account, n string) (fraud.Key, bool) {
-	if n == "" { // nobody's
+	if n == "" { // anonymous
 		return fraud.Key{}, false
 	}
 	k := fraud.Key{List: uint8(list), Scope: scope, Account: account, Number: n}

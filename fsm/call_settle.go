@@ -6,9 +6,9 @@ import (
 	"tandem/billing"
 )
 
-// sale is one level of a call: an account buys it from a reseller or from the house.
+// sale is one step in the resale chain of a call, in which an account buys the call from a reseller or from the house.
 type sale struct {
-	buyer  *Account // nil: it has been removed since
+	buyer  *Account // nil: the account has since been deleted or changed its currency
 	seller string
 	tax    billing.Percent
 }
@@ -21,14 +21,13 @@ func (s *State) saleTo(r *CDR, account string, tax billing.Percent, above []Shar
 	return sale{a, sellerAmong(above), tax}
 }
 
-// transfer returns a transfer on account of the call, without its two sides.
+// transfer returns a Transfer for the call, with the debit and credit accounts still unset.
 func (r *CDR) transfer(kind TransferKind, amount billing.Amount, currency string) Transfer {
 	return Transfer{Kind: kind, Amount: amount, Currency: currency, Call: r.Call, CDR: r.Seq}
 }
 
-// settle charges an answered call at each level. Nobody pays more than was reserved:
-// what a longer call costs is the loss of the seller. The vendor is owed what its
-// own rate says about the whole call.
+// settle charges an answered call at each step of the resale chain. No account pays more than it reserved; the seller
+// bears the cost of any extra time as a loss. The carrier is owed the cost of the whole call at its own rate.
 func (s *State) settle(c *Call, r *CDR) {
 	cover := c.Cover()
 	r.OverGrant = max(r.Duration-c.Granted, 0)
@@ -52,7 +51,8 @@ func (s *State) settle(c *Call, r *CDR) {
 	}
 }
 
-// charge books one sale, and returns the fee and its transfer.
+// charge posts one sale to the ledger, with its tax and any loss. It returns the fee and the sequence number of the
+// fee's transfer.
 func (s *State) charge(r *CDR, to sale, cost, reserved billing.Amount) (billing.Amount, uint64) {
 	fee := min(cost, reserved)
 	seq, err := s.post(r.transfer(TransferCharge, fee, r.Currency), to.buyer.book(), s.bookOf(to.seller, houseRevenue, r.Currency))
@@ -67,7 +67,7 @@ func (s *State) charge(r *CDR, to sale, cost, reserved billing.Amount) (billing.
 	return fee, seq
 }
 
-// bookTax takes tax from an account, or gives it a negative amount.
+// bookTax charges tax to an account. A negative amount is credited to the account.
 func (s *State) bookTax(r *CDR, to sale, amount billing.Amount) {
 	if amount == 0 {
 		return
@@ -78,7 +78,7 @@ func (s *State) bookTax(r *CDR, to sale, amount billing.Amount) {
 	}
 }
 
-// bookLoss books what a seller could not charge, or takes a negative amount back.
+// bookLoss records an amount that a seller could not charge. A negative amount reverses an earlier loss.
 func (s *State) bookLoss(r *CDR, kind TransferKind, seller string, amount billing.Amount) {
 	if amount == 0 {
 		return
@@ -89,8 +89,8 @@ func (s *State) bookLoss(r *CDR, kind TransferKind, seller string, amount billin
 	}
 }
 
-// payCommission brings what an agent has earned by a call to its part of a fee. What it
-// has to give back and has spent already, it owes.
+// payCommission adjusts an agent's commission for a call to its share of fee. If the agent must return money that it
+// has already spent, the shortfall becomes arrears.
 func (s *State) payCommission(r *CDR, h *Share, to sale, fee billing.Amount) {
 	if to.buyer == nil {
 		return
@@ -101,25 +101,25 @@ func (s *State) payCommission(r *CDR, h *Share, to sale, fee billing.Amount) {
 	}
 }
 
-// oweVendor brings the cost of a call, and the tax on it, to an amount.
+// oweVendor adjusts what the carrier is owed for a call to cost, plus tax.
 func (s *State) oweVendor(r *CDR, v *Account, kind TransferKind, cost billing.Amount) {
 	tax := r.CostTaxRate.Of(cost) - r.CostTax()
 	var err error
 	if tax != 0 {
-		_, err = v.Balance.Post((cost - r.Cost).Plus(tax)) // both or none
+		_, err = v.Balance.Post((cost - r.Cost).Plus(tax)) // post both the cost and the tax, or neither
 	}
 	if err == nil {
 		r.CostSeq, err = s.post(r.transfer(kind, cost-r.Cost, v.Currency), s.bookOf("", houseCost, v.Currency), v.book())
 	}
 	if err != nil {
-		r.note("cost: " + err.Error()) // such as when the vendor was paid out before an amendment
+		r.note("cost: " + err.Error()) // e.g. the carrier was paid out before an amendment
 		return
 	}
 	r.Cost = cost
 	s.bookTax(r, sale{buyer: v}, -tax)
 }
 
-// amend writes an amending CDR with an earlier end, and moves the differences back.
+// amend writes a correcting CDR with an earlier end time, and refunds the differences.
 func (s *State) amend(b *EndCall, was *CDR, at Time) {
 	r, t := *was, s.ended.edit(b.Call)
 	r.Seq, r.Index, r.At, r.Amends = s.head.CDRs+1, s.index, s.now, was.Seq
@@ -155,14 +155,15 @@ func (s *State) amend(b *EndCall, was *CDR, at Time) {
 	t.Final, t.Fee = pack(s.hasher.codec, &r), r.Fee
 }
 
-// charged is how a sale stands before an amendment.
+// charged is the state of a sale before an amendment.
 type charged struct {
 	fee  billing.Amount
-	cost billing.Amount // the fee and the seller's loss
-	at   Time           // of the first settlement
+	cost billing.Amount // the fee plus the seller's loss
+	at   Time           // time of the original settlement
 }
 
-// refund gives back what a shorter call did not cost, and returns the fee and its transfer.
+// refund returns the overcharged money for a call that turned out to be shorter. Its results are the new fee and the
+// sequence number of the refund's transfer.
 func (s *State) refund(r *CDR, to sale, was charged, cost billing.Amount) (fee billing.Amount, seq uint64) {
 	fee = was.fee
 	if a := to.buyer; a != nil {

@@ -7,14 +7,14 @@ import (
 	"tandem/fsm/route"
 )
 
-// Explanation is how StartCall would decide, without doing it.
+// Explanation describes how a StartCall would be decided. See [State.Simulate].
 type Explanation struct {
 	Code       Code
 	Refusal    Refusal
 	Detail     string
 	Ingress    string
 	Account    string
-	Caller     string // normalised and rewritten by the ingress
+	Caller     string // normalised and rewritten by the mapping gateway
 	Callee     string
 	Emergency  bool
 	White      bool
@@ -25,29 +25,29 @@ type Explanation struct {
 	RatePeriod string
 	Rate       billing.Rate
 	Candidates []Candidate
-	Skipped    []Skip // with the reason
+	Skipped    []Skip // gateways left out, each with the reason
 	Reserved   billing.Amount
-	Talk       time.Duration // covered by the first quota
-	Affords    time.Duration // how long it could last if no other call took any more
-	Prepaid    time.Duration // the beginning of it, by packages
+	Talk       time.Duration // talk time covered by the first quota
+	Affords    time.Duration // how long the call could last if no other call reserved more
+	Prepaid    time.Duration // the first part of Talk, paid by packages
 	MaxLength  time.Duration
 	Ported     Porting
 	Order      route.Order
-	Merits     []Merit // of each candidate that is a gateway
+	Merits     []Merit // one for each candidate that is a gateway
 }
 
-// Merit is what a candidate was ranked by.
+// Merit holds the values by which a candidate was ranked.
 type Merit struct {
-	Profit  *billing.Price // a minute of a call of the expected duration, in the caller's currency; nil: unknown
+	Profit  *billing.Price // per minute at the expected duration, in the customer's currency; nil: unknown
 	Quality Quality
-	Trouble string // why it is demoted, on trial, or the last resort
+	Trouble string // why the gateway is demoted, on trial or a last resort
 }
 
-// Simulate returns how the next StartCall would be decided if it came from a node at a
-// time. It runs the code of Apply and changes nothing.
+// Simulate explains how a StartCall from the given node would be decided at the given time. It runs the same code as
+// Apply but changes nothing.
 func (s *State) Simulate(b StartCall, node NodeID, at Time) Explanation {
 	s = s.reader()
-	s.now = max(s.now, at) // the log of an idle cluster stands still
+	s.now = max(s.now, at) // log time does not advance in an idle cluster
 	d := s.decide(&b, node, true)
 	x := Explanation{
 		Code: d.code, Refusal: d.code.Refusal(), Detail: d.detail, Caller: d.caller, Callee: d.callee,
@@ -57,7 +57,7 @@ func (s *State) Simulate(b StartCall, node NodeID, at Time) Explanation {
 		Ported: d.ported, Order: d.order,
 	}
 	if chosen := s.selection.Candidates; len(chosen) > 0 {
-		for _, c := range chosen[len(chosen)-len(d.routes):] { // the blacklist strikes out from the front
+		for _, c := range chosen[len(chosen)-len(d.routes):] { // the blacklist removes candidates from the front
 			x.Merits = append(x.Merits, s.routing.merit(c))
 		}
 	}

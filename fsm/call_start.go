@@ -8,14 +8,12 @@ import (
 	"tandem/fsm/number"
 )
 
-// startCall opens a call, or refuses it. A call that is known already, from a
-// retransmission that another node saw, is answered as it was at first, with its
-// present epoch.
+// startCall starts or rejects a call. If the call is already known, because another node saw a retransmission,
+// startCall returns the original plan or rejection, with the call's current epoch.
 //
-// So the failover target of a call that was never heard to ring goes on: it reads the plan in
-// the record, or gets it by a StartCall of the same id, and runs it again. Legs
-// have the same names on every node: an INVITE that is out is only repeated
-// (RULES.md, rule 5).
+// This also lets a failover target resume a call that has not been reported as ringing. The target reads the plan from
+// the call record, or gets it with a StartCall for the same ID, and runs it again. Legs have the same identifiers on
+// every node, so an INVITE that was already sent is merely retransmitted (RULES.md, rule 5).
 func (s *State) startCall(cmd *Command, b *StartCall) Result {
 	if c := s.calls.get(b.Call); c != nil {
 		return Result{Code: CallExists, Plan: c.plan(), Grant: c.grant(c.Granted)}
@@ -27,14 +25,14 @@ func (s *State) startCall(cmd *Command, b *StartCall) Result {
 		return Result{Code: CallEnded, CDR: t.CDR, Fee: t.Fee}
 	}
 	if a := s.addresses.get(b.ServiceAddr); a != nil && (a.Owner != cmd.Origin.Node || a.Incarnation != cmd.Origin.Incarnation) {
-		// The address moved while this was under way. Its new owner gets the
-		// caller's next INVITE, and must find nothing here.
+		// The address moved while this command was in flight. Its new owner will receive the caller's retransmitted
+		// INVITE and must not find an existing call.
 		return refuse(StaleCommand, a.served())
 	}
 	return s.carryOut(cmd, b, s.decide(b, cmd.Origin.Node, false))
 }
 
-// carryOut opens or refuses a call as it was decided.
+// carryOut starts or rejects a call according to the decision, and updates the blacklist hit counts and fraud counters.
 func (s *State) carryOut(cmd *Command, b *StartCall, d *decision) Result {
 	at := s.eventTime(cmd, 0)
 	for _, k := range d.hits {
@@ -51,7 +49,7 @@ func (s *State) carryOut(cmd *Command, b *StartCall, d *decision) Result {
 	return Result{Plan: c.plan(), Grant: c.grant(c.Granted)}
 }
 
-// open reserves the first quota and makes the record of the call.
+// open reserves the first quota and creates the call's record.
 func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 	a := s.accounts.edit(d.account.ID)
 	s.setAside(a, d.tax.Gross(d.quota.reserved))
@@ -96,7 +94,7 @@ func (s *State) open(cmd *Command, b *StartCall, d *decision, at Time) *Call {
 	return c
 }
 
-// enter counts a call on the gateway that it is at, and leave takes it off.
+// enter adds a call to the counters of its current routing gateway or phone. The function leave removes it again.
 func (s *State) enter(c *Call) {
 	if p := s.phoneNamed(c.gateway()); p != nil {
 		p.LiveIn++
@@ -130,8 +128,8 @@ func (s *State) leave(c *Call) {
 	}
 }
 
-// gateway returns the egress that the call is at: the one that rings or
-// answered, at first the first candidate.
+// gateway returns the call's current routing gateway or phone. Initially this is the first candidate, and later the
+// candidate that is ringing or has answered.
 func (c *Call) gateway() string { return c.candidate().Gateway }
 
 func (c *Call) candidate() *Candidate { return &c.Candidates[c.Candidate] }
@@ -139,7 +137,7 @@ func (c *Call) candidate() *Candidate { return &c.Candidates[c.Candidate] }
 // givenCaller returns the caller as the customer sent it.
 func (c *Call) givenCaller() string { return cmp.Or(c.GivenCaller, c.Caller) }
 
-// plan returns the plan that StartCall gave, for the present owner.
+// plan returns the call's plan with the current epoch.
 func (c *Call) plan() *Plan {
 	return &Plan{
 		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
@@ -148,8 +146,8 @@ func (c *Call) plan() *Plan {
 	}
 }
 
-// refuseCall writes the CDR of a call that was refused, and
-// remembers the answer for retransmissions.
+// refuseCall writes the CDR of a rejected call, if the system parameters ask for one, and leaves a tombstone so that
+// retransmissions get the same result.
 func (s *State) refuseCall(cmd *Command, b *StartCall, d *decision, at Time) Result {
 	refusal := d.code.Refusal()
 	r := CDR{
@@ -176,14 +174,14 @@ func (s *State) refuseCall(cmd *Command, b *StartCall, d *decision, at Time) Res
 	return res
 }
 
-// record writes a CDR and returns its sequence.
+// record writes a CDR and returns its sequence number.
 func (s *State) record(r CDR) uint64 {
 	r.Seq, r.Index, r.At = s.head.CDRs+1, s.index, s.now
 	s.write(&r)
 	return r.Seq
 }
 
-// refusedCalls records calls that a node refused by itself, in bulk (RULES.md, rule 9).
+// refusedCalls writes one aggregate CDR for calls that a node's admission control rejected (RULES.md, rule 9).
 func (s *State) refusedCalls(cmd *Command, b *Refused) Result {
 	if b.Count == 0 {
 		return invalid("count", "0")
@@ -200,7 +198,7 @@ func (s *State) refusedCalls(cmd *Command, b *Refused) Result {
 	}
 	if illegal {
 		r.Mode = ModeIllegal
-	} else { // support looks for a customer's call by its numbers; those that are none stay empty
+	} else { // support searches for calls by number; invalid numbers stay empty
 		caller, _ := number.Normalise(b.Caller)
 		callee, _ := number.Normalise(b.Callee)
 		r.Caller, r.Callee = caller.Digits, callee.Digits
@@ -211,7 +209,7 @@ func (s *State) refusedCalls(cmd *Command, b *Refused) Result {
 	return Result{CDR: s.record(r), Count: uint64(b.Count)}
 }
 
-// addTombstone leaves a tombstone. Above the bound the oldest go before their time.
+// addTombstone stores a tombstone. If there are more than maxEnded, the oldest are dropped early.
 func (s *State) addTombstone(id CallID, t tombstone) {
 	s.ended.put(id, t)
 	s.ix.ended.push(t.At, id)
@@ -226,8 +224,8 @@ func (s *State) addTombstone(id CallID, t tombstone) {
 	}
 }
 
-// dropTombstone drops a tombstone. If it has legs to be notified, it is also the next of
-// those: both queues have the same order.
+// dropTombstone removes a tombstone. If the call has legs that still need to be notified, it is also at the front of
+// the orphan queue, because both queues have the same order.
 func (s *State) dropTombstone(due dueKey[CallID]) {
 	if s.ix.orphans.len() > 0 && s.ix.orphans.top() == due {
 		s.ix.orphans.pop()
@@ -235,7 +233,7 @@ func (s *State) dropTombstone(due dueKey[CallID]) {
 	s.ended.remove(due.key)
 }
 
-// setAside reserves money that is known to be available.
+// setAside reserves money that is known to be available. It panics if the money is not available.
 func (s *State) setAside(a *Account, amount billing.Amount) {
 	after, err := a.Balance.Reserve(amount)
 	if err != nil {
@@ -245,7 +243,7 @@ func (s *State) setAside(a *Account, amount billing.Amount) {
 	s.ix.sums.of(a.Currency).Reserved += amount
 }
 
-// release frees what is left of an account's reservation and tells who waits for it.
+// release frees an amount that an account has reserved. It panics if the account has not reserved that much.
 func (s *State) release(a *Account, reserved billing.Amount) {
 	after, err := a.Balance.Release(reserved)
 	if err != nil {

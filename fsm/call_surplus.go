@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// surplusIndex orders the calls of one payer by how long they have money to give to others. It
-// is built when the payer first runs short and goes with its last call, so the others cost nothing.
+// surplusIndex orders one payer's calls by how far ahead they have reserved money that other calls could reclaim. It is
+// built when the payer first runs short and dropped with the payer's last call, so other payers incur no cost.
 type surplusIndex struct {
 	ringing, answered ranks[surplusKey]
 	keys              map[CallID]surplusKey
 }
 
-// surplusKey says that a call has reserved more than it needs for any time before until.
+// surplusKey records that a call has reserved more money than it needs to talk up to any time before until.
 type surplusKey struct {
 	call     CallID
 	answered bool
-	until    Time // of a call that is not answered: counted from zero
+	until    Time // for an unanswered call, a duration counted from zero
 }
 
 func latestFirst(a, b surplusKey) int {
@@ -27,7 +27,7 @@ func latestFirst(a, b surplusKey) int {
 func (c *Call) surplusKey(payer string) surplusKey {
 	k := surplusKey{call: c.ID, answered: c.Answered != 0}
 	if c.Flags&FlagEmergency == 0 {
-		// Talk time is rounded at whole milliseconds, so nothing changes between them.
+		// Talk time is rounded at whole milliseconds, so it is enough to search by millisecond.
 		needed := sort.Search(int(c.Granted.Milliseconds()), func(ms int) bool {
 			_, freed := c.resized(payer, time.Duration(ms)*time.Millisecond)
 			return freed <= 0
@@ -70,7 +70,7 @@ func (x *surplusIndex) remove(id CallID) {
 	}
 }
 
-// putSurplus follows a change of a call's grant, rates or answer.
+// putSurplus updates the surplus indexes after a call is answered or its grant or rates change.
 func (x *indexes) putSurplus(c *Call) {
 	for payer := range c.payers {
 		if of := x.surplus[payer]; of != nil {

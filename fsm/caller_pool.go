@@ -2,15 +2,15 @@ package fsm
 
 import "tandem/fsm/number"
 
-// CallerPool is the numbers that a routing gateway sends in place of the caller's.
+// CallerPool is a set of numbers that a routing gateway sends instead of the caller's number.
 type CallerPool struct {
-	List     string // empty: there is no pool
-	Random   bool   // otherwise in turn
-	MaxCalls uint32 // at once with one number; 0: no limit
+	List     string // ID of the number list; empty: no pool
+	Random   bool   // pick at random instead of round-robin
+	MaxCalls uint32 // limit on concurrent calls per number; 0: no limit
 }
 
-// poolNumber returns the number that the next call at a gateway would get, or "" if none
-// is free. A number's calls are counted over all gateways and nodes.
+// poolNumber returns the pool number that the next call at a gateway would get, or "" if none is free. A number's calls
+// are counted across all gateways and nodes.
 func (s *State) poolNumber(g *RoutingGateway, call CallID) string {
 	list, _ := one(s.lists, g.Pool.List)
 	first, size := g.CallsTotal, uint64(len(list.Numbers))
@@ -25,7 +25,7 @@ func (s *State) poolNumber(g *RoutingGateway, call CallID) string {
 	return ""
 }
 
-// usePooled counts a call for the pool number that it has at its present gateway.
+// usePooled counts a call against the pool number that it uses at its current gateway.
 func (x *indexes) usePooled(c *Call) {
 	if n := c.candidate().Pooled; n != "" {
 		x.pooled[n]++

@@ -9,46 +9,46 @@ import (
 
 // Author identifies the origin of a change in the audit trail.
 type Author struct {
-	Token  string // id of the API token; empty: a node by itself
-	Name   string // of the token, or of the node
+	Token  string // ID of the API token; empty if a node made the change by itself
+	Name   string // name of the token or node
 	From   string // IP address
 	Reason string // the purpose, if one was given
-	Agent  string // to whose branch the token is confined; empty: it is not
+	Agent  string // the agent whose branch the token is restricted to; empty: unrestricted
 }
 
-// Precondition is what a record has to be like for a change.
+// Precondition is a condition that a record must meet for a change to be applied.
 type Precondition uint8
 
 // The preconditions.
 const (
 	Anyway    Precondition = iota
-	IfNew                  // the record must not be there
-	IfThere                // it must be there
-	IfCurrent              // it must have the revision that the author has seen
+	IfNew                  // the record must not exist
+	IfThere                // the record must exist
+	IfCurrent              // the record must still have the revision that the author saw
 )
 
-// Change is an administrative command with its author and the values that the author has seen.
-// Two concurrent changes of one record either both take effect, or one is refused as a
-// conflict.
+// Change wraps an administrative command with its author and a precondition on the record that the author saw. Of two
+// concurrent changes to one record, either both take effect or one is rejected as a conflict.
 type Change struct {
 	By       Author
 	If       Precondition
 	Revision uint64 // for IfCurrent
 	// Do is the command, as [AppendBody] encodes it.
 	Do []byte
-	// Request is a digest of what was asked for. Do depends on when it was asked, so a
-	// repetition under an idempotency key is known by this. Zero: by Do.
+	// Request is a digest of the original request. Do can vary with the time of the request, so Request is used to
+	// recognize a retry with the same idempotency key. If Request is zero, Do is used instead.
 	Request Hash
 }
 
-// authored applies a command if its precondition holds.
+// authored applies the command in a Change if the author is allowed to make it and the precondition holds. A failed
+// precondition returns Exists, NotFound or Outdated.
 func (s *State) authored(cmd *Command, c *Change) Result {
 	_, do, err := DecodeBody(c.Do)
 	if err != nil {
 		return refuse(Invalid, clip(err.Error()))
 	}
 	about := subjectOf(do)
-	switch b := do.(type) { // what nodes do all the time, and operators now and then
+	switch b := do.(type) { // commands that nodes send routinely and operators occasionally
 	case *EndCall:
 		about = b.Call.subject()
 	case userCommand:
@@ -82,9 +82,8 @@ func (s *State) authored(cmd *Command, c *Change) Result {
 
 func (id CallID) subject() Subject { return Subject{SubjectCall, hex.EncodeToString(id[:])} }
 
-// Asked returns the administrative command that cmd carries, as it is or within a
-// [Change], kind and name of what it is about, and the id of the token that it was asked for
-// with; empty: none is known.
+// Asked returns the administrative command that cmd carries, directly or inside a [Change]. It also returns the kind
+// and name of the command's subject, and the ID of the token that requested it, or "" if that is unknown.
 func (cmd *Command) Asked() (body Body, object, author string) {
 	if cmd.Key != "" {
 		author = tokenOf(cmd.Key)

@@ -11,23 +11,23 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Channel is a way to reach people or programs: a mail server, a webhook or a chat.
+// Channel is a destination for messages to people or programs: a mail server, a webhook or a chat.
 type Channel struct {
 	ID       string
 	URL      string
 	User     string
-	Password string // sealed by the node that took it
+	Password string // encrypted by the node that received it
 	From     string
 	To       []string
 
-	Alarms     Severity // the least severe alarms that it gets; 0: none
+	Alarms     Severity // the lowest severity that the channel receives; 0: none
 	SendClosed bool
 	Delay      time.Duration
 	Format     string
 	Template   string
 }
 
-// Bounds of channels.
+// Limits on the number of channels and on the recipients of each.
 const (
 	maxChannels   = 64
 	maxRecipients = 32
@@ -76,10 +76,10 @@ func (c *Channel) fields(w *wire.Codec) {
 	w.Extra().End()
 }
 
-// IsMail reports whether the channel is a mail server, and not a webhook.
+// IsMail reports whether the channel is a mail server rather than a webhook.
 func (c *Channel) IsMail() bool { return strings.HasPrefix(c.URL, "smtp") }
 
-// Server returns the URL without its path, in which chat systems keep a token.
+// Server returns the scheme and host of the URL. It omits the path, because chat systems put a secret token there.
 func (c *Channel) Server() string { return serverOf(c.URL) }
 
 func serverOf(url string) string {
@@ -87,8 +87,8 @@ func serverOf(url string) string {
 	return scheme + "://" + host
 }
 
-// Sealed implements [SecretRecord]. The server is part of the owner's name, so that nobody
-// obtains a password by pointing the channel at another server.
+// Sealed implements [SecretRecord]. The owner string includes the server, so that nobody can obtain the password by
+// pointing the channel at another server.
 func (c *Channel) Sealed() (owner string, secret *string) {
 	return "channel " + c.ID + " " + c.Server(), &c.Password
 }
@@ -144,8 +144,8 @@ func validMailAddress(s string) error {
 	return nil
 }
 
-// Channel returns the channel of a name.
+// Channel returns the channel with the given ID.
 func (s *State) Channel(id string) (Channel, bool) { return one(s.channels, id) }
 
-// Channels returns all channels by name.
+// Channels returns all channels, sorted by ID.
 func (s *State) Channels() []Channel { return list(s.channels, "", maxChannels) }

@@ -9,7 +9,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-// ErrInvariant: the books or the counters of a state do not add up.
+// ErrInvariant reports that the ledger or the counters of a state are inconsistent.
 var ErrInvariant = errors.New("broken invariant")
 
 // Check verifies the invariants that must hold after every entry. In each currency the balances sum to zero. No account
@@ -57,8 +57,8 @@ func (s *State) checkPeriods() error {
 	return nil
 }
 
-// checkOwners verifies that each address is served by a process that the members
-// know, or by nobody, and that the calls of all owners are all calls.
+// checkOwners verifies that each service address is either unserved or served by a member's current incarnation, and
+// that the index of calls by owner counts every live call.
 func (s *State) checkOwners() error {
 	first := ""
 	owned := 0
@@ -102,8 +102,8 @@ func (s *State) checkAccounts(reserved map[string]billing.Amount, live map[strin
 	return nil
 }
 
-// checkPurchases verifies that what is reserved of packages is the sum over live calls, and
-// that none is overdrawn.
+// checkPurchases verifies that the time reserved in each purchased package is the sum of its live calls' reservations,
+// and that no package is overdrawn.
 func (s *State) checkPurchases() error {
 	reserved := map[purchaseKey]billing.Amount{}
 	s.calls.each(func(_ CallID, c *Call) {
@@ -162,10 +162,10 @@ func (s *State) checkGateways() error {
 	return nil
 }
 
-// verify checks of restored records what Apply relies on, so that a snapshot that was
-// made by nobody cannot make it panic. What Apply asks of a record only when it comes in
-// may have changed since, such as the address that a gateway names: nothing would open
-// a snapshot that was refused for that.
+// verify checks that restored records have the properties that Apply relies on, so that a corrupt or forged snapshot
+// cannot make Apply panic. It does not repeat the checks that Apply makes only when a record is stored, such as that of
+// the address a gateway names. Those conditions may have changed since, and a snapshot rejected for such a reason could
+// never be loaded.
 func (s *State) verify() error {
 	var errs []error
 	bad := func(format string, args ...any) {
@@ -206,7 +206,7 @@ func (s *State) verify() error {
 	return errors.Join(errs...)
 }
 
-// verifyRecord checks what indexes and calls take for granted in a record's settings.
+// verifyRecord checks the assumptions that indexes and calls make about a record's settings.
 func (s *State) verifyRecord(r Record) (err error) {
 	switch r := r.(type) {
 	case *MappingGateway:
@@ -230,7 +230,8 @@ func (s *State) verifyRecord(r Record) (err error) {
 	return err
 }
 
-// verifyNames checks that records are what their keys say.
+// verifyNames checks that calls, purchases, bindings, addresses and tombstones are consistent with the keys they are
+// stored under.
 func (s *State) verifyNames(bad func(format string, args ...any)) {
 	for _, id := range s.calls.keys() {
 		c := s.calls.get(id)
@@ -267,7 +268,7 @@ func pendingVersions(t *RateTable) (versions []uint64) {
 	return versions
 }
 
-// verifyVersion checks the rows of a version.
+// verifyVersion checks the rows of one version of a rate table.
 func (s *State) verifyVersion(k versionKey, checkPeriod func(string) error) error {
 	v, t := s.versions.get(k), s.prices.get(k.Table)
 	if t == nil {
@@ -295,7 +296,7 @@ func (s *State) verifyVersion(k versionKey, checkPeriod func(string) error) erro
 	return nil
 }
 
-// fits reports whether an orphan is that of a call, and is at one of its candidates.
+// fits reports whether the orphan belongs to the given call and has a valid candidate index.
 func (o *Orphan) fits(id CallID) bool {
 	c := o.Call()
 	return c.ID == id && int(c.Candidate) < len(c.Candidates)

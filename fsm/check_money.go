@@ -7,8 +7,8 @@ import (
 	"tandem/billing"
 )
 
-// checkSellers verifies that branches are sound, that each reseller has reserved what its
-// customers may talk, and that the arrears of accounts are those in their sellers' books.
+// checkSellers verifies that the agent hierarchy is valid, that each reseller's reservations cover its customers'
+// grants, and that the arrears of accounts match their sellers' ledger accounts.
 func (s *State) checkSellers() error {
 	first := ""
 	bad := func(format string, args ...any) { first = earlier(first, fmt.Sprintf(format, args...)) }
@@ -38,7 +38,8 @@ func (s *State) checkSellers() error {
 			}
 		}
 		for _, h := range c.Agents {
-			// A price may rise unforeseen while a call rings, so only steady ones are exact.
+			// A price may rise unexpectedly while a call is ringing, so reservations are exact only for constant
+			// prices.
 			steady := len(h.Rate.Changes) == 0 && c.Answered.Sub(c.Started) < longestSetUp/2
 			if steady && c.Flags&FlagEmergency == 0 && h.Reserved != h.Rate.Cost(c.Granted) {
 				bad("call %x may talk for %s, agent %s has reserved %s", id, c.Granted, h.Account, h.Reserved)

@@ -6,10 +6,10 @@ import (
 	"tandem/billing"
 )
 
-// Kind names a command on the wire. Numbers are never reused.
+// Kind identifies the type of a command in the wire format. Values are never reused.
 type Kind uint8
 
-// The commands. Calls first, then what operators do, then the cluster's own.
+// The kinds of command.
 const (
 	KindStartCall Kind = 1 + iota
 	KindProgress
@@ -72,49 +72,49 @@ const (
 	KindSeekSink
 )
 
-// Origin says who proposes a command, so that a retry or a duplicate changes
-// nothing and returns the first answer (idempotency, per node).
+// Origin identifies a command by the node that proposes it. It makes commands idempotent per node: a retry or duplicate
+// changes nothing and returns the original result.
 type Origin struct {
 	Node        NodeID
-	Incarnation uint64 // grows with each start of the node's process
-	Seq         uint64 // dense per incarnation, from 1
-	Low         uint64 // the node's lowest Seq without an answer; older results are forgotten
+	Incarnation uint64 // increases each time the node's process starts
+	Seq         uint64 // starts at 1 in each incarnation, without gaps
+	Low         uint64 // the node's lowest Seq still awaiting a result; older results are dropped
 }
 
-// Command is one intent in the log.
+// Command is one request in the replicated log.
 type Command struct {
 	Origin   Origin
-	Age      time.Duration // monotonic time since the event that it reports, refreshed at each retry
-	Deadline Time          // refused as stale when applied after this log time; 0: none
-	Key      string        // administrative idempotency key, scoped by its token ("token/key"); empty for calls
+	Age      time.Duration // monotonic time since the reported event, updated on each retry
+	Deadline Time          // rejected as stale if applied after this log time; 0: none
+	Key      string        // idempotency key of an API request, as "token/key"; empty for calls
 	Body     Body
 }
 
-// Body is the content of a command: one of the types below.
+// Body is the content of a command. It is a pointer to one of this package's command types, such as [StartCall].
 type Body interface{ Kind() Kind }
 
-// StartCall reports an INVITE that opens a call. Apply finds the ingress, checks lists, limits
-// and money, rates the number, orders the candidates and reserves the first quota; its Result
-// carries the [Plan] or the refusal.
+// StartCall reports an INVITE that starts a call. Apply finds the mapping gateway, checks lists, limits and money,
+// rates the number, orders the candidates and reserves the first quota. The Result carries the [Plan] or the rejection.
 type StartCall struct {
 	Call        CallID
 	Source      Addr   // where the INVITE came from
 	SourceVia   string // "udp", "tcp" or "tls"
-	Caller      string // user part of From (or PAI), as received
+	Caller      string // user part of From (or P-Asserted-Identity), as received
 	Callee      string // user part of the Request-URI, as received
 	SIPCallID   string // for the CDR
-	Invite      []byte // what is needed to answer or refuse the caller from any node; opaque
+	Invite      []byte // opaque data that lets any node respond to the caller's INVITE
 	Offer       []byte // the caller's SDP; opaque
 	MediaAddr   Addr   // signalled media address of the caller, for the CDR; may be zero
 	Identity    Identity
-	ServiceAddr string // service address that the INVITE came to, as the text of its IP
-	Phone       string // number of the phone that has authenticated; empty: the source says who calls
+	ServiceAddr string // the service address that received the INVITE, as an IP string
+	Phone       string // number of the authenticated phone, if a phone is calling
 	// Ingress is the mapping gateway that has proven itself otherwise than by its
 	// source; empty: the source says who calls.
 	Ingress string
-	// Over is the routing gateway over whose registration of ours the call came.
+	// Over is set if the call arrived over one of our own registrations. It names the routing gateway with which we are
+	// registered.
 	Over string
-	// Answers are those of the servers of lookups; see [State.Questions].
+	// Answers holds the responses of the lookup servers; see [State.Questions].
 	Answers []LookupAnswer
 }
 
@@ -127,11 +127,11 @@ type Progress struct {
 	DialogA   []byte // early dialogs and SDP as sent and received; opaque
 	DialogB   []byte
 	Media     []byte    // media session state; opaque
-	Attempts  []Attempt // until now; nil: unchanged
+	Attempts  []Attempt // the attempts made so far; nil: unchanged
 }
 
-// AnswerCall reports a candidate's 200 (Age: since it arrived). The call is
-// charged from there. At most one candidate of a call can win.
+// AnswerCall reports a candidate's 200 response. Command.Age is the time since the response arrived, and the call is
+// charged from that moment. At most one candidate of a call can win.
 type AnswerCall struct {
 	Call      CallID
 	Epoch     Epoch
@@ -144,23 +144,23 @@ type AnswerCall struct {
 	Attempts  []Attempt
 }
 
-// ExtendCall asks for the next quota of an answered call, and is proof of life.
+// ExtendCall requests the next quota of an answered call. It also counts as proof that the call is alive.
 type ExtendCall struct {
 	Call     CallID
 	Epoch    Epoch
-	QuotaSeq uint32 // number of the quota asked for; the first, reserved by StartCall, is 1
-	// Dialogs and media when they changed since the last commit; nil: unchanged.
+	QuotaSeq uint32 // number of the requested quota; StartCall reserves quota 1
+	// The dialogs and media state, if they changed since the last commit. Nil means unchanged.
 	DialogA, DialogB, Media []byte
 }
 
-// EndKind tells a fact (accepted from any epoch, final) from a decision (needs
-// the present epoch). RULES.md, rule 1.
+// EndKind says whether an EndCall reports a fact or a decision. A fact is final and is accepted from any epoch. A
+// decision needs the call's current epoch (RULES.md, rule 1).
 type EndKind uint8
 
 // The kinds of EndCall.
 const (
-	EndFact     EndKind = 1 // a peer's BYE, CANCEL or 481, Age ago
-	EndDecision EndKind = 2 // credit, limit, reaper, operator, failed set-up
+	EndFact     EndKind = 1 // a peer's BYE, CANCEL or 481, received Command.Age ago
+	EndDecision EndKind = 2 // our decision: credit, limit, no proof of life, operator, failed setup
 	EndVoid     EndKind = 3 // the plan arrived too late and was never dialled
 )
 
@@ -171,122 +171,122 @@ type EndCall struct {
 	How       EndKind
 	Reason    EndReason
 	By        Party
-	SIPStatus uint16 // final status sent to the caller of a call that was not answered
+	SIPStatus uint16 // final status sent to the caller, if the call was not answered
 	Q850      uint8
 	Attempts  []Attempt
-	MediaA    MediaStats // received from A
-	MediaB    MediaStats // received from B
-	Notified  Legs       // that are known to know, such as by a 200 to our BYE
-	Dated     bool       // Age ago was the last sign of life, where the end is estimated
-	Detail    string     // in words for the customer
+	MediaA    MediaStats // RTP received from the caller
+	MediaB    MediaStats // RTP received from the callee
+	Notified  Legs       // legs that are known to have learned of the end, e.g. by a 200 to our BYE
+	Dated     bool       // for an estimated end: the last sign of life was Command.Age ago
+	Detail    string     // explanation for the customer
 }
 
-// UpdateLegs reports what changed in a call without a word about money: a
-// re-INVITE was answered, or the failover target of an address that cannot move has invited
-// both legs to its own. Nil and empty fields stay as they are.
+// UpdateLegs reports changes to a call that do not affect billing. Either a re-INVITE was answered, or the call's
+// service address cannot move and the failover target has re-invited both legs to its own address. Nil and empty fields
+// are left unchanged.
 type UpdateLegs struct {
 	Call        CallID
 	Epoch       Epoch
-	ServiceAddr string // service address of the owner's
+	ServiceAddr string // a service address that the call's owner serves
 	DialogA     []byte
 	DialogB     []byte
 	Media       []byte
-	// Invite and Offer are those of [StartCall], for a call that an order has opened.
+	// Invite and Offer are as in [StartCall]. They are set for a call that was placed by a call control order.
 	Invite, Offer []byte
 }
 
-// Beat is a node's proof of life for its calls, every 5 s.
+// Beat is a node's heartbeat, sent every 5 s. It is proof of life for the node's calls.
 type Beat struct {
 	Silent []CallID // calls of this node whose RTP has stopped in both directions
-	// Unreachable are the routing gateways that do not answer this node's OPTIONS, at most
-	// MaxUnreachable. Its calls are planned without them.
+	// Unreachable lists up to MaxUnreachable routing gateways that do not answer this node's OPTIONS requests. The
+	// node's calls are routed without them.
 	Unreachable []string
 }
 
-// MaxUnreachable bounds the gateways that a [Beat] reports; the others count as alive.
+// MaxUnreachable limits the gateways that a [Beat] can report. Any further gateways are treated as reachable.
 const MaxUnreachable = 1024
 
-// Refused reports calls that a node refused by itself, aggregated: at most one
-// a second and source once a source passes 50 a second (RULES.md, rule 9).
+// Refused reports calls that a node's admission control rejected. Once a source exceeds 50 rejections per second, they
+// are aggregated into at most one command per second for that source (RULES.md, rule 9).
 type Refused struct {
 	Source Addr
 	Reason EndReason
 	Count  uint32
-	First  time.Duration // age of the first and the last of them
+	First  time.Duration // age of the first rejection, as Last is of the last
 	Last   time.Duration
-	Caller string // sample
+	Caller string // Caller and Callee are from one sample call
 	Callee string
-	Status uint16 // answered with; 0: silence
-	Detail string // in words for the customer, of the first one
+	Status uint16 // SIP status sent; 0: no response
+	Detail string // explanation of the first rejection, for the customer
 }
 
-// GatewayHealth takes a routing gateway out of plans until a time (a vendor's
-// Retry-After), or back in (Out zero).
+// GatewayHealth excludes a routing gateway from routing for the duration Out, for example after a carrier's
+// Retry-After. An Out of zero returns the gateway to service.
 type GatewayHealth struct {
 	Gateway string
 	Out     time.Duration
 	Reason  string
 }
 
-// Registered reports that a registration of ours has another status than before.
+// Registered reports a change in the status of our registration with a routing gateway.
 type Registered struct {
 	Gateway     string
-	ServiceAddr string // service address that registers
-	Status      uint16 // final answer; 408: none
-	Reason      string // of a failure
-	// Mark is that of the Contact to be registered next; then the rest says nothing.
+	ServiceAddr string // service address from which the REGISTER is sent
+	Status      uint16 // final SIP status; 408: no response
+	Reason      string // reason for a failure
+	// Mark is the marker in the Contact that will be registered next. If it is set, the status fields are ignored.
 	Mark string
 }
 
-// TopUp moves money between house:cash and an account. Negative amounts deduct.
+// TopUp moves money between house:cash and an account. A negative amount is deducted from the account.
 type TopUp struct {
 	Account string
 	Amount  billing.Amount
-	Adjust  bool // an adjustment, not a payment (type of the transfer)
+	Adjust  bool // record the transfer as an adjustment instead of a payment
 	Memo    string
 	Actor   string // token name, for the ledger
 
-	Type      PaymentType // 0: by Adjust and the sign. A zeroing and a reversal ignore Amount
+	Type      PaymentType // 0: derived from Adjust and the sign; zeroing and reversal ignore Amount
 	Method    string
-	Reference string // a second payment with it is refused
-	Undoes    uint64 // the payment that a reversal is for
+	Reference string // a second payment with the same reference is rejected
+	Undoes    uint64 // for a reversal: the payment to reverse
 }
 
-// ImportRates stores one chunk of a new version of a table. Rows are sorted by
-// prefix over all chunks. Nothing is used before ActivateRates.
+// ImportRates stores one chunk of a new version of a rate table. Rows must be sorted by prefix across all chunks. The
+// version is not used until [ActivateRates].
 type ImportRates struct {
 	Table   string
 	Version uint64
-	Chunk   uint32 // from 0, dense
+	Chunk   uint32 // chunks are numbered consecutively from 0
 	Rows    PackedRates
 }
 
-// ActivateRates makes a complete version the one that new calls are priced by.
+// ActivateRates makes a completely imported version of a rate table the version that prices new calls.
 type ActivateRates struct {
 	Table   string
 	Version uint64
 	Rows    uint32 // how many rows the version must have
-	From    Time   // when; 0 or past: now
-	// Since is the index that the rows were made from the table's prices at. If any
-	// has changed behind it, nothing is activated; 0: they do not depend on them.
+	From    Time   // when the version takes effect; 0 or a past time: now
+	// Since is the log index at which the rows were derived from the table's prices. If any price has changed after
+	// that index, the version is not activated. It is 0 if the rows do not depend on the existing prices.
 	Since uint64
 	Memo  string // where the rows came from
 }
 
-// SetRate changes the price of one code without a new version of all others. What is
-// not given stays as it is for that code, or as it is for the next shorter one. The
-// change is part of the version that is in force then.
+// SetRate changes the price of one prefix without creating a new version of the rate table. Fields that are not in
+// Given keep the prefix's current values, or take those of the next shorter prefix. The change becomes part of the
+// version that is in effect at that time.
 type SetRate struct {
 	Table string
-	Row   RateRow // From is when the change comes into force; 0 or past: now
+	Row   RateRow // Row.From is when the change takes effect; 0 or a past time: now
 	Given RateFields
-	Close bool // the code loses its price of that period, and a shorter one counts
+	Close bool // remove the prefix's price for that period, so a shorter prefix applies
 }
 
-// RateFields are the fields of a row, beside its price, that a change gives.
+// RateFields is a bit set of the fields, other than the price, that a [SetRate] sets.
 type RateFields uint8
 
-// The fields.
+// The bits of RateFields.
 const (
 	GivenArea RateFields = 1 << iota
 	GivenConnectFee
@@ -295,23 +295,23 @@ const (
 	GivenFree
 )
 
-// RollbackRates brings the version before the active one back, which stays as the way
-// forth, or withdraws a pending one.
+// RollbackRates either reactivates the previous version of a rate table or cancels a pending version. A version that is
+// rolled back is kept, so that the rollback can be undone.
 type RollbackRates struct {
 	Table   string
-	Version uint64 // a pending one; 0: back to the version before
+	Version uint64 // the pending version to cancel; 0: return to the previous version
 }
 
-// SetParameter changes a system parameter, by its name or an alias.
+// SetParameter changes a system parameter, identified by its name or an alias.
 type SetParameter struct{ Name, Value string }
 
-// PutBlacklistEntry adds a manual entry to the dynamic blacklist, or extends one. Its end
-// is reckoned in Apply: Until of the record is ignored. One of an address that names
-// the node which saw the wrong passwords is that node's, with its evidence.
+// PutBlacklistEntry adds a manual entry to the dynamic blacklist, or extends an existing entry. Apply computes the
+// expiry time and ignores BlacklistEntry.Until. An address entry with Node set is not manual: it is an automatic ban by
+// the node that saw the wrong passwords, and keeps that node's evidence.
 type PutBlacklistEntry struct {
 	BlacklistEntry BlacklistEntry
-	For            time.Duration // how long; 0: as SS_SIP_DYNAMIC_BLACKLIST_EXPIRE says
-	Forever        bool          // until it is deleted
+	For            time.Duration // lifetime; 0: SS_SIP_DYNAMIC_BLACKLIST_EXPIRE
+	Forever        bool          // keep the entry until it is deleted
 }
 
 // DeleteBlacklistEntry removes an entry of the dynamic blacklist.
@@ -321,8 +321,8 @@ type DeleteBlacklistEntry struct {
 	Scope  string // routing gateway id, or empty for the whole cluster
 }
 
-// BuyPackage charges a package's price to an account and issues its seconds.
-// Result.Count is the number of the purchase.
+// BuyPackage charges a package's price to an account and credits the package's seconds to it. Result.Count is the ID of
+// the purchase.
 type BuyPackage struct {
 	Account string
 	Package string
@@ -330,9 +330,9 @@ type BuyPackage struct {
 	Actor   string
 }
 
-// PutBinding reports a REGISTER of a phone, which has authenticated: all of its
-// contacts are taken, or none. A registrar proposes it when something changes or
-// half of the time has passed. Result.Count says how many contacts there are now.
+// PutBinding reports a REGISTER from an authenticated phone. Either all of its contacts are accepted or none. A
+// registrar proposes it when something has changed or half of the binding's lifetime has passed. Result.Count is the
+// number of contacts that the phone now has.
 type PutBinding struct {
 	Number    string
 	CallID    string
@@ -343,19 +343,19 @@ type PutBinding struct {
 	Contacts  []Contact
 }
 
-// DropBinding removes contacts of a phone: all of them ("*", an operator), that
-// of an ID, or those of a flow that has failed. Result.Count says how many.
+// DropBinding removes contacts of a phone: all of them (for "Contact: *" or at an operator's request), the contact with
+// a given ID, or the contacts of a failed flow. Result.Count is the number removed.
 type DropBinding struct {
 	Number string
 	ID     string // empty: all
-	Flow   Flow   // zero: whichever it is
-	CallID string // of the REGISTER that asks for it, with CSeq; empty: none does
+	Flow   Flow   // zero: any flow
+	CallID string // Call-ID of the REGISTER that asks for the removal, if any
 	CSeq   uint32
 	Reason string
 }
 
-// NodeUp announces a new incarnation of a node: the older one is fenced and the
-// epoch of its calls and addresses is raised. It ends a drain.
+// NodeUp announces a new incarnation of a node. It fences the previous incarnation, increments the epochs of the node's
+// calls and addresses, and ends any drain.
 type NodeUp struct {
 	Node        NodeID
 	Incarnation uint64
@@ -365,43 +365,41 @@ type NodeUp struct {
 	Witness     bool
 }
 
-// NodeDown declares an incarnation dead and gives all that it owned to one failover target.
-// Too few fencing votes are refused.
+// NodeDown declares an incarnation dead and moves everything that it owned to one failover target. The command is
+// rejected if it has too few fencing votes.
 type NodeDown struct {
 	Node         NodeID
 	Incarnation  uint64
 	FencingVotes []FencingVote
-	Exited       bool // a watchdog reported the exit: proof without fencing votes
+	Exited       bool // a watchdog reported the exit, so no fencing votes are needed
 }
 
-// HandOver gives a service address and the calls on it to another node. Its
-// present owner proposes it (Origin), after it has stopped serving them. Of an
-// address that cannot move only the calls change their owner. Result.Count says
-// how many calls moved.
+// HandOver moves a service address and its calls to another node. The current owner (Command.Origin) proposes it after
+// it has stopped serving them. If the address cannot move, only the calls change their owner. Result.Count is the
+// number of calls moved.
 type HandOver struct {
 	IP string
 	To NodeID
 }
 
-// SetDrain lets a node run empty, or ends that: it inherits nothing while
-// another node is there, and nobody hands anything over to it.
+// SetDrain starts or stops draining a node. A draining node is not chosen as a failover target while another node is
+// available, and it accepts no hand-overs.
 type SetDrain struct {
 	Node   NodeID
 	On     bool
-	By     string // who asks for it
+	By     string // who requested the change
 	Reason string
 }
 
-// RemoveMember forgets a node that is down and owns nothing, and keeps its name out
-// until [AdmitMember].
+// RemoveMember removes a node that is down and owns nothing. A node with that name cannot rejoin until [AdmitMember].
 type RemoveMember struct {
 	Node NodeID
-	// Welcome: it may come back by itself, as all may when a new generation begins.
+	// Welcome lets the node rejoin without [AdmitMember], as all nodes may when a new generation begins.
 	Welcome bool
 }
 
-// ForgetDays drops the bookkeeping of days whose CDRs and transfers have been
-// deleted, once no node misses any of them.
+// ForgetDays drops the [Day] records of days whose CDRs and transfers have been deleted. It is proposed only when no
+// node is missing any of them.
 type ForgetDays struct {
 	Before int32 // number of the first UTC day that is kept
 }
@@ -409,9 +407,9 @@ type ForgetDays struct {
 // RaiseFeatureLevel raises the level once every member can apply it.
 type RaiseFeatureLevel struct{ Level uint16 }
 
-// Compare has all replicas take the hash of their state at this entry, ahead of the next
-// regular comparison. Result.Index names the place.
+// Compare makes all replicas hash their state at this log entry, without waiting for the next regular comparison.
+// Result.Index is the index of the entry.
 type Compare struct{}
 
-// Tick lets log time pass when nothing else happens.
+// Tick advances log time when there are no other commands.
 type Tick struct{}

@@ -7,17 +7,16 @@ import (
 	"time"
 )
 
-// Day is the bookkeeping of a UTC day: which rows were written on it, by log
-// time. With it a node that was away knows what it misses, and can tell whether
-// what another one sends it is whole and right, although the log behind it is
-// gone (RULES.md, rule 8).
+// Day records which CDRs and transfers were written on one UTC day of log time. A node that was offline uses it to find
+// out which records it is missing, and to verify that the records another node sends are complete and correct, even
+// after the log entries have been discarded (RULES.md, rule 8).
 type Day struct {
-	Day           int32  // number of the day since 1970-01-01
-	First         uint64 // CDR sequences; 0: none was written
+	Day           int32  // days since 1970-01-01
+	First         uint64 // First and Last are CDR sequence numbers; 0: no CDR was written
 	Last          uint64
-	FirstTransfer uint64 // likewise
+	FirstTransfer uint64 // the same for transfers
 	LastTransfer  uint64
-	Link          Hash // of the CDR Last
+	Link          Hash // hash chain link of the CDR Last
 }
 
 // DayOf returns the number of the UTC day of a log time.
@@ -29,27 +28,25 @@ func DayOf(t Time) int32 {
 	return int32(t / length)
 }
 
-// Chain computes the links of a cluster's CDRs. Each is a keyed hash of its row
-// with the link of the row before in the place of its own, so that one of them
-// vouches for every row before it.
+// Chain computes the hash chain over a cluster's CDRs. A CDR's link is a keyed hash of the CDR with its Link field set
+// to the previous CDR's link, so one link verifies all earlier CDRs.
 type Chain struct{ key [16]byte }
 
-// Chain returns the chain of this state's CDRs.
+// Chain returns the hash chain of this state's CDRs.
 func (s *State) Chain() Chain { return Chain{s.head.HashKey} }
 
-// Link returns the link of a row behind a row with the link before; the first of
-// all is behind the zero Hash. The row's own link is ignored.
+// Link returns the link of the CDR r, given the link of the previous CDR. For the very first CDR, before is the zero
+// Hash. The value of r.Link is ignored.
 func (c Chain) Link(before Hash, r CDR) Hash {
 	h := newHasher(c.key)
 	return h.link(before, &r)
 }
 
-// ErrChain: rows that are not those that the cluster wrote.
+// ErrChain reports that records differ from the records that the cluster wrote.
 var ErrChain = errors.New("broken chain of records")
 
-// Verify checks rows that follow each other, the first of them behind a row with
-// the link before. The error wraps [ErrChain] and names the first row that is
-// wrong or missing.
+// Verify checks consecutive CDRs, given the link of the CDR before the first. The error wraps [ErrChain] and names the
+// first CDR that is wrong or missing.
 func (c Chain) Verify(before Hash, rows []CDR) error {
 	h := newHasher(c.key)
 	for i := range rows {
@@ -65,7 +62,7 @@ func (c Chain) Verify(before Hash, rows []CDR) error {
 	return nil
 }
 
-// link returns the link of a row, which it leaves in it.
+// link computes the link of a CDR, stores it in r.Link and returns it.
 func (h *hasher) link(before Hash, r *CDR) Hash {
 	r.Link = before
 	r.fields(h.begin(byte(recordDay)))
@@ -73,7 +70,8 @@ func (h *hasher) link(before Hash, r *CDR) Hash {
 	return r.Link
 }
 
-// write hands out a CDR with the next sequence, which is in it already.
+// write adds a CDR to the hash chain and to the output of Apply. The caller must have set r.Seq to the next sequence
+// number.
 func (s *State) write(r *CDR) {
 	s.head.CDRs = r.Seq
 	s.head.Link = s.hasher.link(s.head.Link, r)
@@ -83,7 +81,7 @@ func (s *State) write(r *CDR) {
 	s.notifyEnd(r)
 }
 
-// today returns the bookkeeping of the day of the present log time.
+// today returns the Day record for the current log time, creating it if needed.
 func (s *State) today() *Day {
 	n := DayOf(s.now)
 	if d := s.days.edit(n); d != nil {
@@ -92,8 +90,7 @@ func (s *State) today() *Day {
 	return s.days.put(n, Day{Day: n})
 }
 
-// Days returns the bookkeeping of all days that had rows and that are kept,
-// oldest first.
+// Days returns the records of all retained days that have CDRs or transfers, oldest first.
 func (s *State) Days() []Day {
 	out := make([]Day, 0, s.days.len())
 	for _, n := range s.days.keys() {
@@ -102,11 +99,12 @@ func (s *State) Days() []Day {
 	return out
 }
 
-// Horizon returns the first UTC day whose rows are kept, and the link of the last
-// CDR before it. Nobody has to look for what is older.
+// Horizon returns the first UTC day whose CDRs and transfers are retained, and the link of the last CDR before that
+// day. Nodes need not fetch older records.
 func (s *State) Horizon() (day int32, before Hash) { return s.head.Horizon, s.head.Forgotten }
 
-// forgetDays drops days. Today stays: its bookkeeping goes on.
+// forgetDays drops the Day records before b.Before. The current day cannot be dropped, because it is still being
+// written.
 func (s *State) forgetDays(b *ForgetDays) Result {
 	if today := DayOf(s.now); b.Before > today {
 		return invalid("before", "day %d is to come, today is %d", b.Before, today)

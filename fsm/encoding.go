@@ -9,8 +9,8 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Versions of the layouts. A change of any layout takes a new one, behind a
-// feature level, and the old one stays readable.
+// Versions of the wire formats. Any change to a format needs a new version, gated by a feature level, and the previous
+// version must remain readable.
 const (
 	commandVersion  = 1
 	entryVersion    = 1
@@ -19,7 +19,7 @@ const (
 	transferVersion = 1
 )
 
-// frameKind numbers what frames of this package hold.
+// frameKind identifies the content of a frame written by this package.
 type frameKind uint8
 
 const (
@@ -29,22 +29,22 @@ const (
 	frameTransfer
 )
 
-// Bounds of an entry.
+// Size limits of a log entry.
 const (
-	// MaxCommands is how many commands one entry holds: far above what group
-	// commit packs, so that it is no second tuning knob.
+	// MaxCommands is the maximum number of commands in one entry. It is far above the batch size of group commit, so
+	// that it does not become a second tuning parameter.
 	MaxCommands = 1024
-	// MaxCommand is the length of one encoded command. The largest is a chunk of
-	// rates; it has to pass through raft in one message.
+	// MaxCommand is the maximum size in bytes of an encoded command. The largest command is a chunk of rates, which
+	// must fit in one Raft message.
 	MaxCommand = 512 << 10
 )
 
-// ErrKind: an intact command of a kind that this binary does not know.
+// ErrKind reports a well-formed command of a kind that this binary does not know.
 var ErrKind = errors.New("unknown kind of command")
 
-// AppendBody appends a command's body with its administrative idempotency key: version, kind,
-// key, fields. It is the part of a command that its author knows; the proposer adds origin,
-// age and deadline. The error names the type and what is too long.
+// AppendBody appends the encoding of a command's body and idempotency key to dst, in the order version, kind, key,
+// fields. This is the part of a command that its author knows; the proposing node adds the origin, age and deadline. If
+// a value is too long, the error names the command type and what exceeds its limit.
 func AppendBody(dst []byte, key string, body Body) ([]byte, error) {
 	b, ok := body.(content)
 	if !ok {
@@ -59,7 +59,7 @@ func AppendBody(dst []byte, key string, body Body) ([]byte, error) {
 	return c.Buffer(), nil
 }
 
-// DecodeBody reads what [AppendBody] wrote. Nothing in the body aliases b.
+// DecodeBody decodes the output of [AppendBody]. The result does not share memory with b.
 func DecodeBody(b []byte) (key string, body Body, err error) {
 	if len(b) < 2 {
 		return "", nil, fmt.Errorf("decode command: %d bytes: %w", len(b), wire.ErrTruncated)
@@ -81,12 +81,12 @@ func DecodeBody(b []byte) (key string, body Body, err error) {
 	return key, content, nil
 }
 
-// ageSize is the length of the age at the start of an encoded command. It is
-// fixed, so that a retry changes nothing but these bytes (RULES.md, rule 4).
+// ageSize is the size in bytes of the age at the start of an encoded command. The size is fixed so that a retry changes
+// only these bytes (RULES.md, rule 4).
 const ageSize = 8
 
-// AppendCommand appends an encoded command: age, origin, deadline and body. The
-// error names the type and what is too long.
+// AppendCommand appends the encoding of a command to dst, in the order age, origin, deadline, body. If the command or a
+// field is too long, the error names the command type and what exceeds its limit.
 func AppendCommand(dst []byte, cmd *Command) ([]byte, error) {
 	start := len(dst)
 	c := wire.Encoder(binary.LittleEndian.AppendUint64(dst, uint64(cmd.Age)))
@@ -105,13 +105,13 @@ func AppendCommand(dst []byte, cmd *Command) ([]byte, error) {
 	return out, nil
 }
 
-// SetAge replaces the age in an encoded command, before it is sent again.
+// SetAge overwrites the age in an encoded command. It is called before a retry.
 func SetAge(encoded []byte, age time.Duration) {
 	binary.LittleEndian.PutUint64(encoded[:ageSize], uint64(age))
 }
 
-// DecodeCommand reads what [AppendCommand] wrote. Nothing in the command aliases
-// b. Errors wrap those of package wire, or [ErrKind].
+// DecodeCommand decodes the output of [AppendCommand]. The result does not share memory with b. Errors wrap [ErrKind]
+// or an error of package wire.
 func DecodeCommand(b []byte) (Command, error) {
 	if len(b) < ageSize {
 		return Command{}, fmt.Errorf("decode command: %d bytes: %w", len(b), wire.ErrTruncated)
@@ -137,10 +137,9 @@ func (o *Origin) fields(c *wire.Codec) {
 	c.Uint(&o.Low)
 }
 
-// AppendEntry appends an entry of commands that are already encoded: a frame
-// with crc32c around log time and the commands, each behind its length. It
-// panics when there are more than [MaxCommands] or one is above [MaxCommand],
-// which no replica could read back.
+// AppendEntry appends a log entry made of already encoded commands to dst. The entry is a frame with a CRC-32C that
+// contains the log time and the length-prefixed commands. AppendEntry panics if there are more than [MaxCommands]
+// commands or one is larger than [MaxCommand], because no replica could decode such an entry.
 func AppendEntry(dst []byte, at Time, commands [][]byte) []byte {
 	size := 2 * binary.MaxVarintLen64
 	for _, b := range commands {
@@ -157,8 +156,8 @@ func AppendEntry(dst []byte, at Time, commands [][]byte) []byte {
 
 func encodedCommand(c *wire.Codec, b *[]byte) { c.Borrow(b, MaxCommand) }
 
-// SplitEntry checks an entry's frame and returns its log time and its commands,
-// still encoded. They are parts of b.
+// SplitEntry verifies an entry's frame and returns its log time and its commands, still encoded. The commands are
+// subslices of b.
 func SplitEntry(b []byte) (at Time, commands [][]byte, err error) {
 	payload, err := readFrame(b, frameEntry, entryVersion)
 	if err != nil {
@@ -173,8 +172,8 @@ func SplitEntry(b []byte) (at Time, commands [][]byte, err error) {
 	return at, commands, nil
 }
 
-// DecodeEntry reads an entry. The error says which command could not be read,
-// and why: a replica that gets one stops.
+// DecodeEntry decodes a log entry. The error says which command could not be decoded and why. A replica stops on such
+// an error.
 func DecodeEntry(b []byte) (Entry, error) {
 	at, encoded, err := SplitEntry(b)
 	if err != nil {
@@ -189,41 +188,39 @@ func DecodeEntry(b []byte) (Entry, error) {
 	return e, nil
 }
 
-// AppendResult appends an encoded result, as it is sent to who proposed the
-// command.
+// AppendResult appends the encoding of a result to dst, in the form sent to the node that proposed the command.
 func AppendResult(dst []byte, r *Result) []byte {
 	return appendFrame(dst, frameResult, resultVersion, r)
 }
 
-// DecodeResult reads what [AppendResult] wrote.
+// DecodeResult decodes the output of [AppendResult].
 func DecodeResult(b []byte) (r Result, err error) {
 	err = decodeFrame(b, frameResult, resultVersion, &r)
 	return r, err
 }
 
-// AppendCDR appends an encoded record of a call, as the CDR store keeps it.
+// AppendCDR appends the encoding of a CDR to dst, in the form that the CDR store uses.
 func AppendCDR(dst []byte, r *CDR) []byte { return appendFrame(dst, frameCDR, cdrVersion, r) }
 
-// DecodeCDR reads what [AppendCDR] wrote.
+// DecodeCDR decodes the output of [AppendCDR].
 func DecodeCDR(b []byte) (r CDR, err error) {
 	err = decodeFrame(b, frameCDR, cdrVersion, &r)
 	return r, err
 }
 
-// AppendTransfer appends an encoded transfer, as the CDR store keeps it.
+// AppendTransfer appends the encoding of a transfer to dst, in the form that the CDR store uses.
 func AppendTransfer(dst []byte, t *Transfer) []byte {
 	return appendFrame(dst, frameTransfer, transferVersion, t)
 }
 
-// DecodeTransfer reads what [AppendTransfer] wrote.
+// DecodeTransfer decodes the output of [AppendTransfer].
 func DecodeTransfer(b []byte) (t Transfer, err error) {
 	err = decodeFrame(b, frameTransfer, transferVersion, &t)
 	return t, err
 }
 
-// encode appends the bare fields of a record. The records of this package are
-// bounded where they enter it, as commands, so that one above a bound is a bug
-// here.
+// encode appends a record's fields to dst, without a frame. It panics if a field exceeds its size limit. Sizes are
+// checked when data enters this package in a command, so an oversized record is a bug.
 func encode(dst []byte, r fielder) []byte {
 	c := wire.Encoder(dst)
 	r.fields(c)
@@ -233,7 +230,7 @@ func encode(dst []byte, r fielder) []byte {
 	return c.Buffer()
 }
 
-// decode reads the bare fields of a record, and nothing may follow them.
+// decode decodes a record's fields from b, which has no frame. Trailing bytes are an error.
 func decode(b []byte, r fielder) error {
 	c := wire.Decoder(b)
 	r.fields(c)
@@ -242,11 +239,11 @@ func decode(b []byte, r fielder) error {
 
 // appendFrame appends a record in a frame of its own.
 func appendFrame(dst []byte, kind frameKind, version uint8, r fielder) []byte {
-	const usual = 128 // saves four steps of growth
+	const usual = 128 // initial capacity; avoids four reallocations
 	return wire.AppendFrame(dst, version, uint8(kind), encode(make([]byte, 0, usual), r))
 }
 
-// decodeFrame reads a record that has a frame of its own.
+// decodeFrame decodes a record written by appendFrame.
 func decodeFrame(b []byte, kind frameKind, version uint8, r fielder) error {
 	payload, err := readFrame(b, kind, version)
 	if err == nil {
@@ -258,7 +255,7 @@ func decodeFrame(b []byte, kind frameKind, version uint8, r fielder) error {
 	return nil
 }
 
-// readFrame returns the payload of the one frame that b holds.
+// readFrame returns the payload of b, which must be exactly one frame of the given kind.
 func readFrame(b []byte, kind frameKind, newest uint8) ([]byte, error) {
 	f, rest, err := wire.ReadFrame(b, newest)
 	if err != nil {

@@ -2,7 +2,7 @@ package fsm
 
 import "tandem/cluster/wire"
 
-// commands has what is known of each kind of command without one.
+// commands holds, for each kind of command, its name, a constructor for an empty body and whether it is administrative.
 var commands = [...]struct {
 	name           string
 	empty          func() content
@@ -89,8 +89,8 @@ func (k Kind) String() string {
 	return commands[k].name
 }
 
-// Administrative says whether commands of a kind are what operators ask for, and not
-// what nodes report of calls, phones and each other.
+// Administrative reports whether commands of this kind are requested by operators, as opposed to the reports that nodes
+// make about calls, phones and each other.
 func (k Kind) Administrative() bool { return k.known() && commands[k].administrative }
 
 // newBody returns an empty body of a kind, or nil for a kind that this binary does not know.
@@ -101,13 +101,11 @@ func newBody(k Kind) content {
 	return commands[k].empty()
 }
 
-// fielder is a record with an encoding: fields describes it in both directions.
-// A field that fields does not name is lost in the log; a test fills every
-// exported field and fails when one does not come back.
+// fielder is a record that has a wire encoding. Its fields method both encodes and decodes it. A field that the method
+// omits is lost in the log, so a test fills every exported field and fails if one does not survive a round trip.
 type fielder interface{ fields(c *wire.Codec) }
 
-// content is a command's body as this package knows it. Bodies are always
-// pointers.
+// content is a command body that this package can encode. Bodies are always pointers.
 type content interface {
 	Body
 	fielder

@@ -7,42 +7,42 @@ import (
 	"tandem/fsm/route"
 )
 
-// Bounds of what a call brings from outside, for those who make commands of it:
-// AppendBody refuses what is longer.
+// Size limits, in bytes unless noted, for data that arrives from the network. Code that builds commands must respect
+// them, because AppendBody rejects longer values.
 const (
 	MaxRaw    = 256      // user parts as received, Call-IDs, host names, dial plan rules
-	MaxSDP    = 16 << 10 // an offer; browsers send up to 10 kB, with all their codecs and candidates
-	MaxInvite = 8 << 10  // what answers the caller: mostly its Via and Record-Route headers
+	MaxSDP    = 16 << 10 // an SDP offer; browsers send up to 10 kB with all codecs and candidates
+	MaxInvite = 8 << 10  // data for responding to the caller: mostly Via and Record-Route headers
 	MaxDialog = 24 << 10 // an encoded dialog with the SDP that was last sent in it
 	MaxMedia  = 4 << 10  // a media session's state
 
-	maxContact = 512 // a URI that a phone registers; longer than any that was seen
-	maxPath    = 8   // proxies between a phone and us
+	maxContact = 512 // a URI that a phone registers; longer than any seen in practice
+	maxPath    = 8   // number of proxies between a phone and us
 )
 
-// Bounds of what operators set and of what follows from it. Each is far above
-// honest use and keeps one command from filling the log or a replica's memory.
+// Size limits for operators' settings and the data derived from them. Each is far above legitimate use, and keeps a
+// single command from filling the log or a replica's memory.
 const (
-	maxName       = 64               // ids, names, currencies, codecs, versions of programs
+	maxName       = 64               // IDs, names, currencies, codecs, software versions
 	maxNumber     = number.MaxDigits // normalised numbers and prefixes
 	maxMemo       = 256
 	maxKey        = 192     // idempotency keys: token/key
-	maxDetail     = 4 << 10 // texts that this package makes of such values
-	maxAddrs      = 32      // of a gateway, an account or a node
-	maxPrefixes   = 4096    // of a gateway or an account
-	maxRules      = 1024    // of a dial plan
-	maxRoutes     = 4096    // gateways that an ingress names
+	maxDetail     = 4 << 10 // messages that this package builds from such values
+	maxAddrs      = 32      // addresses per gateway, account or node
+	maxPrefixes   = 4096    // prefixes per gateway or account
+	maxRules      = 1024    // rules per dial plan
+	maxRoutes     = 4096    // routing gateways listed by one mapping gateway
 	maxNumbers    = 24 << 10
-	maxRows       = 4096 // of one chunk of rates
+	maxRows       = 4096 // rows per chunk of rates
 	maxCallIDs    = 16 << 10
 	maxMembers    = 256
 	maxOwners     = 256
 	maxCandidates = route.MaxCandidates
-	maxSkipped    = route.MaxSkipped + route.MaxCandidates // candidates may be struck out again
-	maxAttempts   = maxCandidates * maxAddrs               // tries of one call
+	maxSkipped    = route.MaxSkipped + route.MaxCandidates // candidates may be moved to the skipped list later
+	maxAttempts   = maxCandidates * maxAddrs               // attempts per call
 )
 
-// each describes an element of a list, for wire.Slice and wire.Optional.
+// each encodes or decodes one element, for use with wire.Slice and wire.Optional.
 func each[T any, P pointerTo[T]](c *wire.Codec, v *T) {
 	P(v).fields(c)
 }
@@ -53,8 +53,8 @@ func raw(c *wire.Codec, v *string)    { c.String(v, MaxRaw) }
 func memo(c *wire.Codec, v *string)   { c.String(v, maxMemo) }
 func detail(c *wire.Codec, v *string) { c.String(v, maxDetail) }
 
-// side is the name of an ingress or egress of a call: a gateway's, or a phone's,
-// whose number alone may be nearly as long as a name.
+// side encodes or decodes the name of a call's ingress or egress, which is a gateway ID or "phone:NUMBER". It has its
+// own limit because a phone number alone can be nearly as long as a name.
 func side(c *wire.Codec, v *string) { c.String(v, len(phonePrefix)+maxNumber) }
 
 func prefixes(c *wire.Codec, v *[]string) { wire.Slice(c, v, maxPrefixes, digits) }
@@ -73,8 +73,8 @@ func rate(c *wire.Codec, r *billing.Rate) {
 	rounding(c, &r.Rounding)
 }
 
-// priceChange is a change of a rate, which stands among the extra fields of the record
-// that has the rate.
+// priceChange encodes or decodes one price change of a rate. The changes are stored among the extra fields of the
+// record that contains the rate.
 func priceChange(c *wire.Codec, v *billing.Change) {
 	wire.Int(c, &v.After)
 	wire.Int(c, &v.Price)

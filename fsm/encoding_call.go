@@ -117,7 +117,7 @@ func (r *CDR) fields(c *wire.Codec) {
 	if int64(BillingMode(mode)) != mode {
 		c.Fail("billing mode %d: %w", mode, wire.ErrMalformed)
 	}
-	if c.Decoding() { // an encoder only reads: views are encoded beside Apply
+	if c.Decoding() { // encoding must not write: views are encoded concurrently with Apply
 		r.Mode = BillingMode(mode)
 	}
 	r.parties(c)

@@ -49,7 +49,7 @@ func (k *bindingKey) fields(c *wire.Codec) {
 	bindingID(c, &k.ID)
 }
 
-// bindingID is a URI, or an instance with a number behind it.
+// bindingID encodes or decodes a binding's ID, which is a URI or an instance ID followed by a reg-id.
 func bindingID(c *wire.Codec, v *string) { c.String(v, maxContact+16) }
 
 func (b *PutBinding) fields(c *wire.Codec) {

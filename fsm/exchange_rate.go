@@ -11,15 +11,15 @@ import (
 	"tandem/fsm/schema"
 )
 
-// ExchangeRate is what a currency is worth in BASE_CURRENCY. It serves to compare
-// prices; the ledger never converts.
+// ExchangeRate is the value of a currency in BASE_CURRENCY. It is used only to compare prices; the ledger never
+// converts currencies.
 type ExchangeRate struct {
 	ID      string // ISO 4217
 	Value   billing.Price
 	Changes []ExchangeChange // oldest first
 }
 
-// ExchangeChange is the value of a currency from some time on.
+// ExchangeChange is the value of a currency from a given time onward.
 type ExchangeChange struct {
 	From  Time
 	Value billing.Price
@@ -30,7 +30,7 @@ func (c *ExchangeChange) describe(d *schema.Description) {
 	schema.Add(d, 2, "value", &c.Value, minutePrice, "One unit in BASE_CURRENCY").Required()
 }
 
-// MaxExchangeChanges bounds the dated values of a currency: one a day for as long as CDRs are kept by default.
+// MaxExchangeChanges limits the dated values of a currency. It allows one per day for the default CDR retention period.
 const MaxExchangeChanges = 400
 
 var exchangeChanges = schema.List(schema.Object("ExchangeChange", "=", 2, (*ExchangeChange).describe), MaxExchangeChanges).Normalised(sortChanges)
@@ -45,7 +45,7 @@ func sortChanges(changes []ExchangeChange) ([]ExchangeChange, error) {
 	return changes, nil
 }
 
-// At returns the value at a time.
+// At returns the currency's value at time t.
 func (x *ExchangeRate) At(t Time) billing.Price {
 	for _, c := range slices.Backward(x.Changes) {
 		if c.From <= t {
@@ -84,7 +84,8 @@ func (x *ExchangeRate) fields(c *wire.Codec) {
 
 func (*ExchangeRate) admit(*State, *ExchangeRate) Result { return Result{} }
 
-// convert returns a price in another currency, if both have a known value.
+// convert converts a price to another currency at the current exchange rates. It reports false if either rate is
+// unknown.
 func (s *State) convert(p billing.Price, from, to string) (billing.Price, bool) {
 	if from == to {
 		return p, true
@@ -104,7 +105,8 @@ func (s *State) valueOf(currency string, at Time) billing.Price {
 	return x.At(at)
 }
 
-// InBase returns an amount of some time in BASE_CURRENCY or, without an exchange rate, as it is.
+// InBase converts an amount to BASE_CURRENCY at the exchange rate of the given time, and returns the result and its
+// currency. If there is no exchange rate, it returns the amount and currency unchanged.
 func (s *State) InBase(a billing.Amount, currency string, at Time) (billing.Amount, string) {
 	value := s.valueOf(currency, at)
 	if converted, ok := billing.Scale(a, value, billing.Par); ok && value > 0 {

@@ -13,8 +13,8 @@ const tombstoneLifetime = 60 * time.Second
 // that time the import counts as abandoned, and its chunks are deleted.
 const ImportTimeout = time.Hour
 
-// expire clears away what is past its time, in bounded steps: every reader checks a record's
-// time itself, so nothing depends on when it goes.
+// expire removes expired records, a limited number per log entry. Every reader checks a record's expiry time itself, so
+// nothing depends on when the record is actually removed.
 func (s *State) expire() {
 	s.expireOrphans()
 	s.expireEnded()
@@ -41,7 +41,7 @@ func (s *State) expire() {
 	})
 }
 
-// expireEnded drops the tombstones that are past their time.
+// expireEnded drops expired tombstones.
 func (s *State) expireEnded() {
 	upTo := s.now.Add(-tombstoneLifetime)
 	for n := 0; n < expiriesPerEntry && s.ix.ended.len() > 0 && s.ix.ended.top().at <= upTo; n++ {
@@ -49,8 +49,9 @@ func (s *State) expireEnded() {
 	}
 }
 
-// expireFrom takes what is due off a schedule. Stale entries do not count
-// towards the bound: a schedule that was rebuilt does not have them.
+// expireFrom pops the entries of a schedule that are due by upTo and calls drop for each, until it has dropped
+// expiriesPerEntry. Stale entries, for which drop returns false, do not count toward the limit, because a replica that
+// rebuilt its schedule does not have them.
 func expireFrom[K any](a *schedule[dueKey[K], struct{}], upTo Time, drop func(dueKey[K]) bool) {
 	for n := 0; n < expiriesPerEntry && a.len() > 0; {
 		if due, _ := a.top(); due.at > upTo {
@@ -63,8 +64,8 @@ func expireFrom[K any](a *schedule[dueKey[K], struct{}], upTo Time, drop func(du
 	}
 }
 
-// WantsTick reports whether anything in the state waits for log time to pass, so
-// that the leader proposes a Tick when nothing else comes (RULES.md, rule 2).
+// WantsTick reports whether anything in the state is waiting for log time to advance. If so, the leader proposes a Tick
+// when there are no other commands (RULES.md, rule 2).
 func (s *State) WantsTick() bool {
 	return s.calls.len() > 0 || s.ended.len() > 0 || s.ix.blacklist.len() > 0 || s.ix.expiring.len() > 0 || s.ix.activation.len() > 0 ||
 		s.ix.bookings.len() > 0

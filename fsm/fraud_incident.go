@@ -10,8 +10,8 @@ import (
 	"tandem/fsm/fraud"
 )
 
-// Incident is the last time that a customer broke a fraud rule. While it is open it is an
-// alarm, and a block if its action says so.
+// Incident records a customer's most recent breach of a fraud rule. While it is open it raises an alarm and, depending
+// on its action, blocks calls.
 type Incident struct {
 	Rule     string
 	Account  string
@@ -19,13 +19,13 @@ type Incident struct {
 	Since    Time
 	Until    Time // 0: until it is cleared
 	Evidence string
-	Caller   string // of the call that broke the rule
+	Caller   string // caller of the call that broke the rule
 	Callee   string
-	Refused  uint64 // calls since
-	Ended    uint32 // live calls that it ended
+	Refused  uint64 // calls rejected since the incident opened
+	Ended    uint32 // live calls that the incident ended
 }
 
-// Open reports whether the incident, which may be nil, still holds at a time.
+// Open reports whether the incident is still in effect at the given time. It returns false for a nil incident.
 func (i *Incident) Open(at Time) bool { return i != nil && (i.Until == 0 || at < i.Until) }
 
 func (i *Incident) fields(c *wire.Codec) {
@@ -42,7 +42,7 @@ func (i *Incident) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// watchKey names one customer under one fraud rule.
+// watchKey identifies a pair of a fraud rule and a customer.
 type watchKey struct{ Rule, Account string }
 
 func (k watchKey) compare(o watchKey) int {
@@ -54,8 +54,8 @@ func (k *watchKey) fields(c *wire.Codec) {
 	name(c, &k.Account)
 }
 
-// openIncident records a breach unless the same incident is open already. A block ends the
-// live calls that it covers: toll fraud keeps a call up for hours.
+// openIncident records a breach, unless the same incident is already open. A blocking action also ends the live calls
+// that it covers, because toll fraud keeps calls connected for hours.
 func (s *State) openIncident(r *FraudRule, i Incident, by NodeID) {
 	k := watchKey{r.ID, i.Account}
 	if old := s.incidents.get(k); old.Open(s.now) && old.Action == r.Action || s.activity(k) == nil {
@@ -81,7 +81,7 @@ func (s *State) openIncident(r *FraudRule, i Incident, by NodeID) {
 	s.incidents.put(k, i)
 }
 
-// StoppedAsFraud reports whether a fraud rule has refused or ended the call.
+// StoppedAsFraud reports whether a fraud rule rejected or ended the call.
 func (r *CDR) StoppedAsFraud() bool {
 	return r.Reason == EndBlocked && strings.HasPrefix(r.Detail, fraudMark)
 }
@@ -92,8 +92,8 @@ func fraudDetail(rule, evidence string) string {
 	return fmt.Sprintf(fraudMark+"%q: %s", rule, evidence)
 }
 
-// ClearIncidents lifts all incidents of a customer and resets the counts that led to them.
-// Result.Count says how many there were.
+// ClearIncidents removes all fraud incidents of a customer and resets the counts that caused them. Result.Count is the
+// number of incidents removed. If there are none, the result is NotFound.
 type ClearIncidents struct{ Account string }
 
 // Kind returns [KindClearIncidents].
@@ -120,7 +120,7 @@ func (s *State) clearIncidents(b *ClearIncidents) (r Result) {
 	return r
 }
 
-// unwatch drops what fraud rules know of an account that is removed.
+// unwatch removes the fraud counters and incidents of an account that is being deleted.
 func (s *State) unwatch(account string) {
 	for _, k := range s.watchKeys(account) {
 		s.activities.remove(k)
@@ -135,7 +135,7 @@ func (s *State) watchKeys(account string) (keys []watchKey) {
 	return keys
 }
 
-// Incidents returns at most [MaxPage] incidents that are open at a time, by account and rule.
+// Incidents returns up to [MaxPage] incidents that are open at the given time, sorted by account and rule.
 func (s *State) Incidents(at Time) []Incident {
 	return s.incidents.page(nil, MaxPage, func(i *Incident) bool { return i.Open(at) })
 }

@@ -13,8 +13,8 @@ import (
 	"tandem/fsm/schema"
 )
 
-// FraudRule limits what each customer, counted by himself, does with a class of
-// destinations. A rule without any setting stops the usual toll fraud.
+// FraudRule limits the calls to a class of destinations, counting each customer separately. A rule with all settings at
+// their defaults stops typical toll fraud.
 type FraudRule struct {
 	ID       string
 	Disabled bool
@@ -32,7 +32,7 @@ type FraudRule struct {
 	Lasts    time.Duration
 }
 
-// Bounds of fraud rules, all of which are looked at for every call.
+// Size limits for fraud rules. They are low because every rule is evaluated for every call.
 const (
 	maxFraudRules   = 32
 	maxRuleAccounts = 256
@@ -120,8 +120,9 @@ func (s *State) addDefaultFraudRules() {
 	}
 }
 
-// fraudLimits returns the limits of a rule for an account, with their defaults. That of money is
-// in BASE_CURRENCY where an exchange rate is known: 25 yen would not pay for one call.
+// fraudLimits returns a rule's limits for an account, with defaults filled in. The default spending limit is in
+// BASE_CURRENCY and is converted to the account's currency if an exchange rate is known, because a limit of 25 yen
+// would not pay for a single call.
 func (s *State) fraudLimits(r *FraudRule, account string) fraud.Limits {
 	l := r.Limits
 	if l == (fraud.Limits{Window: l.Window}) {
@@ -137,18 +138,18 @@ func (s *State) fraudLimits(r *FraudRule, account string) fraud.Limits {
 
 func (r *FraudRule) lasts() time.Duration { return cmp.Or(r.Lasts, 24*time.Hour) }
 
-// watchesAccount reports whether the rule is about a customer.
+// watchesAccount reports whether the rule applies to a customer.
 func (r *FraudRule) watchesAccount(id string) bool {
 	return (len(r.Accounts) == 0 || slices.Contains(r.Accounts, id)) && !slices.Contains(r.Except, id)
 }
 
-// watchesAt reports whether a rule counts calls that start at a time.
+// watchesAt reports whether a rule applies to calls that start at the given time.
 func (s *State) watchesAt(r *FraudRule, at Time) bool {
 	return r.Hours == "" || s.within(r.Calendar, r.Hours, at)
 }
 
-// watchesCallee reports whether a callee is in a rule's class of destinations. A caller on
-// the white list is not exempt, since anybody can send its number; a callee on it is.
+// watchesCallee reports whether a callee is in a rule's class of destinations. A white-listed callee is exempt. A
+// white-listed caller is not, because anyone can send that caller's number.
 func (s *State) watchesCallee(r *FraudRule, callee string, ported Porting, rate billing.Rate) bool {
 	template := r.HighRisk || len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0 && len(r.Types) == 0
 	has := func(n string) bool {
@@ -159,10 +160,9 @@ func (s *State) watchesCallee(r *FraudRule, callee string, ported Porting, rate 
 	return (dear || has(callee) || ported.Routing != "" && has(ported.Routing)) && !s.listed(listWhite, callee)
 }
 
-// highRisk reports whether an international number has a code that is known for
-// revenue-share fraud: North American premium and Caribbean codes, Congo, Diego Garcia,
-// satellite and international networks, and the international premium rate service.
-// Premium and satellite areas count, too; extensions and our own phones do not.
+// highRisk reports whether an international number has a prefix that is known for revenue-share fraud: North American
+// premium and Caribbean prefixes, Congo, Diego Garcia, satellite and international networks, and the international
+// premium rate service. Numbers in premium and satellite areas also count. Extensions and our own phones do not.
 func (s *State) highRisk(n string) bool {
 	codes := [...]string{"1242", "1246", "1473", "1809", "1829", "1849", "1876", "1900", "242", "246", "870", "881", "882", "883", "979"}
 	const longestExtension = 6
@@ -172,22 +172,22 @@ func (s *State) highRisk(n string) bool {
 	return (risky && len(n) > longestExtension || a != nil && (a.Type == AreaPremium || a.Type == AreaSatellite)) && s.calledPhone(n) == nil
 }
 
-// Watches reports whether a rule would have counted a past call. Those that a rule has stopped
-// count, too: they are the attack that rules are tuned on.
+// Watches reports whether a rule would have counted a past call. Calls that a fraud rule stopped are included, because
+// they are the attack traffic that rules are tuned against.
 func (s *State) Watches(r *FraudRule, c *CDR) bool {
 	return (c.Egress != "" || c.StoppedAsFraud()) && c.Amends == 0 && r.watchesAccount(c.Account) && s.watchesAt(r, c.Started) &&
 		s.watchesCallee(r, c.Callee, c.Ported, c.Rate) && !s.Emergency(c.Callee)
 }
 
-// PastCall is what a fraud rule needs to know of a call that is over.
+// PastCall holds the data that a fraud rule needs about a finished call.
 type PastCall = fraud.PastCall
 
-// Replayer returns a function that says what a rule would have done to those past calls of a
-// customer that it [State.Watches]. The function does not read the state.
+// Replayer returns a function that computes the effect that a rule would have had on a customer's past calls. Pass the
+// function only calls for which [State.Watches] is true. The function does not read the state.
 func (s *State) Replayer(r *FraudRule, account string) func([]PastCall) Finding {
 	limits := s.fraudLimits(r, account)
 	return func(calls []PastCall) Finding { return fraud.Replay(&limits, r.Action, r.lasts(), calls) }
 }
 
-// Finding is what a fraud rule would have done to the calls of one customer.
+// Finding describes the effect that a fraud rule would have had on one customer's calls.
 type Finding = fraud.Finding

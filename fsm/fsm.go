@@ -1,19 +1,17 @@
-// Package fsm is the replicated state machine: everything that costs money or
-// blocks a call is decided here, and nowhere else.
+// Package fsm implements the replicated state machine. Every decision that costs money or blocks a call is made here
+// and nowhere else.
 //
-// [State] holds accounts and their balances, rate tables, gateways, number lists, the dynamic
-// blacklist with its counters, system parameters, live calls with their reservations, members
-// and the feature level. [State.Apply] takes one committed log [Entry] and returns what it
-// decided. It is total and deterministic: no clock, no randomness, no input or output, no map
-// order. Log time comes with the entry. A refusal is a result code, not a Go error, because
-// refusals replicate too.
+// [State] holds accounts and their balances, rate tables, gateways, number lists, the dynamic blacklist with its
+// counters, system parameters, live calls with their reservations, the cluster's members and the feature level.
+// [State.Apply] takes one committed log [Entry] and returns the outcome. Apply handles every input and is
+// deterministic: it uses no clock, no randomness and no I/O, and does not depend on map iteration order. The time comes
+// from the log entry. A rejection is a result code rather than a Go error, because rejections are replicated too.
 //
-// Apply has no side effects: CDRs, transfers and events are returned in
-// [Applied], and package node acts on the difference between what the state
-// says it owns and what it serves.
+// Apply has no side effects. It returns CDRs, transfers and events in [Applied]. Package node compares what the state
+// says a node owns with what the node actually serves, and acts on the difference.
 //
-// A caller sends intent ("this INVITE came from that address") and never an
-// answer that it computed from an older state.
+// A command states a request or an observation, such as "this INVITE came from that address". It never carries a result
+// that the sender computed from an older state.
 package fsm
 
 import (
@@ -38,8 +36,8 @@ type Features struct {
 // Newest returns the newest supported feature level.
 func (f Features) Newest() uint16 { return cmp.Or(f.Level, Level) }
 
-// Time is log time: microseconds since the Unix epoch, UTC. It is stamped by
-// the leader, monotonic by construction, and the only clock the state knows.
+// Time is log time, in microseconds since the Unix epoch (UTC). The leader stamps it on each log entry. It never
+// decreases, and it is the only clock that the state machine uses.
 type Time int64
 
 // Std returns t as a time.Time in UTC, for display.
@@ -54,30 +52,29 @@ func (t Time) Sub(u Time) time.Duration { return time.Duration(t-u) * time.Micro
 // NodeID is the name of a cluster member, as configured by [node] name.
 type NodeID string
 
-// CallID identifies a call in the cluster. It is a keyed hash of what the
-// caller's INVITE carries (ingress, Call-ID, From-tag, CSeq, top branch), so
-// that a retransmission that reaches another node names the same call.
+// CallID identifies a call in the cluster. It is a keyed hash of the ingress and the Call-ID, From tag, CSeq and top
+// Via branch of the caller's INVITE, so a retransmission that reaches another node gets the same ID.
 type CallID [16]byte
 
-// Hash is a 128-bit sum over the canonical bytes of all records.
+// Hash is a 128-bit hash, such as the sum over the canonical encodings of all records.
 type Hash [16]byte
 
-// Epoch counts the owners of a call: the node that started it has epoch 1, each
-// takeover adds one. A decision made under an older epoch is refused.
+// Epoch counts the owners of a call. The node that starts the call has epoch 1, and each takeover adds one. A decision
+// made under an older epoch is rejected.
 type Epoch uint64
 
-// Entry is one log entry: a batch of commands and the log time they happen at.
+// Entry is one log entry: a batch of commands and the log time at which they are applied.
 type Entry struct {
 	At       Time
 	Commands []Command
 }
 
-// Applied is everything that one entry brought about.
+// Applied holds the output of applying one log entry.
 type Applied struct {
 	Index     uint64
 	At        Time
 	Results   []Result   // one for each command, in order
-	CDRs      []CDR      // to be stored by every node, dense in Seq
-	Transfers []Transfer // likewise
-	Events    []Event    // what a node may want to act on
+	CDRs      []CDR      // every node must store them; Seq has no gaps
+	Transfers []Transfer // stored and numbered in the same way as CDRs
+	Events    []Event    // changes that a node may need to act on
 }

@@ -9,7 +9,8 @@ import (
 	"tandem/fsm/schema"
 )
 
-// SourcePolicy says which senders of RTP are believed (RULES.md, Media sources).
+// SourcePolicy selects the RTP source validation, which decides from which senders RTP is accepted (RULES.md, Media
+// sources).
 type SourcePolicy uint8
 
 // The source policies.
@@ -19,7 +20,7 @@ const (
 	SourceAny
 )
 
-// MediaMode says whether RTP passes through us.
+// MediaMode says whether RTP is relayed through the switch.
 type MediaMode uint8
 
 // The media modes.
@@ -30,31 +31,32 @@ const (
 	MediaMustOn
 )
 
-// NumberRules are the prefix rules of a gateway.
+// NumberRules holds a gateway's rules for filtering and rewriting caller and callee numbers.
 type NumberRules struct {
-	AllowCaller []string // prefixes; empty: all
+	AllowCaller []string // allowed prefixes; empty: all
 	DenyCaller  []string
 	AllowCallee []string
 	DenyCallee  []string
-	CallerPlan  []Transform // applied in order of longest match
+	CallerPlan  []Transform // the longest match takes precedence
 	CalleePlan  []Transform
-	CallerWhite string // names of number lists; only these
+	CallerWhite string // IDs of number lists; with a white list, only its numbers pass
 	CallerBlack string
 	CalleeWhite string
 	CalleeBlack string
-	Lengths     uint64 // mask of allowed callee lengths; 0: all
+	Lengths     uint64 // bit mask of allowed callee lengths; 0: all
 	Rights      Rights
 	SameArea    Restriction
 	ToPhones    Restriction
 	DenyPairs   []Pair
-	// The number that has forwarded the call, by Diversion or History-Info.
+	// Prefix filters for the number that forwarded the call, as given by Diversion or History-Info.
 	AllowForwarder, DenyForwarder []string
-	// Number tables that translate numbers in the switch's form: behind the dial plan of an
-	// ingress, before that of an egress.
+	// Number tables that translate numbers in the switch's internal format. They apply after a mapping gateway's dial
+	// plan, and before a routing gateway's dial plan.
 	CallerTable, CalleeTable string
 }
 
-// Restriction says whether calls with some property are the only ones that pass, or never do.
+// Restriction says whether calls with some property are the only calls allowed, are never allowed, or are not
+// restricted.
 type Restriction uint8
 
 // The restrictions.
@@ -64,12 +66,12 @@ const (
 	Never
 )
 
-// refuses evaluates the property only if it matters.
+// refuses reports whether the restriction rejects a call. It calls property only if there is a restriction.
 func (r Restriction) refuses(property func() bool) bool {
 	return r != Unrestricted && property() == (r == Never)
 }
 
-// Pair is a prefix of callers and one of callees.
+// Pair is a caller prefix combined with a callee prefix.
 type Pair struct{ Caller, Callee string }
 
 func (p *Pair) describe(d *schema.Description) {
@@ -77,13 +79,13 @@ func (p *Pair) describe(d *schema.Description) {
 	schema.Add(d, 2, "callee", &p.Callee, digitText, "What the callee begins with")
 }
 
-// Transform is one dial plan rule: package number gives the grammar.
+// Transform is one dial plan rule. Package number defines the syntax.
 type Transform struct {
 	From string
 	To   string
 }
 
-// The parts that gateways and phones have in common.
+// The groups of settings that gateways and phones have in common.
 var (
 	rulesPart   = schema.Part{Name: "rules", Title: "NumberRules", Base: 200}
 	profilePart = schema.Part{Name: "profile", Title: "Profile", Base: 300}
@@ -99,7 +101,8 @@ var (
 	pairList      = schema.List(schema.Object("Pair", ":", 2, (*Pair).describe), maxRules)
 )
 
-// describeLeg describes the last settings of gateways of both roles and of phones.
+// describeLeg describes the media, number rule and profile settings, which come last in mapping gateways, routing
+// gateways and phones.
 func describeLeg(d *schema.Description, media *MediaMode, source *SourcePolicy, nat *bool, rules *NumberRules, profile *Profile) {
 	d.Group("media")
 	schema.Add(d, 120, "media", media, mediaMode, "Whether RTP passes through us").VOS("rtpForwardType")
@@ -143,15 +146,16 @@ func (t *Transform) describe(d *schema.Description) {
 // plans are a gateway's compiled dial plans.
 type plans struct{ caller, callee number.Plan }
 
-// apply rewrites two numbers. Random choices follow from the call and the plans' owner.
+// apply rewrites the caller and callee. Random choices are seeded from the call ID and the plans' owner, so they are
+// deterministic.
 func (p plans) apply(call CallID, owner, caller, callee string) (string, string) {
 	caller, _ = p.caller.Apply(caller, number.Seed(call[:], owner+" caller"))
 	callee, _ = p.callee.Apply(callee, number.Seed(call[:], owner+" callee"))
 	return caller, callee
 }
 
-// compilePlans checks the rules and compiles the dial plans of an ingress, or of an egress,
-// whose numbers are sent.
+// compilePlans validates number rules and compiles their dial plans. The argument sent is true for a routing gateway,
+// whose rewritten numbers are sent to the carrier.
 func compilePlans(r *NumberRules, sent bool) (p plans, err error) {
 	if err := r.Rights.check(); err != nil {
 		return p, fmt.Errorf("rules.%w", err)
@@ -169,7 +173,7 @@ func compilePlans(r *NumberRules, sent bool) (p plans, err error) {
 	return p, nil
 }
 
-// mustCompile compiles plans that were checked when they came.
+// mustCompile compiles dial plans that were validated when they were stored. It panics on error.
 func mustCompile(r *NumberRules, sent bool) plans {
 	p, err := compilePlans(r, sent)
 	if err != nil {

@@ -7,14 +7,14 @@ import (
 	"tandem/fsm/schema"
 )
 
-// GatewayGroup is routing gateways that share limits, such as the trunks of one carrier.
-// The gateways name their group.
+// GatewayGroup is a set of routing gateways that share limits, such as the trunks of one carrier. A gateway joins a
+// group by naming it in its Group field.
 type GatewayGroup struct {
 	ID       string
 	MaxCalls uint32
 	MaxCPS   uint32
 
-	// What the state keeps, and no [Put] changes.
+	// The state machine maintains the following fields. A [Put] does not change them.
 	Live         uint32
 	SecondWindow Time
 	SecondCalls  uint32
@@ -54,8 +54,8 @@ func (g *GatewayGroup) fields(c *wire.Codec) {
 
 func (*GatewayGroup) admit(*State, *GatewayGroup) Result { return Result{} }
 
-// groupFull reports whether the group of a gateway has no room for one more call there.
-// from is the gateway that the call leaves for it, or nil.
+// groupFull reports whether another call on gateway g would exceed the concurrent call limit or the calls-per-second
+// limit of its group. from is the gateway that the call is moving away from, or nil.
 func (s *State) groupFull(g, from *RoutingGateway) bool {
 	group := s.gatewayGroups.get(g.Group)
 	if group == nil {
@@ -69,7 +69,7 @@ func (s *State) groupFull(g, from *RoutingGateway) bool {
 		group.MaxCPS > 0 && rateWindow{group.SecondWindow, group.SecondCalls}.after(s.now, time.Second).calls > group.MaxCPS
 }
 
-// groupOf returns the group of a gateway to be changed, or nil.
+// groupOf returns the group of gateway g for modification, or nil if g is not in a group.
 func (s *State) groupOf(g *RoutingGateway) *GatewayGroup {
 	if g.Group == "" {
 		return nil
@@ -77,7 +77,7 @@ func (s *State) groupOf(g *RoutingGateway) *GatewayGroup {
 	return s.gatewayGroups.edit(g.Group)
 }
 
-// regroup takes the live calls of a gateway along when its settings change.
+// regroup moves a gateway's live call count from its old group to its new group when its settings change.
 func (s *State) regroup(old, g *RoutingGateway) {
 	if group := s.groupOf(old); group != nil {
 		group.Live -= old.Live

@@ -9,40 +9,40 @@ import (
 	"tandem/fsm/schema"
 )
 
-// MappingGateway is an ingress: a customer's gateway.
+// MappingGateway is an inbound trunk: a gateway from which a customer sends calls.
 type MappingGateway struct {
 	ID          string
 	Account     string
-	Addrs       []Prefix // signalling sources
-	Port        uint16   // 0: any
-	TechPrefix  string   // stripped; tells gateways on one address apart
+	Addrs       []Prefix // networks that its signalling may come from
+	Port        uint16   // source port; 0 means any
+	TechPrefix  string   // stripped from the callee; distinguishes gateways on one address
 	Disabled    bool
-	MaxCalls    uint32 // 0: none
-	MaxCPS      uint32 // 0: 200 on each node
+	MaxCalls    uint32 // concurrent calls; 0 means no limit
+	MaxCPS      uint32 // calls per second; 0 means 200 on each node
 	Routes      []string
-	DenyRoutes  bool // Routes names those that are forbidden, not those allowed
+	DenyRoutes  bool // treat Routes as a deny list instead of an allow list
 	Rules       NumberRules
 	Media       MediaMode
 	Source      SourcePolicy
 	NAT         bool
-	RateTable   string // overrides the account's; empty: the account's
+	RateTable   string // if set, overrides the account's rate table
 	Profile     Profile
 	Access      Access
 	Note        string
-	RouteGroups []string    // as Routes, for whole groups
-	Order       route.Order // zero: ROUTE_ORDER
+	RouteGroups []string    // like Routes, but names gateway groups
+	Order       route.Order // zero means the ROUTE_ORDER parameter
 	TimeRules   []string
 
 	MaxCPSByIP       uint32
-	SameAreaRates    string // rate tables by jurisdiction
+	SameAreaRates    string // this and the next field select rate tables by jurisdiction
 	UnknownAreaRates string
 
-	// What the state keeps, and no [Put] changes.
+	// The state machine maintains the following fields. A [Put] does not change them.
 	Live          uint32
 	CallsTotal    uint64
 	SecondWindow  Time
 	SecondCalls   uint32
-	SecondSources []Addr // of the calls in that second, while MaxCPSByIP is set
+	SecondSources []Addr // sources of this second's calls; kept only if MaxCPSByIP is set
 }
 
 var portNumber = schema.Integer[uint16]("", 0, math.MaxUint16)
@@ -108,11 +108,11 @@ func (g *MappingGateway) admit(s *State, old *MappingGateway) Result {
 	if err != nil {
 		return refuse(Invalid, clip(err.Error()))
 	}
-	if old == nil { // calls of a gateway that was deleted under them count again
+	if old == nil { // count live calls left by a deleted gateway with the same ID
 		g.Live = s.countCalls(func(c *Call) bool { return c.Ingress == g.ID })
 	} else {
 		if g.Access.User != old.Access.User && g.Access.Digests == old.Access.Digests {
-			g.Access.Digests = Digests{} // they were another user's
+			g.Access.Digests = Digests{} // the digests belong to the previous user name
 		}
 		s.ix.unknown(old)
 	}
@@ -136,21 +136,22 @@ func (g *MappingGateway) checkPayer(s *State, a *Account) (r Result) {
 	return r
 }
 
-// maxSecondSources bounds the calls in a second of a gateway that limits them by address.
+// maxSecondSources is the maximum number of calls per second on a gateway that sets MaxCPSByIP.
 const maxSecondSources = 4096
 
-// countCall counts a new call towards the limits of calls in a second.
+// countCall counts a new call towards the gateway's calls-per-second limits.
 func (g *MappingGateway) countCall(now Time, from Addr) {
 	w := rateWindow{g.SecondWindow, g.SecondCalls}.after(now, time.Second)
 	if g.SecondWindow, g.SecondCalls = w.start, w.calls; w.calls == 1 {
 		g.SecondSources = nil
 	}
 	if g.MaxCPSByIP > 0 && len(g.SecondSources) < maxSecondSources {
-		g.SecondSources = append(g.SecondSources, from) // a snapshot reads only the elements before it
+		g.SecondSources = append(g.SecondSources, from) // safe: a snapshot reads only the earlier elements
 	}
 }
 
-// sourceFull reports whether an address has had all its calls of this second.
+// sourceFull reports whether the source address has reached MaxCPSByIP in the current second, or the gateway has
+// reached maxSecondSources.
 func (g *MappingGateway) sourceFull(now Time, from Addr) bool {
 	if g.MaxCPSByIP == 0 || now.Sub(g.SecondWindow) >= time.Second {
 		return false

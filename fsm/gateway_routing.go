@@ -12,8 +12,8 @@ import (
 	"tandem/fsm/schema"
 )
 
-// PrefixMode says whether shorter prefixes are tried when the gateways of the
-// longest cannot deliver.
+// PrefixMode says whether gateways with shorter prefixes are tried when the gateways with the longest matching prefix
+// cannot complete a call.
 type PrefixMode uint8
 
 // The prefix modes.
@@ -22,39 +22,39 @@ const (
 	PrefixTerminate
 )
 
-// RoutingGateway is an egress: who we pay.
+// RoutingGateway is an outbound trunk: a gateway through which calls are sent to a carrier.
 type RoutingGateway struct {
 	ID          string
-	Account     string // clearing account; its rate table is our cost
+	Account     string // carrier account; its rate table determines our cost
 	Prefixes    []string
 	Mode        PrefixMode
-	Priority    int32 // smaller first
+	Priority    int32 // lower values are tried first
 	Addrs       []Addr
-	Sources     []Prefix // its requests may come from there, too
-	Host        string   // name, resolved by nodes, when Addrs is empty
+	Sources     []Prefix // additional networks that its requests may come from
+	Host        string   // host name that nodes resolve if Addrs is empty
 	Via         string   // "udp" (default) or "tcp"
 	Disabled    bool
-	MaxCalls    uint32 // at once; 0: no limit
-	MaxCPS      uint32 // in a CPSPeriod; 0: no limit
+	MaxCalls    uint32 // concurrent calls; 0 means no limit
+	MaxCPS      uint32 // new calls per CPSPeriod; 0 means no limit
 	CPSPeriod   time.Duration
-	MaxDuration time.Duration // of a call; 0: no limit
+	MaxDuration time.Duration // maximum call duration; 0 means no gateway limit
 	Ring        time.Duration
 	FirstTry    time.Duration
 	Rules       NumberRules
-	Standalone  bool // blacklist scope of this gateway alone
-	CheckRate   bool // skip without a clearing rate
+	Standalone  bool // the gateway has its own dynamic blacklist
+	CheckRate   bool // skip the gateway if the carrier has no rate for the callee
 	MinProfit   billing.Price
-	MaxRate     billing.Price // 0: none
+	MaxRate     billing.Price // highest acceptable carrier rate; 0 means no limit
 	Source      SourcePolicy
 	NAT         bool
-	Media       MediaMode // of its leg
-	Check       Addr      // where OPTIONS go instead of Addrs; zero: there
-	NoCheck     bool      // it is never checked
+	Media       MediaMode // media mode of the leg to this gateway
+	Check       Addr      // target of OPTIONS health checks; zero means Addrs
+	NoCheck     bool      // disables health checks
 	Profile     Profile
 	Login       Login
 	Note        string
 	Group       string
-	Reserve     uint32 // lines of the group that it leaves to others
+	Reserve     uint32 // lines of the group to leave free for other gateways
 	TimeRules   []string
 	Weight      uint32
 	MinMargin   int32 // percent
@@ -63,12 +63,12 @@ type RoutingGateway struct {
 	MinACD      time.Duration
 	SuspendPoor bool
 	Pool        CallerPool
-	Spread      time.Duration // of MaxDuration
+	Spread      time.Duration // calls are cut at random up to this long before MaxDuration
 
-	// What the state keeps, and no [Put] changes.
+	// The state machine maintains the following fields. A [Put] does not change them.
 	Live         uint32
 	CallsTotal   uint64
-	OutUntil     Time // Retry-After
+	OutUntil     Time // out of service until this time, as after a Retry-After
 	OutReason    string
 	SecondWindow Time
 	SecondCalls  uint32
@@ -76,7 +76,7 @@ type RoutingGateway struct {
 	ASRBreaker   route.Breaker
 	ACDBreaker   route.Breaker
 	Stall        route.Stall
-	NextProbe    Time // when it gets its rank back for one call, if a breaker has tripped
+	NextProbe    Time // when a tripped breaker next restores the rank for one call
 }
 
 var (
@@ -182,7 +182,7 @@ func (g *RoutingGateway) admit(s *State, old *RoutingGateway) Result {
 	case err != nil:
 		return refuse(Invalid, clip(err.Error()))
 	}
-	if old == nil { // calls of a gateway that was deleted under them count again
+	if old == nil { // count live calls left by a deleted gateway with the same ID
 		g.Live, old = s.countCalls(func(c *Call) bool { return c.gateway() == g.ID }), &RoutingGateway{}
 	}
 	if r := g.admitLogin(s, &old.Login); r.Code != OK {
@@ -204,18 +204,18 @@ func (g *RoutingGateway) release(s *State) Result {
 	return Result{}
 }
 
-// outlet is what follows from the settings of a routing gateway.
+// outlet holds the data derived from the settings of a routing gateway.
 type outlet struct {
 	plans  plans
 	egress *Egress
-	ruled  bool // it may have rules for numbers, itself or by time; most have none
+	ruled  bool // has number rules or time rules; most gateways have neither
 }
 
 func (g *RoutingGateway) outlet(p plans) outlet {
 	return outlet{p, g.egress(), len(g.TimeRules) > 0 || !reflect.ValueOf(g.Rules).IsZero()}
 }
 
-// egress returns what calls take from a gateway's settings.
+// egress returns the gateway settings that calls need.
 func (g *RoutingGateway) egress() *Egress {
 	return &Egress{
 		Gateway: g.ID, Vendor: g.Account, Addrs: g.Addrs, Host: g.Host, Via: cmp.Or(g.Via, "udp"),
@@ -225,10 +225,11 @@ func (g *RoutingGateway) egress() *Egress {
 	}
 }
 
-// longestOut bounds how long a vendor's Retry-After keeps its gateway out.
+// longestOut is the longest time for which a carrier's Retry-After can keep its gateway out of service.
 const longestOut = 24 * time.Hour
 
-// gatewayHealth takes a gateway out of plans for a time, or back in.
+// gatewayHealth excludes a routing gateway from call plans for the duration b.Out. If b.Out is not positive, it returns
+// the gateway to service and resets its breakers. It returns NotFound for an unknown gateway.
 func (s *State) gatewayHealth(b *GatewayHealth) Result {
 	g := s.routings.edit(b.Gateway)
 	if g == nil {

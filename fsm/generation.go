@@ -7,19 +7,19 @@ import (
 	"tandem/cluster/wire"
 )
 
-// maxGenerations bounds those that a state remembers. Their numbers leave room for
-// the sequence in what a JavaScript reader can count to.
+// maxGenerations is the maximum number of generations that a state records. It is small enough that a serial number,
+// which combines generation and sequence, is an exact integer in JavaScript.
 const maxGenerations = 4096
 
-// serialShift is where the generation begins in a serial number.
+// serialShift is the bit position of the generation in a serial number.
 const serialShift = 40
 
-// generation is where a generation of the cluster begins that follows another one.
-// Sequences above these had been given out before too, for what is not in this
-// state: the one before was lost with all that was acknowledged behind a backup.
+// generation records the CDR and transfer sequence numbers at which the cluster was restored. The previous generation
+// may already have used higher sequence numbers, for records that this state does not contain: everything acknowledged
+// after the backup was lost.
 type generation struct {
 	Number    uint32
-	CDRs      uint64 // sequence of the last one of the generation before
+	CDRs      uint64 // sequence number of the previous generation's last CDR
 	Transfers uint64
 }
 
@@ -30,7 +30,7 @@ func (g *generation) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// ErrGenerations means that a cluster was begun anew too often.
+// ErrGenerations is returned when a cluster has been restored too many times.
 var ErrGenerations = errors.New("too many generations")
 
 // BeginGeneration notes that what is written from now on belongs to a new
@@ -48,21 +48,21 @@ func (s *State) BeginGeneration(number uint32) error {
 	return nil
 }
 
-// Serials make the numbers by which the outside knows CDRs and transfers. Within the state
-// their sequences are dense; outside, a number that was once given out must never mean
-// something else, so the generation is its high part: a consumer that tracks records by number
-// misses nothing after a restore (RULES.md, rule 19).
+// Serials converts the sequence numbers of CDRs and transfers to the serial numbers that external systems see. Sequence
+// numbers have no gaps, so a restore reuses them. A published number must never refer to a different record, so a
+// serial number has the generation in its high bits. A consumer that tracks records by number therefore misses nothing
+// after a restore (RULES.md, rule 19).
 type Serials struct{ begun []generation }
 
-// Serials returns the serial numbers of this state's rows.
+// Serials returns the serial number converter for this state's CDRs and transfers.
 func (s *State) Serials() Serials { return Serials{s.head.Generations} }
 
-// CDR returns the serial number of the CDR with a sequence; 0 stays 0.
+// CDR returns the serial number of the CDR with sequence number seq. It returns 0 if seq is 0.
 func (n Serials) CDR(seq uint64) uint64 {
 	return n.serial(seq, func(g generation) uint64 { return g.CDRs })
 }
 
-// Transfer is CDR for transfers.
+// Transfer returns the serial number of the transfer with sequence number seq. It returns 0 if seq is 0.
 func (n Serials) Transfer(seq uint64) uint64 {
 	return n.serial(seq, func(g generation) uint64 { return g.Transfers })
 }
@@ -76,6 +76,6 @@ func (n Serials) serial(seq uint64, before func(generation) uint64) uint64 {
 	return seq
 }
 
-// Sequence returns the sequence in a serial number. What has that sequence now is
-// what was meant only if its serial number is the same.
+// Sequence extracts the sequence number from a serial number. Because a restore reuses sequence numbers, the caller
+// must check that the record with this sequence number has the same serial number.
 func Sequence(serial uint64) uint64 { return serial & (1<<serialShift - 1) }

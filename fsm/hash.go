@@ -7,17 +7,18 @@ import (
 )
 
 const (
-	// checkpointEvery is the distance of the indexes at which replicas compare
-	// their hashes (RULES.md, rule 11).
+	// checkpointEvery is the number of log entries between checkpoints, at which replicas compare their state hashes
+	// (RULES.md, rule 11).
 	checkpointEvery = 1024
-	// hashAhead entries before a checkpoint share its work, or all replicas would stop for it at
-	// once. More of them would hash many calls that are over by then.
+	// hashAhead is the number of entries before a checkpoint over which the hashing work is spread. Otherwise all
+	// replicas would pause at the checkpoint at the same time. A larger value would hash many calls that end before the
+	// checkpoint.
 	hashAhead = checkpointEvery / 4
-	// keptCheckpoints is how many a replica remembers for those who lag.
+	// keptCheckpoints is the number of checkpoints that a replica keeps for comparison with lagging replicas.
 	keptCheckpoints = 64
 )
 
-// Checkpoint is the state's hash at an index.
+// Checkpoint is the hash of the state at a log index.
 type Checkpoint struct {
 	Index uint64
 	Hash  Hash
@@ -31,7 +32,7 @@ type hasher struct {
 
 func newHasher(key [16]byte) hasher { return hasher{key: key, codec: wire.Encoder(nil)} }
 
-// begin returns an encoder whose first byte is the kind of what is hashed.
+// begin resets and returns the encoder. Its first byte is kind, which identifies the type of the hashed value.
 func (h *hasher) begin(kind byte) *wire.Codec {
 	h.codec.Reset(append(h.codec.Buffer()[:0], kind))
 	return h.codec
@@ -45,19 +46,20 @@ func hashRecord[K comparable, V any](h *hasher, s *shape[K, V], k K, v *V) sum12
 	return h.sum()
 }
 
-// header hashes what is in no table.
+// header hashes the state header, which holds everything that is not in a table.
 func (h *hasher) header(head header) sum128 {
 	head.fields(h.begin(byte(recordHeader)))
 	return h.sum()
 }
 
-// body hashes what an administrative command asks for.
+// body hashes the request in an administrative command. It returns the zero Hash if the body does not implement
+// content.
 func (h *hasher) body(cmd *Command) Hash {
 	b, ok := cmd.Body.(content)
 	if !ok {
 		return Hash{}
 	}
-	if c, ok := b.(*Change); ok { // a retry may come from another address, and have seen newer values
+	if c, ok := b.(*Change); ok { // a retry may have another source address and newer values
 		b = &Change{Do: c.Do, Request: c.Request}
 		if c.Request != (Hash{}) {
 			b = &Change{Request: c.Request}
@@ -67,8 +69,8 @@ func (h *hasher) body(cmd *Command) Hash {
 	return h.sum().hash()
 }
 
-// Hash returns the hash of all records. It costs as much as was changed since
-// the last checkpoint, and changes nothing.
+// Hash returns the hash of all records. It does not modify the state. Its cost is proportional to the number of changes
+// since the last checkpoint.
 func (s *State) Hash() Hash {
 	h := newHasher(s.head.HashKey)
 	sum := h.header(s.head)
@@ -78,7 +80,7 @@ func (s *State) Hash() Hash {
 	return sum.hash()
 }
 
-// total returns the sum with the records that were written since it was taken.
+// total returns the table's hash sum, including the records written since the sum was last updated.
 func (t *layered[K, V]) total(h *hasher) sum128 {
 	sum := t.sum
 	dirty := slices.Clone(t.dirty)
@@ -91,14 +93,14 @@ func (t *layered[K, V]) total(h *hasher) sum128 {
 	return sum
 }
 
-// rehash brings every table's sum up to date with the first of some parts of its changes.
+// rehash adds the first 1/parts of each table's pending changes to the table's hash sum.
 func (s *State) rehash(parts int) {
 	for _, t := range s.tables {
 		t.rehash(&s.hasher, parts)
 	}
 }
 
-// checkpoint remembers the hash at this index.
+// checkpoint records the state hash at the current log index.
 func (s *State) checkpoint() {
 	if len(s.checkpoints) == keptCheckpoints {
 		s.checkpoints = slices.Delete(s.checkpoints, 0, 1)
@@ -107,13 +109,13 @@ func (s *State) checkpoint() {
 	s.checkpoints = append(s.checkpoints, Checkpoint{Index: s.index, Hash: s.Hash()})
 }
 
-// Checkpoints returns the last hashes, oldest first. Replicas whose hashes
-// differ at the same index have diverged.
+// Checkpoints returns the most recent checkpoints, oldest first. Replicas whose hashes differ at the same index have
+// diverged.
 func (s *State) Checkpoints() []Checkpoint { return slices.Clone(s.checkpoints) }
 
-// HashFull computes the hash of the view from every record, beside Apply, and
-// the same as the state would have from what it keeps per record. They differ
-// when a record was changed without its share, or by a flipped bit.
+// HashFull computes the hash of the view in two ways: full by hashing every record, and kept from the stored per-record
+// hashes, as the state does. The results differ if a record was modified without updating its hash, or if a bit flipped
+// in memory. HashFull may run concurrently with Apply.
 func (v *View) HashFull() (full, kept Hash) {
 	hasher := newHasher(v.head.HashKey)
 	h := &hasher
@@ -126,8 +128,8 @@ func (v *View) HashFull() (full, kept Hash) {
 	return f.hash(), k.hash()
 }
 
-// sums returns the sum of all records' hashes, and the sum that was kept,
-// brought up to date for the records that are known to have changed.
+// sums returns the recomputed sum of all record hashes, and the stored sum updated for the records that are marked as
+// changed.
 func (t *tableView[K, V]) sums(h *hasher) (full, kept sum128) {
 	eachOf(t.layers, func(k K, v *V) { full = full.add(hashRecord(h, &t.shape, k, v)) })
 	as := layered[K, V]{shape: t.shape, seed: t.seed, layers: t.layers, sum: t.sum, dirty: t.dirty}

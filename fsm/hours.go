@@ -6,15 +6,14 @@ import (
 	"strings"
 )
 
-// Hours are times of the week, such as "mon-fri 08:00-18:00; sat 08:00-13:00". Hours
-// that end before they begin go on to the next day, and belong to the day of their
-// beginning.
+// Hours is a weekly schedule, such as "mon-fri 08:00-18:00; sat 08:00-13:00". A time range whose end is before its
+// start continues into the next day and belongs to the day on which it starts.
 type Hours []span
 
-// span is one time of the day on some days of the week.
+// span is a time range on a set of weekdays.
 type span struct {
-	days     uint8 // bit 0: Monday
-	from, to int16 // minutes of the day; equal: all of it
+	days     uint8 // bit set; bit 0 is Monday
+	from, to int16 // minutes since midnight; equal values mean the whole day
 }
 
 const (
@@ -25,8 +24,8 @@ const (
 
 func weekdays() [7]string { return [...]string{"mon", "tue", "wed", "thu", "fri", "sat", "sun"} }
 
-// ParseHours reads times of the week: days, a time of the day, or both, with
-// semicolons between them. Days may be numbers, from 1 for Monday.
+// ParseHours parses a weekly schedule of up to 14 parts separated by semicolons. Each part has days, a time range, or
+// both, as in "mon-fri 08:00-18:00". Days may also be given as numbers, starting with 1 for Monday.
 func ParseHours(text string) (Hours, error) {
 	var h Hours
 	for part := range strings.SplitSeq(text, ";") {
@@ -76,7 +75,7 @@ func parseMinute(text string) (int16, error) {
 	return int16(h*60 + m), nil
 }
 
-// parseDays reads such as mon-fri, sat,sun or 1-5.
+// parseDays parses a set of weekdays, such as "mon-fri", "sat,sun" or "1-5".
 func parseDays(text string) (days uint8, err error) {
 	for part := range strings.SplitSeq(text, ",") {
 		a, b, ok := strings.Cut(part, "-")
@@ -96,7 +95,7 @@ func parseDays(text string) (days uint8, err error) {
 	return days, nil
 }
 
-// weekday returns the number of a day from 0 for Monday, or -1.
+// weekday returns the number of the named day, starting with 0 for Monday, or -1 if text is not a day.
 func weekday(text string) int {
 	text = strings.ToLower(text)
 	for i, name := range weekdays() {
@@ -108,7 +107,7 @@ func weekday(text string) int {
 	return -1
 }
 
-// String returns the hours as ParseHours reads them, always in the same way.
+// String formats the hours in a canonical form that [ParseHours] accepts.
 func (h Hours) String() string {
 	var b strings.Builder
 	for i, s := range h {
@@ -128,8 +127,7 @@ func (h Hours) String() string {
 	return b.String()
 }
 
-// named returns the days of a span as text; every day with a time of the day goes
-// without saying.
+// named formats the days of the span. It returns "" if the span has a time range that applies every day.
 func (s span) named() string {
 	if s.days == everyDay {
 		if s.from == s.to {
@@ -157,7 +155,7 @@ func (s span) named() string {
 	return strings.Join(parts, ",")
 }
 
-// Week is a set of the minutes of a week, a bit each, from Monday 00:00.
+// Week is a bit set with one bit for each minute of the week, starting at Monday 00:00.
 type Week [(7*minutesDay + 63) / 64]uint64
 
 // Week returns the minutes that are within the hours.
@@ -191,8 +189,8 @@ func (h Hours) has(l localTime) bool {
 	return false
 }
 
-// edge returns the first minute of the day behind another one at which the hours may
-// begin or end, at most midnight.
+// edge returns the next minute of the day, after the given minute, at which a span may start or end. If there is no
+// such minute, it returns midnight (minutesDay).
 func (h Hours) edge(minute int16) int16 {
 	next := int16(minutesDay)
 	for _, s := range h {

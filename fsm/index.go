@@ -11,58 +11,57 @@ import (
 	"tandem/fsm/route"
 )
 
-// indexes are what follows from the records. They are in no snapshot, and a
-// restored state builds them anew: nothing here may depend on how the records
-// came about.
+// indexes holds lookup structures derived from the records. Snapshots do not contain them and a restored state rebuilds
+// them, so an index must depend only on the current records, not on their history.
 type indexes struct {
 	referrers     referrers
 	sources       sourceIndex
-	routes        *routeIndex       // nil: to be built
-	plansIn       map[string]plans  // of mapping gateways
-	out           map[string]outlet // of routing gateways
-	plansTimed    map[string]plans  // of time rules
-	pooled        map[string]int    // live calls by their number of a caller pool
-	watched       map[watchKey]int  // live calls that a fraud rule counts
+	routes        *routeIndex       // nil until built on first use
+	plansIn       map[string]plans  // dial plans by mapping gateway
+	out           map[string]outlet // by routing gateway
+	plansTimed    map[string]plans  // dial plans by time rule
+	pooled        map[string]int    // live call count by caller pool number
+	watched       map[watchKey]int  // live call count by fraud rule and account
 	rates         map[versionKey]*Rates
 	changed       map[versionKey]*changed
-	activation    schedule[dueKey[string], struct{}]     // of pending versions, by table
+	activation    schedule[dueKey[string], struct{}]     // pending rate versions, keyed by rate table
 	rateImports   schedule[dueKey[versionKey], struct{}] // timeouts of rate imports
 	numberImports schedule[dueKey[string], struct{}]     // timeouts of number imports, by table
 	rateRows      int
-	listed        int                 // numbers in all lists
-	purchases     map[string][]uint64 // of an account, in order of use
+	listed        int                 // total entries in all number lists and groups
+	purchases     map[string][]uint64 // by account, in order of use
 	lapses        schedule[dueKey[purchaseKey], struct{}]
 	owned         callSets[NodeID]
-	served        map[process]int  // live calls
-	paidBy        callSets[string] // by client and by reseller
+	served        map[process]int  // live call count by process
+	paidBy        callSets[string] // live calls by paying customer or reseller
 	surplus       map[string]*surplusIndex
-	starved       map[string]callSets[string] // by reseller and client: those whose grant is the last for lack of money
+	starved       map[string]callSets[string] // calls on their last grant for lack of money, by reseller and customer
 	payments      paymentIndex
 	silent        callSets[NodeID]
 	sums          sums
-	lastGrants    map[string]int // live calls of an account whose grant is the last
+	lastGrants    map[string]int // number of live calls on their last grant, by account
 	ended         tombstoneQueue
-	orphans       tombstoneQueue // those of them that may have legs to be notified
+	orphans       tombstoneQueue // ended calls whose legs may still need to be notified
 	blacklist     schedule[dueKey[fraud.Key], struct{}]
-	addresses     int // blocked ones, not numbers
+	addresses     int // blacklist entries that block an address rather than a number
 	keys          schedule[dueKey[string], struct{}]
-	keysOf        map[string]*schedule[dueKey[string], struct{}] // by token
-	logins        map[string]string                              // mapping gateways by whom they authenticate as
-	users         map[string]string                              // numbers of phones by whom they authenticate as
-	bound         map[string][]string                            // ids of bindings by number, in order
+	keysOf        map[string]*schedule[dueKey[string], struct{}] // idempotency keys by token
+	logins        map[string]string                              // mapping gateway IDs by authentication user name
+	users         map[string]string                              // phone numbers by authentication user name
+	bound         map[string][]string                            // sorted binding IDs by phone number
 	expiring      schedule[dueKey[bindingKey], struct{}]
 	watch         watch
-	meters        schedule[dueKey[meterKey], struct{}] // each once, by its review
-	trail         int                                  // bytes of records in the audit trail
+	meters        schedule[dueKey[meterKey], struct{}] // one entry per meter, ordered by review time
+	trail         int                                  // size of the audit trail's records in bytes
 
-	numberBytes  int              // of all number tables
-	areas        claims           // by prefix
-	aliases      claims           // phones by their further numbers
-	plansToPhone map[string]plans // of the phones that have any
+	numberBytes  int              // total size of all number tables
+	areas        claims           // areas by prefix
+	aliases      claims           // phones by their additional numbers
+	plansToPhone map[string]plans // only for phones that have such dial plans
 	sketch       schedule[dueKey[uint32], struct{}]
 
-	subscriptions map[string][]string                 // of an account, in order of use
-	bookings      schedule[dueKey[Subject], struct{}] // of subscriptions and phones
+	subscriptions map[string][]string                 // by account, in order of use
+	bookings      schedule[dueKey[Subject], struct{}] // upcoming bookings of subscriptions and phones
 	externals     schedule[dueKey[CallID], struct{}]
 }
 
@@ -181,7 +180,8 @@ func (s *State) reindexRouting() {
 	s.sketch.each(func(n uint32, p *fraud.SketchPage) { s.ix.sketch.push(dueKey[uint32]{Time(p.Until), n}, struct{}{}) })
 }
 
-// add enters a live call; remove takes it out, and has to see it as add did.
+// add adds a live call to the indexes. When remove is called for the call, its indexed fields must have the same values
+// as they had for add.
 func (x *indexes) add(c *Call) {
 	x.owned.add(c.Owner, c.ID)
 	x.putSurplus(c)
@@ -235,7 +235,7 @@ func decrement[K comparable](counts map[K]int, k K) {
 	}
 }
 
-// addKey enters an administrative key.
+// addKey indexes the idempotency key of an administrative command.
 func (x *indexes) addKey(key string, at Time) {
 	token := tokenOf(key)
 	own := x.keysOf[token]
@@ -248,7 +248,7 @@ func (x *indexes) addKey(key string, at Time) {
 	x.keys.push(due, struct{}{})
 }
 
-// callSets are sets of calls by owner or by account.
+// callSets holds sets of calls, keyed by owner node or by account.
 type callSets[K comparable] map[K]map[CallID]struct{}
 
 func (s callSets[K]) add(n K, id CallID) {
@@ -264,15 +264,15 @@ func (s callSets[K]) remove(n K, id CallID) {
 	}
 }
 
-// of returns the calls of an owner in order.
+// of returns the sorted IDs of the calls under key n.
 func (s callSets[K]) of(n K) []CallID { return slices.SortedFunc(maps.Keys(s[n]), CallID.compare) }
 
-// sourceIndex finds the ingress of an address: the most specific network first,
-// in it the gateways of that port before those of any port, and of them the one
-// with the longest tech prefix.
+// sourceIndex finds the mapping gateway for a source address. The most specific network wins. Within a network, a
+// gateway with a matching port is preferred to a gateway that accepts any port. After that, the longest tech prefix
+// wins.
 type sourceIndex struct {
 	nets map[Prefix][]source
-	bits []uint8 // lengths of networks that are there, longest first
+	bits []uint8 // network prefix lengths in use, longest first
 }
 
 type source struct {
@@ -301,7 +301,7 @@ func (x *sourceIndex) remove(g *MappingGateway) {
 	}
 }
 
-// tie returns another gateway that g could not be distinguished from.
+// tie returns the ID of another gateway with the same network, port and tech prefix as g, or "" if there is none.
 func (x *sourceIndex) tie(g *MappingGateway) (other string) {
 	for _, p := range distinct(g.Addrs) {
 		for _, s := range x.nets[p] {
@@ -313,7 +313,7 @@ func (x *sourceIndex) tie(g *MappingGateway) (other string) {
 	return other
 }
 
-// find returns the ingress of a call, or "".
+// find returns the ID of the mapping gateway for a call's source address and callee, or "" if none matches.
 func (x *sourceIndex) find(from Addr, callee string) string {
 	for _, bits := range x.bits {
 		var best *source
@@ -334,7 +334,7 @@ func (x *sourceIndex) find(from Addr, callee string) string {
 	return ""
 }
 
-// distinct returns networks with their host bits cleared, each once.
+// distinct returns the networks with their host bits cleared and duplicates removed.
 func distinct(list []Prefix) []Prefix {
 	out := make([]Prefix, 0, len(list))
 	for _, p := range list {
@@ -355,7 +355,7 @@ func masked(p Prefix) Prefix {
 	return p
 }
 
-// contains reports whether one of the networks has the address.
+// contains reports whether any network in list contains the address.
 func contains(list []Prefix, a Addr) bool {
 	for _, p := range list {
 		if masked(p) == masked(Prefix{a.IP, p.Bits}) {
@@ -365,13 +365,13 @@ func contains(list []Prefix, a Addr) bool {
 	return false
 }
 
-// routeIndex finds routing gateways by prefix. It is built at the first call
-// after a change.
+// routeIndex finds routing gateways by prefix. After a gateway changes, the next call rebuilds the index.
 type routeIndex struct {
 	*route.Index
-	vendors []string // clearing accounts
-	// By route.Ref. These numbers differ between replicas, and decide nothing.
-	vendorOf []uint16 // position in vendors
+	vendors []string // carrier account IDs
+	// The following slices are indexed by route.Ref. Those numbers differ between replicas and must not affect any
+	// decision.
+	vendorOf []uint16 // index into vendors
 	outlets  []outlet
 }
 

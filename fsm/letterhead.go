@@ -5,21 +5,21 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Letterhead is how a seller appears on statements.
+// Letterhead holds the seller's details that are printed on statements.
 type Letterhead struct {
-	ID      string // DefaultLetterhead, or the account of a reseller
+	ID      string // DefaultLetterhead or a reseller's account ID
 	Name    string
 	Address string
 	Footer  string
 	Logo    string // base64
 }
 
-// DefaultLetterhead names the operator's own letterhead.
+// DefaultLetterhead is the ID of the operator's own letterhead.
 const DefaultLetterhead = "default"
 
 const (
 	maxLetterheads = 500
-	// MaxLogo is the size of the largest logo, in bytes.
+	// MaxLogo is the maximum size of a logo in bytes.
 	MaxLogo = 96 << 10
 )
 
@@ -61,8 +61,9 @@ func (l *Letterhead) admit(s *State, _ *Letterhead) Result {
 	return Result{}
 }
 
-// LetterheadFor returns the letterhead of whoever sells to an account. A reseller without
-// one appears by the name and address of its account: its customers do not know the operator.
+// LetterheadFor returns the letterhead of the operator or reseller that sells to account a. For a reseller without a
+// letterhead, it returns the name and address of the reseller's account, because the reseller's customers do not know
+// the operator.
 func (s *State) LetterheadFor(a *Account) Letterhead {
 	seller := s.accounts.get(s.sellerOf(a))
 	if seller == nil {

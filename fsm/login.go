@@ -8,44 +8,47 @@ import (
 // Login is how we prove to a routing gateway who we are, and whether we register
 // there.
 type Login struct {
-	User string // whom we authenticate as; empty: the gateway gets no credentials
-	// Password is sealed by the node that took it. Apply keeps it and cannot read it.
+	User string // our user name; if empty, no credentials are sent
+	// Password is encrypted by the node that received it. Apply stores it but cannot read it.
 	Password string
-	// Realm is the only one that gets an answer; empty: the first that asks.
+	// Realm is the only realm whose challenges are answered. If it is empty, the first realm that sends a challenge is
+	// used.
 	Realm    string
 	Register bool
-	Expires  time.Duration // asked for; 0: an hour
-	// Line is the service address that registers, and so where the gateway's calls
-	// come in, and by which it is called; empty: see [State.Registrant], and any.
+	Expires  time.Duration // requested expiry; 0 means one hour
+	// ServiceAddr is the service address that registers with the gateway. It receives the gateway's calls and sends our
+	// calls to the gateway. If it is empty, [State.Registrant] chooses the address that registers, and calls may be
+	// sent from any address.
 	ServiceAddr string
-	// Ingress is the mapping gateway that calls over the registration belong to,
-	// wherever they come from; empty: their source says whose they are.
+	// Ingress is the mapping gateway for calls that arrive over the registration, regardless of their source address.
+	// If it is empty, the source address determines the mapping gateway.
 	Ingress string
-	// Anywhere lets calls over the registration come from any address, not only from the
-	// gateway's own: then whoever has seen our Contact can place them.
+	// Anywhere accepts calls over the registration from any address, not only from the gateway's addresses. Anyone who
+	// has seen our Contact can then place such calls.
 	Anywhere bool
-	// Transit lets them go on to gateways, and not only to our phones.
+	// Transit allows calls that arrive over the registration to be routed to gateways, not only to our phones.
 	Transit bool
 }
 
-// Registration is how our newest registration with a gateway went.
+// Registration is the result of the switch's latest SIP registration with a gateway.
 type Registration struct {
-	Status      uint16 // 200: it stands; 0: we have not tried yet
-	Reason      string // of a failure
-	ServiceAddr string // service address that registers
-	Node        NodeID // that said so
-	Since       Time   // of this status
-	// Mark is in our Contact there: a call to it has come over the registration. It is random and
-	// changes; Former is the one before, by which calls may still be on their way.
+	Status      uint16 // SIP status; 200 means registered, 0 not yet attempted
+	Reason      string // reason for a failure
+	ServiceAddr string // service address from which the REGISTER is sent
+	Node        NodeID // node that reported the result
+	Since       Time   // when this status began
+	// Mark is a random token in the Contact that we register. It identifies calls that arrive over the registration.
+	// The token changes from time to time. Former is the previous token, which calls in transit may still use.
 	Mark   string
 	Former string
-	Marked Time // when Mark was new
+	Marked Time // when Mark was last changed
 }
 
-// maxSealed bounds a password with what seals it.
+// maxSealed is the maximum length of an encrypted password, including the encryption overhead.
 const maxSealed = 512
 
-// admitLogin drops the password and the registration of a former user, and checks the login.
+// admitLogin validates the gateway's login. If the user name has changed, it discards the previous user's password and
+// registration.
 func (g *RoutingGateway) admitLogin(s *State, old *Login) Result {
 	l := &g.Login
 	if l.User != old.User && l.Password == old.Password {
@@ -63,8 +66,8 @@ func (g *RoutingGateway) admitLogin(s *State, old *Login) Result {
 	return Result{}
 }
 
-// registered takes how a registration went. What an address says that does not
-// register any more comes too late.
+// registered records the result of a registration, or a new Contact mark. It rejects a late report with Conflict if the
+// reporting service address or node no longer registers with the gateway.
 func (s *State) registered(cmd *Command, b *Registered) Result {
 	g := s.routings.edit(b.Gateway)
 	if g == nil {
@@ -83,10 +86,12 @@ func (s *State) registered(cmd *Command, b *Registered) Result {
 	return Result{}
 }
 
-// Registrant returns the service address that registers with a gateway, and so the one node
-// that does: its owner. Without a choice of the operator it is one that can reach the gateway
-// and that some node serves, by a hash of both names, so that many gateways spread and one
-// more address moves few of them.
+// Registrant returns the service address that registers with gateway g, and reports whether there is such an address.
+// Only the owner of the address sends the registrations.
+//
+// Unless the operator has configured an address, Registrant chooses among the addresses that have an owner and can
+// reach the gateway. It uses a hash of the gateway ID and the IP address, so that gateways are spread over the
+// addresses and adding an address moves only a few gateways.
 func (s *State) Registrant(g *RoutingGateway) (Address, bool) {
 	if !g.Login.Register || g.Disabled {
 		return Address{}, false
@@ -112,5 +117,5 @@ func (s *State) Registrant(g *RoutingGateway) (Address, bool) {
 	return *best, true
 }
 
-// weight is that of an address for a gateway, the same on every node.
+// weight returns the hash by which Registrant ranks an address for a gateway. It is the same on every node.
 func weight(gateway, ip string) uint64 { return sipHash([16]byte{}, []byte(gateway+"\x00"+ip)).hi }

@@ -12,9 +12,9 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Lookup is a source of facts about the numbers of a call: where the callee was ported to,
-// or that an external blacklist refuses the call. Apply reads its table. Its server is asked by
-// the node that has the INVITE, which writes the answer into [StartCall].
+// Lookup is a source of information about the numbers of a call, such as the routing number of a ported callee or the
+// verdict of an external blacklist. Apply reads the lookup's number table. The node that received the INVITE queries
+// the lookup's server and puts the answer into [StartCall].
 type Lookup struct {
 	ID        string
 	Disabled  bool
@@ -22,13 +22,13 @@ type Lookup struct {
 	Prefixes  []string
 	Table     string
 	URL       string
-	Password  string // sealed
+	Password  string // encrypted
 	Timeout   time.Duration
 	Cache     time.Duration
 	Required  bool
 }
 
-// maxLookups bounds the lookups, all of which are looked at for every call.
+// maxLookups limits the number of lookups, because every call checks all of them.
 const maxLookups = 16
 
 var (
@@ -47,7 +47,7 @@ func (l *Lookup) Subject() Subject { return Subject{SubjectLookup, l.ID} }
 
 func (l *Lookup) key() *string { return &l.ID }
 
-// Sealed returns for whom the password is sealed, and where it is kept.
+// Sealed returns the owner name under which the password is encrypted, and a pointer to the password field.
 func (l *Lookup) Sealed() (owner string, secret *string) { return "lookup " + l.ID, &l.Password }
 
 // Describe implements [Record].
@@ -95,16 +95,16 @@ func (l *Lookup) admit(_ *State, old *Lookup) Result {
 	return Result{}
 }
 
-// LookupAnswer is what the server of a lookup has said about a call.
+// LookupAnswer is the response of a lookup's server for one call.
 type LookupAnswer struct {
 	Lookup  string
-	Callee  string // that it was asked for: a dial plan may change while the answer is under way
-	Routing string // empty: the callee is not ported
+	Callee  string // number queried; a dial plan may change during the query
+	Routing string // routing number; empty if the callee is not ported
 	Blocked bool
-	Failure string // why there is no answer
+	Failure string // why the query failed
 }
 
-// String returns the answer in words.
+// String returns a human-readable description of the answer.
 func (a LookupAnswer) String() string {
 	switch {
 	case a.Blocked:
@@ -124,14 +124,14 @@ func (a *LookupAnswer) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Question is what a node has to ask the server of a lookup before it proposes a call.
+// Question is a query that a node must send to a lookup's server before it proposes a call.
 type Question struct {
 	Lookup
 	Caller, Callee string
 }
 
-// Questions returns those for a call at a time. Servers charge by the query, so a call that is
-// refused for its sender or its numbers has none.
+// Questions returns the lookup queries needed for a call that starts at the given time. Servers charge per query, so it
+// returns no queries for a call that would be rejected because of its source or its numbers.
 func (s *State) Questions(b *StartCall, at Time) []Question { return s.questions(b, nil, at) }
 
 func (s *State) questions(b *StartCall, order *Dial, at Time) []Question {
@@ -144,13 +144,13 @@ func (s *State) questions(b *StartCall, order *Dial, at Time) []Question {
 		return nil
 	}
 	s = new(*s)
-	s.now = max(s.head.At, at) // the log of an idle cluster stands still, and time rules do not
+	s.now = max(s.head.At, at) // log time stops in an idle cluster, but time rules need the real time
 	d := &decision{call: b.Call, dryRun: true, dial: order}
 	d.run(b, s.findIngress, s.applyDialPlan, s.checkEntry, s.checkBlacklist)
 	return s.questionsOf(d)
 }
 
-// questionsOf returns the questions about the numbers of a decision that stands so far.
+// questionsOf returns the lookup queries for the numbers in d, or nil if d has already rejected the call.
 func (s *State) questionsOf(d *decision) (all []Question) {
 	if d.code != OK {
 		return nil
@@ -163,7 +163,8 @@ func (s *State) questionsOf(d *decision) (all []Question) {
 	return all
 }
 
-// eachLookup calls f for the lookups that apply to a call, in the order of their names.
+// eachLookup calls f for each lookup that applies to the call, in order of lookup ID. It stops when the call is
+// rejected.
 func (s *State) eachLookup(d *decision, f func(*Lookup)) {
 	if s.lookups.len() == 0 || d.flags&FlagEmergency != 0 || s.inside(d) {
 		return
@@ -177,8 +178,9 @@ func (s *State) eachLookup(d *decision, f func(*Lookup)) {
 	})
 }
 
-// applyLookups takes the first routing number that a lookup has. It replaces one that the
-// customer has sent, who could choose the price by it.
+// applyLookups applies the first routing number that a lookup provides. That number replaces any routing number sent by
+// the customer, which could otherwise use it to choose the price. The call is rejected with NoRoute if a required
+// lookup failed, and with CalleeBlocked if a lookup blocks it and it is not whitelisted.
 func (s *State) applyLookups(d *decision, b *StartCall) {
 	routing := ""
 	s.eachLookup(d, func(l *Lookup) {

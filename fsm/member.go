@@ -1,35 +1,34 @@
 package fsm
 
-// How a service address comes to the node that takes it over: the values of
-// Move, as configured.
+// Values of the Move setting, which says how a service address moves to the node that takes it over.
 const (
-	MoveBind     = "bind"     // every node can bind it, such as 127/8: the default
-	MoveNetlink  = "netlink"  // the node adds it to its interface and announces it
-	MoveHook     = "hook"     // a program of the operator's does
-	MoveReinvite = "reinvite" // it cannot move: its calls are invited anew from the failover target's own address
+	MoveBind     = "bind"     // default; every node can bind the address, as in 127/8
+	MoveNetlink  = "netlink"  // the node adds the address to its interface and announces it
+	MoveHook     = "hook"     // a program supplied by the operator moves the address
+	MoveReinvite = "reinvite" // cannot move; the failover target re-invites from its own address
 )
 
-// ServiceAddress is an address of a node's configuration.
+// ServiceAddress is a service address as given in a node's configuration.
 type ServiceAddress struct {
 	IP     string
-	Public string // what Contacts and SDP carry instead; empty: IP
-	Move   string // one of the constants above; empty: MoveBind
+	Public string // address advertised in Contact and SDP; empty means IP
+	Move   string // a Move constant; empty means MoveBind
 }
 
-// Address is a service address in the cluster: its name is its IP, and calls
-// refer to it by that ([Call] ServiceAddr). Whoever owns it serves the calls on it.
+// Address is the cluster's record of a service address. It is identified by its IP address, which calls store in the
+// ServiceAddr field of [Call]. The owner of the address serves the calls on it.
 type Address struct {
 	IP          string
 	Public      string
 	Move        string
-	Home        NodeID // that has it configured; empty: nobody any more, it goes with its last call
-	Owner       NodeID // empty: nobody
-	Incarnation uint64 // of the owner
-	Epoch       Epoch  // grows with every change of Owner or Incarnation
-	Since       Time   // of the present owner
+	Home        NodeID // node that configures it; if empty, it is removed after its last call
+	Owner       NodeID // empty if no node owns the address
+	Incarnation uint64 // incarnation of the owner
+	Epoch       Epoch  // increases whenever Owner or Incarnation changes
+	Since       Time   // when the current owner took over
 }
 
-// Member is a node as the state machine knows it.
+// Member is the state machine's record of a node.
 type Member struct {
 	Node        NodeID
 	Incarnation uint64
@@ -37,20 +36,20 @@ type Member struct {
 	Witness     bool
 	Level       uint16
 	Version     string
-	Addresses   []ServiceAddress // its own
-	Since       Time             // of Up
+	Addresses   []ServiceAddress // service addresses in the node's configuration
+	Since       Time             // when Up last changed
 	LastBeat    Time
-	Low         uint64 // idempotency window
-	Joined      Time   // first NodeUp
-	Draining    bool   // gets nothing new: see SetDrain
-	DrainBy     string // who asked for that, and why
+	Low         uint64 // lower bound of the idempotency window
+	Joined      Time   // time of the first NodeUp
+	Draining    bool   // the node gets no new work; see SetDrain
+	DrainBy     string // who requested the drain
 	DrainReason string
 	Unreachable []string // routing gateways that do not answer its OPTIONS, sorted
 }
 
-// FencingVote says that a member's process has not answered a silent incarnation for
-// so long that its lease has ended, and never will answer it again. It counts
-// while that process is the one that is up.
+// FencingVote is a member's statement that it has not answered a silent incarnation for long enough that the
+// incarnation's lease has expired, and that it will never answer that incarnation again. The vote counts only while the
+// process that cast it is the member's current incarnation and is up.
 type FencingVote struct {
 	Node        NodeID
 	Incarnation uint64
@@ -59,7 +58,7 @@ type FencingVote struct {
 // Legs is a set of the legs of a call.
 type Legs uint8
 
-// The legs.
+// The legs of a call.
 const (
 	LegA Legs = 1 << iota // to the caller
 	LegB                  // to the callee

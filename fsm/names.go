@@ -1,6 +1,6 @@
 package fsm
 
-// String returns the outcome as it is shown and documented, such as "no-money".
+// String returns the documented name of the result code, such as "no-money".
 func (c Code) String() string {
 	names := [...]string{
 		OK: "ok", UnknownSource: "unknown-source", UnknownAccount: "unknown-account", Locked: "locked",
@@ -33,22 +33,22 @@ func (r EndReason) String() string {
 	return named(names[:], int(r))
 }
 
-// String returns the side of a call.
+// String returns the name of the party, such as "caller".
 func (p Party) String() string {
 	return named([]string{0: "none", ByCaller: "caller", ByCallee: "callee", ByServer: "server"}, int(p))
 }
 
-// String returns the state of a call.
+// String returns the name of the call state, such as "ringing".
 func (s CallState) String() string {
 	return named([]string{0: "none", CallStarting: "starting", CallRinging: "ringing", CallAnswered: "answered"}, int(s))
 }
 
-// String returns the type of an account.
+// String returns the name of the account type.
 func (t AccountType) String() string {
 	return named([]string{0: "none", Client: "client", Vendor: "vendor", House: "house"}, int(t))
 }
 
-// String returns why money moved.
+// String returns the name of the transfer kind, such as "payment".
 func (k TransferKind) String() string {
 	names := [...]string{
 		0: "none", TransferPayment: "payment", TransferAdjustment: "adjustment", TransferCharge: "charge",

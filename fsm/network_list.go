@@ -9,18 +9,18 @@ import (
 	"tandem/fsm/schema"
 )
 
-// NetworkList is IP networks from which customers may not call or register, such as a feed
-// of known attackers, or the only ones from which they may: a geofence. It makes a stolen
-// password useless.
+// NetworkList is a list of IP networks from which customers may not call or register, such as a feed of known
+// attackers. If Allow is set, it is a geofence: customers may call or register only from its networks. Network lists
+// make a stolen password useless.
 type NetworkList struct {
 	ID       string
-	Networks []Prefix // sorted, and none within another
+	Networks []Prefix // sorted; no network contains another
 	Allow    bool
 	Accounts []string
 	Expires  Time
 }
 
-// Bounds of network lists, each of which is searched for every call.
+// Limits on network lists. Every call searches each list.
 const (
 	maxNetworkLists = 64
 	maxNetworks     = 16 << 10
@@ -76,7 +76,8 @@ func (l *NetworkList) has(a Addr) bool {
 	return found || i > 0 && contains(l.Networks[i-1:i], a)
 }
 
-// fencedOut returns the network list that keeps an account from using an address, or "".
+// fencedOut returns the ID of a network list that forbids the account to use the source address, or "" if the address
+// is allowed.
 func (s *State) fencedOut(account string, from Addr) string {
 	var ban, fence string
 	inside := false

@@ -7,36 +7,36 @@ import (
 	"tandem/billing"
 )
 
-// NoticeType names a notice: its topic, a dot, and what happened.
+// NoticeType identifies a kind of notice. It has the form "topic.event", such as "call.started".
 type NoticeType string
 
-// The types of notices, besides "alarm." with the name of each [AlarmChange].
+// The notice types. In addition, each [AlarmChange] has a type that consists of "alarm." and the name of the change.
 const (
 	NoticeCallStarted  NoticeType = "call.started"
 	NoticeCallRinging  NoticeType = "call.ringing"
 	NoticeCallAnswered NoticeType = "call.answered"
-	NoticeCallEnded    NoticeType = "call.ended"      // also of a refused call, which never started
-	NoticeBalance      NoticeType = "balance.changed" // by anything but a call
+	NoticeCallEnded    NoticeType = "call.ended"      // also sent for a rejected call, which never started
+	NoticeBalance      NoticeType = "balance.changed" // a balance changed for a reason other than a call
 	NoticeCharge       NoticeType = "charge.booked"   // a call has changed a balance
 	NoticePhoneOnline  NoticeType = "phone.online"
 	NoticePhoneOffline NoticeType = "phone.offline"
 )
 
-// Topics returns what subscribers can choose from.
+// Topics returns the topics that subscribers can choose from.
 func Topics() []string { return []string{"call", "balance", "charge", "phone", "alarm"} }
 
-// Topic returns one of [Topics].
+// Topic returns the topic of the notice type, which is one of [Topics].
 func (t NoticeType) Topic() string {
 	topic, _, _ := strings.Cut(string(t), ".")
 	return topic
 }
 
-// Notice is a consequence of Apply that other systems may subscribe to, whereas an [Event]
-// is for the nodes themselves. Notices are the same on all replicas and no part of the state.
+// Notice is an output of Apply that external systems can subscribe to, whereas an [Event] is for the nodes themselves.
+// Notices are identical on all replicas and are not part of the state.
 type Notice struct {
 	Type            NoticeType
 	Account         string
-	Subject         string // a phone's number, or what an alarm is about
+	Subject         string // phone number, or the subject of an alarm
 	Reason          string // end reason, kind of transfer, or text of an alarm
 	Call            CallID
 	Caller, Callee  string
@@ -49,7 +49,8 @@ type Notice struct {
 	Severity        Severity
 }
 
-// Notices returns those of the last entry. The next Apply overwrites them, so they cost no allocation.
+// Notices returns the notices produced by the last applied entry. To avoid allocation, the next Apply overwrites the
+// slice.
 func (s *State) Notices() []Notice { return s.notices }
 
 func (s *State) notify(n Notice) { s.notices = append(s.notices, n) }
@@ -68,7 +69,7 @@ func (s *State) notifyEnd(r *CDR) {
 	})
 }
 
-// notifyBalance reports one side of a transfer, if that is a customer or a carrier.
+// notifyBalance emits a notice for one side of a transfer if that side is a customer or carrier account.
 func (s *State) notifyBalance(t *Transfer, side book, change billing.Amount) {
 	role, account, _ := strings.Cut(side.name, ":")
 	if role != "client" && role != "vendor" {
@@ -84,7 +85,7 @@ func (s *State) notifyBalance(t *Transfer, side book, change billing.Amount) {
 	s.notify(n)
 }
 
-// notifyPhone reports the first contact of a phone, or the loss of its last.
+// notifyPhone emits a notice when a phone gains its first contact or loses its last contact.
 func (s *State) notifyPhone(t NoticeType, number string) {
 	if last := len(s.notices) - 1; last >= 0 && s.notices[last].Type == NoticePhoneOffline && s.notices[last].Subject == number {
 		s.notices = s.notices[:last] // one contact has replaced another

@@ -24,7 +24,7 @@ var numberGroupEntity = Entity{
 	store: storeOf(maxLists, validName, func(s *State) table[string, NumberGroup] { return s.groups }),
 }
 
-// maxGroups bounds the groups of one list: a call looks into each of them.
+// maxGroups limits the number of groups in a number list, because a call searches every group.
 const maxGroups = 16
 
 var (

@@ -8,8 +8,8 @@ import (
 	"tandem/fsm/schema"
 )
 
-// NumberList is a named list of numbers, full match. The names
-// "whitelist" (above every blacklist) and "emergency" are the system's.
+// NumberList is a named list of numbers that must match in full. Two names have a special meaning: "whitelist", which
+// overrides every blacklist, and "emergency".
 type NumberList struct {
 	Name    string
 	Numbers []string // sorted
@@ -51,7 +51,8 @@ func (l *NumberList) admit(s *State, old *NumberList) Result {
 
 func (l *NumberList) release(s *State) Result { return s.growListed(-len(l.Numbers)) }
 
-// growListed counts numbers towards the bound of all lists.
+// growListed adds n, which may be negative, to the total size of all number lists and groups. It returns Full if the
+// total would exceed maxListed.
 func (s *State) growListed(n int) Result {
 	if s.ix.listed+n > maxListed {
 		return refuse(Full, fmt.Sprintf("%d numbers in all lists", maxListed))

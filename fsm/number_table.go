@@ -10,27 +10,27 @@ import (
 	"tandem/fsm/schema"
 )
 
-// NumberTable is numbers in bulk, each with an optional value: ported numbers with their
-// routing numbers, the members of a large group, translations. Its rows come by
-// [ImportNumbers], and calls use them from [ActivateNumbers] on.
+// NumberTable is a large set of numbers, each with an optional value. It can hold ported numbers with their routing
+// numbers, the members of a large group, or number translations. [ImportNumbers] loads its rows, and [ActivateNumbers]
+// makes them available to calls.
 type NumberTable struct {
 	ID   string
 	Note string
 
-	// What the state keeps, and no [Put] changes.
+	// The state machine maintains the following fields. A [Put] does not change them.
 	Active   NumberVersion
-	Previous NumberVersion // for a rollback
-	Staged   NumberVersion // of an import that is under way, or broke off
+	Previous NumberVersion // kept for rollback
+	Staged   NumberVersion // import that is in progress or was interrupted
 }
 
-// NumberVersion is one import of a number table. The zero NumberVersion is none.
+// NumberVersion describes one import of a number table. The zero value means no version.
 type NumberVersion struct {
 	Version uint64
 	At      Time // when its import began
 	numtable.Summary
 }
 
-// Bounds of number tables. The bytes are those of all their versions.
+// Limits on number tables. The byte limit covers all versions of all tables.
 const (
 	maxNumberTables = 10_000
 	maxNumberBytes  = 1 << 30
@@ -96,12 +96,12 @@ func numberChunk(chunk *numtable.Chunk, c *wire.Codec) {
 	c.Extra().End()
 }
 
-// ImportNumbers stores the next chunk of a new version of a number table. A repetition
-// changes nothing. The first chunk of a higher version replaces an import that has not ended.
+// ImportNumbers stores the next chunk of a new version of a number table. Repeating the command has no effect. The
+// first chunk of a higher version discards an unfinished import.
 type ImportNumbers struct {
 	Table   string
 	Version uint64
-	Chunk   uint32 // from 0, dense
+	Chunk   uint32 // chunks are numbered consecutively from 0
 	Data    numtable.Chunk
 }
 
@@ -150,7 +150,7 @@ func (s *State) importNumbers(b *ImportNumbers) Result {
 	}
 	s.numberChunks.put(key, b.Data)
 	s.ix.numberBytes += len(b.Data)
-	s.numberChunks.rehash(&s.hasher, 1) // large, and it never changes
+	s.numberChunks.rehash(&s.hasher, 1) // hash now: the chunk is large and never changes
 	return Result{}
 }
 
@@ -174,13 +174,13 @@ func (t *NumberTable) overtaken() Result {
 	return refuse(Conflict, fmt.Sprintf("%s was changed by another import or rollback meanwhile", t.Subject()))
 }
 
-// ActivateNumbers makes the imported version of a number table, or its previous one, the
-// one that calls use. The active one becomes the previous one.
+// ActivateNumbers makes calls use the newly imported version of a number table, or its previous version. The version
+// that was active becomes the previous version.
 type ActivateNumbers struct {
 	Table    string
 	Version  uint64
-	Rows     uint32 // that it must have
-	Replaces uint64 // the version that must be active, since an update is made from that one
+	Rows     uint32 // expected row count of the version
+	Replaces uint64 // must be the active version, on which an update is based
 }
 
 // Kind returns [KindActivateNumbers].
@@ -213,7 +213,7 @@ func (s *State) activateNumbers(b *ActivateNumbers) Result {
 	return Result{Count: uint64(b.Rows)}
 }
 
-// NumberRows returns the chunks of a version of a table. They never change.
+// NumberRows returns the chunks of one version of a number table. The chunks are immutable.
 func (s *State) NumberRows(table string, v *NumberVersion) (rows numtable.Run) {
 	for i := range v.Chunks {
 		chunk := s.numberChunks.get(v.chunk(table, i))
@@ -225,7 +225,8 @@ func (s *State) NumberRows(table string, v *NumberVersion) (rows numtable.Run) {
 	return rows
 }
 
-// tableValue returns what a number table, whose name may be empty, has for a number.
+// tableValue looks up number n in the active version of a number table. If the table name is empty, the number is not
+// found.
 func (s *State) tableValue(table, n string) (value string, found bool) {
 	if table == "" {
 		return "", false
@@ -234,7 +235,7 @@ func (s *State) tableValue(table, n string) (value string, found bool) {
 	return numtable.Lookup(&v.Summary, func(i int) numtable.Chunk { return *s.numberChunks.get(v.chunk(table, uint32(i))) }, n)
 }
 
-// translate returns the value that a number has in a table, or else the number.
+// translate returns the value of number n in a number table, or n itself if the table has no value for it.
 func (s *State) translate(table, n string) string {
 	if table == "" {
 		return n
@@ -245,7 +246,7 @@ func (s *State) translate(table, n string) string {
 	return n
 }
 
-// verifyNumbers checks that a restored table has the chunks that its versions describe.
+// verifyNumbers checks that the chunks of a restored number table match the summaries of its versions.
 func (s *State) verifyNumbers(t *NumberTable) (err error) {
 	for _, v := range t.versions() {
 		var found numtable.Summary

@@ -8,42 +8,40 @@ import (
 	"tandem/cluster/wire"
 )
 
-// OrphanLifetime is how long the legs of an ended call may still have to be notified: as long
-// as a peer repeats its BYE (RFC 3261 section 17.1.2.2, Timer F), and less than the lifetime
-// of a tombstone.
+// OrphanLifetime is how long after the end of a call its legs may still need to be notified. It equals the time for
+// which a peer retransmits a BYE (RFC 3261 section 17.1.2.2, Timer F) and is shorter than the lifetime of a tombstone.
 const OrphanLifetime = 32 * time.Second
 
-// Orphan is an ended call whose owner died so soon afterwards that its legs may not have heard
-// of the end. The failover target notifies them, by BYE or by a final answer to the INVITE,
-// and commits nothing.
+// Orphan is an ended call whose owner died so soon after the end that the legs may not have been notified. The failover
+// target notifies them with a BYE or a final response to the INVITE, without committing anything to the log.
 type Orphan struct {
 	ID          CallID
 	ServiceAddr string
-	Ended       Time // in the log
+	Ended       Time // log time
 	By          Party
 	Reason      EndReason
 	Status      uint16 // final status of an unanswered call
 	Q850        uint8
-	Notified    Legs // that know already
+	Notified    Legs // legs that already know that the call has ended
 
-	owner  process // the failover target, once there is one
-	epochs Epoch   // that have begun since the call ended
+	owner  process // the call's owner or, after a failover, the failover target
+	epochs Epoch   // number of owner changes since the call ended
 	call   packed[Call, *Call]
 }
 
-// Call returns the record as the call ended, without offer, media, attempts and history. Owner,
-// Incarnation and Epoch are those of the failover target. It takes some microseconds.
+// Call returns the call record as it was when the call ended, without the offer, media, attempts and history. Owner,
+// Incarnation and Epoch refer to the failover target. Decoding the record takes a few microseconds.
 func (o *Orphan) Call() *Call {
 	c := o.call.unpack()
 	c.Owner, c.Incarnation, c.Epoch = o.owner.node, o.owner.incarnation, c.Epoch+o.epochs
 	return c
 }
 
-// legacy returns what telling the legs of a call takes that ends, or nil when
-// they know. The call's record comes when it is over.
+// legacy returns the information needed to notify the legs of a call that is ending, or nil if no leg needs to be
+// notified. The call record is added later, by keep.
 func (c *Call) legacy(b *EndCall, e *ending, at Time) *Orphan {
 	o := Orphan{Ended: at, By: e.by, Reason: e.reason, Status: e.status, Q850: e.q850, Notified: b.Notified & bothLegs}
-	if b.How == EndFact && c.Answered != 0 { // who sent the BYE
+	if b.How == EndFact && c.Answered != 0 { // the party that sent the BYE needs no notification
 		switch b.By {
 		case ByCaller:
 			o.Notified |= LegA
@@ -57,33 +55,33 @@ func (c *Call) legacy(b *EndCall, e *ending, at Time) *Orphan {
 	return &o
 }
 
-// keep takes over the record of a call that is over.
+// keep stores the record of an ended call in the orphan. It clears the fields of c that an orphan does not need.
 func (o *Orphan) keep(scratch *wire.Codec, c *Call) {
 	c.Offer, c.Media, c.Skipped, c.Attempts, c.Owners = nil, nil, nil, nil, nil
 	o.call = pack(scratch, c)
 	o.label(c)
 }
 
-// label copies what an orphan is looked for by.
+// label copies from c the fields by which orphans are searched.
 func (o *Orphan) label(c *Call) {
 	o.ID, o.ServiceAddr, o.owner = c.ID, c.ServiceAddr, process{c.Owner, c.Incarnation}
 }
 
-// orphanIfMoved is for a call that somebody other than its owner has just ended. After a
-// failover the new owner may not have adopted it yet, and now never will.
+// orphanIfMoved marks a call as an orphan if it has ever changed owner. It is called when someone other than the owner
+// has just ended the call. After a failover, the new owner may not have adopted the call yet, and now never will.
 func (s *State) orphanIfMoved(id CallID) {
 	if t := s.ended.edit(id); t != nil && t.Last != nil {
 		t.Left = t.Last.Call().Epoch > 1
 	}
 }
 
-// forgetOrphan drops what telling the legs of a call takes.
+// forgetOrphan discards the information needed to notify the legs of an ended call.
 func (s *State) forgetOrphan(due dueKey[CallID]) {
 	t := s.ended.edit(due.key)
 	t.Last, t.Left = nil, false
 }
 
-// expireOrphans forgets the orphans whose legs know, or have given up.
+// expireOrphans discards orphans older than OrphanLifetime. By then their legs have been notified or have timed out.
 func (s *State) expireOrphans() {
 	upTo := s.now.Add(-OrphanLifetime)
 	for n := 0; n < expiriesPerEntry && s.ix.orphans.len() > 0 && s.ix.orphans.top().at <= upTo; n++ {
@@ -91,9 +89,9 @@ func (s *State) expireOrphans() {
 	}
 }
 
-// inheritOrphans gives to a failover target the calls that ended a moment before their owner
-// died, or handed their service address over: it may repeat no BYE then. An empty service
-// address stands for all addresses.
+// inheritOrphans assigns to a failover target the calls that ended shortly before their owner died or handed over their
+// service address. The former owner may no longer retransmit a BYE for them. An empty service selects all service
+// addresses.
 func (s *State) inheritOrphans(from NodeID, to *Member, service string) {
 	for id, t := range s.endedLately() {
 		if t.Last.owner.node != from || service != "" && t.Last.ServiceAddr != service {
@@ -107,8 +105,8 @@ func (s *State) inheritOrphans(from NodeID, to *Member, service string) {
 	}
 }
 
-// endedLately returns the calls that ended within OrphanLifetime and may have legs to be
-// notified, in no order.
+// endedLately returns the calls that ended within OrphanLifetime and whose legs may still need to be notified. The
+// order is unspecified.
 func (s *State) endedLately() iter.Seq2[CallID, *tombstone] {
 	since := s.head.At.Add(-OrphanLifetime)
 	return func(yield func(CallID, *tombstone) bool) {
@@ -120,8 +118,8 @@ func (s *State) endedLately() iter.Seq2[CallID, *tombstone] {
 	}
 }
 
-// Orphans returns the ended calls whose legs a node's process has to tell,
-// because their owner died when it might not have done so, by id.
+// Orphans returns the ended calls whose legs the given incarnation of node n must notify, because the former owner may
+// have died before doing so. They are sorted by call ID.
 func (s *State) Orphans(n NodeID, incarnation uint64) []Orphan {
 	var out []Orphan
 	for _, t := range s.endedLately() {

@@ -12,18 +12,18 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Package is a product: talk time that an account buys ahead, or terms that it rents by a
-// [Subscription]. What was bought stays as it was bought, whatever becomes of the product.
+// Package is a product: either prepaid talk time that an account buys, or terms that it rents through a [Subscription].
+// Changing or deleting a package does not affect existing purchases.
 type Package struct {
 	ID        string
 	Name      string
 	Currency  string
 	Price     billing.Amount
 	Time      time.Duration // whole seconds
-	Prefixes  []string      // of callees that it is for; empty: all
-	Validity  time.Duration // from the purchase; 0: until it is used up
-	Priority  int32         // smaller is used first
-	Hours     string        // of the week in which its time may be used; empty: all
+	Prefixes  []string      // callee prefixes that it covers; empty means all
+	Validity  time.Duration // counted from the purchase; 0 means until used up
+	Priority  int32         // lower values are used first
+	Hours     string        // weekly hours in which it can be used; empty means always
 	Period    RentPeriod
 	Gift      billing.Amount
 	MinSpend  billing.Amount
@@ -97,12 +97,12 @@ func (p *Package) admit(s *State, old *Package) Result {
 	return Result{}
 }
 
-// rented reports whether the package has terms that only a subscription keeps track of.
+// rented reports whether the package has terms that require a subscription.
 func (p *Package) rented() bool {
 	return p.Period != RentOnce || p.Gift != 0 || p.MinSpend != 0 || p.RateTable != ""
 }
 
-// validUntil returns the end of what is bought at a time; 0: it has none.
+// validUntil returns the expiry time of a purchase made at the given time, or 0 if it does not expire.
 func (p *Package) validUntil(bought Time) Time {
 	if p.Validity == 0 {
 		return 0
@@ -110,45 +110,44 @@ func (p *Package) validUntil(bought Time) Time {
 	return bought.Add(p.Validity)
 }
 
-// Purchase is what an account has of a package that it bought. Its seconds are a balance of
-// the ledger in a unit of their own, which calls reserve and take as they do money: no two
-// calls get the same second.
+// Purchase holds the remaining talk time of a package that an account bought. The seconds are a ledger balance in the
+// package's own unit. Calls reserve and spend them like money, so no two calls can use the same second.
 type Purchase struct {
-	ID       uint64 // of the transfer that issued the seconds
+	ID       uint64 // sequence number of the transfer that issued the seconds
 	Account  string
 	Package  string
 	Prefixes []string
 	Priority int32
 	Bought   Time
-	Until    Time // 0: no end
-	Used     Time // when a call last took of it
+	Until    Time // expiry time; 0 means never
+	Used     Time // when a call last used the purchase
 	Balance  billing.Balance
 	Hours    string
 }
 
-// Prepaid is how much of a purchase a live call has reserved, or an ended one has taken.
+// Prepaid is the talk time that a live call has reserved from a purchase, or that an ended call has used.
 type Prepaid struct {
 	Package  string
 	Purchase uint64
 	Time     time.Duration // whole seconds
 }
 
-// PackageUnit returns the unit of a package's seconds, in which transfers and
-// sums name them as they name a currency. An amount of 1.00 is a second.
+// PackageUnit returns the ledger unit for the seconds of a package. Transfers and totals use it in place of a currency.
+// An amount of 1.00 is one second.
 func PackageUnit(id string) string { return packageUnit + id }
 
 const packageUnit = "sec:"
 
-// Bounds of what packages are.
+// Limits on packages and purchases.
 const (
 	maxPackages      = 10_000
 	maxPurchases     = 2_000_000
-	maxPurchasesEach = 64 // of one account: a call looks at all of them
+	maxPurchasesEach = 64 // per account, because a call checks all of them
 	maxPackageTime   = 100_000 * time.Hour
 	maxPackageID     = maxName - len(packageUnit)
 )
 
-// purchaseKey names a purchase.
+// purchaseKey identifies a purchase.
 type purchaseKey struct {
 	Account string
 	ID      uint64
@@ -185,11 +184,11 @@ func (p *Prepaid) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Package returns a product.
+// Package returns the package with the given ID and reports whether it exists.
 func (s *State) Package(id string) (Package, bool) { return one(s.packages, id) }
 
-// Purchases returns what an account has bought, in the order in which it is used.
-// What is used up or over stays for a while.
+// Purchases returns the purchases of an account in the order in which calls use them. Purchases that are used up or
+// expired remain in the list for a while.
 func (s *State) Purchases(account string) []Purchase {
 	var out []Purchase
 	for _, id := range s.ix.purchases[account] {
@@ -198,7 +197,7 @@ func (s *State) Purchases(account string) []Purchase {
 	return out
 }
 
-// buyPackage charges the price of a package and issues its seconds, both or none.
+// buyPackage atomically charges the price of a package and issues its seconds. Result.Count is the ID of the purchase.
 func (s *State) buyPackage(b *BuyPackage) Result {
 	a, p := s.accounts.edit(b.Account), s.packages.get(b.Package)
 	switch {
@@ -229,7 +228,7 @@ func (s *State) buyPackage(b *BuyPackage) Result {
 	return Result{Count: id}
 }
 
-// roomFor refuses a purchase that the state could not keep.
+// roomFor returns Full if the state cannot hold another purchase of package p by account a.
 func (s *State) roomFor(a *Account, p *Package) Result {
 	s.dropUsed(a.ID)
 	if s.purchases.len() >= maxPurchases || len(s.ix.purchases[a.ID]) >= maxPurchasesEach {
@@ -241,7 +240,7 @@ func (s *State) roomFor(a *Account, p *Package) Result {
 	return Result{}
 }
 
-// issue completes a purchase, gives it the seconds of its package, and returns its number.
+// issue fills in and stores a purchase, credits it with the seconds of package p, and returns its ID.
 func (s *State) issue(p *Package, bought Purchase, memo, actor string) uint64 {
 	bought.Package, bought.Prefixes, bought.Hours, bought.Bought, bought.Used = p.ID, p.Prefixes, p.Hours, s.now, s.now
 	t := bought.seconds(TransferPackage, billing.AmountOf(p.Time))
@@ -254,7 +253,7 @@ func (s *State) issue(p *Package, bought Purchase, memo, actor string) uint64 {
 	return bought.ID
 }
 
-// soldOut reports whether the house cannot owe another package's seconds.
+// soldOut reports whether issuing package p once more would overflow the house's balance of issued seconds.
 func (s *State) soldOut(p *Package) bool {
 	owed := s.houses.get(houseKey{houseIssued, PackageUnit(p.ID)})
 	if owed == nil {
@@ -264,18 +263,16 @@ func (s *State) soldOut(p *Package) bool {
 	return err != nil
 }
 
-// seconds is a transfer of a purchase's seconds to the house, which is to be
-// named.
+// seconds returns a transfer of seconds from the purchase to a house account. The caller must set the house account.
 func (p *Purchase) seconds(kind TransferKind, a billing.Amount) Transfer {
 	return Transfer{Kind: kind, Debit: "client:" + p.Account, Amount: a, Currency: PackageUnit(p.Package)}
 }
 
-// over reports whether no call may reserve any of it any more.
+// over reports whether the purchase has expired, so that calls can no longer reserve time from it.
 func (p *Purchase) over(now Time) bool { return p.Until != 0 && now >= p.Until }
 
-// lapse ends a purchase whose time is over: the house gets back what no call has reserved. It
-// is called again when a call has ended, and forgets the purchase when nothing is left. It
-// reports whether anything changed.
+// lapse returns the unreserved seconds of an expired purchase to the house, and deletes the purchase if nothing is
+// left. It is called again when a call that had reserved seconds ends. It reports whether anything changed.
 func (s *State) lapse(p *Purchase) bool {
 	if !p.over(s.now) {
 		return false
@@ -294,14 +291,14 @@ func (s *State) lapse(p *Purchase) bool {
 
 func (p *Purchase) empty() bool { return p.Balance.Funds == 0 && p.Balance.Reserved == 0 }
 
-// lapsePurchase is what becomes of a purchase when its time is over.
+// lapsePurchase handles the scheduled expiry of a purchase and reports whether anything changed.
 func (s *State) lapsePurchase(due dueKey[purchaseKey]) bool {
 	p := s.purchases.edit(due.key)
 	return p != nil && s.lapse(p)
 }
 
-// dropUsed forgets purchases of an account that are used up, when no late fact can
-// give anything back to them.
+// dropUsed deletes the used-up purchases of an account once a late report about a call can no longer refund seconds to
+// them.
 func (s *State) dropUsed(account string) {
 	for _, id := range slices.Clone(s.ix.purchases[account]) {
 		k := purchaseKey{account, id}
@@ -316,21 +313,21 @@ func (s *State) dropPurchase(k purchaseKey) {
 	s.purchases.remove(k)
 }
 
-// dropPurchases ends all purchases of an account that is removed: it has no calls.
+// dropPurchases ends all purchases of an account that is being deleted. The account must have no live calls.
 func (s *State) dropPurchases(account string) {
 	for _, id := range slices.Clone(s.ix.purchases[account]) {
 		s.endPurchase(s.purchases.edit(purchaseKey{account, id}))
 	}
 }
 
-// endPurchase lets a purchase lapse now, if its time is not over yet.
+// endPurchase expires a purchase immediately, unless it has already expired.
 func (s *State) endPurchase(p *Purchase) {
 	p.Until = min(p.end(), s.now)
 	s.lapse(p)
 }
 
-// addPurchase enters a purchase in the order of use: by priority, those that end
-// first, then the oldest.
+// addPurchase adds a purchase to the account's index, which is sorted in order of use: by priority, then earliest
+// expiry, then oldest first.
 func (x *indexes) addPurchase(p *Purchase, all table[purchaseKey, Purchase]) {
 	of := func(id uint64) *Purchase { return all.get(purchaseKey{p.Account, id}) }
 	ids := append(slices.Clip(x.purchases[p.Account]), p.ID)
@@ -352,7 +349,7 @@ func (p *Purchase) before(o *Purchase) int {
 	return cmp.Or(cmp.Compare(p.Priority, o.Priority), cmp.Compare(p.end(), o.end()), cmp.Compare(p.ID, o.ID))
 }
 
-// end is Until as an order: no end is behind every other.
+// end returns Until as a sort key. A purchase that never expires sorts after all others.
 func (p *Purchase) end() Time {
 	if p.Until == 0 {
 		return latestTime + 1

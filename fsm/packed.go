@@ -7,9 +7,9 @@ import (
 	"tandem/cluster/wire"
 )
 
-// packed is a record that never changes and is seldom read, kept as its canonical bytes; nil is
-// none. Each call leaves two behind for up to a minute. As structures they were most of what the
-// garbage collector had to follow, while calls waited.
+// packed holds the canonical encoding of an immutable record that is rarely read. A nil value means no record. Each
+// ended call leaves two such records for up to a minute. Stored as structs, they would make up most of the garbage
+// collector's work, which delays calls.
 type packed[T any, P pointerTo[T]] []byte
 
 type pointerTo[T any] interface {
@@ -17,7 +17,7 @@ type pointerTo[T any] interface {
 	fielder
 }
 
-// pack packs a record with the help of an encoder, whose buffer it overwrites.
+// pack encodes record r. It overwrites the buffer of the scratch encoder.
 func pack[T any, P pointerTo[T]](scratch *wire.Codec, r P) packed[T, P] {
 	scratch.Reset(scratch.Buffer()[:0])
 	if r.fields(scratch); scratch.Err() != nil {
@@ -35,7 +35,7 @@ func (p packed[T, P]) unpack() P {
 	return r
 }
 
-// read consumes a record, keeps its bytes and returns it.
+// read decodes a record from c, stores its encoded bytes in p and returns the record.
 func (p *packed[T, P]) read(c *wire.Codec) P {
 	r, rest := P(new(T)), c.Rest()
 	r.fields(c)

@@ -15,27 +15,27 @@ import (
 	"tandem/fsm/route"
 )
 
-// ErrParameter: there is no system parameter of a name.
+// ErrParameter is returned when no system parameter has the given name.
 var ErrParameter = errors.New("unknown parameter")
 
-// ParameterKind says what the values of a parameter look like.
+// ParameterKind is the type of a parameter's value.
 type ParameterKind uint8
 
 // The kinds of parameters.
 const (
 	ParameterFlag     ParameterKind = 1 + iota // 0 or 1
 	ParameterCount                             // a whole number
-	ParameterTime                              // a whole number of Unit
-	ParameterMoney                             // an amount
+	ParameterTime                              // a duration as a whole number of Unit
+	ParameterMoney                             // an amount of money
 	ParameterChoice                            // one of Choices
-	ParameterLengths                           // lengths of numbers, see number.ParseLengths
-	ParameterNetworks                          // networks, with commas between them
+	ParameterLengths                           // number lengths; see number.ParseLengths
+	ParameterNetworks                          // comma-separated IP networks
 	ParameterZone                              // a time zone, see ParseZone
 	ParameterName                              // letters, digits and . _ -
-	ParameterOrder                             // keys of routing, see route.ParseOrder
+	ParameterOrder                             // route ranking keys; see route.ParseOrder
 )
 
-// None is the value of a parameter that is off.
+// None is the value that disables an optional parameter.
 const None = "None"
 
 // Parameter describes one system parameter.
@@ -44,20 +44,20 @@ type Parameter struct {
 	Aliases  []string // other names under which it can be read and set
 	Group    string
 	Kind     ParameterKind
-	Unit     string // "s", "ms", "min", "calls", ...; empty: it has none
-	Min, Max int64  // of counts and times
-	Optional bool   // may be None: off
+	Unit     string // such as "s", "ms", "min" or "calls"; may be empty
+	Min, Max int64  // range of a count or time parameter
+	Optional bool   // can be disabled by setting it to None
 	Choices  []string
 	Default  string
-	Vendor   string // the vendor's default; empty: not stated, or a parameter of ours
+	Vendor   string // VOS3000's default; empty if undocumented or not in VOS3000
 	About    string
 
-	none  int64             // what None is in Params
-	field func(*Params) any // where its value goes
+	none  int64             // value stored in Params for None
+	field func(*Params) any // returns a pointer to the parameter's field in Params
 }
 
-// LookupParameter returns a parameter by its name or an alias, in any case of
-// letters. The error wraps [ErrParameter].
+// LookupParameter returns the parameter with the given name or alias, ignoring case. If there is no such parameter, the
+// error wraps [ErrParameter].
 func LookupParameter(name string) (Parameter, error) {
 	key := strings.ToUpper(strings.TrimSpace(name))
 	for _, p := range Registry() {
@@ -68,8 +68,8 @@ func LookupParameter(name string) (Parameter, error) {
 	return Parameter{}, fmt.Errorf("parameter %.*q: %w", maxName, name, ErrParameter)
 }
 
-// ParseParameter checks a value for a parameter and returns both in the form
-// that the state keeps. The error names the values that are possible.
+// ParseParameter validates a value for the named parameter. It returns the canonical name and the normalised value, as
+// the state stores them. For an invalid value, the error describes the valid values.
 func ParseParameter(name, value string) (canonical, normalised string, err error) {
 	p, err := LookupParameter(name)
 	if err != nil {
@@ -79,8 +79,8 @@ func ParseParameter(name, value string) (canonical, normalised string, err error
 	return p.Name, normalised, err
 }
 
-// Parse returns a value in the form that the state keeps. The error names the
-// parameter and the values that are possible.
+// Parse validates a value and returns it in the normalised form that the state stores. The error names the parameter
+// and describes the valid values.
 func (p *Parameter) Parse(value string) (string, error) {
 	v, err := p.parse(value)
 	if err != nil {
@@ -89,10 +89,10 @@ func (p *Parameter) Parse(value string) (string, error) {
 	return v.text, nil
 }
 
-// parsed is a value of a parameter: as text, and in the type of its kind.
+// parsed is a parameter value, both as normalised text and in the Go type for its kind.
 type parsed struct {
 	text     string
-	n        int64 // flag, count, time, amount, lengths, index of the choice
+	n        int64 // flag, count, time, amount, lengths or choice index
 	networks []Prefix
 	zone     Zone
 	order    route.Order
@@ -140,7 +140,7 @@ func (p *Parameter) parse(value string) (parsed, error) {
 	return parsed{text: strconv.FormatInt(n, 10), n: n}, nil
 }
 
-// Range says in words which values are possible.
+// Range returns a human-readable description of the valid values.
 func (p *Parameter) Range() string {
 	var s string
 	switch p.Kind {
@@ -197,7 +197,7 @@ func parseNetworks(value string) (parsed, error) {
 	return v, nil
 }
 
-// DefaultParams returns the parameters of a state in which none was set.
+// DefaultParams returns the default values of all parameters.
 func DefaultParams() Params {
 	var p Params
 	for _, r := range Registry() {
@@ -210,7 +210,7 @@ func DefaultParams() Params {
 	return p
 }
 
-// ParamsOf returns the defaults with some parameters set, by name and value.
+// ParamsOf returns the default parameters, overridden by the given name and value pairs.
 func ParamsOf(values iter.Seq2[string, string]) (Params, error) {
 	p := DefaultParams()
 	for name, value := range values {
@@ -222,7 +222,7 @@ func ParamsOf(values iter.Seq2[string, string]) (Params, error) {
 	return p, nil
 }
 
-// With returns the parameters with one of them changed, by its name or an alias.
+// With returns a copy of p in which the parameter with the given name or alias is set to value.
 func (p Params) With(name, value string) (Params, error) {
 	r, err := LookupParameter(name)
 	if err != nil {
@@ -274,5 +274,5 @@ func (p *Parameter) unit() time.Duration {
 	return time.Second
 }
 
-// unlimited is what None is for counts of which 0 is one.
+// unlimited represents None in count parameters for which 0 is a valid value.
 const unlimited = math.MaxUint32

@@ -8,9 +8,8 @@ import (
 	"tandem/fsm/fraud"
 )
 
-// Registry returns the description of every system parameter, by name. Names,
-// aliases and the vendor's defaults are those of VOS3000; names
-// without SS_ or SERVER_ are ours.
+// Registry returns the descriptions of all system parameters, sorted by name. Names, aliases and the Vendor defaults
+// come from VOS3000, except that names without the prefix SS_ or SERVER_ are specific to Tandem.
 func Registry() []Parameter {
 	all := slices.Concat(billingParameters(), callParameters(), routingParameters(), sipParameters(), securityParameters(), blacklistParameters(), clusterParameters())
 	slices.SortFunc(all, func(a, b Parameter) int { return cmp.Compare(a.Name, b.Name) })
@@ -150,7 +149,7 @@ func callParameters() []Parameter {
 	)
 }
 
-// group names the group of parameters.
+// group sets the group name of the given parameters and returns them.
 func group(name string, parameters ...Parameter) []Parameter {
 	for i := range parameters {
 		parameters[i].Group = name
@@ -175,7 +174,7 @@ func clusterParameters() []Parameter {
 	)
 }
 
-// blacklistTimes is a time of the dynamic blacklist.
+// blacklistTime returns the description of a duration parameter of the dynamic blacklist.
 func blacklistTime(name, value, vendor, about string, field func(*Params) any) Parameter {
 	return Parameter{
 		Name: name, Kind: ParameterTime, Unit: "s", Min: 1, Max: 365 * day,
@@ -183,7 +182,8 @@ func blacklistTime(name, value, vendor, about string, field func(*Params) any) P
 	}
 }
 
-// blacklistLimit is a limit of the dynamic blacklist: off by default.
+// blacklistLimit returns the description of a limit parameter of the dynamic blacklist. Such limits are disabled by
+// default.
 func blacklistLimit(name, vendor, about string, field func(*Params) any) Parameter {
 	return Parameter{
 		Name: name, Kind: ParameterCount, Unit: "calls", Min: 1, Max: fraud.MaxLimit, Optional: true,

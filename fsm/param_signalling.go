@@ -1,6 +1,6 @@
 package fsm
 
-// maxLiveCallsParameter is the highest cap on calls at once that can be set.
+// maxLiveCallsParameter is the highest concurrent call limit that can be configured.
 const maxLiveCallsParameter = 1_000_000
 
 func sipParameters() []Parameter {

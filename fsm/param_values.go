@@ -8,9 +8,9 @@ import (
 	"tandem/fsm/route"
 )
 
-// Params is the values of the system parameters, parsed once when one changes
-// and then replaced whole. What is None is zero, unless said otherwise. The
-// fields are described by the [Registry], under the names in the comments.
+// Params holds the parsed values of the system parameters. When a parameter changes, the values are parsed once and the
+// whole struct is replaced. A parameter set to None has the zero value unless noted otherwise. The field comments give
+// the names under which [Registry] describes the parameters.
 type Params struct {
 	RecordIllegal     bool // SERVER_BILLING_RECORD_ILLEGAL_CALL
 	RecordZero        bool // SERVER_BILLING_RECORD_ZERO_HOLD_TIME
@@ -35,7 +35,7 @@ type Params struct {
 	RingTime          time.Duration
 	FirstResponse     time.Duration // SS_SIP_TIMEOUT_INVITE
 	TimerC            time.Duration
-	SwitchLimit       uint32 // SS_GATEWAY_SWITCH_LIMIT; None is the largest number
+	SwitchLimit       uint32 // SS_GATEWAY_SWITCH_LIMIT; None is stored as math.MaxUint32
 	StopAfterRTP      bool   // SS_GATEWAY_SWITCH_STOP_AFTER_RTP_START
 	SwitchUntilAnswer bool   // SS_GATEWAY_SWITCH_UNTIL_CONNECT
 	StopAfterSDP      bool   // SS_SIP_STOP_SWITCH_AFTER_SDP
@@ -88,7 +88,7 @@ type Params struct {
 	NoAnswerLimit    uint32
 	NoAnswerWindow   time.Duration // SS_BLACK_LIST_NO_ANSWER_PERIODS
 	NoAnswerExpire   time.Duration
-	BlockExpire      time.Duration // SS_SIP_DYNAMIC_BLACKLIST_EXPIRE: of manual entries without an end
+	BlockExpire      time.Duration // SS_SIP_DYNAMIC_BLACKLIST_EXPIRE; for manual entries with no expiry
 	CrossAccount     bool          // CENTRAL_CROSS_ACCOUNT
 	LoginTries       uint32        // SS_MAX_LOGIN_FAILED
 	LoginLock        time.Duration // SS_LOGIN_LOCK_TIME
@@ -97,12 +97,11 @@ type Params struct {
 	TrailingLogs    uint32
 }
 
-// Rounding returns how fees and talk times are rounded, where a rate table does
-// not say otherwise.
+// Rounding returns the default rounding of fees and talk times. A rate table can override it.
 func (p *Params) Rounding() billing.Rounding {
 	r, err := billing.NewRounding(p.DurationThreshold.Milliseconds(), int64(p.FeePrecision), p.FeeRounding)
 	if err != nil {
-		panic("fsm: parameters: " + err.Error()) // Parse keeps out what NewRounding refuses
+		panic("fsm: parameters: " + err.Error()) // Parse rejects any value that NewRounding would reject
 	}
 	return r
 }

@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// maxTransitions bounds a zone's table: 50 years of two changes a year.
+// maxTransitions limits a zone's transition table to 50 years of two changes a year.
 const maxTransitions = 100
 
-// Zone is a time zone as data: its offset from UTC and when that changes. The state never asks
-// a time zone database, whose versions differ between nodes; the node that sets the zone
-// proposes its table.
+// Zone is a time zone, stored as a UTC offset and a table of offset changes. The state never consults a time zone
+// database, because nodes may have different versions of it. Instead, the node that sets the zone includes the table in
+// its proposal.
 type Zone struct {
-	Name        string        // for people
+	Name        string        // display name
 	Offset      time.Duration // east of UTC, before the first transition
-	Transitions []Transition  // by time
+	Transitions []Transition  // sorted by time
 }
 
 // Transition is a change of a zone's offset.
@@ -26,12 +26,12 @@ type Transition struct {
 	Offset time.Duration
 }
 
-// ParseZone reads a zone: a name, the offset as [+-]hh:mm, and transitions as
-// seconds since 1970 and the offset from then on, with spaces between them:
+// ParseZone parses a time zone. The text consists of a name, a UTC offset in the form [+-]hh:mm, and any number of
+// transitions, separated by spaces. Each transition gives a Unix time in seconds and the offset from that time on:
 //
 //	Europe/Berlin +01:00 1774746000=+02:00 1792890000=+01:00
 //
-// "UTC" may stand alone, and so may an offset.
+// "UTC" alone or an offset alone is also valid.
 func ParseZone(text string) (Zone, error) {
 	words := strings.Fields(text)
 	switch {
@@ -69,7 +69,7 @@ func ParseZone(text string) (Zone, error) {
 	return z, nil
 }
 
-// longestOffset is beyond any zone on Earth.
+// longestOffset is the largest accepted UTC offset. It exceeds the offset of every real time zone.
 const longestOffset = 15 * time.Hour
 
 func parseOffset(text string) (time.Duration, error) {
@@ -95,7 +95,7 @@ func parseOffset(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// String returns the zone as ParseZone reads it.
+// String formats the zone in the form that [ParseZone] accepts.
 func (z Zone) String() string {
 	if len(z.Transitions) == 0 && (z.Offset == 0 && z.Name == "UTC" || z.Name == formatOffset(z.Offset)) {
 		return z.Name
@@ -130,13 +130,14 @@ func (z *Zone) At(t Time) time.Duration {
 	return z.Transitions[i-1].Offset
 }
 
-// Time returns the log time at which the zone's clocks show a time, given as if it were
-// UTC. Of two when they go back it is the second.
+// Time converts a wall-clock time in the zone, expressed as if it were UTC, to log time. If the wall-clock time occurs
+// twice because clocks go back, it returns the second occurrence in zones east of UTC and the first in zones west of
+// UTC.
 func (z *Zone) Time(local Time) Time {
 	return local.Add(-z.At(local.Add(-z.At(local))))
 }
 
-// Day returns the number of the zone's day that a time is in, counted from 1970.
+// Day returns the local day that contains t, as the number of days since 1970-01-01.
 func (z *Zone) Day(t Time) int32 {
 	const microseconds = int64(day) * 1_000_000
 	local := int64(t.Add(z.At(t)))

@@ -8,8 +8,8 @@ import (
 	"tandem/cluster/wire"
 )
 
-// MaxPayments is how many payments the state remembers. Older ones are in the ledger alone:
-// they cannot be undone by number, and their references may be used again.
+// MaxPayments is the number of payments that the state keeps. Older payments remain only in the ledger. They cannot be
+// reversed by number, and their references can be reused.
 const MaxPayments = 200_000
 
 // PaymentType says why money moved between an account and the house's cash.
@@ -17,11 +17,11 @@ type PaymentType uint8
 
 // The types of payments.
 const (
-	PaymentRecharge   PaymentType = 1 + iota // paid in
-	PaymentDebit                             // paid out: to a vendor, or back to a client
-	PaymentOpening                           // the balance that an account brings along
+	PaymentRecharge   PaymentType = 1 + iota // money paid in
+	PaymentDebit                             // money paid to a carrier or refunded to a customer
+	PaymentOpening                           // opening balance of an account
 	PaymentAdjustment                        // a correction
-	PaymentZeroing                           // whatever makes the balance zero
+	PaymentZeroing                           // the amount that brings the balance to zero
 	PaymentReversal                          // the counter-entry of another payment
 )
 
@@ -29,16 +29,16 @@ func (t PaymentType) String() string {
 	return named([]string{"", "recharge", "debit", "opening", "adjustment", "zeroing", "reversal"}, int(t))
 }
 
-// Payment is the record of a [TopUp]. It outlives the days of the ledger.
+// Payment is the record of a [TopUp]. It is kept even after the ledger entries of its day are deleted.
 type Payment struct {
-	Number    uint64 // dense, from 1
+	Number    uint64 // consecutive, starting at 1
 	At        Time
 	Account   string
 	Type      PaymentType
 	Amount    billing.Amount // added to the balance
 	Currency  string
 	Method    string
-	Reference string // unique among the account's payments; empty: none
+	Reference string // optional; unique among the account's payments
 	Memo      string
 	Actor     string
 	Undoes    uint64
@@ -63,10 +63,10 @@ func (x *paymentIndex) add(number uint64, p *Payment) {
 // Payment returns a payment by its number.
 func (s *State) Payment(number uint64) (Payment, bool) { return one(s.payments, number) }
 
-// NewestPayment returns the number of the last payment.
+// NewestPayment returns the number of the most recent payment.
 func (s *State) NewestPayment() uint64 { return s.ix.payments.newest }
 
-// PaymentWith returns the number of an account's payment with a reference, or 0.
+// PaymentWith returns the number of the account's payment with the given reference, or 0 if there is none.
 func (s *State) PaymentWith(account, reference string) uint64 {
 	p := s.payments.get(s.ix.payments.references[paymentReference{account, reference}])
 	if a := s.accounts.get(account); p == nil || a == nil || !p.belongsTo(a) {
@@ -75,7 +75,8 @@ func (s *State) PaymentWith(account, reference string) uint64 {
 	return p.Number
 }
 
-// belongsTo is false for the payments of an earlier account of the same name.
+// belongsTo reports whether the payment belongs to account a. It returns false for payments of a deleted account that
+// had the same ID.
 func (p *Payment) belongsTo(a *Account) bool {
 	return p.Account == a.ID && p.At >= a.Created && p.Currency == a.Currency
 }
@@ -109,7 +110,7 @@ func (s *State) topUp(b *TopUp) Result {
 	return Result{Count: p.Number}
 }
 
-// paymentOf works out what a command pays.
+// paymentOf validates a TopUp command and returns the payment that it would make.
 func (s *State) paymentOf(b *TopUp, a *Account) (Payment, Result) {
 	p := Payment{
 		Number: s.NewestPayment() + 1, At: s.now, Account: a.ID, Type: b.Type, Amount: b.Amount, Currency: a.Currency,
@@ -143,7 +144,7 @@ func (s *State) paymentOf(b *TopUp, a *Account) (Payment, Result) {
 	return p, Result{}
 }
 
-// keepPayment remembers a payment, and forgets the oldest one beyond the bound.
+// keepPayment stores a payment and deletes the oldest payment if there are more than MaxPayments.
 func (s *State) keepPayment(p *Payment) {
 	s.payments.put(p.Number, *p)
 	s.ix.payments.add(p.Number, p)

@@ -13,43 +13,43 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Phone is an endpoint that registers: it calls with its own number, after it has
-// authenticated, and is called at its contacts.
+// Phone is a SIP endpoint that registers. After authenticating, it makes calls from its own number. It receives calls
+// at its registered contacts.
 type Phone struct {
-	Number      string // its name, and the user part of its address of record
-	User        string // whom it authenticates as; empty: Number
-	Account     string // pays
+	Number      string // its ID, and the user part of its address of record
+	User        string // authentication user name; empty means Number
+	Account     string // account that pays for its calls
 	Secrets     []Secret
-	LockIn      bool   // cannot be called
-	LockOut     bool   // cannot call
-	MaxIn       uint32 // calls at once to it, from it, and of both kinds; 0: none
+	LockIn      bool   // cannot receive calls
+	LockOut     bool   // cannot make calls
+	MaxIn       uint32 // limits on concurrent inbound, outbound and total calls; 0: no limit
 	MaxOut      uint32
 	MaxCalls    uint32
-	MaxContacts uint8  // 0: 10
-	RateTable   string // overrides the account's; empty: the account's
+	MaxContacts uint8  // limit on registered contacts; 0 means 10
+	RateTable   string // if set, overrides the account's rate table
 	Routes      []string
-	DenyRoutes  bool        // Routes names those that are forbidden, not those allowed
-	Rules       NumberRules // of its own calls
+	DenyRoutes  bool        // treat Routes as a deny list instead of an allow list
+	Rules       NumberRules // apply to calls from the phone
 	Media       MediaMode
 	Source      SourcePolicy
 	NAT         bool
 	Profile     Profile
-	RouteGroups []string    // as Routes, for whole groups
-	Order       route.Order // zero: ROUTE_ORDER
+	RouteGroups []string    // like Routes, but names gateway groups
+	Order       route.Order // zero means the ROUTE_ORDER parameter
 	TimeRules   []string
 	MonthlyFee  billing.Amount
 	MonthlyMin  billing.Amount
 	MonthlyMax  billing.Amount
-	Aliases     []string // further numbers, sorted
-	// The dial plans of calls to it.
+	Aliases     []string // additional numbers (DIDs), sorted
+	// InboundCallerPlan and InboundCalleePlan are the dial plans for calls to the phone.
 	InboundCallerPlan, InboundCalleePlan []Transform
 
-	// What the state keeps, and no [Put] changes.
+	// The state machine maintains the following fields. A [Put] does not change them.
 	LiveIn     uint32
 	LiveOut    uint32
-	CallsTotal uint64 // from it
+	CallsTotal uint64 // number of calls from the phone
 	Month      Usage
-	MonthEnd   Time // 0: nothing is counted
+	MonthEnd   Time // 0 if monthly usage is not tracked
 }
 
 var (
@@ -111,29 +111,30 @@ func (p *Phone) fields(c *wire.Codec) {
 	x.End()
 }
 
-// Secret is what checks a phone's answer to a challenge: the hash of user, realm
-// and password (HA1, RFC 7616 section 3.4.2), never the password.
+// Secret verifies a phone's response to a digest challenge. It holds the hash of user name, realm and password (HA1,
+// RFC 7616 section 3.4.2), never the password itself.
 type Secret struct {
 	Algorithm string // "MD5" or "SHA-256"
 	Realm     string
-	HA1       []byte // sealed by the node that took the password: Apply cannot read it
+	HA1       []byte // encrypted by the node that got the password; Apply cannot read it
 }
 
-// Bounds of phones.
+// Limits on phones.
 const (
 	maxPhones       = 1_000_000
 	maxSecrets      = 8
-	maxAliases      = 1000 // of one phone
+	maxAliases      = 1000 // per phone
 	maxAllAliases   = 1_000_000
 	defaultContacts = 10
-	maxContacts     = 32 // of one phone
+	maxContacts     = 32 // per phone
 )
 
-// phonePrefix makes the name of a phone as an ingress or egress of calls. No
-// gateway's name has a colon.
+// phonePrefix is prepended to a phone's number to form its ID as the ingress or egress of a call. The IDs cannot
+// collide, because a gateway ID never contains a colon.
 const phonePrefix = "phone:"
 
-// phoneNamed returns the phone that an ingress or egress of a call is, or nil.
+// phoneNamed returns, for modification, the phone that an ingress or egress ID refers to, or nil if the ID does not
+// name a phone.
 func (s *State) phoneNamed(id string) *Phone {
 	if n, ok := strings.CutPrefix(id, phonePrefix); ok {
 		return s.phones.edit(n)
@@ -141,7 +142,7 @@ func (s *State) phoneNamed(id string) *Phone {
 	return nil
 }
 
-// user returns whom the phone authenticates as.
+// user returns the phone's authentication user name.
 func (p *Phone) user() string {
 	if p.User == "" {
 		return p.Number
@@ -149,7 +150,7 @@ func (p *Phone) user() string {
 	return p.User
 }
 
-// ingress is the phone as the one who calls.
+// ingress returns a mapping gateway that represents the phone when it makes a call.
 func (p *Phone) ingress() *MappingGateway {
 	return &MappingGateway{
 		ID: phonePrefix + p.Number, Account: p.Account, Disabled: p.LockOut, MaxCalls: p.MaxOut, Live: p.LiveOut,
@@ -159,11 +160,11 @@ func (p *Phone) ingress() *MappingGateway {
 	}
 }
 
-// full reports that the phone has as many calls as it may.
+// full reports whether the phone has reached MaxCalls.
 func (p *Phone) full() bool { return p.MaxCalls > 0 && p.LiveIn+p.LiveOut >= p.MaxCalls }
 
-// inside reports a call between two phones of one account, which costs nothing unless
-// the operator wants it to.
+// inside reports whether the call is a free call between two phones of the same account. Such calls are free unless
+// PHONE_CALLS_PRICED is set.
 func (s *State) inside(d *decision) bool {
 	if d.phone == nil || s.set.PriceInside || d.throughGateway() {
 		return false
@@ -199,12 +200,12 @@ func (p *Phone) admit(s *State, old *Phone) Result {
 		return refuse(Invalid, clip(err.Error()))
 	}
 	id := phonePrefix + p.Number
-	if old == nil { // calls of a phone that was deleted under them count again
+	if old == nil { // count live calls left by a deleted phone with the same number
 		p.LiveOut = s.countCalls(func(c *Call) bool { return c.Ingress == id })
 		p.LiveIn = s.countCalls(func(c *Call) bool { return c.gateway() == id })
 	} else if old.user() != p.user() {
 		if slices.EqualFunc(p.Secrets, old.Secrets, func(a, b Secret) bool { return bytes.Equal(a.HA1, b.HA1) }) {
-			p.Secrets = nil // they were another user's
+			p.Secrets = nil // the secrets belong to the previous user name
 		}
 		delete(s.ix.users, old.user())
 	}
@@ -226,8 +227,8 @@ func (p *Phone) release(s *State) Result {
 	return Result{}
 }
 
-// findPhone makes the contacts of a phone the candidates of a call to it: those
-// with the highest q first, of them the newest.
+// findPhone makes the registered contacts of phone p the candidates for a call, ordered by highest q value and then
+// newest first. It rejects the call if the phone cannot receive it.
 func (s *State) findPhone(d *decision, p *Phone) {
 	payer := s.accounts.get(p.Account)
 	switch {

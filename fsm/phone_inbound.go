@@ -2,7 +2,7 @@ package fsm
 
 import "fmt"
 
-// calledPhone returns the phone that a number rings, or nil.
+// calledPhone returns the phone that has n as its number or as an alias, or nil.
 func (s *State) calledPhone(n string) *Phone {
 	if own, ok := s.ix.aliases[n]; ok {
 		n = own
@@ -10,7 +10,8 @@ func (s *State) calledPhone(n string) *Phone {
 	return s.phones.get(n)
 }
 
-// checkAliases refuses a phone that has a number of another one.
+// checkAliases returns Conflict if the number or an alias of p belongs to another phone, and Full if there would be too
+// many aliases in total.
 func (s *State) checkAliases(p *Phone) Result {
 	added := 0
 	for _, n := range append([]string{p.Number}, p.Aliases...) {
@@ -31,7 +32,7 @@ func (p *Phone) inboundRules() *NumberRules {
 	return &NumberRules{CallerPlan: p.InboundCallerPlan, CalleePlan: p.InboundCalleePlan}
 }
 
-// compile checks the dial plans of both directions, and returns those of the phone's own calls.
+// compile validates the phone's inbound and outbound dial plans and returns the compiled outbound plans.
 func (p *Phone) compile() (plans, error) {
 	if _, err := compilePlans(p.inboundRules(), true); err != nil {
 		return plans{}, fmt.Errorf("inbound %w", err)
@@ -39,7 +40,7 @@ func (p *Phone) compile() (plans, error) {
 	return compilePlans(&p.Rules, false)
 }
 
-// reachPhone indexes how calls reach a phone, in place of old, which may be nil.
+// reachPhone indexes the aliases and inbound dial plans of phone p. They replace the entries of old, which may be nil.
 func (x *indexes) reachPhone(p, old *Phone) {
 	if old != nil {
 		x.aliases.replace(p.Number, old.Aliases, nil)

@@ -6,14 +6,14 @@ import (
 	"tandem/billing"
 )
 
-// firstOfMonth is an anchor for periods that are calendar months: 1 January 1970.
+// firstOfMonth is the anchor day for periods that follow calendar months. It is 1 January 1970.
 const firstOfMonth = 0
 
-// monthly reports whether anything about the phone is counted by the month.
+// monthly reports whether the phone has a monthly fee, minimum or maximum.
 func (p *Phone) monthly() bool { return p.MonthlyFee > 0 || p.MonthlyMin > 0 || p.MonthlyMax > 0 }
 
-// admitMonth begins to count for a phone that has got monthly terms or another account. The
-// rest of that month has neither fee nor minimum.
+// admitMonth starts tracking monthly usage when a phone gets monthly terms or moves to another account. No fee or
+// minimum applies to the rest of the current month.
 func (s *State) admitMonth(p, old *Phone) {
 	if old != nil && old.Account != p.Account {
 		s.closeMonth(old)
@@ -32,7 +32,8 @@ func (s *State) scheduleMonthEnd(p *Phone, today int32) {
 	p.MonthEnd = s.bookAt(s.set.Zone.midnight(RentMonthly.after(firstOfMonth, today)), p.Subject())
 }
 
-// turnMonth ends the month of a phone, if it ends at that time, and begins the next.
+// turnMonth closes a phone's month and starts the next month. It returns false and does nothing if the phone's month
+// does not end at the given time.
 func (s *State) turnMonth(number string, at Time) bool {
 	if p := s.phones.get(number); p == nil || p.MonthEnd != at {
 		return false
@@ -52,23 +53,24 @@ func (s *State) turnMonth(number string, at Time) bool {
 	return true
 }
 
-// closeMonth charges what a phone's calls have fallen short of its minimum.
+// closeMonth charges the shortfall if a phone has spent less than its monthly minimum.
 func (s *State) closeMonth(p *Phone) {
 	if short := p.Month.Minimum - p.Month.Spent; short > 0 {
 		s.bill(s.accounts.edit(p.Account), TransferMinimum, short, s.periodMemo(p.Subject(), p.Month.Began))
 	}
 }
 
-// countForPhone counts a fee, or a refund of what was charged at a time, towards the month
-// of the phone that has called.
+// countForPhone adds a fee to the monthly spend of the calling phone. A negative fee is a refund, and charged is the
+// time of the original charge. Charges from before the current month are ignored.
 func (s *State) countForPhone(r *CDR, fee billing.Amount, charged Time) {
 	if p := s.phoneNamed(r.Ingress); p != nil && p.MonthEnd != 0 && p.Account == r.Account && charged >= p.Month.Began {
 		p.Month.Spent = max(p.Month.Spent.Plus(fee), 0)
 	}
 }
 
-// leftOfMonth returns what calls from an ingress may still reserve this month, if it is a
-// phone with a maximum. Reservations count, so that parallel calls cannot pass it together.
+// leftOfMonth returns how much more money the calling phone may reserve this month. limited is false unless the call
+// comes from a phone with a monthly maximum. Existing reservations are deducted, so that concurrent calls cannot exceed
+// the maximum together.
 func (s *State) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
 	number, isPhone := strings.CutPrefix(c.Ingress, phonePrefix)
 	if !isPhone {

@@ -7,15 +7,16 @@ import (
 	"tandem/fsm/number"
 )
 
-// means are what an account can pay the next quota of a call with.
+// means holds the package seconds and money that an account has available for the next quota of a call.
 type means struct {
-	seconds billing.Amount // of its packages, for that callee
+	seconds billing.Amount // package seconds that are valid for the callee
 	money   billing.Amount // before tax
-	limited bool           // money is
-	others  uint32         // live calls beside this one
+	limited bool           // false if there is no limit on money
+	others  uint32         // number of the account's other live calls
 }
 
-// means returns what an account has at a time for a call, which need not be live yet.
+// means returns the package seconds and money that account a has available for call c at the given time. The call need
+// not be live yet.
 func (s *State) means(a *Account, c *Call, at Time) means {
 	m := means{others: a.Live}
 	if c.State != 0 {
@@ -33,8 +34,7 @@ func (s *State) means(a *Account, c *Call, at Time) means {
 	return m
 }
 
-// usable yields the purchases that may pay for a call to a number, in the order
-// in which they are used.
+// usable yields the account's purchases that can pay for a call to callee at the given time, in order of use.
 func (s *State) usable(account, callee string, at Time) func(yield func(*Purchase) bool) {
 	return func(yield func(*Purchase) bool) {
 		for _, id := range s.ix.purchases[account] {
@@ -49,10 +49,10 @@ func (s *State) usable(account, callee string, at Time) func(yield func(*Purchas
 	}
 }
 
-// follow returns the quota that follows, as next does, of everything that the account has: of
-// prepaid seconds as long as there are any, then of money. Once a call has reserved money its
-// prepaid seconds stay what they are, so that the order in which it takes them is that of its
-// grants (RULES.md, rule 3). A call that costs nothing takes none.
+// follow is like next, but draws on everything that the account has: first package seconds, then money. It returns the
+// next quota and reports whether more time was granted. Once a call has reserved money it gets no more package seconds,
+// so that it spends seconds and money in the order in which they were granted (RULES.md, rule 3). A free call uses no
+// package seconds.
 func (q quota) follow(r billing.Rate, m means, most time.Duration) (quota, bool) {
 	n := q
 	if q.granted == q.prepaid && m.seconds > 0 && r.Cost(billing.Unlimited) > 0 {
@@ -74,7 +74,7 @@ func (q quota) follow(r billing.Rate, m means, most time.Duration) (quota, bool)
 	return quota{granted: n.prepaid + paid.granted, prepaid: n.prepaid, reserved: paid.reserved, last: paid.last}, true
 }
 
-// reservePrepaid reserves the prepaid seconds of a call's quota that are not reserved yet.
+// reservePrepaid reserves additional package seconds until the call's reserved package time equals quota.
 func (s *State) reservePrepaid(c *Call, quota time.Duration, at Time) {
 	wanted := quota - c.prepaid()
 	if wanted <= 0 {
@@ -98,7 +98,7 @@ func (s *State) reservePrepaid(c *Call, quota time.Duration, at Time) {
 	c.Prepaid = reserved
 }
 
-// addPrepaid adds to the part of its purchase, or behind the others.
+// addPrepaid adds the time of p to the entry for the same purchase, or appends p if there is no such entry.
 func addPrepaid(parts []Prepaid, p Prepaid) []Prepaid {
 	for i := range parts {
 		if parts[i].Purchase == p.Purchase {
@@ -109,7 +109,7 @@ func addPrepaid(parts []Prepaid, p Prepaid) []Prepaid {
 	return append(parts, p)
 }
 
-// reserve adds a time, which may be negative, to what is reserved of a purchase.
+// reserve adds d to the reserved time of a purchase. A negative d releases time.
 func (s *State) reserve(p *Purchase, d time.Duration) {
 	var err error
 	a := billing.AmountOf(d)
@@ -124,7 +124,7 @@ func (s *State) reserve(p *Purchase, d time.Duration) {
 	s.ix.sums.of(PackageUnit(p.Package)).Reserved += a
 }
 
-// prepaid returns how many of its seconds a call has paid ahead.
+// prepaid returns the total time that the call has reserved from packages.
 func (c *Call) prepaid() time.Duration { return total(c.Prepaid) }
 
 func total(parts []Prepaid) (sum time.Duration) {
@@ -134,14 +134,14 @@ func total(parts []Prepaid) (sum time.Duration) {
 	return sum
 }
 
-// Cover is how a call is paid for.
+// Cover returns how the call is paid for: its package time, and the rate for the rest.
 func (c *Call) Cover() billing.Cover { return billing.Cover{Prepaid: c.prepaid(), Rate: c.Rate} }
 
-// Cover is how the call of a CDR was paid for, up to the length that it has.
+// Cover returns how the CDR's call was paid for. The result is valid up to the call's recorded duration.
 func (r *CDR) Cover() billing.Cover { return billing.Cover{Prepaid: total(r.Prepaid), Rate: r.Rate} }
 
-// settlePrepaid frees what a call has reserved of packages, and takes from them what it has
-// talked of that: the first seconds first.
+// settlePrepaid releases the package time that a call has reserved and deducts the talk time from the purchases, in the
+// order in which they were reserved.
 func (s *State) settlePrepaid(c *Call, talked time.Duration, r *CDR) {
 	for _, part := range c.Prepaid {
 		p := s.purchases.edit(purchaseKey{c.Account, part.Purchase})
@@ -160,8 +160,8 @@ func (s *State) settlePrepaid(c *Call, talked time.Duration, r *CDR) {
 	}
 }
 
-// refundPrepaid gives back what a call has taken of packages and, as it turned
-// out, has not talked. What was taken last comes back first.
+// refundPrepaid refunds the package time that a call was charged beyond its corrected talk time. The time that was
+// charged last is refunded first.
 func (s *State) refundPrepaid(r *CDR, talked time.Duration) {
 	kept := make([]Prepaid, 0, len(r.Prepaid))
 	for _, part := range r.Prepaid {
@@ -175,8 +175,7 @@ func (s *State) refundPrepaid(r *CDR, talked time.Duration) {
 	r.Prepaid = kept
 }
 
-// giveBack moves seconds back to their purchase, or to the house when that is
-// over and gone.
+// giveBack refunds seconds to their purchase, or to the house if the purchase has expired and been deleted.
 func (s *State) giveBack(r *CDR, part Prepaid, d time.Duration) {
 	back := Transfer{
 		Kind: TransferAmendment, Debit: houseUsed, Credit: houseIssued, Amount: billing.AmountOf(d),
@@ -196,7 +195,7 @@ func (s *State) giveBack(r *CDR, part Prepaid, d time.Duration) {
 	}
 }
 
-// talkTime returns how long the means of its account let a call last that is answered now.
+// talkTime returns how long a call could last with the available money and packages if it were answered now.
 func (s *State) talkTime(d *decision) time.Duration {
 	longest := d.maxLength
 	if len(d.routes) > 0 && d.routes[0].Limit > 0 {

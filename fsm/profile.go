@@ -8,55 +8,56 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Profile says how call control treats the signalling and the media of a
-// gateway's leg. Apply checks, keeps and copies it into plans, and reads only the
-// sources of numbers. The zero value is the documented default of everything.
+// Profile says how call control handles the signalling and media on a gateway's leg. Apply validates and stores the
+// profile and copies it into call plans, but itself uses only the settings that say where numbers come from. The zero
+// value selects the documented default for every setting.
 type Profile struct {
-	// Trusted lets the gateway say who calls, and tells it (RFC 3325 section 2.3).
+	// Trusted means that the gateway may assert the caller's identity and also receives it (RFC 3325 section 2.3).
 	Trusted    bool
-	CallerFrom CallerSource // ingress
-	CalleeFrom CalleeSource // ingress
-	// Asserted, Preferred and RemoteParty say what becomes of P-Asserted-Identity,
-	// P-Preferred-Identity and Remote-Party-ID on the way to an egress.
+	CallerFrom CallerSource // ingress only
+	CalleeFrom CalleeSource // ingress only
+	// Asserted, Preferred and RemoteParty control the P-Asserted-Identity, P-Preferred-Identity and Remote-Party-ID
+	// headers that are sent to an egress.
 	Asserted    IdentityMode
 	Preferred   IdentityMode
 	RemoteParty IdentityMode
 	Privacy     PrivacyMode
-	Diversion   bool // passed on, converted from History-Info where it must be
+	Diversion   bool // forward Diversion, converting from History-Info if necessary
 
-	Reliable       Support       // provisional responses (RFC 3262)
+	Reliable       Support       // reliable provisional responses (RFC 3262)
 	Timer          Support       // session timers (RFC 4028)
-	SessionExpires time.Duration // 0: system
-	Redirect       RedirectMode  // egress
-	Progress       time.Duration // longest wait for a 18x after a 100; 0: Ring
-	Resend         string        // pauses between repetitions in ms, see ParseResend
-	Causes         string        // what failures become, see ParseCauses
+	SessionExpires time.Duration // 0 means the system default
+	Redirect       RedirectMode  // egress only
+	Progress       time.Duration // timeout for an 18x after a 100; 0 means the ring timeout
+	Resend         string        // retransmission intervals in ms; see ParseResend
+	Causes         string        // mapping of failure causes; see ParseCauses
 
-	Codecs    string // allowed ones in order of preference, see ParseCodecs
+	Codecs    string // allowed codecs in order of preference; see ParseCodecs
 	DTMF      DTMFMode
-	NoFax     bool // T.38 is refused
+	NoFax     bool // reject T.38
 	Interrupt InterruptMode
 
-	// What hunting does after a gateway has got so far.
+	// These switches say whether hunting continues with the next candidate after the gateway has rung, sent SDP, sent
+	// RTP, reported busy or timed out.
 	AfterRing    Switch
 	AfterSDP     Switch
 	AfterRTP     Switch
 	AfterBusy    Switch
 	AfterTimeout Switch
-	// ErrorCodes are final answers on which hunting goes on besides the usual ones,
-	// or, with a minus before them, not: "404, -503".
+	// ErrorCodes lists additional final status codes after which hunting continues. A code with a minus sign stops
+	// hunting instead. For example: "404, -503".
 	ErrorCodes string
 
 	SRTP SRTPMode
 
-	// OurName is the host name by which the gateway knows us: Contact, From and Via carry
-	// it in place of the service address. Empty: that address.
+	// OurName is the host name by which the gateway knows us. If set, it replaces the service address in Contact, From
+	// and Via.
 	OurName string
-	// Contexts says what numbers get that are local to a place (RFC 3966 section 5.1.5),
-	// see number.ParsePlaces. Ingress.
+	// Contexts gives the prefixes to add to local numbers, by phone-context (RFC 3966 section 5.1.5). See
+	// number.ParsePlaces for the syntax. It applies only to an ingress.
 	Contexts string
-	// Porting: at an ingress, route and price follow the routing number of a ported number (RFC
-	// 4694); an egress receives it.
+	// Porting controls the use of a ported number's routing number (RFC 4694). At an ingress, the routing number
+	// determines route and price. At an egress, it is sent to the gateway.
 	Porting    Switch
 	CallerName NameMode
 }
@@ -123,8 +124,8 @@ func (p *Profile) Describe(d *schema.Description) {
 	schema.Add(d, 95, "error_codes", &p.ErrorCodes, statusList, "Further final answers on which hunting goes on, or with a minus not, such as 404,-503")
 }
 
-// fields encodes a profile in a plan or a call. Most profiles say nothing, and each
-// candidate of each call has one, so that case does not run the description.
+// fields encodes or decodes a profile in a plan or a call. Every candidate of every call has a profile and most
+// profiles are empty, so Describe is skipped for an empty profile.
 func (p *Profile) fields(c *wire.Codec) {
 	d := schema.Coder(c)
 	if d.Pending() || !c.Decoding() && *p != (Profile{}) {
@@ -133,17 +134,17 @@ func (p *Profile) fields(c *wire.Codec) {
 	d.End()
 }
 
-// Switch is a yes or no that may be left to the system.
+// Switch is an on/off setting that can defer to the system default.
 type Switch uint8
 
-// The switches.
+// The values of a Switch.
 const (
 	SwitchSystem Switch = iota
 	SwitchOn
 	SwitchOff
 )
 
-// Or returns the switch, or what the system says.
+// Or reports whether the switch is on. For SwitchSystem it returns system.
 func (s Switch) Or(system bool) bool {
 	if s == SwitchSystem {
 		return system
@@ -151,12 +152,12 @@ func (s Switch) Or(system bool) bool {
 	return s == SwitchOn
 }
 
-// CallerSource says which part of an INVITE has the caller's number.
+// CallerSource says which part of an INVITE provides the caller's number.
 type CallerSource uint8
 
-// The sources of the caller.
+// The sources of the caller's number.
 const (
-	CallerAuto CallerSource = iota // From, or P-Asserted-Identity where From is anonymous
+	CallerAuto CallerSource = iota // From, or P-Asserted-Identity if From is anonymous
 	CallerFrom
 	CallerDisplay // the display name of From
 	CallerRemoteParty
@@ -164,36 +165,36 @@ const (
 	CallerPreferred
 )
 
-// CalleeSource says which part of an INVITE has the callee's number.
+// CalleeSource says which part of an INVITE provides the callee's number.
 type CalleeSource uint8
 
-// The sources of the callee.
+// The sources of the callee's number.
 const (
 	CalleeURI CalleeSource = iota // the Request-URI
 	CalleeTo
 	CalleeDiversion
 )
 
-// IdentityMode says what becomes of an identity header.
+// IdentityMode says whether and how an identity header is sent to an egress.
 type IdentityMode uint8
 
 // The identity modes.
 const (
-	IdentityAuto   IdentityMode = iota // P-Asserted-Identity: passed between trusted gateways; others: not sent
+	IdentityAuto   IdentityMode = iota // only P-Asserted-Identity is passed, and only between trusted gateways
 	IdentityNone                       // never sent
-	IdentityPass                       // as it came
-	IdentityCaller                     // the number that the call is sent with
+	IdentityPass                       // forwarded unchanged
+	IdentityCaller                     // set to the outgoing caller number
 )
 
-// PrivacyMode says what becomes of the wish to stay anonymous (RFC 3323).
+// PrivacyMode says how a caller's request for privacy (RFC 3323) is handled.
 type PrivacyMode uint8
 
 // The privacy modes.
 const (
 	PrivacyHonour PrivacyMode = iota // an untrusted gateway gets no identity
-	PrivacyPass                      // the header goes on, the identity too
-	PrivacyID                        // always asked for
-	PrivacyNone                      // never asked for
+	PrivacyPass                      // forward both the Privacy header and the identity
+	PrivacyID                        // always request privacy
+	PrivacyNone                      // never request privacy
 )
 
 // NameMode says whether an egress receives the caller's name.
@@ -201,68 +202,67 @@ type NameMode uint8
 
 // The name modes.
 const (
-	NameAuto NameMode = iota // between trusted gateways
+	NameAuto NameMode = iota // passed only between trusted gateways
 	NameNone
-	NamePass // whoever says it
+	NamePass // passed regardless of who provides it
 )
 
-// Support says how an extension is used on a leg.
+// Support says how a SIP extension is used on a leg.
 type Support uint8
 
 // The degrees of support.
 const (
-	SupportAuto     Support = iota // offered, used when the other side wants it
+	SupportAuto     Support = iota // offered, and used if the other side wants it
 	SupportOff                     // neither offered nor used
-	SupportRequired                // used wherever the other side can
+	SupportRequired                // used whenever the other side supports it
 )
 
-// RedirectMode says what a 3xx of an egress means.
+// RedirectMode says how a 3xx response from an egress is handled.
 type RedirectMode uint8
 
 // The redirect modes.
 const (
-	RedirectFail    RedirectMode = iota // a failure of the gateway
-	RedirectRecurse                     // its Contacts are tried, by q
-	RedirectPass                        // the caller gets it
+	RedirectFail    RedirectMode = iota // treat it as a failure of the gateway
+	RedirectRecurse                     // try its Contacts in order of q value
+	RedirectPass                        // forward it to the caller
 )
 
-// SRTPMode says whether the media of a gateway's leg is encrypted with keys in the
-// SDP (RFC 4568).
+// SRTPMode says whether the media on a gateway's leg is encrypted with keys exchanged in SDP (RFC 4568).
 type SRTPMode uint8
 
 // The modes of SRTP.
 const (
-	SRTPPass SRTPMode = iota // as the other side has it, keys and all
-	SRTPOff                  // RTP, whatever the other side has
-	SRTPOn                   // SRTP, whatever the other side has
+	SRTPPass SRTPMode = iota // same as the other leg, with the keys passed through
+	SRTPOff                  // plain RTP, regardless of the other leg
+	SRTPOn                   // SRTP, regardless of the other leg
 )
 
-// DTMFMode says how a gateway wants digits.
+// DTMFMode says in which form DTMF digits are sent to a gateway.
 type DTMFMode uint8
 
 // The forms of DTMF.
 const (
-	DTMFAuto DTMFMode = iota // as they come
+	DTMFAuto DTMFMode = iota // in the form in which they were received
 	DTMFRTP                  // RFC 4733
 	DTMFInfo                 // INFO with application/dtmf-relay
 )
 
-// InterruptMode says which missing RTP ends a call after RTP_TIMEOUT.
+// InterruptMode says which side must send no RTP for RTP_TIMEOUT before the call is ended.
 type InterruptMode uint8
 
 // The interrupt modes.
 const (
-	InterruptBoth InterruptMode = iota // when nothing comes from either side
+	InterruptBoth InterruptMode = iota // no RTP from both sides
 	InterruptNone
-	InterruptHere   // from this gateway
-	InterruptThere  // from the other side
-	InterruptEither // from one of the two
+	InterruptHere   // no RTP from this gateway
+	InterruptThere  // no RTP from the other side
+	InterruptEither // no RTP from at least one side
 )
 
-// Identity names caller and callee as in the other headers of an INVITE: user parts as
-// received, empty where a header is missing. Which of them counts is the ingress's choice.
+// Identity holds the caller and callee as given in the other headers of an INVITE. Each field is a user part as
+// received, or empty if the header is missing. The profile of the ingress selects which field is used.
 type Identity struct {
-	Display     string // of From
+	Display     string // display name of From
 	RemoteParty string
 	Asserted    string
 	Preferred   string
@@ -270,8 +270,8 @@ type Identity struct {
 	Diversion   string
 }
 
-// named returns the numbers of an INVITE by the choice of its ingress. Where what
-// was chosen is missing, the usual places count.
+// named returns the caller and callee numbers from the headers that profile p selects. If a selected header is missing,
+// it falls back to b.Caller or b.Callee.
 func (b *StartCall) named(p *Profile) (caller, callee string) {
 	caller, callee = b.Caller, b.Callee
 	other := ""

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// IsHostName reports a host name that may stand in a URI (RFC 3261 section 25.1). An
-// address is none.
+// IsHostName reports whether s is a host name that is valid in a SIP URI (RFC 3261 section 25.1). An IP address is not
+// a host name.
 func IsHostName(s string) bool {
 	labels := strings.Split(s, ".")
 	for _, l := range labels {
@@ -22,21 +22,21 @@ func IsHostName(s string) bool {
 	return len(s) <= 253 && (top[0] < '0' || top[0] > '9')
 }
 
-// Bounds of the lists in a profile.
+// Limits on the lists in a profile.
 const (
-	maxResend = 10 // repetitions
+	maxResend = 10 // retransmissions
 	maxCauses = 64
 	maxCodecs = 32
 )
 
-// split cuts a list at its commas. Empty parts do not count.
+// split splits a list at commas and spaces, and drops empty parts.
 func split(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// ParseResend reads the pauses between repetitions of a request over UDP, in
-// milliseconds: "500, 1000, 2000". After the last one the transaction waits for
-// its end. Empty: those of RFC 3261.
+// ParseResend parses the intervals between retransmissions of a request over UDP, such as "500, 1000, 2000". There may
+// be up to 10 intervals of 100 to 32000 milliseconds. After the last retransmission, the transaction waits for its
+// timeout. An empty text selects the intervals of RFC 3261.
 func ParseResend(text string) ([]time.Duration, error) {
 	var pauses []time.Duration
 	for _, part := range split(text) {
@@ -52,16 +52,15 @@ func ParseResend(text string) ([]time.Duration, error) {
 	return pauses, nil
 }
 
-// Cause is one line of a mapping of failures: what matches, and what is sent instead. Zero
-// fields match anything or change nothing.
+// Cause is one rule in a mapping of failure causes. Status and Q850 select the failure, and a zero value matches
+// anything. ToStatus and ToQ850 are sent instead, and a zero value changes nothing.
 type Cause struct {
-	Status, ToStatus uint16 // SIP
+	Status, ToStatus uint16 // SIP status codes
 	Q850, ToQ850     uint8
 }
 
-// ParseCauses reads a mapping of failure causes: "503=480, 486=486;17,
-// ;34=503" turns a 503 into a 480, gives 486 the Q.850 cause 17, and turns any
-// failure of cause 34 into a 503. The first line that matches counts.
+// ParseCauses parses a mapping of failure causes. For example, "503=480, 486=486;17, ;34=503" turns a 503 into a 480,
+// gives a 486 the Q.850 cause 17, and turns any failure with cause 34 into a 503. The first matching rule applies.
 func ParseCauses(text string) ([]Cause, error) {
 	var causes []Cause
 	for _, part := range split(text) {
@@ -99,7 +98,7 @@ func parseCause(text string) (status uint16, cause uint8, err error) {
 	return status, cause, nil
 }
 
-// parseFailure reads a final status above 3xx.
+// parseFailure parses a SIP status code from 400 to 699.
 func parseFailure(text string) (uint16, error) {
 	n, err := strconv.ParseUint(text, 10, 16)
 	if err != nil || n < 400 || n > 699 {
@@ -108,9 +107,8 @@ func parseFailure(text string) (uint16, error) {
 	return uint16(n), nil
 }
 
-// ParseCodecs reads a list of encoding names (RFC 4855): "PCMA, G729, opus".
-// Telephone events and comfort noise follow the codecs and are not named. Empty:
-// all are allowed.
+// ParseCodecs parses a list of encoding names (RFC 4855), such as "PCMA, G729, opus". Telephone events and comfort
+// noise accompany the codecs and are not listed. An empty list allows all codecs.
 func ParseCodecs(text string) ([]string, error) {
 	codecs := split(text)
 	for _, name := range codecs {
@@ -126,8 +124,8 @@ func ParseCodecs(text string) ([]string, error) {
 	return codecs, nil
 }
 
-// ParseErrorCodes reads the final answers on which hunting goes on, and those on
-// which it does not.
+// ParseErrorCodes parses a list of final status codes, such as "404, -503". It returns the codes after which hunting
+// continues in on, and the codes with a minus sign, which stop hunting, in stop.
 func ParseErrorCodes(text string) (on, stop []uint16, err error) {
 	for _, part := range split(text) {
 		number, minus := strings.CutPrefix(part, "-")

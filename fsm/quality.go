@@ -9,19 +9,19 @@ import (
 	"tandem/fsm/route"
 )
 
-// maxMeters bounds the meters by destination, at about 600 bytes each. Beyond it a new
-// destination is ranked by the meter of its whole gateway, which always exists.
+// maxMeters limits the number of per-destination meters, which take about 600 bytes each. Beyond the limit, a new
+// destination is ranked by the gateway's overall meter, which always exists.
 const maxMeters = 50_000
 
-// meterKey names the meter of a routing gateway.
+// meterKey identifies a quality meter of a routing gateway.
 type meterKey struct {
 	Gateway     string
-	Destination string // first digits of the callee; empty: all calls
+	Destination string // leading digits of the callee; empty means all calls
 }
 
-// meter is the recent quality of a gateway.
+// meter measures the recent call quality of a gateway.
 type meter struct {
-	Review Time // when it is dropped, if it is empty by then
+	Review Time // when the meter is deleted if it is empty by then
 	route.Meter
 }
 
@@ -39,14 +39,14 @@ func (m *meter) fields(c *wire.Codec) {
 	m.Meter.Fields(c)
 }
 
-// destination returns the part of a number by which quality is measured.
+// destination returns the leading digits of callee, by which quality statistics are grouped.
 func (s *State) destination(callee string) string {
 	return callee[:min(len(callee), int(s.set.DestinationDigits))]
 }
 
-// measureFailures counts the attempts at the candidates that a call leaves behind: from
-// its present one up to, but without, next. A gateway counts once, by its last answer,
-// however many of its addresses were tried.
+// measureFailures records the failed attempts at the call's candidates, from the current candidate up to but not
+// including next. Each gateway is counted once, by its last response, regardless of how many of its addresses were
+// tried.
 func (s *State) measureFailures(c *Call, next int, attempts []Attempt) {
 	for i := int(c.Candidate); i < next; i++ {
 		k := &c.Candidates[i]
@@ -59,13 +59,13 @@ func (s *State) measureFailures(c *Call, next int, attempts []Attempt) {
 		case g == nil:
 		case a.Status/100 == 3 && k.Profile.Redirect != RedirectFail: // a redirect server has done its job
 			g.Stall = route.Stall{}
-		case i > int(c.Candidate): // it was dialled without a commit
+		case i > int(c.Candidate): // this candidate was dialled without a commit
 			s.attempted(g)
 		}
 	}
 }
 
-// attempted notes that a call was sent to a gateway. For a demoted one it was the trial call.
+// attempted records that a call was sent to gateway g. For a demoted gateway, this call is the probe call.
 func (s *State) attempted(g *RoutingGateway) {
 	if s.set.StallTime > 0 {
 		g.Stall.Attempt(s.set.QualityCalls, s.set.StallTime, int64(s.now))
@@ -77,7 +77,8 @@ func (s *State) attempted(g *RoutingGateway) {
 	}
 }
 
-// measureAttempt counts one attempt; a is nil if its owner has not described it.
+// measureAttempt records the outcome of one attempt. a is nil if the call's owner has not reported the attempt's
+// details.
 func (s *State) measureAttempt(c *Call, k *Candidate, outcome route.Outcome, a *Attempt) {
 	var counts route.Counts
 	counts.Outcomes[outcome] = 1
@@ -87,7 +88,7 @@ func (s *State) measureAttempt(c *Call, k *Candidate, outcome route.Outcome, a *
 	s.measure(c, k, &counts)
 }
 
-// measureEnd counts what the end of a call tells about its gateways.
+// measureEnd updates the quality statistics of a call's gateways when the call ends.
 func (s *State) measureEnd(c *Call, r *CDR) {
 	switch {
 	case c.State != CallAnswered:
@@ -107,7 +108,7 @@ func lastAttempt(attempts []Attempt, gateway string) *Attempt {
 	return nil
 }
 
-// measure adds counts to the meters of a candidate's gateway. Phones have none.
+// measure adds counts to the meters of a candidate's gateway. Phones have no meters.
 func (s *State) measure(c *Call, k *Candidate, counts *route.Counts) {
 	if k.Contact != "" {
 		return
@@ -127,7 +128,7 @@ func (s *State) measure(c *Call, k *Candidate, counts *route.Counts) {
 	}
 }
 
-// judgeGateway shows one attempt, or the end of one call, to the breakers of a gateway.
+// judgeGateway feeds the outcome of one attempt, or the end of one call, to the gateway's ASR and ACD breakers.
 func (s *State) judgeGateway(c *Call, id string, counts *route.Counts) {
 	g := s.routings.edit(id)
 	if g == nil {
@@ -144,7 +145,7 @@ func (s *State) judgeGateway(c *Call, id string, counts *route.Counts) {
 	}
 }
 
-// Poor says in words why a gateway is demoted or suspended, or "".
+// Poor returns a human-readable reason why the gateway is demoted or suspended, or "" if it is neither.
 func (g *RoutingGateway) Poor() string {
 	if g.tripped() == route.Usable {
 		return ""
@@ -152,7 +153,7 @@ func (g *RoutingGateway) Poor() string {
 	return g.tripped().String()
 }
 
-// tripped says by which breaker a gateway is demoted or suspended, or Usable.
+// tripped returns the reason for which a breaker has demoted or suspended the gateway, or route.Usable.
 func (g *RoutingGateway) tripped() route.Reason {
 	switch {
 	case g.ASRBreaker.Tripped():
@@ -170,7 +171,7 @@ func (s *State) scheduleReview(k meterKey, m *meter) {
 	s.ix.meters.push(dueKey[meterKey]{m.Review, k}, struct{}{})
 }
 
-// reviewMeter drops a meter whose window has run empty.
+// reviewMeter deletes a meter whose window is empty, or schedules its next review.
 func (s *State) reviewMeter(due dueKey[meterKey]) bool {
 	if s.measured(due.key) == (route.Counts{}) {
 		s.meters.remove(due.key)
@@ -187,8 +188,8 @@ func (s *State) measured(k meterKey) route.Counts {
 	return route.Counts{}
 }
 
-// quality returns the counts by which a gateway is ranked for a callee: those of the
-// destination if they are enough to judge by, otherwise those of all its calls.
+// quality returns the counts by which a gateway is ranked for a callee. It uses the counts for the callee's destination
+// if they include at least ROUTE_QUALITY_CALLS attempts, and otherwise the counts for all calls of the gateway.
 func (s *State) quality(gateway, callee string) route.Counts {
 	if c := s.measured(meterKey{gateway, s.destination(callee)}); c.Attempts() >= s.set.QualityCalls {
 		return c
@@ -196,16 +197,16 @@ func (s *State) quality(gateway, callee string) route.Counts {
 	return s.measured(meterKey{Gateway: gateway})
 }
 
-// Quality is what a routing gateway did with its calls within the window.
+// Quality holds the call statistics of a routing gateway within the measurement window.
 type Quality struct {
 	Gateway     string
-	Destination string // empty: all calls
+	Destination string // empty means all calls
 	route.Counts
 }
 
-// Qualities returns the counts of all routing gateways that had calls in the window
-// which ends at a time, or those of one gateway by destination. Of more than [MaxPage]
-// it returns the busiest.
+// Qualities returns call statistics for the window that ends at the given time, busiest first. If gateway is empty, it
+// returns the totals of every routing gateway that had calls. Otherwise it returns the statistics of that gateway by
+// destination. It returns at most [MaxPage] entries.
 func (s *State) Qualities(gateway string, at Time) (all []Quality) {
 	s.meters.each(func(k meterKey, m *meter) {
 		if k.Gateway != gateway && (gateway != "" || k.Destination != "") {

@@ -6,13 +6,13 @@ import (
 	"tandem/fsm/fraud"
 )
 
-// Bound is a limit of the state, with how much of it is used.
+// Bound is a capacity limit of the state, together with its current usage.
 type Bound struct {
 	Name       string
 	Used, Most int
 }
 
-// Bounds returns the limit of each entity, and those of what routing and fraud detection keep.
+// Bounds returns the limit and usage of each entity, and of the data that routing and fraud detection keep.
 func (s *State) Bounds() []Bound {
 	callers, attempts := s.ix.watch.malicious.Len()
 	callees, _ := s.ix.watch.noAnswer.Len()

@@ -6,15 +6,15 @@ import (
 	"tandem/fsm/number"
 )
 
-// NumberFacts is what the state knows of a number.
+// NumberFacts holds everything that the state knows about a number.
 type NumberFacts struct {
 	Place
-	Owner  NumberOwner       // without a phone: it is none of ours
-	Lists  []string          // that have it
-	Tables map[string]string // that have it, with its values
+	Owner  NumberOwner       // Phone is empty if the number is not ours
+	Lists  []string          // number lists that contain the number
+	Tables map[string]string // the number's value in each number table that contains it
 }
 
-// NumberOwner is the phone that a number rings.
+// NumberOwner identifies the phone and account that a number belongs to.
 type NumberOwner struct{ Number, Phone, Account string }
 
 // NumberFacts looks a number up in all areas, lists and tables.
@@ -39,7 +39,8 @@ func (s *State) ownerOf(n string) NumberOwner {
 	return NumberOwner{Number: n}
 }
 
-// NumberOwners returns at most limit numbers of a range that phones have, behind a number, in order.
+// NumberOwners returns, in order, up to limit phone numbers and aliases that are in range r and sort after the given
+// number.
 func (s *State) NumberOwners(r number.Range, after string, limit int) (out []NumberOwner) {
 	var found []string
 	take := func(n string) {

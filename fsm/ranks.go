@@ -5,17 +5,17 @@ import (
 	"sort"
 )
 
-// maxRun bounds a run of keys: the cost of adding one.
+// maxRun limits the length of a run of keys, and therefore the cost of inserting a key.
 const maxRun = 512
 
-// ranks keeps the keys of a table in order, so that a page of it costs what it
-// holds and not what the table does. Keys lie in runs of bounded length.
+// ranks keeps the keys of a table sorted, so that the cost of reading a page depends on the size of the page and not on
+// the size of the table. The keys are stored in runs of limited length.
 type ranks[K any] struct {
 	order func(a, b K) int
-	runs  [][]K // none is empty
+	runs  [][]K // no run is empty
 }
 
-// run returns the first run whose last key is not below k.
+// run returns the index of the first run whose last key is not less than k.
 func (r *ranks[K]) run(k K) int {
 	return sort.Search(len(r.runs), func(i int) bool {
 		run := r.runs[i]
@@ -23,7 +23,7 @@ func (r *ranks[K]) run(k K) int {
 	})
 }
 
-// add puts in a key that is not there.
+// add inserts key k, which must not already be present.
 func (r *ranks[K]) add(k K) {
 	if len(r.runs) == 0 {
 		r.runs = [][]K{{k}}
@@ -39,7 +39,7 @@ func (r *ranks[K]) add(k K) {
 	}
 }
 
-// remove takes a key out.
+// remove deletes key k if it is present.
 func (r *ranks[K]) remove(k K) {
 	i := r.run(k)
 	if i == len(r.runs) {
@@ -56,8 +56,8 @@ func (r *ranks[K]) remove(k K) {
 	r.runs[i] = slices.Delete(r.runs[i], at, at+1)
 }
 
-// above calls f for the keys behind after, or all of them, in order, until it
-// returns false.
+// above calls f for each key greater than *after, in order, until f returns false. If after is nil, it starts at the
+// first key.
 func (r *ranks[K]) above(after *K, f func(K) bool) {
 	i, at := 0, 0
 	if after != nil {

@@ -11,14 +11,14 @@ import (
 	"tandem/fsm/number"
 )
 
-// Bounds of a price: with them no honest sum leaves the range of an amount.
+// Limits on prices. They keep every legitimate sum within the range of an amount.
 const (
-	maxPrice      = billing.Price(1_000_000_000_000_000) // a million a minute
+	maxPrice      = billing.Price(1_000_000_000_000_000) // one million per minute
 	maxConnectFee = 1_000_000 * billing.Unit
 	maxChunks     = 1 << 16
 )
 
-// versionKey names a version of a rate table.
+// versionKey identifies a version of a rate table.
 type versionKey struct {
 	Table   string
 	Version uint64
@@ -28,7 +28,7 @@ func (k versionKey) compare(o versionKey) int {
 	return cmp.Or(strings.Compare(k.Table, o.Table), cmp.Compare(k.Version, o.Version))
 }
 
-// chunkKey names a chunk of a version.
+// chunkKey identifies a chunk of a version.
 type chunkKey struct {
 	versionKey
 	Chunk uint32
@@ -38,17 +38,17 @@ func (k chunkKey) compare(o chunkKey) int {
 	return cmp.Or(k.versionKey.compare(o.versionKey), cmp.Compare(k.Chunk, o.Chunk))
 }
 
-// rateVersion is how far the import of a version is.
+// rateVersion records the import progress of a rate table version.
 type rateVersion struct {
-	Began  uint64 // index of its first chunk: tells it from an older one of the same number
+	Began  uint64 // log index of the first chunk; distinguishes a reused version number
 	Chunks uint32
 	Rows   uint32
 	Last   string // prefix of the last row
-	At     Time   // of its first chunk
+	At     Time   // time of the first chunk
 	Memo   string // where the rows came from
 }
 
-// rateChunk is immutable: what is built from it stays right.
+// rateChunk is one chunk of imported rates. It is immutable, so an index built from it stays valid.
 type rateChunk struct{ Rows PackedRates }
 
 func (k *versionKey) fields(c *wire.Codec) {
@@ -125,7 +125,7 @@ func (s *State) importRates(b *ImportRates) Result {
 		s.discardImport(k)
 		return refuse(Full, fmt.Sprintf("%d rows in all rate tables", s.ix.rateRows))
 	case t.Agent != "" && s.branchRateRows(t.Agent)+b.Rows.Len() > maxBranchRateRows:
-		s.dropUnfinished(t, 0) // or they would keep the room from every later import
+		s.dropUnfinished(t, 0) // unfinished imports would take the space from all later imports
 		return refuse(Full, fmt.Sprintf("%d rows in all versions of the rate tables of a reseller's branch", maxBranchRateRows))
 	case b.Rows.Len() == 0:
 		s.discardImport(k)
@@ -149,17 +149,17 @@ func (s *State) importRates(b *ImportRates) Result {
 	s.ix.rateRows += b.Rows.Len()
 	s.versions.put(k, v)
 	s.chunks.put(chunkKey{k, b.Chunk}, rateChunk{b.Rows})
-	s.chunks.rehash(&s.hasher, 1) // large, and it never changes
-	delete(s.ix.rates, k)         // it lacks these rows
+	s.chunks.rehash(&s.hasher, 1) // hash now: the chunk is large and never changes
+	delete(s.ix.rates, k)         // the cached index lacks the new rows
 	s.event(Event{Kind: EventRates, ID: b.Table, Version: b.Version})
 	return Result{Count: uint64(v.Rows)}
 }
 
-// maxTimes bounds the rows of one prefix: periods, and prices to come.
+// maxTimes limits the number of rows for one prefix, across time periods and future prices.
 const maxTimes = 64
 
-// checkRow validates a row of a chunk. Prefixes ascend over all chunks of a version;
-// rows of one prefix are in one chunk, ordered by period and time.
+// checkRow validates row i of a chunk. Prefixes must ascend across all chunks of a version. The rows of one prefix must
+// be in the same chunk, ordered by period and then by start time.
 func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, v *rateVersion) error {
 	r := rows.Row(i)
 	if err := r.check(checkPeriod); err != nil {
@@ -180,8 +180,8 @@ func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, v *rateV
 	return r.follows(new(rows.Row(i - 1)))
 }
 
-// follows verifies that a row may stand behind another one of its prefix: they are
-// never in force together for the same period.
+// follows checks that r may come after the row before, which has the same prefix. The rows must be in order and must
+// never be in effect at the same time for the same period.
 func (r *RateRow) follows(before *RateRow) error {
 	if r.Period > before.Period || r.Period == before.Period && before.Until != 0 && before.Until <= r.From {
 		return nil
@@ -191,7 +191,7 @@ func (r *RateRow) follows(before *RateRow) error {
 
 func (r *RateRow) ended(at Instant) bool { return r.Until != 0 && r.Until <= at }
 
-// check validates a row by itself.
+// check validates a single row, without regard to other rows.
 func (r *RateRow) check(checkPeriod func(string) error) error {
 	if err := number.Valid(r.Prefix); err != nil {
 		return err
@@ -212,7 +212,7 @@ func (r *RateRow) check(checkPeriod func(string) error) error {
 	return r.rate(billing.Rounding{}).Validate()
 }
 
-// rate returns what a row costs, rounded as its table says.
+// rate returns the row as a billing rate with the given rounding.
 func (r *RateRow) rate(rounding billing.Rounding) billing.Rate {
 	return billing.Rate{
 		Price: r.Price, ConnectFee: r.ConnectFee, Rounding: rounding,

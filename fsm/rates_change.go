@@ -10,7 +10,7 @@ import (
 	"tandem/cluster/wire"
 )
 
-// changeKey names a code whose rows in a version were replaced one by one.
+// changeKey identifies a prefix whose rows in a version were changed individually after the import.
 type changeKey struct {
 	versionKey
 	Prefix string
@@ -25,8 +25,7 @@ func (k *changeKey) fields(c *wire.Codec) {
 	digits(c, &k.Prefix)
 }
 
-// rateChange takes the place of all rows that a version has for a code. Without rows
-// the code has no price of its own.
+// rateChange replaces all rows that a version has for one prefix. If Rows is empty, the prefix has no rate of its own.
 type rateChange struct{ Rows []RateRow }
 
 func (k *rateChange) fields(c *wire.Codec) {
@@ -34,14 +33,14 @@ func (k *rateChange) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// changed says which codes of a version were changed: few calls are to codes of a
-// length at which any was.
+// changed lists the individually changed prefixes of a version and counts them by length. The counts let most calls
+// skip the search for changes, because few lengths have any.
 type changed struct {
 	lengths  [billing.MaxPrefix + 1]uint16
 	prefixes []string
 }
 
-// reaches reports whether a code of at least some length was changed; nil has none.
+// reaches reports whether a prefix of at least the given length was changed. It returns false if c is nil.
 func (c *changed) reaches(length int) bool { return c != nil && slices.Max(c.lengths[length:]) > 0 }
 
 func (x *indexes) noteChange(k changeKey) {
@@ -63,7 +62,7 @@ func (s *State) dropChanges(k versionKey) {
 	}
 }
 
-// setRate changes one price, from now or from a time to come.
+// setRate changes or ends the rate of one prefix, either now or at a future time.
 func (s *State) setRate(b *SetRate) Result {
 	t := s.prices.get(b.Table)
 	if t == nil {
@@ -103,8 +102,8 @@ func (s *State) setRate(b *SetRate) Result {
 	return Result{Count: uint64(len(rows))}
 }
 
-// withPast adds to the new rows of a code those that have ended lately, the newest first as far
-// as there is room. They price calls that were answered before the change and come after it.
+// withPast adds the recently ended rows of a prefix to its new rows, newest first, up to maxTimes rows in total. The
+// ended rows price calls that were answered before the change but are reported after it.
 func (s *State) withPast(rows, old []RateRow, change RateRow) []RateRow {
 	now, forgotten := InstantOf(s.now), InstantOf(s.now.Add(-externalWindow))
 	all := slices.Clone(rows)
@@ -124,7 +123,7 @@ func byPeriodAndDate(a, b RateRow) int {
 	return cmp.Or(strings.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
 }
 
-// change stores the rows that a code has from now on.
+// change stores rows as the replacement for all rows of a prefix.
 func (s *State) change(k versionKey, prefix string, rows []RateRow) {
 	key := changeKey{k, prefix}
 	if s.changes.get(key) == nil {
@@ -133,7 +132,8 @@ func (s *State) change(k versionKey, prefix string, rows []RateRow) {
 	s.changes.put(key, rateChange{rows})
 }
 
-// emptyVersion gives a table without rates a version that single prices belong to.
+// emptyVersion creates and activates an empty version for a table that has no rates, so that individual rates can be
+// added to it. It returns the version number.
 func (s *State) emptyVersion(table string) uint64 {
 	k := versionKey{table, s.index}
 	s.versions.put(k, rateVersion{Began: s.index, At: s.now})
@@ -141,8 +141,8 @@ func (s *State) emptyVersion(table string) uint64 {
 	return k.Version
 }
 
-// inherit fills in what a change leaves as it is: for the same hours, or else as what
-// prices the code now.
+// inherit fills in the fields of row that the change did not specify. It copies them from the prefix's row for the same
+// period or, if there is none, from the row that otherwise prices the prefix.
 func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, k versionKey, c clock) {
 	var was *RateRow
 	for i := range old {
@@ -173,9 +173,9 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, k version
 	}
 }
 
-// replaceRow returns the rows of a code with a new one, or with the end of one. The
-// new one lasts until the next that was announced; an end takes those away, too. Rows
-// that are past are left out.
+// replaceRow returns the rows of a prefix after inserting row or, if end is set, after ending the rate of row's period
+// at row.From. An inserted row lasts until the next scheduled row. Ending a rate also removes the scheduled rows.
+// Expired rows are dropped. cut reports whether the period had a rate at or after row.From.
 func replaceRow(old []RateRow, row RateRow, end bool, now Instant) (rows []RateRow, cut bool) {
 	for _, r := range old {
 		if r.ended(now) {

@@ -10,33 +10,33 @@ import (
 	"tandem/billing"
 )
 
-// RateChunks are the rows of one version of a rate table: what an index is
-// built from. It stays valid whatever is applied since.
+// RateChunks holds the rows of one version of a rate table, from which an index is built. It remains valid when later
+// entries are applied.
 type RateChunks struct {
 	Table   string
 	Version uint64
 	began   uint64
 	chunks  []PackedRates
-	changes []codeChange // by prefix; no part of the index
+	changes []codeChange // sorted by prefix; not included in the index
 	now     Instant      // rows that have ended by then are left out
 }
 
-// codeChange are the rows that a code has got since its version was imported.
+// codeChange holds the rows that have replaced the imported rows of a prefix.
 type codeChange struct {
 	prefix string
 	rows   []RateRow
 }
 
-// Rates is the index of one version of a rate table. It is immutable and says
-// nothing that the rows do not say, so that replicas may have it or not.
+// Rates is the lookup index of one version of a rate table. It is immutable and derived entirely from the rows, so
+// replicas get the same results whether or not they have built it.
 type Rates struct {
 	key    versionKey
 	began  uint64
 	chunks []PackedRates
-	tariff *billing.Tariff // nil: not built yet, and the chunks are searched
+	tariff *billing.Tariff // nil until built; lookups then search the chunks
 }
 
-// RateChunks returns the rows of a version, and false when it is not there.
+// RateChunks returns the rows of a rate table version. It returns false if the version does not exist.
 func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	k := versionKey{table, version}
 	v := s.versions.get(k)
@@ -55,16 +55,16 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	return c, true
 }
 
-// Has reports whether the version was imported as just these chunks.
+// Has reports whether the version was imported as exactly these chunks.
 func (c RateChunks) Has(chunks []PackedRates) bool {
 	return slices.EqualFunc(c.chunks, chunks, PackedRates.Equal)
 }
 
-// Changed reports whether single prices were changed since the import.
+// Changed reports whether individual rates have been changed since the import.
 func (c RateChunks) Changed() bool { return len(c.changes) > 0 }
 
-// From yields the rows from a prefix on, in order, as single changes have left them, but for
-// those that have ended. Each is good until the next.
+// From yields the rows in order, starting at the given prefix. It applies individual changes and skips expired rows.
+// Each yielded row is valid only until the next row is yielded.
 func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 	return func(visit func(*RateRow) bool) {
 		yield := func(r *RateRow) bool { return r.ended(c.now) || visit(r) }
@@ -72,7 +72,8 @@ func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 		for len(changes) > 0 && changes[0].prefix < prefix {
 			changes = changes[1:]
 		}
-		// changed yields what has changed before a prefix.
+		// changed yields the changed rows whose prefix sorts before the given prefix, or all remaining changed rows if
+		// last is set.
 		changed := func(before string, last bool) bool {
 			for len(changes) > 0 && (last || changes[0].prefix < before) {
 				for i := range changes[0].rows {
@@ -99,8 +100,8 @@ func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 	}
 }
 
-// BuildRates builds the index of a version, beside Apply. It calls pause, which may be nil,
-// after each thousand rows or so.
+// BuildRates builds the index of a version. It may run concurrently with Apply. If pause is not nil, it is called after
+// about every thousand rows.
 func BuildRates(c RateChunks, pause func()) (*Rates, error) {
 	n := 0
 	for i := range c.chunks {
@@ -129,16 +130,16 @@ func BuildRates(c RateChunks, pause func()) (*Rates, error) {
 	return &Rates{key: versionKey{c.Table, c.Version}, began: c.began, chunks: c.chunks, tariff: tariff}, nil
 }
 
-// A tariff's value is the chunk, whether the prefix has several rows, and the place of the first.
+// A value in the tariff packs the chunk index, a flag for a prefix with several rows, and the position of the prefix's
+// first row in the chunk.
 const (
 	chunkAt     = 16
 	severalRows = 1 << 15
 	rowMask     = severalRows - 1
 )
 
-// InstallRates hands an index to the state, which makes look-ups faster and changes no
-// outcome. An index of rows that are
-// gone, or not complete, is dropped.
+// InstallRates adds an index to the state. This speeds up rate lookups without changing their results. The index is
+// ignored if its version no longer exists or has received more chunks.
 func (s *State) InstallRates(r *Rates) {
 	if v := s.versions.get(r.key); v != nil && v.Began == r.began && int(v.Chunks) == len(r.chunks) {
 		s.ix.rates[r.key] = r
@@ -151,7 +152,7 @@ func (s *State) RatesBuilt(table string, version uint64) bool {
 	return r != nil && r.tariff != nil
 }
 
-// appendCode appends the imported rows of exactly one prefix.
+// appendCode appends the imported rows that have exactly the given prefix.
 func (r *Rates) appendCode(to []RateRow, prefix string) []RateRow {
 	if chunk, at := seek(r.chunks, prefix); chunk < len(r.chunks) {
 		return r.chunks[chunk].appendCode(to, at, prefix)
@@ -159,13 +160,13 @@ func (r *Rates) appendCode(to []RateRow, prefix string) []RateRow {
 	return to
 }
 
-// longest appends the imported rows of the longest prefix of a number, and returns its length;
-// -1: there is none.
+// longest appends the imported rows of the longest prefix that matches number, and returns the length of that prefix.
+// It returns nil and -1 if no prefix matches.
 func (r *Rates) longest(to []RateRow, number string) ([]RateRow, int) {
 	if r.tariff != nil {
 		if value, n, ok := r.tariff.Lookup(number); ok {
 			chunk, at := &r.chunks[value>>chunkAt], int(value&rowMask)
-			if value&severalRows == 0 { // no text has to be fetched
+			if value&severalRows == 0 { // a single row needs no prefix comparison
 				return append(to, chunk.Row(at)), n
 			}
 			return chunk.appendCode(to, at, number[:n]), n
@@ -180,7 +181,7 @@ func (r *Rates) longest(to []RateRow, number string) ([]RateRow, int) {
 	return nil, -1
 }
 
-// rowsFor returns the rows of exactly one prefix.
+// rowsFor returns the rows that have exactly the given prefix, including individual changes.
 func (s *State) rowsFor(k versionKey, prefix string) []RateRow {
 	if c := s.changes.get(changeKey{k, prefix}); c != nil {
 		return c.Rows
@@ -188,8 +189,8 @@ func (s *State) rowsFor(k versionKey, prefix string) []RateRow {
 	return s.ratesOf(k).appendCode(nil, prefix)
 }
 
-// find returns the row that prices a number, and all rows of its prefix: the longest
-// one that has a price in force. They are unpacked into room, if they fit.
+// find looks for the longest prefix of number that has a rate in effect at moment m. It returns the effective row and
+// all rows of that prefix, or nil. The rows are unpacked into the buffer room if they fit.
 func (s *State) find(room []RateRow, k versionKey, number string, m moment) (row *RateRow, rows []RateRow) {
 	r, c := s.ratesOf(k), s.ix.changed[k]
 	for n := min(len(number), billing.MaxPrefix); n >= 0; n-- {
@@ -210,7 +211,7 @@ func (s *State) find(room []RateRow, k versionKey, number string, m moment) (row
 	return nil, nil
 }
 
-// priced is a row with what it means for a call.
+// priced is the rate for a call, together with the table, version and row that it came from.
 type priced struct {
 	rate    billing.Rate
 	table   string
@@ -220,11 +221,11 @@ type priced struct {
 	period  string
 }
 
-// price finds what a number costs by the version of a table that is in force. Its
-// changes count from now.
+// price returns the rate for number from the table's current version, and reports whether there is a rate. Price
+// changes during the call are timed from now.
 func (s *State) price(table, number string) (priced, bool) { return s.priceAt(table, number, s.now) }
 
-// priceAt is price for a call that began at another time.
+// priceAt is like price, for a call that began at the given time.
 func (s *State) priceAt(table, number string, at Time) (priced, bool) {
 	t := s.prices.get(table)
 	if t == nil {
@@ -242,13 +243,13 @@ func (s *State) priceAt(table, number string, at Time) (priced, bool) {
 	return p, true
 }
 
-// moment is a time where a table's calendar is.
+// moment returns the given time as interpreted by the rate table's calendar.
 func (s *State) moment(t *RateTable, at Time) moment {
 	return moment{clock: s.clock(t.Calendar), dates: InstantOf(at), hours: at}
 }
 
-// rowAt returns the row that prices a number at a time, with all rows of its prefix
-// and their version.
+// rowAt returns the row that applies to number at the given time, all rows of its prefix, and the version that contains
+// them.
 func (s *State) rowAt(room []RateRow, t *RateTable, number string, at Time) (row *RateRow, rows []RateRow, version uint64) {
 	if version = t.versionAt(at); version == 0 {
 		return nil, nil, 0
@@ -257,10 +258,11 @@ func (s *State) rowAt(room []RateRow, t *RateTable, number string, at Time) (row
 	return row, rows, version
 }
 
-// fewRates are indexed in a millisecond.
+// fewRates is the number of rows that can be indexed in about a millisecond.
 const fewRates = 5000
 
-// ratesOf returns the index of a version that is there. Apply never waits for a large one.
+// ratesOf returns the index of a version, which must exist. Apply must not wait for a large index to be built, so for
+// more than fewRates rows the result searches the chunks directly until the index is installed.
 func (s *State) ratesOf(k versionKey) *Rates {
 	if r := s.ix.rates[k]; r != nil {
 		return r

@@ -9,8 +9,8 @@ import (
 	"tandem/cluster/wire"
 )
 
-// PackedRates are rows of a rate table, immutable and without a pointer for each. The garbage
-// collector would follow those of a million rows for a tenth of a second, while calls wait.
+// PackedRates holds immutable rate table rows without any per-row pointers. With pointers, the garbage collector would
+// take a tenth of a second to scan a million rows, which delays calls.
 type PackedRates struct {
 	texts string
 	rows  []packedRate
@@ -24,15 +24,16 @@ type packedRate struct {
 	prefix, area, period       textRef
 }
 
-// textRef is where a text begins, times 256, plus its length.
+// textRef locates a string in PackedRates.texts. Its value is the offset times 256, plus the length.
 type textRef uint32
 
 func (t textRef) in(texts string) string { return texts[t>>8:][:uint8(t)] }
 
-// About so many bytes have the packed texts of a row, and an encoded row.
+// usualTexts is the typical size in bytes of a row's packed strings, and usualRow is the typical size of an encoded
+// row.
 const usualTexts, usualRow = 10, 36
 
-// PackRates packs some thousand rows, whose texts have at most 255 bytes.
+// PackRates packs up to a few thousand rows. Each string in a row must be at most 255 bytes long.
 func PackRates(rows []RateRow) PackedRates {
 	var k ratePacker
 	k.texts.Grow(len(rows) * usualTexts)
@@ -43,7 +44,7 @@ func PackRates(rows []RateRow) PackedRates {
 	return PackedRates{k.texts.String(), packed}
 }
 
-// ratePacker collects the texts of rows.
+// ratePacker collects the strings of rows while they are packed.
 type ratePacker struct {
 	texts strings.Builder
 	last  packedRate
@@ -58,7 +59,7 @@ func (k *ratePacker) pack(r *RateRow) packedRate {
 }
 
 func (k *ratePacker) add(text string, before textRef) textRef {
-	if before.in(k.texts.String()) == text { // neighbours mostly share their area
+	if before.in(k.texts.String()) == text { // adjacent rows usually have the same area
 		return before
 	}
 	at := k.texts.Len()
@@ -69,13 +70,13 @@ func (k *ratePacker) add(text string, before textRef) textRef {
 // Len returns the number of rows.
 func (p *PackedRates) Len() int { return len(p.rows) }
 
-// Prefix returns the prefix of a row.
+// Prefix returns the prefix of row i.
 func (p *PackedRates) Prefix(i int) string { return p.rows[i].prefix.in(p.texts) }
 
-// Row returns a row.
+// Row unpacks and returns row i.
 func (p *PackedRates) Row(i int) RateRow { return p.rows[i].unpack(p.texts) }
 
-// Equal reports whether both have the same rows.
+// Equal reports whether p and o have the same rows.
 func (p PackedRates) Equal(o PackedRates) bool {
 	return p.texts == o.texts && slices.Equal(p.rows, o.rows)
 }
@@ -87,7 +88,7 @@ func (r *packedRate) unpack(texts string) RateRow {
 	}
 }
 
-// holds reports whether a row is in force at a time, whatever the hour.
+// holds reports whether the row is in effect at the given time and is not restricted to a period.
 func (r *packedRate) holds(at Instant) bool {
 	return r.from <= at && (r.until == 0 || at < r.until) && uint8(r.period) == 0
 }
@@ -99,7 +100,7 @@ func (r *packedRate) terms(to *billing.Rate, rounding billing.Rounding) {
 	to.Minimum, to.Free = billing.Seconds(r.minimum), billing.Seconds(r.free)
 }
 
-// appendCode appends the rows from a place on, as long as they have a prefix.
+// appendCode appends the consecutive rows that have the given prefix, starting at index at.
 func (p *PackedRates) appendCode(to []RateRow, at int, prefix string) []RateRow {
 	for ; at < p.Len() && p.Prefix(at) == prefix; at++ {
 		to = append(to, p.Row(at))
@@ -107,7 +108,7 @@ func (p *PackedRates) appendCode(to []RateRow, at int, prefix string) []RateRow 
 	return to
 }
 
-// seek returns the place of the first row in sorted chunks whose prefix is not below one.
+// seek returns the position of the first row whose prefix is not less than the given prefix. The chunks must be sorted.
 func seek(chunks []PackedRates, prefix string) (chunk, row int) {
 	chunk = sort.Search(len(chunks), func(i int) bool { return chunks[i].Prefix(chunks[i].Len()-1) >= prefix })
 	if chunk < len(chunks) {

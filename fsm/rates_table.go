@@ -10,26 +10,26 @@ import (
 	"tandem/fsm/schema"
 )
 
-// RateTable is a price list; versions hold the rates.
+// RateTable is a named set of rates. The rates themselves are stored in its versions.
 type RateTable struct {
 	ID       string
 	Currency string
 	Rounding billing.Rounding
-	Calendar string // names periods, and has the zone of hours; empty: the system's zone
-	Split    bool   // a call that goes on into other hours is charged by parts, not by its start
-	Agent    string // that may change its prices
-	Layout   string // how decks for the table are to be read; opaque
+	Calendar string // defines periods and time zone; empty means TIME_ZONE
+	Split    bool   // charge each part of a call by its own period, not by the call's start
+	Agent    string // reseller that may change the rates
+	Layout   string // how to parse rate decks for this table; opaque to Apply
 
-	// What the state keeps, and no [Put] changes.
-	Active   uint64 // version; 0: none yet
-	Rows     uint32 // of the active version
-	Previous uint64 // for one-step rollback
-	Since    Time   // when Active took over from Previous; 0 after a rollback, which also holds for the past
+	// The state machine maintains the following fields. A [Put] does not change them.
+	Active   uint64 // active version; 0 if there is none yet
+	Rows     uint32 // row count of the active version
+	Previous uint64 // previous version, kept for a one-step rollback
+	Since    Time   // when Active replaced Previous; 0 after a rollback, which is retroactive
 	Pending  []PendingRates
-	Changed  uint64 // index at which any of its prices changed last
+	Changed  uint64 // log index of the last change to its rates
 }
 
-// PendingRates is a version that comes into force by itself.
+// PendingRates is a rate table version that is scheduled to take effect automatically at From.
 type PendingRates struct {
 	Version uint64
 	From    Time
@@ -76,7 +76,7 @@ var (
 	feeRounding       = schema.Object("Rounding", "/", 3, describeRounding).Checked(func(r billing.Rounding) error { return billing.Rate{Rounding: r}.Validate() })
 	roundingThreshold = schema.Integer[uint16]("ms", 0, 999)
 	roundingMode      = schema.Enum[billing.RoundingMode]("half-up", "up", "down", "half-even")
-	// A rounding counts the decimals that it drops, people those that it keeps.
+	// billing.Rounding stores the number of decimals to drop, but users specify the number of decimals to keep.
 	keptDecimals = schema.Scalar(schema.Shape{Kind: schema.KindInteger, Title: "uint8", Max: 6}, (*wire.Codec).U8,
 		func(drop uint8) string { return strconv.Itoa(billing.Rounding{Drop: drop}.Decimals()) },
 		func(text string) (uint8, error) {

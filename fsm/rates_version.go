@@ -8,13 +8,13 @@ import (
 	"tandem/chaos/plant"
 )
 
-// InstantOf returns the whole second that a log time is in.
+// InstantOf truncates a log time to whole seconds.
 func InstantOf(t Time) Instant { return Instant(max(t, 0) / 1_000_000) }
 
 // Time returns the log time at which the second begins.
 func (i Instant) Time() Time { return Time(i) * 1_000_000 }
 
-// InForce returns the version that prices calls at a time; 0: none does.
+// InForce returns the version that is in effect at the given time, or 0 if there is none.
 func (t *RateTable) InForce(at Time) uint64 {
 	version := t.Active
 	for _, p := range t.Pending {
@@ -25,7 +25,8 @@ func (t *RateTable) InForce(at Time) uint64 {
 	return version
 }
 
-// versionAt is InForce for a time that may be past: an answer is committed after it has come.
+// versionAt is like InForce, but also handles a time before the last activation. This is needed because a call's answer
+// is committed some time after it happened.
 func (t *RateTable) versionAt(at Time) uint64 {
 	if at < t.Since && t.Previous != 0 {
 		return t.Previous
@@ -37,12 +38,12 @@ func (t *RateTable) pending(version uint64) int {
 	return slices.IndexFunc(t.Pending, func(p PendingRates) bool { return p.Version == version })
 }
 
-// Activated reports whether a version is, was last, or will be in force.
+// Activated reports whether a version is the active version, the previous version or a pending version.
 func (t *RateTable) Activated(version uint64) bool {
 	return version == t.Active || version == t.Previous || t.pending(version) >= 0
 }
 
-// dropUnfinished drops the versions whose import has not ended, but for the newest few.
+// dropUnfinished deletes the table's unfinished imports, except for the newest keep of them.
 func (s *State) dropUnfinished(t *RateTable, keep int) {
 	all := slices.DeleteFunc(s.versionsOf(t.ID), func(k versionKey) bool {
 		return t.Activated(k.Version)
@@ -68,8 +69,8 @@ func (s *State) expireRateImport(due dueKey[versionKey]) bool {
 	return v != nil && v.At.Add(ImportTimeout) == due.at && s.discardImport(due.key)
 }
 
-// activateRates makes a complete version the one that prices new calls, now or at a
-// time to come. Calls that are answered keep their rate.
+// activateRates makes a completely imported version price new calls, either now or from a future time. Calls that are
+// already answered keep their rate.
 func (s *State) activateRates(b *ActivateRates) Result {
 	t := s.prices.get(b.Table)
 	if t == nil {
@@ -103,8 +104,7 @@ func (s *State) activateRates(b *ActivateRates) Result {
 	return Result{Count: uint64(v.Rows)}
 }
 
-// schedule lets a version wait for its time. One that was to begin at the same time
-// gives way.
+// schedule makes a version pending until b.From. It replaces any other version that was scheduled for the same time.
 func (s *State) schedule(b *ActivateRates) {
 	t := s.prices.edit(b.Table)
 	var gone []versionKey
@@ -122,7 +122,7 @@ func (s *State) schedule(b *ActivateRates) {
 	s.ix.activation.push(dueKey[string]{b.From, t.ID}, struct{}{})
 }
 
-// promote makes a version the active one and keeps the one before it as the way back.
+// promote makes a version active and keeps the formerly active version for rollback.
 func (s *State) promote(table string, version uint64, since Time) {
 	t := s.prices.edit(table)
 	t.Changed = s.index
@@ -138,8 +138,8 @@ func (s *State) promote(table string, version uint64, since Time) {
 	}
 }
 
-// activatePending puts into force what a table has waiting until now. Calls ask for
-// the version of their time, so that nothing depends on when this happens.
+// activatePending activates the pending versions of a table that are due, and reports whether there were any. Calls
+// look up the version by time, so their prices do not depend on when this runs.
 func (s *State) activatePending(due dueKey[string]) bool {
 	t := s.prices.get(due.key)
 	if t == nil || len(t.Pending) == 0 || t.Pending[0].From > s.now {
@@ -153,7 +153,7 @@ func (s *State) activatePending(due dueKey[string]) bool {
 	return true
 }
 
-// rollbackRates goes back by one version, or withdraws one that is to come.
+// rollbackRates reactivates the previous version of a rate table, or cancels a pending version.
 func (s *State) rollbackRates(b *RollbackRates) Result {
 	t := s.prices.get(b.Table)
 	if t == nil {
@@ -181,16 +181,16 @@ func (s *State) rollbackRates(b *RollbackRates) Result {
 	return Result{Count: uint64(rows)}
 }
 
-// moment is when a rate is asked for: dates count from the answer of a call, hours
-// from when it is talked.
+// moment is the time for which a rate is looked up. The effective dates of a row are compared with dates, the time when
+// the call was answered. The period of a row is compared with hours, the time within the call that is being priced.
 type moment struct {
 	clock
 	dates Instant
 	hours Time
 }
 
-// pick returns the row of one prefix that is in force, or nil: one for the present
-// hours before one for all.
+// pick returns the row that is in effect among the rows of one prefix, or nil. A row whose period matches takes
+// precedence over a row without a period.
 func (m moment) pick(rows []RateRow) (found *RateRow) {
 	var local localTime
 	known := false
@@ -213,8 +213,8 @@ func (m moment) pick(rows []RateRow) (found *RateRow) {
 	return found
 }
 
-// changesOf returns how the price of a call changes while it lasts, when the hours
-// change that its rows name. At hours that have no price it stays what it was.
+// changesOf returns the price changes that occur as a call of at most the given length crosses the period boundaries of
+// its rows. During hours that have no price, the previous price continues to apply.
 func (m moment) changesOf(rows []RateRow, price billing.Price, longest Time) (changes []billing.Change) {
 	var all []Hours
 	for i := range rows {

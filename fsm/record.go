@@ -7,28 +7,28 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Record is something whose settings operators change.
+// Record is an object with settings that operators can change.
 type Record interface {
 	schema.Record
-	// Subject returns its kind and its name.
+	// Subject returns the kind and ID of the record.
 	Subject() Subject
 }
 
-// Entity is a kind of record that operators create, change and remove by [Put] and
-// [Delete]. The API, the command line, files and the manual know it by this entry and by
-// the description of its settings.
+// Entity describes a kind of record that operators create, change and delete with [Put] and [Delete]. The API, the
+// command line, configuration files and the manual are all derived from the Entity and from the description of its
+// settings.
 type Entity struct {
 	Kind SubjectKind
-	Name string // as people and references call it
-	Path string // of its collection in the API; empty: it has operations of its own
-	Key  string // what the name of a record is called in JSON and in files
+	Name string // name shown to users and used in references
+	Path string // API collection path; empty if it has dedicated operations
+	Key  string // name of the ID field in JSON and in files
 	Help string
-	// store is a [store]. With that type, which mentions State, the compiler would instantiate
-	// all tables anew in each package that reads a description: 20 MB of code each time.
+	// store holds a [store] but is declared as any. The store type refers to State, so with that type the compiler
+	// would instantiate all tables again in every package that reads a description, adding 20 MB of code each time.
 	store any
 }
 
-// entities stand behind those that they refer to, where that is possible.
+// entities lists all entities. Where possible, an entity comes after the entities that it refers to.
 var entities = []Entity{
 	numberTableEntity,
 	areaEntity,
@@ -64,10 +64,10 @@ func Entities() []Entity {
 	return slices.DeleteFunc(slices.Clone(entities), func(e Entity) bool { return e.Path == "" })
 }
 
-// Entity returns the entity of a kind, or nil.
+// Entity returns the entity of kind k, or nil if there is none.
 func (k SubjectKind) Entity() *Entity { return findEntity(func(e Entity) bool { return e.Kind == k }) }
 
-// EntityNamed returns the entity of a name, or nil.
+// EntityNamed returns the entity with the given name, or nil if there is none.
 func EntityNamed(name string) *Entity {
 	return findEntity(func(e Entity) bool { return e.Name == name })
 }
@@ -79,7 +79,7 @@ func findEntity(match func(Entity) bool) *Entity {
 	return nil
 }
 
-// New returns a record whose settings are all zero. It is not inlined for the sake of
+// New returns a record with the given ID and all settings zero. It is not inlined, for the reason given at
 // Entity.store.
 //
 //go:noinline
@@ -88,7 +88,7 @@ func (e *Entity) New(id string) Record { return e.store.(store).blank(id) }
 // Fields returns the settings of a new record.
 func (e *Entity) Fields() schema.Fields { return schema.Of(e.New("")) }
 
-// Record returns a copy of the record that a subject names, or nil.
+// Record returns a copy of the record that the subject identifies, or nil if it does not exist.
 func (s *State) Record(about Subject) Record {
 	if e := about.Kind.Entity(); e != nil {
 		return e.store.(store).get(s, about.ID)
@@ -99,12 +99,12 @@ func (s *State) Record(about Subject) Record {
 	return nil
 }
 
-// Records returns copies of at most limit records of an entity behind a name, by name.
+// Records returns copies of up to limit records of entity e whose IDs sort after the given ID, in ID order.
 func (s *State) Records(e *Entity, after string, limit int) []Record {
 	return e.store.(store).page(s, after, limit)
 }
 
-// RecordsOf is [State.Records] for those that are an account, or name it.
+// RecordsOf is like [State.Records], but returns only the given account itself and the records that refer to it.
 func (s *State) RecordsOf(account string, e *Entity, after string, limit int) (out []Record) {
 	var ids []string
 	if e.Kind == SubjectAccount && account > after && s.accounts.get(account) != nil {
@@ -122,20 +122,20 @@ func (s *State) RecordsOf(account string, e *Entity, after string, limit int) (o
 	return out
 }
 
-// Put creates a record or changes its settings. What the state counts in the record stays,
-// and so do its secrets unless they are given.
+// Put creates a record or changes its settings. It preserves the fields that the state machine maintains, and any
+// secrets that the command does not provide.
 type Put struct {
-	Record Record // of an [Entity]
-	// Only are the numbers of the settings that change, in a record that has to be there.
-	// Empty: all of them.
+	Record Record // must belong to an [Entity]
+	// Only lists the numbers of the settings to change, in which case the record must already exist. If Only is empty,
+	// all settings are changed.
 	Only []uint16
 }
 
-// maxSettings bounds the settings of one record.
+// maxSettings is the maximum number of settings in one record.
 const maxSettings = 1024
 
-// Patch returns the command that changes some settings, at least one, of a record, and
-// leaves the others as they are when it is applied.
+// Patch returns a command that changes only the given settings of a record. The other settings keep the values that
+// they have when the command is applied. At least one setting must be given.
 func Patch(about Subject, settings schema.Fields) *Put {
 	b := &Put{Record: about.blank()}
 	fields := schema.Of(b.Record)
@@ -146,7 +146,7 @@ func Patch(about Subject, settings schema.Fields) *Put {
 	return b
 }
 
-// changes reports whether the command gives one of its settings to the record.
+// changes reports whether the command writes setting f to the record.
 func (b *Put) changes(f *schema.Field) bool {
 	if len(b.Only) > 0 {
 		return slices.Contains(b.Only, f.Number)
@@ -154,8 +154,8 @@ func (b *Put) changes(f *schema.Field) bool {
 	return !f.Secret || f.IsSet()
 }
 
-// Delete removes a record that no other one names. Live calls go on with what they have
-// copied from it.
+// Delete deletes a record, provided that no other record refers to it. Live calls continue with the settings that they
+// have copied from it.
 type Delete struct {
 	Entity SubjectKind
 	ID     string

@@ -6,7 +6,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-// store is the records of an entity, without their type.
+// store gives access to the records of an entity, independent of their Go type.
 type store interface {
 	catalogue
 	put(*State, *Put) Result
@@ -15,7 +15,7 @@ type store interface {
 	usage(*State) (used, most int)
 }
 
-// catalogue is the part of a store that changes nothing.
+// catalogue is the read-only part of a store.
 type catalogue interface {
 	blank(id string) Record
 	get(s *State, id string) Record
@@ -23,19 +23,19 @@ type catalogue interface {
 	each(*State, func(id string, r Record))
 }
 
-// stored is what the type of an entity's records adds to its description: its logic.
+// stored is the constraint on an entity's record type. It adds the record's logic to the description of its settings.
 type stored[V any] interface {
 	*V
 	Record
-	// key points to the name of the record.
+	// key returns a pointer to the record's ID field.
 	key() *string
-	// admit is the last step before the record replaces old, which is nil for a new one.
-	// Each setting has been checked by itself, and what it names is there. It checks what
-	// has to hold between settings and records and, unless it refuses, updates the indexes.
+	// admit is the last step before the record replaces old, which is nil for a new record. At this point each setting
+	// has been validated on its own, and the records that it refers to exist. admit checks the constraints between
+	// settings and between records. Unless it rejects the record, it also updates the indexes.
 	admit(s *State, old *V) Result
 }
 
-// releaser is a record with something to check or to clear away before it is removed.
+// releaser is implemented by records that need a check or cleanup before they are deleted.
 type releaser interface{ release(*State) Result }
 
 // tableStore implements store.
@@ -45,7 +45,7 @@ type tableStore[V any, P stored[V]] struct {
 	table func(*State) table[string, V]
 }
 
-// storeOf returns the store of at most limit records with valid names.
+// storeOf returns a store that holds at most limit records and checks their IDs with valid.
 func storeOf[V any, P stored[V]](limit int, valid func(string) error, of func(*State) table[string, V]) store {
 	return tableStore[V, P]{limit, valid, of}
 }
@@ -113,7 +113,7 @@ func (t tableStore[V, P]) put(s *State, b *Put) Result {
 	return Result{}
 }
 
-// takeSettings gives a record the settings that a command changes, and checks each.
+// takeSettings copies the settings that b changes into record r, and validates each setting and its references.
 func (s *State) takeSettings(r Record, b *Put) error {
 	given := schema.Of(b.Record)
 	for i, f := range schema.Of(r) {
@@ -155,7 +155,7 @@ func (t tableStore[V, P]) remove(s *State, id string) Result {
 
 func notFound(about Subject) Result { return refuse(NotFound, fmt.Sprintf("%s is not there", about)) }
 
-// referrers has, for each record that others name in their settings, those others.
+// referrers maps each record to the set of records whose settings refer to it.
 type referrers map[reference]map[Subject]struct{}
 
 type reference struct{ entity, id string }
@@ -179,8 +179,8 @@ func (x referrers) remove(r Record) {
 	})
 }
 
-// first names the first record in order that refers to another one and that match, which
-// may be nil, accepts; "": there is none.
+// first returns the kind and ID of the first record, in sorted order, that refers to the given subject and satisfies
+// match. A nil match accepts every record. It returns "" if there is no such record.
 func (x referrers) first(to Subject, match func(Subject) bool) string {
 	var first Subject
 	for by := range x[reference{to.Kind.String(), to.ID}] {
@@ -194,7 +194,7 @@ func (x referrers) first(to Subject, match func(Subject) bool) string {
 	return first.Kind.String() + " " + first.ID
 }
 
-// invalid refuses a field of an administrative command.
+// invalid returns an Invalid result for a field of an administrative command.
 func invalid(field, format string, args ...any) Result {
 	return refuse(Invalid, clip(field+": "+fmt.Sprintf(format, args...)))
 }

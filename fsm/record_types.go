@@ -13,7 +13,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-// The types of settings that several entities have.
+// Setting types that several entities share.
 var (
 	shortText    = schema.Text(maxName)
 	longText     = schema.Text(maxMemo)
@@ -45,7 +45,7 @@ var (
 	routingRefs  = schema.List(schema.Ref("routing gateway"), maxRoutes)
 )
 
-// readBy returns the check that a text can be read by parse.
+// readBy returns a validator that accepts a text if parse accepts it.
 func readBy[T any](parse func(string) (T, error)) func(string) error {
 	return func(text string) error {
 		_, err := parse(text)
@@ -53,8 +53,8 @@ func readBy[T any](parse func(string) (T, error)) func(string) error {
 	}
 }
 
-// isName reports whether a text can name an object: it appears in URLs, file
-// names and ledger accounts.
+// isName reports whether s is a valid object name. The characters are restricted because names appear in URLs, file
+// names and ledger account names.
 func isName(s string) bool {
 	for i := range len(s) {
 		switch c := s[i]; {
@@ -94,7 +94,7 @@ func printTime(t Time) string {
 	return t.Std().Format("2006-01-02T15:04:05.000Z")
 }
 
-// parseTime reads RFC 3339, or a date, which is the beginning of that day in UTC.
+// parseTime parses an RFC 3339 time, or a date, which means the start of that day in UTC.
 func parseTime(text string) (Time, error) {
 	for _, layout := range []string{time.RFC3339Nano, time.DateOnly} {
 		if t, err := time.Parse(layout, text); err == nil && t.Unix() > 0 && Time(t.UnixMicro()) <= latestTime {
@@ -104,7 +104,7 @@ func parseTime(text string) (Time, error) {
 	return 0, fmt.Errorf("time %.*q: want RFC 3339 after 1970, such as 2026-11-21T10:42:07Z", maxName, text)
 }
 
-// SIPPort is the port of addresses that name none (RFC 3261 section 19.1.2).
+// SIPPort is the default port for SIP addresses (RFC 3261 section 19.1.2).
 const SIPPort = 5060
 
 func parseSIPAddr(text string) (Addr, error) {

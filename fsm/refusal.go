@@ -1,19 +1,18 @@
 package fsm
 
-// Refusal is how the outside learns that a call was refused.
+// Refusal describes how a rejected call is reported: the SIP status and Q.850 cause for the caller, and the end reason
+// for the CDR.
 type Refusal struct {
-	Status uint16 // SIP
-	Q850   uint8  // cause, for Reason: Q.850 (RFC 3326)
+	Status uint16 // SIP status codes
+	Q850   uint8  // Q.850 cause for the Reason header (RFC 3326)
 	Reason EndReason
-	// RetryAfter: the answer carries Retry-After, which takes the whole trunk
-	// down for a while (RFC 3261 section 21.5.4). Without it the caller treats a
-	// 503 as the failure of this call alone.
+	// RetryAfter adds a Retry-After header to the response, which makes the caller stop using the whole trunk for a
+	// while (RFC 3261 section 21.5.4). Without the header, the caller treats a 503 as a failure of this call only.
 	RetryAfter bool
 }
 
-// Refusal returns how a StartCall that was refused with this code is answered.
-// The zero Refusal stands for codes that refuse no call. An unknown source may
-// get silence instead.
+// Refusal returns the response to a call whose StartCall was rejected with code c. It returns the zero Refusal for
+// codes that do not reject a call. An unknown source may get no response at all instead.
 func (c Code) Refusal() Refusal {
 	switch c {
 	case UnknownSource:

@@ -8,24 +8,23 @@ import (
 	"tandem/cluster/wire"
 )
 
-// maxRemovals bounds the names that are kept out.
+// maxRemovals is the maximum number of removed node names that the state records.
 const maxRemovals = 1000
 
-// Removal is the name of a node that was taken out of the cluster. Its certificate
-// is as good as before, and its disk may be in anybody's hands: so the name is kept
-// out until an operator lets it in again.
+// Removal records a node that was removed from the cluster. The node's certificate is still valid and its disk could be
+// in anyone's hands, so its name is barred until an operator admits it again.
 type Removal struct {
 	Node NodeID
 	At   Time
 }
 
-// AdmitMember lets a removed node come back.
+// AdmitMember allows a removed node to rejoin the cluster.
 type AdmitMember struct{ Node NodeID }
 
-// Removals returns the nodes that were removed, by name.
+// Removals returns the removed nodes, sorted by name.
 func (s *State) Removals() []Removal { return slices.Clone(s.head.Removals) }
 
-// Removed says whether a node was removed and may not come back.
+// Removed reports whether a node was removed and is barred from rejoining.
 func (s *State) Removed(id NodeID) bool {
 	_, found := s.findRemoval(id)
 	return found
@@ -35,7 +34,8 @@ func (s *State) findRemoval(id NodeID) (at int, found bool) {
 	return slices.BinarySearchFunc(s.head.Removals, id, func(r Removal, id NodeID) int { return cmp.Compare(r.Node, id) })
 }
 
-// keepOut notes a removal. The list is replaced, never changed in place: views share it.
+// keepOut records the removal of a node. It replaces the list instead of modifying it in place, because views share the
+// list.
 func (s *State) keepOut(id NodeID) {
 	at, found := s.findRemoval(id)
 	if !found {
@@ -43,7 +43,7 @@ func (s *State) keepOut(id NodeID) {
 	}
 }
 
-// admitMember lets a removed node's name in again.
+// admitMember allows a removed node to rejoin. It returns NotFound if the node was not removed.
 func (s *State) admitMember(id NodeID) Result {
 	at, found := s.findRemoval(id)
 	if !found {
@@ -54,8 +54,9 @@ func (s *State) admitMember(id NodeID) Result {
 	return Result{}
 }
 
-// forbidden says why a node may not ask for something, whatever it is: it was
-// removed, or it is a witness, which stores and votes and wants nothing for itself.
+// forbidden returns the reason why the originating node may not issue cmd, or "" if it may. A removed node may issue no
+// commands, and a node may not announce another node. A witness only stores and votes, so it may issue only NodeUp,
+// NodeDown and Tick.
 func (s *State) forbidden(cmd *Command) string {
 	from := cmd.Origin.Node
 	if from == "" {

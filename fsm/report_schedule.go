@@ -9,7 +9,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-// ReportSchedule has a report sent by mail after each day, week or month.
+// ReportSchedule sends a report by email after each day, week or month.
 type ReportSchedule struct {
 	ID       string
 	Report   string
@@ -24,21 +24,21 @@ type ReportSchedule struct {
 	Channel  string
 	To       []string
 
-	// What the state keeps, and no [Put] changes.
-	Since       Time    // nothing is sent that was due before
-	Done        Mailing // this one and all before it are dealt with
-	Wait        Time    // until then a node is sending, or a failure is too recent
-	Claims      uint32  // on the mailing after Done
-	Error       string  // why that one has failed
+	// The state machine maintains the following fields. A [Put] does not change them.
+	Since       Time    // mail that was due before this time is not sent
+	Done        Mailing // latest finished mailing; all earlier ones are finished too
+	Wait        Time    // end of the current claim, or of the delay after a failure
+	Claims      uint32  // number of claims on the mailing after Done
+	Error       string  // why the mailing after Done failed
 	Sent        uint64
 	LastSent    Time
-	Undelivered []string // what was given up in the latest period, and why
+	Undelivered []string // mails abandoned in the latest period, with the reasons
 }
 
-// Mailing names one mail of a schedule.
+// Mailing identifies one email of a report schedule.
 type Mailing struct {
-	Day     int32  // the first one after its period, counted from 1970
-	Account string // where each customer gets one; empty: the period's only mail, or the end of its mails
+	Day     int32  // first day after the reported period, in days since 1970
+	Account string // for per-customer mail; empty: the period's only mail, or end of its mails
 }
 
 func (m Mailing) after(o Mailing) bool {
@@ -55,10 +55,10 @@ func (m *Mailing) fields(c *wire.Codec) {
 
 const (
 	maxReportSchedules = MaxPage
-	maxUndelivered     = 50 // of one schedule; above it the oldest go
+	maxUndelivered     = 50 // per schedule; the oldest entries are dropped
 	longestMailPause   = 30 * time.Minute
 
-	// MailingLease is how long a claimed mail is left to its node.
+	// MailingLease is how long a node that has claimed a mailing has the exclusive right to send it.
 	MailingLease = 2 * time.Minute
 )
 
@@ -76,7 +76,7 @@ var (
 	timeOfDay      = shortText.Checked(readBy(ParseTimeOfDay))
 )
 
-// ParseTimeOfDay reads hours and minutes, such as 07:30.
+// ParseTimeOfDay parses a time of day in hours and minutes, such as "07:30".
 func ParseTimeOfDay(text string) (time.Time, error) {
 	t, err := time.Parse("15:04", text)
 	if err != nil {
@@ -132,9 +132,9 @@ func (r *ReportSchedule) admit(s *State, old *ReportSchedule) Result {
 		r.Since = s.now
 	}
 	if r.Error != "" {
-		r.Wait = 0 // the change may be the remedy
+		r.Wait = 0 // retry at once: the change may have fixed the error
 	}
-	r.Undelivered = nil // an operator has seen to it
+	r.Undelivered = nil // assume that the operator has dealt with them
 	return Result{}
 }
 
@@ -143,33 +143,33 @@ func (s *State) buildReports() {
 	s.reportSchedules = addTable(s, text(recordReportSchedule, (*ReportSchedule).fields))
 }
 
-// ReportSchedules returns all schedules by name.
+// ReportSchedules returns all report schedules, sorted by ID.
 func (s *State) ReportSchedules() []ReportSchedule { return allOf(s.reportSchedules) }
 
-// Workday reports whether a day, counted from 1970, is Monday to Friday in a calendar.
+// Workday reports whether the calendar treats a day as one of Monday to Friday. The day is given in days since 1970.
 func (s *State) Workday(calendar string, day int32) bool {
 	const saturday = 5
 	return s.clock(calendar).weekday(day) < saturday
 }
 
-// MailingStep is what a node does about a mailing.
+// MailingStep is a step that a node takes in sending a mailing.
 type MailingStep uint8
 
-// The steps.
+// The mailing steps.
 const (
-	MailingClaim   MailingStep = iota // it is about to send; refused if another node does, or did
-	MailingSent                       // the mail server has taken it
-	MailingFailed                     // it is to be tried again
-	MailingSkipped                    // there was nothing to send or, with an error, it is given up
+	MailingClaim   MailingStep = iota // about to send; rejected if another node is sending or has sent it
+	MailingSent                       // the mail server has accepted the mail
+	MailingFailed                     // sending failed and will be retried
+	MailingSkipped                    // nothing to send or, if Error is set, abandoned
 )
 
-// AdvanceMailing moves a schedule on. A mail is claimed before it is sent, so two nodes
-// that both believe that they lead do not both send it.
+// AdvanceMailing records a step in sending a scheduled report. A node claims a mailing before sending it, so that two
+// nodes that both believe they are the leader do not both send it.
 type AdvanceMailing struct {
 	Schedule string
 	Mailing  Mailing
 	Step     MailingStep
-	Claim    uint32 // Result.Count of the claim, with MailingFailed
+	Claim    uint32 // for MailingFailed: the Result.Count of the claim
 	Error    string
 }
 

@@ -7,29 +7,30 @@ import (
 	"tandem/cluster/wire"
 )
 
-// MaxResealed is how many secrets one [Reseal] replaces.
+// MaxResealed is the maximum number of secrets in one [Reseal].
 const MaxResealed = 256
 
-// Keeper is the kind of record that a sealed secret stands in.
+// Keeper is the kind of record that holds an encrypted secret.
 type Keeper uint8
 
-// The keepers of secrets.
+// The kinds of records that hold secrets.
 const (
 	KeeperPhone   Keeper = 1 + iota // the digests of a phone
-	KeeperMapping                   // those of a mapping gateway
-	KeeperRouting                   // our password with a routing gateway
-	KeeperUser                      // the key of a user's authenticator
-	KeeperRecord                    // that of a [SecretRecord]
+	KeeperMapping                   // the digests of a mapping gateway
+	KeeperRouting                   // our password for a routing gateway
+	KeeperUser                      // a user's TOTP key
+	KeeperRecord                    // the secret of a [SecretRecord]
 )
 
-// SecretRecord is a record with one sealed secret. Its entity has at most [MaxPage] records.
+// SecretRecord is a record with one encrypted secret. Its entity must be limited to at most [MaxPage] records.
 type SecretRecord interface {
 	Record
-	// Sealed returns for whom the secret is sealed, and where the record keeps it.
+	// Sealed returns the owner name under which the secret is encrypted, and a pointer to the field that holds the
+	// secret.
 	Sealed() (owner string, secret *string)
 }
 
-// SecretRecords returns copies of all of them.
+// SecretRecords returns copies of all records that implement [SecretRecord].
 func (s *State) SecretRecords() (out []SecretRecord) {
 	for _, e := range entities {
 		if _, ok := e.New("").(SecretRecord); ok {
@@ -41,17 +42,17 @@ func (s *State) SecretRecords() (out []SecretRecord) {
 	return out
 }
 
-// Resealed is a secret that was opened and sealed again, with the cluster's new key.
+// Resealed is a secret that was decrypted and encrypted again with the cluster's new key.
 type Resealed struct {
 	Keeper Keeper
-	Entity SubjectKind // of KeeperRecord
+	Entity SubjectKind // only for KeeperRecord
 	ID     string
 	Old    string
 	New    string
 }
 
-// Reseal replaces sealed secrets that are still the ones that were opened: what
-// somebody has changed meanwhile stays. Result.Count says how many.
+// Reseal replaces encrypted secrets with their re-encrypted values. A secret that no longer equals its Old value was
+// changed in the meantime and is left alone. Result.Count is the number of secrets replaced.
 type Reseal struct{ Secrets []Resealed }
 
 func (s *State) reseal(b *Reseal) Result {
@@ -73,7 +74,7 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 	switch r.Keeper {
 	case KeeperPhone:
 		if p := s.phones.edit(r.ID); p != nil {
-			p.Secrets = slices.Clone(p.Secrets) // views share it
+			p.Secrets = slices.Clone(p.Secrets) // views share the slice
 			for i := range p.Secrets {
 				if k := &p.Secrets[i]; bytes.Equal(k.HA1, []byte(r.Old)) {
 					k.HA1, done = []byte(r.New), true

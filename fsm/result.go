@@ -6,81 +6,81 @@ import (
 	"tandem/billing"
 )
 
-// Code is the outcome of a command. Refusals are codes: they replicate.
+// Code is the outcome of a command. Rejections are codes rather than errors, so they are replicated like any other
+// outcome.
 type Code uint8
 
-// The outcomes. Each refusal of a call maps to one SIP status, one Q.850 cause
-// and one [EndReason] (see [Code.Refusal]).
+// The result codes. Each code that rejects a call maps to one SIP status, one Q.850 cause and one [EndReason] (see
+// [Code.Refusal]).
 const (
 	OK             Code = 0
-	UnknownSource  Code = iota // no ingress has this address
-	UnknownAccount             // the ingress names an account that is not there
-	Locked                     // the account, the gateway
+	UnknownSource  Code = iota // no mapping gateway matches the source address
+	UnknownAccount             // the account of the ingress does not exist
+	Locked                     // the account is locked or the gateway is disabled
 	Expired
-	WrongAddress // Access IP of the account
+	WrongAddress // the source is not an access address of the account
 	CallerForbidden
 	CalleeForbidden
-	CallerBlocked // dynamic blacklist
+	CallerBlocked // blocked by the dynamic blacklist
 	CalleeBlocked
-	BadNumber // letters, or no digits at all
+	BadNumber // the number contains letters or has no digits
 	NoMoney
 	NoRate
 	NoRoute
-	AccountLimit // concurrent calls
+	AccountLimit // the account's concurrent call limit is reached
 	GatewayLimit
-	CallerLimit // concurrent abuse
+	CallerLimit // the caller has too many concurrent calls
 	CPSLimit
 	DailySpend
-	CallExists     // another node's retransmission: the first plan is in the result
-	UnknownCall    // ended long ago, or never seen
-	CallEnded      // ended; Result.CDR names its record
+	CallExists     // retransmission via another node; the result has the original plan
+	UnknownCall    // the call ended long ago or never existed
+	CallEnded      // the call has ended; Result.CDR identifies its CDR
 	StaleEpoch     // the call has another owner
-	StaleCommand   // below the node's window, from a fenced incarnation, or past its deadline
+	StaleCommand   // below the idempotency window, from a fenced incarnation, or too late
 	LostRace       // another candidate won, or the call was cancelled
-	NoFunds        // ExtendCall: nothing left; the grant stands until it ends
-	NotFound       // administrative: the object is not there
-	Conflict       // administrative: in use, duplicate, tie; Detail says with what
-	Invalid        // administrative: Detail names field and reason
+	NoFunds        // ExtendCall: no funds left; the current grant stays valid
+	NotFound       // administrative: the object does not exist
+	Conflict       // administrative: in use, duplicate or ambiguous; see Detail
+	Invalid        // administrative: Detail gives the field and the reason
 	Unsupported    // needs a higher feature level
-	Full           // a bound of the state is reached; Detail says which
-	KeyReused      // an idempotency key came back with another body
-	CalleeOffline  // the phone that is called is not registered
-	CalleeBusy     // it has as many calls as it may
-	Exists         // administrative: it is there already, and was to be created
-	Outdated       // administrative: it has changed since the author saw it
-	FraudSuspected // a fraud rule refuses the call
-	Forbidden      // administrative: it is beyond the author's branch
+	Full           // a capacity limit of the state is reached; see Detail
+	KeyReused      // an idempotency key was reused with a different body
+	CalleeOffline  // the called phone is not registered
+	CalleeBusy     // the called phone has reached its call limit
+	Exists         // administrative: the object to be created already exists
+	Outdated       // administrative: the object changed since the author read it
+	FraudSuspected // a fraud rule rejects the call
+	Forbidden      // administrative: the object is outside the author's branch
 )
 
 // lastCode is the newest code.
 const lastCode = Forbidden
 
-// Result is the answer to one command. Fields that do not belong to the
-// command are zero.
+// Result is the result of one command. Fields that do not apply to the command are zero.
 type Result struct {
 	Code   Code
 	Index  uint64
 	At     Time
-	Detail string // for people: what was wrong, with names and numbers
-	Plan   *Plan  // StartCall
-	Grant  Grant  // StartCall, AnswerCall, ExtendCall
-	CDR    uint64 // EndCall, refusals: sequence of the record; 0: none was written
+	Detail string // human-readable explanation, with names and numbers
+	Plan   *Plan  // set by StartCall
+	Grant  Grant  // set by StartCall, AnswerCall and ExtendCall
+	CDR    uint64 // CDR sequence number for EndCall and rejections; 0 if no CDR
 	Fee    billing.Amount
-	Count  uint64 // imports, deletions: how many
-	Call   CallID // Originate, TransferCall: the new call
+	Count  uint64 // number of items, for imports and deletions
+	Call   CallID // the new call, for Originate and TransferCall
 }
 
-// Grant is the talk time that an answered call may use: from its answer until
-// Until. Without an answer yet, For is what the reservation covers.
+// Grant is the talk time that a call may use, from its answer until Until. Before the call is answered, For is the talk
+// time that the reservation covers.
 type Grant struct {
 	QuotaSeq uint32
-	For      time.Duration // total talk time covered by the reservation since the answer
-	Until    Time          // answer + For; 0 while unanswered
-	Next     Time          // when ExtendCall is due; 0: never (Last)
-	Last     bool          // takes what was left: no further ExtendCall before an AccountFunded event
+	For      time.Duration // total reserved talk time, counted from the answer
+	Until    Time          // answer time plus For; 0 while unanswered
+	Next     Time          // when ExtendCall is due; 0 means never (see Last)
+	Last     bool          // funds are exhausted; no ExtendCall until EventAccountFunded
 }
 
-// Plan is how to place a call: candidates in order.
+// Plan says how to place a call. It lists the candidates in the order in which they are tried.
 type Plan struct {
 	Call        CallID
 	Epoch       Epoch
@@ -90,44 +90,44 @@ type Plan struct {
 	Callee      string
 	Candidates  []Candidate
 	Skipped     []Skip
-	MaxDuration time.Duration // longest call (limits of gateway, account and system)
+	MaxDuration time.Duration // lowest duration limit of gateway, account and system
 	Media       MediaMode
-	Source      SourcePolicy // of the ingress
+	Source      SourcePolicy // source policy of the ingress
 	NAT         bool
-	Profile     Profile // of the ingress
+	Profile     Profile // profile of the ingress
 	Ported      Porting
 }
 
-// Candidate is one way to try: a routing gateway, or a contact of a phone.
+// Candidate is one destination to try for a call: a routing gateway or a contact of a phone.
 type Candidate struct {
 	*Egress
-	Callee     string // as sent
+	Callee     string // number as sent to the destination
 	Caller     string
-	Prefix     string // that matched
+	Prefix     string // gateway prefix that matched
 	Cost       billing.Rate
 	CostVer    uint64
-	CostPrefix string // that priced it
-	CostPeriod string // hours that the cost is for; empty: all
+	CostPrefix string // rate table prefix that determined Cost
+	CostPeriod string // period that Cost applies to; empty means all hours
 	Priority   int32
-	Pooled     string // number of the gateway's caller pool that Caller is made of
+	Pooled     string // caller pool number from which Caller was derived
 }
 
-// Egress is how calls are sent to a routing gateway or a phone, as it was when a
-// call started. Calls share it, so it never changes.
+// Egress holds the settings for sending calls to a routing gateway or phone, as they were when a call started. It is
+// shared between calls and must not be modified.
 type Egress struct {
 	Gateway  string
-	Vendor   string        // clearing account
-	Addrs    []Addr        // alternates, in order
+	Vendor   string        // carrier account
+	Addrs    []Addr        // alternative addresses, tried in order
 	Host     string        // host name to resolve when Addrs is empty
-	Via      string        // "udp", "tcp"
-	Ring     time.Duration // longest ringing; 0: system
-	FirstTry time.Duration // longest wait for the first 1xx; 0: system
+	Via      string        // transport, such as "udp" or "tcp"
+	Ring     time.Duration // ring timeout; 0 means the system default
+	FirstTry time.Duration // timeout for the first 1xx; 0 means the system default
 	Source   SourcePolicy
 	NAT      bool
-	Limit    time.Duration // conversation limit; 0: none
-	Limited  bool          // a call that hunts on to it has to ask first: see SeizeGateway
-	// Of a phone: its contact (the Request-URI), the way to it, and the flow that it
-	// registered by, which some node can use (State.FlowOwner).
+	Limit    time.Duration // maximum talk time; 0 means no limit
+	Limited  bool          // route failover to it needs a SeizeGateway first
+	// The next three fields apply to phones. They hold the contact (the Request-URI), the path to it, and the flow over
+	// which it registered. State.FlowOwner tells which node can use the flow.
 	Contact string
 	Path    []string
 	Flow    Flow
@@ -135,7 +135,7 @@ type Egress struct {
 	Profile Profile
 }
 
-// Skip is a gateway that was not chosen, and why.
+// Skip records a gateway that was not chosen for a call, and the reason.
 type Skip struct {
 	Gateway string
 	Reason  string
@@ -146,22 +146,22 @@ type EventKind uint8
 
 // The events that nodes act on.
 const (
-	EventCallEnded     EventKind = 1 + iota // Call, Node (owner), Reason: the owner must BYE what is left
+	EventCallEnded     EventKind = 1 + iota // Call, Node (owner), Reason: the owner must hang up remaining legs
 	EventCallMoved                          // Call, Node (new owner)
-	EventAccountFunded                      // ID: calls with a Last grant may ask again
-	EventBlocked                            // ID: a number entered the blacklist
+	EventAccountFunded                      // ID (account): calls with a Last grant may try to extend again
+	EventBlocked                            // ID: the number was added to the blacklist
 	EventUnblocked
-	EventConfig // gateways, accounts, lists, parameters changed: refresh local views
-	EventMember // NodeUp, NodeDown
-	EventRates  // ID, Version: chunks are complete (build the index) or active
-	// EventAddress: the service address ID has a new owner, Node; empty: nobody.
+	EventConfig // gateway, account, list or parameter changed; refresh local views
+	EventMember // caused by NodeUp or NodeDown, for example
+	EventRates  // ID, Version: rates were imported or activated; build the index
+	// EventAddress means that the service address ID has the new owner Node. Node is empty if the address has no owner.
 	EventAddress
-	EventBinding        // ID: the phone of this number has other contacts
-	EventGrantShortened // Call, Node (owner): another call has needed some of its money
-	EventCallControlled // Call, Node (owner): its Control has changed, or an order has opened it
+	EventBinding        // ID (phone number): the phone's contacts have changed
+	EventGrantShortened // Call, Node (owner): another call took part of its reservation
+	EventCallControlled // Call, Node (owner): Control changed, or an order created the call
 )
 
-// Event is a consequence of Apply that concerns what nodes serve.
+// Event is an output of Apply that tells nodes about a change to the calls, addresses or configuration that they serve.
 type Event struct {
 	Kind    EventKind
 	Call    CallID

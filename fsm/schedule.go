@@ -1,11 +1,10 @@
 package fsm
 
-// schedule is a binary heap: what comes first by order is on top. Keys that are equal by order
-// must not be distinguished by what is done with them, so that a schedule that was rebuilt
-// from records after a restore acts like the old one.
+// schedule is a binary min-heap, sorted by the order function. Keys that compare equal must be interchangeable for the
+// caller, so that a schedule rebuilt from the records after a restore behaves like the original.
 //
-// Entries are never removed from the middle. An entry whose record has changed since is stale;
-// the caller of pop must detect and ignore it.
+// Entries are never removed from the middle. An entry whose record has changed since it was pushed is stale, and the
+// caller of pop must detect and ignore it.
 type schedule[K, V any] struct {
 	order   func(a, b K) int
 	entries []scheduleEntry[K, V]
@@ -38,7 +37,7 @@ func (a *schedule[K, V]) pop() (K, V) {
 	first := a.entries[0]
 	last := len(a.entries) - 1
 	a.entries[0] = a.entries[last]
-	a.entries[last] = scheduleEntry[K, V]{} // let go of what it points to
+	a.entries[last] = scheduleEntry[K, V]{} // release its references for garbage collection
 	a.entries = a.entries[:last]
 	for i := 0; ; {
 		child := 2*i + 1

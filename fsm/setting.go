@@ -2,7 +2,7 @@ package fsm
 
 import "tandem/fsm/schema"
 
-// setParameter changes a system parameter, from this command on.
+// setParameter changes a system parameter with immediate effect.
 func (s *State) setParameter(b *SetParameter) Result {
 	key, value, err := ParseParameter(b.Name, b.Value)
 	if err != nil {
@@ -10,12 +10,12 @@ func (s *State) setParameter(b *SetParameter) Result {
 	}
 	s.params.put(key, parameter{value})
 	s.resolve()
-	s.reindexFraud() // what is counted together may have changed
+	s.reindexFraud() // the parameter may change how fraud counters are grouped
 	s.event(Event{Kind: EventConfig, ID: key})
 	return Result{}
 }
 
-// resolve brings the parsed parameters in line with the records.
+// resolve rebuilds the parsed parameters from the stored parameter records.
 func (s *State) resolve() {
 	p, err := ParamsOf(func(yield func(string, string) bool) {
 		for _, k := range s.params.keys() {
@@ -30,7 +30,7 @@ func (s *State) resolve() {
 	s.set, s.rounding = p, p.Rounding()
 }
 
-// Subject implements [Record]: a parameter is known by its own name, not by an alias.
+// Subject implements [Record]. It identifies the parameter by its canonical name, even if the command uses an alias.
 func (b *SetParameter) Subject() Subject {
 	if p, err := LookupParameter(b.Name); err == nil {
 		return Subject{SubjectParameter, p.Name}

@@ -10,7 +10,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-// The types of sinks. All but the last two receive CDRs.
+// The sink types. All except SinkEvents and SinkHEP receive CDRs.
 const (
 	SinkFile       = "file"
 	SinkPostgres   = "postgres"
@@ -23,13 +23,13 @@ const (
 	SinkHEP        = "hep"
 )
 
-// Sink is another system that receives CDRs, events or SIP messages.
+// Sink is an external system that receives CDRs, events or SIP messages.
 type Sink struct {
 	ID       string
 	Type     string
 	URL      string
 	Username string
-	Password string // sealed
+	Password string // encrypted
 	Node     string
 	Paused   bool
 	Note     string
@@ -47,7 +47,7 @@ type Sink struct {
 	Progress SinkProgress
 }
 
-// Bounds of sinks. A table's name leaves room for suffixes within PostgreSQL's 63 bytes.
+// Limits on sinks. The limit on table names leaves room for suffixes within PostgreSQL's limit of 63 bytes.
 const (
 	maxSinks        = 32
 	maxSinkAccounts = 256
@@ -60,7 +60,7 @@ var sinkEntity = Entity{
 	store: storeOf(maxSinks, validSinkName, func(s *State) table[string, Sink] { return s.sinks }),
 }
 
-// sinkTypes has, for each type, the schemes of its URL, and the settings that it needs and allows.
+// sinkTypes lists, for each sink type, the valid URL schemes, the required settings and the optional settings.
 var sinkTypes = map[string]struct{ schemes, needs, allows string }{
 	SinkFile:       {"", "node", "format backfill accounts answered"},
 	SinkPostgres:   {"postgres postgresql", "url username", "password node table backfill accounts answered"},
@@ -114,13 +114,13 @@ func (k *Sink) fields(c *wire.Codec) {
 	k.Progress.fields(c)
 }
 
-// Sealed implements [SecretRecord]. The owner includes the URL, so that nobody
-// learns a password by pointing the sink at a server of their own.
+// Sealed implements [SecretRecord]. The owner name includes the URL, so that nobody can obtain the password by pointing
+// the sink at their own server.
 func (k *Sink) Sealed() (owner string, secret *string) {
 	return "sink " + k.ID + " " + k.URL, &k.Password
 }
 
-// TakesCDRs reports whether the sink's cursor counts CDRs.
+// TakesCDRs reports whether the sink receives CDRs, in which case its cursor is a CDR sequence number.
 func (k *Sink) TakesCDRs() bool { return k.Type != SinkEvents && k.Type != SinkHEP }
 
 func (k *Sink) admit(s *State, old *Sink) Result {
@@ -144,7 +144,8 @@ func (k *Sink) admit(s *State, old *Sink) Result {
 	return Result{}
 }
 
-// checkType refuses what the sink's type lacks or would ignore.
+// checkType rejects a sink that lacks a setting required by its type, has a setting that its type would ignore, or has
+// the wrong URL scheme.
 func (k *Sink) checkType() Result {
 	t := sinkTypes[k.Type]
 	among := func(words, word string) bool { return slices.Contains(strings.Fields(words), word) }
@@ -162,7 +163,8 @@ func (k *Sink) checkType() Result {
 	return Result{}
 }
 
-// validSinkName keeps out "..": the name is also that of a directory.
+// validSinkName is like validName, but also rejects a leading dot, as in "..", because the name is used as a directory
+// name.
 func validSinkName(s string) error {
 	if strings.HasPrefix(s, ".") {
 		return fmt.Errorf("%q: must not begin with a dot", s)
@@ -170,7 +172,7 @@ func validSinkName(s string) error {
 	return validName(s)
 }
 
-// validTable accepts what can stand in SQL without quotes.
+// validTable accepts only table names that need no quoting in SQL.
 func validTable(s string) error {
 	if s == "" || s[0] < 'a' || strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
 		return fmt.Errorf("%q: a small letter, then small letters, digits and _", s)
@@ -181,5 +183,5 @@ func validTable(s string) error {
 // Sink returns a sink by its name.
 func (s *State) Sink(id string) (Sink, bool) { return one(s.sinks, id) }
 
-// Sinks returns all sinks, by name.
+// Sinks returns all sinks, sorted by ID.
 func (s *State) Sinks() []Sink { return list(s.sinks, "", maxSinks) }

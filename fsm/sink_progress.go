@@ -6,17 +6,18 @@ import (
 	"tandem/cluster/wire"
 )
 
-// SinkProgress is how far a sink has got. It is replicated, so that any node can go on.
+// SinkProgress records how far delivery to a sink has progressed. It is replicated, so that any node can continue the
+// delivery.
 type SinkProgress struct {
-	// Epoch is when the cursor was last set by hand, or the sink created. It fences deliveries
-	// that were under way then. Being a time, it also grows across a restore.
+	// Epoch is the time when the sink was created or its cursor was last set manually. Reports of deliveries that were
+	// in progress at that time are rejected. Because it is a time, it also increases across a restore.
 	Epoch Time
-	// Cursor is the sequence of the last CDR that is done; for events, a log index.
+	// Cursor is the sequence number of the last processed CDR or, for an events sink, a log index.
 	Cursor       uint64
-	Runner       NodeID // delivers for as long as it is up
+	Runner       NodeID // node that delivers, as long as it is up
 	Delivered    uint64
 	DeliveredAt  Time
-	Lost         uint64 // CDRs that were deleted before their delivery; for events, gaps
+	Lost         uint64 // CDRs deleted before delivery; for events, the number of gaps
 	LostAt       Time
 	Error        string
 	FailingSince Time
@@ -35,14 +36,14 @@ func (p *SinkProgress) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// AdvanceSink reports that a target has acknowledged everything after From up to To, or why
-// it has not. It is refused with [LostRace] if somebody else has moved the cursor.
+// AdvanceSink reports that a sink has acknowledged everything after From, up to and including To, or reports a delivery
+// error. It is rejected with [LostRace] if the cursor has been moved in the meantime.
 type AdvanceSink struct {
 	Sink      string
 	Epoch     Time
 	From, To  uint64
-	Delivered uint64 // what the sink has selected of that range
-	Gap       bool   // some events of that range were no longer kept
+	Delivered uint64 // number of items in the range that matched the sink's filters
+	Gap       bool   // some events in the range were no longer available
 	Error     string
 }
 
@@ -72,7 +73,7 @@ func (s *State) advanceSink(from NodeID, b *AdvanceSink) Result {
 	case b.Error != "" && p.Error == "":
 		p.Error, p.FailingSince = b.Error, s.now
 		return Result{}
-	case b.Error != "": // the fault may be this node's own: its network, or a gap in its records
+	case b.Error != "": // try another node: this node's network or records may be at fault
 		p.Error, p.Runner = b.Error, s.fullNodeAfter(from)
 		return Result{}
 	case b.To < b.From || b.To > s.lastCursor(k):
@@ -88,8 +89,8 @@ func (s *State) advanceSink(from NodeID, b *AdvanceSink) Result {
 	return Result{}
 }
 
-// SeekSink has a sink go on with the CDR of sequence Next, or the nearest one that is kept.
-// Result.Count is its backlog then.
+// SeekSink makes a sink continue at the CDR with sequence number Next, or at the nearest CDR that is still kept.
+// Result.Count is the resulting backlog.
 type SeekSink struct {
 	Sink string
 	Next uint64
@@ -132,8 +133,8 @@ func (s *State) lastCursor(k *Sink) uint64 {
 	return s.index
 }
 
-// FirstCDRSince returns the sequence of the first kept CDR that was written on a UTC day or
-// later; if there is none, that of the next CDR.
+// FirstCDRSince returns the sequence number of the first retained CDR that was written on or after the given UTC day.
+// If there is none, it returns the sequence number that the next CDR will get.
 func (s *State) FirstCDRSince(day int32) uint64 {
 	for _, d := range s.Days() {
 		if d.Day >= day && d.First != 0 {
@@ -143,7 +144,7 @@ func (s *State) FirstCDRSince(day int32) uint64 {
 	return s.head.CDRs + 1
 }
 
-// SinkBacklog returns how many CDRs a sink has yet to look at.
+// SinkBacklog returns the number of CDRs that a sink has not yet processed.
 func (s *State) SinkBacklog(k *Sink) uint64 {
 	if !k.TakesCDRs() {
 		return 0
@@ -151,7 +152,8 @@ func (s *State) SinkBacklog(k *Sink) uint64 {
 	return s.head.CDRs - k.Progress.Cursor
 }
 
-// OldestUndeliveredDay returns the first UTC day with a CDR that some sink waits for, or today.
+// OldestUndeliveredDay returns the earliest UTC day with a CDR that some sink has not yet processed, or today if there
+// is none.
 func (s *State) OldestUndeliveredDay() int32 {
 	var backlog uint64
 	s.sinks.each(func(_ string, k *Sink) { backlog = max(backlog, s.SinkBacklog(k)) })
@@ -163,7 +165,7 @@ func (s *State) OldestUndeliveredDay() int32 {
 	return DayOf(s.head.At)
 }
 
-// skipForgotten moves cursors past CDRs that retention has deleted, and counts those.
+// skipForgotten moves sink cursors past CDRs that retention has deleted, and counts those CDRs as lost.
 func (s *State) skipForgotten() {
 	gone := s.FirstCDRSince(0) - 1
 	for _, k := range s.Sinks() {
@@ -174,7 +176,7 @@ func (s *State) skipForgotten() {
 	}
 }
 
-// SinkRunner returns the node that has to deliver to a sink; empty: none can.
+// SinkRunner returns the node that must deliver to a sink, or "" if no node can.
 func (s *State) SinkRunner(k *Sink) NodeID {
 	up := func(n NodeID) bool { m := s.members.get(n); return m != nil && m.Up }
 	switch {
@@ -188,7 +190,8 @@ func (s *State) SinkRunner(k *Sink) NodeID {
 	return s.fullNodeAfter(k.Progress.Runner)
 }
 
-// fullNodeAfter returns the next full node that is up, in the ring of their names.
+// fullNodeAfter returns the next node after n, in name order and wrapping around, that is up and is not a witness. It
+// returns "" if there is none.
 func (s *State) fullNodeAfter(n NodeID) (first NodeID) {
 	for _, m := range s.Members() {
 		switch {

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// sum128 is an element of the group of integers mod 2^128. Record hashes are
-// added and subtracted in it, so the order of changes does not matter.
+// sum128 is an integer modulo 2^128. Record hashes are added and subtracted as such integers, so the total does not
+// depend on the order of changes.
 type sum128 struct{ hi, lo uint64 }
 
 func (s sum128) add(t sum128) sum128 {
@@ -27,10 +27,9 @@ func (s sum128) hash() (h Hash) {
 	return h
 }
 
-// sipHash is SipHash-2-4 with 128 bits of output (Aumasson and Bernstein 2012,
-// and the authors' reference code for the longer output). It is keyed because
-// callers choose texts that end up in records: with a public hash they could
-// make two different states sum up to the same value (RULES.md, rule 11).
+// sipHash computes SipHash-2-4 with 128 bits of output (Aumasson and Bernstein 2012, and the authors' reference code
+// for the longer output). The hash is keyed because callers control strings that end up in records. With a public hash
+// function they could make two different states sum to the same value (RULES.md, rule 11).
 func sipHash(key [16]byte, p []byte) sum128 {
 	k0, k1 := binary.LittleEndian.Uint64(key[:8]), binary.LittleEndian.Uint64(key[8:])
 	v0 := k0 ^ 0x736f6d6570736575
@@ -64,8 +63,8 @@ func sipHash(key [16]byte, p []byte) sum128 {
 	return sum128{hi: v0 ^ v1 ^ v2 ^ v3, lo: lo}
 }
 
-// sipRound works on values, not on a state in memory: inlined, it stays in
-// registers.
+// sipRound performs one SipHash round. It takes and returns values instead of a pointer, so that the state stays in
+// registers when the function is inlined.
 func sipRound(v0, v1, v2, v3 uint64) (w0, w1, w2, w3 uint64) {
 	v0 += v1
 	v2 += v3

@@ -2,21 +2,21 @@ package fsm
 
 import "hash/maphash"
 
-// slots finds records by their keys: an open-addressed table with linear
-// probing. Most look-ups of Apply are of records that no cache has any more; here
-// one costs the line of its slot and that of its record, less than a map does.
+// slots is a hash table of records that uses open addressing with linear probing. Most records that Apply looks up are
+// no longer in the CPU cache. A lookup here loads one cache line for the slot and one for the record, which is less
+// than a Go map needs.
 //
-// It grows in steps of a few records, so that no entry waits for a million of
-// them, and does not shrink. The zero slots are empty and ready.
+// The table grows incrementally, moving a few records at a time, so that no log entry has to wait while a million
+// records are moved. It never shrinks. The zero value is an empty table that is ready to use.
 type slots[K comparable, V any] struct {
-	table []slot[K, V] // a power of two, at most half full
-	old   []slot[K, V] // the smaller table before it, while records are moved
-	moved int          // old[:moved] have been
+	table []slot[K, V] // length is a power of two; at most half full
+	old   []slot[K, V] // previous, smaller table, while its records are being moved
+	moved int          // the records in old[:moved] have been moved
 	count int
 }
 
-// slot is a record with the hash of its key. An empty one is zero. In the old table it keeps
-// its hash without its record, when that has left: a probe has to continue past it.
+// slot holds a record and the hash of its key. An empty slot is the zero value. In the old table, a slot keeps its hash
+// after its record is moved or removed, because probes must continue past it.
 type slot[K comparable, V any] struct {
 	hash   uint64
 	record *record[K, V]
@@ -24,19 +24,18 @@ type slot[K comparable, V any] struct {
 
 const (
 	fewestSlots  = 8
-	movedAtOnce  = 8       // slots of the old table, with each new record: it is empty long before the next growth
-	occupied     = 1 << 63 // tells the hash of any key from that of an empty slot
-	slotsARecord = 2       // at least
+	movedAtOnce  = 8       // old slots moved per insert; finishes long before the next growth
+	occupied     = 1 << 63 // set in every key's hash, to distinguish it from an empty slot
+	slotsARecord = 2       // minimum number of slots per record
 )
 
-// hashKey hashes a key for slots. The seed is one of this process: callers choose
-// some keys, and must not be able to make them collide. Nothing that leaves the
-// table depends on it.
+// hashKey hashes a key for use in slots. The seed is specific to this process, because callers choose some keys and
+// must not be able to cause collisions. Nothing outside the table depends on the hash.
 func hashKey[K comparable](seed maphash.Seed, k K) uint64 {
 	return maphash.Comparable(seed, k) | occupied
 }
 
-// get returns the record of a key with its hash, or nil.
+// get returns the record with key k, or nil. hash must be the hash of k.
 func (s *slots[K, V]) get(hash uint64, k K) *record[K, V] {
 	if i, ok := probe(s.table, hash, k); ok {
 		return s.table[i].record
@@ -47,7 +46,8 @@ func (s *slots[K, V]) get(hash uint64, k K) *record[K, V] {
 	return nil
 }
 
-// probe returns the slot of a key, or false and the empty one where it would be.
+// probe returns the index of the slot that holds key k, and true. If k is absent, it returns the index of the empty
+// slot where k belongs, and false.
 func probe[K comparable, V any](table []slot[K, V], hash uint64, k K) (int, bool) {
 	if len(table) == 0 {
 		return 0, false
@@ -62,7 +62,7 @@ func probe[K comparable, V any](table []slot[K, V], hash uint64, k K) (int, bool
 	return i, false
 }
 
-// set adds a record, or puts it in the place of the one with its key.
+// set adds a record, replacing any record with the same key.
 func (s *slots[K, V]) set(hash uint64, r *record[K, V]) {
 	s.grow()
 	i, there := probe(s.table, hash, r.key)
@@ -76,7 +76,7 @@ func (s *slots[K, V]) set(hash uint64, r *record[K, V]) {
 	s.table[i] = slot[K, V]{hash, r}
 }
 
-// remove takes a key out, if it is there.
+// remove deletes the record with key k, if it exists.
 func (s *slots[K, V]) remove(hash uint64, k K) {
 	if i, ok := probe(s.table, hash, k); ok {
 		vacate(s.table, i)
@@ -87,7 +87,7 @@ func (s *slots[K, V]) remove(hash uint64, k K) {
 	}
 }
 
-// vacate empties a slot and closes the gap: what was probed past it moves up.
+// vacate empties a slot and closes the gap by shifting back the records whose probe sequence passed through it.
 func vacate[K comparable, V any](table []slot[K, V], gap int) {
 	mask := len(table) - 1
 	for i := (gap + 1) & mask; table[i].hash != 0; i = (i + 1) & mask {
@@ -99,16 +99,16 @@ func vacate[K comparable, V any](table []slot[K, V], gap int) {
 	table[gap] = slot[K, V]{}
 }
 
-// grow makes room for one more record, and moves some from the old table.
+// grow makes room for one more record and moves a few records from the old table.
 func (s *slots[K, V]) grow() {
 	if slotsARecord*(s.count+1) > len(s.table) {
-		s.move(len(s.old)) // nothing, save in a table of the fewest slots
+		s.move(len(s.old)) // does nothing unless the table has the minimum size
 		s.table, s.old = make([]slot[K, V], max(2*len(s.table), fewestSlots)), s.table
 	}
 	s.move(movedAtOnce)
 }
 
-// move moves the records in the next n slots of the old table.
+// move moves the records in the next n slots of the old table to the new table.
 func (s *slots[K, V]) move(n int) {
 	if s.old == nil {
 		return
@@ -127,7 +127,7 @@ func (s *slots[K, V]) move(n int) {
 	}
 }
 
-// each calls f for every record in no order.
+// each calls f for every record, in no particular order.
 func (s *slots[K, V]) each(f func(hash uint64, r *record[K, V])) {
 	for _, table := range [...][]slot[K, V]{s.old, s.table} {
 		for i := range table {

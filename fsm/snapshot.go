@@ -10,19 +10,19 @@ import (
 	"tandem/cluster/wire"
 )
 
-// snapshotVersion is the layout of the records in a snapshot.
+// snapshotVersion is the format version of the records in a snapshot.
 const snapshotVersion = 1
 
-// ErrSnapshot: a stream that is no complete snapshot.
+// ErrSnapshot is returned when a stream is not a complete, valid snapshot.
 var ErrSnapshot = errors.New("not a complete snapshot")
 
-// View is the state as it was at one index. It never changes, and may be read
-// beside Apply; it has to be released.
+// View is an immutable view of the state at one log index. It may be read concurrently with Apply. The caller must call
+// [View.Release] when done.
 type View struct {
 	index    uint64
 	head     header
 	tables   []frozenTable
-	released chan struct{} // takes one value, from the first release
+	released chan struct{} // buffered; receives one value from the first Release
 }
 
 // frozenTable is a table of a view.
@@ -31,7 +31,7 @@ type frozenTable interface {
 	sums(*hasher) (full, kept sum128)
 }
 
-// tableView is a table as it was, in layers that do not change any more.
+// tableView is a table at the time of a snapshot. Its layers are immutable.
 type tableView[K comparable, V any] struct {
 	shape[K, V]
 	seed   maphash.Seed
@@ -41,8 +41,8 @@ type tableView[K comparable, V any] struct {
 	dirty  []K
 }
 
-// Snapshot returns a view of the state in microseconds, whatever its size. While
-// one is open, what Apply changes is kept twice.
+// Snapshot returns a view of the state. It takes microseconds, regardless of the size of the state. Until the view is
+// released, records that Apply changes are stored twice.
 func (s *State) Snapshot() *View {
 	s.tidy()
 	v := &View{index: s.index, head: s.head, released: make(chan struct{}, 1)}
@@ -53,14 +53,13 @@ func (s *State) Snapshot() *View {
 	return v
 }
 
-// Index returns the index of the last entry that the view has seen.
+// Index returns the index of the last log entry included in the view.
 func (v *View) Index() uint64 { return v.index }
 
 // At returns the log time of the view.
 func (v *View) At() Time { return v.head.At }
 
-// Release lets go of a view; nobody may read it any more. It may be called from
-// any goroutine, and again.
+// Release releases the view, which must not be read afterwards. It may be called from any goroutine and more than once.
 func (v *View) Release() {
 	select {
 	case v.released <- struct{}{}:
@@ -68,19 +67,18 @@ func (v *View) Release() {
 	}
 }
 
-// isReleased is asked by the state's goroutine.
+// isReleased reports whether the view has been released. It is called only by the goroutine that owns the state.
 func (v *View) isReleased() bool {
 	select {
-	case <-v.released: // all reads of the view happened before
+	case <-v.released: // all reads of the view happen before this receive
 		return true
 	default:
 		return false
 	}
 }
 
-// WriteTo writes the view as frames with a checksum each: the header, the
-// records of all tables in order of their keys, and an end. Equal states write
-// equal bytes. It implements [io.WriterTo].
+// WriteTo writes the view as a sequence of checksummed frames: the header, the records of each table in key order, and
+// an end marker. Equal states produce identical bytes. It implements [io.WriterTo].
 func (v *View) WriteTo(w io.Writer) (int64, error) {
 	counted := &countingWriter{w: w}
 	frames := wire.NewWriter(counted)
@@ -130,8 +128,8 @@ func (t *tableView[K, V]) write(w *wire.Writer) error {
 	return nil
 }
 
-// encode appends a record's canonical bytes. Records are bounded where they
-// enter the state, so one that is too long is a bug.
+// encode appends the canonical encoding of a record. Record sizes are checked when records enter the state, so an
+// oversized record is a bug and encode panics.
 func (s *shape[K, V]) encode(c *wire.Codec, k K, v *V) {
 	s.key(&k, c)
 	s.value(v, c)
@@ -140,7 +138,8 @@ func (s *shape[K, V]) encode(c *wire.Codec, k K, v *V) {
 	}
 }
 
-// Restore reads a snapshot. Its state goes on as the one that wrote it.
+// Restore reads a snapshot and returns a state that behaves exactly like the state that wrote it. The error wraps
+// [ErrSnapshot] if the snapshot is incomplete.
 func Restore(r io.Reader) (*State, error) { return Features{}.Restore(r) }
 
 // Restore is like the function [Restore], for a program with these features. A snapshot of a higher feature level
@@ -191,8 +190,8 @@ func (f Features) Restore(r io.Reader) (*State, error) {
 	return s, nil
 }
 
-// restoreHeader reads the first frame. A snapshot of a higher feature level is
-// refused: this binary would apply the entries behind it wrongly (RULES.md, rule 10).
+// restoreHeader reads the first frame. It rejects a snapshot with a higher feature level, because this binary would
+// apply the subsequent log entries incorrectly (RULES.md, rule 10).
 func (s *State) restoreHeader(frames *wire.Reader) error {
 	f, err := frames.Next()
 	if err != nil {
@@ -215,8 +214,7 @@ func (s *State) restoreHeader(frames *wire.Reader) error {
 	return nil
 }
 
-// load adds a record of a snapshot. Keys ascend, so that no record is there
-// twice.
+// load adds a record from a snapshot. Keys must be strictly ascending, which rules out duplicates.
 func (t *layered[K, V]) load(payload []byte) error {
 	var k K
 	var v V

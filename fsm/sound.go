@@ -7,17 +7,17 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Sound is a recording that can be played into calls. It is part of the state, so that a
-// failover target goes on with it.
+// Sound is a recording that can be played into calls. It is part of the replicated state, so that a failover target can
+// continue playing it.
 type Sound struct {
 	ID    string
-	Audio string // G.711 A-law, 8,000 samples a second
+	Audio string // G.711 A-law, 8,000 samples per second
 }
 
 const (
-	// LongestSound keeps a sound within one command.
+	// LongestSound is the maximum length of a sound. It ensures that a sound fits in one command.
 	LongestSound = time.Minute
-	// SoundTone names one second of a test tone, which needs no record.
+	// SoundTone is the ID of a built-in one-second test tone, which has no record.
 	SoundTone = "tone"
 
 	maxSounds  = 100 // 48 MB at most
@@ -30,7 +30,8 @@ var soundEntity = Entity{
 	store: storeOf(maxSounds, validName, func(s *State) table[string, Sound] { return s.sounds }),
 }
 
-// soundAudio has no form as text, so it is kept out of the audit trail as secrets are.
+// soundAudio is the setting type for audio samples. Audio has no text form, so it is declared as a secret to keep it
+// out of the audit trail.
 var soundAudio = schema.Secret(
 	func(c *wire.Codec, v *string) { c.String(v, int(LongestSound/sampleTime)) },
 	func(v *string) bool { return *v != "" })
@@ -64,8 +65,8 @@ func (n *Sound) admit(*State, *Sound) Result {
 	return Result{}
 }
 
-// Sound returns the sound of a name.
+// Sound returns the sound with the given ID and reports whether it exists.
 func (s *State) Sound(id string) (Sound, bool) { return one(s.sounds, id) }
 
-// Sounds returns at most limit sounds behind a name, by name.
+// Sounds returns up to limit sounds whose IDs sort after the given ID, in ID order.
 func (s *State) Sounds(after string, limit int) []Sound { return list(s.sounds, after, limit) }

@@ -7,43 +7,44 @@ import (
 	"tandem/fsm/route"
 )
 
-// Bounds of the state. Each refuses with [Full], or lets the oldest go.
+// Capacity limits of the state. When a limit is reached, either the command is rejected with [Full] or the oldest
+// entries are dropped.
 const (
 	maxAccounts         = 2_000_000
 	maxGateways         = 20_000
 	maxRateTables       = 10_000
-	maxRateRows         = 20_000_000 // over all tables and versions, about 2 GB
+	maxRateRows         = 20_000_000 // across all tables and versions; about 2 GB
 	maxLists            = 10_000
 	maxListed           = 5_000_000 // numbers in all lists
 	maxBlacklistEntries = 200_000
 	maxTokens           = 10_000
 	maxLiveCalls        = 200_000 // about 0.5 GB with dialogs and SDP
-	maxResults          = 4_096   // of one node: as many commands may be in flight
-	maxEnded            = 100_000 // tombstones; above it the oldest go early
-	maxOrphans          = 16_384  // ended calls whose legs may have to be notified; above it the oldest go early
-	maxKeys             = 10_000  // administrative keys of one token
-	maxPending          = 8       // versions of one rate table that wait for their day
-	maxAbandoned        = 2       // versions of one rate table whose import did not end; above it the oldest go
-	maxRateChanges      = 10_000  // single prices of one version; then a deck is due
-	expiriesPerEntry    = 256     // clearing away never delays an entry for long
-	mergesPerEntry      = 512     // records that come back from an overlay
+	maxResults          = 4_096   // per node; also the limit on its commands in flight
+	maxEnded            = 100_000 // tombstones; beyond this, the oldest are dropped early
+	maxOrphans          = 16_384  // ended calls with legs to notify; the oldest are dropped early
+	maxKeys             = 10_000  // idempotency keys per token
+	maxPending          = 8       // scheduled versions per rate table
+	maxAbandoned        = 2       // unfinished imports per rate table; the oldest are dropped
+	maxRateChanges      = 10_000  // individual changes per version; more require a new import
+	expiriesPerEntry    = 256     // keeps cleanup from delaying a log entry for long
+	mergesPerEntry      = 512     // records merged back from an upper table layer per log entry
 )
 
-// Config is what a state machine has to know before its first entry.
+// Config holds the settings that a state machine needs before its first log entry.
 type Config struct {
 	// Features limits the feature level that the state can be raised to.
 	Features Features
-	// HashKey keys the record hashes. It is the same on all replicas and secret
-	// from callers; a restored state has the key of its snapshot.
+	// HashKey is the key for the record hashes. It must be the same on all replicas and unknown to callers. A restored
+	// state uses the key from its snapshot.
 	HashKey [16]byte
 }
 
-// State is the replicated state machine. It belongs to one goroutine at a time;
-// a [View] of it may be read by others.
+// State is the replicated state machine. Only one goroutine may use it at a time. Other goroutines may read a [View] of
+// it.
 type State struct {
 	head  header
 	index uint64
-	now   Time // of the entry that is being applied
+	now   Time // log time of the entry being applied
 	out   Applied
 
 	supported uint16 // newest feature level of this program; not replicated
@@ -103,41 +104,40 @@ type State struct {
 
 	alarmTables
 
-	tables []shelf // all of them, in order of their kinds
+	tables []shelf // all tables, in snapshot order
 
 	ix          indexes
-	set         Params // as params has them
+	set         Params // parsed form of params
 	rounding    billing.Rounding
-	decision    decision // scratch, as what follows
+	decision    decision // scratch space, like the fields that follow
 	selection   route.Selection
 	routing     routing
 	notices     []Notice
-	views       []*View // not released yet
+	views       []*View // views that have not been released yet
 	checkpoints []Checkpoint
 	hasher      hasher
-	comparing   bool // a checkpoint is wanted at this entry
+	comparing   bool // a checkpoint was requested for this entry
 }
 
-// header is the one record that is not in a table.
+// header is the only record that is not in a table.
 type header struct {
 	HashKey   [16]byte
-	At        Time // of the last entry
+	At        Time // log time of the last entry
 	Level     uint16
-	CDRs      uint64 // sequence of the last one
+	CDRs      uint64 // sequence number of the last CDR
 	Transfers uint64
-	Link      Hash  // of the last CDR
-	Horizon   int32 // first UTC day whose rows are kept
-	Forgotten Hash  // link of the last CDR before that
-	// Generations are those that followed another one, oldest first; never changed in
-	// place.
+	Link      Hash  // hash chain link of the last CDR
+	Horizon   int32 // first UTC day whose records are still kept
+	Forgotten Hash  // hash chain link of the last CDR before Horizon
+	// Generations lists the generations after the first, oldest first. The slice is never modified in place.
 	Generations []generation
-	// Removals are the names that are kept out, sorted; replaced as a whole.
+	// Removals lists the removed nodes that may not rejoin, sorted by name. The slice is never modified in place.
 	Removals []Removal
-	Changes  uint64 // sequence of the last one in the audit trail
-	Calls    uint64 // ever started
+	Changes  uint64 // sequence number of the last change in the audit trail
+	Calls    uint64 // total number of calls ever started
 }
 
-// shelf is a table without its types.
+// shelf is the part of a table's interface that does not depend on its key and value types.
 type shelf interface {
 	freeze() frozenTable
 	thaw()
@@ -146,7 +146,7 @@ type shelf interface {
 	books
 }
 
-// books is what a table does for the state's hash and for snapshots.
+// books is the part of a table's interface that supports state hashing and snapshots.
 type books interface {
 	rehash(h *hasher, parts int)
 	total(*hasher) sum128
@@ -154,49 +154,47 @@ type books interface {
 	number() recordKind
 }
 
-// houseKey names an account of the house: "house:cash" and so on, in a
-// currency.
+// houseKey identifies a house account, such as "house:cash", in one currency.
 type houseKey struct{ Name, Currency string }
 
-// The house's accounts.
+// The house accounts, which are the operator's own ledger accounts.
 const (
 	houseCash    = "house:cash"
 	houseRevenue = "house:revenue"
 	houseCost    = "house:cost"
 	houseLoss    = "house:loss"
-	houseTax     = "house:tax" // taken from clients, less what vendors are owed of it
+	houseTax     = "house:tax" // tax collected from customers, less tax owed to carriers
 	houseGifts   = "house:gifts"
-	houseArrears = "house:arrears" // has advanced what clients could not pay
-	houseIssued  = "house:issued"  // owes the seconds of packages that accounts have
-	houseUsed    = "house:used"    // has those that were talked
+	houseArrears = "house:arrears" // advances for charges that customers could not pay
+	houseIssued  = "house:issued"  // owes the package seconds that accounts hold
+	houseUsed    = "house:used"    // receives the package seconds that calls have used
 )
 
-// resultKey names a command of a node's present incarnation.
+// resultKey identifies a command from a node's current incarnation.
 type resultKey struct {
 	Node NodeID
 	Seq  uint64
 }
 
-// parameter is a system parameter that is not at its default.
+// parameter is the stored value of a system parameter that overrides its default.
 type parameter struct{ Value string }
 
-// adminResult remembers what an administrative key was used for.
+// adminResult records the request and result of an administrative command under its idempotency key.
 type adminResult struct {
 	At     Time
-	Body   Hash // of the encoded body
+	Body   Hash // hash of the encoded body
 	Result Result
 }
 
-// tombstone remembers a call that ended or was refused, so that a late or
-// repeated command about it changes nothing.
+// tombstone records a call that ended or was rejected, so that a late or repeated command about the call has no effect.
 type tombstone struct {
-	At    Time // of its end in the log
-	Code  Code // of StartCall: OK, or its refusal
+	At    Time // log time at which the call ended
+	Code  Code // result of StartCall: OK or the rejection code
 	CDR   uint64
 	Fee   billing.Amount
-	Final packed[CDR, *CDR] // of an answered call, as amended last: a late fact may correct it
-	Last  *Orphan           // what telling its legs takes; nil: they know, or nothing was dialled; never changed
-	Left  bool              // its owner has died since: Last names the failover target
+	Final packed[CDR, *CDR] // latest CDR of an answered call; a late report may amend it
+	Last  *Orphan           // immutable data for notifying the legs; nil if none need it
+	Left  bool              // the owner has since died; Last names the failover target
 }
 
 // New returns the state of a new cluster, which holds only the default fraud rules.
@@ -222,12 +220,11 @@ func (s *State) At() Time { return s.head.At }
 // Index returns the index of the last entry.
 func (s *State) Index() uint64 { return s.index }
 
-// Level returns the feature level in force.
+// Level returns the active feature level.
 func (s *State) Level() uint16 { return s.head.Level }
 
-// Apply applies one committed entry and returns what came of it. It is a pure
-// function of the state, the index and the entry. The entry and what it refers
-// to belong to the state from then on.
+// Apply applies one committed log entry and returns its outputs. It is a pure function of the state, the index and the
+// entry. The state takes ownership of the entry and of everything that the entry refers to.
 func (s *State) Apply(index uint64, e Entry) Applied {
 	s.tidy()
 	s.index = index
@@ -253,8 +250,8 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	return out
 }
 
-// endings counts the commands that will write a CDR: they are large, and a quota
-// of them that has to grow is copied again and again.
+// endings counts the EndCall commands, each of which may write a CDR. CDRs are large, so Apply preallocates their slice
+// to avoid copying them as it grows.
 func endings(commands []Command) (n int) {
 	for i := range commands {
 		if _, ok := commands[i].Body.(*EndCall); ok {
@@ -264,11 +261,11 @@ func endings(commands []Command) (n int) {
 	return n
 }
 
-// latestTime is the end of the year 9999: sums of log times and durations stay
-// far from the ends of their type.
+// latestTime is the end of the year 9999. Capping log time there keeps sums of times and durations from overflowing.
 const latestTime Time = 253_402_300_799_999_999
 
-// tidy sees which views were released, and merges some of what they kept apart.
+// tidy forgets released views. Once no view is left, it merges a limited number of the changes that were stored
+// separately for the views.
 func (s *State) tidy() {
 	for _, t := range s.tables {
 		t.recycle()
@@ -295,7 +292,7 @@ func (s *State) tidy() {
 	}
 }
 
-// event adds a consequence that nodes act on.
+// event emits an event for nodes to act on.
 func (s *State) event(e Event) {
 	s.out.Events = append(s.out.Events, e)
 	if e.Kind == EventConfig || e.Kind == EventRates {
@@ -303,5 +300,5 @@ func (s *State) event(e Event) {
 	}
 }
 
-// refuse is a result without effects.
+// refuse returns the result of a rejected command.
 func refuse(c Code, detail string) Result { return Result{Code: c, Detail: detail} }

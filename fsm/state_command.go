@@ -9,13 +9,14 @@ import (
 )
 
 const (
-	// keyLifetime is how long an administrative key is remembered (RULES.md, rule 4).
+	// keyLifetime is how long the idempotency key of an administrative command is remembered (RULES.md, rule 4).
 	keyLifetime = 24 * time.Hour
-	// longestAge bounds ages: an outbox that was away for longer tells nothing.
+	// longestAge caps the age of a command. A greater age, from an outbox that was offline for that long, is
+	// meaningless.
 	longestAge = 366 * 24 * time.Hour
 )
 
-// command applies one command, unless it was applied before.
+// command applies one command. If the command was already applied, it returns the original result.
 func (s *State) command(cmd *Command) Result {
 	if why := s.forbidden(cmd); why != "" {
 		return s.stamp(refuse(Conflict, why))
@@ -37,8 +38,7 @@ func (s *State) command(cmd *Command) Result {
 	return r
 }
 
-// stamp adds where in the log a result was decided. A result that was decided
-// before keeps its own place.
+// stamp sets the log index and time of a result. A result that was decided earlier keeps its original index and time.
 func (s *State) stamp(r Result) Result {
 	if r.Index == 0 {
 		r.Index, r.At = s.index, s.now
@@ -46,20 +46,19 @@ func (s *State) stamp(r Result) Result {
 	return r
 }
 
-// verdict is what becomes of a command that arrived.
+// verdict says how an incoming command is handled.
 type verdict uint8
 
 const (
-	fresh      verdict = iota // to be applied and remembered
-	unnumbered                // to be applied; a repetition would be harmless
-	answered                  // applied before: the first result
+	fresh      verdict = iota // apply it and remember the result
+	unnumbered                // apply it; a duplicate would be harmless
+	answered                  // already applied; return the original result
 	refused
 )
 
-// admit applies the node's window: results at and above the node's lowest
-// unanswered sequence are kept, what is below or comes from a fenced
-// incarnation is stale. A fact is the exception: a peer's BYE stays true
-// whoever reports it, and a call can only end once (RULES.md, rule 1, 8).
+// admit checks a command against its node's idempotency window. Results are kept from the node's lowest unanswered
+// sequence number upwards. A command below that number, or from a fenced incarnation, is stale. A fact (EndFact) is the
+// exception: a peer's BYE is true whoever reports it, and a call can end only once (RULES.md, rule 1, 8).
 func (s *State) admit(cmd *Command) (Result, verdict) {
 	o := &cmd.Origin
 	if o.Node == "" || o.Seq == 0 {
@@ -97,15 +96,16 @@ func (s *State) admit(cmd *Command) (Result, verdict) {
 	return Result{}, fresh
 }
 
-// forget drops the results of a node below low. At most maxResults are kept
-// above m.Low, so a jump does no more than that.
+// forget drops a node's results with sequence numbers below low. At most maxResults results exist from m.Low upwards,
+// which limits the work even if low is far ahead.
 func (s *State) forget(m *Member, low uint64) {
 	for seq := m.Low; seq < low && seq-m.Low < maxResults; seq++ {
 		s.results.remove(resultKey{m.Node, seq})
 	}
 }
 
-// keyed applies a command under its administrative key, if it has one.
+// keyed applies a command, using its idempotency key if it has one. A repeated key returns the original result, or
+// KeyReused if the body differs.
 func (s *State) keyed(cmd *Command) Result {
 	if cmd.Key == "" || plant.On(plant.DoubleApply) {
 		return s.body(cmd)
@@ -122,8 +122,8 @@ func (s *State) keyed(cmd *Command) Result {
 	return r
 }
 
-// remember keeps the result of an administrative key. A token that uses more
-// than its share loses its oldest.
+// remember stores the result for an idempotency key. If the token then has more than maxKeys keys, its oldest keys are
+// dropped.
 func (s *State) remember(key string, r adminResult) {
 	s.keys.put(key, r)
 	s.ix.addKey(key, r.At)
@@ -134,8 +134,8 @@ func (s *State) remember(key string, r adminResult) {
 	}
 }
 
-// forgetKey drops an administrative key, unless it was used again since it was
-// due, and its entry in its token's schedule, where it is on top.
+// forgetKey drops an idempotency key, unless the key was used again after this schedule entry was made. It also removes
+// the entry from the top of the token's schedule.
 func (s *State) forgetKey(due dueKey[string]) {
 	token := tokenOf(due.key)
 	own := s.ix.keysOf[token]
@@ -152,13 +152,13 @@ func (s *State) forgetKey(due dueKey[string]) {
 	}
 }
 
-// tokenOf returns the token that scopes an administrative key.
+// tokenOf returns the ID of the token that an idempotency key belongs to.
 func tokenOf(key string) string {
 	token, _, _ := strings.Cut(key, "/")
 	return token
 }
 
-// body applies what a command asks for.
+// body dispatches a command to the handler for its body.
 func (s *State) body(cmd *Command) Result {
 	switch b := cmd.Body.(type) {
 	case *StartCall:
@@ -201,19 +201,19 @@ func (s *State) body(cmd *Command) Result {
 	return s.setting(cmd)
 }
 
-// setting applies what operators change. What nodes change by themselves comes without
-// an author.
+// setting applies an administrative command and records changes of settings in the audit trail. Operators' commands
+// arrive wrapped in a Change. Commands that nodes issue themselves have no author.
 func (s *State) setting(cmd *Command) Result {
 	if c, ok := cmd.Body.(*Change); ok {
 		return s.authored(cmd, c)
 	}
 	if !cmd.Body.Kind().changesSettings() {
-		return s.administer(cmd) // such as a ban after wrong passwords
+		return s.administer(cmd) // for example, a ban after wrong passwords
 	}
 	return s.recording(cmd, Author{Name: string(cmd.Origin.Node)}, subjectOf(cmd.Body))
 }
 
-// administer applies a setting or an order of an operator.
+// administer dispatches an administrative command to its handler.
 func (s *State) administer(cmd *Command) Result {
 	switch b := cmd.Body.(type) {
 	case *Put:
@@ -277,8 +277,9 @@ func (s *State) administer(cmd *Command) Result {
 	return refuse(Unsupported, "unknown command")
 }
 
-// eventTime returns when what a command reports happened: its age ago, but not
-// before what the call has seen already and not in the future (RULES.md, rule 2).
+// eventTime returns the time of the event that a command reports, which is the log time minus the command's age. The
+// result is never earlier than notBefore, such as the call's previous event, and never in the future (RULES.md, rule
+// 2).
 func (s *State) eventTime(cmd *Command, notBefore Time) Time {
 	age := min(max(cmd.Age, 0), longestAge)
 	return min(max(s.now.Add(-age), notBefore), s.now)

@@ -8,9 +8,8 @@ import (
 	"tandem/chaos/plant"
 )
 
-// nodeUp announces a process start, which is also the death of the process
-// before it (RULES.md, rule 14): its commands are fenced, its calls and
-// addresses get a new epoch.
+// nodeUp records the start of a node's process, which also implies the death of its previous process (RULES.md, rule
+// 14). The previous incarnation's commands are fenced, and its calls and addresses get a new epoch.
 func (s *State) nodeUp(b *NodeUp) Result {
 	if b.Node == "" || b.Incarnation == 0 {
 		return refuse(Invalid, "node, incarnation: needed")
@@ -24,7 +23,7 @@ func (s *State) nodeUp(b *NodeUp) Result {
 	case b.Level < s.head.Level:
 		return refuse(Unsupported, fmt.Sprintf("feature level %d is in force, node %s knows %d", s.head.Level, b.Node, b.Level))
 	case m != nil && m.Incarnation == b.Incarnation && m.Up:
-		return Result{} // said twice
+		return Result{} // duplicate announcement
 	case m != nil && m.Incarnation >= b.Incarnation:
 		return refuse(StaleCommand, fmt.Sprintf("node %s has had incarnation %d", b.Node, m.Incarnation))
 	}
@@ -48,14 +47,15 @@ func (s *State) nodeUp(b *NodeUp) Result {
 	return Result{}
 }
 
-// nodeDown declares an incarnation dead and gives what it owned to a survivor.
+// nodeDown declares an incarnation dead and moves its calls and addresses to a surviving node. It returns Conflict if
+// the process is not known to have exited and there are too few fencing votes.
 func (s *State) nodeDown(b *NodeDown) Result {
 	m := s.members.get(b.Node)
 	if m == nil {
 		return refuse(NotFound, fmt.Sprintf("node %q is not a member", b.Node))
 	}
 	if m.Incarnation != b.Incarnation || !m.Up {
-		return Result{} // of an older process, or said before: nothing to do
+		return Result{} // refers to an older process, or is a duplicate
 	}
 	if need, got := s.votesNeeded(m), s.votes(b); !b.Exited && got < need {
 		return refuse(Conflict, fmt.Sprintf("%d of %d fencing votes that node %s, incarnation %d is silent", got, need, b.Node, b.Incarnation))
@@ -65,7 +65,7 @@ func (s *State) nodeDown(b *NodeDown) Result {
 	m.Up, m.Since = false, s.now
 	s.event(Event{Kind: EventMember, Node: b.Node})
 	for _, ip := range s.addressesOf(b.Node) {
-		if s.addresses.get(ip).Move == MoveReinvite { // nobody else can serve it
+		if s.addresses.get(ip).Move == MoveReinvite { // no other node can serve this address
 			s.serve(s.addresses.edit(ip), "", 0)
 		}
 	}
@@ -73,9 +73,9 @@ func (s *State) nodeDown(b *NodeDown) Result {
 	return Result{}
 }
 
-// failOver gives what dead nodes own to a survivor, all of one node to the same survivor:
-// calls on one service address cannot be served apart. Without a survivor it waits for the
-// next node that comes up.
+// failOver moves the calls and addresses of dead nodes to surviving nodes. Everything from one node goes to the same
+// survivor, because the calls on one service address cannot be split between nodes. If there is no survivor, the move
+// happens when the next node comes up.
 func (s *State) failOver() {
 	for _, id := range s.members.keys() {
 		m := s.members.get(id)
@@ -95,14 +95,12 @@ func (s *State) failOver() {
 	s.sweepAddresses()
 }
 
-// strictFor is how long every member that is up has to cast a fencing vote after the cluster
-// grew: a node that has not heard of a new member still counts its lease by the smaller
-// majority.
+// strictFor is how long after the cluster grows a death needs fencing votes from all members that are up. During that
+// time, a node that has not heard of the new member may still renew its lease with the old, smaller majority.
 const strictFor = 10 * time.Second
 
-// votesNeeded returns how many others must have stopped answering a node
-// before no majority can hold its lease: with them gone, the node and the rest
-// are fewer than a majority.
+// votesNeeded returns the number of fencing votes needed to declare a node dead. Once that many other members have
+// stopped answering the node, the node and the remaining members are fewer than a majority and cannot renew its lease.
 func (s *State) votesNeeded(dead *Member) int {
 	if plant.On(plant.NoFencingVote) {
 		return 0
@@ -122,8 +120,8 @@ func (s *State) votesNeeded(dead *Member) int {
 	return most
 }
 
-// votes counts the members, other than the node, whose present process gave
-// its fencing vote.
+// votes counts the valid fencing votes in b. A vote is valid if it comes from the current incarnation of another member
+// that is up.
 func (s *State) votes(b *NodeDown) int {
 	from := map[NodeID]bool{}
 	for _, p := range b.FencingVotes {
@@ -135,9 +133,9 @@ func (s *State) votes(b *NodeDown) int {
 	return len(from)
 }
 
-// target returns the member that takes over: the one that is up, no witness, not
-// draining, and has the fewest calls; then the first by name. A node that drains
-// is better than none.
+// target returns the failover target, or nil if there is none. Among the members that are up and are not witnesses, it
+// picks the member with the fewest calls, and then the first by name. It picks a draining member only if there is no
+// other.
 func (s *State) target() *Member {
 	var best *Member
 	for _, id := range s.members.keys() {
@@ -154,8 +152,8 @@ func (s *State) target() *Member {
 
 func all(*Call) bool { return true }
 
-// move gives calls of a node to another owner, or to its next process, under a
-// new epoch, and returns how many.
+// move reassigns the selected calls of node from to another node, or to the same node's next incarnation, under a new
+// epoch. It returns the number of calls moved.
 func (s *State) move(from NodeID, to *Member, which func(*Call) bool) (n int) {
 	for _, id := range s.ix.owned.of(from) {
 		if !which(s.calls.get(id)) {
@@ -165,10 +163,10 @@ func (s *State) move(from NodeID, to *Member, which func(*Call) bool) (n int) {
 		c := s.calls.edit(id)
 		s.ix.remove(c)
 		c.Alive = s.alive(c)
-		c.Flags |= FlagSilent // until its new owner has seen it alive
+		c.Flags |= FlagSilent // until the new owner confirms that the call is alive
 		c.Owner, c.Incarnation = to.Node, to.Incarnation
 		c.Epoch++
-		// A long history keeps its first owners and its newest.
+		// If the owner history is full, keep the earliest owners and the newest owner.
 		keep := c.Owners[:min(len(c.Owners), maxOwners-1)]
 		c.Owners = append(slices.Clip(keep), Owner{Node: to.Node, Epoch: c.Epoch, Since: s.now})
 		s.ix.add(c)
@@ -177,7 +175,7 @@ func (s *State) move(from NodeID, to *Member, which func(*Call) bool) (n int) {
 	return n
 }
 
-// setDrain lets a node run empty, or no longer.
+// setDrain starts or stops draining a node.
 func (s *State) setDrain(b *SetDrain) Result {
 	m := s.members.edit(b.Node)
 	if m == nil {
@@ -191,7 +189,7 @@ func (s *State) setDrain(b *SetDrain) Result {
 	return Result{}
 }
 
-// removeMember forgets a node.
+// removeMember removes a node from the cluster. It returns Conflict if the node is up or still owns calls.
 func (s *State) removeMember(b *RemoveMember) Result {
 	id := b.Node
 	m := s.members.get(id)
@@ -223,20 +221,20 @@ func (s *State) removeMember(b *RemoveMember) Result {
 	return Result{}
 }
 
-// alive returns the last proof of life of a call (RULES.md, rule 12): what was committed
-// about it, or its owner's last Beat that did not name it as silent.
+// alive returns the time of a call's last proof of life (RULES.md, rule 12). A proof of life is a committed command
+// about the call, or a Beat from its owner that did not list the call as silent.
 func (s *State) alive(c *Call) Time {
 	m := s.members.get(c.Owner)
 	if c.Flags&FlagSilent != 0 || m == nil || m.Incarnation != c.Incarnation {
 		return c.Alive
 	}
 	if since := c.Owners[len(c.Owners)-1].Since; m.LastBeat <= since {
-		return c.Alive // the beat is older than the ownership
+		return c.Alive // the beat was sent before the node owned the call
 	}
 	return max(c.Alive, m.LastBeat)
 }
 
-// beat is a node's proof of life for all of its calls but those that it names.
+// beat records a node's proof of life for all of its calls, except the calls that it lists as silent.
 func (s *State) beat(cmd *Command, b *Beat) Result {
 	m := s.members.edit(cmd.Origin.Node)
 	if m == nil {
@@ -251,7 +249,7 @@ func (s *State) beat(cmd *Command, b *Beat) Result {
 		silent[id] = true
 		if c.Flags&FlagSilent == 0 {
 			c := s.calls.edit(id)
-			c.Alive = s.alive(c) // as of the beat before
+			c.Alive = s.alive(c) // as of the previous beat
 			c.Flags |= FlagSilent
 			s.ix.silent.add(m.Node, id)
 		}
@@ -267,7 +265,7 @@ func (s *State) beat(cmd *Command, b *Beat) Result {
 	return Result{Count: uint64(len(silent))}
 }
 
-// raiseLevel puts a feature level in force that all members can apply.
+// raiseLevel activates a feature level, provided that all members support it.
 func (s *State) raiseLevel(b *RaiseFeatureLevel) Result {
 	if b.Level < s.head.Level {
 		return refuse(Conflict, fmt.Sprintf("feature level %d is in force and cannot fall", s.head.Level))
@@ -277,7 +275,8 @@ func (s *State) raiseLevel(b *RaiseFeatureLevel) Result {
 			return refuse(Conflict, fmt.Sprintf("node %s knows feature level %d", id, m.Level))
 		}
 	}
-	// Behind the members: this answer depends on the program, and replicas may run different ones.
+	// This check must come after the check of the members, because its result depends on the binary and replicas may
+	// run different binaries.
 	if b.Level > s.supported {
 		return refuse(Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, s.supported))
 	}

@@ -11,8 +11,7 @@ import (
 	"tandem/fsm/numtable"
 )
 
-// recordKind numbers the records of a snapshot and of the state's hash. Numbers
-// are never reused.
+// recordKind identifies the type of a record in snapshots and in the state hash. Numbers are never reused.
 type recordKind uint8
 
 const (
@@ -42,7 +41,7 @@ const (
 	recordBinding
 	recordRateChange
 	recordCalendar
-	recordEnd // closes a snapshot: a stream that was cut is not complete without it
+	recordEnd // ends a snapshot, so that truncation can be detected
 	recordAudited
 	recordRevision
 	recordNumberGroup
@@ -76,7 +75,7 @@ const (
 	recordSink
 )
 
-// build makes the tables. Their order is that of a snapshot.
+// build creates the tables. Snapshots contain the tables in this order.
 func (s *State) build() {
 	s.accounts = addTable(s, text(recordAccount, (*Account).fields))
 	s.houses = addTable(s, shape[houseKey, billing.Balance]{
@@ -189,14 +188,14 @@ func (s *State) buildRouting() {
 	})
 }
 
-// addTable makes a table that is part of the state's hash and snapshots.
+// addTable creates a table and includes it in the state's hash and snapshots.
 func addTable[K comparable, V any](s *State, of shape[K, V]) table[K, V] {
 	t := newTable(of)
 	s.tables = append(s.tables, t)
 	return t
 }
 
-// text is the shape of records that are known by a name.
+// text returns the shape of a table whose records are keyed by name.
 func text[V any](kind recordKind, value func(*V, *wire.Codec)) shape[string, V] {
 	return shape[string, V]{
 		kind: kind, value: value, order: strings.Compare, paged: true,

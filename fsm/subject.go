@@ -8,7 +8,7 @@ import (
 	"tandem/cluster/wire"
 )
 
-// SubjectKind is the kind of record that a change is about.
+// SubjectKind is the kind of object that a change applies to.
 type SubjectKind uint8
 
 // The kinds of subjects.
@@ -45,7 +45,7 @@ const (
 	SubjectLetterhead
 	SubjectReportSchedule
 	SubjectSink
-	subjectKinds // one more than the last
+	subjectKinds // one more than the last kind
 )
 
 // String returns the kind's name.
@@ -59,13 +59,13 @@ func (k SubjectKind) String() string {
 	}, int(k))
 }
 
-// Subject names what a change is about.
+// Subject identifies the object that a change applies to.
 type Subject struct {
 	Kind SubjectKind
 	ID   string
 }
 
-// String returns kind and name, such as: account "acme".
+// String returns the kind and the quoted ID, as in: account "acme".
 func (s Subject) String() string { return fmt.Sprintf("%s %q", s.Kind, s.ID) }
 
 func (s Subject) compare(o Subject) int {
@@ -77,7 +77,7 @@ func (s *Subject) fields(c *wire.Codec) {
 	raw(c, &s.ID)
 }
 
-// blank returns the record that a subject names, without settings; nil: it names none.
+// blank returns an empty record for the subject, or nil if the subject's kind has no records.
 func (s Subject) blank() Record {
 	if s.Kind == SubjectParameter {
 		return &SetParameter{Name: s.ID}

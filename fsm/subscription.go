@@ -12,53 +12,53 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Subscription is an account's standing order of a package. Each period is booked by log
-// time, on the terms that the package has when the period begins.
+// Subscription is an account's recurring purchase of a package. Each period is booked when log time reaches its start,
+// on the terms that the package has at that time.
 type Subscription struct {
 	ID       string
 	Account  string
 	Package  string
-	Start    Time // 0: when it is made
-	Until    Time // 0: no end
+	Start    Time // 0 means when the subscription is created
+	Until    Time // expiry time; 0 means never
 	Priority int32
 	Discount billing.Percent
 	Unpaid   UnpaidPolicy
 
-	// What the state keeps, and no [Put] changes.
+	// The state machine maintains the following fields. A [Put] does not change them.
 	Status  SubscriptionStatus
-	Anchor  int32 // the local day that periods count from
-	Due     Time  // of the next booking; 0: there is none
-	Current Usage // of an active one
+	Anchor  int32 // local day from which periods are counted
+	Due     Time  // time of the next booking; 0 if there is none
+	Current Usage // usage in the current period, while active
 }
 
-// Usage is what counts within one period of a subscription or one month of a phone. A call
-// counts in the period in which it is charged.
+// Usage holds the totals for one period of a subscription or one month of a phone. A call counts towards the period in
+// which it is charged.
 type Usage struct {
 	Began    Time
 	Minimum  billing.Amount
 	Spent    billing.Amount // fees, before tax
 	Gift     billing.Amount
-	Drawn    billing.Amount // fees and tax that no gift before this one has paid; it may be above Gift
-	Purchase uint64         // the period's talk time
+	Drawn    billing.Amount // fees and tax not paid by an earlier gift; may exceed Gift
+	Purchase uint64         // ID of the purchase that holds the period's talk time
 }
 
 // GiftLeft returns the gift money that calls have not used.
 func (u *Usage) GiftLeft() billing.Amount { return max(u.Gift-u.Drawn, 0) }
 
-// UnpaidPolicy says what happens when a rent cannot be paid.
+// UnpaidPolicy says what happens when an account cannot pay a subscription's rent.
 type UnpaidPolicy uint8
 
-// The policies.
+// The policies for unpaid rent.
 const (
-	UnpaidWait   UnpaidPolicy = iota // a whole period begins as soon as there is money
-	UnpaidSkip                       // the next period is tried
+	UnpaidWait   UnpaidPolicy = iota // start a full period as soon as there is money
+	UnpaidSkip                       // skip this period and try the next
 	UnpaidCancel                     // the subscription ends
 )
 
-// SubscriptionStatus is how far a subscription is.
+// SubscriptionStatus is the lifecycle state of a subscription.
 type SubscriptionStatus uint8
 
-// The statuses.
+// The subscription statuses.
 const (
 	SubscriptionPending SubscriptionStatus = iota // before its start
 	SubscriptionActive
@@ -67,15 +67,15 @@ const (
 	SubscriptionEnded
 )
 
-// String returns the status as it is shown.
+// String returns the name of the status, such as "active".
 func (t SubscriptionStatus) String() string {
 	return named([]string{"pending", "active", "waiting", "skipped", "ended"}, int(t))
 }
 
-// Bounds of subscriptions.
+// Limits on subscriptions.
 const (
 	maxSubscriptions     = 2_000_000
-	maxSubscriptionsEach = 16 // of one account: a call looks at all of them
+	maxSubscriptionsEach = 16 // per account, because a call checks all of them
 )
 
 var (
@@ -151,7 +151,7 @@ func (u *Subscription) admit(s *State, old *Subscription) Result {
 	return Result{}
 }
 
-// release ends the present period at once. Its rent is not given back.
+// release ends the current period immediately. Its rent is not refunded.
 func (u *Subscription) release(s *State) Result {
 	s.closePeriod(u)
 	ids := slices.DeleteFunc(s.ix.subscriptions[u.Account], func(id string) bool { return id == u.ID })
@@ -161,7 +161,7 @@ func (u *Subscription) release(s *State) Result {
 	return Result{}
 }
 
-// indexSubscription puts a subscription in its place among those of its account.
+// indexSubscription inserts a subscription into its account's index, which is sorted by priority and then by ID.
 func (s *State) indexSubscription(u *Subscription) {
 	ids := slices.DeleteFunc(s.ix.subscriptions[u.Account], func(id string) bool { return id == u.ID })
 	i, _ := slices.BinarySearchFunc(ids, u, func(id string, u *Subscription) int {
@@ -170,8 +170,8 @@ func (s *State) indexSubscription(u *Subscription) {
 	s.ix.subscriptions[u.Account] = slices.Insert(ids, i, u.ID)
 }
 
-// sellingPrice returns what a call at a time costs a client: by the first of its rented
-// packages that has a price for the number, or else by a table.
+// sellingPrice returns the customer's rate for a call at the given time. It uses the first active subscription whose
+// package has a rate for the number, and otherwise the given rate table.
 func (s *State) sellingPrice(a *Account, table, dialled string, at Time) (p priced, ok bool) {
 	for _, id := range s.ix.subscriptions[a.ID] {
 		if u := s.subscriptions.get(id); !ok && u.Status == SubscriptionActive {
@@ -181,14 +181,15 @@ func (s *State) sellingPrice(a *Account, table, dialled string, at Time) (p pric
 	if !ok {
 		p, ok = s.priceAt(table, dialled, at)
 	}
-	if p.rate.Free == 0 { // the house's present to its customers: carriers know nothing of it
+	if p.rate.Free == 0 { // system free time applies to customers only, not to carriers
 		p.rate.Free = billing.Seconds(s.set.FreeTime / time.Second)
 	}
 	return p, ok
 }
 
-// countForSubscriptions counts a fee, without and with tax, towards minimum spends and
-// gifts. A refund is negative, and counts only in the period in which its call was charged.
+// countForSubscriptions counts a call's charge towards the account's subscriptions: fee, without tax, towards minimum
+// spends, and gross, with tax, towards gifts. A refund is negative and counts only in the period in which its call was
+// charged.
 func (s *State) countForSubscriptions(account string, fee, gross billing.Amount, charged Time) {
 	for _, id := range s.ix.subscriptions[account] {
 		if u := s.subscriptions.get(id); u.Status != SubscriptionActive || charged < u.Current.Began {

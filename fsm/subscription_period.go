@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// Periodic bookings are no commands: the first entry whose log time has reached one makes
-// it, and moves the record's due time on. So each happens once, whoever leads at midnight.
+// Periodic bookings are not commands. The first log entry whose time has reached a booking's due time makes the booking
+// and advances the record's due time. Each booking therefore happens exactly once, whichever node is the leader at
+// midnight.
 
 // RentPeriod is how often the price of a package is due.
 type RentPeriod uint8
 
-// The periods. They end at midnight in TIME_ZONE.
+// The rent periods. They end at midnight in TIME_ZONE.
 const (
 	RentOnce RentPeriod = iota
 	RentDaily
@@ -19,11 +20,11 @@ const (
 	RentYearly
 )
 
-// dateOf returns the date of a day that is counted from 1970.
+// dateOf converts a number of days since 1970 to a date in UTC.
 func dateOf(n int32) time.Time { return time.Unix(int64(n)*day, 0).UTC() }
 
-// after returns the first day behind today on which a period begins, when one began on the
-// anchor. A month that lacks the anchor's day has it on its last.
+// after returns the first day after today on which a period begins, given that a period began on the anchor day. In a
+// month that lacks the anchor's day of the month, the period begins on the last day.
 func (p RentPeriod) after(anchor, today int32) int32 {
 	if p < RentMonthly {
 		return today + 1
@@ -41,18 +42,18 @@ func (p RentPeriod) after(anchor, today int32) int32 {
 	}
 }
 
-// midnight returns when a day of the zone begins, also where its clocks skip 00:00.
+// midnight returns the time at which local day n begins, even if the zone's clocks skip 00:00 on that day.
 func (z *Zone) midnight(n int32) Time {
 	local := Time(dateOf(n).UnixMicro())
 	t := z.Time(local)
 	return max(t, local.Add(-z.At(t)))
 }
 
-// dueDay returns the day that was meant to begin at a due time. Rounding keeps a change of
-// TIME_ZONE from making a period of the few hours between the old midnight and the new one.
+// dueDay returns the local day that was meant to begin at the due time. It rounds to the nearest day, so that a change
+// of TIME_ZONE does not create a period of a few hours between the old midnight and the new midnight.
 func (s *State) dueDay(due Time) int32 { return s.set.Zone.Day(due.Add(12 * time.Hour)) }
 
-// bookAt schedules the next booking of a subscription or a phone and returns its time; 0: none.
+// bookAt schedules the next booking of a subscription or phone and returns due. If due is 0, nothing is scheduled.
 func (s *State) bookAt(due Time, about Subject) Time {
 	if due != 0 {
 		s.ix.bookings.push(dueKey[Subject]{due, about}, struct{}{})
@@ -60,7 +61,7 @@ func (s *State) bookAt(due Time, about Subject) Time {
 	return due
 }
 
-// bookDue makes a booking, unless the entry of the schedule is stale.
+// bookDue makes a booking that is due. It returns false and does nothing if the schedule entry is stale.
 func (s *State) bookDue(due dueKey[Subject]) bool {
 	if due.key.Kind == SubjectPhone {
 		return s.turnMonth(due.key.ID, due.at)
@@ -74,8 +75,8 @@ func (s *State) bookDue(due dueKey[Subject]) bool {
 	return true
 }
 
-// closePeriod takes back what is left of a period's gifts, and charges what calls have
-// fallen short of its minimum.
+// closePeriod takes back the unused gift money and talk time of the current period, and charges any shortfall from the
+// minimum spend.
 func (s *State) closePeriod(u *Subscription) {
 	if u.Status != SubscriptionActive {
 		return
@@ -91,8 +92,8 @@ func (s *State) closePeriod(u *Subscription) {
 	u.Current = Usage{}
 }
 
-// openPeriod begins a period at a time if its rent can be paid, and otherwise does what the
-// subscription's policy says. An account that has expired pays no rent.
+// openPeriod starts a period at the given time if the account can pay the rent. Otherwise it applies the subscription's
+// UnpaidPolicy. An expired account pays no rent.
 func (s *State) openPeriod(u *Subscription, at Time) {
 	a, p := s.accounts.edit(u.Account), s.packages.get(u.Package)
 	today := s.dueDay(at)
@@ -117,7 +118,7 @@ func (s *State) openPeriod(u *Subscription, at Time) {
 		u.Status, end = SubscriptionEnded, 0
 	case u.Unpaid == UnpaidSkip:
 		u.Status = SubscriptionSkipped
-	default: // money wakes it at once; more credit or a lower price, by the next day
+	default: // retried on payment, and daily for more credit or a lower price
 		u.Status, end = SubscriptionWaiting, s.set.Zone.midnight(today+1)
 	}
 	if end != u.Due {
@@ -125,7 +126,7 @@ func (s *State) openPeriod(u *Subscription, at Time) {
 	}
 }
 
-// giveGifts credits the money and issues the talk time of a period.
+// giveGifts credits the gift money and issues the talk time for a period.
 func (s *State) giveGifts(u *Subscription, a *Account, p *Package, end Time, memo string) {
 	gift := Transfer{Kind: TransferGift, Amount: -p.Gift, Currency: a.Currency, Memo: memo}
 	if p.Gift > 0 && s.demand(a, gift, s.bookOf(s.sellerOf(a), houseGifts, a.Currency)) {
@@ -137,7 +138,7 @@ func (s *State) giveGifts(u *Subscription, a *Account, p *Package, end Time, mem
 	s.funded(a.ID)
 }
 
-// periodMemo names a period in the ledger, such as "phone 4420 from 2026-11-01".
+// periodMemo returns the ledger memo for a period, such as "phone 4420 from 2026-11-01".
 func (s *State) periodMemo(about Subject, began Time) string {
 	return about.Kind.String() + " " + about.ID + " from " + printDate(s.set.Zone.Day(began))
 }

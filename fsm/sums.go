@@ -9,24 +9,23 @@ import (
 	"tandem/billing"
 )
 
-// Sum is what the accounts of one currency, or of the seconds of one package
-// ([PackageUnit]), hold together. Total is zero at every
-// index: money moves, and is neither made nor lost. A sum beyond what an Amount
-// can say wraps around, which leaves Total what it is.
+// Sum holds the total balances of all accounts in one currency, or in the seconds of one package ([PackageUnit]). Total
+// is zero at every log index, because money is only moved and never created or destroyed. A sum that overflows an
+// Amount wraps around, which does not affect Total.
 type Sum struct {
 	Currency string
 	Clients  billing.Amount
 	Vendors  billing.Amount
 	House    billing.Amount
-	Total    billing.Amount // of the three
-	Reserved billing.Amount // for live calls
+	Total    billing.Amount // Clients + Vendors + House
+	Reserved billing.Amount // reserved for live calls
 }
 
-// Sums returns the sums of all accounts by currency, which are kept as money
-// moves: they cost nothing to ask for.
+// Sums returns the total balances of all accounts by currency. The totals are updated with each transfer, so the call
+// is cheap.
 func (s *State) Sums() []Sum { return s.ix.sums.list() }
 
-// sums are kept by currency.
+// sums holds the running totals by currency.
 type sums map[string]*Sum
 
 func (x sums) of(currency string) *Sum {
@@ -36,7 +35,7 @@ func (x sums) of(currency string) *Sum {
 	return x[currency]
 }
 
-// move adds an amount to the sum that an account of the ledger belongs to.
+// move adds an amount to the total that the named ledger account belongs to.
 func (x sums) move(currency, ledger string, a billing.Amount) {
 	sum := x.of(currency)
 	switch {
@@ -50,7 +49,7 @@ func (x sums) move(currency, ledger string, a billing.Amount) {
 	sum.Total += a
 }
 
-// list returns the sums of currencies in which anybody has anything.
+// list returns the sums that are not all zero, sorted by currency.
 func (x sums) list() []Sum {
 	out := make([]Sum, 0, len(x))
 	for _, currency := range slices.Sorted(maps.Keys(x)) {
@@ -61,7 +60,7 @@ func (x sums) list() []Sum {
 	return out
 }
 
-// sumUp adds up every account.
+// sumUp computes the sums from the balances of all accounts.
 func (s *State) sumUp() sums {
 	all := sums{}
 	s.houses.each(func(k houseKey, b *billing.Balance) { all.move(k.Currency, k.Name, b.Funds) })
@@ -76,8 +75,8 @@ func (s *State) sumUp() sums {
 	return all
 }
 
-// checkSums verifies that money is neither made nor lost, and that the sums that
-// are kept are those of the accounts.
+// checkSums verifies that each currency sums to zero and that the running totals match the account balances. The error
+// wraps [ErrInvariant].
 func (s *State) checkSums() error {
 	all := s.sumUp().list()
 	for _, sum := range all {

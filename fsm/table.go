@@ -7,11 +7,11 @@ import (
 	"tandem/cluster/wire"
 )
 
-// table is one kind of records, by key. It is written by one goroutine and can
-// be frozen in constant time for a view that another one reads.
+// table stores the records of one kind by key. One goroutine writes to it. It can be frozen in constant time to give a
+// view that another goroutine reads.
 //
-// It is an interface for the compiler's sake: each package that names [State]
-// would otherwise compile all methods of all tables again, for six seconds.
+// It is an interface to reduce compile time. Otherwise every package that refers to [State] would compile all methods
+// of all tables again, which takes six seconds.
 type table[K comparable, V any] interface {
 	get(K) *V
 	edit(K) *V
@@ -26,50 +26,48 @@ type table[K comparable, V any] interface {
 	page(after *K, limit int, keep func(*V) bool) []V
 }
 
-// layered is the one implementation of [table].
+// layered is the only implementation of [table].
 //
-// Without a view there is one layer, whose records are changed in place. A view
-// freezes the layers that are there: from then on no record in them changes, and
-// what is written goes to a new layer above. After the last view is released,
-// the layers are merged again in bounded steps.
+// While there is no view, the table has one layer, whose records are modified in place. Creating a view freezes the
+// existing layers. Their records no longer change, and writes go to a new layer on top. After the last view is
+// released, the layers are merged again in steps of limited size.
 type layered[K comparable, V any] struct {
 	shape[K, V]
 	seed    maphash.Seed
-	layers  []layer[K, V] // a key counts in the highest layer that has it; never empty
-	frozen  int           // layers[:frozen] belong to views; below len(layers)
+	layers  []layer[K, V] // never empty; the highest layer that has a key wins
+	frozen  int           // layers[:frozen] belong to views; less than len(layers)
 	count   int
-	moved   uint64          // see moves
-	sum     sum128          // of all records' hashes, as of the last rehash
-	dirty   []K             // records that were written since; may name some twice, or removed ones; views share its array
+	moved   uint64          // see the moves method
+	sum     sum128          // sum of all record hashes as of the last rehash
+	dirty   []K             // keys to rehash; may repeat or be removed; views share the array
 	ranks   *ranks[K]       // nil unless the shape is paged
-	removed []*record[K, V] // in this entry, with no view to see them: free when it is over
-	free    []*record[K, V] // at most maxFree, to be used again
+	removed []*record[K, V] // removed in this entry and in no view; reusable after the entry
+	free    []*record[K, V] // records available for reuse, at most maxFree
 }
 
-// maxFree bounds the records that a table keeps for use. Calls come and go all
-// the time: without it each leaves some garbage.
+// maxFree limits the number of records that a table keeps for reuse. Calls start and end constantly, and without reuse
+// each call would leave garbage.
 const maxFree = 1024
 
-// shape describes the records of a table: how they are named, ordered and
-// encoded.
+// shape describes how the records of a table are keyed, ordered and encoded.
 type shape[K comparable, V any] struct {
 	kind  recordKind
 	order func(a, b K) int
 	key   func(*K, *wire.Codec)
 	value func(*V, *wire.Codec)
-	paged bool // people list it: its keys are kept in order
+	paged bool // keep the keys sorted, because users list this table
 }
 
 type layer[K comparable, V any] struct {
 	slots[K, V]
-	keys []K // of layers above the first: what is to be merged, in order of writing
+	keys []K // in upper layers: keys to merge, in the order written
 }
 
 type record[K comparable, V any] struct {
 	key   K
-	dirty bool   // sum is older than value
-	gone  bool   // removed, hides a record in a frozen layer
-	sum   sum128 // share in the table's sum; zero: none yet
+	dirty bool   // value has changed since sum was computed
+	gone  bool   // deletion marker that hides a record in a frozen layer
+	sum   sum128 // the record's hash in the table's sum; zero if not yet hashed
 	value V
 }
 
@@ -83,12 +81,12 @@ func newTable[K comparable, V any](s shape[K, V]) *layered[K, V] {
 
 func (t *layered[K, V]) len() int { return t.count }
 
-// moves counts the records that were added, copied or removed. As long as it stays the same, get
+// moves returns the number of times that a record was added, copied or removed. While this number is unchanged, get
 // returns the same pointer for each key.
 func (t *layered[K, V]) moves() uint64 { return t.moved }
 
-// find returns the record of k, whose hash it is given, and its layer, -1 when
-// no layer has it. The record may be gone.
+// find returns the record with key k and the index of its layer, or nil and -1 if no layer has it. hash must be the
+// hash of k. The record may be a deletion marker.
 func (t *layered[K, V]) find(hash uint64, k K) (*record[K, V], int) {
 	for i := len(t.layers) - 1; i >= 0; i-- {
 		if r := t.layers[i].get(hash, k); r != nil {
@@ -98,7 +96,7 @@ func (t *layered[K, V]) find(hash uint64, k K) (*record[K, V], int) {
 	return nil, -1
 }
 
-// get returns the value of k, which must not be changed, or nil.
+// get returns the value for key k, or nil. The caller must not modify the value.
 func (t *layered[K, V]) get(k K) *V {
 	if r, _ := t.find(hashKey(t.seed, k), k); r != nil && !r.gone {
 		return &r.value
@@ -106,8 +104,8 @@ func (t *layered[K, V]) get(k K) *V {
 	return nil
 }
 
-// edit returns the value of k to be changed in place, or nil. Slices in it are
-// shared with views: they are replaced, never written to.
+// edit returns the value for key k for modification in place, or nil. Slices in the value are shared with views, so the
+// caller must replace them instead of writing to their elements.
 func (t *layered[K, V]) edit(k K) *V {
 	hash := hashKey(t.seed, k)
 	r, i := t.find(hash, k)
@@ -117,8 +115,8 @@ func (t *layered[K, V]) edit(k K) *V {
 	return &t.writable(hash, r, i).value
 }
 
-// writable returns a record, found as r in layer i, in a layer that no view
-// has, marked for the next rehash.
+// writable returns a modifiable version of record r, which was found in layer i, and marks it for the next rehash. If
+// the layer is frozen, it first copies the record to an unfrozen layer.
 func (t *layered[K, V]) writable(hash uint64, r *record[K, V], i int) *record[K, V] {
 	if i < t.frozen {
 		c := *r
@@ -141,8 +139,8 @@ func (t *layered[K, V]) insert(hash uint64, r *record[K, V], i int) {
 	l.set(hash, r)
 }
 
-// put adds or replaces a record and returns its value, to be changed in place
-// until the end of the command.
+// put adds or replaces a record. It returns the stored value, which may be modified in place until the end of the
+// command.
 func (t *layered[K, V]) put(k K, v V) *V {
 	hash := hashKey(t.seed, k)
 	r, i := t.find(hash, k)
@@ -162,7 +160,7 @@ func (t *layered[K, V]) put(k K, v V) *V {
 	return &r.value
 }
 
-// blank returns a record to be filled.
+// blank returns a new or recycled record for the caller to fill in.
 func (t *layered[K, V]) blank() *record[K, V] {
 	last := len(t.free) - 1
 	if last < 0 {
@@ -173,8 +171,7 @@ func (t *layered[K, V]) blank() *record[K, V] {
 	return r
 }
 
-// remove deletes a record and reports whether it was there. Its value may be
-// read until the end of the entry.
+// remove deletes a record and reports whether it existed. Its value remains readable until the end of the log entry.
 func (t *layered[K, V]) remove(k K) bool {
 	hash := hashKey(t.seed, k)
 	r, _ := t.find(hash, k)
@@ -207,7 +204,8 @@ func (t *layered[K, V]) unlink(hash uint64, r *record[K, V]) {
 	}
 }
 
-// recycle ends an entry: nobody reads what it has removed any more.
+// recycle makes the records removed by the last log entry available for reuse. It is called once nothing reads them any
+// more.
 func (t *layered[K, V]) recycle() {
 	if len(t.removed) == 0 {
 		return
@@ -218,7 +216,7 @@ func (t *layered[K, V]) recycle() {
 	t.removed = t.removed[:0]
 }
 
-// rehash brings the sum up to date with the oldest of some parts of what was written since.
+// rehash updates the table's sum with the oldest 1/parts of the records written since they were last hashed.
 func (t *layered[K, V]) rehash(h *hasher, parts int) {
 	if len(t.dirty) < parts {
 		return
@@ -247,7 +245,7 @@ func (t *layered[K, V]) freeze() frozenTable {
 	if t.layers[len(t.layers)-1].count > 0 {
 		t.layers = append(t.layers, layer[K, V]{})
 	}
-	// The highest layer is empty: all others hold the whole table.
+	// The top layer is now empty, so the layers below it hold the whole table.
 	t.frozen = len(t.layers) - 1
 	return &tableView[K, V]{
 		shape:  t.shape,
@@ -259,11 +257,11 @@ func (t *layered[K, V]) freeze() frozenTable {
 	}
 }
 
-// thaw ends the protection of frozen layers, when the last view is released.
+// thaw makes the frozen layers writable again. It is called after the last view is released.
 func (t *layered[K, V]) thaw() { t.frozen = 0 }
 
-// merge moves at most steps records one layer down and returns how many steps
-// are left. It does nothing while there are views.
+// merge moves at most steps records down one layer and returns the number of unused steps. It does nothing while views
+// exist.
 func (t *layered[K, V]) merge(steps int) int {
 	for steps > 0 && t.frozen == 0 && len(t.layers) > 1 {
 		upper := &t.layers[1]
@@ -276,7 +274,7 @@ func (t *layered[K, V]) merge(steps int) int {
 		steps--
 		hash := hashKey(t.seed, k)
 		switch r := upper.get(hash, k); {
-		case r == nil: // removed since, or named twice
+		case r == nil: // removed in the meantime, or listed twice
 		case r.gone:
 			t.layers[0].remove(hash, k)
 		default:
@@ -287,8 +285,8 @@ func (t *layered[K, V]) merge(steps int) int {
 	return steps
 }
 
-// each calls f for every record in no order. f must not write to the table, and
-// what comes of it must not depend on the order.
+// each calls f for every record, in no particular order. f must not write to the table, and its effect must not depend
+// on the order.
 func (t *layered[K, V]) each(f func(K, *V)) { eachOf(t.layers, f) }
 
 func eachOf[K comparable, V any](layers []layer[K, V], f func(K, *V)) {
@@ -301,7 +299,7 @@ func eachOf[K comparable, V any](layers []layer[K, V], f func(K, *V)) {
 	}
 }
 
-// hidden reports whether a layer above has its own record of a key.
+// hidden reports whether any of the layers in above has its own record for key k.
 func hidden[K comparable, V any](above []layer[K, V], hash uint64, k K) bool {
 	for i := range above {
 		if above[i].get(hash, k) != nil {
@@ -321,10 +319,11 @@ func keysOf[K comparable, V any](layers []layer[K, V], count int, order func(a, 
 	return keys
 }
 
-// ranked returns the keys of a paged table, for a walk in order that allocates nothing.
+// ranked returns the sorted keys of a paged table, for iterating in order without allocation.
 func (t *layered[K, V]) ranked() *ranks[K] { return t.ranks }
 
-// page returns copies of at most limit values behind a key, in order of keys.
+// page returns copies of up to limit values whose keys sort after *after, in key order. If after is nil, it starts at
+// the first key. If keep is not nil, only values that keep accepts are returned.
 func (t *layered[K, V]) page(after *K, limit int, keep func(*V) bool) []V {
 	if t.ranks == nil {
 		return t.search(after, limit, keep)
@@ -339,10 +338,10 @@ func (t *layered[K, V]) page(after *K, limit int, keep func(*V) bool) []V {
 	return out
 }
 
-// search is page without ranks: it looks at every record once and keeps only the
+// search implements page for a table without sorted keys. It scans every record once and keeps only the records of the
 // page.
 func (t *layered[K, V]) search(after *K, limit int, keep func(*V) bool) []V {
-	heap := schedule[K, *V]{order: func(a, b K) int { return t.order(b, a) }} // the last key on top
+	heap := schedule[K, *V]{order: func(a, b K) int { return t.order(b, a) }} // largest key on top
 	t.each(func(k K, v *V) {
 		if after != nil && t.order(k, *after) <= 0 || keep != nil && !keep(v) {
 			return

@@ -11,14 +11,14 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Tax is the rate of tax on one type of an account's calls. Prices are always without it.
+// Tax is the tax rate for one type of an account's calls. Prices never include tax.
 type Tax struct {
 	Percent billing.Percent
-	Calls   string // a prefix of callees, or onNet; empty: all other calls, and rents
+	Calls   string // callee prefix or onNet; empty means all other calls, and rents
 }
 
 const (
-	maxTaxes = 64    // of one account
+	maxTaxes = 64    // per account
 	onNet    = "net" // calls to phones of this switch
 )
 
@@ -53,8 +53,9 @@ func percent(c *wire.Codec, p *billing.Percent) {
 	}
 }
 
-// taxRate returns the tax on a call of an account: that for our own phones, or else that
-// of the longest prefix. Without a callee it is the tax on rents.
+// taxRate returns the account's tax rate for a call. It uses the onNet rate if there is one and the callee is one of
+// our phones, and otherwise the rate with the longest matching prefix. For an empty callee, it returns the tax rate for
+// rents.
 func (s *State) taxRate(a *Account, callee string) (rate billing.Percent) {
 	longest := -1
 	for _, t := range a.Taxes {
@@ -68,14 +69,14 @@ func (s *State) taxRate(a *Account, callee string) (rate billing.Percent) {
 	return rate
 }
 
-// Tax returns what the client has paid on top of Fee.
+// Tax returns the tax that the customer paid in addition to Fee.
 func (r *CDR) Tax() billing.Amount { return r.TaxRate.Of(r.Fee) }
 
-// CostTax returns what the vendor is owed on top of Cost.
+// CostTax returns the tax owed to the carrier in addition to Cost.
 func (r *CDR) CostTax() billing.Amount { return r.CostTaxRate.Of(r.Cost) }
 
-// beforeTax returns by how much a reservation may grow when free has to pay its tax, too.
-// Tax is rounded once, on the whole fee, so this depends on what is reserved already.
+// beforeTax returns how much a reservation can grow, before tax, if the available amount free must also cover the tax.
+// Tax is rounded once, on the whole fee, so the result depends on the amount already reserved.
 func beforeTax(tax billing.Percent, reserved, free billing.Amount) billing.Amount {
 	if tax == 0 {
 		return free

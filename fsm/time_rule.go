@@ -5,9 +5,9 @@ import (
 	"tandem/fsm/schema"
 )
 
-// TimeRule is what is different about a gateway during some hours. Its number rules apply
-// in addition to the gateway's own, and always to numbers in the switch's form: after the
-// dial plan of an ingress, before that of an egress.
+// TimeRule overrides settings of a gateway during certain hours. Its number rules apply in addition to the gateway's
+// own rules. They always apply to numbers in the switch's internal form: after the dial plan of an ingress and before
+// the dial plan of an egress.
 type TimeRule struct {
 	ID       string
 	Hours    string
@@ -18,7 +18,7 @@ type TimeRule struct {
 	Rules    NumberRules
 }
 
-// Bounds of time rules: in all, and of one gateway.
+// Limits on the number of time rules, in total and per gateway.
 const (
 	maxTimeRules     = 10_000
 	maxTimeRulesEach = 8
@@ -81,7 +81,8 @@ func (s *State) checkHours(calendar, hours string) Result {
 	return Result{}
 }
 
-// within reports whether a time lies in some hours or in a period of a calendar.
+// within reports whether a time falls within hours, which is either a weekly schedule or the name of a period in the
+// calendar.
 func (s *State) within(calendar, hours string, at Time) bool {
 	c := s.clock(calendar)
 	return c.hours(hours).has(c.at(at))
@@ -97,7 +98,8 @@ func (s *State) timeRule(ids []string) *TimeRule {
 	return nil
 }
 
-// lines returns a gateway's limit of calls under the rule, which may be nil.
+// lines returns a gateway's concurrent call limit under the rule. If t is nil or sets no limit, it returns the
+// gateway's own limit.
 func (t *TimeRule) lines(own uint32) uint32 {
 	if t == nil || t.MaxCalls == 0 {
 		return own

@@ -7,20 +7,20 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Token is an API token's record; the secret itself is never stored.
+// Token is the record of an API token. The secret itself is never stored.
 type Token struct {
 	ID       string
 	Name     string
 	Hash     [32]byte // SHA-256 of the secret
-	Role     string   // viewer, operator, billing, routing, admin
+	Role     string   // such as viewer, operator, billing, routing or admin
 	Expires  Time
 	Created  Time
-	Agent    string   // with RoleAgent: whose branch it is confined to
-	Scopes   []string // the parts of the API that it may use within its role; empty: all
-	Networks []Prefix // where it may be used from; empty: anywhere
+	Agent    string   // for RoleAgent: the reseller whose branch it is limited to
+	Scopes   []string // parts of the API that it may use within its role; empty means all
+	Networks []Prefix // allowed source networks; empty means any
 }
 
-// maxScopes bounds the scopes of a token: each request looks at all of them.
+// maxScopes limits the number of scopes of a token, because each request checks all of them.
 const maxScopes = 64
 
 var (

@@ -9,16 +9,16 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Bounds of users.
+// Limits on users.
 const (
 	maxUsers    = 100_000
-	maxUserName = 48 // with a prefix it has to fit where the id of a token does
+	maxUserName = 48 // with its "user:" prefix, a name must fit in a token ID
 )
 
-// RolePortal is the role of a customer's or carrier's own people.
+// RolePortal is the role for the staff of a customer or carrier.
 const RolePortal = "portal"
 
-// staffRoles are the roles of tokens, and of users who belong to no account.
+// staffRoles are the roles for tokens and for users who do not belong to an account.
 var staffRoles = []string{"viewer", "auditor", "operator", "billing", "routing", "chaos", "admin"}
 
 // User is a person who signs in to the console.
@@ -26,16 +26,16 @@ type User struct {
 	ID           string
 	Name         string
 	Role         string
-	Account      string // with RolePortal the only one that the user sees; with RoleAgent the top of their branch
-	Password     string // argon2id, hashed by the node that was given it
+	Account      string // RolePortal: the only visible account; RoleAgent: root of the branch
+	Password     string // argon2id hash, computed by the node that received the password
 	Disabled     bool
-	Networks     []Prefix // empty: anywhere
+	Networks     []Prefix // allowed source networks; empty means any
 	IdleLimit    time.Duration
 	SessionLimit time.Duration
 
-	// What the state keeps, and no [Put] changes.
-	TOTP       string // the authenticator's key, sealed; empty: no second factor
-	TOTPStep   uint64 // of the last code that was accepted
+	// The state machine maintains the following fields. A [Put] does not change them.
+	TOTP       string // encrypted authenticator key; empty means no second factor
+	TOTPStep   uint64 // time step of the last accepted code
 	LastSignIn Time
 	LastSource string
 	Sessions   []Session // oldest first
@@ -106,25 +106,26 @@ func (u *User) admit(s *State, old *User) Result {
 	return Result{}
 }
 
-// AgentMaySet reports whether a reseller may change a setting of its customers' records.
+// AgentMaySet reports whether a reseller may change the named setting in its customers' records.
 func AgentMaySet(kind SubjectKind, setting string) bool {
 	return slices.Contains(agentSettings[kind], setting)
 }
 
-// MayComeFrom reports whether an IP address is among the user's networks.
+// MayComeFrom reports whether the user may sign in from an IP address. A user without networks may sign in from
+// anywhere.
 func (u *User) MayComeFrom(ip string) bool {
 	addr, err := ParseAddr(ip)
 	return len(u.Networks) == 0 || err == nil && contains(u.Networks, addr)
 }
 
-// User returns a user.
+// User returns the user with the given ID and reports whether it exists.
 func (s *State) User(id string) (User, bool) { return one(s.users, id) }
 
-// Users returns at most limit users behind a name, by name.
+// Users returns up to limit users whose IDs sort after the given ID, in ID order.
 func (s *State) Users(after string, limit int) []User { return list(s.users, after, limit) }
 
-// userCommand is a command that changes what the state keeps of one user. Snapshots share
-// the record's slices, so it replaces them and never writes to them.
+// userCommand is a command that changes the fields that the state machine maintains for one user. Snapshots share the
+// record's slices, so apply must replace them instead of writing to their elements.
 type userCommand interface {
 	user() Subject
 	apply(*State, *User) Result
@@ -138,11 +139,11 @@ func (s *State) changeUser(b userCommand) Result {
 	return b.apply(s, u)
 }
 
-// EnrolTOTP gives a user a second factor.
+// EnrolTOTP sets up a TOTP second factor for a user. It is rejected with [Conflict] if the user already has one.
 type EnrolTOTP struct {
 	User string
-	Key  []byte // sealed
-	Step uint64 // of the code that has confirmed it
+	Key  []byte // encrypted
+	Step uint64 // time step of the code that confirmed the key
 }
 
 // Kind returns [KindEnrolTOTP].
@@ -165,7 +166,8 @@ func (b *EnrolTOTP) fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// UnlockUser forgets a user's failed sign-ins, and perhaps a lost authenticator.
+// UnlockUser clears a user's failed sign-ins. If RemoveTOTP is set, it also removes the user's authenticator, for
+// example after it was lost.
 type UnlockUser struct {
 	User       string
 	RemoveTOTP bool

@@ -9,35 +9,35 @@ import (
 )
 
 const (
-	// maxSessions bounds the sessions of one user. A further one ends the oldest.
+	// maxSessions limits the number of sessions of one user. An additional sign-in ends the oldest session.
 	maxSessions = 16
-	// maxFailingSources bounds the sources that may guess one user's password within the
-	// lock time. Beyond it the only new one heard is where the user last signed in from.
+	// maxFailingSources limits the number of sources that may try wrong passwords for one user within the lockout time.
+	// Beyond the limit, the only additional source accepted is the source of the user's last successful sign-in.
 	maxFailingSources = 16
 
 	defaultIdleLimit    = 30 * time.Minute
 	defaultSessionLimit = 12 * time.Hour
 )
 
-// Session is one sign-in of a user. It is replicated, so it outlives the node that made it.
+// Session is one sign-in of a user. It is replicated, so it survives the failure of the node that created it.
 type Session struct {
 	ID      string
 	Hash    [32]byte // SHA-256 of the secret in its cookie
 	From    string   // IP address
 	Agent   string   // the browser's User-Agent
 	Started Time
-	Active  Time // the user's last key or click
+	Active  Time // time of the user's last keystroke or click
 }
 
-// SignInFailures counts a user's failed sign-ins from one source. Locking out by user and
-// source keeps an attacker from locking anybody out of their own office.
+// SignInFailures counts a user's failed sign-ins from one source. Lockouts apply per user and source, so that an
+// attacker cannot lock users out of their usual location.
 type SignInFailures struct {
 	Source string
 	Count  uint32
-	Until  Time // when they are forgotten
+	Until  Time // when the failures expire
 }
 
-// Expiry returns when a session ends unless the user does something.
+// Expiry returns the time at which a session expires if there is no further activity.
 func (u *User) Expiry(s Session) Time {
 	return min(s.Active.Add(cmp.Or(u.IdleLimit, defaultIdleLimit)), s.Started.Add(cmp.Or(u.SessionLimit, defaultSessionLimit)))
 }
@@ -47,14 +47,16 @@ func (u *User) LiveSessions(now Time) []Session {
 	return slices.DeleteFunc(slices.Clone(u.Sessions), func(s Session) bool { return u.Expiry(s) <= now })
 }
 
-// SignIn reports an attempt to sign in, right or wrong. A node has done the hashing; whether
-// the attempt counts is decided here, so that guessing at all nodes at once gains nothing.
+// SignIn reports a sign-in attempt, successful or not. The node has already checked the password hash. The state
+// machine decides whether the attempt is accepted, so that guessing on all nodes at once gains nothing. The result is
+// [WrongAddress] for a disabled user or a forbidden address, [Locked] during a lockout, and [Invalid] for a wrong
+// password or code.
 type SignIn struct {
 	User     string
-	Source   string // what failures are counted by: an IPv4 address or an IPv6 network
-	Verified bool   // the password was right
-	Revision uint64 // of the user whose password that was
-	TOTPStep uint64 // of a right code; 0: there was none
+	Source   string // IPv4 address or IPv6 network by which failures are counted
+	Verified bool   // the password was correct
+	Revision uint64 // revision of the user record that the password was checked against
+	TOTPStep uint64 // time step of a valid code; 0 if there was none
 	Session  Session
 }
 
@@ -98,9 +100,9 @@ func (b *SignIn) apply(s *State, u *User) Result {
 	return Result{}
 }
 
-// audit notes a sign-in or a lock-out of the staff. The trail is bounded, and outsiders must
-// not be able to push changes out of it. That is why it has no customers' sign-ins, no single
-// failures, and only the first of a user's overlapping lock-outs.
+// audit records a staff member's sign-in or lockout in the audit trail. The trail has a limited size, and outsiders
+// must not be able to push changes out of it. It therefore omits customers' sign-ins and individual failures, and
+// records only the first of a user's overlapping lockouts.
 func (b *SignIn) audit(s *State, u *User, admitted bool) {
 	if u.Account != "" {
 		return
@@ -111,10 +113,10 @@ func (b *SignIn) audit(s *State, u *User, admitted bool) {
 	})
 }
 
-// TokenID is what stands for a user where a program has the id of its token.
+// TokenID returns the identifier that represents the user in places where an API client is represented by its token ID.
 func (u *User) TokenID() string { return "user:" + u.ID }
 
-// TouchSession notes that the user of a session is still there.
+// TouchSession records activity in a session, which restarts its idle timeout.
 type TouchSession struct{ User, Session string }
 
 func (b *TouchSession) apply(s *State, u *User) Result {

@@ -7,8 +7,8 @@ import (
 	"tandem/node/host/certs"
 )
 
-// Certificates returns when what this node shows and relies on ends. What it makes for
-// itself is not among them.
+// Certificates returns the expiry times of the certificates that this node presents or trusts. Certificates that the
+// node generates for itself are not included.
 func (n *Node) Certificates() (all []certs.Certificate) {
 	all = n.secure().Certificates()
 	if creds := n.creds.Load(); creds != nil {
@@ -19,7 +19,7 @@ func (n *Node) Certificates() (all []certs.Certificate) {
 	return all
 }
 
-// showCertificates is Certificates for the API.
+// showCertificates returns the result of Certificates in the form used by the API.
 func (n *Node) showCertificates() (all []client.Certificate) {
 	for _, c := range n.Certificates() {
 		all = append(all, client.Certificate{Name: c.Name, Ends: client.Time{Time: c.Ends.UTC()}})
@@ -27,7 +27,7 @@ func (n *Node) showCertificates() (all []client.Certificate) {
 	return all
 }
 
-// warnExpired says at the start which certificates have ended: an alarm comes later.
+// warnExpired logs the expired certificates at startup, because their alarm is only raised later.
 func (n *Node) warnExpired(now time.Time) {
 	for _, c := range n.Certificates() {
 		if !c.Ends.After(now) {

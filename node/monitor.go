@@ -8,7 +8,7 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// openMonitor makes what turns the findings of all nodes into the cluster's alarms.
+// openMonitor creates the monitor, which combines the findings of all nodes into the cluster's alarms.
 func (n *Node) openMonitor() {
 	n.checker = &checks.Checker{
 		Node: n, Cluster: n.cluster, Alarms: n.alarms, CDRs: n.opts.CDRs, Stats: n.stats, Failover: n.failover,
@@ -24,7 +24,7 @@ func (n *Node) openMonitor() {
 	})
 }
 
-// Alarms returns what the checks of this node and the others find wrong.
+// Alarms returns the problems found by the checks of this node and of the other nodes.
 func (n *Node) Alarms(ctx context.Context) []alarm.Alarm { return n.findings.Alarms(ctx) }
 
 // callAlarm shows an alarm of call control.

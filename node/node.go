@@ -125,7 +125,7 @@ type Options struct {
 	// DataDir is where the API looks for a rescue token. Empty: nowhere.
 	DataDir string
 
-	Logger *slog.Logger // nil discards
+	Logger *slog.Logger // nil disables logging
 }
 
 // Address is a service address.
@@ -143,7 +143,7 @@ type SIP struct {
 	Secure     certs.Secure
 	CommitWait time.Duration
 	MaxCalls   int
-	MaxCPS     int              // new calls a second; 0: no limit
+	MaxCPS     int              // new calls per second; 0 means no limit
 	Digest     []auth.Algorithm // that phones are asked for, the best one first; none: all
 }
 

@@ -1,19 +1,16 @@
-// Package fraud counts what callers and callees do, and says when a number has
-// to be blocked: the rules of the dynamic blacklist.
+// Package fraud implements the rules of the dynamic blacklist. It counts the calls of callers and callees and decides
+// when a number must be blocked.
 //
-// Three rules: too many attempts of a caller in a sliding window (malicious),
-// too many calls in a row that a callee did not answer (no answer), too many calls of a
-// caller at once (concurrent). Counting is exact to the attempt, by log time. A
-// rule trips when the count reaches its limit, and what trips it is refused.
+// There are three rules: too many attempts by a caller in a sliding window (malicious), too many consecutive calls that
+// a callee did not answer (no answer), and too many concurrent calls by a caller (concurrent). Counts are exact and use
+// log time. A rule trips when the count reaches its limit, and the attempt that trips it is rejected.
 //
-// A [Window] is a value: counting returns another one, and the old one stays what
-// it was, so that a snapshot's view can be read meanwhile. The state machine
-// keeps windows as records, and blocks as records of its own. What this package
-// keeps beside them, the order of eviction ([Tracker]) and the calls at once
-// ([Live]), is no part of the state: it follows from the records.
+// A [Window] is immutable. Counting an event returns a new Window, so a snapshot can keep reading the old one. The
+// state machine stores windows and blacklist entries as separate records. The eviction order ([Tracker]) and the counts
+// of concurrent calls ([Live]) are not part of the replicated state; they are derived from the records.
 //
-// Toll fraud changes its callers and callees at will, so it is found by customer: an
-// [Activity] is checked against [Limits], live or in a [Replay] of past calls.
+// Toll fraud can change its caller and callee numbers at will, so it is detected per customer. A customer's [Activity]
+// is checked against [Limits], either for live calls or in a [Replay] of past calls.
 package fraud
 
 import (
@@ -23,28 +20,27 @@ import (
 	"time"
 )
 
-// Bounds of what is kept (RULES.md, rule 9). Below them counting is exact to the attempt. At a
-// bound the account with the most windows loses the one that was idle longest, so a flood of
-// random callers pushes out only its own. What that window had counted goes to [Windows.Spill],
-// and from there into a sketch ([SketchPage]).
+// Limits on the stored windows (RULES.md, rule 9). Below these limits, counts are exact. When a limit is reached, the
+// account with the most windows loses its longest-idle window, so a flood of random callers evicts only the windows of
+// its own account. The evicted count is passed to [Windows.Spill], which adds it to a sketch ([SketchPage]).
 const (
-	// MaxWindows is how many windows one list has.
+	// MaxWindows is the maximum number of windows in one list.
 	MaxWindows = 200_000
-	// MaxEvents is how many event times one list has in all its windows.
+	// MaxEvents is the maximum number of event times in all windows of one list.
 	MaxEvents = 2_000_000
-	// MaxLimit is the highest limit of a rule, and the size of a full window.
+	// MaxLimit is the highest limit that a rule can have, and the maximum number of events in a window.
 	MaxLimit = 1000
 )
 
-// Key names a window.
+// Key identifies a window.
 type Key struct {
-	List    uint8  // number of the list, as the state machine counts them
-	Scope   string // routing gateway, or empty: the whole cluster
-	Account string // ingress account, or empty: all of them together
+	List    uint8  // which list, as numbered by the state machine
+	Scope   string // routing gateway; empty: the whole cluster
+	Account string // the calling account; empty: all accounts together
 	Number  string
 }
 
-// Compare is the order of keys: by list, scope, account, number.
+// Compare orders keys by list, scope, account and number.
 func (k Key) Compare(l Key) int {
 	return cmp.Or(
 		cmp.Compare(k.List, l.List),
@@ -54,37 +50,38 @@ func (k Key) Compare(l Key) int {
 	)
 }
 
-// Rule is what trips a list.
+// Rule is the threshold at which a number is added to a list.
 type Rule struct {
-	Limit   uint32        // count that trips it; 0: off. At most MaxLimit.
+	Limit   uint32        // count that trips the rule, at most MaxLimit; 0: off
 	Within  time.Duration // length of the sliding window; 0: events count until they are reset
-	Spilled uint32        // events of the number at hand that count although its window lacks them
+	Spilled uint32        // events of the current number that count but are not in its window
 }
 
-// Evidence is why a rule tripped: Count events within Within, the first and the last.
+// Evidence records why a rule tripped: Count events occurred in the period Within, the first at First and the last at
+// Last.
 type Evidence struct {
 	Limit, Count uint32
 	Within       time.Duration
 	First, Last  int64 // log time, microseconds
 }
 
-// Countable reports whether a caller is counted at all: short, empty and
-// anonymous ones are shared by too many people (RULES.md, rule 9).
+// Countable reports whether a number is counted at all. Short, empty and anonymous numbers are not, because too many
+// people share them (RULES.md, rule 9).
 func Countable(number string) bool { return len(number) > shortest }
 
 // shortest is the length up to which numbers are never counted.
 const shortest = 3
 
-// Windows is where the state machine keeps its windows.
+// Windows is the storage in which the state machine keeps the windows.
 type Windows interface {
 	Window(Key) (Window, bool)
 	SetWindow(Key, Window)
 	DropWindow(Key)
-	// Spill takes the number of events that still count in a window that is evicted.
+	// Spill is called when a window is evicted, with the number of its events that still count.
 	Spill(k Key, events int)
 }
 
-// start returns the time that an event has to be younger than to count at now.
+// start returns the start of the sliding window at now. Only later events count.
 func (r Rule) start(now int64) int64 {
 	if r.Within <= 0 {
 		return math.MinInt64
@@ -92,13 +89,14 @@ func (r Rule) start(now int64) int64 {
 	return now - r.Within.Microseconds()
 }
 
-// limit is the limit that counts: a window holds no more events.
+// limit returns the effective limit, capped at MaxLimit because a window holds no more events.
 func (r Rule) limit() uint32 { return min(r.Limit, MaxLimit) }
 
-// trips reports whether a count reaches the limit. Without a limit none does.
+// trips reports whether a count reaches the limit. It is always false if the rule is off.
 func (r Rule) trips(count int) bool { return r.Limit > 0 && count >= int(r.limit()) }
 
-// Try returns a window with one more event, and whether and why that trips the rule.
+// Try returns the window with an event added at the given time. It also reports whether that event trips the rule and,
+// if so, the evidence.
 func (r Rule) Try(before Window, at int64) (Window, Evidence, bool) {
 	w := before.Add(at, r.start(max(at, before.Last())))
 	if !r.trips(w.Len() + int(r.Spilled)) {

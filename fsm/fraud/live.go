@@ -1,12 +1,12 @@
 package fraud
 
-// Live counts the calls that callers have at this moment. It follows from the
-// records of live calls and is bounded by them. The zero Live is ready.
+// Live counts the concurrent calls of each caller. It is derived from the records of live calls, which also bound its
+// size. The zero Live is ready to use.
 type Live struct {
 	calls map[Key]uint32
 }
 
-// Start counts a call that begins.
+// Start increments the number of concurrent calls for k.
 func (l *Live) Start(k Key) {
 	if l.calls == nil {
 		l.calls = map[Key]uint32{}
@@ -14,7 +14,7 @@ func (l *Live) Start(k Key) {
 	l.calls[k]++
 }
 
-// End counts a call that ended.
+// End decrements the number of concurrent calls for k.
 func (l *Live) End(k Key) {
 	if l.calls[k] <= 1 {
 		delete(l.calls, k)
@@ -23,11 +23,10 @@ func (l *Live) End(k Key) {
 	l.calls[k]--
 }
 
-// Count returns the calls of k.
+// Count returns the number of concurrent calls for k.
 func (l *Live) Count(k Key) uint32 { return l.calls[k] }
 
-// Check reports whether one more call of k would trip the rule, and why. The
-// call is not counted.
+// Check reports whether one more call for k would trip the rule and, if so, the evidence. It does not count the call.
 func (l *Live) Check(k Key, r Rule, at int64) (Evidence, bool) {
 	count := l.calls[k] + 1
 	if r.Limit == 0 || count < r.Limit {

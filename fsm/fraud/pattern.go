@@ -8,45 +8,45 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Limits are how much one customer may do with a class of destinations before it looks
-// like fraud. A limit of zero is off.
+// Limits holds the thresholds above which a customer's calls to a class of destinations look like fraud. A limit of
+// zero is disabled.
 type Limits struct {
-	Window     time.Duration // of Calls, Spend, Short and Unanswered
+	Window     time.Duration // sliding window for Calls, Spend, Short and Unanswered
 	Parallel   uint32
 	Calls      uint32
 	Spend      billing.Amount
-	Short      uint32 // answered calls below ShortCall
-	Unanswered uint32 // percent of the calls that ended
-	Sequential uint32 // calls in a row to neighbouring numbers
-	// Learn is how long a customer's destinations are only noted. After that, one that it
-	// has never called is a breach.
+	Short      uint32 // answered calls shorter than ShortCall
+	Unanswered uint32 // as a percentage of the calls that ended
+	Sequential uint32 // consecutive calls to numbers that differ only in the last two digits
+	// Learn is how long a customer's destinations are only recorded. After this time, a call to a destination that the
+	// customer has never called breaks the rule.
 	Learn time.Duration
 }
 
 const (
 	// ShortCall is the length below which a call is typical of a SIM box or a number scan.
 	ShortCall = 10 * time.Second
-	// fewestEnded is how many calls it takes for a share of them to mean anything.
+	// fewestEnded is the minimum number of ended calls for the percentage of unanswered calls to be meaningful.
 	fewestEnded = 20
-	// segments is the number of steps in which the window slides. One more is kept, so the
-	// error is one-sided: a call counts for the whole window, and at most a step longer.
+	// segments is the number of steps in which the window slides. One extra segment is kept, so counts are never too
+	// low: a call counts for the whole window and at most one step longer.
 	segments = 6
-	// destinations are told apart by three digits, the length of the longest country code.
+	// destinations are distinguished by their first three digits, the length of the longest country code.
 	destinationDigits, destinations = 3, 1000
-	// maxCallee is above the length of any number.
+	// maxCallee is greater than the length of any number.
 	maxCallee = 256
 )
 
-// Activity is what one customer has recently done with a class of destinations. Its size
-// is fixed however many callers and callees it uses. Times are log time in microseconds.
+// Activity holds the counters for one customer's recent calls to a class of destinations. Its size is fixed, regardless
+// of how many callers and callees the customer uses. Times are log time in microseconds.
 type Activity struct {
-	step   int64 // length of the segments; another length starts afresh
-	newest int64 // number of recent[0] since the epoch
+	step   int64 // length of a segment; the counts restart if it changes
+	newest int64 // segment number of recent[0], counted from the Unix epoch
 	recent [segments + 1]totals
 
-	last  string // callee
-	run   uint32 // neighbours in a row, up to last
-	since int64  // first call
+	last  string // the most recent callee
+	run   uint32 // length of the run of neighbouring numbers that ends with last
+	since int64  // time of the first call
 	known [destinations / 8]byte
 }
 
@@ -55,8 +55,8 @@ type totals struct {
 	spent                           billing.Amount
 }
 
-// Breach says in words which limit one more call would break, or "". live is the number of
-// calls that the customer has to these destinations.
+// Breach describes the limit that one more call would break, or returns "" if there is none. The argument live is the
+// number of the customer's live calls to these destinations.
 func (a *Activity) Breach(l *Limits, now int64, callee string, live int) string {
 	switch sum := a.sum(l, now); {
 	case l.Parallel > 0 && live >= int(l.Parallel):
@@ -75,7 +75,8 @@ func (a *Activity) Breach(l *Limits, now int64, callee string, live int) string 
 	return a.Overspent(l, now)
 }
 
-// Overspent is the part of [Activity.Breach] that running calls can cause by themselves.
+// Overspent is like [Activity.Breach] but checks only the spending limit, which is the only limit that calls in
+// progress can break.
 func (a *Activity) Overspent(l *Limits, now int64) string {
 	if spent := a.sum(l, now).spent; l.Spend > 0 && spent >= l.Spend {
 		return fmt.Sprintf("%s spent within %s, the limit is %s", spent, l.Window, l.Spend)
@@ -83,7 +84,7 @@ func (a *Activity) Overspent(l *Limits, now int64) string {
 	return ""
 }
 
-// Start counts a call that was let through.
+// Start counts a call that was admitted.
 func (a *Activity) Start(l *Limits, now int64, callee string) {
 	a.current(l, now).calls++
 	if !neighbours(a.last, callee) {
@@ -104,7 +105,7 @@ func (a *Activity) Spend(l *Limits, now int64, amount billing.Amount) {
 	t.spent = min(t.spent+min(max(amount, 0), most), most)
 }
 
-// End counts a call that is over; one that nobody answered has no talk.
+// End counts a call that has ended. A talk time of zero means that it was not answered.
 func (a *Activity) End(l *Limits, now int64, talk time.Duration) {
 	t := a.current(l, now)
 	t.ended++
@@ -115,8 +116,8 @@ func (a *Activity) End(l *Limits, now int64, talk time.Duration) {
 	}
 }
 
-// Clear forgets the counts after an operator has found a call to be honest, and accepts
-// its destination.
+// Clear resets the counts after an operator has found a call to be legitimate, and adds the call's destination to the
+// known destinations.
 func (a *Activity) Clear(callee string) {
 	*a = Activity{since: a.since, known: a.known}
 	a.learn(callee)
@@ -132,7 +133,7 @@ func (a *Activity) knows(callee string) bool {
 	return a.known[d/8]&(1<<(d%8)) != 0
 }
 
-// destination returns the first digits of a number, behind an international prefix of zeros.
+// destination returns the first three digits of a number, skipping the leading zeros of an international prefix.
 func destination(callee string) (d int) {
 	for i, taken := 0, 0; i < len(callee) && taken < destinationDigits; i++ {
 		if c := callee[i]; c >= '1' && c <= '9' || c == '0' && taken > 0 {
@@ -143,7 +144,7 @@ func destination(callee string) (d int) {
 	return d
 }
 
-// neighbours reports whether two numbers differ, and only in their last two digits.
+// neighbours reports whether two numbers are different but identical except for their last two digits.
 func neighbours(a, b string) bool {
 	return a != b && len(a) == len(b) && len(a) > 2 && a[:len(a)-2] == b[:len(b)-2]
 }
@@ -172,7 +173,7 @@ func (a *Activity) sum(l *Limits, now int64) (sum totals) {
 	return sum
 }
 
-// Fields describes the activity for its encoding.
+// Fields encodes or decodes the activity.
 func (a *Activity) Fields(c *wire.Codec) {
 	c.Int(&a.step)
 	c.Int(&a.newest)

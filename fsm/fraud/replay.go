@@ -8,16 +8,16 @@ import (
 	"tandem/billing"
 )
 
-// Action is what follows when a customer breaks a limit.
+// Action says what happens when a customer breaks a limit.
 type Action uint8
 
 // The actions.
 const (
-	Block        Action = iota // the customer's calls to these destinations are ended, and refused for a time
-	Alarm                      // it is only reported
-	Limit                      // calls beyond the limit are refused
-	BlockAccount               // as Block, for all its calls
-	Forbid                     // there is no limit to break: every call is refused
+	Block        Action = iota // end the customer's calls to these destinations and block them for a time
+	Alarm                      // only report the breach
+	Limit                      // reject the calls that exceed the limit
+	BlockAccount               // like Block, but for all of the customer's calls
+	Forbid                     // reject every call to these destinations, regardless of limits
 )
 
 // ActionNames returns the names of the actions, indexed by [Action].
@@ -26,13 +26,13 @@ func ActionNames() []string { return []string{"block", "alarm", "limit", "block-
 // String returns the name of the action.
 func (a Action) String() string { return ActionNames()[a] }
 
-// Blocks reports whether the action ends live calls and outlasts the breach.
+// Blocks reports whether the action ends live calls and stays in effect after the breach.
 func (a Action) Blocks() bool { return a == Block || a == BlockAccount }
 
-// Forbidden is the evidence of [Forbid].
+// Forbidden is the evidence text for the action [Forbid].
 const Forbidden = "forbidden destination"
 
-// PastCall is a call of one customer, as its record has it.
+// PastCall is a finished call of one customer, taken from its CDR.
 type PastCall struct {
 	Start, End int64
 	Callee     string
@@ -40,21 +40,21 @@ type PastCall struct {
 	Fee        billing.Amount
 }
 
-// Finding is what limits would have done to the calls of one customer.
+// Finding describes the effect that limits would have had on one customer's calls.
 type Finding struct {
-	At       int64 // of the first breach; 0: there was none
+	At       int64 // time of the first breach; 0: none
 	Evidence string
 	Callee   string
 	Refused  int
-	Fees     billing.Amount // of the refused calls
+	Fees     billing.Amount // total fees of the calls that would have been rejected
 }
 
-// Replay runs past calls, in any order, through limits whose blocks last for a time. It
-// errs low: money counts when a call ends, and live calls that a block would have ended
-// go on.
+// Replay applies limits to past calls, which may be given in any order. A block stays in effect for the duration lasts.
+// The result underestimates the effect, because fees count only when a call ends, and live calls that a block would
+// have ended continue.
 func Replay(l *Limits, action Action, lasts time.Duration, calls []PastCall) (f Finding) {
 	var a Activity
-	var live []PastCall // by end
+	var live []PastCall // sorted by end time
 	var blockedUntil int64
 	for _, c := range slices.SortedStableFunc(slices.Values(calls), func(a, b PastCall) int { return cmp.Compare(a.Start, b.Start) }) {
 		for ; len(live) > 0 && live[0].End <= c.Start; live = live[1:] {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Blacklist is the rules of the three dynamic lists.
+// Blacklist holds the three rules of the dynamic blacklist.
 type Blacklist struct{ Malicious, NoAnswer, Concurrent ListRule }
 
 // ListRule is the rule of one list, and how long its entries last.
@@ -16,12 +16,12 @@ type ListRule struct {
 	Lasts time.Duration
 }
 
-// PastAttempt is what the dynamic blacklist needs to know of a call that is over.
+// PastAttempt holds the data that the dynamic blacklist needs about a finished call.
 type PastAttempt struct {
 	Start, End     int64
 	Account        string // empty: all accounts count together
 	Caller, Callee string
-	Routed         bool // it was not refused at once
+	Routed         bool // the call was not rejected immediately
 	Answered       bool
 	RangOut        bool // it rang, and nobody answered
 }
@@ -29,15 +29,15 @@ type PastAttempt struct {
 // Listing is a number that a rule would have blocked, once or several times.
 type Listing struct {
 	Key
-	Evidence     // of the first time
-	Refused  int // calls
-	Answered int // of those, the ones that were in fact answered
+	Evidence     // from the first time that it was blocked
+	Refused  int // calls that would have been rejected
+	Answered int // how many of the Refused calls were in fact answered
 
 	until int64
 }
 
-// Replay runs past attempts, in any order, through the rules. It returns the numbers that
-// they would have blocked, those with the most refused calls first.
+// Replay applies the rules to past attempts, which may be given in any order. It returns the numbers that would have
+// been blocked, starting with the number that has the most rejected calls.
 func (b Blacklist) Replay(attempts []PastAttempt) []Listing {
 	type event struct {
 		at      int64
@@ -77,7 +77,7 @@ func (l ListRule) key(a *PastAttempt, number string) Key {
 	return Key{List: l.List, Account: a.Account, Number: number}
 }
 
-// start reports whether an attempt becomes a call.
+// start replays the start of an attempt and reports whether it becomes a live call.
 func (r *blacklistReplay) start(a *PastAttempt) bool {
 	atOnce := r.Concurrent.key(a, a.Caller)
 	if r.blocking(a) == nil && Countable(a.Caller) {
@@ -108,7 +108,7 @@ func (r *blacklistReplay) end(a *PastAttempt) {
 	}
 }
 
-// blocking returns the entry that refuses an attempt, or nil.
+// blocking returns the entry that rejects an attempt, or nil if there is none.
 func (r *blacklistReplay) blocking(a *PastAttempt) *Listing {
 	for _, k := range [...]Key{r.Malicious.key(a, a.Caller), r.Concurrent.key(a, a.Caller), r.NoAnswer.key(a, a.Callee)} {
 		if l := r.listed[k]; l != nil && a.Start < l.until {

@@ -7,29 +7,28 @@ import (
 	"tandem/cluster/wire"
 )
 
-// The sketch has four million counters for each of two periods, 17 MB when all pages are in use.
+// The sketch has four million counters for each of two periods. It takes 17 MB when all pages are in use.
 const (
 	// SketchPages is the number of pages of the sketch.
 	SketchPages = 1 << 14
 
 	pageCounters = 256
-	probes       = 4 // counters of one caller; each takes a byte of its hash
+	probes       = 4 // counters per caller; one byte of the caller's hash selects each
 )
 
-// SketchPage is a part of a count-min sketch with conservative update, which counts the
-// attempts for which a [Tracker] has no room. One hash of a caller chooses the page, and
-// another its counters there.
+// SketchPage is one page of a count-min sketch with conservative update. The sketch counts the attempts for which a
+// [Tracker] has no room. One hash of the caller selects the page, and another selects the counters in that page.
 //
-// The error is one-sided: the count is never too low. An attempt counts for at least one
-// and at most two windows from when it was added. With a million callers of one attempt in the
-// sketch, fewer than 20 % of all counts are too high, and fewer than 0.1 % by more than one.
+// A count may be too high but is never too low. An attempt counts for at least one and at most two window lengths after
+// it is added. With a million callers of one attempt each in the sketch, fewer than 20% of the counts are too high, and
+// fewer than 0.1% are too high by more than one.
 type SketchPage struct {
-	Until    int64 // log time from which it counts nothing: one window after the current period
+	Until    int64 // log time when the page expires: one window after the current period ends
 	current  [pageCounters]uint16
 	previous [pageCounters]uint16
 }
 
-// Add counts attempts of a caller.
+// Add counts attempts for the caller with the given hash.
 func (p *SketchPage) Add(hash uint64, attempts int, window time.Duration, now int64) {
 	switch length := window.Microseconds(); {
 	case now >= p.Until:
@@ -44,7 +43,7 @@ func (p *SketchPage) Add(hash uint64, attempts int, window time.Duration, now in
 	}
 }
 
-// Count returns at least the attempts that were added for a caller within the window.
+// Count returns an upper bound on the attempts that were added for a caller within the window.
 func (p *SketchPage) Count(hash uint64, window time.Duration, now int64) int {
 	switch {
 	case now >= p.Until:
@@ -63,7 +62,7 @@ func estimate(counters *[pageCounters]uint16, hash uint64) int {
 	return least
 }
 
-// Fields describes the page for its encoding.
+// Fields encodes or decodes the page.
 func (p *SketchPage) Fields(c *wire.Codec) {
 	c.Int(&p.Until)
 	for i := range pageCounters {

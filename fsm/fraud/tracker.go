@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Tracker counts the events of one list in the windows of the state machine and
-// keeps within the bounds. What it remembers is an order of eviction, the same
-// on every replica: by the time of the last event, then by key.
+// Tracker counts the events of one list in the state machine's windows, and evicts windows to stay within the size
+// limits. It holds the eviction order, which is the same on every replica: by the time of the last event, and then by
+// key.
 type Tracker struct {
 	accounts map[string]*queue
 	bounds   bounds
@@ -17,12 +17,12 @@ type Tracker struct {
 	evicted  uint64
 }
 
-// bounds is how much a tracker keeps.
+// bounds is the maximum number of windows and events that a Tracker keeps.
 type bounds struct{ windows, events int }
 
-// queue is the windows of one account in order of eviction. A window has a slot
-// for each of its events; all but the one of its last event are stale, and are
-// dropped when they come to the front, or when they are more than the others.
+// queue holds one account's windows in eviction order. Each event adds a slot for its window, and only the slot of the
+// window's latest event is current. Stale slots are dropped when they reach the front or when they outnumber the
+// current slots.
 type queue struct {
 	slots   []slot
 	windows int
@@ -37,7 +37,7 @@ func compareSlots(a, b slot) int {
 	return cmp.Or(cmp.Compare(a.last, b.last), a.key.Compare(b.key))
 }
 
-// NewTracker returns a tracker for the windows that a list has, in any order.
+// NewTracker returns a Tracker for a list's existing windows, which may be given in any order.
 func NewTracker(windows iter.Seq2[Key, Window]) *Tracker {
 	t := &Tracker{accounts: map[string]*queue{}, bounds: bounds{MaxWindows, MaxEvents}}
 	for k, w := range windows {
@@ -51,23 +51,22 @@ func NewTracker(windows iter.Seq2[Key, Window]) *Tracker {
 	return t
 }
 
-// SetBounds replaces [MaxWindows] and [MaxEvents]. All replicas need the same ones.
+// SetBounds overrides [MaxWindows] and [MaxEvents]. All replicas must use the same values.
 func (t *Tracker) SetBounds(windows, events int) { t.bounds = bounds{windows, events} }
 
-// Len returns how many windows and events there are.
+// Len returns the number of windows and the total number of events in them.
 func (t *Tracker) Len() (windows, events int) { return t.windows, t.events }
 
-// Evicted returns how many windows this tracker has dropped to keep within the bounds. It
-// belongs to this replica, not to the state.
+// Evicted returns how many windows this Tracker has evicted to stay within the size limits. The count is local to this
+// replica and is not part of the replicated state.
 func (t *Tracker) Evicted() uint64 { return t.evicted }
 
-// sweep is how many idle windows of the same account one event drops at most, so
-// that windows do not stay behind for ever and no event pays for many.
+// sweep is the maximum number of an account's idle windows that are dropped per event. This removes idle windows
+// eventually without making any single event expensive.
 const sweep = 2
 
-// Count adds an event to the window of k and reports whether the rule trips. A
-// window that trips is dropped: when the block is gone, counting starts anew.
-// It may also drop windows that are idle or beyond the bounds.
+// Count adds an event to the window of k and reports whether the rule trips. If it does, the window is dropped, so that
+// counting restarts when the block ends. Count may also drop windows that are idle or exceed the size limits.
 func (t *Tracker) Count(ws Windows, k Key, r Rule, at int64) (Evidence, bool) {
 	before, known := ws.Window(k)
 	w, e, tripped := r.Try(before, at)
@@ -88,14 +87,14 @@ func (t *Tracker) Count(ws Windows, k Key, r Rule, at int64) (Evidence, bool) {
 	return Evidence{}, false
 }
 
-// Reset forgets what was counted for k.
+// Reset drops the window of k, if there is one.
 func (t *Tracker) Reset(ws Windows, k Key) {
 	if w, ok := ws.Window(k); ok {
 		t.drop(ws, k, w)
 	}
 }
 
-// trim drops idle windows of an account and what is beyond the bounds.
+// trim drops some of an account's idle windows, and then evicts windows until the Tracker is within its size limits.
 func (t *Tracker) trim(ws Windows, q *queue, idle int64) {
 	for range sweep {
 		if s, ok := q.oldest(ws); !ok || s.last > idle {
@@ -104,7 +103,7 @@ func (t *Tracker) trim(ws Windows, q *queue, idle int64) {
 		t.dropOldest(ws, q)
 	}
 	for t.windows > t.bounds.windows || t.events > t.bounds.events {
-		if 2*q.windows <= t.windows { // in a flood one account has most, and none has to be searched for
+		if 2*q.windows <= t.windows { // in a flood, this account has most windows and the search is skipped
 			q = t.largest()
 		}
 		s, _ := q.oldest(ws)
@@ -116,7 +115,7 @@ func (t *Tracker) trim(ws Windows, q *queue, idle int64) {
 	}
 }
 
-// largest returns the queue with the most windows; of equals, the first by name.
+// largest returns the queue with the most windows. Ties go to the account whose name sorts first.
 func (t *Tracker) largest() *queue {
 	var found *queue
 	var name string
@@ -128,7 +127,7 @@ func (t *Tracker) largest() *queue {
 	return found
 }
 
-// dropOldest drops the first window of a queue that has one.
+// dropOldest drops the first window of a queue, if there is one.
 func (t *Tracker) dropOldest(ws Windows, q *queue) {
 	if s, ok := q.oldest(ws); ok {
 		t.Reset(ws, s.key)
@@ -161,8 +160,8 @@ func (t *Tracker) drop(ws Windows, k Key, w Window) {
 	}
 }
 
-// push inserts a slot. Log time never goes back, so its place is at the end,
-// or near it among slots of the same time.
+// push inserts a slot in order. Log time never decreases, so the slot belongs at the end, or near the end among slots
+// with the same time.
 func (q *queue) push(s slot) {
 	i := len(q.slots)
 	for i > 0 && compareSlots(s, q.slots[i-1]) < 0 {
@@ -171,7 +170,7 @@ func (q *queue) push(s slot) {
 	q.slots = slices.Insert(q.slots, i, s)
 }
 
-// oldest returns the first slot that is not stale, and drops those before it.
+// oldest returns the first current slot and drops the stale slots before it.
 func (q *queue) oldest(ws Windows) (slot, bool) {
 	for len(q.slots) > 0 {
 		if s := q.slots[0]; s.current(ws) {
@@ -182,20 +181,20 @@ func (q *queue) oldest(ws Windows) (slot, bool) {
 	return slot{}, false
 }
 
-// slack is how many stale slots are left alone, however few windows there are.
+// slack is the number of stale slots that compact tolerates even in a queue with few windows.
 const slack = 16
 
-// compact drops all stale slots when most are.
+// compact removes all stale slots once they outnumber the current slots by more than slack.
 func (q *queue) compact(ws Windows) {
 	if len(q.slots) <= 2*q.windows+slack {
 		return
 	}
 	q.slots = slices.DeleteFunc(q.slots, func(s slot) bool { return !s.current(ws) })
-	// Two events at one time made two equal slots.
+	// Two events at the same time produce two identical slots.
 	q.slots = slices.Compact(q.slots)
 }
 
-// current reports whether a slot is the one of its window's last event.
+// current reports whether the slot belongs to its window's latest event.
 func (s slot) current(ws Windows) bool {
 	w, ok := ws.Window(s.key)
 	return ok && w.Last() == s.last

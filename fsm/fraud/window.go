@@ -6,24 +6,21 @@ import (
 	"tandem/cluster/wire"
 )
 
-// chunk is how many event times one step copies at most. It weighs the cost of
-// an event (a copy of 128 bytes on average) against that of a full window (32
-// chunks).
+// chunk is the maximum number of event times that one operation copies. It balances the cost of adding an event (a copy
+// of 128 bytes on average) against the overhead of a full window (32 chunks).
 const chunk = 32
 
-// Window is the times of the last events of one number, in log time
-// (microseconds). It is a value: an operation returns another window, which
-// shares what has not changed with the old one, and the old one stays as it
-// was. The zero Window is empty.
+// Window holds the times of one number's most recent events, in log time (microseconds). It is immutable: an operation
+// returns a new Window that shares the unchanged parts with the old Window. The zero Window is empty.
 type Window struct {
-	recent []int64  // at most chunk; never written to once it is in a Window
+	recent []int64  // at most chunk times; never modified once it is in a Window
 	older  *history // nil: none
-	skip   int      // events of the first chunk in older that were dropped
+	skip   int      // number of events dropped from the first chunk of older
 }
 
-// history is the part of a window before its recent times. It is immutable.
+// history holds the events of a Window that precede Window.recent. It is immutable.
 type history struct {
-	chunks [][]int64 // none is empty
+	chunks [][]int64 // no chunk is empty
 	count  int
 }
 
@@ -54,9 +51,9 @@ func (w Window) Last() int64 {
 	return w.recent[len(w.recent)-1]
 }
 
-// Add returns the window with an event at a time; log time never goes back, and
-// an earlier time counts as the last one. Events at start or before it are
-// dropped, and so is the oldest beyond MaxLimit.
+// Add returns the window with an event added at the time at. Log time never decreases, so a time before the latest
+// event is treated as the time of that event. Events at or before start are dropped, as is the oldest event if the
+// window would exceed MaxLimit.
 func (w Window) Add(at, start int64) Window {
 	at = max(at, w.Last())
 	w = w.since(start)
@@ -69,7 +66,7 @@ func (w Window) Add(at, start int64) Window {
 // push appends a time.
 func (w Window) push(at int64) Window {
 	if len(w.recent) < chunk {
-		w.recent = append(slices.Clip(w.recent), at) // clipped, it is copied
+		w.recent = append(slices.Clip(w.recent), at) // Clip forces append to copy
 		return w
 	}
 	h := &history{chunks: [][]int64{w.recent}, count: len(w.recent)}
@@ -81,7 +78,7 @@ func (w Window) push(at int64) Window {
 	return w
 }
 
-// since returns the window without the events at a time or before it.
+// since returns the window without the events at or before start.
 func (w Window) since(start int64) Window {
 	for w.Len() > 0 && w.First() <= start {
 		oldest := w.recent
@@ -93,7 +90,7 @@ func (w Window) since(start int64) Window {
 	return w
 }
 
-// drop returns the window without its first n events, which are in one chunk.
+// drop returns the window without its first n events, which must all be in one chunk.
 func (w Window) drop(n int) Window {
 	if w.older == nil {
 		w.recent = slices.Clip(w.recent[n:])
@@ -110,7 +107,7 @@ func (w Window) drop(n int) Window {
 	return w
 }
 
-// younger returns the index of the first time behind after.
+// younger returns the index of the first time that is later than after.
 func younger(times []int64, after int64) int {
 	i, _ := slices.BinarySearch(times, after+1)
 	return i
@@ -127,8 +124,8 @@ func (w Window) Times() []int64 {
 	return append(slices.Concat(w.older.chunks...)[w.skip:], w.recent...)
 }
 
-// Fields describes the window for its encoding: the number of events, the time
-// of the first, and the steps from each to the next.
+// Fields encodes or decodes the window as the number of events, the time of the first event, and the interval from each
+// event to the next.
 func (w *Window) Fields(c *wire.Codec) {
 	w.events(c)
 	c.Extra().End()

@@ -117,7 +117,7 @@ func (w Window) step() int64 { return w.Length.Microseconds() / int64(w.Segments
 // Meter is counts over a sliding window of log time (microseconds). It holds no
 // pointers, so a copy is independent. The zero Meter is empty.
 type Meter struct {
-	step     int64               // length of the segments; another length starts afresh
+	step     int64               // length of a segment; the counts restart if it changes
 	newest   int64               // number of segments[0] since the epoch
 	segments [MaxSegments]Counts // newest first
 }

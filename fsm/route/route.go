@@ -42,7 +42,7 @@ type Gateway struct {
 
 // Facts is the state of a gateway at the moment of a call.
 type Facts struct {
-	Priority int32  // smaller first
+	Priority int32  // lower values are tried first
 	Live     uint32 // calls now
 	Lines    uint32 // most calls at once; 0: no limit
 	Weight   uint32 // its share among gateways of equal rank; 0 counts as 1

@@ -8,11 +8,11 @@ import (
 
 // The account types.
 const (
-	AccountClient = "client" // pays us
-	AccountVendor = "vendor" // we pay
+	AccountClient = "client" // a customer, who pays us
+	AccountVendor = "vendor" // a carrier, whom we pay
 )
 
-// Account is a customer's or vendor's account.
+// Account is the account of a customer or a carrier.
 type Account struct {
 	ID string `json:"id"`
 	AccountSettings
@@ -26,7 +26,7 @@ type Account struct {
 	Created    Time           `json:"created,omitzero"`
 }
 
-// Payment is money for or from an account.
+// Payment is a request to add money to an account or to deduct money from it.
 type Payment struct {
 	Amount    billing.Amount `json:"amount" doc:"Negative amounts deduct" example:"100.00"`
 	Currency  string         `json:"currency,omitempty" doc:"When given, it has to be the account's"`
@@ -36,7 +36,7 @@ type Payment struct {
 	Opening   bool           `json:"opening,omitempty" doc:"It is the balance that the account brings along"`
 }
 
-// Posted is the answer to a payment: the first one, however often it is asked.
+// Posted is the response to a payment. A repeated request returns the same response as the first.
 type Posted struct {
 	Number   uint64         `json:"number,omitempty" doc:"Of the payment"`
 	Account  string         `json:"account"`
@@ -48,14 +48,14 @@ type Posted struct {
 	At       Time           `json:"at"`
 }
 
-// Done is the answer to a deletion, and to other mutations without a result.
+// Done is the response to a deletion, or to another change that has no result of its own.
 type Done struct {
 	Index uint64 `json:"index" doc:"Log index at which it took effect"`
 	At    Time   `json:"at"`
 	Count uint64 `json:"count,omitempty" doc:"How many were affected, when that is not one"`
 }
 
-// Transfer is one line of the ledger.
+// Transfer is one double entry of the ledger.
 type Transfer struct {
 	Seq      uint64         `json:"seq" doc:"Dense within a generation of the cluster, never given out again"`
 	At       Time           `json:"at"`
@@ -74,22 +74,22 @@ type Transfer struct {
 // LedgerQuery selects the transfers of an account, newest first.
 type LedgerQuery struct {
 	Page
-	Account string // id of an account
+	Account string // account ID
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q LedgerQuery) At(cursor string) LedgerQuery {
 	q.Cursor = cursor
 	return q
 }
 
-// TopUp pays money into an account. The same key never pays twice; an empty one
-// is replaced by a fresh one.
+// TopUp pays money into an account. The key is an idempotency key: repeating a request with the same key never pays
+// twice. If key is empty, a new key is generated.
 func (c *Client) TopUp(ctx context.Context, id string, p Payment, key string) (Posted, error) {
 	return c.pay(ctx, path("accounts", id, "topups"), p, key)
 }
 
-// Adjust corrects an account's balance. Key is as in TopUp.
+// Adjust corrects an account's balance. The key is an idempotency key, as in TopUp.
 func (c *Client) Adjust(ctx context.Context, id string, p Payment, key string) (Posted, error) {
 	return c.pay(ctx, path("accounts", id, "adjustments"), p, key)
 }
@@ -102,7 +102,7 @@ func (c *Client) pay(ctx context.Context, path string, p Payment, key string) (o
 	return out, err
 }
 
-// LockAccount makes all calls of an account be refused, or lifts that.
+// LockAccount locks or unlocks an account. All calls of a locked account are rejected.
 func (c *Client) LockAccount(ctx context.Context, id string, locked bool) (a Account, r Receipt, err error) {
 	verb := "unlock"
 	if locked {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Symptom is one thing that is wrong with one subject.
+// Symptom is one problem with one subject, such as a node or a gateway.
 type Symptom struct {
 	Severity string   `json:"severity" enum:"critical,major,minor,warning" doc:"critical: calls or money suffer, or will with the next failure; warning: nobody suffers yet"`
 	Kind     string   `json:"kind" doc:"The name of its rule" example:"disk"`
@@ -18,7 +18,7 @@ type Symptom struct {
 	Nodes    []string `json:"nodes" nullable:"false" doc:"That see it; empty: it is measured for the whole cluster"`
 }
 
-// Line is the symptom in a sentence.
+// Line returns the symptom as a one-line sentence.
 func (y Symptom) Line() string {
 	line := y.Kind + " " + y.Subject + " " + y.Text
 	if !y.Gone.IsZero() {
@@ -30,7 +30,7 @@ func (y Symptom) Line() string {
 // AlarmPending is the state of an alarm that the cluster has not recorded.
 const AlarmPending = "pending"
 
-// Alarm is the symptoms of one carrier, node or customer. The main one is embedded.
+// Alarm groups the symptoms of one carrier, node or customer. The embedded Symptom is the main symptom.
 type Alarm struct {
 	ID    uint64 `json:"id,omitempty" doc:"Absent while it is pending"`
 	State string `json:"state" enum:"pending,open,acknowledged,silenced,closed" doc:"pending: nodes see it, but it is too young, its rule excludes it, or there is no quorum to record it"`
@@ -44,7 +44,7 @@ type Alarm struct {
 	Note   string    `json:"note,omitempty"`
 }
 
-// Headline is the alarm in a sentence.
+// Headline returns a one-line summary of the alarm: its main symptom and the number of other symptoms.
 func (a Alarm) Headline() string {
 	if len(a.Others) == 0 {
 		return a.Line()
@@ -60,18 +60,18 @@ type AlarmEvent struct {
 	Alarm  Alarm  `json:"alarm" doc:"As the change left it; if it has worsened, with the new symptom"`
 }
 
-// Notification is a message about an alarm, and the body of a webhook in the format json.
+// Notification is a message about an alarm. It is the request body of a webhook whose format is json.
 type Notification struct {
-	ID      string `json:"id"`      // the same in each attempt
-	Attempt uint32 `json:"attempt"` // above 1, the message may have arrived before
+	ID      string `json:"id"`      // the same in every delivery attempt
+	Attempt uint32 `json:"attempt"` // if above 1, the message may be a duplicate
 	Change  string `json:"change"`  // opened, worsened, reminded, reopened, closed or test
 	At      Time   `json:"at"`
 	Cluster string `json:"cluster"`
-	Node    string `json:"node"`  // that sends it
-	Alarm   Alarm  `json:"alarm"` // as it is when the message is sent
+	Node    string `json:"node"`  // the node that sends the message
+	Alarm   Alarm  `json:"alarm"` // the alarm at the time the message is sent
 }
 
-// AlarmUpdate gives an alarm another state.
+// AlarmUpdate is a request to change the state of an alarm.
 type AlarmUpdate struct {
 	State string  `json:"state" enum:"open,acknowledged,silenced,closed"`
 	For   Seconds `json:"for,omitzero" doc:"Length of a silence, at most 31 days"`
@@ -92,14 +92,14 @@ type AlarmRule struct {
 	AlarmRuleSettings
 }
 
-// Channel is a mail server, a webhook or a chat.
+// Channel is a destination for alarm notifications: a mail server, a webhook or a chat.
 type Channel struct {
 	ID string `json:"id"`
 	ChannelSettings
 	HasPassword bool `json:"has_password"`
 }
 
-// Delivery is a message about an alarm that has not arrived.
+// Delivery is an alarm notification that its channel has not accepted yet.
 type Delivery struct {
 	ID       uint64 `json:"id"`
 	Channel  string `json:"channel"`
@@ -117,25 +117,25 @@ type ChannelTest struct {
 	Error string `json:"error,omitempty" doc:"Absent: the server has accepted it"`
 }
 
-// AlarmQuery selects events of the history.
+// AlarmQuery selects events from the alarm history.
 type AlarmQuery struct {
 	Page
-	Alarm uint64 // 0: all
+	Alarm uint64 // alarm ID; 0 selects all alarms
 	Since Time
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q AlarmQuery) At(cursor string) AlarmQuery {
 	q.Cursor = cursor
 	return q
 }
 
-// Alarms returns those that are not closed, the gravest first.
+// Alarms returns the alarms that are not closed, the most severe first.
 func (c *Client) Alarms(ctx context.Context) (List[Alarm], error) {
 	return fetch[Alarm](ctx, c, "/alarms", query{})
 }
 
-// Alarm returns one alarm, also a closed one while the history has it.
+// Alarm returns the alarm with the given ID. A closed alarm is available as long as it is in the history.
 func (c *Client) Alarm(ctx context.Context, id uint64) (out Alarm, err error) {
 	_, err = c.get(ctx, path("alarms", fmt.Sprint(id)), nil, &out)
 	return out, err
@@ -147,13 +147,13 @@ func (c *Client) SetAlarm(ctx context.Context, id uint64, to AlarmUpdate) (out A
 	return out, r, err
 }
 
-// RaiseAlarm opens an alarm for another system.
+// RaiseAlarm opens an alarm on behalf of an external system.
 func (c *Client) RaiseAlarm(ctx context.Context, a ExternalAlarm) (out Alarm, r Receipt, err error) {
 	r, err = c.post(ctx, "/alarms", NewKey(), a, &out)
 	return out, r, err
 }
 
-// AlarmEvents returns a page of the history, newest first.
+// AlarmEvents returns a page of the alarm history, newest first.
 func (c *Client) AlarmEvents(ctx context.Context, q AlarmQuery) (List[AlarmEvent], error) {
 	v := q.values()
 	v.set("alarm", fmt.Sprint(q.Alarm))
@@ -163,24 +163,24 @@ func (c *Client) AlarmEvents(ctx context.Context, q AlarmQuery) (List[AlarmEvent
 	return fetch[AlarmEvent](ctx, c, "/alarm-events", v)
 }
 
-// Deliveries returns a page of the messages that have not arrived, oldest first.
+// Deliveries returns a page of the undelivered alarm notifications, oldest first.
 func (c *Client) Deliveries(ctx context.Context, p Page) (List[Delivery], error) {
 	return fetch[Delivery](ctx, c, "/deliveries", p.values())
 }
 
-// RetryDeliveries has the failed messages of a channel tried at once.
+// RetryDeliveries retries the failed notifications of a channel immediately.
 func (c *Client) RetryDeliveries(ctx context.Context, channel string) (d Done, err error) {
 	_, err = c.post(ctx, path("channels", channel, "retry"), NewKey(), nil, &d)
 	return d, err
 }
 
-// DiscardDeliveries drops the failed messages of a channel.
+// DiscardDeliveries discards the failed notifications of a channel.
 func (c *Client) DiscardDeliveries(ctx context.Context, channel string) (d Done, err error) {
 	_, err = c.remove(ctx, path("channels", channel, "deliveries"), nil, &d)
 	return d, err
 }
 
-// TestChannel sends a test message.
+// TestChannel sends a test message through a channel.
 func (c *Client) TestChannel(ctx context.Context, channel string) (out ChannelTest, err error) {
 	_, err = c.post(ctx, path("channels", channel, "test"), "", nil, &out)
 	return out, err

@@ -2,7 +2,7 @@ package client
 
 import "context"
 
-// AuditedChange is one change of the audit trail.
+// AuditedChange is one entry of the audit trail.
 type AuditedChange struct {
 	Seq      uint64        `json:"seq" doc:"Dense, never given out again"`
 	At       Time          `json:"at"`
@@ -26,17 +26,17 @@ type FieldChange struct {
 	After  string `json:"after,omitempty" doc:"Absent: nothing"`
 }
 
-// AuditQuery selects changes, newest first. Empty fields select all.
+// AuditQuery selects entries of the audit trail, newest first. An empty field matches every entry.
 type AuditQuery struct {
 	Page
 	By    string // name or id of a token
-	Kind  string // of what was changed: "account"
+	Kind  string // kind of the changed entity, such as "account"
 	ID    string
 	Since Time
 	Until Time
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q AuditQuery) At(cursor string) AuditQuery {
 	q.Cursor = cursor
 	return q
@@ -52,19 +52,19 @@ func (q AuditQuery) values() query {
 	return v
 }
 
-// Audit returns a page of who changed what.
+// Audit returns a page of the audit trail, which records who changed what.
 func (c *Client) Audit(ctx context.Context, q AuditQuery) (List[AuditedChange], error) {
 	return fetch[AuditedChange](ctx, c, "/audit", q.values())
 }
 
-// AuditChain is the end of an audit trail whose hashes are right.
+// AuditChain is the result of a successful check of the audit trail's hash chain.
 type AuditChain struct {
 	Changes int    `json:"changes" doc:"That are kept, and were checked"`
 	Hash    string `json:"hash" doc:"Of the newest; note it down outside the cluster"`
 }
 
-// VerifyAudit checks the chain of the audit trail, and that it contains a hash that was
-// noted down earlier, unless that is empty.
+// VerifyAudit checks the hash chain of the audit trail. If contains is not empty, it also checks that the chain
+// includes this hash, which the operator recorded earlier.
 func (c *Client) VerifyAudit(ctx context.Context, contains string) (chain AuditChain, err error) {
 	v := Page{}.values()
 	v.set("contains", contains)
@@ -72,7 +72,8 @@ func (c *Client) VerifyAudit(ctx context.Context, contains string) (chain AuditC
 	return chain, err
 }
 
-// Undo takes a change back: of settings or a parameter, a creation or a removal.
+// Undo reverts the audited change with sequence number seq. The change can be an update of settings or of a parameter,
+// a creation or a deletion.
 func (c *Client) Undo(ctx context.Context, seq uint64) (d Done, err error) {
 	_, err = c.post(ctx, path("audit", formatUint(seq), "undo"), NewKey(), nil, &d)
 	return d, err

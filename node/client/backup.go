@@ -10,8 +10,8 @@ import (
 // BackupType is the content type of a backup.
 const BackupType = "application/vnd.tandem.backup"
 
-// Backup writes a backup of the cluster to w, from the first node that answers.
-// Whether it is whole, its seal says: backup.Read.
+// Backup downloads a backup of the cluster from the first node that responds and writes it to w. To check that the
+// backup is complete, verify its seal with backup.Read.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	var last error
 	for _, base := range c.bases {

@@ -5,12 +5,12 @@ import (
 	"net/url"
 )
 
-// The dynamic lists.
+// The lists of the dynamic blacklist.
 const (
-	ListMalicious  = "malicious"  // caller: too many attempts in a window
-	ListNoAnswer   = "no-answer"  // callee: too many unanswered calls in a row
-	ListConcurrent = "concurrent" // caller: too many calls at once
-	ListAddress    = "address"    // IP addresses: wrong passwords, or by hand
+	ListMalicious  = "malicious"  // callers with too many call attempts in a time window
+	ListNoAnswer   = "no-answer"  // callees with too many consecutive unanswered calls
+	ListConcurrent = "concurrent" // callers with too many concurrent calls
+	ListAddress    = "address"    // IP addresses banned for wrong passwords or by an operator
 )
 
 // BlacklistEntry is one entry of the dynamic blacklist, with its evidence.
@@ -33,7 +33,7 @@ type BlacklistEntry struct {
 	Memo     string  `json:"memo,omitempty"`
 }
 
-// BlacklistEntrySettings is a manual entry.
+// BlacklistEntrySettings holds the settings of a blacklist entry that an operator adds.
 type BlacklistEntrySettings struct {
 	List    string  `json:"list,omitempty" enum:"malicious,no-answer,concurrent,address" doc:"absent: malicious, or address for an IP address"`
 	Scope   string  `json:"scope,omitempty" doc:"Routing gateway; absent: everywhere"`
@@ -51,14 +51,14 @@ type BlacklistQuery struct {
 	Account string // empty: all
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q BlacklistQuery) At(cursor string) BlacklistQuery {
 	q.Cursor = cursor
 	return q
 }
 
-// NumberList is a named list of numbers, full match. "whitelist" stands above
-// every blacklist, "emergency" skips lock, money, limits and lists.
+// NumberList is a named list of numbers, which must match in full. The list "whitelist" overrides every blacklist.
+// Numbers on the list "emergency" bypass account locks, balance checks, limits and lists.
 type NumberList struct {
 	Name string `json:"name"`
 	NumberListSettings
@@ -74,19 +74,19 @@ func (c *Client) BlacklistEntries(ctx context.Context, q BlacklistQuery) (List[B
 	return fetch[BlacklistEntry](ctx, c, "/blacklist", v)
 }
 
-// WhyBlocked returns the entries of a number with their evidence.
+// WhyBlocked returns the blacklist entries of a number, with their evidence.
 func (c *Client) WhyBlocked(ctx context.Context, number string) (List[BlacklistEntry], error) {
 	return fetch[BlacklistEntry](ctx, c, path("blacklist", number), query{url.Values{}})
 }
 
-// PutBlacklistEntry blocks a number, or changes its entry on the list.
+// PutBlacklistEntry adds a number to the blacklist or updates its existing entry.
 func (c *Client) PutBlacklistEntry(ctx context.Context, number string, s BlacklistEntrySettings) (b BlacklistEntry, r Receipt, err error) {
 	r, err = c.put(ctx, path("blacklist", number), s, &b)
 	return b, r, err
 }
 
-// DeleteBlacklistEntry removes the entries of a number: those of one list and scope, or
-// with an empty list all of them.
+// DeleteBlacklistEntry removes a number's blacklist entries with the given list and scope. If list is empty, it removes
+// all entries of the number.
 func (c *Client) DeleteBlacklistEntry(ctx context.Context, number, list, scope string) (d Done, err error) {
 	q := query{url.Values{}}
 	q.set("list", list)
@@ -95,18 +95,18 @@ func (c *Client) DeleteBlacklistEntry(ctx context.Context, number, list, scope s
 	return d, err
 }
 
-// NumberGroup is a named set of numbers and prefixes, which number lists share.
+// NumberGroup is a named set of numbers and prefixes that several number lists can share.
 type NumberGroup struct {
 	ID string `json:"id"`
 	NumberGroupSettings
 }
 
-// BlacklistTrial says what a dry run of the blacklist is to try.
+// BlacklistTrial holds the parameter values to test in a dry run of the blacklist.
 type BlacklistTrial struct {
 	Parameters map[string]string `json:"parameters,omitempty" maxProperties:"32" doc:"Values in place of those in force, by name"`
 }
 
-// BlacklistDryRun is what the blacklist would have done to past calls.
+// BlacklistDryRun reports how the blacklist would have affected past calls.
 type BlacklistDryRun struct {
 	Since    Time      `json:"since" doc:"A day ago, or the end of the 500,000th call from now back"`
 	Records  int       `json:"records" doc:"That were read"`
@@ -116,7 +116,7 @@ type BlacklistDryRun struct {
 	Listings []Listing `json:"listings" nullable:"false" doc:"The 200 numbers with the most refused calls"`
 }
 
-// Listing is a number that would have been blocked.
+// Listing is a number that would have been blocked, according to a dry run.
 type Listing struct {
 	Number   string `json:"number"`
 	List     string `json:"list" enum:"malicious,no-answer,concurrent"`
@@ -126,7 +126,7 @@ type Listing struct {
 	Answered int    `json:"answered"`
 }
 
-// DryRunBlacklist tries parameters on the calls of the last day, and changes nothing.
+// DryRunBlacklist tests blacklist parameters against the calls of the last day. It changes nothing.
 func (c *Client) DryRunBlacklist(ctx context.Context, t BlacklistTrial) (out BlacklistDryRun, err error) {
 	_, err = c.post(ctx, "/blacklist/dry-run", "", t, &out)
 	return out, err

@@ -1,6 +1,6 @@
 package client
 
-// Calendar names hours of the week in a time zone.
+// Calendar assigns names to hours of the week in a time zone.
 type Calendar struct {
 	ID string `json:"id"`
 	CalendarSettings

@@ -56,7 +56,7 @@ type Call struct {
 	Playing   string `json:"playing,omitempty" doc:"The sound that is being played"`
 }
 
-// Owner is one line of a call's owner history.
+// Owner is one entry in the history of the nodes that have owned a call.
 type Owner struct {
 	Node  string `json:"node"`
 	Epoch uint64 `json:"epoch"`
@@ -67,19 +67,19 @@ type Owner struct {
 type CallQuery struct {
 	Page
 	Account string
-	Gateway string // ingress or egress
-	Node    string // owner
+	Gateway string // mapping gateway or routing gateway
+	Node    string // the node that owns the call
 	Number  string // normalised caller or callee
 	State   string // starting, ringing, answered
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q CallQuery) At(cursor string) CallQuery {
 	q.Cursor = cursor
 	return q
 }
 
-// Ended is the answer to the ending of a call.
+// Ended is the response to a request to end a call.
 type Ended struct {
 	Call  string         `json:"call"`
 	CDR   uint64         `json:"cdr" doc:"Sequence of its record; 0: none was written"`
@@ -88,7 +88,7 @@ type Ended struct {
 	At    Time           `json:"at"`
 }
 
-// Attempt is one try of one candidate.
+// Attempt is one attempt to connect a call through a candidate of its routing plan.
 type Attempt struct {
 	Gateway string  `json:"gateway"`
 	Address string  `json:"address,omitempty"`
@@ -102,7 +102,7 @@ type Attempt struct {
 	CallID  string  `json:"call_id,omitempty" doc:"SIP Call-ID"`
 }
 
-// Media are the statistics of one direction of RTP.
+// Media holds the RTP statistics for one direction of a call.
 type Media struct {
 	Packets uint64  `json:"packets"`
 	Bytes   uint64  `json:"bytes"`
@@ -110,7 +110,7 @@ type Media struct {
 	Jitter  Seconds `json:"jitter"`
 }
 
-// CallRate is what a call was priced by.
+// CallRate is the rate that was used to price a call.
 type CallRate struct {
 	Table      string         `json:"table,omitempty"`
 	Version    uint64         `json:"version,omitempty"`
@@ -127,13 +127,13 @@ type CallRate struct {
 	Changes    []PriceChange  `json:"changes,omitempty" doc:"Of the price during the call, where a table charges by parts"`
 }
 
-// PriceChange is a price that came into force during a call.
+// PriceChange is a price that took effect during a call.
 type PriceChange struct {
 	After Seconds       `json:"after" doc:"Since the answer"`
 	Price billing.Price `json:"price" doc:"Per minute"`
 }
 
-// CDR is the record of one call or refused attempt.
+// CDR is the call detail record of one call or rejected call attempt.
 type CDR struct {
 	Seq          uint64         `json:"seq" doc:"Dense within a generation of the cluster, never given out again"`
 	Index        uint64         `json:"index" doc:"Log index that wrote it"`
@@ -201,19 +201,19 @@ type CDR struct {
 	ProfitCurrency string         `json:"profit_currency,omitempty" doc:"Absent: the call was not answered, or an exchange rate is missing"`
 }
 
-// CDRQuery selects records, newest first.
+// CDRQuery selects CDRs, newest first.
 type CDRQuery struct {
 	Page
-	From, To Time   // of the end: From <= ended < To; zero: open
-	Account  string // client or vendor
+	From, To Time   // From <= end time < To; a zero value means no bound
+	Account  string // customer or carrier account
 	Number   string // normalised caller or callee
-	Part     string // of a caller or callee
-	Gateway  string // ingress or egress
+	Part     string // part of the caller or callee number
+	Gateway  string // mapping gateway or routing gateway
 	Reason   string
 	Answered bool // answered calls only
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q CDRQuery) At(cursor string) CDRQuery {
 	q.Cursor = cursor
 	return q
@@ -257,19 +257,19 @@ func (c *Client) EndCall(ctx context.Context, id string) (e Ended, err error) {
 	return e, err
 }
 
-// CDRs returns a page of records, newest first.
+// CDRs returns a page of CDRs, newest first.
 func (c *Client) CDRs(ctx context.Context, q CDRQuery) (List[CDR], error) {
 	return fetch[CDR](ctx, c, "/cdrs", q.values())
 }
 
-// CDR returns the record of a sequence.
+// CDR returns the CDR with sequence number seq.
 func (c *Client) CDR(ctx context.Context, seq uint64) (cdr CDR, r Receipt, err error) {
 	r, err = c.get(ctx, path("cdrs", formatUint(seq)), nil, &cdr)
 	return cdr, r, err
 }
 
-// Trace returns the SIP messages of a call, by its id or the number of its CDR, in
-// a form: "ladder", "text" or "pcap".
+// Trace returns the SIP messages of a call. The id is the call's ID or the sequence number of its CDR. The form is
+// "ladder", "text" or "pcap".
 func (c *Client) Trace(ctx context.Context, id, form string) ([]byte, error) {
 	accept := "text/plain"
 	if form == "pcap" {
@@ -281,7 +281,7 @@ func (c *Client) Trace(ctx context.Context, id, form string) ([]byte, error) {
 	return body, err
 }
 
-// CallWindow is a part of the live calls that match a search, oldest first.
+// CallWindow is a range of the live calls that match a search, oldest first.
 type CallWindow struct {
 	Total  int    `json:"total" doc:"Calls that match"`
 	Offset int    `json:"offset" doc:"How many of them come before the items"`

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Dial says whom to call, and at whose expense.
+// Dial specifies the number to call and the account that pays for the call.
 type Dial struct {
 	Callee  string `json:"callee" minLength:"1" maxLength:"63"`
 	Caller  string `json:"caller,omitempty" maxLength:"63" doc:"Number that is shown; absent: that of the other party, or none"`
@@ -14,7 +14,7 @@ type Dial struct {
 	Gateway string `json:"gateway,omitempty" maxLength:"64" doc:"The only routing gateway to try, even if it is disabled or has no prefix for the number"`
 }
 
-// Playback is a sound that parties hear in the place of each other.
+// Playback is a request to play a sound to the parties of a call. They hear the sound instead of each other.
 type Playback struct {
 	Sound  string `json:"sound" minLength:"1" maxLength:"64" doc:"A stored sound, or tone: one second of 400 Hz"`
 	To     string `json:"to,omitempty" enum:"both,caller,callee" doc:"absent: both"`
@@ -22,21 +22,21 @@ type Playback struct {
 	HangUp bool   `json:"hang_up,omitempty" doc:"End the call afterwards"`
 }
 
-// Origination is a call to be placed.
+// Origination is a request to place a call.
 type Origination struct {
 	First  Dial     `json:"first"`
 	Second Dial     `json:"second,omitzero" doc:"A callback: called when the first party answers, and connected with it"`
 	Play   Playback `json:"play,omitzero" doc:"For the first party, when it answers"`
 }
 
-// CallTransfer connects one party of a call with another number.
+// CallTransfer is a request to connect one party of a call with another number.
 type CallTransfer struct {
 	To    Dial   `json:"to"`
 	Keep  string `json:"keep,omitempty" enum:"caller,callee" doc:"Who stays; absent: the caller, if the call has one"`
 	Blind bool   `json:"blind,omitempty" doc:"Release the other party at once, and not when the new one answers"`
 }
 
-// Placed names a call that is being set up.
+// Placed identifies the call that an origination or a call transfer is setting up.
 type Placed struct {
 	Call  string `json:"call"`
 	Index uint64 `json:"index"`
@@ -49,34 +49,36 @@ type Sound struct {
 	Length Seconds `json:"length"`
 }
 
-// SoundType is the media type of a sound's file.
+// SoundType is the media type of a sound file.
 const SoundType = "audio/wav"
 
-// Originate places a call, once for each key.
+// Originate places a call. The key is an idempotency key: repeating the request with the same key places no second
+// call.
 func (c *Client) Originate(ctx context.Context, key string, o Origination) (p Placed, err error) {
 	_, err = c.post(ctx, "/calls", key, o, &p)
 	return p, err
 }
 
-// TransferCall places the call that a party is to be connected with, once for each key.
+// TransferCall transfers one party of call id by placing a new call to connect it with. The key is an idempotency key,
+// as in Originate.
 func (c *Client) TransferCall(ctx context.Context, id, key string, t CallTransfer) (p Placed, err error) {
 	_, err = c.post(ctx, path("calls", id, "transfer"), key, t, &p)
 	return p, err
 }
 
-// Play starts or replaces the playback of a call.
+// Play starts playing a sound into a call, replacing any sound that is already playing.
 func (c *Client) Play(ctx context.Context, id string, p Playback) (d Done, err error) {
 	_, err = c.exchange(ctx, request{method: http.MethodPut, path: path("calls", id, "playback"), key: NewKey()}, p, &d)
 	return d, err
 }
 
-// StopPlayback lets the parties of a call hear each other again.
+// StopPlayback stops the sound that is playing in a call, so that the parties hear each other again.
 func (c *Client) StopPlayback(ctx context.Context, id string) (d Done, err error) {
 	_, err = c.remove(ctx, path("calls", id, "playback"), nil, &d)
 	return d, err
 }
 
-// Sounds returns all sounds by name: they fit on one page.
+// Sounds returns all sounds in a single page, sorted by name.
 func (c *Client) Sounds(ctx context.Context) (List[Sound], error) {
 	return fetch[Sound](ctx, c, "/sounds", Page{}.values())
 }

@@ -1,17 +1,16 @@
-// Package client is the Go side of a node's HTTP API: the objects that travel,
-// and a client that sends them. The server (package api), the command line and
-// tests share these types, so that what is printed is what was sent.
+// Package client is the Go client for a node's HTTP API, together with the request and response types. The server
+// (package api), the command line and the tests share these types, so that the command line prints exactly what the
+// server sent.
 //
-// It never decides anything, keeps no state between requests and never retries
-// what could happen twice: a payment carries its idempotency key, and only a
-// request that reached nobody goes on to the next address.
+// The client makes no decisions of its own and keeps no state between requests. It never retries a request that could
+// take effect twice. A payment carries an idempotency key, and a request that is unsafe to repeat is sent to the next
+// address only if it reached no node.
 //
 //	c, err := client.New(client.Config{Addrs: []string{"https://10.0.0.11:8443"}, Token: token})
 //	account, receipt, err := c.PutAccount(ctx, "acme", client.AccountSettings{...})
 //	for cdr, err := range client.Each(ctx, query, c.CDRs) { ... }
 //
-// A refusal of the API comes back as a [*Problem], a cluster that cannot be
-// reached at all as an [*UnreachableError].
+// If the API rejects a request, the error is a [*Problem]. If no node can be reached, it is an [*UnreachableError].
 package client
 
 import (
@@ -31,41 +30,42 @@ import (
 	"time"
 )
 
-// Prefix is the path below which all resources live.
+// Prefix is the URL path prefix of all API resources.
 const Prefix = "/api/v1"
 
-// The headers of the API beside the standard ones.
+// The HTTP headers that the API uses in addition to the standard ones.
 const (
-	HeaderIndex = "X-Tandem-Index"  // log index that the answer is as of
-	HeaderNode  = "X-Tandem-Node"   // node that answered
-	HeaderKey   = "Idempotency-Key" // of a mutation
-	// HeaderReason says what a change is for; the audit trail keeps it.
+	HeaderIndex = "X-Tandem-Index"  // log index that the response reflects
+	HeaderNode  = "X-Tandem-Node"   // name of the node that responded
+	HeaderKey   = "Idempotency-Key" // makes it safe to repeat a change
+	// HeaderReason gives the reason for a change, which is stored in the audit trail.
 	HeaderReason = "X-Tandem-Reason"
-	// HeaderBatch spares each of many changes its wait for the slowest node.
+	// HeaderBatch marks a request as part of a batch of changes, so that the changes do not each wait for the slowest
+	// node.
 	HeaderBatch = "X-Tandem-Batch"
 )
 
 // The values of [HeaderBatch].
 const (
-	BatchGoesOn = "more" // this change is answered with its commit
-	BatchEnds   = "end"  // this request, of any kind, waits for the changes before it
+	BatchGoesOn = "more" // respond as soon as this change is committed
+	BatchEnds   = "end"  // this request, of any kind, waits for the preceding changes
 )
 
-// Config says where the API is and who asks.
+// Config holds the addresses of the API and the client's credentials and options.
 type Config struct {
-	// Addrs are the nodes, as URLs or as host:port (then https, or http for a
-	// loopback address). They are tried in order until one can be reached.
+	// Addrs lists the nodes as URLs or as host:port. The host:port form uses https, or http for a loopback address. The
+	// addresses are tried in order until a node can be reached.
 	Addrs []string
-	// Token is "tandem_<id>_<secret>".
+	// Token is the API token, in the form "tandem_<id>_<secret>".
 	Token string
-	// HTTP sends the requests; it brings the trusted certificates. Nil:
-	// [http.DefaultClient].
+	// HTTP sends the requests and determines which certificates are trusted. If it is nil, [http.DefaultClient] is
+	// used.
 	HTTP *http.Client
-	// Stale reads from the asked node's replica without asking the leader.
+	// Stale makes reads use the queried node's replica without consulting the leader, so results may be out of date.
 	Stale bool
-	// Reason says what changes are for; the audit trail keeps it.
+	// Reason is sent as the reason for each change and is stored in the audit trail.
 	Reason string
-	// Agent is sent as User-Agent; empty: "tandem".
+	// Agent is sent as the User-Agent header. The default is "tandem".
 	Agent string
 }
 
@@ -73,10 +73,10 @@ type Config struct {
 type Client struct {
 	bases []string
 	cfg   Config
-	batch string // for [HeaderBatch]
+	batch string // value of [HeaderBatch]; empty outside a batch
 }
 
-// New returns a client. The error names the address that cannot be used.
+// New returns a client for cfg. It returns an error if cfg has no address or an invalid address.
 func New(cfg Config) (*Client, error) {
 	if len(cfg.Addrs) == 0 {
 		return nil, errors.New("no address of a node")
@@ -98,17 +98,17 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Batch lets do make many changes, and waits once, not for each, until all nodes act on them.
-// It returns the error of do.
+// Batch calls do with a client for making many changes. Instead of waiting after each change until all nodes have
+// applied it, Batch waits once at the end. It returns the error of do.
 func (c *Client) Batch(ctx context.Context, do func(*Client) error) error {
 	within, last := *c, *c
 	within.batch, last.batch = BatchGoesOn, BatchEnds
 	err := do(&within)
-	_, _, _ = last.send(ctx, request{method: http.MethodGet, path: "/session"}) // the changes hold without it, a moment later
+	_, _, _ = last.send(ctx, request{method: http.MethodGet, path: "/session"}) // if this fails, the changes still apply, just a moment later
 	return err
 }
 
-// baseURL completes an address.
+// baseURL converts an address from Config.Addrs to a URL without a trailing slash.
 func baseURL(addr string) (string, error) {
 	if !strings.Contains(addr, "://") {
 		scheme := "https://"
@@ -128,8 +128,8 @@ func baseURL(addr string) (string, error) {
 	return strings.TrimSuffix(u.String(), "/"), nil
 }
 
-// InDoubt reports whether a change that ended with an error may have happened all the
-// same: only a repetition with the same key makes sure that it happens once.
+// InDoubt reports whether a change that failed with err may nevertheless have taken effect. In that case, only
+// repeating the request with the same idempotency key ensures that the change happens exactly once.
 func InDoubt(err error) bool {
 	var p *Problem
 	var op *net.OpError
@@ -143,49 +143,48 @@ func InDoubt(err error) bool {
 	return err != nil
 }
 
-// UnreachableError says that no node answered.
+// UnreachableError is returned when no node responded.
 type UnreachableError struct {
 	Addrs []string
-	Err   error // of the last address, or of one that may have done what was asked
+	Err   error // error of the last node, or of a node that may have run the request
 }
 
-// Error names the addresses and the error.
+// Error returns a message with the addresses and the underlying error.
 func (e *UnreachableError) Error() string {
 	return fmt.Sprintf("no node answers at %s: %v", strings.Join(e.Addrs, ", "), e.Err)
 }
 
-// Unwrap returns the error of an address.
+// Unwrap returns the underlying error, e.Err.
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
-// Receipt says where in the log a mutation took effect, or as of where a read
-// was answered.
+// Receipt gives the log position at which a change took effect or that a read reflects.
 type Receipt struct {
 	Index uint64 // log index
-	Node  string // that answered
-	ETag  string // of an object with settings, for [IfMatch]
+	Node  string // the node that responded
+	ETag  string // set for objects with settings; pass it to [IfMatch]
 }
 
 // NewKey returns a fresh idempotency key.
 func NewKey() string { return rand.Text() }
 
-// request is one call of the API.
+// request is one API request.
 type request struct {
 	method string
-	path   string // below Prefix, escaped
+	path   string // relative to Prefix, already escaped
 	query  url.Values
 	key    string // Idempotency-Key, or empty
-	accept string // empty: JSON
+	accept string // Accept header; empty means JSON
 	kind   string // Content-Type of body
 	body   []byte
-	header http.Header // others
+	header http.Header // additional headers
 }
 
-// maxThrottled is how often a request that was throttled is repeated.
+// maxThrottled is the maximum number of retries of a request that was rejected with status 429.
 const maxThrottled = 10
 
-// send makes a request and returns the answer's body. The request goes to the
-// next address only when no connection came about, or when it may be repeated:
-// reads, PUT and DELETE by their nature, others by their key.
+// send sends a request and returns the response body. After a network error, it tries the next address only if no
+// connection was established or if the request is safe to repeat. GET, PUT and DELETE are always safe to repeat, and
+// POST is safe if it has an idempotency key.
 func (c *Client) send(ctx context.Context, r request) ([]byte, Receipt, error) {
 	repeatable := r.method != http.MethodPost || r.key != ""
 	var last error
@@ -196,7 +195,7 @@ func (c *Client) send(ctx context.Context, r request) ([]byte, Receipt, error) {
 		if !elsewhere && (err == nil || problem != nil || ctx.Err() != nil) {
 			return body, receipt, err
 		}
-		if !elsewhere && (last == nil || !InDoubt(last)) { // what may have been done is never forgotten
+		if !elsewhere && (last == nil || !InDoubt(last)) { // keep an error after which the change may have taken effect
 			last = err
 		}
 		if !elsewhere && !repeatable && InDoubt(err) {
@@ -206,7 +205,7 @@ func (c *Client) send(ctx context.Context, r request) ([]byte, Receipt, error) {
 	return nil, Receipt{}, &UnreachableError{Addrs: c.bases, Err: last}
 }
 
-// try makes a request to one node, more slowly when it says so.
+// try sends a request to one node. If the node responds with status 429 and Retry-After, try waits and retries.
 func (c *Client) try(ctx context.Context, base string, r request) ([]byte, Receipt, error) {
 	for attempt := 0; ; attempt++ {
 		res, err := c.do(ctx, base, r)
@@ -280,17 +279,18 @@ func (c *Client) get(ctx context.Context, path string, query url.Values, out any
 	return c.exchange(ctx, request{method: http.MethodGet, path: path, query: query}, nil, out)
 }
 
-// put sets a resource and reads it back into out.
+// put writes in to a resource and decodes the response into out.
 func (c *Client) put(ctx context.Context, path string, in, out any) (Receipt, error) {
 	return c.exchange(ctx, request{method: http.MethodPut, path: path}, in, out)
 }
 
-// post sends in under a key, which may be empty, and reads the answer into out.
+// post sends in with an idempotency key, which may be empty, and decodes the response into out.
 func (c *Client) post(ctx context.Context, path, key string, in, out any) (Receipt, error) {
 	return c.exchange(ctx, request{method: http.MethodPost, path: path, key: key}, in, out)
 }
 
-// remove deletes a resource. By its key a second node gives the first answer, and not a 404.
+// remove deletes a resource. The request carries an idempotency key, so that a retry at another node gets the original
+// response instead of a 404.
 func (c *Client) remove(ctx context.Context, path string, query url.Values, out any) (Receipt, error) {
 	return c.exchange(ctx, request{method: http.MethodDelete, path: path, query: query, key: NewKey()}, nil, out)
 }
@@ -313,7 +313,7 @@ func (c *Client) exchange(ctx context.Context, r request, in, out any) (Receipt,
 	return receipt, nil
 }
 
-// Raw makes any request below [Prefix] and returns the answer as it came.
+// Raw sends an arbitrary request to a path relative to [Prefix] and returns the response body unchanged.
 func (c *Client) Raw(ctx context.Context, method, path, key string, body []byte) ([]byte, Receipt, error) {
 	r := request{method: method, path: path, key: key, body: body}
 	if len(body) > 0 {
@@ -322,7 +322,7 @@ func (c *Client) Raw(ctx context.Context, method, path, key string, body []byte)
 	return c.send(ctx, r)
 }
 
-// path joins escaped segments.
+// path escapes the segments and joins them into a URL path.
 func path(segments ...string) string {
 	var b strings.Builder
 	for _, s := range segments {

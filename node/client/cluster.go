@@ -7,20 +7,20 @@ import (
 	"tandem/billing"
 )
 
-// The states of a cluster's health.
+// The health states of a cluster.
 const (
-	Healthy  = "healthy"   // every voter is there and level, and no alarm is critical
-	Degraded = "degraded"  // something is wrong, and work goes on
+	Healthy  = "healthy"   // all voters are up and caught up, and no alarm is critical
+	Degraded = "degraded"  // something is wrong, but the cluster keeps working
 	NoQuorum = "no-quorum" // nothing can be committed
 )
 
-// Certificate says when a certificate ends.
+// Certificate gives the expiry time of a certificate.
 type Certificate struct {
 	Name string `json:"name" doc:"What it is for: sip, trunk ID, cluster ca, cluster node"`
 	Ends Time   `json:"ends"`
 }
 
-// Status is a one-screen summary, as the asked node sees it.
+// Status is a one-screen summary of the cluster, as the queried node sees it.
 type Status struct {
 	Cluster   string `json:"cluster" doc:"Identifier of the cluster"`
 	Node      string `json:"node" doc:"That answered"`
@@ -55,7 +55,7 @@ type Status struct {
 	Game         *Game            `json:"game,omitempty" doc:"What is broken on purpose just now"`
 }
 
-// LedgerSum is the sum over all accounts of one currency.
+// LedgerSum holds the totals of all ledger accounts in one currency.
 type LedgerSum struct {
 	Currency string         `json:"currency"`
 	Clients  billing.Amount `json:"clients" doc:"What clients have with us"`
@@ -81,7 +81,7 @@ type Member struct {
 	Services    []string `json:"services,omitempty" nullable:"false" doc:"Its service addresses"`
 }
 
-// Peer is a node of raft's configuration, as the asked node sees it.
+// Peer is a node in the Raft configuration, as the queried node sees it.
 type Peer struct {
 	Node        string  `json:"node"`
 	Address     string  `json:"address"`
@@ -97,21 +97,21 @@ type Peer struct {
 	DiskStalled Seconds `json:"disk_stalled,omitzero" doc:"How long a write to its log hangs"`
 }
 
-// Checkpoint is the hash of the asked node's state right after an entry. Nodes
-// have the same hash at the same index.
+// Checkpoint is the hash of the queried node's state immediately after it applied a log entry. All nodes should have
+// the same hash at the same index.
 type Checkpoint struct {
 	Index uint64 `json:"index"`
 	Hash  string `json:"hash"`
 }
 
-// Status returns the summary.
+// Status returns a summary of the cluster.
 func (c *Client) Status(ctx context.Context) (s Status, r Receipt, err error) {
 	r, err = c.get(ctx, "/status", nil, &s)
 	return s, r, err
 }
 
-// LedgerSums returns the sum over all accounts, by currency. It costs a look at
-// every account.
+// LedgerSums returns the totals of all ledger accounts for each currency. The node has to read every account to compute
+// them.
 func (c *Client) LedgerSums(ctx context.Context) (List[LedgerSum], error) {
 	return fetch[LedgerSum](ctx, c, "/ledger", Page{}.values())
 }
@@ -121,19 +121,19 @@ func (c *Client) Members(ctx context.Context) (List[Member], error) {
 	return fetch[Member](ctx, c, "/members", Page{}.values())
 }
 
-// Peers returns raft's configuration.
+// Peers returns the nodes in the Raft configuration.
 func (c *Client) Peers(ctx context.Context) (List[Peer], error) {
 	return fetch[Peer](ctx, c, "/raft/peers", Page{}.values())
 }
 
-// Checkpoints returns the asked node's state hashes, newest first.
+// Checkpoints returns the state hashes of the queried node, newest first.
 func (c *Client) Checkpoints(ctx context.Context) (List[Checkpoint], error) {
 	return fetch[Checkpoint](ctx, c, "/raft/hashes", Page{}.values())
 }
 
 func formatUint(n uint64) string { return strconv.FormatUint(n, 10) }
 
-// Election is a change of the leader, as one node has seen it.
+// Election is a change of leader, as observed by one node.
 type Election struct {
 	At     Time    `json:"at"`
 	Term   uint64  `json:"term"`
@@ -141,7 +141,7 @@ type Election struct {
 	Gap    Seconds `json:"gap" doc:"For how long the node knew no leader before"`
 }
 
-// Elections returns those that the asked node has seen since its start, newest first.
+// Elections returns the elections that the queried node has observed since it started, newest first.
 func (c *Client) Elections(ctx context.Context) (List[Election], error) {
 	return fetch[Election](ctx, c, "/raft/elections", Page{}.values())
 }

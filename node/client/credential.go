@@ -9,31 +9,30 @@ import (
 	"strings"
 )
 
-// Credential is an API token in clear: "tandem_<id>_<secret>". Only the hash of
-// its secret is ever stored.
+// Credential is an API token in plain text: "tandem_<id>_<secret>". The cluster stores only the hash of the secret.
 type Credential struct {
 	ID     string
 	Secret string
 }
 
-// ErrCredential says that a text is no API token.
+// ErrCredential is returned for a string that is not an API token.
 var ErrCredential = errors.New("not an API token: want tandem_<id>_<secret>")
 
 const (
 	credentialPrefix = "tandem_"
-	idBytes          = 5  // an id is a name, not a secret
-	secretBytes      = 32 // nothing to be guessed
+	idBytes          = 5  // the ID only identifies the token and is not secret
+	secretBytes      = 32 // long enough to be impossible to guess
 	maxCredential    = 256
 )
 
-// NewCredential returns a new token from the system's randomness.
+// NewCredential generates a token using the system's secure random number generator.
 func NewCredential() Credential {
 	b := make([]byte, idBytes+secretBytes)
 	_, _ = rand.Read(b) // never fails
 	return Credential{ID: hex.EncodeToString(b[:idBytes]), Secret: hex.EncodeToString(b[idBytes:])}
 }
 
-// ParseCredential reads a token. The error never contains it.
+// ParseCredential parses a token. If s is malformed, it returns ErrCredential, which never reveals s.
 func ParseCredential(s string) (Credential, error) {
 	rest, ok := strings.CutPrefix(s, credentialPrefix)
 	id, secret, found := strings.Cut(rest, "_")
@@ -46,8 +45,8 @@ func ParseCredential(s string) (Credential, error) {
 // String returns the token as it is sent. It must not be logged.
 func (c Credential) String() string { return credentialPrefix + c.ID + "_" + c.Secret }
 
-// Hash returns the SHA-256 of the secret, which is what the cluster keeps.
+// Hash returns the SHA-256 hash of the secret, which the cluster stores instead of the secret.
 func (c Credential) Hash() [32]byte { return sha256.Sum256([]byte(c.Secret)) }
 
-// LogValue keeps the secret out of logs.
+// LogValue returns only the token's ID, to keep the secret out of logs.
 func (c Credential) LogValue() slog.Value { return slog.StringValue(c.ID) }

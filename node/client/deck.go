@@ -10,8 +10,8 @@ import (
 	"tandem/billing"
 )
 
-// DeckLayout says how price lists are to be read where they do not say it themselves,
-// or could mean two things. Empty fields are found out from each file.
+// DeckLayout specifies how to read a rate deck where the file itself is unclear or ambiguous. Empty fields are detected
+// from each file.
 type DeckLayout struct {
 	Sheet      string      `json:"sheet,omitempty" maxLength:"64" doc:"Of a workbook"`
 	Heading    int         `json:"heading,omitempty" minimum:"1" maximum:"10000" doc:"Row that names the columns"`
@@ -23,7 +23,7 @@ type DeckLayout struct {
 	Columns    DeckColumns `json:"columns,omitzero" doc:"Columns by their title or their number"`
 }
 
-// DeckColumns names columns of a price list.
+// DeckColumns identifies the columns of a rate deck, each by its title or its number.
 type DeckColumns struct {
 	Code        string `json:"code,omitempty" maxLength:"64"`
 	CountryCode string `json:"country_code,omitempty" maxLength:"64"`
@@ -42,7 +42,7 @@ type DeckColumns struct {
 	Change      string `json:"change,omitempty" maxLength:"64"`
 }
 
-// DeckReading is how a price list was understood.
+// DeckReading describes how the import interpreted a rate deck.
 type DeckReading struct {
 	Encoding  string       `json:"encoding,omitempty"`
 	Separator string       `json:"separator,omitempty"`
@@ -54,24 +54,24 @@ type DeckReading struct {
 	Notes     int          `json:"notes,omitempty" doc:"Rows left out that have neither code nor price"`
 }
 
-// DeckColumn is what a column was taken for.
+// DeckColumn gives the field that a column of a rate deck was mapped to.
 type DeckColumn struct {
 	Field string `json:"field"`
 	Title string `json:"title" doc:"In the file"`
 }
 
-// ImportQuery says what is to become of a table.
+// ImportQuery holds the options for importing a rate deck into a rate table.
 type ImportQuery struct {
 	Mode   string // replace (default), update, close
-	From   string // when it all comes into force, see [RateChange]; empty: now, or when the rows say
-	DryRun bool   // only say what would change, or what is wrong
-	Accept bool   // also when more than a fifth of the codes would lose their price
+	From   string // effective time, see [RateChange]; empty: now, or the rows' own dates
+	DryRun bool   // only report the changes or errors, without importing
+	Accept bool   // import even if over a fifth of the prefixes would lose their rate
 	Memo   string // where the file came from
 	Layout *DeckLayout
-	Key    string // imports once, however often it is repeated; empty: a fresh one
+	Key    string // idempotency key; if empty, a new key is generated
 }
 
-// PriceMove is a price that changes.
+// PriceMove is a price change caused by an import.
 type PriceMove struct {
 	Prefix string        `json:"prefix"`
 	Area   string        `json:"area,omitempty"`
@@ -82,13 +82,13 @@ type PriceMove struct {
 	Column string        `json:"column" doc:"Its title"`
 }
 
-// CodeCalls says how many calls a code has had.
+// CodeCalls gives the number of calls made to a prefix.
 type CodeCalls struct {
 	Prefix string `json:"prefix"`
 	Calls  int    `json:"calls"`
 }
 
-// Import is what an import does, or would do.
+// Import summarizes the changes that a rate deck import made or, in a dry run, would make.
 type Import struct {
 	Table      string      `json:"table"`
 	Version    uint64      `json:"version,omitempty" doc:"Version that was made; absent in a dry run, and when nothing changes"`
@@ -115,8 +115,8 @@ type Import struct {
 	Until      Time        `json:"until,omitzero" doc:"When a price list that was imported earlier replaces all of this"`
 }
 
-// ImportRates brings a price list of any make into a table. If a row is wrong, nothing
-// changes, and the [*Problem] names each wrong row.
+// ImportRates imports a rate deck in any supported format into a rate table. If any row is invalid, nothing changes,
+// and the returned [*Problem] lists each invalid row.
 func (c *Client) ImportRates(ctx context.Context, table string, file []byte, q ImportQuery) (out Import, err error) {
 	if q.Key == "" {
 		q.Key = NewKey()

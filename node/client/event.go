@@ -18,9 +18,9 @@ import (
 const (
 	// EventStreamType is the content type of server-sent events.
 	EventStreamType = "text/event-stream"
-	// EventGap is the type of an event which says that others before it may be missing.
+	// EventGap is the type of the event that signals that earlier events may be missing.
 	EventGap = "gap"
-	// EventHeartbeat is the longest that a node leaves a stream silent.
+	// EventHeartbeat is the longest time for which a node sends nothing on an event stream.
 	EventHeartbeat = 5 * time.Second
 )
 
@@ -46,17 +46,17 @@ type Event struct {
 	Severity string          `json:"severity,omitempty"`
 }
 
-// EventQuery selects events. Empty lists select all.
+// EventQuery selects events. An empty list matches every event.
 type EventQuery struct {
 	Topics, Accounts []string
-	After            string // id of an event; empty: from now on
+	After            string // resume after the event with this ID; empty: start now
 }
 
-// errEnough says that the reader of a stream has left.
+// errEnough signals that the caller has stopped iterating over an event stream.
 var errEnough = errors.New("enough")
 
-// Events follows the cluster's events until ctx ends. When a node fails it goes on at the next one,
-// without a loss or a repetition. It ends with an error if it is refused, or if no node answers at first.
+// Events streams the cluster's events until ctx ends. When a node fails, the stream continues at the next node without
+// losing or repeating events. It ends with an error if the request is rejected or if no node responds initially.
 func (c *Client) Events(ctx context.Context, q EventQuery) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for i, first := 1, q.After; ; i++ {
@@ -82,7 +82,7 @@ func (c *Client) Events(ctx context.Context, q EventQuery) iter.Seq2[Event, erro
 	}
 }
 
-// follow reads the stream of one node, and keeps its place in q.
+// follow reads the event stream of one node and records the position reached in q.After.
 func (c *Client) follow(ctx context.Context, base string, q *EventQuery, yield func(Event, error) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -98,7 +98,7 @@ func (c *Client) follow(ctx context.Context, base string, q *EventQuery, yield f
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		body, _ := io.ReadAll(res.Body) // the status is enough
+		body, _ := io.ReadAll(res.Body) // the status code is enough if the body cannot be read
 		return problemOf(res, body, 0)
 	}
 	var id, data string
@@ -110,7 +110,7 @@ func (c *Client) follow(ctx context.Context, base string, q *EventQuery, yield f
 			id = value
 		case "data":
 			data = value
-		case "": // only now is a message known to be whole
+		case "": // only the blank line shows that the message is complete
 			if data != "" {
 				var e Event
 				if err := json.Unmarshal([]byte(data), &e); !yield(e, err) {

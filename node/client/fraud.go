@@ -12,13 +12,13 @@ type FraudRule struct {
 	FraudRuleSettings
 }
 
-// NetworkList is a feed of forbidden networks, or a geofence.
+// NetworkList is a list of IP networks that serves as a feed of blocked networks or as a geofence.
 type NetworkList struct {
 	ID string `json:"id"`
 	NetworkListSettings
 }
 
-// Incident says that a customer has broken a fraud rule.
+// Incident records that a customer has violated a fraud rule.
 type Incident struct {
 	Account  string `json:"account"`
 	Rule     string `json:"rule"`
@@ -32,7 +32,7 @@ type Incident struct {
 	Ended    uint32 `json:"ended" doc:"Live calls that were ended"`
 }
 
-// DryRun is what a fraud rule would have done to the calls of the last day.
+// DryRun reports how a fraud rule would have affected the calls of the last day.
 type DryRun struct {
 	Since    Time      `json:"since" doc:"Later than a day ago if there were too many records"`
 	Records  int       `json:"records" doc:"How many were read"`
@@ -40,7 +40,7 @@ type DryRun struct {
 	Findings []Finding `json:"findings" nullable:"false"`
 }
 
-// Finding is a customer who would have broken a rule.
+// Finding is a customer that would have violated a fraud rule, according to a dry run.
 type Finding struct {
 	Account  string         `json:"account"`
 	At       Time           `json:"at" doc:"The first time"`
@@ -50,18 +50,18 @@ type Finding struct {
 	Fees     billing.Amount `json:"fees" doc:"What the customer paid for them"`
 }
 
-// Incidents returns the open incidents.
+// Incidents returns the open fraud incidents.
 func (c *Client) Incidents(ctx context.Context) (List[Incident], error) {
 	return fetch[Incident](ctx, c, "/fraud-incidents", query{})
 }
 
-// ClearIncidents lifts all incidents of a customer.
+// ClearIncidents clears all fraud incidents of a customer.
 func (c *Client) ClearIncidents(ctx context.Context, account string) (d Done, err error) {
 	_, err = c.remove(ctx, path("fraud-incidents", account), nil, &d)
 	return d, err
 }
 
-// DryRunFraudRule tries a rule, which may be disabled, on the calls of the last day.
+// DryRunFraudRule tests a fraud rule against the calls of the last day. The rule may be disabled.
 func (c *Client) DryRunFraudRule(ctx context.Context, id string) (out DryRun, err error) {
 	_, err = c.get(ctx, path("fraud-rules", id, "dry-run"), nil, &out)
 	return out, err

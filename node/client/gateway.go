@@ -2,7 +2,7 @@ package client
 
 import "fmt"
 
-// MappingGateway is an ingress: a customer's gateway.
+// MappingGateway is an inbound trunk: a gateway from which a customer sends calls.
 type MappingGateway struct {
 	ID string `json:"id"`
 	MappingSettings
@@ -12,7 +12,7 @@ type MappingGateway struct {
 	HasPassword bool   `json:"has_password,omitempty"`
 }
 
-// RoutingGateway is an egress: who we pay.
+// RoutingGateway is an outbound trunk: a gateway through which calls are sent to a carrier.
 type RoutingGateway struct {
 	ID string `json:"id"`
 	RoutingSettings
@@ -25,7 +25,7 @@ type RoutingGateway struct {
 	Registration *Registration `json:"registration,omitempty" doc:"Of ours there"`
 }
 
-// Registration is how our newest registration with a gateway went.
+// Registration is the result of the switch's latest SIP registration with a gateway.
 type Registration struct {
 	Status      uint16 `json:"status" doc:"200: it stands; 0: nobody has answered yet"`
 	Reason      string `json:"reason,omitempty"`
@@ -34,7 +34,7 @@ type Registration struct {
 	Since       Time   `json:"since,omitzero"`
 }
 
-// String says it in a word or two.
+// String returns a short description of the registration status.
 func (r *Registration) String() string {
 	switch {
 	case r == nil:

@@ -6,7 +6,7 @@ import (
 	"tandem/billing"
 )
 
-// Share is the part that an agent had in a call.
+// Share is a reseller's share in the money for a call.
 type Share struct {
 	Account    string          `json:"account"`
 	Rate       *CallRate       `json:"rate,omitempty" doc:"That a reseller pays by"`
@@ -16,7 +16,7 @@ type Share struct {
 	Profit     billing.Amount  `json:"profit" doc:"The agent's margin or commission"`
 }
 
-// ExternalCall is a call that another switch has carried.
+// ExternalCall is a call that another switch carried and that is to be charged here.
 type ExternalCall struct {
 	Account   string  `json:"account" minLength:"1" maxLength:"64" doc:"The client that pays"`
 	Reference string  `json:"reference" minLength:"1" maxLength:"128" doc:"Idempotency key: the account is charged once for it, whoever repeats it and whenever"`
@@ -27,14 +27,15 @@ type ExternalCall struct {
 	Vendor    string  `json:"vendor,omitempty" maxLength:"64" doc:"Is owed the cost, by its rate table"`
 }
 
-// Charged is the answer to an ExternalCall.
+// Charged is the response to an ExternalCall.
 type Charged struct {
 	CDR       uint64         `json:"cdr"`
 	Fee       billing.Amount `json:"fee"`
 	Duplicate bool           `json:"duplicate" doc:"It had been charged before, and nothing has changed"`
 }
 
-// ChargeExternal charges a call of another switch. It may be repeated.
+// ChargeExternal charges for a call that another switch carried. It is safe to repeat, because each Reference is
+// charged only once.
 func (c *Client) ChargeExternal(ctx context.Context, call ExternalCall) (out Charged, r Receipt, err error) {
 	r, err = c.post(ctx, "/cdrs", NewKey(), call, &out)
 	return out, r, err

@@ -2,8 +2,7 @@ package client
 
 import "context"
 
-// Node is a member as the state machine knows it: what it owns, and whether it is
-// to run empty.
+// Node is a cluster member as the state machine sees it, including what it owns and whether it is being drained.
 type Node struct {
 	Node        string           `json:"node"`
 	Up          bool             `json:"up" doc:"Has not been declared dead: may own calls"`
@@ -20,8 +19,8 @@ type Node struct {
 	Drained     bool             `json:"drained" doc:"Draining, and owns nothing any more that another node could have"`
 }
 
-// ServiceAddress is an address that Contacts and SDP carry, and that moves to
-// another node when its owner dies.
+// ServiceAddress is an IP address that is used in Contact headers and SDP. It moves to another node when its owner
+// dies.
 type ServiceAddress struct {
 	IP     string `json:"ip"`
 	Public string `json:"public,omitempty" doc:"What Contacts and SDP carry instead"`
@@ -32,7 +31,7 @@ type ServiceAddress struct {
 	Since  Time   `json:"since,omitzero" doc:"Of this owner"`
 }
 
-// DrainRequest says why a node is to run empty.
+// DrainRequest gives the reason for draining a node.
 type DrainRequest struct {
 	Reason string `json:"reason,omitempty" maxLength:"200" doc:"Shown to other operators"`
 }
@@ -48,14 +47,13 @@ func (c *Client) Node(ctx context.Context, name string) (n Node, r Receipt, err 
 	return n, r, err
 }
 
-// ServiceAddresses returns all service addresses of the cluster and who owns
-// them.
+// ServiceAddresses returns all service addresses of the cluster with their owners.
 func (c *Client) ServiceAddresses(ctx context.Context) (List[ServiceAddress], error) {
 	return fetch[ServiceAddress](ctx, c, "/addresses", Page{}.values())
 }
 
-// Drain lets a node run empty: it refuses new calls and gives its calls and
-// addresses to others. That takes a while after the answer.
+// Drain starts draining a node: the node rejects new calls and hands its calls and addresses over to other nodes. Drain
+// returns before the hand-over is complete.
 func (c *Client) Drain(ctx context.Context, name string, d DrainRequest) (n Node, r Receipt, err error) {
 	r, err = c.post(ctx, path("nodes", name, "drain"), NewKey(), d, &n)
 	return n, r, err
@@ -67,8 +65,8 @@ func (c *Client) Undrain(ctx context.Context, name string) (n Node, r Receipt, e
 	return n, r, err
 }
 
-// RemoveNode takes a node that is down and owns nothing out of the cluster for
-// good. Fewer than three voters are left only with force.
+// RemoveNode permanently removes a node from the cluster. The node must be down and own nothing. A removal that leaves
+// fewer than three voters requires force.
 func (c *Client) RemoveNode(ctx context.Context, name string, force bool) (d Done, r Receipt, err error) {
 	q := Page{}.values()
 	if force {
@@ -78,31 +76,31 @@ func (c *Client) RemoveNode(ctx context.Context, name string, force bool) (d Don
 	return d, r, err
 }
 
-// AdmitNode lets a node that was removed come back, with the certificate that it has.
+// AdmitNode allows a removed node to rejoin the cluster with its existing certificate.
 func (c *Client) AdmitNode(ctx context.Context, name string) (d Done, r Receipt, err error) {
 	r, err = c.post(ctx, path("nodes", name, "admit"), NewKey(), nil, &d)
 	return d, r, err
 }
 
-// TransferLeadership lets another voter lead.
+// TransferLeadership makes another voter the Raft leader.
 func (c *Client) TransferLeadership(ctx context.Context) (s Status, r Receipt, err error) {
 	r, err = c.post(ctx, "/raft/transfer", "", nil, &s)
 	return s, r, err
 }
 
-// RaiseLevel puts a feature level in force. It cannot fall again.
+// RaiseLevel activates a feature level. The level cannot be lowered again.
 func (c *Client) RaiseLevel(ctx context.Context, level uint16) (d Done, r Receipt, err error) {
 	r, err = c.put(ctx, "/level", LevelSetting{Level: level}, &d)
 	return d, r, err
 }
 
-// LevelSetting is the feature level in force.
+// LevelSetting holds the active feature level.
 type LevelSetting struct {
 	Level uint16 `json:"level" minimum:"1"`
 }
 
-// CompareStates has all nodes take the hash of their state at the index that it returns:
-// see [Client.Checkpoints].
+// CompareStates makes all nodes hash their state at the same log index, which it returns in d.Index. Use
+// [Client.Checkpoints] to read the hashes.
 func (c *Client) CompareStates(ctx context.Context) (d Done, err error) {
 	_, err = c.post(ctx, "/raft/compare", NewKey(), nil, &d)
 	return d, err

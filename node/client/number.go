@@ -7,7 +7,7 @@ import (
 	"net/url"
 )
 
-// NumberTable is numbers in bulk, each with an optional value.
+// NumberTable is a large set of phone numbers, each with an optional value.
 type NumberTable struct {
 	ID string `json:"id"`
 	NumberTableSettings
@@ -16,7 +16,7 @@ type NumberTable struct {
 	Staged   NumberVersion `json:"staged,omitzero" doc:"How far an import is that is under way, or broke off"`
 }
 
-// NumberVersion is one import of a number table.
+// NumberVersion is one imported version of a number table.
 type NumberVersion struct {
 	Version uint64 `json:"version"`
 	At      Time   `json:"at"`
@@ -24,20 +24,20 @@ type NumberVersion struct {
 	Bytes   uint64 `json:"bytes" doc:"What it takes on each node"`
 }
 
-// Area is a destination with its type.
+// Area is a call destination and its type.
 type Area struct {
 	ID string `json:"id"`
 	AreaSettings
 }
 
-// Lookup is a table or a server that knows ported or blocked numbers.
+// Lookup is a table or a server that is queried for ported or blocked numbers.
 type Lookup struct {
 	ID string `json:"id"`
 	LookupSettings
 	HasPassword bool `json:"has_password"`
 }
 
-// NumberFacts is what the switch knows of a number.
+// NumberFacts holds everything that the switch knows about a number.
 type NumberFacts struct {
 	NumberOwner
 	Area    string            `json:"area,omitempty"`
@@ -47,15 +47,15 @@ type NumberFacts struct {
 	Tables  map[string]string `json:"tables" doc:"Number tables that have it, with its values"`
 }
 
-// NumberOwner is a number with the phone that it rings.
+// NumberOwner is a number together with the phone that it is assigned to.
 type NumberOwner struct {
 	Number  string `json:"number"`
 	Phone   string `json:"phone,omitempty"`
 	Account string `json:"account,omitempty"`
 }
 
-// ImportNumbers makes a file, which may be compressed by gzip, the new version of a number
-// table. The mode is replace or update.
+// ImportNumbers imports a file as the new version of a number table. The file may be compressed with gzip. The mode is
+// "replace" or "update".
 func (c *Client) ImportNumbers(ctx context.Context, table, mode string, file []byte) (out NumberTable, r Receipt, err error) {
 	body, r, err := c.send(ctx, request{
 		method: http.MethodPost, path: path("number-tables", table, "imports"), query: url.Values{"mode": {mode}},
@@ -67,12 +67,12 @@ func (c *Client) ImportNumbers(ctx context.Context, table, mode string, file []b
 	return out, r, err
 }
 
-// NumberActivation names the version of a number table that calls are to use.
+// NumberActivation selects the version of a number table that calls will use.
 type NumberActivation struct {
 	Version uint64 `json:"version" minimum:"1" doc:"The previous version"`
 }
 
-// RollBackNumbers brings the previous version of a number table back.
+// RollBackNumbers reactivates the previous version of a number table.
 func (c *Client) RollBackNumbers(ctx context.Context, table string, version uint64) (out NumberTable, r Receipt, err error) {
 	r, err = c.put(ctx, path("number-tables", table, "active"), NumberActivation{version}, &out)
 	return out, r, err
@@ -84,7 +84,8 @@ func (c *Client) NumberFacts(ctx context.Context, number string) (out NumberFact
 	return out, err
 }
 
-// NumberOwners returns a function that lists the numbers of a range, FIRST-LAST, that phones have.
+// NumberOwners returns a function that lists the numbers in a range that are assigned to phones. The range has the form
+// FIRST-LAST.
 func (c *Client) NumberOwners(numbers string) func(context.Context, Page) (List[NumberOwner], error) {
 	return func(ctx context.Context, p Page) (List[NumberOwner], error) {
 		q := p.values()

@@ -6,13 +6,13 @@ import (
 	"tandem/fsm"
 )
 
-// DialPlanTrial is a number to be rewritten by rules that need not be saved anywhere.
+// DialPlanTrial is a request to test dial plan rules on a number. The rules do not have to be saved.
 type DialPlanTrial struct {
 	Rules  []Transform `json:"rules" nullable:"false" maxItems:"1024"`
 	Number string      `json:"number" maxLength:"128"`
 }
 
-// NumberMatch says what a dial plan, number list or number group makes of a number.
+// NumberMatch is the result of testing a number against a dial plan, a number list or a number group.
 type NumberMatch struct {
 	Number  string `json:"number" doc:"Normalised"`
 	Matches bool   `json:"matches" doc:"A rule applies to it, or the list or group contains it"`

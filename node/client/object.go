@@ -13,10 +13,10 @@ import (
 
 //go:generate go run ./generate
 
-// Settings are the settings of some entity, such as [AccountSettings].
+// Settings is implemented by the settings type of each entity, such as [AccountSettings].
 type Settings interface{ Entity() *fsm.Entity }
 
-// PatchOf returns the patch that names the settings which are not zero.
+// PatchOf returns a Patch with the non-zero settings of s.
 func PatchOf(s Settings) Patch {
 	text, err := json.Marshal(s)
 	patch, bad := schema.Decode(text)
@@ -29,10 +29,10 @@ func PatchOf(s Settings) Patch {
 // ObjectQuery selects objects of an entity.
 type ObjectQuery struct {
 	Page
-	Account string // that they belong to; empty: all
+	Account string // the account that the objects belong to; empty: all
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q ObjectQuery) At(cursor string) ObjectQuery {
 	q.Cursor = cursor
 	return q
@@ -44,18 +44,19 @@ func (q ObjectQuery) values() query {
 	return v
 }
 
-// Object is an object of any entity, for programs that treat them all alike.
+// Object is an object of any entity, for code that handles all entities generically.
 type Object struct {
 	ID       string
 	Settings schema.Fields
-	JSON     json.RawMessage // all that the API has said of it
+	JSON     json.RawMessage // the complete object as the API returned it
 	Receipt
 }
 
-// MarshalJSON returns the object as the API has shown it.
+// MarshalJSON returns the object as the API returned it.
 func (o Object) MarshalJSON() ([]byte, error) { return o.JSON, nil }
 
-// read finds name and settings in the answer to a request, unless that has failed.
+// read fills in the ID and the settings from o.JSON. If failed, the error of the request, is not nil, read returns it
+// with zero settings.
 func (o Object) read(e *fsm.Entity, failed error) (Object, error) {
 	o.Settings = e.Fields()
 	if failed != nil {
@@ -66,7 +67,7 @@ func (o Object) read(e *fsm.Entity, failed error) (Object, error) {
 	return o, errors.Join(err, o.Settings.Load(members))
 }
 
-// Objects returns the function that fetches pages of an entity's objects, by name.
+// Objects returns a function that fetches pages of an entity's objects, sorted by name.
 func (c *Client) Objects(e *fsm.Entity) func(context.Context, ObjectQuery) (List[Object], error) {
 	return func(ctx context.Context, q ObjectQuery) (List[Object], error) {
 		page, err := fetch[json.RawMessage](ctx, c, e.Path, q.values())
@@ -78,13 +79,13 @@ func (c *Client) Objects(e *fsm.Entity) func(context.Context, ObjectQuery) (List
 	}
 }
 
-// Object returns one object. With an error its settings are all zero.
+// Object returns one object. If the request fails, the settings of the returned object are all zero.
 func (c *Client) Object(ctx context.Context, e *fsm.Entity, id string) (o Object, err error) {
 	o.Receipt, err = c.get(ctx, e.Path+path(id), nil, &o.JSON)
 	return o.read(e, err)
 }
 
-// CreateObject creates an object, unless one of that name is there.
+// CreateObject creates an object. It fails if an object with that name already exists.
 func (c *Client) CreateObject(ctx context.Context, e *fsm.Entity, id string, settings Patch) (o Object, err error) {
 	o.Receipt, err = c.replace(ctx, e.Path+path(id), settings, &o.JSON, IfNew)
 	return o.read(e, err)
@@ -96,14 +97,14 @@ func (c *Client) PatchObject(ctx context.Context, e *fsm.Entity, id string, p Pa
 	return o.read(e, err)
 }
 
-// DeleteObject removes an object, unless it is in use.
+// DeleteObject deletes an object. It fails if the object is in use.
 func (c *Client) DeleteObject(ctx context.Context, e *fsm.Entity, id string) (d Done, err error) {
 	_, err = c.remove(ctx, e.Path+path(id), nil, &d)
 	return d, err
 }
 
-// CommandOf returns the words of the command line for an entity, and the flags that
-// follow: "gateway" and " --role routing".
+// CommandOf returns the command-line command for an entity and the flags that must follow it, for example "gateway" and
+// " --role routing".
 func CommandOf(e *fsm.Entity) (command, flags string) {
 	if role, ok := strings.CutSuffix(e.Name, " gateway"); ok {
 		return "gateway", " --role " + role

@@ -6,7 +6,7 @@ import (
 	"tandem/billing"
 )
 
-// Package is a product.
+// Package is a product that an account can buy or subscribe to.
 type Package struct {
 	ID string `json:"id"`
 	PackageSettings
@@ -24,13 +24,13 @@ type Subscription struct {
 	GiftLeft billing.Amount `json:"gift_left" doc:"The part of the balance that lapses with this period"`
 }
 
-// Buy asks for a package.
+// Buy is a request to buy a package.
 type Buy struct {
 	Package string `json:"package" minLength:"1" maxLength:"64"`
 	Memo    string `json:"memo,omitempty" maxLength:"256" doc:"Kept in the ledger"`
 }
 
-// Bought is the answer to a purchase: the first one, however often it is asked.
+// Bought is the response to a purchase. A repeated request returns the same response as the first.
 type Bought struct {
 	Account  string `json:"account"`
 	Package  string `json:"package"`
@@ -39,7 +39,7 @@ type Bought struct {
 	At       Time   `json:"at"`
 }
 
-// Purchase is what an account has of a package that it bought.
+// Purchase is a package that an account has bought, with its remaining talk time.
 type Purchase struct {
 	ID        uint64   `json:"id"`
 	Package   string   `json:"package"`
@@ -52,15 +52,15 @@ type Purchase struct {
 	ValidTill Time     `json:"valid_till,omitzero"`
 }
 
-// PackageUse is talk of a package that a call holds or has taken.
+// PackageUse is the talk time that a call has reserved or used from a package.
 type PackageUse struct {
 	Package  string  `json:"package"`
 	Purchase uint64  `json:"purchase"`
 	Time     Seconds `json:"time"`
 }
 
-// BuyPackage buys a package for an account. The same key never buys twice; an
-// empty one is replaced by a fresh one.
+// BuyPackage buys a package for an account. The key is an idempotency key: repeating a request with the same key never
+// buys twice. If key is empty, a new key is generated.
 func (c *Client) BuyPackage(ctx context.Context, account string, b Buy, key string) (out Bought, err error) {
 	if key == "" {
 		key = NewKey()
@@ -69,8 +69,7 @@ func (c *Client) BuyPackage(ctx context.Context, account string, b Buy, key stri
 	return out, err
 }
 
-// Purchases returns what an account has bought, in the order in which its calls
-// use it.
+// Purchases returns the packages that an account has bought, in the order in which its calls use them.
 func (c *Client) Purchases(ctx context.Context, account string) (List[Purchase], error) {
 	return fetch[Purchase](ctx, c, path("accounts", account, "packages"), query{})
 }

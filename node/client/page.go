@@ -7,10 +7,10 @@ import (
 	"strconv"
 )
 
-// Page says which part of a list is wanted.
+// Page selects one page of a list.
 type Page struct {
-	Cursor string // Next of the page before; empty: the first
-	Limit  int    // 1 to 1000; 0: 100
+	Cursor string // List.Next of the previous page; empty for the first page
+	Limit  int    // items per page, 1 to 1000; 0 means 100
 }
 
 // List is one page of a list.
@@ -21,10 +21,11 @@ type List[T any] struct {
 	Partial bool   `json:"partial,omitempty" doc:"The node has gaps that it is still filling, so rows may be missing"`
 }
 
-// pager is a query of a list with its page.
+// pager is a list query that can be moved to another page.
 type pager[Q any] interface{ At(cursor string) Q }
 
-// Each walks all pages of a list, beginning with that of the query.
+// Each iterates over the items on all pages of a list, starting at the page that q selects. It stops after the first
+// error.
 func Each[T any, Q pager[Q]](ctx context.Context, q Q, list func(context.Context, Q) (List[T], error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for {
@@ -47,13 +48,13 @@ func Each[T any, Q pager[Q]](ctx context.Context, q Q, list func(context.Context
 	}
 }
 
-// At returns the page at another cursor.
+// At returns a copy of p with its cursor set to cursor.
 func (p Page) At(cursor string) Page {
 	p.Cursor = cursor
 	return p
 }
 
-// values starts a query with the page.
+// values returns the query parameters that select the page.
 func (p Page) values() query {
 	v := query{url.Values{}}
 	v.set("cursor", p.Cursor)

@@ -22,7 +22,7 @@ type ParameterValue struct {
 	Value string `json:"value" maxLength:"4096"`
 }
 
-// Parameters returns all system parameters by name.
+// Parameters returns all system parameters, sorted by name.
 func (c *Client) Parameters(ctx context.Context) (List[Parameter], error) {
 	return fetch[Parameter](ctx, c, "/params", Page{}.values())
 }

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// minPassword is the shortest password of a phone or customer, in characters (NIST SP
-	// 800-63B section 5.1.1.2): they are tried from everywhere, all day.
+	// minPassword is the minimum length in characters of a phone's or customer's password (NIST SP 800-63B section
+	// 5.1.1.2). Attackers try to guess these passwords constantly.
 	minPassword = 8
-	// minDifferent is how many different characters it needs.
+	// minDifferent is the minimum number of distinct characters in a password.
 	minDifferent = 5
 )
 
-// WeakPassword says what is wrong with a password that others could guess who know the
-// names; empty: nothing.
+// WeakPassword returns the reason why password is easy to guess, or "" if it is acceptable. The names are the user
+// names or numbers that the password is for; it must not contain them.
 func WeakPassword(password string, names ...string) string {
 	lower := strings.ToLower(password)
 	different := map[rune]bool{}
@@ -39,7 +39,7 @@ func WeakPassword(password string, names ...string) string {
 	return ""
 }
 
-// isRow reports characters that follow each other in the alphabet or on the keyboard.
+// isRow reports whether s is a run of consecutive digits, letters or keyboard keys, forwards or backwards.
 func isRow(s string) bool {
 	for _, row := range []string{"01234567890123456789", "abcdefghijklmnopqrstuvwxyz", "qwertyuiopasdfghjklzxcvbnm", "qwertzuiopasdfghjklyxcvbnm"} {
 		back := []byte(row)
@@ -51,7 +51,8 @@ func isRow(s string) bool {
 	return false
 }
 
-// commonPasswords are the stems of those that tools try first and that are long enough.
+// commonPasswords returns the passwords that attack tools try first, without trailing digits and punctuation. It covers
+// only passwords that would pass the length check.
 func commonPasswords() []string {
 	return []string{
 		"password", "passwort", "passw0rd", "p@ssword", "p@ssw0rd", "changeme", "change-me", "letmein", "welcome", "administrator", "admin",
@@ -61,9 +62,9 @@ func commonPasswords() []string {
 	}
 }
 
-// NewPassword makes a password of 16 characters that people can read out.
+// NewPassword generates a random password of 16 characters, in hyphenated groups of four that are easy to read aloud.
 func NewPassword() string {
-	const letters = "abcdefghjkmnpqrstuvwxyz23456789" // without those that look alike
+	const letters = "abcdefghjkmnpqrstuvwxyz23456789" // omits characters that look alike
 	b := make([]byte, 0, 19)
 	for i := range 16 {
 		if i > 0 && i%4 == 0 {

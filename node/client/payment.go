@@ -24,18 +24,18 @@ type PaymentRecord struct {
 	UndoneBy  uint64         `json:"undone_by,omitempty"`
 }
 
-// Remark says why something is done.
+// Remark is a request body that gives the reason for an operation.
 type Remark struct {
 	Memo string `json:"memo,omitempty" maxLength:"256" doc:"Kept in the ledger"`
 }
 
-// PaymentQuery selects payments. Empty fields select all.
+// PaymentQuery selects payments. An empty field matches every payment.
 type PaymentQuery struct {
 	Page
 	Account, Type, Method, Reference, Actor string
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q PaymentQuery) At(cursor string) PaymentQuery {
 	q.Cursor = cursor
 	return q
@@ -52,13 +52,13 @@ func (c *Client) Payments(ctx context.Context, q PaymentQuery) (List[PaymentReco
 	return fetch[PaymentRecord](ctx, c, "/payments", v)
 }
 
-// UndoPayment makes the counter-entry of a payment. Key is as in TopUp.
+// UndoPayment reverses a payment with a counter-entry. The key is an idempotency key, as in TopUp.
 func (c *Client) UndoPayment(ctx context.Context, number uint64, memo, key string) (out PaymentRecord, r Receipt, err error) {
 	r, err = c.post(ctx, path("payments", strconv.FormatUint(number, 10), "undo"), cmp.Or(key, NewKey()), Remark{memo}, &out)
 	return out, r, err
 }
 
-// ZeroAccount makes an account's balance zero. Key is as in TopUp.
+// ZeroAccount sets an account's balance to zero. The key is an idempotency key, as in TopUp.
 func (c *Client) ZeroAccount(ctx context.Context, id, memo, key string) (out PaymentRecord, r Receipt, err error) {
 	r, err = c.post(ctx, path("accounts", id, "zero"), cmp.Or(key, NewKey()), Remark{memo}, &out)
 	return out, r, err

@@ -6,7 +6,7 @@ import (
 	"tandem/billing"
 )
 
-// Phone is an endpoint that registers.
+// Phone is a SIP endpoint that registers with the switch.
 type Phone struct {
 	Number string `json:"number"`
 	PhoneSettings
@@ -33,7 +33,7 @@ type Contact struct {
 	Reachable   bool    `json:"reachable" doc:"A node can use its flow"`
 }
 
-// DropContacts removes the contacts of a phone, so that it has to register anew.
+// DropContacts removes the registered contacts of a phone, so that it has to register again.
 func (c *Client) DropContacts(ctx context.Context, number string) (d Done, err error) {
 	_, err = c.remove(ctx, path("phones", number, "contacts"), nil, &d)
 	return d, err

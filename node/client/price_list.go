@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// PriceListQuery says what a customer gets of a rate table.
+// PriceListQuery holds the markup and format of a customer rate deck that is generated from a rate table.
 type PriceListQuery struct {
 	Percent   string `query:"percent" maxLength:"20" default:"0" doc:"Markup on prices and connect fees"`
 	Fixed     string `query:"fixed" maxLength:"20" default:"0" doc:"Markup on the price of a minute"`
@@ -18,15 +18,16 @@ type PriceListQuery struct {
 	Format    string `query:"format" enum:"csv,xlsx" default:"csv"`
 }
 
-// PriceList returns the file that a customer gets of a table. Changes are marked against the
-// previous one, which may be nil.
+// PriceList generates a rate deck for a customer from a rate table and returns the file. Changes are marked relative to
+// the previous deck, which may be nil.
 func (c *Client) PriceList(ctx context.Context, table string, previous []byte, q PriceListQuery) ([]byte, error) {
 	return c.upload(ctx, path("rate-tables", table, "price-lists"), queryOf(map[string]string{
 		"percent": q.Percent, "fixed": q.Fixed, "min_margin": q.MinMargin, "decimals": q.Decimals, "from": q.From, "format": q.Format,
 	}), previous)
 }
 
-// FormatOf returns the format that the name of a file asks for; for no name, none.
+// FormatOf returns the format that a file name implies: "xlsx" for the extension .xlsx, "" for an empty name, and
+// otherwise "csv".
 func FormatOf(file string) string {
 	switch {
 	case file == "":
@@ -45,7 +46,7 @@ func queryOf(values map[string]string) query {
 	return q
 }
 
-// upload sends a file to an operation that changes nothing.
+// upload posts a file to a read-only operation and returns the response body.
 func (c *Client) upload(ctx context.Context, path string, q query, file []byte) ([]byte, error) {
 	body, _, err := c.send(ctx, request{method: http.MethodPost, path: path, query: q.Values, kind: "application/octet-stream", body: file})
 	return body, err

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Problem is an error of the API (RFC 9457). Detail says what was refused and
-// why, Hint what to do next.
+// Problem is an error response of the API (RFC 9457). Detail says what was rejected and why, and Hint says what to do
+// next.
 type Problem struct {
 	Type   string       `json:"type" doc:"Stable reference of the kind of problem"`
 	Title  string       `json:"title" doc:"The kind of problem in words"`
@@ -21,11 +21,11 @@ type Problem struct {
 	Index  uint64       `json:"index,omitempty" doc:"Log index of the decision"`
 	Node   string       `json:"node,omitempty" doc:"Node that answered"`
 
-	// RetryAfter is the header of that name, 0 without.
+	// RetryAfter is the value of the Retry-After header, or 0 if the header is absent.
 	RetryAfter time.Duration `json:"-"`
 }
 
-// FieldError is one thing that is wrong with a request.
+// FieldError describes one invalid part of a request.
 type FieldError struct {
 	Location string `json:"location,omitempty" doc:"Where: body.currency, query.limit, row 17 column prefix"`
 	Message  string `json:"message" doc:"Why"`
@@ -34,8 +34,8 @@ type FieldError struct {
 	Column   string `json:"column,omitempty" doc:"Column of an imported file"`
 }
 
-// The codes that programs act on. The others are the state machine's refusals
-// in words.
+// The values of Problem.Code that programs act on. Any other value is the name of a rejection code of the state
+// machine.
 const (
 	CodeNoLeader     = "no-leader"
 	CodeTimeout      = "not-committed"
@@ -53,10 +53,10 @@ const (
 	CodeTooLarge     = "too-large"
 	CodeInternal     = "internal"
 	CodeExpired      = "expired"
-	CodeElsewhere    = "ask-another-node" // this one is a witness; nothing was done
-	CodeExists       = "exists"           // it was to be created, and is there
-	CodeOutdated     = "outdated"         // it has changed since it was read
-	// CodeUnconditional: a PUT that would replace what is there, and does not say so.
+	CodeElsewhere    = "ask-another-node" // the node is a witness and did not run the request
+	CodeExists       = "exists"           // the object to be created already exists
+	CodeOutdated     = "outdated"         // the object has changed since it was read
+	// CodeUnconditional means that a PUT would replace an existing object but did not explicitly ask to.
 	CodeUnconditional = "precondition-required"
 )
 
@@ -69,8 +69,8 @@ func (p *Problem) GetStatus() int { return p.Status }
 // ContentType returns the media type of a problem in JSON.
 func (p *Problem) ContentType(string) string { return "application/problem+json" }
 
-// problemOf reads a refusal. What is no problem of the API comes from something
-// in between, so its beginning is shown.
+// problemOf decodes an error response. A body that is not a Problem comes from an intermediary such as a proxy, so the
+// start of the body is used as the detail.
 func problemOf(res *http.Response, body []byte, wait time.Duration) *Problem {
 	p := &Problem{}
 	if err := json.Unmarshal(body, p); err != nil || p.Code == "" {
@@ -81,7 +81,7 @@ func problemOf(res *http.Response, body []byte, wait time.Duration) *Problem {
 	return p
 }
 
-// GeneralHint says what to do next where nothing more specific is known.
+// GeneralHint returns generic advice for an HTTP status, for use when no more specific hint is available.
 func GeneralHint(status int) string {
 	switch status {
 	case http.StatusNotFound, http.StatusGone:

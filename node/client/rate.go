@@ -7,10 +7,10 @@ import (
 	"tandem/billing"
 )
 
-// RateColumns are the columns of an export, in their order.
+// RateColumns lists the columns of an exported rate table, in order.
 var RateColumns = [...]string{"prefix", "area", "price", "connect_fee", "first", "next", "minimum", "free", "from", "until", "period"}
 
-// RateTable is a price list.
+// RateTable is a named, versioned table of rates by prefix.
 type RateTable struct {
 	ID string `json:"id"`
 	RateTableSettings
@@ -41,10 +41,10 @@ type Rate struct {
 type RateQuery struct {
 	Page
 	Table  string
-	Prefix string // rates of this prefix and below; empty: all
+	Prefix string // only rates whose prefix starts with this; empty: all
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q RateQuery) At(cursor string) RateQuery {
 	q.Cursor = cursor
 	return q
@@ -57,7 +57,8 @@ func (c *Client) Rates(ctx context.Context, q RateQuery) (List[Rate], error) {
 	return fetch[Rate](ctx, c, path("rate-tables", q.Table, "rates"), v)
 }
 
-// RateOf returns the rate that prices a number, now or at another time (see [RateChange]).
+// RateOf returns the rate that applies to a number at the given time, or now if at is empty. See [RateChange] for the
+// time formats.
 func (c *Client) RateOf(ctx context.Context, table, number, at string) (rate Rate, r Receipt, err error) {
 	v := Page{}.values()
 	v.set("at", at)
@@ -65,7 +66,7 @@ func (c *Client) RateOf(ctx context.Context, table, number, at string) (rate Rat
 	return rate, r, err
 }
 
-// ExportRates returns the rates in force as CSV, with [RateColumns].
+// ExportRates returns the current rates of a table as CSV, with the columns in [RateColumns].
 func (c *Client) ExportRates(ctx context.Context, table string) ([]byte, Receipt, error) {
 	return c.send(ctx, request{method: http.MethodGet, path: path("rate-tables", table, "export"), accept: "text/csv"})
 }

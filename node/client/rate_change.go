@@ -7,7 +7,7 @@ import (
 	"tandem/billing"
 )
 
-// RateChange is a new price of one code. What is absent stays as it is.
+// RateChange is a new rate for one prefix. Omitted fields keep their current values.
 type RateChange struct {
 	Price      billing.Price   `json:"price" doc:"Per minute"`
 	Area       *string         `json:"area,omitempty" maxLength:"64"`
@@ -31,39 +31,39 @@ type RateVersion struct {
 	Memo     string `json:"memo,omitempty" doc:"Where the rates came from"`
 }
 
-// RateDifference is a code that two versions do not have alike.
+// RateDifference is a prefix whose rates differ between two versions of a rate table.
 type RateDifference struct {
 	Prefix string `json:"prefix"`
 	Old    []Rate `json:"old,omitempty"`
 	New    []Rate `json:"new,omitempty"`
 }
 
-// RateDiffQuery compares two versions of a table.
+// RateDiffQuery selects two versions of a rate table to compare.
 type RateDiffQuery struct {
 	Page
 	Table    string
-	Old, New uint64 // 0: the one before that in force, and that
+	Old, New uint64 // 0 means the previous version for Old, the active version for New
 }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q RateDiffQuery) At(cursor string) RateDiffQuery {
 	q.Cursor = cursor
 	return q
 }
 
-// RateRollback says which version is to go.
+// RateRollback selects the version of a rate table to withdraw.
 type RateRollback struct {
 	Version uint64 `json:"version,omitempty" doc:"One that is to come; absent: that in force"`
 }
 
-// SetRate changes the price of one code, now or from a time to come.
+// SetRate changes the rate of one prefix, immediately or from a future time.
 func (c *Client) SetRate(ctx context.Context, table, code string, s RateChange) (rate Rate, r Receipt, err error) {
 	r, err = c.put(ctx, path("rate-tables", table, "rates", code), s, &rate)
 	return rate, r, err
 }
 
-// CloseRate takes the price of one code away, now or from a time to come (see [RateChange]). A period
-// names the hours of which it is the price.
+// CloseRate removes the rate of one prefix, immediately or from a future time (see [RateChange]). If period is not
+// empty, it selects the rate that applies during those hours.
 func (c *Client) CloseRate(ctx context.Context, table, code, from, period string) (d Done, err error) {
 	v := Page{}.values()
 	v.set("from", from)
@@ -78,7 +78,7 @@ func (c *Client) RateVersions(ctx context.Context, table string) ([]RateVersion,
 	return list.Items, err
 }
 
-// RateDiff returns a page of the codes that two versions do not have alike.
+// RateDiff returns a page of the prefixes whose rates differ between two versions of a table.
 func (c *Client) RateDiff(ctx context.Context, q RateDiffQuery) (List[RateDifference], error) {
 	v := q.values()
 	for name, version := range map[string]uint64{"old": q.Old, "new": q.New} {
@@ -89,7 +89,8 @@ func (c *Client) RateDiff(ctx context.Context, q RateDiffQuery) (List[RateDiffer
 	return fetch[RateDifference](ctx, c, path("rate-tables", q.Table, "diff"), v)
 }
 
-// RollbackRates goes back to the version before, or withdraws one that is to come.
+// RollbackRates reverts a rate table to its previous version if version is 0. Otherwise it withdraws the given future
+// version.
 func (c *Client) RollbackRates(ctx context.Context, table string, version uint64) (t RateTable, r Receipt, err error) {
 	r, err = c.post(ctx, path("rate-tables", table, "rollback"), NewKey(), RateRollback{Version: version}, &t)
 	return t, r, err

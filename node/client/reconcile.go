@@ -7,7 +7,7 @@ import (
 	"tandem/billing"
 )
 
-// ReconcileQuery says how a carrier's file of calls is read and compared.
+// ReconcileQuery specifies how a carrier's CDR file is read and compared with our CDRs.
 type ReconcileQuery struct {
 	From              string   `query:"from" maxLength:"40" doc:"Begin of the billed period: a day, or a day and a time, in the zone, or RFC 3339; absent: the file's first call"`
 	To                string   `query:"to" maxLength:"40" doc:"Its end, which is no part of it; absent: after the file's last call"`
@@ -23,7 +23,7 @@ type ReconcileQuery struct {
 	Report            string   `query:"report" enum:"csv,xlsx" doc:"Format of the report in the answer; absent: none"`
 }
 
-// Reconciliation is how a carrier's calls compare with ours.
+// Reconciliation is the result of comparing a carrier's CDRs with ours.
 type Reconciliation struct {
 	Currency    string           `json:"currency"`
 	From        Time             `json:"from"`
@@ -34,7 +34,7 @@ type Reconciliation struct {
 	Report      []byte           `json:"report,omitempty" doc:"All differences, as a file for the carrier"`
 }
 
-// FindingSum adds up the calls of a finding.
+// FindingSum holds the totals of the calls with the same finding, such as "other price".
 type FindingSum struct {
 	Finding  string         `json:"finding" enum:"matched,only ours,only theirs,other duration,other price,total"`
 	Calls    int            `json:"calls"`
@@ -43,7 +43,7 @@ type FindingSum struct {
 	Disputed billing.Amount `json:"disputed" doc:"What they bill above our cost, call by call"`
 }
 
-// CallDifference is a call on which a carrier and we disagree.
+// CallDifference is a call for which the carrier's records and ours disagree.
 type CallDifference struct {
 	Finding  string         `json:"finding"`
 	At       Time           `json:"at,omitzero"`
@@ -55,14 +55,14 @@ type CallDifference struct {
 	Disputed billing.Amount `json:"disputed"`
 }
 
-// CallSide is what one side says of a call.
+// CallSide is a call as either our records or the carrier's records show it.
 type CallSide struct {
 	Number   uint64         `json:"number" doc:"Of our CDR, or of the row in their file"`
 	Duration Seconds        `json:"duration"`
 	Cost     billing.Amount `json:"cost"`
 }
 
-// Reconcile compares a vendor's file of calls with our records. It changes nothing.
+// Reconcile compares a carrier's CDR file with our CDRs. It changes nothing.
 func (c *Client) Reconcile(ctx context.Context, vendor string, file []byte, q ReconcileQuery) (out Reconciliation, err error) {
 	v := queryOf(map[string]string{
 		"from": q.From, "to": q.To, "zone": q.Zone, "prefix": q.Prefix, "sheet": q.Sheet, "decimal": q.Decimal, "dates": q.Dates,

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// Report is a report or a statement: some tables about a period.
+// Report is a report or an account statement. It consists of tables that cover a period.
 type Report struct {
 	Name      string        `json:"name" doc:"For its file, without an extension"`
 	Title     string        `json:"title"`
@@ -31,7 +31,7 @@ type Party struct {
 	Logo    string   `json:"-"` // base64
 }
 
-// ReportFact is one line of a report's head.
+// ReportFact is one line of a report's header.
 type ReportFact struct {
 	Label string `json:"label"`
 	Value string `json:"value"`
@@ -53,7 +53,7 @@ type ReportColumn struct {
 	Numeric bool   `json:"numeric,omitempty" doc:"Its cells are decimal numbers"`
 }
 
-// ReportKind describes a report that can be asked for.
+// ReportKind describes an available type of report.
 type ReportKind struct {
 	Name       string   `json:"name"`
 	Title      string   `json:"title"`
@@ -63,8 +63,8 @@ type ReportKind struct {
 	Period     string   `json:"period" doc:"The usual one"`
 }
 
-// ReportQuery says what a report is about. At most one of Account, Agent, Ingress, Gateway and
-// Destination selects calls.
+// ReportQuery holds the parameters of a report. At most one of Account, Agent, Ingress, Gateway and Destination may be
+// used to filter the calls.
 type ReportQuery struct {
 	By          string `query:"by" maxLength:"32" doc:"What the rows are; see the list of reports"`
 	Period      string `query:"period" maxLength:"40" doc:"today, yesterday, this-week, last-week, this-month, last-month, 2026-11, 2026-11-21, or an age such as 24h"`
@@ -91,7 +91,7 @@ func (q *ReportQuery) values() url.Values {
 	return v.Values
 }
 
-// Report returns the report of a kind.
+// Report returns a report of the given kind.
 func (c *Client) Report(ctx context.Context, kind string, q ReportQuery) (r Report, err error) {
 	_, err = c.get(ctx, path("reports", kind), q.values(), &r)
 	return r, err
@@ -105,14 +105,14 @@ func (c *Client) ReportFile(ctx context.Context, kind string, q ReportQuery, for
 	return file, err
 }
 
-// RebuildStatistics has one node count its records again. Done.Count is how many they are;
-// it works them off in the background.
+// RebuildStatistics makes one node recompute its statistics from its records. Done.Count is the number of records,
+// which the node processes in the background.
 func (c *Client) RebuildStatistics(ctx context.Context) (d Done, r Receipt, err error) {
 	r, err = c.remove(ctx, "/statistics", nil, &d)
 	return d, r, err
 }
 
-// ReportSchedule is a report that is sent by mail.
+// ReportSchedule is a report that is sent by email on a schedule.
 type ReportSchedule struct {
 	ID string `json:"id"`
 	ReportScheduleSettings
@@ -123,7 +123,7 @@ type ReportSchedule struct {
 	Undelivered []string `json:"undelivered,omitempty" doc:"Mail of the latest period that was given up, and why"`
 }
 
-// Letterhead is how a seller appears on statements.
+// Letterhead holds the seller's details that are printed on statements.
 type Letterhead struct {
 	ID string `json:"id"`
 	LetterheadSettings

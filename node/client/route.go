@@ -6,8 +6,8 @@ import (
 	"tandem/billing"
 )
 
-// SimulateRequest describes a call that is not made. Ingress, source address or
-// account say whose call it is; the first that is given counts.
+// SimulateRequest describes a call to simulate. The first of Ingress, Source and Account that is set determines where
+// the call comes from.
 type SimulateRequest struct {
 	Callee  string `json:"callee" minLength:"1" maxLength:"256" doc:"As the caller would dial it"`
 	Caller  string `json:"caller,omitempty" maxLength:"256"`
@@ -38,7 +38,7 @@ type Simulation struct {
 	Skipped    []Skipped      `json:"skipped" nullable:"false"`
 }
 
-// Candidate is a routing gateway that would be tried.
+// Candidate is a routing gateway that a simulated call would try.
 type Candidate struct {
 	Gateway  string         `json:"gateway"`
 	Vendor   string         `json:"vendor"`
@@ -56,19 +56,19 @@ type Candidate struct {
 	Trouble  string         `json:"trouble,omitempty" doc:"Why it is demoted, on trial, or the last resort"`
 }
 
-// Skipped is a routing gateway that would not be tried.
+// Skipped is a routing gateway that was left out of a call's routing plan, with the reason.
 type Skipped struct {
 	Gateway string `json:"gateway"`
 	Reason  string `json:"reason"`
 }
 
-// Simulate returns what would become of a call.
+// Simulate returns how a call would be rated and routed, without placing it.
 func (c *Client) Simulate(ctx context.Context, s SimulateRequest) (out Simulation, r Receipt, err error) {
 	r, err = c.post(ctx, "/routes/simulate", "", s, &out)
 	return out, r, err
 }
 
-// Measured is what a gateway did with its calls within SS_GATEWAY_ASR_RESERVE_TIME.
+// Measured holds a gateway's call statistics over the last SS_GATEWAY_ASR_RESERVE_TIME.
 type Measured struct {
 	Attempts uint32  `json:"attempts"`
 	ASR      uint32  `json:"asr" doc:"Answered attempts, in percent"`
@@ -81,7 +81,7 @@ type Measured struct {
 	Failed   uint32  `json:"failed" doc:"5xx, or silence"`
 }
 
-// Quality is the figures by which a routing gateway is ranked.
+// Quality holds the statistics by which a routing gateway is ranked.
 type Quality struct {
 	Gateway     string `json:"gateway"`
 	Destination string `json:"destination,omitempty" doc:"First digits of the callees; absent: all"`
@@ -89,20 +89,22 @@ type Quality struct {
 	Measured
 }
 
-// Quality returns the figures of all routing gateways, or of one by destination.
+// Quality returns the statistics of all routing gateways or, if gateway is not empty, the statistics of that gateway
+// for each destination.
 func (c *Client) Quality(ctx context.Context, gateway string) (List[Quality], error) {
 	q := Page{}.values()
 	q.set("gateway", gateway)
 	return fetch[Quality](ctx, c, "/routes/quality", q)
 }
 
-// ResumeGateway ends a routing gateway's Retry-After or its demotion for poor quality.
+// ResumeGateway returns a routing gateway to normal use after it was suspended by a Retry-After or demoted for poor
+// quality.
 func (c *Client) ResumeGateway(ctx context.Context, id string) (d Done, err error) {
 	_, err = c.post(ctx, path("gateways", "routing", id, "resume"), "", nil, &d)
 	return d, err
 }
 
-// Ping is what one address of a gateway has answered to OPTIONS.
+// Ping is the response of one address of a gateway to an OPTIONS request.
 type Ping struct {
 	Node    string  `json:"node" doc:"That has sent it"`
 	Address string  `json:"address"`
@@ -116,20 +118,20 @@ func (c *Client) PingGateway(ctx context.Context, id string) (out List[Ping], er
 	return out, err
 }
 
-// GatewayGroup is routing gateways with common limits.
+// GatewayGroup is a set of routing gateways that share limits.
 type GatewayGroup struct {
 	ID string `json:"id"`
 	GatewayGroupSettings
 	Live uint32 `json:"live" doc:"Calls at all its gateways"`
 }
 
-// TimeRule is what is different about gateways during some hours.
+// TimeRule overrides gateway settings during certain hours.
 type TimeRule struct {
 	ID string `json:"id"`
 	TimeRuleSettings
 }
 
-// ExchangeRate is what a currency is worth.
+// ExchangeRate is the exchange rate of a currency.
 type ExchangeRate struct {
 	ID string `json:"id"`
 	ExchangeRateSettings

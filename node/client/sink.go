@@ -2,7 +2,7 @@ package client
 
 import "context"
 
-// Sink is another system that receives CDRs, events or SIP messages.
+// Sink is an external system that receives CDRs, events or SIP messages.
 type Sink struct {
 	ID string `json:"id"`
 	SinkSettings
@@ -17,7 +17,7 @@ const (
 	SinkPaused  = "paused"
 )
 
-// SinkStatus is how a sink is doing. For type hep it is the view of the node that answers.
+// SinkStatus is the delivery status of a sink. For a sink of type hep, it covers only the node that responds.
 type SinkStatus struct {
 	State        string `json:"state" enum:"ok,failing,paused"`
 	Runner       string `json:"runner,omitempty" doc:"The node that delivers"`
@@ -30,12 +30,12 @@ type SinkStatus struct {
 	FailingSince Time   `json:"failing_since,omitzero"`
 }
 
-// Seek says where a sink goes on.
+// Seek specifies the position from which delivery to a sink continues.
 type Seek struct {
 	To string `json:"to" maxLength:"32" doc:"oldest, now, a day in UTC, or the number of the next CDR" example:"2026-12-01"`
 }
 
-// SeekSink moves a sink's cursor. Done.Count is its backlog then.
+// SeekSink moves a sink's cursor. Done.Count is the sink's backlog after the move.
 func (c *Client) SeekSink(ctx context.Context, id, to string) (d Done, err error) {
 	_, err = c.post(ctx, path("sinks", id, "seek"), NewKey(), Seek{to}, &d)
 	return d, err

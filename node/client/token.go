@@ -2,16 +2,16 @@ package client
 
 import "context"
 
-// The roles of tokens. Every role may read; operator, billing and routing each
-// change their own part, admin everything.
+// The roles of API tokens. Every role has read access. The operator, billing and routing roles may each change their
+// own area, and admin may change everything.
 const (
 	RoleViewer   = "viewer"
 	RoleAuditor  = "auditor"  // also reads the audit trail, users and sessions
 	RoleOperator = "operator" // calls, blacklist, locks
 	RoleBilling  = "billing"  // accounts, payments, rates
-	RoleRouting  = "routing"  // gateways, number lists, vendors' rates
-	RoleChaos    = "chaos"    // injected faults, where a cluster allows them
-	RoleAdmin    = "admin"    // parameters and tokens too
+	RoleRouting  = "routing"  // gateways, number lists, carriers' rates
+	RoleChaos    = "chaos"    // fault injection, if the cluster allows it
+	RoleAdmin    = "admin"    // everything, including parameters and tokens
 )
 
 // Token is an API token without its secret.
@@ -28,7 +28,7 @@ type Token struct {
 	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"The only addresses or networks that it may be used from"`
 }
 
-// TokenSettings describes a token to be made.
+// TokenSettings holds the settings of a new API token.
 type TokenSettings struct {
 	Name    string  `json:"name" minLength:"1" maxLength:"64" doc:"For the ledger and for people"`
 	Role    string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,agent"`
@@ -42,7 +42,7 @@ type TokenSettings struct {
 // TokenQuery selects tokens.
 type TokenQuery struct{ Page }
 
-// At returns the query at another cursor.
+// At returns a copy of the query with its cursor set to cursor.
 func (q TokenQuery) At(cursor string) TokenQuery {
 	q.Cursor = cursor
 	return q
@@ -53,7 +53,7 @@ func (c *Client) Tokens(ctx context.Context, q TokenQuery) (List[Token], error) 
 	return fetch[Token](ctx, c, "/tokens", q.values())
 }
 
-// CreateToken makes a token. Its secret is in the answer and nowhere else.
+// CreateToken creates an API token. The response is the only place where its secret is ever shown.
 func (c *Client) CreateToken(ctx context.Context, s TokenSettings) (t Token, r Receipt, err error) {
 	r, err = c.post(ctx, "/tokens", "", s, &t)
 	return t, r, err

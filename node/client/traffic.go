@@ -7,7 +7,7 @@ import (
 	"tandem/billing"
 )
 
-// Traffic sums up the calls that ended in a period.
+// Traffic holds the totals of the calls that ended in a period.
 type Traffic struct {
 	Name     string  `json:"name,omitempty" doc:"Of the account or gateway"`
 	From     Time    `json:"from"`
@@ -24,15 +24,15 @@ type Traffic struct {
 	Cost     map[string]billing.Amount `json:"cost,omitempty" doc:"Owed to vendors, likewise"`
 }
 
-// TrafficQuery selects traffic up to now.
+// TrafficQuery selects the traffic of a period that ends now.
 type TrafficQuery struct {
-	Minutes int    // how far back
-	Step    int    // minutes of each item; 0: one item for the whole period
+	Minutes int    // length of the period
+	Step    int    // minutes per item; 0: one item for the whole period
 	By      string // account, vendor, ingress or egress; empty: all calls together
-	Name    string // of one account or gateway; empty: each of them
+	Name    string // only this account or gateway; empty: each of them
 }
 
-// Traffic returns totals, ordered by name and time.
+// Traffic returns traffic totals, ordered by name and time.
 func (c *Client) Traffic(ctx context.Context, q TrafficQuery) (List[Traffic], error) {
 	v := Page{}.values()
 	v.set("minutes", strconv.Itoa(q.Minutes))

@@ -12,19 +12,19 @@ type User struct {
 	LockedOut   []string `json:"locked_out,omitempty" nullable:"false" doc:"Sources that have failed too often"`
 }
 
-// Unlock says what is to be forgotten beside a user's failed sign-ins.
+// Unlock specifies what to reset in addition to a user's failed sign-in attempts.
 type Unlock struct {
 	RemoveTOTP bool `json:"remove_totp,omitempty" doc:"The authenticator is lost"`
 }
 
-// SignIn is what a user signs in with.
+// SignIn holds the credentials with which a user signs in.
 type SignIn struct {
 	User     string `json:"user" maxLength:"48" pattern:"^[A-Za-z0-9._-]+$" patternDescription:"a user's name"`
 	Password string `json:"password" maxLength:"128"`
 	Code     string `json:"code,omitempty" maxLength:"16" doc:"Of the user's authenticator, if there is one"`
 }
 
-// Identity is who asks, and what they may do.
+// Identity describes the user or token that made a request, and its permissions.
 type Identity struct {
 	Name       string   `json:"name"`
 	Role       string   `json:"role"`
@@ -36,7 +36,7 @@ type Identity struct {
 	Origins    []string `json:"origins" nullable:"false" doc:"Where a browser finds the cluster's nodes"`
 }
 
-// Session is one sign-in of a user.
+// Session is a user's signed-in session.
 type Session struct {
 	ID      string `json:"id"`
 	User    string `json:"user"`
@@ -46,13 +46,13 @@ type Session struct {
 	Expires Time   `json:"expires" doc:"Unless the user does something"`
 }
 
-// PasswordChange is a user's own change of password.
+// PasswordChange is a user's request to change their own password.
 type PasswordChange struct {
 	Password string `json:"password" maxLength:"128" doc:"The current one"`
 	New      string `json:"new" maxLength:"128"`
 }
 
-// Authenticator is a new key for an authenticator app. It counts once an [Enrolment] confirms it.
+// Authenticator is a new key for an authenticator app. It takes effect once an [Enrolment] confirms it.
 type Authenticator struct {
 	Secret string   `json:"secret" doc:"Base32"`
 	URI    string   `json:"uri" doc:"The same for apps that follow links"`
@@ -66,7 +66,7 @@ type Enrolment struct {
 	Code     string `json:"code" maxLength:"16" doc:"That the app shows now"`
 }
 
-// Sessions returns a page of the sessions that have not ended, by user.
+// Sessions returns a page of the active sessions, sorted by user.
 func (c *Client) Sessions(ctx context.Context, p Page) (List[Session], error) {
 	return fetch[Session](ctx, c, "/sessions", p.values())
 }
@@ -77,7 +77,7 @@ func (c *Client) EndSession(ctx context.Context, id string) (d Done, err error) 
 	return d, err
 }
 
-// UnlockUser lets a user try again from everywhere.
+// UnlockUser clears a user's failed sign-in attempts, so that the user can sign in from any address again.
 func (c *Client) UnlockUser(ctx context.Context, id string, u Unlock) (d Done, err error) {
 	_, err = c.post(ctx, path("users", id, "unlock"), NewKey(), u, &d)
 	return d, err

@@ -16,12 +16,12 @@ const timeFormat = "2006-01-02T15:04:05.000Z07:00"
 // the zero Time is left out.
 type Time struct{ time.Time }
 
-// MarshalText prints the time with milliseconds.
+// MarshalText formats the time as RFC 3339 in UTC with milliseconds.
 func (t Time) MarshalText() ([]byte, error) {
 	return t.UTC().AppendFormat(nil, timeFormat), nil
 }
 
-// UnmarshalText reads RFC 3339.
+// UnmarshalText parses a time in RFC 3339 format.
 func (t *Time) UnmarshalText(text []byte) error {
 	parsed, err := time.Parse(time.RFC3339Nano, string(text))
 	if err != nil {
@@ -31,12 +31,12 @@ func (t *Time) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// MarshalJSON prints the time as a string with milliseconds.
+// MarshalJSON encodes the time as an RFC 3339 string in UTC with milliseconds.
 func (t Time) MarshalJSON() ([]byte, error) {
 	return t.UTC().AppendFormat(nil, `"`+timeFormat+`"`), nil
 }
 
-// UnmarshalJSON reads RFC 3339.
+// UnmarshalJSON parses a JSON string in RFC 3339 format.
 func (t *Time) UnmarshalJSON(b []byte) error {
 	var s string
 	if err := json.Unmarshal(b, &s); err != nil {
@@ -45,7 +45,7 @@ func (t *Time) UnmarshalJSON(b []byte) error {
 	return t.UnmarshalText([]byte(s))
 }
 
-// String prints the time as in JSON, or nothing for the zero Time.
+// String formats the time as in JSON. It returns "" for the zero Time.
 func (t Time) String() string {
 	if t.IsZero() {
 		return ""
@@ -59,10 +59,10 @@ type Seconds time.Duration
 // Duration returns s as a time.Duration.
 func (s Seconds) Duration() time.Duration { return time.Duration(s) }
 
-// String prints as time.Duration does.
+// String formats s like a time.Duration.
 func (s Seconds) String() string { return time.Duration(s).String() }
 
-// MarshalJSON prints seconds with as many decimals as it takes, at most six.
+// MarshalJSON encodes s as a number of seconds with up to six decimal places.
 func (s Seconds) MarshalJSON() ([]byte, error) {
 	us := time.Duration(s).Microseconds()
 	sign := ""
@@ -83,6 +83,6 @@ func (s *Seconds) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// maxSeconds is the longest duration that is read, about 290 years in
-// time.Duration's range.
+// maxSeconds is the longest duration that UnmarshalJSON accepts. It is about 290 years, just within the range of
+// time.Duration.
 const maxSeconds = 9e9

@@ -11,8 +11,8 @@ import (
 	"tandem/node/failover/listener"
 )
 
-// SyncAddresses opens the service addresses that the state gives to this process and
-// leaves the others. It opens nothing without a lease (RULES.md, rule 17).
+// SyncAddresses opens the service addresses that the replicated state assigns to this process and releases all others.
+// It opens no address while the node has no lease (RULES.md, rule 17).
 func (f *Agent) SyncAddresses(ctx context.Context) {
 	if f.calls == nil || !f.Announced() {
 		return
@@ -22,7 +22,7 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 		for _, a := range s.Addresses() {
 			ip, err := netip.ParseAddr(a.IP)
 			switch {
-			case err != nil: // Apply has checked it
+			case err != nil: // cannot happen: Apply has validated the IP
 			case a.Owner == f.id && a.Incarnation == f.cluster.Incarnation():
 				mine[ip] = a
 			default:
@@ -36,9 +36,9 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 		case !ok:
 			f.listeners.Leave(l, f.movedOn(l.IP))
 		case a.Public != l.Address.Public || a.Move != l.Address.Move:
-			f.listeners.Leave(l, false) // its configuration has changed with a restart of its home
+			f.listeners.Leave(l, false) // its home node restarted with a different configuration
 		case a.Epoch != l.Address.Epoch:
-			f.listeners.Leave(l, false) // it has been away in the meantime: this listener takes nothing any more
+			f.listeners.Leave(l, false) // the address moved away and back; this listener is stale
 		case l.Failed():
 			f.listeners.Leave(l, false)
 		}
@@ -53,8 +53,8 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 	}
 }
 
-// movedOn says that an address has another owner to whom it was handed over. A node that was
-// declared dead lets go at once.
+// movedOn reports whether this node has handed the address over to another owner. It returns false if this node was
+// declared dead, because such a node releases its addresses immediately.
 func (f *Agent) movedOn(ip netip.Addr) (moved bool) {
 	f.cfg.State.View(func(s *fsm.State) {
 		a, ok := s.Address(ip.String())
@@ -64,8 +64,8 @@ func (f *Agent) movedOn(ip netip.Addr) (moved bool) {
 	return moved
 }
 
-// handedOver says that an address comes from a running owner, which lets go of it on seeing it
-// here.
+// handedOver reports whether the previous owner of an address is still running. That owner releases the address when it
+// sees the address on this node.
 func (f *Agent) handedOver(ip netip.Addr) (handed bool) {
 	from := f.former[ip]
 	if from == "" || from == f.id {
@@ -84,14 +84,15 @@ func (f *Agent) takeListener(ctx context.Context, a fsm.Address) {
 	calls, handed := 0, f.handedOver(netip.MustParseAddr(a.IP))
 	if err := f.listeners.Open(ctx, a, handed, func(l *listener.Listener) { calls = f.adoptListener(l) }); err != nil {
 		f.log.Error("service address not opened", "ip", a.IP, "err", err)
-		return // tried again at the next look
+		return // the next SyncAddresses retries
 	}
 	f.cfg.Opened()
 	f.counters.taken.Add(1)
 	f.log.Info("service address opened", "ip", a.IP, "epoch", a.Epoch, "calls", calls, "took", time.Since(began))
 }
 
-// StandIn returns the own address on which calls of one that cannot move go on.
+// StandIn returns the address of this node on which the calls of ip continue, if ip is a service address that cannot
+// move.
 func (f *Agent) StandIn(ip netip.Addr) (own netip.Addr, ok bool) {
 	var a fsm.Address
 	f.cfg.State.View(func(s *fsm.State) { a, ok = s.Address(ip.String()) })

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// compareEvery is how often the calls that this node owns are compared with
-	// those that it serves, and compareWait how long a comparison waits for a leader.
+	// compareEvery is how often the calls that this node owns are compared with the calls that it serves. compareWait
+	// is how long a comparison waits for a leader.
 	compareEvery = 5 * time.Second
 	compareWait  = 2 * time.Second
 )
 
-// RunAdoption looks for calls that the state gives to this node and that it does not serve: a
-// StartCall that committed after its INVITE had been refused has reserved money that nobody
-// else would release.
+// RunAdoption periodically adopts calls that the replicated state assigns to this node but that the node does not
+// serve. Such a call results from a StartCall that commits after its INVITE was rejected, and nothing else would
+// release its reservation. RunAdoption runs until ctx is done.
 func (f *Agent) RunAdoption(ctx context.Context) error {
 	t := time.NewTicker(compareEvery)
 	defer t.Stop()
@@ -35,8 +35,8 @@ func (f *Agent) RunAdoption(ctx context.Context) error {
 	}
 }
 
-// adoptLost adopts the calls that are owned and not served. It looks at nothing
-// older than now: what a lagging replica still lists may be over.
+// adoptLost adopts the calls that this node owns but does not serve. It first waits for the replica to catch up,
+// because a lagging replica may still list calls that have ended.
 func (f *Agent) adoptLost(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compareWait)
 	defer cancel()
@@ -62,7 +62,7 @@ func (f *Agent) adoptLost(ctx context.Context) error {
 	return nil
 }
 
-// adopt resumes calls of the state on this node.
+// adopt resumes the given calls on this node from their replicated records.
 func (f *Agent) adopt(ids []fsm.CallID) {
 	at := f.cfg.State.LogTime()
 	for _, id := range ids {
@@ -72,8 +72,8 @@ func (f *Agent) adopt(ids []fsm.CallID) {
 	}
 }
 
-// AdoptAll adopts every call that the state gives to this node. Adoption of a
-// call that is served already only refreshes its epoch.
+// AdoptAll adopts every call that the replicated state assigns to this node. For a call that the node already serves,
+// adoption only refreshes the epoch.
 func (f *Agent) AdoptAll() {
 	if f.calls == nil || !f.Serving() {
 		return
@@ -86,8 +86,8 @@ func (f *Agent) AdoptAll() {
 	}
 }
 
-// CheckServed makes good for events that were lost: calls that are served here, and
-// that are over, moved, or funded in the meantime.
+// CheckServed recovers from lost events. It notifies call control of served calls that have since ended, moved to
+// another node, or may have received new funds.
 func (f *Agent) CheckServed(ctx context.Context) {
 	if f.calls == nil || !f.Serving() {
 		return
@@ -103,7 +103,7 @@ func (f *Agent) CheckServed(ctx context.Context) {
 		switch {
 		case !ok && f.cfg.State.Ended(id):
 			f.calls.Ended(id, fsm.EndNormal)
-		case !ok: // its StartCall is under way
+		case !ok: // its StartCall has not been applied yet
 		case record.Owner != f.id:
 			f.calls.Moved(id)
 		case record.LastGrant:
@@ -112,8 +112,8 @@ func (f *Agent) CheckServed(ctx context.Context) {
 	}
 }
 
-// adoptListener adopts the calls of a service address and ends those that a dead owner did not
-// get to end. It returns how many calls there are.
+// adoptListener adopts the calls of a service address and hangs up the orphans that a dead owner left. It returns the
+// number of adopted calls.
 func (f *Agent) adoptListener(l *listener.Listener) int {
 	var mine []fsm.Call
 	f.cfg.State.View(func(s *fsm.State) {
@@ -131,14 +131,14 @@ func (f *Agent) adoptListener(l *listener.Listener) int {
 	return len(mine)
 }
 
-// onListener says whether a call's address is served by a listener: it is the listener's own,
-// or one that cannot move.
+// onListener reports whether l serves the calls of the service address ip, either because ip is the listener's address
+// or because ip cannot move and l is on one of this node's own addresses.
 func (f *Agent) onListener(l *listener.Listener, ip string) bool {
 	return ip == l.Address.IP || f.listeners.Find(ip) == nil && l.Address.Home == f.id
 }
 
-// serves says that calls of a service address go on here: on it, or, where it cannot
-// move, on one of our own.
+// serves reports whether the calls of a service address continue on this node, either on that address or, if it cannot
+// move, on one of the node's own addresses.
 func (f *Agent) serves(ip string) bool {
 	if f.listeners.Find(ip) != nil {
 		return true
@@ -151,12 +151,12 @@ func (f *Agent) serves(ip string) bool {
 	return ok
 }
 
-// tellsWithin is how long a running owner had to tell both legs of an end, in four attempts
-// over UDP, before it gave its address away.
+// tellsWithin is the time that a running owner needs to signal the end of a call to both legs, with four transmissions
+// over UDP. Calls that ended longer ago need no BYE from the new owner after a hand-over.
 const tellsWithin = 4 * time.Second
 
-// NotifyOrphans ends the legs of calls whose end a former owner committed but may not have
-// signalled. Each is notified once.
+// NotifyOrphans hangs up the legs of calls whose end a former owner committed but may not have signalled. Each call is
+// handled only once.
 func (f *Agent) NotifyOrphans() {
 	var left []fsm.Orphan
 	f.cfg.State.View(func(s *fsm.State) { left = s.Orphans(f.id, f.cluster.Incarnation()) })

@@ -10,28 +10,29 @@ import (
 	"tandem/node/failover/listener"
 )
 
-// A node whose disk hangs, or is full, applies nothing any more: its new calls wait in
-// vain, and its calls get no more money. When the others can do without it, it leaves all
-// that it serves, tells them that this incarnation is over, and they inherit everything as from a
-// process that has died. It is back when its disk is.
+// A node whose disk hangs or is full no longer applies log entries, so its new calls wait in vain and its live calls
+// get no further quotas. If the other nodes can continue without it, the node steps aside: it releases everything that
+// it serves and tells the other nodes that its incarnation has ended. They take over as if its process had died. The
+// node rejoins when its disk works again.
 const (
-	// diskPatience is how long a write may hang before that. An INVITE waits longer.
+	// diskPatience is how long a write may hang before the node steps aside. It is shorter than the commit timeout of
+	// an INVITE.
 	diskPatience = 2 * time.Second
-	// diskPoll is how often it is looked at.
+	// diskPoll is how often the disk is checked for a hung write.
 	diskPoll = 250 * time.Millisecond
-	// asideFlush is how long what calls have asked for gets to commit: a leader that was
-	// replaced has just found out by whom.
+	// asideFlush is how long the node waits for the pending commands of its calls to commit before it steps aside. If
+	// the node was the leader and has been replaced, it has only just learned who the new leader is.
 	asideFlush = 500 * time.Millisecond
 )
 
-// A disk that has hung twice will do it again, and whoever talks then hears it. So its
-// node's addresses come home ever later.
+// A disk that has hung twice will hang again, and callers hear the interruption each time. The node therefore waits
+// longer after each recurrence before it takes its addresses back.
 const (
-	// firstAway is how long they stay away after the second time, and twice as long after
-	// each further one, up to longestAway.
+	// firstAway is how long the addresses stay on other nodes after the second hang. The delay doubles with each
+	// further hang, up to longestAway.
 	firstAway   = 30 * time.Second
 	longestAway = 30 * time.Minute
-	// diskTrusted is how long a disk must have worked to be as good as new.
+	// diskTrusted is how long a disk must work before its earlier hangs are forgotten.
 	diskTrusted = time.Hour
 )
 
@@ -40,14 +41,14 @@ var (
 	errRelapse = errors.New("the node's disk has hung again and again: its addresses stay away for a while")
 )
 
-// relapses remember how often the disk has hung of late.
+// relapses tracks repeated disk hangs and the resulting delay before the node's addresses return.
 type relapses struct {
-	mu   sync.Mutex // guards what follows
-	last time.Time  // when it worked again
+	mu   sync.Mutex // guards the fields below
+	last time.Time  // when the disk last recovered
 	away time.Duration
 }
 
-// recovered notes that the disk works again, and returns how long addresses stay away.
+// recovered records that the disk works again and returns how long the node's addresses must stay on other nodes.
 func (r *relapses) recovered(now time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -60,31 +61,31 @@ func (r *relapses) recovered(now time.Time) time.Duration {
 	return r.away
 }
 
-// over says whether addresses may come home.
+// over reports whether the delay has passed, so that the node's addresses may return.
 func (r *relapses) over(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return now.Sub(r.last) >= r.away
 }
 
-// isStuck says whether this node has to step aside: its disk hangs, those of a majority
-// work, and there is a failover target.
+// isStuck reports whether this node must step aside: its disk hangs, the disks of a majority of the members work, and a
+// failover target is available.
 func (f *Agent) isStuck(ctx context.Context) bool {
 	hangs := func() bool { return f.cluster.DiskStalled() >= diskPatience }
 	if !hangs() || !f.cluster.OthersStore() || f.calls == nil {
 		return false
 	}
 	_, ok := f.target(ctx)
-	return ok && hangs() // it may have come back as the failover target did, on storage that all share
+	return ok && hangs() // check again: shared storage may have recovered for both nodes
 }
 
-// TakesCalls says whether a new call has a chance here. Without a failover target a node with a disk
-// that hangs keeps what it has, and refuses what it would hold in vain.
+// TakesCalls reports whether a new call can succeed on this node. A node whose disk hangs and that has no failover
+// target keeps its live calls, but rejects new calls that would only time out.
 func (f *Agent) TakesCalls() bool {
 	return f.Serving() && f.cluster.DiskStalled() < cmp.Or(f.cfg.CommitWait, 2*diskPatience)
 }
 
-// stepAside gives everything to the others and returns when the disk works again.
+// stepAside gives up all addresses and calls to the other nodes and returns when the disk works again.
 func (f *Agent) stepAside(ctx context.Context) error {
 	f.log.Error("alarm", "kind", "disk", "text", "it hangs or is full: the others take over until it works")
 	f.counters.aside.Add(1)
@@ -95,7 +96,7 @@ func (f *Agent) stepAside(ctx context.Context) error {
 		f.calls.Flush(l.Calls)
 	}
 	f.await(ctx, asideFlush, func() (bool, error) {
-		_, err := f.calls.Served(ctx) // asks every shard, behind the flush
+		_, err := f.calls.Served(ctx) // a barrier: each shard replies only after its flush
 		return f.cluster.Unanswered() == 0, err
 	})
 	f.incarnation.Store(0)
@@ -114,5 +115,5 @@ func (f *Agent) stepAside(ctx context.Context) error {
 	return nil
 }
 
-// SteppedAside reports whether the node has given everything away because of its disk.
+// SteppedAside reports whether the node has given up its addresses and calls because its disk hangs or is full.
 func (f *Agent) SteppedAside() bool { return f.aside.Load() }

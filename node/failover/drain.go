@@ -11,20 +11,20 @@ import (
 	"tandem/node/failover/listener"
 )
 
-// drainPoll is how often a drain's progress is looked at.
+// drainPoll is how often the progress of a drain is checked.
 const drainPoll = 50 * time.Millisecond
 
-// DrainStep is how far a drain is.
+// DrainStep describes the progress of a drain.
 type DrainStep struct {
-	At        time.Duration // since it was asked for
-	Calls     int           // that the node still has
-	Addresses int           // that it still serves
-	Leads     bool          // it still leads the cluster
-	Relayed   int           // calls that have left, and whose packets do not go to their new owner yet
-	Done      bool          // nothing is left
+	At        time.Duration // time since the drain was requested
+	Calls     int           // calls that the node still owns
+	Addresses int           // movable service addresses that the node still owns
+	Leads     bool          // the node is still the cluster leader
+	Relayed   int           // moved calls whose packets do not reach the new owner directly yet
+	Done      bool          // the drain is complete
 }
 
-// String is a line for an operator.
+// String returns a one-line progress message for the operator.
 func (s DrainStep) String() string {
 	if s.Done {
 		return fmt.Sprintf("drained in %v", s.At.Round(time.Millisecond))
@@ -39,9 +39,9 @@ func (s DrainStep) String() string {
 	return text
 }
 
-// Drain lets the node run empty: leadership, addresses and calls go to other
-// nodes. It returns when nothing is left, or with ctx's error; the node goes on
-// draining then. progress hears of each change, and may be nil.
+// Drain moves the node's leadership, service addresses and calls to other nodes. It returns when nothing is left. If
+// ctx is done first, Drain returns an error that wraps ctx.Err(), and the node continues to drain. If progress is not
+// nil, it is called on every change.
 func (f *Agent) Drain(ctx context.Context, progress func(DrainStep)) error {
 	began := time.Now()
 	if err := f.setDrain(ctx, true); err != nil {
@@ -69,8 +69,7 @@ func (f *Agent) Drain(ctx context.Context, progress func(DrainStep)) error {
 	}
 }
 
-// Undrain lets the node take calls again. Its own addresses come back by
-// themselves.
+// Undrain lets the node accept calls again. Its own service addresses return automatically.
 func (f *Agent) Undrain(ctx context.Context) error {
 	return f.setDrain(ctx, false)
 }
@@ -80,7 +79,7 @@ func (f *Agent) setDrain(ctx context.Context, on bool) error {
 	return err
 }
 
-// drainStep looks at what is left here. Addresses that cannot move stay, without
+// drainStep returns what is left on this node. Addresses that cannot move are not counted: they stay here without
 // calls.
 func (f *Agent) drainStep(ctx context.Context) (s DrainStep) {
 	f.cfg.State.View(func(st *fsm.State) {
@@ -101,8 +100,8 @@ func (f *Agent) drainStep(ctx context.Context) (s DrainStep) {
 	return s
 }
 
-// relayed returns how many calls of others need this process, and whether it has left
-// all addresses that can move: their new owners may not have opened them yet.
+// relayed returns the number of calls of other nodes that this process still relays. left reports whether that number
+// is zero and the process has released every movable address, which it keeps until the new owner has opened it.
 func (f *Agent) relayed(ctx context.Context) (calls int, left bool) {
 	if f.calls == nil {
 		return 0, true
@@ -113,20 +112,19 @@ func (f *Agent) relayed(ctx context.Context) (calls int, left bool) {
 	return calls, err == nil && calls == 0 && leaving == 0 && !open
 }
 
-// ErrNoTarget says that no other node can take over what this one has.
+// ErrNoTarget is returned when no other node can take over this node's addresses and calls.
 var ErrNoTarget = errors.New("no other node can take over")
 
-// targetPoll is how often a node that leaves looks whether anybody is left who can
-// take over, and targetWait how long it goes on without: the leadership moves, and
-// a lease is in doubt for a moment.
+// targetPoll is how often a stopping node checks that a failover target exists. targetWait is how long it continues
+// without a target, because a lease is briefly in doubt while the leadership moves.
 const (
 	targetPoll = 100 * time.Millisecond
 	targetWait = time.Second
 )
 
-// Leave is Drain for a node that is about to stop: it gives up with [ErrNoTarget]
-// as soon as waiting makes no sense. What it has then waits in the state for its
-// next process, or goes to whoever comes first.
+// Leave is like Drain, for a node that is about to stop. It returns [ErrNoTarget] as soon as it is clear that no other
+// node can take over. The node's addresses and calls then remain in the replicated state until its next process starts
+// or another node takes them first.
 func (f *Agent) Leave(ctx context.Context, progress func(DrainStep)) error {
 	if f.cfg.Self.Witness || !f.hasTarget() {
 		return ErrNoTarget
@@ -155,8 +153,8 @@ func (f *Agent) Leave(ctx context.Context, progress func(DrainStep)) error {
 	}
 }
 
-// hasTarget says whether this node can hand something over, and somebody is there
-// to take it.
+// hasTarget reports whether this node is able to hand over its addresses and calls and another node is available to
+// take them.
 func (f *Agent) hasTarget() (ok bool) {
 	if !f.Serving() {
 		return false

@@ -1,8 +1,8 @@
-// Package failover keeps calls alive when nodes die, hang or drain. Its [Agent] announces
-// the node's incarnation, commits the deaths that the failure detector reports, opens the
-// service addresses and adopts the calls that the node is given, and hands them over.
+// Package failover keeps calls alive when nodes die, hang or drain. Its [Agent] announces the node's incarnation,
+// commits the deaths that the failure detector reports, opens the service addresses and adopts the calls that are
+// assigned to the node, and hands them over to other nodes.
 //
-// It never chooses who takes over from a dead node: the state machine does, and the agent
+// The package never chooses which node takes over from a dead node. The state machine makes that choice, and the agent
 // acts on the difference between what the node owns and what it serves (RULES.md, rule 6).
 package failover
 
@@ -21,21 +21,21 @@ import (
 	"tandem/node/failover/listener"
 )
 
-// State is the local replica.
+// State is the node's local replica of the state machine.
 type State interface {
 	call.Records
 	View(func(*fsm.State))
 }
 
-// Config is what an agent needs of its node.
+// Config holds the dependencies and callbacks that a node provides to its Agent.
 type Config struct {
-	Self       fsm.NodeUp // the node's announcement, without the incarnation
+	Self       fsm.NodeUp // the node's NodeUp command, without the incarnation
 	State      State
 	Commit     func(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
 	CommitWait time.Duration               // how long an INVITE waits for its commit
 	Announced  func(context.Context)       // called when an incarnation is announced
 	Opened     func()                      // called when a service address is open
-	LeaveAll   func(context.Context) error // has the goroutine that calls SyncAddresses leave them all
+	LeaveAll   func(context.Context) error // makes the SyncAddresses goroutine release all addresses
 	Logger     *slog.Logger
 }
 
@@ -48,20 +48,20 @@ type Agent struct {
 	cluster   *cluster.Cluster
 	calls     *call.Control // nil on a witness
 
-	incarnation atomic.Uint64 // whose NodeUp has been applied here; 0: none
-	fenced      chan struct{} // capacity 1: the present incarnation was declared dead
-	aside       atomic.Bool   // this node has given everything away, until its disk works
-	relapses    relapses      // of that disk
-	moves       chan struct{} // capacity 1: look whether an address has to move
-	moving      sync.Mutex    // one hand-over at a time
+	incarnation atomic.Uint64 // incarnation whose NodeUp was applied locally; 0 if none
+	fenced      chan struct{} // capacity 1; signals that this incarnation was declared dead
+	aside       atomic.Bool   // the node has stepped aside until its disk works
+	relapses    relapses      // history of disk hangs
+	moves       chan struct{} // capacity 1; wakes RunMoves
+	moving      sync.Mutex    // serializes hand-overs
 	counters    struct{ taken, handedOver, declared, fenced, aside atomic.Uint64 }
 
-	// Only the goroutine that calls SyncAddresses and NotifyOrphans touches what follows.
-	former   map[netip.Addr]fsm.NodeID // the owner of an address before it came here
-	notified map[fsm.CallID]struct{}   // orphans whose legs know of their end
+	// The fields below are used only by the goroutine that calls SyncAddresses and NotifyOrphans.
+	former   map[netip.Addr]fsm.NodeID // previous owner of each address
+	notified map[fsm.CallID]struct{}   // orphans that NotifyOrphans has already handled
 }
 
-// New returns an agent. [Agent.Attach] must be called before anything runs.
+// New returns an Agent. Call [Agent.Attach] before running it.
 func New(cfg Config, listeners *listener.Set) *Agent {
 	return &Agent{
 		cfg: cfg, id: cfg.Self.Node, log: cfg.Logger, listeners: listeners, fenced: make(chan struct{}, 1), moves: make(chan struct{}, 1),
@@ -69,13 +69,14 @@ func New(cfg Config, listeners *listener.Set) *Agent {
 	}
 }
 
-// Attach gives the agent the parts that are made after it, since they call back into it.
+// Attach gives the agent the cluster and call control. They are created after the agent because they call back into it.
 func (f *Agent) Attach(c *cluster.Cluster, calls *call.Control) {
 	f.cluster, f.calls = c, calls
 	f.handleReady()
 }
 
-// propose commits a command once the node is announced. A refusal is an error.
+// propose waits until the node is announced and then commits a command. Any result code other than OK is returned as an
+// error.
 func (f *Agent) propose(ctx context.Context, body fsm.Body) (r fsm.Result, err error) {
 	if err = f.AwaitAnnounced(ctx); err == nil {
 		r, err = f.cfg.Commit(ctx, cluster.PriorityUrgent, "", body)
@@ -88,22 +89,22 @@ func (f *Agent) propose(ctx context.Context, body fsm.Body) (r fsm.Result, err e
 
 // Takeover holds the state and the counters of node failover on this node.
 type Takeover struct {
-	Serving   bool          // takes calls: announced, and leased
-	Leased    bool          // may speak to the outside
-	LeaseLeft time.Duration // without a further answer; below 0: it has run out
+	Serving   bool          // accepts calls: it is announced and holds a lease
+	Leased    bool          // holds its lease and may send to outside peers
+	LeaseLeft time.Duration // time left without renewal; negative if expired
 	Draining  bool
-	Open      int // service addresses
-	Leaving   int // of others, or about to be: their relays go on for a grace
+	Open      int // open service addresses
+	Leaving   int // addresses being given up, whose relays run for a grace period
 
 	Taken      uint64 // addresses opened
 	HandedOver uint64 // addresses given to another node
-	Declared   uint64 // lives of others that this node declared dead
-	Fenced     uint64 // lives of its own that others declared dead
-	Aside      uint64 // lives of its own that it ended, since its disk hung
-	Conflicts  uint64 // addresses that another host answered for
+	Declared   uint64 // incarnations of other nodes that this node declared dead
+	Fenced     uint64 // own incarnations that other nodes declared dead
+	Aside      uint64 // own incarnations that this node ended because its disk hung
+	Conflicts  uint64 // addresses that another host also answered for
 }
 
-// Stats returns what the agent has done since the start of the process.
+// Stats returns the agent's current status and its counters since the process started.
 func (f *Agent) Stats() Takeover {
 	open, leaving := f.listeners.Count()
 	n := &f.counters

@@ -15,13 +15,13 @@ const (
 	// announceRetry is the pause between attempts to announce the node while the
 	// cluster has no leader.
 	announceRetry = 500 * time.Millisecond
-	// announceWait bounds one attempt.
+	// announceWait is the timeout of one attempt to announce the node.
 	announceWait = 5 * time.Second
 )
 
-// Run announces the node and keeps it announced: an incarnation that was declared dead,
-// while the process was stopped or cut off, ends with all that it served, and the
-// next one begins (RULES.md, rule 14). So does one whose disk hangs.
+// Run announces the node and keeps it announced. If the incarnation is declared dead while the process is paused or
+// partitioned, Run releases everything that the incarnation served and starts the next one (RULES.md, rule 14). It does
+// the same when the node's disk hangs.
 func (f *Agent) Run(ctx context.Context) error {
 	f.clearAddresses(ctx)
 	for {
@@ -49,13 +49,13 @@ func (f *Agent) Run(ctx context.Context) error {
 	}
 }
 
-// errOver says that an incarnation was declared dead before it had heard that it was
-// announced: its process was held up for too long.
+// errOver means that the incarnation was declared dead. This can happen even before the node learns that it was
+// announced, if its process stalls for too long.
 var errOver = errors.New("this incarnation is over")
 
-// announce commits the node's own NodeUp: until it is applied here, the node
-// serves nothing, since older entries may say anything about it (RULES.md,
-// rule 6). It returns errOver, or an error of ctx when that has ended.
+// announce commits the node's own NodeUp, retrying on failure. The node serves nothing until that entry is applied
+// locally, because older entries may hold outdated information about the node (RULES.md, rule 6). It returns errOver if
+// the incarnation has already ended, or ctx.Err() if ctx is done.
 func (f *Agent) announce(ctx context.Context) error {
 	up := f.cfg.Self
 	up.Incarnation = f.cluster.Incarnation()
@@ -83,9 +83,8 @@ func (f *Agent) announce(ctx context.Context) error {
 	}
 }
 
-// announceOnce commits a NodeUp and waits until everything before a moment behind
-// it is applied. What the node has missed comes first: from its NodeUp on the others
-// expect it to answer (RULES.md, rule 17).
+// announceOnce commits a NodeUp and waits until the local replica has caught up to a point after it. It also catches up
+// before committing, because the other members expect the node to respond from its NodeUp onwards (RULES.md, rule 17).
 func (f *Agent) announceOnce(ctx context.Context, up *fsm.NodeUp) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, announceWait)
 	defer cancel()
@@ -105,7 +104,7 @@ func (f *Agent) announceOnce(ctx context.Context, up *fsm.NodeUp) (uint64, error
 	return r.Index, err
 }
 
-// lived returns when the present incarnation is over: errOver, errDisk, or ctx's error.
+// lived blocks until the current incarnation must end and returns the reason: errOver, errDisk or ctx.Err().
 func (f *Agent) lived(ctx context.Context) error {
 	look := time.NewTicker(diskPoll)
 	defer look.Stop()
@@ -123,7 +122,7 @@ func (f *Agent) lived(ctx context.Context) error {
 	}
 }
 
-// Fence ends the present incarnation, from any goroutine.
+// Fence ends the current incarnation. It may be called from any goroutine.
 func (f *Agent) Fence() {
 	select {
 	case f.fenced <- struct{}{}:
@@ -131,17 +130,18 @@ func (f *Agent) Fence() {
 	}
 }
 
-// Announced says that the state knows of the node's present incarnation.
+// Announced reports whether the NodeUp of the node's current incarnation has been applied locally.
 func (f *Agent) Announced() bool {
 	incarnation := f.incarnation.Load()
 	return incarnation != 0 && incarnation == f.cluster.Incarnation()
 }
 
-// announcedPoll is how often a command looks whether the node is announced.
+// announcedPoll is how often AwaitAnnounced checks whether the node is announced.
 const announcedPoll = 20 * time.Millisecond
 
-// AwaitAnnounced returns when the node is announced. It waits no longer than a command does for
-// a leader: a node whose disk hangs may have no incarnation for hours.
+// AwaitAnnounced waits until the node is announced. It waits no longer than a command waits for a leader, because a
+// node whose disk hangs may have no incarnation for hours. On timeout it returns an error that wraps
+// [cluster.ErrUnsent].
 func (f *Agent) AwaitAnnounced(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.DefaultCommitWait)
 	defer cancel()
@@ -155,11 +155,11 @@ func (f *Agent) AwaitAnnounced(ctx context.Context) error {
 	return nil
 }
 
-// Serving says whether the node takes new calls and speaks for those that it has:
-// the state knows its present incarnation, and it holds its lease.
+// Serving reports whether the node may accept new calls and signal for its existing calls: its current incarnation is
+// announced and it holds a lease.
 func (f *Agent) Serving() bool { return f.Announced() && f.cluster.Lease() }
 
-// CheckIncarnation begins a new incarnation if the state says that the present one has ended.
+// CheckIncarnation starts a new incarnation if the replicated state shows that the current one has ended.
 func (f *Agent) CheckIncarnation() {
 	if !f.Announced() {
 		return
@@ -174,14 +174,14 @@ func (f *Agent) CheckIncarnation() {
 	}
 }
 
-// Why a node takes no calls.
+// Reasons why a node does not accept calls.
 var (
 	errStarting = errors.New("the node is starting: its announcement is not committed yet")
 	errNoLease  = errors.New("the node has no lease: it does not reach a majority of the members")
 	errDraining = errors.New("the node is draining")
 )
 
-// Ready says why the node takes no calls.
+// Ready returns nil if the node accepts calls, or else an error that explains why it does not.
 func (f *Agent) Ready() error {
 	switch {
 	case f.aside.Load():
@@ -196,7 +196,7 @@ func (f *Agent) Ready() error {
 	return nil
 }
 
-// clearAddresses removes from this host what an earlier process left behind.
+// clearAddresses removes the service addresses that an earlier process left configured on this host.
 func (f *Agent) clearAddresses(ctx context.Context) {
 	for _, a := range f.cfg.Self.Addresses {
 		m, err := f.listeners.Movers(a.Move)

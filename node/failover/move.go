@@ -10,35 +10,35 @@ import (
 	"tandem/node/failover/listener"
 )
 
-// Planned moves of addresses. Callers notice nothing but one retransmission: an
-// INVITE that comes while its address moves is not answered, and repeated 500 ms
-// later (RFC 3261 section 17.1.1.2, Timer A), to the new owner.
+// Timing of planned address moves. Callers notice only one retransmission: an INVITE that arrives while its address is
+// moving gets no response, and its retransmission 500 ms later (RFC 3261 section 17.1.1.2, Timer A) reaches the new
+// owner.
 const (
-	// settleTime is how long calls in set-up get to ring or to be answered before
-	// their address moves; a call that has not got so far is run again by the failover target.
+	// settleTime is how long calls in setup are given to start ringing or be answered before their address moves. The
+	// failover target restarts any call that has not got that far.
 	settleTime = 200 * time.Millisecond
-	// flushTime is how long the newest dialogs and media get to commit.
+	// flushTime is how long a move waits for the latest dialog and media state to commit.
 	flushTime = 100 * time.Millisecond
-	// settlePoll is how often both are looked at.
+	// settlePoll is the polling interval during settleTime and flushTime.
 	settlePoll = 5 * time.Millisecond
-	// handOverTime bounds the commit of the move.
+	// handOverTime is the timeout for committing a move.
 	handOverTime = time.Second
 
-	// moveEvery is how often a node looks whether it has to give something away.
+	// moveEvery is how often a node checks whether it must hand over an address.
 	moveEvery = 500 * time.Millisecond
-	// homeStable is how long a node must have been up before it gets its address
-	// back: one that dies again and again would take its calls through each death.
+	// homeStable is how long a node must have been up before it gets its address back. Otherwise a node in a crash loop
+	// would put its calls through a takeover at every crash.
 	homeStable = 5 * time.Second
-	// movePause separates two addresses that go home.
+	// movePause is the delay between returning two addresses to their home nodes.
 	movePause = time.Second
 )
 
-// rpcReady asks a node whether it can take an address over; with a body, whether its own
-// may come home.
-const rpcReady = "line.ready" // the name on the wire stays, for rolling upgrades
+// rpcReady is the RPC that asks a node whether it can take over an address. A non-empty body asks whether the node can
+// take back its own address.
+const rpcReady = "line.ready" // do not rename: rolling upgrades depend on it
 
-// handleReady answers whether this node serves and has applied everything that was
-// committed when it was asked.
+// handleReady registers the handler of rpcReady. The RPC succeeds if this node accepts calls and has applied every
+// entry that was committed when the request arrived.
 func (f *Agent) handleReady() {
 	f.cluster.Handle(rpcReady, func(ctx context.Context, _ string, home []byte) ([]byte, error) {
 		if err := f.Ready(); err != nil {
@@ -52,8 +52,8 @@ func (f *Agent) handleReady() {
 	})
 }
 
-// RunMoves gives addresses away: all of them when the node drains, those of others
-// when their home is back. It runs until ctx ends.
+// RunMoves hands addresses over to other nodes: all addresses while this node drains, and otherwise the addresses whose
+// home node is back. It runs until ctx is done.
 func (f *Agent) RunMoves(ctx context.Context) error {
 	t := time.NewTicker(moveEvery)
 	defer t.Stop()
@@ -75,7 +75,7 @@ func (f *Agent) RunMoves(ctx context.Context) error {
 	}
 }
 
-// Poke has move look at once.
+// Poke makes RunMoves check for addresses to move immediately.
 func (f *Agent) Poke() {
 	select {
 	case f.moves <- struct{}{}:
@@ -83,7 +83,7 @@ func (f *Agent) Poke() {
 	}
 }
 
-// draining says that the node is to run empty, as the state has it.
+// draining reports whether the replicated state marks this node as draining.
 func (f *Agent) draining() (on bool) {
 	f.cfg.State.View(func(s *fsm.State) {
 		m, ok := s.Member(f.id)
@@ -92,8 +92,8 @@ func (f *Agent) draining() (on bool) {
 	return on
 }
 
-// empty gives leadership and all addresses to others. Without anybody who could
-// take them, calls end by themselves, and new ones are refused.
+// empty hands the leadership and all addresses over to other nodes. If no node can take them, existing calls continue
+// until they end and new calls are rejected.
 func (f *Agent) empty(ctx context.Context) {
 	if f.leads() {
 		if err := f.cluster.Transfer(ctx); err != nil {
@@ -115,8 +115,8 @@ func (f *Agent) empty(ctx context.Context) {
 
 func (f *Agent) leads() bool { return f.cluster.Status().Leader == string(f.id) }
 
-// served are the addresses of this process, and those that cannot move but whose
-// calls are here.
+// served returns the movable addresses that this process owns, and the addresses that cannot move but have calls on
+// this node.
 func (f *Agent) served() (all []fsm.Address) {
 	f.cfg.State.View(func(s *fsm.State) {
 		calls := map[string]bool{}
@@ -135,8 +135,7 @@ func (f *Agent) served() (all []fsm.Address) {
 	return all
 }
 
-// target returns who takes over from a node that drains: of those that say they
-// are ready, the one with the fewest calls, then the first by name.
+// target selects the failover target for a drain: the ready node with the fewest calls, with ties broken by name.
 func (f *Agent) target(ctx context.Context) (fsm.NodeID, bool) {
 	type candidate struct {
 		id    fsm.NodeID
@@ -161,7 +160,8 @@ func (f *Agent) target(ctx context.Context) (fsm.NodeID, bool) {
 	return "", false
 }
 
-// isReady asks a node whether it can take an address over, or home (see rpcReady).
+// isReady asks a node whether it can take over an address or, if home is not empty, take back its own address. See
+// rpcReady.
 func (f *Agent) isReady(ctx context.Context, node fsm.NodeID, home []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
@@ -172,7 +172,7 @@ func (f *Agent) isReady(ctx context.Context, node fsm.NodeID, home []byte) bool 
 	return err == nil
 }
 
-// sendHome gives addresses back to those who have them configured.
+// sendHome returns addresses to their home nodes, which are the nodes that have them in their configuration.
 func (f *Agent) sendHome(ctx context.Context) {
 	f.calls.Drain(false)
 	for _, a := range f.served() {
@@ -190,7 +190,7 @@ func (f *Agent) sendHome(ctx context.Context) {
 	}
 }
 
-// settledHome says that a node has been up for a while and takes calls.
+// settledHome reports whether a node has been up for at least homeStable and is not draining.
 func (f *Agent) settledHome(id fsm.NodeID) (ok bool) {
 	now := f.cfg.State.LogTime()
 	f.cfg.State.View(func(s *fsm.State) {
@@ -200,8 +200,8 @@ func (f *Agent) settledHome(id fsm.NodeID) (ok bool) {
 	return ok
 }
 
-// handOver gives an address with its calls to another node. On this side nothing
-// new is taken while it moves; the relay goes on until it has moved.
+// handOver moves an address and its calls to another node and returns the number of calls moved. This node accepts
+// nothing new on the address during the move, but keeps relaying media until the move is complete.
 func (f *Agent) handOver(ctx context.Context, a fsm.Address, to fsm.NodeID) (calls int, err error) {
 	f.moving.Lock()
 	defer f.moving.Unlock()
@@ -230,7 +230,7 @@ func (f *Agent) handOver(ctx context.Context, a fsm.Address, to fsm.NodeID) (cal
 	return int(r.Count), nil
 }
 
-// await polls until ok, for a while.
+// await polls ok until it returns true or an error, for at most d.
 func (f *Agent) await(ctx context.Context, d time.Duration, ok func() (bool, error)) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		if done, err := ok(); done || err != nil {

@@ -11,12 +11,12 @@ import (
 	"tandem/fsm"
 )
 
-// declareWait bounds the commit of a NodeDown. When it fails, the cluster asks
-// again, here or on another survivor.
+// declareWait is the timeout for committing a NodeDown. If the commit fails, the cluster requests it again, on this
+// node or on another surviving node.
 const declareWait = time.Second
 
-// Declare commits that an incarnation of a member has ended. It is the one thing that
-// moves calls away from a node without its consent.
+// Declare commits a NodeDown, which records that an incarnation of a member has ended. This is the only way in which
+// calls move away from a node without its consent.
 func (f *Agent) Declare(d cluster.Death) {
 	down := &fsm.NodeDown{Node: fsm.NodeID(d.Node), Incarnation: d.Incarnation, Exited: d.Exited}
 	for _, p := range d.FencingVotes {
@@ -34,8 +34,8 @@ func (f *Agent) Declare(d cluster.Death) {
 		"exited", d.Exited, "votes", len(d.FencingVotes), "index", r.Index)
 }
 
-// Peers are the members as leases need them. Their version is the log time of the
-// newest change, which is the same on every replica, and in every snapshot.
+// Peers returns the members in the form that leases need, sorted by ID. version is the log time of the latest change to
+// a member, which is the same on every replica and in every snapshot.
 func (f *Agent) Peers() (set []cluster.LeaseMember, version uint64) {
 	f.cfg.State.View(func(s *fsm.State) {
 		s.EachMember(func(m *fsm.Member) {
@@ -47,13 +47,12 @@ func (f *Agent) Peers() (set []cluster.LeaseMember, version uint64) {
 	return set, version
 }
 
-// probeAfter is how long a process must have owned an address before a free port
-// says anything: a failover target needs a moment to open it.
+// probeAfter is how long a process must have owned an address before a free port is evidence of its death. A failover
+// target needs a moment to open the address.
 const probeAfter = 2 * time.Second
 
-// Probe says whether a member's process has ended for certain: the members share
-// a kernel, and the signalling ports of all addresses that it has had for a while
-// are free (RULES.md, rule 18).
+// Probe reports whether a member's process has certainly exited. That is the case if the members share a kernel and the
+// SIP port is free on every address that the member has owned for longer than probeAfter (RULES.md, rule 18).
 func (f *Agent) Probe(node string) bool {
 	var ips []netip.Addr
 	at := f.cfg.State.LogTime()

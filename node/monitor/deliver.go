@@ -13,8 +13,8 @@ import (
 	"tandem/node/notify/channel"
 )
 
-// deliver sends the messages that are due. Each channel has its own goroutine, so a server
-// that hangs delays no other.
+// deliver sends the alarm notifications that are due. Each channel has its own goroutine, so a server that hangs does
+// not delay other channels.
 func (m *Monitor) deliver(ctx context.Context, senders *sync.WaitGroup, st *cluster.Status) {
 	var due map[string]fsm.Delivery
 	now := m.cfg.Node.LogTime()
@@ -28,7 +28,7 @@ func (m *Monitor) deliver(ctx context.Context, senders *sync.WaitGroup, st *clus
 	}
 }
 
-// occupy runs send in a goroutine, unless one is at work for the channel.
+// occupy runs send in a new goroutine, unless a goroutine is already sending to the named channel.
 func (m *Monitor) occupy(senders *sync.WaitGroup, name string, send func()) {
 	if _, busy := m.sending.LoadOrStore(name, true); !busy {
 		senders.Go(func() {
@@ -38,7 +38,7 @@ func (m *Monitor) occupy(senders *sync.WaitGroup, name string, send func()) {
 	}
 }
 
-// drain sends the due messages of a channel, up to the first failure.
+// drain sends the due notifications of a channel and stops at the first failure.
 func (m *Monitor) drain(ctx context.Context, st *cluster.Status, name string) error {
 	for {
 		var d fsm.Delivery
@@ -54,7 +54,7 @@ func (m *Monitor) drain(ctx context.Context, st *cluster.Status, name string) er
 
 func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *fsm.Delivery) error {
 	n := client.Notification{
-		// A restored cluster gives the same numbers out again, but not at the same times.
+		// A restored cluster reuses delivery IDs, so the event time is added to keep the ID unique.
 		ID:      fmt.Sprintf("alarm-%d-%d", d.ID, d.Event.At),
 		Attempt: d.Attempts + 1, Change: d.Event.Change.String(), At: timeOf(d.Event.At), Cluster: st.ClusterID, Node: st.ID,
 	}
@@ -62,7 +62,7 @@ func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *fsm.Delive
 		return err
 	}
 	var c fsm.Channel
-	m.cfg.Node.View(func(s *fsm.State) { // after the commit, so that it has all changes that this message covers
+	m.cfg.Node.View(func(s *fsm.State) { // read after the commit to see all changes this message covers
 		c, _ = s.Channel(d.Channel)
 		if n.Alarm = Find(s, d.Event.Alarm.ID); n.Alarm.ID == 0 {
 			n.Alarm = ShowEvent(&d.Event).Alarm
@@ -79,19 +79,19 @@ func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *fsm.Delive
 	return failed
 }
 
-// isolationPatience is how long a node is without a leader before it says so, and the pause
+// isolationPatience is how long a node must be without a leader before it sends a notification, and also the delay
 // between its attempts.
 const isolationPatience = 30 * time.Second
 
-// isolation is one period without a leader.
+// isolation tracks one period during which the node has no leader.
 type isolation struct {
 	since    time.Time
 	attempts uint32
 	notified sync.Map // names of the channels that have accepted the message
 }
 
-// reportIsolation sends the one alarm that cannot be committed first: that nothing can be.
-// Each node that is left does so, to the channels of its last state.
+// reportIsolation sends the alarm that quorum is lost. It is the only alarm that is not committed first, because
+// nothing can be committed. Every remaining node sends it to the channels in its last known state.
 func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, st *cluster.Status, lost *isolation) {
 	if time.Since(lost.since) < time.Duration(lost.attempts+1)*isolationPatience {
 		return

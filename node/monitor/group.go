@@ -10,29 +10,29 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// scope says which symptoms are one alarm.
+// scope determines which symptoms are grouped into one alarm.
 type scope uint8
 
 const (
-	alone      scope = iota // each subject of each rule has its own
-	ofCarrier               // the subject is a routing gateway
-	ofCustomer              // the subject is a mapping gateway
+	alone      scope = iota // one alarm per rule and subject
+	ofCarrier               // one alarm per carrier; the subject is a routing gateway
+	ofCustomer              // one alarm per customer; the subject is a mapping gateway
 	ofNode
-	ofRule // all subjects of the rule together
+	ofRule // one alarm for all subjects of the rule
 )
 
-// checkScopes are those of the checks that do not stand alone.
+// checkScopes holds the scope of each check whose scope is not alone.
 var checkScopes = map[alarm.Kind]scope{
 	alarm.Gateway: ofCarrier, alarm.Registration: ofCarrier, alarm.Quality: ofCarrier, alarm.NoACK: ofCustomer, alarm.Phone: ofRule,
 	alarm.Node: ofNode, alarm.Lease: ofNode, alarm.Disk: ofNode, alarm.Clock: ofNode, alarm.Records: ofNode,
 	alarm.State: ofRule, alarm.Overload: ofRule, alarm.Ports: ofRule, alarm.Reaper: ofRule, alarm.Certificate: ofRule,
 }
 
-// aftermath is for how long after the start of an outage new symptoms are blamed on it. It is
-// limited so that a gateway that stays dead for weeks hides nothing.
+// aftermath is how long after the start of an outage new symptoms are attributed to that outage. The time is limited so
+// that a gateway that stays down for weeks does not hide other problems.
 const aftermath = 30 * time.Minute
 
-// grouped bounds the present symptoms of each rule and gives each its group.
+// grouped limits the number of present symptoms per rule and assigns each symptom to its alarm group.
 func grouped(s *fsm.State, present, recorded []fsm.Symptom, now fsm.Time) []fsm.Symptom {
 	was := byKey(recorded)
 	present = bounded(present, was)
@@ -58,7 +58,7 @@ func grouped(s *fsm.State, present, recorded []fsm.Symptom, now fsm.Time) []fsm.
 	return present
 }
 
-// causesOf returns the kinds of outages that a symptom usually follows from.
+// causesOf returns the kinds of outages that usually cause the symptom y.
 func causesOf(s *fsm.State, y *fsm.Symptom) []alarm.Kind {
 	rule, _ := s.AlarmRule(y.Kind)
 	switch kind := alarm.Kind(y.Kind); {
@@ -88,8 +88,8 @@ func ownGroup(s *fsm.State, y *fsm.Symptom) string {
 	return fsm.SymptomText(group)
 }
 
-// bounded sums up what a rule finds beyond maxSubjects. Symptoms that are recorded keep their
-// place, or their alarms would close although nothing is mended.
+// bounded keeps at most maxSubjects symptoms per rule and summarizes the rest in one further symptom. Symptoms that are
+// already recorded take precedence, or their alarms would close although nothing was fixed.
 func bounded(present []fsm.Symptom, recorded map[fsm.SymptomKey]fsm.Symptom) (out []fsm.Symptom) {
 	var old, fresh []fsm.Symptom
 	for _, y := range present {
@@ -99,7 +99,7 @@ func bounded(present []fsm.Symptom, recorded map[fsm.SymptomKey]fsm.Symptom) (ou
 			fresh = append(fresh, y)
 		}
 	}
-	count, rest := map[string]int{}, map[string]int{} // by kind: symptoms, and the place of their sum in out
+	count, rest := map[string]int{}, map[string]int{} // by kind: number of symptoms; index of the summary in out
 	for _, y := range append(old, fresh...) {
 		switch count[y.Kind]++; {
 		case count[y.Kind] <= maxSubjects:

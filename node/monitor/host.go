@@ -7,13 +7,13 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// Gauges are the metrics that a node measures of itself, by name.
+// Gauges holds the metrics that a node measures about itself, by name.
 type Gauges map[string]float64
 
-// Host measures a node and its machine. What cannot be read is left out.
+// Host measures the resource usage of a node and its machine. Values that cannot be read are omitted.
 type Host struct {
-	Proc           string                                 // where procfs is mounted; empty: nowhere
-	Room           func() (free, total uint64, err error) // of the data directory; may be nil
+	Proc           string                                 // mount point of procfs; empty if unavailable
+	Room           func() (free, total uint64, err error) // disk space of the data directory; may be nil
 	Unsettled      func() int                             // calls in the outbox; may be nil
 	RefusedSignIns func() uint64
 
@@ -21,7 +21,7 @@ type Host struct {
 	last counters
 }
 
-// counters only grow, so that two readings give rates.
+// counters holds monotonic counters. Rates are computed from two readings.
 type counters struct {
 	at         time.Time
 	busy, idle float64 // CPU seconds
@@ -29,7 +29,7 @@ type counters struct {
 	links      procfs.NetDev
 }
 
-// Gauges returns the present values. Rates are those since the call before.
+// Gauges returns the current values. Rates are averaged over the time since the previous call.
 func (h *Host) Gauges() Gauges {
 	g, now := Gauges{}, counters{at: time.Now(), signIns: h.RefusedSignIns()}
 	if proc, err := procfs.NewFS(h.Proc); err == nil {
@@ -40,7 +40,7 @@ func (h *Host) Gauges() Gauges {
 		if m, err := proc.Meminfo(); err == nil && m.MemTotal != nil && m.MemAvailable != nil {
 			g["memory"] = used(*m.MemAvailable, *m.MemTotal)
 		}
-		now.links, _ = proc.NetDev() // none, then
+		now.links, _ = proc.NetDev() // on error, no interfaces are reported
 	}
 	if h.Room != nil {
 		if free, total, err := h.Room(); err == nil {
@@ -68,7 +68,7 @@ func (g Gauges) addRates(before, now *counters) {
 	if busy, idle := now.busy-before.busy, now.idle-before.idle; busy+idle > 0 {
 		g["cpu"] = 100 * busy / (busy + idle)
 	}
-	// The busiest interface counts: a sum would have the packets of bonds and VLANs twice.
+	// Report the busiest interface, because a sum would count the packets of bonds and VLANs twice.
 	const megabit = 1e6 / 8
 	for name, is := range now.links {
 		if was, ok := before.links[name]; ok && name != "lo" {
@@ -80,7 +80,7 @@ func (g Gauges) addRates(before, now *counters) {
 	}
 }
 
-// used returns a percentage.
+// used returns the percentage of total that is not free.
 func used(free, total uint64) float64 {
 	return 100 * float64(total-min(free, total)) / float64(max(total, 1))
 }

@@ -11,13 +11,13 @@ import (
 	"tandem/node/data/stats"
 )
 
-// measure returns the values of a metric by subject. A subject with too few calls has none.
+// measure computes the values of a metric by subject. Subjects with too few calls are omitted.
 type measure func(context.Context, *survey, *fsm.AlarmRule) (map[string]float64, error)
 
-// wholeCluster is the subject of what is not about a part of it.
+// wholeCluster is the subject of metrics that apply to the cluster as a whole.
 const wholeCluster = "cluster"
 
-// survey is one round of measurements. What several rules need is read once.
+// survey is one round of measurements. It caches data that several rules need.
 type survey struct {
 	*Config
 	status  *cluster.Status
@@ -32,17 +32,18 @@ type span struct {
 	window time.Duration
 }
 
-// liveCalls sums up the answered calls of this moment.
+// liveCalls summarizes the answered calls that are in progress.
 type liveCalls struct {
 	count   map[stats.Dimension]map[string]float64
-	longest map[string]float64 // minutes, by account
+	longest map[string]float64 // longest call in minutes, by account
 }
 
 func newSurvey(cfg *Config, st *cluster.Status, now fsm.Time) *survey {
 	return &survey{Config: cfg, status: st, now: now, traffic: map[span]map[string]*stats.Totals{}}
 }
 
-// ended returns the calls of a window that ends with the last whole minute.
+// ended returns the totals of the calls that ended in the window, grouped by the given dimension. The window ends at
+// the last full minute.
 func (v *survey) ended(ctx context.Context, by stats.Dimension, window time.Duration) (_ map[string]*stats.Totals, err error) {
 	if v.Stats.Behind() {
 		return nil, errors.New("this node's statistics are still being counted")
@@ -83,12 +84,12 @@ func pdd(t *stats.Totals) (sum float64, calls int64) {
 	return float64(t[stats.Delay]) / 1000, t[stats.Rung]
 }
 
-// failures are what NER lacks to 100 percent.
+// failures returns the terms of the failure rate in percent, which is 100 minus the network effectiveness ratio (NER).
 func failures(t *stats.Totals) (sum float64, calls int64) {
 	return 100 * float64(t[stats.Attempts]-t[stats.Answered]-t[stats.Declined]), t[stats.Attempts]
 }
 
-// ratio measures a mean over the calls of the window.
+// ratio returns a measure that averages a value over the calls in the rule's window.
 func ratio(by stats.Dimension, of func(*stats.Totals) (sum float64, calls int64)) measure {
 	return func(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)
@@ -102,7 +103,8 @@ func ratio(by stats.Dimension, of func(*stats.Totals) (sum float64, calls int64)
 	}
 }
 
-// drop is by what share the calls at once have fallen, if there were enough before.
+// drop returns the fraction by which the number of concurrent calls has fallen, or 0 if there were fewer than least
+// before.
 func drop(now, before, least float64) float64 {
 	if before < least {
 		return 0
@@ -110,11 +112,12 @@ func drop(now, before, least float64) float64 {
 	return 1 - now/before
 }
 
-// rise is by what share they have risen. A gateway that was idle counts as having had the least.
+// rise returns the fraction by which the number of concurrent calls has risen. A baseline below least, as for an idle
+// gateway, counts as least.
 func rise(now, before, least float64) float64 { return now/max(before, least) - 1 }
 
-// swing compares the answered calls of this moment with their mean number in the window, in
-// percent. That mean follows from the CDRs, so a new leader knows it at once.
+// swing returns a measure that compares the current number of answered calls with its average over the window, in
+// percent. The average is derived from the CDRs, so a new leader knows it immediately.
 func swing(by stats.Dimension, share func(now, before, least float64) float64) measure {
 	return func(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)
@@ -154,7 +157,7 @@ func illegalCalls(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]
 	return values, err
 }
 
-// gauge is a metric that each node measures itself.
+// gauge is the measure for metrics that each node measures itself.
 func gauge(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
 	if v.gauges == nil {
 		v.gauges = v.Gauges(ctx)
@@ -174,14 +177,15 @@ func replicaLag(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]floa
 	return values, nil
 }
 
-// inState measures by the state alone.
+// inState computes a metric from the replicated state alone.
 func (v *survey) inState(count func(s *fsm.State, values map[string]float64)) (map[string]float64, error) {
 	values := map[string]float64{}
 	v.Node.View(func(s *fsm.State) { count(s, values) })
 	return values, nil
 }
 
-// restarts finds the nodes that were back too soon for the check of absent ones.
+// restarts finds the nodes that restarted within the window. Such a node may have returned too quickly for the check
+// for absent nodes to notice.
 func restarts(_ context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
 		for _, m := range s.Members() {
@@ -192,7 +196,8 @@ func restarts(_ context.Context, v *survey, r *fsm.AlarmRule) (map[string]float6
 	})
 }
 
-// addressesAway leaves out the nodes that an operator has drained.
+// addressesAway counts, for each node, its service addresses that it does not currently own. It skips nodes that an
+// operator has drained.
 func addressesAway(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
 		for _, a := range s.Addresses() {

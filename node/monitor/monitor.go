@@ -1,13 +1,13 @@
-// Package monitor watches the cluster by its alarm rules and sends the messages about alarms.
-// On the node in charge it collects what all nodes' checks have found (package alarm), measures what the
-// rules name, and reports the symptoms that differ from those in the state.
+// Package monitor evaluates the cluster's alarm rules and sends alarm notifications. On the node in charge, it collects
+// the findings of all nodes' checks (package alarm), measures the metrics that the rules refer to, and reports the
+// symptoms that differ from those in the replicated state.
 //
-// It never opens or closes an alarm, which Apply does, and it remembers nothing that the next
-// leader would need. Every node runs one:
+// The package never opens or closes an alarm, which Apply does, and it keeps no state that the next leader would need.
+// Every node runs a monitor:
 //
 //	err := monitor.New(cfg).Run(ctx)
 //
-// [Current] is what operators see, with or without a quorum.
+// [Current] returns the alarms that operators see, with or without a quorum.
 package monitor
 
 import (
@@ -29,55 +29,55 @@ import (
 const (
 	checkEvery   = 5 * time.Second
 	measureEvery = 30 * time.Second
-	// rewordEvery is how often a symptom is committed again only because its text has changed.
+	// rewordEvery is the minimum interval between commits of a symptom whose only change is its text.
 	rewordEvery = time.Minute
-	// maxSubjects is how many subjects of one rule have a symptom of their own.
+	// maxSubjects is the maximum number of subjects per rule that get their own symptom.
 	maxSubjects = 50
-	// others is the subject that stands for the rest.
+	// others is the subject of the symptom that summarizes all subjects beyond maxSubjects.
 	others = "others"
 )
 
-// Node is the process that a monitor runs in.
+// Node is the monitor's interface to the node that it runs on.
 type Node interface {
 	View(func(*fsm.State))
 	Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
 	LogTime() fsm.Time
-	// Alarms returns what the checks of all reachable nodes have found.
+	// Alarms returns the findings of the checks on all reachable nodes.
 	Alarms(context.Context) []alarm.Alarm
 }
 
-// Stats is the sums of calls that have ended, as [stats.Store] has them.
+// Stats provides the totals of ended calls. [stats.Store] implements it.
 type Stats interface {
 	Sum(context.Context, stats.Query) (map[string]*stats.Totals, error)
 	Behind() bool
 }
 
-// Config is what a monitor is made of.
+// Config holds the dependencies of a Monitor.
 type Config struct {
 	Node   Node
 	Status func() cluster.Status
 	Stats  Stats
-	// Gauges returns those of all reachable nodes, by node.
+	// Gauges returns the gauges of all reachable nodes, by node name.
 	Gauges func(context.Context) map[string]Gauges
-	// Notify makes one attempt to send a message.
+	// Notify makes one attempt to send a notification to a channel.
 	Notify func(context.Context, *fsm.Channel, *client.Notification) error
 	Logger *slog.Logger
 }
 
-// Monitor is the part of one node in watching the cluster.
+// Monitor does one node's share of monitoring the cluster.
 type Monitor struct {
 	cfg      Config
-	measured time.Time // belongs to evaluate
+	measured time.Time // time of the last measurement; used only by evaluate
 	sending  sync.Map  // names of the channels that a goroutine is sending to
 }
 
-// New returns a monitor that does nothing until it is run.
+// New returns a Monitor. Call [Monitor.Run] to start it.
 func New(cfg Config) *Monitor {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &Monitor{cfg: cfg}
 }
 
-// Run works until ctx ends.
+// Run evaluates alarm rules and sends notifications until ctx is done.
 func (m *Monitor) Run(ctx context.Context) error {
 	var senders sync.WaitGroup
 	defer senders.Wait()
@@ -103,8 +103,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 	}
 }
 
-// inCharge reports whether this node works for the cluster. If two think so for a moment, Apply
-// makes one alarm of their reports and gives each attempt to one of them.
+// inCharge reports whether this node evaluates the rules and sends notifications for the cluster. If two nodes briefly
+// both think so, Apply merges their reports into one alarm and grants each delivery attempt to only one of them.
 func (m *Monitor) inCharge(st *cluster.Status) (yes bool) {
 	m.cfg.Node.View(func(s *fsm.State) {
 		self, _ := s.Member(fsm.NodeID(st.ID))
@@ -113,9 +113,9 @@ func (m *Monitor) inCharge(st *cluster.Status) (yes bool) {
 	return yes
 }
 
-// evaluate brings the state's symptoms up to date. It commits nothing while nothing changes.
+// evaluate updates the symptoms in the replicated state. It commits nothing as long as nothing changes.
 func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
-	// With its quorum lost, a node has to get on to saying so.
+	// Do not block indefinitely: if quorum is lost, Run must go on to report the loss.
 	ctx, cancel := context.WithTimeout(ctx, measureEvery)
 	defer cancel()
 	if err := m.installRules(ctx); err != nil {
@@ -133,7 +133,7 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 	if judged {
 		m.measured = time.Now()
 	}
-	unknown := map[string]bool{fsm.ExternalAlarm: true} // kinds whose symptoms stay as they are
+	unknown := map[string]bool{fsm.ExternalAlarm: true} // kinds of symptoms that are left unchanged in this round
 	round := newSurvey(&m.cfg, st, now)
 	for _, r := range rules {
 		if unknown[r.ID] = !judged; judged {
@@ -159,8 +159,8 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 	return nil
 }
 
-// installRules adds the ready rules that are missing: all in a new cluster, some after an
-// upgrade, and one that an operator has removed to get its defaults back.
+// installRules adds the missing built-in rules: all of them in a new cluster, new ones after an upgrade, and any rule
+// that an operator has removed in order to restore its defaults.
 func (m *Monitor) installRules(ctx context.Context) error {
 	missing := ReadyRules()
 	m.cfg.Node.View(func(s *fsm.State) {
@@ -174,7 +174,8 @@ func (m *Monitor) installRules(ctx context.Context) error {
 	return m.commit(ctx, &fsm.InstallAlarmRules{Rules: missing})
 }
 
-// commit proposes ahead of new calls: an alarm about overload must not be its victim.
+// commit proposes a command with higher priority than new calls, so that an overload cannot suppress the alarm about
+// it.
 func (m *Monitor) commit(ctx context.Context, body fsm.Body) error {
 	r, err := m.cfg.Node.Propose(ctx, cluster.PriorityExtend, "", body)
 	if err == nil && r.Code != fsm.OK {
@@ -183,8 +184,8 @@ func (m *Monitor) commit(ctx context.Context, body fsm.Body) error {
 	return err
 }
 
-// checked turns what the nodes' checks have found into symptoms: those that their rules
-// want, and the critical ones among the rest.
+// checked converts the findings of the nodes' checks into symptoms. wanted holds the symptoms that an active rule
+// covers, and critical holds the remaining symptoms of critical severity.
 func checked(s *fsm.State, seen []alarm.Alarm, now fsm.Time) (wanted, critical []fsm.Symptom) {
 	for _, a := range seen {
 		y := fsm.Symptom{
@@ -200,7 +201,7 @@ func checked(s *fsm.State, seen []alarm.Alarm, now fsm.Time) (wanted, critical [
 	return wanted, critical
 }
 
-// difference returns what has to be reported so that the recorded symptoms become the present ones.
+// difference returns the changes to report so that the recorded symptoms match the present symptoms.
 func difference(present, recorded []fsm.Symptom, now fsm.Time) (changed []fsm.Symptom, absent []fsm.SymptomKey) {
 	was, is := byKey(recorded), byKey(present)
 	for _, y := range present {

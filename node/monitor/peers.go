@@ -17,21 +17,22 @@ import (
 const (
 	rpcChecks = "node.alarms"
 	rpcGauges = "node.gauges"
-	// peerWait bounds the wait for a peer: the status has to come at once.
+	// peerWait is the timeout for querying a peer. It is short because status requests must be answered promptly.
 	peerWait = time.Second
-	// maxFindings and maxFindingText bound a peer's answer.
+	// maxFindings and maxFindingText limit the number of findings in a peer's reply and the length of each text.
 	maxFindings    = 1000
 	maxFindingText = 1024
 )
 
-// Peers asks all nodes what they see, and answers for this one. It needs no leader.
+// Peers collects the findings and gauges of all nodes, and serves those of this node to the others. It works without a
+// leader.
 type Peers struct {
 	cluster *cluster.Cluster
 	list    *alarm.List
 	host    *Host
 }
 
-// NewPeers makes a node's findings and gauges known to the others.
+// NewPeers returns a Peers and registers the RPC handlers that serve this node's findings and gauges.
 func NewPeers(c *cluster.Cluster, list *alarm.List, host *Host) *Peers {
 	c.HandleAll(rpcChecks, func(context.Context, string, []byte) ([]byte, error) {
 		all, out := list.All(), wire.Encoder(nil)
@@ -42,7 +43,7 @@ func NewPeers(c *cluster.Cluster, list *alarm.List, host *Host) *Peers {
 	return &Peers{c, list, host}
 }
 
-// Alarms returns what the checks of all reachable nodes have found.
+// Alarms returns the findings of the checks on all reachable nodes.
 func (p *Peers) Alarms(ctx context.Context) []alarm.Alarm {
 	st := p.cluster.Status()
 	lists := [][]alarm.Alarm{p.list.All()}
@@ -62,7 +63,7 @@ func (p *Peers) Alarms(ctx context.Context) []alarm.Alarm {
 	return alarm.Merge(lists...)
 }
 
-// Gauges returns those of all reachable nodes, by node.
+// Gauges returns the gauges of all reachable nodes, by node name.
 func (p *Peers) Gauges(ctx context.Context) map[string]Gauges {
 	st := p.cluster.Status()
 	all := map[string]Gauges{st.ID: p.host.Gauges()}
@@ -75,7 +76,7 @@ func (p *Peers) Gauges(ctx context.Context) map[string]Gauges {
 	return all
 }
 
-// ask calls all other living nodes at once, and passes their answers on in the order of their names.
+// ask sends an RPC to all other live nodes concurrently, and then calls each for every reply, in order of node name.
 func (p *Peers) ask(ctx context.Context, st *cluster.Status, rpc string, each func(peer string, answer []byte, err error)) {
 	ctx, cancel := context.WithTimeout(ctx, peerWait)
 	defer cancel()
@@ -98,8 +99,8 @@ func (p *Peers) ask(ctx context.Context, st *cluster.Status, rpc string, each fu
 	}
 }
 
-// findingsOf decodes a peer's answer. It goes into the log and into mail, so a peer speaks only
-// for itself and only of checks that exist.
+// findingsOf decodes a peer's findings. Because they end up in the log and in email, it attributes them to that peer
+// only and drops findings of unknown checks.
 func findingsOf(peer string, answer []byte) (found []alarm.Alarm, _ error) {
 	in := wire.Decoder(answer)
 	wire.Slice(in, &found, maxFindings, finding)

@@ -16,27 +16,28 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// What holds for a rule that does not say otherwise.
+// Defaults for the settings that an alarm rule leaves unset.
 const (
 	defaultWindow   = 15 * time.Minute
 	defaultMinCalls = 20
-	hysteresis      = 0.1              // of the threshold
-	checkPatience   = 10 * time.Second // of the ready rules about checks
+	hysteresis      = 0.1              // as a fraction of the threshold
+	checkPatience   = 10 * time.Second // the For duration of the built-in rules for checks
 )
 
-// metric is something that rules compare with a threshold, and the ready rule of its name.
+// metric describes a value that alarm rules compare with a threshold. It also holds the defaults of the built-in rule
+// of the same name.
 type metric struct {
 	measure        measure
 	scope          scope
-	low            bool // it is bad below the threshold, and not from it on
-	followsCarrier bool // it goes bad when a carrier dies
+	low            bool // alarm below the threshold instead of at or above it
+	followsCarrier bool // a carrier outage also triggers this metric
 
 	threshold uint32
 	patience  time.Duration
 	severity  fsm.Severity
-	disabled  bool // no threshold suits everybody
+	disabled  bool // off by default, because no threshold suits everybody
 
-	text, meaning, next string // text has a verb for the value
+	text, meaning, next string // text is a format string for the value
 }
 
 var metrics = map[string]metric{
@@ -138,7 +139,8 @@ var metrics = map[string]metric{
 	},
 }
 
-// network is a metric of a node's busiest interface. The thresholds are four fifths of a gigabit of G.711.
+// network returns a metric of a node's busiest network interface. The thresholds correspond to 80% of a gigabit link
+// carrying G.711.
 func network(text string, threshold uint32) metric {
 	return metric{
 		measure: gauge, scope: ofNode, threshold: threshold, patience: 2 * time.Minute, severity: fsm.Minor,
@@ -146,12 +148,13 @@ func network(text string, threshold uint32) metric {
 	}
 }
 
-// ReadyRules returns the rules that every cluster has: one for each check and each metric.
+// ReadyRules returns the built-in alarm rules that every cluster has: one for each check and one for each metric.
 func ReadyRules() (rules []fsm.AlarmRule) {
 	for _, k := range alarm.Kinds() {
 		rule := fsm.AlarmRule{ID: string(k.Kind), For: checkPatience}
 		if k.Kind == alarm.Quality {
-			// A dead gateway is demoted before OPTIONS find it dead. That is to be one message, the graver one.
+			// A dead gateway is demoted for poor quality before OPTIONS checks detect the outage. Wait longer, so that
+			// operators get only the more severe notification.
 			rule.For = 2 * time.Minute
 		}
 		rules = append(rules, rule)
@@ -163,7 +166,7 @@ func ReadyRules() (rules []fsm.AlarmRule) {
 	return rules
 }
 
-// CheckRule finds what is wrong with a rule that Apply cannot know. The error is a [*schema.Error].
+// CheckRule validates the parts of an alarm rule that Apply cannot check. The error is a [*schema.Error].
 func CheckRule(r *fsm.AlarmRule) error {
 	switch low, check := metrics[r.Metric].low, alarm.Kind(r.ID).Known(); {
 	case r.Metric == "" && !check:
@@ -176,7 +179,7 @@ func CheckRule(r *fsm.AlarmRule) error {
 	return nil
 }
 
-// judge returns the symptoms that a rule finds.
+// judge evaluates a rule and returns the symptoms that it finds.
 func (v *survey) judge(ctx context.Context, r fsm.AlarmRule, recorded []fsm.Symptom) (found []fsm.Symptom, _ error) {
 	m := metrics[r.Metric]
 	r.Window, r.MinCalls = cmp.Or(r.Window, defaultWindow).Truncate(time.Minute), cmp.Or(r.MinCalls, defaultMinCalls)
@@ -202,7 +205,8 @@ func (v *survey) judge(ctx context.Context, r fsm.AlarmRule, recorded []fsm.Symp
 	return found, err
 }
 
-// bad compares a value with the threshold or, once it has caused an alarm, with the level that clears it.
+// bad reports whether value violates the rule. It compares value with the threshold or, if the subject is already
+// alarming, with the level that clears the alarm.
 func (m *metric) bad(r *fsm.AlarmRule, value float64, alarming bool) bool {
 	limit, margin := float64(r.Threshold), -hysteresis
 	if m.low {
@@ -214,7 +218,8 @@ func (m *metric) bad(r *fsm.AlarmRule, value float64, alarming bool) bool {
 	return m.low == (value < limit)
 }
 
-// ruled gives a symptom what its rule says, and makes its texts fit for the state.
+// ruled applies the rule's severity and suggested next step to a symptom, and sanitizes its texts for storage in the
+// replicated state.
 func ruled(r *fsm.AlarmRule, y fsm.Symptom) fsm.Symptom {
 	y.Severity = cmp.Or(r.Severity, y.Severity)
 	if r.Metric != "" || r.Next != "" {

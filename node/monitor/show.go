@@ -9,12 +9,12 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// Current returns the alarms that are not closed, the gravest first: those of the state, brought
-// up to date by what the nodes' checks see at this moment. What they see and the state lacks is
-// pending. So the list is right also without a quorum, when the state stands still.
+// Current returns the alarms that are not closed, most severe first. It starts from the alarms in the replicated state
+// and updates them with seen, the current findings of the nodes' checks. Findings that are not in the state yet appear
+// as pending. The list is therefore correct even without a quorum, when the state cannot change.
 func Current(s *fsm.State, seen []alarm.Alarm, now fsm.Time) []client.Alarm {
 	recorded := s.Symptoms()
-	// What is critical makes the cluster degraded, and no rule hides the reason for that.
+	// Always include critical findings. They mark the cluster as degraded, and no rule may hide the reason.
 	wanted, critical := checked(s, seen, now)
 	symptoms := byKey(grouped(s, append(wanted, critical...), recorded, now))
 	cutOff := slices.ContainsFunc(seen, func(a alarm.Alarm) bool { return a.Kind == alarm.Lease })
@@ -48,8 +48,8 @@ func Current(s *fsm.State, seen []alarm.Alarm, now fsm.Time) []client.Alarm {
 	return out
 }
 
-// Find returns an alarm as the state has it, also a closed one while it is in the history.
-// Otherwise it returns the zero alarm.
+// Find returns the alarm with the given ID from the replicated state, including a closed alarm that is still in the
+// history. It returns the zero Alarm if there is none.
 func Find(s *fsm.State, id uint64) client.Alarm {
 	for _, a := range s.Alarms() {
 		if a.ID == id {
@@ -62,7 +62,7 @@ func Find(s *fsm.State, id uint64) client.Alarm {
 	return client.Alarm{}
 }
 
-// ShowEvent returns a change of an alarm as the API shows it.
+// ShowEvent converts an alarm event to its API representation.
 func ShowEvent(e *fsm.AlarmEvent) client.AlarmEvent {
 	out := client.AlarmEvent{Seq: e.Seq, At: timeOf(e.At), Change: e.Change.String(), Alarm: show(&e.Alarm, nil)}
 	if e.Change == fsm.ChangeClosed {

@@ -1,8 +1,7 @@
-// Package console is the web console: a page that every node serves at "/", and the
-// policy that the browser holds it to.
+// Package console serves the web console: the page that every node serves at "/", and its Content Security Policy.
 //
-// The page is a client of the HTTP API like any other, so this package knows no data
-// and checks no rights. README.md describes the sources in src.
+// The page is an ordinary client of the HTTP API, so this package handles no data and checks no permissions. README.md
+// describes the sources in src.
 //
 //	err := console.Register(mux, origins)
 package console
@@ -24,14 +23,14 @@ import (
 //go:embed dist
 var dist embed.FS
 
-// policy allows our own files and nothing else. Trusted Types without any policy make
-// the browser refuse every assignment of text to markup, so that a display name from a
-// SIP header can never become a script.
+// policy is the Content Security Policy, which allows only the console's own files. Requiring Trusted Types while
+// allowing no Trusted Types policy makes the browser reject every assignment of a string to markup. A display name from
+// a SIP header can therefore never become a script.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; " +
 	"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self' "
 
-// Register adds the console's files to mux. Origins returns those of the cluster's
-// nodes, which the page may turn to when its own node is gone.
+// Register adds the console's files to mux. The function origins returns the origins of the cluster's nodes, which the
+// page may connect to when its own node is down.
 func Register(mux *http.ServeMux, origins func(*http.Request) []string) error {
 	entries, err := dist.ReadDir("dist")
 	if err != nil {
@@ -55,8 +54,8 @@ func Register(mux *http.ServeMux, origins func(*http.Request) []string) error {
 	return nil
 }
 
-// file is one file of the console. It is compressed when it is first asked for, so
-// that the start of a node does not wait for that.
+// file is one file of the console. It is compressed on first request, so that compression does not delay the start of a
+// node.
 type file struct {
 	name, etag string
 	plain      []byte
@@ -71,15 +70,15 @@ func load(name string) (*file, error) {
 	compress := func() []byte {
 		var out bytes.Buffer
 		w := gzip.NewWriter(&out)
-		_, _ = w.Write(plain) // a buffer takes everything
+		_, _ = w.Write(plain) // writing to a bytes.Buffer cannot fail
 		_ = w.Close()
 		return out.Bytes()
 	}
 	return &file{name: name, etag: fmt.Sprintf(`W/"%.12x"`, sha256.Sum256(plain)), plain: plain, compressed: sync.OnceValue(compress)}, nil
 }
 
-// ServeHTTP lets browsers keep the file but has them revalidate it, so that an upgrade
-// shows with the next reload.
+// ServeHTTP serves the file. Browsers may cache it but must revalidate it, so that an upgrade takes effect on the next
+// reload.
 func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h, body := w.Header(), f.plain
 	h.Set("Cache-Control", "no-cache")

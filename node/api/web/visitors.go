@@ -14,17 +14,17 @@ import (
 	"tandem/sip"
 )
 
-// Bounds of the connections to the API. Each costs a descriptor, which calls need too.
+// Limits on connections to the API. Each connection uses a file descriptor, and calls need descriptors too.
 const (
 	maxVisitors       = 4096
-	maxSourceVisitors = 512 // of one address: a whole office of consoles, or a load test
-	// visitorShare is the part of the process's descriptors, one in so many, that they may take.
+	maxSourceVisitors = 512 // per source address; enough for an office of consoles or a load test
+	// visitorShare limits API connections to 1/visitorShare of the process's file descriptors.
 	visitorShare = 4
-	// anonymousIdle is how long a connection may be silent on which nobody has authenticated.
+	// anonymousIdle is the idle timeout of a connection on which no request has authenticated.
 	anonymousIdle = 5 * time.Second
 )
 
-// visitorRoom is how many connections to the API this process can afford.
+// visitorRoom returns the maximum number of API connections, given the process's file descriptor limit.
 func visitorRoom() int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
@@ -33,24 +33,24 @@ func visitorRoom() int {
 	return int(min(files.Cur/visitorShare, maxVisitors))
 }
 
-// visitors are the connections to the API. A new one cannot show a token before it is let
-// in, so refusing it at a bound would let a flood lock operators out. Instead the oldest
-// anonymous connection of the source that has the most makes room.
+// visitors tracks the connections to the API. A new connection cannot present a token before it is accepted, so
+// rejecting new connections at the limit would let a flood lock operators out. Instead, the oldest unauthenticated
+// connection is closed, from the source that has the most of them.
 type visitors struct {
-	all, each int // bounds
+	all, each int // connection limits, in total and per source
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	open      map[net.Conn]*visitor
 	sources   map[netip.Addr]int
-	anonymous map[netip.Addr][]*visitor // oldest first
+	anonymous map[netip.Addr][]*visitor // unauthenticated connections by source, oldest first
 	refused   uint64
 }
 
-// visitor is one connection.
+// visitor is one connection to the API.
 type visitor struct {
 	conn net.Conn
 	from netip.Addr
-	idle *time.Timer // closes it; nil once it has authenticated or ended
+	idle *time.Timer // closes the connection; nil once it has authenticated or ended
 }
 
 type visitorKey struct{}
@@ -62,10 +62,10 @@ func newVisitors(all, each int) *visitors {
 	}
 }
 
-// enter is the hook of http.Server.ConnContext.
+// enter is the http.Server.ConnContext hook. It registers a new connection and enforces the limits.
 func (v *visitors) enter(ctx context.Context, conn net.Conn) context.Context {
 	at, err := netip.ParseAddrPort(conn.RemoteAddr().String())
-	if err != nil { // no TCP: a test's own network
+	if err != nil { // not a TCP address, as on a test's simulated network
 		return ctx
 	}
 	in := &visitor{conn: conn, from: sip.Network(at.Addr())}
@@ -76,8 +76,8 @@ func (v *visitors) enter(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, visitorKey{}, in)
 }
 
-// add counts a connection and returns the one that has to go for it, if any. That is the
-// new one when all others have authenticated.
+// add registers a connection and returns the connection that must be closed to stay within the limits, if any. If all
+// other connections have authenticated, it returns the new connection.
 func (v *visitors) add(in *visitor) (out *visitor) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -101,7 +101,8 @@ func (v *visitors) add(in *visitor) (out *visitor) {
 	return out
 }
 
-// Authenticated keeps the connection of an authenticated request.
+// Authenticated marks the connection of a request as authenticated, so that it is neither closed to make room nor
+// subject to the short idle timeout.
 func (v *visitors) Authenticated(request context.Context) {
 	if c, ok := request.Value(visitorKey{}).(*visitor); ok {
 		v.mu.Lock()
@@ -110,7 +111,8 @@ func (v *visitors) Authenticated(request context.Context) {
 	}
 }
 
-// turned is the hook of http.Server.ConnState.
+// turned is the http.Server.ConnState hook. It removes closed connections and resets the timeouts of unauthenticated
+// connections.
 func (v *visitors) turned(conn net.Conn, state http.ConnState) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -125,7 +127,7 @@ func (v *visitors) turned(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// remove forgets a connection. v.mu is held.
+// remove stops tracking a connection. The caller must hold v.mu.
 func (v *visitors) remove(c *visitor) {
 	v.unwatch(c)
 	delete(v.open, c.conn)
@@ -134,7 +136,8 @@ func (v *visitors) remove(c *visitor) {
 	}
 }
 
-// unwatch takes a connection off the anonymous ones. v.mu is held.
+// unwatch removes a connection from the list of unauthenticated connections and stops its timer. The caller must hold
+// v.mu.
 func (v *visitors) unwatch(c *visitor) {
 	if c.idle == nil {
 		return
@@ -147,18 +150,18 @@ func (v *visitors) unwatch(c *visitor) {
 	}
 }
 
-// TurnedAway counts the connections that were closed to make room.
+// TurnedAway returns the number of connections that were closed to stay within the limits.
 func (v *visitors) TurnedAway() uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.refused
 }
 
-// close ends the connection without the goodbye of TLS, which could block.
+// close closes the connection without sending a TLS close_notify alert, which could block.
 func (c *visitor) close() {
 	conn := c.conn
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
 	}
-	_ = conn.Close() // its goroutine finds that out, and ends
+	_ = conn.Close() // the goroutine that serves the connection notices and exits
 }

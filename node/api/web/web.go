@@ -1,8 +1,8 @@
-// Package web serves HTTP on a port that anybody may reach: it bounds what slow, silent and
-// numerous clients can take.
+// Package web serves HTTP on a port that anybody may be able to reach. It limits the resources that slow, idle or very
+// many clients can consume.
 //
-// It never looks at a request. The handler given to [Server.Serve] says which connections
-// have authenticated, and those are kept.
+// It never inspects a request. The handler passed to [Server.Serve] reports which connections have authenticated, and
+// those connections are kept open.
 package web
 
 import (
@@ -14,22 +14,22 @@ import (
 	"time"
 )
 
-// Bounds of the HTTP server against slow or silent clients.
+// Limits that protect the HTTP server against slow or idle clients.
 const (
 	readHeaderTimeout = 5 * time.Second
-	readTimeout       = 60 * time.Second // an import of a large rate table over a slow line
+	readTimeout       = 60 * time.Second // long enough to upload a large rate table over a slow link
 	idleTimeout       = 2 * time.Minute
-	maxHeaderBytes    = 32 << 10        // each of thousands of connections may take as much
-	stopTimeout       = 5 * time.Second // for requests in progress when the node stops
+	maxHeaderBytes    = 32 << 10        // small, as each of thousands of connections may use this much
+	stopTimeout       = 5 * time.Second // grace period for requests in progress when the node stops
 )
 
 // Server is the HTTP server of a node.
 type Server struct{ *visitors }
 
-// New returns a server whose bounds follow from the descriptors that the process may have.
+// New returns a server whose connection limits are derived from the process's file descriptor limit.
 func New() Server { return Server{newVisitors(visitorRoom(), maxSourceVisitors)} }
 
-// Serve answers HTTP until ctx ends.
+// Serve serves HTTP on l until ctx ends.
 func (s Server) Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger) error {
 	srv := &http.Server{
 		Handler:           h,

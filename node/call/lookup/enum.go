@@ -16,7 +16,7 @@ import (
 	"tandem/fsm/number"
 )
 
-// askENUM asks for the NAPTR records of a number (RFC 6116 section 3.2).
+// askENUM looks up the routing number of the callee in its NAPTR records (RFC 6116 section 3.2).
 func askENUM(ctx context.Context, q *fsm.Question) (answer, error) {
 	u, err := url.Parse(q.URL)
 	if err != nil {
@@ -39,8 +39,8 @@ func askENUM(ctx context.Context, q *fsm.Question) (answer, error) {
 	return answer{routing: routingNumber(reply.Answer)}, nil
 }
 
-// routingNumber returns the rn of the most preferred record that has one (RFC 4769 section 4),
-// such as !^.*$!tel:+12155550123;npdi;rn=+12155550199!.
+// routingNumber returns the rn parameter of the most preferred NAPTR record that has one (RFC 4769 section 4), such as
+// !^.*$!tel:+12155550123;npdi;rn=+12155550199!.
 func routingNumber(records []dns.RR) (routing string) {
 	var best *dns.NAPTR
 	for _, rr := range records {
@@ -51,7 +51,7 @@ func routingNumber(records []dns.RR) (routing string) {
 		_, parameters, _ := strings.Cut(r.Regexp, ";")
 		parameters, _, _ = strings.Cut(parameters, r.Regexp[:1])
 		parameters, _, _ = strings.Cut(parameters, "@")
-		n, _ := number.Normalise(";" + parameters) // there are no digits that could be wrong
+		n, _ := number.Normalise(";" + parameters) // only parameters are parsed, so no digits can be invalid
 		if n.Routing != "" && (best == nil || cmp.Or(cmp.Compare(r.Order, best.Order), cmp.Compare(r.Preference, best.Preference)) < 0) {
 			best, routing = r, n.Routing
 		}

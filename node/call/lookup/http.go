@@ -16,12 +16,13 @@ import (
 	"tandem/fsm/number"
 )
 
-// maxAnswer bounds the headers of an answer, and its body, in bytes.
+// maxAnswer is the maximum size in bytes of the headers of a response, and also of its body.
 const maxAnswer = 16 << 10
 
 var errAnswer = errors.New("its answer is neither a routing number nor JSON with rn, lrn or block")
 
-// askHTTP follows no redirect, which would take the password elsewhere.
+// askHTTP performs a lookup with an HTTP GET request. It does not follow redirects, which would send the password to
+// another server.
 func (c *Client) askHTTP(ctx context.Context, q *fsm.Question) (_ answer, err error) {
 	password := ""
 	if owner, sealed := q.Sealed(); *sealed != "" {
@@ -56,8 +57,8 @@ func (c *Client) askHTTP(ctx context.Context, q *fsm.Question) (_ answer, err er
 	}
 }
 
-// parseAnswer reads a routing number, which may be empty, or a JSON object. An object without a
-// known member is a failure: it is likely to be an error message.
+// parseAnswer parses a response body, which is either a routing number (possibly empty) or a JSON object. An object
+// without rn, lrn or block is an error, because it is probably an error message.
 func parseAnswer(text string) (a answer, _ error) {
 	if strings.HasPrefix(text, "{") {
 		var object struct {

@@ -1,8 +1,8 @@
-// Package lookup asks servers about the numbers of a call, by HTTP or ENUM: where the callee
-// was ported to, and whether a blacklist refuses the call.
+// Package lookup queries external servers about the numbers of a call, over HTTP or ENUM: whether the called number was
+// ported and to which routing number, and whether a blacklist blocks the call.
 //
-// It decides nothing. The state says what to ask ([fsm.State.Questions]), and the answers go
-// into StartCall as facts, failures included, so that all replicas decide alike.
+// The package makes no decisions. The state machine says which queries are needed ([fsm.State.Questions]). The answers,
+// including failures, become part of the StartCall command, so that all replicas reach the same decision.
 package lookup
 
 import (
@@ -24,34 +24,35 @@ import (
 )
 
 const (
-	// maxWaiting bounds the calls that wait for servers. For a further one the lookup fails at
-	// once, so that a slow server cannot take all the room that a node has for new calls.
+	// maxWaiting is the maximum number of calls that wait for lookup servers. For any further call the lookup fails
+	// immediately, so that a slow server cannot use up the node's capacity for new calls.
 	maxWaiting = 256
-	// maxCached bounds the answers that are kept, at about 400 bytes each. The least recently used one goes.
+	// maxCached is the maximum number of cached answers, of about 400 bytes each. The least recently used answer is
+	// evicted first.
 	maxCached = 100_000
 
 	defaultTimeout = 500 * time.Millisecond
 	defaultCache   = time.Hour
 )
 
-// Client asks the servers of all lookups for one node.
+// Client performs all number lookups of one node and caches the answers.
 type Client struct {
 	state   *replica.Replica
-	now     func() fsm.Time // log time
+	now     func() fsm.Time // returns the log time
 	vault   *vault.Vault
 	http    *http.Transport
-	cache   *lru.Cache                 // of cached, by query
-	waiting chan struct{}              // has a value for each call that waits
-	jobs    chan func(context.Context) // never full, since each has a value in waiting
+	cache   *lru.Cache                 // maps query to cached
+	waiting chan struct{}              // semaphore with one slot per waiting call
+	jobs    chan func(context.Context) // never full, because each job holds a slot in waiting
 
 	mu     sync.Mutex // guards counts
 	counts map[Outcome]uint64
 }
 
-// Outcome is how queries of a lookup have ended: answered, cached, failed or overloaded.
+// Outcome identifies a counter by lookup and result. Result is "answered", "cached", "failed" or "overloaded".
 type Outcome struct{ Lookup, Result string }
 
-// query is what an answer depends on.
+// query is the cache key. It holds everything that an answer depends on.
 type query struct{ lookup, url, caller, callee string }
 
 type cached struct {
@@ -59,13 +60,13 @@ type cached struct {
 	at time.Time
 }
 
-// answer is what a server says.
+// answer is the parsed response of a lookup server.
 type answer struct {
 	routing string
 	blocked bool
 }
 
-// New returns a client, which asks servers while [Client.Run] runs.
+// New returns a Client. It queries servers only while [Client.Run] is running.
 func New(state *replica.Replica, now func() fsm.Time, passwords *vault.Vault) *Client {
 	cache, _ := lru.New(maxCached) // fails only for a size below one
 	return &Client{
@@ -78,7 +79,7 @@ func New(state *replica.Replica, now func() fsm.Time, passwords *vault.Vault) *C
 	}
 }
 
-// Run serves until the context ends, and returns after all queries have.
+// Run executes queries until ctx is done. It returns after all queries in progress have finished.
 func (c *Client) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer c.http.CloseIdleConnections()
@@ -93,21 +94,21 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 }
 
-// DiversionQuestions returns what has to be asked before a redirection is proposed.
+// DiversionQuestions returns the lookups that are needed before a DivertCall is proposed.
 func (c *Client) DiversionQuestions(b *fsm.DivertCall) (all []fsm.Question) {
 	c.state.View(func(s *fsm.State) { all = b.Questions(s) })
 	return all
 }
 
-// Questions returns what has to be asked before a call is proposed: mostly nothing.
+// Questions returns the lookups that are needed before a StartCall is proposed. Most calls need none.
 func (c *Client) Questions(start *fsm.StartCall) (all []fsm.Question) {
 	now := c.now()
 	c.state.View(func(s *fsm.State) { all = s.Questions(start, now) })
 	return all
 }
 
-// Ask puts all questions at once and calls done with an answer to each, within their
-// timeouts. It never blocks; done may run before it returns.
+// Ask runs all lookups concurrently, each with its own timeout, and calls done with one answer per question. It never
+// blocks. It may call done before it returns.
 func (c *Client) Ask(questions []fsm.Question, done func([]fsm.LookupAnswer)) {
 	answers := make([]fsm.LookupAnswer, len(questions))
 	var open []int
@@ -142,7 +143,7 @@ func (c *Client) Ask(questions []fsm.Question, done func([]fsm.LookupAnswer)) {
 	}
 }
 
-// Answers is Ask for those who can wait.
+// Answers is the blocking form of Ask. It returns nil if ctx is done first.
 func (c *Client) Answers(ctx context.Context, questions []fsm.Question) []fsm.LookupAnswer {
 	result := make(chan []fsm.LookupAnswer, 1)
 	c.Ask(questions, func(answers []fsm.LookupAnswer) { result <- answers })
@@ -154,10 +155,10 @@ func (c *Client) Answers(ctx context.Context, questions []fsm.Question) []fsm.Lo
 	}
 }
 
-// Waiting returns how many calls wait for a server.
+// Waiting returns the number of calls that are waiting for a lookup server.
 func (c *Client) Waiting() int { return len(c.waiting) }
 
-// Counts returns how many queries have ended in which way.
+// Counts returns the number of finished queries by lookup and result.
 func (c *Client) Counts() map[Outcome]uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,15 +190,15 @@ func (c *Client) ask(ctx context.Context, q *fsm.Question) fsm.LookupAnswer {
 		}
 		return c.conclude(q, "failed", answer{}, err)
 	}
-	if a.routing == q.Callee { // how many servers say that it is not ported
+	if a.routing == q.Callee { // many servers echo the number if it is not ported
 		a.routing = ""
 	}
 	c.cache.Add(queryOf(q), cached{a, time.Now()})
 	return c.conclude(q, "answered", a, nil)
 }
 
-// errUnreachable stands for errors of the network, whose texts have addresses and perhaps the
-// password: a failure ends up in a CDR, which the customer can read.
+// errUnreachable replaces network errors, whose messages contain addresses and possibly the password. The error message
+// ends up in a CDR, which the customer can read.
 var errUnreachable = errors.New("its server cannot be reached")
 
 func (c *Client) conclude(q *fsm.Question, result string, a answer, err error) fsm.LookupAnswer {

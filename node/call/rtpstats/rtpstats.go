@@ -1,9 +1,8 @@
-// Package rtpstats fetches the packet counts, loss and jitter of a live call from the node
-// that relays it. They change fifty times a second, so the replicated state gets them only
-// when the call ends.
+// Package rtpstats fetches the packet counts, loss and jitter of a live call from the node that relays it. These values
+// change fifty times per second, so they are written to the replicated state only when the call ends.
 //
-// It owns one RPC between nodes. It never stores or commits anything, and never makes a
-// call wait: a busy owner leaves the question unanswered.
+// It owns one RPC between nodes. It never stores or commits anything, and never delays a call: a busy owner leaves the
+// request unanswered.
 //
 //	stats := rtpstats.New("n1", cluster, calls)
 //	sides, err := stats.Of(ctx, call.Owner, call.ID)
@@ -22,25 +21,26 @@ import (
 
 const (
 	rpcName = "call.rtpstats"
-	// maxWait is short, because a call is shown without its statistics rather than late.
+	// maxWait is the timeout of a request. It is short, because showing a call without its statistics is better than
+	// showing it late.
 	maxWait = 500 * time.Millisecond
 )
 
-// Fetcher asks the owners of calls.
+// Fetcher requests RTP statistics from the nodes that own the calls.
 type Fetcher struct {
 	self  fsm.NodeID
 	peers *cluster.Cluster
 	calls *call.Control
 }
 
-// New returns a fetcher, and answers those of other nodes. Calls is nil on a witness.
+// New returns a Fetcher and registers the handler for requests from other nodes. On a witness, calls is nil.
 func New(self fsm.NodeID, peers *cluster.Cluster, calls *call.Control) *Fetcher {
 	f := &Fetcher{self, peers, calls}
 	peers.Handle(rpcName, f.answer)
 	return f
 }
 
-// Of returns the statistics of what the caller and the callee have sent to the present owner.
+// Of returns the statistics of the RTP that the caller and the callee have sent to the call's current owner.
 func (f *Fetcher) Of(ctx context.Context, owner fsm.NodeID, id fsm.CallID) (sides [2]fsm.MediaStats, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()

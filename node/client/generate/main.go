@@ -1,8 +1,8 @@
-// Command generate writes the Go types and methods that package client has for entities,
-// from their descriptions in package fsm. The API's OpenAPI document is made of these types.
+// Command generate writes the Go types and methods of package client for each entity, based on the entity descriptions
+// in package fsm. The API's OpenAPI document is built from these types.
 //
-// It never decides anything about a setting. Run it by "make generate"; a test fails while
-// the committed file is stale.
+// It defines nothing about a setting itself. Run it with "make generate". A test fails while the committed file is out
+// of date.
 package main
 
 import (
@@ -42,7 +42,8 @@ import (
 )
 `
 
-// methods takes the type of the object, that of its settings, the entity's name and its path.
+// methods is the format string for an entity's methods. Its arguments are the object type, the settings type, the
+// entity name and the URL path.
 const methods = `
 // Entity implements [Settings].
 func (%[2]s) Entity() *fsm.Entity { return fsm.EntityNamed(%[3]q) }
@@ -76,7 +77,7 @@ func (c *Client) Delete%[1]s(ctx context.Context, id string) (Done, error) {
 }
 `
 
-// file is the source while it is written.
+// file accumulates the generated source.
 type file struct {
 	bytes.Buffer
 	declared map[string]bool
@@ -94,7 +95,8 @@ func source() ([]byte, error) {
 	return format.Source(w.Bytes())
 }
 
-// declare writes the struct of a record or of one of its parts, once, behind those that it needs.
+// declare writes the struct type for a record or for one of its parts, after the types that it depends on. Each type is
+// written only once.
 func (w *file) declare(title, doc string, fields schema.Fields, part schema.Part) {
 	if w.declared[title] || len(fields) == 0 {
 		return
@@ -124,7 +126,7 @@ func typeOf(f *schema.Field) string {
 	return name
 }
 
-// tags says to package json and to OpenAPI what the description says.
+// tags returns the struct tags that describe f to package json and to OpenAPI.
 func tags(f *schema.Field) string {
 	var out []string
 	add := func(when bool, key string, value any) {
@@ -149,7 +151,7 @@ func tags(f *schema.Field) string {
 
 var initialisms = strings.Fields("ACD ASR CPS DTMF ID IPs NAT PAI PDD PPI RPID RTP SDP SRTP TOTP URL")
 
-// identifier returns the Go name of "max_cps" or "rate table".
+// identifier converts a name such as "max_cps" or "rate table" to an exported Go name (MaxCPS, RateTable).
 func identifier(name string) string {
 	words := strings.Fields(strings.ReplaceAll(name, "_", " "))
 	for i, word := range words {

@@ -1,8 +1,8 @@
-// Package archive keeps a node's store of CDRs complete and bounded: it fetches missing rows
-// from peers, and has the cluster forget days that are over their time (RULES.md, rule 8).
+// Package archive keeps a node's CDR store complete and limits its size. It fetches missing CDRs and transfers from
+// other nodes, and makes the cluster delete the days that are past their retention period (RULES.md, rule 8).
 //
-// It never stores a CDR that the hash chain does not vouch for. The node runs [Keeper.Retain]
-// and calls [Keeper.Fill] every [FillEvery].
+// It never stores a CDR that fails verification against the hash chain. The node runs [Keeper.Retain] and calls
+// [Keeper.Fill] every [FillEvery].
 package archive
 
 import (
@@ -15,22 +15,22 @@ import (
 	"tandem/node/data/replica"
 )
 
-// Config is what a [Keeper] works with.
+// Config holds the dependencies of a [Keeper].
 type Config struct {
 	Node    fsm.NodeID
 	Witness bool
 	State   *replica.Replica
 	Cluster *cluster.Cluster
 	CDRs    *cdr.Store
-	Serving func() bool // the node is announced and holds its lease
+	Serving func() bool // reports whether the node is announced and holds its lease
 	Propose func(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
 	Logger  *slog.Logger
 }
 
-// Keeper looks after one node's store.
+// Keeper fills gaps in one node's CDR store and enforces the retention period.
 type Keeper struct{ Config }
 
-// New returns a keeper that answers its peers.
+// New returns a Keeper and registers its handlers for requests from other nodes.
 func New(cfg Config) *Keeper {
 	k := &Keeper{cfg}
 	k.handleFill()

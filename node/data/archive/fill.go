@@ -15,18 +15,18 @@ import (
 
 const (
 	rpcCDRs = "cdr.range"
-	// FillEvery is how often a node looks whether rows are missing: it matters
-	// after a snapshot install only.
+	// FillEvery is how often a node checks for missing CDRs and transfers. They can be missing only after a snapshot
+	// has been installed.
 	FillEvery = 2 * time.Second
-	// fillRows and fillBytes bound one answer, far below cluster.MaxMessage.
+	// fillRows and fillBytes limit the size of one response to well below cluster.MaxMessage.
 	fillRows  = 2000
 	fillBytes = 2 << 20
-	// fillLoad is how many rows are written at once: many share the pages of the
-	// indexes, and the rows of new calls wait for less than a second meanwhile.
+	// fillLoad is the number of rows written in one transaction. It is large enough for many rows to share index pages,
+	// and small enough to delay the CDRs of new calls by less than a second.
 	fillLoad = 30_000
 )
 
-// rows are CDRs and transfers on their way to a peer that misses them.
+// rows is a response with encoded CDRs and transfers for a node that is missing them.
 type rows struct{ cdrs, transfers [][]byte }
 
 func (r *rows) fields(c *wire.Codec) {
@@ -35,7 +35,7 @@ func (r *rows) fields(c *wire.Codec) {
 	wire.Slice(c, &r.transfers, fillRows, each)
 }
 
-// wanted are the spans that a node asks for.
+// wanted is a request for a range of CDRs and a range of transfers.
 type wanted struct{ cdrs, transfers cdr.Span }
 
 func (w *wanted) fields(c *wire.Codec) {
@@ -44,7 +44,7 @@ func (w *wanted) fields(c *wire.Codec) {
 	}
 }
 
-// handleFill answers peers that miss rows.
+// handleFill registers the handler that sends CDRs and transfers to nodes that are missing them.
 func (k *Keeper) handleFill() {
 	k.Cluster.HandleAll(rpcCDRs, func(ctx context.Context, from string, req []byte) ([]byte, error) {
 		var w wanted
@@ -64,7 +64,8 @@ func (k *Keeper) handleFill() {
 	})
 }
 
-// Fill fills gap after gap until there is none or the peers do not help.
+// Fill deletes expired rows and then fetches missing CDRs and transfers from other nodes. It returns when no gap is
+// left or when no node can supply the next gap.
 func (k *Keeper) Fill(ctx context.Context) {
 	k.expire()
 	for w, missing := k.gap(); missing && ctx.Err() == nil; w, missing = k.gap() {
@@ -78,7 +79,7 @@ func (k *Keeper) Fill(ctx context.Context) {
 	}
 }
 
-// gap returns the oldest missing spans.
+// gap returns the oldest missing range of CDRs and of transfers, and reports whether anything is missing.
 func (k *Keeper) gap() (w wanted, missing bool) {
 	var lastCDR, lastTransfer uint64
 	k.State.View(func(s *fsm.State) { lastCDR, lastTransfer = s.Counts().CDRs, s.Counts().Transfers })
@@ -92,14 +93,14 @@ func (k *Keeper) gap() (w wanted, missing bool) {
 	return w, len(cdrs)+len(transfers) > 0
 }
 
-// part is the beginning of what is wanted, as much as one answer holds.
+// part returns the first part of w, limited to what fits in one response.
 func (w wanted) part() wanted {
 	w.cdrs.Last = min(w.cdrs.Last, w.cdrs.First+fillRows/2-1)
 	w.transfers.Last = min(w.transfers.Last, w.transfers.First+fillRows/2-1)
 	return w
 }
 
-// behind is the rest of a span after so many rows of it; nothing is Span{}.
+// behind returns the remainder of s after its first rows entries, or the zero Span if nothing remains.
 func behind(s cdr.Span, rows int) cdr.Span {
 	if s.First += uint64(rows); s.First > s.Last {
 		return cdr.Span{}
@@ -107,7 +108,7 @@ func behind(s cdr.Span, rows int) cdr.Span {
 	return s
 }
 
-// fill asks the peers in turn until one has rows of the gap.
+// fill asks each live node in turn until one supplies rows of the gap. It returns the number of rows stored.
 func (k *Keeper) fill(ctx context.Context, w wanted) (filled int, err error) {
 	last := errors.New("no peer has them")
 	for _, m := range k.Cluster.Status().Members {
@@ -116,16 +117,16 @@ func (k *Keeper) fill(ctx context.Context, w wanted) (filled int, err error) {
 		}
 		filled, err := k.fillFrom(ctx, m.ID, w)
 		if filled > 0 {
-			return filled, nil // what is still missing is the next gap
+			return filled, nil // any rows still missing form the next gap
 		}
 		if err != nil {
-			last = fmt.Errorf("rows from %s: %w", m.ID, err) // another one may have them right
+			last = fmt.Errorf("rows from %s: %w", m.ID, err) // another node may have a valid copy
 		}
 	}
 	return 0, last
 }
 
-// load is what is written in one transaction.
+// load is a batch of CDRs and transfers that is written in one transaction.
 type load struct {
 	cdrs      []fsm.CDR
 	transfers []fsm.Transfer
@@ -133,16 +134,16 @@ type load struct {
 
 func (l *load) rows() int { return len(l.cdrs) + len(l.transfers) }
 
-// fillFrom stores what a peer has of a gap: one load is written while the next one
-// comes. It returns how many rows were stored.
+// fillFrom fetches the rows of a gap from peer and stores them. It writes each batch while it fetches the next. It
+// returns the number of rows stored.
 func (k *Keeper) fillFrom(ctx context.Context, peer string, w wanted) (filled int, err error) {
 	before, err := k.linkBefore(ctx, w.cdrs)
 	if err != nil {
 		return 0, err
 	}
-	written := make(chan error, 1) // the result of the load before
+	written := make(chan error, 1) // result of writing the previous batch
 	written <- nil
-	writing := 0 // rows in it
+	writing := 0 // number of rows in the batch being written
 	for more := true; more; {
 		var l load
 		l, more, err = k.fetch(ctx, peer, &w, &before)
@@ -158,8 +159,8 @@ func (k *Keeper) fillFrom(ctx context.Context, peer string, w wanted) (filled in
 	return filled + writing, err
 }
 
-// fetch gets the next load of a gap and takes it off what is wanted. There is no more
-// when the peer has none.
+// fetch fetches the next batch of a gap from peer, removes it from w and advances before to the link of its last CDR.
+// It returns more == false when the gap is complete or the peer has no further rows.
 func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *fsm.Hash) (l load, more bool, err error) {
 	for l.rows() < fillLoad {
 		if w.cdrs.Last == 0 && w.transfers.Last == 0 {
@@ -192,7 +193,7 @@ func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *fsm.
 	return l, true, nil
 }
 
-// decodeRows reads the answer of a peer.
+// decodeRows decodes a peer's response into CDRs and transfers.
 func decodeRows(b []byte) (cdrs []fsm.CDR, transfers []fsm.Transfer, err error) {
 	var r rows
 	d := wire.Decoder(b)
@@ -215,8 +216,7 @@ func decodeRows(b []byte) (cdrs []fsm.CDR, transfers []fsm.Transfer, err error) 
 	return cdrs, transfers, nil
 }
 
-// unbroken returns those of some rows that follow each other from the beginning of a
-// gap.
+// unbroken sorts rows and returns the run of consecutive sequence numbers that starts at the beginning of gap.
 func unbroken[T any](rows []T, gap cdr.Span, seq func(*T) uint64) []T {
 	if gap.Last == 0 {
 		return nil
@@ -229,8 +229,8 @@ func unbroken[T any](rows []T, gap cdr.Span, seq func(*T) uint64) []T {
 	return rows[:have]
 }
 
-// linkBefore returns the link of the record before a gap, which vouches for the first
-// one in it.
+// linkBefore returns the hash chain link of the CDR just before gap, which is needed to verify the first CDR in the
+// gap.
 func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before fsm.Hash, err error) {
 	if gap.First <= max(k.CDRs.Horizon().CDR, 1) {
 		k.State.View(func(s *fsm.State) { _, before = s.Horizon() })
@@ -243,9 +243,9 @@ func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before fsm.Hash,
 	return r.Link, nil
 }
 
-// verified returns the rows at the beginning of a gap, once it is sure that they are
-// the cluster's: the link before the gap vouches for the first of them, and they for
-// the row behind the gap.
+// verified returns the consecutive CDRs at the beginning of gap after checking them against the hash chain. The first
+// CDR must follow from the link before the gap. If the CDRs fill the whole gap, the stored CDR after the gap must
+// follow from them.
 func (k *Keeper) verified(ctx context.Context, before fsm.Hash, gap cdr.Span, rows []fsm.CDR) ([]fsm.CDR, error) {
 	rows = unbroken(rows, gap, func(r *fsm.CDR) uint64 { return r.Seq })
 	check := rows
@@ -267,5 +267,5 @@ func (k *Keeper) verified(ctx context.Context, before fsm.Hash, gap cdr.Span, ro
 	return rows, nil
 }
 
-// errMissing says that a row that must be there is not.
+// errMissing means that a CDR that should be in the store was not found.
 var errMissing = errors.New("missing")

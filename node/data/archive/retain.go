@@ -14,18 +14,18 @@ import (
 
 const (
 	rpcMissing = "cdr.missing"
-	// retainEvery is how often the rows that are too old are looked for.
+	// retainEvery is how often the node checks for days that are past their retention period.
 	retainEvery = 10 * time.Minute
-	// retainWait bounds the question to a member whether it misses rows.
+	// retainWait is the timeout for asking a member whether it is missing rows.
 	retainWait = 3 * time.Second
-	// retainGrace is how many days longer rows are kept for a member that misses some
-	// of them, or does not answer. It bounds the disk; then they go, with an alarm.
+	// retainGrace is the number of extra days for which rows are kept while a member is missing some rows or does not
+	// respond. To limit disk usage, the rows are then deleted anyway and an alarm is logged.
 	retainGrace = 30
 )
 
-// Retain has the cluster forget the CDRs and transfers of days that are over their time.
-// The state machine keeps the horizon, so that all nodes agree on what is expired and
-// what is missing (RULES.md, rule 8).
+// Retain runs until ctx ends and makes the cluster delete the CDRs and transfers of days that are past their retention
+// period. The state machine stores the horizon, the point where the retained rows begin, so that all nodes agree on
+// which rows have expired and which are missing (RULES.md, rule 8).
 func (k *Keeper) Retain(ctx context.Context) error {
 	t := time.NewTicker(retainEvery)
 	defer t.Stop()
@@ -41,8 +41,8 @@ func (k *Keeper) Retain(ctx context.Context) error {
 	}
 }
 
-// expire deletes what is forgotten. A store that was just opened does not know what that
-// is, and would miss it.
+// expire deletes the rows before the state machine's horizon. A store that was just opened does not know the horizon
+// and would otherwise report these rows as missing.
 func (k *Keeper) expire() {
 	var h cdr.Horizon
 	k.State.View(func(s *fsm.State) { h = Horizon(s) })
@@ -51,10 +51,10 @@ func (k *Keeper) expire() {
 	}
 }
 
-// Horizon is where the kept rows begin.
+// Horizon returns the sequence numbers of the oldest CDR and the oldest transfer that are still retained.
 func Horizon(s *fsm.State) cdr.Horizon {
 	if day, _ := s.Horizon(); day == 0 {
-		return cdr.Horizon{} // nothing was ever forgotten
+		return cdr.Horizon{} // no day has expired yet
 	}
 	counts := s.Counts()
 	h := cdr.Horizon{CDR: counts.CDRs + 1, Transfer: counts.Transfers + 1}
@@ -69,7 +69,7 @@ func Horizon(s *fsm.State) cdr.Horizon {
 	return h
 }
 
-// forget proposes, on the node in charge, that days are forgotten which nobody needs.
+// forget proposes to delete the days that are no longer needed. It does nothing unless this node is in charge.
 func (k *Keeper) forget(ctx context.Context) {
 	if k.Witness || !k.State.InCharge(k.Cluster.Status()) {
 		return
@@ -80,7 +80,7 @@ func (k *Keeper) forget(ctx context.Context) {
 		if days := s.Days(); s.Params().CDRDays > 0 && len(days) > 0 {
 			oldest = days[0].Day
 		} else {
-			oldest = before // kept for ever, or nothing there
+			oldest = before // CDRs are kept forever, or there are none
 		}
 	})
 	if oldest >= before {
@@ -99,15 +99,15 @@ func (k *Keeper) forget(ctx context.Context) {
 	}
 }
 
-// firstKept returns the oldest day that stays. Days wait for a sink that has not had them,
-// but for no longer than retainGrace: a forgotten sink must not fill the disks.
+// firstKept returns the oldest day to retain. A day that has not been delivered to a sink is kept longer, but by at
+// most retainGrace days, so that an abandoned sink cannot fill the disks.
 func firstKept(s *fsm.State) int32 {
 	due := fsm.DayOf(s.At()) - int32(s.Params().CDRDays)
 	return max(min(due, s.OldestUndeliveredDay()), due-retainGrace)
 }
 
-// incomplete says whether this node misses a row on its disk. One that is full keeps
-// rows waiting: nobody must wait for them, since deleting old ones makes room.
+// incomplete reports whether any row is missing from this node's disk. A full disk leaves rows waiting to be written.
+// The cluster must not wait for those rows, because deleting old rows is what makes room for them.
 func (k *Keeper) incomplete(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, retainWait)
 	defer cancel()
@@ -118,7 +118,7 @@ func (k *Keeper) incomplete(ctx context.Context) (bool, error) {
 	return missing, nil
 }
 
-// complete returns nil if no member misses a row.
+// complete returns nil if every member confirms that it is missing no rows.
 func (k *Keeper) complete(ctx context.Context) error {
 	if missing, err := k.incomplete(ctx); err != nil || missing {
 		return errors.Join(err, fmt.Errorf("%s may have gaps", k.Node))
@@ -148,7 +148,7 @@ func (k *Keeper) complete(ctx context.Context) error {
 	return nil
 }
 
-// handleMissing tells the leader whether this node misses rows.
+// handleMissing registers the handler that tells the leader whether this node is missing rows.
 func (k *Keeper) handleMissing() {
 	k.Cluster.HandleAll(rpcMissing, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 		missing, err := k.incomplete(ctx)

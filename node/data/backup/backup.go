@@ -1,11 +1,10 @@
-// Package backup is the file that a cluster can be restored from: its state at one
-// log index, and the call records and transfers up to there.
+// Package backup reads and writes the file that a cluster can be restored from. The file holds the cluster's state at
+// one log index, and the CDRs and transfers up to that index.
 //
-// A file is a series of frames with a checksum each, and a seal at its end: a
-// SHA-256 over everything, and the same keyed by the cluster's key, so that a
-// file that was cut, damaged or made by somebody else is never restored. All but
-// the head and the seal is encrypted with that key (AES-256-GCM). The package never
-// opens a file or a store, and decides nothing about what is lost.
+// A file is a series of frames, each with a checksum, and ends with a seal. The seal holds a SHA-256 hash of the
+// contents and an HMAC of the contents under the cluster's key, so that a truncated, damaged or forged file is never
+// restored. Everything except the head and the seal is encrypted with that key (AES-256-GCM). The package never opens a
+// file or a store itself, and makes no decisions about lost data.
 //
 //	w := backup.NewWriter(out, key, head)
 //	_, err = io.Copy(w.State(), state)
@@ -30,10 +29,10 @@ import (
 	"tandem/fsm"
 )
 
-// version is the layout of a file.
+// version is the version of the file format.
 const version = 1
 
-// The frames of a file, in this order.
+// The kinds of frames, in the order in which they appear in a file.
 const (
 	frameHead     = 1
 	frameState    = 2
@@ -42,43 +41,42 @@ const (
 	frameSeal     = 5
 )
 
-// chunk is how much of the state is in one frame.
+// chunk is the maximum number of bytes of the state in one frame.
 const chunk = 64 << 10
 
-// Errors of a file.
+// Errors returned by Read.
 var (
-	// ErrDamaged means that the file is not what was written.
+	// ErrDamaged means that the file was truncated or changed after it was written.
 	ErrDamaged = errors.New("backup is damaged or incomplete")
-	// ErrForeign means that it was not made by this cluster.
+	// ErrForeign means that the file was not written by this cluster.
 	ErrForeign = errors.New("backup is not of this cluster")
 )
 
-// Head says where a backup comes from.
+// Head identifies the cluster and the node that wrote a backup.
 type Head struct {
 	ClusterID  string    `json:"cluster_id"`
 	Generation uint32    `json:"generation"`
-	Node       string    `json:"node"` // that wrote it
+	Node       string    `json:"node"` // the node that wrote the backup
 	Version    string    `json:"version"`
 	Taken      time.Time `json:"taken"`
-	Key        string    `json:"key"` // names the key that it is encrypted with
+	Key        string    `json:"key"` // identifier of the encryption key
 	Salt       string    `json:"salt"`
 }
 
-// Manifest says what a backup holds. Everything that was acknowledged behind
-// Index is not in it.
+// Manifest describes the contents of a backup. Changes that were acknowledged after Index are not included.
 type Manifest struct {
 	Head
-	Index     uint64    `json:"index"`    // of the newest entry in it
-	At        time.Time `json:"log_time"` // of that entry
+	Index     uint64    `json:"index"`    // log index of the newest entry in the backup
+	At        time.Time `json:"log_time"` // log time of the entry at Index
 	State     int64     `json:"state_bytes"`
-	CDRs      uint64    `json:"cdrs"` // rows
+	CDRs      uint64    `json:"cdrs"` // number of CDRs
 	Transfers uint64    `json:"transfers"`
-	Missing   uint64    `json:"rows_missing,omitempty"` // that the node did not have
+	Missing   uint64    `json:"rows_missing,omitempty"` // CDRs and transfers that the node was missing
 	SHA256    string    `json:"sha256"`
 	Seal      string    `json:"seal"` // HMAC-SHA-256 with the cluster's secret
 }
 
-// Writer writes a backup. Its methods are called in the order of the frames.
+// Writer writes a backup. Use its methods in the order of the frames: State, then Rows, then Close.
 type Writer struct {
 	frames *wire.Writer
 	sums   sums
@@ -87,12 +85,12 @@ type Writer struct {
 	err    error
 }
 
-// sums are what a file is sealed with.
+// sums holds the running SHA-256 hash and HMAC that form a file's seal.
 type sums struct{ plain, keyed hash.Hash }
 
 func newSums(key []byte) sums { return sums{sha256.New(), hmac.New(sha256.New, key)} }
 
-// add takes a frame into the sums.
+// add adds a frame to both hashes.
 func (s sums) add(kind uint8, payload []byte) {
 	for _, h := range []hash.Hash{s.plain, s.keyed} {
 		h.Write([]byte{kind}) // hashes never fail
@@ -100,7 +98,8 @@ func (s sums) add(kind uint8, payload []byte) {
 	}
 }
 
-// NewWriter begins a backup.
+// NewWriter starts a backup that is encrypted with key, and writes its head to w. Any error is returned by later writes
+// and by Close.
 func NewWriter(w io.Writer, key []byte, head Head) *Writer {
 	head.Key, head.Salt = nameOf(key), newSalt()
 	b := &Writer{frames: wire.NewWriter(w), sums: newSums(key), m: Manifest{Head: head}}
@@ -124,7 +123,7 @@ func (b *Writer) frame(kind uint8, payload []byte) {
 	b.err = b.frames.WriteFrame(version, kind, payload)
 }
 
-// State returns where the state's bytes go.
+// State returns the writer to which the encoded state must be written.
 func (b *Writer) State() io.Writer { return stateWriter{b} }
 
 type stateWriter struct{ b *Writer }
@@ -142,7 +141,7 @@ func (s stateWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Rows adds records and transfers.
+// Rows appends CDRs and transfers to the backup.
 func (b *Writer) Rows(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
 	for i := range cdrs {
 		b.frame(frameCDR, fsm.AppendCDR(nil, &cdrs[i]))
@@ -155,10 +154,11 @@ func (b *Writer) Rows(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
 	return b.err
 }
 
-// Lacks notes how many rows that belong into the backup are not there.
+// Lacks records in the manifest how many CDRs and transfers are missing from the backup.
 func (b *Writer) Lacks(rows uint64) { b.m.Missing = rows }
 
-// Close seals the backup, whose state is that at an index and log time.
+// Close writes the seal, flushes the backup and returns its manifest. The arguments are the log index and the log time
+// of the state that was written.
 func (b *Writer) Close(index uint64, at time.Time) (Manifest, error) {
 	b.m.Index, b.m.At = index, at
 	b.m.SHA256, b.m.Seal = b.sums.texts()
@@ -179,19 +179,19 @@ func (s sums) texts() (plain, keyed string) {
 	return hex.EncodeToString(s.plain.Sum(nil)), hex.EncodeToString(s.keyed.Sum(nil))
 }
 
-// rowsAtOnce is how many rows a Sink gets in one call.
+// rowsAtOnce is the maximum number of CDRs and transfers that Sink.Rows receives in one call.
 const rowsAtOnce = 30_000
 
-// Sink takes what is in a backup. Both may be nil.
+// Sink receives the contents of a backup. Either function may be nil.
 type Sink struct {
-	// State reads the whole state. It is called once.
+	// State is called once and must read the whole state.
 	State func(io.Reader) error
 	Rows  func([]fsm.CDR, []fsm.Transfer) error
 }
 
-// Read reads a backup to its end and checks it. One of the keys has to be that of the
-// cluster that made it; without any, only damage is found, and the Sink gets nothing.
-// What a Sink has got is worth nothing unless Read returns without an error.
+// Read reads a whole backup, verifies it and passes its contents to sink. One of the keys must be the key of the
+// cluster that wrote the backup; otherwise Read returns ErrForeign. If keys is empty, Read only checks for damage
+// (ErrDamaged) and sink receives nothing. The data that sink has received must be discarded if Read returns an error.
 func Read(r io.Reader, keys [][]byte, sink Sink) (Manifest, error) {
 	in := &reader{frames: wire.NewReader(r, version), sums: newSums(nil), keys: keys, sink: sink}
 	m, err := in.read()

@@ -10,17 +10,17 @@ import (
 	"encoding/hex"
 )
 
-// saltSize is the length of what makes the key of each file another one.
+// saltSize is the length in bytes of the salt that gives each file its own encryption key.
 const saltSize = 16
 
-// secrecy encrypts the frames of one file, or opens them. Each has its place as nonce, so
-// that none can be left out or moved.
+// secrecy encrypts or decrypts the frames of one file. The nonce of each frame is its position in the file, so frames
+// cannot be dropped or reordered without detection.
 type secrecy struct {
 	aead  cipher.AEAD
 	place uint64
 }
 
-// nameOf names a key without saying anything about it.
+// nameOf returns an identifier for key that reveals nothing about the key.
 func nameOf(key []byte) string { return hex.EncodeToString(keyed(key, "name")[:8]) }
 
 func keyed(key []byte, purpose string) []byte {
@@ -29,14 +29,14 @@ func keyed(key []byte, purpose string) []byte {
 	return mac.Sum(nil)
 }
 
-// newSalt returns random bytes in hex digits.
+// newSalt returns a random salt, encoded in hexadecimal.
 func newSalt() string {
 	b := make([]byte, saltSize)
 	rand.Read(b) // never fails (crypto/rand)
 	return hex.EncodeToString(b)
 }
 
-// newSecrecy begins a file.
+// newSecrecy returns the cipher for one file, using a key derived from key and salt.
 func newSecrecy(key []byte, salt string) (*secrecy, error) {
 	block, err := aes.NewCipher(keyed(key, "file "+salt))
 	if err != nil {

@@ -10,22 +10,22 @@ import (
 	"tandem/fsm"
 )
 
-// reader is a Read under way.
+// reader holds the state of one call to Read.
 type reader struct {
 	frames *wire.Reader
 	sums   sums
-	keys   [][]byte // that may open it; none: it is not opened
+	keys   [][]byte // candidate keys; if there are none, nothing is decrypted
 	cipher *secrecy
 	sink   Sink
-	m      Manifest // as counted
+	m      Manifest // the counts of what has been read so far
 
-	state     *io.PipeWriter // to the sink; nil: none yet, or no more
-	stateDone chan error     // of the sink
-	cdrs      []fsm.CDR      // not handed over yet
+	state     *io.PipeWriter // pipe to Sink.State; nil before and after the state
+	stateDone chan error     // receives the result of Sink.State
+	cdrs      []fsm.CDR      // not yet passed to the sink
 	transfers []fsm.Transfer
 }
 
-// read hands everything over and returns the manifest of the file.
+// read passes the contents of all frames to the sink and returns the manifest stored in the file.
 func (r *reader) read() (m Manifest, err error) {
 	defer func() {
 		if err != nil && r.state != nil {
@@ -66,7 +66,7 @@ func (r *reader) read() (m Manifest, err error) {
 	}
 }
 
-// begin finds the key that opens the file.
+// begin parses the head and selects the key that decrypts the file.
 func (r *reader) begin(head []byte) error {
 	var h Head
 	if err := json.Unmarshal(head, &h); err != nil {
@@ -86,7 +86,7 @@ func (r *reader) begin(head []byte) error {
 	return fmt.Errorf("%w: it is encrypted with the key %s, which is not this cluster's", ErrForeign, h.Key)
 }
 
-// take handles one frame between the head and the seal.
+// take decrypts and processes one frame between the head and the seal.
 func (r *reader) take(f wire.Frame) (err error) {
 	if f.Payload, err = r.cipher.open(f.Kind, f.Payload); err != nil {
 		return fmt.Errorf("%w: a frame of kind %d was changed", ErrDamaged, f.Kind)
@@ -115,7 +115,7 @@ func (r *reader) take(f wire.Frame) (err error) {
 	return r.flush(rowsAtOnce)
 }
 
-// takeState passes a part of the state on.
+// takeState passes a part of the state to Sink.State, which it starts on the first call.
 func (r *reader) takeState(part []byte) error {
 	if r.sink.State == nil {
 		return nil
@@ -139,10 +139,10 @@ func (r *reader) takeState(part []byte) error {
 	return nil
 }
 
-// errEnough ends the state's pipe when the sink has stopped reading.
+// errEnough closes the state pipe when the sink has stopped reading.
 var errEnough = errors.New("state was not read to its end")
 
-// endState waits until the sink has the whole state.
+// endState closes the state pipe and waits for Sink.State to return.
 func (r *reader) endState() error {
 	if r.state == nil {
 		return nil
@@ -152,7 +152,7 @@ func (r *reader) endState() error {
 	return errors.Join(err, <-r.stateDone)
 }
 
-// flush hands rows over when there are at least so many.
+// flush passes the buffered CDRs and transfers to the sink if their number has reached least.
 func (r *reader) flush(least int) error {
 	n := len(r.cdrs) + len(r.transfers)
 	if n == 0 || n < least {

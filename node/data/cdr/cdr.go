@@ -1,14 +1,13 @@
-// Package cdr keeps what the state machine wrote: call detail records and
-// ledger transfers, in one bbolt file per UTC day.
+// Package cdr stores the rows that the state machine produces, call detail records (CDRs) and ledger transfers, in one
+// bbolt file per UTC day.
 //
-// The rows are a consequence of the log and have dense sequence numbers, so the
-// store is free to write behind: rows are queued by Apply, written and fsynced
-// in groups, deduplicated by sequence when the log is replayed, and a gap (left
-// by a snapshot install) is known and can be filled from any peer. A snapshot at
-// an index may only be persisted after [Store.Sync] has returned for it, because
-// the log below it is then compacted away (RULES.md, rule 8).
+// The rows are derived from the log and have consecutive sequence numbers, so the store can write them asynchronously.
+// Apply queues the rows, and the store writes and fsyncs them in groups. When the log is replayed, duplicates are
+// recognised by their sequence numbers. A gap, which installing a snapshot leaves, is detected and can be filled from
+// any other node. A snapshot at an index may be persisted only after [Store.Sync] has returned for that index, because
+// the log below the index is then compacted (RULES.md, rule 8).
 //
-// It never decides anything about money and never changes a row.
+// The package never makes decisions about money and never changes a row.
 package cdr
 
 import (
@@ -27,23 +26,22 @@ import (
 	"tandem/fsm"
 )
 
-// maxPending bounds the rows that wait for the disk: about 16 MB. Beyond it
-// Append waits, and with it Apply, so a dead disk shows as a stalled replica
-// and not as lost records.
+// maxPending is the maximum number of rows waiting to be written, about 16 MB. At this limit Append blocks, and so does
+// Apply. A failed disk therefore results in a stalled replica rather than in lost records.
 const maxPending = 32_768
 
-// writeBehind is how long a row may wait for company before it is written, since
-// rows that are written together share pages and syncs. The log holds it meanwhile;
-// a query or a snapshot does not wait for it, nor do more than maxLinger rows.
+// writeBehind is how long a row may wait for more rows before it is written, because rows that are written together
+// share pages and fsyncs. The log keeps the row safe in the meantime. The wait ends early when a query or a snapshot
+// needs the rows, or when maxLinger rows are waiting.
 const (
 	writeBehind = 5 * time.Second
 	maxLinger   = maxPending / 16
 )
 
-// roomEvery is how often rows are written again that found no room.
+// roomEvery is the interval between retries of a write that failed because the disk was full.
 const roomEvery = time.Second
 
-// ErrClosed is returned after Close, and by a wait that Close cut short.
+// ErrClosed is returned after the store has been closed, including by calls that were waiting at that moment.
 var ErrClosed = errors.New("cdr store closed")
 
 // Store is the CDR store of one node.
@@ -51,21 +49,21 @@ type Store struct {
 	dir string
 	log *slog.Logger
 
-	wake  chan struct{} // capacity 1: something is pending
-	flush chan struct{} // capacity 1: somebody waits, do not linger
+	wake  chan struct{} // capacity 1; signals that rows are pending
+	flush chan struct{} // capacity 1; asks the writer to write without further delay
 
 	mu      sync.Mutex
 	pending batch
-	writing batch      // on its way to the disk
-	free    *sync.Cond // pending shrank, synced grew, or the store closed
-	queued  uint64     // last index given to Append
-	synced  uint64     // rows up to this index are on the disk
+	writing batch      // the batch that is being written
+	free    *sync.Cond // signalled when pending shrinks, synced grows or the store closes
+	queued  uint64     // last log index passed to Append
+	synced  uint64     // all rows up to this log index are on disk
 	err     error      // why the writer stopped
 
 	days *days
 }
 
-// batch is what goes to the disk in one round.
+// batch holds the rows that are written to disk together.
 type batch struct {
 	index     uint64
 	cdrs      []fsm.CDR
@@ -74,7 +72,7 @@ type batch struct {
 
 func (b *batch) rows() int { return len(b.cdrs) + len(b.transfers) }
 
-// Open opens the store in dir, creating it when it is not there.
+// Open opens the store in dir, creating the directory if necessary.
 func Open(dir string, log *slog.Logger) (*Store, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -92,9 +90,9 @@ func Open(dir string, log *slog.Logger) (*Store, error) {
 	return s, nil
 }
 
-// Run writes what is appended until ctx ends, then writes the rest and closes
-// the files. A write error ends it: a record must never be passed over. Rows that
-// find no room wait for it: the log has them too.
+// Run writes appended rows until ctx ends, then writes the remaining rows and closes the files. It returns on a write
+// error, because a record must never be skipped. If the disk is full, it instead retries until there is space; the log
+// still holds the rows.
 func (s *Store) Run(ctx context.Context) error {
 	for {
 		select {
@@ -115,9 +113,8 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// Append queues what one entry brought about. It waits only while maxPending
-// rows are ahead of it. Entries must come in index order; replayed rows are
-// dropped when they are there already.
+// Append queues the CDRs and transfers that one log entry produced. It blocks only while maxPending rows are already
+// queued. Entries must be appended in index order. Replayed rows that are already stored are ignored.
 func (s *Store) Append(a *fsm.Applied) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +139,7 @@ func (s *Store) Append(a *fsm.Applied) error {
 	return nil
 }
 
-// Sync returns when every row of index and below is on the disk.
+// Sync waits until all appended rows up to and including the log index are on disk.
 func (s *Store) Sync(ctx context.Context, index uint64) error {
 	stop := context.AfterFunc(ctx, s.free.Broadcast)
 	defer stop()
@@ -155,7 +152,7 @@ func (s *Store) Sync(ctx context.Context, index uint64) error {
 	return errors.Join(s.err, ctx.Err())
 }
 
-// SyncAll waits for what was appended before the call.
+// SyncAll waits until all rows appended before the call are on disk.
 func (s *Store) SyncAll(ctx context.Context) error {
 	s.mu.Lock()
 	index := s.queued
@@ -163,7 +160,7 @@ func (s *Store) SyncAll(ctx context.Context) error {
 	return s.Sync(ctx, index)
 }
 
-// writeRoomy writes what is pending, however long it takes until there is room.
+// writeRoomy writes the pending rows. While the disk is full, it retries until ctx ends.
 func (s *Store) writeRoomy(ctx context.Context) error {
 	for waited := false; ; waited = true {
 		err := s.writePending()
@@ -202,14 +199,14 @@ func (s *Store) writePending() error {
 	return nil
 }
 
-// successor returns the empty batch that follows. It has room for a little more than this
-// one: rows are large, and growing would copy each of them several times.
+// successor returns the empty batch that follows b. Its capacity is slightly larger than the size of b, because rows
+// are large and growing the slices would copy each row several times.
 func (b *batch) successor() batch {
 	room := func(n int) int { return min(n, maxLinger) * 5 / 4 }
 	return batch{index: b.index, cdrs: make([]fsm.CDR, 0, room(len(b.cdrs))), transfers: make([]fsm.Transfer, 0, room(len(b.transfers)))}
 }
 
-// finish closes the store with the reason for which the writer stops.
+// finish closes the store and records err as the reason why the writer stopped.
 func (s *Store) finish(err error) error {
 	s.mu.Lock()
 	if s.err = err; err == nil {
@@ -220,13 +217,13 @@ func (s *Store) finish(err error) error {
 	return errors.Join(err, s.days.close())
 }
 
-// Fill stores rows that a peer sent for a gap. Rows outside gaps change nothing.
+// Fill stores rows that another node sent to fill a gap. Rows that are not in a gap are ignored.
 func (s *Store) Fill(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
 	return s.days.write(&batch{cdrs: cdrs, transfers: transfers})
 }
 
-// Missing returns the gaps below the newest CDR and transfer sequences that the
-// state machine has given out. What is on its way to the disk is not missing.
+// Missing returns the gaps up to lastCDR and lastTransfer, the newest sequence numbers that the state machine has
+// assigned. Rows that are queued for writing do not count as missing.
 func (s *Store) Missing(lastCDR, lastTransfer uint64) (cdrs, transfers []Span) {
 	s.mu.Lock()
 	writing, pending := s.writing, s.pending
@@ -243,14 +240,13 @@ func (s *Store) MissingRows(lastCDR, lastTransfer uint64) (rows uint64) {
 	return rows
 }
 
-// Span is a range of sequence numbers, both ends included.
+// Span is an inclusive range of sequence numbers.
 type Span struct{ First, Last uint64 }
 
-// Len returns how many numbers the span has.
+// Len returns the number of sequence numbers in the span.
 func (s Span) Len() uint64 { return s.Last - s.First + 1 }
 
-// meets reports whether two spans have a number in common. One that ends at 0 is
-// empty.
+// meets reports whether two spans overlap. A span that ends at 0 is empty.
 func (s Span) meets(r Span) bool {
 	return s.Last > 0 && r.Last > 0 && s.First <= r.Last && r.First <= s.Last
 }
@@ -264,10 +260,10 @@ func poke(c chan struct{}) {
 
 const fileSuffix = ".cdr"
 
-// dayOf names the file that rows of log time t belong to.
+// dayOf returns the name of the day file (YYYYMMDD) for rows with log time t.
 func dayOf(t fsm.Time) string { return t.Std().Format("20060102") }
 
-// dayFiles lists the days in dir, oldest first.
+// dayFiles returns the days that have a file in dir, oldest first.
 func dayFiles(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"tandem/fsm"
 )
 
-// Buckets of a day file. Index keys are text, NUL, sequence; their values are
-// empty. Sequences are big endian, so cursors run in order.
+// The buckets of a day file. An index key consists of the indexed text, a NUL byte and the sequence number, and its
+// value is empty. Sequence numbers are big-endian, so that cursors visit them in numeric order.
 var (
 	bucketCDR      = []byte("cdr")
 	bucketAccount  = []byte("cdr.account")
@@ -29,29 +29,28 @@ var (
 // lockWait is how long opening a day file waits for another process's lock.
 const lockWait = 2 * time.Second
 
-// maxOpenDays bounds the day files held open: writers use the newest, queries
-// walk older ones.
+// maxOpenDays is the maximum number of open day files. Writes use the newest file, and queries also read older files.
 const maxOpenDays = 8
 
-// initialMap is the address space reserved for each at first: a map that grows stops
-// readers, and the writer copies what it has in hand.
+// initialMap is the address space initially reserved for each day file. It is large because growing the memory map
+// blocks readers and makes the writer copy the data of its open transaction.
 const initialMap = 256 << 20
 
 // days is the set of day files.
 type days struct {
 	dir string
 
-	mu        sync.Mutex // the fields below; never held across a file write
+	mu        sync.Mutex // guards the fields below; never held during a file write
 	names     []string   // oldest first
 	open      map[string]*bolt.DB
-	order     []string // of open, least recently used first
+	order     []string // the keys of open, least recently used first
 	cdrs      spans
 	transfers spans
-	rows      map[string]Span // day -> CDR sequences in it
-	moves     map[string]Span // day -> transfer sequences in it
+	rows      map[string]Span // range of CDR sequence numbers in each day
+	moves     map[string]Span // range of transfer sequence numbers in each day
 	horizon   Horizon
 
-	writing sync.Mutex // one writer: the Run loop or Fill
+	writing sync.Mutex // allows one writer at a time: the Run loop or Fill
 }
 
 func openDays(dir string) (*days, error) {
@@ -68,7 +67,7 @@ func openDays(dir string) (*days, error) {
 	return d, nil
 }
 
-// scan reads which sequences a day holds.
+// scan reads a day file and records which sequence numbers it holds.
 func (d *days) scan(day string) error {
 	db, err := d.db(day)
 	if err != nil {
@@ -89,7 +88,7 @@ func (d *days) scan(day string) error {
 	})
 }
 
-// note widens the range of sequences that a day is known to hold.
+// note extends the range of sequence numbers that a day is known to hold so that it includes r.
 func note(known map[string]Span, day string, r Span) {
 	if have, ok := known[day]; ok {
 		r.First, r.Last = min(r.First, have.First), max(r.Last, have.Last)
@@ -97,8 +96,8 @@ func note(known map[string]Span, day string, r Span) {
 	known[day] = r
 }
 
-// keySpans reads the ranges of a bucket's keys. A bucket without a hole, which is nearly every
-// one, is recognised by its ends and its count.
+// keySpans returns the ranges of sequence numbers in a bucket. Nearly every bucket has no gaps, which keySpans detects
+// from the first key, the last key and the key count without iterating over the keys.
 func keySpans(b *bolt.Bucket) spans {
 	c := b.Cursor()
 	k, _ := c.First()
@@ -119,17 +118,17 @@ func keySpans(b *bolt.Bucket) spans {
 	return out
 }
 
-// db returns a day's file, opened on demand and made when it is not there.
+// db returns a day's file, opening or creating it if necessary.
 func (d *days) db(day string) (*bolt.DB, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.get(day)
 }
 
-// errDeleted says that a day was deleted after it was listed.
+// errDeleted means that a day was deleted after it was listed.
 var errDeleted = errors.New("day deleted")
 
-// listed is db for a reader, who makes no file.
+// listed is like db but is meant for readers: it returns errDeleted instead of creating a file.
 func (d *days) listed(day string) (*bolt.DB, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -139,7 +138,7 @@ func (d *days) listed(day string) (*bolt.DB, error) {
 	return d.get(day)
 }
 
-// get is db with d.mu held.
+// get is like db, but the caller must hold d.mu.
 func (d *days) get(day string) (*bolt.DB, error) {
 	if db := d.open[day]; db != nil {
 		d.use(day)
@@ -163,22 +162,23 @@ func (d *days) get(day string) (*bolt.DB, error) {
 	return db, d.evict()
 }
 
-// emptySize is that of a bbolt file with nothing in it: four pages of at least 4 KiB.
+// emptySize is the minimum size of an empty bbolt file: four pages of at least 4 KiB.
 const emptySize = 4 * 4096
 
-// sectorSize divides what a full disk has taken of a write. A file of another size is damaged.
+// sectorSize is the unit in which a full disk truncates a write. A short file whose size is not a multiple of
+// sectorSize is damaged in some other way.
 const sectorSize = 512
 
-// removeTorn removes a file whose creation a full disk has cut short. It holds no rows, and
-// bbolt would read beyond its end, which kills the process with SIGBUS.
+// removeTorn removes a file whose creation was cut short by a full disk. Such a file holds no rows, and bbolt would
+// read beyond its end, which kills the process with SIGBUS.
 func removeTorn(path string) error {
 	if info, err := os.Stat(path); err == nil && info.Size() < emptySize && info.Size()%sectorSize == 0 {
 		return os.Remove(path)
 	}
-	return nil // opening it reports whatever else is wrong
+	return nil // any other problem is reported when the file is opened
 }
 
-// prepare makes the buckets of a new file.
+// prepare creates the buckets of a new file.
 func prepare(db *bolt.DB) error {
 	ready := false
 	err := db.View(func(tx *bolt.Tx) error {
@@ -211,7 +211,7 @@ func (d *days) addName(day string) {
 	d.names = append(d.names, day)
 }
 
-// use moves day to the end of the order.
+// use marks day as the most recently used.
 func (d *days) use(day string) {
 	for i, n := range d.order {
 		if n == day {
@@ -222,7 +222,7 @@ func (d *days) use(day string) {
 	d.order = append(d.order, day)
 }
 
-// evict closes the file that was not used for longest. bbolt waits for its open
+// evict closes the least recently used file if more than maxOpenDays are open. Closing waits for the file's open
 // transactions, which are short.
 func (d *days) evict() error {
 	if len(d.order) <= maxOpenDays {
@@ -235,7 +235,7 @@ func (d *days) evict() error {
 	return db.Close()
 }
 
-// write stores the rows of b that are not there yet, one transaction a day.
+// write stores the rows of b that are neither stored already nor expired, using one transaction for each day.
 func (d *days) write(b *batch) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
@@ -269,7 +269,7 @@ func (d *days) write(b *batch) error {
 	return nil
 }
 
-// part is the rows of a batch that belong to one day.
+// part holds the rows of a batch that belong to one day.
 type part struct {
 	cdrs      []*fsm.CDR
 	transfers []*fsm.Transfer
@@ -283,7 +283,7 @@ func (d *days) writeDay(day string, p *part) error {
 	err = db.Update(func(tx *bolt.Tx) error {
 		keys := indexKeys{}
 		cdrs, transfers := tx.Bucket(bucketCDR), tx.Bucket(bucketTransfer)
-		cdrs.FillPercent, transfers.FillPercent = 0.95, 0.95 // sequences only ever grow
+		cdrs.FillPercent, transfers.FillPercent = 0.95, 0.95 // pack pages tightly: sequence numbers only increase
 		for _, r := range p.cdrs {
 			if err := cdrs.Put(seqKey(r.Seq), fsm.AppendCDR(nil, r)); err != nil {
 				return err
@@ -317,7 +317,7 @@ func (d *days) writeDay(day string, p *part) error {
 	return nil
 }
 
-// indexKeys are the entries that a transaction adds to the text indexes, by bucket.
+// indexKeys holds the entries that a transaction adds to the text indexes, by bucket name.
 type indexKeys map[string][][]byte
 
 // add adds one entry; empty text is not indexed.
@@ -345,8 +345,8 @@ func (k indexKeys) cdr(r *fsm.CDR) {
 	}
 }
 
-// put stores them in order: bbolt splits a page only at the end of a transaction, so
-// that many keys in the middle of one cost the square of their number.
+// put stores the keys in sorted order. bbolt splits a page only at the end of a transaction, so inserting many keys
+// into the middle of a page would take quadratic time.
 func (k indexKeys) put(tx *bolt.Tx) error {
 	for bucket, keys := range k {
 		slices.SortFunc(keys, bytes.Compare)
@@ -368,7 +368,7 @@ func indexKey(text string, seq uint64) []byte {
 	return binary.BigEndian.AppendUint64(k, seq)
 }
 
-// missing returns what neither the days nor the batches have.
+// missing returns the ranges of sequence numbers that are neither in the day files nor in the waiting batches.
 func (d *days) missing(lastCDR, lastTransfer uint64, waiting ...*batch) (cdrs, transfers []Span) {
 	d.mu.Lock()
 	haveCDRs, haveTransfers, horizon := d.cdrs, d.transfers, d.horizon

@@ -7,12 +7,11 @@ import (
 	"os"
 )
 
-// Horizon is where the kept rows begin: what is below is expired, and nobody looks
-// for it. The zero Horizon keeps everything.
+// Horizon holds the sequence numbers of the oldest retained CDR and transfer. Rows with lower numbers have expired and
+// do not count as missing. The zero Horizon keeps everything.
 type Horizon struct{ CDR, Transfer uint64 }
 
-// Expire moves the horizon, which never goes back, and deletes the days that have
-// nothing above it.
+// Expire advances the horizon, which never moves backwards, and deletes the day files that hold only expired rows.
 func (s *Store) Expire(h Horizon) error {
 	for _, day := range s.days.expire(h) {
 		if err := s.days.remove(day); err != nil {
@@ -23,14 +22,14 @@ func (s *Store) Expire(h Horizon) error {
 	return nil
 }
 
-// Horizon returns where the kept rows begin.
+// Horizon returns the sequence numbers at which the retained rows begin.
 func (s *Store) Horizon() Horizon {
 	s.days.mu.Lock()
 	defer s.days.mu.Unlock()
 	return s.days.horizon
 }
 
-// Size is the length of all day files, in bytes.
+// Size returns the total size of all day files in bytes.
 func (s *Store) Size() (total int64, err error) {
 	s.days.mu.Lock()
 	names := s.days.names
@@ -38,7 +37,7 @@ func (s *Store) Size() (total int64, err error) {
 	for _, day := range names {
 		info, err := os.Stat(dayPath(s.dir, day))
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // just deleted
+			continue // the file has just been deleted
 		}
 		if err != nil {
 			return total, err
@@ -48,8 +47,8 @@ func (s *Store) Size() (total int64, err error) {
 	return total, nil
 }
 
-// expire moves the horizon and returns the days that are below it. The newest day
-// stays: it is being written.
+// expire advances the horizon and returns the days that lie entirely below it. It never returns the newest day, which
+// is still being written.
 func (d *days) expire(h Horizon) (old []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -63,7 +62,7 @@ func (d *days) expire(h Horizon) (old []string) {
 	return old
 }
 
-// remove deletes a day. bbolt waits for its open transactions, which are short.
+// remove closes and deletes a day file. Closing waits for the file's open transactions, which are short.
 func (d *days) remove(day string) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
@@ -83,7 +82,7 @@ func (d *days) remove(day string) error {
 	return os.Remove(dayPath(d.dir, day))
 }
 
-// without returns a list without one name; readers may still hold the old one.
+// without returns a copy of names with name removed. It copies because readers may still hold the old slice.
 func without(names []string, name string) []string {
 	out := make([]string, 0, len(names))
 	for _, n := range names {

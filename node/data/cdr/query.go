@@ -15,38 +15,38 @@ import (
 	"tandem/fsm"
 )
 
-// Limits of one query's page.
+// The default and the maximum number of rows in a page of results.
 const (
 	DefaultLimit = 100
 	MaxLimit     = 1000
 )
 
-// maxScanned bounds the rows that one page may look at; a page that reaches it
-// is short and carries a cursor to go on from.
+// maxScanned is the maximum number of rows examined for one page. A page that reaches this limit is returned short,
+// with a cursor to continue from.
 const maxScanned = 200_000
 
-// Query selects CDRs. Empty fields select everything. The newest come first: day by day
-// of their ends, and within a day by sequence.
+// Query selects CDRs. An empty field matches every CDR. Results are ordered newest first: by the day on which the call
+// ended, and within a day by sequence number.
 type Query struct {
-	From, To fsm.Time // of the end: From <= Ended < To; 0: open
-	Account  string   // client, agent or vendor
+	From, To fsm.Time // From <= CDR.Filed() < To, usually the end time; 0: no bound
+	Account  string   // customer, reseller or carrier
 	Number   string   // normalised caller or callee
-	Part     string   // of a caller or callee, as it came, was normalised or was sent; or a whole call id or SIP Call-ID
-	Gateway  string   // ingress or egress
+	Part     string   // part of a raw, normalised or sent number; or a call ID or SIP Call-ID
+	Gateway  string   // mapping gateway or routing gateway
 	Reason   fsm.EndReason
 	Answered bool   // answered calls only
-	Before   uint64 // cursor: sequences below this one; 0: from the newest
-	Day      string // of the cursor: of older days all follow it; empty: Before is meant for all days
-	Limit    int    // rows of the page; 0: DefaultLimit
+	Before   uint64 // cursor: only lower sequence numbers; 0: start at the newest
+	Day      string // cursor: the day that Before applies to; empty: all days
+	Limit    int    // rows per page; 0 means DefaultLimit
 
-	CallerSide bool // Part does not match numbers as they were sent to a carrier
+	CallerSide bool // do not match Part against the numbers sent to a carrier
 }
 
-// Page is a part of a query's answer.
+// Page is one page of a query's results.
 type Page struct {
 	CDRs    []fsm.CDR
-	Next    uint64 // Query.Before of the next page; 0: this is the last
-	Day     string // likewise Query.Day
+	Next    uint64 // Query.Before for the next page; 0 on the last page
+	Day     string // Query.Day for the next page
 	Partial bool   // the node has gaps, so rows may be missing
 }
 
@@ -82,8 +82,9 @@ func (s *Store) Search(ctx context.Context, q Query) (Page, error) {
 	return page, nil
 }
 
-// on is the query of one day. A call that ended before midnight may have been settled
-// behind it, so the sequences of two days overlap: the cursor is one of its own day.
+// on returns the query to run on one day. A call that ended before midnight may have been settled after midnight, so
+// the sequence numbers of two days can overlap. The cursor therefore applies only to its own day, and older days are
+// read in full.
 func (q Query) on(day string) *Query {
 	if q.Day > day {
 		q.Before = 0
@@ -91,8 +92,8 @@ func (q Query) on(day string) *Query {
 	return &q
 }
 
-// day adds the rows of one day to the page. It returns false when the page is
-// full or too much was looked at.
+// day adds the matching rows of one day to the page. It returns false when the page is full or maxScanned rows have
+// been examined.
 func (q *Query) day(tx *bolt.Tx, page *Page, scanned *int) (more bool, err error) {
 	rows := tx.Bucket(bucketCDR)
 	walk := q.sequences(tx)
@@ -117,8 +118,8 @@ func (q *Query) day(tx *bolt.Tx, page *Page, scanned *int) (more bool, err error
 	return true, nil
 }
 
-// sequences walks the candidates in falling order, by the narrowest index that
-// the query can use.
+// sequences returns an iterator over the sequence numbers of possible matches, in descending order. It uses the most
+// selective index that applies to the query.
 func (q *Query) sequences(tx *bolt.Tx) func() (uint64, bool) {
 	switch {
 	case q.Number != "":
@@ -131,8 +132,8 @@ func (q *Query) sequences(tx *bolt.Tx) func() (uint64, bool) {
 	return indexWalk(tx.Bucket(bucketCDR), "", q.Before)
 }
 
-// indexWalk walks the sequences of an index key (or, without text, of a bucket
-// keyed by sequence) below before, falling.
+// indexWalk returns an iterator over the sequence numbers below before that the index b has for text, in descending
+// order. If text is empty, b must be keyed by sequence number alone. If before is 0, there is no upper bound.
 func indexWalk(b *bolt.Bucket, text string, before uint64) func() (uint64, bool) {
 	var prefix []byte
 	if text != "" {
@@ -182,7 +183,7 @@ func (q *Query) hasPart(r *fsm.CDR) bool {
 	return strings.Contains(numbers, q.Part) || q.Part == r.SIPCallIDA || q.Part == r.SIPCallIDB || q.Part == hex.EncodeToString(r.Call[:])
 }
 
-// Get returns one CDR by its sequence.
+// Get returns the CDR with sequence number seq and reports whether it was found.
 func (s *Store) Get(ctx context.Context, seq uint64) (fsm.CDR, bool, error) {
 	rows, _, err := s.Range(ctx, Span{seq, seq}, Span{}, 1)
 	if err != nil || len(rows) == 0 {
@@ -191,9 +192,9 @@ func (s *Store) Get(ctx context.Context, seq uint64) (fsm.CDR, bool, error) {
 	return rows[0], true, nil
 }
 
-// Ledger returns an account's transfers, newest first, below the sequence
-// before (0: from the newest), and the next cursor (0: no more).
-// Account is a ledger name such as "client:acme".
+// Ledger returns an account's transfers with sequence numbers below before, newest first. If before is 0, it starts at
+// the newest transfer. It also returns the cursor for the next page, which is 0 on the last page. The account is a
+// ledger name such as "client:acme".
 func (s *Store) Ledger(ctx context.Context, account string, before uint64, limit int) ([]fsm.Transfer, uint64, error) {
 	if limit <= 0 {
 		limit = DefaultLimit
@@ -234,8 +235,7 @@ func (s *Store) Ledger(ctx context.Context, account string, before uint64, limit
 	return out, next, nil
 }
 
-// Range returns the stored CDRs and transfers of the given spans, at most max rows,
-// those of older days first.
+// Range returns up to max stored CDRs and transfers in the given spans, starting with the oldest day.
 func (s *Store) Range(ctx context.Context, cdrs, transfers Span, max int) ([]fsm.CDR, []fsm.Transfer, error) {
 	var outC []fsm.CDR
 	var outT []fsm.Transfer
@@ -254,9 +254,9 @@ func (s *Store) Range(ctx context.Context, cdrs, transfers Span, max int) ([]fsm
 	return outC, outT, nil
 }
 
-// Encoded is Range for a peer that fills its gaps: the rows are as they are stored,
-// and as [fsm.DecodeCDR] and [fsm.DecodeTransfer] read them. It stops behind so many
-// rows or bytes.
+// Encoded is like Range but returns the rows in their stored encoding, for another node that is filling its gaps.
+// [fsm.DecodeCDR] and [fsm.DecodeTransfer] decode them. It stops once it has collected the given number of rows or size
+// in bytes.
 func (s *Store) Encoded(ctx context.Context, cdrs, transfers Span, rows, size int) (outC, outT [][]byte, err error) {
 	take := func(out *[][]byte) func([]byte) (bool, error) {
 		return func(v []byte) (bool, error) {
@@ -269,9 +269,9 @@ func (s *Store) Encoded(ctx context.Context, cdrs, transfers Span, rows, size in
 	return outC, outT, err
 }
 
-// rows visits the rows of two spans until a visitor says stop.
+// rows calls cdr and transfer for the stored rows in the two spans until either function returns false.
 func (s *Store) rows(ctx context.Context, cdrs, transfers Span, cdr, transfer func([]byte) (bool, error)) error {
-	if !s.days.hold(cdrs, transfers) { // they may be on their way to the disk
+	if !s.days.hold(cdrs, transfers) { // the rows may still be queued for writing
 		if err := s.SyncAll(ctx); err != nil {
 			return err
 		}
@@ -302,7 +302,7 @@ func (s *Store) rows(ctx context.Context, cdrs, transfers Span, cdr, transfer fu
 	return nil
 }
 
-// eachIn calls visit for the rows of a span until it says stop.
+// eachIn calls visit for each row in span until visit returns false or an error.
 func eachIn(b *bolt.Bucket, span Span, visit func([]byte) (bool, error)) error {
 	if span.Last == 0 {
 		return nil
@@ -317,14 +317,14 @@ func eachIn(b *bolt.Bucket, span Span, visit func([]byte) (bool, error)) error {
 	return nil
 }
 
-// hold says whether all rows of two spans are on the disk.
+// hold reports whether all rows in the two spans are on disk.
 func (d *days) hold(cdrs, transfers Span) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.cdrs.covers(cdrs) && d.transfers.covers(transfers)
 }
 
-// with lists the days that have rows of two spans, oldest first.
+// with returns the days that may hold rows in either span, oldest first.
 func (d *days) with(cdrs, transfers Span) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -337,7 +337,7 @@ func (d *days) with(cdrs, transfers Span) []string {
 	return out
 }
 
-// newestFirst lists the days that can hold rows of q.
+// newestFirst returns the days that may hold rows matching q, newest first.
 func (d *days) newestFirst(q Query) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -358,9 +358,8 @@ func (d *days) newestFirst(q Query) []string {
 	return out
 }
 
-// view runs fn in a read transaction of a day, and does nothing for a day that was
-// deleted after it was listed. The file may be evicted between its look-up and its
-// use; the next look-up opens it again.
+// view runs fn in a read transaction on a day file. It does nothing if the day was deleted after it was listed. If the
+// file is evicted between being looked up and being used, view opens it again.
 func (d *days) view(day string, fn func(*bolt.Tx) error) error {
 	for {
 		db, err := d.listed(day)

@@ -8,19 +8,19 @@ import (
 	"tandem/fsm"
 )
 
-// Dir returns the directory of the store. What is derived from the rows belongs there, so
-// that it goes when they are replaced.
+// Dir returns the directory of the store. Data derived from the rows should be kept there, so that it is deleted when
+// the rows are replaced.
 func (s *Store) Dir() string { return s.dir }
 
-// OnDisk returns the sequences that can be read without waiting for a write, in order.
+// OnDisk returns, in order, the ranges of sequence numbers that can be read without waiting for a write.
 func (s *Store) OnDisk() (cdrs, transfers []Span) {
 	s.days.mu.Lock()
 	defer s.days.mu.Unlock()
 	return s.days.cdrs, s.days.transfers
 }
 
-// EachCDR visits, in no particular order, the stored CDRs of a span that involve an account,
-// or with "" all of them. The visitor must neither keep the record nor use the store.
+// EachCDR calls visit, in no particular order, for the stored CDRs in span that involve account, or for all of them if
+// account is "". The function visit must not retain the CDR or use the store.
 func (s *Store) EachCDR(span Span, account string, visit func(*fsm.CDR)) error {
 	var r fsm.CDR
 	return s.scan(s.days.with(span, Span{}), bucketCDR, bucketAccount, account, span, func(row []byte) (_ bool, err error) {
@@ -31,7 +31,7 @@ func (s *Store) EachCDR(span Span, account string, visit func(*fsm.CDR)) error {
 	})
 }
 
-// EachTransfer is [Store.EachCDR] for the transfers of a ledger account.
+// EachTransfer is like [Store.EachCDR] but visits the transfers of a ledger account.
 func (s *Store) EachTransfer(span Span, account string, visit func(*fsm.Transfer)) error {
 	var t fsm.Transfer
 	return s.scan(s.days.with(Span{}, span), bucketTransfer, bucketLedger, account, span, func(row []byte) (_ bool, err error) {
@@ -42,8 +42,8 @@ func (s *Store) EachTransfer(span Span, account string, visit func(*fsm.Transfer
 	})
 }
 
-// Superseded returns the record that an amendment replaces: the call's first one, or the
-// amendment before. Its sequence is 0 if it is not stored.
+// Superseded returns the CDR that an amendment replaces: either the call's original CDR or the previous amendment. If
+// that CDR is not stored, the result has sequence number 0.
 func (s *Store) Superseded(amendment *fsm.CDR) (last fsm.CDR, err error) {
 	span := Span{amendment.Amends, amendment.Seq - 1}
 	err = s.scan(s.days.with(span, Span{}), bucketCDR, bucketNumber, amendment.Callee, span, func(row []byte) (bool, error) {
@@ -56,8 +56,8 @@ func (s *Store) Superseded(amendment *fsm.CDR) (last fsm.CDR, err error) {
 	return last, err
 }
 
-// scan visits the rows of a span that an index has under a text, or with "" all of them.
-// Within a day the newest come first, until visit says stop.
+// scan visits the rows in span that index lists under text, or all rows in span if text is "". It visits each day's
+// rows newest first, and moves on to the next day when visit returns false.
 func (s *Store) scan(days []string, bucket, index []byte, text string, span Span, visit func([]byte) (bool, error)) error {
 	if text == "" {
 		index = bucket

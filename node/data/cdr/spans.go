@@ -2,8 +2,8 @@ package cdr
 
 import "sort"
 
-// spans is a set of sequence numbers as sorted, disjoint, non-adjacent ranges.
-// Sequences are dense, so it is nearly always one range.
+// spans is a set of sequence numbers, stored as sorted, disjoint, non-adjacent ranges. Sequence numbers are
+// consecutive, so the set nearly always consists of one range.
 type spans []Span
 
 // has reports whether n is in the set.
@@ -18,7 +18,7 @@ func (s spans) covers(r Span) bool {
 	return r.Last == 0 || i < len(s) && s[i].First <= r.First
 }
 
-// add puts a range into the set. Copies of the set stay as they are.
+// add adds a range to the set. It does not modify existing copies of the set.
 func (s *spans) add(r Span) {
 	old := *s
 	i := sort.Search(len(old), func(i int) bool { return old[i].Last+1 >= r.First })
@@ -30,7 +30,7 @@ func (s *spans) add(r Span) {
 	*s = append(old[:i:i], append(spans{r}, old[j:]...)...)
 }
 
-// addEach adds n numbers, of which most follow each other.
+// addEach adds number(0) to number(n-1) to the set. It is efficient when most of the numbers are consecutive.
 func (s *spans) addEach(n int, number func(i int) uint64) {
 	for i := 0; i < n; {
 		r := Span{number(i), number(i)}
@@ -41,7 +41,7 @@ func (s *spans) addEach(n int, number func(i int) uint64) {
 	}
 }
 
-// gaps returns what is missing from first, or 1, to last.
+// gaps returns the ranges between first and last, inclusive, that are not in the set. A first of 0 is treated as 1.
 func (s spans) gaps(first, last uint64) []Span {
 	var out []Span
 	next := max(first, 1)

@@ -1,11 +1,11 @@
-// Package events keeps the newest notices of the state machine for subscribers: calls,
-// balances, phones and alarms.
+// Package events buffers the state machine's most recent notices about calls, balances, phones and alarms, and delivers
+// them to subscribers as events.
 //
-// Every node has the same events under the same ids, so a subscriber can go on at any of them.
-// They are in memory only, and Apply never waits for a reader: one that falls too far behind
-// gets an event of the type "gap".
+// Every node has the same events with the same IDs, so a subscriber can resume at any node. Events are kept only in
+// memory, and Apply never waits for a subscriber. A subscriber that falls too far behind receives an event of type
+// "gap".
 //
-//	feed.Publish(index, at, state.Notices())  // after each entry
+//	feed.Publish(index, at, state.Notices()) // after each entry
 //	list, next := feed.Read(after, filter)
 package events
 
@@ -25,25 +25,27 @@ import (
 )
 
 const (
-	// maxKept is for each topic, so that a flood of calls does not push out a payment: 5 MB each.
+	// maxKept is the number of events kept per topic, about 5 MB. The limit is per topic so that a flood of calls does
+	// not evict a payment.
 	maxKept = 32_768
-	// pageSize is the most bytes of encoded notices that share an allocation.
+	// pageSize is the maximum number of bytes of encoded notices that share an allocation.
 	pageSize = 32 << 10
-	// maxRead is about how many events of a topic one Read returns; an entry is never split.
+	// maxRead is the approximate limit on the events per topic that one Read returns. The events of a log entry are
+	// never split between reads.
 	maxRead = 250
 )
 
-// Position is a place between two events.
+// Position is a point in the event stream, between two events.
 type Position struct {
 	Generation uint32
-	Index      uint64 // of a log entry
-	Count      uint32 // events of that entry before the place; 0: all
+	Index      uint64 // index of a log entry
+	Count      uint32 // events of that entry that precede the position; 0 means all
 }
 
 // String returns the id of the event before the position.
 func (p Position) String() string { return fmt.Sprintf("%d-%d-%d", p.Generation, p.Index, p.Count) }
 
-// ParsePosition is the inverse of String.
+// ParsePosition parses an event ID as formatted by [Position.String] and reports whether it is valid.
 func ParsePosition(id string) (p Position, ok bool) {
 	_, err := fmt.Sscanf(id, "%d-%d-%d", &p.Generation, &p.Index, &p.Count)
 	return p, err == nil && p.String() == id
@@ -53,12 +55,12 @@ func (p Position) compare(o Position) int {
 	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(cmp.Or(p.Count, math.MaxUint32), cmp.Or(o.Count, math.MaxUint32)))
 }
 
-// Filter selects events. An empty list selects all.
+// Filter selects events by topic and account. An empty list matches all events.
 type Filter struct{ Topics, Accounts []string }
 
 func selects(list []string, name string) bool { return len(list) == 0 || slices.Contains(list, name) }
 
-// Feed is the events of one node. It is safe for concurrent use.
+// Feed holds the recent events of one node. It is safe for concurrent use.
 type Feed struct {
 	closed atomic.Bool
 
@@ -68,12 +70,12 @@ type Feed struct {
 	coder  *wire.Codec
 }
 
-// event keeps its notice encoded. As strings, those of a busy node were half of all that the
-// garbage collector had to mark.
+// event stores a notice in encoded form. When notices were stored as strings, they made up half of the garbage
+// collector's marking work on a busy node.
 type event struct {
 	id     Position
 	at     fsm.Time
-	notice []byte // never changed
+	notice []byte // immutable
 }
 
 func noticeFields(c *wire.Codec, n *fsm.Notice) {
@@ -90,14 +92,15 @@ func noticeFields(c *wire.Codec, n *fsm.Notice) {
 	c.U8((*uint8)(&n.Severity))
 }
 
-// New returns the empty feed of a generation of the cluster.
+// New returns an empty feed for the given cluster generation.
 func New(generation uint32) *Feed {
 	f := &Feed{end: Position{Generation: generation}, topics: map[string]*ring{}, coder: wire.Encoder(nil)}
 	f.Reset(0)
 	return f
 }
 
-// Reset says that a snapshot has replaced the entries up to an index, whose events are unknown.
+// Reset empties the feed after a snapshot has replaced the log entries up to index. The events of those entries are
+// unknown.
 func (f *Feed) Reset(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -107,7 +110,7 @@ func (f *Feed) Reset(index uint64) {
 	}
 }
 
-// Publish copies the notices of an entry.
+// Publish adds copies of the notices of the log entry at index to the feed.
 func (f *Feed) Publish(index uint64, at fsm.Time, notices []fsm.Notice) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,7 +123,7 @@ func (f *Feed) Publish(index uint64, at fsm.Time, notices []fsm.Notice) {
 	}
 }
 
-// Close tells subscribers that the node stops, so that they go on at another one.
+// Close tells subscribers that the node is stopping, so that they resume at another node.
 func (f *Feed) Close() { f.closed.Store(true) }
 
 // Closed reports whether Close was called.
@@ -133,8 +136,8 @@ func (f *Feed) End() Position {
 	return f.end
 }
 
-// Read returns the next events after a position, in order, and where to go on. If some may be
-// missing, the first one has the type [client.EventGap].
+// Read returns, in order, the next events after the given position that match filter, and the position for the next
+// Read. If events may have been lost, the first event has the type [client.EventGap].
 func (f *Feed) Read(after Position, filter Filter) (out []client.Event, next Position) {
 	found, next, gap := f.copyAfter(after, filter.Topics)
 	if gap {
@@ -153,7 +156,7 @@ func (f *Feed) Read(after Position, filter Filter) (out []client.Event, next Pos
 func (f *Feed) copyAfter(after Position, topics []string) (found []event, next Position, gap bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	if after.Generation != f.end.Generation { // a restored cluster uses the indexes again
+	if after.Generation != f.end.Generation { // a restored cluster reuses log indexes
 		after, gap = Position{}, true
 	} else if after.compare(f.end) >= 0 {
 		return nil, after, false
@@ -196,15 +199,16 @@ func (e *event) show(n fsm.Notice) client.Event {
 	return out
 }
 
-// ring is the newest events of a topic. It grows to maxKept.
+// ring is a ring buffer of the most recent events of one topic. It grows up to maxKept events.
 type ring struct {
 	events  []event
 	oldest  int
-	dropped Position // events up to here are unknown
-	page    []byte   // holds the newest notices
+	dropped Position // events up to this position are no longer available
+	page    []byte   // backing array of the most recent notices
 }
 
-// keep returns a copy of an encoded notice. A page is freed with the last of its events.
+// keep copies an encoded notice into the current page and returns the copy. A page is freed once all of its events have
+// been evicted.
 func (r *ring) keep(notice []byte) []byte {
 	if cap(r.page)-len(r.page) < len(notice) {
 		r.page = make([]byte, 0, max(min(2*cap(r.page), pageSize), len(notice)))
@@ -215,7 +219,7 @@ func (r *ring) keep(notice []byte) []byte {
 
 func (r *ring) add(e event) {
 	if len(r.events) < maxKept {
-		if n := len(r.events); n == cap(r.events) { // in few steps: Apply waits for each
+		if n := len(r.events); n == cap(r.events) { // grow in few steps, because each one blocks Apply
 			r.events = append(make([]event, 0, min(max(8*n, 8), maxKept)), r.events...)
 		}
 		r.events = append(r.events, e)
@@ -227,7 +231,7 @@ func (r *ring) add(e event) {
 
 func (r *ring) at(i int) *event { return &r.events[(r.oldest+i)%len(r.events)] }
 
-// after returns the place of the first event after a position.
+// after returns the index of the first event after p.
 func (r *ring) after(p Position) int {
 	return sort.Search(len(r.events), func(i int) bool { return r.at(i).id.compare(p) > 0 })
 }

@@ -1,8 +1,8 @@
-// Package recovery begins a new generation of a cluster, from a backup or from the data of a
-// surviving node, while no node runs (RULES.md, rule 19).
+// Package recovery starts a new generation of a cluster from a backup or from the data of a surviving node. It is used
+// while no node is running (RULES.md, rule 19).
 //
-// It never writes over a node's data, and can be repeated when it was interrupted.
-// [Restore], [Recover] and [Seed] are the three ways to begin.
+// It never overwrites a node's data, and an interrupted recovery can be repeated. [Restore], [Recover] and [Seed] are
+// the entry points.
 package recovery
 
 import (
@@ -26,25 +26,24 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// Recovered says what a new generation of a cluster begins with, and what is
-// lost.
+// Recovered describes the state that a new generation of a cluster starts with, and the data that was lost.
 type Recovered struct {
 	Generation uint32          `json:"generation"`
-	Index      uint64          `json:"index"` // at which the log goes on
+	Index      uint64          `json:"index"` // index at which the log continues
 	At         time.Time       `json:"log_time"`
-	Ended      int             `json:"calls_ended"` // calls that were live, charged to their last proof of life
-	Charged    []fsm.CDR       `json:"-"`           // their records
+	Ended      int             `json:"calls_ended"` // live calls that were ended and charged up to their last proof of life
+	Charged    []fsm.CDR       `json:"-"`           // CDRs of the calls that were ended
 	Missing    []cdr.Span      `json:"records_missing,omitempty"`
-	Behind     int             `json:"records_behind"`          // in the backup, and behind its state
-	Lost       []LostPayment   `json:"payments_lost,omitempty"` // as far as the old data that was shown tells
+	Behind     int             `json:"records_behind"`          // records in the backup that are newer than its state and were dropped
+	Lost       []LostPayment   `json:"payments_lost,omitempty"` // lost payments found in the given old data directories
 	Manifest   backup.Manifest `json:"manifest,omitzero"`
 }
 
-// ErrDataThere means that a backup would be restored over data.
+// ErrDataThere is returned when a restore would overwrite a node's data.
 var ErrDataThere = errors.New("data directory holds a node's data")
 
-// Inspect reads a backup to its end and checks all of it, its state too. keys are the
-// cluster's, one of which has made it; without any, only damage is found.
+// Inspect reads a whole backup and verifies it, including its state. keys are the cluster's keys, one of which must
+// have made the backup. Without keys, Inspect only detects corruption.
 func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	var state *fsm.State
 	m, err := backup.Read(r, datadir.BackupKeys(keys), backup.Sink{State: func(r io.Reader) error {
@@ -72,11 +71,10 @@ func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	return m, state.Counts(), nil
 }
 
-// Restore begins a new generation of a cluster from a backup, in the empty data
-// directory of a node that "tandem init" has made, which the other nodes join
-// then. The backup is read twice: nothing is written before it was checked. What is
-// left of the data directories of the old generation, survivors, tells which
-// payments are lost.
+// Restore starts a new generation of a cluster from a backup, in the empty data directory of a node created by "tandem
+// init". The other nodes join that node afterwards. The backup is read twice, so that nothing is written before it has
+// been verified. survivors lists the remaining data directories of the old generation, which are searched for payments
+// that the backup lacks.
 func Restore(file config.Config, from io.ReadSeeker, survivors []string, log *slog.Logger) (Recovered, error) {
 	r, err := openRecovery(file, log)
 	if err != nil {
@@ -103,9 +101,9 @@ func Restore(file config.Config, from io.ReadSeeker, survivors []string, log *sl
 	})
 }
 
-// Recover begins a new generation of a cluster whose majority is lost for good,
-// from the data directory of the node that has survived. Those of other nodes,
-// survivors, tell which payments this one had not heard of.
+// Recover starts a new generation of a cluster that has permanently lost its majority, from the data directory of a
+// surviving node. survivors lists the data directories of other nodes, which are searched for payments that this node
+// had not received.
 func Recover(file config.Config, survivors []string, log *slog.Logger) (Recovered, error) {
 	r, err := openRecovery(file, log)
 	if err != nil {
@@ -113,7 +111,7 @@ func Recover(file config.Config, survivors []string, log *slog.Logger) (Recovere
 	}
 	r.out.Generation = r.id.Generation + 1
 	r.keep = true
-	if len(survivors) > 0 { // before anything is changed: one of them may be no good
+	if len(survivors) > 0 { // read them before changing anything, as one may be unusable
 		last, _, err := r.transfersOf(file.Node.DataDir, math.MaxUint64)
 		if err == nil {
 			err = r.lost(survivors, last)
@@ -125,7 +123,7 @@ func Recover(file config.Config, survivors []string, log *slog.Logger) (Recovere
 	return r.run(func() error { return r.recover(nil) })
 }
 
-// recovery is the making of a new generation.
+// recovery holds the state of an operation that creates a new generation.
 type recovery struct {
 	file    config.Config
 	dir     datadir.Dir
@@ -133,7 +131,7 @@ type recovery struct {
 	id      datadir.Identity
 	secret  []byte
 	keys    [][]byte
-	keep    bool // the data that is there
+	keep    bool // keep the existing data instead of requiring an empty directory
 	cdrs    *cdr.Store
 	machine *successor
 	out     Recovered
@@ -149,8 +147,7 @@ func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 	return r, err
 }
 
-// run opens the stores, does the work and, when all of it is on the disk, writes
-// the new generation down.
+// run opens the stores and calls work. Once all results are on disk, it records the new generation.
 func (r *recovery) run(work func() error) (Recovered, error) {
 	if !r.keep {
 		if used, err := r.dir.Used(); (used != "" || err != nil) && !r.begun() {
@@ -182,17 +179,17 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 	return r.out, err
 }
 
-// begun says whether an earlier attempt was interrupted, whose traces are there. Those of
-// another backup are somebody's data.
+// begun reports whether the data directory holds the remains of an interrupted attempt at this recovery. The remains of
+// a restore from a different backup count as data that must not be overwritten.
 func (r *recovery) begun() bool {
 	b, err := os.ReadFile(r.dir.Path(fileBegun))
 	return err == nil && (r.keep || string(b) == r.out.Manifest.SHA256)
 }
 
-// fileBegun is there while a restore is under way, and names the backup.
+// fileBegun is a marker file that exists while a restore is in progress. It contains the SHA-256 hash of the backup.
 const fileBegun = "restore.begun"
 
-// recover has consensus take over the state of a backup, or that of its own
+// recover makes the consensus layer adopt the state of a backup or, if state is nil, the state in the node's own
 // stores.
 func (r *recovery) recover(state io.Reader) (err error) {
 	again := r.begun()
@@ -211,8 +208,8 @@ func (r *recovery) recover(state io.Reader) (err error) {
 	return err
 }
 
-// rows stores the records of a backup. Those behind its state are of things that
-// have not happened any more.
+// rows stores the CDRs and transfers of a backup. It drops records that are newer than the backup's state, because
+// their events have not happened in the restored cluster.
 func (r *recovery) rows(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
 	last := r.machine.before
 	keptC, keptT := cdrs[:0], transfers[:0]
@@ -230,7 +227,7 @@ func (r *recovery) rows(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
 	return r.cdrs.Fill(keptC, keptT)
 }
 
-// commit writes the new generation down: from now on the node starts with it.
+// commit records the new generation in the node's identity, so that the node starts in that generation from now on.
 func (r *recovery) commit() error {
 	r.id.Generation = r.out.Generation
 	if err := r.dir.WriteIdentity(r.id); err != nil {

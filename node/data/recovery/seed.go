@@ -10,9 +10,9 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// Seed gives a new cluster a past, as a demonstration needs one. History applies entries
-// to an empty state machine; the state and the records that result go into the empty data
-// directory of the first node, as those of a backup would.
+// Seed gives a new cluster a history, for use in demonstrations. The history function applies entries to an empty state
+// machine. The resulting state and records are written to the empty data directory of the first node, as if they came
+// from a backup.
 func Seed(file config.Config, history func(apply func(fsm.Entry) (fsm.Applied, error)) error) error {
 	r, err := openRecovery(file, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -20,7 +20,7 @@ func Seed(file config.Config, history func(apply func(fsm.Entry) (fsm.Applied, e
 	}
 	r.out.Generation = r.id.Generation
 	_, err = r.run(func() error {
-		r.machine.begun = true // there is no older generation to end
+		r.machine.begun = true // there is no previous generation to end
 		state := fsm.New(fsm.Config{HashKey: datadir.HashKey(r.secret)})
 		err := history(func(e fsm.Entry) (fsm.Applied, error) {
 			applied := state.Apply(state.Index()+1, e)

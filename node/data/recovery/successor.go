@@ -9,16 +9,15 @@ import (
 	"tandem/node/data/replica"
 )
 
-// successor is the machine of a cluster's new generation: before its first
-// snapshot it ends what belonged to the old one. Calls are charged to their last
-// proof of life, and all members are gone: whoever comes back is a new one, so
-// that the first node alone has a majority. Then nobody is left who could not
-// apply the newest feature level.
+// successor is the state machine of a cluster's new generation. Before its first snapshot, it ends everything that
+// belonged to the old generation. Live calls are charged up to their last proof of life. All members are removed, so
+// that the first node alone is a majority; a node that returns joins as a new member. With no members left, the feature
+// level can safely be raised to the newest.
 type successor struct {
 	*replica.Replica
 	cdrs   *cdr.Store
 	begun  bool
-	before fsm.Counts // as the old generation left it
+	before fsm.Counts // counts at the end of the old generation
 	out    *Recovered
 }
 
@@ -35,8 +34,8 @@ func (s *successor) Snapshot() (cluster.SnapshotWriter, error) {
 	return s.Replica.Snapshot()
 }
 
-// begin ends the old generation. An interrupted recovery begins again with a
-// state that has begun already: then nothing is left to end.
+// begin ends the calls and memberships of the old generation. When an interrupted recovery is repeated, the state may
+// already be in the new generation, and then nothing is left to end.
 func (s *successor) begin(st *fsm.State) error {
 	s.before = st.Counts()
 	s.out.Ended = s.before.Calls

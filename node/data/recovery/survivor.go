@@ -18,10 +18,10 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// LostPayment is a payment or a correction that was made after a backup, and that a
-// restored cluster does not have: somebody has to make it again.
+// LostPayment is a payment or adjustment that was made after the backup and is therefore missing from the restored
+// cluster. An operator has to enter it again.
 type LostPayment struct {
-	Seq      uint64         `json:"seq"` // in the old generation
+	Seq      uint64         `json:"seq"` // sequence number of the transfer in the old generation
 	At       time.Time      `json:"at"`
 	Kind     string         `json:"kind"`
 	Debit    string         `json:"debit"`
@@ -32,15 +32,14 @@ type LostPayment struct {
 	Actor    string         `json:"actor,omitempty"`
 }
 
-// maxLost bounds the transfers behind a backup that are looked at in one directory.
+// maxLost is the maximum number of transfers newer than the backup that are examined in one data directory.
 const maxLost = 1 << 20
 
-// ErrNoSurvivor means that a directory has nothing of a node.
+// ErrNoSurvivor is returned for a directory that holds no node data.
 var ErrNoSurvivor = errors.New("holds no node's data")
 
-// lost finds the payments behind the last transfer of a backup in the data
-// directories that are left of the old generation. What no directory has is known to
-// nobody.
+// lost searches the remaining data directories of the old generation for payments and adjustments after last, the last
+// transfer that the new generation has. A payment that is in none of the directories cannot be detected.
 func (r *recovery) lost(survivors []string, last uint64) error {
 	found := map[uint64]LostPayment{}
 	for _, dir := range survivors {
@@ -64,9 +63,9 @@ func (r *recovery) lost(survivors []string, last uint64) error {
 	return nil
 }
 
-// transfersOf returns the last transfer that a stopped node knows, and those behind a
-// sequence. Its newest rows may be in its log only, so it writes them down as it would
-// have done at its next start; nothing else in the directory changes.
+// transfersOf returns the sequence number of the last transfer known to a stopped node, and the node's transfers after
+// the given sequence number. The newest records may exist only in the node's log, so transfersOf writes them to the CDR
+// store, as the node would at its next start. Nothing else in the directory changes.
 func (r *recovery) transfersOf(dir string, behind uint64) (last uint64, moved []fsm.Transfer, err error) {
 	if used, err := store.Used(dir); err != nil || used == "" {
 		return 0, nil, errors.Join(ErrNoSurvivor, err)

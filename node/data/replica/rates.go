@@ -11,14 +11,14 @@ import (
 	"tandem/fsm"
 )
 
-// rateVersion names a version of a rate table.
+// rateVersion identifies a version of a rate table.
 type rateVersion struct {
 	table   string
 	version uint64
 }
 
-// indexes are the versions of rate tables whose index may have to be made. A million rows take
-// some seconds, so that is not left to the reconciliation, which has addresses to take over.
+// indexes is the queue of rate table versions that may need an index. Indexing a million rows takes several seconds, so
+// it is kept out of the node's reconciliation, which must be free to take over addresses.
 type indexes struct {
 	wake chan struct{} // capacity 1
 
@@ -40,7 +40,7 @@ func (x *indexes) want(v rateVersion) {
 	}
 }
 
-// take returns what is wanted, in order.
+// take empties the queue and returns its versions, sorted by table and version.
 func (x *indexes) take() []rateVersion {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -51,11 +51,11 @@ func (x *indexes) take() []rateVersion {
 	})
 }
 
-// indexPause leaves the processor to calls while an index is built. Until it is there, a look-up
-// only takes some microseconds more.
+// indexPause is how long index building sleeps between steps, to leave CPU time for calls. Until the index is ready, a
+// rate lookup takes only a few microseconds longer.
 const indexPause = time.Millisecond
 
-// RunIndexes makes the indexes that are wanted until ctx ends.
+// RunIndexes builds the requested rate table indexes until ctx ends.
 func (r *Replica) RunIndexes(ctx context.Context) error {
 	for {
 		select {
@@ -71,12 +71,13 @@ func (r *Replica) RunIndexes(ctx context.Context) error {
 	}
 }
 
-// WantRates asks for the index of a version of a rate table.
+// WantRates requests that the index of a rate table version be built.
 func (r *Replica) WantRates(table string, version uint64) {
 	r.indexes.want(rateVersion{table, version})
 }
 
-// WantActiveRates asks for the indexes that a restored state lacks.
+// WantActiveRates requests the indexes of the active, previous and pending versions of all rate tables. A state
+// restored from a snapshot lacks these indexes.
 func (r *Replica) WantActiveRates() {
 	var tables []fsm.RateTable
 	r.View(func(s *fsm.State) {
@@ -91,8 +92,8 @@ func (r *Replica) WantActiveRates() {
 	}
 }
 
-// buildRates makes the index of a rate table's version beside Apply, once it is
-// complete (RULES.md, rule 10).
+// buildRates builds the index of a rate table version outside Apply, provided that the version is complete and has no
+// index yet (RULES.md, rule 10).
 func (r *Replica) buildRates(v rateVersion) {
 	var chunks fsm.RateChunks
 	var ok bool

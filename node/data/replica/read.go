@@ -7,7 +7,7 @@ import (
 	"tandem/fsm"
 )
 
-// All joins the pages of a listing by id.
+// All returns every item of a listing that is paginated by ID.
 func All[T any](page func(after string, limit int) []T, id func(T) string) []T {
 	var all []T
 	for after := ""; ; {
@@ -20,7 +20,7 @@ func All[T any](page func(after string, limit int) []T, id func(T) string) []T {
 	}
 }
 
-// Prefix converts a network of the state.
+// Prefix converts an fsm.Prefix to a netip.Prefix, unmapping IPv4 networks.
 func Prefix(p fsm.Prefix) netip.Prefix {
 	ip := netip.AddrFrom16(p.IP)
 	if ip.Is4In6() && p.Bits >= 96 {
@@ -29,12 +29,12 @@ func Prefix(p fsm.Prefix) netip.Prefix {
 	return netip.PrefixFrom(ip, int(p.Bits))
 }
 
-// AddrPort converts an address of the state.
+// AddrPort converts an fsm.Addr to a netip.AddrPort, unmapping IPv4 addresses.
 func AddrPort(a fsm.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16(a.IP).Unmap(), a.Port)
 }
 
-// InCharge reports whether a node is the one that [fsm.State.InCharge] names.
+// InCharge reports whether [fsm.State.InCharge] selects the node whose status is st.
 func (r *Replica) InCharge(st cluster.Status) (yes bool) {
 	r.View(func(s *fsm.State) { yes = s.InCharge(fsm.NodeID(st.Leader)) == fsm.NodeID(st.ID) })
 	return yes

@@ -1,8 +1,8 @@
-// Package replica is a node's copy of the state machine: it applies the committed log,
-// lets others read the state, and queues the events that the node has to act on.
+// Package replica holds a node's copy of the state machine. It applies the committed log, lets other packages read the
+// state, and queues the events that the node has to act on.
 //
-// It never acts on an event itself, so that Apply waits for nobody. A [Replica] is handed to
-// the cluster as its machine, and read through [Replica.View].
+// It never acts on an event itself, so Apply does not wait for other components. Pass a [Replica] to the cluster as its
+// state machine, and read the state through [Replica.View].
 package replica
 
 import (
@@ -20,20 +20,20 @@ import (
 	"tandem/node/data/events"
 )
 
-// Replica feeds the committed log to the state machine and passes on what comes
-// out of it. It is the [cluster.Machine] of a node.
+// Replica feeds the committed log to the state machine and passes on the resulting records, events and results. It is
+// the [cluster.Machine] of a node.
 type Replica struct {
 	Changes *Changes
-	Feed    *events.Feed                                        // gets the notices; nil: nobody subscribes
-	Applied func(index uint64, cmd *fsm.Command, r *fsm.Result) // hears of each command; nil: nobody does
-	Broken  atomic.Uint64                                       // snapshots whose records do not add up to the hash that was kept
+	Feed    *events.Feed                                        // receives the state machine's notices; may be nil
+	Applied func(index uint64, cmd *fsm.Command, r *fsm.Result) // called for each applied command; may be nil
+	Broken  atomic.Uint64                                       // number of snapshots whose recomputed hash differed from the running hash
 
 	log      *slog.Logger
 	cdrs     *cdr.Store
 	indexes  *indexes
 	features fsm.Features
 
-	mu    sync.RWMutex // state: Apply writes, everybody reads
+	mu    sync.RWMutex // guards state
 	state *fsm.State
 }
 
@@ -45,22 +45,23 @@ func New(cfg fsm.Config, cdrs *cdr.Store, log *slog.Logger) *Replica {
 	}
 }
 
-// CheckBody keeps a command that no replica could decode out of the log.
+// CheckBody returns an error if a command body cannot be decoded. It keeps commands that no replica could apply out of
+// the log.
 func CheckBody(body []byte) error {
 	_, _, err := fsm.DecodeBody(body)
 	return err
 }
 
-// View calls fn with the state, which must not be changed or kept. Apply waits
-// meanwhile, so fn looks things up and returns.
+// View calls fn with the state, which fn must not modify or retain. Apply is blocked during the call, so fn must return
+// quickly.
 func (r *Replica) View(fn func(*fsm.State)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	fn(r.state)
 }
 
-// Update calls fn with the state, which it may change: to install an index, or to begin a
-// generation while no cluster runs.
+// Update calls fn with the state, which fn may modify. It is used to install an index, and to start a new generation
+// while the cluster is not running.
 func (r *Replica) Update(fn func(*fsm.State)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,11 +144,11 @@ func (r *Replica) Checkpoints() []cluster.Checkpoint {
 	return out
 }
 
-// snapshotSync bounds the wait of a snapshot for the CDR rows below it.
+// snapshotSync is how long a snapshot waits for the CDRs up to its index to reach the disk.
 const snapshotSync = 30 * time.Second
 
-// snapshot writes a view of the state, but not before the CDR rows up to its
-// index are on the disk: raft forgets the log below it (RULES.md, rule 8).
+// snapshot writes a view of the state. It first waits until the CDRs up to its index are on disk, because Raft discards
+// the log before that index (RULES.md, rule 8).
 type snapshot struct {
 	view *fsm.View
 	of   *Replica
@@ -163,9 +164,9 @@ func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 	return s.view.WriteTo(w)
 }
 
-// verify computes the hash of all records anew. The one that is kept while they
-// change is made by the code that it checks, so a forgotten update or a flipped
-// bit would show nowhere else (RULES.md, rule 11).
+// verify recomputes the hash of all records and raises an alarm if it differs from the running hash. The running hash
+// is updated by the same code that it checks, so a missed update or a flipped bit would otherwise go unnoticed
+// (RULES.md, rule 11).
 func (s *snapshot) verify() {
 	full, kept := s.view.HashFull()
 	if full != kept {
@@ -177,18 +178,18 @@ func (s *snapshot) verify() {
 
 func (s *snapshot) Release() { s.view.Release() }
 
-// maxChanges bounds the events that wait to be acted on. When it is reached the
-// reader compares everything instead.
+// maxChanges is the maximum number of queued events. On overflow the events are dropped, and the reader reconciles with
+// the whole state instead.
 const maxChanges = 16_384
 
-// Changes is the queue of state machine events between Apply, which must not
-// wait, and the goroutine that acts on them.
+// Changes is the queue of state machine events between Apply, which must not block, and the goroutine that acts on the
+// events.
 type Changes struct {
-	wake chan struct{} // capacity 1: there is something
+	wake chan struct{} // capacity 1; signals that there is something to take
 
-	mu     sync.Mutex // the fields below
+	mu     sync.Mutex // guards the fields below
 	events []fsm.Event
-	all    bool // events were lost: compare everything
+	all    bool // events were lost, so the reader must reconcile with the whole state
 }
 
 func newChanges() *Changes { return &Changes{wake: make(chan struct{}, 1)} }
@@ -207,7 +208,7 @@ func (c *Changes) add(events []fsm.Event) {
 	c.poke()
 }
 
-// Lost tells the reader to compare everything.
+// Lost discards the queued events and tells the reader to reconcile with the whole state.
 func (c *Changes) Lost() {
 	c.mu.Lock()
 	c.events, c.all = nil, true
@@ -222,10 +223,11 @@ func (c *Changes) poke() {
 	}
 }
 
-// Wake is ready when something waits.
+// Wake returns a channel that receives a value when Take has something to return.
 func (c *Changes) Wake() <-chan struct{} { return c.wake }
 
-// Take returns what waits. all means that everything has to be compared first.
+// Take removes and returns the queued events. If all is true, events were lost and the caller must first reconcile with
+// the whole state.
 func (c *Changes) Take() (events []fsm.Event, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,31 +14,31 @@ import (
 	"tandem/fsm"
 )
 
-// A block is the cells of one view in one period, in the order of their keys. It is written
-// once, in chunks that are found by the period's start and their last key. A cell is the
-// length of what its key shares with the one before, the rest of the key, and its totals. A chunk
-// is its cells, compressed if that pays, a byte that says so, and a checksum.
+// A block holds the cells of one view for one period, sorted by key. It is written once, as chunks that are indexed by
+// the start of the period and the last key in the chunk. A cell is encoded as the length of the prefix that its key
+// shares with the previous key, the rest of the key, and its totals. A chunk consists of its cells (compressed if that
+// is worthwhile), a byte that says whether they are compressed, and a checksum.
 
-// chunkSize is where a chunk ends: a query for one name reads about so much of each block.
+// chunkSize is the size in bytes at which a chunk is closed. A query for one name reads about this much of each block.
 const chunkSize = 64 << 10
 
-// leastCompressed is the size from which on a chunk is compressed.
+// leastCompressed is the minimum size in bytes at which a chunk is compressed.
 const leastCompressed = 1 << 10
 
-// The forms of a chunk.
+// The encodings of a chunk.
 const (
 	plainChunk byte = iota
 	zstdChunk
 )
 
-// codec compresses chunks. It is safe for concurrent use, and takes its memory when first used.
+// codec compresses and decompresses chunks. It is safe for concurrent use and allocates its memory on first use.
 type codec struct {
 	encoder *zstd.Encoder
 	decoder *zstd.Decoder
 }
 
 func newCodec() codec {
-	// Numbers hardly repeat, so most is gained by the entropy coding of literals.
+	// The numbers rarely repeat, so most of the compression comes from the entropy coding of literals.
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false),
 		zstd.WithWindowSize(2*chunkSize), zstd.WithAllLitEntropyCompression(true), zstd.WithEncoderLevel(zstd.SpeedFastest))
 	decoder, decoderErr := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(4*chunkSize))
@@ -48,14 +48,14 @@ func newCodec() codec {
 	return codec{encoder, decoder}
 }
 
-// ErrDamaged means that stored sums are not what was written.
+// ErrDamaged is returned when the stored sums are corrupt.
 var ErrDamaged = errors.New("the statistics on this node's disk are damaged")
 
 func timeKey(t fsm.Time) []byte { return binary.BigEndian.AppendUint64(nil, uint64(max(t, 0))) }
 
 func timeOfKey(key []byte) fsm.Time { return fsm.Time(binary.BigEndian.Uint64(key)) }
 
-// blockWriter takes cells in the order of their keys.
+// blockWriter writes one block. Cells must be added in ascending order of key.
 type blockWriter struct {
 	codec
 	bucket              *bolt.Bucket
@@ -86,7 +86,7 @@ func (w *blockWriter) flush() error {
 	}
 	key, value := append(timeKey(w.start), w.last...), bytes.Clone(binary.BigEndian.AppendUint32(stored, crc32.ChecksumIEEE(stored)))
 	w.chunk, w.last = w.chunk[:0], w.last[:0]
-	w.bucket.FillPercent = 1 // keys only ever grow
+	w.bucket.FillPercent = 1 // fill pages completely, as keys are written in ascending order
 	return w.bucket.Put(key, value)
 }
 
@@ -99,19 +99,20 @@ func cutSized(b []byte) (part, rest []byte) {
 	return b[n : n+int(size)], b[n+int(size):]
 }
 
-// blockReader walks the cells of a block whose keys begin with a prefix.
+// blockReader iterates over the cells of a block whose keys begin with a prefix.
 type blockReader struct {
-	key, totals []byte // of the present cell
+	key, totals []byte // key and encoded totals of the current cell
 	err         error
 
 	codec
 	cursor        *bolt.Cursor
 	start, prefix []byte
-	rest          []byte // of the chunk
-	unpacked      []byte // its memory is used again
+	rest          []byte // unread part of the current chunk
+	unpacked      []byte // decompression buffer, reused for each chunk
 }
 
-// seek goes to the beginning of a block.
+// seek positions the reader in the block that begins at start, so that next returns the cells with the given key
+// prefix.
 func (r *blockReader) seek(b *bolt.Bucket, start fsm.Time, prefix []byte) {
 	r.cursor, r.start, r.prefix = b.Cursor(), timeKey(start), prefix
 	r.load(r.cursor.Seek(append(timeKey(start), prefix...)))
@@ -138,7 +139,7 @@ func (r *blockReader) next() bool {
 		suffix, rest := cutSized(r.rest[n:])
 		r.key = append(r.key[:shared], suffix...)
 		if r.totals, r.rest = cutSized(rest); len(r.rest) == 0 {
-			r.totals = bytes.Clone(r.totals) // the next chunk takes this one's place
+			r.totals = bytes.Clone(r.totals) // loading the next chunk overwrites the buffer
 			r.load(r.cursor.Next())
 		}
 		if bytes.Compare(r.key, r.prefix) >= 0 {
@@ -157,8 +158,8 @@ func (c codec) writeBlock(b *bolt.Bucket, start fsm.Time, t *table) error {
 	return w.flush()
 }
 
-// mergeBlocks makes the block of a grain from those of the next finer one, cell by cell, so
-// that a day of millions of cells is never unpacked in memory.
+// mergeBlocks builds the block of a grain (a period length) from the blocks of the next finer grain. It merges cell by
+// cell, so that a day with millions of cells is never fully unpacked in memory.
 func (c codec) mergeBlocks(coarse, fine *bolt.Bucket, grain int, start fsm.Time) error {
 	var parts []*blockReader
 	for t := start; t < start+grains[grain]; t += grains[grain-1] {
@@ -189,7 +190,7 @@ func (c codec) mergeBlocks(coarse, fine *bolt.Bucket, grain int, start fsm.Time)
 	return w.flush()
 }
 
-// dropBlocks deletes what begins in [from, to) and is not to be kept.
+// dropBlocks deletes the blocks that start in [from, to) and for which keep returns false.
 func dropBlocks(b *bolt.Bucket, from, to fsm.Time, keep func(start fsm.Time) bool) error {
 	var keys [][]byte
 	c := b.Cursor()

@@ -42,10 +42,10 @@ func (s callSource) read(span cdr.Span, account string, b *batch) error {
 	return nil
 }
 
-// appendAmendment takes a call back as it was, and counts it as it is.
+// appendAmendment appends facts that subtract the superseded CDR of a call and add the amended CDR.
 func appendAmendment(facts []fact, is, was *fsm.CDR) []fact {
 	if was.Seq == 0 {
-		return facts // it has expired
+		return facts // the superseded CDR has expired
 	}
 	for _, f := range appendCall(nil, was) {
 		for i := range f.Totals {
@@ -56,7 +56,7 @@ func appendAmendment(facts []fact, is, was *fsm.CDR) []fact {
 	return appendCall(facts, is)
 }
 
-// appendCall appends the facts of a call, of its attempts and of its agents.
+// appendCall appends the facts for a call, for its attempts and for its resellers.
 func appendCall(facts []fact, r *fsm.CDR) []fact {
 	call := fact{names: [dimensions]string{
 		Customer: r.Account, Ingress: r.Ingress, Carrier: r.Vendor, Gateway: r.Egress, Buyer: r.Buyer(""),
@@ -65,7 +65,8 @@ func appendCall(facts []fact, r *fsm.CDR) []fact {
 	}}
 	call.countAttempts(int64(max(r.Aggregate, 1)), r.SIPStatus, r.PDD)
 	call.countAbuse(r)
-	// Without an answer there is no money, and the call shares the cell of most answered ones.
+	// An unanswered call has no cost. Use the customer's currency as its cost currency, so that it shares a cell with
+	// most answered calls.
 	if call.currency, call.costCurrency = r.Currency, r.Currency; r.Answered != 0 {
 		call.costCurrency = r.CostCurrency
 		call.countAnswer(r)
@@ -87,7 +88,7 @@ func appendCall(facts []fact, r *fsm.CDR) []fact {
 	return facts
 }
 
-// appendAttempts appends the call as each gateway has seen it.
+// appendAttempts appends facts that describe the call from the point of view of each gateway that was tried.
 func appendAttempts(facts []fact, call *fact, r *fsm.CDR) []fact {
 	answered := r.Answered != 0 && r.Egress != ""
 	if answered {
@@ -101,7 +102,7 @@ func appendAttempts(facts []fact, call *fact, r *fsm.CDR) []fact {
 		}
 		f := fact{unit: Gateway, names: call.names, currency: r.Currency, costCurrency: r.Currency}
 		if f.names[Gateway] = a.Gateway; a.Gateway != r.Egress {
-			f.names[Carrier] = "" // the record does not say whose it was
+			f.names[Carrier] = "" // the CDR does not name this gateway's carrier
 		}
 		if a.Status != r.SIPStatus {
 			f.names[Cause] = strconv.Itoa(int(a.Status)) + " " + fsm.EndFailed.String()
@@ -118,7 +119,7 @@ func (t *Totals) countAttempts(n int64, status uint16, pdd time.Duration) {
 		t[Rung], t[Delay] = 1, pdd.Milliseconds()
 		t.observe(DelayBuckets, pdd)
 	}
-	// ITU-T E.425: busy, no answer and rejection by the terminal are no failures of the network.
+	// Under ITU-T E.425, busy, no answer and rejection by the terminal are not network failures.
 	if slices.Contains([]uint16{480, 486, 487, 600, 603}, status) || status == 408 && pdd > 0 {
 		t[Declined] = n
 	}
@@ -152,19 +153,19 @@ func (t *Totals) countAnswer(r *fsm.CDR) {
 	}
 }
 
-// score estimates the MOS of one direction in hundredths, by the E-model (ITU-T G.107) for
-// G.711 with loss concealment and a buffer of twice the jitter. It uses integers, so that
-// all processors agree.
+// score estimates the MOS of one direction, in hundredths. It uses the E-model (ITU-T G.107) for G.711 with packet loss
+// concealment and a jitter buffer of twice the jitter. Integer arithmetic makes the result the same on all processors.
 func score(m fsm.MediaStats) int64 {
 	loss := int64(min(m.Lost*10_000/max(m.Packets+m.Lost, 1), 10_000)) // hundredths of a percent
 	r := min(max(9320-9500*loss/(loss+2510)-5*m.Jitter.Milliseconds(), 0), 10_000)
 	return max(100+(35e7*r+7*r*(r-6000)*(10_000-r))/1e10, 100)
 }
 
-// twoDigitCodes are the calling codes of E.164 with two digits. 1 and 7 have one, all others three.
+// twoDigitCodes lists the E.164 country calling codes that have two digits. Codes 1 and 7 have one digit, and all
+// others have three.
 const twoDigitCodes = "20 27 30 31 32 33 34 36 39 40 41 43 44 45 46 47 48 49 51 52 53 54 55 56 57 58 60 61 62 63 64 65 66 81 82 84 86 90 91 92 93 94 95 98"
 
-// callingCode returns the country of an international number, and "" for any other.
+// callingCode returns the country calling code of an international number, or "" for any other number.
 func callingCode(number string) string {
 	const shortest = 7
 	switch number = strings.TrimPrefix(number, "00"); {

@@ -9,7 +9,7 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// Names of [Movement] for the money that CDRs account for.
+// Names in the [Movement] dimension for the transfers that belong to CDRs.
 const (
 	CallCharges = "calls"
 	CallTaxes   = "call tax"
@@ -31,7 +31,7 @@ func appendTransfer(facts []fact, t *fsm.Transfer) []fact {
 	return appendSide(appendSide(facts, t, t.Debit, -int64(t.Amount)), t, t.Credit, int64(t.Amount))
 }
 
-// appendSide appends one side of a transfer, if that is a customer or a carrier.
+// appendSide appends the facts for one side of a transfer, if that side is a customer or a carrier.
 func appendSide(facts []fact, t *fsm.Transfer, book string, gain int64) []fact {
 	if !strings.HasPrefix(book, "client:") && !strings.HasPrefix(book, "vendor:") {
 		return facts
@@ -44,10 +44,10 @@ func appendSide(facts []fact, t *fsm.Transfer, book string, gain int64) []fact {
 	return facts
 }
 
-// PaymentOf reads a name in the dimension [Payment]. It has all that a statement says, which
-// therefore opens no file of an old day. The order of names is that of time.
+// PaymentOf decodes a name in the [Payment] dimension. The name contains the time and memo that a statement shows, so a
+// statement does not have to open the files of past days. The names sort in chronological order.
 func PaymentOf(name string) (at fsm.Time, memo string) {
-	micros, _ := strconv.ParseInt(name[16:32], 16, 64) // written by appendSide
+	micros, _ := strconv.ParseInt(name[16:32], 16, 64) // appendSide wrote the name, so it is valid
 	return fsm.Time(micros), name[32:]
 }
 

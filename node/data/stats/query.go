@@ -13,40 +13,41 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// MaxRecount bounds the rows that one query may count because no sums fit: some seconds of work.
+// MaxRecount is the maximum number of rows that one query may count directly where no stored sums fit. Counting that
+// many rows takes a few seconds.
 const MaxRecount = 2_000_000
 
-// ErrTooFine refuses a query that would have to count more than [MaxRecount] rows.
+// ErrTooFine is returned for a query that would have to count more than [MaxRecount] rows.
 var ErrTooFine = errors.New("no sums are kept at this detail, and the records are too many to count")
 
-// Query selects sums.
+// Query selects the sums of a period, optionally filtered by one dimension and broken down by another.
 type Query struct {
-	From, To fsm.Time   // booked at or after, and before
-	Cuts     []fsm.Time // ascending times between them that divide the period into steps
+	From, To fsm.Time   // selects rows booked in [From, To)
+	Cuts     []fsm.Time // ascending times between From and To that divide the period into steps
 	By       Dimension
-	Where    Dimension // All: no selection
-	Name     string    // of what Where selects
-	// EveryName selects all names of Where, and Key.Selected tells them apart.
+	Where    Dimension // dimension to filter by; All means no filter
+	Name     string    // name to select in the dimension Where
+	// EveryName selects all names in the dimension Where. Key.Selected then holds the name that the totals belong to.
 	EveryName bool
-	// Last leaves out later rows of the period's last minute, so that the sums are those of
-	// one log index. 0: none are left out.
+	// Last is the sequence number of the last row to count in the period's last minute, so that the sums correspond to
+	// one log index. If Last is 0, all rows are counted.
 	Last uint64
 }
 
 func (q *Query) selects() bool { return q.Where != All && !q.EveryName }
 
-// Key says what some totals are of.
+// Key identifies what a set of totals refers to.
 type Key struct {
-	Name                   string // in the dimension By; empty: the calls have none
-	Selected               string // in the dimension Where
+	Name                   string // name in the dimension By; empty if the calls have no such name
+	Selected               string // name in the dimension Where
 	Step                   int
-	Day                    int32 // UTC, counted from 1970
+	Day                    int32 // UTC day, counted from 1970-01-01
 	Currency, CostCurrency string
 }
 
-// Each visits totals that add up to what a query selects; a key may come many times. It does
-// not wait for rows on their way to the disk, so that watching causes no syncs: see [Store.Sync].
-// The visitor must neither keep the totals nor use the store.
+// Each calls visit with partial totals that add up to the result of a query. The same key may be visited many times.
+// Each does not wait for rows that are not yet on disk, so that monitoring causes no disk syncs; call [Store.Sync]
+// first to include them. The visit function must not retain the totals or use the store.
 func (s *Store) Each(ctx context.Context, q Query, visit func(Key, *Totals)) error {
 	from := s.calls
 	if max(q.By, q.Where) >= Book {
@@ -64,7 +65,8 @@ func (s *Store) Each(ctx context.Context, q Query, visit func(Key, *Totals)) err
 	return err
 }
 
-// Sum returns the totals of each name. Their money may mix currencies: [Store.Each] tells those apart.
+// Sum returns the totals for each name in the dimension By. Their amounts may mix currencies; use [Store.Each] to keep
+// currencies apart.
 func (s *Store) Sum(ctx context.Context, q Query) (map[string]*Totals, error) {
 	sums := map[string]*Totals{}
 	return sums, s.Each(ctx, q, func(k Key, t *Totals) {
@@ -75,8 +77,8 @@ func (s *Store) Sum(ctx context.Context, q Query) (map[string]*Totals, error) {
 	})
 }
 
-// Margins returns what the house has gained with each name, by currency. Calls that packages
-// have paid for are left out: their revenue is not in their records.
+// Margins returns the operator's profit for each name, by currency. Calls paid for by packages are excluded, because
+// their CDRs do not show that revenue.
 func (s *Store) Margins(ctx context.Context, q Query) (map[string]map[string]billing.Amount, error) {
 	margins := map[string]map[string]billing.Amount{}
 	add := func(name, currency string, amount billing.Amount) {
@@ -94,7 +96,8 @@ func (s *Store) Margins(ctx context.Context, q Query) (map[string]map[string]bil
 	})
 }
 
-// Complete reports whether all rows from a time on, up to two sequences, are counted.
+// Complete reports whether all rows booked at or after from have been counted, up to the sequence numbers lastCDR and
+// lastTransfer.
 func (s *Store) Complete(ctx context.Context, from fsm.Time, lastCDR, lastTransfer uint64) bool {
 	whole := s.Backlog(lastCDR, lastTransfer) == 0
 	for _, each := range []*series{s.calls, s.ledger} {
@@ -107,20 +110,21 @@ func (s *Store) Complete(ctx context.Context, from fsm.Time, lastCDR, lastTransf
 	return whole
 }
 
-// scan is a query under way.
+// scan holds the state of a running query.
 type scan struct {
 	Query
 	view   view
 	visit  func(Key, *Totals)
-	names  map[string]string // so that each is allocated once
+	names  map[string]string // interned names, so that each is allocated only once
 	edges  []edge
 	reader blockReader
 }
 
-// edge is a part of the period, within one step and one day, that no sums fit into.
+// edge is a part of the period that no stored sums cover, so its rows must be counted. It lies within one step and one
+// day.
 type edge struct {
 	from, to fsm.Time
-	rows     cdr.Span // that may be in it
+	rows     cdr.Span // range of rows that may fall in the edge
 }
 
 func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(Key, *Totals)) error {
@@ -151,7 +155,7 @@ func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(K
 	return sc.recount(ctx, s.source, maxRecount)
 }
 
-// stepAt returns the step that a time is in, and its end.
+// stepAt returns the index and the end time of the step that contains t.
 func (sc *scan) stepAt(t fsm.Time) (step int, end fsm.Time) {
 	if step, _ = slices.BinarySearch(sc.Cuts, t+1); step < len(sc.Cuts) {
 		return step, sc.Cuts[step]
@@ -159,13 +163,13 @@ func (sc *scan) stepAt(t fsm.Time) (step int, end fsm.Time) {
 	return step, sc.To
 }
 
-// fits reports whether the sums of a period can be taken as they are.
+// fits reports whether the query can use the sums for [from, to) as a whole.
 func (sc *scan) fits(from, to fsm.Time) bool {
 	_, end := sc.stepAt(from)
 	return sc.view.retention != retention{} && sc.From <= from && to <= end && (sc.Last == 0 || to <= floor(sc.To-1, minute))
 }
 
-// readOpen reads the minute that is in memory.
+// readOpen reads the open minute, whose sums are still in memory.
 func (sc *scan) readOpen(s *series, index int) {
 	if sc.fits(s.open.at, s.newest+1) {
 		sc.emitTable(s.open.at, &s.open.tables[index])
@@ -204,7 +208,7 @@ func (sc *scan) readStored(ctx context.Context, tx *bolt.Tx, open *period) error
 	return ctx.Err()
 }
 
-// coarsest returns the grain of the longest block that begins at t and can be used, or -1.
+// coarsest returns the grain of the longest usable block that begins at t, or -1 if there is none.
 func (sc *scan) coarsest(t, now fsm.Time) int {
 	for g, length := range slices.Backward(grains[:]) {
 		if t%length == 0 && t+length <= now && sc.fits(t, t+length) && sc.view.keeps(g, t, now) {
@@ -214,8 +218,8 @@ func (sc *scan) coarsest(t, now fsm.Time) int {
 	return -1
 }
 
-// recount counts the edges from their rows. Those of an account are found by an index; how many
-// all others are is known beforehand.
+// recount counts the rows of the edges, and returns ErrTooFine if there are more rows than budget. The rows of a single
+// account are found through an index. For any other query, the number of rows is known in advance and is checked first.
 func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 	account, rows := "", 0
 	if slices.Contains([]Dimension{Customer, Carrier, Agent, Book}, sc.Where) && !sc.EveryName {
@@ -275,7 +279,7 @@ func (sc *scan) emitBlock(b *bolt.Bucket, start fsm.Time) error {
 	return r.err
 }
 
-// keyOf reads the key of a cell, if the query selects it.
+// keyOf decodes the key of a cell and reports whether the query selects the cell.
 func (sc *scan) keyOf(at fsm.Time, cell []byte) (_ Key, selected bool) {
 	first, rest := cutName(cell)
 	currency, rest := cutName(rest)

@@ -15,22 +15,23 @@ import (
 )
 
 const (
-	// stepRows is how many rows are read at once. Queries get their turn between two steps.
+	// stepRows is the number of rows read in one step. Queries can run between steps.
 	stepRows = 1000
-	// gapPatience is how long counting waits at missing rows that peers do not deliver.
-	// Then it goes on without them, and starts over if they come after all.
+	// gapPatience is how long counting waits for missing rows that other nodes have not supplied. After that it
+	// continues without them, and starts over if they arrive later.
 	gapPatience = 5 * time.Minute
 )
 
-// source is a kind of rows.
+// source provides one kind of rows, either CDRs or transfers.
 type source interface {
-	// stored returns the sequences on the disk, and the first one that has not expired.
+	// stored returns the ranges of sequence numbers that are on disk, and the first sequence number that has not
+	// expired.
 	stored() (spans []cdr.Span, horizon uint64)
-	// read adds the rows of a span to a batch: those of an account, or with "" all.
+	// read adds the rows of a span to a batch. If account is not "", it adds only the rows of that account.
 	read(span cdr.Span, account string, into *batch) error
 }
 
-// batch is some rows as facts. Its memory is used again.
+// batch holds rows that have been converted to facts. Its memory is reused.
 type batch struct {
 	rows  []row
 	facts []fact
@@ -39,10 +40,10 @@ type batch struct {
 type row struct {
 	seq      uint64
 	at       fsm.Time
-	from, to int // its facts
+	from, to int // range of the row's facts in batch.facts
 }
 
-// add adds a row, whose facts have been appended to those of the batch.
+// add adds a row. The facts argument must be b.facts with the row's facts appended.
 func (b *batch) add(seq uint64, at fsm.Time, facts []fact) {
 	b.rows, b.facts = append(b.rows, row{seq, at, len(b.facts), len(facts)}), facts
 }
@@ -54,42 +55,43 @@ func (b *batch) load(from source, span cdr.Span, account string) error {
 	return err
 }
 
-// series is the sums of one source. The newest minute is in memory, all before it in a file.
+// series holds the sums of one source. The newest minute, called the open minute, is in memory, and all earlier minutes
+// are in a file.
 type series struct {
 	path   string
 	views  []view
 	source source
 	codec  codec
 
-	counted  atomic.Uint64 // sequence of the last row
+	counted  atomic.Uint64 // sequence number of the last row counted
 	restarts atomic.Uint64
 	behind   atomic.Bool
 
-	turn    chan struct{} // capacity 1: whoever has filled it owns the fields below
+	turn    chan struct{} // capacity 1; a lock that guards the fields below
 	loaded  bool
 	closed  bool
-	db      *bolt.DB // nil: no minute has ended yet
+	db      *bolt.DB // nil until the first minute has ended
 	open    period
-	newest  fsm.Time  // of the last row
-	stalled time.Time // since when the next row is missing
+	newest  fsm.Time  // booking time of the last row counted
+	stalled time.Time // when the next row was first found missing
 	skipped gap
 	batch   batch
-	free    []table // of a minute that is stored
+	free    []table // tables of an already stored minute, kept for reuse
 }
 
-// period is the sums of one minute.
+// period holds the sums of one minute.
 type period struct {
-	first  uint64 // its first row; 0: there is none yet
+	first  uint64 // sequence number of the minute's first row; 0 if there is none yet
 	at     fsm.Time
-	tables []table // by view
+	tables []table // one table per view
 }
 
 func (p *period) start() fsm.Time { return floor(p.at, minute) }
 
-// gap is the newest rows that counting has gone on without.
+// gap describes the most recent range of missing rows that counting has skipped.
 type gap struct {
 	last   uint64
-	before fsm.Time // they were booked no later
+	before fsm.Time // the skipped rows were booked at or before this time
 }
 
 func newSeries(path string, views []view, from source) *series {
@@ -109,12 +111,12 @@ func (s *series) exclusively(ctx context.Context, do func() error) error {
 	return do()
 }
 
-// follow counts new rows, and reports whether more are waiting after so many steps.
+// follow counts new rows for at most the given number of steps, and reports whether more rows are waiting.
 func (s *series) follow(ctx context.Context, steps int) (more bool, err error) {
 	for more = true; more && err == nil && steps > 0; steps-- {
 		err = s.exclusively(ctx, func() (err error) {
 			if more, err = s.step(); err != nil {
-				err = errors.Join(err, s.unload()) // the next step begins at what the file has
+				err = errors.Join(err, s.unload()) // the next step resumes from the progress in the file
 			}
 			s.behind.Store(err != nil || !s.stalled.IsZero() || more && (steps == 1 || s.behind.Load()))
 			return err
@@ -158,7 +160,7 @@ func (s *series) step() (more bool, _ error) {
 	return span.Last < spans[len(spans)-1].Last, nil
 }
 
-// count adds rows to the open minute, and returns the minutes that they have ended.
+// count adds rows to the open minute, and returns the minutes that ended because a later row arrived.
 func (s *series) count(b *batch) (ended []period) {
 	for rows := b.rows; len(rows) > 0; {
 		if r := rows[0]; s.open.first == 0 {
@@ -167,7 +169,7 @@ func (s *series) count(b *batch) (ended []period) {
 			ended = append(ended, s.open)
 			s.begin(r)
 		}
-		// One view after the other takes a run of rows, while its table is in the cache.
+		// Count a whole run of rows for one view at a time, so that the view's table stays in the CPU cache.
 		n := 1
 		for n < len(rows) && rows[n].from == rows[n-1].to && rows[n].at < s.open.start()+minute {
 			n++
@@ -180,7 +182,7 @@ func (s *series) count(b *batch) (ended []period) {
 	return ended
 }
 
-// begin opens the minute of a row.
+// begin opens a new minute that starts with the given row.
 func (s *series) begin(first row) {
 	if s.free == nil {
 		s.free = make([]table, len(s.views))

@@ -16,22 +16,22 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// format is raised with any change of what is counted or how it is stored. A file of another
-// format is made anew, after an upgrade and after a rollback.
+// format is the version of the file format. Increase it with every change to what is counted or how it is stored. A
+// file with a different version is rebuilt, after either an upgrade or a rollback.
 const format = 3
 
-// Beside a bucket for each view and grain, a file has these.
+// Buckets that a file contains in addition to the bucket for each view and grain.
 var (
-	bucketMinutes  = []byte("minutes") // the first sequence of each minute with rows
+	bucketMinutes  = []byte("minutes") // first sequence number of each minute that has rows
 	bucketProgress = []byte("progress")
 )
 
 func (v *view) bucket(grain int) []byte { return []byte{byte(v.first), byte(v.second), byte(grain)} }
 
-// progress is where counting goes on after a start.
+// progress records where counting resumes after a restart.
 type progress struct {
 	format  uint64
-	next    row // the first one of the open minute
+	next    row // the first row of the open minute
 	skipped gap
 }
 
@@ -47,13 +47,14 @@ func openFile(path string) (*bolt.DB, error) {
 	return bolt.Open(path, 0o640, &bolt.Options{Timeout: time.Second})
 }
 
-// readAhead takes back bbolt's advice to the kernel that access is random, with which an old
-// month comes from the disk page by page. The transaction keeps the map where it is.
+// readAhead cancels bbolt's advice to the kernel that access is random, which would make an old month load from disk
+// one page at a time. The open transaction keeps the memory map from moving.
 func readAhead(tx *bolt.Tx) {
-	_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), unix.MADV_NORMAL) // only advice
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), unix.MADV_NORMAL) // only advice, so errors do not matter
 }
 
-// load opens the file, if there is one that belongs to the rows.
+// load opens the file if it exists. It discards a file that is damaged, has a different format or does not match the
+// stored rows.
 func (s *series) load() (err error) {
 	if s.loaded {
 		return nil
@@ -81,7 +82,7 @@ func (s *series) load() (err error) {
 		return err
 	}
 	if len(s.batch.rows) == 0 || s.batch.rows[0].at != p.next.at {
-		return s.discard() // the rows have been replaced
+		return s.discard() // the rows were replaced after the file was written
 	}
 	s.begin(p.next)
 	s.counted.Store(p.next.seq - 1)
@@ -89,7 +90,7 @@ func (s *series) load() (err error) {
 	return nil
 }
 
-// unload forgets what is in memory. Closing the file waits for the queries that read it.
+// unload closes the file and drops the state in memory. Closing the file waits for the queries that are reading it.
 func (s *series) unload() (err error) {
 	if s.db != nil {
 		err = s.db.Close()
@@ -100,15 +101,15 @@ func (s *series) unload() (err error) {
 	return err
 }
 
-// discard drops all sums.
+// discard drops all sums and deletes the file.
 func (s *series) discard() error {
 	err := errors.Join(s.unload(), os.RemoveAll(s.path))
 	s.loaded = err == nil
 	return err
 }
 
-// create makes the file under another name first: bbolt crashes on one whose first pages
-// a full disk has cut short.
+// create creates the file under a temporary name and then renames it, because bbolt crashes on a file whose first pages
+// were truncated by a full disk.
 func (s *series) create() error {
 	draft := s.path + ".new"
 	if err := os.RemoveAll(draft); err != nil {
@@ -162,7 +163,8 @@ func (s *series) save(ended []period, horizon uint64) error {
 	})
 }
 
-// saveMinute stores a minute, and the longer periods that end before the next one with rows.
+// saveMinute stores a minute, and builds the blocks of the longer periods that have ended by next, the start of the
+// next minute that has rows.
 func (s *series) saveMinute(tx *bolt.Tx, p *period, next fsm.Time) error {
 	for i, v := range s.views {
 		err := s.codec.writeBlock(tx.Bucket(v.bucket(0)), p.start(), &p.tables[i])
@@ -176,7 +178,7 @@ func (s *series) saveMinute(tx *bolt.Tx, p *period, next fsm.Time) error {
 	return tx.Bucket(bucketMinutes).Put(timeKey(p.start()), binary.BigEndian.AppendUint64(nil, p.first))
 }
 
-// thin drops the sums that have become too old since an earlier minute was open.
+// thin drops the sums whose retention has run out between since and the start of the open minute.
 func (s *series) thin(tx *bolt.Tx, since fsm.Time) error {
 	now := s.open.start()
 	for _, v := range s.views {
@@ -206,7 +208,8 @@ func (s *series) expire(tx *bolt.Tx, horizon uint64) error {
 	return nil
 }
 
-// firstRow returns the first sequence of the stored minutes that begin at t or later, or otherwise.
+// firstRow returns the first sequence number of the first stored minute that begins at or after t. If there is no such
+// minute, it returns the argument otherwise.
 func firstRow(tx *bolt.Tx, t fsm.Time, otherwise uint64) uint64 {
 	if key, seq := tx.Bucket(bucketMinutes).Cursor().Seek(timeKey(t)); key != nil {
 		return binary.BigEndian.Uint64(seq)

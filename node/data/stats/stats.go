@@ -1,15 +1,15 @@
-// Package stats keeps the sums that reports, charts and alarms stand on.
+// Package stats maintains the sums that reports, charts and alarms are based on.
 //
-// It follows the CDRs and transfers of a node's store in the order of their sequences, and
-// counts each at the log time of its booking, which never falls. So a minute that is over
-// never changes, all nodes have the same sums, and those of calls equal the ledger's for
-// any period. An amendment counts as its difference, when it is booked.
+// It reads the CDRs and transfers in a node's store in sequence order, and counts each at the log time of its booking,
+// which never decreases. As a result, a finished minute never changes, all nodes have the same sums, and the sums of
+// calls match the ledger for any period. An amendment is counted at the time it is booked, as the difference from the
+// CDR that it replaces.
 //
-// Minutes are merged into 5 minutes, hours and days, and the finer sums are dropped with
-// age (view.go). A query takes the coarsest sums that fit into its period and counts what
-// is left at the edges from the rows: age changes how fast the answer comes, never the answer.
+// Minutes are merged into periods of 5 minutes, hours and days, and the finer sums are dropped as they age. A query
+// uses the coarsest sums that fit into its period, and counts the remainder at the edges from the rows. The age of the
+// data therefore affects the speed of a query, but never its result.
 //
-// Nothing waits for this package, and its files can be deleted: they are made again.
+// Nothing waits for this package, and its files can be deleted, because they are rebuilt automatically.
 package stats
 
 import (
@@ -24,14 +24,14 @@ import (
 )
 
 const (
-	// followEvery is how often new rows are counted when nobody asks.
+	// followEvery is how often new rows are counted when there are no queries.
 	followEvery = 5 * time.Second
-	// syncSteps is how much of a backlog a report works off before it is content with a
-	// partial answer: about a second's worth.
+	// syncSteps is the number of steps of backlog that a report processes before it accepts a partial result. It
+	// amounts to about one second of work.
 	syncSteps = 100
 )
 
-// Store is the statistics of one node.
+// Store holds the statistics of one node.
 type Store struct {
 	rows          *cdr.Store
 	log           *slog.Logger
@@ -39,7 +39,7 @@ type Store struct {
 	refused       atomic.Uint64
 }
 
-// New returns the statistics of a store. Its files are opened when they are first needed.
+// New returns the statistics for a CDR store. The statistics files are opened when they are first needed.
 func New(rows *cdr.Store, log *slog.Logger) *Store {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -51,8 +51,8 @@ func New(rows *cdr.Store, log *slog.Logger) *Store {
 	}
 }
 
-// Run counts new rows until ctx ends, and closes the files. Errors do not end it: calls
-// must go on without statistics.
+// Run counts new rows until ctx ends, and then closes the files. It keeps running after errors, because calls must
+// continue even without statistics.
 func (s *Store) Run(ctx context.Context) error {
 	for failing := false; ctx.Err() == nil; {
 		begun, pause := time.Now(), followEvery
@@ -61,7 +61,7 @@ func (s *Store) Run(ctx context.Context) error {
 			s.log.Error("statistics are not updated: if the disk works, run tandem report rebuild", "err", err)
 		}
 		if failing = err != nil; more && !failing {
-			pause = time.Since(begun) // a backlog gets half of one core
+			pause = time.Since(begun) // limit work on a backlog to half of one core
 		}
 		select {
 		case <-ctx.Done():
@@ -73,11 +73,12 @@ func (s *Store) Run(ctx context.Context) error {
 
 func (s *Store) follow(ctx context.Context, steps int) (more bool, _ error) {
 	moreCalls, err := s.calls.follow(ctx, steps)
-	moreTransfers, ledgerErr := s.ledger.follow(ctx, 2*steps) // a call makes two or more
+	moreTransfers, ledgerErr := s.ledger.follow(ctx, 2*steps) // each call produces two or more transfers
 	return moreCalls || moreTransfers, errors.Join(err, ledgerErr)
 }
 
-// Sync counts the rows that were appended before the call, unless they are very many.
+// Sync counts the rows that were appended before Sync was called. It stops after about one second of work, so a large
+// backlog may remain.
 func (s *Store) Sync(ctx context.Context) error {
 	if err := s.rows.SyncAll(ctx); err != nil {
 		return err
@@ -86,19 +87,21 @@ func (s *Store) Sync(ctx context.Context) error {
 	return err
 }
 
-// Backlog returns how many of the rows up to two sequences are still to be counted.
+// Backlog returns the number of rows, up to the sequence numbers lastCDR and lastTransfer, that have not been counted
+// yet.
 func (s *Store) Backlog(lastCDR, lastTransfer uint64) uint64 {
 	kept := s.rows.Horizon()
 	return s.calls.backlog(kept.CDR, lastCDR) + s.ledger.backlog(kept.Transfer, lastTransfer)
 }
 
-// Behind reports whether the newest sums lack more than the last few seconds.
+// Behind reports whether the sums of calls lag by more than a few seconds.
 func (s *Store) Behind() bool { return s.calls.behind.Load() }
 
-// Restarts returns how often counting has gone back. Sums that were read while it changed may be short.
+// Restarts returns how often counting has restarted from an earlier row. If the value changes while sums are being
+// read, those sums may be incomplete.
 func (s *Store) Restarts() uint64 { return s.calls.restarts.Load() + s.ledger.restarts.Load() }
 
-// Refused returns how many queries have met [ErrTooFine].
+// Refused returns the number of queries that failed with [ErrTooFine].
 func (s *Store) Refused() uint64 { return s.refused.Load() }
 
 // Rebuild drops all sums, so that they are counted again from the rows.

@@ -8,50 +8,50 @@ import (
 	"tandem/billing"
 )
 
-// Counter names one sum of [Totals].
+// Counter is the index of one sum in [Totals].
 type Counter uint8
 
-// The counters. Their numbers are stored (see format), those of most calls first. Money is in
-// the currency of the [Key], except for what a carrier is owed, which is in its cost currency.
+// The counters. Their numeric values are part of the file format (see format), and the counters that most calls use
+// come first. Amounts are in the Currency of the [Key], except that amounts owed to a carrier are in its CostCurrency.
 const (
 	Attempts   Counter = iota
-	Declined           // unanswered for a reason of the users', not the network's
+	Declined           // attempts unanswered because of a user (such as busy), not the network
 	Rung               // attempts that have a post-dial delay
-	Delay              // the sum of these delays, in milliseconds
-	Answered           // calls
-	Talk               // milliseconds
+	Delay              // sum of the post-dial delays, in milliseconds
+	Answered           // answered calls
+	Talk               // talk time, in milliseconds
 	Billed             // seconds that the customer pays for
 	CostBilled         // seconds that the carrier is paid for
-	Charge             // before tax; in the ledger, what a balance has gained
-	Cost               // before tax
+	Charge             // amount charged before tax; for transfers, the change of the balance
+	Cost               // amount owed to the carrier, before tax
 	Scored             // calls with an estimate of their voice quality
-	Score              // the sum of these, in hundredths of MOS
-	Short              // answered calls below ShortCall
+	Score              // sum of the quality estimates, in hundredths of MOS
+	Short              // answered calls shorter than ShortCall
 	Tax
 	CostTax
-	Shared         // the part of Charge that is not the house's revenue: it stays with agents
-	Income         // by Agent: what the calls have brought it; Charge is what it has paid
-	Commissioned   // by Agent: the answered calls that it has not bought
-	PackageRevenue // of the calls that packages of the house have paid for, wholly or in part
+	Shared         // part of Charge that resellers keep and that is not the operator's revenue
+	Income         // for Agent: the reseller's income; Charge is then what the reseller paid
+	Commissioned   // for Agent: answered calls that the reseller was not billed for
+	PackageRevenue // revenue of calls paid wholly or partly by the operator's packages
 	PackageCost
-	Blocked      // by the blacklist
-	Fraud        // refused or ended by a fraud rule
-	Unauthorised // from unknown or wrong addresses, or to forbidden numbers
+	Blocked      // attempts blocked by the blacklist
+	Fraud        // attempts rejected or ended by a fraud rule
+	Unauthorised // attempts from unknown or wrong addresses, or to forbidden numbers
 
-	// DelayBuckets and TalkBuckets are the first counters of two histograms, which are zero
-	// where a query names two dimensions.
+	// DelayBuckets and TalkBuckets are the first counters of the histograms of post-dial delay and talk time. The
+	// histograms are zero if a query uses two dimensions.
 	DelayBuckets
 	TalkBuckets = DelayBuckets + Buckets
 	counters    = TalkBuckets + Buckets
 )
 
-// Buckets is the size of a histogram.
+// Buckets is the number of buckets in a histogram.
 const Buckets = 10
 
-// ShortCall is the duration below which carriers call a call short.
+// ShortCall is the duration below which carriers consider a call short.
 const ShortCall = 6 * time.Second
 
-// Bounds returns the seconds at which the buckets of a histogram begin.
+// Bounds returns the lower bounds of a histogram's buckets, in seconds. The histogram is DelayBuckets or TalkBuckets.
 func Bounds(histogram Counter) [Buckets]int64 {
 	if histogram == DelayBuckets {
 		return [...]int64{0, 1, 2, 3, 4, 5, 7, 10, 15, 30}
@@ -62,17 +62,17 @@ func Bounds(histogram Counter) [Buckets]int64 {
 // Totals are sums over calls or transfers.
 type Totals [counters]int64
 
-// Add adds other totals.
+// Add adds the counters of o to t.
 func (t *Totals) Add(o *Totals) {
 	for i := range o {
 		t[i] += o[i]
 	}
 }
 
-// Amount returns a counter of money.
+// Amount returns a counter as an amount of money.
 func (t *Totals) Amount(c Counter) billing.Amount { return billing.Amount(t[c]) }
 
-// Revenue returns what the calls have brought the house, before tax.
+// Revenue returns the operator's revenue from the calls, before tax and without the resellers' share.
 func (t *Totals) Revenue() billing.Amount { return billing.Amount(t[Charge] - t[Shared]) }
 
 // ACD returns the average duration of answered calls.
@@ -96,7 +96,7 @@ func (t *Totals) observe(histogram Counter, d time.Duration) {
 	t[histogram+i]++
 }
 
-// encode appends a bit for each counter that is not zero, and then those counters.
+// encode appends a bit mask of the nonzero counters, followed by the values of those counters.
 func (t *Totals) encode(b []byte) []byte {
 	var set uint64
 	for i := range t {
@@ -110,7 +110,8 @@ func (t *Totals) encode(b []byte) []byte {
 	return b
 }
 
-// addEncoded adds what encode has written. The checksum of its chunk vouches for it.
+// addEncoded adds totals in the form written by encode. It does not validate b, because the chunk's checksum has been
+// verified.
 func (t *Totals) addEncoded(b []byte) {
 	set, n := binary.Uvarint(b)
 	for b = b[n:]; set != 0; set &= set - 1 {

@@ -8,83 +8,84 @@ import (
 	"tandem/fsm"
 )
 
-// Dimension is what sums are broken down or selected by.
+// Dimension is an attribute by which sums are grouped or filtered.
 type Dimension uint8
 
-// The dimensions of calls, and from Book on those of transfers.
+// The dimensions. Book and the dimensions after it apply to transfers, and the others apply to calls.
 const (
 	All      Dimension = iota
-	Customer           // the account that has called
+	Customer           // the account that placed the call
 	Ingress
-	Carrier // the vendor that a call has ended with
-	Gateway // counts each attempt, also those after which hunting went on
-	Agent   // counts a call for each agent above its customer
-	Buyer   // the account that the house, or with Agent that agent, has sold to
+	Carrier // the last carrier that the call was sent to
+	Gateway // counts every attempt, including those followed by route failover
+	Agent   // counts a call once for each reseller above its customer
+	Buyer   // the account that the operator (or, with Agent, that reseller) sold to
 	Destination
 	Cause         // SIP status and end reason, such as "486 busy"
-	CallerCountry // calling code
+	CallerCountry // country calling code
 	CalleeCountry
 
 	Book     // an account of the ledger, such as "client:acme"
 	Movement // CallCharges, CallTaxes, or the kind of the transfer
-	Payment  // one payment or adjustment: see PaymentOf
+	Payment  // one payment or adjustment; see PaymentOf
 	dimensions
 )
 
-// Lengths of log time.
+// Durations in units of log time.
 const (
 	minute = fsm.Time(time.Minute / time.Microsecond)
 	hour   = 60 * minute
 	day    = 24 * hour
-	// lastMonth reaches back to the beginning of the month before this one, in any time zone.
+	// lastMonth is long enough to reach the start of the previous month in any time zone.
 	lastMonth = 64 * day
 	forever   = fsm.Time(math.MaxInt64 / 2)
 )
 
-// grains are the lengths of the periods that have sums.
+// grains are the lengths of the periods for which sums are stored.
 var grains = [...]fsm.Time{minute, 5 * minute, hour, day}
 
 func floor(t, grain fsm.Time) fsm.Time { return t - t%grain }
 
-// retention says for how long the sums of each grain are kept: at least until the next grain is made
-// of them, at most as long as the rows.
+// retention specifies how long the sums of each grain are kept. They are kept at least until they have been merged into
+// the next grain, and at most as long as the rows.
 type retention struct {
 	age [len(grains)]fsm.Time
-	// monthly is the finest grain that stays around the turn of a month, so that months are
-	// fast in every time zone.
+	// monthly is the finest grain whose sums are kept longer around the turn of a month, so that queries for whole
+	// months are fast in every time zone.
 	monthly fsm.Time
 }
 
-// The more names a view has, the sooner its fine sums go.
+// Retention policies. The more names a view has, the sooner its fine-grained sums are dropped.
 var (
 	few       = retention{[...]fsm.Time{8 * day, forever, forever, forever}, 5 * minute}
 	hundreds  = retention{[...]fsm.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
 	thousands = retention{[...]fsm.Time{25 * hour, 9 * day, lastMonth, forever}, 5 * minute}
 	myriads   = retention{[...]fsm.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
-	// charted is myriads for what the console asks about the last 24 hours.
+	// charted is like myriads, but keeps the 5-minute sums that the console needs for the last 24 hours.
 	charted = retention{[...]fsm.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
-	// rare is for pairs that are seldom asked for. A year of all of them would double the file.
+	// rare is for pairs of dimensions that are seldom queried. Keeping all of them for a year would double the size of
+	// the file.
 	rare = retention{[...]fsm.Time{2 * hour, 2 * hour, 2 * day, lastMonth}, hour}
 )
 
 func (r *retention) longest() fsm.Time { return r.age[len(grains)-1] }
 
-// keeps reports whether the sums of the period of a grain that begins at start are still there.
+// keeps reports whether the sums of a grain for the period that begins at start are still retained at the time now.
 func (r *retention) keeps(grain int, start, now fsm.Time) bool {
 	if now-start > r.longest() {
 		return false
 	}
-	before, after := day, day // hours make up the last and the first day in UTC
+	before, after := day, day // keep hourly sums for the last and first UTC day of a month
 	if grains[grain] < hour {
-		before, after = 14*hour, 12*hour // the extremes of time zones
+		before, after = 14*hour, 12*hour // the largest time zone offsets east and west of UTC
 	}
 	return now-start <= r.age[grain] || grains[grain] >= r.monthly && (start+before).Std().Month() != (start-after).Std().Month()
 }
 
-// view is a breakdown by up to two dimensions. Selecting by the first one is faster.
+// view is a breakdown of sums by up to two dimensions. Filtering by the first dimension is faster than by the second.
 type view struct {
 	first, second Dimension
-	retention     // zero: it is not stored
+	retention     // zero if the view is not stored
 }
 
 var callViews = withRarePairs([]view{
@@ -98,7 +99,7 @@ var callViews = withRarePairs([]view{
 	{Customer, Ingress, myriads}, {Carrier, Gateway, myriads}, {Agent, Ingress, myriads},
 })
 
-// reportPairs yields each selection of a report with each kind of rows.
+// reportPairs yields every combination of filter and grouping that a report can request.
 func reportPairs(yield func(where, by Dimension) bool) {
 	for _, where := range [...]Dimension{Customer, Carrier, Agent, Ingress, Gateway, Destination} {
 		for _, by := range [...]Dimension{Customer, Carrier, Ingress, Gateway, Destination, Cause, CallerCountry, CalleeCountry} {
@@ -112,7 +113,8 @@ func reportPairs(yield func(where, by Dimension) bool) {
 	}
 }
 
-// withRarePairs adds the pairs that reports can ask for and no view has.
+// withRarePairs adds a view with rare retention for each pair of dimensions that reports can request and that views
+// does not cover.
 func withRarePairs(views []view) []view {
 	for where, by := range reportPairs {
 		if viewFor(views, where, by) < 0 {
@@ -122,7 +124,7 @@ func withRarePairs(views []view) []view {
 	return views
 }
 
-// viewFor returns the position of the first view with two dimensions, or -1.
+// viewFor returns the index of the first view that covers dimensions a and b, or -1 if there is none.
 func viewFor(views []view, a, b Dimension) int {
 	return slices.IndexFunc(views, func(v view) bool { return v.has(a) && v.has(b) })
 }
@@ -131,7 +133,7 @@ var ledgerViews = []view{{Book, Movement, hundreds}, {Book, Payment, few}}
 
 func (v *view) has(d Dimension) bool { return d == All || d == v.first || d == v.second }
 
-// unit returns which facts the view counts.
+// unit returns the unit of the facts that the view counts.
 func (v *view) unit() Dimension {
 	for _, d := range [...]Dimension{Agent, Gateway, Payment} {
 		if v.has(d) {
@@ -141,23 +143,22 @@ func (v *view) unit() Dimension {
 	return All
 }
 
-// fact is what a row adds to the views of one unit.
+// fact is the contribution of a row to the views that have the same unit.
 type fact struct {
-	unit                   Dimension // All: the row as a whole; else one of its attempts, agents or payments
+	unit                   Dimension // All for the whole row; else one attempt (Gateway), Agent or Payment
 	names                  [dimensions]string
 	currency, costCurrency string
 	Totals
 }
 
-// table is the sums of one view over one period. Its memory is used again, so that counting
-// makes next to no garbage.
+// table holds the sums of one view for one period. Its memory is reused, so that counting produces almost no garbage.
 type table struct {
-	index map[string]int // where the counters of a cell begin, by its key
+	index map[string]int // maps a cell's key to the offset of its counters in cells
 	cells []int64
-	width Counter // of a cell: pairs have no histograms
+	width Counter // counters per cell; views with two dimensions have no histograms
 }
 
-// totals copies the counters of a cell.
+// totals copies the counters of a cell into to and returns to.
 func (t *table) totals(to *Totals, cell int) *Totals {
 	copy(to[:t.width], t.cells[cell:])
 	return to
@@ -182,7 +183,7 @@ func (t *table) count(v *view, facts []fact) {
 		if f.unit != unit {
 			continue
 		}
-		// What neighbours have in common comes first: it is stored once.
+		// The parts that adjacent keys share come first, because a block stores a shared prefix only once.
 		key := appendName(appendName(appendName(buffer[:0], f.names[v.first]), f.currency), f.costCurrency)
 		key = append(key, f.names[v.second]...)
 		cell, known := t.index[string(key)]

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// JSON writes messages as an array, for programs that draw their own ladder.
+// JSON writes messages as a JSON array, for programs that draw their own ladder diagram.
 func JSON(w io.Writer, messages []Message) error {
 	type shown struct {
 		At      time.Time      `json:"at"`

@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// column is the width of a ladder between two parties.
+// column is the distance between two parties in a ladder diagram, in characters.
 const column = 28
 
-// maxParties bounds the columns of a ladder; the messages of others are left out.
+// maxParties is the maximum number of parties in a ladder diagram. Messages of further parties are omitted.
 const maxParties = 8
 
-// Ladder writes a call as arrows between its parties, a line a message: seconds
-// since the first one, who sent what to whom, and what the message was.
+// Ladder writes a call as a ladder diagram with one line per message. Each line shows the seconds since the first
+// message and an arrow from sender to receiver, labelled with a summary of the message.
 func Ladder(w io.Writer, messages []Message) error {
 	out := bufio.NewWriter(w)
 	parties := partiesOf(messages)
@@ -41,7 +41,7 @@ func Ladder(w io.Writer, messages []Message) error {
 	return out.Flush()
 }
 
-// ends are who sent a message and who got it.
+// ends returns the sender and the receiver of a message.
 func ends(m *Message) (from, to netip.AddrPort) {
 	if m.Direction == In {
 		return m.Peer, m.Local
@@ -49,8 +49,8 @@ func ends(m *Message) (from, to netip.AddrPort) {
 	return m.Local, m.Peer
 }
 
-// partiesOf lists the parties in the order in which they appear, each node between
-// those that it talks to.
+// partiesOf returns up to maxParties parties in order of first appearance, which puts each node between the parties
+// that it talks to.
 func partiesOf(messages []Message) []netip.AddrPort {
 	var parties []netip.AddrPort
 	for i := range messages {
@@ -83,7 +83,7 @@ func arrow(from, to, parties int, text string) string {
 	return b.String()
 }
 
-// shaft is an arrow's part with its text.
+// shaft draws the segment of an arrow that contains its label.
 func shaft(text string, width int, head, tail bool) string {
 	text = " " + text[:min(len(text), width-6)] + " "
 	line := "--" + text + strings.Repeat("-", width-2-len(text))
@@ -96,8 +96,8 @@ func shaft(text string, width int, head, tail bool) string {
 	return line
 }
 
-// Summary is a message in a few words: its method or status, and whether it carries
-// a session description.
+// Summary describes a message in a few words: its method or status, followed by "sdp" if it carries a session
+// description.
 func Summary(raw []byte) string {
 	first, _, _ := bytes.Cut(raw, []byte{'\n'})
 	words := strings.Fields(string(printable(bytes.TrimRight(first, "\r"))))
@@ -116,7 +116,7 @@ func Summary(raw []byte) string {
 	return text
 }
 
-// printable replaces what a terminal might obey.
+// printable replaces ASCII control characters, which a terminal might interpret, with dots.
 func printable(b []byte) []byte {
 	return bytes.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {
@@ -126,7 +126,7 @@ func printable(b []byte) []byte {
 	}, b)
 }
 
-// Text writes the messages in full, each under a line that says when and between whom.
+// Text writes the messages in full, each under a line with its time, transport, sender and receiver.
 func Text(w io.Writer, messages []Message) error {
 	out := bufio.NewWriter(w)
 	for i := range messages {

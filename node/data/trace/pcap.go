@@ -7,15 +7,15 @@ import (
 	"io"
 )
 
-// The capture file's format (draft-ietf-opsawg-pcap): microseconds, little endian.
+// Constants of the capture file format (draft-ietf-opsawg-pcap). Files are little-endian, with microsecond timestamps.
 const (
 	pcapMagic   = 0xa1b2c3d4
 	linkRaw     = 101 // packets begin with an IP header
 	maxSnapshot = 1 << 18
 )
 
-// PCAP writes the messages as a capture file. Each is one UDP datagram, also one
-// that came over a stream: what is shown are messages, not segments.
+// PCAP writes the messages as a capture file. Each message becomes one UDP datagram, even if it used a stream
+// transport, because the trace holds messages rather than TCP segments.
 func PCAP(w io.Writer, messages []Message) error {
 	out := bufio.NewWriter(w)
 	head := binary.LittleEndian.AppendUint32(nil, pcapMagic)
@@ -44,8 +44,8 @@ func PCAP(w io.Writer, messages []Message) error {
 	return nil
 }
 
-// datagram puts IP and UDP headers before a message. The UDP checksum of IPv4 is
-// left out, as RFC 768 allows; that of IPv6 must be there.
+// datagram prepends IP and UDP headers to a message. The UDP checksum is omitted for IPv4, as RFC 768 allows, but is
+// mandatory for IPv6.
 func datagram(m *Message) []byte {
 	from, to := ends(m)
 	const udpHeader, protocol = 8, 17
@@ -71,7 +71,7 @@ func datagram(m *Message) []byte {
 	return append(ip, udp...)
 }
 
-// sum is the ones' complement sum of RFC 1071.
+// sum adds b to total using the ones' complement sum of RFC 1071.
 func sum(total uint32, b []byte) uint16 {
 	for ; len(b) > 1; b = b[2:] {
 		total += uint32(binary.BigEndian.Uint16(b))

@@ -1,13 +1,13 @@
-// Package trace keeps the SIP messages of the last minutes, to show a call as a
-// ladder or as a capture file.
+// Package trace keeps the SIP messages of the last few minutes, so that a call can be shown as a ladder diagram or
+// saved as a capture file.
 //
-// It records what passes the sockets into rings of fixed size: the oldest messages
-// make room for new ones, nothing is allocated for a message, and nothing is kept
-// on disk. It never decides what is worth keeping and never waits for a reader.
+// It records the messages that pass through the sockets in ring buffers of fixed size. New messages overwrite the
+// oldest, recording a message allocates no memory, and nothing is written to disk. The package never filters messages
+// by importance and never waits for a reader.
 //
 //	r := trace.New(trace.Config{})
-//	r.Record(trace.Message{...})            // at each socket
-//	messages := r.Find(trace.Query{CallIDs: ids}) // both legs, in order of time
+//	r.Record(trace.Message{...})                  // at each socket
+//	messages := r.Find(trace.Query{CallIDs: ids}) // both legs, in chronological order
 //	trace.Ladder(w, messages)
 //	trace.PCAP(w, messages)
 package trace
@@ -24,16 +24,16 @@ import (
 	"time"
 )
 
-// Direction says which way a message went.
+// Direction says whether a message was received or sent.
 type Direction uint8
 
-// The directions.
+// The possible values of a Direction.
 const (
 	In Direction = iota
 	Out
 )
 
-// Message is one SIP message as it passed a socket.
+// Message is one SIP message as it was sent or received on a socket.
 type Message struct {
 	At        time.Time
 	Direction Direction
@@ -46,22 +46,23 @@ type Message struct {
 // CallID returns the Call-ID of the message, or "".
 func (m *Message) CallID() string { return string(callIDOf(m.Raw)) }
 
-// Config bounds the memory.
+// Config sets the memory limit of a Ring.
 type Config struct {
-	// Bytes is the size of all rings together; 0: 32 MiB, some minutes at 100
-	// calls a second.
+	// Bytes is the total size of the ring buffers. If it is 0, the size is 32 MiB, which holds a few minutes at 100
+	// calls per second.
 	Bytes int
 }
 
-// Bounds of a ring.
+// Size limits of a Ring.
 const (
 	defaultBytes = 32 << 20
 	minBytes     = 1 << 20
-	// stripes keep the messages of different calls from waiting for each other.
+	// stripes is the number of separately locked buffers, which keep the messages of different calls from waiting for
+	// each other.
 	stripes = 16
-	// maxRaw is what is kept of a message: the rest of a longer one is cut off.
+	// maxRaw is the maximum number of bytes kept of a message. Longer messages are truncated.
 	maxRaw = 16 << 10
-	// maxFound bounds the messages of one call that are shown: the newest.
+	// maxFound is the maximum number of messages shown for one call. The newest messages are kept.
 	maxFound = 2000
 )
 
@@ -80,7 +81,7 @@ func New(cfg Config) *Ring {
 	return r
 }
 
-// Record keeps a message until newer ones need its place. It copies Raw.
+// Record stores a message until newer messages overwrite it. It copies m.Raw, and ignores a message without a Call-ID.
 func (r *Ring) Record(m Message) {
 	id := callIDOf(m.Raw)
 	if len(id) == 0 {
@@ -95,8 +96,8 @@ func (r *Ring) Record(m Message) {
 // Query selects the messages of a call.
 type Query struct {
 	CallIDs []string
-	// Prefix selects, beside CallIDs, those that begin so; empty: none. Call control
-	// names all legs towards gateways alike.
+	// Prefix, if not empty, also selects the messages whose Call-ID begins with it. Call control gives all legs of a
+	// call towards gateways the same Call-ID prefix.
 	Prefix string
 }
 
@@ -104,8 +105,7 @@ func (q *Query) match(id []byte) bool {
 	return q.Prefix != "" && bytes.HasPrefix(id, []byte(q.Prefix)) || slices.Contains(q.CallIDs, string(id))
 }
 
-// Find returns the messages that a query selects, oldest first. It reads the whole
-// ring: some 10 ms.
+// Find returns the messages that a query selects, oldest first. It scans the whole ring, which takes about 10 ms.
 func (r *Ring) Find(q Query) []Message {
 	var found []Message
 	for i := range r.stripes {
@@ -117,39 +117,38 @@ func (r *Ring) Find(q Query) []Message {
 	return Newest(found)
 }
 
-// Newest puts messages, of several nodes perhaps, into the order of time and keeps
-// as many as are shown.
+// Newest sorts messages, which may come from several nodes, by time and returns the newest maxFound of them.
 func Newest(messages []Message) []Message {
 	slices.SortStableFunc(messages, func(a, b Message) int { return a.At.Compare(b.At) })
 	return messages[max(0, len(messages)-maxFound):]
 }
 
-// stripeOf spreads calls over the stripes.
+// stripeOf returns the index of the stripe for a Call-ID.
 func stripeOf(id []byte) uint32 {
 	h := fnv.New32a()
 	h.Write(id)
 	return h.Sum32() % stripes
 }
 
-// stripe is a ring of records, each a header and a message. A record never wraps:
-// what does not fit before the end of the slab goes to its beginning, and a record
-// of length zero, or the end itself, says so.
+// stripe is a ring buffer of records, each consisting of a header and a message. A record never wraps around: if it
+// does not fit before the end of the slab, it is written at the beginning. The skipped space is padding, marked by a
+// length of zero if there is room for a length.
 type stripe struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	slab   []byte
-	head   int // where the next record goes
-	tail   int // the oldest record
+	head   int // offset at which the next record is written
+	tail   int // offset of the oldest record
 	filled int // bytes from tail to head, padding included
 }
 
-// header is the fixed part of a record.
+// header is the size of the fixed part of a record, in bytes.
 const header = 4 + 8 + 1 + 1 + 18 + 18 // length, time, direction, transport, local, peer
 
-// put writes a record over the oldest ones.
+// put writes a record, overwriting the oldest records if necessary.
 func (s *stripe) put(m *Message) {
 	raw := m.Raw[:min(len(m.Raw), maxRaw)]
 	need := header + len(raw)
-	if rest := len(s.slab) - s.head; rest < need { // not before the end
+	if rest := len(s.slab) - s.head; rest < need { // the record does not fit before the end of the slab
 		s.room(rest)
 		if rest >= 4 {
 			binary.BigEndian.PutUint32(s.slab[s.head:], 0)
@@ -172,7 +171,7 @@ func (s *stripe) put(m *Message) {
 	}
 }
 
-// room drops the oldest records until n bytes are free behind head.
+// room drops the oldest records until n bytes are free after head.
 func (s *stripe) room(n int) {
 	for len(s.slab)-s.filled < n {
 		size := s.sizeAt(s.tail)
@@ -183,7 +182,7 @@ func (s *stripe) room(n int) {
 	}
 }
 
-// sizeAt is the length of the record at a place; of padding it is all that is left.
+// sizeAt returns the length of the record at an offset. For padding, it returns the number of bytes left in the slab.
 func (s *stripe) sizeAt(at int) int {
 	if len(s.slab)-at >= 4 {
 		if n := binary.BigEndian.Uint32(s.slab[at:]); n != 0 {
@@ -211,7 +210,7 @@ func (s *stripe) find(found []Message, q *Query) []Message {
 	return found
 }
 
-// read makes a message of a record.
+// read decodes a record into a Message.
 func read(record []byte) Message {
 	m := Message{
 		At:        time.Unix(0, int64(binary.BigEndian.Uint64(record[4:]))),
@@ -224,7 +223,7 @@ func read(record []byte) Message {
 	return m
 }
 
-// transports are the known ones; a record holds the place in this list.
+// transports lists the known transports. A record stores its transport as an index into this list.
 var transports = [...]string{"udp", "tcp", "tls", "ws", "wss"}
 
 func appendAddr(b []byte, a netip.AddrPort) []byte {
@@ -236,14 +235,14 @@ func readAddr(b []byte) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16([16]byte(b)).Unmap(), binary.BigEndian.Uint16(b[16:]))
 }
 
-// callIDOf finds the Call-ID of a message by its spelling (RFC 3261 section 7.3),
-// without parsing the rest: what is shown here need not be a valid message.
+// callIDOf finds the Call-ID of a message by the header's long or compact name (RFC 3261 section 7.3). It does not
+// parse the rest, because a traced message may be invalid.
 func callIDOf(raw []byte) []byte {
 	for len(raw) > 0 {
 		line, rest, _ := bytes.Cut(raw, []byte{'\n'})
 		line = bytes.TrimSuffix(line, []byte{'\r'})
 		if len(line) == 0 {
-			return nil // the body begins
+			return nil // end of the headers
 		}
 		if name, value, ok := bytes.Cut(line, []byte{':'}); ok && len(name) <= 16 {
 			switch name = bytes.TrimRight(name, " \t"); {

@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// secrets matches what somebody could pretend to be another by, or listen: answers to
-// challenges (RFC 7616 section 3.4), SRTP keys (RFC 4568 section 6.1, RFC 8866 section
-// 5.12), and the marks in our own Contacts. The second group is the secret.
+// secrets matches values that would allow impersonation or eavesdropping: digest responses (RFC 7616 section 3.4), SRTP
+// keys (RFC 4568 section 6.1, RFC 8866 section 5.12), and the reg parameter in our own Contact headers. The second
+// capture group is the secret.
 const secrets = `(?im)(\b(?:response|rspauth|reg)\s*=\s*"?|\binline:|^k=[a-z0-9]+:)([^"\s;,|>]+)`
 
-// Veil returns the messages with their secrets blacked out, byte for byte, so that lengths
-// stay true.
+// Veil returns copies of the messages with their secrets masked. Each byte of a secret is replaced by '*', so that
+// lengths stay correct.
 func Veil(messages []Message) []Message {
 	veiler := NewVeiler()
 	out := slices.Clone(messages)
@@ -23,7 +23,7 @@ func Veil(messages []Message) []Message {
 	return out
 }
 
-// Veiler is [Veil] for a stream of messages, in one goroutine.
+// Veiler masks secrets in a stream of messages, as [Veil] does for a slice. It is not safe for concurrent use.
 type Veiler struct {
 	pattern *regexp.Regexp
 	lower   []byte
@@ -32,9 +32,9 @@ type Veiler struct {
 // NewVeiler returns a veiler.
 func NewVeiler() *Veiler { return &Veiler{pattern: regexp.MustCompile(secrets)} }
 
-// Veil blacks out the secrets of a message in place.
+// Veil masks the secrets of a message in place.
 func (v *Veiler) Veil(raw []byte) {
-	// Most messages have none, and looking for the words is much faster than the pattern.
+	// Most messages contain no secrets, and searching for the keywords is much faster than matching the pattern.
 	v.lower = append(v.lower[:0], raw...)
 	for i := range v.lower {
 		v.lower[i] |= 'a' - 'A'

@@ -1,12 +1,10 @@
-// Package admission refuses what is cheap to refuse before anything is parsed,
-// proposed or paid for: packets from addresses that belong to no gateway, and more
-// new calls or REGISTERs a second than an ingress, a phone or an address may send.
+// Package admission rejects unwanted traffic cheaply, before it is parsed, proposed to the log or charged for. It
+// rejects packets from addresses that belong to no gateway, and new calls or REGISTERs above the rate limit of a
+// mapping gateway, a phone or an address.
 //
-// It works from a local view of the replicated configuration. It never grants
-// anything: what it lets through is decided by the state machine. What it
-// refuses is counted, and reported to the log in bounded, aggregated batches, so
-// that a flood costs the cluster a few commands a second and still leaves
-// records (RULES.md, rule 9).
+// It works from a local view of the replicated configuration. It never authorizes anything: the state machine decides
+// on all traffic that passes. Rejections are counted and reported to the log in bounded, aggregated batches, so that a
+// flood costs the cluster only a few commands per second and still leaves records (RULES.md, rule 9).
 package admission
 
 import (
@@ -23,46 +21,45 @@ import (
 	"tandem/fsm"
 )
 
-// Bounds of a report round, one second.
+// Limits of a reporting round, which lasts one second.
 const (
 	reportEvery = time.Second
-	// maxReports is how many sources get a report of their own each round; the
-	// rest are reported together under the zero address.
+	// maxReports is the number of sources that get their own report in each round. The remaining sources are reported
+	// together under the zero address.
 	maxReports = 32
-	// maxSources bounds the sources counted one by one within a round.
+	// maxSources is the maximum number of sources that are counted individually in a round.
 	maxSources = 4096
-	// maxSeen bounds the packets remembered to tell a retransmission from a new
-	// call; beyond it each counts. seenFor is how long a caller repeats an INVITE
-	// that nobody answers (RFC 3261 timer B).
+	// maxSeen is the maximum number of packets remembered to distinguish a retransmission from a new call. Beyond this
+	// limit, every packet counts as new. seenFor is how long a caller retransmits an unanswered INVITE (RFC 3261 timer
+	// B).
 	maxSeen = 8192
 	seenFor = 32 * time.Second
-	// DefaultCPS is the limit of an ingress that sets none: new calls a second
-	// through this node.
+	// DefaultCPS is the limit on new calls per second through this node for a mapping gateway that sets no limit.
 	DefaultCPS = 200
 )
 
-// Ingress is one mapping gateway as admission control needs it.
+// Ingress holds the settings of a mapping gateway that admission control needs.
 type Ingress struct {
 	ID   string
 	From []netip.Prefix
-	CPS  uint32 // 0: DefaultCPS
+	CPS  uint32 // new calls per second; 0 means DefaultCPS
 }
 
 // View is the part of the configuration that admission control works from.
 type View struct {
 	Ingress []Ingress
-	// Peers are other addresses that may send: routing gateways.
+	// Peers holds the addresses of the routing gateways, which may also send to this node.
 	Peers []netip.Prefix
-	// Trusted networks are answered where others get silence.
+	// Trusted holds the networks whose rejected requests get a response. Other sources are ignored silently.
 	Trusted []netip.Prefix
-	// AnswerAll: everybody is answered (SS_REPLY_UNAUTHORIZED).
+	// AnswerAll makes the node respond to rejected requests from every source (SS_REPLY_UNAUTHORIZED).
 	AnswerAll bool
 }
 
-// Submit hands a report to the log. It must not block.
+// Submit proposes a report of rejections to the replicated log. It must not block.
 type Submit func(fsm.Refused)
 
-// Control is the early refusal of one node.
+// Control is the admission control of one node.
 type Control struct {
 	submit Submit
 	seed   maphash.Seed
@@ -70,19 +67,19 @@ type Control struct {
 
 	senders senders
 
-	mu      sync.Mutex // the counters of this round
+	mu      sync.Mutex // guards the counters below
 	counts  map[key]*count
 	totals  map[fsm.EndReason]uint64
-	dropped uint64             // refusals folded into the zero address, since the start
-	seen    [2]map[uint64]bool // packets refused in this seenFor and the one before
-	turned  time.Time          // when seen[0] began
+	dropped uint64             // rejections counted under the zero address since the start
+	seen    [2]map[uint64]bool // packets rejected in the current and the previous seenFor period
+	turned  time.Time          // start of the period of seen[0]
 }
 
-// table is an immutable view, swapped whole.
+// table is the immutable lookup form of a View. It is replaced atomically as a whole.
 type table struct {
-	known   bart.Table[*bucket] // nil bucket: a peer that is no ingress
+	known   bart.Table[*bucket] // the bucket is nil for a peer that is not a mapping gateway
 	trusted bart.Lite
-	all     bool // everybody is trusted so far
+	all     bool // every source is treated as trusted (View.AnswerAll)
 }
 
 type key struct {
@@ -99,7 +96,7 @@ type count struct {
 	detail         string
 }
 
-// New returns admission control that knows nobody yet.
+// New returns a Control that treats every address as unknown until Configure is called.
 func New(submit Submit) *Control {
 	g := &Control{
 		submit: submit, seed: maphash.MakeSeed(),
@@ -109,7 +106,7 @@ func New(submit Submit) *Control {
 	return g
 }
 
-// Configure replaces the view. Buckets of gateways that stay keep their fill.
+// Configure replaces the view. A gateway whose ID and rate limit are unchanged keeps its token bucket.
 func (g *Control) Configure(v View, now time.Time) {
 	old := map[string]*bucket{}
 	for _, b := range g.table.Load().known.All() {
@@ -140,39 +137,39 @@ func (g *Control) Configure(v View, now time.Time) {
 	g.table.Store(t)
 }
 
-// Known says whether an address belongs to any gateway. It is called for every
-// packet, takes no lock and allocates nothing.
+// Known reports whether src belongs to any gateway. It is called for every packet, so it takes no lock and does not
+// allocate.
 func (g *Control) Known(src netip.Addr) bool {
 	_, ok := g.table.Load().known.Lookup(src.Unmap())
 	return ok
 }
 
-// Trusted says whether a refused address deserves an answer.
+// Trusted reports whether a rejected request from src should get a response.
 func (g *Control) Trusted(src netip.Addr) bool {
 	t := g.table.Load()
 	return t.all || t.trusted.Contains(src.Unmap())
 }
 
-// Admit takes a token of the ingress that owns src, for one new call. It says
-// no when the ingress is over its limit.
+// Admit takes a token for one new call from the mapping gateway that src belongs to. It returns false if that gateway
+// is over its rate limit or if src is unknown. Peers have no limit.
 func (g *Control) Admit(now time.Time, src netip.Addr) bool {
 	b, ok := g.table.Load().known.Lookup(src.Unmap())
 	return ok && (b == nil || b.take(now))
 }
 
-// Refusal is one call or packet that this node refused by itself.
+// Refusal describes a call or packet that this node rejected locally, without asking the state machine.
 type Refusal struct {
 	Source         netip.AddrPort
 	Reason         fsm.EndReason
 	Caller, Callee string // as received; may be empty
-	Status         uint16 // SIP status of the answer; 0: silence
-	Detail         string // why, in words; may be empty
-	// Packet is what was refused in silence: when it comes again it is a
-	// retransmission and does not count. Nil: every refusal counts.
+	Status         uint16 // SIP status of the response; 0 if none was sent
+	Detail         string // human-readable reason; may be empty
+	// Packet is the packet that was dropped without a response. An identical packet that arrives later is a
+	// retransmission and is not counted. If Packet is nil, the rejection is always counted.
 	Packet []byte
 }
 
-// Refused counts a refusal for the next report.
+// Refused counts a rejection for the next report.
 func (g *Control) Refused(now time.Time, r Refusal) {
 	var print uint64
 	if r.Packet != nil {
@@ -200,7 +197,7 @@ func (g *Control) Refused(now time.Time, r Refusal) {
 	c.last = now
 }
 
-// again remembers a packet and says whether it was there. Called with mu held.
+// again records the hash of a packet and reports whether it was seen recently. The caller must hold mu.
 func (g *Control) again(now time.Time, print uint64) bool {
 	if now.Sub(g.turned) > seenFor {
 		g.seen[1], g.seen[0], g.turned = g.seen[0], map[uint64]bool{}, now
@@ -214,7 +211,7 @@ func (g *Control) again(now time.Time, print uint64) bool {
 	return false
 }
 
-// Totals returns how many refusals of each reason there were since the start.
+// Totals returns the number of rejections for each reason since the node started.
 func (g *Control) Totals() map[fsm.EndReason]uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -225,7 +222,7 @@ func (g *Control) Totals() map[fsm.EndReason]uint64 {
 	return out
 }
 
-// Run reports once a second until ctx ends.
+// Run submits the reports of rejections once per second until ctx ends.
 func (g *Control) Run(ctx context.Context) error {
 	t := time.NewTicker(reportEvery)
 	defer t.Stop()
@@ -241,8 +238,8 @@ func (g *Control) Run(ctx context.Context) error {
 	}
 }
 
-// round takes the counters and makes reports of them: the loudest sources one by
-// one, the others of each reason together.
+// round resets the counters and returns them as reports. The sources with the most rejections are reported
+// individually, and the other sources are combined into one report for each reason.
 func (g *Control) round(now time.Time) []fsm.Refused {
 	g.mu.Lock()
 	counts := g.counts

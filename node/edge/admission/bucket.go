@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// bucket is a token bucket: rate tokens a second, at most one second's worth.
-// One new call costs one token, so its lock is taken once a call.
+// bucket is a token bucket that gains rate tokens per second and holds at most one second's worth. A new call costs one
+// token, so the lock is taken once per call.
 type bucket struct {
 	id   string
 	rate uint32
 
-	mu     sync.Mutex // tokens and last
+	mu     sync.Mutex // guards tokens and last
 	tokens float64
 	last   time.Time
 }
@@ -20,7 +20,7 @@ func newBucket(id string, rate uint32, now time.Time) *bucket {
 	return &bucket{id: id, rate: rate, tokens: float64(rate), last: now}
 }
 
-// take takes one token if there is one.
+// take removes one token and reports whether a token was available.
 func (b *bucket) take(now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

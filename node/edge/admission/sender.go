@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// maxSenders bounds the senders that are remembered; beyond it those that were quiet the
-// longest are forgotten, and begin with a full bucket.
+// maxSenders is the maximum number of senders that are tracked. Beyond it, the senders that have been idle the longest
+// are forgotten and start again with a full bucket.
 const maxSenders = 50_000
 
-// Sender is whom a rate is held against: an address, or by name a phone or gateway that
-// has shown its password.
+// Sender identifies the subject of a rate limit: either an IP address, or the name of a phone or gateway that has
+// authenticated with its password.
 type Sender struct {
 	Addr netip.Addr
 	Name string
 }
 
-// senders are the buckets of all that have no ingress of their own.
+// senders holds the token buckets of the senders that have no mapping gateway of their own.
 type senders struct {
 	mu       sync.Mutex // guards the maps
 	now, old map[Sender]*bucket
 }
 
-// Within takes a token of a sender who has so many a second, and says no when there is
-// none left.
+// Within takes a token from the bucket of a sender that is limited to perSecond requests per second. It returns false
+// if no token is left.
 func (g *Control) Within(now time.Time, from Sender, perSecond uint32) bool {
 	from.Addr = from.Addr.Unmap()
 	return g.senders.of(now, from, perSecond).take(now)

@@ -6,61 +6,64 @@ import (
 )
 
 const (
-	// MinThrottled is the rate of new calls a second up to which none is refused: less
-	// is no load, and what makes set-up slow then is none of the callers' doing.
+	// MinThrottled is the rate of new calls per second up to which the Throttle rejects no call. A lower rate is no
+	// real load, so slow call setup at such a rate is not caused by the callers.
 	MinThrottled = 100
 	// queueTarget is how much longer a call may wait under full load than on an idle cluster.
 	queueTarget = 30 * time.Millisecond
-	// queueSlack is how much longer still near the capacity, where the queue of a slow moment
-	// drains by itself and each refusal is lost work. None is left once slackUntil is refused.
+	// queueSlack is the additional wait allowed when the load is close to the capacity. At such a load, a queue caused
+	// by a brief slowdown drains by itself, and every rejection is a call lost needlessly. The slack shrinks to zero as
+	// the rejected fraction of calls rises to slackUntil.
 	queueSlack, slackUntil = 40 * time.Millisecond, 0.25
-	// maxBaseDelay bounds what counts as the delay of an idle cluster.
+	// maxBaseDelay is the upper limit for the estimated commit delay of an idle cluster.
 	maxBaseDelay = 200 * time.Millisecond
-	// minWindow calls may always wait, and maxBurst more as long as the node is not overloaded.
+	// minWindow is the number of calls that may always wait. maxBurst more calls may wait as long as the node is not
+	// overloaded.
 	minWindow, maxBurst = 8, 50
-	// standingAfter is how long a queue must last to be an overload and not a slow write. The time in
-	// which it shrinks is taken off.
+	// standingAfter is how long a queue must persist to count as an overload rather than a slow write. Time during
+	// which the queue shrinks is subtracted.
 	standingAfter = 150 * time.Millisecond
-	// overAfter is how long an overload must refuse nobody to be over. Near the capacity it comes
-	// and goes, and each new beginning would let a queue build up for standingAfter.
+	// overAfter is the time without a rejection after which an overload is considered over. Close to the capacity an
+	// overload comes and goes, and treating each return as a new overload would let a queue build up for standingAfter.
 	overAfter = 5 * time.Second
-	// idleAfter is how long an overloaded node must serve few calls until it takes their delay for
-	// that of an idle cluster. A shorter dip is the overload's own doing.
+	// idleAfter is how long an overloaded node must serve few calls before it uses their delay as the delay of an idle
+	// cluster. A shorter drop in the rate is caused by the overload itself.
 	idleAfter = 3 * time.Second
-	// sampleEvery is how often rates are measured, smoothOver the time that they are averaged over.
+	// sampleEvery is the interval at which rates are measured, and smoothOver is the period over which they are
+	// averaged.
 	sampleEvery, smoothOver = 50 * time.Millisecond, 400 * time.Millisecond
-	// shareOver is the time that the refused part is averaged over.
+	// shareOver is the period over which the fraction of rejected calls is averaged.
 	shareOver = 2 * time.Second
 )
 
-// Throttle keeps a node from taking more new calls than the cluster can set up. Beyond
-// its capacity every call would wait for all others, until callers retransmit and leases
-// are lost; so the surplus is refused at the socket, where that is cheap.
+// Throttle keeps a node from accepting more new calls than the cluster can set up. Beyond the cluster's capacity every
+// call would wait for all the others, until callers retransmit and nodes lose their leases. Excess calls are therefore
+// rejected at the socket, where rejecting is cheap.
 //
-// It bounds the calls that wait, in whichever queue, by a window: as many as the node serves
-// within the wanted delay (Little's law). The window grows while calls wait less than that,
-// and needs no time to react when the load jumps. As in CoDel (RFC 8289), a queue counts only
-// once it stands: a burst, a slow write or an election refuses nobody. The zero value is ready.
+// Throttle limits the number of waiting calls, in all queues together, to a window: the number of calls that the node
+// serves within the target delay (Little's law). The window grows while calls wait less than the target, and it takes
+// effect immediately when the load jumps. As in CoDel (RFC 8289), only a standing queue counts, so a burst, a slow
+// write or an election causes no rejections. The zero value is ready to use.
 type Throttle struct {
-	mu       sync.Mutex    // guards what follows
-	rate     float64       // calls served a second
-	demand   float64       // calls offered a second
-	base     time.Duration // of a commit on the idle cluster
-	standing time.Duration // for how long the window has been full while commits were made and the queue did not shrink
-	sparse   time.Duration // for how long few calls have been served
-	burst    float64       // calls taken beyond the window and the usual rate
-	refused  time.Time     // when the last call was
-	share    float64       // of new calls that is refused, 0 to 1
-	free     bucket        // what is taken beyond the window while the demand is low
+	mu       sync.Mutex    // guards the fields below
+	rate     float64       // calls served per second
+	demand   float64       // calls offered per second
+	base     time.Duration // commit delay of the idle cluster
+	standing time.Duration // time with a full window and no shrinking queue, despite commits
+	sparse   time.Duration // how long the rate of served calls has been low
+	burst    float64       // calls admitted beyond the window and the usual rate
+	refused  time.Time     // when a call was last rejected
+	share    float64       // fraction of new calls that are rejected, 0 to 1
+	free     bucket        // admits calls beyond the window while demand is low
 
-	// The present sample.
+	// The current sample.
 	sampled           time.Time
-	waiting           int // at its beginning
+	waiting           int // calls waiting at the start of the sample
 	offered, admitted int
 }
 
-// Admit says whether there is room for a new call beside those that wait for their first
-// commit. It asks for the present delay of commits, if one is known, at most every 50 ms.
+// Admit reports whether there is room for a new call, given the number of calls that are waiting for their first
+// commit. It calls delay at most every 50 ms to get the current commit delay, if that is known.
 func (t *Throttle) Admit(now time.Time, waiting int, delay func() (d time.Duration, ok bool)) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -84,7 +87,7 @@ func (t *Throttle) Admit(now time.Time, waiting int, delay func() (d time.Durati
 	return true
 }
 
-// Share returns the part of new calls that is refused now, 0 to 1.
+// Share returns the fraction of new calls that are currently rejected, from 0 to 1.
 func (t *Throttle) Share(now time.Time) float64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -101,12 +104,12 @@ func (t *Throttle) full(waiting int) bool {
 	return float64(waiting) >= max(minWindow, t.rate*((t.base+queueTarget).Seconds()+slack))
 }
 
-// sample brings the measurements up to date. Called with mu held.
+// sample updates the measurements. The caller must hold mu.
 func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duration, bool)) {
 	elapsed := now.Sub(t.sampled)
 	weight := min(float64(elapsed)/float64(smoothOver), 1)
 	served := max(float64(t.admitted+t.waiting-waiting), 0) / elapsed.Seconds()
-	// A stall must not make the node forget the rate that it has kept up with.
+	// A stall must not lower the estimate of the rate that the node can sustain.
 	if served > t.rate || !t.full(waiting) || t.overloaded(now) {
 		t.rate += weight * (served - t.rate)
 	}
@@ -127,7 +130,8 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 			t.base += time.Duration(weight * float64(min(d, maxBaseDelay)-t.base))
 		}
 	} else if served == 0 {
-		// Nothing commits, as after a leader's death. Its callers come here as well.
+		// Nothing is being committed, for example after the leader has died. The dead node's callers now come to this
+		// node too, so allow a larger burst.
 		t.burst -= t.rate * elapsed.Seconds()
 	}
 	t.burst = max(t.burst-t.rate*elapsed.Seconds(), 0)

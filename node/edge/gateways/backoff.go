@@ -10,19 +10,20 @@ import (
 	"tandem/node/call"
 )
 
-// backoffs commits that gateways want to be left alone for a while: once for
-// each wish, though every call that a full gateway refuses brings it again. What is no
-// routing gateway, a phone, has none.
+// backoffs commits the Retry-After requests of routing gateways. It commits each request once, even though an
+// overloaded gateway repeats it with every call that it rejects. Requests from other peers, such as phones, are
+// ignored.
 type backoffs struct {
-	out     func(gateway string) (out, known bool) // as the state has it
+	out     func(gateway string) (out, known bool) // reports whether the gateway is already backed off
 	propose call.Proposer
 	log     *slog.Logger
 
-	mu    sync.Mutex      // guards under
-	under map[string]bool // way
+	mu    sync.Mutex      // guards the map below
+	under map[string]bool // gateways with a command in flight
 }
 
-// Backoff returns what hears of a gateway's Retry-After and commits it, without blocking.
+// Backoff returns a function to call when a gateway responds with Retry-After. The function commits the back-off
+// without blocking.
 func (d *Directory) Backoff() func(gateway string, wait time.Duration) {
 	b := &backoffs{propose: d.cfg.Proposer, log: d.cfg.Logger, under: map[string]bool{}, out: func(gateway string) (out, known bool) {
 		now := d.logTime()
@@ -36,7 +37,7 @@ func (d *Directory) Backoff() func(gateway string, wait time.Duration) {
 	return b.take
 }
 
-// take hears of a Retry-After. It does not block.
+// take handles a Retry-After of duration d from a gateway. It does not block.
 func (b *backoffs) take(gateway string, d time.Duration) {
 	if out, known := b.out(gateway); out || !known || !b.begin(gateway) {
 		return
@@ -52,7 +53,7 @@ func (b *backoffs) take(gateway string, d time.Duration) {
 	})
 }
 
-// begin reports whether no command about a gateway is under way, and notes one.
+// begin marks a command for the gateway as in flight. It returns false if one already is.
 func (b *backoffs) begin(gateway string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,8 +1,8 @@
-// Package gateways is a node's dealings with gateways beside calls: whose an address is, which
-// of them answer, what they ask by Retry-After, and our registrations with them.
+// Package gateways handles a node's interaction with gateways outside of calls: it maps IP addresses to gateways,
+// checks which gateways respond, honours their Retry-After requests, and maintains our registrations with them.
 //
-// It never chooses a gateway: the state machine does. [Directory.Configure] takes each change of
-// settings; calls then ask the directory without a lock.
+// The package never selects a gateway for a call; the state machine does. Call [Directory.Configure] after every change
+// of settings. Calls can then query the directory without locking.
 package gateways
 
 import (
@@ -32,7 +32,7 @@ import (
 	"tandem/sip/auth"
 )
 
-// Config is what a [Directory] works with.
+// Config holds the dependencies of a [Directory].
 type Config struct {
 	Node      fsm.NodeID
 	State     *replica.Replica
@@ -41,38 +41,38 @@ type Config struct {
 	Listeners *listener.Set
 	Proposer  call.Proposer
 	Vault     *vault.Vault
-	Names     health.Lookup // nil: host names are not resolved
-	Renamed   func()        // hears that a name has other addresses
+	Names     health.Lookup // if nil, host names are not resolved
+	Renamed   func()        // called when the addresses of a host name change
 	Logger    *slog.Logger
 }
 
-// Directory is what this node knows of gateways beyond the state. Its owner runs the
-// three exported parts.
+// Directory holds this node's information about gateways that is not in the replicated state. The caller must run
+// Check, Names and Trunks.
 type Directory struct {
 	Check  *health.Checker
-	Names  *health.Resolver // nil: names are not resolved
+	Names  *health.Resolver // nil if host names are not resolved
 	Trunks *trunks.Registrations
 
 	cfg        Config
 	params     atomic.Pointer[fsm.Params]
 	owners     atomic.Pointer[owners]
-	refreshing sync.Mutex // one RefreshTrunks at a time: the last one has the newest state
+	refreshing sync.Mutex // serializes RefreshTrunks, so the last call applies the newest state
 }
 
-// owners are the addresses of every gateway, replaced whole.
+// owners holds the IP addresses of all gateways. It is replaced as a whole and never modified.
 type owners struct {
 	ingress map[string][]netip.Prefix
 	egress  map[string][]netip.Prefix
-	names   map[netip.Addr]string // of egresses that have one
-	ours    map[netip.Addr]string // by which egresses know us, where that is a name
-	pinned  map[netip.Addr]string // by which egresses want to be called: gateways
+	names   map[netip.Addr]string // host name of each routing gateway address; "" if none
+	ours    map[netip.Addr]string // our host name towards each routing gateway address, if set
+	pinned  map[netip.Addr]string // IDs of routing gateways that require a fixed service address
 }
 
-// checkWait is how long a check waits for its answer: longer than the answer of a
-// busy gateway takes, shorter than the pause between two.
+// checkWait is the timeout of a health check. It is longer than a busy gateway takes to respond and shorter than the
+// interval between checks.
 const checkWait = 5 * time.Second
 
-// New returns a directory that knows no gateway until it is configured.
+// New returns an empty Directory. [Directory.Configure] adds the gateways.
 func New(cfg Config) (d *Directory, err error) {
 	d = &Directory{cfg: cfg}
 	d.params.Store(new(fsm.DefaultParams()))
@@ -96,7 +96,7 @@ func (d *Directory) Params() *fsm.Params { return d.params.Load() }
 
 func (d *Directory) logTime() fsm.Time { return fsm.Time(d.cfg.Cluster.LogTime()) }
 
-// Resolve returns the addresses of a gateway's name.
+// Resolve returns the addresses of a gateway's host name, or nil if host names are not resolved.
 func (d *Directory) Resolve(host, via string, seed uint64) []netip.AddrPort {
 	if d.Names == nil {
 		return nil
@@ -104,7 +104,7 @@ func (d *Directory) Resolve(host, via string, seed uint64) []netip.AddrPort {
 	return d.Names.Resolve(host, via, seed)
 }
 
-// Find returns the addresses of a name that a peer has written, see [health.Resolver.Find].
+// Find returns the addresses of a host name that a peer has sent in a SIP message. See [health.Resolver.Find].
 func (d *Directory) Find(host, via string, done func()) ([]netip.AddrPort, bool) {
 	if d.Names == nil {
 		return nil, false
@@ -112,7 +112,8 @@ func (d *Directory) Find(host, via string, done func()) ([]netip.AddrPort, bool)
 	return d.Names.Find(host, via, done)
 }
 
-// Belongs says whether an address is one of a gateway's.
+// Belongs reports whether ip is an address of the gateway id, which is a mapping gateway if ingress is set and a
+// routing gateway otherwise.
 func (d *Directory) Belongs(id string, ingress bool, ip netip.Addr) bool {
 	table := d.owners.Load().egress
 	if ingress {
@@ -121,22 +122,22 @@ func (d *Directory) Belongs(id string, ingress bool, ip netip.Addr) bool {
 	return slices.ContainsFunc(table[id], func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// NameAt returns the name of the gateway at an address, or "". Of several the first
-// counts: their certificates are one or have to name all.
+// NameAt returns the host name of the routing gateway at ip, or "". If several gateways share the address, it returns
+// the first name, so they must share a certificate or have certificates that list all their names.
 func (d *Directory) NameAt(ip netip.Addr) string { return d.owners.Load().names[ip] }
 
-// IsEgress says whether an address is that of a routing gateway.
+// IsEgress reports whether ip is the address of a routing gateway.
 func (d *Directory) IsEgress(ip netip.Addr) bool {
 	_, is := d.owners.Load().names[ip]
 	return is
 }
 
-// Behind makes the configuration of a connection to a next hop that a peer has named and
-// that is no gateway's address: an element behind a carrier's dispatcher, whose
-// certificate has the carrier's name, or its own address.
+// Behind adapts cfg for a TLS connection to a next hop that a peer has named and that is not a gateway's address, such
+// as a server behind a carrier's dispatcher. The certificate is accepted if it is valid for the host name of any
+// routing gateway or for the next hop's own address.
 func (d *Directory) Behind(cfg *tls.Config) {
 	host, roots := cfg.ServerName, cfg.RootCAs
-	cfg.InsecureSkipVerify = true // it is verified below, for more than one name
+	cfg.InsecureSkipVerify = true // verified below against several names
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
 		leaf, between := state.PeerCertificates[0], x509.NewCertPool()
 		for _, c := range state.PeerCertificates[1:] {
@@ -154,8 +155,8 @@ func (d *Directory) Behind(cfg *tls.Config) {
 	}
 }
 
-// Configure takes the gateways and parameters of the state. It returns the
-// addresses of egresses, which admission control lets in.
+// Configure updates the directory with the gateways and system parameters of the replicated state. It returns the
+// addresses of the routing gateways, which admission control must allow.
 func (d *Directory) Configure(mappings []fsm.MappingGateway, routings []fsm.RoutingGateway, params fsm.Params) (peers []netip.Prefix) {
 	d.params.Store(&params)
 	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, pinned: map[netip.Addr]string{}}
@@ -206,8 +207,8 @@ func (d *Directory) Configure(mappings []fsm.MappingGateway, routings []fsm.Rout
 	return peers
 }
 
-// Unreachable returns the gateways that do not answer this node's OPTIONS, and
-// whether the state says otherwise.
+// Unreachable returns the gateways that do not answer this node's OPTIONS requests, and reports whether that list
+// differs from the one in the replicated state.
 func (d *Directory) Unreachable() (ids []string, changed bool) {
 	ids = d.Check.AllDown()
 	ids = ids[:min(len(ids), fsm.MaxUnreachable)]
@@ -218,8 +219,8 @@ func (d *Directory) Unreachable() (ids []string, changed bool) {
 	return ids, changed
 }
 
-// Leaves returns the service address by which a routing gateway is called, if
-// some node has it.
+// Leaves returns the fixed service address from which calls to a routing gateway must be sent. It returns the zero
+// address if the gateway requires none or no node owns it.
 func (d *Directory) Leaves(gateway string) (service netip.Addr) {
 	d.cfg.State.View(func(s *fsm.State) {
 		g, _ := s.RoutingGateway(gateway)
@@ -230,7 +231,8 @@ func (d *Directory) Leaves(gateway string) (service netip.Addr) {
 	return service
 }
 
-// Login returns our credentials towards a routing gateway.
+// Login returns the credentials with which we authenticate to a routing gateway, and reports whether usable credentials
+// exist.
 func (d *Directory) Login(gateway string) (auth.Credentials, bool) {
 	var l fsm.Login
 	d.cfg.State.View(func(s *fsm.State) {
@@ -256,8 +258,8 @@ func viaOf(g *fsm.RoutingGateway) string {
 	return g.Via
 }
 
-// probeGateway sends an OPTIONS request from this node's own service address. A
-// node that may not send learns nothing.
+// probeGateway sends an OPTIONS request from a service address of this node and calls done with the final status, or
+// 408 if the request fails. The status is 0, meaning no result, if this node cannot or may not send.
 func (d *Directory) probeGateway(to health.Peer, done func(status int)) {
 	var from *listener.Listener
 	for _, l := range d.cfg.Listeners.All() {
@@ -292,12 +294,12 @@ func (d *Directory) probeGateway(to health.Peer, done func(status int)) {
 		}
 	})
 	if err != nil {
-		done(0) // our own trouble says nothing about the gateway
+		done(0) // a local error says nothing about the gateway
 	}
 }
 
-// question is the OPTIONS request by which a gateway is checked. Some answer only if it has
-// their host name, and ours as in our certificate.
+// question builds the OPTIONS request that checks a gateway. Some gateways answer only if the request contains their
+// host name and the host name in our certificate.
 func (d *Directory) question(e *sip.Endpoint, to netip.AddrPort, via sip.Transport) *sip.Request {
 	known := d.owners.Load()
 	uri := "sip:" + to.String()

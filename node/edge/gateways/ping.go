@@ -10,8 +10,8 @@ import (
 	"tandem/node/edge/health"
 )
 
-// Ping sends OPTIONS to all addresses of a routing gateway at once, also of one that is disabled
-// or never checked. It changes nothing about the gateway's health.
+// Ping sends OPTIONS to all addresses of a routing gateway concurrently, even if the gateway is disabled or has health
+// checks turned off. The results do not affect the gateway's health status.
 func (d *Directory) Ping(ctx context.Context, g *fsm.RoutingGateway) (all []health.Ping, _ error) {
 	var addrs []netip.AddrPort
 	for _, a := range g.Addrs {

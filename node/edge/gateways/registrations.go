@@ -16,8 +16,8 @@ import (
 	"tandem/sip"
 )
 
-// RefreshTrunks keeps the registrations whose service address is this node's: the
-// state names one for each gateway, so that one node registers.
+// RefreshTrunks updates the set of outbound registrations that this node maintains: those whose service address it
+// owns. The replicated state assigns one service address to each gateway, so only one node registers.
 func (d *Directory) RefreshTrunks() {
 	if !d.cfg.Failover.Announced() {
 		return
@@ -50,7 +50,8 @@ func (d *Directory) RefreshTrunks() {
 	d.Trunks.Configure(wanted, func(service netip.Addr) bool { return mine[service] })
 }
 
-// trunk is a registration as it has to be kept; false: the registrar has no address yet.
+// trunk returns the registration to maintain with gateway g from the service address at. It returns false if the
+// registrar's address, the listener or the Contact mark is not available yet.
 func (d *Directory) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok bool) {
 	via, _ := sip.ParseTransport(viaOf(g))
 	ip := netip.MustParseAddr(at.IP)
@@ -71,40 +72,41 @@ func (d *Directory) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk
 		}
 	}
 	if t.As, ok = d.Login(g.ID); !ok {
-		t.As.User = g.Login.User // a registrar may know us by our address
+		t.As.User = g.Login.User // without a password, the registrar may authenticate by IP
 	}
 	r := &g.Registration
 	if r.Mark == "" || d.logTime().Sub(r.Marked) > markLifetime {
 		d.renewMark(g.ID, at.IP)
 	}
 	if r.Mark == "" {
-		return t, false // the next change of the state brings it
+		return t, false // retried when the new mark is committed
 	}
 	t.Contact = l.Endpoint.Contact(t.As.User, via) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
 	return t, true
 }
 
 const (
-	// contactMark is the parameter of our Contact by which calls over a registration are
-	// known: a registrar repeats the URI as it is (RFC 3261 section 16.6, step 2).
+	// contactMark is the URI parameter in our Contact that identifies incoming calls on a registration. Its value is a
+	// random token called the mark. A registrar sends calls to the Contact URI unchanged (RFC 3261 section 16.6, step
+	// 2).
 	contactMark = "reg"
-	// markLifetime is how long a mark is used. It travels in the clear, so it must not be good
-	// for ever; and each change of our Contact is one that a registrar may get wrong.
+	// markLifetime is how long a mark is used. A mark is sent unencrypted, so it must expire. It is not replaced more
+	// often because a registrar may mishandle any change of our Contact.
 	markLifetime = 24 * time.Hour
-	// MarksEvery is how often the age of marks is looked at.
+	// MarksEvery is how often marks are checked for expiry.
 	MarksEvery = time.Hour
 )
 
-// markNames writes the names of gateways into marks.
+// markNames returns the encoding of gateway IDs in Contact marks.
 func markNames() *base32.Encoding { return base32.StdEncoding.WithPadding(base32.NoPadding) }
 
-// markOf is a mark as it stands in a Contact: with the gateway that it belongs to.
+// markOf returns the value of the Contact parameter for a mark: the encoded gateway ID, a dot, and the mark.
 func markOf(gateway, mark string) string {
 	return strings.ToLower(markNames().EncodeToString([]byte(gateway)) + "." + mark)
 }
 
-// renewMark commits a new random mark. It is registered when the state has it, so that
-// whoever inherits the address knows the calls that come by it.
+// renewMark commits a new random mark for a gateway. The mark is registered only after it is in the replicated state,
+// so that a node that takes over the address recognises the calls that carry it.
 func (d *Directory) renewMark(gateway, service string) {
 	body := &fsm.Registered{Gateway: gateway, ServiceAddr: service, Mark: rand.Text()}
 	now := time.Now()
@@ -115,9 +117,10 @@ func (d *Directory) renewMark(gateway, service string) {
 	})
 }
 
-// IngressOf returns the mapping gateway that a call over a registration of ours belongs
-// to, and the routing gateway that we have registered with, or nothing. The mark alone is
-// no proof, since it travels in the clear: the call has to come from that gateway.
+// IngressOf identifies a call that arrives on one of our outbound registrations. It returns the mapping gateway that
+// the call belongs to and the routing gateway that we registered with, or empty strings for any other call. The mark
+// alone is no proof because it is sent unencrypted, so the call must also come from that routing gateway, unless
+// Login.Anywhere is set.
 func (d *Directory) IngressOf(req *sip.Request) (ingress, over string) {
 	if !strings.Contains(req.URI, contactMark+"=") {
 		return "", ""
@@ -159,7 +162,7 @@ func (d *Directory) sendRegister(service netip.Addr, req *sip.Request, wait time
 	return err
 }
 
-// registered commits how a registration went, if the state does not know.
+// registered commits the outcome of a registration, unless the replicated state already has it.
 func (d *Directory) registered(r trunks.Report) {
 	service, known := r.ServiceAddr.String(), false
 	d.cfg.State.View(func(s *fsm.State) {
@@ -180,10 +183,10 @@ func (d *Directory) registered(r trunks.Report) {
 	})
 }
 
-// registeredWait is how long the outcome of a registration waits for a leader.
+// registeredWait is how long a Registered command waits for a leader.
 const registeredWait = 10 * time.Second
 
-// clipped bounds a reason phrase of a peer.
+// clipped truncates a peer's reason phrase to 200 bytes and makes it valid UTF-8.
 func clipped(s string) string {
 	const most = 200
 	return strings.ToValidUTF8(s[:min(len(s), most)], "?")

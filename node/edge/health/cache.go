@@ -7,30 +7,32 @@ import (
 	"time"
 )
 
-// Bounds of the lookups of names that peers write into their messages.
+// Limits on DNS lookups of the host names in peers' SIP messages.
 const (
-	// findTime is how long a message may wait for the name servers.
+	// findTime is how long a SIP message may wait for a DNS lookup.
 	findTime = 1500 * time.Millisecond
-	// maxQueries may wait for their turn. A name beyond them counts as not found.
+	// maxQueries is the maximum number of pending lookups. Further names are treated as not found.
 	maxQueries = 256
-	// maxWaiting messages may wait for one name. Those beyond go on without it.
+	// maxWaiting is the maximum number of messages that wait for one name. Further messages proceed without the result.
 	maxWaiting = 1024
-	// maxFound names are kept. A new one beyond them takes the place of an arbitrary one.
+	// maxFound is the maximum number of cached names. When the cache is full, a new name evicts an arbitrary entry.
 	maxFound = 4096
 )
 
-// found is what is known of a name that a peer has written.
+// found is the cache entry for a host name from a peer's SIP message.
 type found struct {
 	host     Host
 	servers  []server
-	expires  time.Time // zero until the first lookup has ended
-	deadline time.Time // of the lookup under way; zero: none is
+	expires  time.Time // zero until the first lookup has finished
+	deadline time.Time // deadline of the pending lookup; zero if there is none
 	waiting  []func()
 }
 
-// Find returns the addresses of any name, best first, without waiting. An answer that has
-// expired still serves while it is looked up again. The first time, pending is true, and done
-// is called from another goroutine when the name can be asked for again, 1.5 s later at most.
+// Find returns the cached addresses of an arbitrary host name, most preferred first. It does not block. An expired
+// entry is still returned while it is being refreshed.
+//
+// If the first lookup of the name is still in progress, pending is true. In that case done is called from another
+// goroutine within 1.5 s, and the caller can then call Find again.
 func (r *Resolver) Find(host, via string, done func()) (addrs []netip.AddrPort, pending bool) {
 	now, h := time.Now(), Host{host, via}
 	r.mu.Lock()
@@ -49,7 +51,7 @@ func (r *Resolver) Find(host, via string, done func()) (addrs []netip.AddrPort, 
 	servers := f.servers
 	r.mu.Unlock()
 	if ask {
-		r.queries <- f // queued has kept a place for it
+		r.queries <- f // never blocks: r.queued has reserved a slot
 	}
 	return order(servers, 0), pending
 }
@@ -66,7 +68,7 @@ func (r *Resolver) remember(h Host) *found {
 	return r.found[h]
 }
 
-// serveQueries looks up the names of Find until ctx ends.
+// serveQueries performs the lookups that Find has queued, until ctx is done.
 func (r *Resolver) serveQueries(ctx context.Context) {
 	for {
 		select {
@@ -80,7 +82,7 @@ func (r *Resolver) serveQueries(ctx context.Context) {
 	}
 }
 
-// query looks one name up and returns who has waited for it.
+// query looks up one name, updates its cache entry, and returns the callbacks that were waiting for it.
 func (r *Resolver) query(ctx context.Context, f *found) (waiting []func()) {
 	ctx, cancel := context.WithDeadline(ctx, f.deadline)
 	defer cancel()

@@ -13,18 +13,17 @@ import (
 	"github.com/miekg/dns"
 )
 
-// DNS asks name servers, one after the other until one answers. The host's own table
-// of names (/etc/hosts) comes first.
+// DNS is a [Lookup] that queries name servers in order until one answers. Entries in /etc/hosts take precedence.
 type DNS struct {
 	servers []string // host:port
 	client  *dns.Client
 	tcp     *dns.Client
 }
 
-// askTime is how long one server may take to answer.
+// askTime is the timeout of a query to one name server.
 const askTime = time.Second
 
-// NewDNS returns a lookup that asks the servers of a resolv.conf file.
+// NewDNS returns a DNS that queries the name servers listed in a resolv.conf file.
 func NewDNS(file string) (*DNS, error) {
 	cfg, err := dns.ClientConfigFromFile(file)
 	if err != nil {
@@ -44,7 +43,7 @@ func NewDNS(file string) (*DNS, error) {
 	return d, nil
 }
 
-// Services asks for SRV records.
+// Services looks up the SRV records of name. It returns ErrNoName if the domain is listed in /etc/hosts.
 func (d *DNS) Services(ctx context.Context, name string) ([]Service, time.Duration, error) {
 	if labels := strings.SplitN(name, ".", 3); len(listed(ctx, labels[len(labels)-1])) > 0 {
 		return nil, 0, ErrNoName
@@ -55,7 +54,7 @@ func (d *DNS) Services(ctx context.Context, name string) ([]Service, time.Durati
 	}
 	var services []Service
 	for _, rr := range rrs {
-		// A target of "." says that the service is not there (RFC 2782).
+		// A target of "." means that the service is not available (RFC 2782).
 		if s, ok := rr.(*dns.SRV); ok && s.Target != "." {
 			services = append(services, Service{Target: s.Target, Port: s.Port, Priority: s.Priority, Weight: s.Weight})
 		}
@@ -63,7 +62,7 @@ func (d *DNS) Services(ctx context.Context, name string) ([]Service, time.Durati
 	return services, ttl, nil
 }
 
-// Hosts asks for A and AAAA records.
+// Hosts looks up the A and AAAA records of name.
 func (d *DNS) Hosts(ctx context.Context, name string) ([]netip.Addr, time.Duration, error) {
 	addrs := listed(ctx, name)
 	if len(addrs) > 0 {
@@ -102,19 +101,20 @@ func (d *DNS) Hosts(ctx context.Context, name string) ([]netip.Addr, time.Durati
 	return nil, 0, first
 }
 
-// listed returns the addresses that /etc/hosts has for a name: the standard resolver reads
-// that file, and is kept from asking anybody else.
+// listed returns the addresses of name in /etc/hosts. It uses the standard resolver to read that file, with a dialer
+// that always fails so that no name server is queried.
 func listed(ctx context.Context, name string) []netip.Addr {
 	offline := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) { return nil, ErrNoName }}
-	addrs, _ := offline.LookupNetIP(ctx, "ip", name) // an error means that it is not listed
+	addrs, _ := offline.LookupNetIP(ctx, "ip", name) // an error means the name is not listed
 	return addrs
 }
 
-// ask puts one question. Aliases are followed by the server (RFC 1034 section 4.3.2).
+// ask sends one DNS query and returns the records of the requested type and their TTL. The name server follows CNAME
+// records (RFC 1034 section 4.3.2).
 func (d *DNS) ask(ctx context.Context, name string, kind uint16) ([]dns.RR, time.Duration, error) {
 	m := new(dns.Msg)
 	m.SetQuestion(dns.Fqdn(name), kind)
-	m.SetEdns0(1232, false) // the size that passes every path unfragmented
+	m.SetEdns0(1232, false) // a size that avoids fragmentation on any path
 	var last error
 	for _, server := range d.servers {
 		res, _, err := d.client.ExchangeContext(ctx, m, server)

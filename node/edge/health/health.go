@@ -1,19 +1,18 @@
-// Package health knows which gateways answer from this node, and where those are
-// that have a name instead of an address.
+// Package health tracks which gateways are reachable from this node and resolves the gateways that are configured by
+// host name.
 //
-// A [Checker] sends OPTIONS to the addresses of all routing gateways; a
-// [Resolver] keeps the addresses of their names in a cache (RFC 3263). Both
-// answer call control at once, from what they know: neither ever makes a call
-// wait. What they find holds for this node alone: it tells the state machine which
-// gateways are down from here, and its calls are planned without them.
+// A [Checker] sends OPTIONS requests to the addresses of all routing gateways. A [Resolver] caches the addresses of
+// their host names (RFC 3263). Both answer call control immediately from memory and never make a call wait. Their
+// results apply only to this node: the node tells the state machine which gateways it cannot reach, and its calls are
+// routed without those gateways.
 //
 //	names := health.NewResolver(health.ResolverConfig{Lookup: lookup})
 //	check, err := health.New(health.Config{Probe: probe, Resolve: names.Resolve})
-//	names.Configure(hosts)          // whenever the gateways change
+//	names.Configure(hosts) // whenever the gateways change
 //	check.Configure(targets, period, misses)
 //	go names.Run(ctx)
 //	go check.Run(ctx)
-//	check.Down("telco")             // all its addresses are out
+//	check.Down("telco") // all its addresses are down
 package health
 
 import (
@@ -30,19 +29,19 @@ import (
 )
 
 const (
-	// defaultPeriod is the pause between two checks of an address, defaultMisses
-	// how many in a row take it out.
+	// defaultPeriod is the default interval between checks of an address. defaultMisses is the default number of
+	// consecutive failed checks after which the address is down.
 	defaultPeriod = 30 * time.Second
 	defaultMisses = 3
-	// minPeriod is the shortest pause: a gateway is not to suffer from our care.
+	// minPeriod is the shortest interval between checks, so that they do not burden a gateway.
 	minPeriod = 10 * time.Second
-	// wakeEvery is how often the loop looks for checks that are due.
+	// wakeEvery is how often Run looks for checks that are due.
 	wakeEvery = time.Second
-	// maxAddresses bounds what is checked; the others count as alive.
+	// maxAddresses is the maximum number of checked addresses. Further addresses are assumed to be up.
 	maxAddresses = 20_000
 )
 
-// Peer is an address that is checked, and how it is reached.
+// Peer is an address to check and the transport that reaches it.
 type Peer struct {
 	Addr netip.AddrPort
 	Via  string // "udp", "tcp" or "tls"
@@ -52,61 +51,61 @@ type Peer struct {
 type Target struct {
 	Gateway string
 	Via     string
-	Addrs   []netip.AddrPort // alternates
-	Host    string           // resolved where Addrs is empty
-	Check   netip.AddrPort   // OPTIONS go here instead; zero: to all the others
+	Addrs   []netip.AddrPort // alternative addresses of the gateway
+	Host    string           // resolved if Addrs is empty
+	Check   netip.AddrPort   // if set, OPTIONS go only to this address
 }
 
-// Probe sends an OPTIONS request and calls done once with the final status, with
-// 408 when nothing came, or with 0 when nothing could be sent, which says nothing
-// about the peer. It must not block.
+// Probe sends an OPTIONS request and calls done once with the final status. The status is 408 if no response arrived,
+// and 0 if the request could not be sent, which says nothing about the peer. A Probe must not block.
 type Probe func(to Peer, done func(status int))
 
-// Config is what a checker works with; Probe is required.
+// Config configures a Checker. Probe is required.
 type Config struct {
 	Probe Probe
-	// Resolve returns the addresses of a name from a cache. nil: names are not checked.
+	// Resolve returns the cached addresses of a host name. If it is nil, gateways that have only a host name are not
+	// checked.
 	Resolve func(host, via string, seed uint64) []netip.AddrPort
-	Logger  *slog.Logger // nil discards
+	Logger  *slog.Logger // nil disables logging
 }
 
-// Stats are the counters of a checker since the start of the process.
+// Stats holds the counters of a Checker since the process started.
 type Stats struct {
-	Checks atomic.Uint64 // OPTIONS sent, and answered or given up
-	Misses atomic.Uint64 // of them without a good answer
-	Falls  atomic.Uint64 // addresses that went out
-	Rises  atomic.Uint64 // and that came back
+	Checks atomic.Uint64 // OPTIONS requests that were answered or timed out
+	Misses atomic.Uint64 // checks that failed
+	Falls  atomic.Uint64 // times an address went down
+	Rises  atomic.Uint64 // times an address came back up
 }
 
-// Checker checks gateways. Its methods may be called from any goroutine.
+// Checker monitors gateways with OPTIONS requests. It is safe for concurrent use.
 type Checker struct {
 	cfg   Config
 	stats Stats
 	down  atomic.Pointer[outage]
 
-	mu      sync.Mutex // guards all below; held for no I/O
+	mu      sync.Mutex // guards the fields below; never held during I/O
 	targets []Target
 	period  time.Duration
 	misses  int
 	peers   map[Peer]*state
 }
 
-// state is what is known of an address.
+// state is the health check state of one address.
 type state struct {
-	next   time.Time // when it is checked
-	asked  bool      // a check is under way
-	missed int       // in a row
+	next   time.Time // when the next check is due
+	asked  bool      // a check is in progress
+	missed int       // consecutive failed checks
 	down   bool
-	used   bool // by a target of the present configuration
+	used   bool // a currently configured target has this address
 }
 
-// outage is what is down, replaced whole.
+// outage lists the gateways and addresses that are down. It is replaced as a whole and never modified.
 type outage struct {
 	gateways map[string]bool
 	peers    map[Peer]bool
 }
 
-// New makes a checker that checks nothing until it is configured.
+// New returns a Checker without targets. [Checker.Configure] adds them.
 func New(cfg Config) (*Checker, error) {
 	if cfg.Probe == nil {
 		return nil, errors.New("health: Probe is missing")
@@ -122,21 +121,22 @@ func New(cfg Config) (*Checker, error) {
 // Stats returns the live counters.
 func (c *Checker) Stats() *Stats { return &c.stats }
 
-// Down reports that a gateway does not answer at any of its addresses.
+// Down reports whether all addresses of a gateway are down.
 func (c *Checker) Down(gateway string) bool { return c.down.Load().gateways[gateway] }
 
-// AllDown returns the gateways that are down, in order of their names.
+// AllDown returns the gateways that are down, sorted by name.
 func (c *Checker) AllDown() []string {
 	return slices.Sorted(maps.Keys(c.down.Load().gateways))
 }
 
-// PeerDown reports that one address does not answer.
+// PeerDown reports whether a single address is down.
 func (c *Checker) PeerDown(addr netip.AddrPort, via string) bool {
 	return c.down.Load().peers[Peer{addr, via}]
 }
 
-// Configure takes the gateways that are to be checked from now on. What is known
-// of an address stays known. A period of 0 checks nothing: all count as alive.
+// Configure replaces the gateways to check, the interval between checks, and the number of consecutive failures after
+// which an address is down. Addresses that remain configured keep their state. A period of 0 disables checks, and all
+// gateways then count as up.
 func (c *Checker) Configure(targets []Target, period time.Duration, misses int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,7 +148,7 @@ func (c *Checker) Configure(targets []Target, period time.Duration, misses int) 
 	c.publish()
 }
 
-// addresses are where a target is checked.
+// addresses returns the addresses at which a target is checked.
 func (c *Checker) addresses(t *Target) []netip.AddrPort {
 	switch {
 	case t.Check.IsValid():
@@ -159,9 +159,8 @@ func (c *Checker) addresses(t *Target) []netip.AddrPort {
 	return c.cfg.Resolve(t.Host, t.Via, 0)
 }
 
-// survey brings the table of addresses in line with the targets. New ones are
-// first checked at a random moment of a period, so that a thousand gateways and
-// three nodes do not ask in step.
+// survey updates the table of addresses to match the targets. The first check of a new address is scheduled at a random
+// time within the period, so that three nodes do not probe a thousand gateways simultaneously.
 func (c *Checker) survey(now time.Time) {
 	for _, s := range c.peers {
 		s.used = false
@@ -188,7 +187,7 @@ func (c *Checker) survey(now time.Time) {
 	}
 }
 
-// publish makes the new outage.
+// publish recomputes which gateways and addresses are down and stores the result in c.down.
 func (c *Checker) publish() {
 	out := &outage{gateways: map[string]bool{}, peers: map[Peer]bool{}}
 	for p, s := range c.peers {
@@ -210,7 +209,7 @@ func (c *Checker) publish() {
 	c.down.Store(out)
 }
 
-// Run checks until ctx ends.
+// Run sends checks as they become due, until ctx is done.
 func (c *Checker) Run(ctx context.Context) error {
 	t := time.NewTicker(wakeEvery)
 	defer t.Stop()
@@ -226,7 +225,8 @@ func (c *Checker) Run(ctx context.Context) error {
 	}
 }
 
-// due returns the addresses whose time has come. A name may have moved meanwhile.
+// due returns the addresses whose check is due. It first refreshes the table, because a host name may now resolve to
+// other addresses.
 func (c *Checker) due(now time.Time) []Peer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -241,8 +241,8 @@ func (c *Checker) due(now time.Time) []Peer {
 	return due
 }
 
-// heard takes the answer to a check. Any answer but 408 and 503 shows that
-// somebody is there (404, 405 and 501 too).
+// heard records the result of a check. Any status other than 408 and 503 shows that the peer is up, including 404, 405
+// and 501.
 func (c *Checker) heard(p Peer, status int) {
 	alive := status != 408 && status != 503
 	if status != 0 {
@@ -265,9 +265,9 @@ func (c *Checker) heard(p Peer, status int) {
 		s.missed = 0
 	default:
 		s.missed++
-		pause = minPeriod // the sooner it is known, and known to be back
+		pause = minPeriod // detect both the outage and the recovery sooner
 	}
-	// A tenth of the pause is random, against falling into step.
+	// Add up to 10% of jitter so that checks do not synchronize.
 	s.next = time.Now().Add(pause + rand.N(max(pause/10, 1)))
 	if down := s.missed >= c.misses; down != s.down {
 		s.down = down
@@ -275,7 +275,7 @@ func (c *Checker) heard(p Peer, status int) {
 	}
 }
 
-// turned tells of an address that went out or came back.
+// turned counts, logs and publishes that an address has gone down or come back up.
 func (c *Checker) turned(p Peer, down bool) {
 	if down {
 		c.stats.Falls.Add(1)
@@ -287,9 +287,9 @@ func (c *Checker) turned(p Peer, down bool) {
 	c.publish()
 }
 
-// Ping is the outcome of one OPTIONS request that an operator has asked for.
+// Ping is the result of one OPTIONS request that an operator has requested.
 type Ping struct {
 	Addr   netip.AddrPort
-	Status int // 408: no answer; 0: this node could not send it
+	Status int // 408 if no response; 0 if this node could not send the request
 	Took   time.Duration
 }

@@ -17,24 +17,24 @@ import (
 )
 
 const (
-	// minTTL and maxTTL bound how long an answer is believed, whatever it says.
+	// minTTL and maxTTL clamp the TTL of a DNS answer.
 	minTTL = 5 * time.Second
 	maxTTL = time.Hour
-	// negativeTTL is how long the answer "no such name" is believed (RFC 2308 allows
-	// more, a carrier that mends its zone would not).
+	// negativeTTL is how long the answer "no such name" is cached. RFC 2308 allows longer, but a carrier that fixes its
+	// zone expects calls to resume quickly.
 	negativeTTL = 30 * time.Second
-	// staleTTL is how long the last good answer serves while the name servers are
-	// silent: a gateway rarely moves, and an old address is better than none.
+	// staleTTL is how long the last good answer is used while the name servers do not respond. Gateways rarely move,
+	// and an old address is better than none.
 	staleTTL = 24 * time.Hour
-	// lookupTime is how long all questions about one name may take.
+	// lookupTime is the total timeout of all DNS queries for one name.
 	lookupTime = 5 * time.Second
-	// maxLookups run at a time.
+	// maxLookups is the maximum number of concurrent lookups.
 	maxLookups = 8
-	// maxNames bounds the cache. Names beyond are not resolved.
+	// maxNames is the maximum number of configured names. Further names are not resolved.
 	maxNames = 10_000
-	// maxServers bounds the addresses of one name.
+	// maxServers is the maximum number of addresses per name.
 	maxServers = 16
-	// sipPort and sipsPort are those of addresses that name none (RFC 3261 section 19.1.2).
+	// sipPort and sipsPort are the default ports for SIP and for SIP over TLS (RFC 3261 section 19.1.2).
 	sipPort, sipsPort = 5060, 5061
 )
 
@@ -45,55 +45,55 @@ type Service struct {
 	Priority, Weight uint16
 }
 
-// ErrNoName: the name servers say that there is no such name, or no such record.
+// ErrNoName means that the name does not exist or has no record of the requested type.
 var ErrNoName = errors.New("no such name")
 
-// Lookup asks name servers. ttl is how long the answer may be kept.
+// Lookup queries name servers. The returned ttl is how long the answer may be cached.
 type Lookup interface {
 	Services(ctx context.Context, name string) (services []Service, ttl time.Duration, err error)
 	Hosts(ctx context.Context, name string) (addrs []netip.Addr, ttl time.Duration, err error)
 }
 
-// ResolverConfig is what a resolver works with; Lookup is required.
+// ResolverConfig configures a Resolver. Lookup is required.
 type ResolverConfig struct {
 	Lookup Lookup
-	// IPv4 and IPv6 say which addresses this node can reach; both false: all.
+	// IPv4 and IPv6 select the address families that this node can reach. If both are false, both families are used.
 	IPv4, IPv6 bool
-	// Changed is called when a name has other addresses. It may call Configure. It may be nil.
+	// Changed, if not nil, is called when the addresses of a name change. It may call Configure.
 	Changed func()
-	Logger  *slog.Logger // nil discards
+	Logger  *slog.Logger // nil disables logging
 }
 
-// Host is a name to be kept resolved: "telco.example" finds its SRV records first,
-// "telco.example:5080" its addresses alone (RFC 3263 section 4.2).
+// Host is a host name to keep resolved, with its transport. For "telco.example", SRV records are looked up first. For a
+// name with a port, such as "telco.example:5080", only address records are looked up (RFC 3263 section 4.2).
 type Host struct{ Name, Via string }
 
-// Resolver keeps the addresses of names. Its methods may be called from any goroutine.
+// Resolver caches the addresses of host names. It is safe for concurrent use.
 type Resolver struct {
 	cfg     ResolverConfig
-	wake    chan struct{} // capacity 1: there is something to look up
+	wake    chan struct{} // capacity 1; signals that there are names to look up
 	queries chan *found   // capacity maxQueries
 
-	mu     sync.Mutex       // guards what follows; held for no I/O
-	names  map[Host]*answer // of gateways
-	found  map[Host]*found  // of peers' messages
-	queued int              // queries that have not ended
+	mu     sync.Mutex       // guards the fields below; never held during I/O
+	names  map[Host]*answer // host names of gateways
+	found  map[Host]*found  // host names from peers' SIP messages
+	queued int              // number of unfinished queries
 }
 
-// answer is what is known of a name.
+// answer is the cache entry for a gateway's host name.
 type answer struct {
 	servers []server
-	expires time.Time // then it is asked again
-	good    time.Time // when servers came
+	expires time.Time // when the name is looked up again
+	good    time.Time // time of the last successful lookup
 }
 
-// server is one address that a name stands for.
+// server is one address that a name resolves to.
 type server struct {
 	addr             netip.AddrPort
 	priority, weight uint16
 }
 
-// NewResolver makes a resolver that knows nothing yet.
+// NewResolver returns a Resolver with an empty cache.
 func NewResolver(cfg ResolverConfig) (*Resolver, error) {
 	if cfg.Lookup == nil {
 		return nil, errors.New("health: Lookup is missing")
@@ -110,7 +110,7 @@ func NewResolver(cfg ResolverConfig) (*Resolver, error) {
 	}, nil
 }
 
-// Configure takes the names that are to be kept from now on; others are forgotten.
+// Configure replaces the set of names to keep resolved. Names that are not in hosts are dropped.
 func (r *Resolver) Configure(hosts []Host) {
 	r.mu.Lock()
 	kept := make(map[Host]*answer, len(hosts))
@@ -129,10 +129,9 @@ func (r *Resolver) Configure(hosts []Host) {
 	}
 }
 
-// Resolve returns the addresses of a name in the order in which they are to be
-// tried, without waiting; none: it is not known, or not yet. Records of one
-// priority are ordered by weight and the seed, so that the same call finds the
-// same order on every node.
+// Resolve returns the cached addresses of a configured name in the order in which to try them. It does not block, and
+// returns nil if the name is unknown or not resolved yet. Records of equal priority are ordered by weight and seed, so
+// that a call gets the same order on every node.
 func (r *Resolver) Resolve(host, via string, seed uint64) []netip.AddrPort {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,7 +142,7 @@ func (r *Resolver) Resolve(host, via string, seed uint64) []netip.AddrPort {
 	return order(a.servers, seed)
 }
 
-// Run looks names up until ctx ends and returns after the last lookup has.
+// Run keeps the names resolved until ctx is done. It returns after the last lookup has finished.
 func (r *Resolver) Run(ctx context.Context) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
@@ -164,7 +163,7 @@ func (r *Resolver) Run(ctx context.Context) error {
 	}
 }
 
-// refresh looks up what has expired, a few names at a time.
+// refresh looks up the expired names, at most maxLookups at a time.
 func (r *Resolver) refresh(ctx context.Context) {
 	now := time.Now()
 	var due []Host
@@ -187,7 +186,7 @@ func (r *Resolver) refresh(ctx context.Context) {
 	wg.Wait()
 }
 
-// wait is how long nothing expires.
+// wait returns the time until the next entry expires, clamped between wakeEvery and one minute.
 func (r *Resolver) wait() time.Duration {
 	now := time.Now()
 	wait := time.Minute
@@ -199,7 +198,7 @@ func (r *Resolver) wait() time.Duration {
 	return max(wait, wakeEvery)
 }
 
-// look asks for one name and keeps the answer.
+// look resolves one name and caches the result.
 func (r *Resolver) look(ctx context.Context, h Host) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
@@ -209,7 +208,7 @@ func (r *Resolver) look(ctx context.Context, h Host) {
 	}
 }
 
-// keep takes the answer and reports whether the name has other addresses now.
+// keep caches the result of a lookup and reports whether the addresses of the name have changed.
 func (r *Resolver) keep(h Host, servers []server, ttl time.Duration, err error) (changed bool) {
 	now := time.Now()
 	r.mu.Lock()
@@ -235,8 +234,8 @@ func (r *Resolver) keep(h Host, servers []server, ttl time.Duration, err error) 
 	return changed
 }
 
-// ask finds the servers of a name (RFC 3263 section 4.2): SRV where the name has
-// no port, else or in their absence its addresses.
+// ask resolves a name to its servers (RFC 3263 section 4.2). It uses SRV records if the name has no port. If the name
+// has a port or no SRV records, it uses the address records.
 func (r *Resolver) ask(ctx context.Context, h Host) ([]server, time.Duration, error) {
 	port := uint16(sipPort)
 	if h.Via == "tls" {
@@ -272,7 +271,7 @@ func (r *Resolver) ask(ctx context.Context, h Host) ([]server, time.Duration, er
 	return nil, 0, cmp.Or(err, ErrNoName)
 }
 
-// serviceName is the owner of a host's SRV records.
+// serviceName returns the DNS name of a host's SRV records.
 func serviceName(h Host) string {
 	switch h.Via {
 	case "tcp":
@@ -283,7 +282,7 @@ func serviceName(h Host) string {
 	return "_sip._udp." + h.Name
 }
 
-// hosts finds the addresses of a name, as servers of a service.
+// hosts resolves name to its addresses and returns them as servers with the port, priority and weight of s.
 func (r *Resolver) hosts(ctx context.Context, name string, s Service) ([]server, time.Duration, error) {
 	if ip, err := netip.ParseAddr(strings.Trim(name, "[]")); err == nil {
 		return []server{{netip.AddrPortFrom(ip, s.Port), s.Priority, s.Weight}}, maxTTL, nil
@@ -305,7 +304,7 @@ func (r *Resolver) hosts(ctx context.Context, name string, s Service) ([]server,
 	return found, ttl, nil
 }
 
-// order sorts servers by priority, and within one draws them by weight (RFC 2782).
+// order sorts servers by priority and orders servers of equal priority by weighted random selection (RFC 2782).
 func order(servers []server, seed uint64) []netip.AddrPort {
 	left := slices.Clone(servers)
 	slices.SortStableFunc(left, func(a, b server) int { return cmp.Compare(a.priority, b.priority) })
@@ -322,7 +321,8 @@ func order(servers []server, seed uint64) []netip.AddrPort {
 	return out
 }
 
-// draw picks one server of a priority. A weight of 0 has a small chance.
+// draw returns the index of a server selected by weight from a group of equal priority. A server with weight 0 has a
+// small chance of being selected.
 func draw(group []server, seed uint64, round int) int {
 	total := uint64(0)
 	for _, s := range group {

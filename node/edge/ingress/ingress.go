@@ -1,8 +1,8 @@
-// Package ingress stands between the sockets and call control. It decides what is parsed, who
-// has to authenticate, and which new calls are refused before they cost a commit.
+// Package ingress filters traffic between the sockets and call control. It decides which packets are parsed, which
+// senders must authenticate, and which new calls are rejected before they cost a commit.
 //
-// It never decides on money or routes, and its limits are this node's alone.
-// [Filter.Attach] puts it before a listener.
+// The package never makes billing or routing decisions, and its limits apply to this node only. [Filter.Attach]
+// installs the filter on a listener.
 package ingress
 
 import (
@@ -25,7 +25,7 @@ import (
 	"tandem/sip"
 )
 
-// The beginnings by which messages are recognised before they are parsed.
+// Prefixes of start lines, which identify a message before it is parsed.
 var (
 	inviteLine   = []byte("INVITE ")
 	optionsLine  = []byte("OPTIONS ")
@@ -35,14 +35,14 @@ var (
 	responseLine = []byte("SIP/2.0 ")
 )
 
-// What phones may send a second. Those behind one address all come back after a
-// power cut, and what is dropped then is repeated.
+// Rate limits for phones, per second: REGISTER requests per IP address and calls per phone. All phones behind one
+// address register again after a power cut, and they retransmit the requests that are dropped.
 const (
 	registersOfAddress = 100
 	callsOfPhone       = 10
 )
 
-// Filter is what the decisions are made with; all of it is shared by the listeners of a node.
+// Filter holds the dependencies and limits for filtering. All listeners of a node share one Filter.
 type Filter struct {
 	State       *replica.Replica
 	Admission   *admission.Control
@@ -50,14 +50,15 @@ type Filter struct {
 	Calls       *call.Control
 	Phones      *phones.Service
 	Gateways    *gateways.Directory
-	Open        *atomic.Bool // there are phones or gateways that may call from anywhere
-	MaxCPS      int          // new calls a second; 0: no limit
+	Open        *atomic.Bool // phones or gateways exist that may call from any address
+	MaxCPS      int          // new calls per second; 0 means no limit
 	Serving     func() bool
 	CommitDelay func() (time.Duration, bool)
 	Logger      *slog.Logger
 }
 
-// Attach puts the filter before the calls of a listener whose endpoint is being configured.
+// Attach installs the filter in cfg, the configuration of the SIP endpoint of l, in front of the listener's call
+// control.
 func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
 	cfg.Handler, cfg.Gate, cfg.Room = a, a.gate, f.room
@@ -66,10 +67,10 @@ func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	return err
 }
 
-// gate drops what this listener does not take, before it is parsed: what comes from
-// nobody we know, and everything but INVITEs, to refuse them, while the node may
-// not speak. What it drops is repeated, and finds the owner then. Trusted networks
-// pass: call control answers them.
+// gate reports whether a packet should be parsed. It drops packets that the listener's intake excludes and packets from
+// unknown sources. While the node is not serving, it drops everything except INVITEs, which are rejected later. The
+// sender retransmits a dropped packet, which then reaches the owner of the address. Packets from trusted networks pass,
+// and call control answers them.
 func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 	f := a.f
 	isInvite := bytes.HasPrefix(packet, inviteLine)
@@ -81,25 +82,25 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 		return false
 	case f.Admission.Known(src.Addr()) || f.Admission.Trusted(src.Addr()):
 		return true
-	case f.Calls.InDialog(packet): // a carrier's Contact may be none of the addresses that we dial
+	case f.Calls.InDialog(packet): // a carrier's Contact may differ from the addresses that we dial
 		return true
-	case f.Open.Load(): // phones are anywhere
+	case f.Open.Load(): // phones may send from any address
 		return f.hears(src, packet)
 	}
-	if isInvite { // an illegal call
+	if isInvite { // count it as an unauthorized call attempt
 		f.Admission.Refused(time.Now(), admission.Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: packet})
 	}
 	return false
 }
 
-// hears says whether a packet from no gateway may be a phone's. Scanners ask with OPTIONS and
-// get nothing, nor does a source that begins with anything but a REGISTER or a call. What may
-// belong to a call passes.
+// hears reports whether a packet that is not from a gateway may be from a phone. OPTIONS requests, which scanners use,
+// are dropped unless a phone is registered from the source. An unproven source must begin with a REGISTER or an INVITE.
+// Any message that may belong to a call passes.
 func (f *Filter) hears(src netip.AddrPort, packet []byte) bool {
 	switch {
-	case len(packet) == 0: // a connection that has said nothing yet
+	case len(packet) == 0: // a new connection that has sent nothing yet
 		return true
-	case bytes.HasPrefix(packet, optionsLine): // a PBX takes a trunk out of service that does not answer it
+	case bytes.HasPrefix(packet, optionsLine): // a PBX disables a trunk that does not answer OPTIONS
 		return f.Phones.RegisteredFrom(src)
 	case bytes.HasPrefix(packet, responseLine), bytes.HasPrefix(packet, cancelLine), bytes.HasPrefix(packet, ackLine):
 		return true
@@ -109,8 +110,8 @@ func (f *Filter) hears(src netip.AddrPort, packet []byte) bool {
 	return !f.Phones.Unproven(src.Addr())
 }
 
-// hasToTag reports whether a message that has not been parsed belongs to a dialog, as
-// its To header says in either form (RFC 3261 section 7.3.3).
+// hasToTag reports whether an unparsed message has a To tag and thus belongs to a dialog. It accepts the long and the
+// compact header name (RFC 3261 section 7.3.3).
 func hasToTag(packet []byte) bool {
 	for line := range bytes.Lines(packet) {
 		name, value, _ := bytes.Cut(line, []byte{':'})
@@ -121,9 +122,8 @@ func hasToTag(packet []byte) bool {
 	return false
 }
 
-// admitter stands before call control: it takes one token of the ingress for
-// each new call, so that a flood through an authorised gateway ends here and
-// not in the log (RULES.md, rule 9).
+// admitter is the sip.Handler in front of call control. It takes one token from the mapping gateway's rate limiter for
+// each new call, so that a flood from an authorised gateway is stopped before it reaches the log (RULES.md, rule 9).
 type admitter struct {
 	f        *Filter
 	listener *listener.Listener
@@ -131,11 +131,11 @@ type admitter struct {
 	next     sip.Handler
 }
 
-// The refusals of a node by itself.
+// Rejections that a node sends on its own, without a log entry.
 var (
 	sipForbidden = refusal{status: 403, cause: 21}
 	sipCPS       = refusal{status: 503, cause: 42}
-	// sipFull sends the caller to another node, for as long as a second's calls take.
+	// sipFull asks the caller to use another node for one second, which is the period of the node's call rate limit.
 	sipFull = refusal{status: 503, cause: 42, wait: 1}
 )
 
@@ -178,7 +178,7 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 			a.refuse(now, req, tx, fsm.EndCPS, sipCPS)
 			return
 		}
-		// The last question, so that nobody takes the room who may not call.
+		// Check the node's limit last, so that callers who are rejected for other reasons do not use it up.
 		if !a.f.hasRoom(now) && !a.f.urgent(req) {
 			a.refuse(now, req, tx, fsm.EndOverload, sipFull)
 			return
@@ -187,21 +187,22 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 	a.next.Request(req, tx)
 }
 
-// mayRegister takes a token of the address that a REGISTER comes from. Each transport has
-// its own, so that forged datagrams do not keep out a phone that connects.
+// mayRegister reports whether a REGISTER is within the rate limit of its source address. Each transport has its own
+// limit, so that spoofed UDP datagrams cannot lock out a phone that uses a connection.
 func (f *Filter) mayRegister(from sip.Peer) bool {
 	src := from.Addr.Addr()
 	return f.Admission.Known(src) || f.Admission.Trusted(src) ||
 		f.Admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src), Name: from.Transport.String()}, registersOfAddress)
 }
 
-// hasRoom takes a token of the node's own.
+// hasRoom reports whether a new call is within the node's own limit, MaxCPS, and counts the call against it.
 func (f *Filter) hasRoom(now time.Time) bool {
 	most := f.MaxCPS
 	return most <= 0 || f.Admission.Within(now, admission.Sender{Name: "this node"}, uint32(most))
 }
 
-// room says whether the cluster has time for a new call, before it costs anything.
+// room reports whether the cluster has capacity for a new call, before any work is spent on the call. Emergency calls
+// are always admitted.
 func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 	now := time.Now()
 	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.CommitDelay) || f.urgent(req) {
@@ -211,8 +212,8 @@ func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 	return false
 }
 
-// urgent reports a call to an emergency number, which no limit holds back,
-// here as little as in the state machine.
+// urgent reports whether req calls an emergency number. Such calls are exempt from all limits, here and in the state
+// machine.
 func (f *Filter) urgent(req *sip.Request) (urgent bool) {
 	uri, err := sip.ParseURI(req.URI)
 	if err != nil {
@@ -226,8 +227,8 @@ func (f *Filter) urgent(req *sip.Request) (urgent bool) {
 	return urgent
 }
 
-// mayCall takes a token of a sender that is known by more than its address: a phone or a
-// mapping gateway that has shown a password, or a gateway that calls where we have registered.
+// mayCall reports whether a call is within the rate limit of a sender that is identified by more than its address: a
+// phone or mapping gateway that authenticated with a password, or a gateway that calls on one of our registrations.
 func (f *Filter) mayCall(now time.Time, req *sip.Request) bool {
 	if req.Gateway == "" {
 		return f.Admission.Within(now, admission.Sender{Name: "phone " + req.User}, callsOfPhone)
@@ -249,13 +250,13 @@ func (a *admitter) AckTimeout(tx *sip.ServerTx) { a.next.AckTimeout(tx) }
 // UnmatchedResponse implements sip.Handler.
 func (a *admitter) UnmatchedResponse(res *sip.Response) { a.next.UnmatchedResponse(res) }
 
-// refusal is an answer that needs no log entry (RULES.md, Refusals).
+// refusal is a SIP rejection that needs no log entry (RULES.md, Refusals).
 type refusal struct {
 	status, cause int
-	wait          int // Retry-After, in seconds; 0: none
+	wait          int // Retry-After in seconds; 0 omits the header
 }
 
-// refuse answers a call and counts it for the next report.
+// refuse rejects a call and counts the rejection for the next report of admission control.
 func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why fsm.EndReason, with refusal) {
 	a.f.Admission.Refused(now, admission.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
 	res := req.Response(with.status, a.listener.Endpoint.NewIdentifier())
@@ -268,7 +269,7 @@ func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why
 	}
 }
 
-// shutOut says whether an operator has blocked an address.
+// shutOut reports whether an operator has manually banned an address.
 func (f *Filter) shutOut(source netip.Addr) (out bool) {
 	f.State.View(func(s *fsm.State) {
 		b, ok := s.AddressBan(fsm.Addr{IP: sip.Network(source).As16()}, "")
@@ -277,7 +278,7 @@ func (f *Filter) shutOut(source netip.Addr) (out bool) {
 	return out
 }
 
-// shut leaves a request from an address without an answer that an operator has blocked.
+// shut drops a request from an address that an operator has banned, without a response.
 func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 	if req.Method == sip.INVITE {
 		a.f.Admission.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: fsm.EndBlocked})
@@ -285,14 +286,14 @@ func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 	a.drop(req, tx)
 }
 
-// drop leaves a request without an answer.
+// drop discards a request without a response.
 func (a *admitter) drop(req *sip.Request, tx *sip.ServerTx) {
 	if err := tx.Drop(); err != nil {
 		a.f.Logger.Debug("request not dropped", "from", req.Source.Addr, "err", err)
 	}
 }
 
-// later asks for a re-INVITE again (RFC 3261 section 14.2).
+// later rejects a re-INVITE with 500 and Retry-After, so that the peer retries it (RFC 3261 section 14.2).
 func (a *admitter) later(req *sip.Request, tx *sip.ServerTx) {
 	res := req.Response(500, "")
 	res.Headers.Add("Retry-After", "5")

@@ -12,7 +12,8 @@ import (
 	"tandem/sip/auth"
 )
 
-// challenge are the header names of a challenge and of its answer.
+// challenge holds the status code and header name of a digest challenge, and the name of the header that carries the
+// credentials.
 type challenge struct {
 	status       int
 	asks, answer string
@@ -23,8 +24,8 @@ var (
 	asProxy  = challenge{407, "Proxy-Authenticate", "Proxy-Authorization"}
 )
 
-// authenticate returns who has sent a request. Otherwise the request has been
-// answered, or deserves no answer.
+// authenticate verifies the digest credentials of a request and returns the user name. If ok is false, it has already
+// responded to the request or dropped it.
 func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challenge) (user string, ok bool) {
 	s, src := l.s, req.Source.Addr.Addr().Unmap()
 	why := notBarred
@@ -68,7 +69,8 @@ func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challeng
 	return "", false
 }
 
-// challenge asks for a password.
+// challenge sends a digest challenge. Responses to an unproven source are limited, so the request may be dropped
+// instead.
 func (l *Listener) challenge(req *sip.Request, tx *sip.ServerTx, how challenge, stale bool) {
 	s := l.s
 	res := l.demand(req, how, stale)
@@ -88,10 +90,10 @@ func (l *Listener) challenge(req *sip.Request, tx *sip.ServerTx, how challenge, 
 	l.drop(req, tx)
 }
 
-// demand makes a challenge.
+// demand builds the 401 or 407 response that carries the digest challenges.
 func (l *Listener) demand(req *sip.Request, how challenge, stale bool) *sip.Response {
 	offered := l.s.cfg.Offered
-	if len(offered) != 1 { // else there is no choice
+	if len(offered) != 1 { // with a single algorithm there is nothing to choose
 		if alone := l.s.digests.offer(req, time.Now()); alone != nil {
 			offered = alone
 		}
@@ -103,14 +105,15 @@ func (l *Listener) demand(req *sip.Request, how challenge, stale bool) *sip.Resp
 	return res
 }
 
-// once answers an unauthenticated request: a repetition is judged anew.
+// once responds to an unauthenticated request without keeping the transaction, so a retransmission is evaluated again.
 func (l *Listener) once(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
 	if err := tx.Once(res); err != nil {
 		l.s.log.Debug("answer not sent", "to", req.Source, "status", res.Status, "err", err)
 	}
 }
 
-// postpone has an answer that is not looked at now come again: a datagram does by itself.
+// postpone makes the sender repeat a request whose credentials are not checked now. Over a connection it responds with
+// 503 and Retry-After. Over UDP it drops the request, which the sender retransmits.
 func (l *Listener) postpone(req *sip.Request, tx *sip.ServerTx) {
 	if req.Source.Transport.Stream() {
 		l.later(req, tx)
@@ -119,7 +122,7 @@ func (l *Listener) postpone(req *sip.Request, tx *sip.ServerTx) {
 	l.drop(req, tx)
 }
 
-// drop leaves a request without any answer.
+// drop discards a request without a response.
 func (l *Listener) drop(req *sip.Request, tx *sip.ServerTx) {
 	l.s.stats.Silenced.Add(1)
 	if err := tx.Drop(); err != nil {
@@ -127,18 +130,18 @@ func (l *Listener) drop(req *sip.Request, tx *sip.ServerTx) {
 	}
 }
 
-// bar says why an answer is not looked at.
+// bar is the reason why the credentials of a request are not checked.
 type bar uint8
 
 const (
 	notBarred     bar = iota
-	barredUser        // too many wrong ones for this user from there, or from everywhere
-	barredAddress     // somebody there tries many users
+	barredUser        // too many wrong passwords for the user, from this address or overall
+	barredAddress     // too many different users have failed from this address
 )
 
-// barred says whether a user's answers from an address are looked at. Those from where the
-// user has registered or authenticated always are; of the others one is checked now and then,
-// since a right one may be among them.
+// barred returns the reason not to check a user's credentials from an address, or notBarred. Credentials are always
+// checked if the user has registered or authenticated from that address and port. A banned address gets an occasional
+// check, because some of its requests may have the right password.
 func (s *Service) barred(from netip.AddrPort, user string) bar {
 	now := time.Now()
 	ofUser, all, at := false, false, false
@@ -159,8 +162,8 @@ func (s *Service) barred(from netip.AddrPort, user string) bar {
 	return notBarred
 }
 
-// failed counts a wrong answer, and blocks the user there when there were too many, or
-// everybody who is new there when many users fail.
+// failed counts a wrong password. After too many, it bans the user at that address. If many different users fail from
+// the address, it bans the address for all users that have not authenticated from it.
 func (s *Service) failed(src netip.Addr, user string) {
 	l := limitsOf(s.params())
 	ofUser, all := s.bans.failed(src, user, time.Now(), l)
@@ -172,7 +175,8 @@ func (s *Service) failed(src netip.Addr, user string) {
 	}
 }
 
-// block commits that an address is blocked, for a user or for all who are new there.
+// block commits a ban of an address for duration d. The ban applies to the given user or, if user is empty, to all
+// users that have not authenticated from the address.
 func (s *Service) block(src netip.Addr, user string, d time.Duration, count int) {
 	s.stats.Blocked.Add(1)
 	s.log.Warn("source blocked: too many wrong passwords", "source", src, "user", user, "for", d)
@@ -187,7 +191,7 @@ func (s *Service) block(src netip.Addr, user string, d time.Duration, count int)
 	})
 }
 
-// limitsOf are the parameters of retries, suspension and address blocks.
+// limitsOf extracts the limits on failed authentication and the ban durations from the system parameters.
 func limitsOf(p fsm.Params) limits {
 	return limits{tries: int(p.AuthTries), suspend: p.AuthSuspend, failures: int(p.AuthFailures), block: p.AuthBan}
 }

@@ -10,78 +10,78 @@ import (
 	"tandem/sip"
 )
 
-// Stats are the counters of phones.
+// Stats holds the counters of phone registration and authentication.
 type Stats struct {
-	Registers   atomic.Uint64 // REGISTERs
-	Challenged  atomic.Uint64 // requests without a good answer to a challenge
-	Wrong       atomic.Uint64 // wrong answers
-	Unusable    atomic.Uint64 // answers that cannot be read
-	Suspended   atomic.Uint64 // refused: too many wrong answers for the user from there
-	Blocked     atomic.Uint64 // sources blocked by this node
-	Silenced    atomic.Uint64 // requests that got no answer
+	Registers   atomic.Uint64 // REGISTER requests received
+	Challenged  atomic.Uint64 // requests challenged for missing or stale credentials
+	Wrong       atomic.Uint64 // requests with wrong credentials
+	Unusable    atomic.Uint64 // requests with unparsable credentials
+	Suspended   atomic.Uint64 // requests not checked because of earlier wrong passwords
+	Blocked     atomic.Uint64 // bans issued by this node
+	Silenced    atomic.Uint64 // requests dropped without a response
 	Bound       atomic.Uint64 // REGISTERs committed
 	Refreshed   atomic.Uint64 // REGISTERs that changed nothing
-	Limited     atomic.Uint64 // REGISTERs that came too soon after others of the phone
-	Uncommitted atomic.Uint64 // REGISTERs that found no leader
-	Refused     atomic.Uint64 // authenticated requests: for somebody else, too short, too many contacts
-	Probes      atomic.Uint64 // OPTIONS to phones
-	Lost        atomic.Uint64 // contacts that did not answer them
+	Limited     atomic.Uint64 // REGISTERs over the phone's rate limit
+	Uncommitted atomic.Uint64 // REGISTERs that could not be committed
+	Refused     atomic.Uint64 // authenticated but rejected: wrong user, short expiry, too many contacts
+	Probes      atomic.Uint64 // OPTIONS requests sent to phones
+	Lost        atomic.Uint64 // contacts that did not answer OPTIONS
 }
 
-// limits are the parameters of retries, suspension and address blocks.
+// limits holds the limits on failed authentication and the durations of the resulting bans.
 type limits struct {
-	tries    int // wrong answers for one user from one source
+	tries    int // wrong passwords for one user from one source before a ban
 	suspend  time.Duration
-	failures int // users whose passwords one source has got wrong
+	failures int // users that may fail from one source before it is banned
 	block    time.Duration
 }
 
-// Bounds of what is remembered. Beyond them what was seen the longest time ago is
-// forgotten: a flood from everywhere makes no source better known.
+// Limits on the tracked sources and users. When a limit is reached, the least recently seen sources are forgotten, so a
+// distributed flood cannot improve the standing of any source.
 const (
 	maxSources = 50_000
-	maxUsers   = 64 // of one source
-	// maxGuesses are the wrong answers for one user from everywhere, within guessesFor: beyond
-	// them all sources are slowed down but those where the user has registered.
+	maxUsers   = 64 // users tracked per source
+	// maxGuesses is the number of wrong passwords for one user, from all sources together, that is tolerated within
+	// guessesFor. Beyond it, all sources are throttled except those from which the user has registered.
 	maxGuesses = 30
 	guessesFor = time.Minute
-	// lookEvery is how often an answer for a user is looked at all the same, from where the
-	// password was given wrongly too often: the user's own phone may be behind the same address.
+	// lookEvery is how often a user's credentials are still checked from an address that is banned for that user. The
+	// user's real phone may be behind the same address.
 	lookEvery = 30 * time.Second
-	// forgetAfter is how long failures count.
+	// forgetAfter is how long a failed authentication counts towards a ban.
 	forgetAfter = time.Hour
 )
 
-// bans remembers who failed. Its methods may be called from any goroutine.
+// bans tracks failed authentication attempts by source and user. It is safe for concurrent use.
 type bans struct {
 	seed maphash.Seed
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	sources map[netip.Addr]*source
-	old     map[netip.Addr]*source // of the generation before: what is not seen again is dropped with it
-	guesses map[string]int         // wrong answers by user, since minute
+	old     map[netip.Addr]*source // previous sources map; entries not seen again are dropped with it
+	guesses map[string]int         // wrong passwords by user, since the time in minute
 	minute  time.Time
-	missed  [2]map[uint64]struct{}        // requests of unproven sources without an answer, this generation and the one before
-	calls   map[netip.Addr]*unprovenCalls // of unproven sources, that may still be proven
+	missed  [2]map[uint64]struct{}        // dropped requests of unproven sources: current and previous set
+	calls   map[netip.Addr]*unprovenCalls // calls from unproven sources that may still authenticate
 }
 
-// source is what is known of an address; of IPv6, of a network.
+// source is the authentication history of an IPv4 address or an IPv6 network.
 type source struct {
-	proven time.Time // when a right password came from there
-	spread time.Time // when the other nodes heard of that
-	next   time.Time // when it gets another answer while it is unproven
-	looked time.Time // when an answer was last looked at in spite of a block
-	credit int       // bytes that it has sent beyond those that it got
+	proven time.Time // when the source last sent a correct password
+	spread time.Time // when the other nodes were last told that it is proven
+	next   time.Time // earliest time of the next response while it is unproven
+	looked time.Time // when credentials were last checked despite a ban
+	credit int       // bytes received from the source minus bytes sent to it
 	users  map[string]*attempts
 }
 
-// attempts are those of one user from one source.
+// attempts tracks the authentication attempts of one user from one source.
 type attempts struct {
-	wrong  int       // since the last right answer, or block
-	blocks int       // since the last right answer
-	since  time.Time // of the last wrong one
-	looked time.Time // when an answer was last looked at in spite of a block
-	port   uint16    // from which the right password came last; 0: it never did
+	wrong  int       // wrong passwords since the last correct one or the last ban
+	blocks int       // bans since the last correct password
+	since  time.Time // time of the last wrong password
+	looked time.Time // when credentials were last checked despite a ban
+	port   uint16    // source port of the last correct password; 0 if none
 }
 
 func newBans() bans {
@@ -91,7 +91,7 @@ func newBans() bans {
 	}
 }
 
-// of returns an address's record. b.mu is held.
+// of returns the record of an address, creating it if necessary. The caller holds b.mu.
 func (b *bans) of(a netip.Addr) *source {
 	a = sip.Network(a)
 	if s := b.sources[a]; s != nil {
@@ -108,7 +108,7 @@ func (b *bans) of(a netip.Addr) *source {
 	return s
 }
 
-// known is of for an address that need not be remembered.
+// known returns the record of an address, or nil. Unlike the method of, it neither creates nor refreshes the record.
 func (b *bans) known(a netip.Addr) *source {
 	a = sip.Network(a)
 	if s := b.sources[a]; s != nil {
@@ -117,13 +117,14 @@ func (b *bans) known(a netip.Addr) *source {
 	return b.old[a]
 }
 
-// user returns what a source has tried for a user. b.mu is held.
+// user returns the attempts of the named user from this source, creating the record if necessary. The caller holds
+// bans.mu.
 func (s *source) user(name string) *attempts {
 	if t := s.users[name]; t != nil {
 		return t
 	}
 	if len(s.users) >= maxUsers {
-		for other, t := range s.users { // any of those that have shown nothing makes room
+		for other, t := range s.users { // evict any user that has never authenticated
 			if t.port == 0 {
 				delete(s.users, other)
 				break
@@ -137,7 +138,7 @@ func (s *source) user(name string) *attempts {
 	return t
 }
 
-// good notes a right password, and whether the other nodes have to hear of it.
+// good records a correct password and reports whether the other nodes must be told that the source is proven.
 func (b *bans) good(from netip.AddrPort, user string, now time.Time) (tell bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -148,8 +149,8 @@ func (b *bans) good(from netip.AddrPort, user string, now time.Time) (tell bool)
 	return now.Sub(s.spread) > provenAgain
 }
 
-// failed counts a wrong answer. It returns for how long this user, and everybody who is
-// new at the address, is blocked there from now on; 0: not.
+// failed counts a wrong password and returns the durations of the resulting bans, or 0 for no ban. ofUser bans this
+// user at the address, and all bans every user that has not authenticated from the address.
 func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (ofUser, all time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -171,7 +172,7 @@ func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (ofUse
 		t.wrong, t.looked = 0, now
 		t.blocks++
 	}
-	// Many users with a wrong password each are somebody who looks for one that is right.
+	// One wrong password for each of many users indicates a password spraying attack.
 	if t.wrong == 1 && t.blocks == 0 && l.failures > 0 {
 		failing := 0
 		for _, t := range s.users {
@@ -186,7 +187,7 @@ func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (ofUse
 	return ofUser, all
 }
 
-// shown says whether the right password of a user came from this very place.
+// shown reports whether the user's last correct password from this address came from the same port.
 func (b *bans) shown(from netip.AddrPort, user string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -194,7 +195,7 @@ func (b *bans) shown(from netip.AddrPort, user string) bool {
 	return s != nil && s.users[user] != nil && s.users[user].port == from.Port()
 }
 
-// look says whether an answer is looked at in spite of a block.
+// look reports whether a user's credentials are checked despite a ban, which is allowed once per lookEvery.
 func (b *bans) look(a netip.Addr, user string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -206,7 +207,7 @@ func (b *bans) look(a netip.Addr, user string, now time.Time) bool {
 	return true
 }
 
-// lookAt is look for an address that is blocked for all who are new there.
+// lookAt is like look, for an address that is banned for all new users. It allows one check per askedEvery.
 func (b *bans) lookAt(a netip.Addr, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -218,7 +219,8 @@ func (b *bans) lookAt(a netip.Addr, now time.Time) bool {
 	return true
 }
 
-// besieged says whether a user's password is being guessed from many addresses.
+// besieged reports whether the wrong passwords for a user from all sources together have reached maxGuesses within
+// guessesFor.
 func (b *bans) besieged(user string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -10,32 +10,32 @@ import (
 )
 
 const (
-	// weakFor is how long a phone that has given up on SHA-256 is asked for MD5 alone.
+	// weakFor is how long a phone that failed to answer a challenge with SHA-256 is offered only MD5.
 	weakFor = 7 * 24 * time.Hour
-	// maxPhones bounds the phones of which that is known, or found out.
+	// maxPhones is the maximum number of phones whose digest support is tracked.
 	maxPhones = 50_000
 )
 
-// digests knows which phones give up when they see SHA-256 beside MD5, in place of taking
-// what they know (RFC 8760 section 2.3). Such a phone does not answer the challenge and
-// begins anew; then it is asked for MD5 alone. All others are offered both.
+// digests tracks the phones that give up when a challenge offers SHA-256 alongside MD5, instead of choosing the
+// algorithm that they support (RFC 8760 section 2.3). Such a phone ignores the challenge and sends a new request, and
+// is then offered only MD5. All other phones are offered both algorithms.
 type digests struct {
 	mu     sync.Mutex // guards phones
 	phones map[string]*ability
 }
 
 type ability struct {
-	asked string    // branch of its request that was offered both and not answered yet
-	weak  time.Time // until then it is asked for MD5 alone
+	asked string    // Via branch of the request whose challenge is still unanswered
+	weak  time.Time // only MD5 is offered until this time
 	since time.Time
 }
 
-// device names a kind of phone of a user.
+// device returns a key that identifies a user's phone model: the From user and the User-Agent.
 func device(req *sip.Request) string {
 	return userOf(req.From) + " " + req.Headers.Get("User-Agent")
 }
 
-// offer returns the algorithms for a challenge.
+// offer returns the digest algorithms to offer in a challenge, or nil to offer all of them.
 func (d *digests) offer(req *sip.Request, now time.Time) []auth.Algorithm {
 	if givesUp(req.Headers.Get("User-Agent")) {
 		return []auth.Algorithm{auth.MD5}
@@ -57,10 +57,10 @@ func (d *digests) offer(req *sip.Request, now time.Time) []auth.Algorithm {
 		return []auth.Algorithm{auth.MD5}
 	}
 	a.asked = req.Branch
-	return nil // all
+	return nil // offer all algorithms
 }
 
-// makeRoom forgets any phone when there are too many. d.mu is held.
+// makeRoom evicts an arbitrary phone if the table is full. The caller holds d.mu.
 func (d *digests) makeRoom() {
 	if len(d.phones) < maxPhones {
 		return
@@ -71,7 +71,7 @@ func (d *digests) makeRoom() {
 	}
 }
 
-// answered notes that a phone has answered a challenge, and how.
+// answered records that a phone has answered a challenge with the given algorithm.
 func (d *digests) answered(req *sip.Request, with auth.Algorithm) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -83,7 +83,8 @@ func (d *digests) answered(req *sip.Request, with auth.Algorithm) {
 	}
 }
 
-// givesUp knows phones that are many and would lose half a minute by finding out.
+// givesUp reports whether a User-Agent is known to give up on SHA-256 challenges. These phones are common, and
+// detecting the problem would delay each of them by half a minute.
 func givesUp(agent string) bool {
 	for _, old := range []string{"baresip v0.", "baresip v1."} {
 		if strings.HasPrefix(agent, old) {

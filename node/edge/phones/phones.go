@@ -1,11 +1,10 @@
-// Package phones serves what registers: it authenticates phones, takes their
-// REGISTERs into the replicated state, and says whose a call is.
+// Package phones serves the phones that register with the switch. It authenticates them, commits their registrations to
+// the replicated state, and identifies the phone that places a call.
 //
-// It decides nothing that costs money: a call of a phone that has authenticated goes to call
-// control with the phone's number, and the state machine decides. It never tells an unknown
-// user from a wrong password. Repeated failures ban the user at that address, on all nodes and
-// visibly in the blacklist; a phone that has authenticated is still served, whatever its
-// neighbours or forgers send.
+// The package makes no billing decisions. A call from an authenticated phone goes to call control with the phone's
+// number, and the state machine decides. Responses never reveal whether the user or the password was wrong. Repeated
+// failures ban the user at that address on all nodes, and the ban is visible in the blacklist. A phone that has
+// authenticated is still served, regardless of what other devices at its address or spoofed packets do.
 package phones
 
 import (
@@ -27,44 +26,44 @@ import (
 	"tandem/sip/registrar"
 )
 
-// Directory reads the local replica.
+// Directory gives read access to the local replica of the state.
 type Directory interface {
 	View(fn func(*fsm.State))
-	// LogTime is this node's estimate of log time.
+	// LogTime returns this node's estimate of the current log time.
 	LogTime() fsm.Time
 }
 
-// Config is what the service works with. Key, Directory and Proposer are required.
+// Config configures a Service. Key, Incarnation, Directory and Proposer are required.
 type Config struct {
 	Node fsm.NodeID
-	// Incarnation returns that of the node, which may get a new one as it runs.
+	// Incarnation returns the node's current incarnation, which can change while the node runs.
 	Incarnation func() uint64
 	Key         []byte // the cluster's key for nonces
 	Directory   Directory
 	Proposer    call.Proposer
-	// Tell takes a source that has shown a right password, to tell the other nodes. It must
-	// not block. nil: there are no others.
+	// Tell is called with a source that has sent a correct password, so that the other nodes can be told. It must not
+	// block. It may be nil if there are no other nodes.
 	Tell func(source netip.Addr)
-	// Unknown hears of calls of unproven sources that have shown no password. It must not block.
-	// nil: nobody does.
+	// Unknown, if not nil, is called with the calls from unproven sources that never authenticated. It must not block.
 	Unknown func(UnprovenCalls)
-	// Known says that a source counts as proven, whatever it has shown: a gateway, or somebody in
-	// a trusted network. nil: nobody is.
+	// Known reports whether a source counts as proven without authenticating, because it is a gateway or in a trusted
+	// network. If Known is nil, no source does.
 	Known func(source netip.Addr) bool
-	// Within says whether a phone may register now, or has done it too often.
-	// nil: always.
+	// Within reports whether the phone with the given number is within its rate limit for registrations. If Within is
+	// nil, there is no limit.
 	Within func(number string) bool
-	// Offered are the algorithms that phones are asked for; none: all, but for phones that
-	// give up on one that they do not know. An answer in another one is good, too.
+	// Offered lists the digest algorithms offered in challenges. If it is empty, all algorithms are offered, except to
+	// phones that give up on an algorithm they do not know. Credentials that use an algorithm that was not offered are
+	// also accepted.
 	Offered []auth.Algorithm
-	// Open returns a digest that is sealed in the state for its owner, "phone NUMBER" or
-	// "customer GATEWAY". nil: they are not sealed.
+	// Open decrypts an HA1 digest that the replicated state stores encrypted for its owner, which is "phone NUMBER" or
+	// "customer GATEWAY". If Open is nil, digests are not encrypted.
 	Open   func(owner string, sealed []byte) (ha1 []byte, ok bool)
-	Probe  Probe        // nil: phones are not probed
-	Logger *slog.Logger // nil discards
+	Probe  Probe        // if nil, phones are not probed
+	Logger *slog.Logger // nil disables logging
 }
 
-// Validate reports the first key whose value cannot be used.
+// Validate returns an error for the first of Directory, Proposer and Incarnation that is missing.
 func (c *Config) Validate() error {
 	switch {
 	case c.Directory == nil:
@@ -77,11 +76,10 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// commitWait bounds the wait of a REGISTER for its commit; the phone repeats it for
-// 32 s.
+// commitWait is how long a REGISTER waits for its commit. The phone retransmits the request for 32 s.
 const commitWait = 4 * time.Second
 
-// Service is the phones' side of a node.
+// Service authenticates and registers phones on one node.
 type Service struct {
 	cfg   Config
 	log   *slog.Logger
@@ -92,7 +90,7 @@ type Service struct {
 	digests digests
 }
 
-// New makes the service of a node.
+// New returns a Service, or an error if cfg is invalid.
 func New(cfg Config) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -105,8 +103,8 @@ func New(cfg Config) (*Service, error) {
 	}, nil
 }
 
-// Listener is the service for one service address. Nonces of another time or place are not
-// good here, so each listener that is opened asks its phones once.
+// Listener serves the phones on one service address. It does not accept nonces issued by an earlier listener or on
+// another address, so a newly opened listener challenges each phone once.
 type Listener struct {
 	s      *Service
 	ip     netip.Addr
@@ -114,13 +112,13 @@ type Listener struct {
 	digest atomic.Pointer[auth.Server]
 }
 
-// Listener makes the service of a service address that is known outside as public.
+// Listener returns a Listener for the service address ip, which phones know as public.
 func (s *Service) Listener(ip, public netip.Addr) (*Listener, error) {
 	l := &Listener{s: s, ip: ip, public: public}
 	return l, l.ask(s.params().Realm)
 }
 
-// ask begins to ask for passwords of a realm.
+// ask replaces the digest server with a new one for the given realm.
 func (l *Listener) ask(realm string) error {
 	d, err := auth.NewServer(auth.Config{Key: l.s.cfg.Key, Realm: realm})
 	if err == nil {
@@ -129,7 +127,7 @@ func (l *Listener) ask(realm string) error {
 	return err
 }
 
-// server follows SIP_REALM.
+// server returns the digest server, replacing it first if the system parameter SIP_REALM has changed.
 func (l *Listener) server() *auth.Server {
 	d, realm := l.digest.Load(), l.s.params().Realm
 	if d.Realm() != realm && l.ask(realm) == nil {
@@ -147,8 +145,8 @@ func (s *Service) params() (p fsm.Params) {
 	return p
 }
 
-// Caller returns the number of the phone, or the name of the mapping gateway, that
-// sends an INVITE. Otherwise the INVITE has been answered, or deserves no answer.
+// Caller authenticates an INVITE and returns the number of the phone or the name of the mapping gateway that sent it.
+// If ok is false, it has already responded to the INVITE or dropped it.
 func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway string, ok bool) {
 	user, ok := l.authenticate(req, tx, asProxy)
 	if !ok {
@@ -166,7 +164,7 @@ func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway s
 	return number, gateway, true
 }
 
-// Register serves a REGISTER.
+// Register handles a REGISTER request. It authenticates the phone, commits any change of its bindings, and responds.
 func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	s := l.s
 	s.stats.Registers.Add(1)
@@ -176,7 +174,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	}
 	var phone fsm.Phone
 	if s.cfg.Directory.View(func(st *fsm.State) { phone, ok = st.PhoneOf(user) }); !ok {
-		l.refuse(req, tx, req.Response(403, "")) // a gateway, which is not called where it registers
+		l.refuse(req, tx, req.Response(403, "")) // the user is a gateway, and gateways cannot register
 		return
 	}
 	reg, refusal := registrar.Parse(req, registrar.Limits{
@@ -187,7 +185,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 		return
 	}
 	if reg.User != phone.Number && !strings.EqualFold(reg.User, cmp.Or(phone.User, phone.Number)) {
-		l.refuse(req, tx, req.Response(403, "")) // for somebody else (RFC 3261 section 10.3, step 3)
+		l.refuse(req, tx, req.Response(403, "")) // for another user (RFC 3261 section 10.3, step 3)
 		return
 	}
 	body := l.command(req, &reg, phone.Number)
@@ -207,8 +205,8 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	}, func(r fsm.Result, err error) {
 		switch {
 		case errors.Is(err, cluster.ErrTimeout):
-			// Not 503, which a node may say without a lease: by now another one may have this
-			// address, and have answered the phone.
+			// Respond with 504 rather than 503, because a node may send 503 even without a lease. By now another node
+			// may own this address and may have answered the phone.
 			s.stats.Uncommitted.Add(1)
 			l.respond(req, tx, 504)
 		case err != nil:
@@ -217,7 +215,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 		case r.Code == fsm.OK:
 			s.stats.Bound.Add(1)
 			l.answer(req, tx, phone.Number)
-		case r.Code == fsm.Conflict: // older than what is known (RFC 3261 section 10.3, step 7)
+		case r.Code == fsm.Conflict: // out-of-order REGISTER (RFC 3261 section 10.3, step 7)
 			l.refuse(req, tx, req.Response(500, ""))
 		default:
 			s.log.Info("registration refused", "phone", phone.Number, "code", r.Code, "detail", r.Detail)
@@ -226,7 +224,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	})
 }
 
-// command is what a REGISTER wants committed; nil for one that only asks.
+// command returns the command to commit for a REGISTER, or nil if the request only queries the bindings.
 func (l *Listener) command(req *sip.Request, reg *registrar.Register, number string) fsm.Body {
 	if reg.All {
 		return &fsm.DropBinding{Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Reason: "the phone's wish"}
@@ -250,8 +248,8 @@ func (l *Listener) command(req *sip.Request, reg *registrar.Register, number str
 
 func addrOf(a netip.AddrPort) fsm.Addr { return fsm.Addr{IP: a.Addr().As16(), Port: a.Port()} }
 
-// unchanged reports whether a REGISTER says nothing new, and what it renews has more
-// than half of its time left: phones that register each minute cost no commit each time.
+// unchanged reports whether a REGISTER only refreshes bindings that still have more than half of their lifetime left.
+// Such a request is not committed, so phones that register every minute do not cost a commit each time.
 func (s *Service) unchanged(body fsm.Body) bool {
 	put, ok := body.(*fsm.PutBinding)
 	if !ok {
@@ -269,7 +267,8 @@ func (s *Service) unchanged(body fsm.Body) bool {
 	return true
 }
 
-// same reports whether a contact is known as it is asked for.
+// same reports whether known has a binding that is identical to contact c and has more than half of the requested
+// lifetime left.
 func same(known []fsm.Binding, put *fsm.PutBinding, c *fsm.Contact, at fsm.Time) bool {
 	for i := range known {
 		b := &known[i]
@@ -281,7 +280,7 @@ func same(known []fsm.Binding, put *fsm.PutBinding, c *fsm.Contact, at fsm.Time)
 	return false
 }
 
-// answer tells a phone what is known of it.
+// answer responds to a REGISTER with the phone's current bindings.
 func (l *Listener) answer(req *sip.Request, tx *sip.ServerTx, number string) {
 	at := l.s.cfg.Directory.LogTime()
 	var known []fsm.Binding
@@ -295,7 +294,7 @@ func (l *Listener) answer(req *sip.Request, tx *sip.ServerTx, number string) {
 	l.send(req, tx, registrar.Answer(req, "", bound))
 }
 
-// instanceOf takes +sip.instance and reg-id out of a binding's name, if it has them.
+// instanceOf extracts +sip.instance and reg-id from a binding's ID. It returns zero values if the ID has none.
 func instanceOf(b fsm.Binding) (instance string, id uint32) {
 	at := strings.LastIndexByte(b.ID, ';')
 	if b.ID == b.Contact || at < 0 {
@@ -312,13 +311,13 @@ func (l *Listener) respond(req *sip.Request, tx *sip.ServerTx, status int) {
 	l.send(req, tx, req.Response(status, ""))
 }
 
-// refuse answers what a phone may not ask for.
+// refuse rejects a request from an authenticated sender with res and counts the rejection.
 func (l *Listener) refuse(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
 	l.s.stats.Refused.Add(1)
 	l.send(req, tx, res)
 }
 
-// later asks a phone to register again.
+// later responds with 503 and asks the phone to retry after 5 seconds.
 func (l *Listener) later(req *sip.Request, tx *sip.ServerTx) {
 	res := req.Response(503, "")
 	res.Headers.Add("Retry-After", "5")

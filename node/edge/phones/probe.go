@@ -14,40 +14,40 @@ import (
 )
 
 const (
-	// natEvery is the longest silence that a NAT is trusted to bear (RFC 4787 REQ-5:
-	// two minutes, and many do not): an answer of the phone keeps its hole open.
+	// natEvery is the longest time that a NAT mapping is assumed to survive without traffic. RFC 4787 REQ-5 requires
+	// two minutes, but many NATs expire mappings sooner. The phone's response to a probe keeps the mapping open.
 	natEvery = 25 * time.Second
-	// maxMisses in a row make a phone that does not answer unreachable.
+	// maxMisses is the number of consecutive unanswered probes after which a phone is unreachable.
 	maxMisses = 3
-	// probeWait is how long an answer may take, and missedAgain the pause after none.
+	// probeWait is the timeout of a probe, and missedAgain is the delay before an unanswered probe is retried.
 	probeWait   = 5 * time.Second
 	missedAgain = 5 * time.Second
-	// maxBurst bounds the probes of one turn, and burstEvery is the pause between two.
+	// maxBurst is the maximum number of probes sent in one burst, and burstEvery is the pause between bursts.
 	maxBurst   = 200
 	burstEvery = 100 * time.Millisecond
 )
 
-// Probe sends an OPTIONS request over a phone's flow and calls done once: with the
-// final status, 408 when nothing came, 503 when the flow is gone, or 0 when nothing
-// could be sent, which says nothing about the phone. It must not block.
+// Probe sends an OPTIONS request over a phone's flow and calls done exactly once. The status is that of the final
+// response, 408 on a timeout, 503 if the flow is gone, or 0 if the request could not be sent, which says nothing about
+// the phone. A Probe must not block.
 type Probe func(to fsm.Binding, done func(status int))
 
-// watched is a contact whose flow this node has.
+// watched is the probing state of a contact whose flow this node owns.
 type watched struct {
 	binding fsm.Binding
-	next    time.Time // zero: a probe is under way
+	next    time.Time // time of the next probe; zero while a probe is in progress
 	missed  int
 }
 
-// watch are the contacts that this node probes.
+// watch holds the contacts that this node probes and the addresses of all registered phones.
 type watch struct {
 	wake chan struct{} // capacity 1
 
-	mu    sync.Mutex                     // guards what follows; held for no I/O
-	all   bool                           // look at all phones
-	flows map[string]map[string]*watched // by number and name of the contact
-	// homes are the addresses that phones are registered from, on all nodes, with how
-	// many contacts are there; ports are the same with their ports, housed by number.
+	mu    sync.Mutex                     // guards the fields below; never held during I/O
+	all   bool                           // Run must reload the contacts of all phones
+	flows map[string]map[string]*watched // keyed by phone number, then by binding ID
+	// homes counts the registered contacts at each source address, across all nodes. ports counts them by address and
+	// port. housed lists the source addresses of each phone number.
 	homes  map[netip.Addr]int
 	ports  map[netip.AddrPort]int
 	housed map[string][]netip.AddrPort
@@ -60,8 +60,8 @@ func newWatch() watch {
 	}
 }
 
-// Follow takes what the state says about a phone's contacts: those whose flow is
-// this node's are probed from now on.
+// Follow reloads a phone's contacts from the replicated state. From then on, this node probes the contacts whose flows
+// it owns.
 func (s *Service) Follow(number string) {
 	var mine []fsm.Binding
 	var homes []netip.AddrPort
@@ -95,8 +95,7 @@ func (s *Service) Follow(number string) {
 	w.poke()
 }
 
-// FollowAll has Run do the same for all phones: after a takeover, or when events were
-// lost.
+// FollowAll makes Run call Follow for every phone. It is needed after a takeover or when events were lost.
 func (s *Service) FollowAll() {
 	s.watch.mu.Lock()
 	s.watch.all = true
@@ -125,7 +124,7 @@ func (w *watch) poke() {
 	}
 }
 
-// every is the pause between the probes of a contact.
+// every returns the interval between the probes of a contact.
 func (s *Service) every(b *fsm.Binding) time.Duration {
 	every := s.params().ProbePhones
 	if b.Flow.ID == "" && behindNAT(b) {
@@ -134,7 +133,7 @@ func (s *Service) every(b *fsm.Binding) time.Duration {
 	return every
 }
 
-// behindNAT reports a contact that names another address than it registered from.
+// behindNAT reports whether a contact's URI names an address other than the one that it registered from.
 func behindNAT(b *fsm.Binding) bool {
 	uri, err := sip.ParseURI(b.Contact)
 	if err != nil {
@@ -177,7 +176,8 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// due returns the contacts whose time has come, and the time until the next.
+// due returns up to maxBurst contacts that are due for a probe and marks their probes as in progress. It also returns
+// how long to wait before calling due again.
 func (w *watch) due(now time.Time) (due []*watched, wait time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -229,8 +229,7 @@ func (s *Service) probe(k *watched) {
 	})
 }
 
-// lost removes a contact that nobody is at. One that has registered anew meanwhile,
-// over another flow, stays.
+// lost removes an unreachable contact. If the contact has meanwhile registered again over another flow, it is kept.
 func (s *Service) lost(b fsm.Binding) {
 	s.stats.Lost.Add(1)
 	s.log.Info("phone does not answer", "phone", b.Number, "contact", b.Contact)

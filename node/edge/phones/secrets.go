@@ -5,7 +5,8 @@ import (
 	"tandem/sip/auth"
 )
 
-// secrets finds what checks a user's answer.
+// secrets returns the HA1 hash that verifies a user's digest response for the given algorithm. The user is a phone or a
+// customer's gateway.
 func (s *Service) secrets(user string, a auth.Algorithm) (ha1 []byte, ok bool) {
 	var owner string
 	s.cfg.Directory.View(func(st *fsm.State) {

@@ -8,35 +8,36 @@ import (
 	"tandem/sip"
 )
 
-// An unproven source is an address that has shown no right password within provenFor, on any
-// node, and at which no phone is registered. It is either new here or looking for users.
-// Anybody can send datagrams in its name, so that two things must not happen: that they make
-// us send more to it than they are, and that its own are not heard because of them.
+// An unproven source is an address that has not sent a correct password to any node within provenFor, and at which no
+// phone is registered. It is either a new device or a scanner that looks for user names. Anybody can forge datagrams
+// from such an address, so two things must be prevented: forged requests must not make us send the address more bytes
+// than they contain, and they must not crowd out the genuine requests of the address.
 const (
-	// askedEvery is the pause between two answers to an unproven source. A retransmission, which
-	// phones send and scanners do not, is always answered.
+	// askedEvery is the minimum interval between two responses to an unproven source. Retransmissions are exempt,
+	// because phones send them and scanners do not.
 	askedEvery = 3 * time.Second
-	// maxAdvance is what an unproven source may get beyond what it has sent, once, in bytes: a
-	// short REGISTER is smaller than its challenge.
+	// maxAdvance is how many bytes an unproven source may receive, in total, beyond the bytes that it has sent. The
+	// allowance is needed because a short REGISTER is smaller than its challenge.
 	maxAdvance = 512
-	// maxCredit bounds what an unproven source has sent in vain and still counts, in bytes.
+	// maxCredit is the maximum number of bytes that an unproven source can save up for later responses by sending
+	// requests that get no response.
 	maxCredit = 8 << 10
-	// maxMissed bounds the requests that are known when they come again, in each of two
-	// generations: at the most that unproven sources may send, they last for two seconds.
+	// maxMissed is the maximum number of requests remembered in each of the two sets that detect retransmissions. At
+	// the highest rate allowed for unproven sources, the sets cover two seconds.
 	maxMissed = 8192
 
 	provenFor = 24 * time.Hour
-	// provenAgain is how often the other nodes hear of a right password from an address.
+	// provenAgain is how often the other nodes are told that an address has sent a correct password.
 	provenAgain = time.Hour
 )
 
-// maySend says whether an unproven source gets an answer of so many bytes, and whether it has
-// sent the request before.
+// maySend reports whether a response of size bytes may be sent to an unproven source, and whether the request is a
+// retransmission.
 func (b *bans) maySend(req *sip.Request, size int, now time.Time) (may, again bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if again = b.missedBefore(req); req.Source.Transport.Stream() {
-		return true, again // nobody can open a connection in another one's name
+		return true, again // the source address of a connection cannot be forged
 	}
 	s := b.of(req.Source.Addr.Addr())
 	s.credit = min(s.credit+req.Size, maxCredit)
@@ -50,7 +51,7 @@ func (b *bans) maySend(req *sip.Request, size int, now time.Time) (may, again bo
 	return true, again
 }
 
-// missedBefore remembers a request, and says whether it was there. b.mu is held.
+// missedBefore records a request and reports whether it had been seen before. The caller must hold b.mu.
 func (b *bans) missedBefore(req *sip.Request) bool {
 	var h maphash.Hash
 	h.SetSeed(b.seed)
@@ -71,8 +72,7 @@ func (b *bans) missedBefore(req *sip.Request) bool {
 	return false
 }
 
-// Answers says whether a request from a source that has no call here gets an answer of so many
-// bytes.
+// Answers reports whether a response of size bytes may be sent to a request whose source has no call on this node.
 func (s *Service) Answers(req *sip.Request, size int) bool {
 	if !s.Unproven(req.Source.Addr.Addr()) {
 		return true
@@ -81,7 +81,7 @@ func (s *Service) Answers(req *sip.Request, size int) bool {
 	return may
 }
 
-// Proven takes from another node that a source has shown a right password.
+// Proven records another node's report that a source has sent a correct password.
 func (s *Service) Proven(source netip.Addr) {
 	b := &s.bans
 	b.mu.Lock()
@@ -91,13 +91,14 @@ func (s *Service) Proven(source netip.Addr) {
 	k.spread = k.proven
 }
 
-// resident reports whether a source counts as proven, whatever it has shown here.
+// resident reports whether a source counts as proven without a password, because a phone is registered there or the
+// source is known.
 func (s *Service) resident(source netip.Addr) bool {
 	return s.watch.registeredAt(source) || s.cfg.Known != nil && s.cfg.Known(source)
 }
 
-// Unproven reports whether a source has shown no password here, and is neither known
-// nor that of a registered phone.
+// Unproven reports whether a source has not sent a correct password within provenFor, is not a known source, and has no
+// registered phone.
 func (s *Service) Unproven(source netip.Addr) bool {
 	return !s.resident(source) && !s.bans.proven(source, time.Now())
 }
@@ -110,17 +111,17 @@ func (b *bans) proven(a netip.Addr, now time.Time) bool {
 }
 
 const (
-	// proofWait is how long an unproven source that calls may take to show its password, before
-	// its call is one from an unknown source.
+	// proofWait is how long an unproven source has to authenticate after it places a call. After that, the call is
+	// reported as coming from an unknown source.
 	proofWait = 5 * time.Second
-	// maxUnproven bounds the addresses whose calls wait for that.
+	// maxUnproven is the maximum number of addresses whose calls are waiting for authentication.
 	maxUnproven = 4096
 )
 
-// UnprovenCalls are calls of an unproven source that has shown no password.
+// UnprovenCalls summarizes the calls of an unproven source that did not authenticate.
 type UnprovenCalls struct {
 	Source         netip.AddrPort
-	Caller, Callee string // of the first one
+	Caller, Callee string // numbers of the first call
 	Count          int
 }
 
@@ -129,7 +130,7 @@ type unprovenCalls struct {
 	since time.Time
 }
 
-// noteUnproven notes a call of an unproven source that was not allowed.
+// noteUnproven records a call from an unproven source that was not admitted.
 func (b *bans) noteUnproven(req *sip.Request, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -153,7 +154,7 @@ func userOf(address string) string {
 	return a.URI.User
 }
 
-// overdue takes the calls whose time to be proven is over.
+// overdue removes and returns the calls whose source has not authenticated within proofWait.
 func (b *bans) overdue(now time.Time) (over []UnprovenCalls) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -166,14 +167,14 @@ func (b *bans) overdue(now time.Time) (over []UnprovenCalls) {
 	return over
 }
 
-// registeredAt reports whether a phone is registered from an address, on whichever node.
+// registeredAt reports whether a phone is registered from an address on any node.
 func (w *watch) registeredAt(a netip.Addr) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.homes[sip.Network(a)] > 0
 }
 
-// house takes the addresses that a phone is registered from. w.mu is held.
+// house replaces the recorded addresses that a phone is registered from. The caller must hold w.mu.
 func (w *watch) house(number string, at []netip.AddrPort) {
 	for _, a := range w.housed[number] {
 		count(w.homes, sip.Network(a.Addr()), -1)
@@ -196,7 +197,7 @@ func count[K comparable](counts map[K]int, k K, n int) {
 	}
 }
 
-// RegisteredFrom reports whether a phone has registered from this very address and port.
+// RegisteredFrom reports whether a phone is registered from exactly this address and port.
 func (s *Service) RegisteredFrom(source netip.AddrPort) bool {
 	s.watch.mu.Lock()
 	defer s.watch.mu.Unlock()

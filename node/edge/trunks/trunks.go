@@ -1,15 +1,15 @@
-// Package trunks registers with gateways that want us registered: RFC 3261
-// section 10.2, with digest.
+// Package trunks registers with gateways that require registration, following RFC 3261 section 10.2 with digest
+// authentication.
 //
-// It is given the registrations that are this node's, one for each gateway in the whole
-// cluster, and keeps each of them: refreshed at half of its time, tried again after a failure,
-// and taken back when it is not wanted any more. One that another node goes on with is left
-// alone: its contact is the same there.
+// Each gateway has one registration in the whole cluster, and the package is given the registrations that belong to
+// this node. It refreshes each registration after half of its lifetime, retries it after a failure, and unregisters it
+// when it is no longer wanted. A registration that moves to another node is not unregistered, because that node uses
+// the same contact.
 //
-// It decides nothing, and what it knows of a registration it reports.
+// The package makes no decisions of its own, and only reports the status of each registration.
 //
 //	r, err := trunks.New(trunks.Config{Send: send, Report: report})
-//	r.Configure(wanted)             // whenever the state changes
+//	r.Configure(wanted, mine) // whenever the state changes
 //	go r.Run(ctx)
 package trunks
 
@@ -32,91 +32,90 @@ import (
 
 const (
 	defaultExpires = time.Hour
-	// retryDelay is the pause after a failure (SS_SIP_USER_AGENT_RETRY_DELAY), and
-	// maxRetry the longest one that a gateway may ask for.
+	// retryDelay is the delay before a failed registration is retried (SS_SIP_USER_AGENT_RETRY_DELAY), and maxRetry is
+	// the longest delay that a gateway may request with Retry-After.
 	retryDelay = time.Minute
 	maxRetry   = time.Hour
-	// shortest is the least time between two REGISTERs, whatever a gateway grants.
+	// shortest is the minimum interval between refreshes, however short an expiry the gateway grants.
 	shortest = 10 * time.Second
-	// answerWait is how long a REGISTER waits for its answer.
+	// answerWait is the timeout for the response to a REGISTER.
 	answerWait = 32 * time.Second
-	// maxTurns is how often one is sent in a row: as it is, with credentials, with a
-	// fresh nonce, and with the expiry that the gateway wants.
+	// maxTurns is the maximum number of REGISTERs in one registration attempt: the initial request, and retries with
+	// credentials, with a fresh nonce, and with the expiry that the gateway requires.
 	maxTurns = 4
-	// hereAgain is the pause before an address is tried again that is not on this host yet.
+	// hereAgain is the delay before a retry when the service address is not on this host yet.
 	hereAgain = time.Second
 )
 
-// ErrNotHere says that a service address cannot speak from this node now.
+// ErrNotHere means that this node cannot currently send from a service address.
 var ErrNotHere = errors.New("trunks: the service address is not here")
 
-// Trunk is a registration that this node has to keep. Two that are equal are one.
+// Trunk describes a registration that this node has to maintain. Equal values describe the same registration.
 type Trunk struct {
 	Gateway     string
-	ServiceAddr netip.Addr     // service address that registers
+	ServiceAddr netip.Addr     // service address from which the REGISTER is sent
 	To          netip.AddrPort // the registrar
 	Via         sip.Transport
-	Domain      string // of our address there
-	Contact     string // URI, by which calls come
+	Domain      string // domain of our address of record at the registrar
+	Contact     string // contact URI at which we receive calls
 	As          auth.Credentials
-	Expires     time.Duration // asked for; 0: an hour
+	Expires     time.Duration // requested expiry; 0 means one hour
 }
 
-// Report is how a registration went.
+// Report is the outcome of a registration attempt.
 type Report struct {
 	Gateway     string
 	ServiceAddr netip.Addr
-	Status      int // final answer; 408: none came
+	Status      int // status of the final response; 408 if there was no response
 	Reason      string
 }
 
-// Config is what the registrations work with. Send and Report are required.
+// Config holds the dependencies of Registrations. Send and Report are required.
 type Config struct {
-	// Send sends a request from a service address of this node and calls done once
-	// with the final answer or an error. Its own error is ErrNotHere, or one of package
-	// sip. It does not block.
+	// Send sends a request from a service address of this node and calls done once, with the final response or an
+	// error. If it cannot send the request, it returns ErrNotHere or an error of package sip. It must not block.
 	Send func(service netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error
-	// Report hears of each answer. It must not block.
+	// Report is called with the outcome of each registration attempt. It must not block.
 	Report func(Report)
-	Logger *slog.Logger // nil discards
+	Logger *slog.Logger // nil disables logging
 }
 
 // Stats are counters since the start of the process.
 type Stats struct {
-	Sent   atomic.Uint64 // REGISTERs
-	Failed atomic.Uint64 // registrations that were refused, or not answered
+	Sent   atomic.Uint64 // REGISTER requests sent
+	Failed atomic.Uint64 // registration attempts that were rejected or timed out
 }
 
-// Registrations are those of a node. Their methods may be called from any goroutine.
+// Registrations maintains the outbound registrations of a node. Its methods may be called from any goroutine.
 type Registrations struct {
 	cfg    Config
 	stats  Stats
 	proofs auth.Trunks
-	wake   chan struct{} // capacity 1: something is due
+	wake   chan struct{} // capacity 1; signals that a REGISTER may be due
 
-	mu   sync.Mutex // guards what follows; held for no I/O
+	mu   sync.Mutex // guards the fields below; never held during I/O
 	kept map[string]*registration
 }
 
-// former is behind the name of a gateway whose old contact is taken back while the new
-// one is registered; no name has it.
+// former is appended to a gateway's name to form the key of its old contact, which is unregistered while the new
+// contact is registered. No real gateway name contains this suffix.
 const former = "\x00former"
 
-// registration is one that is kept, or taken back.
+// registration is the state of a contact that is being kept registered or being unregistered.
 type registration struct {
 	Trunk
-	key     string // in kept
+	key     string // key in Registrations.kept
 	callID  string
 	seq     uint32
-	expires time.Duration // asked for, after a 423
-	proof   *auth.Proof   // for the next REGISTER
-	turn    int           // of REGISTERs in a row
-	proved  bool          // one of them had a fresh proof
-	next    time.Time     // when the next one is due; zero: one is under way
+	expires time.Duration // expiry to request after a 423 response
+	proof   *auth.Proof   // digest credentials for the next REGISTER
+	turn    int           // number of REGISTERs sent in the current attempt
+	proved  bool          // the current attempt has already answered a challenge
+	next    time.Time     // when the next REGISTER is due; zero while a REGISTER is in progress
 	leaving bool
 }
 
-// New makes registrations of which there are none yet.
+// New returns an empty set of registrations. It returns an error if cfg.Send or cfg.Report is nil.
 func New(cfg Config) (*Registrations, error) {
 	if cfg.Send == nil || cfg.Report == nil {
 		return nil, errors.New("trunks: Send and Report are required")
@@ -130,9 +129,9 @@ func New(cfg Config) (*Registrations, error) {
 // Stats returns the live counters.
 func (r *Registrations) Stats() *Stats { return &r.stats }
 
-// Configure takes the registrations that are this node's from now on. mine says
-// whether a service address still is: what is registered there and not wanted any
-// more is taken back; elsewhere its new owner has it.
+// Configure sets the registrations that this node maintains from now on. The mine function reports whether this node
+// still owns a service address. A registration that is no longer wanted is unregistered if this node owns its address,
+// and is otherwise left to the new owner of the address.
 func (r *Registrations) Configure(wanted []Trunk, mine func(service netip.Addr) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,7 +143,7 @@ func (r *Registrations) Configure(wanted []Trunk, mine func(service netip.Addr) 
 			continue
 		}
 		if old := r.kept[t.Gateway]; old != nil && !old.leaving && old.Contact != t.Contact && mine(old.ServiceAddr) {
-			// Our contact there is another one from now on: both at once would ring twice.
+			// The contact has changed. Unregister the old contact, or each call would ring at both contacts.
 			old.key = t.Gateway + former
 			old.leaving, old.turn, old.proved, old.next = true, 0, false, now
 			r.kept[old.key] = old
@@ -170,7 +169,7 @@ func (r *Registrations) poke() {
 	}
 }
 
-// Run sends what is due until ctx ends.
+// Run sends REGISTER requests as they become due, until ctx ends.
 func (r *Registrations) Run(ctx context.Context) error {
 	clock := time.NewTimer(time.Hour)
 	defer clock.Stop()
@@ -185,7 +184,7 @@ func (r *Registrations) Run(ctx context.Context) error {
 	}
 }
 
-// sendDue sends the REGISTERs whose time has come, and returns the time until the next.
+// sendDue sends the REGISTERs that are due and returns the time until the next REGISTER is due.
 func (r *Registrations) sendDue(now time.Time) time.Duration {
 	r.mu.Lock()
 	var due []*registration
@@ -239,7 +238,7 @@ func (k *registration) request(proofs *auth.Trunks) *sip.Request {
 	return req
 }
 
-// asked is the time that the next REGISTER asks for.
+// asked returns the expiry that the next REGISTER requests.
 func (k *registration) asked() time.Duration {
 	switch {
 	case k.leaving:
@@ -252,21 +251,21 @@ func (k *registration) asked() time.Duration {
 	return defaultExpires
 }
 
-// heard takes the answer to a REGISTER.
+// heard handles the response to a REGISTER, or the error if there was no response.
 func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Response, err error) {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer r.poke()
 	if r.kept[k.key] != k || !k.next.IsZero() {
-		return // another one has taken its place
+		return // the registration has been replaced or removed
 	}
 	if res != nil && r.again(k, req, res) {
 		k.next = now
 		return
 	}
 	k.turn, k.proved = 0, false
-	if k.leaving { // whatever the answer: it ends by itself
+	if k.leaving { // any response will do, as the registration expires by itself
 		delete(r.kept, k.key)
 		return
 	}
@@ -289,7 +288,8 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 	r.cfg.Report(out)
 }
 
-// again reports that a refused REGISTER has to be sent once more, in another way.
+// again reports whether a rejected REGISTER should be retried at once, with credentials or with a longer expiry. If so,
+// it prepares k for the retry.
 func (r *Registrations) again(k *registration, req *sip.Request, res *sip.Response) bool {
 	if k.turn >= maxTurns {
 		return false
@@ -321,7 +321,8 @@ func (r *Registrations) again(k *registration, req *sip.Request, res *sip.Respon
 	return false
 }
 
-// granted is for how long a registration stands, by our own contact in the answer.
+// granted returns the lifetime of a registration. It is taken from our own contact in the response, or else from the
+// Expires header, or else from the request.
 func (k *registration) granted(res *sip.Response) time.Duration {
 	for _, value := range res.Headers.List("Contact") {
 		if a, err := sip.ParseAddress(value); err == nil && a.URI.String() == k.Contact {
@@ -336,8 +337,8 @@ func (k *registration) granted(res *sip.Response) time.Duration {
 	return k.asked()
 }
 
-// pause is the time until a failed registration is tried again: what the gateway
-// asks for, or a minute, not in step with others.
+// pause returns the delay before a failed registration is retried: the gateway's Retry-After value, up to maxRetry, or
+// else one minute plus random jitter.
 func pause(res *sip.Response) time.Duration {
 	if res != nil {
 		text, _, _ := strings.Cut(res.Headers.Get("Retry-After"), ";")

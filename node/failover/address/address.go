@@ -1,17 +1,16 @@
-// Package address makes this host answer for service addresses, and stop doing
-// so. It owns what is below the sockets: the kernel's table of addresses, ARP and
-// neighbour advertisements, and the operator's hook scripts.
+// Package address adds service addresses to this host and removes them again. It owns everything below the sockets: the
+// kernel's address table, ARP and neighbour advertisements, and the operator's hook scripts.
 //
-// It never decides who owns an address: the replicated state does, and package
-// failover acts on it. It never opens a service socket: those are open before the
-// address comes (IP_FREEBIND), so that the first packet finds them.
+// It never decides which node owns an address. The replicated state decides that, and package failover acts on the
+// decision. It never opens a service socket either: the sockets are opened before the address is added (IP_FREEBIND),
+// so that they are ready for the first packet.
 //
 //	movers := address.New(address.Config{Leased: cluster.Lease})
 //	m, err := movers("netlink")
-//	err = m.Add(ctx, ip, false)  // sockets are open: take it
-//	err = m.Keep(ctx, ip)        // until ctx ends: renew, announce, watch
-//	err = m.Yield(ctx, ip)       // a planned move: keep it until the other has it
-//	err = m.Remove(ctx, ip)      // or let go at once
+//	err = m.Add(ctx, ip, false) // take the address once the sockets are open
+//	err = m.Keep(ctx, ip)       // renew, announce and defend it until ctx ends
+//	err = m.Yield(ctx, ip)      // hand-over: keep it until the new owner has it
+//	err = m.Remove(ctx, ip)     // or remove it immediately
 package address
 
 import (
@@ -24,73 +23,70 @@ import (
 	"time"
 )
 
-// The ways in which an address moves (configuration key address.move).
+// The methods of moving a service address between hosts (configuration key address.move).
 const (
-	Bind     = "bind"     // every host has it already, as on a loopback network
-	Netlink  = "netlink"  // added to an interface and announced
-	Hook     = "hook"     // a script of the operator does it
-	Reinvite = "reinvite" // it does not move: calls get a re-INVITE instead
+	Bind     = "bind"     // every host already has the address, as on a loopback network
+	Netlink  = "netlink"  // the address is added to an interface and announced
+	Hook     = "hook"     // a script provided by the operator moves the address
+	Reinvite = "reinvite" // the address stays, and its calls get a re-INVITE instead
 )
 
-// Mover makes this host answer for addresses of one kind. Its methods may be
-// called from any goroutine, one at a time for an address, and repeat themselves
-// without harm.
+// Mover adds and removes service addresses on this host, using one method of moving them. Its methods are idempotent
+// and may be called from any goroutine, but not concurrently for the same address.
 type Mover interface {
-	// Add makes the host answer for ip. handed says that the former owner lives and
-	// lets go by itself; otherwise nobody may answer for ip any more, and
-	// ErrConflict says that somebody does.
+	// Add makes the host answer for ip. If handed is true, the former owner is alive and will release the address
+	// itself. Otherwise no other host may still answer for ip, and Add returns ErrConflict if one does.
 	Add(ctx context.Context, ip netip.Addr, handed bool) error
-	// Keep keeps an added address until ctx ends. ErrConflict says that another
-	// host has taken it while our lease was in doubt; it is removed then.
+	// Keep maintains an added address until ctx ends. If another host claims the address while this node's lease is in
+	// doubt, Keep removes the address and returns ErrConflict.
 	Keep(ctx context.Context, ip netip.Addr) error
-	// Yield keeps an address that was handed over until its new owner has announced
-	// it, for yieldTime at most, and removes it. When ctx ends it is about to be added
-	// again.
+	// Yield keeps an address that was handed over until its new owner has announced it, for at most yieldTime, and then
+	// removes it. Cancelling ctx means that the address is about to be added to this host again.
 	Yield(ctx context.Context, ip netip.Addr) error
-	// Remove lets go of ip at once, also of what an earlier process left behind.
+	// Remove removes ip from the host immediately, even if an earlier process added it.
 	Remove(ctx context.Context, ip netip.Addr) error
 }
 
-// ErrConflict says that another host answers for an address.
+// ErrConflict is returned when another host answers for an address.
 var ErrConflict = errors.New("address conflict")
 
 const (
-	// defaultHookTimeout bounds a script when the configuration does not.
+	// defaultHookTimeout is the timeout of a hook script if the configuration sets none.
 	defaultHookTimeout = 5 * time.Second
-	// yieldTime bounds how long an address that was handed over is kept: longer than
-	// the new owner takes to open a thousand calls.
+	// yieldTime is the longest time for which an address is kept after a hand-over. It is longer than the new owner
+	// needs to open a thousand calls.
 	yieldTime = 500 * time.Millisecond
 )
 
-// Way is how an address comes to this host.
+// Way holds the settings for adding an address to this host.
 type Way struct {
-	// Interface is where a netlink address goes; empty: the one in whose network it lies.
+	// Interface names the interface that a netlink address is added to. If it is empty, the interface whose network
+	// contains the address is used.
 	Interface string
-	// Script is the hook, called as "script add|del IP"; exit status 0 is done.
+	// Script is the hook script. It is run as "script add|del IP", and exit status 0 means success.
 	Script string
-	// Timeout bounds one run of the hook; 0: 5 s.
+	// Timeout limits one run of the hook script. Zero means 5 seconds.
 	Timeout time.Duration
 }
 
-// Config is what the movers of a node work with.
+// Config configures the movers of a node.
 type Config struct {
-	// Own are the node's own addresses. Those of others come by Way, but for netlink ones
-	// in a network of this host.
+	// Own holds the settings for the node's own service addresses. Addresses of other nodes use the embedded Way,
+	// except that a netlink address within a network of this host is added to the interface of that network.
 	Own map[netip.Addr]Way
 	Way
-	// Leased says whether the node holds its lease: without it no address is renewed
-	// or announced. nil: always.
+	// Leased reports whether the node holds its lease. Without the lease no address is renewed or announced. If Leased
+	// is nil, the node is assumed always to hold the lease.
 	Leased func() bool
-	// Moving says that an address is being handed over, so that its new owner's claim
-	// is no conflict. nil: none is.
+	// Moving reports whether ip is being handed over, in which case a claim by its new owner is not a conflict. If
+	// Moving is nil, no address is considered to be moving.
 	Moving func(ip netip.Addr) bool
-	// Alarm hears of addresses that another host answers for. It must not block. nil:
-	// nobody does.
+	// Alarm is called when another host answers for an address. It must not block, and it may be nil.
 	Alarm  func(ip netip.Addr, text string)
-	Logger *slog.Logger // nil discards
+	Logger *slog.Logger // nil disables logging
 }
 
-// withDefaults fills in what was left zero.
+// withDefaults returns c with its nil functions and logger replaced by defaults.
 func (c Config) withDefaults() Config {
 	if c.Leased == nil {
 		c.Leased = func() bool { return true }
@@ -107,8 +103,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// New returns what finds the mover of a kind. A kind for which the configuration
-// lacks what it needs is an error.
+// New returns a function that returns the Mover for a kind, such as Netlink. That function returns an error if the kind
+// is unknown or if cfg lacks a setting that the kind needs.
 func New(cfg Config) func(kind string) (Mover, error) {
 	cfg = cfg.withDefaults()
 	return func(kind string) (Mover, error) {
@@ -126,7 +122,7 @@ func New(cfg Config) func(kind string) (Mover, error) {
 	}
 }
 
-// way is how one address comes here.
+// way returns the settings for adding ip to this host, with the default timeout filled in.
 func (c *Config) way(ip netip.Addr) Way {
 	w, own := c.Own[ip]
 	if !own {
@@ -136,7 +132,7 @@ func (c *Config) way(ip netip.Addr) Way {
 	return w
 }
 
-// static is the mover of addresses that need nothing done to them.
+// static is the Mover for addresses that need no action on the host.
 type static struct{}
 
 func (static) Add(context.Context, netip.Addr, bool) error { return nil }

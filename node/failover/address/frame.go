@@ -6,8 +6,8 @@ import (
 	"net/netip"
 )
 
-// The frames of this file are bytes in, bytes out: ARP (RFC 826, RFC 5227) for
-// IPv4, neighbour discovery (RFC 4861) for IPv6.
+// The functions below build and parse frames without doing any I/O: ARP (RFC 826, RFC 5227) for IPv4 and neighbour
+// discovery (RFC 4861) for IPv6.
 
 // Ethernet types.
 const (
@@ -15,12 +15,12 @@ const (
 	etherIPv6 = 0x86dd
 )
 
-// Sizes and values of ARP and of neighbour discovery.
+// Sizes in bytes and field values of ARP and neighbour discovery messages.
 const (
 	etherSize = 14
 	arpSize   = 28
 	ipv6Size  = 40
-	ndSize    = 24 // message without options
+	ndSize    = 24 // neighbour discovery message without options
 	optSize   = 8  // a link-layer address option
 
 	arpRequest = 1
@@ -29,7 +29,7 @@ const (
 	ndSolicit      = 135
 	ndAdvert       = 136
 	optTargetAddr  = 2
-	advertOverride = 0x20 // flag O: replaces what the neighbour knows
+	advertOverride = 0x20 // Override flag: replaces the neighbour's cache entry
 	hopLimit       = 255
 )
 
@@ -38,12 +38,11 @@ var (
 	allNodes  = netip.MustParseAddr("ff02::1")
 )
 
-// announcement makes the frame that tells everybody that ip is at mac: an ARP
-// announcement (RFC 5227 section 3) or an unsolicited neighbour advertisement
-// (RFC 4861 section 7.2.6).
+// announcement builds the frame that tells all hosts on the link that ip is at mac: an ARP announcement (RFC 5227
+// section 3) or an unsolicited neighbour advertisement (RFC 4861 section 7.2.6).
 func announcement(ip netip.Addr, mac net.HardwareAddr) []byte {
 	if ip.Is4() {
-		// A request, which also those hosts believe that ignore unasked replies.
+		// Send a request, because some hosts ignore unsolicited ARP replies.
 		return arp(mac, ip, make(net.HardwareAddr, len(broadcast)), ip)
 	}
 	body := make([]byte, ndSize+optSize)
@@ -54,9 +53,8 @@ func announcement(ip netip.Addr, mac net.HardwareAddr) []byte {
 	return discovery(mac, ip, allNodes, body)
 }
 
-// probe makes the frame that asks whether anybody has ip, without claiming it: an
-// ARP probe (RFC 5227 section 2.1.1) or the solicitation of duplicate address
-// detection (RFC 4862 section 5.4.2).
+// probe builds the frame that asks whether any host uses ip, without claiming the address: an ARP probe (RFC 5227
+// section 2.1.1) or a neighbour solicitation for duplicate address detection (RFC 4862 section 5.4.2).
 func probe(ip netip.Addr, mac net.HardwareAddr) []byte {
 	if ip.Is4() {
 		return arp(mac, netip.IPv4Unspecified(), make(net.HardwareAddr, len(broadcast)), ip)
@@ -67,8 +65,8 @@ func probe(ip netip.Addr, mac net.HardwareAddr) []byte {
 	return discovery(mac, netip.IPv6Unspecified(), solicitedNode(ip), body)
 }
 
-// claim reads from a frame which mac claims which ip. Frames of any other meaning, and those
-// that are cut short, are none.
+// claim returns the IP address that a frame claims and the MAC address of the claiming host. It returns ok == false if
+// the frame is truncated or claims no address.
 func claim(frame []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	if len(frame) < etherSize {
 		return ip, nil, false
@@ -83,8 +81,8 @@ func claim(frame []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	return ip, nil, false
 }
 
-// claimARP takes the sender of a request or a reply as claiming its source address. A probe
-// has no sender address.
+// claimARP treats an ARP request or reply as a claim to its sender address. A probe has no sender address and so claims
+// nothing.
 func claimARP(b []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	if len(b) < arpSize || b[4] != 6 || b[5] != 4 {
 		return ip, nil, false
@@ -93,7 +91,8 @@ func claimARP(b []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	return ip, net.HardwareAddr(b[8:14]), !ip.IsUnspecified()
 }
 
-// claimND reads an advertisement. Its sender's MAC stands in for a missing option.
+// claimND parses a neighbour advertisement. If the target link-layer address option is missing, it returns from, the
+// source MAC address of the frame.
 func claimND(from, b []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	if len(b) < ipv6Size+ndSize || b[6] != icmpv6 || b[7] != hopLimit || b[ipv6Size] != ndAdvert {
 		return ip, nil, false
@@ -127,7 +126,7 @@ func arp(mac net.HardwareAddr, sender netip.Addr, target net.HardwareAddr, ip ne
 	return b
 }
 
-// discovery wraps a neighbour discovery message, whose checksum it fills in.
+// discovery wraps a neighbour discovery message in IPv6 and Ethernet headers and fills in its checksum.
 func discovery(mac net.HardwareAddr, src, dst netip.Addr, body []byte) []byte {
 	group := dst.As16()
 	to := net.HardwareAddr{0x33, 0x33, group[12], group[13], group[14], group[15]} // RFC 2464 section 7
@@ -151,14 +150,14 @@ func ethernet(to, from net.HardwareAddr, kind uint16, size int) []byte {
 	return b
 }
 
-// checksum is that of ICMPv6, over the pseudo-header and a body whose own field is
-// zero (RFC 8200 section 8.1).
+// checksum computes the ICMPv6 checksum over the pseudo-header and body (RFC 8200 section 8.1). The checksum field in
+// body must be zero.
 func checksum(src, dst netip.Addr, body []byte) uint16 {
 	pseudo := append(src.AsSlice(), dst.AsSlice()...)
 	pseudo = binary.BigEndian.AppendUint32(pseudo, uint32(len(body)))
 	pseudo = append(pseudo, 0, 0, 0, icmpv6)
 	sum := uint32(0)
-	for _, part := range [][]byte{pseudo, body} { // both of even length
+	for _, part := range [][]byte{pseudo, body} { // both parts have an even length
 		for i := 0; i+1 < len(part); i += 2 {
 			sum += uint32(binary.BigEndian.Uint16(part[i:]))
 		}
@@ -169,7 +168,7 @@ func checksum(src, dst netip.Addr, body []byte) uint16 {
 	return ^uint16(sum)
 }
 
-// solicitedNode is the multicast group of an address (RFC 4291 section 2.7.1).
+// solicitedNode returns the solicited-node multicast address of ip (RFC 4291 section 2.7.1).
 func solicitedNode(ip netip.Addr) netip.Addr {
 	a, group := ip.As16(), [16]byte{0: 0xff, 1: 0x02, 11: 1, 12: 0xff}
 	copy(group[13:], a[13:])

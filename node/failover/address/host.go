@@ -12,15 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Interface is an interface of this host, with the addresses that it has by itself: not
-// those that this package has added.
+// Interface is a network interface with the host's own addresses on it. Addresses added by this package are not
+// included.
 type Interface struct {
 	Name     string
-	Addrs    []netip.Prefix // with the bits of their networks
+	Addrs    []netip.Prefix // each address with the prefix length of its network
 	Ethernet bool
 }
 
-// Interfaces returns what this host has.
+// Interfaces returns the network interfaces of this host.
 func Interfaces() ([]Interface, error) {
 	links, err := netlink.LinkList()
 	if err != nil {
@@ -43,8 +43,8 @@ func Interfaces() ([]Interface, error) {
 	return out, nil
 }
 
-// added says that an address came from here: it is one without a network, and lives for no
-// longer than we let it.
+// added reports whether a was added by this package. Such an address has a full-length mask (/32 or /128) and a
+// lifetime of at most validSeconds.
 func added(a *netlink.Addr) bool {
 	ones, bits := a.Mask.Size()
 	return ones == bits && a.Flags&unix.IFA_F_PERMANENT == 0 && a.ValidLft <= validSeconds
@@ -56,7 +56,7 @@ func prefixOf(n *net.IPNet) (netip.Prefix, bool) {
 	return netip.PrefixFrom(ip.Unmap(), ones), ok
 }
 
-// OwnerOf returns the interface that has an address by itself.
+// OwnerOf returns the name of the interface that has ip as one of the host's own addresses.
 func OwnerOf(all []Interface, ip netip.Addr) (name string, ok bool) {
 	for _, i := range all {
 		if slices.ContainsFunc(i.Addrs, func(p netip.Prefix) bool { return p.Addr() == ip }) {
@@ -66,8 +66,8 @@ func OwnerOf(all []Interface, ip netip.Addr) (name string, ok bool) {
 	return "", false
 }
 
-// NetworkOf returns the Ethernet interface in whose network an address lies: the smallest
-// one, as a route would have it.
+// NetworkOf returns the name of the Ethernet interface whose network contains ip. If several networks contain it, the
+// longest prefix wins, as in IP routing.
 func NetworkOf(all []Interface, ip netip.Addr) (name string, ok bool) {
 	best := -1
 	for _, i := range all {
@@ -80,8 +80,9 @@ func NetworkOf(all []Interface, ip netip.Addr) (name string, ok bool) {
 	return name, best >= 0
 }
 
-// Place returns the interface that a movable address belongs on. given is what the
-// configuration says, or nothing: then the address has to lie in a network of this host.
+// Place returns the name of the interface that the movable address ip should be added to. The argument given is the
+// configured interface, which must be an Ethernet interface. If given is empty, ip must lie in a network of this host.
+// Place returns an error wrapping ErrOwn if ip is one of the host's own addresses.
 func Place(all []Interface, ip netip.Addr, given string) (string, error) {
 	if at, ok := OwnerOf(all, ip); ok {
 		return "", fmt.Errorf("%s is %w, on %s", ip, ErrOwn, at)
@@ -103,11 +104,11 @@ func Place(all []Interface, ip netip.Addr, given string) (string, error) {
 	return given, nil
 }
 
-// ErrOwn says that an address is that of the host itself, which would be off the network
-// without it.
+// ErrOwn is returned for an address that belongs to the host itself. Moving such an address would take the host off the
+// network.
 var ErrOwn = errors.New("an address of this host itself")
 
-// Describe lists interfaces with their networks.
+// Describe lists the interfaces other than lo with their networks, for use in error messages.
 func Describe(all []Interface) string {
 	var parts []string
 	for _, i := range all {
@@ -121,8 +122,8 @@ func Describe(all []Interface) string {
 	return "it has " + strings.Join(parts, ", ")
 }
 
-// Here asks the kernel whether packets to an address end at this host: it is on an
-// interface, or in a network that is local as a whole.
+// Here asks the kernel whether packets to ip are delivered to this host, either because ip is on an interface or
+// because its whole network is routed as local.
 func Here(ip netip.Addr) (bool, error) {
 	routes, err := netlink.RouteGet(ip.AsSlice())
 	if errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTUNREACH) {

@@ -13,37 +13,37 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel's lease of an address, which ends by itself when nobody renews it:
-// also under SIGSTOP, and after kill -9 of everything (RULES.md, rule 20).
+// The lifetime of an address in the kernel, and how often it is renewed. The kernel removes an address that is not
+// renewed, even if the node is stopped by SIGSTOP or all its processes are killed with kill -9 (RULES.md, rule 20).
 const (
 	validSeconds = 1
 	renewEvery   = 300 * time.Millisecond
 )
 
-// Probing before an address is taken (RFC 5227 section 2.1.1, with shorter waits:
-// the former owner is known to be dead).
+// The number of probes sent before an address is taken, and the wait after each (RFC 5227 section 2.1.1). The waits are
+// shorter than in the RFC because the former owner is known to be dead.
 const (
 	probes     = 3
 	probePause = 10 * time.Millisecond
 )
 
-// defendEvery is the least time between two defences of an address (RFC 5227
-// section 2.4, DEFEND_INTERVAL).
+// defendEvery is the minimum interval between two announcements that defend an address (RFC 5227 section 2.4,
+// DEFEND_INTERVAL).
 const defendEvery = 10 * time.Second
 
-// announceAt is when an address is announced, after it was added: at once, then
-// again for those who missed it, and last when the kernel of a frozen former owner
-// has dropped it for sure.
+// announceAt returns the delays after which a newly added address is announced. The first announcement is immediate,
+// and the following ones are for hosts that missed it. The last is sent when the kernel of a frozen former owner is
+// certain to have dropped the address.
 func announceAt() []time.Duration {
 	return []time.Duration{
 		0, 100 * time.Millisecond, 500 * time.Millisecond, time.Second, 1500 * time.Millisecond, 2 * time.Second,
 	}
 }
 
-// link moves addresses on an interface of this host. Those of the host itself it never
-// touches.
+// link is the Mover that adds addresses to an interface of this host through netlink. It never changes the host's own
+// addresses.
 type link struct {
-	place  func(netip.Addr) (string, error) // the interface for an address
+	place  func(netip.Addr) (string, error) // returns the name of the interface for an address
 	leased func() bool
 	moving func(netip.Addr) bool
 	alarm  func(netip.Addr, string)
@@ -54,8 +54,9 @@ func newLink(cfg Config) *link {
 	return &link{place: cfg.place, leased: cfg.Leased, moving: cfg.Moving, alarm: cfg.Alarm, log: cfg.Logger}
 }
 
-// place finds the interface for an address: the configured one, that in whose network it
-// lies, or else the one for addresses of other networks.
+// place returns the name of the interface for ip. One of the node's own service addresses goes to its configured
+// interface, if it has one. Any other address goes to the interface whose network contains it or, failing that, to the
+// interface configured for addresses of other networks.
 func (c *Config) place(ip netip.Addr) (string, error) {
 	all, err := Interfaces()
 	if err != nil {
@@ -82,7 +83,8 @@ func (l *link) Add(ctx context.Context, ip netip.Addr, handed bool) error {
 	return l.renew(ip, name)
 }
 
-// probe asks whether anybody answers for ip.
+// probe checks whether another host answers for ip on the named interface. If so, it raises an alarm and returns
+// ErrConflict.
 func (l *link) probe(ctx context.Context, ip netip.Addr, name string) error {
 	w, err := openWatch(name)
 	if err != nil {
@@ -119,7 +121,7 @@ func (l *link) renew(ip netip.Addr, name string) error {
 func (l *link) Remove(_ context.Context, ip netip.Addr) error {
 	name, err := l.place(ip)
 	if errors.Is(err, ErrOwn) {
-		return nil // it never came from here
+		return nil // the host's own address was not added by this package
 	}
 	if err != nil {
 		return err
@@ -135,8 +137,8 @@ func (l *link) Remove(_ context.Context, ip netip.Addr) error {
 	return nil
 }
 
-// kernelAddr is ip as a host address. Duplicate address detection of the kernel
-// would keep it from being used for a second.
+// kernelAddr returns ip as a /32 or /128 address. It disables the kernel's duplicate address detection for IPv6, which
+// would make the address unusable for a second.
 func kernelAddr(ip netip.Addr) *netlink.Addr {
 	a := &netlink.Addr{IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ip.BitLen(), ip.BitLen())}}
 	if ip.Is6() {
@@ -187,27 +189,27 @@ func (l *link) Yield(ctx context.Context, ip netip.Addr) error {
 	return l.Remove(ctx, ip)
 }
 
-// holding is an address that is held: when it was renewed, announced and defended
-// last.
+// holding is the state of an address that Keep maintains, including when it was last renewed, announced and defended.
 type holding struct {
 	*link
-	name     string // of the interface
+	name     string // interface name
 	watch    *watch
 	ip       netip.Addr
 	began    time.Time
-	rounds   []time.Duration // of announceAt, that are still to come
+	rounds   []time.Duration // delays from announceAt that are still pending
 	renewed  time.Time
 	defended time.Time
-	lapsed   bool // the lease was in doubt at the last look
+	lapsed   bool // the node's lease was in doubt at the last check
 }
 
-// step does what is due, and waits a while for others who claim the address.
+// step sends any renewal or announcement that is due. It then listens for other hosts that claim the address until the
+// next one is due.
 func (h *holding) step(ctx context.Context) error {
 	now := time.Now()
 	if !h.leased() {
-		h.lapsed = true // the kernel drops it
+		h.lapsed = true // without renewal, the kernel drops the address
 	} else {
-		if h.lapsed { // somebody may have asked while nobody answered
+		if h.lapsed { // announce again: queries may have gone unanswered meanwhile
 			h.lapsed, h.began, h.rounds = false, now, announceAt()
 		}
 		if now.Sub(h.renewed) >= renewEvery {
@@ -229,7 +231,7 @@ func (h *holding) step(ctx context.Context) error {
 	return nil
 }
 
-// pause is how long nothing is due.
+// pause returns the time until the next renewal or announcement is due, at least a millisecond.
 func (h *holding) pause(now time.Time) time.Duration {
 	d := renewEvery - now.Sub(h.renewed)
 	if len(h.rounds) > 0 {
@@ -238,8 +240,9 @@ func (h *holding) pause(now time.Time) time.Duration {
 	return max(d, time.Millisecond)
 }
 
-// contested runs when another host claims the address. It is defended once in a while; when
-// our lease is in doubt the other one is right (RULES.md, rule 20).
+// contested handles a claim to the address by another host. It defends the address at most once per defendEvery. If
+// this node's lease is in doubt, the other host wins: contested removes the address and returns ErrConflict (RULES.md,
+// rule 20).
 func (h *holding) contested(ctx context.Context, mac net.HardwareAddr) error {
 	if !h.leased() {
 		return errors.Join(fmt.Errorf("%s is at %s: %w", h.ip, mac, ErrConflict), h.Remove(ctx, h.ip))

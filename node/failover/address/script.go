@@ -9,15 +9,14 @@ import (
 	"time"
 )
 
-// maxOutput is what an error shows of a script's output.
+// maxOutput is the maximum number of bytes of a script's output that an error includes.
 const maxOutput = 512
 
-// killDelay is how long a script's children may keep its output open after it was
-// killed.
+// killDelay is how long the child processes of a killed script may keep its output open.
 const killDelay = 100 * time.Millisecond
 
-// script moves addresses by an operator's program: a cloud's API, a BGP
-// announcement. It has to be idempotent, since a node repeats itself.
+// script is the Mover that runs a program provided by the operator, for example to call a cloud API or to announce a
+// BGP route. The program must be idempotent, because a node may repeat an operation.
 type script struct{ way func(netip.Addr) Way }
 
 func (s *script) Add(ctx context.Context, ip netip.Addr, _ bool) error { return s.run(ctx, "add", ip) }
@@ -27,9 +26,9 @@ func (s *script) Keep(ctx context.Context, _ netip.Addr) error {
 	return nil
 }
 
-// Yield lets the new owner's "add" come first. The "del" behind it concerns this host
-// alone: without it a route that is announced here would go on attracting calls. One that
-// has begun is not broken off: what it has started elsewhere would go on.
+// Yield waits for yieldTime so that the new owner's "add" runs first, and then runs "del". The "del" affects only this
+// host; without it, a route announced here would keep attracting calls. Once started, "del" is not cancelled, because
+// whatever it has triggered in other systems would continue anyway.
 func (s *script) Yield(ctx context.Context, ip netip.Addr) error {
 	select {
 	case <-ctx.Done():

@@ -13,11 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxFrame holds every frame that makes a claim, and the begin of all others.
+// maxFrame is the number of bytes read from each frame. A frame that claims an address fits completely; other frames
+// may be truncated.
 const maxFrame = 256
 
-// watch is an interface's wire: it sends frames and sees those of others that
-// claim an address.
+// watch gives raw access to a network interface. It sends frames and receives the frames in which other hosts claim an
+// address.
 type watch struct {
 	file  *os.File // a packet socket
 	index int
@@ -25,7 +26,7 @@ type watch struct {
 	buf   [maxFrame]byte
 }
 
-// openWatch opens the wire of an interface. It needs CAP_NET_RAW.
+// openWatch opens a packet socket on the named interface. It needs CAP_NET_RAW.
 func openWatch(name string) (*watch, error) {
 	dev, err := net.InterfaceByName(name)
 	if err != nil {
@@ -38,7 +39,8 @@ func openWatch(name string) (*watch, error) {
 	if err != nil {
 		return nil, fmt.Errorf("packet socket on %s: %w", name, err)
 	}
-	// Only what can be a claim reaches us, or every packet of the interface would.
+	// Attach the filter before binding. Otherwise the socket would receive every packet of the interface, not only
+	// possible claims.
 	if err = onlyClaims(fd); err == nil {
 		err = unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: network(unix.ETH_P_ALL), Ifindex: dev.Index})
 	}
@@ -48,10 +50,10 @@ func openWatch(name string) (*watch, error) {
 	return &watch{file: os.NewFile(uintptr(fd), "packet "+name), index: dev.Index, mac: dev.HardwareAddr}, nil
 }
 
-// network turns a 16-bit number into the order of the wire.
+// network converts a 16-bit number to network byte order by swapping its bytes.
 func network(n uint16) uint16 { return n<<8 | n>>8 }
 
-// onlyClaims lets ARP and neighbour advertisements through (a classic BPF program).
+// onlyClaims attaches a classic BPF filter to fd that passes only ARP frames and neighbour advertisements.
 func onlyClaims(fd int) error {
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: 12}, // Ethernet type
@@ -81,8 +83,8 @@ func (w *watch) send(frame []byte) error {
 	return errors.Join(err, sent)
 }
 
-// claimed waits for a frame in which another host claims ip, and returns its MAC;
-// nil when d has passed or ctx has ended.
+// claimed waits for a frame in which another host claims ip and returns that host's MAC address. It returns nil if d
+// elapses or ctx ends first.
 func (w *watch) claimed(ctx context.Context, ip netip.Addr, d time.Duration) net.HardwareAddr {
 	stop := context.AfterFunc(ctx, func() { w.file.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()

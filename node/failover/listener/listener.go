@@ -1,8 +1,8 @@
-// Package listener serves the service addresses of a node. A [Listener] owns the sockets,
-// the SIP endpoint and the media relay of one address, and keeps the address on this host.
+// Package listener serves the service addresses of a node. A [Listener] owns the sockets, the SIP endpoint and the
+// media relay of one address, and keeps the address assigned to this host.
 //
-// It never decides which addresses the node serves: package failover does, and calls
-// [Set.Open] and [Set.Leave].
+// The package never decides which addresses the node serves. Package failover makes that decision and calls [Set.Open]
+// and [Set.Leave].
 package listener
 
 import (
@@ -24,22 +24,22 @@ import (
 	"tandem/sip"
 )
 
-// Intake says what a listener takes from the network.
+// Intake selects which SIP messages a listener accepts.
 type Intake int32
 
-// The intake narrows in two steps while an address is handed over.
+// During a hand-over, the intake is restricted in two steps.
 const (
 	TakesAll     Intake = iota
 	TakesCalls          // messages of existing calls, but no INVITE
-	TakesNothing        // and sends nothing either
+	TakesNothing        // accepts nothing and sends nothing
 )
 
-// Listener is one service address that this node serves.
+// Listener serves one service address on this node.
 type Listener struct {
-	Address  fsm.Address // as of its opening
+	Address  fsm.Address // the replicated record when the listener was opened
 	IP       netip.Addr
-	Public   netip.Addr // what the address is known as outside
-	Handed   bool       // the former owner is alive and has handed it over
+	Public   netip.Addr // the address as seen by peers
+	Handed   bool       // the previous owner is alive and handed the address over
 	Endpoint *sip.Endpoint
 	Calls    *call.Listener
 
@@ -48,30 +48,30 @@ type Listener struct {
 	streams []*streams // TCP, TLS and WebSocket
 	mover   address.Mover
 	intake  atomic.Int32
-	broken  atomic.Bool   // its endpoint has ended by itself
-	present atomic.Bool   // the address is on this host, as far as its mover knows
-	absence atomic.Value  // why it is not, a string
+	broken  atomic.Bool   // the SIP endpoint has failed
+	present atomic.Bool   // the address is on this host, according to the mover
+	absence atomic.Value  // a string: why the address is not on this host
 	adopted chan struct{} // closed when the calls of the address have been adopted
 
-	cancel  context.CancelFunc // ends it, set by start
+	cancel  context.CancelFunc // stops the listener; set by start
 	unclaim context.CancelFunc // stops keeping the address on this host
-	stay    context.CancelFunc // ends a Yield: the address is wanted here again; set by leave
-	gone    chan struct{}      // closed when a listener that was left has let go of the address
-	former  []*Listener        // of the same address, that are being left
-	done    chan struct{}      // closed when everything has ended
-	end     func()             // ends it and waits
+	stay    context.CancelFunc // cancels a Yield when the address returns; set by leave
+	gone    chan struct{}      // closed when the listener has released the address after leave
+	former  []*Listener        // earlier listeners of the same address that are still closing
+	done    chan struct{}      // closed when the listener has stopped completely
+	end     func()             // stops the listener and waits for it
 }
 
-// New returns the listener of an address, with no socket open yet.
+// New returns a Listener for an address. It does not open any socket.
 func New(cfg *Config, a fsm.Address) *Listener {
 	l := &Listener{Address: a, IP: netip.MustParseAddr(a.IP), cfg: cfg, done: make(chan struct{}), adopted: make(chan struct{}), gone: make(chan struct{})}
-	public, _ := netip.ParseAddr(a.Public) // it may be a host name, or empty
+	public, _ := netip.ParseAddr(a.Public) // a.Public may be a host name or empty
 	l.Public = cmp.Or(public, l.IP)
 	l.present.Store(a.Move == fsm.MoveBind || a.Move == fsm.MoveReinvite)
 	return l
 }
 
-// open opens the sockets, all of them before the address comes to this host.
+// open opens the sockets. It runs before the address is added to this host.
 func (l *Listener) open() (err error) {
 	if l.mover, err = l.cfg.Movers(l.Address.Move); err != nil {
 		return err
@@ -94,7 +94,7 @@ func (l *Listener) open() (err error) {
 	return nil
 }
 
-// connect puts the SIP endpoint and call control together.
+// connect creates the SIP endpoint and connects it to call control.
 func (l *Listener) connect(packet net.PacketConn) (err error) {
 	if l.Calls, err = l.cfg.Calls.Listener(call.ListenerConfig{IP: l.IP, Relay: l.relay}); err != nil {
 		return err
@@ -109,18 +109,19 @@ func (l *Listener) connect(packet net.PacketConn) (err error) {
 	return nil
 }
 
-// Intake returns what the listener takes from the network.
+// Intake returns which messages the listener currently accepts.
 func (l *Listener) Intake() Intake { return Intake(l.intake.Load()) }
 
-// SetIntake changes what the listener takes from the network.
+// SetIntake sets which messages the listener accepts.
 func (l *Listener) SetIntake(to Intake) { l.intake.Store(int32(to)) }
 
-// CanSend reports whether messages may leave from the address. Before it is on this host
-// they are dropped, and retransmitted, since an error of the kernel would end their
-// transactions. During a hand-over the new owner does the retransmitting.
+// CanSend reports whether messages may be sent from the address. Until the address is on this host, messages are
+// dropped and later retransmitted, because a send error from the kernel would end their transactions. During a
+// hand-over, the new owner retransmits them.
 func (l *Listener) CanSend() bool { return l.present.Load() && l.Intake() != TakesNothing }
 
-// Absence says why the address does not lead to this host, or "" if it does.
+// Absence returns the reason why the address is not on this host. It returns "" if the address is present or is being
+// given up.
 func (l *Listener) Absence() string {
 	here := l.present.Load()
 	if _, system := l.cfg.Network.(SystemNetwork); system {
@@ -137,7 +138,7 @@ func (l *Listener) Absence() string {
 	return "no interface has it"
 }
 
-// start runs the listener until end is called or ctx ends.
+// start runs the listener in the background until l.end is called or ctx is done.
 func (l *Listener) start(ctx context.Context) {
 	ctx, l.cancel = context.WithCancel(ctx)
 	claiming, unclaim := context.WithCancel(ctx)
@@ -148,8 +149,8 @@ func (l *Listener) start(ctx context.Context) {
 	})
 	var parts sync.WaitGroup
 	parts.Go(func() {
-		// What comes meanwhile waits in the socket: an answer, or a CANCEL, that found no
-		// transaction yet would be refused.
+		// Leave incoming messages in the socket buffer until the calls are adopted. Otherwise a response or a CANCEL
+		// would find no transaction and be rejected.
 		_ = l.callsOpen(ctx)
 		if err := l.Endpoint.Run(ctx); err != nil {
 			l.cfg.Logger.Error("alarm", "kind", "address", "text", fmt.Sprintf("%s: %v", l.IP, err))
@@ -174,20 +175,20 @@ func (l *Listener) callsOpen(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	_, err := l.cfg.Calls.Needed(ctx) // asks every shard, behind the adoptions
+	_, err := l.cfg.Calls.Needed(ctx) // a barrier: each shard replies only after its adoptions
 	return err
 }
 
-// Failed says that the listener's endpoint has ended by itself.
+// Failed reports whether the listener's SIP endpoint has stopped with an error.
 func (l *Listener) Failed() bool { return l.broken.Load() }
 
-// claimAgain is the pause before an address that could not be taken or held is
-// tried again: another host may still have it.
+// claimAgain is the delay before retrying an address that could not be acquired or kept. Another host may still have
+// the address.
 const claimAgain = 100 * time.Millisecond
 
-// claim makes this host answer for the address until ctx ends. It returns with the
-// address left as it is. A former owner who lives relays until the address comes here,
-// so it comes when the calls are open.
+// claim adds the address to this host and keeps it there until ctx is done. It does not remove the address when it
+// returns. After a hand-over, the previous owner relays media until the address arrives here, so claim first waits
+// until the calls are adopted.
 func (l *Listener) claim(ctx context.Context) {
 	if l.Handed && l.callsOpen(ctx) != nil || !l.vacated(ctx) {
 		return
@@ -220,8 +221,8 @@ func (l *Listener) claim(ctx context.Context) {
 	}
 }
 
-// vacated returns when no listener that was left can take the address away any more: a hook
-// that does must not come last. It returns false when ctx has ended.
+// vacated waits until all earlier listeners of the address have released it, so that a hook that removes the address
+// cannot run after the address is added again. It returns false if ctx is done first.
 func (l *Listener) vacated(ctx context.Context) bool {
 	for _, old := range l.former {
 		old.stay()
@@ -235,8 +236,8 @@ func (l *Listener) vacated(ctx context.Context) bool {
 	return true
 }
 
-// leave ends the listener: at once, or after the grace of an address that was handed
-// over. It does not wait; done is called when it has ended.
+// leave stops the listener, immediately or, if the address was handed over, after a grace period. It does not block,
+// and calls done when the listener has stopped.
 func (l *Listener) leave(handed bool, done func()) {
 	l.SetIntake(TakesNothing)
 	l.unclaim()
@@ -260,8 +261,8 @@ func (l *Listener) leave(handed bool, done func()) {
 	}()
 }
 
-// relayOn returns when the packets of the listener's calls go to its new owner: call
-// control closes the session of each when nothing comes any more.
+// relayOn keeps the relay running until the media of all calls goes directly to the new owner, and for at least
+// listenerGrace. Call control closes each media session when its packets stop arriving.
 func (l *Listener) relayOn() {
 	look := time.NewTicker(listenerPoll)
 	defer look.Stop()
@@ -277,5 +278,5 @@ func (l *Listener) relayOn() {
 	}
 }
 
-// leaveTime bounds how long it may take to let an address go.
+// leaveTime is the timeout for releasing an address.
 const leaveTime = 10 * time.Second

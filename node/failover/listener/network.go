@@ -14,32 +14,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Network opens the sockets of service addresses. The system's is
-// [SystemNetwork]; a simulator brings its own.
+// Network opens the sockets of service addresses. [SystemNetwork] uses the operating system, and simulators provide
+// their own implementation.
 type Network interface {
 	ListenPacket(addr netip.AddrPort) (net.PacketConn, error)
 	Listen(addr netip.AddrPort) (net.Listener, error)
-	// Dial connects from a service address, so that the peer sees the address it
-	// knows.
+	// Dial connects from a service address, so that the peer sees the source address that it expects.
 	Dial(ctx context.Context, from netip.Addr, network, addr string) (net.Conn, error)
-	// Free says whether no process of this machine has a UDP socket at addr.
+	// Free reports whether no process on this machine has a UDP socket bound to addr.
 	Free(addr netip.AddrPort) bool
 }
 
-// receiveBuffer holds what arrives while the reader waits for a CPU: with the
-// kernel's default of 208 kB one stall becomes a storm of retransmissions.
+// receiveBuffer is the size in bytes of the UDP receive buffer, which holds packets while the reader waits for a CPU.
+// With the kernel's default of 208 kB, a single stall causes a storm of retransmissions.
 const receiveBuffer = 4 << 20
 
-// dialTimeout bounds a connection attempt to a peer that is silent.
+// dialTimeout is the timeout for connecting to a peer that does not respond.
 const dialTimeout = 4 * time.Second
 
-// SystemNetwork is the operating system's network. It marks what is sent with a type of
-// service: ports that Open has opened carry voice, all others signalling.
+// SystemNetwork is the operating system's network. It sets the IP type of service of outgoing packets: Voice for
+// sockets from Open, and Signalling for all others.
 type SystemNetwork struct{ Signalling, Voice uint8 }
 
-// ListenPacket opens a UDP socket. It may bind an address that the host does not
-// have yet (takeover opens sockets before it adds the address), and beside the
-// socket of a frozen process: the newest bind gets all packets.
+// ListenPacket opens a UDP socket. It can bind an address that the host does not have yet, because a takeover opens the
+// sockets before it adds the address. It can also bind a port that a frozen process still holds, in which case the
+// newest socket receives all packets.
 func (s SystemNetwork) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	lc := net.ListenConfig{Control: s.control(setUDP)}
 	conn, err := lc.ListenPacket(context.Background(), "udp", addr.String())
@@ -49,7 +48,7 @@ func (s SystemNetwork) ListenPacket(addr netip.AddrPort) (net.PacketConn, error)
 	return conn, nil
 }
 
-// Open opens a UDP socket like ListenPacket, as a bare descriptor.
+// Open opens a UDP socket for media like ListenPacket, but returns a raw file descriptor.
 func (s SystemNetwork) Open(addr netip.AddrPort) (int, error) {
 	family, to := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Port: int(addr.Port()), Addr: addr.Addr().As16()})
 	if ip := addr.Addr().Unmap(); ip.Is4() {
@@ -73,7 +72,7 @@ func (s SystemNetwork) Open(addr netip.AddrPort) (int, error) {
 
 // Listen opens a TCP listener.
 func (s SystemNetwork) Listen(addr netip.AddrPort) (net.Listener, error) {
-	lc := net.ListenConfig{Control: s.control(setFreeBind)} // what it accepts is marked alike
+	lc := net.ListenConfig{Control: s.control(setFreeBind)} // accepted connections inherit the type of service
 	l, err := lc.Listen(context.Background(), "tcp", addr.String())
 	if err != nil {
 		return nil, fmt.Errorf("open tcp %s: %w", addr, err)
@@ -90,8 +89,8 @@ func (s SystemNetwork) Dial(ctx context.Context, from netip.Addr, network, addr 
 	return d.DialContext(ctx, network, addr)
 }
 
-// Free binds the address without SO_REUSEADDR: the kernel knows whether another process has
-// it, even a stopped one.
+// Free reports whether addr can be bound without SO_REUSEADDR. The bind fails if another process has the port, even if
+// that process is stopped.
 func (SystemNetwork) Free(addr netip.AddrPort) bool {
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
 	if err != nil {
@@ -107,7 +106,7 @@ func setUDP(fd int) error {
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
 		return err
 	}
-	// The kernel caps it at net.core.rmem_max; with the privilege it does not.
+	// SO_RCVBUF is capped at net.core.rmem_max. SO_RCVBUFFORCE is not, but it requires privileges.
 	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer) == nil {
 		return nil
 	}
@@ -118,7 +117,7 @@ func setFreeBind(fd int) error {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_FREEBIND, 1)
 }
 
-// mark sets the type of service of what a socket sends.
+// mark sets the type of service (IPv4) or traffic class (IPv6) of a socket's outgoing packets.
 func mark(fd int, inet6 bool, service uint8) error {
 	if inet6 {
 		return unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, int(service))
@@ -126,7 +125,7 @@ func mark(fd int, inet6 bool, service uint8) error {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, int(service))
 }
 
-// control prepares a socket of signalling before it is bound.
+// control returns a function that configures a signalling socket before it is bound.
 func (s SystemNetwork) control(set func(fd int) error) func(network, _ string, c syscall.RawConn) error {
 	return func(network, _ string, c syscall.RawConn) error {
 		var err error

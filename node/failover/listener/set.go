@@ -17,34 +17,35 @@ import (
 )
 
 const (
-	// listenerGrace is how long the sockets of an address that was handed over stay open at least:
-	// its new owner may not have opened its own yet.
+	// listenerGrace is the minimum time for which the sockets of an address stay open after a hand-over, because the
+	// new owner may not have opened its sockets yet.
 	listenerGrace = time.Second
-	// listenerPoll is how often it is looked whether they are still needed.
+	// listenerPoll is how often a listener checks after a hand-over whether its sockets are still needed.
 	listenerPoll = 100 * time.Millisecond
 )
 
-// Config is what all listeners of a node share.
+// Config holds the settings and dependencies that all listeners of a node share.
 type Config struct {
 	Network Network
-	Port    uint16       // for SIP
+	Port    uint16       // SIP port
 	TCP     bool         // SIP is accepted over TCP too
-	Media   media.Config // without addresses and sockets, which each listener fills in
+	Media   media.Config // each listener fills in the addresses and sockets
 	Calls   *call.Control
 	Movers  func(kind string) (address.Mover, error)
-	// Endpoint makes the SIP endpoint of a listener from a configuration that has its sockets.
+	// Endpoint creates the SIP endpoint of a listener. The configuration passed to it already contains the listener's
+	// sockets.
 	Endpoint func(*Listener, sip.Config) (*sip.Endpoint, error)
-	Leased   func() bool // an address is taken only under the node's lease
-	ResetTCP func() bool // connections are closed by RST instead of FIN
+	Leased   func() bool // an address is acquired only while the node has a lease
+	ResetTCP func() bool // reports whether to close connections with RST instead of FIN
 	Logger   *slog.Logger
 }
 
-// Set holds the listeners that are open or being left. One goroutine opens and leaves
-// them, after it has set Config; any may look them up.
+// Set holds the listeners that are open or closing. A single goroutine sets Config and then calls Open and Leave. Any
+// goroutine may look listeners up.
 type Set struct {
 	Config
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	open    map[netip.Addr]*Listener
 	leaving map[*Listener]struct{}
 }
@@ -54,8 +55,8 @@ func NewSet() *Set {
 	return &Set{open: map[netip.Addr]*Listener{}, leaving: map[*Listener]struct{}{}}
 }
 
-// Open serves an address until it is left or ctx ends. Its sockets are not read before
-// adopt has returned, so that messages find their calls.
+// Open serves an address until Leave is called or ctx is done. The sockets are not read until adopt has returned, so
+// that incoming messages find their calls.
 func (s *Set) Open(ctx context.Context, a fsm.Address, handed bool, adopt func(*Listener)) error {
 	l := New(&s.Config, a)
 	l.Handed, l.former = handed, s.former(l.IP)
@@ -74,8 +75,8 @@ func (s *Set) Open(ctx context.Context, a fsm.Address, handed bool, adopt func(*
 	return nil
 }
 
-// Leave stops serving an address. One that was handed over goes on relaying for a grace
-// period, and stays on this host until the new owner has it.
+// Leave stops serving an address. If the address was handed over, the listener keeps relaying media for a grace period,
+// and the address stays on this host until the new owner has it.
 func (s *Set) Leave(l *Listener, handed bool) {
 	s.mu.Lock()
 	delete(s.open, l.IP)
@@ -99,19 +100,19 @@ func (s *Set) LeaveAll() {
 	}
 }
 
-// Find is Get for an address as the replicated state writes it.
+// Find is like Get, but takes the address as a string, as the replicated state stores it.
 func (s *Set) Find(text string) *Listener {
-	ip, _ := netip.ParseAddr(text) // an invalid one finds nothing
+	ip, _ := netip.ParseAddr(text) // an invalid address matches no listener
 	return s.Get(ip)
 }
 
-// Moving reports whether an address is on its way to another node, or there already.
+// Moving reports whether an address is being handed over or is not served by this node.
 func (s *Set) Moving(ip netip.Addr) bool {
 	l := s.Get(ip)
 	return l == nil || l.Intake() == TakesNothing
 }
 
-// All returns the listeners that are open, by address.
+// All returns the open listeners, sorted by address.
 func (s *Set) All() []*Listener {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +132,7 @@ func (s *Set) forget(l *Listener) {
 	delete(s.leaving, l)
 }
 
-// former returns the listeners of an address that are being left.
+// former returns the listeners of an address that are still closing.
 func (s *Set) former(ip netip.Addr) (all []*Listener) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -143,7 +144,7 @@ func (s *Set) former(ip netip.Addr) (all []*Listener) {
 	return all
 }
 
-// Count returns how many listeners there are, and how many are being left.
+// Count returns the number of open listeners and the number of listeners that are still closing.
 func (s *Set) Count() (open, leaving int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

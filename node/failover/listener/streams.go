@@ -9,28 +9,28 @@ import (
 	"time"
 )
 
-// listenAgain is the pause between attempts to open a TCP port that the former
-// owner of the address still has.
+// listenAgain is the delay between attempts to open a TCP port that the previous owner of the address still holds.
 const listenAgain = 20 * time.Millisecond
 
-// busyAfter is how long that is normal. Then somebody else has the port.
+// busyAfter is how long the previous owner may normally hold the port. After that time, the port is reported as used by
+// another process.
 const busyAfter = 5 * time.Second
 
-// streams is the TCP side of a service address. A connection does not move with the address:
-// the node that loses it has to drop what is open, so that peers dial the new owner. It is the
-// listener and the dialler of a listener's endpoint.
+// streams manages one TCP port of a service address and its connections. It is both the net.Listener and the dialer of
+// a SIP endpoint. Connections do not move with the address, so the node that loses the address must close them to make
+// peers connect to the new owner.
 type streams struct {
 	network Network
 	at      netip.AddrPort
 	listens bool
-	resets  func() bool // connections are closed by RST instead of FIN; nil: none is
-	busy    func(error) // hears once that the port cannot be opened; nil: nobody does
+	resets  func() bool // reports whether to close with RST instead of FIN; may be nil
+	busy    func(error) // called once if the port cannot be opened; may be nil
 	closed  chan struct{}
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	listener net.Listener
 	conns    map[*stream]struct{}
-	cut      bool // nothing is opened any more
+	cut      bool // Cut was called: no new ports or connections
 	ended    bool
 }
 
@@ -58,20 +58,20 @@ func (l *Listener) CloseStreams() {
 	}
 }
 
-// ResetStreams closes the TCP connections. Peers may connect again.
+// ResetStreams closes the listener's TCP connections but keeps its ports open, so peers can reconnect.
 func (l *Listener) ResetStreams() {
 	for _, s := range l.streams {
 		s.Reset()
 	}
 }
 
-// Accept implements net.Listener. The port is opened here and not before: the
-// former owner may need a while to let go of it.
+// Accept implements net.Listener. It opens the port lazily and retries, because the previous owner may take a while to
+// release it.
 func (s *streams) Accept() (net.Conn, error) {
 	reported := s.busy == nil
 	for began := time.Now(); ; {
 		l, err := s.open()
-		if err == nil && l == nil { // cut: wait for the end
+		if err == nil && l == nil { // not listening: block until Close
 			<-s.closed
 			return nil, net.ErrClosed
 		}
@@ -83,7 +83,7 @@ func (s *streams) Accept() (net.Conn, error) {
 			if err == nil || s.serves(l) {
 				return conn, err
 			}
-			continue // cut meanwhile, which must not end the endpoint
+			continue // Cut closed the port; this must not stop the endpoint
 		}
 		if !reported && time.Since(began) > busyAfter {
 			reported = true
@@ -97,7 +97,7 @@ func (s *streams) Accept() (net.Conn, error) {
 	}
 }
 
-// open returns the listener; nil without an error when there is to be none.
+// open returns the net.Listener, opening the port if necessary. It returns nil and no error if s should not listen.
 func (s *streams) open() (net.Listener, error) {
 	s.mu.Lock()
 	l, none := s.listener, s.cut || s.ended || !s.listens
@@ -118,7 +118,7 @@ func (s *streams) open() (net.Listener, error) {
 	return l, nil
 }
 
-// serves says whether a listener is the one that was not cut.
+// serves reports whether l is still the current net.Listener, which means that Cut has not closed it.
 func (s *streams) serves(l net.Listener) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,7 +137,7 @@ func (s *streams) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	return s.keep(conn)
 }
 
-// keep remembers a connection until it is closed.
+// keep tracks a connection until it is closed. After Cut or Close, it closes the connection and returns net.ErrClosed.
 func (s *streams) keep(conn net.Conn) (net.Conn, error) {
 	c := &stream{Conn: conn, of: s}
 	s.mu.Lock()
@@ -153,7 +153,7 @@ func (s *streams) keep(conn net.Conn) (net.Conn, error) {
 	return c, nil
 }
 
-// Reset closes what is connected. Peers may connect again.
+// Reset closes all connections. Peers can reconnect.
 func (s *streams) Reset() {
 	s.mu.Lock()
 	var open []*stream
@@ -166,7 +166,7 @@ func (s *streams) Reset() {
 	}
 }
 
-// Cut closes the port and what is connected, for good. The endpoint goes on.
+// Cut permanently closes the port and all connections. The SIP endpoint keeps running.
 func (s *streams) Cut() {
 	s.mu.Lock()
 	s.cut = true
@@ -192,7 +192,7 @@ func (s *streams) Close() error {
 	return nil
 }
 
-// stream is one connection.
+// stream is a TCP connection that a streams tracks.
 type stream struct {
 	net.Conn
 	of *streams

@@ -16,33 +16,32 @@ import (
 
 // KeepConfig says how a node runs its watchdog.
 type KeepConfig struct {
-	// Command makes the watchdog's command: a program that calls [Watch] with its standard input
-	// as the source of [Status], after it has printed [Watching].
+	// Command returns the command that runs the watchdog. The program must print [Watching] and then call [Watch], with
+	// its standard input as the source of [Status] updates.
 	Command func() *exec.Cmd
-	// Status returns what the watchdog has to know at the moment.
+	// Status returns the node's current status, which is sent to the watchdog.
 	Status func() Status
-	Logger *slog.Logger // nil discards
+	Logger *slog.Logger // nil disables logging
 }
 
-// Watching is the line that a watchdog prints when it holds its node's process.
+// Watching is the line that a watchdog prints once it has a handle to its node's process.
 const Watching = "watching"
 
 const (
-	// statusEvery is how often the node looks whether its status has changed.
+	// statusEvery is how often the node checks whether its status has changed.
 	statusEvery = 500 * time.Millisecond
-	// writeTimeout is how long a watchdog may leave a status unread: it does nothing but read
-	// them, so it hangs.
+	// writeTimeout is how long a watchdog may leave a status unread before it is considered hung. Reading status
+	// updates is its only work.
 	writeTimeout = time.Second
-	// firstPause and maxPause bound the rate at which guards are started that die;
-	// one that lived for steadyAfter died of something else than its start.
+	// firstPause and maxPause bound the backoff for restarting a watchdog that keeps dying. A watchdog that ran for
+	// steadyAfter did not fail at startup, so it resets the backoff.
 	firstPause  = 50 * time.Millisecond
 	maxPause    = 5 * time.Second
 	steadyAfter = 30 * time.Second
 )
 
-// Keep runs a watchdog until ctx ends, and starts another one whenever it dies. The
-// last watchdog is left behind on purpose: it reports the end of this process,
-// which is about to come.
+// Keep runs a watchdog until ctx ends, and restarts it whenever it dies. The last watchdog is deliberately left
+// running, so that it can report the imminent exit of this process.
 func Keep(ctx context.Context, cfg KeepConfig) error {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -67,7 +66,7 @@ func Keep(ctx context.Context, cfg KeepConfig) error {
 	}
 }
 
-// keepOne runs one watchdog to its end, or until ctx ends.
+// keepOne runs one watchdog until it exits or ctx ends.
 func keepOne(ctx context.Context, cfg KeepConfig) error {
 	c, err := start(cfg.Command())
 	if err != nil {
@@ -80,12 +79,12 @@ func keepOne(ctx context.Context, cfg KeepConfig) error {
 	fed := make(chan error, 1)
 	go func() { fed <- c.feed(feeding, cfg.Status) }()
 	select {
-	case err := <-gone: // the watchdog has ended
+	case err := <-gone: // the watchdog has exited
 		stop()
 		<-fed
 		return errors.Join(err, c.reap(false))
 	case err := <-fed:
-		if ctx.Err() == nil { // it does not read
+		if ctx.Err() == nil { // the watchdog has stopped reading its input
 			kill := c.cmd.Process.Kill()
 			return errors.Join(err, <-gone, kill, c.reap(false))
 		}
@@ -95,15 +94,15 @@ func keepOne(ctx context.Context, cfg KeepConfig) error {
 	}
 }
 
-// child is a watchdog, seen from its node.
+// child is the node's handle to a watchdog process.
 type child struct {
 	cmd    *exec.Cmd
-	status *os.File // its standard input
-	said   *os.File // its standard output; ends when it does
+	status *os.File // pipe to the watchdog's standard input
+	said   *os.File // pipe from the watchdog's standard output; EOF when it exits
 }
 
-// start begins a watchdog. It is in a process group of its own: what a terminal or
-// a tool does to the node's group is not to hit both.
+// start starts a watchdog in its own process group, so that a signal that a terminal or tool sends to the node's group
+// does not also hit the watchdog.
 func start(cmd *exec.Cmd) (*child, error) {
 	in, status, err := os.Pipe()
 	if err != nil {
@@ -127,7 +126,7 @@ func start(cmd *exec.Cmd) (*child, error) {
 	return c, nil
 }
 
-// listen returns when the watchdog has ended or the pipe from it is closed.
+// listen reads the watchdog's output until the watchdog exits or the pipe is closed.
 func (c *child) listen(log *slog.Logger) error {
 	lines := bufio.NewScanner(c.said)
 	for lines.Scan() {
@@ -141,8 +140,8 @@ func (c *child) listen(log *slog.Logger) error {
 	return nil
 }
 
-// feed tells the watchdog what is new until ctx ends, and then that the end is a
-// planned one.
+// feed sends status changes to the watchdog until ctx ends, and then tells the watchdog that the node is stopping on
+// purpose.
 func (c *child) feed(ctx context.Context, status func() Status) error {
 	var reported Status
 	tick := time.NewTicker(statusEvery)
@@ -182,7 +181,8 @@ func (c *child) tell(n Status) error {
 
 func (c *child) close() error { return errors.Join(c.status.Close(), c.said.Close()) }
 
-// reap collects a watchdog that has ended, or lets go of one that is to outlive us.
+// reap waits for a watchdog that has exited. If alive is true, it instead releases the watchdog so that it outlives
+// this process.
 func (c *child) reap(alive bool) error {
 	if alive {
 		return c.cmd.Process.Release()

@@ -10,35 +10,35 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNotChild means that the process to be guarded is not the watchdog's parent,
-// most likely because it has just ended.
+// ErrNotChild means that the process to be watched is not the watchdog's parent, most likely because that process has
+// just exited.
 var ErrNotChild = errors.New("the node is not the parent of its watchdog")
 
-// process is a handle of another process (pidfd_open(2)). Unlike a number it
-// never comes to mean another process.
+// process is a handle to another process (pidfd_open(2)). Unlike a PID, it can never come to refer to a different
+// process.
 type process struct {
 	pid  int
 	file *os.File
 }
 
-// openProcess opens our parent.
+// openProcess opens a handle to the process pid, which must be our parent. Otherwise it returns ErrNotChild.
 func openProcess(pid int) (*process, error) {
 	fd, err := unix.PidfdOpen(pid, unix.PIDFD_NONBLOCK)
 	if err != nil {
 		return nil, fmt.Errorf("pidfd of %d: %w", pid, err)
 	}
-	// If the parent had ended before, its number may be another's by now; then we
-	// have been given a new parent already.
+	// If the parent exited before the pidfd was opened, its PID may have been reused. In that case this process already
+	// has a new parent.
 	if parent := os.Getppid(); parent != pid {
 		return nil, errors.Join(fmt.Errorf("process %d, parent is %d: %w", pid, parent, ErrNotChild), unix.Close(fd))
 	}
 	return &process{pid: pid, file: os.NewFile(uintptr(fd), "pidfd")}, nil
 }
 
-// wait returns true when the process has ended, false when ctx has.
+// wait blocks until the process exits and returns true, or until ctx ends and returns false.
 func (p *process) wait(ctx context.Context) bool {
 	stop := context.AfterFunc(ctx, func() {
-		_ = p.file.SetReadDeadline(time.Unix(1, 0)) // ends the read below
+		_ = p.file.SetReadDeadline(time.Unix(1, 0)) // interrupts the read below
 	})
 	defer stop()
 	raw, err := p.file.SyscallConn()
@@ -46,14 +46,14 @@ func (p *process) wait(ctx context.Context) bool {
 		return false
 	}
 	ended := false
-	_ = raw.Read(func(fd uintptr) bool { // its error is the deadline: not ended
+	_ = raw.Read(func(fd uintptr) bool { // an error is the deadline, so the process is still running
 		ended = readable(int(fd))
 		return ended
 	})
 	return ended
 }
 
-// readable asks without waiting: a pidfd is readable once its process has ended.
+// readable reports, without blocking, whether a pidfd is readable, which means that its process has exited.
 func readable(fd int) bool {
 	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	n, err := unix.Poll(fds, 0)
@@ -62,10 +62,9 @@ func readable(fd int) bool {
 
 func (p *process) close() { _ = p.file.Close() }
 
-// Urgent asks the kernel to run this process before others: its work takes a
-// millisecond and decides how long calls are silent. It is no error if that is
-// not allowed.
+// Urgent raises the scheduling priority of this process. The watchdog's work takes a millisecond and determines how
+// long calls are silent during a node failover. An error, such as a lack of permission, is harmless and can be ignored.
 func Urgent() error { return unix.Setpriority(unix.PRIO_PGRP, 0, urgentNice) }
 
-// urgentNice is the priority of a watchdog; a node's is 0 (setpriority(2)).
+// urgentNice is the nice value of a watchdog. A node runs at 0 (see setpriority(2)).
 const urgentNice = -10

@@ -1,16 +1,15 @@
-// Package watchdog is the process that reports a node's exit, and the code that keeps it running.
+// Package watchdog implements the process that reports a node's exit, and the code that keeps that process running.
 //
-// A process that was killed cannot say so, and nobody else can tell its death
-// from silence in less than a lease. So each node keeps a second, tiny process
-// that holds a handle of the first one and a connection to every peer: when the
-// kernel says that the node has ended, the watchdog takes its service addresses off
-// the machine and tells the peers. That is proof of death, within milliseconds.
+// A killed process cannot report its own death, and other nodes need a full lease period to tell death from silence.
+// Each node therefore runs a second, small process that holds a handle to the node's process and a connection to every
+// peer. When the kernel reports that the node has exited, the watchdog removes the node's service addresses from the
+// machine and notifies the peers. This gives them proof of death within milliseconds.
 //
-// The watchdog decides nothing: what follows from a death is for the peers. It never outlives
-// its node for longer than that report takes, ignores every signal that asks a process to end,
-// and is never proof by its own death: the node starts another one.
+// The watchdog makes no decisions: the peers decide how to react to a death. It outlives its node only for as long as
+// the report takes, and ignores every signal that asks a process to terminate. The death of the watchdog itself proves
+// nothing, and the node simply starts a new watchdog.
 //
-//	err := watchdog.Watch(ctx, watchdog.Config{PID: os.Getppid(), ...}) // in the watchdog
+//	err := watchdog.Watch(ctx, watchdog.Config{PID: os.Getppid(), ...})    // in the watchdog
 //	err := watchdog.Keep(ctx, watchdog.KeepConfig{Command: watchdog, ...}) // in the node
 package watchdog
 
@@ -24,57 +23,55 @@ import (
 	"time"
 )
 
-// Status is what a node tells its watchdog: one line of JSON each time it changes.
+// Status is the information that a node sends to its watchdog, as one line of JSON each time it changes.
 type Status struct {
-	Incarnation uint64   `json:"incarnation"`    // this incarnation of the node
+	Incarnation uint64   `json:"incarnation"`    // the node's current incarnation
 	Peers       []string `json:"peers"`          // advertised addresses of the other nodes
-	Stopping    bool     `json:"stopping"`       // the end that follows is a planned one
+	Stopping    bool     `json:"stopping"`       // the coming exit is planned
 	Took        []string `json:"took,omitempty"` // service addresses that the node serves
 }
 
-// Voice speaks to the peers in the node's name.
+// Voice communicates with the peers on behalf of the node.
 type Voice interface {
-	// Greet makes sure that there is a connection to each peer.
+	// Greet ensures that there is a connection to each peer.
 	Greet(ctx context.Context, peers []string) error
-	// Exited tells all peers that this incarnation of the node is over.
+	// Exited tells all peers that this incarnation of the node has ended.
 	Exited(ctx context.Context, incarnation uint64, peers []string) error
 }
 
-// Config is what a watchdog is made of.
+// Config holds the settings and dependencies of a watchdog.
 type Config struct {
-	PID    int       // of the node's process, our parent
-	Status io.Reader // from the node; its end means nothing
+	PID    int       // PID of the node, which must be the parent process
+	Status io.Reader // status updates from the node; EOF does not prove its death
 	Voice  Voice
-	// Release takes service addresses of the node off this machine. Nil: there is
-	// nothing to take off.
+	// Release removes the node's service addresses from this machine, before the peers are notified. It is nil if there
+	// is nothing to remove.
 	Release func(ctx context.Context, ips []string) error
-	// Withdraw does the same with what takes longer, when the peers know. Nil: nothing
-	// does.
+	// Withdraw performs the slower part of giving up the service addresses, after the peers have been notified. It is
+	// nil if there is no such work.
 	Withdraw func(ctx context.Context, ips []string) error
-	Logger   *slog.Logger // nil discards
+	Logger   *slog.Logger // nil disables logging
 }
 
 const (
-	// greetEvery is how often the connections to the peers are tried; a greeting
-	// that takes as long has failed.
+	// greetEvery is how often the connections to the peers are checked. It is also the timeout of each check.
 	greetEvery = time.Second
-	// releaseTimeout bounds the wait for the addresses: the peers are notified all the same, since
-	// they have proof and the kernel drops addresses by itself.
+	// releaseTimeout limits the wait for Release. The peers are notified even after a timeout, because the death is
+	// proven and the kernel drops the addresses by itself.
 	releaseTimeout = 200 * time.Millisecond
-	// withdrawTimeout ends before an address comes home to the node's next incarnation, 5 s after
-	// its start: what is withdrawn later would take it away again.
+	// withdrawTimeout limits the wait for Withdraw. It expires before an address returns to the node's next
+	// incarnation, 5 s after that incarnation starts, because a later withdrawal would remove the address again.
 	withdrawTimeout = 4 * time.Second
-	// tellTimeout is how long the watchdog tries to reach all peers after the death.
-	// Those that heard nothing find out by the lease within that time.
+	// tellTimeout is how long the watchdog tries to notify all peers of the death. Peers that were not reached detect
+	// the death within that time through the expiry of the lease.
 	tellTimeout = 3 * time.Second
-	// One attempt takes at most tryTimeout, so that a peer that is gone does not
-	// keep those waiting whose connection had just broken; tellPause is between two.
+	// tryTimeout limits one attempt to notify the peers, so that an unreachable peer does not delay the retry for peers
+	// whose connection has just broken. tellPause is the pause between attempts.
 	tryTimeout = 300 * time.Millisecond
 	tellPause  = 50 * time.Millisecond
 )
 
-// Watch guards a node until its process has ended and the peers know, or ctx
-// ends.
+// Watch waits until the node's process has exited and then notifies the peers. It returns early if ctx ends.
 func Watch(ctx context.Context, cfg Config) error {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -94,7 +91,7 @@ func Watch(ctx context.Context, cfg Config) error {
 			close(g.ended)
 		}
 	})
-	go g.read() // ends with the pipe, at the latest with this process
+	go g.read() // returns when the pipe closes, or else ends with this process
 	last := g.greet(alive)
 	all.Wait()
 	select {
@@ -111,14 +108,14 @@ func Watch(ctx context.Context, cfg Config) error {
 	}
 }
 
-// watcher is a running Watch.
+// watcher holds the state of a running Watch.
 type watcher struct {
 	cfg    Config
-	status chan Status // capacity 1: the newest
+	status chan Status // capacity 1; holds the newest status
 	ended  chan struct{}
 }
 
-// read passes on the newest of what the node says.
+// read decodes status updates from the node and keeps the newest in g.status.
 func (g *watcher) read() {
 	lines := json.NewDecoder(g.cfg.Status)
 	for {
@@ -127,15 +124,14 @@ func (g *watcher) read() {
 			return
 		}
 		select {
-		case <-g.status: // an older one that nobody took
+		case <-g.status: // discard an older status that was not received
 		default:
 		}
 		g.status <- n
 	}
 }
 
-// greet keeps the connections alive until ctx ends, and returns what the node
-// said last.
+// greet keeps the connections to the peers alive until ctx ends, and returns the node's last status.
 func (g *watcher) greet(ctx context.Context) Status {
 	var last Status
 	known := true
@@ -166,7 +162,7 @@ func (g *watcher) greet(ctx context.Context) Status {
 	}
 }
 
-// tell reports the death to the peers.
+// tell releases the dead node's service addresses and reports the death to the peers.
 func (g *watcher) tell(ctx context.Context, last Status) {
 	start := time.Now()
 	if g.cfg.Release != nil && len(last.Took) > 0 {
@@ -177,7 +173,7 @@ func (g *watcher) tell(ctx context.Context, last Status) {
 		cancel()
 	}
 	if last.Incarnation == 0 || len(last.Peers) == 0 {
-		return // it died before it had said who it is, or it is alone
+		return // the node died before it sent its incarnation, or it has no peers
 	}
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()

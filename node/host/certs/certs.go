@@ -134,7 +134,7 @@ func (s *Secure) Client(name string, t Trunk) *tls.Config {
 
 // Certificate names a certificate that this node shows or relies on, and says when it expires.
 type Certificate struct {
-	Name string // what it is for: "sip", "trunk telco", "cluster ca", "cluster node"
+	Name string // its purpose: "sip", "trunk telco", "cluster ca" or "cluster node"
 	Ends time.Time
 }
 

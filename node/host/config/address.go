@@ -8,7 +8,7 @@ import (
 	"tandem/fsm"
 )
 
-// The ways in which calls outlive the node that has their address.
+// The values of address.move, which determines how calls continue when the node that has their address dies.
 const (
 	moveBind     = "bind"
 	moveNetlink  = "netlink"
@@ -16,10 +16,10 @@ const (
 	moveReinvite = "reinvite"
 )
 
-// Moves says whether the address goes to a host that does not have it by itself.
+// Moves reports whether the address moves to a host that does not already have it (netlink or hook).
 func (a *Address) Moves() bool { return a.Move == moveNetlink || a.Move == moveHook }
 
-// service returns the service address of an IP address; nil: it is none.
+// service returns the configured service address with the given IP address, or nil if there is none.
 func (c *Config) service(ip netip.Addr) *Address {
 	for i := range c.Address {
 		if at, err := netip.ParseAddr(c.Address[i].IP); err == nil && at == ip {
@@ -29,7 +29,7 @@ func (c *Config) service(ip netip.Addr) *Address {
 	return nil
 }
 
-// checkService looks at the service addresses as a whole.
+// checkService validates the number of service addresses for the node's role.
 func (c *Config) checkService() (key, problem string) {
 	switch {
 	case len(c.Address) == 0 && !c.Witness():
@@ -42,7 +42,7 @@ func (c *Config) checkService() (key, problem string) {
 	return "", ""
 }
 
-// checkAddress looks at the ith service address.
+// checkAddress validates the service address at index i.
 func (c *Config) checkAddress(i int) (key, problem string) {
 	a := &c.Address[i]
 	ip, err := netip.ParseAddr(a.IP)
@@ -73,7 +73,8 @@ func (c *Config) checkAddress(i int) (key, problem string) {
 	return "", ""
 }
 
-// checkOwn refuses to move what belongs to a host: without it, that is off the network.
+// checkOwn rejects a movable address that is a host's own address, because moving it would take that host off the
+// network.
 func (c *Config) checkOwn(a *Address) (key, problem string) {
 	const instead = "write an address that no host has, or move = \"reinvite\", with which calls go on from the address of another node"
 	if a.IP == c.Cluster.Bind {

@@ -1,9 +1,9 @@
-// Package config is a node's configuration: the TOML file, its documented
-// defaults and one validation that names key, line and column.
+// Package config reads a node's configuration. It defines the TOML file and its documented defaults, and validates it
+// with errors that give the key, line and column.
 //
-// What can change while the cluster runs (accounts, gateways, rates, system
-// parameters) is not configuration: it lives in the replicated state. What is
-// here is what a process must know before it can talk to anybody.
+// Settings that can change while the cluster runs (accounts, gateways, rates, system parameters) are not part of the
+// configuration; they are stored in the replicated state. The configuration holds only what a process must know before
+// it can communicate with others.
 package config
 
 import (
@@ -20,10 +20,10 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// Duration is a time.Duration written as "4s".
+// Duration is a time.Duration that is written as a string such as "4s".
 type Duration time.Duration
 
-// UnmarshalText reads a duration.
+// UnmarshalText parses a duration such as "4s" or "500ms".
 func (d *Duration) UnmarshalText(b []byte) error {
 	v, err := time.ParseDuration(string(b))
 	if err != nil {
@@ -33,23 +33,23 @@ func (d *Duration) UnmarshalText(b []byte) error {
 	return nil
 }
 
-// MarshalText writes a duration.
+// MarshalText formats the duration like time.Duration.String.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
 
-// Load reads, completes and validates a file. Errors are *Error.
+// Load reads a configuration file, fills in the defaults and validates the result. Errors have type *Error.
 func Load(path string) (Config, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		problem := err.Error()
 		if at := new(fs.PathError); errors.As(err, &at) {
-			problem = at.Err.Error() // the file is named already
+			problem = at.Err.Error() // Error.File already gives the path
 		}
 		return Config{}, &Error{File: path, Problem: problem}
 	}
 	return Parse(path, text)
 }
 
-// Parse is Load for a text; name stands in errors.
+// Parse is like Load but parses text. The name is used as the file name in errors.
 func Parse(name string, text []byte) (Config, error) {
 	var c Config
 	d := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields()
@@ -69,7 +69,8 @@ func Parse(name string, text []byte) (Config, error) {
 	return c, nil
 }
 
-// defaultQoS puts calls before other traffic where a network looks at it.
+// defaultQoS is the default IP type of service (DSCP 40). It gives calls priority over other traffic in networks that
+// honour it.
 const defaultQoS = 0xa0
 
 // complete fills in the defaults.
@@ -140,16 +141,15 @@ func orPort(p *uint16, def uint16) {
 	}
 }
 
-// Advertise is the host:port at which peers reach the node.
+// Advertise returns the host:port at which other nodes reach this node.
 func (c *Config) Advertise() string {
 	return net.JoinHostPort(c.Cluster.Bind, strconv.Itoa(int(c.Cluster.Port)))
 }
 
-// Witness says whether the node only votes and stores.
+// Witness reports whether the node is a witness, which votes and stores data but serves no calls.
 func (c *Config) Witness() bool { return c.Node.Role == "witness" }
 
-// Loopback says whether the HTTP listener is on a loopback address, where it
-// needs no TLS.
+// Loopback reports whether the HTTP listener is on a loopback address, where it does not need TLS.
 func (h HTTP) Loopback() bool {
 	ap, err := netip.ParseAddrPort(h.Listen)
 	return err == nil && ap.Addr().IsLoopback()

@@ -15,16 +15,16 @@ import (
 //go:embed examples/*.toml
 var examples embed.FS
 
-// Key is what can be written into the file.
+// Key describes a key or a table of the configuration file.
 type Key struct {
-	Name    string `json:"name"`              // "sip.port"; of a table: "sip"
+	Name    string `json:"name"`              // such as "sip.port", or "sip" for a table
 	Kind    string `json:"kind"`              // "text", "number", ...
-	Default string `json:"default,omitempty"` // of one that is not written down
+	Default string `json:"default,omitempty"` // the value used if the key is omitted
 	Doc     string `json:"doc"`
 }
 
-// Keys returns all keys in the order of the file, each table before what is in it. They
-// are read off the type that files are decoded into.
+// Keys returns all keys in file order, with each table before its keys. They are derived from the struct tags of
+// Config.
 func Keys() []Key {
 	var out []Key
 	for _, table := range reflect.VisibleFields(reflect.TypeFor[Config]()) {
@@ -43,7 +43,7 @@ func Keys() []Key {
 	return out
 }
 
-// kindOf says what to write behind the "=".
+// kindOf describes the kind of value that a key of type t takes, such as "number".
 func kindOf(t reflect.Type) string {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -61,7 +61,7 @@ func kindOf(t reflect.Type) string {
 	return "number"
 }
 
-// Examples lists the names of the examples.
+// Examples returns the names of the example configurations.
 func Examples() []string {
 	files, err := fs.Glob(examples, "examples/*.toml")
 	if err != nil {
@@ -73,7 +73,7 @@ func Examples() []string {
 	return files
 }
 
-// Example returns a complete file.
+// Example returns the contents of the named example configuration.
 func Example(name string) ([]byte, error) {
 	text, err := examples.ReadFile("examples/" + name + ".toml")
 	if err != nil {

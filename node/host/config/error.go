@@ -11,13 +11,13 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// Error is what is wrong with a file: where, what, and the lines around it with
-// a caret below the key.
+// Error describes a problem in a configuration file. It gives the location, the problem, and an excerpt with a caret
+// under the key.
 type Error struct {
 	File    string
-	Line    int // from 1; 0: unknown
+	Line    int // starts at 1; 0 if unknown
 	Key     string
-	Entry   int // of [[address]], from 1; 0: the key is in a table that is there once
+	Entry   int // which [[address]] table, starting at 1; 0 for other tables
 	Problem string
 	Excerpt string // several lines; may be empty
 	Cause   error  // may be nil
@@ -39,25 +39,25 @@ func (e *Error) Error() string {
 	return text
 }
 
-// In says where in its file an error is that was found after the file had been read. Errors
-// of other kinds stay as they are.
+// In adds the location in the file at path to an *Error that was found after the file had been loaded. Other errors are
+// returned unchanged.
 func In(path string, err error) error {
 	var at *Error
 	if errors.As(err, &at) && at.File == "" {
-		text, _ := os.ReadFile(path) // without it the key still says where
+		text, _ := os.ReadFile(path) // if the file is unreadable, the key still locates the error
 		at.Locate(path, text)
 	}
 	return err
 }
 
-// Locate finds the key of the error in the text of its file.
+// Locate sets the error's file name, line and excerpt by finding its key in text, the contents of the file.
 func (e *Error) Locate(path string, text []byte) {
 	e.File = path
 	e.Line, e.Excerpt = find(string(text), e.Key, max(e.Entry, 1))
 }
 
-// Located says where in a file the TOML decoder found an error, and what is wrong
-// in words of the file.
+// Located converts an error of the TOML decoder to an *Error that gives the location and describes the problem in terms
+// of the file rather than of Go types.
 func Located(name string, err error) *Error {
 	var strict *toml.StrictMissingError
 	if errors.As(err, &strict) && len(strict.Errors) > 0 {
@@ -109,12 +109,12 @@ func inWords(said string) string {
 	return problem
 }
 
-// find returns the line of a key ("table.key") in the nth table of that name, and an
-// excerpt with a caret below it. A key that is not written down is missing in its table.
+// find returns the line number of a key ("table.key") in the nth table of that name, and an excerpt with a caret under
+// the key. If the key is absent, find returns the line of the table header and no excerpt.
 func find(text, key string, nth int) (int, string) {
 	table, name, _ := strings.Cut(key, ".")
-	name, _, _ = strings.Cut(name, "[")          // an element is found by its list,
-	name = name[strings.LastIndex(name, ".")+1:] // and a key of an inner table by itself
+	name, _, _ = strings.Cut(name, "[")          // for a list element, find the list's key
+	name = name[strings.LastIndex(name, ".")+1:] // for a key in a nested table, use its last part
 	in, head := false, 0
 	for i, line := range strings.Split(text, "\n") {
 		trimmed := strings.TrimSpace(line)

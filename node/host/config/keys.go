@@ -1,7 +1,7 @@
 package config
 
-// The keys of the file. What a tag says of a key is what "tandem config docs" shows; a test
-// holds the defaults against those that an empty file gets.
+// The types below define the keys of the configuration file. "tandem config docs" prints their struct tags, and a test
+// checks the documented defaults against the values that an empty file gets.
 
 // Config is a node's configuration file.
 type Config struct {
@@ -16,7 +16,7 @@ type Config struct {
 	Chaos   Chaos     `toml:"chaos" doc:"Faults on purpose: never in production"`
 }
 
-// Node says who the process is.
+// Node is the [node] table, which identifies the node.
 type Node struct {
 	Name    string    `toml:"name" default:"the host's name" doc:"Names the node for ever, as its certificate does"`
 	Zone    string    `toml:"zone" doc:"The room, rack or zone that can fail as a whole; shown only"`
@@ -25,7 +25,7 @@ type Node struct {
 	Drain   *Duration `toml:"drain" default:"30s" doc:"How long a node that is asked to stop (SIGTERM) may take to give its calls and addresses to others; \"0s\": it stops at once"`
 }
 
-// Cluster says how the members find each other.
+// Cluster is the [cluster] table, which specifies how the nodes find each other.
 type Cluster struct {
 	Bind   string   `toml:"bind" default:"127.0.0.1" doc:"The host's own IP address, at which the other nodes reach it. It never moves"`
 	Port   uint16   `toml:"port" default:"7946" doc:"TCP and UDP between the nodes; nobody else needs it"`
@@ -33,8 +33,8 @@ type Cluster struct {
 	Expect int      `toml:"expect" doc:"How many nodes found the cluster together, at most 9; 0: this one joins a cluster that is there"`
 }
 
-// Address is a service address: what Contacts and SDP carry, and what moves to a
-// survivor.
+// Address is an [[address]] table. It defines a service address, which is used in Contact headers and SDP and moves to
+// a surviving node after a failure.
 type Address struct {
 	IP          string   `toml:"ip" doc:"Where calls come in. With move = \"netlink\" or \"hook\" it is an address of its own, never that of a host"`
 	Public      string   `toml:"public" default:"ip" doc:"What Contacts and SDP carry instead, where a NAT or a cloud leads this address to ip; or a host name, for Contacts alone"`
@@ -44,7 +44,7 @@ type Address struct {
 	HookTimeout Duration `toml:"hook_timeout" default:"5s" doc:"How long the program may take"`
 }
 
-// SIP is signalling on each service address.
+// SIP is the [sip] table, which configures signalling on every service address.
 type SIP struct {
 	Port        uint16   `toml:"port" default:"5060" doc:"For UDP and TCP"`
 	TLSPort     uint16   `toml:"tls_port" default:"5061" doc:"For TLS"`
@@ -63,29 +63,29 @@ type SIP struct {
 	QoS         *uint8   `toml:"qos" default:"160" doc:"Type of service of what is sent: 160 is DSCP 40"`
 }
 
-// Media is the relay.
+// Media is the [media] table, which configures the RTP relay.
 type Media struct {
 	Ports string `toml:"ports" default:"20000-39999" doc:"For RTP and RTCP: two for each side of a call"`
 	QoS   *uint8 `toml:"qos" default:"160" doc:"As that of signalling"`
 }
 
-// HTTP is the API and the metrics.
+// HTTP is the [http] table, which configures the listener for the API and the metrics.
 type HTTP struct {
 	Listen string `toml:"listen" default:"127.0.0.1:8443" doc:"IP:port; with TLS unless the address is a loopback one"`
 }
 
-// Log is the process's own log, on standard error.
+// Log is the [log] table, which configures the process's log output on standard error.
 type Log struct {
 	Level  string `toml:"level" default:"info" doc:"debug, info, warn or error"`
 	Format string `toml:"format" default:"text on a terminal, else json" doc:"text or json"`
 }
 
-// Chaos allows injected faults.
+// Chaos is the [chaos] table, which can enable fault injection.
 type Chaos struct {
 	Enabled bool `toml:"enabled" doc:"The node may be broken from outside, by \"tandem chaos\""`
 }
 
-// Sinks confines the sinks that administrators create.
+// Sinks is the [sinks] table, which restricts the destinations of the sinks that administrators create.
 type Sinks struct {
 	Dir   string   `toml:"dir" doc:"Each sink of type file writes into a directory of its name below this one. Without it: export in data_dir"`
 	Allow []string `toml:"allow" doc:"The only networks that sinks may connect to. Without any: all but link-local and multicast addresses"`

@@ -11,14 +11,13 @@ import (
 
 // Limits of the configuration.
 const (
-	maxName       = 64 // of a node, which travels in every log entry, or of a host
+	maxName       = 64 // length of a node name (stored in every log entry) or a host name
 	maxAddresses  = 16
 	maxDrain      = time.Hour
 	maxCommitWait = 30 * time.Second // callers give up after 32 s (RFC 3261 timer B)
 )
 
-// Validate says what is wrong with the first bad key, as an *Error without a
-// file name.
+// Validate checks the configuration and returns an *Error, without a file name, for the first invalid key.
 func (c *Config) Validate() error {
 	checks := []func() (key, problem string){
 		c.checkNode, c.checkCluster, c.checkService, c.checkSIP, c.checkMedia, c.checkHTTP, c.checkSinks, c.checkLog,
@@ -107,7 +106,7 @@ func (c *Config) checkSIP() (key, problem string) {
 	return "", ""
 }
 
-// checkSecure wants what TLS and WebSocket cannot do without.
+// checkSecure validates the settings that the TLS and WebSocket transports require.
 func (c *Config) checkSecure() (key, problem string) {
 	ws, wss := slices.Contains(c.SIP.Transports, "ws"), slices.Contains(c.SIP.Transports, "wss")
 	encrypted := wss || slices.Contains(c.SIP.Transports, "tls")
@@ -135,7 +134,7 @@ func (c *Config) checkMedia() (key, problem string) {
 	return "", ""
 }
 
-// Range returns the ports of the relay, both ends included.
+// Range returns the inclusive range of media ports. It returns ok == false if Ports is not of the form FIRST-LAST.
 func (m Media) Range() (first, last uint16, ok bool) {
 	a, b, found := strings.Cut(m.Ports, "-")
 	x, err1 := strconv.ParseUint(a, 10, 16)

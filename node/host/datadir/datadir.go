@@ -1,8 +1,8 @@
-// Package datadir reads and replaces what identifies a node on its disk: cluster.json,
-// certificates and keys.
+// Package datadir reads and replaces the files that identify a node in its data directory: cluster.json, certificates
+// and keys.
 //
-// It never opens the log or the stores beside them, and replaces files only as a whole.
-// [Of] gives the directory of a configuration.
+// It never opens the log or the stores in that directory, and it always replaces a file as a whole. [Of] returns the
+// data directory for a configuration.
 package datadir
 
 import (
@@ -20,13 +20,13 @@ import (
 	"tandem/node/host/config"
 )
 
-// The files of a data directory, made by "tandem init".
+// Paths within a data directory, which "tandem init" creates.
 const (
 	FileCA         = "pki/ca.pem"
 	FileCert       = "pki/node.pem"
 	FileKey        = "pki/node.key"
-	FileGossipKey  = "pki/gossip.key"  // see ReadKeys
-	FileClusterKey = "pki/cluster.key" // the same
+	FileGossipKey  = "pki/gossip.key"  // see ReadKeys for the format
+	FileClusterKey = "pki/cluster.key" // see ReadKeys for the format
 	FileNamesKey   = "pki/names.key"   // see NamesKey
 	FileCluster    = "cluster.json"
 	FileOutbox     = "outbox.db"
@@ -36,34 +36,35 @@ const (
 // Dir is a node's data directory.
 type Dir struct {
 	Root string
-	Node string // whose it has to be
+	Node string // name of the node that the directory must belong to
 }
 
 // Of returns the data directory that a configuration names.
 func Of(file *config.Config) Dir { return Dir{file.Node.DataDir, file.Node.Name} }
 
-// Path returns where a file of the directory is.
+// Path returns the path of the named file in the directory.
 func (d Dir) Path(name string) string { return filepath.Join(d.Root, name) }
 
-// Identity is what cluster.json says.
+// Identity is the contents of cluster.json.
 type Identity struct {
 	ClusterID  string     `json:"cluster_id"`
 	Generation uint32     `json:"generation"`
 	AdminToken AdminToken `json:"admin_token"`
-	// AdminPassword is the hash of the first password of the user admin.
+	// AdminPassword is the hash of the initial password of the user admin.
 	AdminPassword string `json:"admin_password,omitempty"`
 }
 
-// AdminToken is the first administrator's token, without its secret.
+// AdminToken is the initial administrator token, without its secret.
 type AdminToken struct {
 	ID     string `json:"id"`
-	SHA256 string `json:"sha256"` // hex
+	SHA256 string `json:"sha256"` // hash of the secret, in hexadecimal
 }
 
-// ErrNotInitialized says that the data directory was not made by "tandem init".
+// ErrNotInitialized means that the data directory was not created by "tandem init".
 var ErrNotInitialized = errors.New("data directory is not initialized")
 
-// Identity reads who this node is and which cluster it belongs to.
+// Identity reads cluster.json and the node's TLS credentials, and checks that they belong to the same cluster and to
+// d.Node. If cluster.json is missing, the error wraps ErrNotInitialized.
 func (d Dir) Identity() (Identity, pki.Credentials, error) {
 	var id Identity
 	b, err := os.ReadFile(d.Path(FileCluster))
@@ -99,7 +100,7 @@ func (d Dir) Identity() (Identity, pki.Credentials, error) {
 	return id, creds, nil
 }
 
-// Token returns the first token, with an empty ID if there is none.
+// Token returns the initial administrator token. Its ID is empty if there is none.
 func (id Identity) Token() (fsm.Token, error) {
 	if id.AdminToken.ID == "" {
 		return fsm.Token{}, nil
@@ -127,7 +128,7 @@ func (d Dir) WriteIdentity(id Identity) error {
 	return Sync(d.Root)
 }
 
-// Used returns the path of data that a node has left, or nothing.
+// Used returns the path of a file or directory that shows that a node has already run in d, or "" if there is none.
 func (d Dir) Used() (string, error) {
 	for _, name := range []string{FileOutbox, DirCDRs} {
 		if _, err := os.Lstat(d.Path(name)); !errors.Is(err, fs.ErrNotExist) {
@@ -137,7 +138,7 @@ func (d Dir) Used() (string, error) {
 	return store.Used(d.Root)
 }
 
-// Sync puts a directory's names on the disk.
+// Sync fsyncs a directory, so that changes to its entries are on disk.
 func Sync(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

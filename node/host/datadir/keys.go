@@ -11,14 +11,14 @@ import (
 	"strings"
 )
 
-// maxKeys bounds a file of keys: the present one, and those that it follows.
+// maxKeys is the maximum number of keys in a key file, counting the current key and its predecessors.
 const maxKeys = 8
 
-// keySize is the length of the cluster's keys.
+// keySize is the length of the cluster's keys in bytes.
 const keySize = 32
 
-// ReadKeys reads a file of keys, 32 bytes in hex digits on a line each. The first one is
-// in use, the others still open what was made with them.
+// ReadKeys reads a key file, which has one 32-byte key in hexadecimal on each line. The first key is the current key.
+// The others are kept to decrypt data that was encrypted with them.
 func ReadKeys(path string) ([][]byte, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -44,17 +44,17 @@ func parseKeys(name string, b []byte) (keys [][]byte, err error) {
 	return keys, nil
 }
 
-// NamesKey derives the key that names calls from a cluster's first key. A call cannot
-// change its name, so this key outlives rotations; being derived, it does not open the
-// backups that the first key has encrypted.
+// NamesKey derives the key that is used to name calls from a cluster's original key. The name of a call cannot change,
+// so this key stays the same across key rotations. Because it is derived, it cannot decrypt the backups that were
+// encrypted with the original key.
 func NamesKey(first []byte) []byte {
 	mac := hmac.New(sha256.New, first)
 	mac.Write([]byte("tandem names"))
 	return mac.Sum(nil)
 }
 
-// readSecrets reads the cluster's keys, and the one that names calls. That has a file of
-// its own from the first rotation on.
+// readSecrets reads the cluster's keys and the key that is used to name calls. The naming key has its own file after
+// the first key rotation; until then it is derived with NamesKey.
 func readSecrets(path func(name string) string) (naming []byte, keys [][]byte, err error) {
 	if keys, err = ReadKeys(path(FileClusterKey)); err != nil {
 		return nil, nil, err
@@ -69,17 +69,17 @@ func readSecrets(path func(name string) string) (naming []byte, keys [][]byte, e
 	return names[0], keys, nil
 }
 
-// Secrets returns the key that names calls and the cluster's keys, the newest one first.
+// Secrets returns the key that is used to name calls, and the cluster's keys, newest first.
 func (d Dir) Secrets() (naming []byte, keys [][]byte, err error) { return readSecrets(d.Path) }
 
-// Derive makes a key for one purpose from the cluster's secret.
+// Derive derives a 16-byte key for one purpose from the cluster's secret.
 func Derive(secret []byte, purpose string) []byte {
 	mac := hmac.New(sha256.New, secret)
 	mac.Write([]byte("tandem " + purpose))
 	return mac.Sum(nil)[:16]
 }
 
-// DeriveAll is [Derive] for several secrets.
+// DeriveAll applies [Derive] to each of the secrets.
 func DeriveAll(secrets [][]byte, purpose string) [][]byte {
 	out := make([][]byte, len(secrets))
 	for i, s := range secrets {
@@ -88,13 +88,14 @@ func DeriveAll(secrets [][]byte, purpose string) [][]byte {
 	return out
 }
 
-// BackupKeys are what a cluster's backups are encrypted with, the newest one first.
+// BackupKeys derives the keys that encrypt backups from the cluster's keys. Like the cluster's keys, they are ordered
+// newest first.
 func BackupKeys(keys [][]byte) [][]byte { return DeriveAll(keys, "backup") }
 
-// HashKey keys the hashes of the state.
+// HashKey derives the key for hashing the replicated state.
 func HashKey(secret []byte) [16]byte { return [16]byte(Derive(secret, "state hash")) }
 
-// NameKey names a key or a certificate without saying anything about it.
+// NameKey returns an identifier for a key or a certificate that reveals nothing about its contents.
 func NameKey(b []byte) string {
 	sum := sha256.Sum256(append([]byte("tandem name of a key "), b...))
 	return hex.EncodeToString(sum[:8])

@@ -15,14 +15,15 @@ import (
 	"tandem/cluster/pki"
 )
 
-// dirPKI is where keys and certificates lie, and dirNextPKI where others are made ready.
+// dirPKI is the directory for keys and certificates, and dirNextPKI is the directory in which their replacements are
+// staged.
 const (
 	dirPKI     = "pki"
 	dirNextPKI = "pki.next"
 )
 
-// ReplaceKeys makes another directory of keys, checks it, and exchanges the two: a node
-// that dies meanwhile finds one or the other.
+// ReplaceKeys replaces the given files in the key directory. It stages a new directory, validates it, and swaps the two
+// directories atomically, so that after a crash the node finds either all old keys or all new keys.
 func (d Dir) ReplaceKeys(clusterID string, files map[string]string) error {
 	names := []string{FileCA, FileCert, FileKey, FileGossipKey, FileClusterKey, FileNamesKey}
 	for name := range files {
@@ -44,8 +45,8 @@ func (d Dir) ReplaceKeys(clusterID string, files map[string]string) error {
 	return errors.Join(Sync(d.Root), os.RemoveAll(next))
 }
 
-// stageKeys fills a directory with the new files and copies of those that stay. All of it
-// is on the disk when it returns, so that a power cut leaves no empty key.
+// stageKeys fills dir with the new files and copies of the unchanged files. It syncs everything to disk before it
+// returns, so that a power failure cannot leave an empty key file.
 func (d Dir) stageKeys(dir string, files map[string]string) error {
 	present, err := os.ReadDir(d.Path(dirPKI))
 	if err := errors.Join(err, os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
@@ -68,7 +69,7 @@ func (d Dir) stageKeys(dir string, files map[string]string) error {
 	return Sync(dir)
 }
 
-// writeSynced writes a file that only its owner can read.
+// writeSynced writes and fsyncs a file that only its owner can read.
 func writeSynced(path string, b []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -78,7 +79,7 @@ func writeSynced(path string, b []byte) error {
 	return errors.Join(err, f.Chmod(0o600), f.Sync(), f.Close())
 }
 
-// checkKeys refuses a directory with which this node could not start.
+// checkKeys returns an error if this node could not start with the keys in dir.
 func (d Dir) checkKeys(clusterID, dir string) error {
 	at := func(name string) string { return filepath.Join(dir, strings.TrimPrefix(name, dirPKI+"/")) }
 	var parts [3][]byte

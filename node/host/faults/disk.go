@@ -9,9 +9,9 @@ import (
 	"tandem/cluster/outbox"
 )
 
-// write does what the disk does to a write: it takes long, hangs, fails or finds
-// no room. A write that only replaces what is there needs none. The errors are those
-// of the operating system.
+// write performs the write do with the active disk faults applied: the write may be slow, hang, fail with EIO, or fail
+// with ENOSPC. ENOSPC occurs only if grows is set, because overwriting data needs no space. The errors have the same
+// form as the operating system's.
 func (f *Faults) write(grows bool, do func() error) error {
 	for {
 		var slow time.Duration
@@ -35,7 +35,7 @@ func (f *Faults) write(grows bool, do func() error) error {
 			}
 		}, chaos.SlowDisk, chaos.HangDisk, chaos.FailDisk, chaos.FullDisk)
 		if hangs {
-			<-changed // at the latest when the game is over
+			<-changed // closed at the latest when the game expires
 			continue
 		}
 		time.Sleep(slow)
@@ -46,7 +46,7 @@ func (f *Faults) write(grows bool, do func() error) error {
 	}
 }
 
-// Outbox puts the seam before the queue of settlements.
+// Outbox wraps the store of the settlement queue so that disk faults apply to it.
 func (f *Faults) Outbox(s outbox.Store) outbox.Store { return queue{s, f} }
 
 type queue struct {

@@ -1,15 +1,15 @@
-// Package faults breaks a node on purpose, from inside: its disk, its links to the
-// other members, its wall clock, its process.
+// Package faults injects faults into a node from the inside: into its disk, its links to other members, its wall clock
+// and its process.
 //
-// It is the one seam for injected faults, and exists only with "[chaos] enabled". A [Game]
-// says what is broken in the whole cluster; every node gets all of it, applies what concerns
-// itself and can tell operators the rest. A game has an end, and the tool has to extend it
-// again and again: when the tool dies, or a node is cut off from it, the node heals by itself.
+// It is the only injection point for faults, and is present only with "[chaos] enabled". A [Game] lists the faults of
+// the whole cluster. Every node receives the entire game, applies the faults that concern it, and can report the others
+// to operators. A game expires unless the chaos tool keeps extending it, so a node recovers by itself if the tool dies
+// or cannot reach the node.
 //
-// It never decides what goes wrong, and leaves calls, media and customers alone.
+// The package never decides which faults occur, and does not touch calls, media or customers.
 //
 //	f := faults.New("n1", log)
-//	f.Wrap(&clusterConfig)          // before the cluster is opened
+//	f.Wrap(&clusterConfig) // before the cluster is opened
 //	err := f.Play(faults.Game{Reason: "game day", Until: soon, Faults: plan})
 package faults
 
@@ -25,42 +25,42 @@ import (
 	"tandem/cluster"
 )
 
-// Game is what is broken on purpose in a cluster just now.
+// Game is the set of faults that are currently injected into a cluster.
 type Game struct {
-	By     string // who asked for it
+	By     string // who requested the game
 	Reason string
-	Until  time.Time // it heals by itself then
+	Until  time.Time // when the faults are removed automatically
 	Faults chaos.Schedule
 }
 
-// MaxFor is the longest time that a game may be asked for at once.
+// MaxFor is the longest duration for which a game can be started or extended in one request.
 const MaxFor = time.Minute
 
-// maxFaults bounds a game.
+// maxFaults is the maximum number of faults in a game.
 const maxFaults = 64
 
-// ErrGame is wrapped by every refusal of a game.
+// ErrGame is wrapped by every error that rejects an invalid game.
 var ErrGame = errors.New("not a game")
 
-// Faults is the seam of one node.
+// Faults is the fault injector of one node.
 type Faults struct {
 	node string
 	log  *slog.Logger
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	game    Game
 	heal    *time.Timer
-	changed chan struct{}     // closed at each change
-	failed  map[string]bool   // faults that happen once, and have
-	names   map[string]string // members by cluster address
+	changed chan struct{}     // closed and replaced whenever the game changes
+	failed  map[string]bool   // one-time faults that have already occurred
+	names   map[string]string // member names by cluster address
 }
 
-// New returns the seam of a node that is whole.
+// New returns a fault injector for a node, with no active faults.
 func New(node string, log *slog.Logger) *Faults {
 	return &Faults{node: node, log: log, changed: make(chan struct{}), failed: map[string]bool{}, names: map[string]string{}}
 }
 
-// Wrap puts the seam between consensus and its network, disk and clock.
+// Wrap modifies c so that faults apply to the network, disk and clock that the cluster uses.
 func (f *Faults) Wrap(c *cluster.Config) {
 	c.Network = network{c.Network, f}
 	c.Disk = f.write
@@ -71,7 +71,8 @@ func (f *Faults) Wrap(c *cluster.Config) {
 	c.Wall = func() time.Time { return wall().Add(f.clock()) }
 }
 
-// Play replaces the game. An empty one heals everything.
+// Play replaces the current game with g. A game without faults removes all faults. Play returns an error that wraps
+// ErrGame if g is invalid.
 func (f *Faults) Play(g Game) error {
 	left := time.Until(g.Until)
 	switch {
@@ -102,7 +103,7 @@ func (f *Faults) Play(g Game) error {
 	return nil
 }
 
-// expire heals when nobody has extended the game.
+// expire removes all faults unless the game has been extended or replaced.
 func (f *Faults) expire(until time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -118,14 +119,14 @@ func (f *Faults) set(g Game) {
 	f.changed = make(chan struct{})
 }
 
-// Playing returns the game that is on; without one it has no faults.
+// Playing returns the current game. The result has no faults if no game is running.
 func (f *Faults) Playing() Game {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.game
 }
 
-// mine calls fn with the faults of some kinds that strike this node.
+// mine calls fn for each active fault of the given kinds that targets this node.
 func (f *Faults) mine(fn func(chaos.Fault), kinds ...chaos.Kind) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -136,7 +137,7 @@ func (f *Faults) mine(fn func(chaos.Fault), kinds ...chaos.Kind) {
 	}
 }
 
-// next is closed when the game has changed.
+// next returns a channel that is closed when the game next changes.
 func (f *Faults) next() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()

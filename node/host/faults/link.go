@@ -11,19 +11,18 @@ import (
 	"tandem/cluster"
 )
 
-// resend is how long a lost segment of a connection takes: the least that TCP
-// waits before it sends again.
+// resend is the delay that simulates a lost TCP segment. It is TCP's minimum retransmission timeout.
 const resend = 200 * time.Millisecond
 
-// way is what happens to what this node sends to a peer.
+// way describes the faults on the link from this node to a peer.
 type way struct {
 	cut                bool
 	loss, dup, reorder float64
 	delay              time.Duration
 }
 
-// to returns the way to a peer, and a channel that is closed when it may be another one. Each
-// node spoils what it sends; a cut in both directions needs both ends.
+// to returns the faults on the link to a peer, and a channel that is closed when they may have changed. Each node
+// applies faults only to the traffic that it sends, so cutting both directions takes both nodes.
 func (f *Faults) to(peer string) (w way, changed <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -59,13 +58,13 @@ func (f *Faults) peerAt(addr string) string {
 	return f.names[addr]
 }
 
-// network is the members' network with bad ways.
+// network wraps the cluster network and applies link faults to it.
 type network struct {
 	cluster.Network
 	f *Faults
 }
 
-// Dial implements cluster.Network. Nobody answers at the end of a way that is cut.
+// Dial implements cluster.Network. It blocks while the link to the peer is cut.
 func (n network) Dial(ctx context.Context, addr string, proto cluster.Proto) (net.Conn, error) {
 	for {
 		w, changed := n.f.to(n.f.peerAt(addr))
@@ -113,7 +112,7 @@ func (l listener) Accept() (net.Conn, error) {
 	return l.f.conn(c), nil
 }
 
-// packets is the socket of gossip.
+// packets wraps the gossip socket and applies link faults to it.
 type packets struct {
 	net.PacketConn
 	f *Faults
@@ -137,13 +136,12 @@ func (p packets) WriteTo(b []byte, to net.Addr) (int, error) {
 		return p.PacketConn.WriteTo(b, to)
 	}
 	late := append([]byte(nil), b...)
-	time.AfterFunc(w.delay, func() { p.PacketConn.WriteTo(late, to) }) // an error is a lost packet
+	time.AfterFunc(w.delay, func() { p.PacketConn.WriteTo(late, to) }) // an error counts as packet loss
 	return len(b), nil
 }
 
-// conn is a connection over a way that may be bad. What is written waits in line
-// then, as it does in a kernel that hears no acknowledgement; without faults and
-// without a line it is written at once.
+// conn is a connection that is subject to link faults. During a fault, written data is queued, as in a kernel that
+// receives no acknowledgements. If there is no fault and the queue is empty, data is written directly.
 type conn struct {
 	net.Conn
 	peer string
@@ -152,11 +150,11 @@ type conn struct {
 	closed  chan struct{}
 	once    sync.Once
 	drains  sync.WaitGroup
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	line    []segment
-	pending int // bytes in line
+	pending int // number of queued bytes
 	err     error
-	wake    *sync.Cond // the line is shorter, or the connection is over
+	wake    *sync.Cond // signalled when the queue shrinks or the connection ends
 }
 
 type segment struct {
@@ -164,7 +162,7 @@ type segment struct {
 	b   []byte
 }
 
-// maxLine is what a connection takes before its writer has to wait.
+// maxLine is the number of bytes that a connection queues before Write blocks.
 const maxLine = 1 << 20
 
 func (f *Faults) conn(c net.Conn) *conn {
@@ -176,7 +174,7 @@ func (f *Faults) conn(c net.Conn) *conn {
 	return out
 }
 
-// Peer names the certified node at the other end.
+// Peer returns the name of the remote node, as given by its certificate.
 func (c *conn) Peer() string { return c.peer }
 
 // Write implements net.Conn.
@@ -204,8 +202,8 @@ func (c *conn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// drain sends the line, each segment when it is due and the way is open. It ends
-// with the line or the connection.
+// drain sends each queued segment once it is due and the link is not cut. It returns when the queue is empty or the
+// connection has ended.
 func (c *conn) drain() {
 	for {
 		c.mu.Lock()
@@ -229,7 +227,7 @@ func (c *conn) drain() {
 	}
 }
 
-// pass waits until a segment may go.
+// pass waits until the time due has passed and the link is not cut.
 func (c *conn) pass(due time.Time) error {
 	late := time.NewTimer(time.Until(due))
 	defer late.Stop()
@@ -251,7 +249,7 @@ func (c *conn) pass(due time.Time) error {
 	}
 }
 
-// Close implements net.Conn. What is in line is lost.
+// Close implements net.Conn. Queued data is discarded.
 func (c *conn) Close() error {
 	c.once.Do(func() { close(c.closed) })
 	err := c.Conn.Close()

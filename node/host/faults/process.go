@@ -11,17 +11,16 @@ import (
 	"tandem/chaos"
 )
 
-// answerFirst is how long a node that is to be struck lives on, so that it can say
-// yes.
+// answerFirst is how long Strike delays the fault, so that the node can first reply to the request.
 const answerFirst = 100 * time.Millisecond
 
-// FreezeCommand is what this program is called with to stop a process for a while from
-// outside: a frozen process cannot thaw itself.
+// FreezeCommand returns the arguments that make this program pause the process pid for d. A separate process is needed
+// because a stopped process cannot resume itself.
 func FreezeCommand(pid int, d time.Duration) []string {
 	return []string{"chaos", "freeze", strconv.Itoa(pid), d.String()}
 }
 
-// Freeze stops a process and lets it go on after a time.
+// Freeze stops a process with SIGSTOP and resumes it after d.
 func Freeze(pid int, d time.Duration) error {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		return fmt.Errorf("stop process %d: %w", pid, err)
@@ -30,8 +29,8 @@ func Freeze(pid int, d time.Duration) error {
 	return syscall.Kill(pid, syscall.SIGCONT)
 }
 
-// Strike hits the node's own process: chaos.Kill as a crash would, chaos.Restart in
-// good order, chaos.Pause for a time. Whoever manages the process starts it again.
+// Strike injects a fault into the node's own process. chaos.Kill ends it like a crash, chaos.Restart shuts it down
+// gracefully, and chaos.Pause stops it for d. Restarting the process is up to its supervisor.
 func (f *Faults) Strike(by, reason string, kind chaos.Kind, d time.Duration) error {
 	pid := os.Getpid()
 	switch {

@@ -1,8 +1,7 @@
-// Package login checks what people sign in with: passwords (argon2id, RFC 9106) and
-// one-time codes (TOTP, RFC 6238).
+// Package login verifies sign-in credentials: passwords (argon2id, RFC 9106) and one-time codes (TOTP, RFC 6238).
 //
-// It only computes, and never stores anything. The state machine decides who is locked out
-// and which codes are used up.
+// The package only computes and never stores anything. The state machine decides which users are locked out and which
+// codes have already been used.
 //
 //	stored := login.Hash(password)
 //	ok := login.Verify(stored, password)
@@ -18,7 +17,7 @@ import (
 	"golang.org/x/crypto/argon2"
 )
 
-// The cost of a hash, as OWASP recommends it: some tens of milliseconds of one core.
+// The argon2id parameters that OWASP recommends. One hash takes a few tens of milliseconds on one core.
 const (
 	memoryKiB = 19 << 10
 	passes    = 2
@@ -26,7 +25,7 @@ const (
 	hashBytes = 32
 )
 
-// Hash returns what is stored of a password, in the PHC string format.
+// Hash returns a salted hash of a password for storage, in the PHC string format.
 func Hash(password string) string {
 	salt := make([]byte, saltBytes)
 	_, _ = rand.Read(salt) // never fails
@@ -38,8 +37,8 @@ func hash(password string, salt []byte) string {
 	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=1$%s$%s", argon2.Version, memoryKiB, passes, text(salt), text(key))
 }
 
-// Verify reports whether a password is the stored one. It takes just as long when nothing
-// is stored, so that the clock does not tell which users exist.
+// Verify reports whether password matches the stored hash. It takes just as long if stored is empty, so that timing
+// does not reveal which users exist.
 func Verify(stored, password string) bool {
 	var salt []byte
 	if parts := strings.Split(stored, "$"); len(parts) == 6 {

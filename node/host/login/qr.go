@@ -6,8 +6,8 @@ import (
 	"rsc.io/qr"
 )
 
-// QRCode returns the rows of the QR code of a text, with 1 for a dark module and 0 for a
-// light one, without the quiet zone.
+// QRCode encodes text as a QR code and returns its rows without the quiet zone. In each row, '1' is a dark module and
+// '0' a light module.
 func QRCode(text string) (rows []string, _ error) {
 	code, err := qr.Encode(text, qr.M)
 	if err != nil {

@@ -10,20 +10,20 @@ import (
 	"time"
 )
 
-// What all authenticator apps assume: SHA-1, six digits, thirty seconds.
+// The TOTP parameters that all authenticator apps assume: SHA-1, six digits and 30-second steps.
 const (
 	stepSeconds = 30
 	secretBytes = 20
 )
 
-// NewSecret returns a key for an authenticator app, in base32.
+// NewSecret returns a random secret for an authenticator app, encoded in base32.
 func NewSecret() string {
 	key := make([]byte, secretBytes)
 	_, _ = rand.Read(key) // never fails
 	return base32.StdEncoding.EncodeToString(key)
 }
 
-// Code returns the code that an app shows at a time, or "" if the secret is malformed.
+// Code returns the one-time code that an authenticator app shows at the given time, or "" if the secret is malformed.
 func Code(secret string, at time.Time) string {
 	key, err := base32.StdEncoding.DecodeString(secret)
 	if err != nil || len(key) != secretBytes {
@@ -36,8 +36,8 @@ func Code(secret string, at time.Time) string {
 	return fmt.Sprintf("%06d", truncated%1_000_000)
 }
 
-// Step returns the time step that a code belongs to, or 0 if it is wrong. The app's
-// clock may be one step off (RFC 6238 section 5.2).
+// Step verifies a one-time code and returns its time step, or 0 if the code is wrong. The app's clock may be off by one
+// step (RFC 6238 section 5.2).
 func Step(secret, code string, now time.Time) uint64 {
 	for _, off := range []time.Duration{1, 0, -1} {
 		at := now.Add(off * stepSeconds * time.Second)

@@ -17,45 +17,45 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// Stage is how far a node is on the way from the old keys to the new ones. Nodes whose
-// stages are neighbours understand each other, so no node may be two ahead of another.
+// Stage is a node's progress in a key rotation. Only nodes in the same or adjacent stages can communicate, so no node
+// may be two stages ahead of another.
 type Stage int
 
-// The stages.
+// The stages of a key rotation, in order.
 const (
-	Before  Stage = iota // it does not know the new ones
-	Trusts               // it accepts them, and uses the old ones
-	Uses                 // it uses them, and accepts the old ones
-	Forgets              // it knows no others
+	Before  Stage = iota // the node does not know the new keys
+	Trusts               // the node accepts the new keys but uses the old keys
+	Uses                 // the node uses the new keys and still accepts the old keys
+	Forgets              // the node knows only the new keys
 )
 
-// Rotation replaces the cluster's CA, its keys and the certificates of all nodes while
-// the cluster runs. It is kept in the cluster's directory until it is finished, so that
-// one that was interrupted goes on.
+// Rotation replaces the cluster's CA, its keys and the certificates of all nodes while the cluster is running. Its
+// files stay in the cluster's directory until it is finished, so an interrupted rotation can be resumed.
 type Rotation struct {
 	root     string
 	old, new authority
-	names    []byte // the key that names calls, as a file
+	names    []byte // contents of the key file from which call names are derived
 }
 
-// authority is what a cluster's directory holds: the CA, and files of one key each.
+// authority holds the secrets in a cluster's directory: the CA and the contents of the gossip and cluster key files,
+// each with one key.
 type authority struct {
 	ca              pki.CA
 	gossip, cluster []byte
 }
 
-// The files of a rotation and of what came before it, in the cluster's directory.
+// Subdirectories of the cluster's directory for the new, the retired and the current keys.
 const (
 	dirNext    = "next"
 	dirRetired = "retired"
 	dirPKI     = "pki"
 )
 
-// Rotate begins a rotation, or goes on with the one that was begun.
+// Rotate starts a key rotation, or resumes an unfinished rotation.
 func Rotate(dir string, now time.Time) (*Rotation, error) {
 	r := &Rotation{root: filepath.Join(dir, dirCluster)}
 	if _, err := os.Lstat(filepath.Join(r.root, dirPKI)); errors.Is(err, fs.ErrNotExist) {
-		// One that was interrupted in its last step.
+		// A rotation was interrupted just before its last rename. Complete that step.
 		if err := os.Rename(filepath.Join(r.root, dirNext), filepath.Join(r.root, dirPKI)); err != nil {
 			return nil, err
 		}
@@ -76,11 +76,12 @@ func Rotate(dir string, now time.Time) (*Rotation, error) {
 	if r.new, err = loadAuthority(next); err != nil {
 		return nil, fmt.Errorf("%s: %w", next, err)
 	}
-	// API clients meet nodes of both.
+	// API clients must trust both CAs, because during the rotation nodes may have certificates from either.
 	return r, replace(filepath.Join(r.root, datadir.FileCA), slices.Concat(r.old.ca.CertPEM, r.new.ca.CertPEM))
 }
 
-// namesKey returns the file of the key that names calls, which the first rotation makes.
+// namesKey returns the contents of the key file from which call names are derived. The first rotation creates the file,
+// with a key derived from the cluster key.
 func namesKey(root string) ([]byte, error) {
 	file, err := os.ReadFile(filepath.Join(root, datadir.FileNamesKey))
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -93,7 +94,7 @@ func namesKey(root string) ([]byte, error) {
 	return fmt.Appendf(nil, "%x\n", datadir.NamesKey(keys[0])), nil
 }
 
-// make puts a new CA and new keys into a directory that appears as a whole.
+// make generates a new CA and new keys and stores them in dir, which is created atomically.
 func (r *Rotation) make(dir string, now time.Time) error {
 	ca, err := pki.CreateCA(r.old.ca.ClusterID, now)
 	if err != nil {
@@ -119,7 +120,7 @@ func loadAuthority(dir string) (a authority, err error) {
 			return a, err
 		}
 	}
-	first, _ := pem.Decode(parts[0]) // behind it is that of a rotation under way
+	first, _ := pem.Decode(parts[0]) // during a rotation, the new CA follows the first certificate
 	if first == nil {
 		return a, pki.ErrNotPEM
 	}
@@ -128,7 +129,7 @@ func loadAuthority(dir string) (a authority, err error) {
 	return a, err
 }
 
-// replace writes a file that is there already, at once.
+// replace atomically replaces the contents of a file.
 func replace(path string, b []byte) error {
 	part := path + ".part"
 	if err := errors.Join(os.WriteFile(part, b, 0o600), os.Chmod(part, 0o600)); err != nil {
@@ -137,13 +138,13 @@ func replace(path string, b []byte) error {
 	return os.Rename(part, path)
 }
 
-// nameOf is that of a CA's certificate, as nodes say it.
+// nameOf returns the name by which nodes report a CA's certificate.
 func nameOf(ca pki.CA) string {
 	block, _ := pem.Decode(ca.CertPEM)
 	return datadir.NameKey(block.Bytes)
 }
 
-// Stage says how far a node is.
+// Stage returns the stage that a node has reached, given the keys that it reports.
 func (r *Rotation) Stage(k client.NodeKeys) Stage {
 	newest := nameOf(r.new.ca)
 	switch {
@@ -157,7 +158,7 @@ func (r *Rotation) Stage(k client.NodeKeys) Stage {
 	return Forgets
 }
 
-// Files are what brings a node to a stage from the one before.
+// Files returns the key files that advance a node from the previous stage to the given stage.
 func (r *Rotation) Files(to Stage, k client.NodeKeys, now time.Time) (client.KeyFiles, error) {
 	files := map[string]string{"names.key": string(r.names)}
 	put := func(first, second authority) {
@@ -181,7 +182,7 @@ func (r *Rotation) Files(to Stage, k client.NodeKeys, now time.Time) (client.Key
 	return client.KeyFiles{Files: files}, nil
 }
 
-// lines joins files of keys.
+// lines concatenates key files, with one key per line.
 func lines(files ...[]byte) string {
 	var b strings.Builder
 	for _, f := range files {
@@ -192,8 +193,8 @@ func lines(files ...[]byte) string {
 	return b.String()
 }
 
-// Finish makes the new keys those of the cluster's directory. The old ones are kept in
-// "retired": backups of their time need them.
+// Finish makes the new keys the current keys of the cluster's directory. It moves the old keys into a subdirectory of
+// "retired" and returns its path. Backups made with the old keys still need them.
 func (r *Rotation) Finish(now time.Time) (retired string, err error) {
 	dir := filepath.Join(r.root, dirRetired)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -203,7 +204,7 @@ func (r *Rotation) Finish(now time.Time) (retired string, err error) {
 	if err != nil {
 		return "", err
 	}
-	// The number tells two rotations of one second apart.
+	// The counter distinguishes rotations that finish within the same second.
 	retired = filepath.Join(dir, fmt.Sprintf("%s-%03d", now.UTC().Format("2006-01-02T150405"), len(earlier)+1))
 	if err := os.Rename(filepath.Join(r.root, dirPKI), retired); err != nil {
 		return "", err

@@ -1,16 +1,13 @@
-// Package setup makes what has to be there before a node's first start: the
-// cluster's CA, a certificate and keys for each node, the first administrator's
-// token, and a configuration file.
+// Package setup creates the files that a node needs before its first start: the cluster's CA, a certificate and keys
+// for each node, the first administrator's token, and a configuration file.
 //
-// It writes one directory for the cluster, which is to be kept away from the
-// nodes, and one for each node, which is the node's data directory. It never
-// overwrites a file, and it never stores the administrator's token in clear.
+// It writes one directory for the cluster, which must be kept away from the nodes, and a data directory for each node.
+// It never overwrites a file, and it never stores the administrator's token in plain text.
 //
 //	made, err := setup.Run(setup.Config{Dir: "tandem", Nodes: []setup.Node{{Name: "n1", IP: ip}}}, time.Now())
 //	fmt.Println(made.Token)
 //
-// Run again on the same directory with other nodes, it issues them certificates
-// of the same cluster.
+// When Run is called again on the same directory with other nodes, it issues them certificates for the same cluster.
 package setup
 
 import (
@@ -36,61 +33,63 @@ import (
 // Node is a node to be set up.
 type Node struct {
 	Name string
-	IP   netip.Addr // the host's own
-	// Service is where calls come in, an address that no host has: it moves when the node
-	// dies. Zero: IP, which cannot move.
+	IP   netip.Addr // the host's own address
+	// Service is the service address at which the node receives calls. It must not be the address of any host, because
+	// it moves to another node when this node dies. If Service is zero, calls arrive at IP, which cannot move.
 	Service netip.Addr
-	Public  netip.Addr // what leads there from outside; zero: nothing does
-	// Witness: it votes and stores, and has no service address.
+	Public  netip.Addr // public NAT address that forwards to the service address; zero if none
+	// Witness makes the node a witness, which votes and stores data but has no service address.
 	Witness bool
 }
 
-// Config says what to make.
+// Config describes the nodes and directories that Run creates.
 type Config struct {
-	Dir     string // one sub-directory a node, and "cluster"
+	Dir     string // gets a subdirectory for each node and one named "cluster"
 	Nodes   []Node
-	DataDir string // data_dir in the configuration files; empty: the node's directory
-	// Interface has the addresses that move; empty: the one in whose network they lie.
+	DataDir string // data_dir in the configuration files; defaults to the node's directory
+	// Interface is the network interface for movable service addresses. If it is empty, the interface whose network
+	// contains the address is used.
 	Interface string
 	Ports     Ports
-	Chaos     bool // the nodes may be broken on purpose: for tests and staging only
+	Chaos     bool // allow fault injection on the nodes; for tests and staging only
 }
 
-// Ports are those of every node; a zero is the configuration's default.
+// Ports holds the ports that every node uses. A zero value selects the default.
 type Ports struct {
 	Cluster, SIP, HTTP uint16
 	Media              string
 }
 
-// Made is what was made.
+// Made holds the nodes and first credentials that Run created.
 type Made struct {
 	ClusterID string
-	Token     string // the administrator's, in clear; empty when nodes were added
-	Password  string // of the user admin, likewise
+	Token     string // administrator's token in plain text; empty for an existing cluster
+	Password  string // password of the user admin; empty for an existing cluster
 	Nodes     []MadeNode
 }
 
-// MadeNode is one of the nodes.
+// MadeNode describes a node that Run created.
 type MadeNode struct {
 	Name   string
-	File   string // configuration file
+	File   string // path of the configuration file
 	API    string // host:port
-	Joined bool   // added to a cluster that was there
-	Calls  string // where peers send calls; empty: it takes none
-	Move   string // how they outlive the node: address.Netlink, ...
+	Joined bool   // the node was added to an existing cluster
+	Calls  string // address to which peers send calls; empty for a witness
+	Move   string // how calls move on node failover, such as address.Netlink
 }
 
-// The files of the cluster's directory beside those that nodes have too.
+// Names of the directory and files that setup uses in addition to those defined by package datadir.
 const (
 	dirCluster = "cluster"
 	fileCAKey  = "pki/ca.key"
 	fileConfig = "tandem.toml"
 )
 
-// ErrExists says that a node's directory is there already.
+// ErrExists is returned when a node's directory already exists.
 var ErrExists = errors.New("is there already")
 
-// Run makes the directories, or nothing.
+// Run creates a directory for each node, and the cluster's directory if it does not exist yet. If Run fails, it removes
+// the directories that it created.
 func Run(cfg Config, now time.Time) (made Made, err error) {
 	dir, err := filepath.Abs(cfg.Dir)
 	if err != nil {
@@ -109,7 +108,7 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 	}
 	var begun []string
 	defer func() {
-		if err != nil { // a full disk: what is half made could neither be used nor made again
+		if err != nil { // partial directories (as on a full disk) are unusable and block a retry
 			for _, d := range begun {
 				err = errors.Join(err, os.RemoveAll(d))
 			}
@@ -140,8 +139,8 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 	return made, nil
 }
 
-// check finds what is wrong before anything is made: a cluster that was half
-// made would have a token that nobody has seen.
+// check validates the configuration before anything is created, because a half-created cluster would have a token that
+// nobody has seen.
 func (cfg *Config) check(there []Node, old []string) error {
 	full := func(n Node) bool { return !n.Witness }
 	if len(old) == 0 && !slices.ContainsFunc(cfg.Nodes, full) {
@@ -174,7 +173,7 @@ func (cfg *Config) check(there []Node, old []string) error {
 	return nil
 }
 
-// checkHosts wants hosts that can reach each other, each with an address of its own.
+// checkHosts verifies that the hosts have distinct addresses, of a kind that lets them reach each other.
 func checkHosts(nodes []Node) error {
 	for i, n := range nodes {
 		for _, other := range nodes[:i] {
@@ -191,7 +190,8 @@ func checkHosts(nodes []Node) error {
 	return nil
 }
 
-// checkService wants addresses that move for all nodes or for none, and none of them twice.
+// checkService verifies that either all nodes other than witnesses have a movable service address or none do, and that
+// no address is used twice.
 func checkService(nodes []Node) error {
 	taken, without := map[netip.Addr]string{}, ""
 	for _, n := range nodes {
@@ -215,7 +215,7 @@ func checkService(nodes []Node) error {
 	return nil
 }
 
-// members returns the nodes that are there already, and their cluster addresses.
+// members returns the nodes that already exist in dir, and their cluster addresses.
 func members(dir string) (nodes []Node, addrs []string, err error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*", fileConfig))
 	if err != nil {
@@ -226,7 +226,7 @@ func members(dir string) (nodes []Node, addrs []string, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		n := Node{Name: c.Node.Name, IP: netip.MustParseAddr(c.Cluster.Bind), Witness: c.Witness()} // Load has validated it
+		n := Node{Name: c.Node.Name, IP: netip.MustParseAddr(c.Cluster.Bind), Witness: c.Witness()} // config.Load has validated the address
 		if len(c.Address) > 0 && c.Address[0].IP != c.Cluster.Bind {
 			n.Service = netip.MustParseAddr(c.Address[0].IP)
 		}
@@ -235,7 +235,7 @@ func members(dir string) (nodes []Node, addrs []string, err error) {
 	return nodes, addrs, nil
 }
 
-// found makes a cluster: its CA, keys, first token and first user.
+// found creates a new cluster's CA, keys, first token and first user in root, and returns the token.
 func found(root, password string, now time.Time) (token string, err error) {
 	ca, err := pki.CreateCA(pki.NewClusterID(), now)
 	if err != nil {
@@ -261,7 +261,7 @@ func found(root, password string, now time.Time) (token string, err error) {
 
 func key() []byte { return []byte(hex.EncodeToString(pki.NewGossipKey()) + "\n") }
 
-// load reads a cluster's directory: its CA, and the files that every node gets.
+// load reads a cluster's directory and returns its CA and the files that are copied to every node.
 func load(root string) (pki.CA, map[string][]byte, error) {
 	shared := map[string][]byte{}
 	for _, name := range []string{datadir.FileCA, fileCAKey, datadir.FileGossipKey, datadir.FileClusterKey, datadir.FileCluster} {
@@ -283,9 +283,9 @@ func load(root string) (pki.CA, map[string][]byte, error) {
 	return ca, shared, err
 }
 
-// newest returns the identity of the cluster's newest generation. A restore writes it down
-// where it was made, in the directory of a node: a further node with the one before would
-// be refused by all others.
+// newest returns the identity file of the cluster's newest generation. A restore records the new generation only in the
+// directory of the node on which it ran. A node added with the previous generation would be rejected by all other
+// nodes.
 func newest(dir, clusterID string, identity []byte) ([]byte, error) {
 	var best datadir.Identity
 	if err := json.Unmarshal(identity, &best); err != nil {
@@ -311,7 +311,7 @@ func newest(dir, clusterID string, identity []byte) ([]byte, error) {
 	return identity, nil
 }
 
-// issue makes a node's directory.
+// issue issues a node's certificate and creates the node's directory.
 func (cfg *Config) issue(ca pki.CA, shared map[string][]byte, n Node, old []string, now time.Time) (MadeNode, error) {
 	creds, err := ca.IssueNode(n.Name, []string{n.IP.String(), "localhost"}, now)
 	if err != nil {
@@ -335,7 +335,7 @@ func (cfg *Config) issue(ca pki.CA, shared map[string][]byte, n Node, old []stri
 	return m, write(dir, files)
 }
 
-// write makes files that only their owner can read.
+// write creates files in dir that only their owner can read. It fails if a file already exists.
 func write(dir string, files map[string][]byte) error {
 	for name, content := range files {
 		path := filepath.Join(dir, name)

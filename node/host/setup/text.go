@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// The ports of a node whose plan says nothing.
+// Default ports, used where Config.Ports has a zero value.
 const (
 	clusterPort = 7946
 	sipPort     = 5060
@@ -16,8 +16,8 @@ const (
 	mediaPorts  = "20000-39999"
 )
 
-// text is a node's configuration file. The nodes of a new cluster wait for each
-// other; a node that is added joins those that are there.
+// text returns a node's configuration file. The nodes of a new cluster wait for each other, while an added node joins
+// the existing nodes, whose addresses are in old.
 func (cfg *Config) text(n Node, dir string, old []string) []byte {
 	port := cmp.Or(cfg.Ports.Cluster, clusterPort)
 	join, expect := old, 0
@@ -56,7 +56,7 @@ listen = "%[9]s"
 		service, netip.AddrPortFrom(n.IP, cmp.Or(cfg.Ports.HTTP, httpPort)), role, cfg.chaosText())
 }
 
-// chaosText allows faults on purpose, if that is wanted.
+// chaosText returns the configuration section that enables fault injection, or "" if Chaos is not set.
 func (cfg *Config) chaosText() string {
 	if !cfg.Chaos {
 		return ""
@@ -64,8 +64,8 @@ func (cfg *Config) chaosText() string {
 	return "\n[chaos]                       # faults on purpose: never in production\nenabled = true\n"
 }
 
-// serviceText is the part of the file that says where calls come in, and how they outlive
-// the node.
+// serviceText returns the configuration sections that set where a node receives calls and how the calls move on node
+// failover.
 func (cfg *Config) serviceText(n Node) string {
 	lines := []string{fmt.Sprintf("ip = %q", cmp.Or(n.Service, n.IP))}
 	switch {

@@ -1,16 +1,15 @@
-// Package vault seals the secrets of the replicated state: passwords towards gateways, which
-// the cluster has to be able to say again, and the digests that check those of phones and
-// customers. Everybody reads the state, its snapshots and its backups; only a holder of the
-// cluster's key reads what is sealed there. SIP that one node passes on for another is sealed
-// with it, too.
+// Package vault seals (encrypts) the secrets in the replicated state: passwords for gateways, which the cluster must be
+// able to recover, and the digest hashes that verify the passwords of phones and customers. The state, its snapshots
+// and its backups are widely readable, but only a holder of the cluster's key can read a sealed value. SIP messages
+// that one node relays for another are sealed too.
 //
-// Equal secrets of one owner are sealed alike on every node, so that a request that
-// is repeated says the same. It never keeps a secret, and never logs one.
+// The same secret of the same owner is sealed to the same value on every node, so that a repeated request has identical
+// content. The package never stores or logs a secret.
 //
 //	v, err := vault.New(key)
 //	sealed := v.Seal("gateway telco", password)
 //	password, err := v.Open("gateway telco", sealed)
-//	err = v.Use(newest, key)           // while the cluster's key changes
+//	err = v.Use(newest, key) // while the cluster's key is being rotated
 //	again, stale := v.Reseal("gateway telco", sealed)
 package vault
 
@@ -24,27 +23,28 @@ import (
 	"sync/atomic"
 )
 
-// ErrSealed: what cannot be opened with this key, or belongs to somebody else.
+// ErrSealed is returned for a value that was sealed with an unknown key or for a different owner.
 var ErrSealed = errors.New("vault: sealed with another key, or for another owner")
 
-// Vault seals and opens. The zero value cannot be used. It is safe for concurrent use.
+// Vault encrypts and decrypts secrets. The zero value is not usable. A Vault is safe for concurrent use.
 type Vault struct {
-	locks atomic.Pointer[[]lock] // the first one seals, all open
+	locks atomic.Pointer[[]lock] // the first key encrypts; all keys decrypt
 }
 
-// lock is what one key is good for.
+// lock holds the cipher and the nonce key that are derived from one key.
 type lock struct {
 	aead  cipher.AEAD
-	names []byte // key of the nonces
+	names []byte // HMAC key from which nonces are derived
 }
 
-// New makes a vault of keys of 16, 24 or 32 bytes, the same on all nodes.
+// New returns a vault with the given keys, as set by [Vault.Use]. Each key has 16, 24 or 32 bytes and must be the same
+// on all nodes.
 func New(keys ...[]byte) (*Vault, error) {
 	v := &Vault{}
 	return v, v.Use(keys...)
 }
 
-// Use replaces the keys: the first one seals from now on, all of them open.
+// Use replaces the keys. From then on, the first key is used for sealing and all keys are tried for opening.
 func (v *Vault) Use(keys ...[]byte) error {
 	if len(keys) == 0 {
 		return errors.New("vault: no key")
@@ -65,22 +65,22 @@ func (v *Vault) Use(keys ...[]byte) error {
 	return nil
 }
 
-// Seal encrypts a secret of an owner. The nonce is a keyed hash of both: it repeats
-// only where everything does.
+// Seal encrypts a secret for an owner. The nonce is a keyed hash of the owner and the secret, so it repeats only if the
+// whole input repeats.
 func (v *Vault) Seal(owner, secret string) string {
 	l := (*v.locks.Load())[0]
 	nonce := sum(l.names, owner, secret)[:l.aead.NonceSize()]
 	return string(l.aead.Seal(nonce, nonce, []byte(secret), []byte(owner)))
 }
 
-// Open returns a secret, or ErrSealed.
+// Open decrypts a sealed secret. It returns ErrSealed if no key fits or the owner is wrong.
 func (v *Vault) Open(owner, sealed string) (string, error) {
 	secret, _, err := v.open(owner, sealed)
 	return secret, err
 }
 
-// Reseal returns what a secret is sealed as with the newest key. Stale says that this is
-// something else than before. What cannot be opened stays as it is.
+// Reseal returns a sealed secret encrypted with the newest key. stale reports whether the result differs from the
+// input. A value that cannot be opened is returned unchanged.
 func (v *Vault) Reseal(owner, sealed string) (again string, stale bool) {
 	secret, key, err := v.open(owner, sealed)
 	if err != nil || key == 0 {
@@ -102,7 +102,7 @@ func (v *Vault) open(owner, sealed string) (secret string, key int, err error) {
 	return "", 0, ErrSealed
 }
 
-// sum hashes texts with their lengths.
+// sum returns the HMAC-SHA256 of the texts, each prefixed with its length.
 func sum(key []byte, texts ...string) []byte {
 	mac := hmac.New(sha256.New, key)
 	for _, text := range texts {

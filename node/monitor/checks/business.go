@@ -7,13 +7,15 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// balanceScan goes through the accounts a page at a time, since Apply waits meanwhile.
+// balanceScan is the progress of a scan for low balances. The scan reads one page of accounts at a time, because Apply
+// is blocked while it reads.
 type balanceScan struct {
 	after string
 	found []alarm.Alarm
 }
 
-// lookAtBusiness reports fraud, poor carriers and customers who run out of money.
+// lookAtBusiness reports alarms for fraud, for gateways with poor quality and for accounts that are running out of
+// money.
 func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	var incidents, poor []alarm.Alarm
 	now := c.Node.LogTime()

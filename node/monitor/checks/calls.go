@@ -23,7 +23,7 @@ const (
 type Unacknowledged struct {
 	alarms *alarm.List
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	total  map[string]uint64
 	recent map[string]series
 }

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// endsSoon and endsNow are how long before the end of a certificate its alarm begins,
-	// and when that is critical.
+	// endsSoon is how long before a certificate expires its alarm is raised, and endsNow is how long before expiry the
+	// alarm becomes critical.
 	endsSoon = 30 * 24 * time.Hour
 	endsNow  = 7 * 24 * time.Hour
-	// certificatePatience is for a renewal that is under way.
+	// certificatePatience delays the alarm, to allow for a renewal that is in progress.
 	certificatePatience = 30 * time.Second
 )
 

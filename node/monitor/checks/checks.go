@@ -28,7 +28,8 @@ import (
 // Every is how often a node looks whether something is wrong with it.
 const Every = time.Second
 
-// Patience with what is usual after a start, and mends itself.
+// How long a condition must last before it raises an alarm. These conditions are normal after a start and usually clear
+// by themselves.
 const (
 	leasePatience   = 2 * time.Second
 	diskWarning     = time.Second
@@ -41,16 +42,17 @@ const (
 	overloadPatience = 2 * time.Second
 )
 
-// A disk warns when so little of it is left: less than a tenth, and less than a node
-// writes in days.
+// A disk raises a warning when its free space is both less than a tenth of its size and less than roomBytes, which is
+// what a node writes in a few days.
 const (
 	roomShare = 10
 	roomBytes = 2 << 30
-	// Below fullBytes it is critical: the log only lasts as long as what it has set aside.
+	// fullBytes is the free space below which the disk alarm is critical, because the log can then continue only in the
+	// space that it has set aside.
 	fullBytes = 16 << 20
 )
 
-// Room says how much of the data directory's file system is free.
+// Room returns the free and total bytes of the file system that holds the data directory.
 type Room func() (free, total uint64, err error)
 
 // Node is the node that is checked.
@@ -119,8 +121,7 @@ func (c *Checker) Check(context.Context) {
 	c.Alarms.Report(alarm.Gateway, gatewayAlarms(silent)...)
 }
 
-// phoneAlarms names the phones that are not heard somewhere, since their passwords were
-// wrong there.
+// phoneAlarms returns an alarm for each phone that is banned at some address because of wrong passwords.
 func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {
 	where := map[string][]string{}
 	for _, b := range s.BlacklistEntries(fsm.Addresses, nil, fsm.MaxPage) {
@@ -134,7 +135,7 @@ func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {
 	return out
 }
 
-// diskAlarm says that this node's disk hangs or is full, or nearly so.
+// diskAlarm returns an alarm if this node's disk is stalled, full or nearly full.
 func (c *Checker) diskAlarm(st *cluster.Status) []alarm.Alarm {
 	a := alarm.Alarm{Subject: st.ID}
 	switch {
@@ -165,8 +166,8 @@ func stateAlarms(st *cluster.Status, differing []string) (out []alarm.Alarm) {
 	return out
 }
 
-// quorumAlarm says that the next failure stops the cluster. One or two voters can
-// never bear one: that is how it was built, and no alarm.
+// quorumAlarm returns an alarm if the cluster has lost its majority or would lose it with one more failure. A cluster
+// of one or two voters cannot tolerate a failure by design, so it gets no alarm.
 func quorumAlarm(st *cluster.Status) []alarm.Alarm {
 	voters, up := 0, 0
 	for i := range st.Peers {
@@ -196,7 +197,7 @@ func awayAlarms(s *fsm.State) (out []alarm.Alarm) {
 	return out
 }
 
-// loginAlarms names the gateways that do not accept our registration.
+// loginAlarms returns an alarm for each routing gateway that does not accept our registration.
 func loginAlarms(s *fsm.State) (out []alarm.Alarm) {
 	for after := ""; ; {
 		page := s.RoutingGateways(after, fsm.MaxPage)
@@ -214,7 +215,7 @@ func loginAlarms(s *fsm.State) (out []alarm.Alarm) {
 	}
 }
 
-// silentGateways names the gateways that do not answer this node.
+// silentGateways returns the IDs of the enabled routing gateways that do not respond to this node.
 func (c *Checker) silentGateways(s *fsm.State) (out []string) {
 	if c.Gateways == nil {
 		return nil
@@ -234,7 +235,7 @@ func gatewayAlarms(down []string) (out []alarm.Alarm) {
 	return out
 }
 
-// RoomIn looks at the file system of a directory.
+// RoomIn returns a Room function for the file system that contains dir.
 func RoomIn(dir string) Room {
 	return func() (free, total uint64, err error) {
 		var fs syscall.Statfs_t
@@ -246,11 +247,11 @@ func RoomIn(dir string) Room {
 	}
 }
 
-// unreachable are the service addresses that the state gives to this process and that do
-// not lead to it: the kernel has the last word.
+// unreachable returns an alarm for each service address that the replicated state assigns to this process but that does
+// not reach it. The kernel's view decides whether the address is really here.
 func (c *Checker) unreachable() (out []alarm.Alarm) {
 	if c.Gateways == nil || !c.Failover.Serving() {
-		return nil // another alarm says so
+		return nil // a node that is not serving is covered by another alarm
 	}
 	var mine []fsm.Address
 	c.Node.View(func(s *fsm.State) { mine = s.OwnedAddresses(c.Node.ID(), c.Cluster.Incarnation()) })
@@ -274,7 +275,7 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 	return out
 }
 
-// missingRows counts the records and transfers that this node has still to fetch.
+// missingRows returns the number of CDRs and transfers that this node still has to fetch.
 func (c *Checker) missingRows() uint64 {
 	var counts fsm.Counts
 	c.Node.View(func(s *fsm.State) { counts = s.Counts() })

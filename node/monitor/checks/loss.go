@@ -13,7 +13,8 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// Single calls lose money all the time where increments differ, so losses are judged over a while.
+// Individual calls often lose money when the customer's and the carrier's billing increments differ, so losses are
+// evaluated over a time window.
 const (
 	lossWindow = 15 * time.Minute
 	// LossEvery is how often a node calls [Checker.CheckLosses].
@@ -44,7 +45,8 @@ func (c *Checker) CheckLosses(ctx context.Context) {
 	c.Alarms.Report(alarm.Loss, found...)
 }
 
-// sumInBase adds up amounts by currency. It is 0 where an exchange rate for that is missing.
+// sumInBase adds up amounts in different currencies after converting them to the base currency. The sum is 0 if a
+// missing exchange rate leaves the amounts in more than one currency.
 func (c *Checker) sumInBase(amounts map[string]billing.Amount, at fsm.Time) (sum billing.Amount, currency string) {
 	c.Node.View(func(s *fsm.State) {
 		for from, amount := range amounts {

@@ -2,7 +2,7 @@ package metrics
 
 import "tandem/fsm"
 
-// alarms adds those of the replicated state, which are the same on all nodes.
+// alarms adds the metrics of the alarms in the replicated state, which are the same on all nodes.
 func (s *scrape) alarms() {
 	var alarms []fsm.Alarm
 	var failed map[string]int

@@ -7,8 +7,8 @@ import (
 	"tandem/node/edge/phones"
 )
 
-// result names the counters that say what became of a call, event those of
-// things that happened to calls on the way. Each counter is one of the two.
+// result returns the label of a counter that records the outcome of a call, or "" for any other counter. The remaining
+// counters record events during calls and get their label from event.
 func result(c call.Counter) string {
 	switch c {
 	case call.Answered:
@@ -121,14 +121,14 @@ func (s *scrape) calls(c *call.Control) {
 	}
 }
 
-// checks are those of gateways by OPTIONS.
+// checks adds the metrics of the OPTIONS health checks of gateways.
 func (s *scrape) checks(h *health.Checker) {
 	missed := h.Stats().Misses.Load()
 	s.add(GatewayChecksTotal, float64(h.Stats().Checks.Load()-min(missed, h.Stats().Checks.Load())), "answered")
 	s.add(GatewayChecksTotal, float64(missed), "missed")
 }
 
-// phones are those that register, and those that only try.
+// phones adds the metrics of phones that register or try to register.
 func (s *scrape) phones(p *phones.Stats) {
 	for _, e := range []struct {
 		name string

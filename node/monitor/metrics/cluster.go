@@ -6,10 +6,10 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// maxGateways bounds the gateways that are shown, of each role.
+// maxGateways is the maximum number of gateways per role (mapping or routing) that get their own metrics.
 const maxGateways = 1000
 
-// state reads the replica. It looks up counts, not records, except gateways.
+// state adds the metrics of the replicated state. It reads only counts, not individual records, except for gateways.
 func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	var n fsm.Counts
 	var bounds []fsm.Bound
@@ -120,7 +120,7 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	}
 }
 
-// bounds shows how near the state is to its limits.
+// bounds adds the used fraction of each size limit of the replicated state.
 func (s *scrape) bounds(all []fsm.Bound) {
 	for _, b := range all {
 		s.add(StateBoundUsage, float64(b.Used)/float64(b.Most), b.Name)

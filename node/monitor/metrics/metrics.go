@@ -1,9 +1,8 @@
-// Package metrics shows the statistics of a node to Prometheus: it owns the names (names.go)
-// and reads, at each scrape, the plain counters that the other packages keep.
+// Package metrics exposes the statistics of a node to Prometheus. It defines the metric names and, on each scrape,
+// reads the plain counters that other packages maintain.
 //
-// It never counts anything itself, and no other package knows Prometheus. A
-// part that a node does not have, such as call control on a witness, is left
-// out.
+// The package never counts anything itself, and no other package depends on Prometheus. The metrics of a component that
+// a node does not have, such as call control on a witness, are omitted.
 //
 //	handler, err := metrics.Handler(metrics.Sources{Cluster: c, State: n, ...})
 package metrics
@@ -35,35 +34,34 @@ import (
 	"tandem/sip"
 )
 
-// Sources is where the statistics come from. A nil field is left out.
+// Sources holds the components from which metrics are read. The metrics of a nil field are omitted.
 type Sources struct {
-	Version   string // of the build
+	Version   string // build version
 	Cluster   *cluster.Cluster
 	State     interface{ View(func(*fsm.State)) }
 	Calls     *call.Control
 	Admission *admission.Control
-	// Certificates says when those of the node end, by name; nil: it has none.
+	// Certificates returns the expiry time of each of the node's certificates, by name. It is nil if the node has none.
 	Certificates   func() map[string]time.Time
-	Health         *health.Checker                  // nil: a witness has none
-	Lookups        func() map[lookup.Outcome]uint64 // nil: a witness has none
-	Phones         *phones.Stats                    // nil: a witness has none
+	Health         *health.Checker                  // nil on a witness
+	Lookups        func() map[lookup.Outcome]uint64 // nil on a witness
+	Phones         *phones.Stats                    // nil on a witness
 	CDRs           *cdr.Store
 	Stats          *stats.Store
-	SIP            func() []*sip.Stats    // of each service address
-	Media          func() []media.Totals  // of each service address
-	Outbox         interface{ Len() int } // settlements that wait
+	SIP            func() []*sip.Stats    // one element per service address
+	Media          func() []media.Totals  // one element per service address
+	Outbox         interface{ Len() int } // settlements waiting to be committed
 	Sinks          func() map[string]client.SinkStatus
 	Takeover       func() failover.Takeover
 	Alarms         func() []alarm.Alarm
 	APILimited     func() map[[2]string]uint64
 	RefusedSignIns func() uint64
-	Visitors       func() uint64            // HTTP connections that were refused
-	Unacknowledged func() map[string]uint64 // calls, by ingress
-	Broken         func() uint64            // snapshots whose records do not hash to what was kept
+	Visitors       func() uint64            // number of rejected HTTP connections
+	Unacknowledged func() map[string]uint64 // answered calls without an ACK, by mapping gateway
+	Broken         func() uint64            // snapshots whose records do not match the stored hash
 }
 
-// Handler returns what answers /metrics: the node's statistics, those of the Go runtime and
-// those of the process.
+// Handler returns the HTTP handler for /metrics. It serves the metrics of the node, the Go runtime and the process.
 func Handler(s Sources) (http.Handler, error) {
 	r := prometheus.NewRegistry()
 	for _, c := range []prometheus.Collector{
@@ -76,7 +74,7 @@ func Handler(s Sources) (http.Handler, error) {
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{}), nil
 }
 
-// collector reads the sources at each scrape.
+// collector is a prometheus.Collector that reads the Sources on each scrape.
 type collector struct {
 	from  Sources
 	descs map[string]*prometheus.Desc
@@ -153,7 +151,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// scrape is one reading of all statistics.
+// scrape emits the metrics of one Collect call.
 type scrape struct {
 	*collector
 	out chan<- prometheus.Metric

@@ -2,52 +2,53 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// The names of all metrics of a node, beside those of the Go runtime and the
-// process. Units are base units; counters end in _total and begin at 0 when the
-// process starts. Labels are bounded: no number, no Call-ID, no account.
+// The names of all metrics of a node, apart from the Go runtime and process metrics. Values are in base units. Counters
+// end in _total and start at 0 when the process starts. Labels have bounded cardinality: they never contain a phone
+// number, a Call-ID or an account.
 const (
-	// BuildInfo is 1, with the version of the build and of Go.
+	// BuildInfo is always 1. Its labels give the build version and the Go version.
 	BuildInfo = "tandem_build_info"
 
-	// Alarm is 1 for each thing that is wrong as this node sees it: what the status shows.
+	// Alarm is 1 for each problem that this node has detected. These are the problems that the node's status shows.
 	Alarm = "tandem_alarm"
-	// Alarms is the cluster's alarms that are not closed.
+	// Alarms is the number of cluster alarms that are not closed, by severity and state.
 	Alarms = "tandem_cluster_alarms"
-	// AlarmMessagesFailing is the messages about alarms whose last attempt has failed.
+	// AlarmMessagesFailing is the number of alarm notifications whose last delivery attempt failed.
 	AlarmMessagesFailing = "tandem_alarm_messages_failing"
-	// AlarmMessagesTotal counts those that were delivered, or dropped to make room.
+	// AlarmMessagesTotal counts alarm notifications that were delivered, or dropped to make room for newer ones.
 	AlarmMessagesTotal = "tandem_alarm_messages_total"
-	// AlarmSymptomsDroppedTotal counts reports of symptoms for which the state had no room.
+	// AlarmSymptomsDroppedTotal counts reported symptoms that were dropped because the replicated state had no room for
+	// them.
 	AlarmSymptomsDroppedTotal = "tandem_alarm_symptoms_dropped_total"
 
-	// CallsActive is the calls that this node serves, in whatever state.
+	// CallsActive is the number of calls that this node serves, in any state.
 	CallsActive = "tandem_calls_active"
-	// CallsPending is the INVITEs that wait for their first commit.
+	// CallsPending is the number of INVITEs that are waiting for their first commit.
 	CallsPending = "tandem_calls_pending"
-	// CallsTotal counts what became of calls on this node, by result.
+	// CallsTotal counts the calls on this node, by result.
 	CallsTotal = "tandem_calls_total"
-	// CallEventsTotal counts what happened to calls on the way, by event.
+	// CallEventsTotal counts events during calls, by event.
 	CallEventsTotal = "tandem_call_events_total"
-	// RefusedEarlyTotal counts what this node refused by itself before the log,
+	// RefusedEarlyTotal counts the calls and packets that this node's admission control rejected without a log entry,
 	// by reason.
 	RefusedEarlyTotal = "tandem_refused_early_total"
 
 	// CallsUnacknowledgedTotal counts calls whose caller never acknowledged the answer, by gateway.
 	CallsUnacknowledgedTotal = "tandem_calls_unacknowledged_total"
-	// HTTPRefusedTotal counts connections to the API beyond a bound.
+	// HTTPRefusedTotal counts API connections that were rejected for exceeding a connection limit.
 	HTTPRefusedTotal = "tandem_http_refused_total"
-	// APILimitedTotal counts requests that have met a limit, by operation and code.
+	// APILimitedTotal counts API requests that were rejected for exceeding a limit, by operation and error code.
 	APILimitedTotal = "tandem_api_limited_total"
-	// SignInsRefusedTotal counts passwords of users that were not accepted.
+	// SignInsRefusedTotal counts rejected sign-in attempts of console users.
 	SignInsRefusedTotal = "tandem_sign_ins_refused_total"
 
 	// SIPRequestsTotal counts requests, by method and direction.
 	SIPRequestsTotal = "tandem_sip_requests_total"
 	// SIPResponsesTotal counts responses, by class of status and direction.
 	SIPResponsesTotal = "tandem_sip_responses_total"
-	// SIPRetransmissionsTotal counts messages that came or left again, by direction.
+	// SIPRetransmissionsTotal counts retransmitted SIP messages, by direction.
 	SIPRetransmissionsTotal = "tandem_sip_retransmissions_total"
-	// SIPParseErrorsTotal counts received messages that were not taken, by reason.
+	// SIPParseErrorsTotal counts received SIP messages that were rejected as malformed, by reason.
 	SIPParseErrorsTotal = "tandem_sip_parse_errors_total"
 	// SIPRefusedTotal counts well-formed requests that were refused before call
 	// control saw them, by status.
@@ -55,16 +56,16 @@ const (
 	// SIPDroppedTotal counts messages and connections that were dropped on purpose, by
 	// reason.
 	SIPDroppedTotal = "tandem_sip_dropped_total"
-	// SIPTimeoutsTotal counts transactions without an end, by what was missing.
+	// SIPTimeoutsTotal counts SIP transactions that timed out, by the missing message (response or ACK).
 	SIPTimeoutsTotal = "tandem_sip_timeouts_total"
-	// SIPTransactionsActive is the transactions alive, by role.
+	// SIPTransactionsActive is the number of active SIP transactions, by role (server or client).
 	SIPTransactionsActive = "tandem_sip_transactions_active"
-	// SIPConnections is the open connections of all streams: TCP, TLS, WebSocket.
+	// SIPConnections is the number of open SIP connections over TCP, TLS and WebSocket.
 	SIPConnections = "tandem_sip_connections"
 
-	// RTPSessionsActive is the calls whose media is relayed here.
+	// RTPSessionsActive is the number of calls whose media this node relays.
 	RTPSessionsActive = "tandem_rtp_sessions_active"
-	// RTPPorts is the media ports that cannot be given, by state.
+	// RTPPorts is the number of unavailable media ports, by state (used or quarantined).
 	RTPPorts = "tandem_rtp_ports"
 	// RTPPacketsTotal counts relayed packets, RTP and RTCP.
 	RTPPacketsTotal = "tandem_rtp_packets_total"
@@ -73,68 +74,66 @@ const (
 	// RTPDroppedTotal counts packets that were not relayed, by reason.
 	RTPDroppedTotal = "tandem_rtp_dropped_packets_total"
 
-	// GatewayChannels is the live calls of a gateway over the whole cluster, by
-	// gateway and role. The first thousand of each role are shown.
+	// GatewayChannels is the number of live calls of a gateway in the whole cluster, by gateway and role. Only the
+	// first 1000 gateways of each role are included.
 	GatewayChannels = "tandem_gateway_channels"
-	// GatewayUp is 0 while a routing gateway is disabled or out of service by its
-	// own wish, else 1.
+	// GatewayUp is 0 while a routing gateway is disabled or has asked us to back off, and 1 otherwise.
 	GatewayUp = "tandem_gateway_up"
 	// GatewayAnswers is 0 while a routing gateway does not answer OPTIONS from this
 	// node at any of its addresses, else 1.
 	GatewayAnswers = "tandem_gateway_answers"
-	// GatewayRegistered is 1 while our registration with a routing gateway that wants
-	// one stands, else 0.
+	// GatewayRegistered is 1 while we are registered with a routing gateway that requires registration, and 0
+	// otherwise.
 	GatewayRegistered = "tandem_gateway_registered"
-	// GatewayChecksTotal counts OPTIONS to gateways, by result.
+	// GatewayChecksTotal counts OPTIONS health checks of gateways, by result.
 	GatewayChecksTotal = "tandem_gateway_checks_total"
-	// PhoneEventsTotal counts what phones, and those who say that they are phones, have
-	// done here, by event.
+	// PhoneEventsTotal counts the registrations, authentications and probes of phones on this node, by event. It
+	// includes senders that only claim to be phones.
 	PhoneEventsTotal = "tandem_phone_events_total"
 
-	// StateRecords is the records of the state machine, by kind.
+	// StateRecords is the number of records in the state machine, by kind.
 	StateRecords = "tandem_state_records"
-	// StateBoundUsage is the used fraction of each limit of the state.
+	// StateBoundUsage is the used fraction of each size limit of the replicated state.
 	StateBoundUsage = "tandem_state_bound_usage_ratio"
-	// GatewayDemoted is 1 while a routing gateway is demoted or suspended for its quality.
+	// GatewayDemoted is 1 while a routing gateway is demoted or suspended for poor quality.
 	GatewayDemoted = "tandem_gateway_demoted"
-	// LookupsTotal counts the queries of lookups: answered, cached, failed or overloaded.
+	// LookupsTotal counts number lookups, by lookup and result (answered, cached, failed or overloaded).
 	LookupsTotal = "tandem_lookups_total"
-	// StateIndex is the log index of the state.
+	// StateIndex is the index of the last log entry applied to the state.
 	StateIndex = "tandem_state_index"
 	// StateTime is log time, in seconds since 1970.
 	StateTime = "tandem_state_time_seconds"
-	// BlacklistEntries is the entries of the dynamic blacklist.
+	// BlacklistEntries is the number of entries in the dynamic blacklist.
 	BlacklistEntries = "tandem_blacklist_entries"
-	// BlacklistEvictedTotal counts windows of the blacklist's counters that were
-	// dropped to keep within their bounds.
+	// BlacklistEvictedTotal counts the counting windows of the dynamic blacklist that were evicted to stay within the
+	// size limit.
 	BlacklistEvictedTotal = "tandem_blacklist_evicted_windows_total"
-	// ClusterCallsActive is the live calls of the whole cluster.
+	// ClusterCallsActive is the number of live calls in the whole cluster.
 	ClusterCallsActive = "tandem_cluster_calls_active"
-	// HashMismatchTotal counts checkpoints at which this node's state differed
-	// from another's, and snapshots whose records did not hash to what was kept.
-	// Anything but 0 is an alarm.
+	// HashMismatchTotal counts checkpoints at which this node's state differed from another node's, and snapshots whose
+	// records did not match the stored hash. Any value other than 0 warrants an alarm.
 	HashMismatchTotal = "tandem_fsm_state_hash_mismatch_total"
 
-	// Serving is 1 while this node takes calls: announced, and leased.
+	// Serving is 1 while this node accepts calls, which requires that it is announced and holds a lease.
 	Serving = "tandem_serving"
-	// Draining is 1 while this node runs empty.
+	// Draining is 1 while this node is draining.
 	Draining = "tandem_draining"
-	// LeaseHeld is 1 while this node may speak to the outside.
+	// LeaseHeld is 1 while this node holds its lease, which permits it to send to peers outside the cluster.
 	LeaseHeld = "tandem_lease_held"
-	// LeaseLeftSeconds is how long the lease lasts without a further answer.
+	// LeaseLeftSeconds is the time until the lease expires unless it is renewed.
 	LeaseLeftSeconds = "tandem_lease_left_seconds"
-	// LeasePingsTotal counts the pings of leases, by result.
+	// LeasePingsTotal counts lease renewal pings, by result.
 	LeasePingsTotal = "tandem_lease_pings_total"
-	// Addresses is the service addresses on this node, by state.
+	// Addresses is the number of service addresses on this node, by state (open or leaving).
 	Addresses = "tandem_addresses"
-	// TakeoverEventsTotal counts what happened to lives and addresses, by event.
+	// TakeoverEventsTotal counts node failover events that concern incarnations and service addresses, by event.
 	TakeoverEventsTotal = "tandem_takeover_events_total"
 
 	// RaftIsLeader is 1 on the leader.
 	RaftIsLeader = "tandem_raft_is_leader"
 	// RaftHasLeader is 1 while this node knows a leader.
 	RaftHasLeader = "tandem_raft_has_leader"
-	// RaftTerm is raft's term.
+	// RaftTerm is the current Raft term.
 	RaftTerm = "tandem_raft_term"
 	// RaftCommitIndex is the newest committed index that this node knows.
 	RaftCommitIndex = "tandem_raft_commit_index"
@@ -142,56 +141,56 @@ const (
 	RaftAppliedIndex = "tandem_raft_applied_index"
 	// RaftSnapshotIndex is the index of this node's newest snapshot.
 	RaftSnapshotIndex = "tandem_raft_snapshot_index"
-	// RaftFollowerLag is the entries that a peer is behind this node's commit
-	// index, by peer.
+	// RaftFollowerLag is the number of entries by which a peer lags this node's commit index, by peer.
 	RaftFollowerLag = "tandem_raft_follower_lag_entries"
 	// RaftLeaderChangesTotal counts changes of leadership that this node saw.
 	RaftLeaderChangesTotal = "tandem_raft_leader_changes_total"
 	// RaftEntriesTotal counts log entries that this node proposed as leader.
 	RaftEntriesTotal = "tandem_raft_entries_total"
-	// RaftEntryCommandsTotal counts the commands in them.
+	// RaftEntryCommandsTotal counts the commands in the log entries that this node proposed as leader.
 	RaftEntryCommandsTotal = "tandem_raft_entry_commands_total"
-	// RaftMutesTotal counts how often this leader fell silent because its disk hung.
+	// RaftMutesTotal counts how often this node, as leader, stopped sending because its disk hung.
 	RaftMutesTotal = "tandem_raft_mutes_total"
 	// CommandsTotal counts commands that this node proposed, by result.
 	CommandsTotal = "tandem_commands_total"
-	// ClockAlarmsTotal counts how often this node's wall clock was off the median.
+	// ClockAlarmsTotal counts how often this node's wall clock deviated from the median of the members' clocks.
 	ClockAlarmsTotal = "tandem_clock_alarms_total"
 	// ClusterRefusedTotal counts unauthorized connections and datagrams to the cluster port.
 	ClusterRefusedTotal = "tandem_cluster_refused_total"
-	// CertificateEnds is when a certificate that this node shows or relies on ends, in seconds
-	// since 1970, by name.
+	// CertificateEnds is the expiry time of a certificate that this node presents or trusts, in seconds since 1970, by
+	// name.
 	CertificateEnds = "tandem_certificate_ends_seconds"
-	// DiskStalledSeconds is how long a write to the log hangs.
+	// DiskStalledSeconds is how long the current write to the log has been hanging.
 	DiskStalledSeconds = "tandem_disk_stalled_seconds"
-	// GossipMembers is the nodes that gossip knows, by state.
+	// GossipMembers is the number of nodes known to the gossip protocol, by state (alive or dead).
 	GossipMembers = "tandem_gossip_members"
 
-	// CDRSequence is the sequence of the cluster's last CDR.
+	// CDRSequence is the sequence number of the cluster's latest CDR.
 	CDRSequence = "tandem_cdr_sequence"
-	// CDRMissing is the CDRs below it that this node still has to fill in.
+	// CDRMissing is the number of CDRs up to CDRSequence that are still missing on this node.
 	CDRMissing = "tandem_cdr_missing"
-	// StatsBacklog is the CDRs and transfers that this node's reports do not count yet.
+	// StatsBacklog is the number of CDRs and transfers that this node's reports do not include yet.
 	StatsBacklog = "tandem_stats_backlog"
-	// StatsRefusedTotal is the reports that would have had to count too many single records.
+	// StatsRefusedTotal counts reports that were rejected because they would have had to read too many individual
+	// records.
 	StatsRefusedTotal = "tandem_stats_refused_total"
-	// TransferSequence is the sequence of the ledger's last transfer.
+	// TransferSequence is the sequence number of the ledger's latest transfer.
 	TransferSequence = "tandem_ledger_transfer_sequence"
-	// TransferMissing is the transfers below it that this node still has to fill in.
+	// TransferMissing is the number of transfers up to TransferSequence that are still missing on this node.
 	TransferMissing = "tandem_ledger_transfer_missing"
-	// SinkBacklog is the CDRs that wait for a sink.
+	// SinkBacklog is the number of CDRs that are waiting for delivery to a sink.
 	SinkBacklog = "tandem_sink_backlog"
-	// SinkFailing is 1 while a sink gets nothing.
+	// SinkFailing is 1 while deliveries to a sink fail.
 	SinkFailing = "tandem_sink_failing"
-	// SinkDeliveredTotal counts what a sink has received.
+	// SinkDeliveredTotal counts the CDRs, events or SIP messages delivered to a sink.
 	SinkDeliveredTotal = "tandem_sink_delivered_total"
-	// SinkLostTotal counts what it will never receive.
+	// SinkLostTotal counts the CDRs, gaps in events, or SIP messages that will never be delivered to a sink.
 	SinkLostTotal = "tandem_sink_lost_total"
-	// OutboxDepth is the settlements that wait for a leader.
+	// OutboxDepth is the number of call settlements that are waiting for a leader.
 	OutboxDepth = "tandem_outbox_depth"
 )
 
-// metric describes one name.
+// metric describes one Prometheus metric.
 type metric struct {
 	name   string
 	help   string
@@ -204,7 +203,7 @@ const (
 	counter = prometheus.CounterValue
 )
 
-// all describes every metric of this package, in the order of their names above.
+// all returns the descriptions of all metrics of this package, in the order of the name constants.
 func all() []metric {
 	return []metric{
 		{BuildInfo, "1, with the version of the build and of Go.", gauge, []string{"version", "go"}},

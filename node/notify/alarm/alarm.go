@@ -1,16 +1,16 @@
-// Package alarm is the list of what one node's checks find wrong at this moment. Any part of
-// the node raises an entry and clears it, each with its meaning and the next step. Package
-// monitor collects the lists of all nodes: their entries are the symptoms of the cluster's alarms.
+// Package alarm keeps the list of the problems that one node's checks currently find. Any part of the node can raise
+// and clear an entry, and each entry states its impact and the next step to take. Package monitor collects the lists of
+// all nodes and uses their entries as the symptoms of the cluster's alarms.
 //
-// It never finds out anything by itself and needs no quorum. Each entry leaves a line in the
-// node's log when it comes and when it goes.
+// The package never detects problems itself and needs no quorum. It writes a line to the node's log when an entry
+// appears and when it is cleared.
 //
 //	list := alarm.New("n1", log)
 //	list.Raise(alarm.Alarm{Kind: alarm.Certificate, Subject: "n1", Text: "ends in 5 days"})
 //	list.Clear(alarm.Certificate, "n1")
 //
-// A part that polls a state reports all that is wrong of a kind instead, and what is missing
-// from the report is cleared:
+// Code that polls a state instead reports all current problems of one kind. Entries of that kind that are missing from
+// the report are cleared:
 //
 //	list.Report(alarm.Gateway, down...)
 package alarm
@@ -28,38 +28,38 @@ import (
 // Severity says how urgent an alarm is.
 type Severity = fsm.Severity
 
-// The severities of checks; a rule may give their findings another one.
+// The severities of checks. An alarm rule may override the severity of a check's findings.
 const (
-	Critical = fsm.Critical // it makes the cluster degraded
+	Critical = fsm.Critical // the cluster counts as degraded
 	Major    = fsm.Major    // money is being lost fast
-	Minor    = fsm.Minor    // calls, records or money are lost unless somebody acts
+	Minor    = fsm.Minor    // calls, CDRs or money will be lost unless someone acts
 	Warning  = fsm.Warning
 )
 
-// Alarm is something that is wrong. A part that raises one gives Kind, Subject and
-// Text; what it leaves open comes from the kind.
+// Alarm is a problem found by a check. The code that raises it sets Kind, Subject and Text. If Severity, Meaning or
+// Next is unset, the default of the kind is used.
 type Alarm struct {
 	Kind     Kind
-	Subject  string // what it is about: the name of a node or gateway, an address
-	Text     string // what is wrong with the subject: "is full: 12 MB left"
+	Subject  string // what is affected, such as a node name, a gateway name or an address
+	Text     string // the problem with the subject, such as "is full: 12 MB left"
 	Severity Severity
-	Meaning  string    // for calls and money
-	Next     string    // a command, or what to do
+	Meaning  string    // the impact on calls and money
+	Next     string    // the command to run or the action to take next
 	Since    time.Time // when it was first raised
-	Nodes    []string  // that see it
+	Nodes    []string  // the nodes that see the problem
 
-	// After is how long it has to last before it is shown: what mends itself at once
-	// is no alarm. It has to be raised again meanwhile.
+	// After is how long the problem must last before it is shown, so that a brief problem causes no alarm. The alarm
+	// must be raised again during this time.
 	After time.Duration
-	// For is how long it stays when nobody raises it again; 0: until it is cleared.
+	// For is how long the alarm stays if it is not raised again. Zero means until it is cleared.
 	For time.Duration
 }
 
-// Bounds of a list. Alarms beyond them are not shown until others have gone. No kind can
-// crowd out the others.
+// Size limits of a List. Alarms beyond them are not shown until others are cleared. The limit per kind keeps one kind
+// from crowding out the others.
 const (
 	maxAlarms = 1000
-	maxOfKind = 200 // in a report
+	maxOfKind = 200 // per call of Report
 )
 
 type key struct {
@@ -67,24 +67,23 @@ type key struct {
 	subject string
 }
 
-// entry is an alarm of the list.
+// entry is an alarm in a List.
 type entry struct {
 	Alarm
 	last     time.Time // when it was last raised
-	reported bool      // in the log
+	reported bool      // the alarm has been written to the node's log
 }
 
-// List is what is wrong as one node sees it. Its methods may be called from any
-// goroutine.
+// List holds the problems that one node currently sees. It is safe for concurrent use.
 type List struct {
 	node string
 	log  *slog.Logger
 
-	mu  sync.Mutex // guards all
+	mu  sync.Mutex // guards the map below
 	all map[key]*entry
 }
 
-// New returns the empty list of a node.
+// New returns an empty List for the named node. A nil log discards the log output.
 func New(node string, log *slog.Logger) *List {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -92,25 +91,23 @@ func New(node string, log *slog.Logger) *List {
 	return &List{node: node, log: log, all: map[key]*entry{}}
 }
 
-// Raise adds an alarm, or brings it up to date if there is one of the same kind and
-// subject: it keeps the time at which it began.
+// Raise adds an alarm. If an alarm of the same kind and subject exists, Raise updates it and keeps its start time.
 func (l *List) Raise(a Alarm) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.raise(time.Now(), a)
 }
 
-// Clear withdraws an alarm, if it is there.
+// Clear removes the alarm with the given kind and subject, if there is one.
 func (l *List) Clear(kind Kind, subject string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.clear(time.Now(), key{kind, subject})
 }
 
-// Report says all that is wrong of a kind: alarms of it that are not among them are
-// cleared.
+// Report raises the alarms in present and clears all other alarms of the given kind.
 func (l *List) Report(kind Kind, present ...Alarm) {
-	if len(present) > maxOfKind { // always the same ones, or they would come and go
+	if len(present) > maxOfKind { // keep a stable subset, so that the alarms do not flap
 		present = sorted(slices.Clone(present))[:maxOfKind]
 	}
 	now := time.Now()
@@ -158,7 +155,7 @@ func (l *List) clear(now time.Time, k key) {
 	}
 }
 
-// sweep removes what is over and says whether there is room.
+// sweep removes expired entries and reports whether the list has room for another entry.
 func (l *List) sweep(now time.Time) bool {
 	for k, e := range l.all {
 		if e.over(now) {
@@ -168,13 +165,13 @@ func (l *List) sweep(now time.Time) bool {
 	return len(l.all) < maxAlarms
 }
 
-// over says that nobody has raised it again in time.
+// over reports whether the entry has expired because it was not raised again within For.
 func (e *entry) over(now time.Time) bool { return e.For > 0 && now.Sub(e.last) >= e.For }
 
-// shown says that it has lasted long enough.
+// shown reports whether the entry has lasted long enough to be shown (Alarm.After).
 func (e *entry) shown(now time.Time) bool { return now.Sub(e.Since) >= e.After }
 
-// All returns what is wrong, the gravest and oldest first.
+// All returns the current alarms, the most severe first and, within a severity, the oldest first.
 func (l *List) All() []Alarm {
 	now := time.Now()
 	l.mu.Lock()
@@ -189,8 +186,8 @@ func (l *List) All() []Alarm {
 	return sorted(out)
 }
 
-// Merge makes one list of those of several nodes. What more than one of them sees is
-// one alarm, as old as the first of them says.
+// Merge combines the lists of several nodes. Alarms with the same kind and subject become one alarm, with the highest
+// severity and the earliest start time among them.
 func Merge(lists ...[]Alarm) []Alarm {
 	at := map[key]int{}
 	var out []Alarm

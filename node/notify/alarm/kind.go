@@ -1,43 +1,43 @@
 package alarm
 
-// Kind is what sort of thing is wrong.
+// Kind identifies the type of problem that an alarm reports.
 type Kind string
 
-// The kinds. Subject is what an alarm of the kind is about.
+// The kinds of alarms. Each comment also says what Alarm.Subject holds for the kind.
 const (
-	Node         Kind = "node"         // a node is away; subject: its name
-	Quorum       Kind = "quorum"       // the cluster cannot bear another failure; subject: "cluster"
-	Lease        Kind = "lease"        // a node does not reach a majority; subject: its name
+	Node         Kind = "node"         // a node is down; subject: its name
+	Quorum       Kind = "quorum"       // the cluster cannot survive another failure; subject: "cluster"
+	Lease        Kind = "lease"        // a node cannot reach a majority; subject: its name
 	Disk         Kind = "disk"         // a disk hangs, or is full or nearly so; subject: the node
 	Clock        Kind = "clock"        // a wall clock is wrong; subject: the node
-	Address      Kind = "address"      // a service address does not work as the state says; subject: the IP
+	Address      Kind = "address"      // a service address does not work as assigned; subject: the IP
 	Gateway      Kind = "gateway"      // a routing gateway does not answer; subject: its name
-	Registration Kind = "registration" // a gateway refuses to register us; subject: its name
-	Phone        Kind = "phone"        // a phone is not heard at an address; subject: its number
-	Certificate  Kind = "certificate"  // a certificate has ended or will soon; subject: whose, or its file
-	State        Kind = "state"        // the states of two nodes differ; subject: the node
-	Records      Kind = "records"      // a node lacks call records; subject: its name
+	Registration Kind = "registration" // a gateway rejects our registration; subject: its name
+	Phone        Kind = "phone"        // a phone's requests from an address are ignored; subject: its number
+	Certificate  Kind = "certificate"  // a certificate has expired or soon will; subject: its owner or file
+	State        Kind = "state"        // the replicated states of two nodes differ; subject: the node
+	Records      Kind = "records"      // a node is missing CDRs; subject: its name
 	Sink         Kind = "sink"         // a sink fails, lags or has missed CDRs; subject: its name
-	Overload     Kind = "overload"     // more new calls come than the cluster can set up; subject: the node
-	Ports        Kind = "ports"        // calls are refused for want of media ports; subject: the node
-	Reaper       Kind = "reaper"       // many calls have lost a side at once; subject: the node
-	NoACK        Kind = "no-ack"       // callers do not acknowledge answers; subject: their gateway
+	Overload     Kind = "overload"     // more new calls arrive than the cluster can set up; subject: the node
+	Ports        Kind = "ports"        // calls are rejected for lack of media ports; subject: the node
+	Reaper       Kind = "reaper"       // many calls have lost one party at once; subject: the node
+	NoACK        Kind = "no-ack"       // callers send no ACK for answered calls; subject: their gateway
 	Fraud        Kind = "fraud"        // a customer has broken a fraud rule; subject: account/rule
-	Quality      Kind = "quality"      // a routing gateway is below its ASR or ACD; subject: its name
-	Balance      Kind = "balance"      // a customer's balance is low, or ours with a vendor; subject: the account
+	Quality      Kind = "quality"      // a routing gateway is below its minimum ASR or ACD; subject: its name
+	Balance      Kind = "balance"      // a customer or carrier account has a low balance; subject: the account
 	Mailing      Kind = "mailing"      // a scheduled report was not delivered; subject: the schedule
-	Loss         Kind = "loss"         // calls cost more than they bring; subject: the customer or the vendor
+	Loss         Kind = "loss"         // calls cost more than they earn; subject: the customer or the carrier
 )
 
-// About is what all alarms of a kind have in common.
+// About holds the default severity, impact and next step for all alarms of a kind.
 type About struct {
 	Kind     Kind
 	Severity Severity
-	Meaning  string // for calls and money
-	Next     string // a command, or what to do
+	Meaning  string // the impact on calls and money
+	Next     string // the command to run or the action to take next
 }
 
-// Kinds describes all kinds.
+// Kinds returns the description of every kind of alarm.
 func Kinds() []About {
 	return []About{
 		{Node, Critical, "its calls and addresses are on other nodes; the cluster bears fewer failures", "start it again: systemctl start tandem, and look at its log: journalctl -u tandem"},

@@ -1,7 +1,7 @@
-// Package channel turns a channel of the replicated state into a sender of mail or webhooks,
-// and words messages about alarms for people, chat systems and programs.
+// Package channel creates mail and webhook senders from the channels in the replicated state. It also formats alarm
+// notifications for people, chat systems and programs.
 //
-// It never decides what is sent or when. It opens a password for each message and keeps none.
+// It never decides what is sent or when. It decrypts a channel's password for each message and does not keep it.
 //
 //	server, err := opener.Mail(&c)
 //	err = opener.Notify(ctx, &c, &notification)
@@ -20,10 +20,10 @@ import (
 	"tandem/node/notify/webhook"
 )
 
-// Opener makes senders of channels.
+// Opener creates the senders for channels.
 type Opener struct {
 	Vault *vault.Vault
-	// Dial connects; nil: the kernel's network.
+	// Dial opens the connection to the server. If it is nil, a net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -51,7 +51,7 @@ func (o Opener) password(c *fsm.Channel) (string, error) {
 	return password, nil
 }
 
-// Notify makes one attempt to send a message about an alarm.
+// Notify makes one attempt to send an alarm notification through c.
 func (o Opener) Notify(ctx context.Context, c *fsm.Channel, n *client.Notification) error {
 	body, contentType, err := render(c, n)
 	if err != nil {
@@ -71,5 +71,6 @@ func (o Opener) Notify(ctx context.Context, c *fsm.Channel, n *client.Notificati
 	return endpoint.Post(ctx, webhook.Message{ID: n.ID, Attempt: int(n.Attempt), ContentType: contentType, Body: body})
 }
 
-// Reason returns an error of a sender as one short line. It may quote a hostile server.
+// Reason returns a sender's error as one short line. The error needs this cleanup because it may quote a hostile
+// server.
 func Reason(err error) string { return fsm.SymptomText(err.Error()) }

@@ -15,11 +15,11 @@ import (
 	"tandem/node/client"
 )
 
-// maxMessage bounds the text for people, since Discord and WeCom refuse more than about 2,000 bytes.
-// The list of further symptoms is cut to fit.
+// maxMessage is the size limit in bytes for the human-readable text, because Discord and WeCom reject messages of more
+// than about 2,000 bytes. The list of additional symptoms is truncated to fit.
 const maxMessage = 1900
 
-// templates are the bodies that chat systems expect.
+// templates holds the request body that each chat system expects, by format name.
 var templates = map[string]string{
 	"text":     `{message}`,
 	"slack":    `{"text":"{message}"}`,
@@ -35,14 +35,14 @@ var (
 	jsonStart   = regexp.MustCompile(`^[\s\[]*\{\s*"`)
 )
 
-// CheckTemplate says why a channel's template cannot be used, or returns nil.
+// CheckTemplate returns an error if a channel's template is invalid.
 func CheckTemplate(c *fsm.Channel) error {
 	_, _, err := render(c, &client.Notification{})
 	return err
 }
 
-// render returns the body of a message. Templates have placeholders and no logic, so none can
-// loop, and in JSON every value is escaped without the author's having to think of it.
+// render returns the body and the content type of a notification. Templates contain only placeholders and no logic, so
+// they cannot loop. In a JSON template, every value is escaped automatically.
 func render(c *fsm.Channel, n *client.Notification) (body []byte, contentType string, err error) {
 	template := cmp.Or(c.Template, templates[c.Format])
 	if template == "" && !c.IsMail() {
@@ -56,7 +56,7 @@ func render(c *fsm.Channel, n *client.Notification) (body []byte, contentType st
 			err = fmt.Errorf("%s is none of %s", name, strings.Join(slices.Sorted(maps.Keys(values)), " "))
 		}
 		if isJSON {
-			quoted, _ := json.Marshal(value) // a string always can be
+			quoted, _ := json.Marshal(value) // marshalling a string cannot fail
 			return quoted[1 : len(quoted)-1]
 		}
 		return []byte(value)
@@ -79,7 +79,8 @@ func placeholders(n *client.Notification) map[string]string {
 	}
 }
 
-// summary is a message in one line: "[critical, repeated] gateway telco-1 does not answer (and 39 more)".
+// summary returns a notification as one line, such as "[critical, repeated] gateway telco-1 does not answer (and 39
+// more)".
 func summary(n *client.Notification) string {
 	tags := n.Alarm.Severity
 	switch {
@@ -94,7 +95,7 @@ func summary(n *client.Notification) string {
 	return "[" + tags + "] " + n.Alarm.Headline()
 }
 
-// message is the text for people.
+// message returns the human-readable text of a notification.
 func message(n *client.Notification) string {
 	var b strings.Builder
 	a := &n.Alarm

@@ -1,7 +1,7 @@
-// Package mail submits messages to an SMTP server, over TLS and with attachments.
+// Package mail submits email messages to an SMTP server. It supports TLS and attachments.
 //
-// It makes one attempt and never queues: the caller knows how to repeat a message
-// after a crash, and this package does not.
+// It makes a single attempt and never queues a message. Retries are left to the caller, which knows how to resend a
+// message after a crash.
 //
 //	server := mail.Server{URL: "smtp://mail.example.com", From: "noc@example.com"}
 //	err := server.Send(ctx, mail.Message{ID: "statement-7", To: to, Subject: subject, Text: text})
@@ -23,28 +23,29 @@ import (
 	gomail "github.com/wneessen/go-mail"
 )
 
-// timeout bounds one submission, from the connection to the server's last answer.
+// timeout limits one submission, from connecting to the server's last reply.
 const timeout = time.Minute
 
-// maxReplies bounds the bytes that a server may send in one submission, TLS included.
+// maxReplies is the maximum number of bytes that a server may send during one submission, including TLS overhead.
 const maxReplies = 1 << 20
 
 // Server is an SMTP server and our account there.
 type Server struct {
-	// URL is smtp://HOST (port 587, STARTTLS is required), smtps://HOST (port 465, TLS from
-	// the start) or smtp+plain://HOST (port 25, no TLS). Each may name another port.
+	// URL is smtp://HOST (port 587, STARTTLS required), smtps://HOST (port 465, implicit TLS) or smtp+plain://HOST
+	// (port 25, no TLS). Any of these may specify a different port.
 	URL      string
-	User     string // empty: no authentication
+	User     string // empty disables authentication
 	Password string
 	From     string         // such as "Tandem <noc@example.com>"
-	CA       *x509.CertPool // nil: the system's
-	// Dial connects; nil: the kernel's network.
+	CA       *x509.CertPool // trusted root CAs; nil means the system's roots
+	// Dial opens the connection to the server. If it is nil, a net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Message is one mail.
+// Message is an email to send.
 type Message struct {
-	// ID is the left part of the Message-ID, by which receivers drop duplicates. Empty: a random one.
+	// ID is the part of the Message-ID before the @, which recipients use to discard duplicates. If it is empty, a
+	// random ID is used.
 	ID          string
 	To          []string
 	Subject     string
@@ -52,14 +53,14 @@ type Message struct {
 	Attachments []Attachment
 }
 
-// Attachment is a file in a mail.
+// Attachment is a file attached to a Message.
 type Attachment struct {
 	Name string
-	Type string // such as application/pdf
+	Type string // media type, such as application/pdf
 	Data []byte
 }
 
-// Send returns nil once the server has accepted the message for all its recipients.
+// Send submits m to the server. It returns nil once the server has accepted the message for all recipients.
 func (s Server) Send(ctx context.Context, m Message) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -71,22 +72,23 @@ func (s Server) Send(ctx context.Context, m Message) error {
 	if err != nil {
 		return err
 	}
-	// A failure after the message was accepted, such as at QUIT, must not have it sent again.
+	// Ignore an error after the message was accepted, such as at QUIT. Otherwise the caller would send the message
+	// again.
 	if err := client.DialAndSendWithContext(ctx, msg); err != nil && !msg.IsDelivered() {
 		return fmt.Errorf("%s: %w", s.URL, cmp.Or(ctx.Err(), err))
 	}
 	return nil
 }
 
-// Permanent reports whether the server has refused a message or one of its addresses for good
-// (5xx), so that another attempt is of no use.
+// Permanent reports whether err is a permanent rejection (5xx) of a message or one of its addresses, so that retrying
+// is pointless.
 func Permanent(err error) bool {
 	refusal, ok := errors.AsType[*gomail.SendError](err)
 	return ok && refusal.ErrorCode() >= 500
 }
 
-// client returns a client whose connection is closed when ctx ends. The library itself
-// heeds a context only while it dials.
+// client returns an SMTP client whose connection is closed when ctx is done. The library itself honours a context only
+// while dialling.
 func (s Server) client(ctx context.Context) (*gomail.Client, error) {
 	u, err := url.Parse(s.URL)
 	if err != nil {
@@ -114,7 +116,7 @@ func (s Server) client(ctx context.Context) (*gomail.Client, error) {
 	}
 	options := []gomail.Option{gomail.WithDialContextFunc(dial), gomail.WithTLSConfig(secure), gomail.WithTimeout(timeout)}
 	if u.Scheme != "smtp" {
-		options = append(options, gomail.WithTLSPolicy(gomail.NoTLS)) // the policy is about STARTTLS alone
+		options = append(options, gomail.WithTLSPolicy(gomail.NoTLS)) // this policy affects only STARTTLS
 	}
 	if s.User != "" {
 		if u.Scheme == "smtp+plain" {
@@ -126,7 +128,8 @@ func (s Server) client(ctx context.Context) (*gomail.Client, error) {
 	return gomail.NewClient(u.Hostname(), options...)
 }
 
-// limitedConn stops reading at a limit. The library keeps a reply of any length in memory.
+// limitedConn fails reads after a limit is reached. Without it, the library would buffer a reply of any length in
+// memory.
 type limitedConn struct {
 	net.Conn
 	left int

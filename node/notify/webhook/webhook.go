@@ -1,8 +1,8 @@
-// Package webhook posts signed messages to HTTP endpoints. Headers and signature are those of
-// Standard Webhooks (standardwebhooks.com), so receivers can use a ready library.
+// Package webhook posts signed messages to HTTP endpoints. The headers and signature follow Standard Webhooks
+// (standardwebhooks.com), so receivers can use an existing library.
 //
-// It makes one attempt and never queues: the caller knows how to repeat a message
-// after a crash, and this package does not.
+// It makes one attempt and never queues a message. Retries are left to the caller, because only the caller knows how to
+// resend a message after a crash.
 //
 //	endpoint := webhook.Endpoint{URL: "https://example.com/hook", Secret: secret}
 //	err := endpoint.Post(ctx, webhook.Message{ID: "alarm-7", Attempt: 1, Body: body})
@@ -33,41 +33,42 @@ const (
 	HeaderID        = "Webhook-Id"
 	HeaderTimestamp = "Webhook-Timestamp"
 	HeaderSignature = "Webhook-Signature"
-	HeaderAttempt   = "Webhook-Attempt" // our addition: above 1, the message may have arrived before
+	HeaderAttempt   = "Webhook-Attempt" // not in the standard; above 1, the message may be a duplicate
 )
 
 const (
-	timeout        = 15 * time.Second // of one attempt
-	tolerance      = 5 * time.Minute  // of a timestamp, against replays
-	maxHeaderBytes = 64 << 10         // of an answer
+	timeout        = 15 * time.Second // timeout of one attempt
+	tolerance      = 5 * time.Minute  // maximum timestamp skew, to prevent replay attacks
+	maxHeaderBytes = 64 << 10         // maximum size of the response headers
 )
 
-// Endpoint is where messages go.
+// Endpoint is the destination of webhook messages.
 type Endpoint struct {
-	URL string // errors show only its host, since chat systems keep a token in the path
-	// Secret is the key of the signature: any text, or whsec_ and the key in base64. Empty: no signature.
+	URL string // errors show only the host, as chat systems put a token in the path
+	// Secret is the signing key: either any text, or "whsec_" followed by the key in base64. If Secret is empty,
+	// messages are not signed.
 	Secret string
-	CA     *x509.CertPool // nil: the system's
-	// Dial connects; nil: the kernel's network, through the environment's proxy.
+	CA     *x509.CertPool // trusted root CAs; nil means the system's roots
+	// Dial opens connections. If it is nil, the default dialer and the proxy set in the environment are used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Message is one request.
+// Message is the content of one webhook request.
 type Message struct {
-	ID          string // the same in each attempt: the receiver's key against duplicates
-	Attempt     int    // 0: the first
-	ContentType string // empty: application/json
+	ID          string // the same in every attempt, so the receiver can detect duplicates
+	Attempt     int    // attempt number, starting at 1; 0 is treated as 1
+	ContentType string // defaults to application/json
 	Body        []byte
 }
 
-// Post returns nil if the endpoint has answered 2xx. A redirect is a failure, and the body of
-// an answer is not read: whoever sets a URL cannot read pages that only the node reaches.
+// Post sends a message and returns nil if the endpoint responds with a 2xx status. A redirect is a failure, and the
+// response body is never read, so that a user who sets the URL cannot read pages that only the node can reach.
 func (e Endpoint) Post(ctx context.Context, m Message) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.URL, bytes.NewReader(m.Body))
 	if bad, ok := errors.AsType[*url.Error](err); ok {
-		err = bad.Err // without the URL
+		err = bad.Err // omit the URL, which may contain a token
 	}
 	if err != nil {
 		return fmt.Errorf("url: %w", err)
@@ -88,7 +89,7 @@ func (e Endpoint) Post(ctx context.Context, m Message) error {
 	if e.Dial == nil {
 		transport.Proxy = http.ProxyFromEnvironment
 	}
-	defer transport.CloseIdleConnections() // also ends a dial that is still under way
+	defer transport.CloseIdleConnections() // also cancels a dial that is still in progress
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return fmt.Errorf("post to %s: %w", req.URL.Host, err)
@@ -100,7 +101,7 @@ func (e Endpoint) Post(ctx context.Context, m Message) error {
 	return nil
 }
 
-// Verify checks a message as its receiver should.
+// Verify checks the signature and timestamp of a message, as a receiver should.
 func Verify(secret string, h http.Header, body []byte, now time.Time) error {
 	if !hmac.Equal([]byte(h.Get(HeaderSignature)), []byte(signature(secret, h, body))) {
 		return errors.New("wrong signature")

@@ -15,29 +15,30 @@ import (
 	"tandem/node/client"
 )
 
-// MaxCalls bounds the rows of a carrier's file of calls.
+// MaxCalls is the maximum number of rows in a carrier's CDR file.
 const MaxCalls = 3_000_000
 
-// Call is a row of a carrier's file of calls.
+// Call is one row of a carrier's CDR file.
 type Call struct {
 	Row            int
 	CallID         string
-	Caller, Callee string    // as written
-	At             time.Time // zero: the file does not say
+	Caller, Callee string    // as written in the file
+	At             time.Time // zero if the file gives no time
 	Duration       time.Duration
 	Cost           billing.Amount
 }
 
-// CallOptions say what a file of calls does not say itself.
+// CallOptions supplies the information that a carrier's CDR file does not give itself.
 type CallOptions struct {
 	Layout client.DeckLayout // sheet, separator, decimal sign and order of dates
-	// Columns gives titles by field: caller, callee, start, time, duration, cost, call-id.
+	// Columns maps field names to column titles. The fields are caller, callee, start, time, duration, cost and
+	// call-id.
 	Columns  map[string]string
-	Zone     *time.Location // of times that name none, not even in their title; nil: UTC
-	Currency string         // a file that names another one is refused
+	Zone     *time.Location // used if neither a time nor its column title has a zone; nil: UTC
+	Currency string         // a file that names another currency is rejected
 }
 
-// callColumns are the fields of a call, with what carriers call them, best first.
+// callColumns lists the fields of a call and the column titles that carriers use for them, best match first.
 var callColumns = []struct {
 	field         field
 	name, aliases string
@@ -54,9 +55,9 @@ var callColumns = []struct {
 	{callID, "call-id", "sipcallid callid"},
 }
 
-// ReadCalls reads a carrier's calls from any format that [Read] takes, and says how it has
-// understood the file. The first row that cannot be read ends it: sums without that row
-// would be wrong.
+// ReadCalls reads a carrier's CDR file in any format that [Read] accepts, calls each for every call, and returns how it
+// interpreted the file. It stops with an error at the first row that cannot be parsed, because the totals would be
+// wrong without that row.
 func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading, error) {
 	source, head, err := open(file, finder{DeckLayout: &o.Layout, calls: &o})
 	if err != nil {
@@ -80,13 +81,13 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 			wrong = tooMany(MaxCalls, "calls")
 		case line <= head.line || blank(cells):
 		case !strings.ContainsAny(head.at(cells, callee)+head.at(cells, from), "0123456789") && head.at(cells, callID) == "":
-			head.reading.Notes++ // a total, or a remark
+			head.reading.Notes++ // the row is a total or a remark
 		default:
 			var c Call
 			switch c, wrong = r.call(line, cells); {
 			case wrong != nil:
 			case c.At.IsZero() && head.has(from):
-				head.reading.Notes++ // it was not answered
+				head.reading.Notes++ // the call was not answered
 			default:
 				each(c)
 			}
@@ -96,7 +97,7 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 	return head.reading, cmp.Or(err, wrong)
 }
 
-// readCallHeading recognises the fields of calls in a row of titles.
+// readCallHeading maps a row of column titles to the fields of a call.
 func readCallHeading(line int, cells []string, l finder) (heading, error) {
 	h := heading{line: line, titles: titlesOf(cells), reading: client.DeckReading{Heading: line}}
 	unused := maps.Clone(l.calls.Columns)
@@ -126,17 +127,17 @@ func readCallHeading(line int, cells []string, l finder) (heading, error) {
 	return h, h.units()
 }
 
-// callReader makes calls of the cells below a heading.
+// callReader converts the rows below a header row to calls.
 type callReader struct {
 	o     CallOptions
 	head  heading
 	style style
-	unit  time.Duration  // of durations
-	zone  *time.Location // of times that name none
+	unit  time.Duration  // unit of the duration column
+	zone  *time.Location // used for times that have no zone
 }
 
-// learn looks at rows until it knows how numbers and dates are written. In a month's calls
-// the order of day and month shows only on the 13th.
+// learn examines a row to detect the number and date formats, and reports whether it needs more rows. In a month of
+// calls, the order of day and month becomes clear only on the 13th.
 func (r *callReader) learn(line int, cells []string) (more bool) {
 	if line <= r.head.line {
 		return true
@@ -160,7 +161,7 @@ func (r *callReader) call(line int, cells []string) (c Call, err error) {
 	if c.Cost, err = r.cost(at(price)); err != nil {
 		return c, wrong(price)
 	}
-	if r.head.has(from) && (at(from) != "" || c.Duration != 0 || c.Cost != 0) { // a call that failed has no time of answer
+	if r.head.has(from) && (at(from) != "" || c.Duration != 0 || c.Cost != 0) { // a failed call has no answer time
 		if c.At, err = r.start(at(from), at(clock)); err != nil {
 			return c, wrong(from)
 		}
@@ -168,7 +169,7 @@ func (r *callReader) call(line int, cells []string) (c Call, err error) {
 	return c, nil
 }
 
-// cost reads an amount, rounded to millionths.
+// cost parses an amount and rounds it to millionths of the currency unit.
 func (r *callReader) cost(value string) (billing.Amount, error) {
 	p, currency, err := r.style.priceOf(cmp.Or(value, "0"), r.head.cents)
 	if currency != "" && currency != r.o.Currency {
@@ -177,7 +178,7 @@ func (r *callReader) cost(value string) (billing.Amount, error) {
 	return billing.Amount((p + 500) / 1000), err
 }
 
-// length reads 1:05, 0:01:05, or a number of units.
+// length parses a duration written as 1:05, as 0:01:05, or as a number in the given unit.
 func (r *callReader) length(value string, unit time.Duration) (time.Duration, error) {
 	if strings.Contains(value, ":") {
 		unit = time.Second
@@ -193,7 +194,7 @@ func (r *callReader) length(value string, unit time.Duration) (time.Duration, er
 	return time.Duration(math.Round(sum*unit.Seconds()*1000)) * time.Millisecond, nil
 }
 
-// start reads a date, whose time of day may have a column of its own.
+// start parses the start time of a call. The time of day may be in a separate column.
 func (r *callReader) start(date, timeOfDay string) (time.Time, error) {
 	if n, err := strconv.ParseInt(date, 10, 64); err == nil { // Unix time has ten digits, or thirteen with milliseconds
 		switch len(date) {

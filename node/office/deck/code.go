@@ -9,24 +9,24 @@ import (
 	"tandem/billing"
 )
 
-// Errors about codes.
+// Errors from parsing prefixes.
 var (
 	errScientific = errors.New("looks like a spreadsheet's scientific notation: format the column as text")
 	errDigits     = errors.New("want digits, * and #")
 	errDash       = errors.New("a range, or a country and an area? the table's layout can say it (codes: range or joined)")
 )
 
-// dash says what a dash between two numbers means.
+// dash is the meaning of a dash between two numbers in a prefix cell.
 type dash uint8
 
 const (
 	dashUnknown dash = iota
-	dashRange        // 4420-4429
-	dashJoined       // 44-20
+	dashRange        // a range of prefixes, as in 4420-4429
+	dashJoined       // country code and area code, as in 44-20
 )
 
-// codesOf appends the codes that a cell stands for, written out: lists, ranges, and
-// numbers with signs between their groups. A country's code comes before each.
+// codesOf appends the prefixes in a cell to dst. It expands lists and ranges and removes the separators between groups
+// of digits. If country is not empty, this country code is prepended to each prefix.
 func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 	country = strings.TrimPrefix(strings.TrimPrefix(country, "+"), "00")
 	if strings.Trim(country, "0123456789") != "" {
@@ -43,7 +43,7 @@ func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 		}
 		means := d
 		if a, b, _ := strings.Cut(part, "-"); d == dashUnknown && part != cell && len(a) == 3 && len(b) == 3 && a[:2] == b[:2] {
-			means = dashRange // neighbours in a list, such as 207-209
+			means = dashRange // close numbers within a list, such as 207-209, are a range
 		}
 		from, to, err := span(part, country != "", means)
 		if err != nil {
@@ -58,14 +58,15 @@ func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 	}
 	if len(dst) == start {
 		if country != "" && strings.TrimSpace(cell) == "" {
-			return append(dst, country), nil // the row of the country as a whole
+			return append(dst, country), nil // the row applies to the whole country
 		}
 		return dst, errors.New("is empty")
 	}
 	return dst, nil
 }
 
-// span returns the first and the last code of a part of a cell.
+// span returns the first and the last prefix of one list item in a cell. The argument behind reports whether the item
+// follows a country code from another column.
 func span(part string, behind bool, d dash) (from, to string, err error) {
 	if scientific(part) {
 		return "", "", errScientific
@@ -81,7 +82,7 @@ func span(part string, behind bool, d dash) (from, to string, err error) {
 		return groups[0], groups[0], nil
 	}
 	a, b := groups[n-2], groups[n-1]
-	if n > 2 { // 44-7400-7499: the country, and a range
+	if n > 2 { // a country code and a range, as in 44-7400-7499
 		if a, b, err = span2(a, b, dashRange, true); err != nil {
 			return "", "", err
 		}
@@ -91,12 +92,12 @@ func span(part string, behind bool, d dash) (from, to string, err error) {
 	return span2(a, b, d, behind)
 }
 
-// span2 tells a range from a country and its area, by what both can be, and for the
-// rest by what the whole file does.
+// span2 decides whether a-b is a range or a country code with an area code. If the numbers alone do not decide this, it
+// uses d, the meaning of a dash in the whole file. It returns errDash if the meaning remains ambiguous.
 func span2(a, b string, d dash, behind bool) (from, to string, err error) {
 	switch could := couldBe(a, b, behind); {
 	case could == dashRange, could == dashUnknown && d == dashRange:
-		if len(b) < len(a) { // 442070-79
+		if len(b) < len(a) { // abbreviated end of a range, as in 442070-79
 			b = a[:len(a)-len(b)] + b
 		}
 		return a, b, nil
@@ -106,7 +107,8 @@ func span2(a, b string, d dash, behind bool) (from, to string, err error) {
 	return "", "", errDash
 }
 
-// couldBe says what two numbers with a dash between them must be; unknown: either.
+// couldBe returns the only possible meaning of a dash between a and b, or dashUnknown if the numbers do not determine
+// it.
 func couldBe(a, b string, behind bool) dash {
 	tail := a[max(len(a)-len(b), 0):]
 	isRange := len(b) <= len(a) && tail < b
@@ -122,7 +124,8 @@ func couldBe(a, b string, behind bool) dash {
 	return dashUnknown
 }
 
-// digitsOf returns the digits of one number, without what people put between them.
+// digitsOf returns the digits of one number without spaces, dots and parentheses. If begins is true, it also removes a
+// leading + or 00.
 func digitsOf(text string, begins bool) (string, error) {
 	text = strings.TrimSpace(text)
 	if plainDigits(text) && (!begins || !strings.HasPrefix(text, "00") || len(text) < 3) {
@@ -130,7 +133,7 @@ func digitsOf(text string, begins bool) (string, error) {
 	}
 	if begins {
 		text = strings.TrimPrefix(text, "+")
-		if len(text) > 2 && text[:2] == "00" { // the way out of a country: no country's code begins so
+		if len(text) > 2 && text[:2] == "00" { // international call prefix; no country code starts with 00
 			text = text[2:]
 		}
 	}
@@ -148,7 +151,7 @@ func digitsOf(text string, begins bool) (string, error) {
 	return text, nil
 }
 
-// plainDigits reports whether a text is digits alone, as nearly all codes are.
+// plainDigits reports whether text is not empty and consists only of digits, as nearly all prefixes do.
 func plainDigits(text string) bool {
 	for i := range len(text) {
 		if text[i] < '0' || text[i] > '9' {
@@ -158,7 +161,7 @@ func plainDigits(text string) bool {
 	return text != ""
 }
 
-// expand writes a range out.
+// expand appends every prefix in the inclusive range to dst, with country prepended.
 func expand(dst []string, country, from, to string) ([]string, error) {
 	if len(country)+len(to) > billing.MaxPrefix {
 		return dst, fmt.Errorf("%d digits, at most %d are possible", len(country)+len(to), billing.MaxPrefix)

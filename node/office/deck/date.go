@@ -12,7 +12,7 @@ import (
 	"unicode"
 )
 
-// Errors about dates.
+// Errors from parsing dates.
 var (
 	errDate      = errors.New("no date that is known here, such as 2026-01-31")
 	errDateOrder = errors.New("is the day or the month first? the table's layout can say it (dates: day-month-year or month-day-year)")
@@ -20,14 +20,14 @@ var (
 	errZone      = errors.New("no time zone that is known here, such as UTC or GMT+2")
 )
 
-// stamp is a date as it is written. Where it names no zone, the reader's counts.
+// stamp is a date and time as written in a file. If it has no time zone, the reader's zone applies.
 type stamp struct {
-	wall  time.Time      // what the clock shows, as UTC
-	zone  *time.Location // nil: it names none
-	timed bool           // it has a time of day
+	wall  time.Time      // the wall clock time, stored as if it were UTC
+	zone  *time.Location // nil if no time zone is given
+	timed bool           // a time of day is given
 }
 
-// in returns the time that is meant, given the zone of stamps that name none.
+// in returns the time that s denotes, using zone if s has no time zone of its own.
 func (s stamp) in(zone *time.Location) time.Time {
 	if s.zone != nil {
 		zone = s.zone
@@ -36,15 +36,15 @@ func (s stamp) in(zone *time.Location) time.Time {
 	return time.Date(w.Year(), w.Month(), w.Day(), w.Hour(), w.Minute(), w.Second(), w.Nanosecond(), zone)
 }
 
-// stampOf reads a day, and the time of day and zone that may follow it. The time of day may
-// also have a cell of its own.
+// stampOf parses a date that may be followed by a time of day and a time zone. The time of day may instead come from a
+// separate cell, which is passed as clock.
 func (s *style) stampOf(value, clock string) (out stamp, err error) {
 	day, rest := splitDate(value)
 	if out.wall, err = s.dayOf(day); err != nil {
 		return out, err
 	}
 	out.timed = !out.wall.Equal(out.wall.Truncate(24 * time.Hour))
-	if isClock(clock) && strings.Trim(rest, "0:") == "" { // a program's way to write a day
+	if isClock(clock) && strings.Trim(rest, "0:") == "" { // programs often write a plain date with the time 00:00:00
 		rest = ""
 	}
 	if !out.timed && !strings.Contains(rest, ":") {
@@ -65,7 +65,7 @@ func (s *style) stampOf(value, clock string) (out stamp, err error) {
 	return out, nil
 }
 
-// splitDate cuts a date in front of its time of day or its zone.
+// splitDate splits value into the date and the time of day or time zone that follows it.
 func splitDate(value string) (day, rest string) {
 	at := len(value)
 	for space := strings.LastIndexByte(value, ' '); space > 0 && zoneOf(value[space+1:]) != nil; space = strings.LastIndexByte(value[:at], ' ') {
@@ -77,7 +77,7 @@ func splitDate(value string) (day, rest string) {
 	return strings.TrimRight(strings.TrimSuffix(value[:at], "T"), " ,"), strings.TrimSpace(value[at:])
 }
 
-// dayOf reads a day. A spreadsheet's number and the form 20260131183000 include a time of day.
+// dayOf parses a date. A spreadsheet serial number and the form 20260131183000 also include a time of day.
 func (s *style) dayOf(day string) (time.Time, error) {
 	if t, err := time.Parse(time.DateOnly, day); err == nil {
 		return t, nil
@@ -107,7 +107,7 @@ func (s *style) dayOf(day string) (time.Time, error) {
 	}
 	for i, w := range words {
 		if unicode.IsDigit(rune(w[0])) {
-			words[i] = strings.TrimRight(w, "stndrh") // 1st, 22nd
+			words[i] = strings.TrimRight(w, "stndrh") // remove ordinal suffixes, as in 1st or 22nd
 		} else if strings.EqualFold(w, "Sept") {
 			words[i] = "Sep"
 		}
@@ -117,7 +117,8 @@ func (s *style) dayOf(day string) (time.Time, error) {
 
 var weekday = regexp.MustCompile(`(?i)^(mon|tue|wed|thu|fri|sat|sun)`)
 
-// Spreadsheets count days from 1899-12-30, which is given in Unix seconds, to the end of 9999.
+// Spreadsheets store a date as a count of days. firstSerial is day 0, 1899-12-30, in Unix seconds. lastSerial is the
+// count at the end of the year 9999.
 const firstSerial, lastSerial = -2_209_161_600, 2_958_466
 
 func parseDay(value string, layouts ...string) (time.Time, error) {
@@ -129,8 +130,8 @@ func parseDay(value string, layouts ...string) (time.Time, error) {
 	return time.Time{}, errDate
 }
 
-// clockOf reads the time of day that a text begins with, such as 18:30, 6:30:00.5 PM, or a
-// spreadsheet's fraction of a day.
+// clockOf parses the time of day at the start of text, such as 18:30, 6:30:00.5 PM or a spreadsheet's fraction of a
+// day. It returns the time since midnight and the remaining text.
 func (s *style) clockOf(text string) (since time.Duration, rest string, err error) {
 	if n, err := strconv.ParseFloat(text, 64); err == nil && s.sheet && n < 1 {
 		return time.Duration(n*86_400+0.5) * time.Second, "", nil
@@ -154,8 +155,8 @@ func (s *style) clockOf(text string) (since time.Duration, rest string, err erro
 	return t.Sub(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC)), rest, nil
 }
 
-// zoneOf reads Z, UTC, GMT+2, +05:30 or an abbreviation that has one meaning in the world, which
-// CST, BST and IST have not. It returns nil for anything else.
+// zoneOf parses a time zone such as Z, UTC, GMT+2 or +05:30, or an abbreviation that is unambiguous worldwide (CST, BST
+// and IST are not). It returns nil for anything else.
 func zoneOf(text string) *time.Location {
 	text = strings.ToUpper(strings.ReplaceAll(strings.Trim(text, "()"), " ", ""))
 	if hours, ok := namedZones[text]; ok {
@@ -180,18 +181,18 @@ func zoneOf(text string) *time.Location {
 	return time.FixedZone("", offset)
 }
 
-// namedZones are hours east of Greenwich.
+// namedZones maps time zone abbreviations to their offsets in hours east of UTC.
 var namedZones = map[string]int{
 	"Z": 0, "UTC": 0, "GMT": 0, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "MSK": 3, "HKT": 8, "SGT": 8, "JST": 9,
 	"EST": -5, "EDT": -4, "PST": -8, "PDT": -7,
 }
 
-// zoneIn returns the zone that a title such as "Effective Date (GMT+1)" ends with, or nil, and
-// the title without it.
+// zoneIn returns the time zone at the end of a column title such as "Effective Date (GMT+1)", and the title without the
+// zone. If there is no zone, it returns nil and the whole title.
 func zoneIn(title string) (zone *time.Location, rest string) {
 	const longest = len(" (GMT + 05:30)")
 	for i := max(len(title)-longest, 0); i < len(title); i++ {
-		if strings.IndexByte(" (_", title[i]) >= 0 && strings.ContainsFunc(title[i:], unicode.IsLetter) { // not "Interval -1"
+		if strings.IndexByte(" (_", title[i]) >= 0 && strings.ContainsFunc(title[i:], unicode.IsLetter) { // require a letter, so that "Interval -1" has no zone
 			if zone = zoneOf(title[i+1:]); zone != nil {
 				return zone, title[:i]
 			}
@@ -202,11 +203,12 @@ func zoneIn(title string) (zone *time.Location, rest string) {
 
 var (
 	zoneName = regexp.MustCompile(`(?:^|[^\pL])((?i:GMT|UTC)(?: ?[+-] ?\d\d?(?:[:.]?\d\d?)?)?|CES?T|EES?T|MSK|HKT|SGT|JST|[EP][SD]T)(?:[^\pL]|$)`)
-	// otherZone has several meanings, or rules that nodes may not agree on.
+	// otherZone matches the time zones that are not accepted, because they are ambiguous or have rules on which nodes
+	// may disagree.
 	otherZone = regexp.MustCompile(`\b([CMA][SD]T|[BI]ST|AE[SD]T|SAST|[EW]AT|WES?T|(Africa|America|Asia|Australia|Europe|Pacific|US)/\w+)\b`)
 )
 
-// zoneOfTitle finds the time zone in the title of a date.
+// zoneOfTitle finds the time zone in the title of a date column.
 func zoneOfTitle(title string) namedZone {
 	if zone, _ := zoneIn(title); zone != nil {
 		return namedZone{zone: zone}
@@ -214,7 +216,7 @@ func zoneOfTitle(title string) namedZone {
 	return zoneNamedIn(title)
 }
 
-// spelledZone is a zone such as "Eastern Standard Time (EST)" at the beginning of a text.
+// spelledZone matches a spelled-out time zone such as "Eastern Standard Time (EST)" at the start of a text.
 var spelledZone = regexp.MustCompile(`^\W*(?:[A-Z][a-z]+ ){1,3}Time\b(?: \([^)]+\))?`)
 
 // leadingZone finds the time zone that a text begins with.
@@ -247,30 +249,30 @@ func unknownZone(name string) namedZone {
 	return namedZone{err: fmt.Errorf("is in %s, which is %w; if the layout names the column (from), the table's zone counts", clip(name), errZone)}
 }
 
-// timeOfDay reports whether a cell has a time such as 18:30 and no date.
+// timeOfDay reports whether a cell holds a time such as 18:30 without a date.
 func timeOfDay(value string) bool {
 	hour, minute, ok := strings.Cut(value, ":")
 	return ok && len(hour) <= 2 && isNumber(hour) && len(minute) >= 2 && !anyDate.MatchString(minute)
 }
 
-// isClock reports whether a cell has one time of day, or a spreadsheet's fraction of a day.
+// isClock reports whether a cell holds a single time of day, not a range, or a spreadsheet's fraction of a day.
 func isClock(value string) bool {
 	return timeOfDay(value) && !strings.Contains(value, "-") || strings.HasPrefix(value, "0.")
 }
 
-// undated reports whether a cell says in words that there is no date.
+// undated reports whether a cell is empty or holds a word such as "open" or "now" instead of a date.
 func undated(value string) bool {
 	return saysOneOf(value, "open", "now", "current", "immediate", "immediately", "indefinite") || unfilled(value)
 }
 
-// unfilled reports whether a cell is as good as empty.
+// unfilled reports whether a cell is empty or holds a placeholder such as "N/A" or "none".
 func unfilled(value string) bool { return value == "" || saysOneOf(value, "", "na", "none", "null") }
 
 func saysOneOf(value string, words ...string) bool {
 	return value != "" && !unicode.IsDigit(rune(value[0])) && slices.Contains(words, plain(value))
 }
 
-// orderOf says whether the day or the month comes first in a date, if it shows.
+// orderOf returns "dmy" or "mdy" if a date shows whether the day or the month comes first, and otherwise "".
 func orderOf(value string) string {
 	a, b, ok := slashed(value)
 	switch {

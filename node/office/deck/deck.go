@@ -1,12 +1,12 @@
-// Package deck reads price lists as carriers send them: CSV of any make, and XLSX.
-// What a file does not say by itself (which column is the price, whether 1/2/2026 is in
-// January) is never guessed when it could be something else: the reader says what it
-// lacks, and a stored layout answers. It knows no rate tables; [Merge] says what a deck
-// makes of one. [ReadCalls] reads a carrier's calls from the same formats, and [Offer] makes
-// the list that a customer gets.
+// Package deck reads rate decks as carriers send them, in any CSV dialect or as XLSX. It never guesses when a file is
+// ambiguous, for example about which column holds the price or whether 1/2/2026 is in January. Instead it reports which
+// information is missing, and a stored layout supplies it.
+//
+// The package knows nothing about stored rate tables; [Merge] computes how a deck changes the rows of a table.
+// [ReadCalls] reads a carrier's CDRs from the same formats, and [Offer] generates the rate deck for a customer.
 //
 //	d, err := deck.Read(file, deck.Options{Layout: layout, Zone: zone})
-//	if len(d.Problems) > 0 { ... }         // each with its row and column
+//	if len(d.Problems) > 0 { ... } // each problem has a row and a column
 //	m := deck.Merge(rowsInForce, d, deck.Replace, ...)
 package deck
 
@@ -22,69 +22,69 @@ import (
 	"tandem/node/office/deck/xlsx"
 )
 
-// Bounds of what a file may hold. What is beyond them is refused by name.
+// Limits on the contents of a file. A file that exceeds a limit is rejected with an error that names the limit.
 const (
-	MaxRows     = 2_000_000 // codes, after ranges have been written out
-	maxProblems = 1000      // that are named; all are counted
-	maxTitle    = 50        // rows above the heading
+	MaxRows     = 2_000_000 // prefixes, after ranges have been expanded
+	maxProblems = 1000      // problems that are listed; all problems are counted
+	maxTitle    = 50        // rows above the header row
 	maxColumns  = 200
-	maxRange    = 10_000  // codes of one range
-	maxCell     = 100_000 // codes of one cell
+	maxRange    = 10_000  // prefixes in one range
+	maxCell     = 100_000 // prefixes in one cell
 	maxRowBytes = 1 << 20
-	maxShown    = 60   // bytes of a value in a message
-	sampleRows  = 2000 // that say how numbers and dates are written
+	maxShown    = 60   // bytes of a value quoted in an error message
+	sampleRows  = 2000 // rows examined to detect the number and date formats
 )
 
-// Options are what a reader knows beside the file.
+// Options supplies information that is not in the file.
 type Options struct {
 	Layout client.DeckLayout
-	Zone   fsm.Zone // of dates that name none
-	Now    fsm.Time // 0: no date is known to be still to come
-	// Dated: the operator says when the list counts, in place of a remark above its heading.
+	Zone   fsm.Zone // used for dates that have no time zone
+	Now    fsm.Time // the current time; if 0, no date counts as a future date
+	// Dated means that the operator gives the effective date, so a date in a remark above the header row is not used.
 	Dated bool
-	// CodesOnly: the file takes codes out of service, and needs no prices.
+	// CodesOnly means that the file lists prefixes to take out of service and needs no prices.
 	CodesOnly bool
-	MaxRows   int // 0: [MaxRows]
+	MaxRows   int // 0 means the constant [MaxRows]
 }
 
-// Row is a price, or the end of one.
+// Row is a rate for a prefix, or the removal of that rate.
 type Row struct {
 	fsm.RateRow
-	Line  int32 // of the file, from 1
-	Close bool  // the carrier serves the code no more, from RateRow.From on
+	Line  int32 // line number in the file, starting at 1
+	Close bool  // the carrier stops serving the prefix at RateRow.From
 	end   ending
 }
 
-// ending is what else a row says of a code's end.
+// ending says how a row takes its prefix out of service.
 type ending uint8
 
 const (
-	atEndDate ending = 1 + iota // the code is deleted at the end date of the row
-	blocked                     // whatever price it has
+	atEndDate ending = 1 + iota // the prefix is deleted at the row's end date
+	blocked                     // the prefix is blocked, regardless of its price
 )
 
-// Problem is something in the file that cannot be right.
+// Problem is an error in one row of a file.
 type Problem struct {
 	Row     int
-	Column  string // heading; empty: the row as a whole
+	Column  string // column title; empty if the problem concerns the whole row
 	Value   string
 	Message string
 }
 
-// Deck is what a file says.
+// Deck is a parsed rate deck.
 type Deck struct {
-	Reading  client.DeckReading // how the file was understood
-	Total    int                // rows with prices, right and wrong
+	Reading  client.DeckReading // how the file was interpreted
+	Total    int                // rows with prices, both valid and invalid
 	Wrong    int
-	Problems []Problem   // at most 1,000 of the wrong ones, by row
-	Begins   fsm.Instant // of its earliest row; 0: one has no date
+	Problems []Problem   // up to 1,000 invalid rows, in row order
+	Begins   fsm.Instant // earliest effective date of any row; 0 if a row has no date
 
-	priceColumn string            // the title of the price that a merge compares
+	priceColumn string            // title of the price column that Merge compares
 	blocks      []fsm.PackedRates // the rows in the order of the file
 	order       []entry
 }
 
-// entry is where a row is in the blocks, and what they do not say of it.
+// entry holds the position of a row in Deck.blocks and the fields of the row that the blocks do not store.
 type entry struct {
 	place, line int32
 	until       fsm.Instant
@@ -95,7 +95,7 @@ type entry struct {
 // Len returns the number of rows.
 func (d *Deck) Len() int { return len(d.order) }
 
-// Row returns one of the rows, which are ordered by code, period and date.
+// Row returns the row at index i. Rows are sorted by prefix, period and effective date.
 func (d *Deck) Row(i int) Row { return d.unpack(d.order[i]) }
 
 func (d *Deck) unpack(e entry) Row {
@@ -108,27 +108,26 @@ func (d *Deck) code(e entry) string {
 	return d.blocks[e.place/blockRows].Prefix(int(e.place % blockRows))
 }
 
-// ErrDeck: a file that is no price list, or of which a layout has to say more.
+// ErrDeck is wrapped by the error for a file that is not a rate deck or cannot be read without a more specific layout.
 var ErrDeck = errors.New("not read")
 
-// ErrTooLarge is wrapped beside [ErrDeck] when a file is beyond one of the bounds.
+// ErrTooLarge is wrapped in addition to [ErrDeck] when a file exceeds one of the limits.
 var ErrTooLarge = xlsx.ErrTooLarge
 
 func tooMany(most int, what string) error {
 	return fmt.Errorf("%w: %w: more than %d %s", ErrDeck, ErrTooLarge, most, what)
 }
 
-// unclear is an error about the file as a whole.
+// unclear returns an error about the file as a whole, wrapping ErrDeck.
 func unclear(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrDeck, fmt.Sprintf(format, args...))
 }
 
-// table yields the rows of a file with their numbers. The cells are good until the
-// next row.
+// table yields the rows of a file with their line numbers. The cells are valid only until the next row is yielded.
 type table func(yield func(line int, cells []string) bool) error
 
-// Read reads a price list. An error is about the file as a whole; what is wrong with
-// single rows is in the deck.
+// Read parses a rate deck. An error concerns the file as a whole. Errors in individual rows are reported in
+// Deck.Problems.
 func Read(file []byte, o Options) (*Deck, error) {
 	source, head, err := open(file, finder{DeckLayout: &o.Layout, codesOnly: o.CodesOnly})
 	if err != nil {
@@ -154,41 +153,41 @@ func newReader(o Options, head heading) *reader {
 	return &reader{o: o, head: head, deck: d}
 }
 
-// reader makes rows of the cells below a heading.
+// reader converts the cells below the header row to Rows.
 type reader struct {
 	o       Options
 	head    heading
 	deck    *Deck
-	sample  []sampled // until the way of writing is known
+	sample  []sampled // rows buffered until the number and date formats are known
 	style   style
 	known   bool
-	area    string // of the row before: neighbours share it
+	area    string // area of the previous row, shared by adjacent rows
 	codes   []string
-	block   []fsm.RateRow // not packed yet
-	entries [][]entry     // by block: one list that grows would be copied while nothing else may run
+	block   []fsm.RateRow // rows that have not been packed yet
+	entries [][]entry     // per block: copying one growing slice would stall other goroutines
 	rows    int
-	priced  [4]priced // room for the row that is being read
+	priced  [4]priced // scratch space for the current row
 	current Row
-	// expanded counts the codes of wrong rows, too: they cost the same to write out.
+	// expanded counts expanded prefixes, including the prefixes of invalid rows, which cost just as much to expand.
 	expanded int
-	// What the row before had: most have the same.
+	// Values parsed for the previous row, cached because most rows repeat them.
 	counted counted
 	dated   [2]dated
 
 	calendar calendar
-	footer   []string // the remarks since the last price
+	footer   []string // remarks found after the last row with a price
 }
 
-// counted is a text and the increments that it means.
+// counted is the text of a cell and the billing increments parsed from it.
 type counted struct {
 	value                string
 	minimum, first, next uint16
 }
 
-// written is a date with the time of day and the zone that stand in cells of their own.
+// written is the text of a date cell, with the time of day and the time zone from separate cells.
 type written struct{ value, clock, zone string }
 
-// dated is a date, and the time that it means.
+// dated is the text of a date and the time parsed from it.
 type dated struct {
 	written
 	at fsm.Instant
@@ -222,8 +221,8 @@ func (r *reader) read(source table) error {
 
 func (r *reader) full() bool { return max(r.rows, r.expanded) > r.o.MaxRows }
 
-// blockRows is how many rows are packed together, here and in one command: so few that calls are
-// not kept waiting behind it.
+// blockRows is the number of rows that are packed together, both here and in one log command. It is small so that calls
+// do not wait long for such a command.
 const blockRows = 1024
 
 func (r *reader) add(row *Row) {
@@ -234,7 +233,7 @@ func (r *reader) add(row *Row) {
 	last := &r.entries[len(r.entries)-1]
 	*last = append(*last, entry{int32(r.rows), row.Line, row.Until, row.Close, row.end})
 	begins := row.From
-	if row.end == atEndDate { // what is new of it is its end
+	if row.end == atEndDate { // the change that this row announces is its end date
 		begins = max(row.From, row.Until)
 	}
 	if r.rows++; r.rows == 1 || begins < d.Begins {
@@ -245,8 +244,7 @@ func (r *reader) add(row *Row) {
 	}
 }
 
-// learn finds out from the first rows how numbers and dates are written, and reads
-// them.
+// learn detects the number and date formats from the buffered first rows and then parses these rows.
 func (r *reader) learn() {
 	if r.known {
 		return
@@ -254,7 +252,7 @@ func (r *reader) learn() {
 	r.known, r.style = true, styleOf(r.o.Layout, r.head, r.sample)
 	r.readCalendar()
 	for _, s := range r.sample {
-		if !r.full() { // a few rows of ranges can be millions of codes
+		if !r.full() { // a few rows with ranges can expand to millions of prefixes
 			r.row(s.line, s.cells)
 		}
 	}
@@ -270,7 +268,7 @@ func blank(cells []string) bool {
 	return true
 }
 
-// problem notes what is wrong with a row, which then counts once.
+// problem records an error in a row and counts the row as invalid. It should be called once per row.
 func (r *reader) problem(line int, f field, value, format string, args ...any) {
 	r.deck.Wrong++
 	if len(r.deck.Problems) < maxProblems {
@@ -287,8 +285,7 @@ func clip(s string) string {
 	return s
 }
 
-// finish brings the rows in order, and settles what several of them say about one
-// code.
+// finish sorts the rows and resolves duplicate or overlapping rows for the same prefix.
 func (r *reader) finish() {
 	d := r.deck
 	d.blocks = append(d.blocks, fsm.PackRates(r.block))
@@ -326,18 +323,19 @@ func (r *reader) finish() {
 	slices.SortStableFunc(d.Problems, func(a, b Problem) int { return cmp.Compare(a.Row, b.Row) })
 }
 
-// moves reports whether a code is deleted only to go on under another name, at the price of another
-// row: from the same date, or from the last day of the deleted one.
+// moves reports whether a prefix is deleted only to continue under another area name, at the price in another row. That
+// row must take effect on the date of the deletion or on the last day of the deleted row.
 func moves(deleted, priced *Row) bool {
-	const day = 25 * 60 * 60 // the longest
+	const day = 25 * 60 * 60 // the longest day, in seconds, when daylight saving time ends
 	if !deleted.Close || deleted.end == blocked || priced.Close || priced.end == atEndDate || priced.From > deleted.From {
 		return false
 	}
 	return priced.From == deleted.From || deleted.end == atEndDate && deleted.From-priced.From <= day
 }
 
-// follow lets a row for the same code and period begin when the one before ends. It is
-// false when the row says nothing new, or contradicts.
+// follow ends the row before no later than the start of row, which has the same prefix and period. It returns false if
+// row starts at the same time and is therefore a duplicate or a contradiction. A contradiction is recorded as a
+// problem.
 func (r *reader) follow(before, row *Row) bool {
 	if row.From > before.From {
 		if before.Until == 0 || before.Until > row.From {

@@ -8,13 +8,13 @@ import (
 	"tandem/fsm"
 )
 
-// Difference is a code that two lists of rates do not have alike.
+// Difference is a prefix whose rates differ between two lists of rates.
 type Difference struct {
 	Prefix   string
-	Old, New []fsm.RateRow // empty: it has none there
+	Old, New []fsm.RateRow // empty if that list has no rate for the prefix
 }
 
-// Differences yields the codes that two lists of rates have otherwise, in order.
+// Differences yields the prefixes whose rates differ between the lists old and now, in order of prefix.
 func Differences(old, now iter.Seq[*fsm.RateRow]) iter.Seq[Difference] {
 	return func(yield func(Difference) bool) {
 		nextOld, stopOld := iter.Pull(groups(old))

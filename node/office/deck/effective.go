@@ -9,32 +9,33 @@ import (
 	"tandem/node/client"
 )
 
-// LastYear is the last in which a price can begin. An end in it or later, such as 9999-12-31, is none.
+// LastYear is the last year in which a rate can take effect. An end date in this year or later, such as 9999-12-31,
+// means that the rate does not expire.
 const LastYear = 2099
 
-// firstYear is the first in which a price can end. A beginning before it is none.
+// firstYear is the first year in which a rate can expire. An earlier effective date is treated as no date.
 const firstYear = 2000
 
-// calendar is what a file says of its dates as a whole. What cannot be read of it is an error only
-// for a row that needs it: a date that is left out lets prices begin at once.
+// calendar holds the date information that applies to a whole rate deck. Unreadable information is an error only for a
+// row that needs it, because ignoring a date would make the row's rates take effect immediately.
 type calendar struct {
-	zones     [2]namedZone // of beginnings and of ends
-	announced string       // the date above the heading; empty: there is none
-	wall      time.Time    // what it says
-	timed     bool         // with a time of day
-	remark    string       // that has it
-	unread    error        // why it cannot be used
+	zones     [2]namedZone // time zones of effective dates and of end dates
+	announced string       // effective date given above the heading; empty if none
+	wall      time.Time    // announced, parsed as wall-clock time
+	timed     bool         // announced includes a time of day
+	remark    string       // the remark that contains the date
+	unread    error        // why the announced date cannot be used
 	used      bool
 }
 
-// namedZone is the time zone that a text names; neither field is set if it names none.
+// namedZone is the result of looking for a time zone in a text. Neither field is set if the text names no zone.
 type namedZone struct {
 	zone *time.Location
 	err  error
 }
 
-// dates reads from when and until when a price holds. Two columns with times of the day are
-// hours. A row without a date of its own counts from the one above the heading.
+// dates reads the effective date and the end date of a row. If both columns hold only times of day, they define a time
+// period and are not dates. A row without its own effective date uses the date announced above the heading.
 func (r *reader) dates(row *Row, cells []string) (f *failure) {
 	h := &r.head
 	begins, hour, ends := h.at(cells, from), h.at(cells, clock), h.at(cells, until)
@@ -67,7 +68,8 @@ func (r *reader) dates(row *Row, cells []string) (f *failure) {
 	return nil
 }
 
-// date is instant for the field from or until. Most rows have the dates of the one before.
+// date parses the field from or until with instant. It caches the last result, because most rows have the same dates as
+// the previous row.
 func (r *reader) date(f field, w written) (fsm.Instant, *failure) {
 	if undated(w.value) {
 		return 0, nil
@@ -83,8 +85,8 @@ func (r *reader) date(f field, w written) (fsm.Instant, *failure) {
 	return last.at, nil
 }
 
-// instant returns the time that a date of a column means; 0: none. The last day of a price is
-// still its own.
+// instant converts the date in column f to a point in time, or returns 0 if the date sets no limit. An end date is
+// inclusive: the rate still applies on that day.
 func (r *reader) instant(f field, w written) (fsm.Instant, error) {
 	s, err := r.style.stampOf(w.value, w.clock)
 	if err != nil {
@@ -97,7 +99,7 @@ func (r *reader) instant(f field, w written) (fsm.Instant, error) {
 		return 0, errors.New("a year from 2000 to 2099 is possible")
 	}
 	h, m, sec := s.wall.Clock()
-	switch exact := s.timed && s.zone != nil; { // as our exports have it
+	switch exact := s.timed && s.zone != nil; { // the format of our own exports
 	case f != until:
 	case h == 23 && m == 59 && (sec == 59 || !exact):
 		s.wall = s.wall.Truncate(time.Minute).Add(time.Minute)
@@ -119,8 +121,8 @@ func (r *reader) instant(f field, w written) (fsm.Instant, error) {
 	return fsm.InstantOf(r.o.Zone.Time(fsm.Time(s.wall.UnixMicro()))), nil
 }
 
-// useAnnounced returns the date above the heading, or "". The first row that needs it has that
-// noted, or what is wrong with it.
+// useAnnounced returns the effective date announced above the heading, or "". The first call records in the import
+// report that the date was used, or why it is unusable.
 func (r *reader) useAnnounced() string {
 	c := &r.calendar
 	if c.remark != "" && !c.used {

@@ -9,13 +9,13 @@ import (
 	"tandem/node/client"
 )
 
-// field is what a column is about.
+// field identifies the meaning of a column.
 type field uint8
 
 const (
 	none field = iota
 	code
-	country // code, before that of the area
+	country // country code, which precedes the area code
 	areaCode
 	name
 	price
@@ -31,19 +31,20 @@ const (
 	days
 	period
 	change
-	peak    // price of the period of that name, as offPeak and weekend
+	peak    // price of the peak period; offPeak and weekend likewise
 	offPeak //
 	weekend //
-	clock   // time of day that belongs to from
-	zone    // of from and until
-	caller  // of a file of calls, as the next three
+	clock   // time of day of the effective date (from)
+	zone    // time zone of from and until
+	caller  // this and the next three fields occur in CDR files
 	callee
 	duration
 	callID
-	fields // how many there are
+	fields // number of fields
 )
 
-// aliases are what carriers call the columns, without spaces, signs and units.
+// aliases returns, for each field, the column titles that carriers use for it, normalized by removing spaces,
+// punctuation and units.
 func aliases() [fields]string {
 	return [fields]string{
 		code: "code codes prefix prefixes dialcode dialcodes dialingcode dialingcodes diallingcode dialledcode dialprefix destinationcode " +
@@ -76,31 +77,31 @@ func aliases() [fields]string {
 	}
 }
 
-// finder is what the search for a heading goes by.
+// finder holds the options for finding the heading row.
 type finder struct {
 	*client.DeckLayout
 	codesOnly bool
-	calls     *CallOptions // nil: it is a price list
+	calls     *CallOptions // nil if the file is a rate deck
 }
 
-// ownColumns is how many columns an export of ours has at least.
+// ownColumns is the minimum number of columns in a rate deck that Tandem exported.
 const ownColumns = 8
 
 // heading is the row that names the columns.
 type heading struct {
 	line    int
-	columns [fields]int // place of each field from 1; 0: there is none
+	columns [fields]int // column number of each field, from 1; 0 if absent
 	titles  []string
-	remarks []string // the rows above it
-	score   int      // how much of it was recognised
-	own     bool     // it is that of our own export: everything is meant as it stands
+	remarks []string // text of the rows above the heading
+	score   int      // grows with the number of recognised columns
+	own     bool     // the file is our own export, so values are taken literally
 	cents   bool
-	anyTime bool // the column of the clock is one only where it has a time of day
-	partial bool // codes are called those of an area: that of the country belongs before them
+	anyTime bool // ignore cells of the clock column that hold no time of day
+	partial bool // prefixes are titled as area codes and need the country code
 	reading client.DeckReading
 }
 
-// at returns the cell of a field, or "".
+// at returns the cleaned-up cell of field f in a row, or "" if the row has no such cell.
 func (h *heading) at(cells []string, f field) string {
 	if i := h.columns[f]; i > 0 && i <= len(cells) {
 		return tidy(cells[i-1])
@@ -110,7 +111,7 @@ func (h *heading) at(cells []string, f field) string {
 
 func (h *heading) has(f field) bool { return h.columns[f] > 0 }
 
-// name returns what the file calls a field.
+// name returns the title of the column of field f, or "" if the file has no such column.
 func (h *heading) name(f field) string {
 	if i := h.columns[f]; i > 0 {
 		return h.titles[i-1]
@@ -118,7 +119,8 @@ func (h *heading) name(f field) string {
 	return ""
 }
 
-// findHeading looks for the first row that names a code and a price.
+// findHeading returns the first row that has titles for a prefix column and a price column, or for the columns of a CDR
+// file if l.calls is set.
 func findHeading(t table, l finder) (found heading, err error) {
 	var remarks []string
 	seen, read := 0, readHeading
@@ -152,7 +154,7 @@ func findHeading(t table, l finder) (found heading, err error) {
 	return found, err
 }
 
-// withRemark adds the text of a row that is no price to the first maxTitle of them.
+// withRemark appends the text of a row that holds no rate to remarks. It keeps only the first maxTitle remarks.
 func withRemark(remarks, cells []string) []string {
 	if len(remarks) == maxTitle || blank(cells) {
 		return remarks
@@ -161,11 +163,11 @@ func withRemark(remarks, cells []string) []string {
 	return append(remarks, strings.Clone(text[:min(len(text), maxRemark)]))
 }
 
-// maxTitleBytes bounds a title, which is repeated in the problem of each row.
+// maxTitleBytes limits the length of a column title, because the title is repeated in the error of each row.
 const maxTitleBytes = 256
 
-// titlesOf returns the titles in a row. One that is too long is replaced by its column's number:
-// cutting it short could drop a unit.
+// titlesOf returns the column titles in a row. A title that is too long is replaced by its column number, because
+// truncating it could drop a unit.
 func titlesOf(cells []string) (titles []string) {
 	for i, cell := range cells {
 		title := tidy(cell)
@@ -177,7 +179,7 @@ func titlesOf(cells []string) (titles []string) {
 	return titles
 }
 
-// readHeading recognises the fields in a row of titles.
+// readHeading tries to read a row as the heading and assigns a field to each title that it recognises.
 func readHeading(line int, cells []string, l finder) (heading, error) {
 	h := heading{line: line, own: len(cells) >= ownColumns && len(cells) <= len(client.RateColumns) && slices.Equal(cells, client.RateColumns[:len(cells)])}
 	var twice field
@@ -202,7 +204,7 @@ func readHeading(line int, cells []string, l finder) (heading, error) {
 		return h, err
 	}
 	if c := chosenColumns(l.DeckLayout); isNumber(c[code]) && isNumber(c[price]) && decimalOf(h.name(price)) != 0 {
-		h.line-- // there is no heading: the layout names the columns by their numbers
+		h.line-- // no heading row: the layout selects the columns by number
 		for i := range h.titles {
 			h.titles[i] = "column " + strconv.Itoa(i+1)
 		}
@@ -216,7 +218,7 @@ func readHeading(line int, cells []string, l finder) (heading, error) {
 		return h, unclear("row %d has %q and %q: the table's layout has to say which is the code", line, h.name(code), h.name(areaCode))
 	}
 	if !h.has(code) || !h.has(price) && !h.has(peak) && !l.codesOnly {
-		h.score = min(h.score, 1) // nothing else makes a heading
+		h.score = min(h.score, 1) // other columns alone do not make a heading
 		return h, unclear("no row names a column with codes and one with prices, such as %s; found %s: the table's layout can say which they are",
 			strings.Join(client.RateColumns[:3], ", "), clip(strings.Join(h.titles, ", ")))
 	}
@@ -224,8 +226,8 @@ func readHeading(line int, cells []string, l finder) (heading, error) {
 	return h, h.units()
 }
 
-// guess takes columns of dates and increments by a part of their title. Left out, they would
-// change what calls cost without an error.
+// guess recognises date and increment columns by a part of their title. Ignoring such a column would silently change
+// what calls cost.
 func (h *heading) guess() {
 	for i, title := range h.titles {
 		word := plain(title)
@@ -250,7 +252,8 @@ func (h *heading) guess() {
 	}
 }
 
-// settle gives fields that may mean something else the place that is left.
+// settle reassigns ambiguous columns to fields that are still missing. For example, the area code column becomes the
+// prefix column if the file has no other.
 func (h *heading) settle() {
 	move := func(to, from field) {
 		if !h.has(to) && h.has(from) {
@@ -267,7 +270,8 @@ func (h *heading) settle() {
 	}
 }
 
-// weak says whether a title names more than the place that a code is for.
+// weak reports whether a title, such as "Country" or "Operator", describes something broader than the destination of a
+// prefix.
 func weak(title string) bool {
 	switch plain(title) {
 	case "country", "countryname", "region", "operator", "network", "carrier", "location":
@@ -276,7 +280,7 @@ func weak(title string) bool {
 	return false
 }
 
-// fieldOf recognises a title.
+// fieldOf returns the field that has title as an alias, or none.
 func fieldOf(names *[fields]string, title string) field {
 	word := plain(title)
 	if word == "" {
@@ -317,7 +321,7 @@ func isCurrency(text string) bool {
 	return false
 }
 
-// choose applies the columns that a layout names, by title or by number.
+// choose applies the column assignments of the layout, which identifies each column by title or by number.
 func (h *heading) choose(l *client.DeckLayout) error {
 	for f, title := range chosenColumns(l) {
 		if title == "" {
@@ -354,7 +358,7 @@ func chosenColumns(l *client.DeckLayout) [fields]string {
 	}
 }
 
-// describe says which columns were taken for what, and which for nothing.
+// describe records in h.reading which column was used for each field and which columns were ignored.
 func (h *heading) describe() {
 	h.reading.Heading = h.line
 	for f, label := range [...]string{
@@ -373,7 +377,8 @@ func (h *heading) describe() {
 	}
 }
 
-// units finds out what the prices are in, as far as the heading says it.
+// units detects from the title of the price column whether prices are in cents, and their currency. It returns an error
+// for prices per second.
 func (h *heading) units() error {
 	title := strings.ToLower(h.name(price))
 	words := strings.FieldsFunc(title, func(c rune) bool { return !unicode.IsLetter(c) })
@@ -389,7 +394,7 @@ func (h *heading) units() error {
 	return nil
 }
 
-// currencyOf takes the currency that titles name, if it is one alone.
+// currencyOf records the currency named in titles, if they name exactly one and no currency is known yet.
 func (h *heading) currencyOf(titles []string) {
 	found := map[string]bool{}
 	for _, title := range titles {

@@ -12,26 +12,28 @@ import (
 	"tandem/node/client"
 )
 
-// Mode says what a deck means for the codes that it does not name.
+// Mode selects how an import treats the prefixes that are missing from the rate deck.
 type Mode string
 
-// The modes.
+// The import modes.
 const (
-	Replace Mode = "replace" // they lose their price, at its first date
-	Update  Mode = "update"  // they keep it
-	Close   Mode = "close"   // they keep it; those that it names lose theirs
+	Replace Mode = "replace" // missing prefixes are removed on the deck's earliest date
+	Update  Mode = "update"  // missing prefixes keep their rates
+	Close   Mode = "close"   // missing prefixes keep their rates; listed prefixes are removed
 )
 
-// Bounds of what a merge names; all are counted.
+// Limits on the number of prefixes that the summary of a merge lists. Its counts include all prefixes.
 const (
 	maxMoves = 10
 	maxNamed = 50
 )
 
-// Merge returns the rows of a version that begins at now, what a deck changes in it, and the
-// codes that lose their price. old are the rows of the table in order. No row of the deck counts
-// before from. A code of the deck is wholly as the deck says, from its first date there; until then
-// it keeps what it has. The rows come in chunks of one command each, with those of a code together.
+// Merge applies the rate deck d to old, the sorted rows of a rate table. It returns the rows of a new table version
+// that begins at now, a summary of the changes, and the prefixes that lose their rate.
+//
+// No row of the deck takes effect before from. A prefix in the deck keeps its existing rates until its first date in
+// the deck, and from then on has only the deck's rates. The rows are returned in chunks that fit in one command each.
+// The rows of a prefix are never split across chunks.
 func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now, from fsm.Instant) (chunks []fsm.PackedRates, out client.Import, lost []string) {
 	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from), begins: max(now, from, d.Begins), weeks: weeks{}}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
@@ -78,7 +80,7 @@ func (m *merger) pack() {
 	}
 }
 
-// groups yields the rows of each prefix together. They are good until the next ones.
+// groups yields the rows of each prefix as one slice. The slice is valid only until the next iteration.
 func groups(rows iter.Seq[*fsm.RateRow]) iter.Seq[[]fsm.RateRow] {
 	return func(yield func([]fsm.RateRow) bool) {
 		var group []fsm.RateRow
@@ -101,7 +103,7 @@ type merger struct {
 	column    string
 	mode      Mode
 	now, from fsm.Instant
-	begins    fsm.Instant // of the earliest row
+	begins    fsm.Instant // when the earliest row of the deck takes effect
 	weeks     weeks
 	chunks    []fsm.PackedRates
 	rows      []fsm.RateRow // not packed yet
@@ -109,7 +111,7 @@ type merger struct {
 	lost      []string
 }
 
-// code settles what one code has, and is said to have.
+// code merges the existing rows of one prefix (was) with its rows in the deck (says).
 func (m *merger) code(was []fsm.RateRow, says []Row) {
 	was = m.shortest(was, math.MaxUint32)
 	start := len(m.rows)
@@ -130,9 +132,9 @@ func (m *merger) code(was []fsm.RateRow, says []Row) {
 	}
 }
 
-// shortest writes the ordered rows of a code in one form, so that they can be compared: without
-// what is over, without dates that have passed, and from some time on without a date at which
-// nothing changes. One before that stays: a price that is set later may end there.
+// shortest normalizes the sorted rows of a prefix in place so that they can be compared. It drops expired rows, clears
+// effective dates that have passed, and joins consecutive rows with identical terms if they meet at or after since. An
+// earlier boundary is kept, because a rate that is set later may end there.
 func (m *merger) shortest(rows []fsm.RateRow, since fsm.Instant) []fsm.RateRow {
 	out := rows[:0]
 	for _, r := range rows {
@@ -154,7 +156,8 @@ func (m *merger) shortest(rows []fsm.RateRow, since fsm.Instant) []fsm.RateRow {
 	return out
 }
 
-// named takes the rows of the deck, and keeps those that there are until these take over.
+// named merges a prefix that is in the deck. It adds the deck's rows and keeps each existing row until the deck's rows
+// replace it.
 func (m *merger) named(was []fsm.RateRow, says []Row) {
 	start, first := len(m.rows), says[0].From
 	for i := range says {
@@ -162,7 +165,7 @@ func (m *merger) named(was []fsm.RateRow, says []Row) {
 		if m.mode != Close && !says[i].Close {
 			r := says[i].RateRow
 			r.From = max(r.From, m.from)
-			if r.Area == "" && len(was) > 0 { // the file has no names
+			if r.Area == "" && len(was) > 0 { // the file has no destination names
 				r.Area = was[0].Area
 			}
 			m.rows = append(m.rows, r)
@@ -187,10 +190,10 @@ func endBy(r fsm.RateRow, latest fsm.Instant) fsm.Instant {
 	return min(cmp.Or(r.Until, latest), latest)
 }
 
-// takeOver returns when the ordered rows of a deck take the place of an old one for some period: at
-// their first date for that period. An old price for all hours fills the gaps until each of their
-// periods has begun. Any other ends when the first begins that shares hours with it, else at first,
-// their earliest date.
+// takeOver returns when the sorted deck rows in says replace an existing row for the given period. If the deck has rows
+// for the same period, the result is their first date. Otherwise, an existing rate for all hours fills the gaps until
+// each of the deck's periods has begun. Any other rate ends when the first overlapping period begins or, if none
+// overlaps, at first, the earliest date in says.
 func (m *merger) takeOver(says []Row, period string, first fsm.Instant) fsm.Instant {
 	last, shared := first, fsm.Instant(math.MaxUint32)
 	for i := range says {
@@ -212,7 +215,7 @@ func (m *merger) takeOver(says []Row, period string, first fsm.Instant) fsm.Inst
 	return first
 }
 
-// supersedes reports whether a price that was to come for a code no longer does.
+// supersedes reports whether the merge cancels a future price that was scheduled for the prefix.
 func (m *merger) supersedes(was, now []fsm.RateRow) bool {
 	return slices.ContainsFunc(was, func(old fsm.RateRow) bool {
 		return old.From > m.now && !slices.ContainsFunc(now, func(r fsm.RateRow) bool {
@@ -221,7 +224,7 @@ func (m *merger) supersedes(was, now []fsm.RateRow) bool {
 	})
 }
 
-// count says what has become of a code.
+// count adds the outcome for one prefix to the import summary.
 func (m *merger) count(was, now []fsm.RateRow, says []Row) {
 	before, after := present(was, m.now), last(now)
 	line := 0
@@ -252,7 +255,8 @@ func (m *merger) count(was, now []fsm.RateRow, says []Row) {
 	}
 }
 
-// present returns the row that is in force for most hours, or the first that will be.
+// present returns the current row of a prefix, preferring the row that covers the most hours. If no row is in effect
+// yet, it returns the first future row.
 func present(rows []fsm.RateRow, now fsm.Instant) *fsm.RateRow {
 	for i := range rows {
 		if rows[i].From <= now {
@@ -265,7 +269,7 @@ func present(rows []fsm.RateRow, now fsm.Instant) *fsm.RateRow {
 	return nil
 }
 
-// last returns the row that is in force for most hours in the end.
+// last returns the row that covers the most hours once all scheduled changes have taken effect.
 func last(rows []fsm.RateRow) (found *fsm.RateRow) {
 	for i := range rows {
 		if found == nil || rows[i].Period == found.Period || found.Until != 0 && rows[i].Until == 0 {
@@ -275,7 +279,8 @@ func last(rows []fsm.RateRow) (found *fsm.RateRow) {
 	return found
 }
 
-// move keeps a change of price if it is among the largest, and one by ten.
+// move lists a price change in the summary if it is among the largest. It separately lists changes by a factor of ten
+// or more.
 func (m *merger) move(before, after *fsm.RateRow, line int) {
 	p := client.PriceMove{Prefix: after.Prefix, Area: after.Area, Old: before.Price, New: after.Price, Row: line, Column: m.column}
 	if after.From > m.now {
@@ -294,7 +299,7 @@ func (m *merger) move(before, after *fsm.RateRow, line int) {
 	}
 }
 
-// factor is how many times the larger price is the smaller one.
+// factor returns the ratio of the larger price to the smaller price.
 func factor(p client.PriceMove) float64 {
 	small, large := min(p.Old, p.New), max(p.Old, p.New)
 	if small == 0 {

@@ -11,15 +11,16 @@ import (
 	"tandem/fsm"
 )
 
-// Markup makes selling prices of buying prices.
+// Markup derives selling prices from buying prices.
 type Markup struct {
-	Percent  billing.Price // on prices and connect fees
-	Fixed    billing.Price // on the price of a minute
-	Margin   billing.Price // a minute earns at least this
-	Decimals int           // of prices, 0 to 9; they are rounded up, so that the margin stays
+	Percent  billing.Price // added to prices and connect fees
+	Fixed    billing.Price // added to the price per minute
+	Margin   billing.Price // minimum margin per minute
+	Decimals int           // 0 to 9; prices are rounded up to preserve the margin
 }
 
-// Apply returns the rows with raised prices, once it has seen that all can be raised.
+// Apply returns the rows with the markup added. It checks all rows first, and returns an error if the markup or a
+// resulting increase is out of range.
 func (m Markup) Apply(rows iter.Seq[*fsm.RateRow]) (iter.Seq[*fsm.RateRow], error) {
 	if min(m.Percent, m.Fixed, m.Margin) < 0 || max(m.Percent, m.Fixed, m.Margin) > maxPrice || m.Decimals < 0 || m.Decimals > 9 {
 		return nil, fmt.Errorf("a markup is from 0 to %s, and has 0 to 9 decimals", maxPrice)
@@ -51,9 +52,9 @@ func (m Markup) raise(r fsm.RateRow) (fsm.RateRow, bool) {
 	return r, ok && feeOK && more <= maxPrice && fee <= maxConnectFee
 }
 
-// Offer returns the price list that a customer gets, with its heading. Changes are marked
-// against the list that the customer got before, and are dated from since unless they have a later
-// date of their own.
+// Offer returns the rows of a rate deck for a customer, starting with the heading. Each row is marked with its change
+// from before, the deck that the customer received last. A change takes effect at since unless its row has a later
+// effective date.
 func Offer(rows iter.Seq[*fsm.RateRow], before *Deck, currency string, since fsm.Instant) iter.Seq[[]any] {
 	return func(yield func([]any) bool) {
 		if !yield([]any{
@@ -92,18 +93,18 @@ func byCodeAndPeriod(a, b *fsm.RateRow) int {
 	return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(a.Period, b.Period))
 }
 
-// previousList is walked beside the new one.
+// previousList is a cursor in the customer's previous rate deck, which is read in step with the new deck.
 type previousList struct {
 	deck    *Deck
 	since   fsm.Instant
 	at      int
-	deleted []int // one row of each code and period that the new list lacks
+	deleted []int // one row index per prefix and period missing from the new deck
 }
 
-// advance goes past the code and period of a row, or to the end for nil, and returns the price
-// that the customer has for them.
+// advance moves past the prefix and period of the row to, or to the end if to is nil. It returns the customer's
+// previous rate for that prefix and period, or nil.
 func (l *previousList) advance(to *fsm.RateRow) (known *fsm.RateRow) {
-	var last fsm.RateRow // that was deleted
+	var last fsm.RateRow // the row most recently added to deleted
 	for ; l.at < l.deck.Len(); l.at++ {
 		r, order := l.deck.Row(l.at), -1
 		if to != nil {

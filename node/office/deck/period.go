@@ -6,11 +6,11 @@ import (
 	"tandem/fsm"
 )
 
-// weeks are the minutes of periods by their texts. One that only a calendar knows has nil, as have
-// those beyond maxWeeks.
+// weeks caches the minutes of the week that each period covers, keyed by the period's text. The result is nil for a
+// named period that only a calendar defines, and for new periods once the cache has maxWeeks entries.
 type weeks map[string]*fsm.Week
 
-// maxWeeks bounds the periods that one merge works out.
+// maxWeeks limits the number of periods that one merge parses.
 const maxWeeks = 1000
 
 func (w weeks) of(period string) *fsm.Week {
@@ -43,8 +43,8 @@ func (w weeks) overlap(a, b string) bool {
 	return false
 }
 
-// cover reports whether some periods have all minutes of others. Of names, such as peak and
-// off-peak, two or more are taken to fill the week, unless they are merely fewer than before.
+// cover reports whether the periods in some include every minute of the periods in others. Two or more named periods,
+// such as peak and off-peak, are assumed to fill the week, unless they are merely a subset of others.
 func (w weeks) cover(some, others []string) bool {
 	if slices.Contains(some, "") || containsAll(some, others) {
 		return true
@@ -79,8 +79,8 @@ func containsAll(list, wanted []string) bool {
 	return !slices.ContainsFunc(wanted, func(s string) bool { return !slices.Contains(list, s) })
 }
 
-// losesHours reports whether a code with prices by period has none for some hours, now or when
-// one of its rows ends, for which it had one.
+// losesHours reports whether a prefix with rates by period has no rate for some hours that had a rate before the merge.
+// It checks the current time and the end dates of the new rows.
 func (m *merger) losesHours(was, now []fsm.RateRow) bool {
 	byPeriod := func(r fsm.RateRow) bool { return r.Period != "" }
 	if !slices.ContainsFunc(was, byPeriod) && !slices.ContainsFunc(now, byPeriod) {
@@ -99,10 +99,10 @@ func (m *merger) losesHours(was, now []fsm.RateRow) bool {
 	})
 }
 
-// maxEnds is how many end dates of a code, its last ones, are searched for lost hours.
+// maxEnds is the number of end dates of a prefix that losesHours checks. It checks the latest dates.
 const maxEnds = 4
 
-// periodsAt returns those of the rows that are in force at a time.
+// periodsAt returns the periods of the rows that are in effect at the given time.
 func periodsAt(rows []fsm.RateRow, at fsm.Instant) (periods []string) {
 	for i := range rows {
 		if r := &rows[i]; r.From <= at && (r.Until == 0 || r.Until > at) {

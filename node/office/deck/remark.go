@@ -13,26 +13,26 @@ import (
 )
 
 var (
-	// announcement is a remark such as "Effective Date (GMT): 4 January 2027", in label and date.
+	// announcement matches a remark such as "Effective Date (GMT): 4 January 2027" and captures the label and the date.
 	announcement = regexp.MustCompile(`(?i)(?:\b(?:effective|valid|g(?:ü|ue)ltig)|^\W*(?:start|activation))` +
 		`((?:[_\s]?date\b|[\s:=/,-]|\([^)]*\)|\b(?:date|time|from|as|of|on|since|at|starting|ab)\b)+)(.*)`)
-	// anyDate is found in all that could be meant as a date, and dateStart begins it.
+	// anyDate matches any text that could contain a date. dateStart matches a text that could begin with a date.
 	anyDate   = regexp.MustCompile(`20\d\d|\d[./-]\w+[./-]\d\d`)
 	dateStart = regexp.MustCompile(`(?i)^(\d|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec|mon|tue|wed|thu|fri|sat|sun)`)
 	timeSpan  = regexp.MustCompile(`(?i)^\d+ (\w+ )?(hour|day|week|month)`)
-	// laterClock is a time of day behind a date, in a form that is not read.
+	// laterClock matches a time of day that follows a date in a format that the date parser does not support.
 	laterClock = regexp.MustCompile(`(?i)^\W*((from|effective|start|time)\W*)*(\d\d?(:\d\d| ?[ap]m\b|h\b)|\d{4} ?(GMT|UTC|Z|h)\b)`)
-	// zoneRemark is one such as "All times are in GMT", in label and zone.
+	// zoneRemark matches a remark such as "All times are in GMT" and captures the label and the time zone.
 	zoneRemark = regexp.MustCompile(`(?i)(time ?zones?\b ?:?|all (?:times|dates)|(?:times|dates) are)[^\w+-]*(?:- +)?(?:(?:are|is|in) )*(.*)`)
-	// notBeginning ends the words before a date that is about something else.
+	// notBeginning matches the end of the text before a date that is not an effective date, such as "issued on".
 	notBeginning = regexp.MustCompile(`(?i)(\d -|\b(until|till|to|through|thru|before|by|than|due|end|ends|expir\w+|next \w+|bis|sent|issued?|generated)\b)` +
 		`(\([^)]*\)|\W|date|on|the)*$`)
-	// atOnce says that a list has no date, and ofHours that a remark is about prices by the hour.
+	// atOnce matches a remark that a deck takes effect immediately. ofHours matches a remark about time-of-day rates.
 	atOnce  = regexp.MustCompile(`(?i)\b(effective|valid)( date| from)?\W+immediate`)
 	ofHours = regexp.MustCompile(`(?i)peak|night|weekend|\d:\d\d\W*([ap]m\W*)?(-|to|until|till|and)\W*\d\d?:\d\d`)
 )
 
-// readCalendar reads what the titles and the remarks say of dates.
+// readCalendar sets r.calendar from the dates and time zones in the column titles and in the remarks above them.
 func (r *reader) readCalendar() {
 	h := &r.head
 	c := r.remarked(h.remarks)
@@ -41,9 +41,9 @@ func (r *reader) readCalendar() {
 	r.calendar = c
 }
 
-// datesBelow returns the remarks below the rows that are about their dates. Most that name a date
-// there are about something else: it counts if the remark is a label and a date and no more, and
-// nothing above the rows says when they begin.
+// datesBelow returns the remarks below the rates that give their effective date or time zone. Most dates in a footer
+// are about something else, so a date counts only if its remark consists of just a label and the date, and nothing
+// above the rates says when they take effect.
 func (r *reader) datesBelow() []string {
 	open := r.calendar.announced == "" && !slices.ContainsFunc(r.head.remarks, atOnce.MatchString)
 	return slices.DeleteFunc(r.footer, func(remark string) bool {
@@ -57,7 +57,8 @@ func (r *reader) datesBelow() []string {
 	})
 }
 
-// remarked returns what remarks say of dates; the zero calendar: nothing.
+// remarked extracts the effective date and the time zone from remarks. It returns the zero calendar if they give
+// neither.
 func (r *reader) remarked(remarks []string) (c calendar) {
 	var general, hourly namedZone
 	coming, labelled := "", false
@@ -85,7 +86,7 @@ func (r *reader) remarked(remarks []string) (c calendar) {
 	return c
 }
 
-// zoneOfRemark returns the zone that a remark gives to all dates.
+// zoneOfRemark returns the time zone that a remark declares for all dates.
 func zoneOfRemark(remark string) namedZone {
 	m := zoneRemark.FindStringSubmatch(remark)
 	if m == nil {
@@ -99,8 +100,8 @@ func zoneOfRemark(remark string) namedZone {
 	return named
 }
 
-// hourOf reads the text of a remark such as "Rates are effective at 00:00 EST on the date shown". Days
-// that begin at any other time than midnight are an error.
+// hourOf returns the time zone in a remark such as "Rates are effective at 00:00 EST on the date shown". The result
+// holds an error if the remark gives a time other than midnight.
 func (r *reader) hourOf(text string) namedZone {
 	switch since, rest, err := r.style.clockOf(text); {
 	case err != nil || !strings.Contains(text, ":") || anyDate.MatchString(text):
@@ -112,13 +113,13 @@ func (r *reader) hourOf(text string) namedZone {
 	}
 }
 
-// hasDateToCome reports whether a remark has a day that could be the first of its list. Below a
-// label, that may be a number of a sheet.
+// hasDateToCome reports whether a remark contains a future date that could be the deck's effective date. If labelled is
+// set, the remark follows a label, and the date may also be a spreadsheet serial number.
 func (r *reader) hasDateToCome(remark string, labelled bool) bool {
 	if r.o.Now == 0 || !labelled && !anyDate.MatchString(remark) {
 		return false
 	}
-	const longestDay = 5 // words, as in "Monday 4th of January 2027"
+	const longestDay = 5 // in words, as in "Monday 4th of January 2027"
 	words := strings.Fields(remark)
 	for i := 0; i < len(words); i++ {
 		for n := min(len(words)-i, longestDay); n > 0; n-- {
@@ -136,8 +137,8 @@ func (r *reader) hasDateToCome(remark string, labelled bool) bool {
 	return false
 }
 
-// meantDay returns the day that a text is. Of two that it may be, one of the last weeks is the day
-// on which the list was written; else it is the later one.
+// meantDay parses text as a day. If the order of day and month is ambiguous, it prefers a day within the last 31 days,
+// which is presumably when the deck was written, and otherwise the later day.
 func (r *reader) meantDay(text string, serial bool) (meant time.Time, ok bool) {
 	const recent = 31 * 24 * time.Hour
 	text, _ = splitDate(strings.Trim(text, "().,;:"))
@@ -158,10 +159,11 @@ func (r *reader) meantDay(text string, serial bool) (meant time.Time, ok bool) {
 	return meant, ok
 }
 
-// maxRemark is how many bytes of a remark are kept.
+// maxRemark is the number of bytes of a remark that are kept.
 const maxRemark = 1000
 
-// announce takes the date of the whole list from the text behind a label in a remark.
+// announce records in c the effective date of the whole deck, which it parses from the text that follows a label in a
+// remark.
 func (r *reader) announce(c *calendar, remark, label, text string) {
 	switch date, s, err := r.style.leadingDate(text); {
 	case err != nil && !meantAsDate(label, text), err == nil && s.wall.Year() < firstYear:
@@ -173,17 +175,19 @@ func (r *reader) announce(c *calendar, remark, label, text string) {
 	}
 }
 
-// meantAsDate tells a date that cannot be read from a sentence such as "valid 30 days from 1 May 2027".
+// meantAsDate reports whether unparsable text was meant as a date, unlike a sentence such as "valid 30 days from 1 May
+// 2027".
 func meantAsDate(label, text string) bool {
 	first, _, _ := strings.Cut(text, " ")
 	return anyDate.MatchString(text) && !undated(first) && !timeSpan.MatchString(text) &&
 		(dateStart.MatchString(text) || strings.Contains(strings.ToLower(label), "date"))
 }
 
-// maxDateWords is the length of "Monday 4 January 2027 6:00 PM GMT +1".
+// maxDateWords is the number of words in the longest date, such as "Monday 4 January 2027 6:00 PM GMT +1".
 const maxDateWords = 8
 
-// leadingDate returns the date that a text begins with. The rest must not begin with a time or a zone.
+// leadingDate returns the date at the start of text. It returns errClock or errZone if the date is followed by a time
+// or a time zone that could not be parsed as part of it.
 func (s *style) leadingDate(text string) (string, stamp, error) {
 	words := slices.DeleteFunc(strings.Fields(text), func(w string) bool { return strings.EqualFold(w, "at") || w == "hrs" || w == "-" })
 	why := errDate

@@ -10,14 +10,14 @@ import (
 	"tandem/fsm"
 )
 
-// failure is what is wrong with one cell.
+// failure describes an invalid cell.
 type failure struct {
 	field field
 	value string
 	err   error
 }
 
-// row makes prices of a row of the file.
+// row parses one row of the file and adds a rate for each of its prefixes and periods.
 func (r *reader) row(line int, cells []string) {
 	h := &r.head
 	if h.note(cells) {
@@ -52,8 +52,8 @@ func (r *reader) row(line int, cells []string) {
 	}
 }
 
-// note says whether a row is no price but a remark or a sum: it has no code that is one,
-// and no price.
+// note reports whether a row is a remark or a total rather than a rate. Such a row has neither a valid prefix nor a
+// price.
 func (h *heading) note(cells []string) bool {
 	for _, f := range [...]field{price, peak, offPeak, weekend, change} {
 		if h.at(cells, f) != "" {
@@ -64,7 +64,7 @@ func (h *heading) note(cells []string) bool {
 	return h.at(cells, country) == "" && (at == "" || strings.ContainsFunc(at, func(c rune) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }) && !scientific(at))
 }
 
-// expand writes out the codes of a row.
+// expand sets r.codes to the individual prefixes of a row, expanding lists and ranges.
 func (r *reader) expand(cells []string) *failure {
 	at, cc := r.head.at(cells, code), r.head.at(cells, country)
 	r.codes = r.codes[:0]
@@ -89,13 +89,13 @@ func (r *reader) expand(cells []string) *failure {
 	return nil
 }
 
-// priced is a price and the hours that it is for.
+// priced is a price and the period in which it applies.
 type priced struct {
 	price  billing.Price
 	period string
 }
 
-// terms reads everything but the codes.
+// terms parses every field of a row except the prefixes and returns the row's prices.
 func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 	h := &r.head
 	if text := h.at(cells, name); text != r.area || text == "" {
@@ -126,7 +126,7 @@ func shorten(text string) string {
 	return text
 }
 
-// closing finds out whether the row takes a code out of service.
+// closing sets row.Close if the change or price column says that the prefix is removed or blocked.
 func (r *reader) closing(row *Row, cells []string) *failure {
 	for _, f := range [...]field{change, price} {
 		if value := r.head.at(cells, f); value == "" || plainNumber(value) {
@@ -144,8 +144,8 @@ func (r *reader) closing(row *Row, cells []string) *failure {
 	return nil
 }
 
-// endsLater settles a row that takes a code out of service and has an end date. A block begins at
-// its first date. Anything else holds until the end: with the price that the row shows, if any.
+// endsLater handles a row that removes a prefix and also has an end date. A blocked prefix is removed on the row's
+// effective date. Any other prefix stays in service until the end date, at the price in the row if there is one.
 func (r *reader) endsLater(row *Row, cells []string) {
 	if row.end == blocked && !r.o.CodesOnly {
 		row.Until = 0
@@ -175,7 +175,7 @@ func (r *reader) increments(row *Row, cells []string) (f *failure) {
 		return uint16(n), nil
 	}
 	if value := h.at(cells, increments); value != "" {
-		if r.counted.value != value { // neighbours share them
+		if r.counted.value != value { // cached: adjacent rows usually have the same value
 			c, err := counted{value: strings.Clone(value)}, error(nil)
 			if c.minimum, c.first, c.next, err = incrementsOf(value); err != nil {
 				return &failure{increments, value, err}
@@ -196,7 +196,7 @@ func (r *reader) increments(row *Row, cells []string) (f *failure) {
 			*x.to = n
 		}
 	}
-	// One increment alone is meant for both.
+	// If only one increment is given, it is used as both the first and the next increment.
 	switch {
 	case row.First == 0 && row.Next == 0 && r.o.Layout.Increments != "":
 		var err error
@@ -234,7 +234,7 @@ func (r *reader) fees(row *Row, cells []string) *failure {
 	return nil
 }
 
-// hours reads the period that a price is for.
+// hours parses the period (days and times of day) in which the row's price applies.
 func (r *reader) hours(row *Row, cells []string) *failure {
 	h := &r.head
 	text := h.at(cells, period)
@@ -260,7 +260,8 @@ func (r *reader) hours(row *Row, cells []string) *failure {
 	return nil
 }
 
-// prices reads the price of a row, or those of its periods. Equal ones are one.
+// prices parses the price of a row, or its peak, off-peak and weekend prices. If all are equal, it returns a single
+// price.
 func (r *reader) prices(hours string, cells []string) (out []priced, f *failure) {
 	out = r.priced[:0]
 	for _, x := range [...]struct {

@@ -7,14 +7,16 @@ import (
 	"tandem/node/office/deck/xlsx"
 )
 
-// A few kilobytes can unpack to any size. Real workbooks grow about tenfold.
+// Limits on the decompressed size of a workbook. A malicious file of a few kilobytes can expand to any size, while real
+// workbooks expand about tenfold.
 const (
 	maxUnpacked  = 1 << 30
 	maxExpansion = 50
-	anyUnpacked  = 16 << 20 // is allowed to the smallest file
+	anyUnpacked  = 16 << 20 // allowed for any file, however small
 )
 
-// openSheets finds the sheet of a workbook that has rates.
+// openSheets returns the sheet of a workbook that contains rates, and its heading. It returns an error if several
+// sheets have rates and the layout does not select one.
 func openSheets(file []byte, l finder) (table, heading, error) {
 	book, err := xlsx.Open(file, min(anyUnpacked+maxExpansion*int64(len(file)), maxUnpacked))
 	if err != nil {
@@ -49,7 +51,7 @@ func openSheets(file []byte, l finder) (table, heading, error) {
 	return from, best, problem
 }
 
-// sheet is the table of a sheet.
+// sheet returns a table that reads the rows of a worksheet.
 func sheet(book *xlsx.Book, s xlsx.Sheet) table {
 	return func(yield func(int, []string) bool) error {
 		if err := book.Rows(s, yield); err != nil {

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// separators are what stands between the cells of a line, by their names in a layout.
+// separators returns the supported cell separators and their names in a layout.
 func separators() []struct {
 	name string
 	char rune
@@ -21,7 +21,7 @@ func separators() []struct {
 	}{{"comma", ','}, {"semicolon", ';'}, {"tab", '\t'}, {"pipe", '|'}}
 }
 
-// open finds the table in a file, and its heading.
+// open detects the format of a file and returns its table and heading.
 func open(file []byte, l finder) (table, heading, error) {
 	switch {
 	case bytes.HasPrefix(file, []byte("PK\x03\x04")):
@@ -53,8 +53,8 @@ func open(file []byte, l finder) (table, heading, error) {
 	return from, best, problem
 }
 
-// plainFormulas takes the = from cells such as ="0044", by which people keep a
-// spreadsheet from reading numbers: it is no way to write CSV.
+// plainFormulas removes the = from cells such as ="0044". People use this notation to keep a spreadsheet from treating
+// the value as a number, but it is not valid CSV.
 func plainFormulas(text []byte) []byte {
 	if !bytes.Contains(text, []byte(`="`)) {
 		return text
@@ -65,10 +65,10 @@ func plainFormulas(text []byte) []byte {
 	return bytes.TrimPrefix(text, []byte("="))
 }
 
-// lines is the table of a text in which cells are separated by a character.
+// lines returns a table that reads text as CSV with the given separator.
 func lines(text []byte, separator rune) table {
 	return func(yield func(int, []string) bool) error {
-		row := &io.LimitedReader{R: bytes.NewReader(text)} // each separator costs the reader 40 bytes
+		row := &io.LimitedReader{R: bytes.NewReader(text)} // each separator costs the CSV reader 40 bytes
 		r := csv.NewReader(row)
 		r.Comma, r.FieldsPerRecord, r.ReuseRecord = separator, -1, true
 		for {
@@ -94,7 +94,7 @@ func lines(text []byte, separator rune) table {
 	}
 }
 
-// decode returns a text in UTF-8, and says what it was written in.
+// decode converts a file to UTF-8 and returns the name of its original encoding.
 func decode(file []byte) (text []byte, encoding string) {
 	switch {
 	case bytes.HasPrefix(file, []byte("\xef\xbb\xbf")):
@@ -104,7 +104,7 @@ func decode(file []byte) (text []byte, encoding string) {
 	case bytes.HasPrefix(file, []byte("\xfe\xff")):
 		return wide(file[2:], 1), "UTF-16"
 	}
-	// Digits and commas in UTF-16 are half zeros, which no other text has.
+	// In UTF-16, every other byte of digits and commas is zero. Text in other encodings has no zero bytes.
 	if head := file[:min(len(file), 64)&^1]; bytes.Count(head, []byte{0}) > len(head)/3 {
 		if head[0] == 0 {
 			return wide(file, 1), "UTF-16"
@@ -122,7 +122,7 @@ func decode(file []byte) (text []byte, encoding string) {
 	return b.Bytes(), "Windows-1252"
 }
 
-// wide decodes UTF-16 whose low byte is the first or the second.
+// wide converts UTF-16 to UTF-8. low is the index of the low byte: 0 for little-endian, 1 for big-endian.
 func wide(file []byte, low int) []byte {
 	var b bytes.Buffer
 	b.Grow(len(file) / 2)
@@ -137,8 +137,8 @@ func wide(file []byte, low int) []byte {
 	return b.Bytes()
 }
 
-// western decodes a byte of Windows-1252: Latin-1 with letters and signs in place of
-// its second set of control characters.
+// western decodes a byte of Windows-1252, which is Latin-1 with letters and symbols in place of the control characters
+// 0x80 to 0x9f.
 func western(c byte) rune {
 	const signs = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ"
 	if c < 0x80 || c > 0x9f {
@@ -154,8 +154,8 @@ func western(c byte) rune {
 	return utf8.RuneError
 }
 
-// tidy returns a cell without what people and programs put around values: spaces of
-// all kinds, and a spreadsheet's ="..." and ' for text.
+// tidy strips the decoration that people and programs put around a value: all kinds of spaces, and the spreadsheet text
+// markers ="..." and '.
 func tidy(cell string) string {
 	cell = strings.TrimSpace(cell)
 	if strings.IndexByte(cell, '\xc2') >= 0 || strings.IndexByte(cell, '\xe2') >= 0 { // no-break and thin spaces

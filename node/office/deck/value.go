@@ -10,16 +10,16 @@ import (
 	"tandem/node/client"
 )
 
-// style is how a file writes what can be written in two ways.
+// style records which conventions a file uses for values that can be read in two ways.
 type style struct {
-	decimal byte   // '.' or ','; 0: nothing has shown it
-	dates   string // "dmy" or "mdy"; empty: nothing has shown it
+	decimal byte   // '.' or ','; 0 if unknown
+	dates   string // "dmy" or "mdy"; empty if unknown
 	dash    dash
-	full    bool // codes have the country's code already
+	full    bool // prefixes already include the country code
 	sheet   bool // numbers come from a spreadsheet's cells
 }
 
-// styleOf learns it from the layout, and from the first rows.
+// styleOf determines the style of a file from the layout and from a sample of its first rows.
 func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 	s := style{
 		decimal: map[string]byte{"point": '.', "comma": ','}[l.Decimal],
@@ -50,19 +50,19 @@ func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 			other = other || !strings.HasPrefix(strings.TrimLeft(at, "+0"), cc)
 		}
 	}
-	if s.dash == dashUnknown && seen[dashRange] != seen[dashJoined] { // else it means both, or nobody knows
+	if s.dash == dashUnknown && seen[dashRange] != seen[dashJoined] { // otherwise the dash is mixed or unknown
 		s.dash = dashRange
 		if seen[dashJoined] {
 			s.dash = dashJoined
 		}
 	}
-	// Codes that all begin with that of their country have it already. With few of them
-	// that may be chance, and what the column is called decides.
+	// If every prefix begins with its country code, the prefixes are already complete. With only a few countries this
+	// may be a coincidence, so the column title decides.
 	s.full = len(countries) > 0 && !other && (!h.partial || len(countries) > 2)
 	return s
 }
 
-// decimalOf returns the decimal sign of a number, if it cannot be another one.
+// decimalOf returns the decimal separator of a number, or 0 if the number has none or is ambiguous.
 func decimalOf(value string) byte {
 	value = strings.Trim(value, "$€£¥ ABCDEFGHIJKLMNOPQRSTUVWXYZ")
 	point, comma := strings.LastIndexByte(value, '.'), strings.LastIndexByte(value, ',')
@@ -79,11 +79,12 @@ func decimalOf(value string) byte {
 	return value[at]
 }
 
-// number returns a decimal number as Go and package billing write it.
+// number normalizes a decimal number to the format of Go and package billing: a decimal point and no thousands
+// separators.
 func (s *style) number(value string) (string, error) {
 	if scientific(value) || s.sheet && len(value) > 12 {
-		// A spreadsheet keeps 0.0145 as 1.4500000000000001E-2: the shortest number that
-		// means the same is what was typed.
+		// A spreadsheet stores 0.0145 as 1.4500000000000001E-2. The shortest decimal with the same floating-point value
+		// is the number that the author typed.
 		f, err := strconv.ParseFloat(value, 64)
 		if !s.sheet || err != nil {
 			return "", errScientific
@@ -114,7 +115,8 @@ func (s *style) number(value string) (string, error) {
 	return strings.Replace(strings.ReplaceAll(value, groups, ""), ",", ".", 1), nil
 }
 
-// amount removes the currency around a number, and returns it when it says which.
+// amount strips the currency symbol or code from a number. It also returns the currency if that is unambiguous, which
+// "$" is not.
 func amount(value string) (number, currency string) {
 	for sign, name := range map[string]string{"€": "EUR", "£": "GBP", "$": ""} {
 		if strings.Contains(value, sign) {
@@ -130,15 +132,15 @@ func amount(value string) (number, currency string) {
 	return value, currency
 }
 
-// incrementsOf reads how talk is counted: 60/1, 1/1/1 with a minimum first, 30-6,
-// 60 + 60. One increment alone is both.
+// incrementsOf parses billing increments in seconds, such as "60/1", "30-6" or "60 + 60". With three numbers, as in
+// "1/1/1", the first is the minimum duration. A single number is both the first and the next increment.
 func incrementsOf(value string) (minimum, first, next uint16, err error) {
 	words := strings.FieldsFunc(strings.ToLower(value), func(c rune) bool { return c < '0' || c > '9' && c != '.' && (c < 'a' || c > 'z') })
 	var all []uint16
 	for _, w := range words {
 		w = strings.TrimRight(w, "abcdefghijklmnopqrstuvwxyz")
 		if w == "" {
-			continue // sec, and
+			continue // a word such as "sec" or "and"
 		}
 		n, err := strconv.ParseUint(strings.TrimSuffix(w, ".0"), 10, 16)
 		if err != nil || n == 0 || n > 86_400 {
@@ -172,7 +174,7 @@ func incrementsOf(value string) (minimum, first, next uint16, err error) {
 
 var errIncrements = errors.New("want seconds such as 60/1, or one number for both increments")
 
-// priceOf reads a price by the minute.
+// priceOf parses a price per minute. It also returns the currency, if the value names one.
 func (s *style) priceOf(value string, cents bool) (billing.Price, string, error) {
 	text, currency, err := value, "", error(nil)
 	if s.decimal == ',' || s.sheet && len(value) > exactDigits || !plainNumber(value) {
@@ -201,7 +203,7 @@ func (s *style) priceOf(value string, cents bool) (billing.Price, string, error)
 	return p, currency, nil
 }
 
-// plainNumber reports whether a text is digits with a point at most.
+// plainNumber reports whether text is non-empty and consists only of digits and decimal points.
 func plainNumber(text string) bool {
 	for i := range len(text) {
 		if c := text[i]; c != '.' && (c < '0' || c > '9') {
@@ -211,13 +213,13 @@ func plainNumber(text string) bool {
 	return text != ""
 }
 
-// Bounds of what the state machine keeps.
+// Limits on the values that the state machine stores.
 const (
 	maxPrice      = billing.Price(1_000_000_000_000_000)
 	maxConnectFee = 1_000_000 * billing.Unit
-	maxTimes      = 64 // rows of one code
+	maxTimes      = 64 // rows per prefix
 	maxName       = 64
 )
 
-// exactDigits is the length up to which a number of a workbook has nothing to be rounded off.
+// exactDigits is the length up to which a number in a workbook has no floating-point error to round off.
 const exactDigits = 10

@@ -12,12 +12,12 @@ import (
 	"github.com/xuri/excelize/v2"
 )
 
-// Number is a cell that a spreadsheet is to calculate with. All others are strings, so
-// that codes keep their digits.
+// Number is a cell that is written as a numeric value. All other cells are written as strings, so that prefixes keep
+// all their digits.
 type Number string
 
-// WriteCSV writes rows of cells. Texts come from other companies' files: none of them
-// becomes a formula in the spreadsheet that opens this one.
+// WriteCSV writes rows of cells as CSV. The strings come from other companies' files, so any string that a spreadsheet
+// would run as a formula is escaped.
 func WriteCSV(out io.Writer, rows iter.Seq[[]any]) error {
 	w := csv.NewWriter(out)
 	for row := range rows {

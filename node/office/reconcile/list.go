@@ -7,18 +7,18 @@ import (
 	"tandem/billing"
 )
 
-// Call is one side's record of a call.
+// Call is a call as recorded by one side, either by us or by the carrier.
 type Call struct {
-	Number            uint64 // of our CDR, or of the row in their file; 0: there is no such call
+	Number            uint64 // our CDR number, or the row in the carrier's file; 0 if there is no call
 	CallID            string
 	Caller, Callee    string
-	Started, Answered int64         // Unix milliseconds; a carrier names one time, which is both
-	Duration, Billed  time.Duration // likewise
+	Started, Answered int64         // Unix milliseconds; equal for a carrier, which lists only one time
+	Duration, Billed  time.Duration // equal for a carrier, which lists only one duration
 	Cost              billing.Amount
 }
 
-// List holds the calls of one side. It packs them without pointers, since a node compares
-// millions while it serves calls. The zero value is empty.
+// List holds the calls of one side. It packs them without pointers, because a node compares millions of records while
+// it also serves calls. The zero value is an empty list.
 type List struct {
 	blocks []*block
 	count  int32
@@ -26,7 +26,7 @@ type List struct {
 
 const (
 	blockCalls = 1024
-	maxText    = 255 // bytes that are kept of a number or a Call-ID
+	maxText    = 255 // phone numbers and Call-IDs are truncated to this many bytes
 	unpaired   = -1
 )
 
@@ -40,15 +40,16 @@ type record struct {
 	answered                  int64
 	cost                      billing.Amount
 	ringing, duration, billed uint32 // milliseconds
-	other                     int32  // place in the other side's list
-	text                      uint32 // where the three texts begin
+	other                     int32  // index of the paired call in the other side's list, or unpaired
+	text                      uint32 // offset of the Call-ID, caller and callee in the block's texts
 	lengths                   [3]uint8
 }
 
 // Len returns the number of calls.
 func (l *List) Len() int { return int(l.count) }
 
-// Add adds a call. Its numbers lose what carriers write in different ways: signs, and zeros in front.
+// Add appends a call. It normalizes the caller and callee by removing non-digits and leading zeros, which carriers
+// write in different ways.
 func (l *List) Add(c Call) {
 	if l.count%blockCalls == 0 {
 		b := new(block)
@@ -83,7 +84,7 @@ func (l *List) record(i int32) *record { return &l.blocks[i/blockCalls].records[
 
 func (l *List) paired(i int32) bool { return l.record(i).other != unpaired }
 
-// at unpacks a call; for unpaired, the zero one.
+// at unpacks the call at index i. It returns the zero Call if i is the constant unpaired.
 func (l *List) at(i int32) Call {
 	if i == unpaired {
 		return Call{}

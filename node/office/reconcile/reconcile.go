@@ -1,6 +1,5 @@
-// Package reconcile compares the calls that a carrier bills with our own records of them.
-// It owns the pairing of calls and the report for the carrier. It never changes a record or a
-// balance: what to do about a difference is for people to decide.
+// Package reconcile compares the calls that a carrier bills with our own CDRs. It owns the pairing of calls and the
+// report for the carrier. It never changes a CDR or a balance: people decide what to do about a difference.
 //
 //	bill, err := reconcile.ReadBill(file, options)
 //	ours, err := reconcile.Ours(ctx, store, serials, "telco", rules)
@@ -18,13 +17,14 @@ import (
 	"tandem/billing"
 )
 
-// Rules say how far two records of one call may differ, and which of our calls count.
+// Rules holds the tolerances by which two records of the same call may differ, and selects which of our calls are
+// compared.
 type Rules struct {
 	Time, Duration time.Duration
 	Cost           billing.Amount
-	Prefix         string // that we send before the callee, and the carrier does not list
-	// From and To bound the period in Unix milliseconds; To 0: all. A call of ours that was
-	// answered outside of it may match, but is not missed.
+	Prefix         string // prefix that we add to the callee and that the carrier's file omits
+	// From and To bound the period, in Unix milliseconds. If To is 0, the period is unlimited. One of our calls that
+	// was answered outside the period can still be paired, but is not reported if the carrier's file lacks it.
 	From, To int64
 }
 
@@ -35,9 +35,9 @@ type Report struct {
 	seed         maphash.Seed
 }
 
-// Compare pairs each call with at most one of the other side: by Call-ID, else by numbers
-// and time. Calls that agree in everything are paired first, so that a redial does not take the
-// place of its neighbour. The lists belong to the report from then on.
+// Compare pairs each call with at most one call of the other side, by Call-ID or else by numbers and time. Calls that
+// agree in every respect are paired first, so that a redial is not mistaken for the call before or after it. The report
+// takes ownership of both lists.
 func Compare(ctx context.Context, ours, theirs *List, rules Rules) (*Report, error) {
 	r := &Report{ours, theirs, rules, maphash.MakeSeed()}
 	r.pairByCallID()
@@ -46,7 +46,7 @@ func Compare(ctx context.Context, ours, theirs *List, rules Rules) (*Report, err
 	return r, ctx.Err()
 }
 
-// key orders calls by one of their texts, and then by time.
+// key orders calls by the hash of a text field, such as the Call-ID or the callee, and then by answer time.
 type key struct {
 	hash     uint64
 	answered int64
@@ -60,7 +60,7 @@ func (k key) compare(o key) int {
 	return cmp.Or(cmp.Compare(k.answered, o.answered), cmp.Compare(k.place, o.place))
 }
 
-// unpairedBy returns the calls that are left and have a text, in the order of their keys.
+// unpairedBy returns the sorted keys of the calls that are not yet paired and for which text is not empty.
 func (r *Report) unpairedBy(l *List, text func(Call) string) []key {
 	keys := make([]key, 0, l.count)
 	for i := range l.count {
@@ -84,7 +84,7 @@ func (r *Report) pairByCallID() {
 		if i == len(ours) || r.ours.paired(ours[i].place) {
 			continue
 		}
-		// A failed attempt has the Call-ID of the one that followed with credentials.
+		// A failed attempt has the same Call-ID as its retry with credentials, so the Call-ID alone is not enough.
 		if o := r.ours.at(ours[i].place); o.CallID == c.CallID && (c.Duration > 0 || o.Duration < time.Second) {
 			r.pair(ours[i].place, their)
 		}
@@ -119,13 +119,15 @@ func (r *Report) pairByTime(ctx context.Context, exact bool) {
 	}
 }
 
-// sameCaller allows for a carrier who lists no caller, or lists it without its country code.
+// sameCaller reports whether two caller numbers match. It allows for a carrier that lists no caller, or lists the
+// caller without the country code.
 func sameCaller(ours, theirs string) bool {
 	const shortestNational = 6
 	return theirs == "" || theirs == ours || len(theirs) >= shortestNational && strings.HasSuffix(ours, theirs)
 }
 
-// judge accepts our duration as it was talked or as it is billed: carriers list either.
+// judge compares our record of a call with the carrier's. The carrier's duration may match either our talk time or our
+// billed duration, because carriers list one or the other.
 func (r *Rules) judge(ours, theirs *Call) Finding {
 	switch {
 	case ours.Number == 0:

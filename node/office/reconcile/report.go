@@ -10,10 +10,10 @@ import (
 	"tandem/node/office/deck"
 )
 
-// Finding is what a comparison says about a call.
+// Finding is the result of comparing the two records of one call.
 type Finding uint8
 
-// The findings.
+// The possible values of a Finding.
 const (
 	Matched Finding = iota
 	OnlyOurs
@@ -27,7 +27,7 @@ func (f Finding) String() string {
 	return [...]string{"matched", "only ours", "only theirs", "other duration", "other price", "total"}[f]
 }
 
-// outcome is one call as both sides have it. One of them may lack it.
+// outcome holds both sides' records of one call and the finding. A side that lacks the call has the zero Call.
 type outcome struct {
 	finding      Finding
 	ours, theirs Call
@@ -40,7 +40,7 @@ func (o *outcome) disputed() billing.Amount {
 	return max(o.theirs.Cost-o.ours.Cost, 0)
 }
 
-// outcomes yields the calls in the order of their file, then ours alone.
+// outcomes yields the calls in the order of the carrier's file, followed by the calls that only we have.
 func (r *Report) outcomes(yield func(outcome) bool) {
 	for i := range r.theirs.count {
 		theirs, ours := r.theirs.at(i), r.ours.at(r.theirs.record(i).other)
@@ -58,7 +58,7 @@ func (r *Report) outcomes(yield func(outcome) bool) {
 	}
 }
 
-// Sums adds up the calls of each finding, in their order, and then all.
+// Sums returns the totals for each Finding, in the order of the constants, followed by the grand total.
 func (r *Report) Sums() []client.FindingSum {
 	sums := make([]client.FindingSum, total+1)
 	for f := range total + 1 {
@@ -88,7 +88,7 @@ func (r *Report) Differences(yield func(client.CallDifference) bool) {
 		c := cmp.Or(o.ours, o.theirs)
 		d := client.CallDifference{
 			Finding: o.finding.String(), Callee: c.Callee, CallID: c.CallID, Disputed: o.disputed(), Ours: side(&o.ours), Theirs: side(&o.theirs),
-			Caller: o.theirs.Caller, // our record has it even where it was withheld from the vendor
+			Caller: o.theirs.Caller, // our CDR has the caller even if it was withheld from the carrier
 		}
 		if c.Answered != 0 {
 			d.At.Time = time.UnixMilli(c.Answered).UTC()
@@ -99,7 +99,7 @@ func (r *Report) Differences(yield func(client.CallDifference) bool) {
 	}
 }
 
-// Rows yields the differences as the carrier gets them, below a heading.
+// Rows yields a header row and then the differences, formatted for sending to the carrier.
 func (r *Report) Rows(yield func([]any) bool) {
 	side := func(c *client.CallSide) []any {
 		if c == nil {

@@ -13,14 +13,14 @@ import (
 	"tandem/node/office/deck"
 )
 
-// Bill is a carrier's file of calls.
+// Bill is a carrier's file of billed calls, after parsing.
 type Bill struct {
 	Calls       List
 	Reading     client.DeckReading
-	First, Last int64 // of its times, in Unix milliseconds; 0: it has none
+	First, Last int64 // earliest and latest call time, in Unix milliseconds; 0 if there is none
 }
 
-// ReadBill reads a file as [deck.ReadCalls] does.
+// ReadBill parses a carrier's file with [deck.ReadCalls].
 func ReadBill(file []byte, o deck.CallOptions) (b *Bill, err error) {
 	b = new(Bill)
 	b.Reading, err = deck.ReadCalls(file, o, func(c deck.Call) {
@@ -34,15 +34,15 @@ func ReadBill(file []byte, o deck.CallOptions) (b *Bill, err error) {
 	return b, err
 }
 
-// longestCall is how long after a period the records of its calls are looked for: they are
-// kept by their end.
+// longestCall is how far past the end of a period Ours searches for CDRs, because CDRs are stored by the time at which
+// the call ended.
 const longestCall = 24 * time.Hour
 
-// ErrTooMany says that a period has more calls than are compared at once.
+// ErrTooMany is returned when a period has more calls than one comparison can handle.
 var ErrTooMany = fmt.Errorf("we have more than %d calls in the period", deck.MaxCalls)
 
-// Ours collects the calls that a vendor has carried around the period of the rules, as they stand
-// after amendments.
+// Ours returns our records of the answered calls that a carrier carried in the period of the rules, widened by the time
+// tolerance. Amendments are applied. It returns ErrTooMany if there are more than deck.MaxCalls calls.
 func Ours(ctx context.Context, store *cdr.Store, serials fsm.Serials, vendor string, rules Rules) (*List, error) {
 	from, to := fsm.Time(rules.From*1000).Add(-rules.Time), fsm.Time(rules.To*1000).Add(rules.Time)
 	calls, amended := new(List), map[uint64]fsm.CDR{}

@@ -12,15 +12,15 @@ import (
 	"tandem/node/data/stats"
 )
 
-// book is an account of the ledger in one currency.
+// book identifies a ledger account in one currency.
 type book struct{ name, currency string }
 
 func bookOf(a *fsm.Account) book { return book{a.Type.String() + ":" + a.ID, a.Currency} }
 
-// turnover is how a balance has come about.
+// turnover holds the closing balance of a book and its movements during the period.
 type turnover struct {
 	closing billing.Amount
-	gained  map[string]billing.Amount // in the period, by the names of stats.Movement
+	gained  map[string]billing.Amount // net change in the period, keyed by stats.Movement name
 }
 
 func (t *turnover) opening() billing.Amount {
@@ -31,7 +31,7 @@ func (t *turnover) opening() billing.Amount {
 	return opening
 }
 
-// ledger has the turnover of some books.
+// ledger maps books to their turnover.
 type ledger map[book]*turnover
 
 func (l ledger) at(b book) *turnover {
@@ -41,8 +41,8 @@ func (l ledger) at(b book) *turnover {
 	return l[b]
 }
 
-// readLedger returns the turnover of the selected account, or of all. Old transfers expire, so
-// balances are worked out backwards from those of the state, all as of one log index.
+// readLedger returns the turnover of the selected account, or of all accounts if none is selected. Old transfers
+// expire, so balances are computed backwards from the current balances, which are all read at the same log index.
 func (j *job) readLedger(ctx context.Context) (ledger, error) {
 	l, q := ledger{}, stats.Query{From: j.start(), By: stats.Movement, Where: stats.Book, EveryName: j.Account == "", Name: bookOf(&j.account).name}
 	j.State.View(func(s *fsm.State) {
@@ -68,7 +68,7 @@ func (j *job) readLedger(ctx context.Context) (ledger, error) {
 	}
 	q.Cuts = []fsm.Time{j.end()}
 	err := j.Stats.Each(ctx, q, func(k stats.Key, t *stats.Totals) {
-		const isoCode = 3 // the seconds of packages have longer names
+		const isoCode = 3 // length of a currency code; package seconds use longer unit names
 		if len(k.Currency) != isoCode || len(l) > maxRows {
 			return
 		}
@@ -84,10 +84,11 @@ func (j *job) readLedger(ctx context.Context) (ledger, error) {
 	return l, err
 }
 
-// end returns where sums end: all tables of a period that is not over stop at the same time.
+// end returns the time up to which sums are taken. If the period is not over yet, this is the job's current time, so
+// that all tables cover the same span.
 func (j *job) end() fsm.Time { return min(logTime(j.to), j.now+1) }
 
-// balance adds a table of customers and one of carriers.
+// balance adds two tables of account balances to the report, one for customers and one for carriers.
 func (j *job) balance(ctx context.Context) error {
 	l, err := j.readLedger(ctx)
 	books := slices.SortedFunc(maps.Keys(l), func(a, b book) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency)) })

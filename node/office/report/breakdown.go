@@ -15,14 +15,14 @@ import (
 	"tandem/node/data/stats"
 )
 
-// breakdown describes a table of calls, with a row for each name or step of time.
+// breakdown describes a table of call statistics, with a row for each name or time step.
 type breakdown struct {
-	key, title    string // empty: those of the report
-	by            string // empty: the query says
+	key, title    string // if empty, the key and title of the report are used
+	by            string // grouping of the rows; if empty, the query's grouping is used
 	money         money
 	columns       []column
-	compared      []string // columns that get the value of a week before beside them
-	sort          string   // empty: by name
+	compared      []string // keys of the columns that get a "Week before" column next to them
+	sort          string   // default sort column; if empty, rows are sorted by name
 	limit         int
 	leastAttempts int64
 }
@@ -46,7 +46,7 @@ func (b breakdown) addTotalled(ctx context.Context, j *job) (sheet, error) {
 	}
 	times = append(times, j.to)
 	for i, t := range times {
-		times[i] = min(logTime(t), j.now+1).Std().In(t.Location()) // a part of today is compared with a part of that day
+		times[i] = min(logTime(t), j.now+1).Std().In(t.Location()) // compare a partial day with the same part of the day a week earlier
 	}
 	rows, err := j.sum(ctx, by.dimension, b.money, times)
 	if err != nil {
@@ -71,8 +71,8 @@ func (b breakdown) addTotalled(ctx context.Context, j *job) (sheet, error) {
 	return totals, nil
 }
 
-// compare gives rows and columns the values of a week before, and returns the totals. A longer
-// period would overlap with itself, and a week without calls says nothing.
+// compare adds the values of a week earlier to the rows and columns, and returns the totals. It skips the comparison if
+// the period is eight days or longer, because the two periods would overlap, and if the earlier period had no calls.
 func (b *breakdown) compare(ctx context.Context, j *job, by grouping, rows sheet, times []time.Time) (sheet, error) {
 	if len(b.compared) == 0 || times[len(times)-1].Sub(times[0]) >= 8*day {
 		return rows.totals(), nil
@@ -86,7 +86,7 @@ func (b *breakdown) compare(ctx context.Context, j *job, by grouping, rows sheet
 		return rows.totals(), err
 	}
 	for g, row := range before {
-		rows.at(g).before = row // also traffic that has vanished gets a row
+		rows.at(g).before = row // traffic that has stopped also gets a row
 	}
 	totals := rows.totals()
 	for g, row := range before.totals() {
@@ -106,7 +106,8 @@ func byGroup(a, b *sums) int {
 	return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency))
 }
 
-// telling returns the rows that say anything.
+// telling returns the rows that have at least leastAttempts attempts and a nonzero value in some column, sorted by
+// group.
 func (b *breakdown) telling(rows sheet) []*sums {
 	return slices.DeleteFunc(slices.SortedFunc(maps.Values(rows), byGroup), func(row *sums) bool {
 		return row.of[stats.Attempts] < b.leastAttempts || !slices.ContainsFunc(b.columns, func(c column) bool {
@@ -116,7 +117,8 @@ func (b *breakdown) telling(rows sheet) []*sums {
 	})
 }
 
-// order sorts the rows by a column. Those without a value there come last.
+// order sorts the rows by the column named in sort, in descending order if the name starts with "-". Rows without a
+// value in that column come last.
 func (b *breakdown) order(rows sheet, sort string) ([]*sums, error) {
 	ordered := b.telling(rows)
 	if sort == "" {
@@ -178,7 +180,7 @@ func (g grouping) label(row *sums, times []time.Time) string {
 
 const dateAndMinute = "2006-01-02 15:04"
 
-// distribution adds the histograms.
+// distribution adds the histograms of post-dial delay and call duration to the report.
 func (j *job) distribution(ctx context.Context) error {
 	rows, err := j.sum(ctx, stats.All, noMoney, []time.Time{j.from, j.to})
 	if err != nil {

@@ -10,14 +10,15 @@ import (
 	"tandem/node/data/stats"
 )
 
-// column is a number that is computed from sums. It is a fraction, so that it is rounded once.
+// column is a numeric report column that is computed from sums. Its value is a fraction, so that it is rounded only
+// once.
 type column struct {
 	key, title string
-	decimals   int                                        // or exact
-	value      func(*sums) (numerator, denominator int64) // a denominator of 0: there is none
+	decimals   int                                        // number of decimal places, or the constant exact
+	value      func(*sums) (numerator, denominator int64) // a denominator of 0 means no value
 }
 
-// exact marks money, which is never rounded.
+// exact is the decimals value of a money column, which is never rounded.
 const exact = -1
 
 func count(key, title string, c stats.Counter) column {
@@ -38,7 +39,7 @@ func minutes() column {
 	return column{"minutes", "Minutes", 2, func(s *sums) (int64, int64) { return s.of[stats.Talk], 60_000 }}
 }
 
-// weekBefore returns the column for the same row seven days earlier.
+// weekBefore returns a column that shows the value of c for the same row seven days earlier.
 func (c column) weekBefore() column {
 	return column{c.key + "_before", "Week before", c.decimals, func(s *sums) (int64, int64) {
 		if s.before == nil {
@@ -63,7 +64,8 @@ func fraction(n, d int64, decimals int) string {
 	return big.NewRat(n, d).FloatString(decimals)
 }
 
-// newTable returns a table whose first columns are text and the others numbers.
+// newTable returns an empty table with the given column titles. The first texts columns hold text, and the rest are
+// numeric.
 func newTable(key, title string, texts int, columns ...string) client.ReportTable {
 	t := client.ReportTable{Key: key, Title: title, Rows: [][]string{}}
 	for i, title := range columns {
@@ -73,7 +75,7 @@ func newTable(key, title string, texts int, columns ...string) client.ReportTabl
 	return t
 }
 
-// alignDecimals gives all numbers of a column as many decimals as the longest has.
+// alignDecimals pads the numbers in each column with zeros, so that they all have the same number of decimal places.
 func alignDecimals(t *client.ReportTable) {
 	decimals := func(number string) int {
 		_, digits, _ := strings.Cut(number, ".")

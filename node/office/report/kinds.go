@@ -8,21 +8,22 @@ import (
 	"tandem/node/data/stats"
 )
 
-// kind is a report that can be asked for.
+// kind is a type of report that can be requested, with the function that builds it.
 type kind struct {
 	client.ReportKind
 	make func(*job, context.Context) error
 }
 
-// forAccount reports whether it is meant for the selected account, whose days then count.
+// forAccount reports whether the report is addressed to the selected account. Such a report uses the account's time
+// zone by default.
 func (k *kind) forAccount() bool {
 	return k.Name == "statement" || k.Name == "bill" || k.Name == "settlement"
 }
 
-// balances reports whether it has balances, which are right or worthless.
+// balances reports whether the report shows balances, which must never be computed from incomplete records.
 func (k *kind) balances() bool { return k.Name == "statement" || k.Name == "balance" }
 
-// Kinds returns all reports.
+// Kinds returns the descriptions of all available reports.
 func Kinds() (out []client.ReportKind) {
 	for _, k := range kinds() {
 		out = append(out, k.ReportKind)

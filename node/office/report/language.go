@@ -7,11 +7,11 @@ import (
 	"tandem/node/client"
 )
 
-// language is how a statement is worded.
+// language holds the translation and date format of a statement.
 type language struct {
 	code   string
-	column int    // in phrases; -1: English
-	date   string // layout
+	column int    // index into the entries of phrases; -1 for English
+	date   string // layout for time.Format
 }
 
 func languageOf(code string) language {
@@ -30,7 +30,7 @@ func (l language) say(english string) string {
 	return cmp.Or(phrases[english][l.column], english)
 }
 
-// translate translates what a statement says by itself. Destinations and memos stay.
+// translate translates the fixed texts of a statement. Destination names and memos are left unchanged.
 func (l language) translate(r *client.Report) {
 	r.Language, r.Title = l.code, l.say(r.Title)
 	for i := range r.Facts {

@@ -9,12 +9,12 @@ import (
 	"tandem/fsm"
 )
 
-// maxAlarms bounds the alarms of a morning report; the newest are left out.
+// maxAlarms is the maximum number of alarms in a morning report. If there are more, the newest are omitted.
 const maxAlarms = 100
 
-// morning adds what broke, what was earned and what is to be billed.
+// morning adds the tables of the morning report: alarms and failures, profit, and the amounts to be billed.
 func (j *job) morning(ctx context.Context) error {
-	j.Sort = "" // its tables have no column in common
+	j.Sort = "" // the tables have no common column to sort by
 	j.alarms()
 	part := func(b breakdown, key, title, by, sort string) breakdown {
 		b.key, b.title, b.by, b.sort, b.limit, b.leastAttempts = key, title, by, sort, 10, 0
@@ -36,9 +36,9 @@ func (j *job) morning(ctx context.Context) error {
 	return nil
 }
 
-// alarms adds those that were open at some time of the period.
+// alarms adds a table of the alarms that were open at any time during the period.
 func (j *job) alarms() {
-	var found []fsm.AlarmEvent // At is when it closed
+	var found []fsm.AlarmEvent // At is the time the alarm closed, or 0 if it is still open
 	j.State.View(func(s *fsm.State) {
 		found = s.AlarmEvents(0, math.MaxInt, func(e *fsm.AlarmEvent) bool { return e.Change == fsm.ChangeClosed && e.At >= logTime(j.from) })
 		for _, a := range s.Alarms() {

@@ -13,18 +13,18 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// maxSteps bounds the rows of a report by time: a month in steps of 5 minutes.
+	// maxSteps is the maximum number of rows in a report grouped by time. It allows for a month in steps of 5 minutes.
 	maxSteps = 10_000
 )
 
-// period is the time from one moment until before another, in the zone of a report.
+// period is the half-open interval [from, to), in the time zone of a report.
 type period struct{ from, to time.Time }
 
 func logTime(t time.Time) fsm.Time { return fsm.Time(t.UnixMicro()) }
 
 func startOfDay(n int32) fsm.Time { return fsm.Time(0).Add(time.Duration(n) * day) }
 
-// LoadZone returns a time zone by its name or its offset.
+// LoadZone returns the time zone with a name such as "Europe/Berlin" or an offset such as "+05:30".
 func LoadZone(name string) (*time.Location, error) {
 	if zone, err := time.LoadLocation(name); err == nil && name != "Local" {
 		return zone, nil
@@ -35,7 +35,8 @@ func LoadZone(name string) (*time.Location, error) {
 	return nil, errors.New("is no time zone such as Europe/Berlin or +05:30")
 }
 
-// Location returns a zone of the state. One that only the state knows keeps its present offset.
+// Location converts a time zone of the replicated state. If LoadZone does not know the zone, Location returns a fixed
+// zone with the offset in effect at now.
 func Location(z fsm.Zone, now fsm.Time) *time.Location {
 	if zone, err := LoadZone(z.Name); err == nil {
 		return zone
@@ -43,8 +44,8 @@ func Location(z fsm.Zone, now fsm.Time) *time.Location {
 	return time.FixedZone(z.Name, int(z.At(now).Seconds()))
 }
 
-// Date returns the day of a time, in its own zone, as midnight in UTC. Calendar arithmetic
-// on that meets no change of the clocks.
+// Date returns the calendar date of t in its own time zone, represented as midnight UTC. Date arithmetic on the result
+// is not affected by daylight saving time.
 func Date(t time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), 0, 0, 0, 0, time.UTC)
 }
@@ -52,13 +53,14 @@ func Date(t time.Time) time.Time {
 // Midnight returns the moment at which a date begins in a zone.
 func Midnight(date time.Time, zone *time.Location) time.Time {
 	t := time.Date(date.Year(), date.Month(), date.Day(), 0, 0, 0, 0, zone)
-	if t.Day() != date.Day() { // the clocks skip 00:00, as in Chile
+	if t.Day() != date.Day() { // daylight saving time skips 00:00, as in Chile
 		_, t = t.ZoneBounds()
 	}
 	return t
 }
 
-// Around returns the first date of the day, week or month that a date is in, and that of the next one.
+// Around returns the first date of the day, week or month that contains date, and the first date of the following day,
+// week or month. The unit is "day", "week" or "month". Weeks start on Monday.
 func Around(date time.Time, unit string) (first, next time.Time) {
 	switch unit {
 	case "week":
@@ -116,7 +118,8 @@ func namedPeriod(name string, now time.Time) (period, bool) {
 	return period{from, now}, ok
 }
 
-// parseMoment reads a time. An age is rounded to where stored sums begin.
+// parseMoment parses a date, a time, or an age such as "24h". A time given as an age is rounded down to a boundary of
+// the stored sums: to the hour for ages of a day or more, otherwise to the minute.
 func parseMoment(text string, now time.Time) (time.Time, bool) {
 	if age, err := time.ParseDuration(text); err == nil && age >= day {
 		return now.Add(-age).Truncate(time.Hour), true
@@ -134,13 +137,13 @@ func parseMoment(text string, now time.Time) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// days returns the first and the last date, if the period is whole days.
+// days returns the first and last date of the period, and reports whether the period consists of whole days.
 func (p period) days() (first, last time.Time, whole bool) {
 	first, next, zone := Date(p.from), Date(p.to), p.from.Location()
 	return first, next.AddDate(0, 0, -1), Midnight(first, zone).Equal(p.from) && Midnight(next, zone).Equal(p.to)
 }
 
-// text words the period with a layout for dates.
+// text formats the period with the given date layout, adding the time of day unless the period consists of whole days.
 func (p period) text(layout string) string {
 	first, last, whole := p.days()
 	if !whole {
@@ -152,7 +155,7 @@ func (p period) text(layout string) string {
 	return first.Format(layout) + " – " + last.Format(layout)
 }
 
-// code names the period in file names and in the numbers of statements.
+// code returns a compact name of the period, for use in file names and statement numbers.
 func (p period) code() string {
 	first, last, whole := p.days()
 	if begin, next := Around(first, "month"); whole && begin.Equal(first) && next.Equal(last.Add(day)) {
@@ -161,7 +164,8 @@ func (p period) code() string {
 	return strings.NewReplacer(" – ", "-", " ", "T", ":", "").Replace(p.text("20060102"))
 }
 
-// steps returns the beginnings of the days, hours or 5 minutes of the period, at most one more than maxSteps.
+// steps divides the period into steps of the given length (a day, an hour or 5 minutes) and returns their start times.
+// It returns at most maxSteps+1 times.
 func (p period) steps(length time.Duration) (starts []time.Time) {
 	for t := p.from; t.Before(p.to) && len(starts) <= maxSteps; {
 		starts = append(starts, t)

@@ -1,8 +1,8 @@
-// Package report makes reports and statements of a node's statistics.
+// Package report builds reports and statements from a node's statistics.
 //
-// Each is a [client.Report]: tables of text, which the command line, the console and the
-// files of package export show without knowing the report. It stores nothing, so the same
-// question about a period that is over gets the same numbers, from any node.
+// Each result is a [client.Report], a set of text tables that the command line, the console and package export can show
+// without knowing the kind of report. The package stores nothing, so the same query about a finished period returns the
+// same numbers on any node.
 //
 //	r, err := maker.Make(ctx, "profit", client.ReportQuery{By: "carrier", Period: "last-month"})
 package report
@@ -21,20 +21,21 @@ import (
 	"tandem/node/data/stats"
 )
 
-// maxRows bounds a table, which is held in memory.
+// maxRows is the maximum number of rows in a table, because tables are held in memory.
 const maxRows = 100_000
 
 var (
-	// errTooLarge refuses a table with too many rows.
+	// errTooLarge is returned when a table would have more than maxRows rows.
 	errTooLarge = errors.New("a report has at most 100,000 rows")
-	// ErrIncomplete refuses balances that would be wrong.
+	// ErrIncomplete is returned instead of balances that would be wrong because this node has not yet counted all
+	// records.
 	ErrIncomplete = errors.New("this node has not counted all records since the start of the period")
 )
 
-// TooLarge reports whether an error says that a query asks for too much.
+// TooLarge reports whether err means that a query asks for too many rows or for more detail than is stored.
 func TooLarge(err error) bool { return errors.Is(err, errTooLarge) || errors.Is(err, stats.ErrTooFine) }
 
-// QueryError says what is wrong with a query.
+// QueryError describes an invalid field of a report query.
 type QueryError struct{ Field, Value, Problem string }
 
 func (e *QueryError) Error() string { return fmt.Sprintf("%s %q %s", e.Field, e.Value, e.Problem) }
@@ -42,29 +43,30 @@ func (e *QueryError) Error() string { return fmt.Sprintf("%s %q %s", e.Field, e.
 // State is the local replica of the state machine.
 type State interface{ View(func(*fsm.State)) }
 
-// Maker makes reports.
+// Maker builds reports from the replicated state and the statistics store.
 type Maker struct {
 	State State
 	Stats *stats.Store
-	// ForAgent leaves out the time before the selected account came to its present agent.
+	// ForAgent excludes the time before the selected account was assigned to its current reseller.
 	ForAgent bool
 }
 
-// job is a report under way.
+// job holds the state of a report while it is being built.
 type job struct {
 	Maker
 	client.ReportQuery
 	period
 	kind    kind
-	account fsm.Account // that Account or Agent names
+	account fsm.Account // the account selected by the query's Account or Agent
 	now     fsm.Time
-	kept    fsm.Time // where the records begin that have not expired
+	kept    fsm.Time // records before this time have expired
 	counts  fsm.Counts
-	base    string // currency
+	base    string // the system's base currency
 	out     *client.Report
 }
 
-// Make returns the report of a kind.
+// Make builds the report with the given name. It returns a *QueryError if the query is invalid. If this node has not
+// yet counted all records, the report is marked as partial, or Make returns ErrIncomplete if the report shows balances.
 func (m Maker) Make(ctx context.Context, name string, q client.ReportQuery) (*client.Report, error) {
 	j, err := m.begin(name, q)
 	if err != nil {
@@ -88,7 +90,7 @@ func (m Maker) Make(ctx context.Context, name string, q client.ReportQuery) (*cl
 	return j.out, nil
 }
 
-// Check returns the end of a query's period, or what is wrong with it. It reads no sums.
+// Check validates a query and returns the end of its period. It reads no statistics.
 func (m Maker) Check(name string, q client.ReportQuery) (end time.Time, _ error) {
 	j, err := m.begin(name, q)
 	if err != nil {
@@ -139,10 +141,11 @@ func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 	return j, nil
 }
 
-// start returns where sums begin. What is older than an account is of another one with its name.
+// start returns the time from which sums are taken. It is never before the account's creation, because older records
+// belong to an earlier account with the same ID.
 func (j *job) start() fsm.Time { return max(logTime(j.from), j.account.Created) }
 
-// selections returns what the query selects calls by.
+// selections returns the call filters that are set in the query, as labelled facts.
 func (j *job) selections() []client.ReportFact {
 	return slices.DeleteFunc([]client.ReportFact{
 		{Label: "Account", Value: j.Account}, {Label: "Agent", Value: j.Agent}, {Label: "Ingress", Value: j.Ingress},

@@ -12,14 +12,15 @@ import (
 	"tandem/node/data/stats"
 )
 
-// movements are the lines between the opening and the closing balance.
+// movements lists the lines of a statement's summary between the opening and the closing balance.
 var movements = [...]struct{ name, title string }{
 	{"payment", "Payments"}, {"adjustment", "Adjustments"}, {stats.CallCharges, "Calls"}, {stats.CallTaxes, "Tax on calls"},
 	{"rent", "Rents"}, {"package", "Packages"}, {"minimum", "Minimum spend"}, {"tax", "Tax on other charges"},
 	{"gift", "Bonus credit"}, {"lapse", "Expired bonus credit"}, {"commission", "Commission"}, {"arrears", "Arrears deferred or repaid"},
 }
 
-// statement adds an account's balances and all that lies between them. Its summary is the ledger's.
+// statement adds an account's opening and closing balances and all movements between them. The summary table is taken
+// from the ledger.
 func (j *job) statement(ctx context.Context) error {
 	a, words := &j.account, languageOf(j.account.Language)
 	j.Sort, j.Limit = "", 0
@@ -35,7 +36,8 @@ func (j *job) statement(ctx context.Context) error {
 	j.out.Recipient = client.Party{Name: cmp.Or(a.Name, a.ID), Address: lines(a.Address)}
 	j.out.Facts[0].Value = j.period.text(words.date)
 	j.fact("Currency", a.Currency)
-	// A number stands for one content: whole days, in the account's own zone, that are over.
+	// A statement number must always identify the same content. A statement therefore gets a number only if its period
+	// has ended and consists of whole days in the account's own time zone.
 	if _, _, whole := j.days(); logTime(j.to) > j.now {
 		j.note("Provisional: the period is not over.")
 	} else if whole && j.Zone == a.TimeZone {
@@ -57,14 +59,14 @@ func (j *job) summary(of *turnover) {
 		}
 		delete(rest, m.name)
 	}
-	for _, name := range slices.Sorted(maps.Keys(rest)) { // a new kind of transfer must not go missing
+	for _, name := range slices.Sorted(maps.Keys(rest)) { // also show kinds of transfer that movements does not list
 		line(name, rest[name])
 	}
 	t.Totals = [][]string{{"Closing balance", of.closing.String()}}
 	j.out.Tables = append(j.out.Tables, t)
 }
 
-// payments lists each payment and adjustment.
+// payments adds a table that lists each payment and adjustment.
 func (j *job) payments(ctx context.Context, words language) error {
 	b, amounts := bookOf(&j.account), map[string]billing.Amount{}
 	err := j.Stats.Each(ctx, stats.Query{From: j.start(), To: j.end(), By: stats.Payment, Where: stats.Book, Name: b.name}, func(k stats.Key, t *stats.Totals) {
@@ -88,8 +90,8 @@ func (j *job) payments(ctx context.Context, words language) error {
 	return nil
 }
 
-// calls lists the calls by destination. Their records and the ledger differ only where a
-// transfer was refused, as at the largest possible balance: then a line says by how much.
+// calls adds a table of calls by destination. The CDRs differ from the ledger only if a transfer was rejected, for
+// example at the maximum balance. In that case an "Adjustments" row shows the difference.
 func (j *job) calls(ctx context.Context, of *turnover, words language) error {
 	b, net, tax, sign := bill(), stats.Charge, stats.Tax, billing.Amount(-1)
 	if j.account.Type == fsm.Vendor {
@@ -107,7 +109,7 @@ func (j *job) calls(ctx context.Context, of *turnover, words language) error {
 	if total.of.Add(&rest.of); rest.of != (stats.Totals{}) {
 		t.Rows = append(t.Rows, b.cells(words.say("Adjustments"), &rest))
 	}
-	last := len(t.Columns) - 1 // the currency, which the head names
+	last := len(t.Columns) - 1 // drop the currency column, as the heading shows the currency
 	t.Columns, t.Totals = t.Columns[:last], [][]string{b.cells("Total", total)[:last]}
 	for i := range t.Rows {
 		t.Rows[i] = t.Rows[i][:last]

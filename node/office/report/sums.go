@@ -11,33 +11,33 @@ import (
 	"tandem/node/data/stats"
 )
 
-// money says which money a table shows, and so which currency tells its rows apart.
+// money selects which amounts a table shows, and therefore by which currency its rows are grouped.
 type money uint8
 
 const (
 	noMoney money = iota
-	charges       // in the customers' currencies
-	costs         // in the carriers'
-	margins       // both, in BASE_CURRENCY where there is an exchange rate
+	charges       // amounts charged to customers, in their currencies
+	costs         // amounts owed to carriers, in their currencies
+	margins       // charges and costs, in BASE_CURRENCY where an exchange rate exists
 )
 
-// group names a row.
+// group is the key of a row.
 type group struct {
 	name     string
 	step     int
 	currency string
 }
 
-// sums are what a row is computed from.
+// sums holds the totals from which a row is computed.
 type sums struct {
 	group
 	of            stats.Totals
 	revenue, cost int64
-	total         *sums // of all rows in its currency
-	before        *sums // a week earlier; nil: there were no calls
+	total         *sums // total of all rows in the same currency
+	before        *sums // the same row a week earlier; nil if there were no calls
 }
 
-// sheet is the rows of a table by their groups.
+// sheet holds the rows of a table, keyed by group.
 type sheet map[group]*sums
 
 func (s sheet) at(g group) *sums {
@@ -49,7 +49,7 @@ func (s sheet) at(g group) *sums {
 	return row
 }
 
-// totals returns a row for each currency.
+// totals returns a total row for each currency, and links every row to its total.
 func (s sheet) totals() sheet {
 	totals := sheet{}
 	for _, row := range s {
@@ -60,7 +60,7 @@ func (s sheet) totals() sheet {
 	return totals
 }
 
-// grouping is what rows can be: names in a dimension, or steps of time.
+// grouping is a way to divide calls into rows, either by the names in a dimension or by time steps.
 type grouping struct {
 	title     string
 	dimension stats.Dimension
@@ -75,8 +75,8 @@ var groupings = map[string]grouping{
 	"day": {"Day", stats.All, day}, "hour": {"Hour", stats.All, time.Hour}, "5m": {"Time", stats.All, 5 * time.Minute},
 }
 
-// queries returns what has to be added up for the selected calls. The times are the
-// beginning of each step, and the end.
+// queries returns the statistics queries whose results add up to the selected calls. times holds the start of each
+// step, followed by the end of the last step.
 func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Query {
 	q := stats.Query{By: by, Name: j.account.ID + j.Ingress + j.Gateway + j.Destination}
 	for _, t := range times {
@@ -84,7 +84,7 @@ func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Qu
 	}
 	q.From, q.To, q.Cuts = q.Cuts[0], q.Cuts[len(times)-1], q.Cuts[1:len(times)-1]
 	if m == margins && by == stats.Customer && q.Name == j.Agent {
-		q.By = stats.Buyer // a reseller stands for its customers
+		q.By = stats.Buyer // count the calls of a reseller's customers under the reseller
 	}
 	switch {
 	case j.Agent != "":
@@ -97,7 +97,7 @@ func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Qu
 		if by == stats.Customer {
 			branch.By = stats.Buyer
 		}
-		if j.account.IsAgent || j.kind.forAccount() { // it may have been one
+		if j.account.IsAgent || j.kind.forAccount() { // the account may have been a reseller in the past
 			return []stats.Query{q, branch}
 		}
 	case j.Ingress != "":
@@ -110,7 +110,7 @@ func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Qu
 	return []stats.Query{q}
 }
 
-// sum adds up the selected calls.
+// sum adds up the selected calls into rows. It returns errTooLarge if there are too many rows.
 func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time.Time) (sheet, error) {
 	rows, foreign, size := sheet{}, map[int32]sheet{}, 0
 	valued := func(g group, currency string, day int32) *sums {
@@ -154,10 +154,10 @@ func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time
 	return rows, nil
 }
 
-// maxForeignSums bounds the daily sums that wait for their conversion, at 500 bytes each.
+// maxForeignSums is the maximum number of daily sums held for currency conversion. Each takes about 500 bytes.
 const maxForeignSums = 5 * maxRows
 
-// convert adds the sums of UTC days to rows, at each day's last exchange rate.
+// convert converts sums per UTC day to the base currency, at each day's last exchange rate, and adds them to rows.
 func (j *job) convert(foreign map[int32]sheet, rows sheet) {
 	for day, sheet := range foreign {
 		closing := min(startOfDay(day+1)-1, j.now)
@@ -175,7 +175,8 @@ func (j *job) convert(foreign map[int32]sheet, rows sheet) {
 	}
 }
 
-// weekEarlier returns times seven days earlier by the clock, in order also where the clocks have changed.
+// weekEarlier returns the same wall-clock times seven days earlier. The result stays in ascending order even across a
+// daylight saving change.
 func weekEarlier(times []time.Time) []time.Time {
 	times = slices.Clone(times)
 	for i := range times {

@@ -12,16 +12,17 @@ import (
 
 const (
 	captureRetry = time.Second
-	// captureHealed is how long a capture must not fail to count as working: HEP has no acknowledgements.
+	// captureHealed is how long a capture must run without an error to count as working, because HEP has no
+	// acknowledgements.
 	captureHealed = 15 * time.Second
 )
 
-// capture is a sink of SIP messages. Each node sends its own, and there is no cursor.
+// capture is a sink for SIP messages. Each node sends its own messages, and there is no cursor.
 type capture struct {
 	*hep.Exporter
 	sink    string
 	node    fsm.NodeID
-	invalid error // the settings cannot be used
+	invalid error // set if the sink's settings are unusable
 	failure atomic.Pointer[failure]
 }
 
@@ -36,7 +37,8 @@ func newCapture(cfg *Config, k *fsm.Sink) *capture {
 	return &capture{Exporter: exporter, sink: k.ID, node: cfg.ID, invalid: err}
 }
 
-// callerLeg returns the Call-ID of the caller for that of a leg towards a gateway.
+// callerLeg returns the Call-ID of the caller's leg, given the Call-ID of a leg towards a gateway. It returns "" if the
+// call is unknown.
 func (c *Config) callerLeg(sipCallID string) string {
 	var call fsm.Call
 	if id, ok := c.CallOf(sipCallID); ok {
@@ -57,7 +59,7 @@ func (c *capture) run(ctx context.Context) {
 	}
 }
 
-// Capture shows a SIP message to the sinks that take them. It neither waits nor keeps m.Raw.
+// Capture passes a SIP message to all sinks for SIP messages. It does not block and does not retain m.Raw.
 func (s *Service) Capture(m trace.Message) {
 	for _, c := range *s.captures.Load() {
 		c.Capture(m)

@@ -13,21 +13,22 @@ import (
 )
 
 const (
-	// cdrsEvery is how long CDRs wait for others to share a batch and its commit.
+	// cdrsEvery is the pause between CDR batches once a sink has caught up. It lets CDRs share a batch and its commit.
 	cdrsEvery = time.Second
-	// inFlight is how far the time of a CDR that is not applied here yet may lie back.
+	// inFlight is how far in the past the time of a CDR can be if this node has not applied the CDR yet.
 	inFlight    = 10 * time.Second
 	defaultSlow = 5 * time.Second
 )
 
-// cdrStream reads the node's store of CDRs.
+// cdrStream delivers CDRs from the node's CDR store to a target.
 type cdrStream struct {
 	cfg    *Config
-	target target.Target // nil: not open
-	missed uint64        // the last sequence that the store did not have
+	target target.Target // nil while the target is closed
+	missed uint64        // the last sequence number that was missing from the store
 }
 
-// deliver opens the target even if nothing waits, so that wrong settings show at once.
+// deliver sends the next batch of CDRs. It opens the target even if no CDRs are waiting, so that wrong settings are
+// reported at once.
 func (s *cdrStream) deliver(ctx context.Context, k *fsm.Sink, attempt int) (step, error) {
 	if s.target == nil {
 		config, err := s.cfg.targetOf(k)
@@ -58,7 +59,8 @@ func (s *cdrStream) deliver(ctx context.Context, k *fsm.Sink, attempt int) (step
 	return step{cursor: cursor, delivered: len(batch.Records), more: cursor < last}, s.target.Write(ctx, batch)
 }
 
-// read returns the CDRs of a span up to the first one that this node lacks.
+// read returns the consecutive CDRs at the start of a span, stopping at the first CDR that this node lacks. It returns
+// an error if the span's first CDR is still missing after one retry.
 func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]fsm.CDR, error) {
 	if span.First > span.Last {
 		return nil, nil
@@ -67,7 +69,7 @@ func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]fsm.CDR, error) 
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(rows, func(a, b fsm.CDR) int { return cmp.Compare(a.Seq, b.Seq) }) // days overlap around midnight
+	slices.SortFunc(rows, func(a, b fsm.CDR) int { return cmp.Compare(a.Seq, b.Seq) }) // the sequence ranges of days overlap around midnight
 	n := 0
 	for n < len(rows) && rows[n].Seq == span.First+uint64(n) {
 		n++
@@ -75,7 +77,7 @@ func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]fsm.CDR, error) 
 	switch {
 	case n > 0:
 		return rows[:n], nil
-	case s.missed != span.First && sleep(ctx, firstRetry): // the state counts a CDR a moment before the store has it
+	case s.missed != span.First && sleep(ctx, firstRetry): // retry: the state counts a CDR just before the store has it
 		s.missed = span.First
 		return s.read(ctx, span)
 	}
@@ -84,12 +86,12 @@ func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]fsm.CDR, error) 
 
 func (s *cdrStream) close() {
 	if s.target != nil {
-		_ = s.target.Close() // all that counts has been acknowledged
+		_ = s.target.Close() // everything counted as delivered has been acknowledged
 		s.target = nil
 	}
 }
 
-// selects reports whether a sink wants a CDR.
+// selects reports whether a CDR passes a sink's filters.
 func selects(k *fsm.Sink, r *fsm.CDR) bool {
 	switch {
 	case len(k.Accounts) > 0 && !slices.ContainsFunc(k.Accounts, r.Involves):
@@ -100,12 +102,13 @@ func selects(k *fsm.Sink, r *fsm.CDR) bool {
 	return !k.Answered || r.Answered != 0
 }
 
-// failed reports whether a call ended otherwise than a person or an agreed limit wanted.
+// failed reports whether a call ended for a reason other than a person's action or an agreed limit.
 func failed(r *fsm.CDR) bool {
 	return !slices.Contains([]fsm.EndReason{fsm.EndNormal, fsm.EndCanceled, fsm.EndBusy, fsm.EndNoAnswer, fsm.EndCredit, fsm.EndLimit, fsm.EndOperator}, r.Reason)
 }
 
-// silence is the post-dial delay, also of a caller who gave up before anything rang.
+// silence returns the post-dial delay of a call. If the call neither rang nor was answered, it returns the time until
+// the call ended.
 func silence(r *fsm.CDR) time.Duration {
 	return cmp.Or(r.Ringing, r.Answered, r.Ended).Sub(r.Started)
 }

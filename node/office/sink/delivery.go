@@ -15,37 +15,37 @@ const (
 	attemptTimeout = 30 * time.Second
 	firstRetry     = 500 * time.Millisecond
 	longestRetry   = 8 * time.Second
-	// handOverAfter is how long a node tries before it reports a failure again, which gives
-	// the sink to the next node.
+	// handOverAfter is how long a node keeps retrying before it reports a failure again. The repeated report hands the
+	// sink over to the next node.
 	handOverAfter = 30 * time.Second
 	maxErrorText  = 240 // characters
 )
 
-// stream is CDRs or events on their way to a target.
+// stream delivers either CDRs or events to a target.
 type stream interface {
-	// deliver sends one batch of what follows the sink's cursor.
+	// deliver sends one batch, starting after the sink's cursor.
 	deliver(ctx context.Context, k *fsm.Sink, attempt int) (step, error)
-	// close drops the connection. The next deliver opens another one.
+	// close closes the connection. The next call to deliver opens a new connection.
 	close()
 }
 
-// step is what a batch has achieved.
+// step is the result of delivering one batch.
 type step struct {
 	cursor    uint64
 	delivered int
 	gap       bool // events were missed
-	more      bool // the next batch is waiting
+	more      bool // another batch is already waiting
 }
 
-// delivery moves the cursor of one sink.
+// delivery sends the batches of one sink and advances its cursor.
 type delivery struct {
 	cfg    *Config
-	sink   fsm.Sink // with the progress that was last committed
+	sink   fsm.Sink // its Progress is the last committed progress
 	stream stream
 	every  time.Duration
 }
 
-// run ends with ctx, or when the state no longer agrees with it.
+// run delivers batches until ctx ends or the state machine rejects a progress report.
 func (d *delivery) run(ctx context.Context) {
 	defer d.stream.close()
 	attempt, retry, reported := 1, firstRetry, time.Now()
@@ -78,8 +78,8 @@ func (d *delivery) run(ctx context.Context) {
 	}
 }
 
-// commit reports whether the state has accepted a report. It waits for a leader, because giving
-// up would mean sending the batch again.
+// commit proposes a progress report and reports whether the state machine accepted it. It retries until there is a
+// leader, because giving up would mean sending the batch again.
 func (d *delivery) commit(ctx context.Context, report *fsm.AdvanceSink) bool {
 	for ok := ctx.Err() == nil; ok; ok = sleep(ctx, firstRetry) {
 		if r, err := d.cfg.Node.Propose(ctx, cluster.PriorityStart, "", report); err == nil {
@@ -92,7 +92,8 @@ func (d *delivery) commit(ctx context.Context, report *fsm.AdvanceSink) bool {
 	return false
 }
 
-// errorText makes one short line of an error, which another system may have worded.
+// errorText formats an error as one short, printable line that starts with the node's ID. The text of the error may
+// come from another system.
 func errorText(node fsm.NodeID, err error) string {
 	words := strings.FieldsFunc(strings.ToValidUTF8(err.Error(), "?"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	return fmt.Sprintf("%.*s", maxErrorText, string(node)+": "+strings.Join(words, " "))

@@ -14,8 +14,8 @@ import (
 
 const (
 	eventsEvery = 250 * time.Millisecond
-	// quietEntries is how far the log may move without an event before the cursor follows.
-	// Following at once would never end, since that commit is an entry too.
+	// quietEntries is how many log entries without an event may pass before the cursor is advanced. Advancing it after
+	// every entry would loop forever, because that commit is itself an entry.
 	quietEntries = 64
 )
 

@@ -8,7 +8,8 @@ import (
 	"tandem/node/office/sink/target"
 )
 
-// recordOf numbers a CDR as the API does, so that ids stay unique across a restore (RULES.md, rule 19).
+// recordOf converts a CDR to the form that targets receive. It numbers the CDR as the API does, so that IDs stay unique
+// across a restore (RULES.md, rule 19).
 func recordOf(r *fsm.CDR, serials fsm.Serials) target.Record {
 	out := target.Record{
 		ID: serials.CDR(r.Seq), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(),

@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	alarmPatience = time.Minute // a database may restart without waking anybody
+	alarmPatience = time.Minute // lets a database restart without raising an alarm
 	alarmBacklog  = 100_000
 	alarmLostFor  = 24 * time.Hour
 )
 
-// Status says how a sink is doing: for the cluster, or for this node if it takes SIP messages.
+// Status returns the delivery status of a sink. The status is cluster-wide, except that for a sink of SIP messages it
+// covers only this node.
 func (s *Service) Status(st *fsm.State, k *fsm.Sink) client.SinkStatus {
 	p := &k.Progress
 	out := client.SinkStatus{
@@ -44,7 +45,7 @@ func (s *Service) Status(st *fsm.State, k *fsm.Sink) client.SinkStatus {
 	return out
 }
 
-// Statuses returns that of each sink.
+// Statuses returns the status of every sink, keyed by sink ID.
 func (s *Service) Statuses() map[string]client.SinkStatus {
 	out := map[string]client.SinkStatus{}
 	s.cfg.Node.View(func(st *fsm.State) {

@@ -25,8 +25,8 @@ func main() {
 	}
 }
 
-// bundle compiles the console in dir. All screens are in one script: a page whose node
-// has died could not load another.
+// bundle compiles the console in dir. All screens go into one script, because a page whose node has died could not load
+// further scripts.
 func bundle(dir string) ([]esbuild.OutputFile, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -57,8 +57,7 @@ func bundle(dir string) ([]esbuild.OutputFile, error) {
 	return append(result.OutputFiles, esbuild.OutputFile{Path: filepath.Join(dir, "dist/zh-CN.json"), Contents: chinese}), err
 }
 
-// catalogue merges the translations in dir into one file, which only those who read that
-// language download.
+// catalogue merges the translations in dir into one file, which is downloaded only by users of that language.
 func catalogue(dir string) ([]byte, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

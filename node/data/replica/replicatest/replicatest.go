@@ -1,7 +1,7 @@
-// Package replicatest gives tests a replica without a cluster.
+// Package replicatest provides tests with a replica that needs no cluster.
 //
-// It never runs consensus: [New] makes the replica with a store in a temporary directory,
-// and [Apply] hands it entries as if they had been committed.
+// It never runs consensus. [New] creates the replica with a CDR store in a temporary directory, and [Apply] passes
+// entries to it as if they had been committed.
 package replicatest
 
 import (
@@ -16,7 +16,7 @@ import (
 	"tandem/node/data/replica"
 )
 
-// T is what the functions need of a test.
+// T is the subset of testing.TB that this package uses.
 type T interface {
 	Helper()
 	TempDir() string
@@ -45,13 +45,13 @@ func New(t T, log *slog.Logger) (*replica.Replica, *cdr.Store) {
 	return replica.New(fsm.Config{HashKey: [16]byte{1}}, cdrs, cmp.Or(log, slog.New(slog.DiscardHandler))), cdrs
 }
 
-// Apply commits commands at the second of their index.
+// Apply applies commands as the log entry at index, with a log time of index seconds.
 func Apply(t T, r *replica.Replica, index uint64, bodies ...fsm.Body) {
 	t.Helper()
 	ApplyAt(t, r, index, time.Duration(index)*time.Second, bodies...)
 }
 
-// ApplyAt commits commands at a log time. The test fails if one is refused.
+// ApplyAt applies commands as the log entry at index, with the given log time. The test fails if a command is rejected.
 func ApplyAt(t T, r *replica.Replica, index uint64, at time.Duration, bodies ...fsm.Body) {
 	t.Helper()
 	var entry []cluster.Envelope

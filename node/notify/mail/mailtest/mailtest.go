@@ -1,7 +1,7 @@
-// Package mailtest is an SMTP server that keeps what it receives, for tests of whatever
-// sends mail. The protocol is go-smtp's, which shares no code with our sender.
+// Package mailtest provides an SMTP server that records the messages it receives, for testing code that sends email. It
+// uses go-smtp, which shares no code with our sender.
 //
-// It never delivers anything, and the program does not import it.
+// The server never delivers messages, and the tandem program does not import this package.
 //
 //	server := mailtest.Serve(listener, mailtest.Config{})
 //	defer server.Close()
@@ -26,10 +26,11 @@ import (
 	"github.com/emersion/go-smtp"
 )
 
-// inboxSize is how many unread mails the server keeps; then it refuses more.
+// inboxSize is the number of unread messages that the server holds before it rejects further messages.
 const inboxSize = 1000
 
-// Config is what the server offers and asks for. The zero value takes any mail without TLS.
+// Config sets the TLS configuration that the server offers and the credentials that it requires. The zero value accepts
+// any message without TLS.
 type Config struct {
 	TLS            *tls.Config // for STARTTLS
 	User, Password string
@@ -37,14 +38,14 @@ type Config struct {
 
 // Mail is a received message, decoded.
 type Mail struct {
-	To          []string // of the envelope
+	To          []string // envelope recipients
 	Header      mail.Header
 	Subject     string
 	Text        string
 	Attachments map[string][]byte // by file name
 }
 
-// Server receives mail.
+// Server is a test SMTP server. Received messages appear on Inbox.
 type Server struct {
 	Inbox chan Mail
 
@@ -53,7 +54,7 @@ type Server struct {
 	done     chan struct{}
 }
 
-// Serve starts a server, which takes the listener over.
+// Serve starts a server on l. The server takes ownership of the listener.
 func Serve(l net.Listener, cfg Config) *Server {
 	s := &Server{Inbox: make(chan Mail, inboxSize), listener: l, done: make(chan struct{})}
 	s.smtp = smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) {
@@ -62,12 +63,12 @@ func Serve(l net.Listener, cfg Config) *Server {
 	s.smtp.TLSConfig, s.smtp.ErrorLog = cfg.TLS, log.New(io.Discard, "", 0)
 	go func() {
 		defer close(s.done)
-		_ = s.smtp.Serve(l) // ends with the listener
+		_ = s.smtp.Serve(l) // returns when the listener is closed
 	}()
 	return s
 }
 
-// Close stops the server and cuts its connections.
+// Close stops the server and closes its connections.
 func (s *Server) Close() {
 	s.listener.Close()
 	<-s.done
@@ -128,7 +129,7 @@ func (s *session) Data(r io.Reader) error {
 	}
 }
 
-// read decodes a body, or a part of it, into the text or an attachment.
+// read decodes a message body or MIME part into m.Text or, if file is set, into an attachment.
 func (m *Mail) read(h textproto.MIMEHeader, file string, body io.Reader) error {
 	if _, params, _ := mime.ParseMediaType(h.Get("Content-Type")); params["boundary"] != "" {
 		for parts := multipart.NewReader(body, params["boundary"]); ; {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Rows yields the rows that a sheet has, with their numbers from 1 and without empty cells at
-// their ends. The slice is good until the next row.
+// Rows calls yield for each row that is present in a sheet, with the row number (from 1) and the cells without trailing
+// empty cells. The slice is valid only until the next row.
 func (b *Book) Rows(sheet Sheet, yield func(number int, cells []string) bool) error {
 	return b.scan(sheet.part, func(s *scanner) {
 		r := row{shared: &b.shared}
@@ -30,7 +30,7 @@ type row struct {
 }
 
 func (r *row) read(s *scanner) {
-	given, _ := strconv.ParseUint(string(s.attribute('r')), 10, 30) // it may be left out
+	given, _ := strconv.ParseUint(string(s.attribute('r')), 10, 30) // the row number is optional
 	r.number, r.cells = max(r.number+1, int(given)), r.cells[:0]
 	for column, size := 0, 0; !s.closes("row") && s.next(); {
 		if !s.opens("c") {
@@ -66,7 +66,8 @@ func (r *row) cell(s *scanner) string {
 	return text
 }
 
-// columnOf returns the column of a reference such as AB12, from 1.
+// columnOf returns the column number, from 1, of a cell reference such as AB12. It returns otherwise if the reference
+// has no column letters.
 func columnOf(reference []byte, otherwise int) (column int) {
 	for _, c := range reference {
 		if c >= 'A' && c <= 'Z' && column <= maxColumns {
@@ -79,7 +80,7 @@ func columnOf(reference []byte, otherwise int) (column int) {
 	return column
 }
 
-// escaped is a character that XML cannot carry (ECMA-376 part 1, section 22.9.2.19).
+// escaped matches the escape sequence for a character that XML cannot represent (ECMA-376 part 1, section 22.9.2.19).
 var escaped = regexp.MustCompile(`_x[[:xdigit:]]{4}_`)
 
 func unescape(text string) string {
@@ -92,11 +93,11 @@ func unescape(text string) string {
 	})
 }
 
-// sharedTexts are what cells name by number. They are joined in blocks, since millions of
-// strings would keep the garbage collector busy.
+// sharedTexts is the shared string table, whose entries cells refer to by index. The strings are concatenated into
+// blocks, because millions of separate strings would keep the garbage collector busy.
 type sharedTexts struct {
 	blocks []string
-	ends   []uint32 // of each text in its block
+	ends   []uint32 // end offset of each string in its block
 }
 
 const (
@@ -112,7 +113,7 @@ func (t *sharedTexts) read(s *scanner) {
 			continue
 		}
 		value = s.appendValue(value[:0], "si")
-		block = append(block, unescape(string(value))...) // here, so that cells share the result
+		block = append(block, unescape(string(value))...) // unescape once, so cells share the result
 		if t.ends = append(t.ends, uint32(len(block))); len(t.ends)%blockTexts == 0 {
 			t.blocks, size, block = append(t.blocks, string(block)), size+len(block), block[:0]
 		}

@@ -9,18 +9,18 @@ import (
 	"io"
 )
 
-// scanner walks the tags of an XML document without allocating. It ignores namespaces. What it
-// returns is good until the next tag.
+// scanner iterates over the tags of an XML document without allocating. It ignores namespaces. The slices that it
+// returns are valid only until the next tag.
 type scanner struct {
 	tokens *bufio.Scanner
 	budget *int64
 	depth  int
 	err    error
 
-	text       []byte // before the tag, still escaped
+	text       []byte // character data before the tag, still escaped
 	tag        []byte // between < and >
 	name       []byte
-	start, end bool // an empty element has both, a comment neither
+	start, end bool // both are set for an empty element, neither for a comment
 }
 
 func newScanner(r io.Reader, budget *int64) *scanner {
@@ -30,7 +30,7 @@ func newScanner(r io.Reader, budget *int64) *scanner {
 	return s
 }
 
-// split finds the end of the next tag.
+// split is a bufio.SplitFunc whose tokens extend to the end of the next tag.
 func (s *scanner) split(data []byte, _ bool) (int, []byte, error) {
 	begin := bytes.IndexByte(data, '<') + 1
 	length := tagLength(data[begin:])
@@ -44,7 +44,7 @@ func (s *scanner) split(data []byte, _ bool) (int, []byte, error) {
 
 const cdata = "![CDATA["
 
-// tagLength returns the place of the > that ends a tag, or -1.
+// tagLength returns the index of the > that ends a tag, or -1 if the tag is incomplete.
 func tagLength(tag []byte) int {
 	if len(tag) > 1 && tag[0] == '!' {
 		closing := "-->"
@@ -71,7 +71,7 @@ func tagLength(tag []byte) int {
 	return -1
 }
 
-// next goes to the next tag. A document that ends inside an element is an error.
+// next advances to the next tag and reports whether there is one. It sets s.err if the document ends inside an element.
 func (s *scanner) next() bool {
 	if s.err != nil {
 		return false
@@ -137,8 +137,8 @@ func (s *scanner) attribute(letter byte) []byte {
 	}
 }
 
-// appendValue reads to the end of the present element, a cell or a shared text, and appends its
-// value: runs of rich text joined, without formulas and phonetic guides.
+// appendValue reads to the end of the current element, which is a cell or a shared string, and appends its value. It
+// concatenates rich text runs and skips formulas and phonetic guides.
 func (s *scanner) appendValue(to []byte, element string) []byte {
 	inValue, phonetic, most := false, false, len(to)+maxText
 	for !s.closes(element) && s.next() {

@@ -1,8 +1,8 @@
-// Package xlsx reads the raw cells of a workbook (ECMA-376) while it unpacks them. It keeps only
-// the shared texts in memory, and knows neither formats nor formulas.
+// Package xlsx streams the raw cells of a workbook (ECMA-376) as it decompresses the file. It keeps only the shared
+// strings in memory, and interprets neither cell formats nor formulas.
 //
-// It exists because excelize, which writes our workbooks, holds a whole sheet in memory and takes
-// five times as long: 13 s for a million rows. The tests compare what the two read.
+// The package exists because excelize, which writes our workbooks, holds a whole sheet in memory and takes five times
+// as long to read it: 13 s for a million rows. The tests compare the results of the two readers.
 //
 //	book, err := xlsx.Open(file, 1<<30)
 //	err = book.Rows(book.Sheets[0], func(number int, cells []string) bool { ... })
@@ -20,28 +20,28 @@ import (
 	"strings"
 )
 
-// Bounds of a workbook.
+// Size limits for a workbook.
 const (
 	maxParts     = 1000
-	maxName      = 256       // bytes of the name of a part
-	maxRelations = 1000      // of one part
-	maxRowText   = 128 << 10 // bytes of all cells of a row; Excel allows a cell 32,767 characters
+	maxName      = 256       // bytes in the name of a part
+	maxRelations = 1000      // relationships per part
+	maxRowText   = 128 << 10 // bytes per row; Excel allows 32,767 characters per cell
 	maxSheets    = 50
-	maxColumns   = 200     // that have a value
-	maxText      = 1 << 20 // bytes of a cell, of a shared text, or of a part that lists others
-	// maxPasses is how often its unpacked size may be read. Any number of cells can name one long
-	// text, and all sheets one part.
+	maxColumns   = 200     // highest column that may have a value
+	maxText      = 1 << 20 // bytes in a cell, a shared string, or a part that lists other parts
+	// maxPasses limits the total number of bytes read, as a multiple of the limit on the decompressed size. Without it,
+	// the work would be unbounded: any number of cells can refer to one long string, and all sheets to the same part.
 	maxPasses = 4
 )
 
-// ErrTooLarge is wrapped by the errors about a bound.
+// ErrTooLarge is wrapped by the errors that report an exceeded limit.
 var ErrTooLarge = errors.New("too large")
 
 // Book is an open workbook. It is not safe for concurrent use.
 type Book struct {
 	Sheets []Sheet
 
-	parts  map[string]*zip.File // by their names in lower case
+	parts  map[string]*zip.File // keyed by lower-case name
 	shared sharedTexts
 	budget int64 // bytes that may still be read
 }
@@ -52,7 +52,8 @@ type Sheet struct {
 	part string
 }
 
-// Open opens a workbook that unpacks to at most limit bytes.
+// Open opens a workbook. It returns an error that wraps ErrTooLarge if the workbook decompresses to more than limit
+// bytes.
 func Open(file []byte, limit int64) (*Book, error) {
 	z, err := zip.NewReader(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
@@ -60,7 +61,7 @@ func Open(file []byte, limit int64) (*Book, error) {
 	}
 	b, size := &Book{parts: map[string]*zip.File{}, budget: maxPasses * limit}, int64(0)
 	for _, f := range z.File {
-		size += int64(min(f.UncompressedSize64, uint64(limit)+1)) // package zip stops a part that has more than it says
+		size += int64(min(f.UncompressedSize64, uint64(limit)+1)) // package zip enforces the declared size
 		if size > limit || len(z.File) > maxParts {
 			return nil, fmt.Errorf("%w: it unpacks to more than %d MB or %d parts", ErrTooLarge, limit>>20, maxParts)
 		}
@@ -104,7 +105,8 @@ func (b *Book) readWorkbook(part string) error {
 	return nil
 }
 
-// relations returns the parts that a part refers to, by id and by the last word of their type.
+// relations returns the names of the parts that a part refers to, keyed both by relationship ID and by the last path
+// element of the relationship type.
 func (b *Book) relations(part string) (map[string]string, error) {
 	var list struct {
 		Relationship []struct {
@@ -144,7 +146,7 @@ func (b *Book) read(part string, with func(io.Reader) error) error {
 	return with(r)
 }
 
-// decode reads a small part, scan one of any size.
+// decode unmarshals a small XML part. Use scan for parts that can be of any size.
 func (b *Book) decode(part string, into any) error {
 	return b.read(part, func(r io.Reader) error { return xml.NewDecoder(io.LimitReader(r, maxText)).Decode(into) })
 }

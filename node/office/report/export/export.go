@@ -1,7 +1,7 @@
 // Package export writes a report as text, CSV, XLSX or PDF.
 //
-// It knows tables, not reports, and never computes a number. Cells may come from other
-// companies' files: none becomes a formula or an escape of a terminal.
+// It handles a report as generic tables and never computes a number. Cells may come from other companies' files, so a
+// cell is never written as a spreadsheet formula or a terminal escape sequence.
 package export
 
 import (
@@ -17,19 +17,19 @@ import (
 	"tandem/node/office/deck"
 )
 
-// File is a written report.
+// File is an exported report.
 type File struct {
 	Name string
-	Type string // such as application/pdf
+	Type string // media type, such as application/pdf
 	Data []byte
 }
 
-// Types are the media types of the formats.
+// Types maps each file format to its media type.
 var Types = map[string]string{
 	"csv": "text/csv", "xlsx": "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet", "pdf": "application/pdf",
 }
 
-// As returns a report in one of [Types].
+// As exports a report in the given format, which must be a key of [Types].
 func As(format string, r *client.Report) (File, error) {
 	write := map[string]func(io.Writer, *client.Report) error{"csv": CSV, "xlsx": writeXLSX, "pdf": writePDF}[format]
 	if write == nil {
@@ -40,8 +40,8 @@ func As(format string, r *client.Report) (File, error) {
 	return File{r.Name + "." + format, Types[format], out.Bytes()}, err
 }
 
-// CSV writes the keys of the columns and the rows. Of several tables each has its title
-// and its totals, too; a single one is for programs, which would add those to their sums.
+// CSV writes the column keys and the rows of each table. If the report has several tables, their titles and totals are
+// written too. A single table is meant for programs, which would mistake the totals for data rows.
 func CSV(out io.Writer, r *client.Report) error {
 	var lines [][]any
 	for i, t := range r.Tables {
@@ -69,7 +69,7 @@ func CSV(out io.Writer, r *client.Report) error {
 	return deck.WriteCSV(out, slices.Values(lines))
 }
 
-// Text returns a report for a terminal or the body of a mail.
+// Text formats a report as plain text for a terminal or the body of an email.
 func Text(r *client.Report) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, r.Title)
@@ -106,7 +106,7 @@ func Text(r *client.Report) string {
 	return b.String()
 }
 
-// textWidth counts the cells of a terminal that a text takes.
+// textWidth returns the number of terminal columns that text occupies.
 func textWidth(text string) (width int) {
 	for _, r := range text {
 		if width++; unicode.Is(unicode.Han, r) {
@@ -116,7 +116,7 @@ func textWidth(text string) (width int) {
 	return width
 }
 
-// display returns the head, the rows and the totals of a table as people read them.
+// display returns the header, rows and totals of a table, formatted for human readers of the given language.
 func display(t *client.ReportTable, language string) [][]string {
 	rows := [][]string{nil}
 	for _, c := range t.Columns {
@@ -146,7 +146,7 @@ func printable(text string) string {
 	}, text)
 }
 
-// localNumber writes a decimal number as a language does.
+// localNumber formats a decimal number with the thousands and decimal separators of a language.
 func localNumber(number, language string) string {
 	thousands, point := ",", "."
 	switch language {

@@ -11,11 +11,12 @@ import (
 	"image/png"
 )
 
-// maxLogoSide bounds a logo's width and height: a small file can unpack to gigabytes.
+// maxLogoSide is the maximum width and height of a logo, in pixels. Without a limit, a small file could decompress to
+// gigabytes.
 const maxLogoSide = 2000
 
-// Logo reads an image in base64 and returns it as a plain PNG on white, so that the PDF
-// library never parses what somebody has uploaded.
+// Logo decodes a base64 PNG or JPEG image and re-encodes it as a plain PNG on a white background, so that the PDF
+// library never parses an uploaded file.
 func Logo(encoded string) ([]byte, error) {
 	file, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {

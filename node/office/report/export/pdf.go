@@ -14,7 +14,7 @@ import (
 	"tandem/node/client"
 )
 
-// Measures of a page, in millimetres.
+// Page dimensions, in millimetres.
 const (
 	margin                = 20.0
 	footHeight            = 26.0
@@ -23,21 +23,21 @@ const (
 )
 
 const (
-	// portraitColumns is how many columns fit on an upright page.
+	// portraitColumns is the number of table columns that fit on a portrait page.
 	portraitColumns = 7
-	// maxPDFRows bounds a table, at about 500 pages.
+	// maxPDFRows is the maximum number of rows in a table, which is about 500 pages.
 	maxPDFRows = 20_000
 	muted      = 100
 )
 
-// ErrTooLong refuses a table of more than maxPDFRows.
+// ErrTooLong is returned when a table in a PDF would have more than maxPDFRows rows.
 var ErrTooLong = errors.New("a table in a PDF has at most 20,000 rows")
 
 // document is a PDF being written.
 type document struct {
 	*fpdf.Fpdf
 	report        *client.Report
-	width, bottom float64 // of the type area
+	width, bottom float64 // width and bottom edge of the area that holds the content
 	y             float64
 
 	fonts  map[string]*sfnt.Font
@@ -80,7 +80,7 @@ func (d *document) letterhead() {
 	if from.Name == "" {
 		return
 	}
-	// A logo that cannot be read was not set through the API. It must not keep statements from going out.
+	// Skip an unreadable logo, so that it does not keep statements from being sent. The API never accepts such a logo.
 	if logo, err := Logo(from.Logo); err == nil {
 		options := fpdf.ImageOptions{ImageType: "png"}
 		if size := d.RegisterImageOptionsReader("logo", options, bytes.NewReader(logo)); size != nil {
@@ -98,7 +98,7 @@ func (d *document) party(p *client.Party, x float64, s style) float64 {
 	return y
 }
 
-// heading sets the title and the facts, beside the recipient if there is one.
+// heading draws the report's title, facts and notes, next to the recipient if there is one.
 func (d *document) heading() {
 	const labelWidth = 27
 	r, x, end := d.report, margin, d.y
@@ -117,15 +117,15 @@ func (d *document) heading() {
 	d.y = max(y, end)
 }
 
-// grid is the measures of a table.
+// grid holds the column widths and font size of a table.
 type grid struct {
 	columns []client.ReportColumn
 	widths  []float64
 	size    float64
 }
 
-// measure gives each column the width of its cells. The widest column of text takes what is
-// left, and wraps; where too little is left, the type becomes smaller. Numbers never wrap.
+// measure makes each column as wide as its cells. The widest text column takes the remaining space and wraps. If too
+// little space remains, the font size is reduced. Numbers never wrap.
 func (d *document) measure(t *client.ReportTable, rows [][]string) grid {
 	const leastText, air = 40, 6
 	g, widest, sum := grid{t.Columns, make([]float64, len(t.Columns)), 9}, 0, 0.0
@@ -150,7 +150,7 @@ func (d *document) measure(t *client.ReportTable, rows [][]string) grid {
 }
 
 func (d *document) table(t *client.ReportTable) {
-	const leastRoom = 30 // for a title, a head and a row
+	const leastRoom = 30 // millimetres needed for a title, a header and one row
 	rows := display(t, d.report.Language)
 	g := d.measure(t, rows)
 	if d.y += 8; d.y+leastRoom > d.bottom {
@@ -162,7 +162,7 @@ func (d *document) table(t *client.ReportTable) {
 	d.head(g, rows[0])
 	for n, row := range rows[1:] {
 		needed := d.heightOf(g, row)
-		if n == len(t.Rows)-1 { // totals do not stand alone on a page
+		if n == len(t.Rows)-1 { // keep the totals on the same page as the last row
 			needed += float64(len(t.Totals)) * d.heightOf(g, nil)
 		}
 		if d.y+needed > d.bottom {
@@ -205,7 +205,7 @@ func (d *document) rule(y float64, grey int) {
 	d.Line(margin, y, margin+d.width, y)
 }
 
-// feet sets the foot of each page, once their number is known.
+// feet draws the footer of every page. It runs last, when the page count is known.
 func (d *document) feet() {
 	top, split := d.bottom+6, d.width*2/3
 	for page := 1; page <= d.PageCount(); page++ {

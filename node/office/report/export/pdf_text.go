@@ -12,19 +12,19 @@ import (
 //go:embed third_party/microhei.ttf
 var microHei string
 
-// style is how a text is set.
+// style holds the font size, weight, alignment and colour of a text.
 type style struct {
-	size        float64 // points
+	size        float64 // font size in points
 	bold, right bool
-	grey        int // 0: black
+	grey        int // grey level from 0 (black) to 255
 }
 
-// lacks reports whether a font has no glyph for a character. A font is added to the document
-// when it is first asked.
+// lacks returns a function that reports whether a font has no glyph for a character. The font is added to the document
+// on first use.
 func (d *document) lacks(font string) func(rune) bool {
 	if d.fonts[font] == nil {
 		file := map[string]string{"regular": string(goregular.TTF), "bold": string(gobold.TTF), "chinese": microHei}[font]
-		d.AddUTF8FontFromBytes(font, "", []byte(file)) // a copy: the library writes to it
+		d.AddUTF8FontFromBytes(font, "", []byte(file)) // pass a copy, because the library modifies it
 		parsed, err := sfnt.Parse([]byte(file))
 		if err != nil {
 			panic("export: built-in font: " + err.Error())
@@ -32,13 +32,13 @@ func (d *document) lacks(font string) func(rune) bool {
 		d.fonts[font] = parsed
 	}
 	return func(r rune) bool {
-		glyph, _ := d.fonts[font].GlyphIndex(&d.buffer, r) // 0 with an error
+		glyph, _ := d.fonts[font].GlyphIndex(&d.buffer, r) // the glyph is 0 on error
 		return glyph == 0
 	}
 }
 
-// use selects the font for a text, and returns the text as far as that font can show it.
-// The Go fonts have Latin, Greek and Cyrillic.
+// use selects the font for a text and returns the text, with '?' in place of the characters that the font lacks. The Go
+// fonts cover Latin, Greek and Cyrillic.
 func (d *document) use(text string, s style) string {
 	font := "regular"
 	if s.bold {
@@ -60,7 +60,7 @@ func (d *document) use(text string, s style) string {
 	}, text)
 }
 
-// fontChoice is what was last written to a page about its font.
+// fontChoice is the font setting that was most recently written to a page.
 type fontChoice struct {
 	name string
 	size float64
@@ -69,7 +69,7 @@ type fontChoice struct {
 
 func (d *document) widthOf(text string, s style) float64 { return d.GetStringWidth(d.use(text, s)) }
 
-// wrap breaks a text into lines of at most a width, at spaces where there are any.
+// wrap breaks a text into lines that are no wider than width, at spaces where possible.
 func (d *document) wrap(text string, width float64, s style) (lines []string) {
 	text = d.use(text, s)
 	for d.GetStringWidth(text) > width {
@@ -81,7 +81,7 @@ func (d *document) wrap(text string, width float64, s style) (lines []string) {
 			end = i
 		}
 		if end == 0 {
-			break // a single character
+			break // a single character cannot be split
 		}
 		if space := strings.LastIndexByte(text[:end], ' '); space > 0 {
 			end = space
@@ -91,10 +91,11 @@ func (d *document) wrap(text string, width float64, s style) (lines []string) {
 	return append(lines, text)
 }
 
-// leading returns the distance of lines, in millimetres.
+// leading returns the line spacing, in millimetres.
 func (s style) leading() float64 { return s.size * 0.47 }
 
-// paragraph sets a text into a column from y down, and returns where it ends.
+// paragraph draws a wrapped text in a column that starts at x and y, and returns the y coordinate at which the text
+// ends.
 func (d *document) paragraph(text string, x, y, width float64, s style) float64 {
 	d.SetTextColor(s.grey, s.grey, s.grey)
 	for _, line := range d.wrap(text, width, s) {

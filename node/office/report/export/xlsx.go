@@ -13,7 +13,7 @@ import (
 	"tandem/node/client"
 )
 
-// workbook is a spreadsheet being written. It keeps the first error.
+// workbook is a spreadsheet being written. It remembers the first error.
 type workbook struct {
 	*excelize.File
 	styles map[cellStyle]int

@@ -11,15 +11,15 @@ import (
 
 const day = 24 * time.Hour
 
-// run is one period of a schedule.
+// run is one reporting period of a schedule and the time at which its mail is due.
 type run struct {
 	fsm.ReportSchedule
 	zone *time.Location
-	end  time.Time // the date after the period
+	end  time.Time // the first date after the period
 	due  time.Time
 }
 
-// Due returns when the next mail of a schedule is due; zero: it is paused.
+// Due returns the time at which the next mail of a schedule is due, or the zero time if the schedule is paused.
 func Due(s *fsm.State, schedule *fsm.ReportSchedule) time.Time {
 	if schedule.Paused {
 		return time.Time{}
@@ -27,8 +27,8 @@ func Due(s *fsm.State, schedule *fsm.ReportSchedule) time.Time {
 	return nextRun(s, schedule).due
 }
 
-// nextRun returns the oldest period that is not done, so that what was missed while no node
-// could send is made up for.
+// nextRun returns the oldest period whose mail is not finished, so that periods missed while no node could send are
+// caught up.
 func nextRun(s *fsm.State, schedule *fsm.ReportSchedule) run {
 	r := run{ReportSchedule: *schedule, zone: report.Location(s.ZoneOf(schedule.Calendar), s.At())}
 	done := time.Unix(0, 0).UTC().AddDate(0, 0, int(r.Done.Day))
@@ -50,21 +50,21 @@ func dayNumber(date time.Time) int32 { return fsm.DayOf(fsm.Time(date.UnixMicro(
 
 // clock returns the schedule's time of day on a date.
 func (r *run) clock(date time.Time) time.Time {
-	at, _ := fsm.ParseTimeOfDay(cmp.Or(r.At, "07:00")) // the state has checked it
+	at, _ := fsm.ParseTimeOfDay(cmp.Or(r.At, "07:00")) // the state machine has already validated r.At
 	return time.Date(date.Year(), date.Month(), date.Day(), at.Hour(), at.Minute(), 0, 0, r.zone)
 }
 
-// forEachCustomer reports whether the run has a mail for each customer.
+// forEachCustomer reports whether the run sends a separate mail to each customer.
 func (r *run) forEachCustomer() bool { return r.Report == "statement" && r.Account == "" }
 
-// query returns what the mail about an account, or about all with "", reports.
+// query returns the report query for the mail about an account, or about all accounts if account is "".
 func (r *run) query(account string) client.ReportQuery {
 	first, _ := report.Around(r.end.Add(-day), r.Every)
 	q := client.ReportQuery{By: r.By, Account: account, From: first.Format(time.DateOnly), To: r.end.Format(time.DateOnly)}
 	if r.Calendar != "" && r.Report != "statement" {
 		q.Zone = r.zone.String()
 	}
-	if r.Report == "morning" { // the night that has just passed is what matters most
+	if r.Report == "morning" { // include the past night, which matters most
 		q.From, q.To = r.clock(first).Format(time.RFC3339), r.clock(r.end).Format(time.RFC3339)
 	}
 	return q

@@ -1,10 +1,10 @@
-// Package mailing sends the reports of schedules by mail.
+// Package mailing sends scheduled reports by email.
 //
-// It keeps nothing: which mail is next follows from the replicated state. The leader claims a
-// mail in the log, sends it, and commits that it is sent, even if it no longer leads by then.
-// So a change of the leader neither loses nor repeats one. Only if the node dies or is cut off
-// between the server's acceptance and that commit is the mail sent again, under the same
-// Message-ID: SMTP cannot be asked whether it has arrived.
+// It stores nothing: the next mail to send is derived from the replicated state. The leader claims a mail in the log,
+// sends it, and commits that it was sent, even if the node has lost leadership by then. A change of leader therefore
+// neither loses nor duplicates a mail. A mail is sent twice only if the node dies or is cut off between the mail
+// server's acceptance and that commit, because SMTP offers no way to ask whether a message has arrived. The second copy
+// has the same Message-ID.
 package mailing
 
 import (
@@ -28,14 +28,14 @@ import (
 )
 
 const (
-	// Every is how often a leader should look for mail that is due.
+	// Every is how often the leader should check for mail that is due.
 	Every = 10 * time.Second
-	// maxRefusals is how often a mail is tried that is refused for good. Then it is given up,
-	// so that one wrong address does not hold up the statements of all other customers.
+	// maxRefusals is the number of attempts after which a mail that fails permanently is skipped, so that one wrong
+	// address does not hold up the statements of all other customers.
 	maxRefusals = 3
-	// maxBodyRows is how many rows of each table the text of a mail shows.
+	// maxBodyRows is the maximum number of rows of each table shown in the body of a mail.
 	maxBodyRows = 20
-	// stopGrace is how long a node that is stopping goes on with a mail that it has claimed.
+	// stopGrace is how long a node that is shutting down keeps working on a mail that it has claimed.
 	stopGrace = 5 * time.Second
 )
 
@@ -54,8 +54,8 @@ type Sender struct {
 	Log      *slog.Logger
 }
 
-// SendDue sends all mail that is due, if this node leads. Schedules take turns, so that
-// thousands of statements do not delay the morning report.
+// SendDue sends all mail that is due, if this node is in charge. Schedules take turns, so that thousands of statements
+// do not delay the morning report.
 func (s *Sender) SendDue(ctx context.Context) {
 	for progress := true; progress && ctx.Err() == nil; {
 		progress = false
@@ -80,7 +80,8 @@ func (s *Sender) raiseAlarms(schedules []fsm.ReportSchedule) {
 	s.Alarms.Report(alarm.Mailing, found...)
 }
 
-// advance deals with the next mail of a schedule, and reports whether the one after it may follow.
+// advance sends the next mail of a schedule if it is due, and reports whether the caller may go on to the schedule's
+// following mail.
 func (s *Sender) advance(ctx context.Context, schedule *fsm.ReportSchedule) bool {
 	var r run
 	var now fsm.Time
@@ -101,10 +102,10 @@ func (s *Sender) advance(ctx context.Context, schedule *fsm.ReportSchedule) bool
 		step.Mailing.Account = account.ID
 	}
 	if end, err := s.Reports.Check(r.Report, r.query(account.ID)); err == nil && now.Std().Before(end) {
-		return false // it is still the last day where the customer is
+		return false // the period has not ended yet in the customer's time zone
 	}
 	message, err := s.compose(ctx, &r, &account)
-	// The lease begins later than this deadline does, however long the claim takes.
+	// Compute the deadline before the claim, so that it falls within the mailing lease however long the claim takes.
 	deadline := time.Now().Add(fsm.MailingLease / 2)
 	claim, claimErr := s.Proposer.Propose(ctx, cluster.PriorityStart, "", new(step))
 	if claimErr != nil || claim.Code != fsm.OK {
@@ -135,8 +136,8 @@ func withGrace(parent context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
-// nextCustomer returns the next one who gets a statement, or the zero account. Those of
-// resellers get none: the mail would tell them who the operator is.
+// nextCustomer returns the next customer that is due a statement, or the zero Account if there is none. Customers of
+// resellers are skipped, because the mail would reveal the operator to them.
 func (s *Sender) nextCustomer(r *run) (next fsm.Account) {
 	after, end := "", report.Midnight(r.end, r.zone)
 	if r.Done.Day == dayNumber(r.end) {
@@ -170,7 +171,7 @@ func (s *Sender) compose(ctx context.Context, r *run, account *fsm.Account) (mai
 	if err != nil {
 		return m, err
 	}
-	if made.Partial && r.Claims < maxRefusals { // after that it goes out with its warning
+	if made.Partial && r.Claims < maxRefusals { // after maxRefusals attempts, send the partial report with its warning
 		return m, report.ErrIncomplete
 	}
 	file, err := export.As(cmp.Or(r.Format, "pdf"), made)
@@ -202,13 +203,14 @@ func (s *Sender) send(ctx context.Context, deadline time.Time, through string, m
 	return server.Send(ctx, m)
 }
 
-// hopeless reports whether time alone will not help against an error.
+// hopeless reports whether an error is permanent, so that retrying will not help.
 func hopeless(err error) bool {
 	_, wrong := errors.AsType[*report.QueryError](err)
 	return wrong || mail.Permanent(err) || errors.Is(err, errNoRecipient) || report.TooLarge(err) || errors.Is(err, export.ErrTooLong)
 }
 
-// conclude commits what became of a mail, through an election if need be.
+// conclude commits the outcome of a mail and reports whether the command was accepted. It retries until ctx ends, so
+// that it outlasts a leader election.
 func (s *Sender) conclude(ctx context.Context, step fsm.AdvanceMailing) bool {
 	for {
 		if r, err := s.Proposer.Propose(ctx, cluster.PriorityExtend, "", &step); err == nil && r.Code != fsm.StaleCommand {

@@ -1,11 +1,11 @@
-// Package hep copies SIP messages to a capture server such as HOMER, in HEP version 3.
+// Package hep copies SIP messages to a capture server such as HOMER, using HEP version 3.
 //
-// It never lets signalling wait: what the server does not take in time is dropped and counted.
-// Digest responses and SRTP keys are blacked out before they leave.
+// It never blocks signalling: messages that the server does not accept in time are dropped and counted. Digest
+// responses and SRTP keys are masked before a message is sent.
 //
 //	e := hep.New(config)
-//	e.Capture(message)  // at each socket
-//	err := e.Run(ctx)   // one connection; call it again after an error
+//	e.Capture(message) // at each socket
+//	err := e.Run(ctx)  // one connection; call it again after an error
 package hep
 
 import (
@@ -25,19 +25,19 @@ import (
 )
 
 const (
-	maxQueued    = 4 << 20 // bytes of messages that wait
-	maxMessages  = 8192    // that wait
-	maxPayload   = 60_000  // longer messages are cut: a packet's length has 16 bits
+	maxQueued    = 4 << 20 // maximum total size of queued messages, in bytes
+	maxMessages  = 8192    // maximum number of queued messages
+	maxPayload   = 60_000  // longer messages are truncated, as the packet length field has 16 bits
 	writeTimeout = 5 * time.Second
 )
 
-// Config says where messages go.
+// Config describes the capture server and how to reach it.
 type Config struct {
-	URL      *url.URL // udp, tcp or tls; the port defaults to 9060
+	URL      *url.URL // scheme udp, tcp or tls; the port defaults to 9060
 	Password string
 	Node     string
 	Dialer   *net.Dialer
-	// Correlate returns the Call-ID of the caller's leg for that of a leg of ours, or "".
+	// Correlate returns the Call-ID of the caller's leg, given the Call-ID of an outbound leg, or "" if it is unknown.
 	Correlate func(callID string) string
 }
 
@@ -48,14 +48,14 @@ type Exporter struct {
 
 	cfg     Config
 	agentID uint32
-	wake    chan struct{} // capacity 1: something is queued
-	sending queue         // belongs to Run
+	wake    chan struct{} // capacity 1; signals that messages are queued
+	sending queue         // used only by Run
 
-	mu     sync.Mutex // queued
+	mu     sync.Mutex // guards queued
 	queued queue
 }
 
-// queue is messages whose bytes share one buffer, which is used again.
+// queue is a list of messages whose bytes share one reusable buffer.
 type queue struct {
 	messages []trace.Message
 	bytes    []byte
@@ -66,7 +66,7 @@ func New(cfg Config) *Exporter {
 	return &Exporter{cfg: cfg, agentID: crc32.ChecksumIEEE([]byte(cfg.Node)) >> 1, wake: make(chan struct{}, 1)}
 }
 
-// Capture queues a copy of a message. It may be called from any goroutine.
+// Capture queues a copy of a message, or drops the message if the queue is full. It may be called from any goroutine.
 func (e *Exporter) Capture(m trace.Message) {
 	e.mu.Lock()
 	if q, from := &e.queued, len(e.queued.bytes); from < maxQueued && len(q.messages) < maxMessages {
@@ -83,7 +83,7 @@ func (e *Exporter) Capture(m trace.Message) {
 	}
 }
 
-// Run connects, and sends until that fails or ctx ends.
+// Run connects to the server and sends queued messages until an error occurs or ctx ends.
 func (e *Exporter) Run(ctx context.Context) error {
 	conn, err := e.dial(ctx)
 	if err != nil {
@@ -124,7 +124,7 @@ func (e *Exporter) dial(ctx context.Context) (net.Conn, error) {
 	return e.cfg.Dialer.DialContext(ctx, e.cfg.URL.Scheme, address)
 }
 
-// The generic chunks of HEP 3. Each destination has the number after its source.
+// Generic chunk types of HEP 3. The type of each destination chunk is that of the matching source chunk plus one.
 const (
 	chunkFamily       = 1
 	chunkProtocol     = 2
@@ -141,15 +141,15 @@ const (
 	chunkNodeName     = 19
 )
 
-// Values in them.
+// Values of the family, protocol and payload type chunks.
 const (
 	familyIPv4, familyIPv6   = 2, 10
 	protocolTCP, protocolUDP = 6, 17
 	payloadSIP               = 1
 )
 
-// encode overwrites b with a packet. The chunks are in the order of the reference
-// implementation, on which some receivers rely.
+// encode returns the HEP packet for a message, overwriting b. The chunks are in the same order as in the reference
+// implementation, because some receivers rely on that order.
 func (e *Exporter) encode(b []byte, m *trace.Message) []byte {
 	from, to := m.Peer, m.Local
 	if m.Direction == trace.Out {
@@ -185,7 +185,8 @@ func (e *Exporter) encode(b []byte, m *trace.Message) []byte {
 	return b
 }
 
-// chunk appends vendor 0, the type, the length and a value, unless that is empty.
+// chunk appends a chunk that consists of vendor ID 0, the type, the length and the value. It appends nothing if the
+// value is empty.
 func chunk[T string | []byte](b []byte, kind byte, value T) []byte {
 	if len(value) == 0 {
 		return b

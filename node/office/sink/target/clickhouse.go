@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// clickHouse inserts over HTTP. The URL's query may name the database and settings.
+// clickHouse is a Target that inserts records into ClickHouse over HTTP. The URL's query may specify the database and
+// settings.
 type clickHouse struct {
 	poster
 	url, table string
@@ -31,7 +32,7 @@ func (t *clickHouse) create(ctx context.Context) error {
 		case err != nil, exists == "1\n":
 		case exists == "0\n":
 			_, err = t.run(ctx, []byte(Schema("clickhouse", t.table)[i]))
-		default: // a web server that says 200 to everything would swallow the records
+		default: // a server that answers every request with 200 would lose the records
 			err = errors.New("the server is not ClickHouse: check the url")
 		}
 		if err != nil {
@@ -49,7 +50,8 @@ func (t *clickHouse) Write(ctx context.Context, b Batch) error {
 	return err
 }
 
-// run passes on ClickHouse's exceptions, which may come with status 200, but no other server's page.
+// run executes a statement. It returns a ClickHouse exception as an error, even if it came with status 200. The
+// response body of any other server is never included in the error.
 func (t *clickHouse) run(ctx context.Context, sql []byte) (string, error) {
 	answer, err := t.post(ctx, t.url, "text/plain", sql)
 	if _, exception, ok := strings.Cut(answer, "DB::Exception: "); ok {

@@ -18,11 +18,11 @@ const (
 	hourLayout     = "2006010215"
 )
 
-// files writes a file for each UTC hour in which records were booked. It is NAME.part while it
-// grows; once it has its name it never changes, and collectors may take it away.
+// files is a Target that writes one file for each UTC hour in which records were booked. A file is named NAME.part
+// while it grows. Once renamed to NAME it never changes, and collectors may remove it.
 //
-// Each record is in exactly one file. Lines count once the checkpoint covers them: what a
-// crash leaves beyond it is overwritten, and what is repeated below it is dropped.
+// Each record is in exactly one file. Lines count as written only when the checkpoint covers them. Data that a crash
+// leaves after the checkpoint is overwritten, and repeated records from before the checkpoint are dropped.
 type files struct {
 	dir    *os.Root
 	format format
@@ -31,12 +31,12 @@ type files struct {
 
 type checkpoint struct {
 	Epoch  int64
-	Last   uint64    // id of the last record
-	Name   string    // of the growing file; empty: none
-	Size   int64     // of that file
-	Hour   time.Time // of that file
-	Newest time.Time // the latest hour that has had a file
-	Full   bool      // the file only waits for its name
+	Last   uint64    // ID of the last record written
+	Name   string    // final name of the growing file; empty if there is none
+	Size   int64     // size of the growing file, in bytes
+	Hour   time.Time // hour that the growing file covers
+	Newest time.Time // the latest hour for which a file has been started
+	Full   bool      // the file is complete and only needs to be renamed
 }
 
 func openFiles(c Config) (_ Target, err error) {
@@ -64,7 +64,7 @@ func (f *files) resume(epoch int64) error {
 	if epoch > f.at.Epoch {
 		f.at.Epoch, f.at.Last = epoch, 0
 		if f.at.Name != "" && f.intact() != nil {
-			f.at.Name = "" // moving the cursor is how an operator replaces a damaged file
+			f.at.Name = "" // an operator replaces a damaged file by moving the cursor
 		}
 		return f.finish()
 	}
@@ -97,7 +97,7 @@ func (f *files) Write(_ context.Context, b Batch) error {
 
 func hourOf(r *Record) time.Time { return r.Booked.UTC().Truncate(time.Hour) }
 
-// append writes records of one hour.
+// append writes records that were all booked in the same hour, and saves the checkpoint.
 func (f *files) append(records []Record) (err error) {
 	var lines []byte
 	if f.at.Name == "" || !f.at.Hour.Equal(hourOf(&records[0])) {
@@ -118,7 +118,8 @@ func (f *files) append(records []Record) (err error) {
 	return f.save()
 }
 
-// begin names the file of a record's hour. If that hour may have had one, the record's id tells them apart.
+// begin finishes the growing file and chooses the name of the file for a record's hour. If that hour may already have
+// had a file, the record's ID is added to the name.
 func (f *files) begin(first *Record) error {
 	if err := f.finish(); err != nil {
 		return err
@@ -128,7 +129,7 @@ func (f *files) begin(first *Record) error {
 	if f.at.Hour.After(f.at.Newest) && !f.exists(name) {
 		f.at.Newest = f.at.Hour
 	} else if name = fmt.Sprintf("%s-%d", name, first.ID); f.exists(name) {
-		name = fmt.Sprintf("%s-%d", name, f.at.Epoch) // the cursor has been here twice
+		name = fmt.Sprintf("%s-%d", name, f.at.Epoch) // the cursor was moved back to this record more than once
 	}
 	f.at.Name = name + f.format.suffix
 	return nil
@@ -139,7 +140,7 @@ func (f *files) exists(name string) bool {
 	return err == nil
 }
 
-// finish gives the growing file its name.
+// finish completes the growing file, if there is one, and renames it to its final name.
 func (f *files) finish() error {
 	if f.at.Name == "" {
 		return nil
@@ -152,7 +153,7 @@ func (f *files) finish() error {
 		if err := f.writeAt(part, f.at.Size, nil); err != nil {
 			return err
 		}
-		f.at.Full = true // from here on, a missing part has been renamed and not lost
+		f.at.Full = true // from now on, a missing .part file means renamed, not lost
 		if err := f.save(); err != nil {
 			return err
 		}
@@ -164,7 +165,7 @@ func (f *files) finish() error {
 	return f.save()
 }
 
-// intact checks that the growing file still has what the checkpoint covers.
+// intact returns an error if the growing file is missing or shorter than the checkpoint says.
 func (f *files) intact() error {
 	if info, err := f.dir.Stat(f.at.Name + partSuffix); err != nil || info.Size() < f.at.Size {
 		return fmt.Errorf("%s%s was cut or taken away: put it back, or write it again with \"tandem sink seek\"", f.at.Name, partSuffix)
@@ -183,7 +184,7 @@ func (f *files) save() error {
 	return f.rename(checkpointName+partSuffix, checkpointName)
 }
 
-// writeAt durably replaces what a file has from an offset on.
+// writeAt replaces the contents of a file from offset to the end with data, and syncs the file.
 func (f *files) writeAt(name string, offset int64, data []byte) error {
 	file, err := f.dir.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o640)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// format is how records stand in a file, a line each.
+// format is a file format with one record per line.
 type format struct {
 	suffix, header string
 	appendLine     func([]byte, *Record) ([]byte, error)
@@ -38,19 +38,19 @@ func appendCSV(b []byte, r *Record) ([]byte, error) {
 	return b, nil
 }
 
-// isFormula reports whether a spreadsheet would run a text, which a caller may have chosen.
+// isFormula reports whether a spreadsheet would evaluate s as a formula. Callers control some of the text in a record.
 func isFormula(s string) bool {
 	return strings.IndexAny(s, "=+-@") == 0 && strings.Trim(s, "+-.0123456789") != ""
 }
 
-// VOS3000's codes.
+// The numeric codes that VOS3000 uses for the side that ended a call and for the billing mode.
 var (
 	pipeDirections = map[string]string{"caller": "0", "callee": "1"}
 	pipeModes      = map[string]string{"phone": "0", "mapping": "1"}
 )
 
-// appendPipe writes 18 fields. Fields 1 to 9, 16 and 17 are where VOS3000 has them. The last one
-// is the id of the call's first CDR, so an amendment is a later line with the same id.
+// appendPipe appends a line of 18 fields separated by "|". Fields 1 to 9, 16 and 17 are in the same positions as in
+// VOS3000. The last field is the ID of the call's first CDR, so an amendment appears as a later line with the same ID.
 func appendPipe(b []byte, r *Record) ([]byte, error) {
 	const callerPays = 0
 	for _, v := range []any{

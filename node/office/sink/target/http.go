@@ -11,13 +11,13 @@ import (
 	"tandem/node/notify/webhook"
 )
 
-// Bounds of an HTTP answer.
+// Size limits of an HTTP response, in bytes.
 const (
 	maxAnswerHeader = 64 << 10
 	maxAnswerBody   = 1 << 10
 )
 
-// poster posts to one server. It follows no redirects and uses no proxy.
+// poster sends POST requests to one server. It does not follow redirects or use a proxy.
 type poster struct {
 	transport          *http.Transport
 	username, password string
@@ -28,14 +28,15 @@ func newPoster(c Config) poster {
 	return poster{t, c.Username, c.Password}
 }
 
-// post returns the beginning of the answer, also with the error that a status beyond 2xx is.
+// post sends a POST request and returns up to maxAnswerBody bytes of the response body. If the status is not 2xx, it
+// returns an error together with the body.
 func (p poster) post(ctx context.Context, url, contentType string, body []byte) (answer string, _ error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
 		return "", err
 	}
 	req.Header.Set("Content-Type", contentType)
-	req.Header["Idempotency-Key"] = nil // net/http then repeats it if an idle connection was closed
+	req.Header["Idempotency-Key"] = nil // makes net/http retry if an idle connection was closed
 	if p.username != "" {
 		req.SetBasicAuth(p.username, p.password)
 	} else if p.password != "" {
@@ -58,12 +59,12 @@ func (p poster) Close() error {
 	return nil
 }
 
-// Endpoint returns the target as a webhook, whose messages the password signs.
+// Endpoint returns the target as a webhook endpoint, with the password as the signing secret.
 func (c Config) Endpoint() webhook.Endpoint {
 	return webhook.Endpoint{URL: c.URL.String(), Secret: c.Password, Dial: c.Dialer.DialContext}
 }
 
-// hook posts records as {"cdrs": [...]}.
+// hook is a Target that posts records to a webhook as {"cdrs": [...]}.
 type hook struct{ endpoint webhook.Endpoint }
 
 func (h hook) Write(ctx context.Context, b Batch) error {

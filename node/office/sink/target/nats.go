@@ -11,10 +11,11 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// duplicateWindow is how long a stream that we create remembers ids.
+// duplicateWindow is how long a stream created by this package remembers message IDs to detect duplicates.
 const duplicateWindow = time.Hour
 
-// jetStream publishes each record as a JSON message, with an id by which the server drops repetitions.
+// jetStream is a Target that publishes each record to NATS JetStream as a JSON message. The server drops duplicates by
+// their message ID.
 type jetStream struct {
 	conn    *nats.Conn
 	stream  nats.JetStreamContext
@@ -31,7 +32,7 @@ func openNATS(ctx context.Context, c Config) (_ Target, err error) {
 	t.conn, err = nats.Connect(c.URL.Scheme+"://"+c.URL.Host, login, nats.Name("tandem"), nats.NoReconnect(),
 		nats.SetCustomDialer(c.Dialer), nats.FlusherTimeout(dialTimeout),
 		nats.ClosedHandler(func(*nats.Conn) { close(t.closed) }),
-		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // not to stderr: LastError has it
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // keep errors off stderr; LastError reports them
 	if err != nil {
 		return nil, err
 	}

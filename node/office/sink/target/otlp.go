@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// collector sends each record as a trace, in the JSON encoding of OTLP/HTTP. The trace's id is
-// the call's and those of spans follow from the record, so a repetition has the same ones.
+// collector is a Target that sends each record as a trace, in the JSON encoding of OTLP/HTTP. The trace ID is the call
+// ID, and the span IDs are derived from the record, so a record that is sent again has the same IDs.
 type collector struct {
 	poster
 	url string
@@ -62,7 +62,7 @@ func (c collector) Write(ctx context.Context, b Batch) error {
 	return err
 }
 
-// spansOf returns the call, and below it each INVITE to a gateway and the conversation.
+// spansOf returns a root span for the call, with child spans for each INVITE to a gateway and for the talk time.
 func spansOf(r *Record) (spans []*span) {
 	add := func(name string, kind int, from, to time.Time) *span {
 		s := &span{

@@ -15,17 +15,18 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// postgres copies each batch into a temporary table, and inserts from there what is new.
+// postgres is a Target that copies each batch into a temporary table and inserts the new rows from there.
 type postgres struct {
 	conn  *pgconn.PgConn
 	table string
 }
 
-// maxPostgresMessage bounds what a server can make the node allocate.
+// maxPostgresMessage is the maximum size of a server message, in bytes. It limits the memory that a server can make the
+// node allocate.
 const maxPostgresMessage = 1 << 20
 
-// begin starts a transaction that is durable whatever the server's default is, since the cursor
-// moves after it, and whose locks do not outlive a frozen node for long.
+// begin is the SQL that starts a transaction. It forces a durable commit regardless of the server's default, because
+// the cursor advances after the commit. Its timeouts keep a frozen node from holding locks for long.
 const begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '20s'; SET LOCAL statement_timeout = '30s';
 SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off';`
 
@@ -45,11 +46,11 @@ func openPostgres(ctx context.Context, c Config) (Target, error) {
 	if p.conn, err = pgconn.ConnectConfig(ctx, config); err != nil {
 		return nil, causeOf(err)
 	}
-	// In a narrower encoding one character, which a caller may choose, would stop the sink.
+	// With a narrower encoding, a single unsupported character from a caller would block the sink.
 	if encoding := p.conn.ParameterStatus("server_encoding"); encoding != "UTF8" && encoding != "SQL_ASCII" {
 		return nil, errors.Join(fmt.Errorf("the database's encoding is %s: create one with ENCODING 'UTF8'", encoding), p.Close())
 	}
-	// Asking first lets a user who may not create anything work with a table that is there.
+	// Check for the table first, so that a user without the CREATE privilege can use an existing table.
 	found, err := p.value(ctx, "SELECT to_regclass('"+p.table+"')")
 	if err == nil && found == "" {
 		_, err = p.value(ctx, begin+strings.Join(Schema("postgres", p.table), ";")+"; COMMIT")
@@ -60,7 +61,7 @@ func openPostgres(ctx context.Context, c Config) (Target, error) {
 	return p, nil
 }
 
-// causeOf picks the telling part of an error that lists each attempt, with TLS and without.
+// causeOf extracts the underlying cause from a connection error that lists every attempt, with and without TLS.
 func causeOf(err error) error {
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return refusal
@@ -83,7 +84,7 @@ func (p *postgres) Write(ctx context.Context, b Batch) error {
 	if _, err := p.conn.CopyFrom(ctx, bytes.NewReader(tabSeparated(b.Records, timeLayout)), sql("COPY $batch FROM STDIN")); err != nil {
 		return err
 	}
-	// Two clusters that shared a table would each drop the other's ids without a word.
+	// Detect a table that is shared by two clusters. Each would silently drop records whose IDs the other has used.
 	foreign, err := p.value(ctx, sql(fmt.Sprintf(
 		"SELECT min(id) FROM $batch b JOIN $table t USING (id) WHERE t.id BETWEEN %d AND %d AND t.call_id <> b.call_id",
 		b.Records[0].ID, b.Records[len(b.Records)-1].ID)))
@@ -97,7 +98,7 @@ func (p *postgres) Write(ctx context.Context, b Batch) error {
 	return err
 }
 
-// value runs statements and returns the last value that they have selected; null is empty.
+// value executes statements and returns the last value that they selected, or "" for NULL.
 func (p *postgres) value(ctx context.Context, sql string) (last string, _ error) {
 	results := p.conn.Exec(ctx, sql)
 	for results.NextResult() {

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	radiusParallel = 16              // requests under way
+	radiusParallel = 16              // maximum number of concurrent requests
 	radiusRetry    = 2 * time.Second // RFC 5080 section 2.2.1
 	radiusTimeout  = 7 * time.Second
-	maxAttribute   = 247 // bytes in a vendor's attribute, RFC 2865 section 5.26
+	maxAttribute   = 247 // maximum bytes in a vendor-specific attribute, RFC 2865 section 5.26
 )
 
 // Cisco's voice attributes, which billing systems expect.
@@ -38,11 +38,12 @@ const (
 	ciscoTime = "15:04:05.000 UTC Mon Jan 2 2006"
 )
 
-// accounting sends a Stop (RFC 2866) for each record. An amendment is another Stop of the same session.
+// accounting is a Target that sends a RADIUS accounting Stop (RFC 2866) for each record. An amendment is sent as
+// another Stop for the same session.
 type accounting struct{ Config }
 
 func (a accounting) Write(ctx context.Context, b Batch) error {
-	var queues [radiusParallel][]*Record // by session, so that an amendment follows what it replaces
+	var queues [radiusParallel][]*Record // by session, so an amendment is sent after the CDR that it replaces
 	for i := range b.Records {
 		q := &queues[b.Records[i].firstID()%radiusParallel]
 		*q = append(*q, &b.Records[i])
@@ -91,8 +92,8 @@ func (a accounting) stop(r *Record) *radius.Packet {
 	p.Add(rfc2866.AcctSessionTime_Type, radius.NewInteger(uint32(r.Duration.Round(time.Second)/time.Second)))
 	p.Add(rfc2869.EventTimestamp_Type, radius.NewInteger(uint32(r.Ended.Unix())))
 	add(rfc2866.AcctSessionID_Type, strconv.FormatUint(r.firstID(), 10))
-	// With such a Class, FreeRADIUS leaves the sender's address out of Acct-Unique-Session-Id,
-	// and so recognises a record that another node repeats.
+	// With a Class of this form, FreeRADIUS leaves the sender's address out of Acct-Unique-Session-Id, so it recognises
+	// a duplicate record sent by another node.
 	add(rfc2865.Class_Type, "ai:"+r.traceID())
 	add(rfc2865.NASIdentifier_Type, "tandem")
 	add(rfc2865.UserName_Type, r.Account)
@@ -114,7 +115,8 @@ func (a accounting) stop(r *Record) *radius.Packet {
 	return p
 }
 
-// disconnectCause is never 0, which Q.850 does not define: most BYEs name no cause.
+// disconnectCause returns the Q.850 cause of a call. Most BYEs carry no cause, and Q.850 does not define cause 0, so
+// the default is 16 (normal clearing), or 127 (unspecified) for a failed call.
 func disconnectCause(r *Record) uint8 {
 	const normalClearing, unspecified = 16, 127
 	if r.Failed {

@@ -11,7 +11,7 @@ import (
 	"tandem/billing"
 )
 
-// Record is a CDR as other systems get it. The table of columns says what its fields mean.
+// Record is a CDR in the form that is sent to other systems. The columns table documents its fields.
 type Record struct {
 	ID, Amends                        uint64
 	Call, Mode                        string
@@ -34,35 +34,36 @@ type Record struct {
 	PacketsA, LostA, PacketsB, LostB  uint64
 	SIPCallIDA, SIPCallIDB, Node      string
 
-	// These have no columns.
+	// The remaining fields have no columns of their own.
 	Failed   bool
 	Detail   string
 	Attempts []Attempt
 }
 
-// firstID is the same in all CDRs of a call.
+// firstID returns the ID of the call's original CDR, which is the same for all its amendments.
 func (r *Record) firstID() uint64 { return cmp.Or(r.Amends, r.ID) }
 
-// traceID has 32 hexadecimal digits, also for refusals that never were a call.
+// traceID returns an ID of 32 hexadecimal digits: the call ID or, for a rejected request that never became a call, the
+// CDR's ID.
 func (r *Record) traceID() string { return cmp.Or(r.Call, fmt.Sprintf("%032x", r.ID)) }
 
 // Attempt is one INVITE to a gateway.
 type Attempt struct {
 	Gateway, Address string
-	Start, PDD       time.Duration // Start counts from the start of the call
+	Start, PDD       time.Duration // Start is relative to the start of the call
 	Status           uint16
 }
 
-// optional is a time that may be null.
+// optional is a time whose zero value is written as null.
 type optional time.Time
 
-// column is one value of a record. Its Go type decides its type in each format.
+// column describes one value of a record. The Go type of the value determines the column's type in each output format.
 type column struct {
 	name, doc string
 	of        func(*Record) any
 }
 
-// columns is the one definition of tables, CSV and JSON. Other people's programs depend on it.
+// columns is the single definition of the columns in database tables, CSV and JSON. External programs depend on it.
 var columns = []column{
 	{"id", "the CDR's number, never given out twice", func(r *Record) any { return r.ID }},
 	{"amends", "id of the CDR that this one replaces, or 0", func(r *Record) any { return r.Amends }},
@@ -124,7 +125,7 @@ func columnNames() string {
 	return strings.Join(names, ",")
 }
 
-// MarshalJSON writes the columns as one flat object. Money is text, as in the API.
+// MarshalJSON encodes the columns as one flat object. Amounts of money are strings, as in the API.
 func (r *Record) MarshalJSON() ([]byte, error) {
 	b := []byte{'{'}
 	for _, c := range columns {
@@ -152,7 +153,7 @@ func isNull(v any) bool {
 	return ok && time.Time(t).IsZero()
 }
 
-// text prints the value of a column; null is empty.
+// text formats the value of a column, using layout for times. It returns "" for null.
 func text(v any, layout string) string {
 	switch v := v.(type) {
 	case string:
@@ -173,8 +174,8 @@ func text(v any, layout string) string {
 	return fmt.Sprint(v)
 }
 
-// printable replaces control characters and invalid UTF-8. Callers choose some of a record's
-// texts, and one row that a database refuses would stop all behind it.
+// printable replaces control characters and invalid UTF-8. Callers control some of the text in a record, and one row
+// that a database rejects would block all later rows.
 func printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {

@@ -12,14 +12,14 @@ import (
 //go:embed queries/*.sql
 var queries embed.FS
 
-// Queries returns ten reports over a table of "postgres" or "clickhouse".
+// Queries returns the SQL of ten reports on a CDR table. The database is "postgres" or "clickhouse".
 func Queries(database, table string) (string, error) {
 	text, err := queries.ReadFile("queries/" + database + ".sql")
 	return strings.ReplaceAll(string(text), DefaultTable, table), err
 }
 
-// Schema returns the statements that create a table of "postgres" or "clickhouse", which has a
-// row for each CDR, and its view TABLE_calls, which leaves out what amendments have replaced.
+// Schema returns the statements that create a table with one row per CDR, and the view TABLE_calls, which omits CDRs
+// that were replaced by amendments. The database is "postgres" or "clickhouse".
 func Schema(database, table string) []string {
 	template, typeOf := postgresSchema, postgresType
 	if database == "clickhouse" {
@@ -63,8 +63,8 @@ func postgresType(v any) string {
 	return "bigint NOT NULL"
 }
 
-// clickHouseSchema uses only what version 18, Debian's, has too. The engine merges repeated
-// rows in the background; FINAL hides them until then.
+// clickHouseSchema uses only features that ClickHouse 18, the version in Debian, supports. The table engine merges
+// duplicate rows in the background, and FINAL hides them until then.
 const clickHouseSchema = `CREATE TABLE IF NOT EXISTS %[1]s (
 %[2]s) ENGINE = ReplacingMergeTree PARTITION BY toYYYYMM(booked) ORDER BY (ended, id);
 CREATE VIEW IF NOT EXISTS %[1]s_calls AS SELECT * FROM %[1]s FINAL
@@ -91,7 +91,7 @@ func clickHouseType(v any) string {
 	return "UInt64"
 }
 
-// tabSeparated writes records as both PostgreSQL's COPY and ClickHouse read them.
+// tabSeparated encodes records in the tab-separated format that both PostgreSQL's COPY and ClickHouse accept.
 func tabSeparated(records []Record, layout string) (b []byte) {
 	for i := range records {
 		for _, c := range columns {

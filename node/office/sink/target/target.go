@@ -1,8 +1,8 @@
-// Package target writes call records to other systems: hourly files, PostgreSQL, ClickHouse,
-// webhooks, RADIUS accounting, NATS JetStream and OpenTelemetry collectors.
+// Package target writes CDRs to other systems: hourly files, PostgreSQL, ClickHouse, webhooks, RADIUS accounting, NATS
+// JetStream and OpenTelemetry collectors.
 //
-// It never retries and knows nothing of the cluster. A write that returns nil is acknowledged
-// by the other system; any write may be repeated, and the record's id makes that harmless.
+// It never retries and knows nothing about the cluster. If a write returns nil, the other system has acknowledged it.
+// Any write may be repeated, because the record IDs make duplicates harmless.
 //
 //	t, err := target.Open(ctx, target.Config{Type: "postgres", URL: u, Dialer: target.Dialer(nil)})
 //	err = t.Write(ctx, target.Batch{Records: records})
@@ -20,41 +20,41 @@ import (
 	"time"
 )
 
-// Target is an open connection to another system, for one goroutine. After an error it is
-// closed and opened again.
+// Target is an open connection to another system. It is not safe for concurrent use. After an error, the caller must
+// close it and open a new Target.
 type Target interface {
 	Write(context.Context, Batch) error
 	Close() error
 }
 
-// Batch is records in the order of their ids. It may be empty.
+// Batch is a list of records in ascending order of ID. It may be empty.
 type Batch struct {
 	Records []Record
-	// Until says that no record booked before it is expected any more.
+	// Until, if set, means that no more records booked before this time are expected.
 	Until time.Time
-	// Attempt is above 1 when an earlier one has failed.
+	// Attempt counts the delivery attempts from 1. It is greater than 1 after a failed attempt.
 	Attempt int
 }
 
-// Config says where records go. Each type reads the fields that concern it.
+// Config describes where records are sent. Each type of target uses only the fields that apply to it.
 type Config struct {
 	Type               string
 	URL                *url.URL
 	Username, Password string
 	Dialer             *net.Dialer
 
-	Table   string // an identifier that needs no quotes; empty: DefaultTable
-	Subject string // empty: "tandem.cdr"
+	Table   string // an SQL identifier that needs no quoting; defaults to DefaultTable
+	Subject string // NATS subject; defaults to "tandem.cdr"
 
-	Dir    string // of the files
-	Format string // "csv", "jsonl" or "pipe"; empty: "csv"
-	Epoch  int64  // when it grows, files take records again that they have had
+	Dir    string // output directory of a file target
+	Format string // file format: "csv" (the default), "jsonl" or "pipe"
+	Epoch  int64  // an increase makes a file target accept records that it already wrote
 }
 
-// DefaultTable is the table of a sink that names none.
+// DefaultTable is the table name used if a sink does not specify a table.
 const DefaultTable = "tandem_cdr"
 
-// Open connects to a target and creates the directory, table or stream that it lacks.
+// Open connects to a target and creates its directory, table or stream if that does not exist.
 func Open(ctx context.Context, c Config) (Target, error) {
 	switch c.Type {
 	case "file":
@@ -75,17 +75,17 @@ func Open(ctx context.Context, c Config) (Target, error) {
 	return nil, fmt.Errorf("type %q takes no call records", c.Type)
 }
 
-// BatchSize returns how many records a type of target should get at once.
+// BatchSize returns the maximum number of records per batch for a type of target.
 func BatchSize(kind string) int {
 	switch kind {
-	case "webhook", "otlp", "radius": // web servers refuse a megabyte, and RADIUS takes a round trip for each
+	case "webhook", "otlp", "radius": // web servers reject 1 MB bodies; RADIUS needs a round trip per record
 		return 250
 	}
 	return 4000
 }
 
-// ParseURL reads the URL of a target. It refuses credentials, because URLs are shown, and
-// the options of PostgreSQL that name files on the node or other hosts.
+// ParseURL parses the URL of a target. It rejects credentials, because URLs are displayed to users. It also rejects
+// PostgreSQL options other than sslmode, because they could name files on the node or other hosts.
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || u.Fragment != "" {
@@ -103,12 +103,12 @@ func ParseURL(text string) (*url.URL, error) {
 
 const dialTimeout = 5 * time.Second
 
-// metadataIPv6 is the one well-known metadata service that is not link-local.
+// metadataIPv6 is the address of the only well-known cloud metadata service that is not link-local.
 var metadataIPv6 = netip.MustParseAddr("fd00:ec2::254")
 
-// Dialer returns a dialer that connects only to the allowed networks. Without any it refuses
-// only link-local addresses, where clouds hand out the machine's credentials, and multicast.
-// It checks the address after name resolution, so DNS cannot lead around it.
+// Dialer returns a dialer that connects only to the allowed networks. If allowed is empty, it rejects only multicast
+// addresses, and the link-local and metadata addresses at which cloud providers serve the machine's credentials. It
+// checks the address after name resolution, so DNS cannot be used to bypass the check.
 func Dialer(allowed []netip.Prefix) *net.Dialer {
 	return &net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(address)
