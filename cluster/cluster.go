@@ -197,6 +197,9 @@ func (c *Cluster) openRaft(empty bool) error {
 		c.link.gate.close()
 		return errors.Join(fmt.Errorf("start raft: %w", err), c.link.Close())
 	}
+	if err := c.raftEnd.attach(c.raft.GetConfiguration()); err != nil { // this future has no side effects
+		return errors.Join(err, c.closeRaft())
+	}
 	return nil
 }
 

@@ -6,12 +6,10 @@ import (
 	"time"
 
 	"tandem/cluster/wire"
-	"tandem/fsm"
 )
 
-// A log entry has the layout that package fsm defines, so that whoever holds
-// the log can replay it with nothing else. Envelopes are encoded by the node
-// that proposes and copied as bytes by the leader.
+// A log entry is a list of envelopes in the framing of [wire.AppendEntry]. The node that proposes a command encodes its
+// envelope, and the leader copies the bytes.
 const (
 	// Bounds of an entry. Cost is per entry, not per command; beyond 32 KiB an
 	// AppendEntries of 64 entries would pass 2 MiB (raft has no byte limit).
@@ -21,7 +19,7 @@ const (
 	// MaxCommand bounds one command's body, which may fill an entry alone.
 	MaxCommand = maxEnvelope - envelopeHead
 
-	maxEnvelope  = fsm.MaxCommand
+	maxEnvelope  = wire.MaxCommand
 	envelopeHead = 256 // more than an envelope's head can take
 	ageSize      = 8
 )
@@ -35,7 +33,7 @@ func (e *Envelope) head(c *wire.Codec) {
 	c.Int(&e.Deadline)
 }
 
-// encodeEnvelope returns e in the layout of fsm.AppendCommand.
+// encodeEnvelope returns the bytes of e: its age, its head and its body.
 func encodeEnvelope(e Envelope) []byte {
 	b := make([]byte, 0, envelopeHead+len(e.Body))
 	c := wire.Encoder(binary.LittleEndian.AppendUint64(b, uint64(e.Age)))
@@ -58,14 +56,9 @@ func decodeEnvelope(b []byte) (e Envelope, err error) {
 	return e, nil
 }
 
-// encodeEntry returns the bytes of an entry.
-func encodeEntry(at int64, envelopes [][]byte) []byte {
-	return fsm.AppendEntry(nil, fsm.Time(at), envelopes)
-}
-
 // decodeEntry reads an entry back.
 func decodeEntry(b []byte) (at int64, envelopes []Envelope, err error) {
-	t, commands, err := fsm.SplitEntry(b)
+	at, commands, err := wire.SplitEntry(b)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -75,5 +68,5 @@ func decodeEntry(b []byte) (at int64, envelopes []Envelope, err error) {
 			return 0, nil, fmt.Errorf("command %d of %d: %w", i+1, len(commands), err)
 		}
 	}
-	return int64(t), envelopes, nil
+	return at, envelopes, nil
 }

@@ -84,3 +84,12 @@ func (r *RPC) HangUp() {
 func HelloFrame(node, cluster string, generation uint32) []byte {
 	return frame((&hello{node: node, cluster: cluster, generation: generation}).code)
 }
+
+// The codecs of envelopes and entries.
+var (
+	EncodeEnvelope = encodeEnvelope
+	DecodeEntry    = decodeEntry
+)
+
+// CheckFuture is the check of raft's futures that Open makes.
+func CheckFuture(f raft.Future) error { return make(raftEnd).attach(f) }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"reflect"
 
 	"github.com/hashicorp/raft"
@@ -15,12 +16,25 @@ type raftEnd chan struct{}
 // ending. They have a field for this case, which raft 1.8 sets for its own and offers no way to
 // set. A goroutine that waited in the caller's place would stay for ever.
 func (end raftEnd) await(f raft.Future) error {
-	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer { // else it is an error that is known already
-		if field := v.Elem().FieldByName("ShutdownCh"); field.CanSet() {
-			field.Set(reflect.ValueOf(end))
-		}
-	}
+	_ = end.attach(f) // Open has checked the field. The futures that lack it hold an error that is already known.
 	return f.Error()
+}
+
+// errFuture means that the raft library has changed in a way that await does not support.
+var errFuture = errors.New("raft's futures have no ShutdownCh field, so the node could hang when it stops")
+
+// attach sets the ShutdownCh field of f. It returns errFuture if f has no such field.
+func (end raftEnd) attach(f raft.Future) error {
+	v := reflect.ValueOf(f)
+	if v.Kind() != reflect.Pointer {
+		return errFuture
+	}
+	field := v.Elem().FieldByName("ShutdownCh")
+	if !field.CanSet() || !reflect.TypeOf(end).AssignableTo(field.Type()) {
+		return errFuture
+	}
+	field.Set(reflect.ValueOf(end))
+	return nil
 }
 
 // wait is await until ctx ends. The goroutine behind it ends with raft at the latest.

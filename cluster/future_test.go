@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"tandem/cluster"
 )
 
@@ -25,5 +27,21 @@ func TestLeaderStopsWithEntriesUnderWay(t *testing.T) {
 				t.Fatal("it has not stopped after a minute")
 			}
 		})
+	}
+}
+
+// Open must notice a version of raft whose futures cannot be ended.
+func TestFutureWithoutShutdownField(t *testing.T) {
+	type (
+		removed struct{ raft.Future }
+		changed struct {
+			raft.Future
+			ShutdownCh chan bool
+		}
+	)
+	for _, f := range []raft.Future{&removed{}, &changed{}} {
+		if cluster.CheckFuture(f) == nil {
+			t.Errorf("%T was accepted", f)
+		}
 	}
 }

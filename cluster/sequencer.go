@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/cluster/wire"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -169,7 +171,7 @@ func (s *sequencer) begin(ctx context.Context, term uint64) error {
 	s.mu.Lock()
 	s.leading, s.term, s.last = true, term, time.Now()
 	s.mu.Unlock()
-	f := s.raft.Apply(encodeEntry(at, nil), 0)
+	f := s.raft.Apply(wire.AppendEntry(nil, at, nil), 0)
 	if err := s.raftEnd.await(f); err != nil || s.raft.CurrentTerm() != term {
 		s.resign()
 		return err
@@ -229,7 +231,7 @@ func (s *sequencer) propose(flights *sync.WaitGroup, entry []item[pending]) {
 		envelopes[i] = it.value.envelope
 	}
 	term, _ := s.leads()
-	f := s.raft.Apply(encodeEntry(s.clock.stamp(s.median()), envelopes), 0)
+	f := s.raft.Apply(wire.AppendEntry(nil, s.clock.stamp(s.median()), envelopes), 0)
 	s.entries.Add(1)
 	s.commands.Add(uint64(len(entry)))
 	flights.Go(func() {

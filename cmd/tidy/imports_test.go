@@ -26,7 +26,7 @@ var imports = map[string][]string{
 	"cluster/wire": {},
 	"media":        {},
 	"sip":          {},
-	"cluster":      {"fsm", "cluster/wire", "chaos/plant"},
+	"cluster":      {"cluster/wire", "chaos/plant"},
 	"node":         {"fsm", "cluster/wire", "billing", "sip", "media", "cluster", "chaos", "chaos/plant"},
 	"chaos":        {"fsm", "billing"},
 	"chaos/plant":  {},

@@ -1,0 +1,60 @@
+package wire
+
+import (
+	"encoding/binary"
+	"fmt"
+)
+
+// Limits of a log entry.
+const (
+	// MaxCommands is the most commands that one entry can hold. Group commit packs far fewer.
+	MaxCommands = 1024
+	// MaxCommand is the most bytes that one encoded command can have. A command must fit into one Raft message.
+	MaxCommand = 512 << 10
+)
+
+// The version and the kind in the frame of a log entry.
+const (
+	entryVersion = 1
+	entryKind    = 1
+)
+
+// AppendEntry appends a log entry to dst. An entry is a frame that holds the log time at, in microseconds since 1970,
+// and the encoded commands. AppendEntry panics if there are more than [MaxCommands] commands or a command is longer
+// than [MaxCommand], because no replica could read such an entry.
+func AppendEntry(dst []byte, at int64, commands [][]byte) []byte {
+	size := 2 * binary.MaxVarintLen64
+	for _, b := range commands {
+		size += binary.MaxVarintLen32 + len(b)
+	}
+	c := Encoder(make([]byte, 0, size))
+	c.Int(&at)
+	Slice(c, &commands, MaxCommands, encodedCommand)
+	if err := c.Err(); err != nil {
+		panic("wire: encode entry: " + err.Error())
+	}
+	return AppendFrame(dst, entryVersion, entryKind, c.Buffer())
+}
+
+func encodedCommand(c *Codec, b *[]byte) { c.Borrow(b, MaxCommand) }
+
+// SplitEntry reads an entry that [AppendEntry] wrote. The returned commands are still encoded and share memory with b.
+// It returns the errors of [ReadFrame] and [Codec.Finish], and [ErrMalformed] if b is not exactly one entry.
+func SplitEntry(b []byte) (at int64, commands [][]byte, err error) {
+	f, rest, err := ReadFrame(b, entryVersion)
+	switch {
+	case err != nil:
+		return 0, nil, fmt.Errorf("decode entry: %w", err)
+	case f.Kind != entryKind:
+		return 0, nil, fmt.Errorf("decode entry: frame of kind %d, not %d: %w", f.Kind, entryKind, ErrMalformed)
+	case len(rest) > 0:
+		return 0, nil, fmt.Errorf("decode entry: %d bytes behind the frame: %w", len(rest), ErrMalformed)
+	}
+	c := Decoder(f.Payload)
+	c.Int(&at)
+	Slice(c, &commands, MaxCommands, encodedCommand)
+	if err := c.Finish(); err != nil {
+		return 0, nil, fmt.Errorf("decode entry: %w", err)
+	}
+	return at, commands, nil
+}
