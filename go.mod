@@ -12,7 +12,7 @@ require (
 	github.com/danielgtaylor/huma/v2 v2.37.2 // HTTP API, OpenAPI 3.1
 	github.com/emersion/go-sasl v0.0.0-20241020182733-b788ff22d5a6 // tests: the SMTP server's authentication
 	github.com/emersion/go-smtp v0.26.0 // tests: an SMTP server
-	github.com/emiago/sipgo v1.7.2 // SIP URIs (its parser)
+	github.com/emiago/sipgo v1.7.2 // SIP URIs; the user agent of the test callers and carriers
 	github.com/evanw/esbuild v0.28.2 // bundles the console; not in the program
 	github.com/gaissmai/bart v0.30.0 // CIDR look-up of sources
 	github.com/google/go-cmp v0.7.0 // tests

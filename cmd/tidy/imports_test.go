@@ -35,7 +35,7 @@ var imports = map[string][]string{
 	"deploy/chaos": {},
 	"cmd":          {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load"},
 
-	"cmd/tandem/lab/load": {"sip", "media"},
+	"cmd/tandem/lab/load": {"media"},
 }
 
 // orders lists the children of fsm and node from high to low. A package may import the packages in its own child
@@ -52,7 +52,7 @@ var orders = map[string][]string{
 var homes = map[string][]string{
 	"":                                {"node", "cmd"},
 	"github.com/pion":                 {"media"},
-	"github.com/emiago/sipgo":         {"sip"},
+	"github.com/emiago/sipgo":         {"sip", "cmd/tandem/lab/load"},
 	"github.com/icholy/digest":        {"sip"},
 	"github.com/hashicorp/raft":       {"cluster", "chaos/sim"}, // chaos/sim: the disk is raft's stores
 	"github.com/hashicorp/go-hclog":   {"cluster"},              // raft's logger is one

@@ -7,7 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/sip"
+	"github.com/emiago/sipgo"
+	"github.com/emiago/sipgo/sip"
 )
 
 // CarrierConfig describes a carrier: the far end that answers.
@@ -46,232 +47,188 @@ type LegOutcome struct {
 type Carrier struct {
 	*phone
 	cfg      CarrierConfig
-	requests atomic.Uint32 // REGISTERs sent
+	requests atomic.Uint32 // the highest CSeq that a REGISTER may have used
 	answered atomic.Uint64
 	ended    atomic.Uint64
 	ssrc     atomic.Uint32
-	wg       sync.WaitGroup // legs whose end is being reported
 }
 
 // NewCarrier opens the carrier's socket.
 func NewCarrier(cfg CarrierConfig) (*Carrier, error) {
 	c := &Carrier{cfg: cfg}
 	var err error
-	c.phone, err = newPhone(cfg.Listen, cfg.Addr, c)
+	c.phone, err = newPhone(cfg.Listen, cfg.Addr, "carrier", c.handle)
 	return c, err
 }
 
-// Run answers calls until ctx ends. Legs that are still there are reported then.
+// Run answers calls until ctx ends. It then reports the calls that are still up.
 func (c *Carrier) Run(ctx context.Context) error {
-	err := c.endpoint.Run(ctx)
-	c.mu.Lock()
-	left := c.calls
-	c.calls = map[string]*leg{}
-	c.mu.Unlock()
-	for _, l := range left {
-		c.report(l, time.Time{}, func(*LegOutcome) {})
+	err := c.run(ctx)
+	for _, l := range c.takeAll() {
+		c.finish(l, time.Time{}, func(*LegOutcome) {})
 	}
-	c.wg.Wait()
 	return err
 }
 
-// Answered and Ended count calls.
+// Answered returns the number of calls that the carrier has answered.
 func (c *Carrier) Answered() uint64 { return c.answered.Load() }
 
-// Ended counts the ends of answered calls.
+// Ended returns the number of calls that have ended, not counting those that the carrier rejected.
 func (c *Carrier) Ended() uint64 { return c.ended.Load() }
 
-// Request implements sip.Handler.
-func (c *Carrier) Request(req *sip.Request, tx *sip.ServerTx) {
+// handle answers a request from the switch.
+func (c *Carrier) handle(req *sip.Request, tx sip.ServerTransaction) {
+	l := c.get(req.CallID().Value())
 	switch {
-	case tx == nil: // ACK
-	case req.Method == sip.INVITE && req.ToTag == "":
-		c.invite(req, tx)
-	case req.Method == sip.INVITE:
-		c.reinvite(req, tx)
-	case req.Method == sip.BYE:
-		if c.get(req.CallID) == nil {
-			tx.Respond(req.Response(481, ""))
-			return
+	case req.IsInvite() && !inDialog(req):
+		c.invited(req, tx)
+	case l == nil && (inDialog(req) || req.Method == sip.BYE): // RFC 3261 section 12.2.2
+		respond(req, tx, sip.StatusCallTransactionDoesNotExists)
+	case req.IsInvite():
+		if timedOut := c.reinvited(l, req, tx); timedOut {
+			c.end(l)
 		}
-		tx.Respond(req.Response(200, ""))
-		c.end(req.CallID, time.Now(), func(*LegOutcome) {})
-	case req.ToTag != "" && c.get(req.CallID) == nil: // RFC 3261 section 12.2.2
-		tx.Respond(req.Response(481, ""))
+	case req.Method == sip.BYE:
+		respond(req, tx, sip.StatusOK)
+		c.end(l)
 	default:
-		tx.Respond(req.Response(200, ""))
+		respond(req, tx, sip.StatusOK)
 	}
 }
 
-func (c *Carrier) invite(req *sip.Request, tx *sip.ServerTx) {
-	state := req.Invite(c.endpoint.NewIdentifier())
-	l := &leg{id: req.CallID, tx: tx, state: state, version: 1}
-	l.far = LegOutcome{CallID: req.CallID, Start: time.Now(), Callee: user(req.URI)}
+// invited rejects a new call, or lets it ring and answers it.
+func (c *Carrier) invited(req *sip.Request, tx sip.ServerTransaction) {
+	l := newLeg(req.CallID().Value())
+	l.far = LegOutcome{CallID: l.id, Start: time.Now(), Callee: req.Recipient.User}
 	refusal := 0
 	if c.cfg.Refuse != nil {
 		refusal = c.cfg.Refuse(l.far.Callee)
 	}
 	if refusal >= 300 {
-		tx.Respond(state.Response(refusal))
+		respond(req, tx, refusal)
+		return
+	}
+	d, err := c.dialogs.ReadInvite(req, tx)
+	if err != nil {
+		respond(req, tx, sip.StatusBadRequest)
 		return
 	}
 	if c.cfg.RTP {
-		var err error
 		if l.voice, err = openStream(c.listen, c.addr.Addr(), 0x0b000000+c.ssrc.Add(1)); err != nil {
-			tx.Respond(state.Response(500))
+			respond(req, tx, sip.StatusInternalServerError)
 			return
 		}
 	}
+	l.target, l.remoteSeq = *req.Contact().Address.Clone(), req.CSeq().SeqNo
 	c.add(l)
-	body := req.Body
-	c.after(l, c.cfg.Think, func() {
-		c.alert(l, body)
-		if refusal == 0 {
-			c.after(l, c.cfg.Ring, func() { c.answer(l, body) })
-		}
-	})
+	if !c.ring(l, d, tx, refusal != 0) && !c.stopping() {
+		c.end(l)
+	}
 }
 
-// after runs the next step of a call, unless that is over by then.
-func (c *Carrier) after(l *leg, d time.Duration, step func()) {
-	if d == 0 {
-		step()
-		return
+// ring takes a call from its INVITE to the ACK of its answer, and reports whether the call got that far.
+func (c *Carrier) ring(l *leg, d *sipgo.DialogServerSession, tx sip.ServerTransaction, forever bool) bool {
+	invite := d.InviteRequest // sipgo has added our To tag
+	// The 183 and the 200 must carry the same SDP (RFC 3261 section 13.2.1).
+	answer := sync.OnceValues(func() ([]byte, error) { return c.answerOffer(l, invite.Body()) })
+	if c.cfg.Think > 0 && !c.wait(l, d, tx, after(c.cfg.Think)) {
+		return false
 	}
+	if !c.cfg.Early {
+		tx.Respond(c.response(invite, sip.StatusRinging, nil))
+	} else if sdp, err := answer(); err == nil {
+		tx.Respond(c.response(invite, sip.StatusSessionInProgress, sdp))
+	}
+	if forever {
+		return c.wait(l, d, tx, nil)
+	}
+	if c.cfg.Ring > 0 && !c.wait(l, d, tx, after(c.cfg.Ring)) {
+		return false
+	}
+	sdp, err := answer()
+	if err != nil {
+		respond(invite, tx, sip.StatusNotAcceptableHere)
+		return false
+	}
+	d.InviteResponse = c.response(invite, sip.StatusOK, sdp)
+	return c.answer(l, d, tx)
+}
+
+// wait lets a call ring until the channel delivers. It returns false if the call ends first.
+func (c *Carrier) wait(l *leg, d *sipgo.DialogServerSession, tx sip.ServerTransaction, until <-chan time.Time) bool {
+	select {
+	case <-until:
+		return true
+	case <-d.Context().Done(): // sipgo has answered a CANCEL and sent the 487
+	case <-l.over: // a BYE has ended the early dialog (RFC 3261 section 15.1.2)
+		respond(d.InviteRequest, tx, sip.StatusRequestTerminated)
+	case <-c.closed:
+	}
+	return false
+}
+
+// answer sends the 200 of a call and waits for its ACK. It returns false if a CANCEL came first or the ACK timed out.
+func (c *Carrier) answer(l *leg, d *sipgo.DialogServerSession, tx sip.ServerTransaction) bool {
+	// The answer is recorded before the 200 leaves, because the BYE may arrive before accept returns.
+	c.setAnswered(l, time.Now())
+	c.answered.Add(1)
+	awaitAck := c.accept(tx, d.InviteResponse)
+	if awaitAck == nil {
+		c.setAnswered(l, time.Time{})
+		c.answered.Add(^uint64(0))
+		return false
+	}
+	c.spawn(func() { c.talk(l, d) })
+	return !awaitAck()
+}
+
+func (c *Carrier) setAnswered(l *leg, at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l.timer = time.AfterFunc(d, func() {
-		if c.get(l.id) == l {
-			step()
-		}
-	})
+	l.far.Answered = at
 }
 
-// alert says that the callee's phone rings.
-func (c *Carrier) alert(l *leg, body []byte) {
-	if !c.cfg.Early {
-		l.tx.Respond(l.state.Response(180))
+// talk waits for the end of an answered call, and hangs up when the configuration or HangUp says so.
+func (c *Carrier) talk(l *leg, d dialog) {
+	var talked <-chan time.Time
+	if c.cfg.Talk != nil {
+		talked = after(c.cfg.Talk(l.far.Callee))
+	}
+	select {
+	case <-talked:
+		c.hangUp(l)
+	case <-l.quit:
+	case <-l.over:
+		return
+	case <-c.closed:
 		return
 	}
-	progress := l.state.Response(183)
-	progress.Headers.Add("Contact", "<"+c.endpoint.Contact("carrier", sip.UDP)+">")
-	progress.SetBody("application/sdp", c.description(l, body))
-	l.tx.Respond(progress)
+	if c.get(l.id) != l {
+		return
+	}
+	if ok := c.bye(l, d); !c.stopping() && c.take(l) {
+		c.ended.Add(1)
+		c.finish(l, c.hungUpAt(l), func(o *LegOutcome) { o.HungUp, o.ByeLost = true, !ok })
+	}
 }
 
-func (c *Carrier) answer(l *leg, body []byte) {
-	contact := c.endpoint.Contact("carrier", sip.UDP)
-	ok := l.state.Response(200)
-	ok.Headers.Add("Contact", "<"+contact+">")
-	ok.SetBody("application/sdp", c.description(l, body))
-	dialog, err := l.state.Dialog(contact)
+// end removes a call that the carrier did not hang up itself and reports it, unless it has ended before.
+func (c *Carrier) end(l *leg) {
+	if c.take(l) {
+		c.ended.Add(1)
+		c.finish(l, time.Now(), func(*LegOutcome) {})
+	}
+}
+
+// finish stops a call that ended at the given time and reports its outcome, which note completes.
+func (c *Carrier) finish(l *leg, at time.Time, note func(*LegOutcome)) {
+	voice := l.stop()
 	c.mu.Lock()
-	l.far.Answered, l.dialog = time.Now(), dialog
+	out := l.far
 	c.mu.Unlock()
-	c.answered.Add(1)
-	l.tx.Respond(ok)
-	if c.cfg.Talk == nil || err != nil {
-		return
+	out.Finished, out.Received, out.Gap = at, voice.Received, voice.LongestGap
+	note(&out)
+	if c.cfg.OnEnd != nil {
+		c.cfg.OnEnd(out)
 	}
-	if talk := c.cfg.Talk(l.far.Callee); talk > 0 {
-		c.after(l, talk, func() { c.hangUp(l) })
-	}
-}
-
-// hangUp ends a call from the carrier's side.
-func (c *Carrier) hangUp(l *leg) {
-	ended := time.Now()
-	c.mu.Lock()
-	bye := l.dialog.Request(sip.BYE)
-	c.mu.Unlock()
-	note := func(lost bool) {
-		c.end(l.id, ended, func(o *LegOutcome) { o.HungUp, o.ByeLost = true, lost })
-	}
-	_, err := c.endpoint.Request(bye, sip.Options{}, func(res *sip.Response, err error) {
-		if res == nil || res.Status >= 200 {
-			note(err != nil || res.Status != 200)
-		}
-	})
-	if err != nil {
-		note(true)
-	}
-}
-
-func (c *Carrier) reinvite(req *sip.Request, tx *sip.ServerTx) {
-	l := c.get(req.CallID)
-	if l == nil {
-		tx.Respond(req.Response(481, ""))
-		return
-	}
-	c.mu.Lock()
-	err := l.dialog.Receive(req)
-	l.version++
-	c.mu.Unlock()
-	if err != nil {
-		tx.Respond(req.Response(500, ""))
-		return
-	}
-	ok := req.Response(200, "")
-	ok.Headers.Add("Contact", "<"+c.endpoint.Contact("carrier", sip.UDP)+">")
-	ok.SetBody("application/sdp", c.description(l, req.Body))
-	tx.Respond(ok)
-}
-
-// description is the carrier's side of an offer; with RTP it starts the voice.
-func (c *Carrier) description(l *leg, body []byte) []byte {
-	port := c.addr.Port()
-	if l.voice != nil {
-		port = l.voice.port()
-		if len(body) > 0 && l.voice.start(body) != nil {
-			port = 0 // refuses the stream: the call will show it
-		}
-	}
-	return describe(c.addr.Addr(), port, l.version, mirror(body))
-}
-
-// end takes a leg off the list and reports it, once.
-func (c *Carrier) end(id string, at time.Time, note func(*LegOutcome)) {
-	l, ok := c.take(id)
-	if !ok {
-		return
-	}
-	c.ended.Add(1)
-	c.report(l, at, note)
-}
-
-func (c *Carrier) report(l *leg, at time.Time, note func(*LegOutcome)) {
-	c.wg.Go(func() {
-		voice := l.stop()
-		c.mu.Lock()
-		out := l.far
-		c.mu.Unlock()
-		out.Finished, out.Received, out.Gap = at, voice.Received, voice.LongestGap
-		note(&out)
-		if c.cfg.OnEnd != nil {
-			c.cfg.OnEnd(out)
-		}
-	})
-}
-
-// Canceled implements sip.Handler.
-func (c *Carrier) Canceled(tx *sip.ServerTx, _ *sip.Request) {
-	if l := c.get(tx.CallID()); l != nil {
-		tx.Respond(l.state.Response(487))
-		c.end(l.id, time.Now(), func(*LegOutcome) {})
-	}
-}
-
-// AckTimeout implements sip.Handler.
-func (c *Carrier) AckTimeout(tx *sip.ServerTx) { c.end(tx.CallID(), time.Now(), func(*LegOutcome) {}) }
-
-// UnmatchedResponse implements sip.Handler.
-func (c *Carrier) UnmatchedResponse(*sip.Response) {}
-
-// user is the user part of a SIP URI.
-func user(uri string) string {
-	u, err := sip.ParseURI(uri)
-	if err != nil {
-		return uri
-	}
-	return u.User
 }

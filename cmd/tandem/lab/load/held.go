@@ -49,23 +49,11 @@ func (p *phone) answeredCalls(limit int) []*leg {
 // Established is the number of calls that were answered and not hung up.
 func (c *Callers) Established() int { return len(c.answeredCalls(-1)) }
 
-// HangUp ends at most so many calls now, and returns how many.
-func (c *Callers) HangUp(limit int) int {
-	calls := c.answeredCalls(limit)
+// HangUp hangs up at most limit answered calls and returns their number. It does not wait for the responses.
+func (p *phone) HangUp(limit int) int {
+	calls := p.answeredCalls(limit)
 	for _, l := range calls {
-		c.hangUp(l)
-	}
-	return len(calls)
-}
-
-// HangUp ends at most so many calls now, and returns how many.
-func (c *Carrier) HangUp(limit int) int {
-	calls := c.answeredCalls(limit)
-	for _, l := range calls {
-		c.mu.Lock()
-		l.hungUp = time.Now()
-		c.mu.Unlock()
-		c.hangUp(l)
+		p.hangUp(l)
 	}
 	return len(calls)
 }

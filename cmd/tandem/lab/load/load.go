@@ -1,154 +1,88 @@
-// Package load is a built-in SIP load: callers that place calls at a rate, and a
-// carrier that answers them, both with RTP, on the product's own signalling and
-// media packages.
+// Package load generates SIP traffic: Callers place calls at a given rate, and a Carrier answers them. Both can send
+// and receive RTP.
 //
-// It measures from outside what users of the switch would see: set-up latency,
-// refusals, answered calls that were cut, lost packets, the longest gap. It
-// knows nothing about the cluster that it calls.
+// The signalling runs on sipgo's user agent. It shares no transaction or dialog code with the switch, so every run also
+// tests interoperation with another SIP stack.
 //
-//	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listen, Addr: vendor})
-//	callers, err := load.NewCallers(load.CallersConfig{Listen: listen, Addr: customer, Targets: nodes, CPS: 20, Talk: 5 * time.Second})
+// The package measures from the outside what users of the switch would see: set-up latency, rejected calls, dropped
+// calls, lost packets and the longest gap in the audio. It knows nothing about the cluster that it calls.
+//
+//	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listen, Addr: far})
+//	callers, err := load.NewCallers(load.CallersConfig{Listen: listen, Addr: customer, Targets: nodes, CPS: 20})
 //	go carrier.Run(ctx)
 //	report, err := callers.Run(ctx)
 package load
 
 import (
-	"context"
-	"fmt"
 	"net"
 	"net/netip"
 	"sync"
 	"time"
 
+	"github.com/emiago/sipgo/sip"
+
 	"tandem/media"
-	"tandem/sip"
 )
 
-// Listen opens a UDP socket; port 0 takes any.
+// Listen opens a UDP socket. Port 0 selects any free port.
 type Listen func(netip.AddrPort) (net.PacketConn, error)
 
-// stream is the voice of one call: a socket of its own and what runs on it.
-type stream struct {
-	conn   net.PacketConn
-	voice  *media.Stream
-	cancel context.CancelFunc
-	done   chan error
-}
-
-// openStream opens a socket for a call. The stream is silent until start.
-func openStream(listen Listen, ip netip.Addr, ssrc uint32) (*stream, error) {
-	conn, err := listen(netip.AddrPortFrom(ip, 0))
-	if err != nil {
-		return nil, err
-	}
-	return &stream{conn: conn, voice: media.NewStream(media.StreamConfig{Conn: conn, SSRC: ssrc})}, nil
-}
-
-func (s *stream) port() uint16 {
-	addr, err := netip.ParseAddrPort(s.conn.LocalAddr().String())
-	if err != nil {
-		return 0
-	}
-	return addr.Port()
-}
-
-// start sends to where a description says, if it says so.
-func (s *stream) start(body []byte) error {
-	d, err := media.Parse(body)
-	if err != nil {
-		return err
-	}
-	audio, err := d.Audio()
-	if err != nil {
-		return err
-	}
-	s.voice.SetRemote(audio.RTP)
-	if s.done != nil {
-		return nil
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	s.cancel, s.done = cancel, make(chan error, 1)
-	go func() { s.done <- s.voice.Run(ctx) }()
-	return nil
-}
-
-// stop ends the voice and returns its statistics.
-func (s *stream) stop() media.StreamReport {
-	if s == nil {
-		return media.StreamReport{}
-	}
-	if s.done != nil {
-		s.cancel()
-		<-s.done
-	}
-	s.conn.Close()
-	return s.voice.Report()
-}
-
-// describe is a description of one G.711 A-law stream; each new one of a call has
-// a higher version (RFC 3264 section 8).
-func describe(ip netip.Addr, port uint16, version int, direction string) []byte {
-	family := "IP4"
-	if ip.Is6() {
-		family = "IP6"
-	}
-	return fmt.Appendf(nil, "v=0\r\no=- 1 %[4]d IN %[1]s %[2]s\r\ns=-\r\nc=IN %[1]s %[2]s\r\nt=0 0\r\n"+
-		"m=audio %[3]d RTP/AVP 8\r\na=rtpmap:8 PCMA/8000\r\na=ptime:20\r\na=%[5]s\r\n", family, ip, port, version, direction)
-}
-
-// phone is the part that callers and carrier share: an endpoint and the calls by
-// Call-ID.
+// phone is the part that Callers and Carrier share: a user agent and its calls by Call-ID.
 type phone struct {
-	endpoint *sip.Endpoint
-	listen   Listen
-	addr     netip.AddrPort
+	*agent
+	listen Listen
 
-	mu    sync.Mutex // guards calls
+	mu    sync.Mutex // guards calls and the marked fields of each leg
 	calls map[string]*leg
 }
 
-// leg is one call of a phone.
+// leg is one call of a phone. One goroutine sends all requests of a leg, so their CSeq numbers are in order.
 type leg struct {
-	id      string
-	voice   *stream
-	timer   *time.Timer     // ring or talk time
-	again   *time.Timer     // caller: the next re-INVITE
-	version int             // of the last description
-	tx      *sip.ServerTx   // carrier: the INVITE
-	state   sip.InviteState // carrier
-	dialog  sip.Dialog      // once answered
-	hungUp  time.Time       // when our BYE went out
-	out     Outcome         // caller
-	far     LegOutcome      // carrier
+	id    string
+	voice *stream       // nil without RTP
+	quit  chan struct{} // closed to make the leg send its BYE
+	over  chan struct{} // closed when the leg has ended
+
+	// The phone's mutex guards the remaining fields.
+	target    sip.Uri    // the peer's latest Contact
+	remoteSeq uint32     // CSeq of the peer's latest INVITE
+	version   int        // version of our latest SDP
+	hungUp    time.Time  // when we decided to send our BYE
+	out       Outcome    // used by Callers
+	far       LegOutcome // used by Carrier
 }
 
-func newPhone(listen Listen, addr netip.AddrPort, h sip.Handler) (*phone, error) {
-	conn, err := listen(addr)
+func newPhone(listen Listen, addr netip.AddrPort, user string, handle handler) (*phone, error) {
+	a, err := newAgent(listen, addr, user, handle)
 	if err != nil {
 		return nil, err
 	}
-	p := &phone{listen: listen, addr: addr, calls: map[string]*leg{}}
-	p.endpoint, err = sip.New(sip.Config{Packet: conn, Public: addr.String(), Handler: h})
-	if err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return p, nil
+	return &phone{agent: a, listen: listen, calls: map[string]*leg{}}, nil
 }
 
+func newLeg(id string) *leg {
+	return &leg{id: id, quit: make(chan struct{}), over: make(chan struct{})}
+}
+
+// Addr returns the phone's signalling address.
+func (p *phone) Addr() netip.AddrPort { return p.addr }
+
+// Live returns the number of calls in progress.
+func (p *phone) Live() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.calls)
+}
+
+// add registers a call. It replaces an earlier call with the same Call-ID.
 func (p *phone) add(l *leg) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	replaced := p.calls[l.id]
 	p.calls[l.id] = l
-}
-
-// take removes a call and says whether it was there: the first to end it wins.
-func (p *phone) take(id string) (*leg, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l, ok := p.calls[id]
-	delete(p.calls, id)
-	return l, ok
+	p.mu.Unlock()
+	if replaced != nil {
+		replaced.stop()
+	}
 }
 
 func (p *phone) get(id string) *leg {
@@ -157,34 +91,53 @@ func (p *phone) get(id string) *leg {
 	return p.calls[id]
 }
 
-// Live is the number of calls in progress.
-func (p *phone) Live() int {
+// take removes a call and reports whether it was still registered. Only the goroutine that takes a call may stop it.
+func (p *phone) take(l *leg) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.calls)
+	if p.calls[l.id] != l {
+		return false
+	}
+	delete(p.calls, l.id)
+	return true
 }
 
-func (p *phone) close() {
+// takeAll removes all calls and returns them.
+func (p *phone) takeAll() map[string]*leg {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	calls := p.calls
 	p.calls = map[string]*leg{}
-	p.mu.Unlock()
-	for _, l := range calls {
-		l.stop()
-	}
+	return calls
 }
 
-// stop ends the timers and the voice of a call and returns its statistics.
+// stop ends the goroutine and the audio of a call and returns the audio statistics.
 func (l *leg) stop() media.StreamReport {
-	for _, t := range []*time.Timer{l.timer, l.again} {
-		if t != nil {
-			t.Stop()
-		}
-	}
+	close(l.over)
 	return l.voice.stop()
 }
 
-func peer(a netip.AddrPort) sip.Peer { return sip.Peer{Transport: sip.UDP, Addr: a} }
+// hangUp tells the goroutine of a call to send a BYE, unless it has been told before.
+func (p *phone) hangUp(l *leg) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l.hungUp.IsZero() {
+		l.hungUp = time.Now()
+		close(l.quit)
+	}
+}
 
-// Addr is the phone's signalling address.
-func (p *phone) Addr() netip.AddrPort { return p.addr }
+// hungUpAt returns when we hung up a call, or the zero time if we have not.
+func (p *phone) hungUpAt(l *leg) time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return l.hungUp
+}
+
+// after is like time.After, but the channel for a duration of 0 never delivers.
+func after(d time.Duration) <-chan time.Time {
+	if d <= 0 {
+		return nil
+	}
+	return time.After(d)
+}

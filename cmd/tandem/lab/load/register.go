@@ -3,11 +3,12 @@ package load
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"time"
 
-	"tandem/sip"
-	"tandem/sip/auth"
+	"github.com/emiago/sipgo"
+	"github.com/emiago/sipgo/sip"
 )
 
 // Registration is what a phone asks of a registrar.
@@ -18,63 +19,42 @@ type Registration struct {
 	For       time.Duration // 0: not to be called there any more
 }
 
-// maxProofs bounds how often a registrar may ask for the password: nonces grow old.
-const maxProofs = 3
+// maxRegisters limits the REGISTERs of one registration. A registrar challenges a second time if its nonce has expired.
+const maxRegisters = 3
 
-// Register has the carrier called as a phone, or no longer. It returns nil when the
-// registrar has said 200. Each attempt is newer to the registrar than the last one.
+// Register registers the carrier as a phone, or removes the registration. It returns nil when the registrar has
+// answered 200. Every REGISTER has a higher CSeq than those of earlier calls of Register.
 func (c *Carrier) Register(ctx context.Context, r Registration) error {
-	proof := ""
-	for range maxProofs {
-		res, err := c.register(ctx, r, proof)
-		switch {
-		case err != nil:
-			return err
-		case res.Status == 200:
-			return nil
-		case res.Status != 401:
-			return fmt.Errorf("load: registrar %s: %d", r.Registrar, res.Status)
-		}
-		proof, err = auth.Answer(res.Headers.All("WWW-Authenticate"), auth.Credentials{User: r.Number, Password: r.Password},
-			string(sip.REGISTER), r.uri(), 1)
-		if err != nil {
-			return fmt.Errorf("load: registrar %s: %w", r.Registrar, err)
-		}
+	if !c.enter() {
+		return fmt.Errorf("load: registrar %s: %w", r.Registrar, net.ErrClosed)
 	}
-	return fmt.Errorf("load: registrar %s asks again and again", r.Registrar)
-}
-
-func (r *Registration) uri() string { return "sip:" + r.Registrar.Addr().String() }
-
-// register sends one REGISTER and returns its final response.
-func (c *Carrier) register(ctx context.Context, r Registration, proof string) (*sip.Response, error) {
-	name, tag := fmt.Sprintf("<sip:%s@%s>", r.Number, r.Registrar.Addr()), c.endpoint.NewIdentifier()
-	req := &sip.Request{
-		Method: sip.REGISTER, URI: r.uri(), From: name + ";tag=" + tag, FromTag: tag, To: name,
-		CallID: r.Number + "@" + c.addr.String(), CSeq: c.requests.Add(1), MaxForwards: 70, Dest: peer(r.Registrar),
-	}
-	req.Headers.Add("Contact", "<"+c.endpoint.Contact(r.Number, sip.UDP)+">")
-	req.Headers.Add("Expires", fmt.Sprint(int(r.For.Seconds())))
-	if proof != "" {
-		req.Headers.Add("Authorization", proof)
-	}
-	type answer struct {
-		res *sip.Response
-		err error
-	}
-	answers := make(chan answer, 1) // the final one, which comes once
-	_, err := c.endpoint.Request(req, sip.Options{}, func(res *sip.Response, err error) {
-		if err != nil || res.Status >= 200 {
-			answers <- answer{res, err}
+	defer c.busy.Done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c.spawn(func() {
+		select {
+		case <-c.closed:
+			cancel()
+		case <-ctx.Done():
 		}
 	})
+
+	domain, seq := withoutPort(r.Registrar), c.requests.Add(maxRegisters)-maxRegisters+1
+	req := c.begin(sip.REGISTER, uri("", domain), uri(r.Number, domain), r.Number+"@"+c.addr.String(), seq)
+	req.AppendHeader(&sip.ToHeader{Address: uri(r.Number, domain)})
+	req.AppendHeader(&sip.ContactHeader{Address: uri(r.Number, c.addr)})
+	req.AppendHeader(sip.NewHeader("Expires", fmt.Sprint(int(r.For.Seconds()))))
+	req.SetDestination(r.Registrar.String())
+	res, err := c.dialogs.Client.Do(ctx, req)
+	for sent := 1; err == nil && res.StatusCode == sip.StatusUnauthorized && sent < maxRegisters; sent++ {
+		req = req.Clone()
+		res, err = c.dialogs.Client.DoDigestAuth(ctx, req, res, sipgo.DigestAuth{Username: r.Number, Password: r.Password})
+	}
 	if err != nil {
-		return nil, fmt.Errorf("load: %w", err)
+		return fmt.Errorf("load: registrar %s: %w", r.Registrar, err)
 	}
-	select {
-	case a := <-answers:
-		return a.res, a.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if res.StatusCode != sip.StatusOK {
+		return fmt.Errorf("load: registrar %s answered %d", r.Registrar, res.StatusCode)
 	}
+	return nil
 }

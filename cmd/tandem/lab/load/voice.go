@@ -1,0 +1,122 @@
+package load
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync"
+
+	"tandem/media"
+)
+
+// The media directions of an SDP.
+const (
+	sendRecv = "sendrecv"
+	sendOnly = "sendonly"
+	recvOnly = "recvonly"
+	inactive = "inactive"
+)
+
+// stream is the audio of one call, on a socket of its own. A nil stream stands for a call without RTP.
+type stream struct {
+	conn    net.PacketConn
+	voice   *media.Stream
+	once    sync.Once // starts the stream, or keeps it from starting after stop
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+// openStream opens the socket of a call. The stream is silent until start is called.
+func openStream(listen Listen, ip netip.Addr, ssrc uint32) (*stream, error) {
+	conn, err := listen(netip.AddrPortFrom(ip, 0))
+	if err != nil {
+		return nil, err
+	}
+	return &stream{conn: conn, voice: media.NewStream(media.StreamConfig{Conn: conn, SSRC: ssrc})}, nil
+}
+
+func (s *stream) port() uint16 {
+	addr, err := netip.ParseAddrPort(s.conn.LocalAddr().String())
+	if err != nil {
+		return 0
+	}
+	return addr.Port()
+}
+
+// start sends audio to the address in the peer's SDP. A later call redirects the audio.
+func (s *stream) start(sdp []byte) error {
+	if s == nil {
+		return nil
+	}
+	d, err := media.Parse(sdp)
+	if err != nil {
+		return err
+	}
+	audio, err := d.Audio()
+	if err != nil {
+		return err
+	}
+	s.voice.SetRemote(audio.RTP)
+	s.once.Do(func() {
+		ctx, cancel := context.WithCancel(context.Background())
+		s.cancel = cancel
+		s.running.Go(func() { s.voice.Run(ctx) }) // a socket error shows as missing audio in the report
+	})
+	return nil
+}
+
+// stop ends the audio and returns its statistics.
+func (s *stream) stop() media.StreamReport {
+	if s == nil {
+		return media.StreamReport{}
+	}
+	s.once.Do(func() { s.cancel = func() {} })
+	s.cancel()
+	s.running.Wait()
+	s.conn.Close()
+	return s.voice.Report()
+}
+
+// describe returns the next SDP of a call, with one G.711 A-law stream. Each SDP of a call has a higher version than
+// the one before (RFC 3264 section 8). A call without RTP names a port where nothing listens.
+func (p *phone) describe(l *leg, direction string) []byte {
+	ip, port, family := p.addr.Addr(), p.addr.Port()+2, "IP4"
+	if l.voice != nil {
+		port = l.voice.port()
+	}
+	if ip.Is6() {
+		family = "IP6"
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l.version++
+	return fmt.Appendf(nil, "v=0\r\no=- 1 %[4]d IN %[1]s %[2]s\r\ns=-\r\nc=IN %[1]s %[2]s\r\nt=0 0\r\n"+
+		"m=audio %[3]d RTP/AVP 8\r\na=rtpmap:8 PCMA/8000\r\na=ptime:20\r\na=%[5]s\r\n",
+		family, ip, port, l.version, direction)
+}
+
+// answerOffer directs the audio of a call to the address in an offer and returns the SDP answer. For an INVITE without
+// an offer, the returned SDP is our own offer.
+func (p *phone) answerOffer(l *leg, offer []byte) ([]byte, error) {
+	if len(offer) > 0 {
+		if err := l.voice.start(offer); err != nil {
+			return nil, err
+		}
+	}
+	return p.describe(l, mirror(offer)), nil
+}
+
+// mirror returns the direction that answers an offer (RFC 3264 section 6.1).
+func mirror(offer []byte) string {
+	switch {
+	case bytes.Contains(offer, []byte("a="+sendOnly)):
+		return recvOnly
+	case bytes.Contains(offer, []byte("a="+recvOnly)):
+		return sendOnly
+	case bytes.Contains(offer, []byte("a="+inactive)):
+		return inactive
+	}
+	return sendRecv
+}
