@@ -76,12 +76,17 @@ func (s *Session) emit(b []byte, events uint8) {
 	side, rtcp := s.vacancy(), isRTCP(b)
 	from, party := &s.legs[side], &s.legs[side.Other()]
 	from.tones.Payload, from.remote.Mux, from.remote.ClockRate = events, party.remote.Mux, party.remote.ClockRate
-	if h, valid := parseRTP(b); valid && !rtcp {
+	switch h := &s.packet.Header; {
+	case rtcp:
+	case parseRTP(&s.packet, b):
 		from.flow.rtp(h, len(b), max(from.remote.ClockRate, 1), s.relay.now())
-		if events != 0 && h.payloadType == events && party.tones.Payload != 0 {
-			b[1] = b[1]&0x80 | party.tones.Payload // each leg has agreed on a number of its own
+		event := events != 0 && h.PayloadType == events && party.tones.Payload != 0
+		if b = s.convertDigits(side, b, &s.packet); event && b != nil {
+			h.PayloadType = party.tones.Payload // each leg has agreed on a number of its own
+			rewriteRTP(b, h)
 		}
-		b = s.convertDigits(side, b, h)
+	default:
+		b = nil
 	}
 	if b == nil || s.ended {
 		s.mu.Unlock()

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pion/rtp"
 )
 
 // loopback is a relay on real sockets of 127.0.0.1.
@@ -274,9 +276,9 @@ func TestStreamCountsLoss(t *testing.T) {
 	s := NewStream(StreamConfig{})
 	now := time.Unix(0, 0)
 	for _, seq := range []uint16{65533, 65535, 0, 3, 2, 3} {
-		s.count(header{sequence: seq, ssrc: 1}, now)
+		s.count(&rtp.Header{SequenceNumber: seq, SSRC: 1}, now)
 	}
-	s.count(header{sequence: 9, ssrc: 2}, now.Add(time.Second))
+	s.count(&rtp.Header{SequenceNumber: 9, SSRC: 2}, now.Add(time.Second))
 	if got := s.Report(); got.Received != 7 || got.Lost != 1 || got.Late != 2 || got.LongestGap != time.Second {
 		t.Errorf("%+v", got)
 	}
@@ -294,16 +296,11 @@ func TestALaw(t *testing.T) {
 }
 
 func BenchmarkRoute(b *testing.B) {
-	s := &Session{relay: &Relay{cfg: Config{IP: netip.MustParseAddr(service)}, start: time.Now()}}
-	for side, addr := range []string{phone + ":4000", carrier + ":5000"} {
-		if err := s.SetRemote(Side(side), at(addr)); err != nil {
-			b.Fatal(err)
-		}
-	}
-	packet, src := rtpPacket(1, 1, 1), netip.MustParseAddrPort(phone+":4000")
+	_, relay := router(b)
+	packet := rtpPacket(1, 1, 1)
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, _, sent := s.route(0, packet, src, time.Second); sent == nil {
+		if relay(packet) == nil {
 			b.Fatal("dropped")
 		}
 	}

@@ -7,32 +7,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/pion/rtp"
 )
-
-// Our header reader agrees with pion's on everything but padding, which pion
-// leaves to the payload.
-func FuzzHeader(f *testing.F) {
-	f.Add(rtpPacket(1, 2, 3))
-	f.Add([]byte{0x91, 0x88, 0, 1, 0, 0, 0, 2, 0, 0, 0, 3, 0, 0, 0, 4, 0xbe, 0xde, 0, 1, 0x10, 1, 0, 0, 9})
-	f.Add([]byte{0xa0, 8, 0, 1, 0, 0, 0, 2, 0, 0, 0, 3, 9, 9, 9, 3})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		h, ok := parseRTP(b)
-		if !ok {
-			return
-		}
-		var oracle rtp.Header
-		if _, err := oracle.Unmarshal(b); err != nil {
-			// A broken element inside a well-sized extension is the far end's
-			// business.
-			return
-		}
-		want := header{oracle.SequenceNumber, oracle.Timestamp, oracle.SSRC, oracle.PayloadType}
-		if h != want {
-			t.Errorf("read %+v, pion %+v", h, want)
-		}
-	})
-}
 
 func FuzzState(f *testing.F) {
 	full := State{Port: [2]uint16{20000, 20002}}

@@ -1,10 +1,11 @@
 package media
 
 import (
-	"encoding/binary"
 	"math/rand/v2"
 	"strings"
 	"time"
+
+	"github.com/pion/rtp"
 )
 
 // Playback is a sound that a side hears in the place of the other side.
@@ -42,15 +43,18 @@ func (s *Session) play(to Side, p *Playback) {
 	ticker := time.NewTicker(streamPtime)
 	defer ticker.Stop()
 	ssrc := rand.Uint32()
+	var h rtp.Header
 	muLaw := strings.EqualFold(p.Codec, "PCMU")
-	b := make([]byte, 0, rtpHeader+streamSamples+srtpOverhead)
+	b := make([]byte, rtpHeader, rtpHeader+streamSamples+srtpOverhead)
 	for frame := 0; ; {
 		due := int(time.Since(p.Start) / streamPtime)
 		for frame = max(frame, due-maxCatchUp); frame <= due; frame++ {
-			b = binary.BigEndian.AppendUint16(append(b[:0], 0x80, p.Payload), uint16(frame))
-			b = binary.BigEndian.AppendUint32(b, uint32(frame*streamSamples))
-			b = p.Sound.appendFrame(binary.BigEndian.AppendUint32(b, ssrc), frame, muLaw)
-			if !s.sendFrame(to, p, b, frame) {
+			h = rtp.Header{
+				Version: rtpVersion, PayloadType: p.Payload, SSRC: ssrc,
+				SequenceNumber: uint16(frame), Timestamp: uint32(frame * streamSamples),
+			}
+			h.MarshalTo(b) // cannot fail, because b has room for the header
+			if !s.sendFrame(to, p, p.Sound.appendFrame(b, frame, muLaw), &h, frame) {
 				return
 			}
 		}
@@ -63,7 +67,7 @@ func (s *Session) play(to Side, p *Playback) {
 }
 
 // sendFrame sends one packet of a playback, and reports whether that goes on.
-func (s *Session) sendFrame(side Side, p *Playback, b []byte, frame int) bool {
+func (s *Session) sendFrame(side Side, p *Playback, b []byte, h *rtp.Header, frame int) bool {
 	s.mu.Lock()
 	l := &s.legs[side]
 	if l.playback == p && (s.ended || time.Duration(frame)*streamPtime >= p.End.Sub(p.Start)) {
@@ -74,8 +78,8 @@ func (s *Session) sendFrame(side Side, p *Playback, b []byte, frame int) bool {
 	case !playing || !l.reachable() || !to.IsValid() || direction == SendOnly || direction == Inactive:
 		b = nil
 	default:
-		if l.splice.number(b); l.secure != nil { // not by seal: the stored counters stay those of the other side's stream
-			b = plainOf(l.secure.out.EncryptRTP(b, b, nil))
+		if l.splice.number(b, h); l.secure != nil { // not by seal: the stored counters stay those of the other side's stream
+			b = plainOf(l.secure.out.EncryptRTP(b, b, h))
 		}
 	}
 	s.mu.Unlock()

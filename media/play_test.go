@@ -38,7 +38,7 @@ func TestPlayJoinsLateAndEnds(t *testing.T) {
 				w.Fatalf("frame %d, want %d", got[rtpHeader], frame)
 			}
 		}
-		if b.rtp(s.Local(B).Port(), 3); streamOf(a.next()).sequence != 1+10+maxCatchUp || a.got() != 2 {
+		if b.rtp(s.Local(B).Port(), 3); binary.BigEndian.Uint16(a.next()[2:]) != 1+10+maxCatchUp || a.got() != 2 {
 			w.Error("the other side is not heard again, alone and in sequence")
 		}
 	})

@@ -1,6 +1,11 @@
 package media
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/pion/rtcp"
+	"github.com/pion/rtp"
+)
 
 // Sizes in bytes. A relay carries packets that fit an Ethernet frame; what is
 // longer is no voice.
@@ -10,44 +15,44 @@ const (
 	rtcpHeader = 8    // RFC 3550 section 6.4: common header and sender
 )
 
-// header holds the fields of an RTP header that the relay needs.
-type header struct {
-	sequence    uint16
-	timestamp   uint32
-	ssrc        uint32
-	payloadType uint8
-}
+// rtpVersion is the version of RTP (RFC 3550 section 5.1).
+const rtpVersion = 2
 
-// isRTCP tells RTCP from RTP on a shared port (RFC 5761 section 4): the second
-// byte of RTCP, 192-223, would be an RTP payload type of 64-95 with the marker.
+// maxExtensions is the number of header extension elements for which a reused packet keeps room. The one-byte form has
+// only 14 IDs (RFC 8285 section 4.2), but a hostile packet can hold 1,000 elements, which take 32 KB when parsed.
+const maxExtensions = 16
+
+// isRTCP tells RTCP from RTP on a shared port (RFC 5761 section 4). The RTCP packet types 192 to 223 would be the RTP
+// payload types 64 to 95 with the marker bit.
 func isRTCP(b []byte) bool {
-	return len(b) >= rtcpHeader && b[0]>>6 == 2 && b[1] >= 192 && b[1] <= 223
+	var h rtcp.Header
+	return len(b) >= rtcpHeader && h.Unmarshal(b) == nil && h.Type >= 192 && h.Type <= 223
 }
 
-// parseRTP reads the header of a version 2 packet and reports whether the
-// packet is complete. (pion/rtp does the same and serves as oracle in the
-// tests; it keeps extensions, which costs an allocation that nobody here reads.)
-func parseRTP(b []byte) (h header, ok bool) {
-	if len(b) < rtpHeader || b[0]>>6 != 2 {
-		return h, false
+// rtcpSender returns the SSRC that follows the common header of an RTCP packet. pion/rtcp reads it only together with
+// the rest of the packet, which SRTCP encrypts (RFC 3711 section 3.4).
+func rtcpSender(b []byte) uint32 { return binary.BigEndian.Uint32(b[4:]) }
+
+// parseRTP reads b into p and reports whether b is a complete RTP packet. Afterwards p refers to the bytes of b.
+// Reading a valid packet into a reused p does not allocate.
+func parseRTP(p *rtp.Packet, b []byte) bool {
+	valid := len(b) >= rtpHeader && p.Unmarshal(b) == nil && p.Version == rtpVersion
+	trimExtensions(&p.Header)
+	return valid
+}
+
+// trimExtensions frees the memory of an excessive list of extension elements. The relay never reads the elements.
+func trimExtensions(h *rtp.Header) {
+	if cap(h.Extensions) > maxExtensions {
+		h.Extensions = nil
 	}
-	end := rtpHeader + 4*int(b[0]&0x0f)
-	if b[0]&0x10 != 0 {
-		if len(b) < end+4 {
-			return h, false
-		}
-		end += 4 + 4*int(binary.BigEndian.Uint16(b[end+2:]))
-	}
-	if len(b) < end {
-		return h, false
-	}
-	if padded := b[0]&0x20 != 0; padded && (len(b) == end || int(b[len(b)-1]) > len(b)-end) {
-		return h, false
-	}
-	return header{
-		sequence:    binary.BigEndian.Uint16(b[2:]),
-		timestamp:   binary.BigEndian.Uint32(b[4:]),
-		ssrc:        binary.BigEndian.Uint32(b[8:]),
-		payloadType: b[1] & 0x7f,
-	}, true
+}
+
+// rewriteRTP writes the marker, payload type, sequence number, timestamp and SSRC of h into the packet b. It leaves the
+// CSRCs and the extension as they are, because marshalling the extension again could change its length.
+func rewriteRTP(b []byte, h *rtp.Header) {
+	fixed, first := *h, b[0] // the first byte announces the CSRCs, the extension and the padding
+	fixed.CSRC, fixed.Extension = nil, false
+	fixed.MarshalTo(b) // cannot fail, because b holds at least the fixed header
+	b[0] = first
 }

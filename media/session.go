@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pion/rtp"
 )
 
 // defaultAlarm is the silence that raises EventSilent unless configured.
@@ -136,6 +138,7 @@ type Session struct {
 	mu        sync.Mutex // guards all below; held for no I/O
 	policy    Timeout
 	legs      [2]leg
+	packet    rtp.Packet // the RTP packet that is being relayed; reused, so that parsing does not allocate
 	anySource bool
 	raised    [2]uint8 // events to be reported, a bit for each kind, by side
 	queued    bool     // the session is in the relay's list of such

@@ -3,6 +3,8 @@ package media
 import (
 	"net/netip"
 	"time"
+
+	"github.com/pion/rtp"
 )
 
 // route judges one datagram and says on which component and where to send what; nothing when
@@ -37,7 +39,6 @@ func (s *Session) judge(at component, b []byte, src netip.AddrPort, now time.Dur
 	if from.remote.Opaque && peer.remote.Opaque {
 		return s.routeOpaque(at, b, src, now)
 	}
-	var h header
 	if rtcp {
 		if !s.acceptRTCP(from, at, src, now) {
 			return from.drop(DropSource)
@@ -48,18 +49,18 @@ func (s *Session) judge(at component, b []byte, src netip.AddrPort, now time.Dur
 		from.flow.counts.RTCP++
 		from.flow.heard = now
 	} else {
-		var valid bool
-		if h, valid = parseRTP(b); !valid || at.rtcp() {
+		h := &s.packet.Header
+		if at.rtcp() || !parseRTP(&s.packet, b) {
 			return from.drop(DropMalformed)
 		}
-		if !s.acceptRTP(from, side, src, h.ssrc, now) {
+		if !s.acceptRTP(from, side, src, h.SSRC, now) {
 			return from.drop(DropSource)
 		}
 		if from.ring != nil && from.ring.again(b, true, now) {
 			return from.drop(DropRing)
 		}
 		from.flow.rtp(h, len(b), from.remote.ClockRate, now)
-		if b = s.convertDigits(side, b, h); b == nil {
+		if b = s.convertDigits(side, b, &s.packet); b == nil {
 			return 0, netip.AddrPort{}, nil
 		}
 	}
@@ -71,16 +72,16 @@ func (s *Session) judge(at component, b []byte, src netip.AddrPort, now time.Dur
 
 // convertDigits takes the digits out of a side's stream that travel in another way, and puts
 // those in that have. It returns nil for a packet that is used up.
-func (s *Session) convertDigits(side Side, b []byte, h header) []byte {
+func (s *Session) convertDigits(side Side, b []byte, p *rtp.Packet) []byte {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
-	taken, ended := from.tones.takeDigit(b, h, from.remote.ClockRate)
+	taken, ended := from.tones.takeDigit(p, from.remote.ClockRate)
 	if ended {
 		s.raise(EventDigit, side)
 	}
 	if taken {
 		return nil
 	}
-	return peer.tones.replace(b, h, peer.remote.ClockRate)
+	return peer.tones.replace(b, &p.Header, peer.remote.ClockRate)
 }
 
 // reachable reports whether media may be sent to a side.
@@ -88,7 +89,7 @@ func (l *leg) reachable() bool {
 	return l.known && !l.remote.held() && (!l.withheld || l.flow.heard != 0)
 }
 
-// pass says where what a side has sent goes.
+// pass says where a packet from a side goes. Unless the packet is RTCP, s.packet holds its header.
 func (s *Session) pass(side Side, b []byte, rtcp bool) (out component, to netip.AddrPort, packet []byte) {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
 	if !peer.reachable() || peer.playback != nil && !rtcp {
@@ -102,7 +103,7 @@ func (s *Session) pass(side Side, b []byte, rtcp bool) (out component, to netip.
 		return from.drop(DropNoPeer)
 	}
 	if !rtcp {
-		peer.splice.number(b)
+		peer.splice.number(b, &s.packet.Header)
 	}
 	if peer.secure != nil {
 		if b = s.seal(side.Other(), b); b == nil {
@@ -139,7 +140,8 @@ func (s *Session) routeOpaque(at component, b []byte, src netip.AddrPort, now ti
 
 // seal encrypts a packet to a side; nil: it cannot be.
 func (s *Session) seal(to Side, b []byte) []byte {
-	sealed, wrapped := s.legs[to].secure.seal(b)
+	sealed, wrapped := s.legs[to].secure.seal(b, &s.packet.Header)
+	trimExtensions(&s.packet.Header)
 	if sealed != nil && wrapped {
 		s.raise(EventLearned, to)
 	}
@@ -157,7 +159,8 @@ func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, 
 		from.drop(DropSource)
 		return nil
 	}
-	plain, wrapped := from.secure.open(b)
+	plain, wrapped := from.secure.open(b, &s.packet.Header)
+	trimExtensions(&s.packet.Header)
 	if plain == nil {
 		from.drop(DropCrypto)
 		return nil

@@ -1,6 +1,6 @@
 package media
 
-import "encoding/binary"
+import "github.com/pion/rtp"
 
 // maxStep is the largest change of a source's sequence number that is taken for loss or
 // reordering, and passed on.
@@ -18,20 +18,20 @@ type splice struct {
 	offset uint16
 }
 
-// number gives a packet its sequence number.
-func (p *splice) number(b []byte) {
-	h := streamOf(b)
+// number gives the packet b and its header h their sequence number.
+func (p *splice) number(b []byte, h *rtp.Header) {
 	if !p.on || !p.sent {
-		p.last, p.sent, p.source, p.mapped = h.sequence, true, h.ssrc, true
+		p.last, p.sent, p.source, p.mapped = h.SequenceNumber, true, h.SSRC, true
 		return
 	}
-	step := int16(h.sequence + p.offset - p.last)
-	if !p.mapped || h.ssrc != p.source || step > maxStep || step < -maxStep {
-		p.mapped, p.source, p.offset, step = true, h.ssrc, p.last+1-h.sequence, 1
-		b[1] |= 0x80 // the marker: a talkspurt begins
+	step := int16(h.SequenceNumber + p.offset - p.last)
+	if !p.mapped || h.SSRC != p.source || step > maxStep || step < -maxStep {
+		p.mapped, p.source, p.offset, step = true, h.SSRC, p.last+1-h.SequenceNumber, 1
+		h.Marker = true // a talkspurt begins
 	}
 	p.last += uint16(max(step, 0))
-	binary.BigEndian.PutUint16(b[2:], h.sequence+p.offset)
+	h.SequenceNumber += p.offset
+	rewriteRTP(b, h)
 }
 
 // Sequence returns the highest RTP sequence number that a side was sent, if there is one.

@@ -1,9 +1,9 @@
 package media
 
 import (
-	"encoding/binary"
 	"fmt"
 
+	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
 )
 
@@ -161,25 +161,24 @@ func (s *secure) restore(heard, said Rollover) {
 }
 
 // open decrypts a packet from the side in place. It returns nil when the packet is
-// not the side's or has come before; wrapped means that its ROC has changed.
-func (s *secure) open(b []byte) (plain []byte, wrapped bool) {
+// not the side's or has come before; wrapped means that its ROC has changed. It overwrites h.
+func (s *secure) open(b []byte, h *rtp.Header) (plain []byte, wrapped bool) {
 	if len(b) < rtcpHeader {
 		return nil, false
 	}
 	if isRTCP(b) {
 		plain, err := s.in.DecryptRTCP(b, b, nil)
-		s.mind(binary.BigEndian.Uint32(b[4:]), err)
+		s.mind(rtcpSender(b), err)
 		return plainOf(plain, err), false
 	}
-	if len(b) < rtpHeader {
+	if _, err := h.Unmarshal(b); err != nil { // SRTP leaves the header in the clear
 		return nil, false
 	}
-	h := streamOf(b)
-	if s.resumed[0] && h.ssrc == s.heard.SSRC {
-		s.in.SetROC(h.ssrc, s.heard.at(h.sequence))
+	if s.resumed[0] && h.SSRC == s.heard.SSRC {
+		s.in.SetROC(h.SSRC, s.heard.at(h.SequenceNumber))
 	}
-	plain, err := s.in.DecryptRTP(b, b, nil)
-	s.mind(h.ssrc, err)
+	plain, err := s.in.DecryptRTP(b, b, h)
+	s.mind(h.SSRC, err)
 	if err != nil {
 		return nil, false
 	}
@@ -187,19 +186,14 @@ func (s *secure) open(b []byte) (plain []byte, wrapped bool) {
 	return plain, s.heard.note(h, s.in)
 }
 
-// streamOf reads what SRTP leaves in the clear.
-func streamOf(b []byte) header {
-	return header{sequence: binary.BigEndian.Uint16(b[2:]), ssrc: binary.BigEndian.Uint32(b[8:])}
-}
-
 // note takes the counters after a packet, and reports whether the ROC has changed.
-func (r *Rollover) note(h header, ctx *srtp.Context) (wrapped bool) {
-	roc, _ := ctx.ROC(h.ssrc)
-	wrapped = roc != r.ROC || h.ssrc != r.SSRC
-	if h.ssrc != r.SSRC {
-		r.Index, _ = ctx.Index(h.ssrc)
+func (r *Rollover) note(h *rtp.Header, ctx *srtp.Context) (wrapped bool) {
+	roc, _ := ctx.ROC(h.SSRC)
+	wrapped = roc != r.ROC || h.SSRC != r.SSRC
+	if h.SSRC != r.SSRC {
+		r.Index, _ = ctx.Index(h.SSRC)
 	}
-	r.SSRC, r.ROC, r.Sequence = h.ssrc, roc, h.sequence
+	r.SSRC, r.ROC, r.Sequence = h.SSRC, roc, h.SequenceNumber
 	return wrapped
 }
 
@@ -227,9 +221,10 @@ func (s *secure) mind(ssrc uint32, err error) {
 
 // seal encrypts a packet to the side in place; b needs srtpOverhead bytes of extra capacity.
 // It returns nil when the packet cannot be sealed; wrapped means that its ROC has changed.
-func (s *secure) seal(b []byte) (sealed []byte, wrapped bool) {
+// If b is RTP, h must hold its header.
+func (s *secure) seal(b []byte, h *rtp.Header) (sealed []byte, wrapped bool) {
 	if isRTCP(b) {
-		ssrc := binary.BigEndian.Uint32(b[4:])
+		ssrc := rtcpSender(b)
 		if _, used := s.out.Index(ssrc); s.jump && !used {
 			s.out.SetIndex(ssrc, indexJump)
 		}
@@ -239,11 +234,10 @@ func (s *secure) seal(b []byte) (sealed []byte, wrapped bool) {
 		}
 		return plainOf(sealed, err), false
 	}
-	h := streamOf(b)
-	if s.resumed[1] && h.ssrc == s.said.SSRC {
-		s.out.SetROC(h.ssrc, s.said.at(h.sequence))
+	if s.resumed[1] && h.SSRC == s.said.SSRC {
+		s.out.SetROC(h.SSRC, s.said.at(h.SequenceNumber))
 	}
-	sealed, err := s.out.EncryptRTP(b, b, nil)
+	sealed, err := s.out.EncryptRTP(b, b, h)
 	if err != nil {
 		return nil, false
 	}

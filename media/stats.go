@@ -1,6 +1,10 @@
 package media
 
-import "time"
+import (
+	"time"
+
+	"github.com/pion/rtp"
+)
 
 // DropReason says why a packet was not relayed.
 type DropReason uint8
@@ -81,54 +85,54 @@ type flow struct {
 const noRestart = 1 << 16
 
 // rtp counts an accepted RTP packet.
-func (f *flow) rtp(h header, size int, clock uint32, now time.Duration) {
+func (f *flow) rtp(h *rtp.Header, size int, clock uint32, now time.Duration) {
 	c := &f.counts
 	if c.Packets == 0 {
 		f.first = now
 	}
-	if c.Packets == 0 || h.ssrc != c.SSRC {
-		c.SSRC = h.ssrc
+	if c.Packets == 0 || h.SSRC != c.SSRC {
+		c.SSRC = h.SSRC
 		c.SSRCs++
 		f.begin(h)
-		f.transit = arrival(now, clock) - h.timestamp
+		f.transit = arrival(now, clock) - h.Timestamp
 	} else {
 		f.sequence(h)
 		// Packets of one DTMF event share a timestamp (RFC 4733 section
 		// 2.5.1.2); their arrival says nothing about jitter.
-		if h.timestamp != f.timestamp {
-			f.interarrival(arrival(now, clock) - h.timestamp)
+		if h.Timestamp != f.timestamp {
+			f.interarrival(arrival(now, clock) - h.Timestamp)
 		}
 	}
-	f.timestamp = h.timestamp
+	f.timestamp = h.Timestamp
 	f.last, f.heard = now, now
 	c.Packets++
 	c.Bytes += uint64(size)
-	c.PayloadType = h.payloadType
+	c.PayloadType = h.PayloadType
 }
 
 // begin starts a run of sequence numbers: init_seq of RFC 3550 appendix A.1.
-func (f *flow) begin(h header) {
+func (f *flow) begin(h *rtp.Header) {
 	f.lostBefore = f.lost()
-	f.base, f.highest, f.cycles, f.received = h.sequence, h.sequence, 0, 1
+	f.base, f.highest, f.cycles, f.received = h.SequenceNumber, h.SequenceNumber, 0, 1
 	f.restart = noRestart
 }
 
 // sequence is update_seq of RFC 3550 appendix A.1 without its probation, which
 // the latch already did. A packet far off the run does not count as received.
-func (f *flow) sequence(h header) {
-	step := h.sequence - f.highest
+func (f *flow) sequence(h *rtp.Header) {
+	step := h.SequenceNumber - f.highest
 	switch {
 	case step < maxDropout:
-		if h.sequence < f.highest {
+		if h.SequenceNumber < f.highest {
 			f.cycles += 1 << 16
 		}
-		f.highest = h.sequence
+		f.highest = h.SequenceNumber
 	case step > 1<<16-maxMisorder: // late or twice
-	case uint32(h.sequence) == f.restart:
+	case uint32(h.SequenceNumber) == f.restart:
 		f.begin(h) // two in a row: the sender has restarted
 		return
 	default:
-		f.restart = uint32(h.sequence + 1)
+		f.restart = uint32(h.SequenceNumber + 1)
 		return
 	}
 	f.received++

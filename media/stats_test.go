@@ -3,13 +3,15 @@ package media
 import (
 	"testing"
 	"time"
+
+	"github.com/pion/rtp"
 )
 
 // feed counts packets with these sequence numbers, 20 ms apart.
 func feed(f *flow, ssrc uint32, sequence ...uint16) {
 	for _, seq := range sequence {
 		now := f.last + 20*time.Millisecond
-		f.rtp(header{sequence: seq, timestamp: uint32(now/time.Millisecond) * 8, ssrc: ssrc}, 172, 8000, now)
+		f.rtp(&rtp.Header{SequenceNumber: seq, Timestamp: uint32(now/time.Millisecond) * 8, SSRC: ssrc}, 172, 8000, now)
 	}
 }
 
@@ -61,7 +63,7 @@ func TestJitter(t *testing.T) {
 			want += (d - want) / 16
 		}
 		previous = transit
-		f.rtp(header{sequence: uint16(i), timestamp: uint32(sent/time.Millisecond) * 8, ssrc: 1}, 172, 8000, sent+delay)
+		f.rtp(&rtp.Header{SequenceNumber: uint16(i), Timestamp: uint32(sent/time.Millisecond) * 8, SSRC: 1}, 172, 8000, sent+delay)
 	}
 	got := f.report(time.Unix(0, 0), 8000).Jitter.Seconds() * 8000
 	if got < want-1 || got > want+1 {
@@ -75,7 +77,7 @@ func TestJitterIgnoresEvents(t *testing.T) {
 	feed(&f, 1, 1, 2, 3)
 	for i := range 20 {
 		now := f.last + 20*time.Millisecond
-		f.rtp(header{sequence: uint16(4 + i), timestamp: f.timestamp, ssrc: 1}, 16, 8000, now)
+		f.rtp(&rtp.Header{SequenceNumber: uint16(4 + i), Timestamp: f.timestamp, SSRC: 1}, 16, 8000, now)
 	}
 	if r := f.report(time.Unix(0, 0), 8000); r.MaxJitter != 0 || r.Packets != 23 {
 		t.Errorf("%+v", r)

@@ -112,7 +112,7 @@ func (s *Stream) Run(ctx context.Context) error {
 // the way: the far end may be between two owners.
 func (s *Stream) send(ctx context.Context) error {
 	packet := rtp.Packet{
-		Header:  rtp.Header{Version: 2, PayloadType: streamPayload, SSRC: s.ssrc, Marker: true},
+		Header:  rtp.Header{Version: rtpVersion, PayloadType: streamPayload, SSRC: s.ssrc, Marker: true},
 		Payload: tone(),
 	}
 	b := make([]byte, packet.MarshalSize())
@@ -166,6 +166,7 @@ func (s *Stream) sendOne(packet *rtp.Packet, b []byte) error {
 // receive counts packets until the read deadline passes.
 func (s *Stream) receive() error {
 	b := make([]byte, maxPacket)
+	var packet rtp.Packet
 	failures := 0
 	for {
 		n, _, err := s.conn.ReadFrom(b)
@@ -179,14 +180,14 @@ func (s *Stream) receive() error {
 			continue
 		}
 		failures = 0
-		if h, ok := parseRTP(b[:n]); ok && !isRTCP(b[:n]) {
-			s.count(h, time.Now())
+		if !isRTCP(b[:n]) && parseRTP(&packet, b[:n]) {
+			s.count(&packet.Header, time.Now())
 		}
 	}
 }
 
 // count notes a received packet.
-func (s *Stream) count(h header, now time.Time) {
+func (s *Stream) count(h *rtp.Header, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := &s.report
@@ -198,18 +199,18 @@ func (s *Stream) count(h header, now time.Time) {
 	}
 	r.Last = now
 	r.Received++
-	step := h.sequence - s.highest
+	step := h.SequenceNumber - s.highest
 	switch {
-	case s.run == 0 || h.ssrc != s.ssrcSeen:
+	case s.run == 0 || h.SSRC != s.ssrcSeen:
 		s.before += s.lost()
-		s.ssrcSeen, s.first, s.highest, s.cycles, s.run = h.ssrc, h.sequence, h.sequence, 0, 0
+		s.ssrcSeen, s.first, s.highest, s.cycles, s.run = h.SSRC, h.SequenceNumber, h.SequenceNumber, 0, 0
 	case step == 0 || step >= 1<<15:
 		r.Late++
 	default:
-		if h.sequence < s.highest {
+		if h.SequenceNumber < s.highest {
 			s.cycles += 1 << 16
 		}
-		s.highest = h.sequence
+		s.highest = h.SequenceNumber
 	}
 	s.run++
 }

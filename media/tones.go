@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"github.com/pion/rtp"
 )
 
 // ErrDigit says that a digit cannot be sent: it is none, no telephone-event was
@@ -99,18 +101,18 @@ func (t *tones) enqueue(d Digit) error {
 
 // takeDigit looks at a packet of the side and reports whether it is an event that is not to be
 // relayed. An event is reported once, at its first end packet.
-func (t *tones) takeDigit(b []byte, h header, clock uint32) (taken, ended bool) {
-	if !t.Take || t.Payload == 0 || h.payloadType != t.Payload {
+func (t *tones) takeDigit(p *rtp.Packet, clock uint32) (taken, ended bool) {
+	if !t.Take || t.Payload == 0 || p.PayloadType != t.Payload {
 		return false, false
 	}
-	if len(b) < rtpHeader+eventBody {
+	if len(p.Payload) < eventBody {
 		return true, false
 	}
-	event := b[len(b)-eventBody:]
-	if event[1]&0x80 == 0 || t.reported && h.timestamp == t.stamp || int(event[0]) >= len(digits) {
+	event := p.Payload[len(p.Payload)-eventBody:]
+	if event[1]&0x80 == 0 || t.reported && p.Timestamp == t.stamp || int(event[0]) >= len(digits) {
 		return true, false
 	}
-	t.stamp, t.reported = h.timestamp, true
+	t.stamp, t.reported = p.Timestamp, true
 	if len(t.taken) >= maxDigits {
 		return true, false
 	}
@@ -120,8 +122,8 @@ func (t *tones) takeDigit(b []byte, h header, clock uint32) (taken, ended bool) 
 }
 
 // replace makes an event packet of an audio packet to the side, if a digit is to be
-// sent. b is changed in place and cut.
-func (t *tones) replace(b []byte, h header, clock uint32) []byte {
+// sent. b is changed in place and cut, and its header h is updated.
+func (t *tones) replace(b []byte, h *rtp.Header, clock uint32) []byte {
 	a := &t.active
 	if !a.remaining {
 		if len(t.queue) == 0 {
@@ -134,15 +136,15 @@ func (t *tones) replace(b []byte, h header, clock uint32) []byte {
 			length: uint32(d.Duration * time.Duration(max(clock, 1)) / time.Second),
 		}
 	}
-	size := rtpHeader + 4*int(b[0]&0x0f)
-	if b[0]&0x10 != 0 || len(b) < size+eventBody {
+	size := h.MarshalSize()
+	if h.Extension || len(b) < size+eventBody {
 		return b // an extension or next to nothing: the next packet will do
 	}
 	first := !a.begun
 	if first {
-		a.begun, a.stamp = true, h.timestamp
+		a.begun, a.stamp = true, h.Timestamp
 	}
-	length := h.timestamp - a.stamp
+	length := h.Timestamp - a.stamp
 	end := byte(0)
 	if length >= a.length {
 		length, end = a.length, 0x80
@@ -150,12 +152,8 @@ func (t *tones) replace(b []byte, h header, clock uint32) []byte {
 		a.remaining = a.ends > 0
 	}
 	b = b[:size+eventBody]
-	b[0] &^= 0x20 // no padding
-	b[1] = t.Payload
-	if first {
-		b[1] |= 0x80 // the marker: an event begins
-	}
-	binary.BigEndian.PutUint32(b[4:], a.stamp)
+	h.Padding, h.PayloadType, h.Marker, h.Timestamp = false, t.Payload, first, a.stamp
+	h.MarshalTo(b) // cannot fail, because b has room for size bytes
 	b[size], b[size+1] = a.code, end|volume
 	binary.BigEndian.PutUint16(b[size+2:], uint16(min(length, 1<<16-1)))
 	return b

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/pion/rtp"
 )
 
 const eventType = 101 // payload type of telephone-event in these tests
@@ -87,18 +89,18 @@ func TestDigitsAreSent(t *testing.T) {
 	for i := range uint16(12) {
 		audio := rtpPacket(7, 100+i, 5000+uint32(i)*160)
 		_, _, out := s.route(componentOf(A, false), buffer(audio), fromPhone, time.Second)
-		h, ok := parseRTP(out)
-		if !ok || h.ssrc != 7 || h.sequence != 100+i {
+		var h rtp.Packet
+		if !parseRTP(&h, out) || h.SSRC != 7 || h.SequenceNumber != 100+i {
 			t.Fatalf("packet %d: %x", i, out)
 		}
-		if h.payloadType != eventType {
+		if h.PayloadType != eventType {
 			if !bytes.Equal(out, audio) {
 				t.Errorf("packet %d: audio was changed", i)
 			}
 			continue
 		}
 		event := out[rtpHeader:]
-		if len(event) != eventBody || event[0] != 7 || h.timestamp != 5000 || (out[1]&0x80 != 0) != (events == 0) {
+		if len(event) != eventBody || event[0] != 7 || h.Timestamp != 5000 || (out[1]&0x80 != 0) != (events == 0) {
 			t.Errorf("packet %d: %x", i, out)
 		}
 		events++
