@@ -15,6 +15,7 @@ require (
 	github.com/emiago/sipgo v1.7.2 // SIP URIs; the user agent of the test callers and carriers
 	github.com/evanw/esbuild v0.28.2 // bundles the console; not in the program
 	github.com/gaissmai/bart v0.30.0 // CIDR look-up of sources
+	github.com/gobwas/ws v1.3.2 // WebSocket handshake and frames
 	github.com/google/go-cmp v0.7.0 // tests
 	github.com/hashicorp/go-hclog v1.6.3 // raft's log, as slog
 	github.com/hashicorp/golang-lru v1.0.2 // cache of number lookups
@@ -25,8 +26,8 @@ require (
 	github.com/miekg/dns v1.1.73 // SRV and address records of gateways
 	github.com/nats-io/nats.go v1.55.0 // CDRs to NATS JetStream
 	github.com/pelletier/go-toml/v2 v2.4.3 // configuration and objects files
-	github.com/pion/rtcp v1.2.16 // tests: RTCP packets
-	github.com/pion/rtp v1.10.6 // RTP headers
+	github.com/pion/rtcp v1.2.16 // RTCP headers
+	github.com/pion/rtp v1.10.6 // RTP packets
 	github.com/pion/srtp/v3 v3.0.10 // SRTP
 	github.com/prometheus/client_golang v1.25.0 // metrics
 	github.com/prometheus/procfs v0.22.0 // CPU, memory and network of the host, for alarms
@@ -56,7 +57,6 @@ require (
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
 	github.com/gobwas/httphead v0.1.0 // indirect
 	github.com/gobwas/pool v0.2.1 // indirect
-	github.com/gobwas/ws v1.3.2 // indirect
 	github.com/google/btree v1.1.3 // indirect
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/hashicorp/errwrap v1.1.0 // indirect

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/gobwas/ws"
 )
 
 // Bounds of the connections.
@@ -182,7 +184,7 @@ func (t *connTable) remove(c *conn, cause error) {
 func (t *connTable) send(out packet, fail func(error)) error {
 	f := frame{out.raw, fail}
 	if out.dest.Transport == WS || out.dest.Transport == WSS {
-		f.raw = webFrame(webText, out.raw)
+		f.raw = webFrame(ws.OpText, out.raw)
 	}
 	for _, find := range [...]func(packet) *conn{t.byFlow, t.byDest} {
 		c := find(out)

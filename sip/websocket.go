@@ -1,13 +1,8 @@
 package sip
 
 import (
-	"bufio"
-	"bytes"
-	"cmp"
 	"context"
-	"crypto/sha1"
 	"crypto/tls"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/gobwas/ws"
 )
 
 // WebSocketConfig says how an endpoint speaks SIP over WebSocket (RFC 7118) with
@@ -62,9 +59,6 @@ func (c *WebSocketConfig) allows(origin string) bool {
 const (
 	maxUpgrade     = 8 << 10         // bytes of the HTTP request
 	upgradeTimeout = 5 * time.Second // for all of it
-
-	// webGUID is what RFC 6455 section 4.2.2 has appended to the client's key.
-	webGUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 )
 
 // upgrade answers the HTTP request that makes a WebSocket of the connection
@@ -76,49 +70,41 @@ func (c *WebSocketConfig) upgrade(ctx context.Context, nc net.Conn) (messages, e
 	if err := nc.SetDeadline(time.Now().Add(upgradeTimeout)); err != nil {
 		return nil, err
 	}
-	in := bufio.NewReader(io.LimitReader(nc, maxUpgrade))
-	req, err := http.ReadRequest(in)
-	if err != nil {
-		return nil, fmt.Errorf("read upgrade: %w", err)
+	var origin string
+	var speaksSIP bool
+	upgrader := ws.Upgrader{
+		Protocol: func(name []byte) bool {
+			speaksSIP = strings.EqualFold(string(name), "sip")
+			return speaksSIP
+		},
+		OnHeader: func(name, value []byte) error {
+			if origin == "" && string(name) == "Origin" {
+				origin = string(value)
+			}
+			return nil
+		},
+		OnBeforeUpgrade: func() (ws.HandshakeHeader, error) {
+			switch {
+			case !c.allows(origin):
+				return nil, rejectUpgrade(http.StatusForbidden, "origin is not allowed")
+			case !speaksSIP: // RFC 7118 section 4.1
+				return nil, rejectUpgrade(http.StatusBadRequest, "subprotocol sip is required")
+			}
+			return nil, nil
+		},
 	}
-	status := c.refusal(req)
-	if status != http.StatusSwitchingProtocols {
-		fmt.Fprintf(nc, "HTTP/1.1 %d %s\r\nSec-WebSocket-Version: 13\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
-			status, http.StatusText(status))
-		return nil, fmt.Errorf("upgrade refused with %d", status)
+	// The upgrader discards bytes that follow the request. A client may not send any before it has our response
+	// (RFC 6455 section 4.1).
+	limited := struct {
+		io.Reader
+		io.Writer
+	}{io.LimitReader(nc, maxUpgrade), nc}
+	if _, err := upgrader.Upgrade(limited); err != nil {
+		return nil, fmt.Errorf("upgrade to websocket: %w", err)
 	}
-	sum := sha1.Sum([]byte(req.Header.Get("Sec-WebSocket-Key") + webGUID))
-	if _, err := fmt.Fprintf(nc, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"+
-		"Sec-WebSocket-Protocol: sip\r\nSec-WebSocket-Accept: %s\r\n\r\n", base64.StdEncoding.EncodeToString(sum[:])); err != nil {
-		return nil, fmt.Errorf("answer upgrade: %w", err)
-	}
-	early, err := in.Peek(in.Buffered())
-	return &webFramer{buf: bytes.Clone(early)}, cmp.Or(err, nc.SetDeadline(time.Time{}))
+	return &webFramer{}, nc.SetDeadline(time.Time{})
 }
 
-// refusal returns the HTTP status of an upgrade: 101 when it is in order.
-func (c *WebSocketConfig) refusal(req *http.Request) int {
-	key, err := base64.StdEncoding.DecodeString(req.Header.Get("Sec-WebSocket-Key"))
-	switch {
-	case req.Method != http.MethodGet || !req.ProtoAtLeast(1, 1),
-		!hasToken(req.Header, "Upgrade", "websocket"), !hasToken(req.Header, "Connection", "upgrade"),
-		err != nil || len(key) != 16:
-		return http.StatusBadRequest
-	case req.Header.Get("Sec-WebSocket-Version") != "13":
-		return http.StatusUpgradeRequired
-	case !c.allows(req.Header.Get("Origin")):
-		return http.StatusForbidden
-	case !hasToken(req.Header, "Sec-WebSocket-Protocol", "sip"): // RFC 7118 section 4
-		return http.StatusBadRequest
-	}
-	return http.StatusSwitchingProtocols
-}
-
-func hasToken(h http.Header, name, token string) bool {
-	for _, value := range splitList(h.Values(name)) {
-		if strings.EqualFold(value, token) {
-			return true
-		}
-	}
-	return false
+func rejectUpgrade(status int, reason string) error {
+	return ws.RejectConnectionError(ws.RejectionStatus(status), ws.RejectionReason(reason))
 }

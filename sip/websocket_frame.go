@@ -1,29 +1,16 @@
 package sip
 
 import (
-	"encoding/binary"
+	"bytes"
 	"errors"
 	"io"
 	"slices"
+
+	"github.com/gobwas/ws"
 )
 
-// Opcodes of RFC 6455 section 5.2.
-const (
-	webContinuation = 0x0
-	webText         = 0x1
-	webBinary       = 0x2
-	webClose        = 0x8
-	webPing         = 0x9
-	webPong         = 0xa
-
-	webFinal  = 0x80 // in the first byte
-	webMasked = 0x80 // in the second byte
-
-	// maxControl is the longest ping or close (RFC 6455 section 5.5).
-	maxControl = 125
-	// maxPongs bounds the pings that are answered from one read; the others are idle talk.
-	maxPongs = 8
-)
+// maxPongs limits the pings that are answered from one read. Further pings are ignored.
+const maxPongs = 8
 
 var errWebFrame = errors.New("sip: bad websocket frame")
 
@@ -52,94 +39,60 @@ func (f *webFramer) replies() [][]byte {
 	return out
 }
 
-// next returns the next message.
+// next returns the next message, or nil if more bytes are needed.
 func (f *webFramer) next() ([]byte, error) {
 	for {
-		first, payload, err := f.frame()
-		if err != nil || payload == nil {
+		h, payload, err := f.frame()
+		switch {
+		case err != nil || payload == nil:
 			return nil, err
-		}
-		opcode, final := first&0xf, first&webFinal != 0
-		if opcode >= webClose {
-			if !final || len(payload) > maxControl {
-				return nil, errWebFrame
-			}
-			if opcode == webClose {
-				f.out = append(f.out, webFrame(webClose, payload))
-				return nil, io.EOF
-			}
-			if opcode == webPing && len(f.out) < maxPongs {
-				f.out = append(f.out, webFrame(webPong, payload))
-			}
-			continue
-		}
-		if (opcode == webContinuation) != f.open || len(f.text)+len(payload) > maxMessage {
+		case h.OpCode == ws.OpClose:
+			f.out = append(f.out, webFrame(ws.OpClose, payload))
+			return nil, io.EOF
+		case h.OpCode == ws.OpPing && len(f.out) < maxPongs:
+			f.out = append(f.out, webFrame(ws.OpPong, payload))
+		case h.OpCode.IsControl():
+		case len(f.text)+len(payload) > maxMessage:
 			return nil, errWebFrame
-		}
-		if final && !f.open {
-			if string(payload) == crlf+crlf { // RFC 5626 section 3.5.1, as some browsers' stacks send it
-				f.out = append(f.out, webFrame(webText, []byte(crlf)))
-				continue
-			}
+		case !h.Fin:
+			f.text, f.open = append(f.text, payload...), true
+		case f.open:
+			msg := append(f.text, payload...)
+			f.text, f.open = nil, false
+			return msg, nil
+		case string(payload) == crlf+crlf: // the keep-alive of RFC 5626 section 3.5.1, which some browser stacks send
+			f.out = append(f.out, webFrame(ws.OpText, []byte(crlf)))
+		default:
 			return payload, nil
 		}
-		f.text, f.open = append(f.text, payload...), !final
-		if final {
-			msg := f.text
-			f.text = nil
-			return msg, nil
-		}
 	}
 }
 
-// frame takes the next frame off the buffer and unmasks it; payload is nil when
-// more bytes are needed. A client has to mask, and may not use the reserved bits
-// (RFC 6455 section 5.1).
-func (f *webFramer) frame() (first byte, payload []byte, err error) {
-	b := f.buf
-	if len(b) < 2 {
-		return 0, nil, nil
+// frame takes the next frame off the buffer, checks it against RFC 6455 section 5 and unmasks it. The payload is nil if
+// more bytes are needed.
+func (f *webFramer) frame() (h ws.Header, payload []byte, err error) {
+	r := bytes.NewReader(f.buf)
+	h, err = ws.ReadHeader(r)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return h, nil, nil
 	}
-	first = b[0]
-	if first&0x70 != 0 || b[1]&webMasked == 0 || !slices.Contains([]byte{webContinuation, webText, webBinary, webClose, webPing, webPong}, first&0xf) {
-		return 0, nil, errWebFrame
+	state := ws.StateServerSide
+	if f.open {
+		state = state.Set(ws.StateFragmented)
 	}
-	length, head := uint64(b[1]&^webMasked), 2
-	switch {
-	case length == 126 && len(b) >= 4:
-		length, head = uint64(binary.BigEndian.Uint16(b[2:])), 4
-	case length == 127 && len(b) >= 10:
-		length, head = binary.BigEndian.Uint64(b[2:]), 10
-	case length >= 126:
-		return 0, nil, nil
+	if err != nil || h.Length > maxMessage || ws.CheckHeader(h, state) != nil {
+		return h, nil, errWebFrame
 	}
-	if length > maxMessage {
-		return 0, nil, errWebFrame
+	rest := f.buf[len(f.buf)-r.Len():]
+	if len(rest) < int(h.Length) {
+		return h, nil, nil
 	}
-	end := head + 4 + int(length)
-	if len(b) < end {
-		return 0, nil, nil
-	}
-	mask := b[head : head+4]
-	payload = b[head+4 : end]
-	for i := range payload {
-		payload[i] ^= mask[i&3]
-	}
-	f.buf = b[end:]
-	return first, payload, nil
+	payload, f.buf = rest[:h.Length], rest[h.Length:]
+	ws.Cipher(payload, h.Mask, 0)
+	return h, payload, nil
 }
 
-// webFrame wraps a message or a control payload; a server does not mask.
-func webFrame(opcode byte, payload []byte) []byte {
-	b := make([]byte, 0, len(payload)+10)
-	b = append(b, webFinal|opcode)
-	switch n := len(payload); {
-	case n < 126:
-		b = append(b, byte(n))
-	case n <= 0xffff:
-		b = binary.BigEndian.AppendUint16(append(b, 126), uint16(n))
-	default:
-		b = binary.BigEndian.AppendUint64(append(b, 127), uint64(n))
-	}
-	return append(b, payload...)
+// webFrame returns a message or a control payload as one unmasked frame.
+func webFrame(op ws.OpCode, payload []byte) []byte {
+	return ws.MustCompileFrame(ws.NewFrame(op, true, payload)) // writing to memory cannot fail
 }

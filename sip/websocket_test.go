@@ -185,7 +185,7 @@ func TestWebSocketUpgradeRefusals(t *testing.T) {
 		{"old version", []string{"Version: 13", "Version: 8"}, 426},
 		{"no key", []string{"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n", ""}, 400},
 		{"no upgrade", []string{"Upgrade: websocket\r\n", ""}, 400},
-		{"a post", []string{"GET /", "POST /"}, 400},
+		{"a post", []string{"GET /", "POST /"}, 405},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -199,6 +199,24 @@ func TestWebSocketUpgradeRefusals(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An upgrade request of more than 8 KiB ends the connection without a response.
+func TestWebSocketUpgradeTooLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		b := webServer(t, n)
+		nc, err := n.dialer("192.0.2.9")(t.Context(), "tcp", "192.0.2.2:8080")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer nc.Close()
+		go nc.Write([]byte("GET / HTTP/1.1\r\nCookie: " + strings.Repeat("x", 8<<10)))
+		pause(time.Second) // less than the time limit of the handshake
+		if conns, failed := b.Stats().Conns.Load(), b.Stats().HandshakeErrors.Load(); conns != 0 || failed != 1 {
+			t.Errorf("%d connections and %d failed handshakes, want 0 and 1", conns, failed)
+		}
+	})
 }
 
 func TestWebSocketBadFrames(t *testing.T) {

@@ -53,6 +53,7 @@ var homes = map[string][]string{
 	"":                                {"node", "cmd"},
 	"github.com/pion":                 {"media"},
 	"github.com/emiago/sipgo":         {"sip", "cmd/tandem/lab/load"},
+	"github.com/gobwas/ws":            {"sip"},
 	"github.com/icholy/digest":        {"sip"},
 	"github.com/hashicorp/raft":       {"cluster", "chaos/sim"}, // chaos/sim: the disk is raft's stores
 	"github.com/hashicorp/go-hclog":   {"cluster"},              // raft's logger is one
