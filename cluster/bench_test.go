@@ -13,8 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
+	"tandem/chaos/sim"
 	"tandem/cluster"
 	"tandem/cluster/pki"
 	"tandem/cluster/store"
@@ -48,11 +47,13 @@ func (c *counter) Apply(_ uint64, _ int64, commands []cluster.Envelope) ([][]byt
 }
 func (c *counter) Snapshot() (cluster.SnapshotWriter, error) { return nothing{}, nil }
 func (c *counter) Restore(io.Reader) error                   { return nil }
+func (c *counter) Verify(io.Reader) ([16]byte, error)        { return [16]byte{}, nil }
 func (c *counter) WantsTick() bool                           { return false }
 
 type nothing struct{}
 
 func (nothing) WriteTo(io.Writer) (int64, error) { return 0, nil }
+func (nothing) Hash() [16]byte                   { return [16]byte{} }
 func (nothing) Release()                         {}
 
 // startReal runs nodes over real TLS, UDP and files on loopback.
@@ -92,7 +93,7 @@ func startReal(tb testing.TB, size int, edit func(*cluster.Config)) ([]*cluster.
 		m := &counter{}
 		cfg := cluster.Config{
 			ID: id, ClusterID: ca.ClusterID, Generation: 1, Network: network, Advertise: addr, Join: join, Expect: size,
-			Log: log, Stable: log, Snapshots: raft.NewInmemSnapshotStore(), Machine: m, Keyring: [][]byte{key},
+			Log: log, Stable: log, Snapshots: sim.NewDisk().Open().Snapshots(), Machine: m, Keyring: [][]byte{key},
 		}
 		edit(&cfg)
 		c, err := cluster.Open(cfg)

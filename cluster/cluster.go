@@ -44,6 +44,7 @@ type Cluster struct {
 	clock     *logClock
 	disk      *diskMonitor
 	replica   *replica
+	snapshots *verifier
 	raft      *raft.Raft
 	raftEnd   raftEnd
 	link      *raftLink
@@ -192,7 +193,8 @@ func (c *Cluster) openRaft(empty bool) error {
 	rc.SnapshotThreshold, rc.TrailingLogs = c.cfg.Timing.SnapshotEntries, c.cfg.Timing.TrailingLogs
 	rc.SnapshotInterval = snapshotCheck
 	rc.Logger = logger
-	c.raft, err = raft.NewRaft(rc, c.replica, cached, stableMonitor{c.cfg.Stable, c.disk, c.cutOff}, c.cfg.Snapshots, c.link)
+	c.snapshots = &verifier{SnapshotStore: c.cfg.Snapshots, machine: c.cfg.Machine}
+	c.raft, err = raft.NewRaft(rc, c.replica, cached, stableMonitor{c.cfg.Stable, c.disk, c.cutOff}, c.snapshots, c.link)
 	if err != nil {
 		c.link.gate.close()
 		return errors.Join(fmt.Errorf("start raft: %w", err), c.link.Close())

@@ -36,7 +36,8 @@ type Config struct {
 	// Nonvoter keeps the node from ever being promoted.
 	Nonvoter bool
 
-	// Log, Stable and Snapshots are raft's stores.
+	// Log, Stable and Snapshots are raft's stores. The sinks of Snapshots must also have the method
+	// ReadBack() (io.ReadCloser, error), because a snapshot is verified before it is kept.
 	Log       raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore

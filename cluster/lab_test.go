@@ -31,7 +31,8 @@ type ledger struct {
 	checks []cluster.Checkpoint
 	broken []byte // a body that cannot be decoded
 	tick   bool
-	sizes  []int // commands in each entry
+	sizes  []int                      // commands in each entry
+	verify func(hash *[16]byte) error // interferes with Verify; may be nil
 	roster roster
 	died   func(*cluster.Death)
 
@@ -97,7 +98,7 @@ func (l *ledger) Snapshot() (cluster.SnapshotWriter, error) {
 	if err := gob.NewEncoder(&b).Encode(l.state); err != nil {
 		return nil, err
 	}
-	return &ledgerView{b}, nil
+	return &ledgerView{b, [16]byte(l.state.Hash[:])}, nil
 }
 
 func (l *ledger) Restore(r io.Reader) error {
@@ -105,6 +106,19 @@ func (l *ledger) Restore(r io.Reader) error {
 	defer l.mu.Unlock()
 	l.state = ledgerState{}
 	return gob.NewDecoder(r).Decode(&l.state)
+}
+
+func (l *ledger) Verify(r io.Reader) ([16]byte, error) {
+	var restored ledger
+	err := restored.Restore(r)
+	hash := [16]byte(restored.state.Hash[:])
+	l.mu.Lock()
+	interfere := l.verify
+	l.mu.Unlock()
+	if err == nil && interfere != nil {
+		err = interfere(&hash)
+	}
+	return hash, err
 }
 
 func (l *ledger) WantsTick() bool {
@@ -131,9 +145,13 @@ func (l *ledger) times() []int64 {
 	return slices.Clone(l.state.At)
 }
 
-type ledgerView struct{ bytes.Buffer }
+type ledgerView struct {
+	bytes.Buffer
+	hash [16]byte
+}
 
-func (*ledgerView) Release() {}
+func (v *ledgerView) Hash() [16]byte { return v.hash }
+func (*ledgerView) Release()         {}
 
 // lab is a cluster under test, in the world of package sim.
 type lab struct {

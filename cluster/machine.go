@@ -7,7 +7,7 @@ import (
 
 // Machine is the replicated state machine. Its methods are called from one
 // goroutine at a time, except that a SnapshotWriter runs beside Apply and
-// WantsTick may be called from any goroutine.
+// Verify and WantsTick may be called from any goroutine.
 type Machine interface {
 	// Apply executes the commands of one entry at log time at (microseconds
 	// since 1970) and returns one result each. An entry without commands is a
@@ -17,6 +17,9 @@ type Machine interface {
 	Snapshot() (SnapshotWriter, error)
 	// Restore replaces the whole state.
 	Restore(r io.Reader) error
+	// Verify restores a snapshot into a separate state and returns the hash of that state. It fails whenever Restore
+	// would fail. It must neither change the machine nor block Apply.
+	Verify(r io.Reader) (hash [16]byte, err error)
 	// WantsTick says whether anything in the state has a deadline.
 	WantsTick() bool
 }
@@ -37,6 +40,8 @@ type Envelope struct {
 // exactly once, after WriteTo or instead of it.
 type SnapshotWriter interface {
 	io.WriterTo
+	// Hash returns the hash that [Machine.Verify] must find. It is called after WriteTo.
+	Hash() [16]byte
 	Release()
 }
 

@@ -165,7 +165,7 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("snapshot at %d: %w", index, err)
 	}
-	return &snapshot{head: BackupHead{Index: index, At: r.clock.lastAt()}.Bytes(), view: w}, nil
+	return &snapshot{head: BackupHead{Index: index, At: r.clock.lastAt()}, view: w}, nil
 }
 
 // Restore implements raft.FSM.
@@ -188,13 +188,14 @@ func (r *replica) Restore(rc io.ReadCloser) error {
 
 // snapshot is a view of the machine, to be written beside Apply.
 type snapshot struct {
-	head []byte
+	head BackupHead
 	view SnapshotWriter
 }
 
-// Persist implements raft.FSMSnapshot.
+// Persist implements raft.FSMSnapshot. Raft closes the sink afterwards, which verifies the snapshot.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	_, err := sink.Write(s.head)
+	sink.(*verifiedSink).source = s // raft gets no other store than a verifier
+	_, err := sink.Write(s.head.Bytes())
 	if err == nil {
 		_, err = s.view.WriteTo(sink)
 	}
@@ -202,7 +203,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 		_ = sink.Cancel() // the first error says more
 		return fmt.Errorf("write snapshot: %w", err)
 	}
-	return sink.Close()
+	return nil
 }
 
 // Release implements raft.FSMSnapshot.

@@ -26,6 +26,8 @@ type Status struct {
 	DiskStalled time.Duration
 	DiskFull    bool       // a write waits for room
 	Elections   []Election // since this process started, newest first; must not be changed
+	// BadSnapshot wraps [ErrBadSnapshot] if the latest snapshot was discarded. It is nil after a good snapshot.
+	BadSnapshot error
 }
 
 // Member is a node as gossip sees it.
@@ -66,6 +68,7 @@ func (c *Cluster) Status() Status {
 		State: c.raft.State().String(), Leader: info.id, Term: c.raft.CurrentTerm(),
 		Commit: c.raft.CommitIndex(), Applied: c.replica.index(), LastLog: c.raft.LastIndex(),
 		Snapshot: c.snapshotIndex(), DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(), Elections: c.leader.elections(),
+		BadSnapshot: c.snapshots.err(),
 	}
 	for _, m := range c.gossip.all() {
 		s.Members = append(s.Members, Member{ID: m.id, Addr: m.addr, Alive: m.alive, Since: m.since})
@@ -127,6 +130,7 @@ type Counters struct {
 	Unauthorized                                 uint64 // refused at the cluster port
 	Elections, HashAlarms, ClockAlarms, Mutes    uint64
 	RPCServed, RPCFailed                         uint64
+	BadSnapshots                                 uint64 // discarded because they could not be restored
 	LeaseLost                                    uint64 // times that this node's lease ran out
 	PingsSent, PingsAnswered, PingsRefused       uint64 // sent by this node; answered or refused by it
 	FencingVotesGiven, FencingVotesRefused       uint64 // by this node
@@ -140,8 +144,8 @@ func (c *Cluster) Counters() Counters {
 		Proposed: p.proposed.Load(), Committed: p.committed.Load(), Busy: p.busy.Load(),
 		TimedOut: p.timedOut.Load(), Retries: p.retries.Load(),
 		Entries: c.sequencer.entries.Load(), EntryCommands: c.sequencer.commands.Load(),
-		Unauthorized: c.cfg.Refusals.Total(),
-		Elections:    c.electing.Load(), HashAlarms: c.hashAlarms.Load(), ClockAlarms: c.clockAlarms.Load(),
+		Unauthorized: c.cfg.Refusals.Total(), BadSnapshots: c.snapshots.failures.Load(),
+		Elections: c.electing.Load(), HashAlarms: c.hashAlarms.Load(), ClockAlarms: c.clockAlarms.Load(),
 		Mutes: c.link.mutes.Load(), RPCServed: c.rpc.served.Load(), RPCFailed: c.rpc.failed.Load(),
 		LeaseLost: l.lost.Load(), PingsSent: l.sent.Load(), PingsAnswered: l.answered.Load(), PingsRefused: l.refused.Load(),
 		FencingVotesGiven: fd.given.Load(), FencingVotesRefused: fd.ungiven.Load(), ExitsHeard: fd.exits.Load(),

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+
+	"tandem/fsm"
 )
 
 // Seal seals a gateway's password as the API does.
@@ -38,3 +40,6 @@ func FreePort(t *testing.T, ip string) uint16 {
 	t.Fatalf("no port is free on %s", ip)
 	return 0
 }
+
+// Update calls fn with the node's state, which fn may damage.
+func (n *Node) Update(fn func(*fsm.State)) { n.replica.Update(fn) }

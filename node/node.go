@@ -217,6 +217,7 @@ type Node struct {
 
 	limited        api.Limited
 	refusedSignIns atomic.Uint64
+	badBackups     atomic.Uint64 // backups that failed verification
 
 	awake        awake              // whether what sockets give is new
 	resting      chan chan struct{} // has the reconciliation leave everything

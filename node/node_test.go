@@ -26,6 +26,7 @@ type lab struct {
 	files []config.Config
 	nodes []*node.Node
 	stops []func()
+	token string // the administrator's
 }
 
 // newLab starts the nodes, with their configuration changed first.

@@ -2,20 +2,27 @@ package node_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"tandem/billing"
 	"tandem/fsm"
 	"tandem/node"
+	"tandem/node/client"
 	"tandem/node/data/recovery"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
 	"tandem/node/host/setup"
+	"tandem/node/notify/alarm"
 )
 
 // alone starts one node that is a cluster.
@@ -32,7 +39,7 @@ func alone(t *testing.T) (*lab, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &lab{t: t, files: []config.Config{file}}
+	l := &lab{t: t, files: []config.Config{file}, token: made.Token}
 	l.start(0)
 	l.announced()
 	return l, file.Node.DataDir
@@ -80,4 +87,68 @@ func TestBackupWithoutAllRecords(t *testing.T) {
 	if m, err := l.nodes[0].Backup(t.Context(), io.Discard); err != nil || m.Missing != 1 {
 		t.Errorf("%+v, %v", m, err)
 	}
+}
+
+// A state that cannot be restored makes backups fail and the cluster degraded, and the node can still restart.
+func TestUnrestorableState(t *testing.T) {
+	// No node could start with a wrong number of live calls. A ledger that does not sum to zero spoils only a backup.
+	t.Run("snapshot", func(t *testing.T) { unrestorable(t, alarm.Snapshot, func(a *fsm.Account) { a.Live ^= 1 }) })
+	t.Run("backup", func(t *testing.T) { unrestorable(t, alarm.Backup, func(a *fsm.Account) { a.Balance.Funds ^= 1 }) })
+}
+
+func unrestorable(t *testing.T, kind alarm.Kind, flipBit func(*fsm.Account)) {
+	l, _ := alone(t)
+	l.do(0, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", LowBalance: billing.Unit}})
+	flip := func() { l.nodes[0].Update(func(s *fsm.State) { s.LowBalances("", flipBit) }) }
+	addr := "http://" + l.files[0].HTTP.Listen
+	api, err := client.New(client.Config{Addrs: []string{addr}, Token: l.token})
+	if err != nil {
+		t.Fatal(err)
+	}
+	shows := func(health string, alarmed bool) {
+		t.Helper()
+		l.eventually("the status is "+health, func() bool {
+			s, _, err := api.Status(t.Context())
+			found := slices.ContainsFunc(l.nodes[0].Alarms(t.Context()), func(a alarm.Alarm) bool { return a.Kind == kind })
+			return err == nil && s.Health == health && found == alarmed
+		})
+	}
+	shows(client.Healthy, false)
+
+	flip()
+	want := map[alarm.Kind]string{alarm.Snapshot: "snapshot cannot be restored", alarm.Backup: "broke off the backup"}[kind]
+	if err := api.Backup(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("backup of a damaged state: %v", err)
+	}
+	shows(client.Degraded, true)
+	scrape, err := http.NewRequest(http.MethodGet, addr+"/metrics", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	scrape.Header.Set("Authorization", "Bearer "+l.token)
+	res, err := http.DefaultClient.Do(scrape)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	counted := fmt.Sprintf("tandem_verification_failures_total{kind=%q} 1", kind)
+	if text, err := io.ReadAll(res.Body); !strings.Contains(string(text), counted) {
+		t.Errorf("the metrics lack %s: %s, %v", counted, res.Status, err)
+	}
+
+	flip()
+	if err := api.Backup(t.Context(), io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	shows(client.Healthy, false)
+
+	flip()
+	for range 2 { // as many snapshots as a node keeps
+		if _, err := l.nodes[0].Backup(t.Context(), io.Discard); err == nil {
+			t.Fatal("a damaged state was backed up")
+		}
+	}
+	l.stops[0]()
+	l.start(0)
+	l.announced()
 }

@@ -100,7 +100,7 @@ func (j *journal) Apply(index uint64, at int64, commands []cluster.Envelope) ([]
 func (j *journal) Snapshot() (cluster.SnapshotWriter, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	view := &journalView{}
+	view := &journalView{hash: [16]byte(j.state.Hash[:])}
 	return view, gob.NewEncoder(&view.Buffer).Encode(j.state)
 }
 
@@ -109,6 +109,12 @@ func (j *journal) Restore(r io.Reader) error {
 	defer j.mu.Unlock()
 	j.state, j.marks = journalState{}, nil
 	return gob.NewDecoder(r).Decode(&j.state)
+}
+
+func (*journal) Verify(r io.Reader) ([16]byte, error) {
+	var restored journal
+	err := restored.Restore(r)
+	return [16]byte(restored.state.Hash[:]), err
 }
 
 func (j *journal) WantsTick() bool { return true }
@@ -125,9 +131,13 @@ func (j *journal) bodies() []string {
 	return slices.Clone(j.state.Bodies)
 }
 
-type journalView struct{ bytes.Buffer }
+type journalView struct {
+	bytes.Buffer
+	hash [16]byte
+}
 
-func (*journalView) Release() {}
+func (v *journalView) Hash() [16]byte { return v.hash }
+func (*journalView) Release()         {}
 
 // member is one node of the cluster under test.
 type member struct {

@@ -84,6 +84,11 @@ func (s *sink) Write(b []byte) (int, error) { return s.data.Write(b) }
 // ID implements raft.SnapshotSink.
 func (s *sink) ID() string { return s.meta.ID }
 
+// ReadBack returns what was written, so that the cluster can verify it.
+func (s *sink) ReadBack() (io.ReadCloser, error) {
+	return io.NopCloser(bytes.NewReader(s.data.Bytes())), nil
+}
+
 // Cancel implements raft.SnapshotSink.
 func (s *sink) Cancel() error {
 	s.over = true

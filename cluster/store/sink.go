@@ -57,6 +57,14 @@ func (k *sink) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// ReadBack writes the state to the disk and opens the file, so that the caller can verify it before Close.
+func (k *sink) ReadBack() (io.ReadCloser, error) {
+	if err := errors.Join(k.out.Flush(), k.state.Sync()); err != nil {
+		return nil, err
+	}
+	return os.Open(k.state.Name())
+}
+
 // Cancel throws away what was written.
 func (k *sink) Cancel() error {
 	if k.over {

@@ -202,3 +202,28 @@ func TestUnfinishedSnapshots(t *testing.T) {
 		t.Errorf("left are %v: %v", left, err)
 	}
 }
+
+// A snapshot can be read before it is closed. If it is cancelled then, the older snapshots stay.
+func TestReadBack(t *testing.T) {
+	s := openSnapshots(t, t.TempDir())
+	take(t, s, 10)
+	newest, _ := take(t, s, 20)
+	sink, err := s.Create(raft.SnapshotVersionMax, 30, 9, raft.Configuration{}, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.WriteString(sink, "state"); err != nil {
+		t.Fatal(err)
+	}
+	in, err := sink.(interface{ ReadBack() (io.ReadCloser, error) }).ReadBack()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := io.ReadAll(in)
+	if err := errors.Join(err, in.Close(), sink.Cancel()); err != nil || string(got) != "state" {
+		t.Errorf("read back %q, %v", got, err)
+	}
+	if list, err := s.List(); err != nil || len(list) != 2 || list[0].ID != newest {
+		t.Errorf("%d snapshots are left, %v", len(list), err)
+	}
+}

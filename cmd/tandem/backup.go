@@ -27,8 +27,8 @@ func (a *app) backupCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create FILE", Short: "Write the cluster's state and records to a file", Args: cobra.ExactArgs(1),
 		Long: "Writes the state as of everything that was acknowledged before, and all records and transfers up to there. The file\n" +
-			"is encrypted with the cluster's key, and checked before it gets its name. Without that key it is worth nothing: keep the\n" +
-			"directory \"cluster\" of tandem init, and what tandem cluster rotate has put there.",
+			"is encrypted with the cluster's key, and the command fails unless the node can restore it. Without that key it is\n" +
+			"worth nothing: keep the directory \"cluster\" of tandem init, and what tandem cluster rotate has put there.",
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		m, err := a.createBackup(cmd.Context(), args[0])

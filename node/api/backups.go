@@ -2,10 +2,12 @@ package api
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"tandem/cluster"
 	"tandem/fsm"
@@ -22,14 +24,22 @@ func (s *server) addBackups(api huma.API) {
 }
 
 // backup streams. What goes wrong after the first byte breaks the connection: the
-// file has no seal then.
+// client sees an incomplete response then.
 func (s *server) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, error) {
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		ctx.SetHeader("Content-Type", client.BackupType)
-		m, err := s.cfg.Operator.Backup(ctx.Context(), ctx.BodyWriter())
+		_, w := humago.Unwrap(ctx)
+		body := &startedWriter{Writer: w}
+		m, err := s.cfg.Operator.Backup(ctx.Context(), body)
 		if err != nil {
 			s.log.Error("backup not written", "err", err)
-			panic(http.ErrAbortHandler)
+			if body.started {
+				_ = http.NewResponseController(w).Flush() // or a client would take the node for unreachable
+				panic(http.ErrAbortHandler)
+			}
+			s.fail(w, problem(http.StatusInternalServerError, client.CodeInternal, "%s cannot write a backup: %v", s.cfg.Node, err).
+				hint("check the alarms, and try another node"))
+			return
 		}
 		s.log.Info("backup written", "index", m.Index, "state", m.State, "cdrs", m.CDRs, "transfers", m.Transfers)
 		// The client may hang up as soon as it has the seal.
@@ -39,4 +49,15 @@ func (s *server) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, e
 			s.log.Warn("time of the backup not recorded", "err", err)
 		}
 	}}, nil
+}
+
+// startedWriter records whether a response has begun. After that, its status cannot be changed.
+type startedWriter struct {
+	io.Writer
+	started bool
+}
+
+func (w *startedWriter) Write(b []byte) (int, error) {
+	w.started = true
+	return w.Writer.Write(b)
 }

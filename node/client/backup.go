@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 )
@@ -24,7 +25,9 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 			body, err := io.ReadAll(res.Body)
 			return errors.Join(problemOf(res, body, 0), err, res.Body.Close())
 		}
-		_, err = io.Copy(w, res.Body)
+		if _, err = io.Copy(w, res.Body); errors.Is(err, io.ErrUnexpectedEOF) {
+			err = fmt.Errorf("the node broke off the backup, its alarms or its log say why: %w", err)
+		}
 		return errors.Join(err, res.Body.Close())
 	}
 	return &UnreachableError{Addrs: c.bases, Err: last}

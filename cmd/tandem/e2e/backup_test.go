@@ -3,6 +3,7 @@
 package e2e_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -150,4 +151,57 @@ func (l *lab) generation(over uint64) {
 			t.Errorf("ledger %+v", sum)
 		}
 	}
+}
+
+// A rate import that is rejected halfway, followed by a change of the table's calendar, once made every later snapshot
+// and backup unreadable.
+func TestRestartAfterRejectedImport(t *testing.T) {
+	l := newLab(t, "1000", "")
+	l.must("calendar", "set", "work", "--period", "peak=mon-fri 08:00-18:00")
+	l.must("calendar", "set", "uk", "--period", "weekend=sat,sun")
+	l.must("rate", "table", "create", "new", "--currency", "USD", "--calendar", "work")
+	var deck strings.Builder
+	for prefix := 441000; prefix < 443000; prefix++ {
+		fmt.Fprintf(&deck, "%d,0.01,peak\n", prefix)
+	}
+	file := l.file("new.csv", "prefix,price,period\n%s449,0.01,weekend\n", deck.String())
+	if out, errs, code := l.command("rate", "import", "new", file); code == 0 || !strings.Contains(errs, "weekend") {
+		t.Fatalf("the import of an unknown period ended with %d:\n%s%s", code, out, errs)
+	}
+	l.must("rate", "table", "set", "new", "--calendar", "uk")
+
+	var last string
+	for round := range 2 { // each backup takes a snapshot, and a node keeps two
+		for _, m := range l.nodes {
+			last = fmt.Sprintf("%s-%d.backup", m.name, round)
+			l.must("account", "topup", "acme", "1")
+			l.must("backup", "create", last, "--addr", "http://"+m.http())
+		}
+	}
+	funded := func(when string) {
+		t.Helper()
+		if out := l.must("account", "show", "acme"); !strings.Contains(out, "1 006.00") {
+			t.Errorf("%s the account lacks its top-ups:\n%s", when, out)
+		}
+	}
+	for _, m := range l.nodes {
+		m.proc.kill()
+	}
+	for _, m := range l.nodes {
+		l.start(m)
+	}
+	l.ready()
+	funded("after the restart")
+
+	for _, m := range l.nodes {
+		m.proc.kill()
+		l.emptied(m)
+	}
+	l.must("backup", "restore", last, "--config", l.nodes[0].file())
+	l.start(l.nodes[0])
+	within(t, 20*time.Second, "the restored node serves", func() (bool, string) {
+		s, _, err := l.nodes[0].api.Status(t.Context())
+		return err == nil && s.Ready, s.NotReady
+	})
+	funded("after the restore")
 }

@@ -46,11 +46,11 @@ var ErrDataThere = errors.New("data directory holds a node's data")
 // have made the backup. Without keys, Inspect only detects corruption.
 func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	var state *fsm.State
-	m, err := backup.Read(r, datadir.BackupKeys(keys), backup.Sink{State: func(r io.Reader) error {
-		if _, err := cluster.ReadBackup(r); err != nil {
+	var head cluster.BackupHead
+	m, err := backup.Read(r, datadir.BackupKeys(keys), backup.Sink{State: func(r io.Reader) (err error) {
+		if head, err = cluster.ReadBackup(r); err != nil {
 			return err
 		}
-		var err error
 		state, err = fsm.Restore(r)
 		return err
 	}})
@@ -60,7 +60,8 @@ func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	if state == nil {
 		return m, fsm.Counts{}, fmt.Errorf("%w: it has no state", backup.ErrDamaged)
 	}
-	if state.Index() != m.Index {
+	// The state's own index is lower if the last entries changed only Raft's membership.
+	if head.Index != m.Index || state.Index() > m.Index {
 		return m, state.Counts(), fmt.Errorf("%w: its state is that of index %d, not %d", backup.ErrDamaged, state.Index(), m.Index)
 	}
 	for _, s := range state.Sums() {

@@ -125,6 +125,15 @@ func (r *Replica) Restore(from io.Reader) error {
 	return nil
 }
 
+// Verify implements cluster.Machine. It takes no lock, and needs as much memory as a second copy of the state.
+func (*Replica) Verify(from io.Reader) ([16]byte, error) {
+	state, err := fsm.Restore(from)
+	if err != nil {
+		return [16]byte{}, err
+	}
+	return state.Hash(), nil
+}
+
 // WantsTick implements cluster.Machine.
 func (r *Replica) WantsTick() bool {
 	r.mu.RLock()
@@ -152,6 +161,7 @@ const snapshotSync = 30 * time.Second
 type snapshot struct {
 	view *fsm.View
 	of   *Replica
+	hash fsm.Hash // of the records in the view; set by WriteTo
 }
 
 func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
@@ -169,12 +179,15 @@ func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 // (RULES.md, rule 11).
 func (s *snapshot) verify() {
 	full, kept := s.view.HashFull()
+	s.hash = full
 	if full != kept {
 		s.of.Broken.Add(1)
 		s.of.log.Error("alarm", "kind", "hash", "index", s.view.Index(),
 			"text", fmt.Sprintf("the records hash to %x, kept was %x", full, kept))
 	}
 }
+
+func (s *snapshot) Hash() [16]byte { return s.hash }
 
 func (s *snapshot) Release() { s.view.Release() }
 

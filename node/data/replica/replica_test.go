@@ -23,6 +23,12 @@ func TestSnapshotIsVerified(t *testing.T) {
 	if _, err := w.WriteTo(&file); err != nil {
 		t.Fatal(err)
 	}
+	if hash, err := r.Verify(bytes.NewReader(file.Bytes())); err != nil || hash != w.Hash() {
+		t.Errorf("Verify = %x, %v; want %x", hash, err, w.Hash())
+	}
+	if _, err := r.Verify(bytes.NewReader(file.Bytes()[:file.Len()-1])); err == nil {
+		t.Error("Verify accepted a truncated snapshot")
+	}
 	w.Release()
 	if n := r.Broken.Load(); n != 0 {
 		t.Errorf("%d snapshots are broken", n)

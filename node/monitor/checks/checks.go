@@ -87,6 +87,7 @@ func (c *Checker) Check(context.Context) {
 	self := string(c.Node.ID())
 	c.Alarms.Report(alarm.Disk, c.diskAlarm(&st)...)
 	c.Alarms.Report(alarm.State, stateAlarms(&st, c.Cluster.Differing())...)
+	c.Alarms.Report(alarm.Snapshot, snapshotAlarm(&st)...)
 	c.Alarms.Report(alarm.Quorum, quorumAlarm(&st)...)
 	var lease, clock, records []alarm.Alarm
 	if c.Failover.Announced() && !c.Cluster.Lease() {
@@ -164,6 +165,14 @@ func stateAlarms(st *cluster.Status, differing []string) (out []alarm.Alarm) {
 		out = append(out, alarm.Alarm{Subject: id, Text: "its state differs from that of " + st.ID, After: hashPatience})
 	}
 	return out
+}
+
+// snapshotAlarm reports that the node's latest snapshot failed verification.
+func snapshotAlarm(st *cluster.Status) []alarm.Alarm {
+	if st.BadSnapshot == nil {
+		return nil
+	}
+	return []alarm.Alarm{{Subject: st.ID, Text: st.BadSnapshot.Error()}}
 }
 
 // quorumAlarm returns an alarm if the cluster has lost its majority or would lose it with one more failure. A cluster

@@ -108,6 +108,10 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 			s.add(CertificateEnds, float64(ends.Unix()), name)
 		}
 	}
+	s.add(VerificationFailuresTotal, float64(n.BadSnapshots), "snapshot")
+	if s.from.BadBackups != nil {
+		s.add(VerificationFailuresTotal, float64(s.from.BadBackups()), "backup")
+	}
 	mismatches := n.HashAlarms
 	if s.from.Broken != nil {
 		mismatches += s.from.Broken()

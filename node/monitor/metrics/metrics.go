@@ -59,6 +59,7 @@ type Sources struct {
 	Visitors       func() uint64            // number of rejected HTTP connections
 	Unacknowledged func() map[string]uint64 // answered calls without an ACK, by mapping gateway
 	Broken         func() uint64            // snapshots whose records do not match the stored hash
+	BadBackups     func() uint64            // backups that failed verification
 }
 
 // Handler returns the HTTP handler for /metrics. It serves the metrics of the node, the Go runtime and the process.
