@@ -9,7 +9,7 @@ import (
 var (
 	// ErrFunds: it would take more than is available.
 	ErrFunds = errors.New("insufficient funds")
-	// ErrReservation: more would be settled or released than is reserved, or a reservation
+	// ErrReservation: more would be released than is reserved, or a reservation
 	// would shrink. The caller's books are wrong.
 	ErrReservation = errors.New("not covered by the reservation")
 	// ErrNegative: a sum that has to be positive is not.
@@ -20,8 +20,8 @@ var (
 // operation returns the balance afterwards, or the unchanged one and an error.
 //
 // A call's money moves in two phases. Reserve sets aside what its first quota may
-// cost, Extend raises that, and in the end either Settle posts the real cost
-// and frees the rest, or Release frees everything. While anti-overdraft is on,
+// cost, and Extend raises that. In the end Release frees the reservation and Post
+// books the real cost. While anti-overdraft is on,
 // which it is unless Overdraft is set, what is available never goes below zero,
 // in whatever order the calls of an account do that.
 type Balance struct {
@@ -68,28 +68,6 @@ func (b Balance) Extend(reserved, to Amount) (Balance, error) {
 		return b, fmt.Errorf("extend a reservation of %s to %s: %w", reserved, to, ErrReservation)
 	}
 	return b.Reserve(to - reserved)
-}
-
-// Settle posts the cost of a reservation and frees the rest of it. The cost never
-// exceeds the reservation: what a call cost beyond it is the loss of the house, which
-// the caller posts there. Errors: ErrReservation, ErrNegative, ErrOverflow.
-func (b Balance) Settle(reserved, cost Amount) (Balance, error) {
-	if cost < 0 {
-		return b, fmt.Errorf("settle %s: %w", cost, ErrNegative)
-	}
-	if cost > reserved {
-		return b, fmt.Errorf("settle %s of %s: %w", cost, reserved, ErrReservation)
-	}
-	after, err := b.Release(reserved)
-	if err != nil {
-		return b, err
-	}
-	funds, ok := after.Funds.Sub(cost)
-	if !ok {
-		return b, fmt.Errorf("settle %s: %w", cost, ErrOverflow)
-	}
-	after.Funds = funds
-	return after, nil
 }
 
 // Release frees a reservation without a charge. Errors: ErrReservation.

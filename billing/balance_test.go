@@ -34,16 +34,6 @@ func TestBalance(t *testing.T) {
 		{"extend to less", client, func(b balance) (balance, error) { return b.Extend(3*unit, 2*unit) }, client, billing.ErrReservation},
 		{"extend what is not reserved", client, func(b balance) (balance, error) { return b.Extend(4*unit, 5*unit) }, client, billing.ErrReservation},
 
-		{"settle less than the reservation", client, func(b balance) (balance, error) { return b.Settle(3*unit, unit) },
-			balance{Funds: 9 * unit, Credit: 5 * unit}, nil},
-		{"settle the whole hold", client, func(b balance) (balance, error) { return b.Settle(3*unit, 3*unit) },
-			balance{Funds: 7 * unit, Credit: 5 * unit}, nil},
-		{"settle more than the reservation", client, func(b balance) (balance, error) { return b.Settle(3*unit, 3*unit+1) }, client, billing.ErrReservation},
-		{"settle what is not reserved", client, func(b balance) (balance, error) { return b.Settle(4*unit, unit) }, client, billing.ErrReservation},
-		{"settle less than nothing", client, func(b balance) (balance, error) { return b.Settle(3*unit, -1) }, client, billing.ErrNegative},
-		{"settle into the credit", balance{Credit: 5 * unit, Reserved: 5 * unit}, func(b balance) (balance, error) { return b.Settle(5*unit, 5*unit) },
-			balance{Funds: -5 * unit, Credit: 5 * unit}, nil},
-
 		{"release", client, func(b balance) (balance, error) { return b.Release(3 * unit) },
 			balance{Funds: 10 * unit, Credit: 5 * unit}, nil},
 		{"release what is not reserved", client, func(b balance) (balance, error) { return b.Release(3*unit + 1) }, client, billing.ErrReservation},

@@ -15,7 +15,8 @@
 //	d, ok := rate.Affords(balance.Available())
 //	balance, err := balance.Reserve(rate.Cost(d))
 //	...
-//	balance, err = balance.Settle(reserved, rate.Cost(talked))
+//	balance, err = balance.Release(reserved)
+//	balance, err = balance.Post(-rate.Cost(talked))
 package billing
 
 import (

@@ -124,7 +124,7 @@ func (b *Book) Extend(key string, to Amount) error {
 }
 
 // Settle ends a reservation: its cost goes to the payee, the rest is free again.
-// Errors: ErrBook, and as Balance.Settle and Balance.Post.
+// Errors: ErrBook, ErrNegative, ErrReservation when the cost exceeds the reservation, and as Balance.Post.
 func (b *Book) Settle(key, payee string, cost Amount) error {
 	h, ok := b.reservations[key]
 	if !ok || h.account == payee {
@@ -134,8 +134,17 @@ func (b *Book) Settle(key, payee string, cost Amount) error {
 	if err != nil {
 		return err
 	}
-	from, err := b.accounts[h.account].Settle(h.amount, cost)
+	switch {
+	case cost < 0:
+		return fmt.Errorf("settle %s: %w", cost, ErrNegative)
+	case cost > h.amount:
+		return fmt.Errorf("settle %s of %s: %w", cost, h.amount, ErrReservation)
+	}
+	from, err := b.accounts[h.account].Release(h.amount)
 	if err != nil {
+		return err
+	}
+	if from, err = from.Post(-cost); err != nil {
 		return err
 	}
 	if to, err = to.Post(cost); err != nil {

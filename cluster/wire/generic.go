@@ -34,15 +34,6 @@ func U32[T ~uint32](c *Codec, v *T) {
 	}
 }
 
-// U16 encodes a named 16-bit integer as Codec.U16 does.
-func U16[T ~uint16](c *Codec, v *T) {
-	u := uint16(*v)
-	c.U16(&u)
-	if c.decoding {
-		*v = T(u)
-	}
-}
-
 // Enum encodes one of the values 0 to last of a named small integer as a byte.
 func Enum[T ~uint8](c *Codec, v *T, last T) {
 	u := uint8(*v)

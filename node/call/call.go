@@ -117,8 +117,6 @@ func (c *Call) step(now time.Time, ev event) []action {
 		c.credit.shorten()
 	case funded:
 		c.credit.funded(now, ev.account)
-	case hangup:
-		c.teardown.decide(now, ev.reason)
 	}
 	return c.actions
 }

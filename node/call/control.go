@@ -311,12 +311,6 @@ func (c *Control) Funded(account string) {
 	}
 }
 
-// Hangup ends a call by an operator's wish. It returns false if the mailbox of
-// the call's shard is full.
-func (c *Control) Hangup(id fsm.CallID) bool {
-	return c.shard(id).post(item{id: id, ev: hangup{reason: fsm.EndOperator}})
-}
-
 // listener returns the service address ip, or nil if it is not here or not open yet.
 func (c *Control) listener(ip netip.Addr) *Listener {
 	c.mu.Lock()

@@ -95,5 +95,4 @@ type (
 	controlled   struct{}
 	shortened    struct{}
 	funded       struct{ account string }
-	hangup       struct{ reason fsm.EndReason }
 )

@@ -201,8 +201,7 @@ func TestNoProof(t *testing.T) {
 		}
 		refuse(w.one)
 		refuse(w.caller)
-		rec := w.ledger.live()[0]
-		w.node.control.Hangup(rec.ID)
+		w.endByOperator()
 		pause(5 * time.Second)
 		none(t, w.one)
 		none(t, w.caller)

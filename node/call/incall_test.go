@@ -380,7 +380,7 @@ func TestInDialog(t *testing.T) {
 	})
 	bubble(t, "operator", "10", func(t *testing.T, w *world) {
 		w.connect()
-		w.node.control.Hangup(w.ledger.live()[0].ID)
+		w.endByOperator()
 		settle()
 		if w.caller.count(sip.BYE) != 1 || w.one.count(sip.BYE) != 1 || w.ledger.lastCDR(t).Reason != fsm.EndOperator {
 			t.Error("not ended")

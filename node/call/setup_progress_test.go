@@ -133,7 +133,7 @@ func TestPrackOfCaller(t *testing.T) {
 	})
 	for name, end := range map[string]func(*world){
 		"the callee hangs up": func(w *world) { w.one.sendBye() },
-		"an operator ends it": func(w *world) { w.node.control.Hangup(w.ledger.live()[0].ID) },
+		"an operator ends it": (*world).endByOperator,
 		"the caller gives up": func(w *world) { w.noError(w.caller.tx.Cancel()) },
 	} {
 		bubble(t, "the 200 waits, and "+name, "10", func(t *testing.T, w *world) {

@@ -229,7 +229,7 @@ func TestStep(t *testing.T) {
 			"invite: submit StartCall",
 			"commit: A 100, dial gw1",
 			"200: submit AnswerCall",
-			"hangup:",
+			"operator:",
 			"commit: A 200, B ACK, submit EndCall decision operator",
 			"ack:",
 			"commit: A BYE, B BYE",
@@ -345,8 +345,8 @@ func (b *bench) happen(words string) string {
 		}}
 	case "bye":
 		ev = b.bye(rest)
-	case "hangup":
-		ev = hangup{reason: fsm.EndOperator}
+	case "operator":
+		ev = endedElsewhere{reason: fsm.EndOperator}
 	default:
 		ev = b.response(words)
 	}

@@ -193,6 +193,15 @@ func pause(d time.Duration) {
 // settle waits for what takes a few commits.
 func settle() { pause(20 * time.Millisecond) }
 
+// endByOperator ends the only live call with the command that the API sends.
+func (w *world) endByOperator() {
+	w.t.Helper()
+	rec := w.ledger.live()[0]
+	w.ledger.must(w.t, &fsm.EndCall{
+		Call: rec.ID, Epoch: rec.Epoch, How: fsm.EndDecision, Reason: fsm.EndOperator, By: fsm.ByServer,
+	})
+}
+
 // connect brings a call up through the first gateway.
 func (w *world) connect() {
 	w.t.Helper()
