@@ -5,6 +5,7 @@ SHELL       := /bin/bash
 
 VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 STATICCHECK := bin/tools/staticcheck-v0.8.2
+DEADCODE    := bin/tools/deadcode-v0.50.0
 BENCH       ?= .
 BENCHTIME   ?= 1s
 FUZZTIME    ?= 10s
@@ -26,7 +27,7 @@ export CGO_ENABLED := 0
 
 .PHONY: help
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## static bin/tandem with its version in it, and its bill of materials
@@ -64,39 +65,47 @@ console-full: ## the console at all widths, and its budgets with 20,000 live cal
 console: node/api/console/node_modules ## the sources of the console: types, against those of the API, and format
 	@.ci/timed console npm --prefix node/api/console --silent run check
 
-# What computes goes first, two targets at a time, since some of it has one thread;
-# what has real time in it comes after that, alone.
-.PHONY: test
-test: check ## everything that CI runs
-	@$(MAKE) --no-print-directory -j 2 -O unit race race-sim swarm alone plants fuzz HUNT=0 FUZZTIME=2000x FUZZ=./sip
-	@$(MAKE) --no-print-directory e2e
-
+# The three test tiers are check, test and acceptance. CONTRIBUTING.md describes them, and .ci/run runs them all.
 .PHONY: check
-check: $(STATICCHECK) ## gofmt, vet, staticcheck, the house rules, go.mod
+check: $(STATICCHECK) $(DEADCODE) ## gofmt, vet, staticcheck, dead code, the house rules, go.mod
 	@bad=$$(git ls-files -z '*.go' | xargs -0r gofmt -l); [[ -z $$bad ]] || { echo "gofmt -w these: $$bad"; exit 1; }
 	@.ci/timed vet go vet -tags e2e ./...
 	@.ci/timed staticcheck $(STATICCHECK) -tags e2e ./...
+	@.ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,plants,simexact ./...
 	@.ci/timed tidy go test -count=1 ./cmd/tidy
 	@.ci/timed go.mod go mod tidy -diff
 
-.PHONY: unit
-unit: ## go test ./..., needs nothing but Go
-	@.ci/timed unit .ci/alone go test -timeout 10m ./...
+.PHONY: test
+test: ## the tests of all packages, with long sweeps shortened; needs only Go
+	@.ci/timed test .ci/alone go test -short ./...
+
+# The CPU-bound targets run first, two at a time because several use only one thread. The longest start first.
+# The end-to-end tests depend on real time, so they run afterwards on an idle machine.
+.PHONY: acceptance
+acceptance: ## race detector, long tests, swarms, fuzzing and real programs; installs what it needs when run as root
+	@$(MAKE) --no-print-directory -j 2 -O race-sim race long swarm alone plants fuzz HUNT=0 FUZZTIME=2000x FUZZ='./sip ./media'
+	@$(MAKE) --no-print-directory e2e
+
+.PHONY: long
+long: ## the packages whose tests `make test` shortens, at full length
+	@.ci/timed long .ci/alone go test -timeout 20m $$(grep -rlF --include='*_test.go' 'testing.Short()' . | xargs dirname | sort -u)
+
+.PHONY: gcc
+gcc:
+	@.ci/need gcc gcc libc6-dev
 
 # GOMAXPROCS=1: before Go 1.27 the race detector can crash inside a
 # testing/synctest bubble when a timer runs on another thread (go.dev/issue/76691).
 .PHONY: race
-race: ## the same under the race detector, one thread a package, without the simulator
-	@.ci/need gcc gcc libc6-dev
+race: gcc ## `make test` under the race detector, one thread a package, without the simulator
 	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race .ci/alone go test -race -short -p 2 -timeout 10m $$(go list ./... | grep -v '/chaos/sim$$')
 
 .PHONY: race-sim
-race-sim: ## a part of the simulator under the race detector
-	@.ci/need gcc gcc libc6-dev
+race-sim: gcc ## a part of the simulator under the race detector
 	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -timeout 20m ./chaos/sim -seeds 1 -skip 'Stories|Rejoin|TopUps|MoneyRunsOut|EachMoment|PowerCuts|LeastCost|PoorCarrier|AtNight|AreMailed|TollFraud|ResellerRace|Takeover/follower|DiskOfOne/fulldisk|DiskOfOne/12.1s'
 
 .PHONY: e2e
-e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## acceptance: real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp
+e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp
 	@.ci/need chromium chromium
 	@.ci/need certutil libnss3-tools
 	@.ci/need sipp sip-tester
@@ -202,11 +211,16 @@ alone: ## the state machine by itself: RUNS=5000 stories of random commands
 plants: exact ## hunt each planted bug within HUNT=200 seeds; HUNT=0: only its recorded seed
 	@.ci/timed plants .ci/plants bin/.exact $(HUNT)
 
-# The linter is built once per version and stays out of go.mod.
+# The linters are built once per version and stay out of go.mod.
 $(STATICCHECK):
 	@mkdir -p $(@D)
 	GOBIN=$(CURDIR)/$(@D) go install honnef.co/go/tools/cmd/staticcheck@v0.8.2
 	@mv $(@D)/staticcheck $@
+
+$(DEADCODE):
+	@mkdir -p $(@D)
+	GOBIN=$(CURDIR)/$(@D) go install golang.org/x/tools/cmd/deadcode@v0.50.0
+	@mv $(@D)/deadcode $@
 
 .PHONY: clean
 clean: ## remove what was built

@@ -42,8 +42,11 @@ func TestMain(m *testing.M) {
 }
 
 // swarm runs a scenario with so many seeds, each in a bubble of its own; -seeds
-// sets another number. A failing seed is repeated by -from SEED -seeds 1.
+// sets another number, and -short runs one seed. A failing seed is repeated by -from SEED -seeds 1.
 func swarm(t *testing.T, count uint64, scenario func(t *testing.T, seed uint64)) {
+	if testing.Short() {
+		count = 1
+	}
 	count = cmp.Or(*seeds, count)
 	for seed := *from; seed < *from+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -51,6 +54,14 @@ func swarm(t *testing.T, count uint64, scenario func(t *testing.T, seed uint64))
 			synctest.Test(t, func(t *testing.T) { scenario(t, seed) })
 		})
 	}
+}
+
+// sweep returns the cases of a table test. With -short it returns only the first case.
+func sweep[T any](cases []T) []T {
+	if testing.Short() {
+		return cases[:1]
+	}
+	return cases
 }
 
 // journal is the simplest replicated state: every body in the order of the log,

@@ -14,10 +14,10 @@ import (
 // others have its address and calls soon, nobody waits for the disk, and everything comes
 // home when it works again.
 func TestDiskOfOne(t *testing.T) {
-	for _, fault := range []string{
+	for _, fault := range sweep([]string{
 		"hangdisk leader", "fulldisk follower",
 		"hangdisk n3 for 8s\n12.1s kill n3", "hangdisk n3 for 8s\n12.6s kill n3", // while it steps aside, and behind that
-	} {
+	}) {
 		t.Run(fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x := newExchange(t, 8)

@@ -120,8 +120,11 @@ func TestLeastCost(t *testing.T) {
 // returns by itself, and every call is answered.
 func TestPoorCarrier(t *testing.T) {
 	const breaks, mends, calls = 15 * time.Second, 75 * time.Second, 3 * 150
-	for name, tc := range map[string]struct{ status, minASR int }{"refuses": {503, 0}, "only rings": {180, 0}, "below its ASR": {503, 30}} {
-		t.Run(name, func(t *testing.T) {
+	for _, tc := range sweep([]struct {
+		name           string
+		status, minASR int
+	}{{"refuses", 503, 0}, {"only rings", 180, 0}, {"below its ASR", 503, 30}}) {
+		t.Run(tc.name, func(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				m := newMarket(t, seed)
 				defer m.finish()

@@ -12,7 +12,7 @@ import (
 // end well: what was answered goes on and is charged once, what was not is free,
 // and nothing is left.
 func TestNodeStories(t *testing.T) {
-	for _, story := range []struct{ name, schedule string }{
+	for _, story := range sweep([]struct{ name, schedule string }{
 		{"everything", `
 			10s  kill leader for 4s
 			25s  kill follower for 4s
@@ -85,7 +85,7 @@ func TestNodeStories(t *testing.T) {
 		{"members", `
 			10s  remove follower for 6s
 			50s  transfer leader`},
-	} {
+	}) {
 		t.Run(story.name, func(t *testing.T) {
 			plan := schedule(t, story.schedule)
 			last := plan[len(plan)-1]

@@ -18,7 +18,7 @@ import (
 // TestTakeover kills an owner with talking calls: they go on at another node, are
 // hung up from both sides and charged exactly, and the address comes home.
 func TestTakeover(t *testing.T) {
-	for _, victim := range []string{"leader", "follower"} {
+	for _, victim := range sweep([]string{"leader", "follower"}) {
 		t.Run(victim, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x := newExchange(t, 3)

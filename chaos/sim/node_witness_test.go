@@ -17,7 +17,7 @@ func TestWitnessStories(t *testing.T) {
 			o.Witness, o.Addresses = true, nil
 		}
 	}
-	for _, story := range []struct{ name, schedule string }{
+	for _, story := range sweep([]struct{ name, schedule string }{
 		{"kills", `
 			10s  kill leader for 5s
 			25s  kill follower for 5s
@@ -29,7 +29,7 @@ func TestWitnessStories(t *testing.T) {
 			28s  partition n1,n3|n2,n3 for 10s
 			46s  partition n3|n1,n2 for 10s
 			64s  cut n2>n1 for 10s`},
-	} {
+	}) {
 		t.Run(story.name, func(t *testing.T) {
 			plan := schedule(t, story.schedule)
 			swarm(t, 1, func(t *testing.T, seed uint64) {
