@@ -18,7 +18,7 @@ SOAK        ?= 2h
 FROM        ?= 1
 E2E         ?= .
 ROW         ?=
-ROLL_FROM   ?= 6763db1
+ROLL_FROM   ?=
 
 # Every target builds packages alike, so that each is compiled once: without paths and debug data,
 # and without cgo, which only the race detector needs. `make check` vets them.
@@ -146,7 +146,7 @@ reports: ## all reports of a week of 200,000 calls against a recount; size and s
 	go test -run '^$$' -bench . -benchtime 1x -timeout 30m ./node/data/stats
 
 .PHONY: roll
-roll: build ## roll a live cluster from the last frozen version (ROLL_FROM=COMMIT) and back, restart all nodes
+roll: build ## roll a live cluster from ROLL_FROM=TAG (default: the previous commit) and back, restart all nodes
 	@.ci/timed roll env TANDEM_E2E_FROM=$(ROLL_FROM) TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 20m -run 'TestRoll' ./cmd/tandem/e2e
 
 .PHONY: wiped
