@@ -35,6 +35,8 @@ func TestSilentGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 1, func(o *node.Options) { o.Names = zone{"carrier.example": carrier} })
 		x.provision(100 * billing.Unit)
+		// Otherwise the unanswered calls would demote the gateway before OPTIONS finds it down.
+		x.do(&fsm.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
 		x.do(&fsm.Put{Record: &fsm.RoutingGateway{
 			ID: "silent", Account: "telco", Prefixes: []string{"86"}, Priority: -1,
 			Addrs: []fsm.Addr{{IP: netip.MustParseAddr("10.0.2.77").As16(), Port: 5060}},
