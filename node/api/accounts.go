@@ -17,13 +17,13 @@ func (s *server) addAccounts(api huma.API) {
 	}
 	s.accounts().serve(api)
 	s.addPayments(api)
-	huma.Register(api, write(http.MethodPost, "/accounts/{id}/lock", "lock-account",
+	register(api, write(http.MethodPost, "/accounts/{id}/lock", "lock-account",
 		"Refuse all calls of an account", client.RoleOperator, client.RoleBilling), s.lock(true))
-	huma.Register(api, write(http.MethodPost, "/accounts/{id}/unlock", "unlock-account",
+	register(api, write(http.MethodPost, "/accounts/{id}/unlock", "unlock-account",
 		"Lift a lock", client.RoleOperator, client.RoleBilling), s.lock(false))
-	huma.Register(api, once(write(http.MethodPost, "/accounts/{id}/topups", "top-up",
+	register(api, once(write(http.MethodPost, "/accounts/{id}/topups", "top-up",
 		"Pay money into an account", client.RoleBilling)), s.pay(false))
-	huma.Register(api, once(write(http.MethodPost, "/accounts/{id}/adjustments", "adjust",
+	register(api, once(write(http.MethodPost, "/accounts/{id}/adjustments", "adjust",
 		"Correct an account's balance", client.RoleBilling)), s.pay(true))
 }
 

@@ -24,12 +24,12 @@ func (s *server) addAlarms(api huma.API) {
 	}.serve(api)
 	list := op(http.MethodGet, "/alarms", "list-alarms", "List the alarms that are not closed, the gravest first")
 	list.Metadata[metaLocal] = true // it is needed most when there is no leader
-	huma.Register(api, list, s.listAlarms)
-	huma.Register(api, op(http.MethodPost, "/alarms", "raise-alarm", "Raise an alarm for another system", client.RoleOperator), s.raiseAlarm)
-	huma.Register(api, op(http.MethodGet, "/alarms/{id}", "get-alarm", "Show one alarm, also a closed one"), s.getAlarm)
-	huma.Register(api, op(http.MethodPost, "/alarms/{id}/state", "set-alarm-state", "Acknowledge, silence, reopen or close an alarm", client.RoleOperator), s.setAlarm)
-	huma.Register(api, op(http.MethodGet, "/alarm-events", "list-alarm-events", "List the last 10,000 changes of alarms, newest first"), s.alarmEvents)
-	huma.Register(api, op(http.MethodGet, "/deliveries", "list-deliveries", "List the messages about alarms that have not arrived", client.RoleOperator), s.deliveries)
+	register(api, list, s.listAlarms)
+	register(api, op(http.MethodPost, "/alarms", "raise-alarm", "Raise an alarm for another system", client.RoleOperator), s.raiseAlarm)
+	register(api, op(http.MethodGet, "/alarms/{id}", "get-alarm", "Show one alarm, also a closed one"), s.getAlarm)
+	register(api, op(http.MethodPost, "/alarms/{id}/state", "set-alarm-state", "Acknowledge, silence, reopen or close an alarm", client.RoleOperator), s.setAlarm)
+	register(api, op(http.MethodGet, "/alarm-events", "list-alarm-events", "List the last 10,000 changes of alarms, newest first"), s.alarmEvents)
+	register(api, op(http.MethodGet, "/deliveries", "list-deliveries", "List the messages about alarms that have not arrived", client.RoleOperator), s.deliveries)
 }
 
 // findings returns what the checks of all nodes see.

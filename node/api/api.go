@@ -185,7 +185,7 @@ func New(cfg Config) (http.Handler, error) {
 		ownChanges:    newLimits(rate.Every(ownChangeEvery), signInBurst),
 	}
 	mux := http.NewServeMux()
-	document, err := s.register(mux)
+	document, err := s.addOperations(mux)
 	if err != nil {
 		return nil, fmt.Errorf("api: %w", err)
 	}

@@ -24,7 +24,7 @@ func BenchmarkGet(b *testing.B) {
 	}})
 	s := &server{cfg: Config{Node: "n1", State: p}, limits: newLimits(maxRate, maxBurst)}
 	mux := http.NewServeMux()
-	if _, err := s.register(mux); err != nil {
+	if _, err := s.addOperations(mux); err != nil {
 		b.Fatal(err)
 	}
 	r := httptest.NewRequest(http.MethodGet, "/api/v1/accounts/acme?consistency=stale", nil)

@@ -22,10 +22,10 @@ func (s *server) addAudit(api huma.API) {
 	op := tagged("cluster", operation(api, http.MethodGet, "/audit", "list-changes", "List who changed what, newest first",
 		client.RoleBilling, client.RoleRouting, client.RoleOperator, client.RoleAuditor))
 	op.Description = "The last 20,000 changes are kept; whoever needs them for longer exports them."
-	huma.Register(api, op, s.audit)
-	huma.Register(api, tagged("cluster", operation(api, http.MethodGet, "/audit/chain", "verify-changes",
+	register(api, op, s.audit)
+	register(api, tagged("cluster", operation(api, http.MethodGet, "/audit/chain", "verify-changes",
 		"Check the chain of hashes over all changes", client.RoleAuditor)), s.verifyAudit)
-	huma.Register(api, tagged("cluster", operation(api, http.MethodPost, "/audit/{seq}/undo", "undo-change",
+	register(api, tagged("cluster", operation(api, http.MethodPost, "/audit/{seq}/undo", "undo-change",
 		"Undo a change of settings or of a parameter, a creation or a removal", client.RoleBilling, client.RoleRouting, client.RoleOperator)), s.undo)
 }
 

@@ -21,13 +21,13 @@ func (s *server) addBlacklist(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("blacklist", operation(api, method, path, id, summary, roles...))
 	}
-	huma.Register(api, op(http.MethodGet, "/blacklist", "list-blocks", "List the dynamic blacklist"), s.blocks)
-	huma.Register(api, op(http.MethodGet, "/blacklist/{number}", "why-blocked", "Show a number's entries with their evidence"), s.why)
-	huma.Register(api, op(http.MethodPost, "/blacklist/dry-run", "dry-run-blacklist",
+	register(api, op(http.MethodGet, "/blacklist", "list-blocks", "List the dynamic blacklist"), s.blocks)
+	register(api, op(http.MethodGet, "/blacklist/{number}", "why-blocked", "Show a number's entries with their evidence"), s.why)
+	register(api, op(http.MethodPost, "/blacklist/dry-run", "dry-run-blacklist",
 		"Try the blacklist's parameters on the calls of the last day", client.RoleOperator, client.RoleRouting), s.dryRunBlacklist)
-	huma.Register(api, op(http.MethodPut, "/blacklist/{number}", "put-block",
+	register(api, op(http.MethodPut, "/blacklist/{number}", "put-block",
 		"Block a number, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
-	huma.Register(api, op(http.MethodDelete, "/blacklist/{number}", "delete-block",
+	register(api, op(http.MethodDelete, "/blacklist/{number}", "delete-block",
 		"Remove a number's entries", client.RoleOperator, client.RoleRouting), s.deleteBlacklistEntry)
 }
 

@@ -16,10 +16,10 @@ func (s *server) addCalls(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("calls", operation(api, method, path, id, summary, roles...))
 	}
-	huma.Register(api, op(http.MethodGet, "/calls", "list-calls", "List live calls"), s.calls)
-	huma.Register(api, op(http.MethodGet, "/calls/search", "search-calls", "Search live calls, oldest first"), s.searchCalls)
-	huma.Register(api, op(http.MethodGet, "/calls/{id}", "get-call", "Show a live call"), s.call)
-	huma.Register(api, op(http.MethodDelete, "/calls/{id}", "end-call",
+	register(api, op(http.MethodGet, "/calls", "list-calls", "List live calls"), s.calls)
+	register(api, op(http.MethodGet, "/calls/search", "search-calls", "Search live calls, oldest first"), s.searchCalls)
+	register(api, op(http.MethodGet, "/calls/{id}", "get-call", "Show a live call"), s.call)
+	register(api, op(http.MethodDelete, "/calls/{id}", "end-call",
 		"End a live call", client.RoleOperator, client.RoleBilling), s.endCall)
 	s.addCallControl(api)
 	s.addSounds(api)

@@ -21,10 +21,10 @@ func (s *server) addCallControl(api huma.API) {
 	originate := op(http.MethodPost, "/calls", "originate-call", "Place a call, or a callback between two numbers", client.RoleOperator, client.RoleRouting)
 	originate.Description = "The answer comes before anybody rings: follow the call by its id, and find its CDR by the same. " +
 		"The roles operator and routing place test calls only: through a named gateway, with the tone for at most 30 seconds and hang_up. "
-	huma.Register(api, once(originate), s.originate)
-	huma.Register(api, once(op(http.MethodPost, "/calls/{id}/transfer", "transfer-call", "Connect one party of a call with another number")), s.transferCall)
-	huma.Register(api, op(http.MethodPut, "/calls/{id}/playback", "play-sound", "Play a sound into a call", client.RoleOperator), s.playSound)
-	huma.Register(api, op(http.MethodDelete, "/calls/{id}/playback", "stop-playback", "Stop the sound of a call", client.RoleOperator), s.stopPlayback)
+	register(api, once(originate), s.originate)
+	register(api, once(op(http.MethodPost, "/calls/{id}/transfer", "transfer-call", "Connect one party of a call with another number")), s.transferCall)
+	register(api, op(http.MethodPut, "/calls/{id}/playback", "play-sound", "Play a sound into a call", client.RoleOperator), s.playSound)
+	register(api, op(http.MethodDelete, "/calls/{id}/playback", "stop-playback", "Stop the sound of a call", client.RoleOperator), s.stopPlayback)
 }
 
 type originateCall struct {

@@ -19,10 +19,10 @@ func (s *server) addCDRs(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return tagged("cdrs", operation(api, method, path, id, summary))
 	}
-	huma.Register(api, op(http.MethodGet, "/cdrs", "search-cdrs", "Search call detail records, newest first"), s.cdrs)
-	huma.Register(api, op(http.MethodGet, "/cdrs/feed", "follow-cdrs", "List the records behind a number, oldest first and without a gap"), s.feed)
-	huma.Register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a call detail record"), s.cdr)
-	huma.Register(api, tagged("cdrs", operation(api, http.MethodPost, "/cdrs", "charge-external",
+	register(api, op(http.MethodGet, "/cdrs", "search-cdrs", "Search call detail records, newest first"), s.cdrs)
+	register(api, op(http.MethodGet, "/cdrs/feed", "follow-cdrs", "List the records behind a number, oldest first and without a gap"), s.feed)
+	register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a call detail record"), s.cdr)
+	register(api, tagged("cdrs", operation(api, http.MethodPost, "/cdrs", "charge-external",
 		"Charge a call that another switch has carried", client.RoleBilling)), s.chargeExternal)
 	s.addReconciliations(api)
 	s.addTraffic(api)

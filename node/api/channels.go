@@ -27,9 +27,9 @@ func (s *server) addChannels(api huma.API) {
 		status:  func(_ *fsm.State, c *fsm.Channel, out *client.Channel) { out.HasPassword = c.Password != "" },
 		prepare: s.prepareChannel,
 	}.serve(api)
-	huma.Register(api, op(http.MethodPost, "/channels/{id}/test", "test-channel", "Send a test message from the asked node"), s.testChannel)
-	huma.Register(api, op(http.MethodPost, "/channels/{id}/retry", "retry-deliveries", "Try the failed messages of a channel at once"), s.redeliver(false))
-	huma.Register(api, op(http.MethodDelete, "/channels/{id}/deliveries", "discard-deliveries", "Drop the failed messages of a channel"), s.redeliver(true))
+	register(api, op(http.MethodPost, "/channels/{id}/test", "test-channel", "Send a test message from the asked node"), s.testChannel)
+	register(api, op(http.MethodPost, "/channels/{id}/retry", "retry-deliveries", "Try the failed messages of a channel at once"), s.redeliver(false))
+	register(api, op(http.MethodDelete, "/channels/{id}/deliveries", "discard-deliveries", "Drop the failed messages of a channel"), s.redeliver(true))
 }
 
 func (s *server) prepareChannel(c *fsm.Channel, given map[string]any) error {

@@ -28,10 +28,10 @@ func (s *server) addChaos(api huma.API) {
 		o.Metadata[metaLocal] = true
 		return o
 	}
-	huma.Register(api, op(http.MethodGet, "/chaos", "get-game", "Show what is broken on purpose"), s.game)
-	huma.Register(api, op(http.MethodPut, "/chaos", "play-game",
+	register(api, op(http.MethodGet, "/chaos", "get-game", "Show what is broken on purpose"), s.game)
+	register(api, op(http.MethodPut, "/chaos", "play-game",
 		"Break the asked node on purpose, or heal it; needs [chaos] enabled", client.RoleChaos), s.play)
-	huma.Register(api, op(http.MethodPost, "/chaos/strike", "strike-node",
+	register(api, op(http.MethodPost, "/chaos/strike", "strike-node",
 		"Kill, restart or freeze the process of the asked node; needs [chaos] enabled", client.RoleChaos), s.strike)
 }
 

@@ -23,11 +23,11 @@ func (s *server) addCluster(api huma.API) {
 		o.Metadata[metaLocal] = true
 		return o
 	}
-	huma.Register(api, op("/status", "get-status", "Show a summary of the cluster"), s.status)
-	huma.Register(api, op("/members", "list-members", "List the nodes, as gossip and the state machine see them"), s.members)
-	huma.Register(api, op("/raft/peers", "list-peers", "List raft's configuration, as this node sees it"), s.peers)
-	huma.Register(api, op("/raft/elections", "list-elections", "List the changes of the leader that this node has seen since its start, newest first"), s.elections)
-	huma.Register(api, op("/raft/hashes", "list-hashes", "List this node's state hashes, newest first"), s.hashes)
+	register(api, op("/status", "get-status", "Show a summary of the cluster"), s.status)
+	register(api, op("/members", "list-members", "List the nodes, as gossip and the state machine see them"), s.members)
+	register(api, op("/raft/peers", "list-peers", "List raft's configuration, as this node sees it"), s.peers)
+	register(api, op("/raft/elections", "list-elections", "List the changes of the leader that this node has seen since its start, newest first"), s.elections)
+	register(api, op("/raft/hashes", "list-hashes", "List this node's state hashes, newest first"), s.hashes)
 }
 
 // silentAfter is how long a voter may say nothing before it counts as away: nodes compare

@@ -24,9 +24,9 @@ func (s *server) addFraud(api huma.API) {
 	}
 	resource[*fsm.FraudRule, client.FraudRuleSettings, client.FraudRule]{server: s, tag: "fraud", roles: roles}.serve(api)
 	resource[*fsm.NetworkList, client.NetworkListSettings, client.NetworkList]{server: s, tag: "fraud", roles: roles}.serve(api)
-	huma.Register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Try a fraud rule on the calls of the last day", roles...), s.dryRun)
-	huma.Register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have broken a fraud rule"), s.incidents)
-	huma.Register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Lift all incidents of an account", roles...), s.clearIncidents)
+	register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Try a fraud rule on the calls of the last day", roles...), s.dryRun)
+	register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have broken a fraud rule"), s.incidents)
+	register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Lift all incidents of an account", roles...), s.clearIncidents)
 }
 
 func (s *server) incidents(ctx context.Context, _ *Reading) (out *page[client.Incident], _ error) {

@@ -19,8 +19,8 @@ func (s *server) addKeys(api huma.API) {
 	op := func(method, id, summary string) huma.Operation {
 		return tagged("nodes", operation(api, method, "/nodes/{id}/keys", id, summary, client.RoleAdmin))
 	}
-	huma.Register(api, op(http.MethodGet, "get-node-keys", "Name the keys and certificates that a node uses"), s.keys)
-	huma.Register(api, op(http.MethodPut, "put-node-keys", "Have a node use other keys and certificates"), s.putKeys)
+	register(api, op(http.MethodGet, "get-node-keys", "Name the keys and certificates that a node uses"), s.keys)
+	register(api, op(http.MethodPut, "put-node-keys", "Have a node use other keys and certificates"), s.putKeys)
 }
 
 type getKeys struct {

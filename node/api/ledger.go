@@ -13,9 +13,9 @@ import (
 )
 
 func (s *server) addLedger(api huma.API) {
-	huma.Register(api, tagged("accounts", operation(api, http.MethodGet, "/accounts/{id}/ledger", "account-ledger",
+	register(api, tagged("accounts", operation(api, http.MethodGet, "/accounts/{id}/ledger", "account-ledger",
 		"List an account's transfers, newest first")), s.ledger)
-	huma.Register(api, tagged("accounts", operation(api, http.MethodGet, "/ledger", "ledger-sums",
+	register(api, tagged("accounts", operation(api, http.MethodGet, "/ledger", "ledger-sums",
 		"Sum up all accounts, by currency", client.RoleOperator, client.RoleBilling, client.RoleRouting, client.RoleChaos, client.RoleAuditor)), s.ledgerSums)
 }
 

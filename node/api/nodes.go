@@ -34,19 +34,19 @@ func (s *server) addNodes(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("nodes", operation(api, method, path, id, summary, roles...))
 	}
-	huma.Register(api, op(http.MethodGet, "/nodes", "list-nodes", "List the nodes and what they own"), s.nodes)
-	huma.Register(api, op(http.MethodGet, "/nodes/{id}", "get-node", "Show a node and what it owns"), s.node)
-	huma.Register(api, op(http.MethodPost, "/nodes/{id}/drain", "drain-node",
+	register(api, op(http.MethodGet, "/nodes", "list-nodes", "List the nodes and what they own"), s.nodes)
+	register(api, op(http.MethodGet, "/nodes/{id}", "get-node", "Show a node and what it owns"), s.node)
+	register(api, op(http.MethodPost, "/nodes/{id}/drain", "drain-node",
 		"Let a node run empty: no new calls, its calls and addresses go to others", client.RoleOperator), s.drain)
-	huma.Register(api, op(http.MethodPost, "/nodes/{id}/undrain", "undrain-node", "Let a node take calls again", client.RoleOperator), s.undrain)
-	huma.Register(api, op(http.MethodDelete, "/nodes/{id}", "remove-node",
+	register(api, op(http.MethodPost, "/nodes/{id}/undrain", "undrain-node", "Let a node take calls again", client.RoleOperator), s.undrain)
+	register(api, op(http.MethodDelete, "/nodes/{id}", "remove-node",
 		"Take a node that is down and owns nothing out of the cluster", client.RoleAdmin), s.removeNode)
-	huma.Register(api, op(http.MethodPost, "/nodes/{id}/admit", "admit-node", "Let a node that was removed come back", client.RoleAdmin), s.admitNode)
-	huma.Register(api, op(http.MethodGet, "/addresses", "list-addresses", "List the service addresses and who owns them"), s.addresses)
-	huma.Register(api, op(http.MethodPost, "/raft/transfer", "transfer-leadership", "Let another voter lead", client.RoleOperator, client.RoleChaos), s.transfer)
-	huma.Register(api, op(http.MethodPost, "/raft/compare", "compare-states",
+	register(api, op(http.MethodPost, "/nodes/{id}/admit", "admit-node", "Let a node that was removed come back", client.RoleAdmin), s.admitNode)
+	register(api, op(http.MethodGet, "/addresses", "list-addresses", "List the service addresses and who owns them"), s.addresses)
+	register(api, op(http.MethodPost, "/raft/transfer", "transfer-leadership", "Let another voter lead", client.RoleOperator, client.RoleChaos), s.transfer)
+	register(api, op(http.MethodPost, "/raft/compare", "compare-states",
 		"Have all nodes take the hash of their state at one index", client.RoleOperator, client.RoleChaos), s.compareStates)
-	huma.Register(api, op(http.MethodPut, "/level", "raise-level", "Put a feature level in force", client.RoleAdmin), s.raiseLevel)
+	register(api, op(http.MethodPut, "/level", "raise-level", "Put a feature level in force", client.RoleAdmin), s.raiseLevel)
 }
 
 func (s *server) nodes(ctx context.Context, _ *Reading) (*page[client.Node], error) {

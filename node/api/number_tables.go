@@ -41,10 +41,10 @@ func (s *server) addNumberTables(api huma.API) {
 	imports := op(http.MethodPost, "/number-tables/{id}/imports", "import-numbers", "Make a file the new version of a number table")
 	imports.Description = "Lines of NUMBER, FIRST-LAST or PREFIX*, each with an optional value behind a comma; plain or gzip. " +
 		"Calls use the old version until the new one is complete. A retry with the same Idempotency-Key imports nothing twice."
-	huma.Register(api, imports, s.importNumbers)
+	register(api, imports, s.importNumbers)
 	// Declared afterwards, or huma would read all of the body into memory.
 	api.OpenAPI().Paths[imports.Path].Post.RequestBody = bodyOf("application/octet-stream", &huma.Schema{Type: huma.TypeString, Format: "binary"})
-	huma.Register(api, op(http.MethodPut, "/number-tables/{id}/active", "roll-back-numbers", "Bring the previous version of a number table back"), s.rollBackNumbers)
+	register(api, op(http.MethodPut, "/number-tables/{id}/active", "roll-back-numbers", "Bring the previous version of a number table back"), s.rollBackNumbers)
 }
 
 type importNumbers struct {

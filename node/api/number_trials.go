@@ -23,10 +23,10 @@ func (s *server) addNumberTrials(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return tagged("number lists", operation(api, method, path, id, summary))
 	}
-	huma.Register(api, op(http.MethodPost, "/dial-plans/test", "test-dial-plan", "Rewrite a number by a dial plan that need not be saved"), testDialPlan)
+	register(api, op(http.MethodPost, "/dial-plans/test", "test-dial-plan", "Rewrite a number by a dial plan that need not be saved"), testDialPlan)
 	for _, e := range []*fsm.Entity{fsm.SubjectNumberList.Entity(), fsm.SubjectNumberGroup.Entity()} {
 		test := op(http.MethodGet, e.Path+"/{id}/test/{number}", "test-"+strings.ReplaceAll(e.Name, " ", "-"), "Say whether a "+e.Name+" contains a number")
-		huma.Register(api, test, func(_ context.Context, in *testNumber) (*object[client.NumberMatch], error) {
+		register(api, test, func(_ context.Context, in *testNumber) (*object[client.NumberMatch], error) {
 			return s.testNumber(fsm.Subject{Kind: e.Kind, ID: in.ID}, in.Number)
 		})
 	}

@@ -28,8 +28,8 @@ func (s *server) addNumbers(api huma.API) {
 	op := func(path, id, summary string) huma.Operation {
 		return tagged("numbers", operation(api, http.MethodGet, path, id, summary))
 	}
-	huma.Register(api, op("/numbers", "list-numbers", "List the numbers of a range that phones have"), s.numberOwners)
-	huma.Register(api, op("/numbers/{id}", "get-number", "Look a number up in areas, lists, tables and phones"), s.numberFacts)
+	register(api, op("/numbers", "list-numbers", "List the numbers of a range that phones have"), s.numberOwners)
+	register(api, op("/numbers/{id}", "get-number", "Look a number up in areas, lists, tables and phones"), s.numberFacts)
 }
 
 func (s *server) numberFacts(_ context.Context, in *getNamed) (out *object[client.NumberFacts], _ error) {

@@ -27,8 +27,8 @@ const (
 	metaCookie = "cookie" // the cookie of a session is proof enough
 )
 
-// register adds all operations to mux and returns their document.
-func (s *server) register(mux *http.ServeMux) (*document, error) {
+// addOperations adds all operations to mux and returns their document.
+func (s *server) addOperations(mux *http.ServeMux) (*document, error) {
 	config := huma.DefaultConfig("Tandem", "1")
 	config.Info.Description = "The API of a Tandem cluster. Any node answers; money is text, times are RFC 3339, durations are seconds. " +
 		"A refusal is a problem (RFC 9457) with a code and a hint; 429 and 503 carry Retry-After."

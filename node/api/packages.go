@@ -26,9 +26,9 @@ func (s *server) addPackages(api huma.API) {
 			out.Spent, out.GiftLeft = u.Current.Spent, u.Current.GiftLeft()
 		},
 	}.serve(api)
-	huma.Register(api, op(http.MethodGet, "/accounts/{id}/packages", "list-purchases",
+	register(api, op(http.MethodGet, "/accounts/{id}/packages", "list-purchases",
 		"List what an account has bought, in the order of use"), s.purchases)
-	huma.Register(api, once(op(http.MethodPost, "/accounts/{id}/packages", "buy-package",
+	register(api, once(op(http.MethodPost, "/accounts/{id}/packages", "buy-package",
 		"Buy a package for an account", client.RoleBilling)), s.buyPackage)
 }
 

@@ -15,10 +15,10 @@ func (s *server) addParameters(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("parameters", operation(api, method, path, id, summary, roles...))
 	}
-	huma.Register(api, op(http.MethodGet, "/params", "list-parameters", "List the system parameters"), s.parameters)
-	huma.Register(api, op(http.MethodGet, "/params/{id}", "get-parameter", "Show a system parameter, by its name or an alias"), s.parameter)
+	register(api, op(http.MethodGet, "/params", "list-parameters", "List the system parameters"), s.parameters)
+	register(api, op(http.MethodGet, "/params/{id}", "get-parameter", "Show a system parameter, by its name or an alias"), s.parameter)
 	set := op(http.MethodPut, "/params/{id}", "set-parameter", "Change a system parameter", client.RoleAdmin)
-	huma.Register(api, set, s.setParameter)
+	register(api, set, s.setParameter)
 	s.editors[fsm.SubjectParameter] = editor{write: &set}
 }
 

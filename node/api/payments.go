@@ -15,9 +15,9 @@ func (s *server) addPayments(api huma.API) {
 	post := func(path, id, summary string) huma.Operation {
 		return once(tagged("payments", operation(api, http.MethodPost, path, id, summary, client.RoleBilling)))
 	}
-	huma.Register(api, tagged("payments", operation(api, http.MethodGet, "/payments", "list-payments", "Search payments, newest first")), s.payments)
-	huma.Register(api, post("/payments/{number}/undo", "undo-payment", "Undo a payment by a counter-entry"), s.undoPayment)
-	huma.Register(api, post("/accounts/{id}/zero", "zero-account", "Make an account's balance zero"), s.zeroAccount)
+	register(api, tagged("payments", operation(api, http.MethodGet, "/payments", "list-payments", "Search payments, newest first")), s.payments)
+	register(api, post("/payments/{number}/undo", "undo-payment", "Undo a payment by a counter-entry"), s.undoPayment)
+	register(api, post("/accounts/{id}/zero", "zero-account", "Make an account's balance zero"), s.zeroAccount)
 }
 
 // maxScannedPayments bounds what one page looks at, since Apply waits meanwhile. A page that

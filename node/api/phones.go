@@ -21,7 +21,7 @@ func (s *server) addPhones(api huma.API) {
 		server: s, tag: "phones", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
 		status: phoneStatus, detail: phoneDetail, prepare: s.sealPhone,
 	}.serve(api)
-	huma.Register(api, op(http.MethodDelete, "/phones/{id}/contacts", "drop-contacts",
+	register(api, op(http.MethodDelete, "/phones/{id}/contacts", "drop-contacts",
 		"Remove the contacts of a phone", client.RoleOperator), s.dropContacts)
 }
 

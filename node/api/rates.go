@@ -44,17 +44,17 @@ func (s *server) addRates(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("rates", operation(api, method, path, id, summary, roles...))
 	}
-	huma.Register(api, op(http.MethodGet, "/rate-tables/{id}/rates", "list-rates", "List the rates in force"), s.rates)
-	huma.Register(api, op(http.MethodGet, "/rate-tables/{id}/rates/{number}", "get-rate",
+	register(api, op(http.MethodGet, "/rate-tables/{id}/rates", "list-rates", "List the rates in force"), s.rates)
+	register(api, op(http.MethodGet, "/rate-tables/{id}/rates/{number}", "get-rate",
 		"Show the rate that prices a number"), s.rateOf)
 	export := op(http.MethodGet, "/rate-tables/{id}/export", "export-rates", "Export the rates in force as CSV")
 	export.Responses["200"], export.Middlewares = csvResponse(), huma.Middlewares{s.inTurn}
-	huma.Register(api, export, s.exportRates)
+	register(api, export, s.exportRates)
 	imports := op(http.MethodPost, "/rate-tables/{id}/imports", "import-rates",
 		"Bring a price list into a table", client.RoleBilling, client.RoleRouting)
 	imports = s.takingFile(imports, "CSV of any make, or XLSX. Columns are recognised by what carriers call them; the answer says how the file was read, "+
 		"and the table's deck says what it does not say itself. If any row is wrong nothing is imported and each wrong row is reported with its column and the reason. ")
-	huma.Register(api, once(imports), s.importRates)
+	register(api, once(imports), s.importRates)
 	s.addRateChanges(api)
 	s.addPriceLists(api)
 }

@@ -15,13 +15,13 @@ func (s *server) addRateChanges(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("rates", operation(api, method, path, id, summary, roles...))
 	}
-	huma.Register(api, op(http.MethodPut, "/rate-tables/{id}/rates/{number}", "set-rate",
+	register(api, op(http.MethodPut, "/rate-tables/{id}/rates/{number}", "set-rate",
 		"Change the price of one code, now or from a time to come", client.RoleBilling, client.RoleRouting), s.setRate)
-	huma.Register(api, op(http.MethodDelete, "/rate-tables/{id}/rates/{number}", "close-rate",
+	register(api, op(http.MethodDelete, "/rate-tables/{id}/rates/{number}", "close-rate",
 		"Take the price of one code away: a shorter code counts", client.RoleBilling, client.RoleRouting), s.closeRate)
-	huma.Register(api, op(http.MethodGet, "/rate-tables/{id}/versions", "list-rate-versions", "List the versions of a rate table"), s.rateVersions)
-	huma.Register(api, op(http.MethodGet, "/rate-tables/{id}/diff", "diff-rates", "Compare two versions of a rate table"), s.rateDiff)
-	huma.Register(api, op(http.MethodPost, "/rate-tables/{id}/rollback", "rollback-rates",
+	register(api, op(http.MethodGet, "/rate-tables/{id}/versions", "list-rate-versions", "List the versions of a rate table"), s.rateVersions)
+	register(api, op(http.MethodGet, "/rate-tables/{id}/diff", "diff-rates", "Compare two versions of a rate table"), s.rateDiff)
+	register(api, op(http.MethodPost, "/rate-tables/{id}/rollback", "rollback-rates",
 		"Go back to the version before, or withdraw one that is to come", client.RoleBilling, client.RoleRouting), s.rollbackRates)
 }
 

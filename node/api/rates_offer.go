@@ -16,7 +16,7 @@ import (
 func (s *server) addPriceLists(api huma.API) {
 	op := tagged("rates", operation(api, http.MethodPost, "/rate-tables/{id}/price-lists", "make-price-list", "Write the price list that a customer gets of a table"))
 	op.Responses["200"] = &huma.Response{Description: "The list", Content: map[string]*huma.MediaType{csvType: {}, workbookType: {}}}
-	huma.Register(api, s.takingFile(op, "The body may be the list that the customer got before: changes are marked against it. Nothing is changed."), s.priceList)
+	register(api, s.takingFile(op, "The body may be the list that the customer got before: changes are marked against it. Nothing is changed."), s.priceList)
 }
 
 type makePriceList struct {

@@ -28,7 +28,7 @@ const (
 func (s *server) addReconciliations(api huma.API) {
 	op := operation(api, http.MethodPost, "/accounts/{id}/reconciliations", "reconcile-calls",
 		"Compare a vendor's file of calls with our records", client.RoleBilling, client.RoleRouting)
-	huma.Register(api, s.takingFile(tagged("cdrs", op), "CSV of any make, or XLSX. Calls are paired by Call-ID, else by numbers and time. Nothing is changed."), s.reconcile)
+	register(api, s.takingFile(tagged("cdrs", op), "CSV of any make, or XLSX. Calls are paired by Call-ID, else by numbers and time. Nothing is changed."), s.reconcile)
 }
 
 type reconcileCalls struct {

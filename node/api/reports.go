@@ -34,10 +34,10 @@ func (s *server) addReports(api huma.API) {
 	for _, mediaType := range export.Types {
 		file.Responses["200"].Content[mediaType] = &huma.MediaType{}
 	}
-	huma.Register(api, op(http.MethodGet, "/reports", "list-reports", "List the reports that can be made"), x.list)
-	huma.Register(api, op(http.MethodGet, "/reports/{id}", "get-report", "Make a report or a statement"), x.get)
+	register(api, op(http.MethodGet, "/reports", "list-reports", "List the reports that can be made"), x.list)
+	register(api, op(http.MethodGet, "/reports/{id}", "get-report", "Make a report or a statement"), x.get)
 	huma.Register(api, file, x.file)
-	huma.Register(api, op(http.MethodDelete, "/statistics", "rebuild-statistics", "Drop this node's sums, and count its records again", client.RoleOperator), x.rebuild)
+	register(api, op(http.MethodDelete, "/statistics", "rebuild-statistics", "Drop this node's sums, and count its records again", client.RoleOperator), x.rebuild)
 	s.addReportSettings(api)
 }
 

@@ -78,13 +78,13 @@ func (x resource[R, S, T]) serve(api huma.API) {
 	patch.RequestBody = bodyOf("application/merge-patch+json", &huma.Schema{
 		Type: huma.TypeObject, Description: "The settings that change, as in PUT; null: back to the default (RFC 7396)",
 	})
-	huma.Register(api, op(http.MethodGet, e.Path, "list-%ss", "List %ss", x.readers...), x.list)
+	register(api, op(http.MethodGet, e.Path, "list-%ss", "List %ss", x.readers...), x.list)
 	get := op(http.MethodGet, one, "get-%s", "Show one %s", x.readers...)
-	huma.Register(api, get, x.get)
-	huma.Register(api, put, x.put)
-	huma.Register(api, patch, x.patch)
+	register(api, get, x.get)
+	register(api, put, x.put)
+	register(api, patch, x.patch)
 	x.server.editors[e.Kind] = editor{read: &get, write: &patch, put: withoutAnswer(x.put), patch: withoutAnswer(x.patch)}
-	huma.Register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls go on", x.roles...), x.delete)
+	register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls go on", x.roles...), x.delete)
 }
 
 func bodyOf(contentType string, s *huma.Schema) *huma.RequestBody {

@@ -19,11 +19,11 @@ func (s *server) addRoutes(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("routes", operation(api, method, path, id, summary, roles...))
 	}
-	huma.Register(api, op(http.MethodPost, "/routes/simulate", "simulate-route", "Say what would become of a call, without making it"), s.simulate)
-	huma.Register(api, op(http.MethodGet, "/routes/quality", "list-quality", "Compare routing gateways by their recent calls"), s.quality)
-	huma.Register(api, op(http.MethodPost, "/gateways/routing/{id}/resume", "resume-routing-gateway",
+	register(api, op(http.MethodPost, "/routes/simulate", "simulate-route", "Say what would become of a call, without making it"), s.simulate)
+	register(api, op(http.MethodGet, "/routes/quality", "list-quality", "Compare routing gateways by their recent calls"), s.quality)
+	register(api, op(http.MethodPost, "/gateways/routing/{id}/resume", "resume-routing-gateway",
 		"End a Retry-After or a demotion for poor quality", client.RoleOperator, client.RoleRouting), s.resume)
-	huma.Register(api, op(http.MethodPost, "/gateways/routing/{id}/ping", "ping-routing-gateway",
+	register(api, op(http.MethodPost, "/gateways/routing/{id}/ping", "ping-routing-gateway",
 		"Send OPTIONS to each address of a gateway", client.RoleOperator, client.RoleRouting), s.ping)
 	routing := []string{client.RoleRouting}
 	resource[*fsm.GatewayGroup, client.GatewayGroupSettings, client.GatewayGroup]{

@@ -44,7 +44,7 @@ type FieldSchema struct {
 func (s *server) addSchemas(api huma.API) {
 	op := tagged("cluster", operation(api, http.MethodGet, "/schemas", "list-schemas", "Describe the settings of all entities"))
 	op.Metadata[metaLocal] = true
-	huma.Register(api, op, func(ctx context.Context, _ *Reading) (*page[EntitySchema], error) {
+	register(api, op, func(ctx context.Context, _ *Reading) (*page[EntitySchema], error) {
 		var items []EntitySchema
 		for _, e := range fsm.Entities() {
 			fields := e.Fields()

@@ -38,17 +38,17 @@ func (s *server) addSession(api huma.API) {
 	}
 	signIn := op(http.MethodPost, "", "sign-in", "Sign in with a password")
 	signIn.Security, signIn.MaxBodyBytes = nil, maxSignInBytes
-	huma.Register(api, signIn, s.signIn)
+	register(api, signIn, s.signIn)
 	whoAmI := op(http.MethodGet, "", "get-session", "Show who asks; with the session's cookie, get a ticket")
 	whoAmI.Metadata[metaLocal], whoAmI.Metadata[metaCookie] = true, true
-	huma.Register(api, whoAmI, func(ctx context.Context, _ *Reading) (*object[client.Identity], error) {
+	register(api, whoAmI, func(ctx context.Context, _ *Reading) (*object[client.Identity], error) {
 		return &object[client.Identity]{Body: s.identity(asking(ctx))}, nil
 	})
-	huma.Register(api, op(http.MethodDelete, "", "sign-out", "Sign out"), personal(s.signOut))
+	register(api, op(http.MethodDelete, "", "sign-out", "Sign out"), personal(s.signOut))
 	huma.Register(api, op(http.MethodPost, "/activity", "touch-session", "Say that the user is still there"), personal(s.touchSession))
-	huma.Register(api, op(http.MethodPut, "/password", "change-password", "Change one's own password"), personal(s.changePassword))
-	huma.Register(api, op(http.MethodPost, "/totp", "offer-totp", "Make a key for an authenticator app"), personal(offerTOTP))
-	huma.Register(api, op(http.MethodPut, "/totp", "enrol-totp", "Confirm the key, and need its codes from now on"), personal(s.enrolTOTP))
+	register(api, op(http.MethodPut, "/password", "change-password", "Change one's own password"), personal(s.changePassword))
+	register(api, op(http.MethodPost, "/totp", "offer-totp", "Make a key for an authenticator app"), personal(offerTOTP))
+	register(api, op(http.MethodPut, "/totp", "enrol-totp", "Confirm the key, and need its codes from now on"), personal(s.enrolTOTP))
 }
 
 // personal makes the handler of an operation that means nothing to a token.

@@ -21,7 +21,7 @@ func (s *server) addSinks(api huma.API) {
 		server: s, tag: "sinks", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling, client.RoleAuditor},
 		status: s.sinkStatus, prepare: s.prepareSink,
 	}.serve(api)
-	huma.Register(api, tagged("sinks", operation(api, http.MethodPost, "/sinks/{id}/seek", "seek-sink",
+	register(api, tagged("sinks", operation(api, http.MethodPost, "/sinks/{id}/seek", "seek-sink",
 		"Move a sink's cursor, to send CDRs again or to skip them", client.RoleAdmin)), s.seekSink)
 	s.addEvents(api)
 }

@@ -20,11 +20,11 @@ func (s *server) addSounds(api huma.API) {
 		Description: "The sound",
 		Content:     map[string]*huma.MediaType{client.SoundType: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}},
 	}
-	huma.Register(api, op(http.MethodGet, "/sounds", "list-sounds", "List the sounds that can be played into calls"), s.sounds)
-	huma.Register(api, get, s.sound)
-	huma.Register(api, op(http.MethodPut, "/sounds/{id}", "put-sound",
+	register(api, op(http.MethodGet, "/sounds", "list-sounds", "List the sounds that can be played into calls"), s.sounds)
+	register(api, get, s.sound)
+	register(api, op(http.MethodPut, "/sounds/{id}", "put-sound",
 		"Store a sound: a mono WAV file of 8,000 Hz and at most a minute", client.RoleOperator, client.RoleBilling), s.putSound)
-	huma.Register(api, op(http.MethodDelete, "/sounds/{id}", "delete-sound", "Delete a sound", client.RoleOperator, client.RoleBilling), s.deleteSound)
+	register(api, op(http.MethodDelete, "/sounds/{id}", "delete-sound", "Delete a sound", client.RoleOperator, client.RoleBilling), s.deleteSound)
 }
 
 func (s *server) sounds(ctx context.Context, in *Paging) (*page[client.Sound], error) {

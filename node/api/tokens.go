@@ -15,9 +15,9 @@ func (s *server) addTokens(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return tagged("tokens", operation(api, method, path, id, summary, client.RoleAdmin))
 	}
-	huma.Register(api, op(http.MethodGet, "/tokens", "list-tokens", "List API tokens, without their secrets"), s.tokens)
-	huma.Register(api, op(http.MethodPost, "/tokens", "create-token", "Make an API token; its secret is shown once"), s.createToken)
-	huma.Register(api, op(http.MethodDelete, "/tokens/{id}", "revoke-token", "Revoke an API token"), s.revokeToken)
+	register(api, op(http.MethodGet, "/tokens", "list-tokens", "List API tokens, without their secrets"), s.tokens)
+	register(api, op(http.MethodPost, "/tokens", "create-token", "Make an API token; its secret is shown once"), s.createToken)
+	register(api, op(http.MethodDelete, "/tokens/{id}", "revoke-token", "Revoke an API token"), s.revokeToken)
 }
 
 func (s *server) tokens(ctx context.Context, in *Paging) (*page[client.Token], error) {

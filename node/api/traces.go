@@ -24,7 +24,7 @@ func (s *server) addTraces(api huma.API) {
 		content[f.kind] = &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString, Format: f.format}}
 	}
 	op.Responses["200"] = &huma.Response{Description: "The messages in the form that was asked for", Content: content}
-	huma.Register(api, op, s.trace)
+	register(api, op, s.trace)
 }
 
 type getTrace struct {

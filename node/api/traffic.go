@@ -22,7 +22,7 @@ import (
 func (s *server) addTraffic(api huma.API) {
 	op := tagged("cdrs", operation(api, http.MethodGet, "/traffic", "list-traffic", "Sum up calls: ASR, ACD, PDD, causes and money"))
 	op.Description = "A call counts in the minute in which it was booked, about five seconds after its end."
-	huma.Register(api, op, s.traffic)
+	register(api, op, s.traffic)
 }
 
 type trafficQuery struct {

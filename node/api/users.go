@@ -26,9 +26,9 @@ func (s *server) addUsers(api huma.API) {
 			return nil
 		},
 	}.serve(api)
-	huma.Register(api, op(http.MethodPost, "/users/{id}/unlock", "unlock-user", "Forget a user's failed sign-ins", client.RoleAdmin), s.unlockUser)
-	huma.Register(api, op(http.MethodGet, "/sessions", "list-sessions", "List who is signed in", client.RoleAuditor), s.sessions)
-	huma.Register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
+	register(api, op(http.MethodPost, "/users/{id}/unlock", "unlock-user", "Forget a user's failed sign-ins", client.RoleAdmin), s.unlockUser)
+	register(api, op(http.MethodGet, "/sessions", "list-sessions", "List who is signed in", client.RoleAuditor), s.sessions)
+	register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
 }
 
 func userStatus(st *fsm.State, u *fsm.User, out *client.User) {
