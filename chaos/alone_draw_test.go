@@ -6,6 +6,12 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 )
 
 // step lets one random thing happen.
@@ -20,21 +26,21 @@ func (a *alone) step() {
 	case n < 92 && len(a.sent) > 0: // a retry, or a duplicate on its way for long
 		a.commit(a.sent[a.dice.IntN(len(a.sent))])
 	case n < 96:
-		a.at += fsm.Time(a.dice.IntN(int(20 * time.Second / time.Microsecond)))
+		a.at += core.Time(a.dice.IntN(int(20 * time.Second / time.Microsecond)))
 		a.do(&fsm.Tick{})
 	default:
-		a.do(&fsm.Beat{Silent: a.calls[max(0, len(a.calls)-a.dice.IntN(3)):]})
+		a.do(&calls.Beat{Silent: a.calls[max(0, len(a.calls)-a.dice.IntN(3)):]})
 	}
 }
 
 // someCall draws a call and the epoch that its sender believes in: sometimes an
 // old one.
-func (a *alone) someCall() (c fsm.Call, epoch fsm.Epoch) {
+func (a *alone) someCall() (c calls.Call, epoch core.Epoch) {
 	if len(a.calls) == 0 {
 		return c, 0
 	}
 	id := a.calls[max(0, len(a.calls)-1-a.dice.IntN(8))]
-	c, ok := a.state.Call(id)
+	c, ok := a.state.Calls.Call(id)
 	if !ok {
 		c.ID, c.Owner, c.Epoch = id, "n1", 1
 	}
@@ -53,28 +59,28 @@ func (a *alone) callStep() {
 	}
 	switch n := a.dice.IntN(10); {
 	case n < 4 || len(a.calls) == 0:
-		var id fsm.CallID
+		var id core.CallID
 		for i := range id {
 			id[i] = byte(a.dice.Uint32())
 		}
 		a.calls = append(a.calls, id)
-		a.from(node, &fsm.StartCall{
+		a.from(node, &calls.StartCall{
 			Call: id, Source: phone(a.dice.IntN(2)), SourceVia: "udp", Caller: fmt.Sprint(4420, a.dice.IntN(4)), Callee: fmt.Sprint(8613, a.dice.IntN(100)),
 			SIPCallID: fmt.Sprintf("%x", id[:6]), ServiceAddr: "10.0.9." + string(node[1:]),
 		})
 	case n < 5:
-		a.from(node, &fsm.Progress{Call: c.ID, Epoch: epoch, Candidate: uint8(a.dice.IntN(2)), Status: 180})
+		a.from(node, &calls.Progress{Call: c.ID, Epoch: epoch, Candidate: uint8(a.dice.IntN(2)), Status: 180})
 	case n < 7:
-		a.from(node, &fsm.AnswerCall{Call: c.ID, Epoch: epoch, Candidate: uint8(a.dice.IntN(2)), Codec: "PCMA"})
+		a.from(node, &calls.AnswerCall{Call: c.ID, Epoch: epoch, Candidate: uint8(a.dice.IntN(2)), Codec: "PCMA"})
 	case n < 8:
-		a.from(node, &fsm.ExtendCall{Call: c.ID, Epoch: epoch, QuotaSeq: c.QuotaSeq + 1})
+		a.from(node, &calls.ExtendCall{Call: c.ID, Epoch: epoch, QuotaSeq: c.QuotaSeq + 1})
 	default:
-		how := []fsm.EndKind{fsm.EndFact, fsm.EndFact, fsm.EndDecision, fsm.EndVoid}[a.dice.IntN(4)]
-		by := fsm.ByCaller
-		if how == fsm.EndDecision {
-			by = fsm.ByServer
+		how := []calls.EndKind{calls.EndFact, calls.EndFact, calls.EndDecision, calls.EndVoid}[a.dice.IntN(4)]
+		by := core.ByCaller
+		if how == calls.EndDecision {
+			by = core.ByServer
 		}
-		a.from(node, &fsm.EndCall{Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487})
+		a.from(node, &calls.EndCall{Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487})
 	}
 }
 
@@ -84,14 +90,14 @@ func (a *alone) moneyStep() {
 	version := 2 + a.index
 	switch a.dice.IntN(4) {
 	case 0:
-		a.do(&fsm.ImportRates{Table: "sell", Version: version, Rows: fsm.PackRates([]fsm.RateRow{{
+		a.do(&rates.ImportRates{Table: "sell", Version: version, Rows: rates.PackRates([]rates.RateRow{{
 			Prefix: "86", Price: billing.Price(1+a.dice.IntN(90)) * 1_000_000, First: 1, Next: 1,
 		}})})
-		a.do(&fsm.ActivateRates{Table: "sell", Version: version, Rows: 1})
+		a.do(&rates.ActivateRates{Table: "sell", Version: version, Rows: 1})
 	case 1:
-		a.do(&fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: fmt.Sprint(4420, a.dice.IntN(4))}, For: 10 * time.Second})
+		a.do(&fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: fmt.Sprint(4420, a.dice.IntN(4))}, For: 10 * time.Second})
 	default:
-		a.do(&fsm.TopUp{Account: account, Amount: billing.Amount(1 + a.dice.IntN(300_000)), Memo: fmt.Sprint("p", a.dice.IntN(60))})
+		a.do(&ledger.TopUp{Account: account, Amount: billing.Amount(1 + a.dice.IntN(300_000)), Memo: fmt.Sprint("p", a.dice.IntN(60))})
 	}
 }
 
@@ -101,18 +107,18 @@ func (a *alone) memberStep() {
 	other := nodesAlone[a.dice.IntN(len(nodesAlone))]
 	switch a.dice.IntN(6) {
 	case 0, 1:
-		down := &fsm.NodeDown{Node: node, Incarnation: a.incarnations[node], Exited: a.dice.IntN(2) == 0}
+		down := &members.NodeDown{Node: node, Incarnation: a.incarnations[node], Exited: a.dice.IntN(2) == 0}
 		for _, n := range nodesAlone {
 			if n != node && a.dice.IntN(4) > 0 {
-				down.FencingVotes = append(down.FencingVotes, fsm.FencingVote{Node: n, Incarnation: a.incarnations[n]})
+				down.FencingVotes = append(down.FencingVotes, members.FencingVote{Node: n, Incarnation: a.incarnations[n]})
 			}
 		}
 		a.from(other, down)
 	case 2, 3:
 		a.rise(node)
 	case 4:
-		a.from(node, &fsm.HandOver{IP: "10.0.9." + string(other[1:]), To: nodesAlone[a.dice.IntN(3)]})
+		a.from(node, &members.HandOver{IP: "10.0.9." + string(other[1:]), To: nodesAlone[a.dice.IntN(3)]})
 	default:
-		a.do(&fsm.SetDrain{Node: node, On: a.dice.IntN(2) == 0, By: "ann"})
+		a.do(&members.SetDrain{Node: node, On: a.dice.IntN(2) == 0, By: "ann"})
 	}
 }

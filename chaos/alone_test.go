@@ -12,6 +12,12 @@ import (
 	"tandem/billing"
 	"tandem/chaos"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 )
 
 var (
@@ -27,18 +33,18 @@ type alone struct {
 	state *fsm.State
 	twin  *fsm.State // restored now and then
 	index uint64
-	at    fsm.Time
+	at    core.Time
 	found []string
 
-	incarnations map[fsm.NodeID]uint64 // incarnations
-	seqs         map[fsm.NodeID]uint64
-	sent         []fsm.Command             // the newest, to be repeated
-	replies      map[fsm.Origin]fsm.Result // first answers
-	paid         map[string]billing.Amount // by account, what was acknowledged
-	calls        []fsm.CallID              // begun
-	epoch        map[fsm.CallID]fsm.Epoch  // highest seen
-	spot         map[string]fsm.Address    // last look at each service address
-	cdrs         map[fsm.CallID]int        // originals
+	incarnations map[core.NodeID]uint64 // incarnations
+	seqs         map[core.NodeID]uint64
+	sent         []core.Command             // the newest, to be repeated
+	replies      map[core.Origin]fsm.Result // first answers
+	paid         map[string]billing.Amount  // by account, what was acknowledged
+	calls        []core.CallID              // begun
+	epoch        map[core.CallID]core.Epoch // highest seen
+	spot         map[string]members.Address // last look at each service address
+	cdrs         map[core.CallID]int        // originals
 	final        chaos.Final
 }
 
@@ -51,61 +57,61 @@ func newAlone(seed uint64) *alone {
 	key := [16]byte{byte(seed)}
 	a := &alone{
 		dice: rand.New(rand.NewPCG(seed, 2)), state: fsm.New(fsm.Config{HashKey: key}), twin: fsm.New(fsm.Config{HashKey: key}), at: bigBang,
-		incarnations: map[fsm.NodeID]uint64{}, seqs: map[fsm.NodeID]uint64{}, replies: map[fsm.Origin]fsm.Result{}, paid: map[string]billing.Amount{},
-		epoch: map[fsm.CallID]fsm.Epoch{}, spot: map[string]fsm.Address{}, cdrs: map[fsm.CallID]int{},
+		incarnations: map[core.NodeID]uint64{}, seqs: map[core.NodeID]uint64{}, replies: map[core.Origin]fsm.Result{}, paid: map[string]billing.Amount{},
+		epoch: map[core.CallID]core.Epoch{}, spot: map[string]members.Address{}, cdrs: map[core.CallID]int{},
 	}
 	for _, n := range nodesAlone {
 		a.rise(n)
 	}
 	for table, price := range map[string]billing.Price{"sell": 60_000_000, "buy": 30_000_000} {
-		a.do(&fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}})
-		a.do(&fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
-		a.do(&fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
+		a.do(&fsm.Put{Record: &rates.RateTable{ID: table, Currency: "USD"}})
+		a.do(&rates.ImportRates{Table: table, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
+		a.do(&rates.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	for i, id := range []string{"acme", "blue"} {
-		a.do(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
-		a.do(&fsm.Put{Record: &fsm.MappingGateway{ID: id + "-in", Account: id, Addrs: []fsm.Prefix{{IP: phone(i).IP, Bits: 128}}}})
+		a.do(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: "sell"}})
+		a.do(&fsm.Put{Record: &directory.MappingGateway{ID: id + "-in", Account: id, Addrs: []core.Prefix{{IP: phone(i).IP, Bits: 128}}}})
 	}
 	for i, id := range []string{"telco", "other"} {
-		a.do(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
-		a.do(&fsm.Put{Record: &fsm.RoutingGateway{ID: id + "-out", Account: id, Prefixes: []string{"86"}, Addrs: []fsm.Addr{phone(9 + i)}}})
+		a.do(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Vendor, Currency: "USD", RateTable: "buy"}})
+		a.do(&fsm.Put{Record: &directory.RoutingGateway{ID: id + "-out", Account: id, Prefixes: []string{"86"}, Addrs: []core.Addr{phone(9 + i)}}})
 	}
 	return a
 }
 
 // bigBang is when the log begins.
-const bigBang fsm.Time = 1e15
+const bigBang core.Time = 1e15
 
-var nodesAlone = []fsm.NodeID{"n1", "n2", "n3"}
+var nodesAlone = []core.NodeID{"n1", "n2", "n3"}
 
 // phone is a signalling address.
-func phone(i int) fsm.Addr {
-	return fsm.Addr{IP: [16]byte{10: 0xff, 11: 0xff, 12: 10, 13: 0, 14: 2, 15: byte(i + 1)}, Port: 5060}
+func phone(i int) core.Addr {
+	return core.Addr{IP: [16]byte{10: 0xff, 11: 0xff, 12: 10, 13: 0, 14: 2, 15: byte(i + 1)}, Port: 5060}
 }
 
 // rise announces a new incarnation of a node with its service address.
-func (a *alone) rise(n fsm.NodeID) {
+func (a *alone) rise(n core.NodeID) {
 	a.incarnations[n]++
 	a.seqs[n] = 0
 	ip := "10.0.9." + string(n[1:])
-	a.from(n, &fsm.NodeUp{
-		Node: n, Incarnation: a.incarnations[n], Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: ip, Public: ip, Move: "bind"}},
+	a.from(n, &members.NodeUp{
+		Node: n, Incarnation: a.incarnations[n], Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: ip, Public: ip, Move: "bind"}},
 	})
 }
 
 // do commits a command of an operator.
-func (a *alone) do(body fsm.Body) fsm.Result { return a.from("n1", body) }
+func (a *alone) do(body core.Body) fsm.Result { return a.from("n1", body) }
 
 // from commits a command that a node proposes.
-func (a *alone) from(n fsm.NodeID, body fsm.Body) fsm.Result {
+func (a *alone) from(n core.NodeID, body core.Body) fsm.Result {
 	a.seqs[n]++
 	seq := a.seqs[n]
 	low := uint64(1)
 	if seq > 20 {
 		low = seq - 20
 	}
-	cmd := fsm.Command{Origin: fsm.Origin{Node: n, Incarnation: a.incarnations[n], Seq: seq, Low: low}, Age: time.Duration(a.dice.IntN(3000)) * time.Millisecond, Body: body}
-	if top, ok := body.(*fsm.TopUp); ok {
+	cmd := core.Command{Origin: core.Origin{Node: n, Incarnation: a.incarnations[n], Seq: seq, Low: low}, Age: time.Duration(a.dice.IntN(3000)) * time.Millisecond, Body: body}
+	if top, ok := body.(*ledger.TopUp); ok {
 		cmd.Key = "till/" + top.Memo
 	}
 	return a.commit(cmd)
@@ -113,11 +119,11 @@ func (a *alone) from(n fsm.NodeID, body fsm.Body) fsm.Result {
 
 // commit applies one command on both replicas and holds the answer against the
 // model.
-func (a *alone) commit(cmd fsm.Command) fsm.Result {
+func (a *alone) commit(cmd core.Command) fsm.Result {
 	before, doomed := a.look(cmd.Body), a.doomed(cmd.Body)
 	a.index++
-	a.at += fsm.Time(a.dice.IntN(200_000))
-	entry := fsm.Entry{At: a.at, Commands: []fsm.Command{cmd}}
+	a.at += core.Time(a.dice.IntN(200_000))
+	entry := fsm.Entry{At: a.at, Commands: []core.Command{cmd}}
 	applied, again := a.state.Apply(a.index, entry), a.twin.Apply(a.index, entry)
 	r := applied.Results[0]
 	if !bytes.Equal(fsm.AppendResult(nil, &r), fsm.AppendResult(nil, &again.Results[0])) {
@@ -125,8 +131,8 @@ func (a *alone) commit(cmd fsm.Command) fsm.Result {
 	}
 	a.repeated(cmd, r)
 	a.fenced(cmd, before, r)
-	if down, ok := cmd.Body.(*fsm.NodeDown); ok && doomed {
-		if m, _ := a.state.Member(down.Node); !m.Up {
+	if down, ok := cmd.Body.(*members.NodeDown); ok && doomed {
+		if m, _ := a.state.Members.Member(down.Node); !m.Up {
 			a.bad("%s was declared dead without proof: %+v", down.Node, down)
 		}
 	}
@@ -157,11 +163,11 @@ func (a *alone) inspect() {
 
 // repeated: a command that comes again gets its first answer or none, and a
 // payment is made once.
-func (a *alone) repeated(cmd fsm.Command, r fsm.Result) {
+func (a *alone) repeated(cmd core.Command, r fsm.Result) {
 	first, again := a.replies[cmd.Origin]
-	if again && r.Code != fsm.StaleCommand && !bytes.Equal(fsm.AppendResult(nil, &r), fsm.AppendResult(nil, &first)) {
+	if again && r.Code != core.StaleCommand && !bytes.Equal(fsm.AppendResult(nil, &r), fsm.AppendResult(nil, &first)) {
 		switch cmd.Body.(type) {
-		case *fsm.EndCall, *fsm.NodeUp: // accepted from whoever is down, too
+		case *calls.EndCall, *members.NodeUp: // accepted from whoever is down, too
 		default:
 			a.bad("%T came again and got %+v, first it was %+v", cmd.Body, r, first)
 		}
@@ -170,7 +176,7 @@ func (a *alone) repeated(cmd fsm.Command, r fsm.Result) {
 		return
 	}
 	a.replies[cmd.Origin] = r
-	if top, ok := cmd.Body.(*fsm.TopUp); ok && r.Code == fsm.OK {
+	if top, ok := cmd.Body.(*ledger.TopUp); ok && r.Code == core.OK {
 		if _, known := a.paid[top.Memo]; !known {
 			a.paid[top.Memo] = top.Amount
 		}
@@ -178,55 +184,55 @@ func (a *alone) repeated(cmd fsm.Command, r fsm.Result) {
 }
 
 // look returns the call that a command is about, as it is before.
-func (a *alone) look(body fsm.Body) (c fsm.Call) {
+func (a *alone) look(body core.Body) (c calls.Call) {
 	switch b := body.(type) {
-	case *fsm.Progress:
-		c, _ = a.state.Call(b.Call)
-	case *fsm.AnswerCall:
-		c, _ = a.state.Call(b.Call)
-	case *fsm.ExtendCall:
-		c, _ = a.state.Call(b.Call)
-	case *fsm.EndCall:
-		c, _ = a.state.Call(b.Call)
+	case *calls.Progress:
+		c, _ = a.state.Calls.Call(b.Call)
+	case *calls.AnswerCall:
+		c, _ = a.state.Calls.Call(b.Call)
+	case *calls.ExtendCall:
+		c, _ = a.state.Calls.Call(b.Call)
+	case *calls.EndCall:
+		c, _ = a.state.Calls.Call(b.Call)
 	}
 	return c
 }
 
 // doomed says whether a command declares a node dead that lives, without proof:
 // nobody has seen its process end, and fewer than a majority fencing vote.
-func (a *alone) doomed(body fsm.Body) bool {
-	down, ok := body.(*fsm.NodeDown)
+func (a *alone) doomed(body core.Body) bool {
+	down, ok := body.(*members.NodeDown)
 	if !ok || down.Exited {
 		return false
 	}
-	from := map[fsm.NodeID]bool{}
+	from := map[core.NodeID]bool{}
 	for _, p := range down.FencingVotes {
-		if m, ok := a.state.Member(p.Node); ok && m.Up && m.Incarnation == p.Incarnation && p.Node != down.Node {
+		if m, ok := a.state.Members.Member(p.Node); ok && m.Up && m.Incarnation == p.Incarnation && p.Node != down.Node {
 			from[p.Node] = true
 		}
 	}
-	m, ok := a.state.Member(down.Node)
+	m, ok := a.state.Members.Member(down.Node)
 	return ok && m.Up && m.Incarnation == down.Incarnation && len(from) < 2
 }
 
 // fenced: who does not own a call decides nothing about it.
-func (a *alone) fenced(cmd fsm.Command, c fsm.Call, r fsm.Result) {
-	var epoch fsm.Epoch
+func (a *alone) fenced(cmd core.Command, c calls.Call, r fsm.Result) {
+	var epoch core.Epoch
 	switch b := cmd.Body.(type) {
-	case *fsm.Progress:
+	case *calls.Progress:
 		epoch = b.Epoch
-	case *fsm.AnswerCall:
+	case *calls.AnswerCall:
 		epoch = b.Epoch
-	case *fsm.ExtendCall:
+	case *calls.ExtendCall:
 		epoch = b.Epoch
-	case *fsm.EndCall:
-		if epoch = b.Epoch; b.How == fsm.EndFact {
+	case *calls.EndCall:
+		if epoch = b.Epoch; b.How == calls.EndFact {
 			return
 		}
 	default:
 		return
 	}
-	if c.ID != (fsm.CallID{}) && epoch != c.Epoch && r.Code == fsm.OK && r.Index == a.index {
+	if c.ID != (core.CallID{}) && epoch != c.Epoch && r.Code == core.OK && r.Index == a.index {
 		a.bad("%T of epoch %d was accepted, call %x is %s's in epoch %d", cmd.Body, epoch, c.ID[:4], c.Owner, c.Epoch)
 	}
 }
@@ -236,7 +242,7 @@ func (a *alone) keep(applied fsm.Applied) {
 	a.final.CDRs = append(a.final.CDRs, applied.CDRs...)
 	a.final.Transfers = append(a.final.Transfers, applied.Transfers...)
 	for _, c := range applied.CDRs {
-		if c.Amends == 0 && c.Call != (fsm.CallID{}) {
+		if c.Amends == 0 && c.Call != (core.CallID{}) {
 			if a.cdrs[c.Call]++; a.cdrs[c.Call] > 1 {
 				a.bad("call %x has %d CDRs", c.Call[:4], a.cdrs[c.Call])
 			}
@@ -246,7 +252,7 @@ func (a *alone) keep(applied fsm.Applied) {
 
 // owners: epochs of addresses only grow, and change with the owner.
 func (a *alone) owners() {
-	for _, addr := range a.state.Addresses() {
+	for _, addr := range a.state.Members.Addresses() {
 		old, ok := a.spot[addr.IP]
 		moved := old.Owner != addr.Owner || old.Incarnation != addr.Incarnation
 		if ok && (addr.Epoch < old.Epoch || moved && addr.Epoch == old.Epoch) {
@@ -280,13 +286,13 @@ func (a *alone) finish() []string {
 		a.rise(n)
 	}
 	for _, id := range a.calls {
-		if c, ok := a.state.Call(id); ok {
-			a.from(c.Owner, &fsm.EndCall{Call: id, Epoch: c.Epoch, How: fsm.EndFact, By: fsm.ByCaller})
+		if c, ok := a.state.Calls.Call(id); ok {
+			a.from(c.Owner, &calls.EndCall{Call: id, Epoch: c.Epoch, How: calls.EndFact, By: core.ByCaller})
 		}
 	}
 	payments := map[string]billing.Amount{}
 	for _, t := range a.final.Transfers {
-		if t.Kind == fsm.TransferPayment {
+		if t.Kind == ledger.TransferPayment {
 			payments[t.Memo] += t.Amount
 		}
 	}
@@ -308,14 +314,14 @@ func (a *alone) finish() []string {
 // books reads the ledger.
 func (a *alone) books() chaos.Reading {
 	r := chaos.Reading{Node: "alone", Index: a.state.Index(), Hash: a.state.Hash()}
-	for _, acct := range a.state.Accounts("", 100) {
+	for _, acct := range a.state.Ledger.Accounts("", 100) {
 		kind := "client:"
-		if acct.Type == fsm.Vendor {
+		if acct.Type == ledger.Vendor {
 			kind = "vendor:"
 		}
 		r.Accounts = append(r.Accounts, chaos.Account{Name: kind + acct.ID, Currency: acct.Currency, Balance: acct.Balance})
 	}
-	for _, h := range a.state.Houses() {
+	for _, h := range a.state.Ledger.Houses() {
 		r.Accounts = append(r.Accounts, chaos.Account{Name: h.Name, Currency: h.Currency, Balance: billing.Balance{Funds: h.Amount, Overdraft: true}})
 	}
 	return r

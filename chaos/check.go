@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // Violation is a promise that a history shows to be broken.
@@ -169,10 +171,10 @@ func checkSequence(h *History, bad report) {
 
 // originals returns the CDRs of a node by the customer's Call-ID. Amendments are
 // left out, and refusals that a node made by itself, which have no Call-ID.
-func (f *Final) originals() map[string][]fsm.CDR {
-	byCall := map[string][]fsm.CDR{}
+func (f *Final) originals() map[string][]calls.CDR {
+	byCall := map[string][]calls.CDR{}
 	for _, c := range f.CDRs {
-		if c.Amends == 0 && c.SIPCallIDA != "" && c.Mode != fsm.ModeExternal {
+		if c.Amends == 0 && c.SIPCallIDA != "" && c.Mode != calls.ModeExternal {
 			byCall[c.SIPCallIDA] = append(byCall[c.SIPCallIDA], c)
 		}
 	}
@@ -218,7 +220,7 @@ func checkDurations(h *History, bad report) {
 			if c.Estimated {
 				least, most = 0, most+slackEstimated
 			}
-			if _, late := h.within(call.Answered, max(call.Ended, call.Released), anyWindow); c.EndedBy == fsm.ByServer && late {
+			if _, late := h.within(call.Answered, max(call.Ended, call.Released), anyWindow); c.EndedBy == core.ByServer && late {
 				least = 0 // voice ends with the money, the BYE waits for the commit
 			}
 			if c.Duration < least || c.Duration > most {
@@ -247,9 +249,9 @@ func (h *History) pickedUp(call Call) time.Duration {
 // one in doubt is there once or not at all.
 func checkTopUps(h *History, bad report) {
 	for _, f := range h.Finals {
-		payments := map[string][]fsm.Transfer{}
+		payments := map[string][]ledger.Transfer{}
 		for _, t := range f.Transfers {
-			if t.Kind == fsm.TransferPayment {
+			if t.Kind == ledger.TransferPayment {
 				payments[t.Memo] = append(payments[t.Memo], t)
 			}
 		}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // checkAgreement verifies that all nodes have the same state at the same index, and in the end
@@ -12,7 +12,7 @@ import (
 func checkAgreement(h *History, bad report) {
 	first := map[uint64]*Reading{}
 	for r := range h.readings {
-		if r.Hash == (fsm.Hash{}) {
+		if r.Hash == (core.Hash{}) {
 			continue
 		}
 		other := first[r.Index]

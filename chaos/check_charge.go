@@ -7,14 +7,15 @@ import (
 	"strings"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/ledger"
 )
 
 // flows are what clients and vendors have gained by one record, by their ledger names.
 type flows map[string]billing.Amount
 
 // flowsOf returns what a CDR says that its call has moved, with taxes and commissions.
-func flowsOf(c *fsm.CDR) flows {
+func flowsOf(c *calls.CDR) flows {
 	f := flows{"client:" + c.Account: -c.Fee - c.Tax(), "vendor:" + c.Vendor: c.Cost + c.CostTax()}
 	for _, h := range c.Agents {
 		f["client:"+h.Account] = h.Earned - h.TaxRate.Gross(h.Fee)
@@ -50,12 +51,12 @@ func checkCharges(h *History, bad report) {
 func isNothing(_ string, a billing.Amount) bool { return a == 0 }
 
 func (f *Final) movedByCDR(bad report) map[uint64]flows {
-	moved, seen := map[uint64]flows{}, map[fsm.Transfer]bool{}
+	moved, seen := map[uint64]flows{}, map[ledger.Transfer]bool{}
 	for _, t := range f.Transfers {
-		if t.CDR == 0 || strings.HasPrefix(t.Currency, fsm.PackageUnit("")) {
+		if t.CDR == 0 || strings.HasPrefix(t.Currency, ledger.PackageUnit("")) {
 			continue
 		}
-		what := fsm.Transfer{Kind: t.Kind, CDR: t.CDR, Debit: t.Debit, Credit: t.Credit}
+		what := ledger.Transfer{Kind: t.Kind, CDR: t.CDR, Debit: t.Debit, Credit: t.Credit}
 		if seen[what] {
 			bad("%s: transfer %d moves money for CDR %d again", f.Node, t.Seq, t.CDR)
 		}
@@ -72,7 +73,7 @@ func (f *Final) movedByCDR(bad report) map[uint64]flows {
 }
 
 // checkPrices recomputes each level of a CDR. Talk time beyond the grant is not charged.
-func checkPrices(node string, c *fsm.CDR, bad report) {
+func checkPrices(node string, c *calls.CDR, bad report) {
 	if c.Answered == 0 && (c.Fee != 0 || c.Cost != 0) {
 		bad("%s: CDR %d was not answered, its fee is %v and its cost %v", node, c.Seq, c.Fee, c.Cost)
 		return
@@ -103,12 +104,12 @@ func checkPrices(node string, c *fsm.CDR, bad report) {
 // checkBookings verifies that no period of a subscription or a phone is booked twice. The memo names it.
 func checkBookings(h *History, bad report) {
 	for _, f := range h.Finals {
-		seen := map[fsm.Transfer]bool{}
+		seen := map[ledger.Transfer]bool{}
 		for _, t := range f.Transfers {
-			if t.Kind != fsm.TransferRent && t.Kind != fsm.TransferMinimum && t.Kind != fsm.TransferGift {
+			if t.Kind != ledger.TransferRent && t.Kind != ledger.TransferMinimum && t.Kind != ledger.TransferGift {
 				continue
 			}
-			what := fsm.Transfer{Kind: t.Kind, Memo: t.Memo}
+			what := ledger.Transfer{Kind: t.Kind, Memo: t.Memo}
 			if seen[what] {
 				bad("%s: transfer %d books the %v of %s again", f.Node, t.Seq, t.Kind, t.Memo)
 			}

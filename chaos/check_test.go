@@ -9,7 +9,9 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // healthy is a history with nothing wrong: a payment, a call of one minute, a
@@ -20,19 +22,19 @@ func healthy() chaos.History {
 	fee, paid := rate.Cost(time.Minute), cost.Cost(time.Minute)
 	final := func(node string) chaos.Final {
 		return chaos.Final{
-			Reading: chaos.Reading{At: time.Hour, Node: node, Index: 9, Hash: fsm.Hash{9}, Accounts: []chaos.Account{
+			Reading: chaos.Reading{At: time.Hour, Node: node, Index: 9, Hash: core.Hash{9}, Accounts: []chaos.Account{
 				{Name: "client:acme", Currency: "EUR", Balance: billing.Balance{Funds: billing.Unit - fee}},
 				{Name: "vendor:fast", Currency: "EUR", Balance: billing.Balance{Funds: paid}},
 				{Name: "house:cash", Currency: "EUR", Balance: billing.Balance{Funds: -billing.Unit, Overdraft: true}},
 				{Name: "house:revenue", Currency: "EUR", Balance: billing.Balance{Funds: fee, Overdraft: true}},
 				{Name: "house:cost", Currency: "EUR", Balance: billing.Balance{Funds: -paid, Overdraft: true}},
 			}},
-			Transfers: []fsm.Transfer{
-				{Seq: 1, Debit: "house:cash", Credit: "client:acme", Amount: billing.Unit, Currency: "EUR", Kind: fsm.TransferPayment, Memo: "p1"},
-				{Seq: 2, Debit: "client:acme", Credit: "house:revenue", Amount: fee, Currency: "EUR", Kind: fsm.TransferCharge, CDR: 1},
-				{Seq: 3, Debit: "house:cost", Credit: "vendor:fast", Amount: paid, Currency: "EUR", Kind: fsm.TransferCost, CDR: 1},
+			Transfers: []ledger.Transfer{
+				{Seq: 1, Debit: "house:cash", Credit: "client:acme", Amount: billing.Unit, Currency: "EUR", Kind: ledger.TransferPayment, Memo: "p1"},
+				{Seq: 2, Debit: "client:acme", Credit: "house:revenue", Amount: fee, Currency: "EUR", Kind: ledger.TransferCharge, CDR: 1},
+				{Seq: 3, Debit: "house:cost", Credit: "vendor:fast", Amount: paid, Currency: "EUR", Kind: ledger.TransferCost, CDR: 1},
 			},
-			CDRs: []fsm.CDR{
+			CDRs: []calls.CDR{
 				{Seq: 1, Account: "acme", Vendor: "fast", SIPCallIDA: "call-1", Answered: 1, Duration: time.Minute, RateTable: "sell", RateVersion: 1, Rate: rate, CostRate: cost, Fee: fee, Cost: paid, Reserved: fee},
 				{Seq: 2, SIPCallIDA: "call-2", SIPStatus: 402},
 			},
@@ -74,7 +76,7 @@ func healthy() chaos.History {
 			{Wish: chaos.Blocked, Number: "4420", Asked: 40 * time.Second, Set: 41 * time.Second, Undo: 50 * time.Second, Lifted: 51 * time.Second},
 			{Wish: chaos.Registered, Number: "1001", Asked: 40 * time.Second, Set: 41 * time.Second},
 		},
-		Readings: []chaos.Reading{{At: time.Second, Node: "n1", Index: 3, Hash: fsm.Hash{3}, Accounts: []chaos.Account{
+		Readings: []chaos.Reading{{At: time.Second, Node: "n1", Index: 3, Hash: core.Hash{3}, Accounts: []chaos.Account{
 			{Name: "client:acme", Currency: "EUR", Balance: billing.Balance{Funds: billing.Unit, Reserved: fee}},
 			{Name: "house:cash", Currency: "EUR", Balance: billing.Balance{Funds: -billing.Unit, Overdraft: true}},
 		}}},
@@ -123,16 +125,16 @@ func TestCheckersFind(t *testing.T) {
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Reserved-- }) }, "charges", "reserved were"},
 		{func(h *chaos.History) { h.Finals[0].CDRs[0].TaxRate = billing.Whole }, "charges", "client:acme:-0.12"},
 		{func(h *chaos.History) {
-			h.Finals[0].CDRs[0].Agents = []fsm.Share{{Account: "north", Rate: h.Finals[0].CDRs[0].Rate}}
+			h.Finals[0].CDRs[0].Agents = []billing.Share{{Account: "north", Rate: h.Finals[0].CDRs[0].Rate}}
 		}, "charges", "has fee 0.00 for north"},
 		{func(h *chaos.History) {
-			h.Finals[0].CDRs[0].Agents = []fsm.Share{{Account: "north", Commission: billing.Whole}}
+			h.Finals[0].CDRs[0].Agents = []billing.Share{{Account: "north", Commission: billing.Whole}}
 		}, "charges", "a commission of 0.00"},
 		{func(h *chaos.History) {
-			h.Finals[0].CDRs = append(h.Finals[0].CDRs, fsm.CDR{Seq: 3, Amends: 1, Account: "acme", Answered: 1})
+			h.Finals[0].CDRs = append(h.Finals[0].CDRs, calls.CDR{Seq: 3, Amends: 1, Account: "acme", Answered: 1})
 		}, "charges", "CDR 3 has fee 0.00"},
 		{func(h *chaos.History) {
-			rent := fsm.Transfer{Kind: fsm.TransferRent, Memo: "May"}
+			rent := ledger.Transfer{Kind: ledger.TransferRent, Memo: "May"}
 			h.Finals[0].Transfers = append(h.Finals[0].Transfers, rent, rent)
 		}, "bookings", "the rent of May again"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs = f.CDRs[1:] }) }, "charges", "CDR 1, which is not there"},
@@ -229,7 +231,7 @@ func TestLateCut(t *testing.T) {
 	h.Calls[0].Released, h.Calls[0].Heard, h.Legs[0].Ended = 70*time.Second, 70*time.Second, 70*time.Second
 	h.Limits.Cuts = true
 	for i := range h.Finals {
-		h.Finals[i].CDRs[0].EndedBy = fsm.ByServer
+		h.Finals[i].CDRs[0].EndedBy = core.ByServer
 	}
 	if found := chaos.Check(h); found != nil {
 		t.Errorf("%v", found)

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // Outcome is what a client knows of an operation.
@@ -67,7 +69,7 @@ type Reading struct {
 	At       time.Duration
 	Node     string
 	Index    uint64
-	Hash     fsm.Hash // of the state at Index; zero: not taken
+	Hash     core.Hash // of the state at Index; zero: not taken
 	Accounts []Account
 }
 
@@ -82,8 +84,8 @@ type Account struct {
 // everything was read from it. Transfers and CDRs are complete from sequence 1.
 type Final struct {
 	Reading
-	Transfers []fsm.Transfer
-	CDRs      []fsm.CDR
+	Transfers []ledger.Transfer
+	CDRs      []calls.CDR
 }
 
 // Recorder collects a history. Its methods may be called from any goroutine.

@@ -9,27 +9,30 @@ import (
 	"tandem/billing"
 	"tandem/chaos"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 )
 
 // ledger is a log of payments and what the state machine answered.
-func ledger(t *testing.T) (entries map[uint64]fsm.Entry, replies []chaos.Answer) {
+func paymentLog(t *testing.T) (entries map[uint64]fsm.Entry, replies []chaos.Answer) {
 	t.Helper()
 	state, entries := fsm.New(fsm.Config{}), map[uint64]fsm.Entry{}
-	add := func(index uint64, body fsm.Body) {
-		entries[index] = fsm.Entry{At: fsm.Time(index), Commands: []fsm.Command{{
-			Origin: fsm.Origin{Node: "n1", Incarnation: 1, Seq: index, Low: 1}, Deadline: 1 << 40, Body: body,
+	add := func(index uint64, body core.Body) {
+		entries[index] = fsm.Entry{At: core.Time(index), Commands: []core.Command{{
+			Origin: core.Origin{Node: "n1", Incarnation: 1, Seq: index, Low: 1}, Deadline: 1 << 40, Body: body,
 		}}}
 		at := time.Duration(index) * time.Second
 		r := state.Apply(index, entries[index]).Results[0]
-		if r.Code != fsm.OK {
+		if r.Code != core.OK {
 			t.Fatalf("%T: %v %s", body, r.Code, r.Detail)
 		}
 		replies = append(replies, chaos.Answer{Began: at, Ended: at + time.Millisecond, Node: "n1", Result: r})
 	}
-	add(1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	add(2, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
+	add(1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	add(2, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
 	for i := uint64(3); i < 40; i++ {
-		add(i, &fsm.TopUp{Account: "acme", Amount: billing.Unit, Memo: "cash"})
+		add(i, &ledger.TopUp{Account: "acme", Amount: billing.Unit, Memo: "cash"})
 	}
 	return entries, replies
 }
@@ -57,7 +60,7 @@ func TestReplay(t *testing.T) {
 		{"unreadable", func(entries map[uint64]fsm.Entry, _ []chaos.Answer) { delete(entries, 20) }, "index 20: gone"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			entries, replies := ledger(t)
+			entries, replies := paymentLog(t)
 			tc.plant(entries, replies)
 			found := chaos.Replay(fsm.New(fsm.Config{}), func(index uint64) (fsm.Entry, bool, error) {
 				e, ok := entries[index]

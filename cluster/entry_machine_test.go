@@ -9,12 +9,13 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // TestEntriesAreReadByTheStateMachine: the envelope is the head of fsm's
 // command, so that a log can be replayed without this package.
 func TestEntriesAreReadByTheStateMachine(t *testing.T) {
-	body, err := fsm.AppendBody(nil, "token/key", &fsm.SetParameter{Name: "SS_X", Value: "1"})
+	body, err := fsm.AppendBody(nil, "token/key", &core.SetParameter{Name: "SS_X", Value: "1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +34,7 @@ func TestEntriesAreReadByTheStateMachine(t *testing.T) {
 	}
 	c := e.Commands[0]
 	if e.At != 1234567 || c.Age != want.Age || c.Deadline != -5 || c.Key != "token/key" ||
-		c.Origin != (fsm.Origin{Node: "n1", Incarnation: 1<<32 | 7, Seq: 300, Low: 299}) {
+		c.Origin != (core.Origin{Node: "n1", Incarnation: 1<<32 | 7, Seq: 300, Low: 299}) {
 		t.Errorf("fsm reads %+v at %d", c, e.At)
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 )
 
 func TestResellersLimitsHoldForTheBranch(t *testing.T) {
@@ -17,7 +20,7 @@ func TestResellersLimitsHoldForTheBranch(t *testing.T) {
 		set account north type=client currency=USD is_agent=true rate_table=std allow_debt=true max_cps=1 max_duration=20s
 		set account acme agent=north allow_debt=true max_duration=1h
 		start c1`)
-	if c, _ := p.state.Call(call("c1")); c.MaxLength != 20*time.Second {
+	if c, _ := p.state.Calls.Call(call("c1")); c.MaxLength != 20*time.Second {
 		t.Errorf("the call may last %v", c.MaxLength)
 	}
 	if out := p.run("start c2"); !strings.Contains(out, `agent "north": 1 calls a second`) {
@@ -59,31 +62,31 @@ func TestHostileReseller(t *testing.T) {
 }
 
 // applier returns a function that applies one command to a large state.
-func applier(s *fsm.State, e *fsm.Entry) func(fsm.Body) fsm.Result {
+func applier(s *fsm.State, e *fsm.Entry) func(core.Body) fsm.Result {
 	t := traffic{entry: e}
-	do := func(b fsm.Body) fsm.Result {
+	do := func(b core.Body) fsm.Result {
 		e.Commands = nil
 		t.add(b)
 		e.Commands[0].Origin.Incarnation = 2
 		return s.Apply(s.Index()+1, *e).Results[0]
 	}
-	do(&fsm.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level})
+	do(&members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level})
 	return do
 }
 
 func TestRowsOfABranch(t *testing.T) {
 	do := applier(large(t, 1, 1, 0))
-	do(&fsm.Put{Record: &fsm.RateTable{ID: "own", Currency: "USD", Agent: "a0"}})
-	rows := make([]fsm.RateRow, 1000)
+	do(&fsm.Put{Record: &rates.RateTable{ID: "own", Currency: "USD", Agent: "a0"}})
+	rows := make([]rates.RateRow, 1000)
 	for chunk := range 1001 {
 		for i := range rows {
 			rows[i].Prefix = strconv.Itoa(1_000_000 + 1000*chunk + i)
 		}
-		if r := do(&fsm.ImportRates{Table: "own", Version: 1, Chunk: uint32(chunk), Rows: fsm.PackRates(rows)}); (r.Code == fsm.Full) != (chunk == 1000) {
+		if r := do(&rates.ImportRates{Table: "own", Version: 1, Chunk: uint32(chunk), Rows: rates.PackRates(rows)}); (r.Code == core.Full) != (chunk == 1000) {
 			t.Fatalf("chunk %d: %s %s", chunk, r.Code, r.Detail)
 		}
 	}
-	if r := do(&fsm.ImportRates{Table: "own", Version: 2, Rows: fsm.PackRates(rows)}); r.Code != fsm.OK {
+	if r := do(&rates.ImportRates{Table: "own", Version: 2, Rows: rates.PackRates(rows)}); r.Code != core.OK {
 		t.Errorf("the refused import keeps its room: %s", r.Detail)
 	}
 }

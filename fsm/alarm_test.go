@@ -8,19 +8,22 @@ import (
 	"pgregory.net/rapid"
 
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
 )
 
 // reportSymptoms reads "symptoms gateway/a -gateway/b group=telco severity=major": a is present, b is not.
-func reportSymptoms(_ *story, w words) fsm.Body {
-	b := &fsm.ReportSymptoms{}
+func reportSymptoms(_ *story, w words) core.Body {
+	b := &alarms.ReportSymptoms{}
 	for _, word := range strings.Fields(w.line) {
 		kind, subject, ok := strings.Cut(strings.TrimPrefix(word, "-"), "/")
-		switch k := (fsm.SymptomKey{Kind: kind, Subject: subject}); {
+		switch k := (alarms.SymptomKey{Kind: kind, Subject: subject}); {
 		case ok && word[0] == '-':
 			b.Absent = append(b.Absent, k)
 		case ok:
-			b.Present = append(b.Present, fsm.Symptom{
-				SymptomKey: k, Group: w.text("group", "telco"), Secondary: w.has("secondary"), Severity: fsm.SeverityNamed(w.text("severity", "")),
+			b.Present = append(b.Present, alarms.Symptom{
+				SymptomKey: k, Group: w.text("group", "telco"), Secondary: w.has("secondary"), Severity: core.SeverityNamed(w.text("severity", "")),
 			})
 		}
 	}
@@ -30,12 +33,12 @@ func reportSymptoms(_ *story, w words) fsm.Body {
 // showAlarms prints the alarms, and the messages that have not arrived.
 func showAlarms(p *story, _ words) string {
 	var b strings.Builder
-	for _, a := range p.state.Alarms() {
-		fmt.Fprintf(&b, "alarm %d %s, %s %s/%s, symptoms: %d\n", a.ID, a.State, a.Cause.Severity, a.Cause.Kind, a.Cause.Subject, len(p.state.SymptomsOf(&a)))
+	for _, a := range p.state.Alarms.List() {
+		fmt.Fprintf(&b, "alarm %d %s, %s %s/%s, symptoms: %d\n", a.ID, a.State, a.Cause.Severity, a.Cause.Kind, a.Cause.Subject, len(p.state.Alarms.SymptomsOf(&a)))
 	}
-	for _, d := range p.state.Deliveries(0, fsm.MaxPage) {
+	for _, d := range p.state.Alarms.Deliveries(0, table.MaxPage) {
 		fmt.Fprintf(&b, "message %d to %s: alarm %d %s, attempts: %d, due %s", d.ID, d.Channel, d.Event.Alarm.ID, d.Event.Change, d.Attempts, p.since(d.Due))
-		if p.state.NextDeliveries(p.now)[d.Channel].ID == d.ID {
+		if p.state.Alarms.NextDeliveries(p.now)[d.Channel].ID == d.ID {
 			b.WriteString(", is next")
 		}
 		b.WriteString("\n")
@@ -44,7 +47,7 @@ func showAlarms(p *story, _ words) string {
 }
 
 func showAlarmHistory(p *story, _ words) (out string) {
-	for _, e := range p.state.AlarmEvents(0, fsm.MaxPage, func(*fsm.AlarmEvent) bool { return true }) {
+	for _, e := range p.state.Alarms.AlarmEvents(0, table.MaxPage, func(*alarms.AlarmEvent) bool { return true }) {
 		out = fmt.Sprintf("%s alarm %d %s: %s/%s\n", p.since(e.At), e.Alarm.ID, e.Change, e.Alarm.Cause.Kind, e.Alarm.Cause.Subject) + out
 	}
 	return out
@@ -52,33 +55,33 @@ func showAlarmHistory(p *story, _ words) (out string) {
 
 func TestAlarmsAreBounded(t *testing.T) {
 	s := fsm.New(fsm.Config{})
-	apply := func(b fsm.Body) fsm.Result {
-		return s.Apply(s.Index()+1, fsm.Entry{At: 1, Commands: []fsm.Command{{Body: b}}}).Results[0]
+	apply := func(b core.Body) fsm.Result {
+		return s.Apply(s.Index()+1, fsm.Entry{At: 1, Commands: []core.Command{{Body: b}}}).Results[0]
 	}
-	apply(&fsm.Put{Record: &fsm.Channel{ID: "hook", URL: "https://example.com", Alarms: fsm.Major, SendClosed: true}})
+	apply(&fsm.Put{Record: &alarms.Channel{ID: "hook", URL: "https://example.com", Alarms: core.Major, SendClosed: true}})
 	for range 5001 {
-		apply(&fsm.SetAlarm{ID: apply(&fsm.RaiseAlarm{Subject: "ups", Text: "fails"}).Count, State: fsm.AlarmClosed})
+		apply(&alarms.SetAlarm{ID: apply(&alarms.RaiseAlarm{Subject: "ups", Text: "fails"}).Count, State: alarms.AlarmClosed})
 	}
-	events, messages := s.AlarmEvents(0, 20_000, func(*fsm.AlarmEvent) bool { return true }), s.Deliveries(0, 20_000)
-	if len(events) != 10_000 || len(messages) != 10_000 || s.AlarmTotals().DroppedDeliveries != 2 {
-		t.Errorf("%d events, %d messages, %+v", len(events), len(messages), s.AlarmTotals())
+	events, messages := s.Alarms.AlarmEvents(0, 20_000, func(*alarms.AlarmEvent) bool { return true }), s.Alarms.Deliveries(0, 20_000)
+	if len(events) != 10_000 || len(messages) != 10_000 || s.Alarms.AlarmTotals().DroppedDeliveries != 2 {
+		t.Errorf("%d events, %d messages, %+v", len(events), len(messages), s.Alarms.AlarmTotals())
 	}
 	for i := range 201 {
-		if r := apply(&fsm.RaiseAlarm{Subject: fmt.Sprint(i), Text: "fails"}); (r.Code == fsm.Full) != (i == 200) {
+		if r := apply(&alarms.RaiseAlarm{Subject: fmt.Sprint(i), Text: "fails"}); (r.Code == core.Full) != (i == 200) {
 			t.Fatalf("external alarm %d: %v", i, r.Code)
 		}
 	}
 	for _, step := range []struct {
-		severity fsm.Severity
+		severity core.Severity
 		want     int
-	}{{fsm.Warning, 3600}, {fsm.Critical, 4000}} {
-		var flood fsm.ReportSymptoms
+	}{{core.Warning, 3600}, {core.Critical, 4000}} {
+		var flood alarms.ReportSymptoms
 		for i := range 4000 {
-			k := fsm.SymptomKey{Kind: step.severity.String(), Subject: fmt.Sprint(i)}
-			flood.Present = append(flood.Present, fsm.Symptom{SymptomKey: k, Group: k.Subject, Severity: step.severity})
+			k := alarms.SymptomKey{Kind: step.severity.String(), Subject: fmt.Sprint(i)}
+			flood.Present = append(flood.Present, alarms.Symptom{SymptomKey: k, Group: k.Subject, Severity: step.severity})
 		}
-		if apply(&flood); len(s.Symptoms()) != step.want || s.AlarmTotals().DroppedSymptoms == 0 {
-			t.Errorf("%s: %d symptoms, %+v", step.severity, len(s.Symptoms()), s.AlarmTotals())
+		if apply(&flood); len(s.Alarms.Symptoms()) != step.want || s.Alarms.AlarmTotals().DroppedSymptoms == 0 {
+			t.Errorf("%s: %d symptoms, %+v", step.severity, len(s.Alarms.Symptoms()), s.Alarms.AlarmTotals())
 		}
 	}
 }
@@ -99,7 +102,7 @@ func TestAlarmsInAnyOrder(t *testing.T) {
 		for _, line := range append(rapid.SliceOfN(rapid.SampledFrom(lines), 30, 60).Draw(r, "lines"), "symptoms -a/x -b/x -b/y", "+3m", "symptoms") {
 			p.run(line)
 		}
-		if len(p.state.Alarms())+len(p.state.Symptoms()) > 0 || p.state.AlarmsDue(p.now) {
+		if len(p.state.Alarms.List())+len(p.state.Alarms.Symptoms()) > 0 || p.state.Alarms.AlarmsDue(p.now) {
 			r.Fatalf("left: %s", p.run("alarms"))
 		}
 	})

@@ -10,10 +10,16 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
+	"tandem/fsm/table"
 )
 
 // apply applies a batch and returns how long that took.
-func (t *traffic) apply(b testing.TB, n int, command func(i int) fsm.Body) time.Duration {
+func (t *traffic) apply(b testing.TB, n int, command func(i int) core.Body) time.Duration {
 	t.entry.Commands, t.entry.At = nil, t.entry.At.Add(time.Millisecond)
 	for i := range n {
 		t.add(command(i))
@@ -22,14 +28,16 @@ func (t *traffic) apply(b testing.TB, n int, command func(i int) fsm.Body) time.
 	results := t.state.Apply(t.state.Index()+1, *t.entry).Results
 	took := time.Since(begun)
 	for _, r := range results {
-		if r.Code != fsm.OK {
+		if r.Code != core.OK {
 			b.Fatalf("%s: %s", r.Code, r.Detail)
 		}
 	}
 	return took
 }
 
-func (t *traffic) do(b testing.TB, body fsm.Body) { t.apply(b, 1, func(int) fsm.Body { return body }) }
+func (t *traffic) do(b testing.TB, body core.Body) {
+	t.apply(b, 1, func(int) core.Body { return body })
+}
 
 const customers = 1000
 
@@ -37,14 +45,14 @@ const customers = 1000
 func (t *traffic) startAndEnd(b *testing.B) (start, end time.Duration) {
 	first := t.started
 	t.started += callsABatch
-	start = t.apply(b, callsABatch, func(i int) fsm.Body {
-		return &fsm.StartCall{
-			Call: callID(first + i), Source: fsm.Addr{IP: ip((first + i) % customers), Port: 5060},
+	start = t.apply(b, callsABatch, func(i int) core.Body {
+		return &calls.StartCall{
+			Call: callID(first + i), Source: core.Addr{IP: ip((first + i) % customers), Port: 5060},
 			Caller: "442079460001", Callee: fmt.Sprintf("4%05d012345", (first+i)*7919%10_000),
 		}
 	})
-	end = t.apply(b, callsABatch, func(i int) fsm.Body {
-		return &fsm.EndCall{Call: callID(first + i), Epoch: 1, How: fsm.EndFact, By: fsm.ByCaller, Reason: fsm.EndCanceled, Attempts: t.attempts}
+	end = t.apply(b, callsABatch, func(i int) core.Body {
+		return &calls.EndCall{Call: callID(first + i), Epoch: 1, How: calls.EndFact, By: core.ByCaller, Reason: core.EndCanceled, Attempts: t.attempts}
 	})
 	return start, end
 }
@@ -62,23 +70,23 @@ func wholesale(b *testing.B, vendors int) *traffic {
 	t, dice := &traffic{state: s, entry: e}, rand.New(rand.NewPCG(1, 2))
 	for v := range vendors {
 		id := fmt.Sprint("v", v)
-		t.do(b, &fsm.Put{Record: &fsm.RateTable{ID: id, Currency: "USD"}})
+		t.do(b, &fsm.Put{Record: &rates.RateTable{ID: id, Currency: "USD"}})
 		for chunk := range 10 {
-			rows := make([]fsm.RateRow, 1000)
+			rows := make([]rates.RateRow, 1000)
 			for i := range rows {
-				rows[i] = fsm.RateRow{Prefix: strconv.Itoa(400_000 + 1000*chunk + i), Price: billing.Price(1 + dice.IntN(9_000_000)), First: 1, Next: 1}
+				rows[i] = rates.RateRow{Prefix: strconv.Itoa(400_000 + 1000*chunk + i), Price: billing.Price(1 + dice.IntN(9_000_000)), First: 1, Next: 1}
 			}
-			t.do(b, &fsm.ImportRates{Table: id, Version: 1, Chunk: uint32(chunk), Rows: fsm.PackRates(rows)})
+			t.do(b, &rates.ImportRates{Table: id, Version: 1, Chunk: uint32(chunk), Rows: rates.PackRates(rows)})
 		}
-		t.do(b, &fsm.ActivateRates{Table: id, Version: 1, Rows: 10_000})
-		t.do(b, &fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Vendor, Currency: "USD", RateTable: id}})
+		t.do(b, &rates.ActivateRates{Table: id, Version: 1, Rows: 10_000})
+		t.do(b, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Vendor, Currency: "USD", RateTable: id}})
 	}
 	for i := range 500 {
-		t.do(b, &fsm.Put{Record: &fsm.RoutingGateway{
+		t.do(b, &fsm.Put{Record: &directory.RoutingGateway{
 			ID: fmt.Sprint("out", i), Account: fmt.Sprint("v", i%vendors), Priority: int32(i / 20), MaxCalls: 1000, Host: "h", Prefixes: []string{fmt.Sprint(4 + i/200)},
 		}})
 	}
-	t.do(b, &fsm.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"}) // no call is answered
+	t.do(b, &core.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"}) // no call is answered
 	return t
 }
 
@@ -90,7 +98,7 @@ func BenchmarkManyGateways(b *testing.B) {
 			t := wholesale(b, vendors)
 			indexRates(b, t.state)
 			for _, order := range []string{"priority", "priority,cost,asr", "cost"} {
-				t.do(b, &fsm.SetParameter{Name: "ROUTE_ORDER", Value: order})
+				t.do(b, &core.SetParameter{Name: "ROUTE_ORDER", Value: order})
 				b.Run(order, func(b *testing.B) {
 					var firsts, starts []time.Duration
 					for range 10_000/callsABatch + 1 {
@@ -117,7 +125,7 @@ func BenchmarkMeters(b *testing.B) {
 	var times [2][]time.Duration
 	for b.Loop() {
 		for i, gateway := range [...]string{"none", "out0"} {
-			t.attempts = []fsm.Attempt{{Gateway: gateway, PDD: time.Second}}
+			t.attempts = []calls.Attempt{{Gateway: gateway, PDD: time.Second}}
 			start, end := t.startAndEnd(b)
 			times[i] = append(times[i], start+end)
 		}
@@ -128,12 +136,12 @@ func BenchmarkMeters(b *testing.B) {
 
 // indexRates builds the indexes of all rate tables, as a node does beside Apply.
 func indexRates(b testing.TB, s *fsm.State) {
-	for _, t := range s.RateTables("", fsm.MaxPage) {
-		chunks, _ := s.RateChunks(t.ID, t.Active)
-		index, err := fsm.BuildRates(chunks, nil)
+	for _, t := range s.Rates.RateTables("", table.MaxPage) {
+		chunks, _ := s.Rates.RateChunks(t.ID, t.Active)
+		index, err := rates.BuildIndex(chunks, nil)
 		if err != nil {
 			b.Fatal(err)
 		}
-		s.InstallRates(index)
+		s.Rates.InstallIndex(index)
 	}
 }

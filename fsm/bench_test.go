@@ -8,6 +8,12 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 )
 
 // large returns a state with accounts that have money, a rate table of prefixes
@@ -16,47 +22,47 @@ func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Ent
 	s := fsm.New(fsm.Config{})
 	e := &fsm.Entry{At: 1_800_000_000_000_000}
 	var index uint64
-	apply := func(bodies ...fsm.Body) {
+	apply := func(bodies ...core.Body) {
 		index++
 		batch := fsm.Entry{At: e.At}
 		for _, body := range bodies {
-			batch.Commands = append(batch.Commands, fsm.Command{Body: body})
+			batch.Commands = append(batch.Commands, core.Command{Body: body})
 		}
 		for i, r := range s.Apply(index, batch).Results {
-			if r.Code != fsm.OK {
+			if r.Code != core.OK {
 				b.Fatalf("%T: %s %s", bodies[i], r.Code, r.Detail)
 			}
 		}
 	}
-	apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	apply(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	for _, t := range []string{"std", "cost"} {
-		apply(&fsm.Put{Record: &fsm.RateTable{ID: t, Currency: "USD"}})
+		apply(&fsm.Put{Record: &rates.RateTable{ID: t, Currency: "USD"}})
 		const chunk = 1000
 		for i := 0; i < prefixes; i += chunk {
-			rows := make([]fsm.RateRow, min(chunk, prefixes-i))
+			rows := make([]rates.RateRow, min(chunk, prefixes-i))
 			for j := range rows {
-				rows[j] = fsm.RateRow{Prefix: fmt.Sprintf("4%06d", i+j), Price: 10_000_000, First: 1, Next: 1}
+				rows[j] = rates.RateRow{Prefix: fmt.Sprintf("4%06d", i+j), Price: 10_000_000, First: 1, Next: 1}
 			}
-			apply(&fsm.ImportRates{Table: t, Version: 1, Chunk: uint32(i / chunk), Rows: fsm.PackRates(rows)})
+			apply(&rates.ImportRates{Table: t, Version: 1, Chunk: uint32(i / chunk), Rows: rates.PackRates(rows)})
 		}
-		apply(&fsm.ActivateRates{Table: t, Version: 1, Rows: uint32(prefixes)})
+		apply(&rates.ActivateRates{Table: t, Version: 1, Rows: uint32(prefixes)})
 		installIndex(b, s, t, 1)
 	}
-	apply(&fsm.Put{Record: &fsm.Account{ID: "vendor", Type: fsm.Vendor, Currency: "USD", RateTable: "cost"}})
+	apply(&fsm.Put{Record: &ledger.Account{ID: "vendor", Type: ledger.Vendor, Currency: "USD", RateTable: "cost"}})
 	for i := range gateways {
-		apply(&fsm.Put{Record: &fsm.RoutingGateway{
+		apply(&fsm.Put{Record: &directory.RoutingGateway{
 			ID: fmt.Sprintf("out%d", i), Account: "vendor", Priority: int32(i % 5), Host: "h", Prefixes: []string{fmt.Sprintf("4%d", i%10)},
 		}})
 	}
 	for i := range accounts {
 		id := fmt.Sprintf("a%d", i)
 		apply(
-			&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "std"}},
-			&fsm.TopUp{Account: id, Amount: 1_000_000_000},
+			&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: "std"}},
+			&ledger.TopUp{Account: id, Amount: 1_000_000_000},
 		)
 		if i < 20_000 { // as many ingresses as there may be
-			apply(&fsm.Put{Record: &fsm.MappingGateway{
-				ID: id, Account: id, Addrs: []fsm.Prefix{{IP: ip(i), Bits: 128}},
+			apply(&fsm.Put{Record: &directory.MappingGateway{
+				ID: id, Account: id, Addrs: []core.Prefix{{IP: ip(i), Bits: 128}},
 			}})
 		}
 	}
@@ -74,7 +80,7 @@ type traffic struct {
 	entry    *fsm.Entry
 	seq      uint64
 	started  int
-	attempts []fsm.Attempt // of each call
+	attempts []calls.Attempt // of each call
 }
 
 const callsABatch = 64
@@ -82,33 +88,33 @@ const callsABatch = 64
 // next applies the next batch.
 func (t *traffic) next(b *testing.B) {
 	e := t.entry
-	e.Commands = make([]fsm.Command, 0, 2*callsABatch)
+	e.Commands = make([]core.Command, 0, 2*callsABatch)
 	e.At = e.At.Add(time.Millisecond)
 	for range callsABatch {
 		i := t.started
 		t.started++
-		t.add(&fsm.StartCall{
-			Call: callID(i), Source: fsm.Addr{IP: ip(i % 20_000), Port: 5060}, SourceVia: "udp",
+		t.add(&calls.StartCall{
+			Call: callID(i), Source: core.Addr{IP: ip(i % 20_000), Port: 5060}, SourceVia: "udp",
 			Caller: "442079460001", Callee: fmt.Sprintf("4%06d12345", i*7919%100_000), SIPCallID: "x",
 		})
 		if before := i - 64*callsABatch; before >= 0 {
-			t.add(&fsm.EndCall{Call: callID(before), Epoch: 1, How: fsm.EndFact, By: fsm.ByCaller, Reason: fsm.EndCanceled, Attempts: t.attempts})
+			t.add(&calls.EndCall{Call: callID(before), Epoch: 1, How: calls.EndFact, By: core.ByCaller, Reason: core.EndCanceled, Attempts: t.attempts})
 		}
 	}
 	for _, r := range t.state.Apply(t.state.Index()+1, *e).Results {
-		if r.Code != fsm.OK {
+		if r.Code != core.OK {
 			b.Fatalf("%s: %s", r.Code, r.Detail)
 		}
 	}
 }
 
-func (t *traffic) add(body fsm.Body) {
+func (t *traffic) add(body core.Body) {
 	t.seq++
-	origin := fsm.Origin{Node: "n1", Incarnation: 1, Seq: t.seq, Low: max(t.seq, 2*callsABatch+1) - 2*callsABatch}
-	t.entry.Commands = append(t.entry.Commands, fsm.Command{Body: body, Origin: origin})
+	origin := core.Origin{Node: "n1", Incarnation: 1, Seq: t.seq, Low: max(t.seq, 2*callsABatch+1) - 2*callsABatch}
+	t.entry.Commands = append(t.entry.Commands, core.Command{Body: body, Origin: origin})
 }
 
-func callID(i int) (id fsm.CallID) {
+func callID(i int) (id core.CallID) {
 	binary.LittleEndian.PutUint64(id[:], uint64(i))
 	return id
 }
@@ -117,7 +123,7 @@ func callID(i int) (id fsm.CallID) {
 // will. One operation is a batch of them; calls/s is the figure.
 func BenchmarkStartEnd(b *testing.B) {
 	s, e := large(b, 100_000, 100_000, 50)
-	t := traffic{state: s, entry: e, attempts: []fsm.Attempt{{Gateway: "out0", PDD: time.Second}}}
+	t := traffic{state: s, entry: e, attempts: []calls.Attempt{{Gateway: "out0", PDD: time.Second}}}
 	for range 200_000 / callsABatch {
 		t.next(b)
 	}
@@ -158,7 +164,7 @@ func BenchmarkSnapshotWrite(b *testing.B) {
 func BenchmarkPage(b *testing.B) {
 	s, _ := large(b, 100_000, 1000, 1)
 	for b.Loop() {
-		if len(s.Accounts("a5", 100)) != 100 {
+		if len(s.Ledger.Accounts("a5", 100)) != 100 {
 			b.Fatal("no page")
 		}
 	}
@@ -168,40 +174,40 @@ func BenchmarkPage(b *testing.B) {
 func BenchmarkNodeDown(b *testing.B) {
 	s, e := large(b, 1000, 1000, 50)
 	index := s.Index()
-	apply := func(node fsm.NodeID, bodies ...fsm.Body) []fsm.Event {
+	apply := func(node core.NodeID, bodies ...core.Body) []core.Event {
 		index++
 		e.Commands = e.Commands[:0:0]
 		for _, body := range bodies {
-			e.Commands = append(e.Commands, fsm.Command{Body: body, Origin: fsm.Origin{Node: node, Incarnation: 1}})
+			e.Commands = append(e.Commands, core.Command{Body: body, Origin: core.Origin{Node: node, Incarnation: 1}})
 		}
 		out := s.Apply(index, *e)
 		for _, r := range out.Results {
-			if r.Code != fsm.OK {
+			if r.Code != core.OK {
 				b.Fatalf("%s: %s", r.Code, r.Detail)
 			}
 		}
 		return out.Events
 	}
-	up := &fsm.NodeUp{Node: "n2", Level: fsm.Level, Incarnation: 1, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.2"}}}
+	up := &members.NodeUp{Node: "n2", Level: fsm.Level, Incarnation: 1, Addresses: []members.ServiceAddress{{IP: "10.0.0.2"}}}
 	apply("n2", up)
 	for i := range 200_000 {
-		node, service := fsm.NodeID("n1"), ""
+		node, service := core.NodeID("n1"), ""
 		if i%20 == 0 {
 			node, service = "n2", "10.0.0.2"
 		}
-		apply(node, &fsm.StartCall{
-			Call: fsm.CallID{byte(i), byte(i >> 8), byte(i >> 16)}, Source: fsm.Addr{IP: ip(i % 1000), Port: 5060},
+		apply(node, &calls.StartCall{
+			Call: core.CallID{byte(i), byte(i >> 8), byte(i >> 16)}, Source: core.Addr{IP: ip(i % 1000), Port: 5060},
 			Caller: "442079460001", Callee: fmt.Sprintf("4%06d12345", i%1000), ServiceAddr: service,
 		})
 	}
 	for b.Loop() {
-		if n := len(apply("n1", &fsm.NodeDown{Node: "n2", Incarnation: up.Incarnation, Exited: true})); n != 10_002 {
+		if n := len(apply("n1", &members.NodeDown{Node: "n2", Incarnation: up.Incarnation, Exited: true})); n != 10_002 {
 			b.Fatalf("%d events", n)
 		}
 		b.StopTimer() // n2 returns and gets them back
-		up = &fsm.NodeUp{Node: "n2", Level: fsm.Level, Incarnation: up.Incarnation + 1, Addresses: up.Addresses}
+		up = &members.NodeUp{Node: "n2", Level: fsm.Level, Incarnation: up.Incarnation + 1, Addresses: up.Addresses}
 		apply("n2", up)
-		apply("n1", &fsm.HandOver{IP: "10.0.0.2", To: "n2"})
+		apply("n1", &members.HandOver{IP: "10.0.0.2", To: "n2"})
 		b.StartTimer()
 	}
 }
@@ -210,7 +216,7 @@ func BenchmarkNodeDown(b *testing.B) {
 func BenchmarkSetRate(b *testing.B) {
 	do := applier(large(b, 0, 1_000_000, 0))
 	set := func(i int) {
-		if r := do(&fsm.SetRate{Table: "std", Row: fsm.RateRow{Prefix: fmt.Sprintf("4%06d", i%9000*97), Price: 1}}); r.Code != fsm.OK {
+		if r := do(&rates.SetRate{Table: "std", Row: rates.RateRow{Prefix: fmt.Sprintf("4%06d", i%9000*97), Price: 1}}); r.Code != core.OK {
 			b.Fatal(r.Detail)
 		}
 	}
@@ -221,19 +227,19 @@ func BenchmarkSetRate(b *testing.B) {
 
 // BenchmarkPoorExtension extends the calls of one account that has run dry with 10,000 of them.
 func BenchmarkPoorExtension(b *testing.B) {
-	const calls = 10_000
+	const callCount = 10_000
 	s, e := large(b, 1, 1, 1)
 	do := applier(s, e)
-	for i := range calls {
-		do(&fsm.StartCall{Call: callID(i), Source: fsm.Addr{IP: ip(0)}, Callee: fmt.Sprint("4000000", i)})
-		if r := do(&fsm.AnswerCall{Call: callID(i), Epoch: 1}); r.Code != fsm.OK {
+	for i := range callCount {
+		do(&calls.StartCall{Call: callID(i), Source: core.Addr{IP: ip(0)}, Callee: fmt.Sprint("4000000", i)})
+		if r := do(&calls.AnswerCall{Call: callID(i), Epoch: 1}); r.Code != core.OK {
 			b.Fatal(r.Code)
 		}
 	}
-	a, _ := s.Account("a0")
-	do(&fsm.TopUp{Account: a.ID, Amount: -a.Balance.Available()})
+	a, _ := s.Ledger.Account("a0")
+	do(&ledger.TopUp{Account: a.ID, Amount: -a.Balance.Available()})
 	for i := 0; b.Loop(); i++ {
-		g, _ := s.Grant(callID(i % calls))
-		do(&fsm.ExtendCall{Call: callID(i % calls), Epoch: 1, QuotaSeq: g.QuotaSeq + 1})
+		g, _ := s.Calls.Grant(callID(i % callCount))
+		do(&calls.ExtendCall{Call: callID(i % callCount), Epoch: 1, QuotaSeq: g.QuotaSeq + 1})
 	}
 }

@@ -15,7 +15,7 @@ func TestFloodHidesNoCaller(t *testing.T) {
 	p.must("param SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT 5")
 	for attempt := 1; attempt <= 5; attempt++ {
 		p.state = copyOf(t, p.state)
-		p.state.LimitCallerWindows(windows)
+		p.state.Fraud.LimitCallerWindows(windows)
 		for i := range 2 * windows {
 			p.run("+1s")
 			p.must(fmt.Sprintf("start o%d-%d caller=3300%[1]d%03[2]d", attempt, i))

@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
 )
 
 // TestOrdersAtRandom mixes orders with answers, ends and restarts, for a customer with an agent, tax,
@@ -26,11 +28,11 @@ func TestOrdersAtRandom(t *testing.T) {
 				t.Fatalf("%s: %s", line, out)
 			}
 		}
-		live := func() []fsm.Call { return p.state.Calls(fsm.CallFilter{}, fsm.CallID{}, 0) }
-		answered := map[fsm.CallID]int{}
+		live := func() []calls.Call { return p.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0) }
+		answered := map[core.CallID]int{}
 		for step := 0; step < 150 || len(live()) > 0; step++ {
 			p.now = p.now.Add(time.Duration(dice.IntN(2000)) * time.Millisecond)
-			p.apply(fsm.Command{Origin: fsm.Origin{Node: "n1", Incarnation: p.incs["n1"]}, Body: anyOrder(dice, live(), step >= 150)})
+			p.apply(core.Command{Origin: core.Origin{Node: "n1", Incarnation: p.incs["n1"]}, Body: anyOrder(dice, live(), step >= 150)})
 			if step%50 == 49 {
 				p.run("node n1 at=203.0.113.1")
 				p.state = copyOf(t, p.state)
@@ -40,14 +42,14 @@ func TestOrdersAtRandom(t *testing.T) {
 					answered[c.ID] = 0
 				}
 				k := c.Controlled()
-				peer, _ := p.state.Call(k.Peer)
-				if back := peer.Controlled(); k.Peer != (fsm.CallID{}) && k.Deserted == 0 && back.Peer != c.ID && back.Pending != c.ID {
+				peer, _ := p.state.Calls.Call(k.Peer)
+				if back := peer.Controlled(); k.Peer != (core.CallID{}) && k.Deserted == 0 && back.Peer != c.ID && back.Pending != c.ID {
 					t.Fatalf("seed %d, step %d: a party is left alone, and pays: %+v", seed, step, k)
 				}
 			}
 		}
 		for _, r := range p.cdrs {
-			if answered[r.Call]++; r.Reason == fsm.EndTransferred {
+			if answered[r.Call]++; r.Reason == core.EndTransferred {
 				transferred++
 			}
 		}
@@ -62,50 +64,50 @@ func TestOrdersAtRandom(t *testing.T) {
 	}
 }
 
-func anyOrder(dice *rand.Rand, live []fsm.Call, ending bool) fsm.Body {
-	to := fsm.Dial{Account: "acme", Callee: "4930123"}
+func anyOrder(dice *rand.Rand, live []calls.Call, ending bool) core.Body {
+	to := calls.Dial{Account: "acme", Callee: "4930123"}
 	if len(live) < 4 && !ending {
 		if dice.IntN(2) == 0 {
-			return &fsm.Originate{First: to, Second: to}
+			return &calls.Originate{First: to, Second: to}
 		}
-		return &fsm.StartCall{Call: call(fmt.Sprint(dice.Uint64())), Ingress: "acme-in", Callee: to.Callee, ServiceAddr: "203.0.113.1"}
+		return &calls.StartCall{Call: call(fmt.Sprint(dice.Uint64())), Ingress: "acme-in", Callee: to.Callee, ServiceAddr: "203.0.113.1"}
 	}
 	c := &live[dice.IntN(len(live))]
 	switch n := dice.IntN(5); {
 	case n == 0 || ending:
-		return &fsm.EndCall{Call: c.ID, Epoch: c.Epoch, How: fsm.EndFact, Reason: fsm.EndNormal}
+		return &calls.EndCall{Call: c.ID, Epoch: c.Epoch, How: calls.EndFact, Reason: core.EndNormal}
 	case c.Answered == 0:
-		return &fsm.AnswerCall{Call: c.ID, Epoch: c.Epoch}
+		return &calls.AnswerCall{Call: c.ID, Epoch: c.Epoch}
 	case n <= 2:
-		return &fsm.ExtendCall{Call: c.ID, Epoch: c.Epoch, QuotaSeq: c.QuotaSeq + 1}
+		return &calls.ExtendCall{Call: c.ID, Epoch: c.Epoch, QuotaSeq: c.QuotaSeq + 1}
 	}
-	return &fsm.TransferCall{Call: c.ID, Keep: fsm.Party(dice.IntN(3)), To: to, Blind: dice.IntN(2) == 0}
+	return &calls.TransferCall{Call: c.ID, Keep: core.Party(dice.IntN(3)), To: to, Blind: dice.IntN(2) == 0}
 }
 
 // order applies a command, which has to be answered so.
-func (p *story) order(want string, b fsm.Body) {
+func (p *story) order(want string, b core.Body) {
 	p.t.Helper()
-	if got := p.apply(fsm.Command{Body: b}); !strings.HasPrefix(got, want) {
+	if got := p.apply(core.Command{Body: b}); !strings.HasPrefix(got, want) {
 		p.t.Fatalf("%s: %s, want %s", b.Kind(), got, want)
 	}
 }
 
 // answerPlaced answers the call that an order has placed.
-func (p *story) answerPlaced() fsm.Call {
-	for _, c := range p.state.Calls(fsm.CallFilter{}, fsm.CallID{}, fsm.MaxPage) {
-		if c.Controlled().Vacant == fsm.LegA {
-			p.order("ok", &fsm.AnswerCall{Call: c.ID, Epoch: c.Epoch})
+func (p *story) answerPlaced() calls.Call {
+	for _, c := range p.state.Calls.List(calls.CallFilter{}, core.CallID{}, table.MaxPage) {
+		if c.Controlled().Vacant == calls.LegA {
+			p.order("ok", &calls.AnswerCall{Call: c.ID, Epoch: c.Epoch})
 			return c
 		}
 	}
 	p.t.Fatal("no call was placed")
-	return fsm.Call{}
+	return calls.Call{}
 }
 
 func TestByeBeforeTransferAmends(t *testing.T) {
 	p := funded(t)
 	p.must("start c1\nanswer c1\n+3m")
-	p.order("ok", &fsm.TransferCall{Call: call("c1"), To: fsm.Dial{Callee: "4930"}, Blind: true})
+	p.order("ok", &calls.TransferCall{Call: call("c1"), To: calls.Dial{Callee: "4930"}, Blind: true})
 	p.must("end c1 by=caller age=2m")
 	if len(p.cdrs) != 2 || p.cdrs[1].Duration != time.Minute {
 		t.Errorf("the call is not amended to a minute: %+v", p.cdrs)
@@ -115,10 +117,10 @@ func TestByeBeforeTransferAmends(t *testing.T) {
 func TestTransferThatCannotPayReleasesNobody(t *testing.T) {
 	p := funded(t)
 	p.must("account poor table=std\ntopup poor 1\nstart c1\nanswer c1")
-	p.order("ok", &fsm.TransferCall{Call: call("c1"), To: fsm.Dial{Account: "poor", Callee: "4930"}})
+	p.order("ok", &calls.TransferCall{Call: call("c1"), To: calls.Dial{Account: "poor", Callee: "4930"}})
 	p.must("+1s\nprice std 4930:5/60/60\n+1s")
 	p.answerPlaced()
-	if c, _ := p.state.Call(call("c1")); c.Controlled().Vacant != 0 {
+	if c, _ := p.state.Calls.Call(call("c1")); c.Controlled().Vacant != 0 {
 		t.Error("the callee was released for a call that ends at once")
 	}
 }
@@ -127,13 +129,13 @@ func TestTestCallsArePaidAndShort(t *testing.T) {
 	p := funded(t)
 	p.must("phone 49301 account=acme\nphone 49302 account=acme\nset routing-gateway carrier-out allow_loss=true")
 	p.must("node n1 at=10.0.0.1")
-	p.order("ok", &fsm.Originate{
-		First:    fsm.Dial{Account: "acme", Ingress: "phone:49301", Caller: "49301", Callee: "49302", Gateway: "carrier-out"},
-		Playback: fsm.Playback{Sound: fsm.SoundTone, HangUp: true},
+	p.order("ok", &calls.Originate{
+		First:    calls.Dial{Account: "acme", Ingress: "phone:49301", Caller: "49301", Callee: "49302", Gateway: "carrier-out"},
+		Playback: calls.Playback{Sound: calls.SoundTone, HangUp: true},
 	})
 	c := p.answerPlaced()
 	if c.Reserved == 0 {
 		t.Error("a call through a carrier is free")
 	}
-	p.order("conflict", &fsm.Play{Call: c.ID})
+	p.order("conflict", &calls.Play{Call: c.ID})
 }

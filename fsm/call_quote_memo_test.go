@@ -11,6 +11,11 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 )
 
 // market is a state whose vendors change their prices in every way there is.
@@ -28,23 +33,23 @@ var marketCurrencies = [...]string{"USD", "EUR"}
 func newMarket(t *testing.T, vendors int) *market {
 	s, e := large(t, 2, 1, 0)
 	m := &market{traffic: traffic{state: s, entry: e}, t: t, dice: rand.New(rand.NewPCG(9, 10))}
-	m.do(t, &fsm.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
-	m.do(t, &fsm.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
+	m.do(t, &core.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
+	m.do(t, &core.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
 	for i, currency := range marketCurrencies {
 		id := fmt.Sprint("c", i)
-		m.do(t, &fsm.Put{Record: &fsm.RateTable{ID: id, Currency: currency}})
-		m.do(t, &fsm.SetRate{Table: id, Row: fsm.RateRow{Prefix: "4", Price: 900_000}})
-		m.do(t, &fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: currency, RateTable: id, AllowDebt: true}})
-		m.do(t, &fsm.Put{Record: &fsm.MappingGateway{ID: fmt.Sprint("a", i), Account: id, Addrs: []fsm.Prefix{{IP: ip(i), Bits: 128}}}})
+		m.do(t, &fsm.Put{Record: &rates.RateTable{ID: id, Currency: currency}})
+		m.do(t, &rates.SetRate{Table: id, Row: rates.RateRow{Prefix: "4", Price: 900_000}})
+		m.do(t, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: currency, RateTable: id, AllowDebt: true}})
+		m.do(t, &fsm.Put{Record: &directory.MappingGateway{ID: fmt.Sprint("a", i), Account: id, Addrs: []core.Prefix{{IP: ip(i), Bits: 128}}}})
 	}
 	for v := range vendors {
 		prefix := "4"
 		if v >= marketVendors {
 			prefix = "5" // which nobody calls
 		}
-		m.do(t, &fsm.Put{Record: &fsm.RateTable{ID: vendorName(v), Currency: marketCurrencies[v%2]}})
+		m.do(t, &fsm.Put{Record: &rates.RateTable{ID: vendorName(v), Currency: marketCurrencies[v%2]}})
 		m.buy(v, v)
-		m.do(t, &fsm.Put{Record: &fsm.RoutingGateway{ID: vendorName(v), Account: vendorName(v), Priority: int32(v % 3), Host: "h", Prefixes: []string{prefix}}})
+		m.do(t, &fsm.Put{Record: &directory.RoutingGateway{ID: vendorName(v), Account: vendorName(v), Priority: int32(v % 3), Host: "h", Prefixes: []string{prefix}}})
 	}
 	return m
 }
@@ -52,12 +57,12 @@ func newMarket(t *testing.T, vendors int) *market {
 func vendorName(v int) string { return fmt.Sprint("v", v) }
 
 func (m *market) buy(vendor, table int) {
-	m.do(m.t, &fsm.Put{Record: &fsm.Account{ID: vendorName(vendor), Type: fsm.Vendor, Currency: marketCurrencies[vendor%2], RateTable: vendorName(table)}})
+	m.do(m.t, &fsm.Put{Record: &ledger.Account{ID: vendorName(vendor), Type: ledger.Vendor, Currency: marketCurrencies[vendor%2], RateTable: vendorName(table)}})
 }
 
 func (m *market) price() billing.Price { return billing.Price(1 + m.dice.IntN(1_000_000)) }
 
-func (m *market) soon() fsm.Time {
+func (m *market) soon() core.Time {
 	return m.entry.At.Add(time.Duration(1+m.dice.IntN(90)) * time.Second)
 }
 
@@ -69,28 +74,28 @@ func (m *market) code(characters string, most int) string {
 	return code
 }
 
-func (m *market) activate(vendor int, rows []fsm.RateRow, from fsm.Time) {
+func (m *market) activate(vendor int, rows []rates.RateRow, from core.Time) {
 	m.version++
-	m.do(m.t, &fsm.ImportRates{Table: vendorName(vendor), Version: m.version, Rows: fsm.PackRates(rows)})
-	m.do(m.t, &fsm.ActivateRates{Table: vendorName(vendor), Version: m.version, Rows: uint32(len(rows)), From: from})
+	m.do(m.t, &rates.ImportRates{Table: vendorName(vendor), Version: m.version, Rows: rates.PackRates(rows)})
+	m.do(m.t, &rates.ActivateRates{Table: vendorName(vendor), Version: m.version, Rows: uint32(len(rows)), From: from})
 }
 
 // deck gives a vendor some codes of any length, a few of which have dates.
-func (m *market) deck(vendor int, from fsm.Time) {
+func (m *market) deck(vendor int, from core.Time) {
 	codes := map[string]bool{}
 	for range 1 + m.dice.IntN(8) {
 		codes[m.code("010101#", 4)] = true
 	}
-	var rows []fsm.RateRow
+	var rows []rates.RateRow
 	for _, code := range slices.Sorted(maps.Keys(codes)) {
-		row := fsm.RateRow{Prefix: code, Price: m.price(), ConnectFee: billing.Amount(m.dice.IntN(2) * 500), First: 60, Next: 1}
-		switch at := fsm.InstantOf(m.soon()); m.dice.IntN(12) {
+		row := rates.RateRow{Prefix: code, Price: m.price(), ConnectFee: billing.Amount(m.dice.IntN(2) * 500), First: 60, Next: 1}
+		switch at := core.InstantOf(m.soon()); m.dice.IntN(12) {
 		case 0:
 			row.From = at
 		case 1:
 			row.Until = at
 		case 2:
-			rows, row.From = append(rows, fsm.RateRow{Prefix: code, Price: m.price(), Until: at}), at
+			rows, row.From = append(rows, rates.RateRow{Prefix: code, Price: m.price(), Until: at}), at
 		}
 		rows = append(rows, row)
 	}
@@ -106,30 +111,30 @@ func (m *market) change() {
 	case 2:
 		m.deck(v, 0)
 		m.call(0, "40")
-		m.do(m.t, &fsm.RollbackRates{Table: vendorName(v)})
+		m.do(m.t, &rates.RollbackRates{Table: vendorName(v)})
 	case 3:
 		m.buy(v, (v+2*m.dice.IntN(3))%marketVendors)
 	case 4:
-		m.do(m.t, &fsm.SetRate{Table: vendorName(v), Row: fsm.RateRow{Prefix: m.code("01", 4), Price: m.price()}})
+		m.do(m.t, &rates.SetRate{Table: vendorName(v), Row: rates.RateRow{Prefix: m.code("01", 4), Price: m.price()}})
 	case 5:
-		m.do(m.t, &fsm.Put{Record: &fsm.ExchangeRate{ID: "EUR", Value: 2000 * m.price(), Changes: []fsm.ExchangeChange{{From: m.soon(), Value: 2000 * m.price()}}}})
+		m.do(m.t, &fsm.Put{Record: &rates.ExchangeRate{ID: "EUR", Value: 2000 * m.price(), Changes: []rates.ExchangeChange{{From: m.soon(), Value: 2000 * m.price()}}}})
 	case 6:
-		m.do(m.t, &fsm.SetParameter{Name: "ROUTE_EXPECTED_DURATION", Value: fmt.Sprint(10 + m.dice.IntN(100))})
+		m.do(m.t, &core.SetParameter{Name: "ROUTE_EXPECTED_DURATION", Value: fmt.Sprint(10 + m.dice.IntN(100))})
 	case 7:
-		m.do(m.t, &fsm.SetParameter{Name: "ROUTE_ORDER", Value: [...]string{"cost", "priority,cost"}[m.dice.IntN(2)]})
+		m.do(m.t, &core.SetParameter{Name: "ROUTE_ORDER", Value: [...]string{"cost", "priority,cost"}[m.dice.IntN(2)]})
 	}
 }
 
-func (m *market) invite(customer int, callee string) fsm.StartCall {
+func (m *market) invite(customer int, callee string) calls.StartCall {
 	m.started++
-	return fsm.StartCall{Call: callID(m.started), Source: fsm.Addr{IP: ip(customer), Port: 5060}, Callee: callee}
+	return calls.StartCall{Call: callID(m.started), Source: core.Addr{IP: ip(customer), Port: 5060}, Callee: callee}
 }
 
 // place starts and ends a call, and returns its plan; nil: it was refused.
-func (m *market) place(b fsm.StartCall) *fsm.Plan {
+func (m *market) place(b calls.StartCall) *calls.Plan {
 	m.entry.Commands = nil
 	m.add(&b)
-	m.add(&fsm.EndCall{Call: b.Call, Epoch: 1, How: fsm.EndFact, By: fsm.ByCaller, Reason: fsm.EndCanceled})
+	m.add(&calls.EndCall{Call: b.Call, Epoch: 1, How: calls.EndFact, By: core.ByCaller, Reason: core.EndCanceled})
 	return m.state.Apply(m.state.Index()+1, *m.entry).Results[0].Plan
 }
 
@@ -137,8 +142,8 @@ func (m *market) place(b fsm.StartCall) *fsm.Plan {
 // returns how many candidates it has.
 func (m *market) call(customer int, callee string) int {
 	b := m.invite(customer, callee)
-	want := m.state.Simulate(b, "n1", m.entry.At).Candidates
-	var got []fsm.Candidate
+	want := m.state.Calls.Simulate(b, "n1", m.entry.At).Candidates
+	var got []calls.Candidate
 	if plan := m.place(b); plan != nil {
 		got = plan.Candidates
 	}
@@ -171,11 +176,11 @@ func TestMemoChangesNoPlan(t *testing.T) {
 // A price may be remembered, but not the balance of its vendor, whose record a snapshot moves.
 func TestMemoSeesAVendorsMoney(t *testing.T) {
 	m := newMarket(t, 2)
-	m.activate(0, []fsm.RateRow{{Prefix: "4", Price: 1}}, 0)
-	m.do(t, &fsm.Put{Record: &fsm.Account{ID: "v0", Type: fsm.Vendor, Currency: "USD", RateTable: "v0", Prepaid: true}})
+	m.activate(0, []rates.RateRow{{Prefix: "4", Price: 1}}, 0)
+	m.do(t, &fsm.Put{Record: &ledger.Account{ID: "v0", Type: ledger.Vendor, Currency: "USD", RateTable: "v0", Prepaid: true}})
 	before := m.call(0, "40")
 	defer m.state.Snapshot().Release()
-	m.do(t, &fsm.TopUp{Account: "v0", Amount: -billing.Unit})
+	m.do(t, &ledger.TopUp{Account: "v0", Amount: -billing.Unit})
 	if after := m.call(0, "40"); before != 1 || after != 2 {
 		t.Errorf("%d candidates before the payment and %d after it, want 1 and 2", before, after)
 	}
@@ -185,10 +190,10 @@ func TestMemoSeesAVendorsMoney(t *testing.T) {
 func TestMemoEndsWithTheLastInstant(t *testing.T) {
 	m := newMarket(t, 3)
 	for v := range 3 {
-		m.activate(v, []fsm.RateRow{{Prefix: "4", Price: 1, From: fsm.InstantOf(m.entry.At)}}, 0)
+		m.activate(v, []rates.RateRow{{Prefix: "4", Price: 1, From: core.InstantOf(m.entry.At)}}, 0)
 	}
-	m.do(t, &fsm.Put{Record: &fsm.MappingGateway{ID: "a0", Account: "a0", Addrs: []fsm.Prefix{{IP: ip(0), Bits: 128}}}})
-	for _, at := range []fsm.Time{m.entry.At, (1 << 32) * 1_000_000} {
+	m.do(t, &fsm.Put{Record: &directory.MappingGateway{ID: "a0", Account: "a0", Addrs: []core.Prefix{{IP: ip(0), Bits: 128}}}})
+	for _, at := range []core.Time{m.entry.At, (1 << 32) * 1_000_000} {
 		if m.entry.At = at; m.call(0, "4000000") == 0 {
 			t.Errorf("no plan at %d", at)
 		}
@@ -199,9 +204,9 @@ func TestMemoEndsWithTheLastInstant(t *testing.T) {
 func TestMemoIsBounded(t *testing.T) {
 	const vendors, codes = 2000, 4000
 	m := newMarket(t, vendors)
-	rows := make([]fsm.RateRow, codes)
+	rows := make([]rates.RateRow, codes)
 	for i := range rows {
-		rows[i] = fsm.RateRow{Prefix: fmt.Sprint(40_000 + i), Price: 1}
+		rows[i] = rates.RateRow{Prefix: fmt.Sprint(40_000 + i), Price: 1}
 	}
 	m.activate(0, rows, 0)
 	largest := 0
@@ -209,9 +214,9 @@ func TestMemoIsBounded(t *testing.T) {
 		if m.place(m.invite(0, row.Prefix)) == nil {
 			t.Fatalf("%s has no plan", row.Prefix)
 		}
-		largest = max(largest, m.state.MemoSize())
+		largest = max(largest, m.state.Calls.MemoSize())
 	}
-	if largest < fsm.MaxMemoSize || largest > fsm.MaxMemoSize+16*vendors {
-		t.Errorf("the memo grew to %d bytes, want %d and one destination", largest, fsm.MaxMemoSize)
+	if largest < calls.MaxMemoSize || largest > calls.MaxMemoSize+16*vendors {
+		t.Errorf("the memo grew to %d bytes, want %d and one destination", largest, calls.MaxMemoSize)
 	}
 }

@@ -25,7 +25,7 @@ func TestCallsDoNotStarveEachOther(t *testing.T) {
 		began, asked := p.now, 0
 		for cut := false; !cut; p.now = p.now.Add(100 * time.Millisecond) {
 			for i := range calls {
-				g, _ := p.state.Grant(call(fmt.Sprint("c", i)))
+				g, _ := p.state.Calls.Grant(call(fmt.Sprint("c", i)))
 				if cut = cut || p.now >= g.Until; !g.Last && p.now >= g.Next {
 					asked++
 					p.run(fmt.Sprintf("extend c%d", i))

@@ -41,7 +41,7 @@ func TestPriceAtAnswer(t *testing.T) {
 				start c1`)
 			p.must(c.ringing)
 			p.must("answer c1 age=" + c.age)
-			live, _ := p.state.Call(call("c1"))
+			live, _ := p.state.Calls.Call(call("c1"))
 			p.now = live.Answered.Add(min(live.Granted, time.Minute))
 			p.must("end c1")
 			if r := p.cdrs[0]; fmt.Sprint(r.Fee, r.Agents[0].Fee, r.Cost) != c.want {

@@ -7,7 +7,12 @@ import (
 	"time"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
+
+const maxKey = 192 // idempotency keys: token/key
 
 // Versions of the wire formats. Any change to a format needs a new version, gated by a feature level, and the previous
 // version must remain readable.
@@ -45,14 +50,13 @@ var ErrKind = errors.New("unknown kind of command")
 // AppendBody appends the encoding of a command's body and idempotency key to dst, in the order version, kind, key,
 // fields. This is the part of a command that its author knows; the proposing node adds the origin, age and deadline. If
 // a value is too long, the error names the command type and what exceeds its limit.
-func AppendBody(dst []byte, key string, body Body) ([]byte, error) {
-	b, ok := body.(content)
-	if !ok {
-		return dst, fmt.Errorf("encode command %T: %w", body, ErrKind)
+func AppendBody(dst []byte, key string, b core.Body) ([]byte, error) {
+	if b == nil {
+		return dst, fmt.Errorf("encode command without a body: %w", ErrKind)
 	}
 	c := wire.Encoder(append(dst, commandVersion, uint8(b.Kind())))
 	c.String(&key, maxKey)
-	b.fields(c)
+	b.Fields(c)
 	if err := c.Err(); err != nil {
 		return dst, fmt.Errorf("encode %s: %w", b.Kind(), err)
 	}
@@ -60,21 +64,21 @@ func AppendBody(dst []byte, key string, body Body) ([]byte, error) {
 }
 
 // DecodeBody decodes the output of [AppendBody]. The result does not share memory with b.
-func DecodeBody(b []byte) (key string, body Body, err error) {
+func DecodeBody(b []byte) (key string, body core.Body, err error) {
 	if len(b) < 2 {
 		return "", nil, fmt.Errorf("decode command: %d bytes: %w", len(b), wire.ErrTruncated)
 	}
-	version, kind := b[0], Kind(b[1])
+	version, kind := b[0], core.Kind(b[1])
 	if version == 0 || version > commandVersion {
 		return "", nil, fmt.Errorf("decode command: version %d, known are 1 to %d: %w", version, commandVersion, wire.ErrVersion)
 	}
 	content := newBody(kind)
 	if content == nil {
-		return "", nil, fmt.Errorf("decode command: kind %d, known are 1 to %d: %w", kind, lastKind, ErrKind)
+		return "", nil, fmt.Errorf("decode command: kind %d, known are 1 to %d: %w", kind, core.LastKind, ErrKind)
 	}
 	c := wire.Decoder(b[2:])
 	c.String(&key, maxKey)
-	content.fields(c)
+	content.Fields(c)
 	if err := c.Finish(); err != nil {
 		return "", nil, fmt.Errorf("decode %s: %w", kind, err)
 	}
@@ -87,10 +91,10 @@ const ageSize = 8
 
 // AppendCommand appends the encoding of a command to dst, in the order age, origin, deadline, body. If the command or a
 // field is too long, the error names the command type and what exceeds its limit.
-func AppendCommand(dst []byte, cmd *Command) ([]byte, error) {
+func AppendCommand(dst []byte, cmd *core.Command) ([]byte, error) {
 	start := len(dst)
 	c := wire.Encoder(binary.LittleEndian.AppendUint64(dst, uint64(cmd.Age)))
-	cmd.Origin.fields(c)
+	cmd.Origin.Fields(c)
 	wire.Int(c, &cmd.Deadline)
 	if err := c.Err(); err != nil {
 		return dst, fmt.Errorf("encode command: %w", err)
@@ -112,35 +116,28 @@ func SetAge(encoded []byte, age time.Duration) {
 
 // DecodeCommand decodes the output of [AppendCommand]. The result does not share memory with b. Errors wrap [ErrKind]
 // or an error of package wire.
-func DecodeCommand(b []byte) (Command, error) {
+func DecodeCommand(b []byte) (core.Command, error) {
 	if len(b) < ageSize {
-		return Command{}, fmt.Errorf("decode command: %d bytes: %w", len(b), wire.ErrTruncated)
+		return core.Command{}, fmt.Errorf("decode command: %d bytes: %w", len(b), wire.ErrTruncated)
 	}
-	cmd := Command{Age: time.Duration(binary.LittleEndian.Uint64(b))}
+	cmd := core.Command{Age: time.Duration(binary.LittleEndian.Uint64(b))}
 	c := wire.Decoder(b[ageSize:])
-	cmd.Origin.fields(c)
+	cmd.Origin.Fields(c)
 	wire.Int(c, &cmd.Deadline)
 	if err := c.Err(); err != nil {
-		return Command{}, fmt.Errorf("decode command: %w", err)
+		return core.Command{}, fmt.Errorf("decode command: %w", err)
 	}
 	var err error
 	if cmd.Key, cmd.Body, err = DecodeBody(c.Rest()); err != nil {
-		return Command{}, err
+		return core.Command{}, err
 	}
 	return cmd, nil
-}
-
-func (o *Origin) fields(c *wire.Codec) {
-	wire.Text(c, &o.Node, maxName)
-	c.Uint(&o.Incarnation)
-	c.Uint(&o.Seq)
-	c.Uint(&o.Low)
 }
 
 // AppendEntry appends a log entry made of already encoded commands to dst. The entry is a frame with a CRC-32C that
 // contains the log time and the length-prefixed commands. AppendEntry panics if there are more than [MaxCommands]
 // commands or one is larger than [MaxCommand], because no replica could decode such an entry.
-func AppendEntry(dst []byte, at Time, commands [][]byte) []byte {
+func AppendEntry(dst []byte, at core.Time, commands [][]byte) []byte {
 	size := 2 * binary.MaxVarintLen64
 	for _, b := range commands {
 		size += binary.MaxVarintLen32 + len(b)
@@ -158,7 +155,7 @@ func encodedCommand(c *wire.Codec, b *[]byte) { c.Borrow(b, MaxCommand) }
 
 // SplitEntry verifies an entry's frame and returns its log time and its commands, still encoded. The commands are
 // subslices of b.
-func SplitEntry(b []byte) (at Time, commands [][]byte, err error) {
+func SplitEntry(b []byte) (at core.Time, commands [][]byte, err error) {
 	payload, err := readFrame(b, frameEntry, entryVersion)
 	if err != nil {
 		return 0, nil, fmt.Errorf("decode entry: %w", err)
@@ -179,7 +176,7 @@ func DecodeEntry(b []byte) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	e := Entry{At: at, Commands: make([]Command, len(encoded))}
+	e := Entry{At: at, Commands: make([]core.Command, len(encoded))}
 	for i, b := range encoded {
 		if e.Commands[i], err = DecodeCommand(b); err != nil {
 			return Entry{}, fmt.Errorf("command %d of %d: %w", i+1, len(encoded), err)
@@ -200,54 +197,36 @@ func DecodeResult(b []byte) (r Result, err error) {
 }
 
 // AppendCDR appends the encoding of a CDR to dst, in the form that the CDR store uses.
-func AppendCDR(dst []byte, r *CDR) []byte { return appendFrame(dst, frameCDR, cdrVersion, r) }
+func AppendCDR(dst []byte, r *calls.CDR) []byte { return appendFrame(dst, frameCDR, cdrVersion, r) }
 
 // DecodeCDR decodes the output of [AppendCDR].
-func DecodeCDR(b []byte) (r CDR, err error) {
+func DecodeCDR(b []byte) (r calls.CDR, err error) {
 	err = decodeFrame(b, frameCDR, cdrVersion, &r)
 	return r, err
 }
 
 // AppendTransfer appends the encoding of a transfer to dst, in the form that the CDR store uses.
-func AppendTransfer(dst []byte, t *Transfer) []byte {
+func AppendTransfer(dst []byte, t *ledger.Transfer) []byte {
 	return appendFrame(dst, frameTransfer, transferVersion, t)
 }
 
 // DecodeTransfer decodes the output of [AppendTransfer].
-func DecodeTransfer(b []byte) (t Transfer, err error) {
+func DecodeTransfer(b []byte) (t ledger.Transfer, err error) {
 	err = decodeFrame(b, frameTransfer, transferVersion, &t)
 	return t, err
 }
 
-// encode appends a record's fields to dst, without a frame. It panics if a field exceeds its size limit. Sizes are
-// checked when data enters this package in a command, so an oversized record is a bug.
-func encode(dst []byte, r fielder) []byte {
-	c := wire.Encoder(dst)
-	r.fields(c)
-	if err := c.Err(); err != nil {
-		panic(fmt.Sprintf("fsm: encode %T: %v", r, err))
-	}
-	return c.Buffer()
-}
-
-// decode decodes a record's fields from b, which has no frame. Trailing bytes are an error.
-func decode(b []byte, r fielder) error {
-	c := wire.Decoder(b)
-	r.fields(c)
-	return c.Finish()
-}
-
 // appendFrame appends a record in a frame of its own.
-func appendFrame(dst []byte, kind frameKind, version uint8, r fielder) []byte {
+func appendFrame(dst []byte, kind frameKind, version uint8, r core.Encodable) []byte {
 	const usual = 128 // initial capacity; avoids four reallocations
-	return wire.AppendFrame(dst, version, uint8(kind), encode(make([]byte, 0, usual), r))
+	return wire.AppendFrame(dst, version, uint8(kind), core.Encode(make([]byte, 0, usual), r))
 }
 
 // decodeFrame decodes a record written by appendFrame.
-func decodeFrame(b []byte, kind frameKind, version uint8, r fielder) error {
+func decodeFrame(b []byte, kind frameKind, version uint8, r core.Encodable) error {
 	payload, err := readFrame(b, kind, version)
 	if err == nil {
-		err = decode(payload, r)
+		err = core.Decode(payload, r)
 	}
 	if err != nil {
 		return fmt.Errorf("decode %T: %w", r, err)

@@ -15,22 +15,64 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/access"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 )
 
 // records is one empty record of each type with an encoding of its own.
-func records() []fielder {
-	all := []fielder{
-		new(RateRow), new(BlacklistEntry),
-		new(Member), new(Transfer), new(Call), new(CDR), new(Attempt), new(Owner),
-		new(MediaStats), new(Result), new(Plan), new(Grant), &Candidate{Egress: new(Egress)}, new(Skip), new(Addr), new(Prefix),
-		new(Origin), new(ServiceAddress), new(Address), new(FencingVote), &Orphan{call: encode(nil, new(Call))}, new(Day), new(Profile), new(Identity), new(Secret), new(Binding), new(Contact), new(Flow),
-		new(Share), new(Usage), new(external), new(Purchase), new(Prepaid), new(PendingRates), new(rateVersion), new(Audited),
-		new(Zone), new(Removal), new(generation), new(parameter), new(revision), new(adminResult), new(tombstone), new(rateChunk), new(rateChange),
+func records() []core.Encodable {
+	all := []core.Encodable{
+		new(rates.RateRow), new(fraud.BlacklistEntry),
+		new(members.Member), new(ledger.Transfer), new(calls.Call), new(calls.CDR), new(calls.Attempt), new(calls.Owner),
+		new(calls.MediaStats), new(Result), new(calls.Plan), new(calls.Grant), &calls.Candidate{Egress: new(directory.Egress)}, new(calls.Skip), new(core.Addr), new(core.Prefix),
+		new(core.Origin), new(members.ServiceAddress), new(members.Address), new(members.FencingVote), orphan(new(calls.Call), calls.Orphan{}), new(ledger.Day), new(directory.Profile), new(calls.Identity), new(directory.Secret), new(directory.Binding), new(directory.Contact), new(directory.Flow),
+		new(ledger.Usage), stored("external"), new(ledger.Purchase), new(ledger.Prepaid), new(rates.PendingRates), stored("rateVersion"), new(access.Audited),
+		new(core.Zone), new(core.Removal), stored("generation"), stored("parameter"), stored("revision"), new(adminResult), stored("tombstone"), stored("rateChunk"), stored("rateChange"),
 	}
 	for _, e := range entities {
-		all = append(all, e.New("").(fielder))
+		all = append(all, e.New("").(core.Encodable))
 	}
 	return all
+}
+
+// stored returns an empty record of a type that a domain keeps in a table but does not export.
+func stored(name string) core.Encodable {
+	var find func(t reflect.Type, depth int) reflect.Type
+	find = func(t reflect.Type, depth int) reflect.Type {
+		switch kind := t.Kind(); {
+		case t.Name() == name:
+			return t
+		case depth == 0:
+		case kind == reflect.Pointer || kind == reflect.Slice:
+			return find(t.Elem(), depth-1)
+		case kind == reflect.Interface:
+			if get, ok := t.MethodByName("Get"); ok {
+				return find(get.Type.Out(0), depth-1)
+			}
+		case kind == reflect.Struct:
+			for f := range t.Fields() {
+				if found := find(f.Type, depth-1); found != nil {
+					return found
+				}
+			}
+		}
+		return nil
+	}
+	return reflect.New(find(reflect.TypeFor[State](), 5)).Interface().(core.Encodable)
+}
+
+// orphan returns o with the given call. Only a decoder can set the call from outside its package.
+func orphan(c *calls.Call, o calls.Orphan) *calls.Orphan {
+	if err := core.Decode(core.Encode(core.Encode(nil, c), &o), &o); err != nil {
+		panic(err)
+	}
+	return &o
 }
 
 // fill gives every exported field below v a value that is not zero, another
@@ -43,22 +85,21 @@ func fill(t testing.TB, v reflect.Value, n *int) {
 		}
 	}
 	switch p := v.Addr().Interface().(type) {
-	case *PackedRates:
-		var rows []RateRow
+	case *rates.PackedRates:
+		var rows []rates.RateRow
 		fillAll(&rows)
-		*p = PackRates(rows)
+		*p = rates.PackRates(rows)
 		return
-	case *packed[CDR, *CDR]:
-		var r *CDR
+	case *core.Packed[calls.CDR, *calls.CDR]:
+		var r *calls.CDR
 		fillAll(&r)
-		*p = encode(nil, r)
+		*p = core.Encode(nil, r)
 		return
-	case *Orphan:
-		var c *Call
+	case *calls.Orphan:
+		var c *calls.Call
 		*n++
 		fillAll(&c, &p.Ended, &p.By, &p.Reason, &p.Status, &p.Q850, &p.Notified)
-		p.call = encode(nil, c)
-		p.label(c)
+		*p = *orphan(c, calls.Orphan{Ended: p.Ended, By: p.By, Reason: p.Reason, Status: p.Status, Q850: p.Q850, Notified: p.Notified})
 		return
 	}
 	*n++
@@ -85,7 +126,7 @@ func fill(t testing.TB, v reflect.Value, n *int) {
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(t, v.Elem(), n)
 	case reflect.Interface: // of a Put, which carries settings alone
-		v.Set(reflect.ValueOf(filled(t, new(Calendar))))
+		v.Set(reflect.ValueOf(filled(t, new(rates.Calendar))))
 	case reflect.Struct:
 		for i := range v.NumField() {
 			fill(t, v.Field(i), n)
@@ -95,7 +136,7 @@ func fill(t testing.TB, v reflect.Value, n *int) {
 	}
 }
 
-func filled[T fielder](t testing.TB, r T) T {
+func filled[T core.Encodable](t testing.TB, r T) T {
 	t.Helper()
 	n := 0
 	fill(t, reflect.ValueOf(r).Elem(), &n)
@@ -108,16 +149,16 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 	for _, r := range records() {
 		t.Run(reflect.TypeOf(r).Elem().Name(), func(t *testing.T) {
 			filled(t, r)
-			back := reflect.New(reflect.TypeOf(r).Elem()).Interface().(fielder)
-			if err := decode(encode(nil, r), back); err != nil {
+			back := reflect.New(reflect.TypeOf(r).Elem()).Interface().(core.Encodable)
+			if err := core.Decode(core.Encode(nil, r), back); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(r, back, cmp.AllowUnexported(Orphan{}, process{})); diff != "" {
+			if diff := cmp.Diff(r, back, cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
 				t.Errorf("lost or changed (-was +is):\n%s", diff)
 			}
 		})
 	}
-	for k := Kind(1); k <= lastKind; k++ {
+	for k := core.Kind(1); k <= core.LastKind; k++ {
 		t.Run(k.String(), func(t *testing.T) {
 			cmd := sample(t, k)
 			back, err := DecodeCommand(mustAppend(t, cmd))
@@ -135,7 +176,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 // names as the last: it could not be encoded.
 func TestLastValues(t *testing.T) {
 	for _, next := range []fmt.Stringer{
-		lastKind + 1, lastCode + 1, subjectKinds, EndTransferred + 1, ByServer + 1, CallAnswered + 1, House + 1, TransferArrears + 1,
+		core.LastKind + 1, core.LastCode + 1, core.SubjectKinds, core.EndTransferred + 1, core.ByServer + 1, calls.CallAnswered + 1, ledger.House + 1, ledger.TransferArrears + 1,
 	} {
 		if next.String() != "unknown" {
 			t.Errorf("%T has %s behind what was the last value", next, next)
@@ -144,19 +185,19 @@ func TestLastValues(t *testing.T) {
 }
 
 // sample returns a command of a kind with all fields set.
-func sample(t testing.TB, k Kind) *Command {
+func sample(t testing.TB, k core.Kind) *core.Command {
 	t.Helper()
 	body := newBody(k)
 	if body == nil || body.Kind() != k {
 		t.Fatalf("kind %d is not known: %T", k, body)
 	}
-	return &Command{
-		Origin: *filled(t, new(Origin)), Age: 1500 * time.Millisecond, Deadline: 77, Key: "token/key",
+	return &core.Command{
+		Origin: *filled(t, new(core.Origin)), Age: 1500 * time.Millisecond, Deadline: 77, Key: "token/key",
 		Body: filled(t, body),
 	}
 }
 
-func mustAppend(t *testing.T, cmd *Command) []byte {
+func mustAppend(t *testing.T, cmd *core.Command) []byte {
 	t.Helper()
 	b, err := AppendCommand(nil, cmd)
 	if err != nil {
@@ -173,16 +214,16 @@ func TestGolden(t *testing.T) {
 		compared++
 		golden(t, name, got)
 	}
-	for k := Kind(1); k <= lastKind; k++ {
+	for k := core.Kind(1); k <= core.LastKind; k++ {
 		golden(t, fmt.Sprintf("command-%02d-%s", k, k), mustAppend(t, sample(t, k)))
 	}
-	commands := [][]byte{mustAppend(t, sample(t, KindTick)), mustAppend(t, sample(t, KindBeat))}
+	commands := [][]byte{mustAppend(t, sample(t, core.KindTick)), mustAppend(t, sample(t, core.KindBeat))}
 	golden(t, "entry", AppendEntry(nil, 1_700_000_000_000_000, commands))
 	golden(t, "result", AppendResult(nil, filled(t, new(Result))))
-	golden(t, "cdr", AppendCDR(nil, filled(t, new(CDR))))
-	golden(t, "transfer", AppendTransfer(nil, filled(t, new(Transfer))))
+	golden(t, "cdr", AppendCDR(nil, filled(t, new(calls.CDR))))
+	golden(t, "transfer", AppendTransfer(nil, filled(t, new(ledger.Transfer))))
 	for _, r := range records() {
-		golden(t, "record-"+reflect.TypeOf(r).Elem().Name(), encode(nil, filled(t, r)))
+		golden(t, "record-"+reflect.TypeOf(r).Elem().Name(), core.Encode(nil, filled(t, r)))
 	}
 	files, err := os.ReadDir(filepath.Join("testdata", "encoding"))
 	if err != nil || len(files) != compared {
@@ -218,7 +259,7 @@ func golden(t *testing.T, name string, got []byte) {
 }
 
 func TestEntry(t *testing.T) {
-	first, second := sample(t, KindTopUp), sample(t, KindStartCall)
+	first, second := sample(t, core.KindTopUp), sample(t, core.KindStartCall)
 	commands := [][]byte{mustAppend(t, first), mustAppend(t, second)}
 	SetAge(commands[0], 3*time.Second)
 	first.Age = 3 * time.Second
@@ -228,7 +269,7 @@ func TestEntry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(Entry{At: 42, Commands: []Command{*first, *second}}, entry); diff != "" {
+	if diff := cmp.Diff(Entry{At: 42, Commands: []core.Command{*first, *second}}, entry); diff != "" {
 		t.Error(diff)
 	}
 	at, raw, err := SplitEntry(b)
@@ -243,8 +284,8 @@ func TestEntry(t *testing.T) {
 
 // TestDamage says what a replica is told that meets bytes it cannot read.
 func TestDamage(t *testing.T) {
-	good := mustAppend(t, &Command{Origin: Origin{Node: "a1", Seq: 7}, Body: &TopUp{Account: "alice", Amount: 5}})
-	head := len(good) - len(mustAppendBody(t, &TopUp{Account: "alice", Amount: 5}))
+	good := mustAppend(t, &core.Command{Origin: core.Origin{Node: "a1", Seq: 7}, Body: &ledger.TopUp{Account: "alice", Amount: 5}})
+	head := len(good) - len(mustAppendBody(t, &ledger.TopUp{Account: "alice", Amount: 5}))
 	change := func(at int, to byte) []byte {
 		b := append([]byte(nil), good...)
 		b[at] = to
@@ -262,14 +303,14 @@ func TestDamage(t *testing.T) {
 	}{
 		{"empty", AppendEntry(nil, 1, [][]byte{nil}), wire.ErrTruncated, "command 1 of 1: decode command: 0 bytes: truncated"},
 		{"kind", AppendEntry(nil, 1, [][]byte{good, change(head+1, 99)}), ErrKind,
-			fmt.Sprintf("command 2 of 2: decode command: kind 99, known are 1 to %d: unknown kind of command", lastKind)},
+			fmt.Sprintf("command 2 of 2: decode command: kind 99, known are 1 to %d: unknown kind of command", core.LastKind)},
 		{"version", AppendEntry(nil, 1, [][]byte{change(head, 9)}), wire.ErrVersion,
 			"command 1 of 1: decode command: version 9, known are 1 to 1: unknown version"},
 		{"short", AppendEntry(nil, 1, [][]byte{good[:len(good)-3]}), wire.ErrTruncated, "command 1 of 1: decode TopUp: byte "},
 		{"long", AppendEntry(nil, 1, [][]byte{append(good[:len(good):len(good)], 0)}), wire.ErrMalformed, "1 bytes left over"},
 		{"flipped", flipped, wire.ErrChecksum, "decode entry: frame of"},
 		{"cut", entry[:len(entry)-1], wire.ErrTruncated, "decode entry: frame of"},
-		{"not an entry", AppendTransfer(nil, new(Transfer)), wire.ErrMalformed, "frame of kind 4, not 1"},
+		{"not an entry", AppendTransfer(nil, new(ledger.Transfer)), wire.ErrMalformed, "frame of kind 4, not 1"},
 		{"two", append(entry[:len(entry):len(entry)], entry...), wire.ErrMalformed, "bytes behind the frame"},
 	}
 	for _, tt := range tests {
@@ -282,7 +323,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-func mustAppendBody(t *testing.T, body Body) []byte {
+func mustAppendBody(t *testing.T, body core.Body) []byte {
 	t.Helper()
 	b, err := AppendBody(nil, "", body)
 	if err != nil {
@@ -295,27 +336,27 @@ func mustAppendBody(t *testing.T, body Body) []byte {
 func TestBounds(t *testing.T) {
 	long := strings.Repeat("9", 100_000)
 	for _, tt := range []struct {
-		body Body
+		body core.Body
 		text string
 	}{
-		{&StartCall{Caller: long}, "encode StartCall: byte"},
-		{&StartCall{Offer: []byte(long)}, "length 100000 above 16384: too long"},
-		{&TopUp{Memo: long}, "encode TopUp"},
-		{&Beat{Silent: make([]CallID, maxCallIDs+1)}, "encode Beat"},
-		{&EndCall{Reason: EndTransferred + 1}, "encode EndCall"},
-		{nil, "encode command <nil>"},
+		{&calls.StartCall{Caller: long}, "encode StartCall: byte"},
+		{&calls.StartCall{Offer: []byte(long)}, "length 100000 above 16384: too long"},
+		{&ledger.TopUp{Memo: long}, "encode TopUp"},
+		{&calls.Beat{Silent: make([]core.CallID, 16<<10+1)}, "encode Beat"},
+		{&calls.EndCall{Reason: core.EndTransferred + 1}, "encode EndCall"},
+		{nil, "encode command without a body"},
 	} {
-		out, err := AppendCommand([]byte("kept"), &Command{Body: tt.body})
+		out, err := AppendCommand([]byte("kept"), &core.Command{Body: tt.body})
 		if err == nil || !strings.Contains(err.Error(), tt.text) || string(out) != "kept" {
 			t.Errorf("%T: error %v, want %q; %d bytes", tt.body, err, tt.text, len(out))
 		}
 	}
-	rows := make([]RateRow, maxRows)
+	rows := make([]rates.RateRow, 4096)
 	for i := range rows {
-		rows[i].Area, rows[i].Prefix = strings.Repeat("a", maxName), strings.Repeat("4", maxNumber)
+		rows[i].Area, rows[i].Prefix = strings.Repeat("a", core.MaxName), strings.Repeat("4", core.MaxNumber)
 	}
-	if _, err := AppendCommand(nil, &Command{Body: &ImportRates{Rows: PackRates(rows)}}); !errors.Is(err, wire.ErrTooLong) {
-		t.Errorf("a chunk of %d long rows: %v", maxRows, err)
+	if _, err := AppendCommand(nil, &core.Command{Body: &rates.ImportRates{Rows: rates.PackRates(rows)}}); !errors.Is(err, wire.ErrTooLong) {
+		t.Errorf("a chunk of %d long rows: %v", len(rows), err)
 	}
 }
 
@@ -335,7 +376,7 @@ func fuzzBytes(f *testing.F, seeds [][]byte, again func([]byte) ([]byte, error))
 
 func FuzzDecodeCommand(f *testing.F) {
 	var seeds [][]byte
-	for k := Kind(1); k <= lastKind; k++ {
+	for k := core.Kind(1); k <= core.LastKind; k++ {
 		b, err := AppendCommand(nil, sample(f, k))
 		if err != nil {
 			f.Fatal(err)
@@ -352,7 +393,7 @@ func FuzzDecodeCommand(f *testing.F) {
 }
 
 func FuzzDecodeEntry(f *testing.F) {
-	tick, err := AppendCommand(nil, &Command{Body: new(Tick)})
+	tick, err := AppendCommand(nil, &core.Command{Body: new(Tick)})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -374,21 +415,21 @@ func FuzzDecodeEntry(f *testing.F) {
 }
 
 func FuzzDecodeResult(f *testing.F) {
-	fuzzBytes(f, [][]byte{AppendResult(nil, &Result{Plan: new(Plan)})}, func(b []byte) ([]byte, error) {
+	fuzzBytes(f, [][]byte{AppendResult(nil, &Result{Plan: new(calls.Plan)})}, func(b []byte) ([]byte, error) {
 		r, err := DecodeResult(b)
 		return AppendResult(nil, &r), err
 	})
 }
 
 func FuzzDecodeCDR(f *testing.F) {
-	fuzzBytes(f, [][]byte{AppendCDR(nil, &CDR{Attempts: make([]Attempt, 1)})}, func(b []byte) ([]byte, error) {
+	fuzzBytes(f, [][]byte{AppendCDR(nil, &calls.CDR{Attempts: make([]calls.Attempt, 1)})}, func(b []byte) ([]byte, error) {
 		r, err := DecodeCDR(b)
 		return AppendCDR(nil, &r), err
 	})
 }
 
 func FuzzDecodeTransfer(f *testing.F) {
-	fuzzBytes(f, [][]byte{AppendTransfer(nil, &Transfer{Memo: "m"})}, func(b []byte) ([]byte, error) {
+	fuzzBytes(f, [][]byte{AppendTransfer(nil, &ledger.Transfer{Memo: "m"})}, func(b []byte) ([]byte, error) {
 		r, err := DecodeTransfer(b)
 		return AppendTransfer(nil, &r), err
 	})
@@ -399,7 +440,7 @@ func FuzzDecodeTransfer(f *testing.F) {
 func FuzzDecodeRecord(f *testing.F) {
 	var seeds [][]byte
 	for i, r := range records() {
-		seeds = append(seeds, encode([]byte{byte(i)}, r))
+		seeds = append(seeds, core.Encode([]byte{byte(i)}, r))
 	}
 	fuzzBytes(f, seeds, func(b []byte) ([]byte, error) {
 		all := records()
@@ -407,10 +448,10 @@ func FuzzDecodeRecord(f *testing.F) {
 			return nil, wire.ErrTruncated
 		}
 		r := all[b[0]]
-		if err := decode(b[1:], r); err != nil {
+		if err := core.Decode(b[1:], r); err != nil {
 			return nil, err
 		}
-		return encode([]byte{b[0]}, r), nil
+		return core.Encode([]byte{b[0]}, r), nil
 	})
 }
 
@@ -437,11 +478,11 @@ func BenchmarkDecodeStartCall(b *testing.B) {
 	}
 }
 
-func startCall() *Command {
-	return &Command{
-		Origin: Origin{Node: "node-1", Incarnation: 3, Seq: 123_456, Low: 123_400}, Age: time.Millisecond,
-		Body: &StartCall{
-			Call: CallID{1, 2, 3}, Source: AddrFrom4([4]byte{192, 0, 2, 1}, 5060), SourceVia: "udp",
+func startCall() *core.Command {
+	return &core.Command{
+		Origin: core.Origin{Node: "node-1", Incarnation: 3, Seq: 123_456, Low: 123_400}, Age: time.Millisecond,
+		Body: &calls.StartCall{
+			Call: core.CallID{1, 2, 3}, Source: core.AddrFrom4([4]byte{192, 0, 2, 1}, 5060), SourceVia: "udp",
 			Caller: "4930123456", Callee: "442079460000", SIPCallID: "3c26700a1a4e-8f1d@192.0.2.1",
 			Invite: make([]byte, 600), Offer: make([]byte, 300),
 		},

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 )
 
 // TestExhaustion lets fifty calls of one account talk until the money is gone,
@@ -19,7 +20,7 @@ func TestExhaustion(t *testing.T) {
 	}
 }
 
-func exhaust(t *testing.T, calls, increment int) {
+func exhaust(t *testing.T, callCount, increment int) {
 	p := newStory(t)
 	p.setUp()
 	p.run(fmt.Sprintf("import std version=2 49:0.60/%d/%d", increment, increment))
@@ -27,34 +28,34 @@ func exhaust(t *testing.T, calls, increment int) {
 	p.run("topup acme 60") // 100 minutes
 	p.events = nil
 
-	grants := map[int]fsm.Grant{}
+	grants := map[int]calls.Grant{}
 	asked := 0
 	grant := func(i int) {
-		c, ok := p.state.Call(call(fmt.Sprint("c", i)))
+		c, ok := p.state.Calls.Call(call(fmt.Sprint("c", i)))
 		if !ok {
 			delete(grants, i)
 			return
 		}
-		grants[i], _ = p.state.Grant(c.ID)
+		grants[i], _ = p.state.Calls.Grant(c.ID)
 	}
 	ask := func(i int) {
 		asked++
 		p.run(fmt.Sprintf("extend c%d", i))
 		grant(i)
 	}
-	for i := range calls {
+	for i := range callCount {
 		p.run(fmt.Sprintf("start c%d callee=49%03d node=n%d", i, i, i%3+1))
 		p.run(fmt.Sprintf("answer c%d", i))
 		grant(i)
 	}
-	if len(grants) != calls {
-		t.Fatalf("%d of %d calls", len(grants), calls)
+	if len(grants) != callCount {
+		t.Fatalf("%d of %d calls", len(grants), callCount)
 	}
 	for step := 0; len(grants) > 0; step++ {
 		if step > 100_000 {
 			t.Fatalf("%d calls never end", len(grants))
 		}
-		for i := range calls {
+		for i := range callCount {
 			g, live := grants[i]
 			switch {
 			case !live:
@@ -67,19 +68,19 @@ func exhaust(t *testing.T, calls, increment int) {
 		}
 		funded := false
 		for _, e := range p.events {
-			funded = funded || e.Kind == fsm.EventAccountFunded
+			funded = funded || e.Kind == core.EventAccountFunded
 		}
 		p.events = nil
-		for i := range calls {
+		for i := range callCount {
 			if g, live := grants[i]; funded && live && g.Last {
 				ask(i)
 			}
 		}
 		p.now = p.now.Add(100 * time.Millisecond)
 	}
-	a, _ := p.state.Account("acme")
+	a, _ := p.state.Ledger.Account("acme")
 	left := a.Balance.Funds
-	if worst := billing.Amount(calls*increment) * 10_000; left < 0 || left >= worst {
+	if worst := billing.Amount(callCount*increment) * 10_000; left < 0 || left >= worst {
 		t.Errorf("%s are left, less than %s may be", left, worst)
 	}
 	var billed billing.Amount
@@ -90,8 +91,8 @@ func exhaust(t *testing.T, calls, increment int) {
 		t.Errorf("billed %s, left %s of 60", billed, left)
 	}
 	// Near the end the calls take reservations back from each other, as in TestCallsDoNotStarveEachOther.
-	if asked > 40*calls {
-		t.Errorf("%d extensions for %d calls", asked, calls)
+	if asked > 40*callCount {
+		t.Errorf("%d extensions for %d calls", asked, callCount)
 	}
 	t.Logf("%d extensions, %s left", asked, left)
 }

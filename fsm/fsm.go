@@ -16,7 +16,11 @@ package fsm
 
 import (
 	"cmp"
-	"time"
+	"fmt"
+
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // Level is the newest feature level that this program supports. A cluster starts at level 1. After the first release,
@@ -30,51 +34,46 @@ type Features struct {
 	Level uint16
 	// Since holds the level that introduced each kind of command that was added after level 1. Such a command must
 	// stay out of the log until its level is in force, because older programs cannot decode it.
-	Since map[Kind]uint16
+	Since map[core.Kind]uint16
 }
 
 // Newest returns the newest supported feature level.
 func (f Features) Newest() uint16 { return cmp.Or(f.Level, Level) }
 
-// Time is log time, in microseconds since the Unix epoch (UTC). The leader stamps it on each log entry. It never
-// decreases, and it is the only clock that the state machine uses.
-type Time int64
-
-// Std returns t as a time.Time in UTC, for display.
-func (t Time) Std() time.Time { return time.UnixMicro(int64(t)).UTC() }
-
-// Add returns t+d, at microsecond resolution.
-func (t Time) Add(d time.Duration) Time { return t + Time(d.Microseconds()) }
-
-// Sub returns t-u.
-func (t Time) Sub(u Time) time.Duration { return time.Duration(t-u) * time.Microsecond }
-
-// NodeID is the name of a cluster member, as configured by [node] name.
-type NodeID string
-
-// CallID identifies a call in the cluster. It is a keyed hash of the ingress and the Call-ID, From tag, CSeq and top
-// Via branch of the caller's INVITE, so a retransmission that reaches another node gets the same ID.
-type CallID [16]byte
-
-// Hash is a 128-bit hash, such as the sum over the canonical encodings of all records.
-type Hash [16]byte
-
-// Epoch counts the owners of a call. The node that starts the call has epoch 1, and each takeover adds one. A decision
-// made under an older epoch is rejected.
-type Epoch uint64
-
 // Entry is one log entry: a batch of commands and the log time at which they are applied.
 type Entry struct {
-	At       Time
-	Commands []Command
+	At       core.Time
+	Commands []core.Command
 }
 
 // Applied holds the output of applying one log entry.
 type Applied struct {
 	Index     uint64
-	At        Time
-	Results   []Result   // one for each command, in order
-	CDRs      []CDR      // every node must store them; Seq has no gaps
-	Transfers []Transfer // stored and numbered in the same way as CDRs
-	Events    []Event    // changes that a node may need to act on
+	At        core.Time
+	Results   []Result          // one for each command, in order
+	CDRs      []calls.CDR       // every node must store them; Seq has no gaps
+	Transfers []ledger.Transfer // stored and numbered in the same way as CDRs
+	Events    []core.Event      // changes that a node may need to act on
 }
+
+// raiseLevel activates a feature level, provided that all members support it.
+func (s *State) raiseLevel(b *RaiseFeatureLevel) core.Outcome {
+	if b.Level < s.env.Head.Level {
+		return core.Reject(core.Conflict, fmt.Sprintf("feature level %d is in force and cannot fall", s.env.Head.Level))
+	}
+	for _, m := range s.Members.List() {
+		if m.Level < b.Level {
+			return core.Reject(core.Conflict, fmt.Sprintf("node %s knows feature level %d", m.Node, m.Level))
+		}
+	}
+	// This check must come after the check of the members, because its result depends on the binary and replicas may
+	// run different binaries.
+	if b.Level > s.supported {
+		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, s.supported))
+	}
+	s.env.Head.Level = b.Level
+	return core.Outcome{}
+}
+
+// Result is the answer to one command.
+type Result = calls.Result

@@ -9,6 +9,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // FuzzApply applies whatever commands can be decoded from bytes. None may panic
@@ -35,7 +36,7 @@ func FuzzApply(f *testing.F) {
 			}
 			index++
 			at = at.Add(300 * time.Millisecond)
-			out := s.state.Apply(index, fsm.Entry{At: at, Commands: []fsm.Command{cmd}})
+			out := s.state.Apply(index, fsm.Entry{At: at, Commands: []core.Command{cmd}})
 			if err := s.state.Check(); err != nil {
 				t.Fatalf("%+v: %v", cmd.Body, err)
 			}
@@ -58,7 +59,7 @@ func someCommands(f *testing.F, seed uint64) (b []byte) {
 	p.setUp()
 	r := rand.New(rand.NewPCG(seed, 2))
 	for range 60 {
-		p.last = fsm.Command{Body: &fsm.Tick{}}
+		p.last = core.Command{Body: &fsm.Tick{}}
 		p.run(draw(r))
 		encoded, err := fsm.AppendCommand(nil, &p.last)
 		if err != nil {
@@ -79,7 +80,7 @@ func FuzzRestore(f *testing.F) {
 		p.setUp()
 		r := rand.New(rand.NewPCG(seed, 3))
 		for range 60 {
-			p.last = fsm.Command{Body: &fsm.Tick{}}
+			p.last = core.Command{Body: &fsm.Tick{}}
 			p.run(draw(r))
 		}
 		v := p.state.Snapshot()

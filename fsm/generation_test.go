@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // A generation gives its rows numbers that no generation before it had given out,
@@ -32,7 +33,7 @@ func TestGenerations(t *testing.T) {
 		if n.Transfer(0) != 0 || n.CDR(0) != 0 || n.Transfer(was) != was {
 			t.Errorf("old numbers have changed: %d", n.Transfer(was))
 		}
-		if got := n.Transfer(was + 1); got != 2<<40|(was+1) || fsm.Sequence(got) != was+1 {
+		if got := n.Transfer(was + 1); got != 2<<40|(was+1) || core.Sequence(got) != was+1 {
 			t.Errorf("the first transfer of generation 3 has the number %d", got)
 		}
 	}

@@ -13,32 +13,36 @@ import (
 	"testing"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/schema"
 )
 
 // growing is every type of record and command that may gain fields, filled.
-func growing(t *testing.T) map[string]fielder {
-	all := map[string]fielder{}
+func growing(t *testing.T) map[string]core.Encodable {
+	all := map[string]core.Encodable{}
 	for _, r := range records() {
 		switch r.(type) {
-		case *Addr, *Prefix, *Origin: // values that are complete
+		case *core.Addr, *core.Prefix, *core.Origin: // values that are complete
 		default:
 			all[reflect.TypeOf(r).Elem().Name()] = filled(t, r)
 		}
 	}
-	for k := Kind(1); k <= lastKind; k++ {
+	for k := core.Kind(1); k <= core.LastKind; k++ {
 		all["command "+k.String()] = filled(t, newBody(k))
 	}
 	return all
 }
 
-func blankLike(r fielder) fielder { return reflect.New(reflect.TypeOf(r).Elem()).Interface().(fielder) }
+func blankLike(r core.Encodable) core.Encodable {
+	return reflect.New(reflect.TypeOf(r).Elem()).Interface().(core.Encodable)
+}
 
 // Every record ends in its list of numbered fields. So one more field leaves the bytes that
 // are stored as they are, and a program that does not know the field stops and names it.
 func TestEveryRecordCanGrow(t *testing.T) {
 	for name, r := range growing(t) {
-		old := encode(nil, r)
+		old := core.Encode(nil, r)
 		grow := func(value bool) []byte {
 			c := wire.Encoder(slices.Clone(old[:len(old)-1]))
 			x := c.Extra()
@@ -49,7 +53,7 @@ func TestEveryRecordCanGrow(t *testing.T) {
 		if !bytes.Equal(grow(false), old) {
 			t.Errorf("%s: a new field that is zero changes the bytes", name)
 		}
-		if err := decode(grow(true), blankLike(r)); !errors.Is(err, wire.ErrVersion) || !strings.Contains(err.Error(), "field 999") {
+		if err := core.Decode(grow(true), blankLike(r)); !errors.Is(err, wire.ErrVersion) || !strings.Contains(err.Error(), "field 999") {
 			t.Errorf("%s with a field of a later version: %v", name, err)
 		}
 	}
@@ -57,7 +61,7 @@ func TestEveryRecordCanGrow(t *testing.T) {
 
 // grown is a record as a later version has it, with two more settings.
 type grown struct {
-	Record
+	core.Record
 	first, second bool
 }
 
@@ -70,14 +74,14 @@ func (g *grown) Describe(d *schema.Description) {
 // A later version reads today's settings, and its own with only the second of two new ones.
 func TestEveryEntityCanGrow(t *testing.T) {
 	for _, e := range entities {
-		today := filled(t, e.New("").(fielder)).(Record)
-		for _, written := range []Record{today, &grown{Record: today, second: true}} {
+		today := filled(t, e.New("").(core.Encodable)).(core.Record)
+		for _, written := range []core.Record{today, &grown{Record: today, second: true}} {
 			back := &grown{Record: e.New("")}
-			if err := decode(encode(nil, settingsOf{written}), settingsOf{back}); err != nil {
-				t.Fatalf("%s: %v", e.Name, err)
+			if err := core.Decode(core.Encode(nil, core.SettingsOf{written}), core.SettingsOf{back}); err != nil {
+				t.Fatalf("%s: %v", e.Name(), err)
 			}
 			if lost := schema.Of(written).Unlike(schema.Of(back)); len(lost) > 0 || back.first {
-				t.Errorf("%s: %d settings are lost", e.Name, len(lost))
+				t.Errorf("%s: %d settings are lost", e.Name(), len(lost))
 			}
 		}
 	}
@@ -89,13 +93,13 @@ func TestDescriptions(t *testing.T) {
 		fields := e.Fields()
 		for _, f := range fields {
 			if fields.Named(f.Name) != f || f.Name == e.Key || f.Help == "" || f.Ref != "" && EntityNamed(f.Ref) == nil {
-				t.Errorf("%s, %s: want a name of its own, help, and a reference that exists", e.Name, f.Name)
+				t.Errorf("%s, %s: want a name of its own, help, and a reference that exists", e.Name(), f.Name)
 			}
 		}
 		// Each call makes the state hash its account and gateways again.
-		r, c := e.New("x").(fielder), wire.Encoder(make([]byte, 0, 256))
-		if n := testing.AllocsPerRun(10, func() { c.Reset(c.Buffer()[:0]); r.fields(c) }); n > 1 {
-			t.Errorf("%s: %v allocations to encode it: make types once, at package level", e.Name, n)
+		r, c := e.New("x").(core.Encodable), wire.Encoder(make([]byte, 0, 256))
+		if n := testing.AllocsPerRun(10, func() { c.Reset(c.Buffer()[:0]); r.Fields(c) }); n > 1 {
+			t.Errorf("%s: %v allocations to encode it: make types once, at package level", e.Name(), n)
 		}
 	}
 }
@@ -107,7 +111,7 @@ func TestEarlierRecords(t *testing.T) {
 	if dir := flag.Lookup("freeze").Value.String(); dir != "" {
 		samples := map[string][]byte{}
 		for name, r := range all {
-			samples[name] = encode(nil, r)
+			samples[name] = core.Encode(nil, r)
 		}
 		text, err := json.MarshalIndent(samples, "", " ")
 		if err = errors.Join(err, os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/records.json", text, 0o644)); err != nil {
@@ -129,7 +133,7 @@ func TestEarlierRecords(t *testing.T) {
 				t.Fatalf("%s: %s is gone", file, name)
 			}
 			r := blankLike(all[name])
-			if err := decode(old, r); err != nil || !bytes.Equal(encode(nil, r), old) {
+			if err := core.Decode(old, r); err != nil || !bytes.Equal(core.Encode(nil, r), old) {
 				t.Errorf("%s: %s is not read as it was written: %v", file, name, err)
 			}
 		}
@@ -137,10 +141,10 @@ func TestEarlierRecords(t *testing.T) {
 }
 
 func BenchmarkEncodeGateway(b *testing.B) {
-	g, c := &RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"44", "86"}, MaxCalls: 300}, wire.Encoder(nil)
+	g, c := &directory.RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"44", "86"}, MaxCalls: 300}, wire.Encoder(nil)
 	b.ReportAllocs()
 	for b.Loop() {
 		c.Reset(c.Buffer()[:0])
-		g.fields(c)
+		g.Fields(c)
 	}
 }

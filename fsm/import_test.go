@@ -7,83 +7,86 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/lists"
 	"tandem/fsm/numtable"
+	"tandem/fsm/rates"
 )
 
 // An import can end without an activation in several ways. None of them may leave rows behind, and the state must be
 // restorable even if the table gets a calendar that lacks the periods of those rows.
 func TestUnfinishedRateImportLeavesNothing(t *testing.T) {
-	chunk := func(n uint32, prefix, period string) fsm.Body {
-		return &fsm.ImportRates{Table: "new", Version: 1, Chunk: n, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: prefix, Price: 1, Period: period}})}
+	chunk := func(n uint32, prefix, period string) core.Body {
+		return &rates.ImportRates{Table: "new", Version: 1, Chunk: n, Rows: rates.PackRates([]rates.RateRow{{Prefix: prefix, Price: 1, Period: period}})}
 	}
-	otherCalendar := &fsm.Put{Record: &fsm.RateTable{ID: "new", Currency: "USD", Calendar: "uk"}}
+	otherCalendar := &fsm.Put{Record: &rates.RateTable{ID: "new", Currency: "USD", Calendar: "uk"}}
 	for name, c := range map[string]struct {
 		later bool // the import times out before the command
-		then  fsm.Body
-		want  fsm.Code
+		then  core.Body
+		want  core.Code
 	}{
-		"invalid chunk":   {then: chunk(1, "449", "weekend"), want: fsm.Invalid},
+		"invalid chunk":   {then: chunk(1, "449", "weekend"), want: core.Invalid},
 		"calendar change": {then: otherCalendar},
 		"timeout":         {later: true, then: &fsm.Tick{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, now := fsm.New(fsm.Config{}), fsm.Time(1e15)
-			apply := func(b fsm.Body, want fsm.Code) {
+			s, now := fsm.New(fsm.Config{}), core.Time(1e15)
+			apply := func(b core.Body, want core.Code) {
 				t.Helper()
-				if r := s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []fsm.Command{{Body: b}}}).Results[0]; r.Code != want {
+				if r := s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []core.Command{{Body: b}}}).Results[0]; r.Code != want {
 					t.Fatalf("%s: got %s (%s), want %s", b.Kind(), r.Code, r.Detail, want)
 				}
 			}
-			apply(&fsm.Put{Record: &fsm.Calendar{ID: "work", Periods: []fsm.Period{{Name: "peak", Hours: "mon-fri 08:00-18:00"}}}}, fsm.OK)
-			apply(&fsm.Put{Record: &fsm.Calendar{ID: "uk", Periods: []fsm.Period{{Name: "weekend", Hours: "sat,sun"}}}}, fsm.OK)
-			apply(&fsm.Put{Record: &fsm.RateTable{ID: "new", Currency: "USD", Calendar: "work"}}, fsm.OK)
-			apply(chunk(0, "441", "peak"), fsm.OK)
+			apply(&fsm.Put{Record: &rates.Calendar{ID: "work", Periods: []rates.Period{{Name: "peak", Hours: "mon-fri 08:00-18:00"}}}}, core.OK)
+			apply(&fsm.Put{Record: &rates.Calendar{ID: "uk", Periods: []rates.Period{{Name: "weekend", Hours: "sat,sun"}}}}, core.OK)
+			apply(&fsm.Put{Record: &rates.RateTable{ID: "new", Currency: "USD", Calendar: "work"}}, core.OK)
+			apply(chunk(0, "441", "peak"), core.OK)
 			s = restored(t, s) // the timeout must survive a restart
 			if c.later {
-				now = now.Add(fsm.ImportTimeout)
+				now = now.Add(core.ImportTimeout)
 			}
 			apply(c.then, c.want)
-			if versions, rows := s.RateVersions("new"), s.Counts().RateRows; len(versions) != 0 || rows != 0 {
+			if versions, rows := s.Rates.RateVersions("new"), s.Counts().RateRows; len(versions) != 0 || rows != 0 {
 				t.Errorf("left behind: versions %v, %d rows", versions, rows)
 			}
-			apply(otherCalendar, fsm.OK)
+			apply(otherCalendar, core.OK)
 			restored(t, s)
 		})
 	}
 }
 
 func TestUnfinishedNumberImportLeavesNothing(t *testing.T) {
-	s, now := fsm.New(fsm.Config{}), fsm.Time(1e15)
-	apply := func(b fsm.Body) fsm.Code {
-		return s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []fsm.Command{{Body: b}}}).Results[0].Code
+	s, now := fsm.New(fsm.Config{}), core.Time(1e15)
+	apply := func(b core.Body) core.Code {
+		return s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []core.Command{{Body: b}}}).Results[0].Code
 	}
 	runs, err := numtable.Read(strings.NewReader("4930111"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	good, bad := slices.Collect(numtable.Merge(runs))[0], numtable.Chunk{0xff}
-	apply(&fsm.Put{Record: &fsm.NumberTable{ID: "ported"}})
+	apply(&fsm.Put{Record: &lists.NumberTable{ID: "ported"}})
 	staged := func() uint64 {
-		return s.Record(fsm.Subject{Kind: fsm.SubjectNumberTable, ID: "ported"}).(*fsm.NumberTable).Staged.Version
+		return s.Record(core.Subject{Kind: core.SubjectNumberTable, ID: "ported"}).(*lists.NumberTable).Staged.Version
 	}
 	for i, step := range []struct {
 		version uint64
 		chunk   uint32
 		data    numtable.Chunk
-		want    fsm.Code
+		want    core.Code
 		staged  uint64
 	}{
-		{1, 0, good, fsm.OK, 1},
-		{2, 0, bad, fsm.Invalid, 1}, // a rejected import does not disturb another one
-		{1, 1, bad, fsm.Invalid, 0},
-		{3, 0, good, fsm.OK, 3},
+		{1, 0, good, core.OK, 1},
+		{2, 0, bad, core.Invalid, 1}, // a rejected import does not disturb another one
+		{1, 1, bad, core.Invalid, 0},
+		{3, 0, good, core.OK, 3},
 	} {
-		got := apply(&fsm.ImportNumbers{Table: "ported", Version: step.version, Chunk: step.chunk, Data: step.data})
+		got := apply(&lists.ImportNumbers{Table: "ported", Version: step.version, Chunk: step.chunk, Data: step.data})
 		if got != step.want || staged() != step.staged {
 			t.Fatalf("step %d: got %s with version %d staged, want %s with version %d", i, got, staged(), step.want, step.staged)
 		}
 	}
-	s, now = restored(t, s), now.Add(fsm.ImportTimeout)
+	s, now = restored(t, s), now.Add(core.ImportTimeout)
 	if apply(&fsm.Tick{}); staged() != 0 {
 		t.Errorf("version %d is still staged after the timeout", staged())
 	}

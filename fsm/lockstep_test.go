@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // lines are what random stories are made of. Words in braces are drawn.
@@ -138,7 +139,7 @@ func lockstep(t *testing.T, r *rand.Rand, steps int) {
 		both(line)
 	}
 	var view *fsm.View
-	var hash fsm.Hash
+	var hash core.Hash
 	for i := range steps {
 		line := draw(r)
 		both(line)
@@ -171,7 +172,7 @@ func lockstep(t *testing.T, r *rand.Rand, steps int) {
 
 // checkView compares a view, which others have written over since, with the
 // hash that the state had when it was taken.
-func checkView(t *testing.T, v *fsm.View, want fsm.Hash) {
+func checkView(t *testing.T, v *fsm.View, want core.Hash) {
 	t.Helper()
 	if full, kept := v.HashFull(); full != want || kept != want {
 		t.Fatalf("view at %d: hash %x, kept %x, want %x", v.Index(), full, kept, want)

@@ -12,6 +12,12 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 )
 
 // model is what a newcomer would write: it knows money and limits, and nothing
@@ -36,8 +42,8 @@ type modelCall struct {
 	prefix   string
 	rate     billing.Rate
 	reserved billing.Amount
-	prepaid  []fsm.Prepaid
-	answered fsm.Time
+	prepaid  []ledger.Prepaid
+	answered core.Time
 	quota    uint32
 	last     bool
 }
@@ -60,9 +66,9 @@ func (m *model) reserved(account string) (sum billing.Amount, live int) {
 }
 
 // do applies a command at the present time.
-func (m *model) do(t *rapid.T, body fsm.Body) fsm.Result {
+func (m *model) do(t *rapid.T, body core.Body) fsm.Result {
 	m.index++
-	e := fsm.Entry{At: m.now, Commands: []fsm.Command{{Body: body, Origin: fsm.Origin{Node: "n1", Incarnation: 1}}}}
+	e := fsm.Entry{At: m.now, Commands: []core.Command{{Body: body, Origin: core.Origin{Node: "n1", Incarnation: 1}}}}
 	out := m.state.Apply(m.index, e)
 	if err := m.state.Check(); err != nil {
 		t.Fatal(err)
@@ -89,7 +95,7 @@ func TestModel(t *testing.T) {
 				a, sum := m.anAccount(t), billing.Amount(rapid.Int64Range(-3_000_000, 5_000_000).Draw(t, "amount"))
 				reserved, _ := m.reserved(a)
 				ok := sum != 0 && m.funds[a]-reserved+sum >= 0 || sum > 0
-				if r := m.do(t, &fsm.TopUp{Account: a, Amount: sum}); (r.Code == fsm.OK) != ok {
+				if r := m.do(t, &ledger.TopUp{Account: a, Amount: sum}); (r.Code == core.OK) != ok {
 					t.Fatalf("top-up of %s: %s %s", sum, r.Code, r.Detail)
 				} else if ok {
 					m.funds[a] += sum
@@ -110,30 +116,30 @@ func newModel(t *rapid.T) *model {
 		funds: map[string]billing.Amount{"a": 0, "b": 0}, maxCalls: map[string]int{"a": 0, "b": 3}, calls: map[string]*modelCall{},
 		bought: map[uint64]*modelPurchase{},
 	}
-	var rows []fsm.RateRow
+	var rows []rates.RateRow
 	for _, p := range slices.Sorted(maps.Keys(modelRates)) {
 		r := modelRates[p]
-		rows = append(rows, fsm.RateRow{
+		rows = append(rows, rates.RateRow{
 			Prefix: p, Price: r.Price, ConnectFee: r.ConnectFee,
 			First: uint16(r.First), Next: uint16(r.Next), Minimum: uint16(r.Minimum), Free: uint16(r.Free),
 		})
 	}
-	addr := fsm.Prefix{IP: [16]byte{15: 1}, Bits: 128}
-	for _, b := range []fsm.Body{
-		&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: 1},
-		&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}},
-		&fsm.ImportRates{Table: "std", Version: 1, Rows: fsm.PackRates(rows)},
-		&fsm.ActivateRates{Table: "std", Version: 1, Rows: uint32(len(rows))},
-		&fsm.Put{Record: &fsm.Account{ID: "a", Type: fsm.Client, Currency: "USD", RateTable: "std"}},
-		&fsm.Put{Record: &fsm.Account{ID: "b", Type: fsm.Client, Currency: "USD", RateTable: "std", MaxCalls: 3}},
-		&fsm.Put{Record: &fsm.Package{ID: "any", Currency: "USD", Price: 200_000, Time: 25 * time.Second}},
-		&fsm.Put{Record: &fsm.Package{ID: "44", Currency: "USD", Time: 90 * time.Second, Prefixes: []string{"44"}, Priority: -1}},
-		&fsm.Put{Record: &fsm.Account{ID: "v", Type: fsm.Vendor, Currency: "EUR"}},
-		&fsm.Put{Record: &fsm.MappingGateway{ID: "a", Account: "a", Addrs: []fsm.Prefix{addr}, Port: 1}},
-		&fsm.Put{Record: &fsm.MappingGateway{ID: "b", Account: "b", Addrs: []fsm.Prefix{addr}, Port: 2}},
-		&fsm.Put{Record: &fsm.RoutingGateway{ID: "g", Account: "v", Prefixes: []string{""}, Host: "vendor.example"}},
+	addr := core.Prefix{IP: [16]byte{15: 1}, Bits: 128}
+	for _, b := range []core.Body{
+		&members.NodeUp{Node: "n1", Incarnation: 1, Level: 1},
+		&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}},
+		&rates.ImportRates{Table: "std", Version: 1, Rows: rates.PackRates(rows)},
+		&rates.ActivateRates{Table: "std", Version: 1, Rows: uint32(len(rows))},
+		&fsm.Put{Record: &ledger.Account{ID: "a", Type: ledger.Client, Currency: "USD", RateTable: "std"}},
+		&fsm.Put{Record: &ledger.Account{ID: "b", Type: ledger.Client, Currency: "USD", RateTable: "std", MaxCalls: 3}},
+		&fsm.Put{Record: &ledger.Package{ID: "any", Currency: "USD", Price: 200_000, Time: 25 * time.Second}},
+		&fsm.Put{Record: &ledger.Package{ID: "44", Currency: "USD", Time: 90 * time.Second, Prefixes: []string{"44"}, Priority: -1}},
+		&fsm.Put{Record: &ledger.Account{ID: "v", Type: ledger.Vendor, Currency: "EUR"}},
+		&fsm.Put{Record: &directory.MappingGateway{ID: "a", Account: "a", Addrs: []core.Prefix{addr}, Port: 1}},
+		&fsm.Put{Record: &directory.MappingGateway{ID: "b", Account: "b", Addrs: []core.Prefix{addr}, Port: 2}},
+		&fsm.Put{Record: &directory.RoutingGateway{ID: "g", Account: "v", Prefixes: []string{""}, Host: "vendor.example"}},
 	} {
-		if r := m.do(t, b); r.Code != fsm.OK {
+		if r := m.do(t, b); r.Code != core.OK {
 			t.Fatalf("%T: %s %s", b, r.Code, r.Detail)
 		}
 	}
@@ -165,21 +171,21 @@ func (m *model) start(t *rapid.T, name string) {
 	rate, rated := modelRates[prefix]
 	reserved, live := m.reserved(a)
 	free := m.funds[a] - reserved
-	want := fsm.OK
+	want := core.OK
 	switch {
 	case m.maxCalls[a] > 0 && live >= m.maxCalls[a]:
-		want = fsm.AccountLimit
+		want = core.AccountLimit
 	case !rated:
-		want = fsm.NoRate
+		want = core.NoRate
 	case rate.Cost(rate.Through(rate.Free.Duration()+time.Second)) > free && (rate.Price == 0 || m.seconds(a, prefix) == 0):
-		want = fsm.NoMoney
+		want = core.NoMoney
 	}
 	port := map[string]uint16{"a": 1, "b": 2}[a]
-	r := m.do(t, &fsm.StartCall{Call: call(name), Source: fsm.Addr{IP: [16]byte{15: 1}, Port: port}, Caller: "12345", Callee: prefix + "00"})
-	if r.Code != want && !(want == fsm.NoMoney && rate.Free > 0 && r.Code == fsm.OK) {
+	r := m.do(t, &calls.StartCall{Call: call(name), Source: core.Addr{IP: [16]byte{15: 1}, Port: port}, Caller: "12345", Callee: prefix + "00"})
+	if r.Code != want && !(want == core.NoMoney && rate.Free > 0 && r.Code == core.OK) {
 		t.Fatalf("start at %s available and %d live: %s %s, want %s", free, live, r.Code, r.Detail, want)
 	}
-	if r.Code == fsm.OK {
+	if r.Code == core.OK {
 		m.calls[name] = &modelCall{account: a, prefix: prefix, rate: rate, quota: 1, last: r.Grant.Last}
 		m.granted(t, name, r.Grant)
 	}
@@ -190,14 +196,14 @@ func (m *model) buy(t *rapid.T) {
 	a := m.anAccount(t)
 	id := rapid.SampledFrom([]string{"any", "44"}).Draw(t, "package")
 	reserved, _ := m.reserved(a)
-	r := m.do(t, &fsm.BuyPackage{Account: a, Package: id})
+	r := m.do(t, &ledger.BuyPackage{Account: a, Package: id})
 	switch {
-	case r.Code == fsm.Full:
+	case r.Code == core.Full:
 	case id == "any" && m.funds[a]-reserved < 200_000:
-		if r.Code != fsm.Conflict {
+		if r.Code != core.Conflict {
 			t.Fatalf("bought with %s available: %s", m.funds[a]-reserved, r.Code)
 		}
-	case r.Code != fsm.OK:
+	case r.Code != core.OK:
 		t.Fatalf("buy: %s %s", r.Code, r.Detail)
 	case id == "any":
 		m.funds[a] -= 200_000
@@ -229,7 +235,7 @@ func (m *model) reservedOf(purchase uint64) (sum time.Duration) {
 	return sum
 }
 
-func total(parts []fsm.Prepaid) (sum time.Duration) {
+func total(parts []ledger.Prepaid) (sum time.Duration) {
 	for _, p := range parts {
 		sum += p.Time
 	}
@@ -238,9 +244,9 @@ func total(parts []fsm.Prepaid) (sum time.Duration) {
 
 // granted checks what a call holds for its grant: seconds that there are and that
 // are for its number, once it holds money no more of them, and what the rest costs.
-func (m *model) granted(t *rapid.T, name string, g fsm.Grant) {
+func (m *model) granted(t *rapid.T, name string, g calls.Grant) {
 	c := m.calls[name]
-	live, _ := m.state.Call(call(name))
+	live, _ := m.state.Calls.Call(call(name))
 	before, after := total(c.prepaid), total(live.Prepaid)
 	if after < before || after > before+m.seconds(c.account, c.prefix) || after > g.For || c.reserved > 0 && after != before {
 		t.Fatalf("call for %s with %s of packages and %s of money: now %s of packages, %s were left",
@@ -254,7 +260,7 @@ func (m *model) granted(t *rapid.T, name string, g fsm.Grant) {
 
 func (m *model) answer(t *rapid.T) {
 	n, c := m.aCall(t, false)
-	if r := m.do(t, &fsm.AnswerCall{Call: call(n), Epoch: 1}); r.Code != fsm.OK {
+	if r := m.do(t, &calls.AnswerCall{Call: call(n), Epoch: 1}); r.Code != core.OK {
 		t.Fatalf("answer: %s %s", r.Code, r.Detail)
 	}
 	c.answered = m.now
@@ -264,16 +270,16 @@ func (m *model) extend(t *rapid.T) {
 	n, c := m.aCall(t, true)
 	reserved, _ := m.reserved(c.account)
 	free := m.funds[c.account] - reserved
-	r := m.do(t, &fsm.ExtendCall{Call: call(n), Epoch: 1, QuotaSeq: c.quota + 1})
+	r := m.do(t, &calls.ExtendCall{Call: call(n), Epoch: 1, QuotaSeq: c.quota + 1})
 	switch r.Code {
-	case fsm.OK:
+	case core.OK:
 		c.quota++
 		before := c.reserved
 		m.granted(t, n, r.Grant)
 		if c.reserved < before || c.reserved-before > free {
 			t.Fatalf("hold of %s raised to %s with %s available", before, c.reserved, free)
 		}
-	case fsm.NoFunds:
+	case core.NoFunds:
 		prepaid := total(c.prepaid)
 		if next := c.rate.Cost(c.rate.Through(r.Grant.For - prepaid + time.Second)); next-c.reserved <= free {
 			t.Fatalf("refused at %s although %s are available for %s", r.Grant.For, free, next-c.reserved)
@@ -288,7 +294,7 @@ func (m *model) extend(t *rapid.T) {
 
 func (m *model) end(t *rapid.T) {
 	n, c := m.aCall(t, rapid.Bool().Draw(t, "answered"))
-	r := m.do(t, &fsm.EndCall{Call: call(n), Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller})
+	r := m.do(t, &calls.EndCall{Call: call(n), Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
 	var fee billing.Amount
 	if c.answered != 0 {
 		talk := m.now.Sub(c.answered).Truncate(time.Second)
@@ -302,7 +308,7 @@ func (m *model) end(t *rapid.T) {
 		}
 		fee = min(c.rate.Cost(talk), c.reserved)
 	}
-	if r.Code != fsm.OK || r.Fee != fee {
+	if r.Code != core.OK || r.Fee != fee {
 		t.Fatalf("end: %s %s, fee %s, want %s", r.Code, r.Detail, r.Fee, fee)
 	}
 	m.funds[c.account] -= fee
@@ -311,7 +317,7 @@ func (m *model) end(t *rapid.T) {
 
 func (m *model) compare(t *rapid.T) {
 	for id, funds := range m.funds {
-		a, _ := m.state.Account(id)
+		a, _ := m.state.Ledger.Account(id)
 		reserved, live := m.reserved(id)
 		if a.Balance.Funds != funds || a.Balance.Reserved != reserved || int(a.Live) != live {
 			t.Fatalf("account %s: %s, reserved %s, %d live; want %s, %s, %d", id, a.Balance.Funds, a.Balance.Reserved, a.Live, funds, reserved, live)
@@ -319,7 +325,7 @@ func (m *model) compare(t *rapid.T) {
 		if funds-reserved < 0 {
 			t.Fatalf("account %s: %s reserved of %s", id, reserved, funds)
 		}
-		for _, p := range m.state.Purchases(id) {
+		for _, p := range m.state.Ledger.Purchases(id) {
 			if left, reserved := billing.SecondsOf(p.Balance.Funds), billing.SecondsOf(p.Balance.Reserved); left != m.bought[p.ID].left || reserved != m.reservedOf(p.ID) {
 				t.Fatalf("purchase %d: %s left, %s reserved; want %s, %s", p.ID, left, reserved, m.bought[p.ID].left, m.reservedOf(p.ID))
 			}

@@ -11,6 +11,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 )
 
 // must plays lines that all have to succeed.
@@ -54,8 +56,8 @@ func TestMonthsOfBookings(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	p := shadowed(t, random)
 	summer := time.Date(2027, 3, 28, 1, 0, 0, 0, time.UTC)
-	p.now = fsm.Time(time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC).UnixMicro())
-	p.apply(fsm.Command{Body: &fsm.SetParameter{Name: "TIME_ZONE", Value: fmt.Sprintf("Europe/Berlin +01:00 %d=+02:00", summer.Unix())}})
+	p.now = core.Time(time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC).UnixMicro())
+	p.apply(core.Command{Body: &core.SetParameter{Name: "TIME_ZONE", Value: fmt.Sprintf("Europe/Berlin +01:00 %d=+02:00", summer.Unix())}})
 	p.must(`
 		topup acme 1000
 		account brief table=std debt expires=48h
@@ -69,7 +71,7 @@ func TestMonthsOfBookings(t *testing.T) {
 	p.transfers = nil
 	for p.now.Std().Month() < time.April {
 		p.now = p.now.Add(30 * time.Minute)
-		p.apply(fsm.Command{Body: &fsm.Tick{}})
+		p.apply(core.Command{Body: &fsm.Tick{}})
 	}
 	got, want := map[string]int{}, map[string]int{}
 	for _, move := range p.transfers {
@@ -156,7 +158,7 @@ func TestRandomBranches(t *testing.T) {
 // recomputeCalls compares what calls have moved with what their last records make of their
 // durations, and returns the number of amendments.
 func (p *story) recomputeCalls() (amended int) {
-	last, moved := map[fsm.CallID]fsm.CDR{}, map[string]billing.Amount{}
+	last, moved := map[core.CallID]calls.CDR{}, map[string]billing.Amount{}
 	for _, r := range p.cdrs {
 		if last[r.Call] = r; r.Amends != 0 {
 			amended++

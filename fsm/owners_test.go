@@ -7,18 +7,20 @@ import (
 
 	"pgregory.net/rapid"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 )
 
 // owners checks who owns what while nodes come and go. n4 is a witness.
 type owners struct {
 	*story
-	epochs map[string]fsm.Epoch
-	lines  map[fsm.NodeID]string
+	epochs map[string]core.Epoch
+	lines  map[core.NodeID]string
 	calls  int
 }
 
-var ownerNodes = []fsm.NodeID{"n1", "n2", "n3", "n4"}
+var ownerNodes = []core.NodeID{"n1", "n2", "n3", "n4"}
 
 // TestOwners: whatever order processes start, die, drain and hand over in, each
 // address and each call on it has one owner, which is up as long as any full node
@@ -26,14 +28,14 @@ var ownerNodes = []fsm.NodeID{"n1", "n2", "n3", "n4"}
 func TestOwners(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := &owners{
-			story: newStory(&testing.T{}), epochs: map[string]fsm.Epoch{},
-			lines: map[fsm.NodeID]string{"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"},
+			story: newStory(&testing.T{}), epochs: map[string]core.Epoch{},
+			lines: map[core.NodeID]string{"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"},
 		}
 		o.setUp()
 		for _, line := range []string{"topup acme 100", "node n1 at=10.0.0.1", "node n2 at=10.0.0.2", "node n3 at=10.0.0.3", "node n4 witness"} {
 			o.run(line)
 		}
-		node := func(t *rapid.T) fsm.NodeID { return rapid.SampledFrom(ownerNodes).Draw(t, "node") }
+		node := func(t *rapid.T) core.NodeID { return rapid.SampledFrom(ownerNodes).Draw(t, "node") }
 		t.Repeat(map[string]func(*rapid.T){
 			"": o.check,
 			"up": func(t *rapid.T) {
@@ -66,16 +68,16 @@ func TestOwners(t *testing.T) {
 // check compares the owners of everything with what has to hold.
 func (o *owners) check(t *rapid.T) {
 	anyone := false
-	for _, m := range o.state.Members() {
+	for _, m := range o.state.Members.List() {
 		anyone = anyone || m.Up && !m.Witness
 	}
-	serving := map[string]fsm.Address{}
-	for _, a := range o.state.Addresses() {
+	serving := map[string]members.Address{}
+	for _, a := range o.state.Members.Addresses() {
 		o.owned(t, "address "+a.IP, a.Owner, a.Incarnation, anyone)
 		o.grown(t, fmt.Sprintf("%s#%s#%d", a.IP, a.Owner, a.Incarnation), a.IP, a.Epoch)
 		serving[a.IP] = a
 	}
-	for _, c := range o.state.Calls(fsm.CallFilter{}, fsm.CallID{}, 0) {
+	for _, c := range o.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0) {
 		name := callName(c.ID)
 		o.owned(t, "call "+name, c.Owner, c.Incarnation, anyone)
 		o.grown(t, fmt.Sprintf("%s#%s#%d", name, c.Owner, c.Incarnation), name, c.Epoch)
@@ -84,23 +86,23 @@ func (o *owners) check(t *rapid.T) {
 		}
 	}
 	for _, n := range ownerNodes {
-		for _, id := range o.state.OwnedCalls(n, o.incs[n]) {
-			if c, there := o.state.Call(id); !there || c.Owner != n {
+		for _, id := range o.state.Calls.OwnedCalls(n, o.incs[n]) {
+			if c, there := o.state.Calls.Call(id); !there || c.Owner != n {
 				t.Fatalf("%s owns call %s, which is %s's", n, callName(id), c.Owner)
 			}
 		}
 	}
 }
 
-func (o *owners) owned(t *rapid.T, what string, n fsm.NodeID, incarnation uint64, anyone bool) {
-	m, _ := o.state.Member(n)
+func (o *owners) owned(t *rapid.T, what string, n core.NodeID, incarnation uint64, anyone bool) {
+	m, _ := o.state.Members.Member(n)
 	if m.Incarnation != incarnation || m.Witness || anyone && !m.Up {
 		t.Fatalf("%s is owned by %s#%d: %+v", what, n, incarnation, m)
 	}
 }
 
 // grown checks that a thing has another epoch than it ever had with another owner.
-func (o *owners) grown(t *rapid.T, owner, thing string, epoch fsm.Epoch) {
+func (o *owners) grown(t *rapid.T, owner, thing string, epoch core.Epoch) {
 	was, seen := o.epochs[owner]
 	if last := o.epochs[thing]; epoch < last || !seen && epoch == last {
 		t.Fatalf("%s has epoch %d, had %d", owner, epoch, last)

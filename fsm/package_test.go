@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // flatRates sells the longest package that there is, to as many accounts as said.
@@ -17,11 +19,11 @@ func flatRates(t *testing.T, accounts, each int) (p *story, last fsm.Result) {
 	p.run("package flat time=100000h")
 	for i := range accounts {
 		id := fmt.Sprint("a", i)
-		e := fsm.Entry{At: p.now, Commands: []fsm.Command{
-			{Body: &fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "std"}}},
+		e := fsm.Entry{At: p.now, Commands: []core.Command{
+			{Body: &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: "std"}}},
 		}}
 		for range each {
-			e.Commands = append(e.Commands, fsm.Command{Body: &fsm.BuyPackage{Account: id, Package: "flat"}})
+			e.Commands = append(e.Commands, core.Command{Body: &ledger.BuyPackage{Account: id, Package: "flat"}})
 		}
 		p.index++
 		results := p.state.Apply(p.index, e).Results
@@ -34,7 +36,7 @@ func flatRates(t *testing.T, accounts, each int) (p *story, last fsm.Result) {
 // and then it is sold no more.
 func TestFlatRates(t *testing.T) {
 	p, last := flatRates(t, 401, 64)
-	if last.Code != fsm.Full {
+	if last.Code != core.Full {
 		t.Errorf("%s %s", last.Code, last.Detail)
 	}
 	if err := p.state.Check(); err != nil {

@@ -5,23 +5,26 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 func TestOldestPaymentIsForgotten(t *testing.T) {
 	s := fsm.New(fsm.Config{})
-	apply := func(b fsm.Body, times int) fsm.Code {
-		return s.Apply(s.Index()+1, fsm.Entry{At: 1, Commands: slices.Repeat([]fsm.Command{{Body: b}}, times)}).Results[0].Code
+	apply := func(b core.Body, times int) core.Code {
+		return s.Apply(s.Index()+1, fsm.Entry{At: 1, Commands: slices.Repeat([]core.Command{{Body: b}}, times)}).Results[0].Code
 	}
-	apply(&fsm.Put{Record: &fsm.Account{ID: "a", Type: fsm.Client, Currency: "USD"}}, 1)
-	first := &fsm.TopUp{Account: "a", Amount: 1, Reference: "first"}
+	apply(&fsm.Put{Record: &ledger.Account{ID: "a", Type: ledger.Client, Currency: "USD"}}, 1)
+	first := &ledger.TopUp{Account: "a", Amount: 1, Reference: "first"}
 	apply(first, 1)
-	for range fsm.MaxPayments / 100 {
-		if code := apply(first, 1); code != fsm.Conflict {
-			t.Fatalf("the reference again, after %d payments: %v", s.NewestPayment(), code)
+	for range ledger.MaxPayments / 100 {
+		if code := apply(first, 1); code != core.Conflict {
+			t.Fatalf("the reference again, after %d payments: %v", s.Ledger.NewestPayment(), code)
 		}
-		apply(&fsm.TopUp{Account: "a", Amount: 1}, 100)
+		apply(&ledger.TopUp{Account: "a", Amount: 1}, 100)
 	}
-	if _, kept := s.Payment(1); kept || apply(first, 1) != fsm.OK {
+	if _, kept := s.Ledger.Payment(1); kept || apply(first, 1) != core.OK {
 		t.Errorf("kept: %t, or its reference is", kept)
 	}
 }
@@ -39,13 +42,13 @@ func TestAvailableTime(t *testing.T) {
 		for _, line := range lines {
 			p.run(line)
 		}
-		foretold := p.state.Simulate(fsm.StartCall{Ingress: "acme-in", Callee: "4930"}, "n1", p.now).Affords
+		foretold := p.state.Calls.Simulate(calls.StartCall{Ingress: "acme-in", Callee: "4930"}, "n1", p.now).Affords
 		p.run("start c callee=4930")
 		p.run("answer c")
 		for range 100 {
 			p.run("extend c")
 		}
-		if g, _ := p.state.Grant(call("c")); g.For != foretold || foretold == 0 {
+		if g, _ := p.state.Calls.Grant(call("c")); g.For != foretold || foretold == 0 {
 			t.Errorf("%q: %v were foretold, %v granted", lines, foretold, g.For)
 		}
 	}

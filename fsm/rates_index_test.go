@@ -10,16 +10,21 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 	"tandem/fsm/route"
 )
 
 func installIndex(t testing.TB, s *fsm.State, table string, version uint64) {
-	chunks, _ := s.RateChunks(table, version)
-	index, err := fsm.BuildRates(chunks, nil)
+	chunks, _ := s.Rates.RateChunks(table, version)
+	index, err := rates.BuildIndex(chunks, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.InstallRates(index)
+	s.Rates.InstallIndex(index)
 }
 
 // Replicas get the index of a large version at different times, so it must not change a price.
@@ -31,20 +36,20 @@ func TestPricesWithAndWithoutIndex(t *testing.T) {
 	for len(prices) < 8000 {
 		prices[code()] = billing.Price(random.IntN(4))
 	}
-	var rows []fsm.RateRow
+	var rows []rates.RateRow
 	for _, prefix := range slices.Sorted(maps.Keys(prices)) {
-		if rows = append(rows, fsm.RateRow{Prefix: prefix, Price: prices[prefix]}); prices[prefix] == 0 {
+		if rows = append(rows, rates.RateRow{Prefix: prefix, Price: prices[prefix]}); prices[prefix] == 0 {
 			rows[len(rows)-1].Until = 1
 		}
 	}
 	for i := range 8 {
-		do(&fsm.ImportRates{Table: "std", Version: 2, Chunk: uint32(i), Rows: fsm.PackRates(rows[1000*i:][:1000])})
+		do(&rates.ImportRates{Table: "std", Version: 2, Chunk: uint32(i), Rows: rates.PackRates(rows[1000*i:][:1000])})
 	}
-	do(&fsm.ActivateRates{Table: "std", Version: 2, Rows: 8000})
+	do(&rates.ActivateRates{Table: "std", Version: 2, Rows: 8000})
 	for range 500 {
-		row := fsm.RateRow{Prefix: code(), Price: billing.Price(9 * random.IntN(2))}
+		row := rates.RateRow{Prefix: code(), Price: billing.Price(9 * random.IntN(2))}
 		prices[row.Prefix] = row.Price
-		do(&fsm.SetRate{Table: "std", Row: row, Close: row.Price == 0})
+		do(&rates.SetRate{Table: "std", Row: row, Close: row.Price == 0})
 	}
 	for _, built := range []bool{false, true} {
 		for range 5000 {
@@ -53,7 +58,7 @@ func TestPricesWithAndWithoutIndex(t *testing.T) {
 			for want != "" && prices[want] == 0 {
 				want = want[:len(want)-1]
 			}
-			if got, _, _ := s.LookupRate("std", number, e.At); got.Prefix != want || got.Price != prices[want] || s.RatesBuilt("std", 2) != built {
+			if got, _, _ := s.Rates.LookupRate("std", number, e.At); got.Prefix != want || got.Price != prices[want] || s.Rates.IndexBuilt("std", 2) != built {
 				t.Fatalf("index built %t: %s costs %+v, want the price of %q", built, number, got, want)
 			}
 		}
@@ -68,32 +73,32 @@ func TestQuotesAgainstLookup(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 8))
 	s, e := large(t, 1, 1, 0)
 	log, tables, version := traffic{state: s, entry: e}, map[string]string{}, uint64(0)
-	do := func(b fsm.Body) { log.do(t, b) }
+	do := func(b core.Body) { log.do(t, b) }
 	name := func(i int) string { return "v" + strconv.Itoa(i) }
 	price := func() billing.Price { return billing.Price(1 + random.IntN(1e6)) }
 	deck := func(table string) {
-		soon := fsm.InstantOf(e.At) + fsm.Instant(1+random.IntN(60))
-		rows := []fsm.RateRow{{Prefix: "4", Price: price()}}
+		soon := core.InstantOf(e.At) + core.Instant(1+random.IntN(60))
+		rows := []rates.RateRow{{Prefix: "4", Price: price()}}
 		for _, prefix := range []string{"40", "4000"} {
-			both := []fsm.RateRow{{Prefix: prefix, Price: price(), Until: soon}, {Prefix: prefix, Price: price(), From: soon}}
+			both := []rates.RateRow{{Prefix: prefix, Price: price(), Until: soon}, {Prefix: prefix, Price: price(), From: soon}}
 			rows = append(rows, both[random.IntN(2):1+random.IntN(2)]...)
 		}
 		version++
-		do(&fsm.ImportRates{Table: table, Version: version, Rows: fsm.PackRates(rows)})
-		do(&fsm.ActivateRates{Table: table, Version: version, Rows: uint32(len(rows))})
+		do(&rates.ImportRates{Table: table, Version: version, Rows: rates.PackRates(rows)})
+		do(&rates.ActivateRates{Table: table, Version: version, Rows: uint32(len(rows))})
 	}
 	buyBy := func(vendor, table string) {
 		tables[vendor] = table
-		do(&fsm.Put{Record: &fsm.Account{ID: vendor, Type: fsm.Vendor, Currency: "USD", RateTable: table}})
+		do(&fsm.Put{Record: &ledger.Account{ID: vendor, Type: ledger.Vendor, Currency: "USD", RateTable: table}})
 	}
 	for i := range vendors {
-		do(&fsm.Put{Record: &fsm.RateTable{ID: name(i), Currency: "USD"}})
+		do(&fsm.Put{Record: &rates.RateTable{ID: name(i), Currency: "USD"}})
 		deck(name(i))
 		buyBy(name(i), name(i))
-		do(&fsm.Put{Record: &fsm.RoutingGateway{ID: name(i), Account: name(i), Host: "h", Prefixes: []string{"4"}}})
+		do(&fsm.Put{Record: &directory.RoutingGateway{ID: name(i), Account: name(i), Host: "h", Prefixes: []string{"4"}}})
 	}
-	do(&fsm.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
-	do(&fsm.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
+	do(&core.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
+	do(&core.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
 	for i := range 600 {
 		e.At = e.At.Add(time.Second)
 		switch some := name(random.IntN(vendors)); random.IntN(6) {
@@ -102,7 +107,7 @@ func TestQuotesAgainstLookup(t *testing.T) {
 		case 1:
 			buyBy(some, name(random.IntN(vendors)))
 		case 2:
-			do(&fsm.SetRate{Table: some, Row: fsm.RateRow{Prefix: "40000"[:1+random.IntN(5)], Price: price()}})
+			do(&rates.SetRate{Table: some, Row: rates.RateRow{Prefix: "40000"[:1+random.IntN(5)], Price: price()}})
 		case 3: // records that change under a view move
 			view := s.Snapshot()
 			buyBy(some, name(random.IntN(vendors)))
@@ -110,18 +115,18 @@ func TestQuotesAgainstLookup(t *testing.T) {
 		}
 		var want []billing.Price
 		for _, table := range tables {
-			row, _, _ := s.LookupRate(table, "4000000", e.At)
+			row, _, _ := s.Rates.LookupRate(table, "4000000", e.At)
 			want = append(want, row.Price)
 		}
 		slices.Sort(want)
-		do(&fsm.StartCall{Call: callID(i), Source: fsm.Addr{IP: ip(0), Port: 5060}, Callee: "4000000"})
-		call, _ := s.Call(callID(i))
+		do(&calls.StartCall{Call: callID(i), Source: core.Addr{IP: ip(0), Port: 5060}, Callee: "4000000"})
+		call, _ := s.Calls.Call(callID(i))
 		for j := range route.MaxCandidates {
 			c := call.Candidates[j]
-			if row, _, _ := s.LookupRate(tables[c.Gateway], "4000000", e.At); c.Cost.Price != want[j] || c.CostPrefix != row.Prefix {
+			if row, _, _ := s.Rates.LookupRate(tables[c.Gateway], "4000000", e.At); c.Cost.Price != want[j] || c.CostPrefix != row.Prefix {
 				t.Fatalf("call %d, candidate %d: %s by %q, want %s by %q", i, j, c.Cost.Price, c.CostPrefix, want[j], row.Prefix)
 			}
 		}
-		do(&fsm.EndCall{Call: callID(i), Epoch: 1, How: fsm.EndFact, By: fsm.ByCaller, Reason: fsm.EndCanceled})
+		do(&calls.EndCall{Call: callID(i), Epoch: 1, How: calls.EndFact, By: core.ByCaller, Reason: core.EndCanceled})
 	}
 }

@@ -4,140 +4,111 @@ import (
 	"slices"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/access"
+	"tandem/fsm/alarms"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
+	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
+	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 )
 
-// Record is an object with settings that operators can change.
-type Record interface {
-	schema.Record
-	// Subject returns the kind and ID of the record.
-	Subject() Subject
-}
-
-// Entity describes a kind of record that operators create, change and delete with [Put] and [Delete]. The API, the
-// command line, configuration files and the manual are all derived from the Entity and from the description of its
-// settings.
-type Entity struct {
-	Kind SubjectKind
-	Name string // name shown to users and used in references
-	Path string // API collection path; empty if it has dedicated operations
-	Key  string // name of the ID field in JSON and in files
-	Help string
-	// store holds a [store] but is declared as any. The store type refers to State, so with that type the compiler
-	// would instantiate all tables again in every package that reads a description, adding 20 MB of code each time.
-	store any
-}
-
 // entities lists all entities. Where possible, an entity comes after the entities that it refers to.
-var entities = []Entity{
-	numberTableEntity,
-	areaEntity,
-	numberGroupEntity,
-	numberListEntity,
-	calendarEntity,
-	channelEntity,
-	alarmRuleEntity,
-	rateTableEntity,
-	accountEntity,
-	exchangeRateEntity,
-	fraudRuleEntity,
-	networkListEntity,
-	gatewayGroupEntity,
-	timeRuleEntity,
-	routingEntity,
-	mappingEntity,
-	lookupEntity,
-	phoneEntity,
-	packageEntity,
-	subscriptionEntity,
-	sinkEntity,
-	tokenEntity,
-	soundEntity,
-	userEntity,
-	letterheadEntity,
-	reportScheduleEntity,
+var entities = []core.Entity{
+	lists.NumberTableEntity,
+	lists.AreaEntity,
+	lists.NumberGroupEntity,
+	lists.NumberListEntity,
+	rates.CalendarEntity,
+	alarms.ChannelEntity,
+	alarms.AlarmRuleEntity,
+	rates.RateTableEntity,
+	ledger.AccountEntity,
+	rates.ExchangeRateEntity,
+	fraud.FraudRuleEntity,
+	lists.NetworkListEntity,
+	directory.GatewayGroupEntity,
+	directory.TimeRuleEntity,
+	directory.RoutingGatewayEntity,
+	directory.MappingGatewayEntity,
+	directory.LookupEntity,
+	directory.PhoneEntity,
+	ledger.PackageEntity,
+	ledger.SubscriptionEntity,
+	exports.SinkEntity,
+	access.TokenEntity,
+	calls.SoundEntity,
+	access.UserEntity,
+	exports.LetterheadEntity,
+	exports.ReportScheduleEntity,
 }
 
 // Entities returns the entities that have a collection in the API, in an order in which
 // they can be created.
-func Entities() []Entity {
-	return slices.DeleteFunc(slices.Clone(entities), func(e Entity) bool { return e.Path == "" })
+func Entities() []core.Entity {
+	return slices.DeleteFunc(slices.Clone(entities), func(e core.Entity) bool { return e.Path == "" })
 }
 
-// Entity returns the entity of kind k, or nil if there is none.
-func (k SubjectKind) Entity() *Entity { return findEntity(func(e Entity) bool { return e.Kind == k }) }
-
-// EntityNamed returns the entity with the given name, or nil if there is none.
-func EntityNamed(name string) *Entity {
-	return findEntity(func(e Entity) bool { return e.Name == name })
-}
-
-func findEntity(match func(Entity) bool) *Entity {
-	if i := slices.IndexFunc(entities, match); i >= 0 {
+// EntityOf returns the entity of a kind of subject, or nil if such subjects are not records of an entity.
+func EntityOf(k core.SubjectKind) *core.Entity {
+	if i := slices.IndexFunc(entities, func(e core.Entity) bool { return e.Kind == k }); i >= 0 {
 		return new(entities[i])
 	}
 	return nil
 }
 
-// New returns a record with the given ID and all settings zero. It is not inlined, for the reason given at
-// Entity.store.
-//
-//go:noinline
-func (e *Entity) New(id string) Record { return e.store.(store).blank(id) }
-
-// Fields returns the settings of a new record.
-func (e *Entity) Fields() schema.Fields { return schema.Of(e.New("")) }
-
-// Record returns a copy of the record that the subject identifies, or nil if it does not exist.
-func (s *State) Record(about Subject) Record {
-	if e := about.Kind.Entity(); e != nil {
-		return e.store.(store).get(s, about.ID)
+// blankOf returns the subject's record with all settings zero, or nil if the subject is not a record.
+func blankOf(about core.Subject) core.Record {
+	if about.Kind == core.SubjectParameter {
+		return &core.SetParameter{Name: about.ID}
 	}
-	if p := s.params.get(about.ID); p != nil && about.Kind == SubjectParameter {
-		return &SetParameter{Name: about.ID, Value: p.Value}
+	if e := EntityOf(about.Kind); e != nil {
+		return e.New(about.ID)
 	}
 	return nil
 }
 
+// EntityNamed returns the entity with the given name, or nil if there is none.
+func EntityNamed(name string) *core.Entity { return EntityOf(core.SubjectKindNamed(name)) }
+
+// Record returns a copy of the record that the subject identifies, or nil if it does not exist.
+func (s *State) Record(about core.Subject) core.Record { return s.env.Record(about) }
+
 // Records returns copies of up to limit records of entity e whose IDs sort after the given ID, in ID order.
-func (s *State) Records(e *Entity, after string, limit int) []Record {
-	return e.store.(store).page(s, after, limit)
+func (s *State) Records(e *core.Entity, after string, limit int) []core.Record {
+	return s.env.Store(e.Kind).Page(after, limit)
 }
 
 // RecordsOf is like [State.Records], but returns only the given account itself and the records that refer to it.
-func (s *State) RecordsOf(account string, e *Entity, after string, limit int) (out []Record) {
+func (s *State) RecordsOf(account string, e *core.Entity, after string, limit int) (out []core.Record) {
 	var ids []string
-	if e.Kind == SubjectAccount && account > after && s.accounts.get(account) != nil {
+	if e.Kind == core.SubjectAccount && account > after && s.Ledger.FindAccount(account) != nil {
 		ids = append(ids, account)
 	}
-	for by := range s.ix.referrers[reference{SubjectAccount.String(), account}] {
+	for by := range s.env.ReferrersOf(core.Subject{Kind: core.SubjectAccount, ID: account}) {
 		if by.Kind == e.Kind && by.ID > after {
 			ids = append(ids, by.ID)
 		}
 	}
 	slices.Sort(ids)
 	for _, id := range ids[:min(len(ids), limit)] {
-		out = append(out, e.store.(store).get(s, id))
+		out = append(out, s.env.Store(e.Kind).Get(id))
 	}
 	return out
 }
 
 // Put creates a record or changes its settings. It preserves the fields that the state machine maintains, and any
 // secrets that the command does not provide.
-type Put struct {
-	Record Record // must belong to an [Entity]
-	// Only lists the numbers of the settings to change, in which case the record must already exist. If Only is empty,
-	// all settings are changed.
-	Only []uint16
-}
-
-// maxSettings is the maximum number of settings in one record.
-const maxSettings = 1024
+type Put core.Update
 
 // Patch returns a command that changes only the given settings of a record. The other settings keep the values that
 // they have when the command is applied. At least one setting must be given.
-func Patch(about Subject, settings schema.Fields) *Put {
-	b := &Put{Record: about.blank()}
+func Patch(about core.Subject, settings schema.Fields) *Put {
+	b := &Put{Record: blankOf(about)}
 	fields := schema.Of(b.Record)
 	for _, f := range settings {
 		fields.Numbered(f.Number).Take(f)
@@ -146,29 +117,22 @@ func Patch(about Subject, settings schema.Fields) *Put {
 	return b
 }
 
-// changes reports whether the command writes setting f to the record.
-func (b *Put) changes(f *schema.Field) bool {
-	if len(b.Only) > 0 {
-		return slices.Contains(b.Only, f.Number)
-	}
-	return !f.Secret || f.IsSet()
-}
-
 // Delete deletes a record, provided that no other record refers to it. Live calls continue with the settings that they
 // have copied from it.
 type Delete struct {
-	Entity SubjectKind
+	Entity core.SubjectKind
 	ID     string
 }
 
-// Kind returns [KindPut].
-func (*Put) Kind() Kind { return KindPut }
+// Kind returns [core.KindPut].
+func (*Put) Kind() core.Kind { return core.KindPut }
 
-// Kind returns [KindDelete].
-func (*Delete) Kind() Kind { return KindDelete }
+// Kind returns [core.KindDelete].
+func (*Delete) Kind() core.Kind { return core.KindDelete }
 
-func (b *Put) fields(c *wire.Codec) {
-	var about Subject
+// Fields implements [core.Encodable].
+func (b *Put) Fields(c *wire.Codec) {
+	var about core.Subject
 	if b.Record != nil {
 		about = b.Record.Subject()
 	}
@@ -176,21 +140,22 @@ func (b *Put) fields(c *wire.Codec) {
 		return
 	}
 	if c.Decoding() {
-		b.Record = about.blank()
+		b.Record = blankOf(about)
 	}
 	schema.Wire(c, b.Record)
-	wire.Slice(c, &b.Only, maxSettings, (*wire.Codec).U16)
+	wire.Slice(c, &b.Only, core.MaxSettings, (*wire.Codec).U16)
 	c.Extra().End()
 }
 
-func (b *Delete) fields(c *wire.Codec) {
+// Fields implements [core.Encodable].
+func (b *Delete) Fields(c *wire.Codec) {
 	recordName(c, &b.Entity, &b.ID)
 	c.Extra().End()
 }
 
-func recordName(c *wire.Codec, kind *SubjectKind, id *string) {
-	if wire.Enum(c, kind, subjectKinds-1); kind.Entity() == nil {
+func recordName(c *wire.Codec, kind *core.SubjectKind, id *string) {
+	if wire.Enum(c, kind, core.SubjectKinds-1); EntityOf(*kind) == nil {
 		c.Fail("%s is no entity: %w", *kind, wire.ErrMalformed)
 	}
-	name(c, id)
+	core.WireName(c, id)
 }

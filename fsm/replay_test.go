@@ -14,13 +14,14 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // recording is the log of a story and the state's hash behind each of its entries.
 type recording struct {
 	Name   string
 	Log    []byte
-	Hashes []fsm.Hash
+	Hashes []core.Hash
 }
 
 // The logs that earlier versions recorded lead to the same states, entry by entry. A difference

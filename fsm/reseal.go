@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
 )
 
 // MaxResealed is the maximum number of secrets in one [Reseal].
@@ -19,23 +21,15 @@ const (
 	KeeperMapping                   // the digests of a mapping gateway
 	KeeperRouting                   // our password for a routing gateway
 	KeeperUser                      // a user's TOTP key
-	KeeperRecord                    // the secret of a [SecretRecord]
+	KeeperRecord                    // the secret of a [core.SecretRecord]
 )
 
-// SecretRecord is a record with one encrypted secret. Its entity must be limited to at most [MaxPage] records.
-type SecretRecord interface {
-	Record
-	// Sealed returns the owner name under which the secret is encrypted, and a pointer to the field that holds the
-	// secret.
-	Sealed() (owner string, secret *string)
-}
-
-// SecretRecords returns copies of all records that implement [SecretRecord].
-func (s *State) SecretRecords() (out []SecretRecord) {
+// SecretRecords returns copies of all records that implement [core.SecretRecord].
+func (s *State) SecretRecords() (out []core.SecretRecord) {
 	for _, e := range entities {
-		if _, ok := e.New("").(SecretRecord); ok {
-			for _, r := range s.Records(&e, "", MaxPage) {
-				out = append(out, r.(SecretRecord))
+		if _, ok := e.New("").(core.SecretRecord); ok {
+			for _, r := range s.Records(&e, "", table.MaxPage) {
+				out = append(out, r.(core.SecretRecord))
 			}
 		}
 	}
@@ -45,7 +39,7 @@ func (s *State) SecretRecords() (out []SecretRecord) {
 // Resealed is a secret that was decrypted and encrypted again with the cluster's new key.
 type Resealed struct {
 	Keeper Keeper
-	Entity SubjectKind // only for KeeperRecord
+	Entity core.SubjectKind // only for KeeperRecord
 	ID     string
 	Old    string
 	New    string
@@ -73,7 +67,7 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 	}
 	switch r.Keeper {
 	case KeeperPhone:
-		if p := s.phones.edit(r.ID); p != nil {
+		if p := s.Directory.EditPhone(s.tx, r.ID); p != nil {
 			p.Secrets = slices.Clone(p.Secrets) // views share the slice
 			for i := range p.Secrets {
 				if k := &p.Secrets[i]; bytes.Equal(k.HA1, []byte(r.Old)) {
@@ -82,43 +76,45 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 			}
 		}
 	case KeeperMapping:
-		if g := s.mappings.edit(r.ID); g != nil {
+		if g := s.Directory.EditMappingGateway(s.tx, r.ID); g != nil {
 			swap(&g.Access.SHA256)
 			swap(&g.Access.MD5)
 		}
 	case KeeperRecord:
-		if e := r.Entity.Entity(); e != nil {
-			if record, ok := e.store.(store).edit(s, r.ID).(SecretRecord); ok {
+		if records := s.env.Store(r.Entity); records != nil {
+			if record, ok := records.Edit(s.tx, r.ID).(core.SecretRecord); ok {
 				_, secret := record.Sealed()
 				swap(secret)
 			}
 		}
 	case KeeperUser:
-		if u := s.users.edit(r.ID); u != nil {
+		if u := s.Access.EditUser(s.tx, r.ID); u != nil {
 			swap(&u.TOTP)
 		}
 	case KeeperRouting:
-		if g := s.routings.edit(r.ID); g != nil {
+		if g := s.Directory.EditRoutingGateway(s.tx, r.ID); g != nil {
 			swap(&g.Login.Password)
 		}
 	}
 	return done
 }
 
-func (r *Resealed) fields(c *wire.Codec) {
+// Fields implements [core.Encodable].
+func (r *Resealed) Fields(c *wire.Codec) {
 	wire.Enum(c, &r.Keeper, KeeperRecord)
-	name(c, &r.ID)
-	c.String(&r.Old, maxSealed)
-	c.String(&r.New, maxSealed)
+	core.WireName(c, &r.ID)
+	c.String(&r.Old, core.MaxSealed)
+	c.String(&r.New, core.MaxSealed)
 	x := c.Extra()
-	wire.Add(&x, 1, &r.Entity, func(c *wire.Codec, k *SubjectKind) { wire.Enum(c, k, subjectKinds-1) })
+	wire.Add(&x, 1, &r.Entity, func(c *wire.Codec, k *core.SubjectKind) { wire.Enum(c, k, core.SubjectKinds-1) })
 	x.End()
 }
 
-func (b *Reseal) fields(c *wire.Codec) {
-	wire.Slice(c, &b.Secrets, MaxResealed, each[Resealed])
+// Fields implements [core.Encodable].
+func (b *Reseal) Fields(c *wire.Codec) {
+	wire.Slice(c, &b.Secrets, MaxResealed, core.WireEach[Resealed])
 	c.Extra().End()
 }
 
-// Kind returns [KindReseal].
-func (*Reseal) Kind() Kind { return KindReseal }
+// Kind returns [core.KindReseal].
+func (*Reseal) Kind() core.Kind { return core.KindReseal }

@@ -1,25 +1,40 @@
 package fsm
 
-import "testing"
+import (
+	"testing"
+
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+)
 
 // A secret is sealed anew only while it is the one that was opened: what somebody has
 // changed meanwhile stays, and so does what others see of the state.
 func TestResealKeepsChanges(t *testing.T) {
 	s := New(Config{})
-	s.phones.put("1001", Phone{Number: "1001", Secrets: []Secret{{Algorithm: "MD5", HA1: []byte("old")}, {Algorithm: "SHA-256", HA1: []byte("changed")}}})
-	s.mappings.put("in", MappingGateway{ID: "in", Access: Access{User: "in", Digests: Digests{MD5: "old"}}})
-	s.routings.put("out", RoutingGateway{ID: "out", Login: Login{User: "us", Password: "changed"}})
-	before, _ := s.Phone("1001")
-	s.channels.put("noc", Channel{ID: "noc", Password: "old"})
-	r := s.Apply(1, Entry{Commands: []Command{{Body: &Reseal{Secrets: []Resealed{
+	for _, r := range []core.Record{
+		&ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"},
+		&ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD"},
+		&directory.Phone{Number: "1001", Account: "acme", Secrets: []directory.Secret{{Algorithm: "MD5", HA1: []byte("old")}, {Algorithm: "SHA-256", HA1: []byte("changed")}}},
+		&directory.MappingGateway{ID: "in", Account: "acme", Access: directory.Access{User: "in", Digests: directory.Digests{MD5: "old"}}},
+		&directory.RoutingGateway{ID: "out", Account: "telco", Host: "telco.example", Login: directory.Login{User: "us", Password: "changed"}},
+		&alarms.Channel{ID: "noc", URL: "https://noc.example", Password: "old"},
+	} {
+		if r := s.Apply(s.Index()+1, Entry{Commands: []core.Command{{Body: &Put{Record: r}}}}).Results[0]; r.Code != core.OK {
+			t.Fatal(r.Detail)
+		}
+	}
+	before, _ := s.Directory.Phone("1001")
+	r := s.Apply(s.Index()+1, Entry{Commands: []core.Command{{Body: &Reseal{Secrets: []Resealed{
 		{KeeperPhone, 0, "1001", "old", "new"}, {KeeperPhone, 0, "1001", "former", "new"},
 		{KeeperMapping, 0, "in", "old", "new"}, {KeeperRouting, 0, "out", "old", "new"}, {KeeperRouting, 0, "nobody", "old", "new"},
-		{KeeperRecord, SubjectChannel, "noc", "old", "new"}, {KeeperRecord, SubjectChannel, "nobody", "old", "new"}, {KeeperRecord, SubjectNode, "noc", "old", "new"},
+		{KeeperRecord, core.SubjectChannel, "noc", "old", "new"}, {KeeperRecord, core.SubjectChannel, "nobody", "old", "new"}, {KeeperRecord, core.SubjectNode, "noc", "old", "new"},
 	}}}}}).Results[0]
-	p, _ := s.Phone("1001")
-	in, _ := s.MappingGateway("in")
-	out, _ := s.RoutingGateway("out")
-	if r.Code != OK || r.Count != 3 || s.SecretRecords()[0].(*Channel).Password != "new" || string(p.Secrets[0].HA1) != "new" || string(p.Secrets[1].HA1) != "changed" ||
+	p, _ := s.Directory.Phone("1001")
+	in, _ := s.Directory.MappingGateway("in")
+	out, _ := s.Directory.RoutingGateway("out")
+	if r.Code != core.OK || r.Count != 3 || s.SecretRecords()[0].(*alarms.Channel).Password != "new" || string(p.Secrets[0].HA1) != "new" || string(p.Secrets[1].HA1) != "changed" ||
 		in.Access.MD5 != "new" || out.Login.Password != "changed" {
 		t.Errorf("%+v: %+v, %+v, %+v", r, p.Secrets, in.Access, out.Login)
 	}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
 )
 
 // TestSnapshotBesideApply writes a view, and computes its hash, while entries
@@ -24,7 +26,7 @@ func TestSnapshotBesideApply(t *testing.T) {
 		view := p.state.Snapshot()
 		type outcome struct {
 			restored   *fsm.State
-			full, kept fsm.Hash
+			full, kept core.Hash
 			err        error
 		}
 		done := make(chan outcome)
@@ -59,7 +61,7 @@ func TestRestoreCut(t *testing.T) {
 			t.Fatalf("restored from %d of %d bytes", n, len(whole))
 		}
 	}
-	if _, err := fsm.Restore(bytes.NewReader(append(bytes.Clone(whole), whole...))); !errors.Is(err, fsm.ErrSnapshot) {
+	if _, err := fsm.Restore(bytes.NewReader(append(bytes.Clone(whole), whole...))); !errors.Is(err, table.ErrSnapshot) {
 		t.Errorf("two snapshots: %v", err)
 	}
 }
@@ -69,7 +71,7 @@ func TestCheckpoints(t *testing.T) {
 	s := fsm.New(fsm.Config{})
 	const last = 70 * 1024
 	for i := uint64(1); i <= last; i++ {
-		s.Apply(i, fsm.Entry{At: fsm.Time(i), Commands: []fsm.Command{{Body: &fsm.Tick{}}}})
+		s.Apply(i, fsm.Entry{At: core.Time(i), Commands: []core.Command{{Body: &fsm.Tick{}}}})
 	}
 	c := s.Checkpoints()
 	if len(c) != 64 || c[0].Index != last-63*1024 || c[63].Index != last {

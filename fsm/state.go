@@ -1,34 +1,61 @@
 package fsm
 
 import (
-	"tandem/billing"
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/access"
+	"tandem/fsm/alarms"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
-	"tandem/fsm/numtable"
-	"tandem/fsm/route"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
+	"tandem/fsm/table"
 )
 
-// Capacity limits of the state. When a limit is reached, either the command is rejected with [Full] or the oldest
-// entries are dropped.
-const (
-	maxAccounts         = 2_000_000
-	maxGateways         = 20_000
-	maxRateTables       = 10_000
-	maxRateRows         = 20_000_000 // across all tables and versions; about 2 GB
-	maxLists            = 10_000
-	maxListed           = 5_000_000 // numbers in all lists
-	maxBlacklistEntries = 200_000
-	maxTokens           = 10_000
-	maxLiveCalls        = 200_000 // about 0.5 GB with dialogs and SDP
-	maxResults          = 4_096   // per node; also the limit on its commands in flight
-	maxEnded            = 100_000 // tombstones; beyond this, the oldest are dropped early
-	maxOrphans          = 16_384  // ended calls with legs to notify; the oldest are dropped early
-	maxKeys             = 10_000  // idempotency keys per token
-	maxPending          = 8       // scheduled versions per rate table
-	maxAbandoned        = 2       // unfinished imports per rate table; the oldest are dropped
-	maxRateChanges      = 10_000  // individual changes per version; more require a new import
-	expiriesPerEntry    = 256     // keeps cleanup from delaying a log entry for long
-	mergesPerEntry      = 512     // records merged back from an upper table layer per log entry
-)
+// State is the replicated state machine. Its exported fields are the domains, from the lowest to the highest.
+//
+// Any number of goroutines may call the methods that take no [core.Tx], on State and on its domains, but not at the same
+// time as [State.Apply], [State.Snapshot] or [rates.State.InstallIndex]. Queries return copies of records. The slices
+// in those copies are shared and must not be modified.
+type State struct {
+	Members   *members.State
+	Lists     *lists.State
+	Rates     *rates.State
+	Ledger    *ledger.State
+	Directory *directory.State
+	Fraud     *fraud.State
+	Calls     *calls.State
+	Alarms    *alarms.State
+	Exports   *exports.State
+	Access    *access.State
+
+	env *core.Env
+	tx  *core.Tx
+
+	results     table.Table[resultKey, Result]
+	keys        table.Table[string, adminResult]
+	checkpoints []Checkpoint
+	comparing   bool   // a checkpoint was requested for this entry
+	supported   uint16 // newest feature level of this program; not replicated
+
+	ix indexes
+}
+
+// indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
+// the records were written.
+type indexes struct {
+	keys   core.Schedule[string]
+	keysOf map[string]*core.Schedule[string] // idempotency keys by token
+}
 
 // Config holds the settings that a state machine needs before its first log entry.
 type Config struct {
@@ -39,266 +66,144 @@ type Config struct {
 	HashKey [16]byte
 }
 
-// State is the replicated state machine. Only one goroutine may use it at a time. Other goroutines may read a [View] of
-// it.
-type State struct {
-	head  header
-	index uint64
-	now   Time // log time of the entry being applied
-	out   Applied
-
-	supported uint16 // newest feature level of this program; not replicated
-
-	letterheads     table[string, Letterhead]
-	reportSchedules table[string, ReportSchedule]
-
-	subscriptions table[string, Subscription]
-	externals     table[CallID, external]
-
-	accounts  table[string, Account]
-	houses    table[houseKey, billing.Balance]
-	mappings  table[string, MappingGateway]
-	routings  table[string, RoutingGateway]
-	prices    table[string, RateTable]
-	versions  table[versionKey, rateVersion]
-	chunks    table[chunkKey, rateChunk]
-	payments  table[uint64, Payment]
-	lists     table[string, NumberList]
-	groups    table[string, NumberGroup]
-	blacklist table[fraud.Key, BlacklistEntry]
-	windows   table[fraud.Key, fraud.Window]
-	meters    table[meterKey, meter]
-	params    table[string, parameter]
-	tokens    table[string, Token]
-	sounds    table[string, Sound]
-	members   table[NodeID, Member]
-	calls     table[CallID, Call]
-	ended     table[CallID, tombstone]
-	results   table[resultKey, Result]
-	keys      table[string, adminResult]
-	addresses table[string, Address]
-	packages  table[string, Package]
-	purchases table[purchaseKey, Purchase]
-	days      table[int32, Day]
-	phones    table[string, Phone]
-	bindings  table[bindingKey, Binding]
-	changes   table[changeKey, rateChange]
-	calendars table[string, Calendar]
-	users     table[string, User]
-	sinks     table[string, Sink]
-	trail     table[uint64, Audited]
-	revisions table[Subject, revision]
-
-	gatewayGroups table[string, GatewayGroup]
-	timeRules     table[string, TimeRule]
-	exchangeRates table[string, ExchangeRate]
-	fraudRules    table[string, FraudRule]
-	networkLists  table[string, NetworkList]
-	numberTables  table[string, NumberTable]
-	numberChunks  table[chunkKey, numtable.Chunk]
-	areas         table[string, Area]
-	lookups       table[string, Lookup]
-	sketch        table[uint32, fraud.SketchPage]
-	activities    table[watchKey, fraud.Activity]
-	incidents     table[watchKey, Incident]
-
-	alarmTables
-
-	tables []shelf // all tables, in snapshot order
-
-	ix          indexes
-	set         Params // parsed form of params
-	rounding    billing.Rounding
-	decision    decision // scratch space, like the fields that follow
-	selection   route.Selection
-	routing     routing
-	notices     []Notice
-	views       []*View // views that have not been released yet
-	checkpoints []Checkpoint
-	hasher      hasher
-	comparing   bool // a checkpoint was requested for this entry
-}
-
-// header is the only record that is not in a table.
-type header struct {
-	HashKey   [16]byte
-	At        Time // log time of the last entry
-	Level     uint16
-	CDRs      uint64 // sequence number of the last CDR
-	Transfers uint64
-	Link      Hash  // hash chain link of the last CDR
-	Horizon   int32 // first UTC day whose records are still kept
-	Forgotten Hash  // hash chain link of the last CDR before Horizon
-	// Generations lists the generations after the first, oldest first. The slice is never modified in place.
-	Generations []generation
-	// Removals lists the removed nodes that may not rejoin, sorted by name. The slice is never modified in place.
-	Removals []Removal
-	Changes  uint64 // sequence number of the last change in the audit trail
-	Calls    uint64 // total number of calls ever started
-}
-
-// shelf is the part of a table's interface that does not depend on its key and value types.
-type shelf interface {
-	freeze() frozenTable
-	thaw()
-	recycle()
-	merge(steps int) int
-	books
-}
-
-// books is the part of a table's interface that supports state hashing and snapshots.
-type books interface {
-	rehash(h *hasher, parts int)
-	total(*hasher) sum128
-	load(payload []byte) error
-	number() recordKind
-}
-
-// houseKey identifies a house account, such as "house:cash", in one currency.
-type houseKey struct{ Name, Currency string }
-
-// The house accounts, which are the operator's own ledger accounts.
-const (
-	houseCash    = "house:cash"
-	houseRevenue = "house:revenue"
-	houseCost    = "house:cost"
-	houseLoss    = "house:loss"
-	houseTax     = "house:tax" // tax collected from customers, less tax owed to carriers
-	houseGifts   = "house:gifts"
-	houseArrears = "house:arrears" // advances for charges that customers could not pay
-	houseIssued  = "house:issued"  // owes the package seconds that accounts hold
-	houseUsed    = "house:used"    // receives the package seconds that calls have used
-)
-
-// resultKey identifies a command from a node's current incarnation.
-type resultKey struct {
-	Node NodeID
-	Seq  uint64
-}
-
-// parameter is the stored value of a system parameter that overrides its default.
-type parameter struct{ Value string }
-
-// adminResult records the request and result of an administrative command under its idempotency key.
-type adminResult struct {
-	At     Time
-	Body   Hash // hash of the encoded body
-	Result Result
-}
-
-// tombstone records a call that ended or was rejected, so that a late or repeated command about the call has no effect.
-type tombstone struct {
-	At    Time // log time at which the call ended
-	Code  Code // result of StartCall: OK or the rejection code
-	CDR   uint64
-	Fee   billing.Amount
-	Final packed[CDR, *CDR] // latest CDR of an answered call; a late report may amend it
-	Last  *Orphan           // immutable data for notifying the legs; nil if none need it
-	Left  bool              // the owner has since died; Last names the failover target
-}
-
 // New returns the state of a new cluster, which holds only the default fraud rules.
 func New(cfg Config) *State {
 	s := blank(cfg)
-	s.addDefaultFraudRules()
+	s.Fraud.AddDefaultFraudRules(s.tx)
 	s.reindex()
 	return s
 }
 
 // blank returns a state without records.
 func blank(cfg Config) *State {
-	s := &State{head: header{HashKey: cfg.HashKey, Level: 1}, supported: cfg.Features.Newest()}
-	s.hasher = newHasher(cfg.HashKey)
-	s.build()
-	s.reindex()
+	env := core.NewEnv(cfg.HashKey)
+	s := &State{env: env, tx: core.NewTx(env), supported: cfg.Features.Newest()}
+	s.Members, s.Lists, s.Rates = members.New(env), lists.New(env), rates.New(env)
+	s.Ledger = ledger.New(env, s.Rates)
+	s.Directory = directory.New(env, s.Members, s.Lists, s.Rates, s.Ledger)
+	s.Fraud = fraud.New(env, s.Lists, s.Rates, s.Ledger, s.Directory)
+	s.Calls = calls.New(env, s.Members, s.Lists, s.Rates, s.Ledger, s.Directory, s.Fraud)
+	s.Alarms = alarms.New(env, s.Rates)
+	s.Exports = exports.New(env, s.Members, s.Ledger, s.Alarms)
+	s.Access = access.New(env, s.Rates, s.Ledger)
+
+	// These are the only ways in which a domain reaches a higher domain.
+	s.Members.Connect(s.Calls)
+	s.Rates.Connect(s.Access)
+	s.Ledger.Connect(s.Calls, s.Directory, s.Fraud)
+	s.Directory.Connect(s.Calls)
+
+	s.results = table.Add(&s.env.Tables, table.Shape[resultKey, Result]{
+		Kind: core.RecordResult, Key: (*resultKey).Fields, Value: (*Result).Fields,
+		Order: func(a, b resultKey) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Seq, b.Seq)) },
+	})
+	s.keys = table.Add(&s.env.Tables, table.Shape[string, adminResult]{
+		Kind: core.RecordAdminKey, Value: (*adminResult).Fields, Order: strings.Compare,
+		Key: func(k *string, c *wire.Codec) { c.String(k, maxKey) },
+	})
 	return s
 }
 
 // At returns the log time of the last entry.
-func (s *State) At() Time { return s.head.At }
+func (s *State) At() core.Time { return s.env.Head.At }
 
 // Index returns the index of the last entry.
-func (s *State) Index() uint64 { return s.index }
+func (s *State) Index() uint64 { return s.env.Index }
 
 // Level returns the active feature level.
-func (s *State) Level() uint16 { return s.head.Level }
+func (s *State) Level() uint16 { return s.env.Head.Level }
 
 // Apply applies one committed log entry and returns its outputs. It is a pure function of the state, the index and the
 // entry. The state takes ownership of the entry and of everything that the entry refers to.
 func (s *State) Apply(index uint64, e Entry) Applied {
-	s.tidy()
-	s.index = index
-	s.now = max(min(e.At, latestTime), s.head.At)
-	s.head.At = s.now
-	s.notices = s.notices[:0]
-	s.out = Applied{Index: index, At: s.now, Results: make([]Result, 0, len(e.Commands))}
+	s.env.Tables.Tidy()
+	s.env.Index, s.env.Now = index, max(min(e.At, core.LatestTime), s.env.Head.At)
+	s.env.Head.At = s.env.Now
+	s.tx.Events, s.tx.Notices = nil, s.tx.Notices[:0]
 	if n := endings(e.Commands); n > 1 {
-		s.out.CDRs, s.out.Events = make([]CDR, 0, n), make([]Event, 0, n)
+		s.Calls.ExpectCDRs(s.tx, n)
+		s.tx.Events = make([]core.Event, 0, n)
 	}
 	s.expire()
+	results := make([]Result, len(e.Commands))
 	for i := range e.Commands {
-		s.out.Results = append(s.out.Results, s.command(&e.Commands[i]))
+		results[i] = s.command(&e.Commands[i])
 	}
 	if index%checkpointEvery == 0 || s.comparing {
 		s.comparing = false
 		s.checkpoint()
 	} else if left := int(checkpointEvery - index%checkpointEvery); left < hashAhead {
-		s.rehash(left + 1)
+		s.env.Tables.Rehash(&s.env.Hasher, left+1)
 	}
-	out := s.out
-	s.out = Applied{}
-	return out
+	return Applied{Index: index, At: s.env.Now, Results: results, CDRs: s.Calls.TakeCDRs(s.tx), Transfers: s.Ledger.TakeTransfers(s.tx), Events: s.tx.Events}
+}
+
+// Notices returns the notices of the last entry. The slice is valid until the next call of Apply.
+func (s *State) Notices() []core.Notice { return s.tx.Notices }
+
+// expire removes expired records and books recurring charges, in bounded steps. Readers check a record's time
+// themselves, so nothing depends on the entry in which an expired record is removed.
+func (s *State) expire() {
+	s.Calls.Expire(s.tx)
+	s.Directory.Expire(s.tx)
+	s.ix.keys.Expire(s.env.Now.Add(-keyLifetime), func(due core.Due[string]) bool {
+		n := s.keys.Len()
+		s.forgetKey(due)
+		return s.keys.Len() < n
+	})
+	s.Ledger.Expire(s.tx)
+	s.Rates.Expire(s.tx)
+	s.Lists.Expire(s.tx)
+	s.Fraud.Expire(s.tx)
+}
+
+// WantsTick reports whether anything in the state waits for log time to pass. If so, the leader proposes a [Tick] when
+// no other command arrives (RULES.md, rule 2).
+func (s *State) WantsTick() bool {
+	return s.Calls.WantsTick() || s.Fraud.WantsTick() || s.Directory.WantsTick() || s.Ledger.WantsTick() || s.Rates.WantsTick()
+}
+
+// reindex builds the indexes of all domains, the lower domains first.
+func (s *State) reindex() {
+	s.env.Reindex()
+	s.Lists.Reindex()
+	s.Rates.Reindex()
+	s.Ledger.Reindex()
+	s.Directory.Reindex()
+	s.Fraud.Reindex()
+	s.Calls.Reindex(s.tx)
+	s.Access.Reindex()
+	s.ix = indexes{keys: core.NewSchedule(strings.Compare), keysOf: map[string]*core.Schedule[string]{}}
+	s.keys.Each(func(k string, r *adminResult) { s.ix.addKey(k, r.At) })
+}
+
+// verify checks loaded records only for faults that would make Apply panic. [Restore] insists on nothing else, so that
+// a bug in a business rule cannot keep a cluster from starting.
+func (s *State) verify() error {
+	return errors.Join(
+		s.env.Verify(), s.Members.Verify(), s.Lists.Verify(), s.Rates.Verify(), s.Ledger.Verify(), s.Directory.Verify(),
+		s.Calls.Verify(), s.Alarms.Verify(),
+	)
+}
+
+// Check verifies the invariants that must hold after every entry. In each currency the balances sum to zero. No account
+// without an overdraft has less than zero available. Reservations and call counters match the live calls. Reseller
+// hierarchies are valid, rates name only existing periods, and service addresses are served by members. The error wraps
+// [core.ErrInvariant]. Check reads the whole state, so it is meant for tests and for restored copies.
+func (s *State) Check() error {
+	if err := s.verify(); err != nil {
+		return fmt.Errorf("%w: %w", err, core.ErrInvariant)
+	}
+	return errors.Join(s.Members.Check(), s.Rates.Check(), s.Ledger.Check(), s.Calls.Check())
 }
 
 // endings counts the EndCall commands, each of which may write a CDR. CDRs are large, so Apply preallocates their slice
 // to avoid copying them as it grows.
-func endings(commands []Command) (n int) {
+func endings(commands []core.Command) (n int) {
 	for i := range commands {
-		if _, ok := commands[i].Body.(*EndCall); ok {
+		if _, ok := commands[i].Body.(*calls.EndCall); ok {
 			n++
 		}
 	}
 	return n
 }
-
-// latestTime is the end of the year 9999. Capping log time there keeps sums of times and durations from overflowing.
-const latestTime Time = 253_402_300_799_999_999
-
-// tidy forgets released views. Once no view is left, it merges a limited number of the changes that were stored
-// separately for the views.
-func (s *State) tidy() {
-	for _, t := range s.tables {
-		t.recycle()
-	}
-	if len(s.views) > 0 {
-		live := s.views[:0]
-		for _, v := range s.views {
-			if !v.isReleased() {
-				live = append(live, v)
-			}
-		}
-		clear(s.views[len(live):])
-		s.views = live
-		if len(live) > 0 {
-			return
-		}
-		for _, t := range s.tables {
-			t.thaw()
-		}
-	}
-	steps := mergesPerEntry
-	for _, t := range s.tables {
-		steps = t.merge(steps)
-	}
-}
-
-// event emits an event for nodes to act on.
-func (s *State) event(e Event) {
-	s.out.Events = append(s.out.Events, e)
-	if e.Kind == EventConfig || e.Kind == EventRates {
-		s.routing.memo = quoteMemo{}
-	}
-}
-
-// refuse returns the result of a rejected command.
-func refuse(c Code, detail string) Result { return Result{Code: c, Detail: detail} }

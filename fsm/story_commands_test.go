@@ -7,28 +7,39 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/alarms"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
+	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 )
 
 // commands make the body of a command from a line.
-var commands = map[string]func(*story, words) fsm.Body{
-	"node": func(p *story, w words) fsm.Body {
-		n := fsm.NodeID(w.at(1))
-		b := &fsm.NodeUp{
+var commands = map[string]func(*story, words) core.Body{
+	"node": func(p *story, w words) core.Body {
+		n := core.NodeID(w.at(1))
+		b := &members.NodeUp{
 			Node: n, Incarnation: w.number("inc", p.incs[n]+1), Level: uint16(w.number("level", 1)),
 			Version: "0.1", Witness: w.has("witness"),
 		}
 		for _, ip := range w.many("at") {
-			b.Addresses = append(b.Addresses, fsm.ServiceAddress{IP: ip, Move: w.text("move", "")})
+			b.Addresses = append(b.Addresses, members.ServiceAddress{IP: ip, Move: w.text("move", "")})
 		}
 		return b
 	},
-	"down": func(p *story, w words) fsm.Body {
-		n := fsm.NodeID(w.at(1))
-		b := &fsm.NodeDown{Node: n, Incarnation: w.number("of", p.incs[n]), Exited: w.has("exited")}
+	"down": func(p *story, w words) core.Body {
+		n := core.NodeID(w.at(1))
+		b := &members.NodeDown{Node: n, Incarnation: w.number("of", p.incs[n]), Exited: w.has("exited")}
 		for _, m := range w.many("votes") {
 			node, of, _ := strings.Cut(m, "#")
-			p := fsm.FencingVote{Node: fsm.NodeID(node), Incarnation: p.incs[fsm.NodeID(node)]}
+			p := members.FencingVote{Node: core.NodeID(node), Incarnation: p.incs[core.NodeID(node)]}
 			if of != "" {
 				p.Incarnation = uint64(atoi(w, of))
 			}
@@ -36,36 +47,36 @@ var commands = map[string]func(*story, words) fsm.Body{
 		}
 		return b
 	},
-	"handover": func(_ *story, w words) fsm.Body {
-		return &fsm.HandOver{IP: w.at(1), To: fsm.NodeID(w.text("to", ""))}
+	"handover": func(_ *story, w words) core.Body {
+		return &members.HandOver{IP: w.at(1), To: core.NodeID(w.text("to", ""))}
 	},
-	"drain": func(_ *story, w words) fsm.Body {
-		return &fsm.SetDrain{Node: fsm.NodeID(w.at(1)), On: true, By: w.text("by", ""), Reason: w.text("reason", "")}
+	"drain": func(_ *story, w words) core.Body {
+		return &members.SetDrain{Node: core.NodeID(w.at(1)), On: true, By: w.text("by", ""), Reason: w.text("reason", "")}
 	},
-	"undrain": func(_ *story, w words) fsm.Body { return &fsm.SetDrain{Node: fsm.NodeID(w.at(1))} },
-	"remove":  func(_ *story, w words) fsm.Body { return &fsm.RemoveMember{Node: fsm.NodeID(w.at(1))} },
-	"admit":   func(_ *story, w words) fsm.Body { return &fsm.AdmitMember{Node: fsm.NodeID(w.at(1))} },
-	"forget": func(p *story, w words) fsm.Body {
-		return &fsm.ForgetDays{Before: fsm.DayOf(p.start) + int32(w.number("day", 0))}
+	"undrain": func(_ *story, w words) core.Body { return &members.SetDrain{Node: core.NodeID(w.at(1))} },
+	"remove":  func(_ *story, w words) core.Body { return &members.RemoveMember{Node: core.NodeID(w.at(1))} },
+	"admit":   func(_ *story, w words) core.Body { return &members.AdmitMember{Node: core.NodeID(w.at(1))} },
+	"forget": func(p *story, w words) core.Body {
+		return &ledger.ForgetDays{Before: core.DayOf(p.start) + int32(w.number("day", 0))}
 	},
-	"phone": func(_ *story, w words) fsm.Body {
-		return &fsm.Put{Record: &fsm.Phone{
+	"phone": func(_ *story, w words) core.Body {
+		return &fsm.Put{Record: &directory.Phone{
 			Number: w.at(1), Account: w.text("account", ""), User: w.text("user", ""), LockIn: w.has("lock-in"), LockOut: w.has("lock-out"),
 			MaxCalls: uint32(w.number("calls", 0)), MaxContacts: uint8(w.number("contacts", 0)),
-			Secrets: []fsm.Secret{{Algorithm: "MD5", Realm: "tandem", HA1: make([]byte, 16)}},
+			Secrets: []directory.Secret{{Algorithm: "MD5", Realm: "tandem", HA1: make([]byte, 16)}},
 		}}
 	},
-	"register": func(p *story, w words) fsm.Body {
-		n := fsm.NodeID(w.text("node", "n1"))
-		b := &fsm.PutBinding{
+	"register": func(p *story, w words) core.Body {
+		n := core.NodeID(w.text("node", "n1"))
+		b := &directory.PutBinding{
 			Number: w.at(1), CallID: w.text("call-id", "1@phone"), CSeq: uint32(w.number("cseq", 1)), UserAgent: "deskphone",
-			Flow: fsm.Flow{
+			Flow: directory.Flow{
 				ServiceAddr: w.text("service", ""), Via: w.text("via", "udp"), Peer: w.addr("from", "192.0.2.77:5062"),
 				Node: n, Incarnation: p.incs[n], ID: w.text("flow", ""),
 			},
 		}
 		for _, uri := range w.list[2:] {
-			c := fsm.Contact{URI: uri, Q: uint16(w.number("q", 500)), For: time.Hour}
+			c := directory.Contact{URI: uri, Q: uint16(w.number("q", 500)), For: time.Hour}
 			if _, set := w.named["for"]; set {
 				c.For = w.duration("for")
 			}
@@ -76,199 +87,201 @@ var commands = map[string]func(*story, words) fsm.Body{
 		}
 		return b
 	},
-	"unregister": func(_ *story, w words) fsm.Body {
-		return &fsm.DropBinding{Number: w.at(1), ID: w.text("id", ""), Reason: w.text("reason", "")}
+	"unregister": func(_ *story, w words) core.Body {
+		return &directory.DropBinding{Number: w.at(1), ID: w.text("id", ""), Reason: w.text("reason", "")}
 	},
-	"account": func(p *story, w words) fsm.Body { return &fsm.Put{Record: new(p.account(w, fsm.Client))} },
-	"vendor":  func(p *story, w words) fsm.Body { return &fsm.Put{Record: new(p.account(w, fsm.Vendor))} },
-	"topup": func(_ *story, w words) fsm.Body {
-		return &fsm.TopUp{Account: w.at(1), Amount: w.amount(w.at(2)), Memo: w.text("memo", ""), Actor: "ann", Adjust: w.has("adjust")}
+	"account": func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Client))} },
+	"vendor":  func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Vendor))} },
+	"topup": func(_ *story, w words) core.Body {
+		return &ledger.TopUp{Account: w.at(1), Amount: w.amount(w.at(2)), Memo: w.text("memo", ""), Actor: "ann", Adjust: w.has("adjust")}
 	},
-	"package": func(_ *story, w words) fsm.Body {
-		return &fsm.Put{Record: &fsm.Package{
+	"package": func(_ *story, w words) core.Body {
+		return &fsm.Put{Record: &ledger.Package{
 			ID: w.at(1), Currency: w.text("currency", "USD"), Price: w.amount(w.text("price", "0")), Time: w.duration("time"),
 			Prefixes: w.many("prefixes"), Validity: w.duration("valid"), Priority: int32(w.number("priority", 0)),
 		}}
 	},
-	"external": func(p *story, w words) fsm.Body {
-		return &fsm.ChargeExternal{
+	"external": func(p *story, w words) core.Body {
+		return &calls.ChargeExternal{
 			Account: w.at(1), Reference: w.at(2), Callee: w.text("callee", "4915112345"), Vendor: w.text("vendor", ""),
 			Answered: p.start.Add(-time.Hour), Duration: w.duration("talk"),
 		}
 	},
-	"buy": func(_ *story, w words) fsm.Body {
-		return &fsm.BuyPackage{Account: w.at(1), Package: w.at(2), Actor: "ann"}
+	"buy": func(_ *story, w words) core.Body {
+		return &ledger.BuyPackage{Account: w.at(1), Package: w.at(2), Actor: "ann"}
 	},
-	"table": func(_ *story, w words) fsm.Body {
-		return &fsm.Put{Record: &fsm.RateTable{
+	"table": func(_ *story, w words) core.Body {
+		return &fsm.Put{Record: &rates.RateTable{
 			ID: w.at(1), Currency: w.text("currency", "USD"), Calendar: w.text("calendar", ""), Split: w.has("split"),
 		}}
 	},
-	"import": func(p *story, w words) fsm.Body {
-		return &fsm.ImportRates{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Rows: fsm.PackRates(p.rows(w))}
+	"import": func(p *story, w words) core.Body {
+		return &rates.ImportRates{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Rows: rates.PackRates(p.rows(w))}
 	},
-	"activate": func(p *story, w words) fsm.Body {
-		return &fsm.ActivateRates{
+	"activate": func(p *story, w words) core.Body {
+		return &rates.ActivateRates{
 			Table: w.at(1), Version: w.number("version", 1), Rows: uint32(w.number("rows", 1)),
 			From: p.later(w, "from"), Since: w.number("since", 0),
 		}
 	},
-	"ingress": func(_ *story, w words) fsm.Body { return &fsm.Put{Record: new(w.ingress())} },
-	"egress":  func(_ *story, w words) fsm.Body { return &fsm.Put{Record: new(w.egress())} },
-	"registered": func(_ *story, w words) fsm.Body {
-		return &fsm.Registered{Gateway: w.at(1), ServiceAddr: w.text("service", ""), Status: uint16(w.number("status", 200)), Reason: w.text("reason", "")}
+	"ingress": func(_ *story, w words) core.Body { return &fsm.Put{Record: new(w.ingress())} },
+	"egress":  func(_ *story, w words) core.Body { return &fsm.Put{Record: new(w.egress())} },
+	"registered": func(_ *story, w words) core.Body {
+		return &directory.Registered{Gateway: w.at(1), ServiceAddr: w.text("service", ""), Status: uint16(w.number("status", 200)), Reason: w.text("reason", "")}
 	},
-	"health": func(_ *story, w words) fsm.Body {
-		return &fsm.GatewayHealth{Gateway: w.at(1), Out: w.duration("out"), Reason: w.text("reason", "")}
+	"health": func(_ *story, w words) core.Body {
+		return &directory.GatewayHealth{Gateway: w.at(1), Out: w.duration("out"), Reason: w.text("reason", "")}
 	},
-	"delete": func(_ *story, w words) fsm.Body {
+	"delete": func(_ *story, w words) core.Body {
 		switch w.at(1) {
 		case "account":
-			return &fsm.Delete{Entity: fsm.SubjectAccount, ID: w.at(2)}
+			return &fsm.Delete{Entity: core.SubjectAccount, ID: w.at(2)}
 		case "ingress":
-			return &fsm.Delete{Entity: fsm.SubjectMapping, ID: w.at(2)}
+			return &fsm.Delete{Entity: core.SubjectMapping, ID: w.at(2)}
 		case "egress":
-			return &fsm.Delete{Entity: fsm.SubjectRouting, ID: w.at(2)}
+			return &fsm.Delete{Entity: core.SubjectRouting, ID: w.at(2)}
 		case "table":
-			return &fsm.Delete{Entity: fsm.SubjectRateTable, ID: w.at(2)}
+			return &fsm.Delete{Entity: core.SubjectRateTable, ID: w.at(2)}
 		case "list":
-			return &fsm.Delete{Entity: fsm.SubjectNumberList, ID: w.at(2)}
+			return &fsm.Delete{Entity: core.SubjectNumberList, ID: w.at(2)}
 		case "group":
-			return &fsm.Delete{Entity: fsm.SubjectNumberGroup, ID: w.at(2)}
+			return &fsm.Delete{Entity: core.SubjectNumberGroup, ID: w.at(2)}
 		case "package":
-			return &fsm.Delete{Entity: fsm.SubjectPackage, ID: w.at(2)}
+			return &fsm.Delete{Entity: core.SubjectPackage, ID: w.at(2)}
 		case "phone":
-			return &fsm.Delete{Entity: fsm.SubjectPhone, ID: w.at(2)}
+			return &fsm.Delete{Entity: core.SubjectPhone, ID: w.at(2)}
 		case "token":
-			return &fsm.Delete{Entity: fsm.SubjectToken, ID: w.at(2)}
+			return &fsm.Delete{Entity: core.SubjectToken, ID: w.at(2)}
 		}
-		return &fsm.DeleteBlacklistEntry{Number: w.at(2), List: lists[w.at(1)], Scope: w.text("scope", "")}
+		return &fraud.DeleteBlacklistEntry{Number: w.at(2), List: listsByName[w.at(1)], Scope: w.text("scope", "")}
 	},
-	"price": func(p *story, w words) fsm.Body {
-		b := &fsm.SetRate{Table: w.at(1), Row: p.rows(w)[0]}
+	"price": func(p *story, w words) core.Body {
+		b := &rates.SetRate{Table: w.at(1), Row: p.rows(w)[0]}
 		if b.Row.First != 0 {
-			b.Given |= fsm.GivenIncrements
+			b.Given |= rates.GivenIncrements
 		}
 		b.Row.Area = ""
 		return b
 	},
-	"close": func(p *story, w words) fsm.Body {
-		return &fsm.SetRate{Table: w.at(1), Close: true, Row: fsm.RateRow{
-			Prefix: w.at(2), From: fsm.InstantOf(p.later(w, "from")), Period: w.text("period", ""),
+	"close": func(p *story, w words) core.Body {
+		return &rates.SetRate{Table: w.at(1), Close: true, Row: rates.RateRow{
+			Prefix: w.at(2), From: core.InstantOf(p.later(w, "from")), Period: w.text("period", ""),
 		}}
 	},
-	"rollback": func(_ *story, w words) fsm.Body {
-		return &fsm.RollbackRates{Table: w.at(1), Version: w.number("version", 0)}
+	"rollback": func(_ *story, w words) core.Body {
+		return &rates.RollbackRates{Table: w.at(1), Version: w.number("version", 0)}
 	},
-	"calendar": func(_ *story, w words) fsm.Body {
-		k := fsm.Calendar{ID: w.at(1)}
+	"calendar": func(_ *story, w words) core.Body {
+		k := rates.Calendar{ID: w.at(1)}
 		if zone := w.text("zone", ""); zone != "" {
 			var err error
-			k.Zone, err = fsm.ParseZone(zone)
+			k.Zone, err = core.ParseZone(zone)
 			w.check(err)
 		}
 		for _, f := range w.list[2:] {
 			name, hours, _ := strings.Cut(f, "@")
 			if day, err := time.Parse(time.DateOnly, name); err == nil {
-				k.Special = append(k.Special, fsm.SpecialDay{Day: int32(day.Unix() / 86400), As: uint8(atoi(w, hours))})
+				k.Special = append(k.Special, rates.SpecialDay{Day: int32(day.Unix() / 86400), As: uint8(atoi(w, hours))})
 				continue
 			}
-			k.Periods = append(k.Periods, fsm.Period{Name: name, Hours: strings.ReplaceAll(hours, "_", " ")})
+			k.Periods = append(k.Periods, rates.Period{Name: name, Hours: strings.ReplaceAll(hours, "_", " ")})
 		}
 		return &fsm.Put{Record: &k}
 	},
-	"param": func(_ *story, w words) fsm.Body {
-		return &fsm.SetParameter{Name: w.at(1), Value: strings.Join(w.list[2:], " ")}
+	"param": func(_ *story, w words) core.Body {
+		return &core.SetParameter{Name: w.at(1), Value: strings.Join(w.list[2:], " ")}
 	},
-	"list": func(_ *story, w words) fsm.Body {
-		return &fsm.Put{Record: &fsm.NumberList{Name: w.at(1), Numbers: w.list[2:], Groups: w.many("groups")}}
+	"list": func(_ *story, w words) core.Body {
+		return &fsm.Put{Record: &lists.NumberList{Name: w.at(1), Numbers: w.list[2:], Groups: w.many("groups")}}
 	},
-	"group": func(_ *story, w words) fsm.Body {
-		return &fsm.Put{Record: &fsm.NumberGroup{ID: w.at(1), Numbers: w.list[2:], Prefixes: w.many("prefixes")}}
+	"group": func(_ *story, w words) core.Body {
+		return &fsm.Put{Record: &lists.NumberGroup{ID: w.at(1), Numbers: w.list[2:], Prefixes: w.many("prefixes")}}
 	},
-	"block": func(_ *story, w words) fsm.Body {
-		b := fsm.BlacklistEntry{
-			Number: w.at(1), List: lists[w.text("list", "malicious")],
-			Scope: w.text("scope", ""), Account: w.text("account", ""), Memo: w.text("memo", ""), Node: fsm.NodeID(w.text("seen", "")),
+	"block": func(_ *story, w words) core.Body {
+		b := fraud.BlacklistEntry{
+			Number: w.at(1), List: listsByName[w.text("list", "malicious")],
+			Scope: w.text("scope", ""), Account: w.text("account", ""), Memo: w.text("memo", ""), Node: core.NodeID(w.text("seen", "")),
 		}
-		return &fsm.PutBlacklistEntry{BlacklistEntry: b, For: w.duration("for"), Forever: w.has("forever")}
+		return &fraud.PutBlacklistEntry{BlacklistEntry: b, For: w.duration("for"), Forever: w.has("forever")}
 	},
 	"numbers": importNumbers,
 	"use":     activateNumbers,
-	"token": func(_ *story, w words) fsm.Body {
-		return &fsm.Put{Record: &fsm.Token{ID: w.at(1), Role: w.text("role", "viewer")}}
+	"token": func(_ *story, w words) core.Body {
+		return &fsm.Put{Record: &access.Token{ID: w.at(1), Role: w.text("role", "viewer")}}
 	},
-	"level": func(_ *story, w words) fsm.Body { return &fsm.RaiseFeatureLevel{Level: uint16(w.number("to", 1))} },
-	"tick":  func(*story, words) fsm.Body { return &fsm.Tick{} },
+	"level": func(_ *story, w words) core.Body { return &fsm.RaiseFeatureLevel{Level: uint16(w.number("to", 1))} },
+	"tick":  func(*story, words) core.Body { return &fsm.Tick{} },
 
-	"start": func(_ *story, w words) fsm.Body {
-		return &fsm.StartCall{
+	"start": func(_ *story, w words) core.Body {
+		return &calls.StartCall{
 			Call: call(w.at(1)), Source: w.addr("from", "192.0.2.10:5060"), SourceVia: "udp",
 			Caller: w.text("caller", "442079460001"), Callee: w.text("callee", "4915112345"), SIPCallID: w.at(1) + "@caller",
 			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), Ingress: w.text("ingress", ""), Answers: w.answers(),
 		}
 	},
-	"ring": func(p *story, w words) fsm.Body {
-		return &fsm.Progress{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Status: 180}
+	"ring": func(p *story, w words) core.Body {
+		return &calls.Progress{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Status: 180}
 	},
 	// "set gateway-group big max_calls=2" changes the named settings, or creates the record.
-	"set": func(p *story, w words) fsm.Body {
+	"set": func(p *story, w words) core.Body {
 		e := fsm.EntityNamed(strings.ReplaceAll(w.at(1), "-", " "))
-		r := cmp.Or(p.state.Record(fsm.Subject{Kind: e.Kind, ID: w.at(2)}), e.New(w.at(2)))
+		r := cmp.Or(p.state.Record(core.Subject{Kind: e.Kind, ID: w.at(2)}), e.New(w.at(2)))
 		for name := range w.named {
 			w.check(schema.Of(r).Named(name).Parse(w.text(name, "")))
 		}
 		return &fsm.Put{Record: r}
 	},
-	"clear": func(_ *story, w words) fsm.Body { return &fsm.ClearIncidents{Account: w.at(1)} },
-	"advance": func(p *story, w words) fsm.Body {
-		k, _ := p.state.Sink(w.at(1))
-		return &fsm.AdvanceSink{
-			Sink: w.at(1), Epoch: k.Progress.Epoch - fsm.Time(w.number("stale", 0)), From: w.number("from", 0), To: w.number("to", 0), Error: w.text("error", ""),
+	"clear": func(_ *story, w words) core.Body { return &fraud.ClearIncidents{Account: w.at(1)} },
+	"advance": func(p *story, w words) core.Body {
+		k, _ := p.state.Exports.Sink(w.at(1))
+		return &exports.AdvanceSink{
+			Sink: w.at(1), Epoch: k.Progress.Epoch - core.Time(w.number("stale", 0)), From: w.number("from", 0), To: w.number("to", 0), Error: w.text("error", ""),
 		}
 	},
-	"seek":     func(_ *story, w words) fsm.Body { return &fsm.SeekSink{Sink: w.at(1), Next: w.number("next", 0)} },
+	"seek":     func(_ *story, w words) core.Body { return &exports.SeekSink{Sink: w.at(1), Next: w.number("next", 0)} },
 	"symptoms": reportSymptoms,
-	"alarm": func(_ *story, w words) fsm.Body {
-		return &fsm.SetAlarm{ID: w.number("id", 0), State: fsm.AlarmStateNamed(w.at(1)), For: w.duration("for")}
+	"alarm": func(_ *story, w words) core.Body {
+		return &alarms.SetAlarm{ID: w.number("id", 0), State: alarms.AlarmStateNamed(w.at(1)), For: w.duration("for")}
 	},
-	"deliver": func(_ *story, w words) fsm.Body {
-		return &fsm.Deliver{ID: w.number("id", 0), Attempt: uint32(w.number("attempt", 0)), Done: w.has("done"), Error: w.text("error", "")}
+	"deliver": func(_ *story, w words) core.Body {
+		return &alarms.Deliver{ID: w.number("id", 0), Attempt: uint32(w.number("attempt", 0)), Done: w.has("done"), Error: w.text("error", "")}
 	},
-	"redeliver": func(_ *story, w words) fsm.Body { return &fsm.Redeliver{Channel: w.at(1), Discard: w.has("discard")} },
-	"seize": func(p *story, w words) fsm.Body {
-		return &fsm.SeizeGateway{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Attempts: w.attempts()}
+	"redeliver": func(_ *story, w words) core.Body {
+		return &alarms.Redeliver{Channel: w.at(1), Discard: w.has("discard")}
 	},
-	"answer": func(p *story, w words) fsm.Body {
-		return &fsm.AnswerCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Codec: "PCMA", Attempts: w.attempts()}
+	"seize": func(p *story, w words) core.Body {
+		return &calls.SeizeGateway{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Attempts: w.attempts()}
 	},
-	"extend": func(p *story, w words) fsm.Body {
-		c, _ := p.state.Call(call(w.at(1)))
-		return &fsm.ExtendCall{Call: call(w.at(1)), Epoch: p.epoch(w), QuotaSeq: uint32(w.number("quota", uint64(c.QuotaSeq)+1))}
+	"answer": func(p *story, w words) core.Body {
+		return &calls.AnswerCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Codec: "PCMA", Attempts: w.attempts()}
 	},
-	"end": func(p *story, w words) fsm.Body {
-		return &fsm.EndCall{
+	"extend": func(p *story, w words) core.Body {
+		c, _ := p.state.Calls.Call(call(w.at(1)))
+		return &calls.ExtendCall{Call: call(w.at(1)), Epoch: p.epoch(w), QuotaSeq: uint32(w.number("quota", uint64(c.QuotaSeq)+1))}
+	},
+	"end": func(p *story, w words) core.Body {
+		return &calls.EndCall{
 			Call: call(w.at(1)), Epoch: p.epoch(w), By: parties[w.text("by", "caller")], SIPStatus: uint16(w.number("status", 0)),
-			How:    map[string]fsm.EndKind{"fact": fsm.EndFact, "decision": fsm.EndDecision, "void": fsm.EndVoid}[w.text("how", "fact")],
+			How:    map[string]calls.EndKind{"fact": calls.EndFact, "decision": calls.EndDecision, "void": calls.EndVoid}[w.text("how", "fact")],
 			Reason: reason(w.text("reason", "normal")), Attempts: w.attempts(),
-			Notified: map[string]fsm.Legs{"a": fsm.LegA, "b": fsm.LegB, "both": fsm.LegA | fsm.LegB}[w.text("notified", "")],
+			Notified: map[string]calls.Legs{"a": calls.LegA, "b": calls.LegB, "both": calls.LegA | calls.LegB}[w.text("notified", "")],
 		}
 	},
-	"legs": func(p *story, w words) fsm.Body {
-		return &fsm.UpdateLegs{Call: call(w.at(1)), Epoch: p.epoch(w), ServiceAddr: w.text("service", "")}
+	"legs": func(p *story, w words) core.Body {
+		return &calls.UpdateLegs{Call: call(w.at(1)), Epoch: p.epoch(w), ServiceAddr: w.text("service", "")}
 	},
-	"divert": func(p *story, w words) fsm.Body {
-		return &fsm.DivertCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("candidate", 0)), Callee: w.text("to", ""), Answers: w.answers()}
+	"divert": func(p *story, w words) core.Body {
+		return &calls.DivertCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("candidate", 0)), Callee: w.text("to", ""), Answers: w.answers()}
 	},
-	"beat": func(_ *story, w words) fsm.Body {
-		b := &fsm.Beat{Unreachable: w.many("unreachable")}
+	"beat": func(_ *story, w words) core.Body {
+		b := &calls.Beat{Unreachable: w.many("unreachable")}
 		for _, c := range w.many("silent") {
 			b.Silent = append(b.Silent, call(c))
 		}
 		return b
 	},
-	"refused": func(_ *story, w words) fsm.Body {
-		return &fsm.Refused{
+	"refused": func(_ *story, w words) core.Body {
+		return &calls.Refused{
 			Source: w.addr("from", "203.0.113.66:5060"), Reason: reason(w.text("reason", "unknown-source")),
 			Count: uint32(w.number("count", 1)), First: w.duration("first"), Last: w.duration("last"), Caller: "1000", Callee: "900442",
 		}
@@ -276,12 +289,12 @@ var commands = map[string]func(*story, words) fsm.Body{
 }
 
 var (
-	lists   = map[string]fsm.BlacklistKind{"malicious": fsm.Malicious, "no-answer": fsm.NoAnswer, "concurrent": fsm.Concurrent, "address": fsm.Addresses}
-	parties = map[string]fsm.Party{"caller": fsm.ByCaller, "callee": fsm.ByCallee, "server": fsm.ByServer}
+	listsByName = map[string]fraud.BlacklistKind{"malicious": fraud.Malicious, "no-answer": fraud.NoAnswer, "concurrent": fraud.Concurrent, "address": fraud.Addresses}
+	parties     = map[string]core.Party{"caller": core.ByCaller, "callee": core.ByCallee, "server": core.ByServer}
 )
 
-func reason(name string) fsm.EndReason {
-	for r := fsm.EndNormal; r <= fsm.EndTransferred; r++ {
+func reason(name string) core.EndReason {
+	for r := core.EndNormal; r <= core.EndTransferred; r++ {
 		if r.String() == name {
 			return r
 		}
@@ -290,22 +303,22 @@ func reason(name string) fsm.EndReason {
 }
 
 // attempts reads such as tried=a:503,b:200:2, where b rang after 2 s.
-func (w words) attempts() (all []fsm.Attempt) {
+func (w words) attempts() (all []calls.Attempt) {
 	for _, text := range w.many("tried") {
 		parts := strings.Split(text+":0", ":")
-		all = append(all, fsm.Attempt{Gateway: parts[0], Status: uint16(atoi(w, parts[1])), PDD: time.Duration(atoi(w, parts[2])) * time.Second})
+		all = append(all, calls.Attempt{Gateway: parts[0], Status: uint16(atoi(w, parts[1])), PDD: time.Duration(atoi(w, parts[2])) * time.Second})
 	}
 	return all
 }
 
 // epoch is the one that the call has, unless the line says another.
-func (p *story) epoch(w words) fsm.Epoch {
-	c, _ := p.state.Call(call(w.at(1)))
-	return fsm.Epoch(w.number("epoch", uint64(max(c.Epoch, 1))))
+func (p *story) epoch(w words) core.Epoch {
+	c, _ := p.state.Calls.Call(call(w.at(1)))
+	return core.Epoch(w.number("epoch", uint64(max(c.Epoch, 1))))
 }
 
-func (p *story) account(w words, t fsm.AccountType) fsm.Account {
-	a := fsm.Account{
+func (p *story) account(w words, t ledger.AccountType) ledger.Account {
+	a := ledger.Account{
 		ID: w.at(1), Type: t, Currency: w.text("currency", "USD"), RateTable: w.text("table", ""),
 		Locked: w.has("locked"), AllowDebt: w.has("debt"), Advance: w.duration("advance"),
 		MaxCalls: uint32(w.number("calls", 0)), MaxCPS: uint32(w.number("cps", 0)), MaxDuration: w.duration("longest"),
@@ -321,37 +334,37 @@ func (p *story) account(w words, t fsm.AccountType) fsm.Account {
 	return a
 }
 
-func (w words) ingress() fsm.MappingGateway {
-	g := fsm.MappingGateway{
+func (w words) ingress() directory.MappingGateway {
+	g := directory.MappingGateway{
 		ID: w.at(1), Account: w.text("account", ""), Port: uint16(w.number("port", 0)), TechPrefix: w.text("tech", ""),
 		Disabled: w.has("disabled"), MaxCalls: uint32(w.number("calls", 0)), Routes: w.many("routes"), DenyRoutes: w.has("deny-routes"),
-		RateTable: w.text("table", ""), Rules: w.rules(), Profile: fsm.Profile{Contexts: w.text("contexts", "")},
+		RateTable: w.text("table", ""), Rules: w.rules(), Profile: directory.Profile{Contexts: w.text("contexts", "")},
 	}
 	if w.has("ported") {
-		g.Profile.Porting = fsm.SwitchOn
+		g.Profile.Porting = directory.SwitchOn
 	}
 	for _, ip := range w.many("addr") {
 		g.Addrs = append(g.Addrs, w.prefix(ip))
 	}
 	if user := w.text("user", ""); user != "" {
-		g.Access = fsm.Access{User: user, Digests: fsm.Digests{Realm: w.text("realm", "")}}
+		g.Access = directory.Access{User: user, Digests: directory.Digests{Realm: w.text("realm", "")}}
 	}
 	return g
 }
 
-func (w words) egress() fsm.RoutingGateway {
-	g := fsm.RoutingGateway{
+func (w words) egress() directory.RoutingGateway {
+	g := directory.RoutingGateway{
 		ID: w.at(1), Account: w.text("account", ""), Prefixes: w.many("prefixes"), Priority: int32(w.number("prio", 0)),
 		Disabled: w.has("disabled"), MaxCalls: uint32(w.number("calls", 0)), MaxCPS: uint32(w.number("cps", 0)),
 		Standalone: w.has("standalone"), CheckRate: w.has("check-rate"), Rules: w.rules(),
-		Addrs: []fsm.Addr{w.addr("addr", "198.51.100.1:5060")},
+		Addrs: []core.Addr{w.addr("addr", "198.51.100.1:5060")},
 	}
-	g.Login = fsm.Login{
+	g.Login = directory.Login{
 		User: w.text("user", ""), Password: w.text("sealed", ""), Realm: w.text("realm", ""), Register: w.has("register"),
 		Expires: w.duration("expires"), ServiceAddr: w.text("service", ""), Ingress: w.text("into", ""),
 	}
 	if w.has("terminate") {
-		g.Mode = fsm.PrefixTerminate
+		g.Mode = directory.PrefixTerminate
 	}
 	var err error
 	if v := w.text("profit", ""); v != "" {
@@ -365,24 +378,24 @@ func (w words) egress() fsm.RoutingGateway {
 	return g
 }
 
-func (w words) rules() fsm.NumberRules {
-	r := fsm.NumberRules{
+func (w words) rules() directory.NumberRules {
+	r := directory.NumberRules{
 		AllowCaller: w.many("allow-caller"), DenyCaller: w.many("deny-caller"),
 		AllowCallee: w.many("allow-callee"), DenyCallee: w.many("deny-callee"),
 		CallerBlack: w.text("caller-black", ""), CalleeBlack: w.text("callee-black", ""), CalleeWhite: w.text("callee-white", ""),
 	}
 	for _, rule := range w.many("rewrite") {
 		from, to, _ := strings.Cut(rule, ">")
-		r.CalleePlan = append(r.CalleePlan, fsm.Transform{From: from, To: to})
+		r.CalleePlan = append(r.CalleePlan, directory.Transform{From: from, To: to})
 	}
 	if to := w.text("show", ""); to != "" {
-		r.CallerPlan = []fsm.Transform{{From: "*", To: to}}
+		r.CallerPlan = []directory.Transform{{From: "*", To: to}}
 	}
 	return r
 }
 
 // later is a time that a line gives as from now, such as from=24h.
-func (p *story) later(w words, name string) fsm.Time {
+func (p *story) later(w words, name string) core.Time {
 	if _, ok := w.named[name]; !ok {
 		return 0
 	}
@@ -391,20 +404,20 @@ func (p *story) later(w words, name string) fsm.Time {
 
 // rows reads rates such as 44:0.60/60/1, 44:0.60/60/1+0.05 with a connect fee, or
 // 44:0.60@mon-fri_08:00-18:00>24h<48h for some hours, from tomorrow for a day.
-func (p *story) rows(w words) (rows []fsm.RateRow) {
+func (p *story) rows(w words) (rows []rates.RateRow) {
 	for _, f := range strings.Fields(w.line)[2:] {
 		prefix, rest, _ := strings.Cut(f, ":")
 		if rest == "" {
 			continue
 		}
-		r := fsm.RateRow{Prefix: prefix, Area: "area-" + prefix}
+		r := rates.RateRow{Prefix: prefix, Area: "area-" + prefix}
 		var err error
-		instant := func(sign string) (at fsm.Instant) {
+		instant := func(sign string) (at core.Instant) {
 			before, text, ok := strings.Cut(rest, sign)
 			if ok {
 				d, err := time.ParseDuration(text)
 				w.check(err)
-				rest, at = before, fsm.InstantOf(p.now.Add(d))
+				rest, at = before, core.InstantOf(p.now.Add(d))
 			}
 			return at
 		}
@@ -440,14 +453,14 @@ func (w words) amount(s string) billing.Amount {
 	return a
 }
 
-func (w words) addr(name, none string) fsm.Addr {
-	a, err := fsm.ParseAddr(w.text(name, none))
+func (w words) addr(name, none string) core.Addr {
+	a, err := core.ParseAddr(w.text(name, none))
 	w.check(err)
 	return a
 }
 
-func (w words) prefix(s string) fsm.Prefix {
-	p, err := fsm.ParsePrefix(s)
+func (w words) prefix(s string) core.Prefix {
+	p, err := core.ParsePrefix(s)
 	w.check(err)
 	return p
 }

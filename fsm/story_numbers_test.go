@@ -9,41 +9,46 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
+	"tandem/fsm/lists"
 	"tandem/fsm/numtable"
 )
 
 // importNumbers reads "numbers TABLE ROW...".
-func importNumbers(_ *story, w words) fsm.Body {
+func importNumbers(_ *story, w words) core.Body {
 	runs, err := numtable.Read(strings.NewReader(strings.Join(w.list[2:], "\n")))
 	w.check(err)
-	return &fsm.ImportNumbers{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Data: slices.Collect(numtable.Merge(runs))[0]}
+	return &lists.ImportNumbers{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Data: slices.Collect(numtable.Merge(runs))[0]}
 }
 
-func activateNumbers(_ *story, w words) fsm.Body {
-	return &fsm.ActivateNumbers{Table: w.at(1), Version: w.number("version", 1), Rows: uint32(w.number("rows", 0)), Replaces: w.number("replaces", 0)}
+func activateNumbers(_ *story, w words) core.Body {
+	return &lists.ActivateNumbers{Table: w.at(1), Version: w.number("version", 1), Rows: uint32(w.number("rows", 0)), Replaces: w.number("replaces", 0)}
 }
 
-func (w words) answers() []fsm.LookupAnswer {
+func (w words) answers() []calls.LookupAnswer {
 	if w.text("lookup", "") == "" {
 		return nil
 	}
-	return []fsm.LookupAnswer{{
+	return []calls.LookupAnswer{{
 		Lookup: w.text("lookup", ""), Callee: w.text("callee", ""), Routing: w.text("rn", ""), Blocked: w.has("blocked"), Failure: w.text("failure", ""),
 	}}
 }
 
-func (w words) callTo(callee string) fsm.StartCall {
-	return fsm.StartCall{
+func (w words) callTo(callee string) calls.StartCall {
+	return calls.StartCall{
 		Source: w.addr("from", "192.0.2.10:5060"), Caller: w.text("caller", "442079460001"), Callee: callee,
-		Identity: fsm.Identity{Diversion: w.text("forwarder", "")},
+		Identity: calls.Identity{Diversion: w.text("forwarder", "")},
 	}
 }
 
 // tryCallees simulates a call to each number of the line.
 func tryCallees(p *story, w words) (out string) {
 	for _, callee := range w.list[1:] {
-		x := p.state.Simulate(w.callTo(callee), "n1", p.now)
-		if x.Code != fsm.OK {
+		x := p.state.Calls.Simulate(w.callTo(callee), "n1", p.now)
+		if x.Code != core.OK {
 			out += fmt.Sprintf("%s: %s: %s\n", callee, x.Code, x.Detail)
 			continue
 		}
@@ -58,7 +63,7 @@ func tryCallees(p *story, w words) (out string) {
 
 func showQuestions(p *story, w words) (out string) {
 	for _, callee := range w.list[1:] {
-		out += fmt.Sprintf("%s: %d\n", callee, len(p.state.Questions(new(w.callTo(callee)), p.now)))
+		out += fmt.Sprintf("%s: %d\n", callee, len(p.state.Calls.Questions(new(w.callTo(callee)), p.now)))
 	}
 	return out
 }
@@ -74,8 +79,8 @@ func TestDefaultSpendIsInBaseCurrency(t *testing.T) {
 	p := funded(t)
 	p.must("account tokyo currency=JPY\nset exchange-rate JPY value=0.01")
 	for fee, want := range map[billing.Amount]int{2499: 0, 2500: 1} {
-		calls := []fsm.PastCall{{Start: 1, End: 2, Fee: fee * billing.Unit}, {Start: 3, End: 4}}
-		if got := p.state.Replayer(&fsm.FraudRule{}, "tokyo")(calls).Refused; got != want {
+		calls := []fraud.PastCall{{Start: 1, End: 2, Fee: fee * billing.Unit}, {Start: 3, End: 4}}
+		if got := p.state.Fraud.Replayer(&fraud.FraudRule{}, "tokyo")(calls).Refused; got != want {
 			t.Errorf("after %d yen %d calls are refused, want %d", int(fee), got, want)
 		}
 	}
@@ -88,7 +93,7 @@ func TestDurationSpread(t *testing.T) {
 	for i := range 200 {
 		start := p.parse("").callTo("4930")
 		start.Call = callID(i)
-		limits = append(limits, p.state.Simulate(start, "n1", p.now).Candidates[0].Limit)
+		limits = append(limits, p.state.Calls.Simulate(start, "n1", p.now).Candidates[0].Limit)
 	}
 	if slices.Min(limits) != 51*time.Second || slices.Max(limits) != time.Minute {
 		t.Errorf("calls are cut after %s to %s", slices.Min(limits), slices.Max(limits))
@@ -107,7 +112,7 @@ func TestLateGatewayIsFound(t *testing.T) {
 func TestAreaRatesHoldAtTheAnswer(t *testing.T) {
 	p := funded(t)
 	p.must("set area berlin prefixes=4930\nset mapping-gateway acme-in same_area_rates=cost\nstart c1 caller=49301 callee=49302\nanswer c1")
-	if c, _ := p.state.Call(call("c1")); c.RateTable != "cost" {
+	if c, _ := p.state.Calls.Call(call("c1")); c.RateTable != "cost" {
 		t.Errorf("the call is charged by table %q", c.RateTable)
 	}
 }
@@ -115,13 +120,13 @@ func TestAreaRatesHoldAtTheAnswer(t *testing.T) {
 func TestRedirectServerIsNotDemoted(t *testing.T) {
 	p := funded(t)
 	p.must("param ROUTE_QUALITY_CALLS 1\nset routing-gateway carrier-out redirect=pass\nstart c1\nend c1 tried=carrier-out:302\n+1m\nstart c2")
-	if g, _ := p.state.RoutingGateway("carrier-out"); g.Poor() != "" {
+	if g, _ := p.state.Directory.RoutingGateway("carrier-out"); g.Poor() != "" {
 		t.Error(g.Poor())
 	}
 }
 
 func TestLookupPasswordStaysWithItsServer(t *testing.T) {
 	p := funded(t)
-	p.order("ok", &fsm.Put{Record: &fsm.Lookup{ID: "lrn", URL: "https://lrn.example/{callee}", Password: "sealed"}})
-	p.order("invalid", &fsm.Put{Record: &fsm.Lookup{ID: "lrn", URL: "https://other.example/{callee}", Password: "sealed"}})
+	p.order("ok", &fsm.Put{Record: &directory.Lookup{ID: "lrn", URL: "https://lrn.example/{callee}", Password: "sealed"}})
+	p.order("invalid", &fsm.Put{Record: &directory.Lookup{ID: "lrn", URL: "https://other.example/{callee}", Password: "sealed"}})
 }

@@ -9,6 +9,9 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 )
 
 // shows print parts of the state.
@@ -48,11 +51,11 @@ var shows = map[string]func(*story, words) string{
 	"balance": func(p *story, w words) string {
 		var b strings.Builder
 		for _, id := range w.list[1:] {
-			if a, ok := p.state.Account(id); ok {
+			if a, ok := p.state.Ledger.Account(id); ok {
 				fmt.Fprintf(&b, "%s: %s, reserved %s, available %s, %d live\n", id, a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), a.Live)
 				continue
 			}
-			for _, h := range p.state.Houses() {
+			for _, h := range p.state.Ledger.Houses() {
 				if h.Name == id {
 					fmt.Fprintf(&b, "%s: %s %s\n", id, h.Amount, h.Currency)
 				}
@@ -62,16 +65,16 @@ var shows = map[string]func(*story, words) string{
 	},
 	"purchases": func(p *story, w words) string {
 		var b strings.Builder
-		for _, u := range p.state.Purchases(w.at(1)) {
+		for _, u := range p.state.Ledger.Purchases(w.at(1)) {
 			fmt.Fprintf(&b, "%d %s: %s left, %s of them reserved, until %s\n", u.ID, u.Package,
 				billing.SecondsOf(u.Balance.Funds), billing.SecondsOf(u.Balance.Reserved), p.since(u.Until))
 		}
 		return cmp.Or(b.String(), "none\n")
 	},
 	"login": func(p *story, w words) string {
-		g, _ := p.state.RoutingGateway(w.at(1))
+		g, _ := p.state.Directory.RoutingGateway(w.at(1))
 		line := "no address registers"
-		if a, ok := p.state.Registrant(&g); ok {
+		if a, ok := p.state.Directory.Registrant(&g); ok {
 			line = fmt.Sprintf("%s of %s registers", a.IP, a.Owner)
 		}
 		r := g.Registration
@@ -79,14 +82,14 @@ var shows = map[string]func(*story, words) string{
 	},
 	"sums": func(p *story, _ words) string {
 		var b strings.Builder
-		for _, sum := range p.state.Sums() {
+		for _, sum := range p.state.Ledger.Sums() {
 			fmt.Fprintf(&b, "%s: clients %s + vendors %s + house %s = %s, reserved %s\n", sum.Currency, sum.Clients, sum.Vendors, sum.House, sum.Total, sum.Reserved)
 		}
 		return b.String()
 	},
 	"calls": func(p *story, _ words) string {
 		var b strings.Builder
-		for _, c := range p.state.Calls(fsm.CallFilter{}, fsm.CallID{}, 0) {
+		for _, c := range p.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0) {
 			owner := string(c.Owner)
 			if c.ServiceAddr != "" {
 				owner = c.ServiceAddr + " of " + owner
@@ -98,7 +101,7 @@ var shows = map[string]func(*story, words) string{
 	},
 	"members": func(p *story, _ words) string {
 		var b strings.Builder
-		for _, m := range p.state.Members() {
+		for _, m := range p.state.Members.List() {
 			fmt.Fprintf(&b, "%s: incarnation %d, up %t", m.Node, m.Incarnation, m.Up)
 			if m.Draining {
 				fmt.Fprintf(&b, ", drained by %q for %q", m.DrainBy, m.DrainReason)
@@ -108,8 +111,8 @@ var shows = map[string]func(*story, words) string{
 		return b.String()
 	},
 	"sinks": func(p *story, _ words) (out string) {
-		for _, k := range p.state.Sinks() {
-			out += fmt.Sprintf("%s: by %q, cursor %d, backlog %d, lost %d, error %q\n", k.ID, p.state.SinkRunner(&k), k.Progress.Cursor, p.state.SinkBacklog(&k), k.Progress.Lost, k.Progress.Error)
+		for _, k := range p.state.Exports.Sinks() {
+			out += fmt.Sprintf("%s: by %q, cursor %d, backlog %d, lost %d, error %q\n", k.ID, p.state.Exports.SinkRunner(&k), k.Progress.Cursor, p.state.Exports.SinkBacklog(&k), k.Progress.Lost, k.Progress.Error)
 		}
 		return out
 	},
@@ -121,21 +124,21 @@ var shows = map[string]func(*story, words) string{
 	},
 	"days": func(p *story, _ words) string {
 		var b strings.Builder
-		first := fsm.DayOf(p.start)
-		for _, d := range p.state.Days() {
+		first := core.DayOf(p.start)
+		for _, d := range p.state.Ledger.Days() {
 			fmt.Fprintf(&b, "day %d: records %d to %d, transfers %d to %d\n", d.Day-first, d.First, d.Last, d.FirstTransfer, d.LastTransfer)
 		}
-		day, before := p.state.Horizon()
+		day, before := p.state.Ledger.Horizon()
 		if day != 0 {
-			fmt.Fprintf(&b, "kept from day %d on, behind a record: %t\n", day-first, before != fsm.Hash{})
+			fmt.Fprintf(&b, "kept from day %d on, behind a record: %t\n", day-first, before != core.Hash{})
 		}
 		return b.String()
 	},
 	"contacts": func(p *story, w words) string {
 		var b strings.Builder
-		for _, c := range p.state.Bindings(w.at(1)) {
+		for _, c := range p.state.Directory.Bindings(w.at(1)) {
 			by := "nobody"
-			if n, ok := p.state.FlowOwner(c.Flow); ok {
+			if n, ok := p.state.Directory.FlowOwner(c.Flow); ok {
 				by = string(n)
 			}
 			fmt.Fprintf(&b, "%s (%s) q %d over %s by %s until %s\n", c.Contact, c.ID, c.Q, c.Flow.Via, by, p.since(c.Expires))
@@ -144,7 +147,7 @@ var shows = map[string]func(*story, words) string{
 	},
 	"addresses": func(p *story, _ words) string {
 		var b strings.Builder
-		for _, a := range p.state.Addresses() {
+		for _, a := range p.state.Members.Addresses() {
 			fmt.Fprintf(&b, "%s (%s) of %s: epoch %d, ", a.IP, a.Move, cmp.Or(a.Home, "nobody"), a.Epoch)
 			if a.Owner == "" {
 				b.WriteString("served by nobody\n")
@@ -156,11 +159,11 @@ var shows = map[string]func(*story, words) string{
 	},
 	"orphans": func(p *story, w words) string {
 		var b strings.Builder
-		n := fsm.NodeID(w.at(1))
-		for _, o := range p.state.Orphans(n, p.incs[n]) {
+		n := core.NodeID(w.at(1))
+		for _, o := range p.state.Calls.Orphans(n, p.incs[n]) {
 			c := o.Call()
 			fmt.Fprintf(&b, "%s ended %s as %s, %s %d: epoch %d at %s of %s#%d", callName(c.ID), p.since(o.Ended), c.State, o.Reason, o.Status, c.Epoch, c.ServiceAddr, c.Owner, c.Incarnation)
-			for leg, name := range map[fsm.Legs]string{fsm.LegA: "the caller", fsm.LegB: "the callee"} {
+			for leg, name := range map[calls.Legs]string{calls.LegA: "the caller", calls.LegB: "the callee"} {
 				if o.Notified&leg != 0 {
 					b.WriteString(", " + name + " knows")
 				}
@@ -171,7 +174,7 @@ var shows = map[string]func(*story, words) string{
 	},
 	"blocks": func(p *story, _ words) string {
 		var b strings.Builder
-		for _, k := range p.state.BlacklistEntries(0, nil, 0) {
+		for _, k := range p.state.Fraud.BlacklistEntries(0, nil, 0) {
 			fmt.Fprintf(&b, "%s is %s", k.Number, k.List)
 			if k.Scope != "" {
 				fmt.Fprintf(&b, " at %s", k.Scope)
@@ -191,21 +194,21 @@ var shows = map[string]func(*story, words) string{
 	},
 	"tables": func(p *story, _ words) string {
 		var b strings.Builder
-		for _, t := range p.state.RateTables("", 0) {
+		for _, t := range p.state.Rates.RateTables("", 0) {
 			fmt.Fprintf(&b, "%s: version %d with %d rows, before it %d\n", t.ID, t.Active, t.Rows, t.Previous)
 		}
 		return b.String()
 	},
 	"rate": func(p *story, w words) string {
-		r, version, ok := p.state.LookupRate(w.at(1), w.at(2), p.now.Add(w.duration("at")))
+		r, version, ok := p.state.Rates.LookupRate(w.at(1), w.at(2), p.now.Add(w.duration("at")))
 		if !ok {
 			return "none\n"
 		}
 		return fmt.Sprintf("%s: %s by version %d%s\n", r.Prefix, r.Price, version, p.terms(&r))
 	},
 	"rates": func(p *story, w words) string {
-		t, _ := p.state.RateTable(w.at(1))
-		chunks, _ := p.state.RateChunks(t.ID, w.number("version", t.Active))
+		t, _ := p.state.Rates.RateTable(w.at(1))
+		chunks, _ := p.state.Rates.RateChunks(t.ID, w.number("version", t.Active))
 		var b strings.Builder
 		for r := range chunks.From(w.text("prefix", "")) {
 			fmt.Fprintf(&b, "%s: %s/%d/%d%s\n", r.Prefix, r.Price, r.First, r.Next, p.terms(r))
@@ -214,7 +217,7 @@ var shows = map[string]func(*story, words) string{
 	},
 	"versions": func(p *story, w words) string {
 		var b strings.Builder
-		for _, v := range p.state.RateVersions(w.at(1)) {
+		for _, v := range p.state.Rates.RateVersions(w.at(1)) {
 			fmt.Fprintf(&b, "%d: %d rows, %d changes", v.Version, v.Rows, v.Changes)
 			if v.From != 0 {
 				b.WriteString(", from " + p.since(v.From))
@@ -225,20 +228,20 @@ var shows = map[string]func(*story, words) string{
 	},
 	"incidents": func(p *story, _ words) string {
 		var b strings.Builder
-		for _, i := range p.state.Incidents(p.now) {
+		for _, i := range p.state.Fraud.Incidents(p.now) {
 			fmt.Fprintf(&b, "%s by %s until %s: %s; %d ended, %d refused\n", i.Account, i.Rule, p.since(i.Until), i.Evidence, i.Ended, i.Refused)
 		}
 		return cmp.Or(b.String(), "none\n")
 	},
 	"quality": func(p *story, w words) string {
 		var b strings.Builder
-		for _, q := range p.state.Qualities(w.text("of", ""), p.now) {
+		for _, q := range p.state.Directory.Qualities(w.text("of", ""), p.now) {
 			fmt.Fprintf(&b, "%s %q: %v, ASR %d%%, ACD %s, PDD %s\n", q.Gateway, q.Destination, q.Outcomes, q.ASR(), q.ACD(), q.PDD())
 		}
 		return cmp.Or(b.String(), "none\n")
 	},
 	"simulate": func(p *story, w words) string {
-		x := p.state.Simulate(*commands["start"](p, w).(*fsm.StartCall), fsm.NodeID(w.text("node", "n1")), p.now)
+		x := p.state.Calls.Simulate(*commands["start"](p, w).(*calls.StartCall), core.NodeID(w.text("node", "n1")), p.now)
 		var b strings.Builder
 		fmt.Fprintf(&b, "%s %s\n  by %s for %s: %s -> %s, rate %s of %s v%d, reserved %s for %s\n", x.Code, x.Detail,
 			x.Ingress, x.Account, x.Caller, x.Callee, x.Rate.Price, x.RateTable, x.RateVer, x.Reserved, x.Talk)
@@ -302,7 +305,7 @@ func copyOf(t fataler, s *fsm.State) *fsm.State {
 }
 
 // terms says when a row is in force, if not always.
-func (p *story) terms(r *fsm.RateRow) string {
+func (p *story) terms(r *rates.RateRow) string {
 	var b strings.Builder
 	if r.Period != "" {
 		b.WriteString(", " + r.Period)
@@ -316,14 +319,14 @@ func (p *story) terms(r *fsm.RateRow) string {
 	return b.String()
 }
 
-func (p *story) cdr(r *fsm.CDR) string {
+func (p *story) cdr(r *calls.CDR) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d", r.Seq)
 	if r.Amends != 0 {
 		fmt.Fprintf(&b, " amends %d", r.Amends)
 	}
 	fmt.Fprintf(&b, " %s: %s -> %s by %s %d", callName(r.Call), r.Caller, r.Callee, r.Reason, r.SIPStatus)
-	if r.Mode == fsm.ModeIllegal {
+	if r.Mode == calls.ModeIllegal {
 		b.WriteString(" illegal")
 	}
 	if r.Aggregate > 1 {
@@ -353,27 +356,27 @@ func (p *story) cdr(r *fsm.CDR) string {
 	return b.String()
 }
 
-func eventText(e *fsm.Event) string {
+func eventText(e *core.Event) string {
 	switch e.Kind {
-	case fsm.EventCallEnded:
+	case core.EventCallEnded:
 		return fmt.Sprintf("call %s of %s ended: %s", callName(e.Call), e.Node, e.Reason)
-	case fsm.EventCallMoved:
+	case core.EventCallMoved:
 		return fmt.Sprintf("call %s moved to %s", callName(e.Call), e.Node)
-	case fsm.EventGrantShortened:
+	case core.EventGrantShortened:
 		return fmt.Sprintf("call %s has a shorter grant", callName(e.Call))
-	case fsm.EventAccountFunded:
+	case core.EventAccountFunded:
 		return "account " + e.ID + " is funded"
-	case fsm.EventBlocked:
+	case core.EventBlocked:
 		return "number " + e.ID + " is blocked"
-	case fsm.EventUnblocked:
+	case core.EventUnblocked:
 		return "number " + e.ID + " is unblocked"
-	case fsm.EventMember:
+	case core.EventMember:
 		return "member " + string(e.Node)
-	case fsm.EventAddress:
+	case core.EventAddress:
 		return "address " + e.ID + " goes to " + cmp.Or(string(e.Node), "nobody")
-	case fsm.EventBinding:
+	case core.EventBinding:
 		return "contacts of " + e.ID
-	case fsm.EventRates:
+	case core.EventRates:
 		return fmt.Sprintf("rates %s version %d", e.ID, e.Version)
 	}
 	return "config " + e.ID

@@ -13,6 +13,10 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/*.txt")
@@ -80,23 +84,23 @@ type story struct {
 	damaged   bool // the state came from a snapshot that already broke an invariant
 	t         *testing.T
 	state     *fsm.State
-	now       fsm.Time
-	start     fsm.Time
+	now       core.Time
+	start     core.Time
 	index     uint64
-	seq       map[fsm.NodeID]uint64
-	incs      map[fsm.NodeID]uint64
-	last      fsm.Command // for retry
-	cdrs      []fsm.CDR
-	transfers []fsm.Transfer
-	events    []fsm.Event
+	seq       map[core.NodeID]uint64
+	incs      map[core.NodeID]uint64
+	last      core.Command // for retry
+	cdrs      []calls.CDR
+	transfers []ledger.Transfer
+	events    []core.Event
 	tap       func(entry []byte) // sees every entry; may be nil
 }
 
 func newStory(t *testing.T) *story {
-	start := fsm.Time(time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC).UnixMicro())
+	start := core.Time(time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC).UnixMicro())
 	return &story{
 		t: t, state: fsm.New(fsm.Config{HashKey: [16]byte{1}}), now: start, start: start,
-		seq: map[fsm.NodeID]uint64{}, incs: map[fsm.NodeID]uint64{},
+		seq: map[core.NodeID]uint64{}, incs: map[core.NodeID]uint64{},
 	}
 }
 
@@ -179,12 +183,12 @@ func (w words) check(err error) {
 }
 
 // call makes the id of a call of its name.
-func call(name string) (id fsm.CallID) {
+func call(name string) (id core.CallID) {
 	copy(id[:], name)
 	return id
 }
 
-func callName(id fsm.CallID) string { return strings.TrimRight(string(id[:]), "\x00") }
+func callName(id core.CallID) string { return strings.TrimRight(string(id[:]), "\x00") }
 
 // run executes a line and returns what there is to see.
 func (p *story) run(line string) string {
@@ -210,14 +214,14 @@ func (p *story) run(line string) string {
 		p.t.Fatalf("%q: unknown command", line)
 	}
 	body := make(p, w)
-	node := fsm.NodeID(w.text("node", "n1"))
-	cmd := fsm.Command{Body: body, Age: w.duration("age"), Key: w.text("key", "")}
-	if up, ok := body.(*fsm.NodeUp); ok {
+	node := core.NodeID(w.text("node", "n1"))
+	cmd := core.Command{Body: body, Age: w.duration("age"), Key: w.text("key", "")}
+	if up, ok := body.(*members.NodeUp); ok {
 		p.incs[up.Node], p.seq[up.Node] = up.Incarnation, 0
 		node = up.Node
 	}
 	p.seq[node]++
-	cmd.Origin = fsm.Origin{
+	cmd.Origin = core.Origin{
 		Node: node, Incarnation: w.number("inc", p.incs[node]), Seq: w.number("seq", p.seq[node]), Low: w.number("low", 1),
 	}
 	if d := w.duration("deadline"); d != 0 {
@@ -238,7 +242,7 @@ func (p *story) setUp() string {
 }
 
 // apply puts a command through the encoding and into the state.
-func (p *story) apply(cmd fsm.Command) string {
+func (p *story) apply(cmd core.Command) string {
 	p.last = cmd
 	b, err := fsm.AppendCommand(nil, &cmd)
 	if err != nil {
@@ -267,19 +271,19 @@ func (p *story) apply(cmd fsm.Command) string {
 
 // predict simulates each new call of each story, random ones included, and returns the
 // check that Apply has decided the same.
-func (p *story) predict(cmd *fsm.Command) func(*fsm.Result) {
-	start, ok := cmd.Body.(*fsm.StartCall)
+func (p *story) predict(cmd *core.Command) func(*fsm.Result) {
+	start, ok := cmd.Body.(*calls.StartCall)
 	if !ok {
 		return func(*fsm.Result) {}
 	}
-	_, ended := p.state.Ended(start.Call)
+	_, ended := p.state.Calls.Ended(start.Call)
 	before := p.state.Hash()
-	x := p.state.Simulate(*start, cmd.Origin.Node, p.now)
+	x := p.state.Calls.Simulate(*start, cmd.Origin.Node, p.now)
 	if p.state.Hash() != before {
 		p.t.Error("simulation changed the state")
 	}
 	return func(r *fsm.Result) {
-		if ended || r.Index != p.index || slices.Contains([]fsm.Code{fsm.CallExists, fsm.StaleCommand, fsm.Conflict, fsm.Full}, r.Code) {
+		if ended || r.Index != p.index || slices.Contains([]core.Code{core.CallExists, core.StaleCommand, core.Conflict, core.Full}, r.Code) {
 			return // a repetition, or refused as a command
 		}
 		if x.Code != r.Code || x.Detail != r.Detail || r.Plan != nil && (!reflect.DeepEqual(x.Candidates, r.Plan.Candidates) || x.Talk != r.Grant.For) {
@@ -289,7 +293,7 @@ func (p *story) predict(cmd *fsm.Command) func(*fsm.Result) {
 }
 
 // since shows a log time as seconds since the story began.
-func (p *story) since(t fsm.Time) string {
+func (p *story) since(t core.Time) string {
 	if t == 0 {
 		return "-"
 	}
@@ -302,7 +306,7 @@ func (p *story) result(r *fsm.Result) string {
 	if r.Detail != "" {
 		b.WriteString(": " + r.Detail)
 	}
-	if f := r.Code.Refusal(); f.Status != 0 && r.Code != fsm.StaleCommand {
+	if f := r.Code.Refusal(); f.Status != 0 && r.Code != core.StaleCommand {
 		fmt.Fprintf(&b, " (%d, Q.850 %d, %s)", f.Status, f.Q850, f.Reason)
 	}
 	if r.CDR != 0 {

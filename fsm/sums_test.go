@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/ledger"
 )
 
 // TestSums: what clients have, what vendors are owed and what the house has made
@@ -20,11 +20,11 @@ func TestSums(t *testing.T) {
 		p.run(line)
 	}
 	unit := billing.Amount(1_000_000)
-	want := []fsm.Sum{
+	want := []ledger.Sum{
 		{Currency: "EUR", Clients: 7 * unit, House: -7 * unit},
 		{Currency: "USD", Clients: 4_400_000, Vendors: 120_000, House: -4_520_000, Reserved: 2_200_000},
 	}
-	if diff := cmp.Diff(want, p.state.Sums()); diff != "" {
+	if diff := cmp.Diff(want, p.state.Ledger.Sums()); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
 )
 
@@ -80,8 +82,8 @@ func filledSettings(t *testing.T, s *fsm.State) []byte {
 	all := map[string]any{}
 	for _, e := range fsm.Entities() {
 		for _, id := range []string{filledID, filledVendor, "EUR"} {
-			if r := s.Record(fsm.Subject{Kind: e.Kind, ID: id}); r != nil {
-				all[e.Name+"/"+id] = schema.Of(r).Export()
+			if r := s.Record(core.Subject{Kind: e.Kind, ID: id}); r != nil {
+				all[e.Name()+"/"+id] = schema.Of(r).Export()
 			}
 		}
 	}
@@ -93,7 +95,7 @@ func filledSettings(t *testing.T, s *fsm.State) []byte {
 }
 
 // example returns a value that is not the default.
-func example(e *fsm.Entity, f *schema.Field) string {
+func example(e *core.Entity, f *schema.Field) string {
 	special := map[string]string{
 		"type": "client", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
 		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "check": "198.51.100.8",
@@ -112,13 +114,13 @@ func example(e *fsm.Entity, f *schema.Field) string {
 		"duration_spread": "10", "lookup url": "enum://192.0.2.53/e164.example", "lookup timeout": "1",
 		"user role": "portal", "user password": "",
 	}
-	for _, name := range []string{e.Name + " " + f.Name, f.Name} {
+	for _, name := range []string{e.Name() + " " + f.Name, f.Name} {
 		if text, ok := special[name]; ok {
 			return text
 		}
 	}
 	switch {
-	case f.Name == "account" && e.Kind == fsm.SubjectRouting:
+	case f.Name == "account" && e.Kind == core.SubjectRouting:
 		return filledVendor
 	case f.Ref != "":
 		return filledID
@@ -139,21 +141,21 @@ func freezeVersion(t *testing.T, dir string) {
 	var log bytes.Buffer
 	p.tap = func(entry []byte) { log.Write(wire.AppendFrame(nil, 1, 0, entry)) }
 	p.setUp()
-	must := func(body fsm.Body) {
-		if out := p.apply(fsm.Command{Body: body}); !strings.HasPrefix(out, "ok") {
+	must := func(body core.Body) {
+		if out := p.apply(core.Command{Body: body}); !strings.HasPrefix(out, "ok") {
 			t.Errorf("%+v: %s", body, out)
 		}
 	}
-	must(&fsm.Put{Record: new(account(filledVendor, fsm.Vendor))})
+	must(&fsm.Put{Record: new(account(filledVendor, ledger.Vendor))})
 	must(&fsm.Put{Record: new(token())})
 	for _, e := range fsm.Entities() {
 		r := e.New(filledID)
-		if e.Kind == fsm.SubjectExchangeRate {
+		if e.Kind == core.SubjectExchangeRate {
 			r = e.New("EUR")
 		}
 		for _, f := range schema.Of(r) {
 			if err := f.Parse(example(&e, f)); err != nil {
-				t.Errorf("%s, %s: %v: teach example what fits", e.Name, f.Name, err)
+				t.Errorf("%s, %s: %v: teach example what fits", e.Name(), f.Name, err)
 			}
 		}
 		must(&fsm.Put{Record: r})

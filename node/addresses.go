@@ -7,6 +7,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/call"
 	"tandem/node/edge/ingress"
@@ -20,16 +22,16 @@ import (
 
 // newFailover makes the agent that follows the ownership of addresses and calls.
 func (n *Node) newFailover() *failover.Agent {
-	self := fsm.NodeUp{Node: n.id, Level: n.opts.Features.Newest(), Version: n.opts.Version, Witness: n.opts.Witness}
+	self := members.NodeUp{Node: n.id, Level: n.opts.Features.Newest(), Version: n.opts.Version, Witness: n.opts.Witness}
 	for _, a := range n.opts.Addresses {
 		if a.Name == "" && a.Public.IsValid() {
 			a.Name = a.Public.String()
 		}
-		self.Addresses = append(self.Addresses, fsm.ServiceAddress{IP: a.IP.String(), Public: a.Name, Move: a.Move})
+		self.Addresses = append(self.Addresses, members.ServiceAddress{IP: a.IP.String(), Public: a.Name, Move: a.Move})
 	}
 	return failover.New(failover.Config{
 		Self: self, State: n, CommitWait: n.opts.SIP.CommitWait, Opened: n.refreshTrunks, LeaveAll: n.rest, Logger: n.log,
-		Commit: func(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
+		Commit: func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 			return n.proposer.commit(ctx, class, key, body) // the proposer is made later
 		},
 		Announced: func(ctx context.Context) {

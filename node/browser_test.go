@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node"
 	"tandem/node/host/config"
 	"tandem/sip"
@@ -147,7 +149,7 @@ func TestBrowser(t *testing.T) {
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
 	l.announced()
 	const number = "8613900000002"
-	l.do(0, &fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
+	l.do(0, &fsm.Put{Record: &directory.Phone{Number: number, Account: "acme", Secrets: []directory.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
 	var phone *browser
@@ -166,7 +168,7 @@ func TestBrowser(t *testing.T) {
 	caller := newUA(t, "127.0.0.51")
 	l.eventually("the caller's node knows where the phone is", func() bool {
 		var there bool
-		l.nodes[0].View(func(s *fsm.State) { there = len(s.Bindings(number)) == 1 })
+		l.nodes[0].View(func(s *fsm.State) { there = len(s.Directory.Bindings(number)) == 1 })
 		return there
 	})
 	if res := caller.invite("sip:"+number+"@"+l.sip(0).String(), l.sip(0)); res.Status != 200 {
@@ -189,7 +191,7 @@ func TestBrowser(t *testing.T) {
 		t.Errorf("the caller's BYE: %d", res.Status)
 	}
 	hear("BYE")
-	if r := l.record(1); r.Reason != fsm.EndNormal || r.EndedBy != fsm.ByCaller || !strings.HasSuffix(r.Egress, number) {
+	if r := l.record(1); r.Reason != core.EndNormal || r.EndedBy != core.ByCaller || !strings.HasSuffix(r.Egress, number) {
 		t.Errorf("%+v", r)
 	}
 }

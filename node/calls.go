@@ -9,6 +9,10 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/outbox"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/members"
 	"tandem/fsm/number"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
@@ -73,15 +77,15 @@ func (n *Node) openCalls() error {
 func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 	for range k.Count {
 		n.admission.Refused(time.Now(), admission.Refusal{
-			Source: k.Source, Reason: fsm.EndUnknownSource, Caller: k.Caller, Callee: k.Callee, Status: 407,
+			Source: k.Source, Reason: core.EndUnknownSource, Caller: k.Caller, Callee: k.Callee, Status: 407,
 		})
 	}
 }
 
 // publicHost returns the host by which peers know a service address.
 func (n *Node) publicHost(ip netip.Addr) string {
-	var a fsm.Address
-	n.replica.View(func(s *fsm.State) { a, _ = s.Address(ip.String()) })
+	var a members.Address
+	n.replica.View(func(s *fsm.State) { a, _ = s.Members.Address(ip.String()) })
 	return cmp.Or(a.Public, ip.String())
 }
 
@@ -92,7 +96,7 @@ func (n *Node) reaperDryRun() (dry bool) {
 }
 
 // refused takes what call control refused by itself into the next report.
-func (n *Node) refused(r fsm.Refused) {
+func (n *Node) refused(r calls.Refused) {
 	n.admission.Refused(time.Now(), admission.Refusal{
 		Source: replica.AddrPort(r.Source), Reason: r.Reason,
 		Caller: r.Caller, Callee: r.Callee, Status: r.Status, Detail: r.Detail,
@@ -100,12 +104,12 @@ func (n *Node) refused(r fsm.Refused) {
 }
 
 // causes returns what the ingress of a refused call makes of failures.
-func (n *Node) causes(refused *fsm.StartCall) (causes string) {
+func (n *Node) causes(refused *calls.StartCall) (causes string) {
 	callee, _ := number.Normalise(refused.Callee) // none: gateways of one address are not distinguished
 	n.replica.View(func(s *fsm.State) {
-		g, ok := s.MappingGateway(refused.Ingress)
+		g, ok := s.Directory.MappingGateway(refused.Ingress)
 		if !ok && refused.Phone == "" {
-			g, _ = s.Ingress(refused.Source, callee.Digits)
+			g, _ = s.Directory.Ingress(refused.Source, callee.Digits)
 		}
 		causes = g.Profile.Causes
 	})
@@ -119,8 +123,8 @@ func (n *Node) settled(_ []byte, r cluster.Result) {
 }
 
 // Call implements call.Records.
-func (n *Node) Call(id fsm.CallID) (record fsm.Call, ok bool) {
-	n.replica.View(func(s *fsm.State) { record, ok = s.Call(id) })
+func (n *Node) Call(id core.CallID) (record calls.Call, ok bool) {
+	n.replica.View(func(s *fsm.State) { record, ok = s.Calls.Call(id) })
 	return record, ok
 }
 
@@ -133,25 +137,25 @@ func (n *Node) answers(req *sip.Request, size int) bool {
 }
 
 // bindings returns the contacts of a phone.
-func (n *Node) bindings(number string) (known []fsm.Binding) {
-	n.replica.View(func(s *fsm.State) { known = s.Bindings(number) })
+func (n *Node) bindings(number string) (known []directory.Binding) {
+	n.replica.View(func(s *fsm.State) { known = s.Directory.Bindings(number) })
 	return known
 }
 
 // Ended implements call.Records.
-func (n *Node) Ended(id fsm.CallID) (ended bool) {
-	n.replica.View(func(s *fsm.State) { _, ended = s.Ended(id) })
+func (n *Node) Ended(id core.CallID) (ended bool) {
+	n.replica.View(func(s *fsm.State) { _, ended = s.Calls.Ended(id) })
 	return ended
 }
 
 // Sound implements call.Records.
-func (n *Node) Sound(name string) (sound fsm.Sound, ok bool) {
-	n.replica.View(func(s *fsm.State) { sound, ok = s.Sound(name) })
+func (n *Node) Sound(name string) (sound calls.Sound, ok bool) {
+	n.replica.View(func(s *fsm.State) { sound, ok = s.Calls.Sound(name) })
 	return sound, ok
 }
 
 // LogTime implements call.Records.
-func (n *Node) LogTime() fsm.Time { return fsm.Time(n.cluster.LogTime()) }
+func (n *Node) LogTime() core.Time { return core.Time(n.cluster.LogTime()) }
 
 const (
 	// beatEvery is how often a node proves that it and its calls are alive.
@@ -171,6 +175,6 @@ func (n *Node) beat(ctx context.Context) {
 	if err != nil {
 		return // the node is stopping
 	}
-	body := &fsm.Beat{Silent: silent[:min(len(silent), maxSilent)], Unreachable: unreachable}
+	body := &calls.Beat{Silent: silent[:min(len(silent), maxSilent)], Unreachable: unreachable}
 	n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/node/data/replica"
 	"tandem/sip"
 )
@@ -31,7 +32,7 @@ func (n *Node) boundAt(ip netip.Addr) netip.Addr {
 func (n *Node) serviceAddresses() (all []netip.Prefix) {
 	ours := map[netip.Addr]netip.Addr{}
 	n.replica.View(func(s *fsm.State) {
-		for _, a := range s.Addresses() {
+		for _, a := range s.Members.Addresses() {
 			for _, text := range []string{a.IP, a.Public} {
 				if ip, err := netip.ParseAddr(text); err == nil && !ours[ip].IsValid() {
 					ours[ip], _ = netip.ParseAddr(a.IP)
@@ -49,7 +50,7 @@ const phoneWait = 5 * time.Second
 
 // probePhone asks a phone over its flow whether it is there. A node that may not send
 // learns nothing.
-func (n *Node) probePhone(to fsm.Binding, done func(status int)) {
+func (n *Node) probePhone(to directory.Binding, done func(status int)) {
 	service, _ := netip.ParseAddr(to.Flow.ServiceAddr)
 	l := n.listeners.Get(service)
 	if l == nil || !n.Serving() || !l.CanSend() {

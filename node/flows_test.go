@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node/data/cdr"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -154,7 +157,7 @@ func (u *ua) invite(uri string, at netip.AddrPort) *sip.Response {
 }
 
 // record waits for the newest CDR.
-func (l *lab) record(seq uint64) (r fsm.CDR) {
+func (l *lab) record(seq uint64) (r calls.CDR) {
 	l.t.Helper()
 	l.eventually("record", func() bool {
 		page, err := l.nodes[0].CDRs().Search(context.Background(), cdr.Query{Limit: 10})
@@ -178,7 +181,7 @@ func TestFlows(t *testing.T) {
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
 	l.announced()
 	const number = "8613900000001"
-	l.do(0, &fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
+	l.do(0, &fsm.Put{Record: &directory.Phone{Number: number, Account: "acme", Secrets: []directory.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
 	phone, caller := newUA(t, "127.0.0.71"), newUA(t, "127.0.0.51")
@@ -196,7 +199,7 @@ func TestFlows(t *testing.T) {
 	if res := phone.ask(bye); res.Status != 200 {
 		t.Errorf("its BYE: %d", res.Status)
 	}
-	if r := l.record(1); r.Reason != fsm.EndNormal || r.EndedBy != fsm.ByCallee || !strings.HasSuffix(r.Egress, number) {
+	if r := l.record(1); r.Reason != core.EndNormal || r.EndedBy != core.ByCallee || !strings.HasSuffix(r.Egress, number) {
 		t.Errorf("%+v", r)
 	}
 
@@ -214,9 +217,9 @@ func TestFlows(t *testing.T) {
 
 	registrar := newUA(t, "127.0.0.72")
 	at := netip.MustParseAddrPort(strings.TrimPrefix(registrar.Contact("", sip.UDP), "sip:@"))
-	l.do(0, &fsm.Put{Record: &fsm.RoutingGateway{
-		ID: "reg", Account: "telco", Prefixes: []string{"99"}, Addrs: []fsm.Addr{{IP: at.Addr().As16(), Port: at.Port()}}, NoCheck: true,
-		Login: fsm.Login{User: "4930", Register: true, Ingress: "in"},
+	l.do(0, &fsm.Put{Record: &directory.RoutingGateway{
+		ID: "reg", Account: "telco", Prefixes: []string{"99"}, Addrs: []core.Addr{{IP: at.Addr().As16(), Port: at.Port()}}, NoCheck: true,
+		Login: directory.Login{User: "4930", Register: true, Ingress: "in"},
 	}})
 	registers := func() (list []*sip.Request) {
 		registrar.mu.Lock()
@@ -269,10 +272,10 @@ func calledByItsAddress(t *testing.T, victim int) {
 	carrier, caller := newUA(t, "127.0.0.72"), newUA(t, "127.0.0.51")
 	carrier.asks = true
 	at := netip.MustParseAddrPort(strings.TrimPrefix(carrier.Contact("", sip.UDP), "sip:@"))
-	l.do(0, &fsm.SetParameter{Name: "SS_SIP_OPTIONS_CHECK_PERIOD", Value: "10"})
-	l.do(0, &fsm.Put{Record: &fsm.RoutingGateway{
-		ID: "strict", Account: "telco", Prefixes: []string{"86139"}, Addrs: []fsm.Addr{{IP: at.Addr().As16(), Port: at.Port()}},
-		Login: fsm.Login{User: "4930", Password: l.nodes[0].Seal("strict", "secret"), ServiceAddr: l.sip(1).Addr().String()},
+	l.do(0, &core.SetParameter{Name: "SS_SIP_OPTIONS_CHECK_PERIOD", Value: "10"})
+	l.do(0, &fsm.Put{Record: &directory.RoutingGateway{
+		ID: "strict", Account: "telco", Prefixes: []string{"86139"}, Addrs: []core.Addr{{IP: at.Addr().As16(), Port: at.Port()}},
+		Login: directory.Login{User: "4930", Password: l.nodes[0].Seal("strict", "secret"), ServiceAddr: l.sip(1).Addr().String()},
 	}})
 	heard := func(method sip.Method) (list []*sip.Request) {
 		carrier.mu.Lock()
@@ -298,7 +301,7 @@ func calledByItsAddress(t *testing.T, victim int) {
 		if res := carrier.ask(bye); res.Status != 200 {
 			t.Errorf("his BYE to call %d: %d", i+1, res.Status)
 		}
-		if r := l.record(uint64(i + 1)); r.Reason != fsm.EndNormal || r.EndedBy != fsm.ByCallee || r.Egress != "strict" {
+		if r := l.record(uint64(i + 1)); r.Reason != core.EndNormal || r.EndedBy != core.ByCallee || r.Egress != "strict" {
 			t.Errorf("%+v", r)
 		}
 	}
@@ -317,7 +320,7 @@ func TestPhoneComesBack(t *testing.T) {
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
 	l.announced()
 	const number = "8613900000001"
-	l.do(0, &fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
+	l.do(0, &fsm.Put{Record: &directory.Phone{Number: number, Account: "acme", Secrets: []directory.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
 	caller := newUA(t, "127.0.0.51")
@@ -356,7 +359,7 @@ func TestPhoneComesBack(t *testing.T) {
 				return false
 			})
 		}
-		if r := l.record(uint64(round + 1)); r.Reason != fsm.EndNormal {
+		if r := l.record(uint64(round + 1)); r.Reason != core.EndNormal {
 			t.Errorf("%+v", r)
 		}
 		again.stop()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
 
@@ -282,7 +283,7 @@ func TestHostilePeers(t *testing.T) {
 		if got := unknown.final(invite, 300*time.Millisecond); got != "" {
 			t.Errorf("an unknown source got %.40q", got)
 		}
-		l.do(0, &fsm.SetParameter{Name: "TRUSTED_NETWORKS", Value: "127.0.0.96/28"})
+		l.do(0, &core.SetParameter{Name: "TRUSTED_NETWORKS", Value: "127.0.0.96/28"})
 		got, tries := "", 0
 		l.eventually("an answer", func() bool {
 			tries++
@@ -299,7 +300,7 @@ func TestHostilePeers(t *testing.T) {
 	l.settled(0)
 	for i, n := range l.nodes {
 		n.View(func(s *fsm.State) {
-			if a, _ := s.Account("acme"); a.Balance.Reserved != 0 || a.Live != 0 {
+			if a, _ := s.Ledger.Account("acme"); a.Balance.Reserved != 0 || a.Live != 0 {
 				t.Errorf("node %d: %s held, %d calls", i+1, a.Balance.Reserved, a.Live)
 			}
 			if err := s.Check(); err != nil {

@@ -29,6 +29,9 @@ import (
 	"tandem/cluster/outbox"
 	"tandem/cluster/pki"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/node/api"
 	"tandem/node/api/web"
@@ -119,7 +122,7 @@ type Options struct {
 	HTTP net.Listener
 	// FirstToken is the administrator's token that is put into a state without
 	// tokens. Empty ID: none.
-	FirstToken fsm.Token
+	FirstToken access.Token
 	// FirstPassword is the hashed password of the user admin, who is made with that token. Empty: no user.
 	FirstPassword string
 	// DataDir is where the API looks for a rescue token. Empty: nowhere.
@@ -170,7 +173,7 @@ func (o *Options) Validate() error {
 // Node is one process of the cluster.
 type Node struct {
 	opts    Options
-	id      fsm.NodeID
+	id      core.NodeID
 	log     *slog.Logger
 	started time.Time
 
@@ -241,7 +244,7 @@ func New(opts Options) (*Node, error) {
 		opts.Logger.Warn("[chaos] enabled: this node can be broken on purpose")
 	}
 	n := &Node{
-		opts: opts, id: fsm.NodeID(opts.Cluster.ID), log: opts.Logger,
+		opts: opts, id: core.NodeID(opts.Cluster.ID), log: opts.Logger,
 		started: time.Now(), listeners: listener.NewSet(),
 		resting: make(chan chan struct{}), turns: make(chan chan struct{}),
 		contradicted: make(chan struct{}, 1),
@@ -310,7 +313,7 @@ func (n *Node) abandon() error {
 }
 
 // ID returns the node's name.
-func (n *Node) ID() fsm.NodeID { return n.id }
+func (n *Node) ID() core.NodeID { return n.id }
 
 // Run serves until ctx ends or a part fails, and returns after all parts have
 // stopped: first what talks to the outside, then consensus, then the CDR store,
@@ -421,7 +424,7 @@ func (n *Node) notice(e cluster.Event) {
 
 // report hands a batch of refusals to the log. Reports of a flood are worth less
 // than anything else, so a full priority class drops them.
-func (n *Node) report(r fsm.Refused) {
+func (n *Node) report(r calls.Refused) {
 	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: &r}, func(_ fsm.Result, err error) {
 		if err != nil {
 			n.log.Warn("refusals not recorded", "count", r.Count, "err", err)
@@ -431,7 +434,7 @@ func (n *Node) report(r fsm.Refused) {
 
 // Propose commits a command and waits for its result. Key is its administrative
 // idempotency key, or empty.
-func (n *Node) Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
+func (n *Node) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	return n.proposer.Propose(ctx, class, key, body)
 }
 

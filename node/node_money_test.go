@@ -10,6 +10,10 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/node"
 	"tandem/node/data/cdr"
 )
@@ -51,7 +55,7 @@ func TestAccountRunsDry(t *testing.T) {
 	l.objects(carrier.Addr())
 	// 0.06 a minute is 0.001 a second: 0.024 is money for 24 seconds in all.
 	const funds = billing.Amount(24_000)
-	l.do(0, &fsm.TopUp{Account: "acme", Amount: funds - amount(t, "100"), Adjust: true})
+	l.do(0, &ledger.TopUp{Account: "acme", Amount: funds - amount(t, "100"), Adjust: true})
 	l.announced()
 
 	poll := l.watchBalance("acme")
@@ -111,7 +115,7 @@ func (l *lab) watchBalance(account string) (stop func()) {
 		for {
 			for i, n := range l.nodes {
 				n.View(func(s *fsm.State) {
-					if a, ok := s.Account(account); ok && a.Balance.Available() < 0 {
+					if a, ok := s.Ledger.Account(account); ok && a.Balance.Available() < 0 {
 						l.t.Errorf("node %d: available funds of %s are %v", i+1, account, a.Balance.Available())
 					}
 				})
@@ -133,9 +137,9 @@ func TestBlacklistCountsOverAllNodes(t *testing.T) {
 	carrier := l.carrier(0, false)
 	l.objects(carrier.Addr())
 	const limit, attempts = 30, 40
-	l.do(0, &fsm.SetParameter{Name: "SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT", Value: fmt.Sprint(limit)})
-	l.do(1, &fsm.SetParameter{Name: "SS_BLACK_LIST_CALLER_MALICIOUS_CALL_CHECK_INTERVAL", Value: "60"})
-	l.do(2, &fsm.SetParameter{Name: "SS_BLACK_LIST_CALLER_MALICIOUS_CALL_EXPIRE", Value: "3"})
+	l.do(0, &core.SetParameter{Name: "SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT", Value: fmt.Sprint(limit)})
+	l.do(1, &core.SetParameter{Name: "SS_BLACK_LIST_CALLER_MALICIOUS_CALL_CHECK_INTERVAL", Value: "60"})
+	l.do(2, &core.SetParameter{Name: "SS_BLACK_LIST_CALLER_MALICIOUS_CALL_EXPIRE", Value: "3"})
 	l.announced()
 
 	attack := func(caller string, calls int) load.Report {
@@ -151,10 +155,10 @@ func TestBlacklistCountsOverAllNodes(t *testing.T) {
 	if r.Answered != limit-1 || r.Refused[403] != attempts-limit+1 {
 		t.Errorf("%d answered, refused %v; want %d and %d times 403", r.Answered, r.Refused, limit-1, attempts-limit+1)
 	}
-	var block fsm.BlacklistEntry
+	var block fraud.BlacklistEntry
 	for i, n := range l.nodes {
 		n.View(func(s *fsm.State) {
-			blocks := s.BlacklistEntriesOf("442079460000")
+			blocks := s.Fraud.BlacklistEntriesOf("442079460000")
 			if len(blocks) != 1 || blocks[0].Count != limit || blocks[0].Limit != limit {
 				t.Errorf("node %d: blocks %+v", i+1, blocks)
 				return
@@ -169,7 +173,7 @@ func TestBlacklistCountsOverAllNodes(t *testing.T) {
 		gone := true
 		for i, n := range l.nodes {
 			n.View(func(s *fsm.State) {
-				there, late := len(s.BlacklistEntriesOf("442079460000")) > 0, s.At().Sub(block.Until)
+				there, late := len(s.Fraud.BlacklistEntriesOf("442079460000")) > 0, s.At().Sub(block.Until)
 				if there && late > time.Second || !there && late < 0 {
 					t.Errorf("node %d: blocked is %v, %v after the end by its log", i+1, there, late)
 				}
@@ -179,7 +183,7 @@ func TestBlacklistCountsOverAllNodes(t *testing.T) {
 		return gone
 	})
 
-	l.do(0, &fsm.Put{Record: &fsm.NumberList{Name: "whitelist", Numbers: []string{"442079460001"}}})
+	l.do(0, &fsm.Put{Record: &lists.NumberList{Name: "whitelist", Numbers: []string{"442079460001"}}})
 	if r := attack("442079460001", attempts); r.Answered != attempts {
 		t.Errorf("white-listed: %d of %d answered, refused %v", r.Answered, attempts, r.Refused)
 	}

@@ -13,6 +13,11 @@ import (
 	"tandem/cluster"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 	"tandem/node"
 	"tandem/node/data/cdr"
 	"tandem/node/host/config"
@@ -94,7 +99,7 @@ func (l *lab) sip(i int) netip.AddrPort {
 }
 
 // do commits a command through node i, and waits until all that serve act on it.
-func (l *lab) do(i int, body fsm.Body) fsm.Result {
+func (l *lab) do(i int, body core.Body) fsm.Result {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), 10*time.Second)
 	defer cancel()
@@ -102,7 +107,7 @@ func (l *lab) do(i int, body fsm.Body) fsm.Result {
 	if err != nil {
 		l.t.Fatalf("%T: %v", body, err)
 	}
-	if r.Code != fsm.OK {
+	if r.Code != core.OK {
 		l.t.Fatalf("%T: code %v: %s", body, r.Code, r.Detail)
 	}
 	l.catchUp(r.Index)
@@ -135,8 +140,8 @@ func (l *lab) eventually(what string, ok func() bool) {
 	l.t.Fatalf("%s: not within 15 s", what)
 }
 
-func host(ip string) fsm.Prefix {
-	return fsm.Prefix{IP: netip.MustParseAddr(ip).As16(), Bits: 128}
+func host(ip string) core.Prefix {
+	return core.Prefix{IP: netip.MustParseAddr(ip).As16(), Bits: 128}
 }
 
 func amount(t *testing.T, s string) billing.Amount {
@@ -159,19 +164,19 @@ func price(t *testing.T, s string) billing.Price {
 func (l *lab) objects(carrier netip.AddrPort) {
 	l.t.Helper()
 	for table, p := range map[string]string{"sell": "0.06", "buy": "0.03"} {
-		l.do(0, &fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}})
-		l.do(1, &fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{
+		l.do(0, &fsm.Put{Record: &rates.RateTable{ID: table, Currency: "USD"}})
+		l.do(1, &rates.ImportRates{Table: table, Version: 1, Rows: rates.PackRates([]rates.RateRow{
 			{Prefix: "86", Price: price(l.t, p), First: 1, Next: 1},
 		})})
-		l.do(2, &fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
+		l.do(2, &rates.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
-	l.do(0, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
-	l.do(1, &fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
-	l.do(0, &fsm.TopUp{Account: "acme", Amount: amount(l.t, "100")})
-	l.do(0, &fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "acme", Addrs: []fsm.Prefix{host("127.0.0.51")}}})
-	l.do(0, &fsm.Put{Record: &fsm.RoutingGateway{
+	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", RateTable: "sell"}})
+	l.do(1, &fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD", RateTable: "buy"}})
+	l.do(0, &ledger.TopUp{Account: "acme", Amount: amount(l.t, "100")})
+	l.do(0, &fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "acme", Addrs: []core.Prefix{host("127.0.0.51")}}})
+	l.do(0, &fsm.Put{Record: &directory.RoutingGateway{
 		ID: "out", Account: "telco", Prefixes: []string{"86"},
-		Addrs: []fsm.Addr{{IP: carrier.Addr().As16(), Port: carrier.Port()}},
+		Addrs: []core.Addr{{IP: carrier.Addr().As16(), Port: carrier.Port()}},
 	}})
 }
 
@@ -239,21 +244,21 @@ func (l *lab) settled(calls uint64) {
 }
 
 // same checks records, ledger and state hashes on all nodes.
-func (l *lab) same(calls int) {
+func (l *lab) same(callCount int) {
 	l.t.Helper()
-	var first []fsm.CDR
+	var first []calls.CDR
 	for i, n := range l.nodes {
 		page, err := n.CDRs().Search(l.t.Context(), cdr.Query{Limit: 1000})
 		if err != nil {
 			l.t.Fatal(err)
 		}
-		if len(page.CDRs) != calls {
-			l.t.Errorf("node %d has %d cdrs, want %d", i+1, len(page.CDRs), calls)
+		if len(page.CDRs) != callCount {
+			l.t.Errorf("node %d has %d cdrs, want %d", i+1, len(page.CDRs), callCount)
 		}
 		if i == 0 {
 			first = page.CDRs
 			for _, r := range first {
-				if want := r.Rate.Cost(r.Duration); r.Reason == fsm.EndNormal && r.Fee != want {
+				if want := r.Rate.Cost(r.Duration); r.Reason == core.EndNormal && r.Fee != want {
 					l.t.Errorf("cdr %d: %v for %v, want %v", r.Seq, r.Fee, r.Duration, want)
 				}
 			}

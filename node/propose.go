@@ -8,6 +8,9 @@ import (
 	"tandem/chaos/plant"
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/call"
 )
 
@@ -25,7 +28,7 @@ type proposer struct {
 }
 
 // tooNew refuses a command that nodes of an older program could not decode (RULES.md, rule 10).
-func (p proposer) tooNew(body fsm.Body) (r fsm.Result, refused bool) {
+func (p proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
 	needed := p.features.Since[body.Kind()]
 	if needed <= 1 {
 		return r, false
@@ -34,7 +37,7 @@ func (p proposer) tooNew(body fsm.Body) (r fsm.Result, refused bool) {
 	if level >= needed {
 		return r, false
 	}
-	return fsm.Result{Code: fsm.Unsupported, Detail: fmt.Sprintf("this needs feature level %d, %d is in force", needed, level)}, true
+	return fsm.Result{Code: core.Unsupported, Detail: fmt.Sprintf("this needs feature level %d, %d is in force", needed, level)}, true
 }
 
 // Submit implements call.Proposer.
@@ -61,7 +64,7 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 
 // Propose commits an administrative command and waits for its result. Key is
 // its idempotency key, or empty.
-func (p proposer) Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
+func (p proposer) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	if err := p.announced(ctx); err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}
@@ -69,7 +72,7 @@ func (p proposer) Propose(ctx context.Context, class cluster.Priority, key strin
 }
 
 // commit is Propose for a node that may not be announced yet.
-func (p proposer) commit(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
+func (p proposer) commit(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	if r, refused := p.tooNew(body); refused {
 		return r, nil
 	}
@@ -77,7 +80,7 @@ func (p proposer) commit(ctx context.Context, class cluster.Priority, key string
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	if _, pays := body.(*fsm.TopUp); pays && plant.On(plant.EarlyAck) {
+	if _, pays := body.(*ledger.TopUp); pays && plant.On(plant.EarlyAck) {
 		p.cluster.Submit(cluster.Command{Priority: class, Flow: call.AdminFlow, Body: b}, func(cluster.Result, error) {})
 		return fsm.Result{}, nil
 	}
@@ -94,7 +97,7 @@ type box struct {
 }
 
 // Put implements call.Outbox.
-func (b box) Put(body fsm.Body, since time.Time) error {
+func (b box) Put(body core.Body, since time.Time) error {
 	encoded, err := fsm.AppendBody(nil, "", body)
 	if err != nil {
 		return err
@@ -108,24 +111,24 @@ func (n *Node) firstToken(ctx context.Context) {
 	if n.opts.FirstToken.ID == "" || n.opts.Witness {
 		return
 	}
-	var tokens []fsm.Token
-	n.replica.View(func(s *fsm.State) { tokens = s.Tokens("", 1) })
+	var tokens []access.Token
+	n.replica.View(func(s *fsm.State) { tokens = s.Access.Tokens("", 1) })
 	if len(tokens) > 0 {
 		return
 	}
 	// A new cluster has nothing that an older program would have to read.
 	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.RaiseFeatureLevel{Level: n.opts.Features.Newest()})
-	if err != nil || r.Code != fsm.OK {
+	if err != nil || r.Code != core.OK {
 		n.log.Warn("feature level not raised", "code", r.Code, "detail", r.Detail, "err", err)
 	}
 	if n.opts.FirstPassword != "" {
-		admin := &fsm.User{ID: "admin", Role: "admin", Password: n.opts.FirstPassword}
-		if r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/user", &fsm.Put{Record: admin}); err != nil || r.Code != fsm.OK {
+		admin := &access.User{ID: "admin", Role: "admin", Password: n.opts.FirstPassword}
+		if r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/user", &fsm.Put{Record: admin}); err != nil || r.Code != core.OK {
 			n.log.Warn("first user not stored", "code", r.Code, "detail", r.Detail, "err", err)
 		}
 	}
 	r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/"+n.opts.FirstToken.ID, &fsm.Put{Record: &n.opts.FirstToken})
-	if err != nil || r.Code != fsm.OK {
+	if err != nil || r.Code != core.OK {
 		n.log.Warn("first token not stored", "code", r.Code, "detail", r.Detail, "err", err)
 	}
 }

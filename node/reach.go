@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/data/replica"
 )
 
@@ -43,5 +43,5 @@ func isPublic(ip netip.Addr) bool {
 // deniesMedia reports an address of the cluster's own, or one of MEDIA_DENIED_NETWORKS.
 func (n *Node) deniesMedia(to netip.Addr) bool {
 	return slices.ContainsFunc(n.opts.Denied, func(p netip.Prefix) bool { return p.Contains(to) }) ||
-		slices.ContainsFunc(n.gateways.Params().DeniedMedia, func(p fsm.Prefix) bool { return replica.Prefix(p).Contains(to) })
+		slices.ContainsFunc(n.gateways.Params().DeniedMedia, func(p core.Prefix) bool { return replica.Prefix(p).Contains(to) })
 }

@@ -4,7 +4,9 @@ import (
 	"net/netip"
 	"testing"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/members"
 	"tandem/node/data/replica"
 	"tandem/node/edge/gateways"
 	"tandem/node/edge/health"
@@ -21,14 +23,14 @@ func TestCertificatesCarryTheGatewaysName(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &Node{gateways: &gateways.Directory{Check: check}, opts: Options{SIP: SIP{Secure: certs.Secure{TLSPort: 5061}}}}
-	named, unnamed := fsm.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), fsm.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
-	n.gateways.Configure(nil, []fsm.RoutingGateway{
-		{ID: "named", Host: "sip.telco.example:5061", Addrs: []fsm.Addr{named}, Via: "tls"},
-		{ID: "unnamed", Addrs: []fsm.Addr{unnamed}, Via: "tls"},
-	}, fsm.DefaultParams())
+	named, unnamed := core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), core.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
+	n.gateways.Configure(nil, []directory.RoutingGateway{
+		{ID: "named", Host: "sip.telco.example:5061", Addrs: []core.Addr{named}, Via: "tls"},
+		{ID: "unnamed", Addrs: []core.Addr{unnamed}, Via: "tls"},
+	}, core.DefaultParams())
 	var cfg sip.Config
-	n.listenSecure(listener.New(&listener.Config{}, fsm.Address{IP: "192.0.2.1"}), &cfg)
-	for to, want := range map[fsm.Addr]string{named: "sip.telco.example", unnamed: "203.0.113.2"} {
+	n.listenSecure(listener.New(&listener.Config{}, members.Address{IP: "192.0.2.1"}), &cfg)
+	for to, want := range map[core.Addr]string{named: "sip.telco.example", unnamed: "203.0.113.2"} {
 		if got, err := cfg.TLS.Client(replica.AddrPort(to)); err != nil || got.ServerName != want {
 			t.Errorf("the certificate at %s must carry %q, %v, want %q", replica.AddrPort(to), got.ServerName, err, want)
 		}
@@ -47,12 +49,12 @@ func TestWhereSignallingGoes(t *testing.T) {
 	}}
 	own, other := netip.MustParseAddr("203.0.113.20"), netip.MustParseAddr("203.0.113.21")
 	n.ours.Store(&map[netip.Addr]netip.Addr{own: own, other: other})
-	everywhere, err := fsm.ParsePrefix("0.0.0.0/0")
+	everywhere, err := core.ParsePrefix("0.0.0.0/0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.gateways.Configure([]fsm.MappingGateway{{ID: "any", Addrs: []fsm.Prefix{everywhere}}},
-		[]fsm.RoutingGateway{{ID: "out", Addrs: []fsm.Addr{fsm.AddrFrom4([4]byte{10, 1, 0, 5}, 5060)}}}, fsm.DefaultParams())
+	n.gateways.Configure([]directory.MappingGateway{{ID: "any", Addrs: []core.Prefix{everywhere}}},
+		[]directory.RoutingGateway{{ID: "out", Addrs: []core.Addr{core.AddrFrom4([4]byte{10, 1, 0, 5}, 5060)}}}, core.DefaultParams())
 	for _, tt := range []struct {
 		gateway string
 		ingress bool

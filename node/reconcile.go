@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node/data/replica"
 	"tandem/node/edge/admission"
 )
@@ -46,10 +48,10 @@ func (n *Node) follow(ctx context.Context) {
 	events, all := n.replica.Changes.Take()
 	config, listeners, members, blocked := all, all, all, false
 	for _, e := range events {
-		config = config || e.Kind == fsm.EventConfig
-		listeners = listeners || e.Kind == fsm.EventAddress
-		members = members || e.Kind == fsm.EventMember
-		blocked = blocked || e.Kind == fsm.EventCallEnded && e.Reason == fsm.EndBlocked
+		config = config || e.Kind == core.EventConfig
+		listeners = listeners || e.Kind == core.EventAddress
+		members = members || e.Kind == core.EventMember
+		blocked = blocked || e.Kind == core.EventCallEnded && e.Reason == core.EndBlocked
 	}
 	if members {
 		n.failover.CheckIncarnation()
@@ -80,29 +82,29 @@ func (n *Node) follow(ctx context.Context) {
 }
 
 // act does what one event asks of this node.
-func (n *Node) act(e fsm.Event) {
+func (n *Node) act(e core.Event) {
 	switch {
-	case e.Kind == fsm.EventRates:
+	case e.Kind == core.EventRates:
 		n.replica.WantRates(e.ID, e.Version)
-	case e.Kind == fsm.EventBinding && n.phones != nil:
+	case e.Kind == core.EventBinding && n.phones != nil:
 		n.phones.Follow(e.ID)
 	case n.calls == nil || !n.announced():
 		return
-	case e.Kind == fsm.EventGrantShortened && e.Node == n.id:
+	case e.Kind == core.EventGrantShortened && e.Node == n.id:
 		n.calls.Shortened(e.Call)
-	case e.Kind == fsm.EventCallMoved && e.Node != n.id:
+	case e.Kind == core.EventCallMoved && e.Node != n.id:
 		n.calls.Moved(e.Call)
 	case !n.leased(): // everything is compared when the lease is back
 		return
-	case e.Kind == fsm.EventCallEnded && e.Node == n.id:
+	case e.Kind == core.EventCallEnded && e.Node == n.id:
 		n.calls.Ended(e.Call, e.Reason)
-	case e.Kind == fsm.EventCallMoved:
+	case e.Kind == core.EventCallMoved:
 		if record, ok := n.Call(e.Call); ok && record.Owner == n.id {
 			n.calls.Adopt(record, n.LogTime())
 		}
-	case e.Kind == fsm.EventCallControlled && e.Node == n.id:
+	case e.Kind == core.EventCallControlled && e.Node == n.id:
 		n.calls.Controlled(e.Call)
-	case e.Kind == fsm.EventAccountFunded:
+	case e.Kind == core.EventAccountFunded:
 		n.calls.Funded(e.ID)
 	}
 }
@@ -112,17 +114,17 @@ func (n *Node) refreshAdmission() {
 	n.refreshing.Lock()
 	defer n.refreshing.Unlock()
 	view := admission.View{Trusted: slices.Clone(n.opts.Trusted)}
-	var params fsm.Params
+	var params core.Params
 	proven := false // some gateway may call from anywhere
-	var mappings []fsm.MappingGateway
-	var routings []fsm.RoutingGateway
+	var mappings []directory.MappingGateway
+	var routings []directory.RoutingGateway
 	n.replica.View(func(s *fsm.State) {
 		params = s.Params()
 		view.AnswerAll = params.ReplyUnknown
 		for _, p := range params.TrustedNetworks {
 			view.Trusted = append(view.Trusted, replica.Prefix(p))
 		}
-		mappings, routings = replica.All(s.MappingGateways, gatewayID), replica.All(s.RoutingGateways, routeID)
+		mappings, routings = replica.All(s.Directory.MappingGateways, gatewayID), replica.All(s.Directory.RoutingGateways, routeID)
 		for _, g := range mappings {
 			if g.Access.User != "" {
 				proven = true
@@ -144,11 +146,11 @@ func (n *Node) refreshAdmission() {
 	}
 	view.Peers = append(view.Peers, n.serviceAddresses()...) // they pass on what is for phones
 	n.admission.Configure(view, time.Now())
-	n.replica.View(func(s *fsm.State) { n.phoned.Store(n.phones != nil && (proven || len(s.Phones("", 1)) > 0)) })
+	n.replica.View(func(s *fsm.State) { n.phoned.Store(n.phones != nil && (proven || len(s.Directory.Phones("", 1)) > 0)) })
 }
 
 // followCompaction passes a change of SNAPSHOT_ENTRIES or TRAILING_LOGS on to the log.
-func (n *Node) followCompaction(old, params *fsm.Params) {
+func (n *Node) followCompaction(old, params *core.Params) {
 	if old.SnapshotEntries == params.SnapshotEntries && old.TrailingLogs == params.TrailingLogs {
 		return
 	}
@@ -157,8 +159,8 @@ func (n *Node) followCompaction(old, params *fsm.Params) {
 	}
 }
 
-func gatewayID(g fsm.MappingGateway) string { return g.ID }
-func routeID(g fsm.RoutingGateway) string   { return g.ID }
+func gatewayID(g directory.MappingGateway) string { return g.ID }
+func routeID(g directory.RoutingGateway) string   { return g.ID }
 
 // rest has the reconciliation leave everything, and waits for that.
 func (n *Node) rest(ctx context.Context) error { return ask(ctx, n.resting) }

@@ -16,6 +16,9 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node"
 	"tandem/node/client"
 	"tandem/node/data/recovery"
@@ -74,7 +77,7 @@ func TestRecoverAgain(t *testing.T) {
 // A backup of a node that misses records says so.
 func TestBackupWithoutAllRecords(t *testing.T) {
 	l, dir := alone(t)
-	l.do(0, &fsm.Refused{Reason: fsm.EndUnknownSource, Count: 1, Status: 403})
+	l.do(0, &calls.Refused{Reason: core.EndUnknownSource, Count: 1, Status: 403})
 	if m, err := l.nodes[0].Backup(t.Context(), io.Discard); err != nil || m.CDRs != 1 || m.Missing != 0 {
 		t.Fatalf("%+v, %v", m, err)
 	}
@@ -92,14 +95,14 @@ func TestBackupWithoutAllRecords(t *testing.T) {
 // A state that cannot be restored makes backups fail and the cluster degraded, and the node can still restart.
 func TestUnrestorableState(t *testing.T) {
 	// No node could start with a wrong number of live calls. A ledger that does not sum to zero spoils only a backup.
-	t.Run("snapshot", func(t *testing.T) { unrestorable(t, alarm.Snapshot, func(a *fsm.Account) { a.Live ^= 1 }) })
-	t.Run("backup", func(t *testing.T) { unrestorable(t, alarm.Backup, func(a *fsm.Account) { a.Balance.Funds ^= 1 }) })
+	t.Run("snapshot", func(t *testing.T) { unrestorable(t, alarm.Snapshot, func(a *ledger.Account) { a.Live ^= 1 }) })
+	t.Run("backup", func(t *testing.T) { unrestorable(t, alarm.Backup, func(a *ledger.Account) { a.Balance.Funds ^= 1 }) })
 }
 
-func unrestorable(t *testing.T, kind alarm.Kind, flipBit func(*fsm.Account)) {
+func unrestorable(t *testing.T, kind alarm.Kind, flipBit func(*ledger.Account)) {
 	l, _ := alone(t)
-	l.do(0, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", LowBalance: billing.Unit}})
-	flip := func() { l.nodes[0].Update(func(s *fsm.State) { s.LowBalances("", flipBit) }) }
+	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", LowBalance: billing.Unit}})
+	flip := func() { l.nodes[0].Update(func(s *fsm.State) { s.Ledger.LowBalances("", flipBit) }) }
 	addr := "http://" + l.files[0].HTTP.Listen
 	api, err := client.New(client.Config{Addrs: []string{addr}, Token: l.token})
 	if err != nil {

@@ -6,6 +6,10 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/table"
 	"tandem/node/data/replica"
 )
 
@@ -45,7 +49,7 @@ func (n *Node) reseal(ctx context.Context) {
 	}
 	for stale := n.staleSecrets(fsm.MaxResealed); len(stale) > 0 && ctx.Err() == nil; stale = n.staleSecrets(fsm.MaxResealed) {
 		r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.Reseal{Secrets: stale})
-		if err != nil || r.Code != fsm.OK {
+		if err != nil || r.Code != core.OK {
 			n.log.Warn("secrets not sealed anew", "code", r.Code, "detail", r.Detail, "err", err)
 			break
 		}
@@ -64,25 +68,25 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 		}
 	}
 	for after := ""; len(stale) < most; {
-		var page []fsm.Phone
-		n.replica.View(func(s *fsm.State) { page = s.Phones(after, fsm.MaxPage) })
+		var page []directory.Phone
+		n.replica.View(func(s *fsm.State) { page = s.Directory.Phones(after, table.MaxPage) })
 		for _, p := range page {
 			for _, k := range p.Secrets {
 				look(fsm.KeeperPhone, p.Number, "phone "+p.Number, string(k.HA1))
 			}
 			after = p.Number
 		}
-		if len(page) < fsm.MaxPage {
+		if len(page) < table.MaxPage {
 			break
 		}
 	}
-	var mappings []fsm.MappingGateway
-	var routings []fsm.RoutingGateway
+	var mappings []directory.MappingGateway
+	var routings []directory.RoutingGateway
 	n.replica.View(func(s *fsm.State) {
-		mappings, routings = replica.All(s.MappingGateways, gatewayID), replica.All(s.RoutingGateways, routeID)
+		mappings, routings = replica.All(s.Directory.MappingGateways, gatewayID), replica.All(s.Directory.RoutingGateways, routeID)
 	})
-	var users []fsm.User
-	n.replica.View(func(s *fsm.State) { users = replica.All(s.Users, func(u fsm.User) string { return u.ID }) })
+	var users []access.User
+	n.replica.View(func(s *fsm.State) { users = replica.All(s.Access.Users, func(u access.User) string { return u.ID }) })
 	for _, u := range users {
 		look(fsm.KeeperUser, u.ID, "user "+u.ID, u.TOTP)
 	}
@@ -93,7 +97,7 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 	for _, g := range routings {
 		look(fsm.KeeperRouting, g.ID, g.ID, g.Login.Password)
 	}
-	var records []fsm.SecretRecord
+	var records []core.SecretRecord
 	n.View(func(s *fsm.State) { records = s.SecretRecords() })
 	for _, r := range records {
 		owner, sealed := r.Sealed()

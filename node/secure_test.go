@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/members"
 	"tandem/node/edge/gateways"
 	"tandem/node/failover/listener"
 	"tandem/node/host/certs"
@@ -84,7 +84,7 @@ func TestSecureListener(t *testing.T) {
 		t.Errorf("certificates: %+v", all)
 	}
 	n := &Node{opts: Options{Network: listener.SystemNetwork{}, SIP: SIP{Secure: secure}}, gateways: new(gateways.Directory)}
-	l := listener.New(&listener.Config{Network: n.opts.Network}, fsm.Address{IP: "127.0.0.1"})
+	l := listener.New(&listener.Config{Network: n.opts.Network}, members.Address{IP: "127.0.0.1"})
 	packet, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/members"
 	"tandem/node/data/replica"
 	"tandem/node/edge/gateways"
 	"tandem/node/edge/health"
@@ -46,16 +48,16 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &Node{gateways: &gateways.Directory{Check: check}, opts: Options{SIP: SIP{Secure: secure}}}
-	telco, other := fsm.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), fsm.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
-	network, err := fsm.ParsePrefix("192.0.2.0/28")
+	telco, other := core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), core.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
+	network, err := core.ParsePrefix("192.0.2.0/28")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.gateways.Configure([]fsm.MappingGateway{{ID: "pbx", Addrs: []fsm.Prefix{network}}}, []fsm.RoutingGateway{
-		{ID: "telco", Addrs: []fsm.Addr{telco}}, {ID: "other", Addrs: []fsm.Addr{other}},
-	}, fsm.DefaultParams())
+	n.gateways.Configure([]directory.MappingGateway{{ID: "pbx", Addrs: []core.Prefix{network}}}, []directory.RoutingGateway{
+		{ID: "telco", Addrs: []core.Addr{telco}}, {ID: "other", Addrs: []core.Addr{other}},
+	}, core.DefaultParams())
 	var cfg sip.Config
-	n.listenSecure(listener.New(&listener.Config{}, fsm.Address{IP: "192.0.2.1"}), &cfg)
+	n.listenSecure(listener.New(&listener.Config{}, members.Address{IP: "192.0.2.1"}), &cfg)
 
 	leaf := func(path, key string) *x509.Certificate {
 		pair, err := tls.LoadX509KeyPair(path, key)
@@ -65,7 +67,7 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 		return pair.Leaf
 	}
 	ours, its := leaf(cert, key), leaf(theirs, theirKey)
-	for to, want := range map[fsm.Addr]*x509.Certificate{telco: its, other: ours} {
+	for to, want := range map[core.Addr]*x509.Certificate{telco: its, other: ours} {
 		c, err := cfg.TLS.Client(replica.AddrPort(to))
 		if err != nil || !c.Certificates[0].Leaf.Equal(want) {
 			t.Errorf("%s is shown another certificate, %v", replica.AddrPort(to), err)
@@ -108,9 +110,9 @@ func TestCertificatesBehindADispatcher(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := &gateways.Directory{Check: check}
-	g.Configure(nil, []fsm.RoutingGateway{
-		{ID: "telco", Host: "sip.telco.example", Addrs: []fsm.Addr{fsm.AddrFrom4([4]byte{203, 0, 113, 1}, 5061)}},
-	}, fsm.DefaultParams())
+	g.Configure(nil, []directory.RoutingGateway{
+		{ID: "telco", Host: "sip.telco.example", Addrs: []core.Addr{core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061)}},
+	}, core.DefaultParams())
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/cluster/wire"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/call"
 	"tandem/node/data/trace"
 	"tandem/node/office/sink"
@@ -30,7 +30,7 @@ const (
 func (n *Node) newSinks() *sink.Service {
 	return sink.New(sink.Config{
 		Limits: n.opts.Sinks, ID: n.id, Node: n, CDRs: n.opts.CDRs, Events: n.replica.Feed, Vault: n.vault, Alarms: n.alarms, Logger: n.log,
-		CallOf: func(sipCallID string) (fsm.CallID, bool) { return n.calls.CallOf(sipCallID) },
+		CallOf: func(sipCallID string) (core.CallID, bool) { return n.calls.CallOf(sipCallID) },
 	})
 }
 
@@ -97,11 +97,11 @@ func (n *Node) handleTrace() {
 }
 
 // Trace implements [api.Traces]: it asks all members.
-func (n *Node) Trace(ctx context.Context, id fsm.CallID, callIDs []string) ([]trace.Message, error) {
+func (n *Node) Trace(ctx context.Context, id core.CallID, callIDs []string) ([]trace.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, traceWait)
 	defer cancel()
 	query := trace.Query{CallIDs: callIDs[:min(len(callIDs), maxTraceIDs)]}
-	if id != (fsm.CallID{}) {
+	if id != (core.CallID{}) {
 		query.Prefix = call.LegPrefix(id)
 	}
 	c := wire.Encoder(nil)

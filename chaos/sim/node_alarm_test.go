@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node"
 	"tandem/node/notify/alarm"
 )
@@ -39,7 +39,7 @@ func TestAlarms(t *testing.T) {
 				go func() { ran <- x.Run(context.Background(), schedule(t, "0s "+fault+" for 20s")) }()
 				time.Sleep(5 * time.Second)
 				if want.Kind == alarm.Disk {
-					x.do(&fsm.SetParameter{Name: "SS_REPLY_UNAUTHORIZED", Value: "1"}) // a full disk is noticed by who writes
+					x.do(&core.SetParameter{Name: "SS_REPLY_UNAUTHORIZED", Value: "1"}) // a full disk is noticed by who writes
 				}
 				time.Sleep(10 * time.Second)
 				for _, s := range x.nodes {

@@ -13,6 +13,8 @@ import (
 	"tandem/chaos/sim"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node"
 )
 
@@ -286,7 +288,7 @@ func (d *day) unsettled() (why string) {
 
 // sketch describes a live call.
 func sketch(s *fsm.State) string {
-	c := s.Calls(fsm.CallFilter{}, fsm.CallID{}, 1)[0]
+	c := s.Calls.List(calls.CallFilter{}, core.CallID{}, 1)[0]
 	return fmt.Sprintf("%x from %s: state %d, owner %s/%d, epoch %d, started %v, answered %v, held %v for %v, now %v",
 		c.ID, c.Caller, c.State, c.Owner, c.Incarnation, c.Epoch, c.Started.Std(), c.Answered.Std(), c.Reserved, c.Granted, s.At().Std())
 }

@@ -78,7 +78,7 @@ func TestNoDiskAtAll(t *testing.T) {
 // incarnations returns those of all members.
 func (x *exchange) incarnations() (all [3]uint64) {
 	x.nodes[0].running().View(func(s *fsm.State) {
-		for i, m := range s.Members() {
+		for i, m := range s.Members.List() {
 			all[i] = m.Incarnation
 		}
 	})

@@ -12,6 +12,11 @@ import (
 	"tandem/cluster"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 	"tandem/sip/auth"
 )
 
@@ -36,7 +41,7 @@ func (d *day) startErrands() (stop func()) {
 
 // commit asks one node after the other for a command, with the same key, until one
 // has acknowledged it. told is 0 when none has in so many tries.
-func (d *day) commit(first int, key string, body fsm.Body, tries int) (asked, acked time.Duration) {
+func (d *day) commit(first int, key string, body core.Body, tries int) (asked, acked time.Duration) {
 	asked = time.Since(d.start)
 	for try := range tries {
 		at := d.nodes[(first+try)%len(d.nodes)]
@@ -54,9 +59,9 @@ func (d *day) commit(first int, key string, body fsm.Body, tries int) (asked, ac
 		}
 		d.recorder.Answer(chaos.Answer{Began: begun, Ended: time.Since(d.start), Node: at.Host.Name(), Again: try > 0, Result: r})
 		switch r.Code {
-		case fsm.OK:
+		case core.OK:
 			return asked, time.Since(d.start)
-		case fsm.StaleCommand:
+		case core.StaleCommand:
 		default:
 			d.t.Errorf("%s: code %v: %s", key, r.Code, r.Detail)
 			return asked, 0
@@ -69,7 +74,7 @@ func (d *day) commit(first int, key string, body fsm.Body, tries int) (asked, ac
 const stubborn = 100
 
 // insist is commit that must succeed.
-func (d *day) insist(first int, key string, body fsm.Body) (asked, acked time.Duration) {
+func (d *day) insist(first int, key string, body core.Body) (asked, acked time.Duration) {
 	asked, acked = d.commit(first, key, body, stubborn)
 	if acked == 0 {
 		d.t.Errorf("%s: nobody has acknowledged it since %v", key, asked)
@@ -84,7 +89,7 @@ func (d *day) cashier(number int) errand {
 		for i := 0; ctx.Err() == nil; i++ {
 			key := fmt.Sprintf("pay-%d-%d", number, i)
 			paid := chaos.TopUp{Key: key, Account: "client:acme", Amount: billing.Amount(1 + i)}
-			if _, acked := d.commit(number, key, &fsm.TopUp{Account: "acme", Amount: paid.Amount, Memo: key}, 4); acked != 0 {
+			if _, acked := d.commit(number, key, &ledger.TopUp{Account: "acme", Amount: paid.Amount, Memo: key}, 4); acked != 0 {
 				paid.Outcome = chaos.Done
 			}
 			d.recorder.TopUp(paid)
@@ -97,9 +102,9 @@ func (d *day) cashier(number int) errand {
 func (d *day) merchant(ctx context.Context) {
 	for v := uint64(2); ctx.Err() == nil; v++ {
 		t := chaos.Tariff{Table: "sell", Version: v, Price: billing.Price(60_000_000 + 60_000*v)}
-		rows := []fsm.RateRow{{Prefix: "86", Price: t.Price, First: 1, Next: 1}}
-		d.insist(int(v), fmt.Sprintf("rates-%d", v), &fsm.ImportRates{Table: t.Table, Version: v, Rows: fsm.PackRates(rows)})
-		t.Asked, t.Done = d.insist(int(v), fmt.Sprintf("activate-%d", v), &fsm.ActivateRates{Table: t.Table, Version: v, Rows: 1})
+		rows := []rates.RateRow{{Prefix: "86", Price: t.Price, First: 1, Next: 1}}
+		d.insist(int(v), fmt.Sprintf("rates-%d", v), &rates.ImportRates{Table: t.Table, Version: v, Rows: rates.PackRates(rows)})
+		t.Asked, t.Done = d.insist(int(v), fmt.Sprintf("activate-%d", v), &rates.ActivateRates{Table: t.Table, Version: v, Rows: 1})
 		d.recorder.Tariff(t)
 		time.Sleep(2 * time.Second)
 	}
@@ -112,9 +117,9 @@ const nuisance = "442079460000"
 func (d *day) clerk(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		t := chaos.Term{Wish: chaos.Blocked, Number: nuisance}
-		t.Asked, t.Set = d.insist(i, fmt.Sprintf("block-%d", i), &fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: nuisance, List: fsm.Malicious}, Forever: true})
+		t.Asked, t.Set = d.insist(i, fmt.Sprintf("block-%d", i), &fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: nuisance, List: fraud.Malicious}, Forever: true})
 		time.Sleep(3 * time.Second)
-		t.Undo, t.Lifted = d.insist(i+1, fmt.Sprintf("let-go-%d", i), &fsm.DeleteBlacklistEntry{Number: nuisance, List: fsm.Malicious})
+		t.Undo, t.Lifted = d.insist(i+1, fmt.Sprintf("let-go-%d", i), &fraud.DeleteBlacklistEntry{Number: nuisance, List: fraud.Malicious})
 		d.recorder.Term(t)
 		time.Sleep(3 * time.Second)
 	}
@@ -131,12 +136,12 @@ var phoneAddr = netip.MustParseAddr("10.0.2.3")
 // subscribe gives a customer the phone.
 func (d *day) subscribe() {
 	// Its money is its own: one without any cannot be called.
-	d.do(&fsm.Put{Record: &fsm.Account{ID: "home", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
-	d.do(&fsm.TopUp{Account: "home", Amount: billing.Unit, Memo: "home"})
+	d.do(&fsm.Put{Record: &ledger.Account{ID: "home", Type: ledger.Client, Currency: "USD", RateTable: "sell"}})
+	d.do(&ledger.TopUp{Account: "home", Amount: billing.Unit, Memo: "home"})
 	d.recorder.TopUp(chaos.TopUp{Key: "home", Account: "client:home", Amount: billing.Unit, Outcome: chaos.Done})
-	p := fsm.Phone{Number: phoneNumber, Account: "home"}
+	p := directory.Phone{Number: phoneNumber, Account: "home"}
 	for _, a := range []auth.Algorithm{auth.SHA256, auth.MD5} {
-		p.Secrets = append(p.Secrets, fsm.Secret{Algorithm: string(a), Realm: fsm.DefaultParams().Realm, HA1: auth.HA1(phoneNumber, fsm.DefaultParams().Realm, phonePassword, a)})
+		p.Secrets = append(p.Secrets, directory.Secret{Algorithm: string(a), Realm: core.DefaultParams().Realm, HA1: auth.HA1(phoneNumber, core.DefaultParams().Realm, phonePassword, a)})
 	}
 	d.do(&fsm.Put{Record: &p})
 }

@@ -10,6 +10,8 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node"
 	"tandem/node/data/cdr"
 	"tandem/node/edge/health"
@@ -36,12 +38,12 @@ func TestSilentGateway(t *testing.T) {
 		x := newExchange(t, 1, func(o *node.Options) { o.Names = zone{"carrier.example": carrier} })
 		x.provision(100 * billing.Unit)
 		// Otherwise the unanswered calls would demote the gateway before OPTIONS finds it down.
-		x.do(&fsm.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
-		x.do(&fsm.Put{Record: &fsm.RoutingGateway{
+		x.do(&core.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
+		x.do(&fsm.Put{Record: &directory.RoutingGateway{
 			ID: "silent", Account: "telco", Prefixes: []string{"86"}, Priority: -1,
-			Addrs: []fsm.Addr{{IP: netip.MustParseAddr("10.0.2.77").As16(), Port: 5060}},
+			Addrs: []core.Addr{{IP: netip.MustParseAddr("10.0.2.77").As16(), Port: 5060}},
 		}})
-		x.do(&fsm.Put{Record: &fsm.RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"86"}, Host: "carrier.example"}})
+		x.do(&fsm.Put{Record: &directory.RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"86"}, Host: "carrier.example"}})
 		begun := time.Now()
 		report := x.traffic(load.CallersConfig{CPS: 1, Calls: 150, Talk: 5 * time.Second}, nil)
 		if report.Answered != 150 {

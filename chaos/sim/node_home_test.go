@@ -24,8 +24,8 @@ func TestDiskThatHangsAgain(t *testing.T) {
 		}
 		x.eventually("all addresses are home", atHome)
 		x.nodes[1].running().View(func(s *fsm.State) {
-			m, _ := s.Member("n1")
-			a, _ := s.Address(services[0].String())
+			m, _ := s.Members.Member("n1")
+			a, _ := s.Members.Address(services[0].String())
 			if up := a.Since.Sub(m.Since); up < 29*time.Second || up > 35*time.Second {
 				t.Errorf("the address came home when the node had been up for %v", up)
 			}
@@ -53,9 +53,9 @@ func TestHomeOneByOne(t *testing.T) {
 		}
 		x.eventually("all addresses are home", atHome)
 		x.nodes[1].running().View(func(s *fsm.State) {
-			m, _ := s.Member("n1")
-			a, _ := s.Address(services[0].String())
-			b, _ := s.Address(services[3].String())
+			m, _ := s.Members.Member("n1")
+			a, _ := s.Members.Address(services[0].String())
+			b, _ := s.Members.Address(services[3].String())
 			first, second := min(a.Since, b.Since), max(a.Since, b.Since)
 			if up := first.Sub(m.Since); up < 5*time.Second || up > 8*time.Second {
 				t.Errorf("the first address came home when the node had been up for %v", up)

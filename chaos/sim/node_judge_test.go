@@ -11,6 +11,8 @@ import (
 	"tandem/chaos"
 	"tandem/chaos/sim"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 )
 
 // recovery is what the cluster is given after each fault: the time in which new
@@ -52,7 +54,7 @@ func (d *day) began(o verdict) time.Duration { return o.Start.Sub(d.start) }
 func (d *day) overcharged() {
 	d.t.Helper()
 	h := d.recorder.History()
-	byCall := map[string]fsm.CDR{}
+	byCall := map[string]calls.CDR{}
 	for _, c := range h.Finals[0].CDRs {
 		byCall[c.SIPCallIDA] = c
 	}
@@ -79,7 +81,7 @@ func (d *day) replay() {
 			continue
 		}
 		var index uint64
-		var want fsm.Hash
+		var want core.Hash
 		n.View(func(state *fsm.State) { index, want = state.Index(), state.Hash() })
 		state, err := begin(s.Incarnation().Volume)
 		if err != nil {

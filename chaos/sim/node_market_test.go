@@ -13,6 +13,11 @@ import (
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 	"tandem/node"
 	"tandem/node/data/cdr"
 )
@@ -39,20 +44,20 @@ func newMarket(t *testing.T, seed uint64) *market {
 }
 
 // party creates an account with one price for all numbers, and returns an address for it.
-func (m *market) party(id string, kind fsm.AccountType, price billing.Price) netip.Addr {
-	m.do(&fsm.Put{Record: &fsm.RateTable{ID: id, Currency: "USD"}})
-	m.do(&fsm.ImportRates{Table: id, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "8", Price: price, First: 1, Next: 1}})})
-	m.do(&fsm.ActivateRates{Table: id, Version: 1, Rows: 1})
+func (m *market) party(id string, kind ledger.AccountType, price billing.Price) netip.Addr {
+	m.do(&fsm.Put{Record: &rates.RateTable{ID: id, Currency: "USD"}})
+	m.do(&rates.ImportRates{Table: id, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "8", Price: price, First: 1, Next: 1}})})
+	m.do(&rates.ActivateRates{Table: id, Version: 1, Rows: 1})
 	m.recorder.Tariff(chaos.Tariff{Table: id, Version: 1, Price: price, Done: time.Since(m.start)})
-	m.do(&fsm.Put{Record: &fsm.Account{ID: id, Type: kind, Currency: "USD", RateTable: id}})
+	m.do(&fsm.Put{Record: &ledger.Account{ID: id, Type: kind, Currency: "USD", RateTable: id}})
 	m.hosts++
 	return netip.AddrFrom4([4]byte{10, 0, 2, m.hosts})
 }
 
 // carrier adds one that rings for a second and answers, unless refuse says otherwise.
-func (m *market) carrier(g fsm.RoutingGateway, price billing.Price, refuse func(callee string) int) {
-	ip := m.party(g.ID, fsm.Vendor, price)
-	g.Account, g.Prefixes, g.Addrs = g.ID, []string{"8"}, []fsm.Addr{{IP: ip.As16(), Port: 5060}}
+func (m *market) carrier(g directory.RoutingGateway, price billing.Price, refuse func(callee string) int) {
+	ip := m.party(g.ID, ledger.Vendor, price)
+	g.Account, g.Prefixes, g.Addrs = g.ID, []string{"8"}, []core.Addr{{IP: ip.As16(), Port: 5060}}
 	m.do(&fsm.Put{Record: &g})
 	c, err := load.NewCarrier(load.CarrierConfig{
 		Listen: m.Net.Host(g.ID, ip).Start().ListenPacket, Addr: at(ip, 5060), Ring: time.Second, Refuse: refuse,
@@ -71,10 +76,10 @@ func (m *market) carrier(g fsm.RoutingGateway, price billing.Price, refuse func(
 // customer adds one who calls through all nodes in turn.
 func (m *market) customer(id string, price billing.Price, cfg load.CallersConfig) {
 	const funds = 100_000 * billing.Unit
-	ip := m.party(id, fsm.Client, price)
-	m.do(&fsm.TopUp{Account: id, Amount: funds, Memo: id})
+	ip := m.party(id, ledger.Client, price)
+	m.do(&ledger.TopUp{Account: id, Amount: funds, Memo: id})
 	m.recorder.TopUp(chaos.TopUp{Key: id, Account: "client:" + id, Amount: funds, Outcome: chaos.Done})
-	m.do(&fsm.Put{Record: &fsm.MappingGateway{ID: id, Account: id, Addrs: []fsm.Prefix{{IP: ip.As16(), Bits: 128}}}})
+	m.do(&fsm.Put{Record: &directory.MappingGateway{ID: id, Account: id, Addrs: []core.Prefix{{IP: ip.As16(), Bits: 128}}}})
 	cfg.Listen, cfg.Addr = m.Net.Host(id, ip).Start().ListenPacket, at(ip, 5060)
 	for _, s := range m.nodes {
 		cfg.Targets = append(cfg.Targets, at(s.home, 5060))
@@ -97,7 +102,7 @@ func (m *market) customer(id string, price billing.Price, cfg load.CallersConfig
 }
 
 // trade runs all calls, kills the leader at some times, and returns the records by start.
-func (m *market) trade(kills ...time.Duration) []fsm.CDR {
+func (m *market) trade(kills ...time.Duration) []calls.CDR {
 	ctx, cancel := context.WithCancel(context.Background())
 	var carriers, customers sync.WaitGroup
 	defer carriers.Wait()
@@ -130,8 +135,8 @@ func (m *market) trade(kills ...time.Duration) []fsm.CDR {
 	if err != nil {
 		m.t.Error(err)
 	}
-	slices.SortFunc(rows, func(a, b fsm.CDR) int { return int(a.Started - b.Started) })
-	return slices.DeleteFunc(rows, func(r fsm.CDR) bool { return r.Amends != 0 })
+	slices.SortFunc(rows, func(a, b calls.CDR) int { return int(a.Started - b.Started) })
+	return slices.DeleteFunc(rows, func(r calls.CDR) bool { return r.Amends != 0 })
 }
 
 // wantServed checks that all calls of a customer were answered and none was cut.

@@ -10,18 +10,22 @@ import (
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 )
 
 // client makes an account that pays so much for each second.
-func (x *exchange) client(a fsm.Account, perSecond, funds billing.Amount) {
-	a.Type, a.Currency, a.RateTable = fsm.Client, "USD", a.ID
+func (x *exchange) client(a ledger.Account, perSecond, funds billing.Amount) {
+	a.Type, a.Currency, a.RateTable = ledger.Client, "USD", a.ID
 	price := billing.Price(perSecond) * 60 * 1000
-	x.do(&fsm.Put{Record: &fsm.RateTable{ID: a.ID, Currency: "USD"}})
-	x.do(&fsm.ImportRates{Table: a.ID, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
-	x.do(&fsm.ActivateRates{Table: a.ID, Version: 1, Rows: 1})
+	x.do(&fsm.Put{Record: &rates.RateTable{ID: a.ID, Currency: "USD"}})
+	x.do(&rates.ImportRates{Table: a.ID, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
+	x.do(&rates.ActivateRates{Table: a.ID, Version: 1, Rows: 1})
 	x.recorder.Tariff(chaos.Tariff{Table: a.ID, Version: 1, Price: price, Done: time.Since(x.start)})
 	x.do(&fsm.Put{Record: &a})
-	x.do(&fsm.TopUp{Account: a.ID, Amount: funds})
+	x.do(&ledger.TopUp{Account: a.ID, Amount: funds})
 }
 
 // Fifty calls at once through three nodes and three levels, of which the middle one has
@@ -33,10 +37,10 @@ func TestResellerRace(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(1) // the vendor takes 500 a second
-				d.client(fsm.Account{ID: "top", IsAgent: true}, 600, 100*billing.Unit)
-				d.client(fsm.Account{ID: "middle", IsAgent: true, Agent: "top"}, 800, 800*seconds)
-				d.client(fsm.Account{ID: "shop", Agent: "middle", Taxes: []fsm.Tax{{Percent: billing.Whole / 5}}}, 1100, 100*billing.Unit)
-				d.do(&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "shop", Addrs: []fsm.Prefix{{IP: customer.As16(), Bits: 128}}}})
+				d.client(ledger.Account{ID: "top", IsAgent: true}, 600, 100*billing.Unit)
+				d.client(ledger.Account{ID: "middle", IsAgent: true, Agent: "top"}, 800, 800*seconds)
+				d.client(ledger.Account{ID: "shop", Agent: "middle", Taxes: []billing.Tax{{Percent: billing.Whole / 5}}}, 1100, 100*billing.Unit)
+				d.do(&fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "shop", Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}}}})
 				d.limits = chaos.Limits{Refusals: []int{402}, Cuts: true}
 				d.run(schedule(t, faults), load.CallersConfig{CPS: 100, Calls: calls, Drain: 5 * time.Minute})
 				var billed billing.Amount
@@ -67,24 +71,24 @@ func TestMidnightInAnElection(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
-		d.do(&fsm.SetParameter{Name: "TIME_ZONE", Value: "-00:01"}) // virtual time begins with the year 2000
-		d.do(&fsm.Put{Record: &fsm.Package{ID: "daily", Currency: "USD", Period: fsm.RentDaily, Price: 30, Gift: 20, MinSpend: 10}})
+		d.do(&core.SetParameter{Name: "TIME_ZONE", Value: "-00:01"}) // virtual time begins with the year 2000
+		d.do(&fsm.Put{Record: &ledger.Package{ID: "daily", Currency: "USD", Period: ledger.RentDaily, Price: 30, Gift: 20, MinSpend: 10}})
 		for i := range subscribers {
 			id := fmt.Sprint(1000 + i)
-			d.do(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", AllowDebt: true}})
-			d.do(&fsm.Put{Record: &fsm.Phone{Number: id, Account: id, MonthlyFee: 5}})
+			d.do(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", AllowDebt: true}})
+			d.do(&fsm.Put{Record: &directory.Phone{Number: id, Account: id, MonthlyFee: 5}})
 			for _, n := range []string{"a", "b", "c"} {
-				d.do(&fsm.Put{Record: &fsm.Subscription{ID: id + n, Account: id, Package: "daily"}})
+				d.do(&fsm.Put{Record: &ledger.Subscription{ID: id + n, Account: id, Package: "daily"}})
 			}
 		}
 		time.Sleep(time.Until(time.Date(2000, 1, 1, 0, 0, 55, 0, time.UTC)))
 		d.run(schedule(t, "4990ms kill leader for 3s\n15s power all for 2s"), load.CallersConfig{CPS: 2, Calls: 80, Talk: time.Second})
 		for _, f := range d.recorder.History().Finals {
-			got := map[fsm.TransferKind]int{}
+			got := map[ledger.TransferKind]int{}
 			for _, move := range f.Transfers {
 				got[move.Kind]++
 			}
-			for kind, each := range map[fsm.TransferKind]int{fsm.TransferRent: 7, fsm.TransferGift: 6, fsm.TransferLapse: 3, fsm.TransferMinimum: 3} {
+			for kind, each := range map[ledger.TransferKind]int{ledger.TransferRent: 7, ledger.TransferGift: 6, ledger.TransferLapse: 3, ledger.TransferMinimum: 3} {
 				if got[kind] != each*subscribers {
 					t.Errorf("%s: %d times %v, want %d", f.Node, got[kind], kind, each*subscribers)
 				}
@@ -98,10 +102,10 @@ func TestPriceRisesBeyondTheFunds(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(1)
-		d.client(fsm.Account{ID: "shop"}, 1000, 10*billing.Unit)
-		d.do(&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "shop", Addrs: []fsm.Prefix{{IP: customer.As16(), Bits: 128}}}})
-		rise := fsm.RateRow{Prefix: "86", Price: 60_000_000, ConnectFee: 11 * billing.Unit, From: fsm.Instant(time.Now().Unix() + 2)}
-		d.do(&fsm.SetRate{Table: "shop", Row: rise, Given: fsm.GivenConnectFee})
+		d.client(ledger.Account{ID: "shop"}, 1000, 10*billing.Unit)
+		d.do(&fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "shop", Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}}}})
+		rise := rates.RateRow{Prefix: "86", Price: 60_000_000, ConnectFee: 11 * billing.Unit, From: core.Instant(time.Now().Unix() + 2)}
+		d.do(&rates.SetRate{Table: "shop", Row: rise, Given: rates.GivenConnectFee})
 		d.limits = chaos.Limits{Refusals: []int{402}, Cuts: true}
 		d.run(schedule(t, ""), load.CallersConfig{CPS: 20, Calls: 60, Talk: 5 * time.Second})
 		cut := 0
@@ -109,7 +113,7 @@ func TestPriceRisesBeyondTheFunds(t *testing.T) {
 			if r.Answered < rise.From.Time() {
 				continue
 			}
-			if cut++; r.Reason != fsm.EndCredit || r.Fee != 0 || r.Duration > time.Second {
+			if cut++; r.Reason != core.EndCredit || r.Fee != 0 || r.Duration > time.Second {
 				t.Errorf("CDR %d: %s after %v, for %s", r.Seq, r.Reason, r.Duration, r.Fee)
 			}
 		}

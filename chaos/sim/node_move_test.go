@@ -15,6 +15,8 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/node"
 	"tandem/node/failover/listener"
 )
@@ -39,9 +41,9 @@ func opens(d time.Duration) func(*node.Options) {
 }
 
 // drain lets a node run empty, or no longer.
-func (x *exchange) drain(name fsm.NodeID, on bool) {
+func (x *exchange) drain(name core.NodeID, on bool) {
 	x.t.Helper()
-	x.do(&fsm.SetDrain{Node: name, On: on, By: "ann"})
+	x.do(&members.SetDrain{Node: name, On: on, By: "ann"})
 }
 
 // TestAnswerWhileAddressMoves: callees answer while the new owner of the address is still
@@ -79,11 +81,11 @@ func TestAddressBackAtOnce(t *testing.T) {
 			}}
 		})
 		d.provision(100 * billing.Unit)
-		owned := func(i int, by fsm.NodeID) {
+		owned := func(i int, by core.NodeID) {
 			t.Helper()
 			for range 1000 {
-				var a fsm.Address
-				d.nodes[1].running().View(func(s *fsm.State) { a, _ = s.Address(services[i].String()) })
+				var a members.Address
+				d.nodes[1].running().View(func(s *fsm.State) { a, _ = s.Members.Address(services[i].String()) })
 				if a.Owner == by {
 					return
 				}

@@ -14,6 +14,11 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
 	"tandem/node"
 	"tandem/node/notify/mail/mailtest"
@@ -26,8 +31,8 @@ func (x *exchange) mailServer() *mailtest.Server {
 	if err != nil {
 		x.t.Fatal(err)
 	}
-	x.do(&fsm.Put{Record: &fsm.Channel{
-		ID: "noc", URL: "smtp+plain://" + addr.String(), From: "tandem@example.com", To: []string{"noc@example.com"}, Alarms: fsm.Warning,
+	x.do(&fsm.Put{Record: &alarms.Channel{
+		ID: "noc", URL: "smtp+plain://" + addr.String(), From: "tandem@example.com", To: []string{"noc@example.com"}, Alarms: core.Warning,
 	}})
 	return mailtest.Serve(l, mailtest.Config{})
 }
@@ -43,10 +48,10 @@ func TestCarrierDiesAtNight(t *testing.T) {
 		defer smtp.Close()
 		x.provision(100 * billing.Unit)
 		addr := netip.MustParseAddrPort("10.0.2.3:5060")
-		x.do(&fsm.Put{Record: &fsm.Account{ID: "cheap", Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
+		x.do(&fsm.Put{Record: &ledger.Account{ID: "cheap", Type: ledger.Vendor, Currency: "USD", RateTable: "buy"}})
 		for i := range 40 {
-			x.do(&fsm.Put{Record: &fsm.RoutingGateway{
-				ID: fmt.Sprint("cheap-", i), Account: "cheap", Prefixes: []string{fmt.Sprint(8610 + i)}, Addrs: []fsm.Addr{{IP: addr.Addr().As16(), Port: 5060}},
+			x.do(&fsm.Put{Record: &directory.RoutingGateway{
+				ID: fmt.Sprint("cheap-", i), Account: "cheap", Prefixes: []string{fmt.Sprint(8610 + i)}, Addrs: []core.Addr{{IP: addr.Addr().As16(), Port: 5060}},
 			}})
 		}
 		host := x.Net.Host("cheap", addr.Addr())
@@ -79,11 +84,11 @@ func TestCarrierDiesAtNight(t *testing.T) {
 		}
 		for _, s := range x.nodes {
 			s.running().View(func(st *fsm.State) {
-				last := st.AlarmEvents(0, 1, func(*fsm.AlarmEvent) bool { return true })[0]
+				last := st.Alarms.AlarmEvents(0, 1, func(*alarms.AlarmEvent) bool { return true })[0]
 				opened, closed := last.Alarm.Opened.Std().Sub(three), last.At.Std().Sub(three)
 				t.Logf("%s: opened after %v, %s after %v", last.Alarm.Cause.Group, opened, last.Change, closed)
-				if st.AlarmTotals().Events != 2 || last.Change != fsm.ChangeClosed || last.Alarm.Cause.Group != "carrier cheap" || opened > 2*time.Minute || closed < 8*time.Minute {
-					t.Errorf("%s: %+v, left: %+v", s.Host.Name(), st.AlarmTotals(), st.Symptoms())
+				if st.Alarms.AlarmTotals().Events != 2 || last.Change != alarms.ChangeClosed || last.Alarm.Cause.Group != "carrier cheap" || opened > 2*time.Minute || closed < 8*time.Minute {
+					t.Errorf("%s: %+v, left: %+v", s.Host.Name(), st.Alarms.AlarmTotals(), st.Alarms.Symptoms())
 				}
 			})
 		}
@@ -95,9 +100,9 @@ func TestCarrierDiesAtNight(t *testing.T) {
 // readsInTheMorning has the morning report sent in about a minute, and expects a line in it.
 func (x *exchange) readsInTheMorning(smtp *mailtest.Server, line string) {
 	// The other carrier has ended with the traffic: its alarm is not to be mailed.
-	noc := fsm.Subject{Kind: fsm.SubjectChannel, ID: "noc"}
-	x.do(fsm.Patch(noc, schema.Fields{noc.Kind.Entity().Fields().Named("alarms")}))
-	x.do(&fsm.Put{Record: &fsm.ReportSchedule{
+	noc := core.Subject{Kind: core.SubjectChannel, ID: "noc"}
+	x.do(fsm.Patch(noc, schema.Fields{fsm.EntityOf(noc.Kind).Fields().Named("alarms")}))
+	x.do(&fsm.Put{Record: &exports.ReportSchedule{
 		ID: "morning", Report: "morning", Every: "day", At: time.Now().UTC().Add(70 * time.Second).Format("15:04"), Channel: "noc", To: []string{"boss@example.com"},
 	}})
 	select {

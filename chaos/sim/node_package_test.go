@@ -8,6 +8,8 @@ import (
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // TestPackageRunsOutInAnElection: an account without money talks from a package,
@@ -23,13 +25,13 @@ func TestPackageRunsOutInAnElection(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(1) // not enough for a second
-		d.do(&fsm.Put{Record: &fsm.Package{ID: "talk", Currency: "USD", Time: bought, Prefixes: []string{"86"}}})
-		d.do(&fsm.BuyPackage{Account: "acme", Package: "talk"})
+		d.do(&fsm.Put{Record: &ledger.Package{ID: "talk", Currency: "USD", Time: bought, Prefixes: []string{"86"}}})
+		d.do(&ledger.BuyPackage{Account: "acme", Package: "talk"})
 		d.limits = chaos.Limits{Refusals: []int{402}, Cuts: true}
 		d.run(faults, load.CallersConfig{CPS: 2, Calls: 80, Drain: 5 * time.Minute})
 		h := d.recorder.History()
 		for _, f := range h.Finals {
-			talked := map[fsm.CallID]time.Duration{} // by the last record of each call
+			talked := map[core.CallID]time.Duration{} // by the last record of each call
 			for _, r := range f.CDRs {
 				talked[r.Call] = 0
 				for _, p := range r.Prepaid {
@@ -44,7 +46,7 @@ func TestPackageRunsOutInAnElection(t *testing.T) {
 				sum += d
 			}
 			for _, a := range f.Accounts {
-				if a.Name == "client:acme" && a.Currency == fsm.PackageUnit("talk") {
+				if a.Name == "client:acme" && a.Currency == ledger.PackageUnit("talk") {
 					left = billing.SecondsOf(a.Balance.Funds)
 				}
 			}

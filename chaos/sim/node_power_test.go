@@ -12,6 +12,7 @@ import (
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/fraud"
 )
 
 // TestPowerCuts takes the power from all nodes at a random moment, another one with
@@ -50,7 +51,7 @@ func (b *blocklist) write(d *day, clerk int) errand {
 	return func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil; i++ {
 			number := fmt.Sprintf("99%d%06d", clerk, i)
-			_, acked := d.commit(clerk, "block-"+number, &fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: number, List: fsm.Malicious}, Forever: true}, 1)
+			_, acked := d.commit(clerk, "block-"+number, &fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: number, List: fraud.Malicious}, Forever: true}, 1)
 			if acked != 0 {
 				b.mu.Lock()
 				b.acked = append(b.acked, number)
@@ -76,7 +77,7 @@ func (b *blocklist) check(d *day) {
 		}
 		n.View(func(state *fsm.State) {
 			for _, number := range b.acked {
-				if _, blocked := state.Blocked("acme", number, "", state.At()); !blocked {
+				if _, blocked := state.Fraud.Blocked("acme", number, "", state.At()); !blocked {
 					d.t.Errorf("%s: the block of %s was acknowledged and is lost", s.Host.Name(), number)
 				}
 			}

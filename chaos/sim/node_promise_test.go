@@ -9,7 +9,7 @@ import (
 	"tandem/billing"
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node"
 )
 
@@ -31,7 +31,7 @@ func TestBlacklistOutlivesItsLeader(t *testing.T) {
 			"SS_BLACK_LIST_CALLER_MALICIOUS_CALL_CHECK_INTERVAL": "60",
 			"SS_BLACK_LIST_CALLER_MALICIOUS_CALL_EXPIRE":         fmt.Sprint(expire.Seconds()),
 		} {
-			d.do(&fsm.SetParameter{Name: name, Value: value})
+			d.do(&core.SetParameter{Name: name, Value: value})
 		}
 		d.limits.Refusals = []int{403}
 		d.run(faults, load.CallersConfig{

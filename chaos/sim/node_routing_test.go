@@ -14,7 +14,9 @@ import (
 	"tandem/billing"
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 )
 
 // offer is a carrier as the naive model knows it.
@@ -37,11 +39,11 @@ const sellPrice, talkTime = 6 * cent, 5 * time.Second
 // naiveRouting sends calls to the first offer by rank that makes no loss, has a line and
 // answers; dice decide between equals. It returns shares in percent and the profit, as the
 // means of some runs.
-func naiveRouting(offers []offer, calls []fsm.CDR, rank func(offer) int64) (shares map[string]float64, profit float64) {
+func naiveRouting(offers []offer, calls []calls.CDR, rank func(offer) int64) (shares map[string]float64, profit float64) {
 	const runs = 10
 	shares, dice := map[string]float64{}, rand.New(rand.NewPCG(1, 2))
 	for range runs {
-		busyUntil := map[string][]fsm.Time{}
+		busyUntil := map[string][]core.Time{}
 		for _, c := range calls {
 			luck := map[string]float64{}
 			for _, o := range offers {
@@ -50,7 +52,7 @@ func naiveRouting(offers []offer, calls []fsm.CDR, rank func(offer) int64) (shar
 			for _, o := range slices.SortedFunc(slices.Values(offers), func(a, b offer) int {
 				return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(luck[a.id], luck[b.id]))
 			}) {
-				busyUntil[o.id] = slices.DeleteFunc(busyUntil[o.id], func(end fsm.Time) bool { return end <= c.Started })
+				busyUntil[o.id] = slices.DeleteFunc(busyUntil[o.id], func(end core.Time) bool { return end <= c.Started })
 				if o.price <= sellPrice && len(busyUntil[o.id]) < int(o.lines) && o.refuse(c.Callee) == 0 {
 					busyUntil[o.id] = append(busyUntil[o.id], c.Ended)
 					shares[o.id] += 100.0 / runs / float64(len(calls))
@@ -80,9 +82,9 @@ func TestLeastCost(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		m, prices, each := newMarket(t, seed), map[string]billing.Price{}, int(length.Seconds())*20/3
 		defer m.finish()
-		m.do(&fsm.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
+		m.do(&core.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
 		for _, o := range offers {
-			m.carrier(fsm.RoutingGateway{ID: o.id, Priority: o.priority, MaxCalls: o.lines, Weight: o.weight}, o.price, o.refuse)
+			m.carrier(directory.RoutingGateway{ID: o.id, Priority: o.priority, MaxCalls: o.lines, Weight: o.weight}, o.price, o.refuse)
 			prices[o.id] = o.price
 		}
 		customers := []string{"acme", "blue", "cyan"}
@@ -99,7 +101,7 @@ func TestLeastCost(t *testing.T) {
 		for _, r := range rows {
 			shares[r.Egress] += 100 / float64(len(rows))
 			profit += r.Fee - r.Cost
-			if !slices.IsSortedFunc(r.Attempts, func(a, b fsm.Attempt) int { return cmp.Compare(prices[a.Gateway], prices[b.Gateway]) }) {
+			if !slices.IsSortedFunc(r.Attempts, func(a, b calls.Attempt) int { return cmp.Compare(prices[a.Gateway], prices[b.Gateway]) }) {
 				t.Errorf("not in the order of cost: %+v", r.Attempts)
 			}
 		}
@@ -129,14 +131,14 @@ func TestPoorCarrier(t *testing.T) {
 				m := newMarket(t, seed)
 				defer m.finish()
 				begun := time.Now()
-				cheap := fsm.RoutingGateway{ID: "cheap", MinASR: uint32(tc.minASR), Ring: 15 * time.Second, Profile: fsm.Profile{AfterRing: fsm.SwitchOn}}
+				cheap := directory.RoutingGateway{ID: "cheap", MinASR: uint32(tc.minASR), Ring: 15 * time.Second, Profile: directory.Profile{AfterRing: directory.SwitchOn}}
 				m.carrier(cheap, cent, func(string) int {
 					if since := time.Since(begun); since >= breaks && since < mends {
 						return tc.status
 					}
 					return 0
 				})
-				m.carrier(fsm.RoutingGateway{ID: "dear", Priority: 1}, 2*cent, nil)
+				m.carrier(directory.RoutingGateway{ID: "dear", Priority: 1}, 2*cent, nil)
 				m.customer("acme", sellPrice, load.CallersConfig{CPS: 3, Calls: calls, Talk: talkTime})
 				var demoted, back time.Duration
 				trials := 0
@@ -165,7 +167,7 @@ func TestTollFraud(t *testing.T) {
 		m := newMarket(t, seed)
 		defer m.finish()
 		m.recorder.Promise(nil, chaos.Limits{Refusals: []int{403}, Cuts: true})
-		m.carrier(fsm.RoutingGateway{ID: "out"}, cent, nil)
+		m.carrier(directory.RoutingGateway{ID: "out"}, cent, nil)
 		m.customer("honest", sellPrice, load.CallersConfig{CPS: 3, Calls: 200, Talk: talkTime, Callee: func(n int) string {
 			return map[bool]string{true: "88160000001", false: "8613800138000"}[n%10 == 0]
 		}})

@@ -14,6 +14,9 @@ import (
 	"tandem/chaos/sim"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node"
 	"tandem/node/client"
 )
@@ -36,7 +39,7 @@ func newDesk(t *testing.T, seed uint64) *desk {
 		}
 	})}
 	admin := client.NewCredential()
-	d.do(&fsm.Put{Record: &fsm.Token{ID: admin.ID, Name: "admin", Role: client.RoleAdmin, Hash: admin.Hash()}})
+	d.do(&fsm.Put{Record: &access.Token{ID: admin.ID, Name: "admin", Role: client.RoleAdmin, Hash: admin.Hash()}})
 	d.admin = admin.String()
 	operator := d.Net.Host("operator", netip.MustParseAddr("10.0.2.9")).Start()
 	d.http = &http.Client{Transport: &http.Transport{
@@ -75,8 +78,8 @@ func TestChangesAreInForceWhenAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDesk(t, 1)
 		d.provision(100 * billing.Unit)
-		d.do(&fsm.Delete{Entity: fsm.SubjectMapping, ID: "in"})
-		d.do(&fsm.Put{Record: &fsm.Phone{Number: phoneNumber, Account: "acme"}}) // so that unknown sources are challenged
+		d.do(&fsm.Delete{Entity: core.SubjectMapping, ID: "in"})
+		d.do(&fsm.Put{Record: &directory.Phone{Number: phoneNumber, Account: "acme"}}) // so that unknown sources are challenged
 		time.Sleep(time.Second)
 		leader, slow := d.roles()
 		slow.Disk.Edit(func(f *sim.DiskFaults) { f.StoreDelay = 300 * time.Millisecond })

@@ -87,7 +87,7 @@ func TestDrain(t *testing.T) {
 func atHome(n *node.Node) bool {
 	home := true
 	n.View(func(s *fsm.State) {
-		for _, a := range s.Addresses() {
+		for _, a := range s.Members.Addresses() {
 			home = home && a.Owner == a.Home
 		}
 	})

@@ -24,6 +24,11 @@ import (
 	"tandem/cluster/store"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 	"tandem/media"
 	"tandem/node"
 	"tandem/node/data/cdr"
@@ -197,10 +202,10 @@ func (x *exchange) remove(m *sim.Machine) {
 				continue
 			}
 			var r fsm.Result
-			if r, err = n.Propose(ctx, cluster.PriorityStart, "", &fsm.RemoveMember{Node: fsm.NodeID(name)}); err == nil && r.Code == fsm.OK {
-				r, err = n.Propose(ctx, cluster.PriorityStart, "", &fsm.AdmitMember{Node: fsm.NodeID(name)})
+			if r, err = n.Propose(ctx, cluster.PriorityStart, "", &members.RemoveMember{Node: core.NodeID(name)}); err == nil && r.Code == core.OK {
+				r, err = n.Propose(ctx, cluster.PriorityStart, "", &members.AdmitMember{Node: core.NodeID(name)})
 			}
-			if err == nil && r.Code == fsm.OK {
+			if err == nil && r.Code == core.OK {
 				return
 			}
 			err = errors.Join(err, errors.New(r.Detail))
@@ -228,10 +233,10 @@ func (x *exchange) eventually(what string, ok func(*node.Node) bool) {
 }
 
 // do commits a command.
-func (x *exchange) do(body fsm.Body) {
+func (x *exchange) do(body core.Body) {
 	x.t.Helper()
 	r, err := x.nodes[0].running().Propose(context.Background(), cluster.PriorityStart, "", body)
-	if err != nil || r.Code != fsm.OK {
+	if err != nil || r.Code != core.OK {
 		x.t.Fatalf("%T: code %v, %v: %s", body, r.Code, err, r.Detail)
 	}
 }
@@ -240,20 +245,20 @@ func (x *exchange) do(body fsm.Body) {
 func (x *exchange) provision(funds billing.Amount) {
 	x.t.Helper()
 	for table, price := range map[string]billing.Price{"sell": 60_000_000, "buy": 30_000_000} {
-		x.do(&fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}})
-		x.do(&fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
-		x.do(&fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
+		x.do(&fsm.Put{Record: &rates.RateTable{ID: table, Currency: "USD"}})
+		x.do(&rates.ImportRates{Table: table, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
+		x.do(&rates.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	x.recorder.Tariff(chaos.Tariff{Table: "sell", Version: 1, Price: 60_000_000, Done: time.Since(x.start)})
-	x.do(&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", RateTable: "sell"}})
-	x.do(&fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD", RateTable: "buy"}})
-	x.do(&fsm.TopUp{Account: "acme", Amount: funds, Memo: "first"})
+	x.do(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", RateTable: "sell"}})
+	x.do(&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD", RateTable: "buy"}})
+	x.do(&ledger.TopUp{Account: "acme", Amount: funds, Memo: "first"})
 	x.recorder.TopUp(chaos.TopUp{Key: "first", Account: "client:acme", Amount: funds, Outcome: chaos.Done})
-	x.do(&fsm.Put{Record: &fsm.MappingGateway{
-		ID: "in", Account: "acme", Addrs: []fsm.Prefix{{IP: customer.As16(), Bits: 128}},
+	x.do(&fsm.Put{Record: &directory.MappingGateway{
+		ID: "in", Account: "acme", Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}},
 	}})
-	x.do(&fsm.Put{Record: &fsm.RoutingGateway{
-		ID: "out", Account: "telco", Prefixes: []string{"86"}, Addrs: []fsm.Addr{{IP: carrier.As16(), Port: 5060}},
+	x.do(&fsm.Put{Record: &directory.RoutingGateway{
+		ID: "out", Account: "telco", Prefixes: []string{"86"}, Addrs: []core.Addr{{IP: carrier.As16(), Port: 5060}},
 	}})
 }
 
@@ -307,15 +312,15 @@ func (x *exchange) traffic(cfg load.CallersConfig, s chaos.Schedule) load.Report
 // reading returns the ledger of a node, without the hash of its state.
 func (x *exchange) reading(name string, s *fsm.State) chaos.Reading {
 	r := chaos.Reading{At: time.Since(x.start), Node: name, Index: s.Index()}
-	for _, a := range s.Accounts("", 100) {
+	for _, a := range s.Ledger.Accounts("", 100) {
 		kind := "client:"
-		if a.Type == fsm.Vendor {
+		if a.Type == ledger.Vendor {
 			kind = "vendor:"
 		}
 		r.Accounts = append(r.Accounts, chaos.Account{Name: kind + a.ID, Currency: a.Currency, Balance: a.Balance})
 		r.Accounts = append(r.Accounts, purchases(s, a.ID)...)
 	}
-	for _, h := range s.Houses() {
+	for _, h := range s.Ledger.Houses() {
 		r.Accounts = append(r.Accounts, chaos.Account{Name: h.Name, Currency: h.Currency, Balance: billing.Balance{Funds: h.Amount, Overdraft: true}})
 	}
 	return r
@@ -325,8 +330,8 @@ func (x *exchange) reading(name string, s *fsm.State) chaos.Reading {
 func purchases(s *fsm.State, account string) []chaos.Account {
 	var out []chaos.Account
 	at := map[string]int{}
-	for _, p := range s.Purchases(account) {
-		unit := fsm.PackageUnit(p.Package)
+	for _, p := range s.Ledger.Purchases(account) {
+		unit := ledger.PackageUnit(p.Package)
 		i, ok := at[unit]
 		if !ok {
 			i, at[unit] = len(out), len(out)

@@ -14,6 +14,8 @@ import (
 	"tandem/chaos"
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // till is an account that cashiers pay into and read, at all nodes at once.
@@ -66,8 +68,8 @@ func (l *till) cashier(ctx context.Context, client int, at *softswitch) {
 		if i%3 == 0 {
 			key := fmt.Sprintf("till-%d-%d", client, i)
 			paid := chaos.TopUp{Key: key, Account: "client:till", Amount: billing.Amount(1 + i)}
-			r, err := n.Propose(wait, cluster.PriorityStart, key, &fsm.TopUp{Account: "till", Amount: paid.Amount, Memo: key})
-			known := err == nil && r.Code == fsm.OK && at.running() == n
+			r, err := n.Propose(wait, cluster.PriorityStart, key, &ledger.TopUp{Account: "till", Amount: paid.Amount, Memo: key})
+			known := err == nil && r.Code == core.OK && at.running() == n
 			if known {
 				paid.Outcome = chaos.Done
 			}
@@ -76,7 +78,7 @@ func (l *till) cashier(ctx context.Context, client int, at *softswitch) {
 		} else if _, err := n.Cluster().ReadIndex(wait); err == nil && at.running() == n {
 			var sum billing.Amount
 			n.View(func(s *fsm.State) {
-				a, _ := s.Account("till")
+				a, _ := s.Ledger.Account("till")
 				sum = a.Balance.Funds
 			})
 			l.note(client, tillOp{}, begun, sum, true)
@@ -125,7 +127,7 @@ func TestHuntSwarm(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
-		d.do(&fsm.Put{Record: &fsm.Account{ID: "till", Type: fsm.Client, Currency: "USD"}})
+		d.do(&fsm.Put{Record: &ledger.Account{ID: "till", Type: ledger.Client, Currency: "USD"}})
 		l := &till{d: d}
 		for i, s := range d.nodes {
 			d.errands = append(d.errands, func(ctx context.Context) { l.cashier(ctx, i, s) })

@@ -60,7 +60,7 @@ func (x *exchange) watch(ctx context.Context) {
 					return
 				}
 				seen[s.Host.Name()] = state.Index()
-				for _, a := range state.Addresses() {
+				for _, a := range state.Members.Addresses() {
 					x.recorder.Grant(chaos.Grant{From: last, At: now, Subject: a.IP, Node: string(a.Owner), Epoch: uint64(a.Epoch)})
 				}
 			})

@@ -10,7 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -23,7 +23,7 @@ func (a *app) accountCommand() *cobra.Command {
 		}
 		return render.List(a.printer(), items, accountColumns())
 	})
-	n := a.noun(fsm.SubjectAccount)
+	n := a.noun(core.SubjectAccount)
 	show := n.show(func(t target) error {
 		_, err := showObject(a, t, accountStatus())
 		return err

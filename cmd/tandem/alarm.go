@@ -10,17 +10,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/render"
-	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
 func (a *app) alarmCommand() *cobra.Command {
 	return group("alarm", "What is wrong, who sees to it, and what was",
 		a.alarmList(), a.alarmShow(), a.alarmHistory(),
-		a.alarmSet("ack", fsm.AlarmAcknowledged, "Take an alarm on: no more reminders, but a message if it worsens"),
-		a.alarmSet("silence", fsm.AlarmSilenced, "Send no messages about an alarm for a while"),
-		a.alarmSet("reopen", fsm.AlarmOpen, "Take an acknowledgement or a silence back"),
-		a.alarmSet("close", fsm.AlarmClosed, "Close an alarm of another system, or one whose cause is gone"),
+		a.alarmSet("ack", alarms.AlarmAcknowledged, "Take an alarm on: no more reminders, but a message if it worsens"),
+		a.alarmSet("silence", alarms.AlarmSilenced, "Send no messages about an alarm for a while"),
+		a.alarmSet("reopen", alarms.AlarmOpen, "Take an acknowledgement or a silence back"),
+		a.alarmSet("close", alarms.AlarmClosed, "Close an alarm of another system, or one whose cause is gone"),
 		a.alarmRaise())
 }
 
@@ -84,7 +85,7 @@ func (a *app) alarmShow() *cobra.Command {
 func alarmText(p render.Printer, a *client.Alarm, most int) string {
 	var b strings.Builder
 	paint := p.Warn
-	if a.Severity == fsm.Critical.String() {
+	if a.Severity == core.Critical.String() {
 		paint = p.Bad
 	}
 	fmt.Fprintf(&b, "%s  %s   since %s\n", paint(fmt.Sprintf("%-8s", a.Severity)), a.Line(), p.Text(a.Since))
@@ -143,11 +144,11 @@ func (a *app) alarmHistory() *cobra.Command {
 	return cmd
 }
 
-func (a *app) alarmSet(verb string, state fsm.AlarmState, short string) *cobra.Command {
+func (a *app) alarmSet(verb string, state alarms.AlarmState, short string) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1)}
 	to := client.AlarmUpdate{State: state.String()}
 	cmd.Flags().StringVar(&to.Note, "note", "", "for colleagues and the history")
-	if state == fsm.AlarmSilenced {
+	if state == alarms.AlarmSilenced {
 		cmd.Flags().DurationVar((*time.Duration)(&to.For), "for", time.Hour, "how long; at most 31 days")
 	}
 	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) error {
@@ -156,7 +157,7 @@ func (a *app) alarmSet(verb string, state fsm.AlarmState, short string) *cobra.C
 			return err
 		}
 		done := change{What: fmt.Sprintf("alarm %d is %s", number, now.State), Index: receipt.Index, Object: now}
-		if state == fsm.AlarmAcknowledged || state == fsm.AlarmSilenced {
+		if state == alarms.AlarmAcknowledged || state == alarms.AlarmSilenced {
 			done.Undo = fmt.Sprint("tandem alarm reopen ", number)
 		}
 		return a.changed(done)

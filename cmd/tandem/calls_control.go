@@ -12,7 +12,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/node/client"
 )
 
@@ -113,7 +113,7 @@ func (a *app) callsStopPlayback() *cobra.Command {
 
 func (a *app) gatewayTest() *cobra.Command {
 	cmd := &cobra.Command{Use: "test ID NUMBER", Short: "Call a number through a routing gateway, play a tone, and show how it went", Args: cobra.ExactArgs(2)}
-	o := client.Origination{Play: client.Playback{Sound: fsm.SoundTone, HangUp: true}}
+	o := client.Origination{Play: client.Playback{Sound: calls.SoundTone, HangUp: true}}
 	cmd.Flags().StringVar(&o.First.Account, "account", "", "who pays")
 	cmd.Flags().StringVar(&o.First.Caller, "caller", "", "number that is shown")
 	cmd.Flags().Uint16Var(&o.Play.Times, "seconds", 5, "length of the tone")

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/render"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
 func (a *app) channelCommand() *cobra.Command {
-	return a.entityCommand(fsm.SubjectChannel, a.channelTest(), a.channelUndelivered(), a.channelRetry(), a.channelDiscard())
+	return a.entityCommand(core.SubjectChannel, a.channelTest(), a.channelUndelivered(), a.channelRetry(), a.channelDiscard())
 }
 
 func (a *app) channelTest() *cobra.Command {

@@ -10,6 +10,7 @@ import (
 
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -22,9 +23,9 @@ const completionPatience = 2 * time.Second
 // completeNames lets the shell complete what is in the cluster: first arguments, by the
 // group that a command is in, and flags, by their name.
 func (a *app) completeNames(root *cobra.Command) {
-	gateways := namesOf(fsm.SubjectMapping, fsm.SubjectRouting)
-	first := map[string]namer{"gateway": gateways, "rate": namesOf(fsm.SubjectRateTable), "node": nodeNames, "members": nodeNames, "param": parameterNames}
-	flags := map[string]namer{"account": namesOf(fsm.SubjectAccount), "gateway": gateways, "ingress": gateways, "node": nodeNames}
+	gateways := namesOf(core.SubjectMapping, core.SubjectRouting)
+	first := map[string]namer{"gateway": gateways, "rate": namesOf(core.SubjectRateTable), "node": nodeNames, "members": nodeNames, "param": parameterNames}
+	flags := map[string]namer{"account": namesOf(core.SubjectAccount), "gateway": gateways, "ingress": gateways, "node": nodeNames}
 	for _, e := range fsm.Entities() {
 		if command, role := client.CommandOf(&e); role == "" {
 			first[command] = namesOf(e.Kind)
@@ -100,10 +101,10 @@ func described[T any](l client.List[T], err error, name func(T) (id, what string
 }
 
 // namesOf lists the objects of some entities, each with its first setting.
-func namesOf(kinds ...fsm.SubjectKind) namer {
+func namesOf(kinds ...core.SubjectKind) namer {
 	return func(ctx context.Context, c *client.Client) (all []cobra.Completion, _ error) {
 		for _, k := range kinds {
-			l, err := c.Objects(k.Entity())(ctx, client.ObjectQuery{Page: page(mostSuggested)})
+			l, err := c.Objects(fsm.EntityOf(k))(ctx, client.ObjectQuery{Page: page(mostSuggested)})
 			names, err := described(l, err, func(o client.Object) (string, string) { return o.ID, o.Settings[0].String() })
 			if err != nil {
 				return nil, err

@@ -10,7 +10,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/render"
-	"tandem/fsm"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
@@ -79,7 +79,7 @@ func inBase(unit, other, rate, base string) (currency string, value billing.Pric
 // withChange adds a dated value. When there is no room, the oldest one counts for all of the past.
 func withChange(s client.ExchangeRateSettings, from client.Time, value billing.Price) client.ExchangeRateSettings {
 	s.Changes = slices.DeleteFunc(s.Changes, func(c client.ExchangeChange) bool { return c.From.Equal(from.Time) })
-	if len(s.Changes) == fsm.MaxExchangeChanges {
+	if len(s.Changes) == rates.MaxExchangeChanges {
 		s.Value, s.Changes = s.Changes[0].Value, s.Changes[1:]
 	}
 	s.Changes = append(s.Changes, client.ExchangeChange{From: from, Value: value})

@@ -18,6 +18,7 @@ import (
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -26,24 +27,24 @@ import (
 // for several entities, which --role tells apart.
 type noun struct {
 	*app
-	entities []*fsm.Entity
+	entities []*core.Entity
 	// shorthands adds flags for parts of settings, and returns what turns them into the flags
 	// of whole settings. It may be nil.
 	shorthands func(*cobra.Command) func(*target) error
 }
 
-func (a *app) noun(kinds ...fsm.SubjectKind) noun {
+func (a *app) noun(kinds ...core.SubjectKind) noun {
 	n := noun{app: a}
 	for _, k := range kinds {
-		n.entities = append(n.entities, k.Entity())
+		n.entities = append(n.entities, fsm.EntityOf(k))
 	}
 	return n
 }
 
 // entityCommand is the command of an entity, with those that it has besides the usual ones.
-func (a *app) entityCommand(kind fsm.SubjectKind, more ...*cobra.Command) *cobra.Command {
+func (a *app) entityCommand(kind core.SubjectKind, more ...*cobra.Command) *cobra.Command {
 	n := a.noun(kind)
-	return group(n.name(), kind.Entity().Help, append([]*cobra.Command{n.list(), n.show(nil), n.create(), n.set(), n.remove()}, more...)...)
+	return group(n.name(), fsm.EntityOf(kind).Help, append([]*cobra.Command{n.list(), n.show(nil), n.create(), n.set(), n.remove()}, more...)...)
 }
 
 func (n noun) name() string {
@@ -53,14 +54,14 @@ func (n noun) name() string {
 
 // target is the object that a command is about.
 type target struct {
-	*fsm.Entity
+	*core.Entity
 	id      string
 	old     client.Object
 	missing error              // why it is not there; nil: it is
 	on      []client.Condition // of a change
 }
 
-func (t target) String() string { return fmt.Sprintf("%s %q", t.Name, t.id) }
+func (t target) String() string { return fmt.Sprintf("%s %q", t.Name(), t.id) }
 
 // command returns another command about the object.
 func (t target) command(verb, flags string) string {
@@ -94,7 +95,7 @@ func (n noun) verb(use, short string, run func(context.Context, *client.Client, 
 // find looks an object up among the entities of a role, or among all.
 func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t target, _ error) {
 	for _, e := range n.entities {
-		if !strings.HasPrefix(e.Name, role) {
+		if !strings.HasPrefix(e.Name(), role) {
 			continue
 		}
 		old, missing := c.Object(ctx, e, id)
@@ -104,7 +105,7 @@ func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t ta
 		case t.Entity == nil || t.missing != nil:
 			t = target{Entity: e, id: id, old: old, missing: missing}
 		case missing == nil:
-			return t, badUsage("%q is a %s and a %s: which one? --role mapping or --role routing", id, t.Name, e.Name)
+			return t, badUsage("%q is a %s and a %s: which one? --role mapping or --role routing", id, t.Name(), e.Name())
 		}
 	}
 	if t.missing != nil && len(n.entities) > 1 && role == "" {
@@ -117,7 +118,7 @@ func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t ta
 type objectColumn = render.Column[client.Object]
 
 // settingColumns returns a column for the name of an object, and one for each setting that keep accepts.
-func settingColumns(e *fsm.Entity, keep func(*schema.Field) bool) []objectColumn {
+func settingColumns(e *core.Entity, keep func(*schema.Field) bool) []objectColumn {
 	out := []objectColumn{col(strings.ToUpper(e.Key), func(o client.Object) any { return o.ID })}
 	for _, f := range e.Fields().Where(func(f *schema.Field) bool { return !f.Secret && keep(f) }) {
 		out = append(out, col(strings.ToUpper(strings.ReplaceAll(f.Name, "_", " ")), func(o client.Object) any { return cell(o.Settings.Named(f.Name)) }))
@@ -135,7 +136,7 @@ func cell(f *schema.Field) any {
 		return v
 	case time.Duration:
 		return client.Seconds(v)
-	case fsm.Time:
+	case core.Time:
 		return client.Time{Time: v.Std()}
 	}
 	return f.String()
@@ -143,7 +144,7 @@ func cell(f *schema.Field) any {
 
 func (n noun) list() *cobra.Command {
 	e := n.entities[0]
-	cmd := &cobra.Command{Use: "list", Short: "List " + e.Name + "s", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "list", Short: "List " + e.Name() + "s", Args: cobra.NoArgs}
 	cmd.RunE = n.api(func(ctx context.Context, c *client.Client, _ []string) error {
 		items, err := collect(0, client.Each(ctx, client.ObjectQuery{Page: page(0)}, c.Objects(e)))
 		if err != nil {
@@ -186,7 +187,7 @@ func showObject[T any](a *app, t target, status []render.Column[T]) (typed T, _ 
 func (n noun) create() *cobra.Command {
 	return n.editing("create", "Create one %s", func(t target) error {
 		if t.missing == nil {
-			return exists(t.Name, t.id, t.command("set", ""))
+			return exists(t.Name(), t.id, t.command("set", ""))
 		}
 		return nil
 	})

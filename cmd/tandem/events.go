@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -16,7 +16,7 @@ func (a *app) eventsCommand() *cobra.Command {
 		Example: "  tandem events --topics call,balance --accounts acme",
 	}
 	var q client.EventQuery
-	cmd.Flags().StringSliceVar(&q.Topics, "topics", nil, "only these of "+strings.Join(fsm.Topics(), ", "))
+	cmd.Flags().StringSliceVar(&q.Topics, "topics", nil, "only these of "+strings.Join(core.Topics(), ", "))
 	cmd.Flags().StringSliceVar(&q.Accounts, "accounts", nil, "only what concerns these accounts")
 	cmd.Flags().StringVar(&q.After, "after", "", "go on after the event with this id (default: from now on)")
 	left := cmd.Flags().Int("count", 0, "stop after so many events (default: never)")

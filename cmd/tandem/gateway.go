@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tandem/cmd/tandem/render"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -49,7 +49,7 @@ func (g gateway) common() common {
 }
 
 func (a *app) gatewayCommand() *cobra.Command {
-	n := a.noun(fsm.SubjectMapping, fsm.SubjectRouting)
+	n := a.noun(core.SubjectMapping, core.SubjectRouting)
 	c := group("gateway", "Customers' and carriers' gateways", a.gatewayList(), a.gatewayResume(), a.gatewayPing(), a.gatewayTest(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
 		n.verb("enable", "Give a %s calls again", a.disableGateway(false)),
 		n.verb("disable", "Give a %s no new calls; live ones go on", a.disableGateway(true)))
@@ -142,7 +142,7 @@ func prefixes(list []string) []string {
 func (a *app) showGateway(t target) error {
 	type G = client.RoutingGateway
 	_, err := showObject(a, t, []render.Column[G]{
-		col("ROLE", func(G) any { return strings.TrimSuffix(t.Name, " gateway") }),
+		col("ROLE", func(G) any { return strings.TrimSuffix(t.Name(), " gateway") }),
 		col("PASSWORD", func(g G) any { return g.HasPassword }),
 		col("CALLS", func(g G) any { return g.Live }),
 		col("CALLS EVER", func(g G) any { return g.CallsTotal }),

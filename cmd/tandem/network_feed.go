@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -31,7 +31,7 @@ func (a *app) networkImport() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("%s: %w", args[1], err)
 		}
-		t, err := a.noun(fsm.SubjectNetworkList).find(ctx, c, "", args[0])
+		t, err := a.noun(core.SubjectNetworkList).find(ctx, c, "", args[0])
 		if err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func parseFeed(text string) (networks []string, _ error) {
 		if line = strings.TrimSpace(line[:strings.IndexAny(line+"#", "#;")]); line == "" {
 			continue
 		}
-		if _, err := fsm.ParsePrefix(line); err != nil {
+		if _, err := core.ParsePrefix(line); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 		networks = append(networks, line)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/render"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -62,7 +62,7 @@ func (a *app) numberOwners() *cobra.Command {
 }
 
 func (a *app) numberTableCommand() *cobra.Command {
-	n := a.noun(fsm.SubjectNumberTable)
+	n := a.noun(core.SubjectNumberTable)
 	show := n.show(func(t target) error {
 		_, err := showObject(a, t, numberTableColumns())
 		return err

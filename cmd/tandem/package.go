@@ -10,16 +10,17 @@ import (
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
 func (a *app) packageCommand() *cobra.Command {
-	return a.entityCommand(fsm.SubjectPackage, a.packageBuy(), a.packageBought())
+	return a.entityCommand(core.SubjectPackage, a.packageBuy(), a.packageBought())
 }
 
 func (a *app) subscriptionCommand() *cobra.Command {
 	type S = client.Subscription
-	n := a.noun(fsm.SubjectSubscription)
+	n := a.noun(core.SubjectSubscription)
 	show := n.show(func(t target) error {
 		_, err := showObject(a, t, []render.Column[S]{
 			col("STATUS", func(s S) any { return s.Status }),
@@ -30,7 +31,7 @@ func (a *app) subscriptionCommand() *cobra.Command {
 		})
 		return err
 	})
-	return group(n.name(), fsm.SubjectSubscription.Entity().Help, n.list(), show, n.create(), n.set(), n.remove())
+	return group(n.name(), fsm.EntityOf(core.SubjectSubscription).Help, n.list(), show, n.create(), n.set(), n.remove())
 }
 
 // packageBuy charges an account for a package.

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/render"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
 func (a *app) phoneCommand() *cobra.Command {
-	n := a.noun(fsm.SubjectPhone)
+	n := a.noun(core.SubjectPhone)
 	return group("phone", "Phones that register", a.phoneList(), n.show(a.showPhone), n.create(), n.set(), a.phoneDrop(), n.remove())
 }
 

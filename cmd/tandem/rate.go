@@ -11,12 +11,12 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
 func (a *app) rateCommand() *cobra.Command {
-	n := a.noun(fsm.SubjectRateTable)
+	n := a.noun(core.SubjectRateTable)
 	n.shorthands = tableShorthands
 	table := group("table", "Rate tables", a.rateTableList(), a.rateTableShow(), n.create(), n.set(), a.rateTableRemove())
 	return group("rate", "What calls cost", table, a.rateList(), a.rateGet(), a.rateAt(), a.rateSet(), a.rateClose(),

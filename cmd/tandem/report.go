@@ -13,6 +13,8 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/client"
 	"tandem/node/office/report"
 	"tandem/node/office/report/export"
@@ -20,7 +22,7 @@ import (
 
 // reportCommands returns the command of all reports, profit as a short form, and those of their settings.
 func (a *app) reportCommands() []*cobra.Command {
-	all := []*cobra.Command{a.scheduleCommand(), a.entityCommand(fsm.SubjectLetterhead, a.logoCommand())}
+	all := []*cobra.Command{a.scheduleCommand(), a.entityCommand(core.SubjectLetterhead, a.logoCommand())}
 	var kinds []*cobra.Command
 	for _, k := range report.Kinds() {
 		if kinds = append(kinds, a.reportCommand(k)); k.Name == "profit" {
@@ -132,7 +134,7 @@ func (a *app) rebuildCommand() *cobra.Command {
 
 func (a *app) scheduleCommand() *cobra.Command {
 	type S = client.ReportSchedule
-	n := a.noun(fsm.SubjectReportSchedule)
+	n := a.noun(core.SubjectReportSchedule)
 	show := n.show(func(t target) error {
 		_, err := showObject(a, t, []render.Column[S]{
 			col("NEXT", func(s S) any { return s.Next }),
@@ -153,10 +155,10 @@ func (a *app) logoCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if len(logo) > fsm.MaxLogo {
-			return badUsage("%s has %d bytes, at most %d are possible: 700 by 200 pixels are enough", args[1], len(logo), fsm.MaxLogo)
+		if len(logo) > exports.MaxLogo {
+			return badUsage("%s has %d bytes, at most %d are possible: 700 by 200 pixels are enough", args[1], len(logo), exports.MaxLogo)
 		}
-		_, err = c.PatchObject(ctx, fsm.SubjectLetterhead.Entity(), args[0], client.Patch{"logo": base64.StdEncoding.EncodeToString(logo)})
+		_, err = c.PatchObject(ctx, fsm.EntityOf(core.SubjectLetterhead), args[0], client.Patch{"logo": base64.StdEncoding.EncodeToString(logo)})
 		if err != nil {
 			return err
 		}

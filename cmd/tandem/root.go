@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tandem/cmd/tandem/render"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -181,18 +181,18 @@ func (a *app) root() *cobra.Command {
 	}
 	add("node", a.initCommand(), a.serveCommand(), a.statusCommand(), a.membersCommand(), a.nodeCommand(), a.raftCommand(), a.upgradeCommand(), a.backupCommand(), a.recoverCommand(), a.configCommand())
 	add("objects", a.applyCommand(), a.accountCommand(), a.gatewayCommand(), a.phoneCommand(), a.rateCommand(), a.calendarCommand(),
-		a.entityCommand(fsm.SubjectGatewayGroup), a.entityCommand(fsm.SubjectTimeRule), a.entityCommand(fsm.SubjectExchangeRate),
-		a.entityCommand(fsm.SubjectNumberList), a.entityCommand(fsm.SubjectNumberGroup),
-		a.numberTableCommand(), a.entityCommand(fsm.SubjectArea), a.entityCommand(fsm.SubjectLookup), a.numberCommand(),
+		a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule), a.entityCommand(core.SubjectExchangeRate),
+		a.entityCommand(core.SubjectNumberList), a.entityCommand(core.SubjectNumberGroup),
+		a.numberTableCommand(), a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup), a.numberCommand(),
 		a.packageCommand(), a.subscriptionCommand(), a.paramCommand(), a.userCommand(), a.tokenCommand(), a.auditCommand())
 	add("calls", a.callsCommand(), a.soundCommand(), a.cdrCommand(), a.trafficCommand(), a.routeCommand(), a.blacklistCommand())
 	add("objects", a.paymentCommand(), a.currencyCommand())
 	add("calls", a.reportCommands()...)
 	add("calls", a.reconcileCommand(), a.sinkCommand(), a.eventsCommand())
-	add("calls", a.fraudCommand(), a.entityCommand(fsm.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(fsm.SubjectNetworkList, a.networkImport()))
+	add("calls", a.fraudCommand(), a.entityCommand(core.SubjectFraudRule, a.fraudDryRun()), a.entityCommand(core.SubjectNetworkList, a.networkImport()))
 	add("tools", a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand(), a.contextCommand(), a.versionCommand())
 	add("node", a.clusterCommand())
-	add("node", a.alarmCommand(), a.entityCommand(fsm.SubjectAlarmRule), a.channelCommand())
+	add("node", a.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), a.channelCommand())
 	root.AddCommand(a.watchdogCommand(), a.manCommand())
 	root.SetHelpCommand(a.helpCommand())
 	a.completeNames(root)

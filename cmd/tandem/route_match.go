@@ -8,6 +8,7 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -24,9 +25,9 @@ func (a *app) routeMatch() *cobra.Command {
 	match := func(ctx context.Context, c *client.Client, number string) (client.NumberMatch, error) {
 		switch {
 		case *list != "":
-			return c.TestNumber(ctx, fsm.SubjectNumberList.Entity(), *list, number)
+			return c.TestNumber(ctx, fsm.EntityOf(core.SubjectNumberList), *list, number)
 		case *group != "":
-			return c.TestNumber(ctx, fsm.SubjectNumberGroup.Entity(), *group, number)
+			return c.TestNumber(ctx, fsm.EntityOf(core.SubjectNumberGroup), *group, number)
 		}
 		trial := client.DialPlanTrial{Number: number}
 		for _, rule := range *plan {

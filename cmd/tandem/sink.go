@@ -10,6 +10,8 @@ import (
 
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/client"
 	sinks "tandem/node/office/sink/target"
 )
@@ -39,12 +41,12 @@ func (a *app) sinkCommand() *cobra.Command {
 		}
 		return render.List(a.printer(), all, columns)
 	})
-	n := a.noun(fsm.SubjectSink)
+	n := a.noun(core.SubjectSink)
 	show := n.show(func(t target) error {
 		_, err := showObject(a, t, slices.Concat(columns, details))
 		return err
 	})
-	return group(n.name(), fsm.SubjectSink.Entity().Help, list, show, n.create(), n.set(), n.remove(), a.sinkSeek(), a.sinkSQL())
+	return group(n.name(), fsm.EntityOf(core.SubjectSink).Help, list, show, n.create(), n.set(), n.remove(), a.sinkSeek(), a.sinkSQL())
 }
 
 func (a *app) sinkSeek() *cobra.Command {
@@ -68,7 +70,7 @@ func (a *app) sinkSeek() *cobra.Command {
 func (a *app) sinkSQL() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "sql postgres|clickhouse", Short: "Print the definition of the table, or ten reports over it",
-		ValidArgs: []string{fsm.SinkPostgres, fsm.SinkClickHouse}, Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
+		ValidArgs: []string{exports.SinkPostgres, exports.SinkClickHouse}, Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		Example: "  tandem sink sql postgres --queries",
 	}
 	table := cmd.Flags().String("table", sinks.DefaultTable, "name of the table")

@@ -8,14 +8,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/render"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/api"
 	"tandem/node/client"
 	"tandem/node/host/config"
 )
 
 func (a *app) userCommand() *cobra.Command {
-	return a.entityCommand(fsm.SubjectUser, a.userUnlock(), a.userSessions(), a.userSignOut(), a.userRescue())
+	return a.entityCommand(core.SubjectUser, a.userUnlock(), a.userSessions(), a.userSignOut(), a.userRescue())
 }
 
 func (a *app) userUnlock() *cobra.Command {

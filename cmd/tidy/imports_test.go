@@ -42,7 +42,7 @@ var imports = map[string][]string{
 // folder and in the folders after it. The parent package may import all of them, and none of them may import it.
 var orders = map[string][]string{
 	"fsm": {
-		"access", "exports", "alarms", "calls", "members", "fraud", "directory", "ledger", "rates", "lists", "core",
+		"access", "exports", "alarms", "calls", "fraud", "directory", "ledger", "rates", "lists", "members", "core",
 		"table", "route", "number", "numtable", "schema",
 	},
 	"node": {"api", "monitor", "office", "edge", "failover", "call", "data", "notify", "host", "client"},

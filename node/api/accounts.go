@@ -8,6 +8,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -38,13 +40,13 @@ func tagged(tag string, op huma.Operation) huma.Operation {
 	return op
 }
 
-type accountResource = resource[*fsm.Account, client.AccountSettings, client.Account]
+type accountResource = resource[*ledger.Account, client.AccountSettings, client.Account]
 
 func (s *server) accounts() accountResource {
 	return accountResource{
 		server: s, tag: "accounts", roles: []string{client.RoleBilling}, prepare: checkTimeZone,
-		status: func(st *fsm.State, a *fsm.Account, out *client.Account) {
-			out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), st.SpentToday(a)
+		status: func(st *fsm.State, a *ledger.Account, out *client.Account) {
+			out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), st.Ledger.SpentToday(a)
 			out.Arrears = a.Arrears
 			out.Live, out.CallsTotal, out.Created = a.Live, a.CallsTotal, timeOf(a.Created)
 		},
@@ -68,9 +70,9 @@ type payment struct {
 // of the request and the state machine's first result alone, so that a retry
 // gets the same one.
 func (s *server) pay(adjust bool) func(context.Context, *payment) (*object[client.Posted], error) {
-	kind := fsm.TransferPayment
+	kind := ledger.TransferPayment
 	if adjust {
-		kind = fsm.TransferAdjustment
+		kind = ledger.TransferAdjustment
 	}
 	return func(ctx context.Context, in *payment) (*object[client.Posted], error) {
 		if err := needKey(in.Key); err != nil {
@@ -80,11 +82,11 @@ func (s *server) pay(adjust bool) func(context.Context, *payment) (*object[clien
 		if err != nil {
 			return nil, err
 		}
-		var typ fsm.PaymentType
+		var typ ledger.PaymentType
 		if in.Body.Opening {
-			typ = fsm.PaymentOpening
+			typ = ledger.PaymentOpening
 		}
-		r, err := s.commit(ctx, in.Key, &fsm.TopUp{
+		r, err := s.commit(ctx, in.Key, &ledger.TopUp{
 			Type: typ, Method: in.Body.Method, Reference: in.Body.Reference,
 			Account: in.ID, Amount: in.Body.Amount, Adjust: adjust, Memo: in.Body.Memo, Actor: actorOf(asking(ctx).token),
 		})
@@ -101,9 +103,9 @@ func (s *server) pay(adjust bool) func(context.Context, *payment) (*object[clien
 // currencyOf returns an account's currency. If the payment names one, it has to
 // be that.
 func (s *server) currencyOf(account, given string) (string, error) {
-	var a fsm.Account
+	var a ledger.Account
 	var found bool
-	s.cfg.State.View(func(st *fsm.State) { a, found = st.Account(account) })
+	s.cfg.State.View(func(st *fsm.State) { a, found = st.Ledger.Account(account) })
 	switch {
 	case !found:
 		return "", notThere("account %q", account).hint("tandem account list")
@@ -114,7 +116,7 @@ func (s *server) currencyOf(account, given string) (string, error) {
 }
 
 // actorOf is how the ledger names who asked.
-func actorOf(t fsm.Token) string {
+func actorOf(t access.Token) string {
 	if t.Name != "" {
 		return t.Name
 	}

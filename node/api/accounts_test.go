@@ -10,6 +10,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -131,7 +133,7 @@ func TestPaymentIsPaidOnce(t *testing.T) {
 	if _, err = w.admin.TopUp(ctx, "acme", pay, "inv-7"); err != nil {
 		t.Error(err)
 	}
-	if a, _ := w.state.Account("acme"); a.Balance.Funds != 120_000_001 {
+	if a, _ := w.state.Ledger.Account("acme"); a.Balance.Funds != 120_000_001 {
 		t.Errorf("balance %s", a.Balance.Funds)
 	}
 	_, err = shop.TopUp(ctx, "acme", client.Payment{Amount: 1, Currency: "EUR"}, "")
@@ -154,7 +156,7 @@ func TestLedgerWithGaps(t *testing.T) {
 		if missing { // as after a snapshot was installed
 			w.mu.Lock()
 			w.index++
-			w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []fsm.Command{{Body: &fsm.TopUp{Account: "acme", Amount: 1}}}})
+			w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []core.Command{{Body: &ledger.TopUp{Account: "acme", Amount: 1}}}})
 			w.mu.Unlock()
 		}
 		if list, err := w.admin.Ledger(t.Context(), client.LedgerQuery{Account: "acme"}); err != nil || list.Partial != missing {
@@ -202,7 +204,7 @@ func TestPages(t *testing.T) {
 	ctx := t.Context()
 	var want []string
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
-		w.must(&fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD"}})
+		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD"}})
 		want = append(want, id)
 	}
 	var got []string

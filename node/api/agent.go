@@ -11,34 +11,36 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
 // agentOperations are all that an agent's token may use, with the kind of record that the
 // path names. This file decides what it sees; what it may change, the state machine does.
-var agentOperations = map[string]fsm.SubjectKind{
+var agentOperations = map[string]core.SubjectKind{
 	"list-schemas": 0, "list-accounts": 0, "list-phones": 0, "list-rate-tables": 0, "list-subscriptions": 0,
 	"search-cdrs": 0, "get-cdr": 0, "put-account": 0,
 
-	"get-account": fsm.SubjectAccount, "patch-account": fsm.SubjectAccount, "delete-account": fsm.SubjectAccount,
-	"lock-account": fsm.SubjectAccount, "unlock-account": fsm.SubjectAccount, "top-up": fsm.SubjectAccount, "adjust": fsm.SubjectAccount,
-	"account-ledger": fsm.SubjectAccount, "list-purchases": fsm.SubjectAccount,
+	"get-account": core.SubjectAccount, "patch-account": core.SubjectAccount, "delete-account": core.SubjectAccount,
+	"lock-account": core.SubjectAccount, "unlock-account": core.SubjectAccount, "top-up": core.SubjectAccount, "adjust": core.SubjectAccount,
+	"account-ledger": core.SubjectAccount, "list-purchases": core.SubjectAccount,
 
 	"list-reports": 0, "get-report": 0, "export-report": 0, // confined by reports.narrow
 
 	"search-calls": 0, "get-call": 0,
 
-	"get-phone": fsm.SubjectPhone, "patch-phone": fsm.SubjectPhone, "get-subscription": fsm.SubjectSubscription,
+	"get-phone": core.SubjectPhone, "patch-phone": core.SubjectPhone, "get-subscription": core.SubjectSubscription,
 
-	"get-rate-table": fsm.SubjectRateTable, "list-rates": fsm.SubjectRateTable, "get-rate": fsm.SubjectRateTable, "export-rates": fsm.SubjectRateTable,
-	"set-rate": fsm.SubjectRateTable, "close-rate": fsm.SubjectRateTable, "rollback-rates": fsm.SubjectRateTable,
-	"patch-rate-table": fsm.SubjectRateTable, "delete-rate-table": fsm.SubjectRateTable, "import-rates": fsm.SubjectRateTable, "put-rate-table": 0,
-	"list-rate-versions": fsm.SubjectRateTable, "diff-rates": fsm.SubjectRateTable, "make-price-list": fsm.SubjectRateTable,
+	"get-rate-table": core.SubjectRateTable, "list-rates": core.SubjectRateTable, "get-rate": core.SubjectRateTable, "export-rates": core.SubjectRateTable,
+	"set-rate": core.SubjectRateTable, "close-rate": core.SubjectRateTable, "rollback-rates": core.SubjectRateTable,
+	"patch-rate-table": core.SubjectRateTable, "delete-rate-table": core.SubjectRateTable, "import-rates": core.SubjectRateTable, "put-rate-table": 0,
+	"list-rate-versions": core.SubjectRateTable, "diff-rates": core.SubjectRateTable, "make-price-list": core.SubjectRateTable,
 
-	"put-phone": 0, "delete-phone": fsm.SubjectPhone, "list-payments": 0, "zero-account": fsm.SubjectAccount,
+	"put-phone": 0, "delete-phone": core.SubjectPhone, "list-payments": 0, "zero-account": core.SubjectAccount,
 
 	"list-mapping-gateways": 0, "put-mapping-gateway": 0,
-	"get-mapping-gateway": fsm.SubjectMapping, "patch-mapping-gateway": fsm.SubjectMapping, "delete-mapping-gateway": fsm.SubjectMapping,
+	"get-mapping-gateway": core.SubjectMapping, "patch-mapping-gateway": core.SubjectMapping, "delete-mapping-gateway": core.SubjectMapping,
 }
 
 // confinedTo returns the agent to whose branch the asker is confined; empty: none.
@@ -53,8 +55,8 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
 		p.RetryAfter = time.Second
 		return p
 	}
-	about := fsm.Subject{Kind: agentOperations[op], ID: ctx.Param("id")}
-	own, written := true, fsm.Time(0)
+	about := core.Subject{Kind: agentOperations[op], ID: ctx.Param("id")}
+	own, written := true, core.Time(0)
 	switch op {
 	case "list-payments", "search-cdrs":
 		query.Del("gateway") // trying names would show carriers
@@ -62,7 +64,7 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
 		if query.Get("account") == "" {
 			query.Set("account", agent)
 		}
-		about = fsm.Subject{Kind: fsm.SubjectAccount, ID: query.Get("account")}
+		about = core.Subject{Kind: core.SubjectAccount, ID: query.Get("account")}
 	case "search-calls":
 		query.Set("account", agent)
 	case "get-call":
@@ -74,11 +76,11 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
 		written = r.At
 	}
 	s.cfg.State.View(func(st *fsm.State) {
-		if a, _ := st.Account(agent); about == (fsm.Subject{Kind: fsm.SubjectRateTable, ID: a.RateTable}) {
+		if a, _ := st.Ledger.Account(agent); about == (core.Subject{Kind: core.SubjectRateTable, ID: a.RateTable}) {
 			own = op != "list-rate-versions" && op != "diff-rates" && !query.Has("from") // versions to come are the seller's
 			query = portal{}.narrow(scopeRateTable, query)
 		} else if about.Kind != 0 {
-			own = st.InBranch(agent, st.AccountOf(about))
+			own = st.Ledger.InBranch(agent, st.Access.AccountOf(about))
 		} else if written != 0 && written < a.Created { // of an earlier account of its name
 			own = false
 		}
@@ -92,10 +94,10 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *refusal {
 
 // visibleSince returns from when on the asker may see the history of an account. Names are used
 // again, and customers change their sellers.
-func (s *server) visibleSince(ctx context.Context, account string) (since fsm.Time) {
+func (s *server) visibleSince(ctx context.Context, account string) (since core.Time) {
 	_, inPortal := portalOf(asking(ctx))
 	s.cfg.State.View(func(st *fsm.State) {
-		switch a, _ := st.Account(account); {
+		switch a, _ := st.Ledger.Account(account); {
 		case inPortal || confinedTo(ctx) == account:
 			since = a.Created
 		case confinedTo(ctx) != "":
@@ -151,7 +153,7 @@ func (agent branch) redact(body any) (any, error) {
 }
 
 // portal is the agent as a customer, who sees the customer's side of its calls.
-func (agent branch) portal() portal { return portal{&fsm.Account{ID: string(agent)}} }
+func (agent branch) portal() portal { return portal{&ledger.Account{ID: string(agent)}} }
 
 func (branch) account(a client.Account) client.Account {
 	a.Note = ""
@@ -185,7 +187,7 @@ func (agent branch) place(r *client.CDR) int {
 }
 
 func (agent branch) cdr(r client.CDR) client.CDR {
-	out := portal{&fsm.Account{ID: r.Account}}.cdr(r)
+	out := portal{&ledger.Account{ID: r.Account}}.cdr(r)
 	out.Agents = r.Agents[:agent.place(&r)+1]
 	return out
 }

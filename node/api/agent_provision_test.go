@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -107,7 +108,7 @@ func TestResellerLimits(t *testing.T) {
 func TestResellerSeesNoEarlierHistory(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	w.owned(&fsm.EndCall{Call: w.place(1, "8613800138000"), Epoch: 1, How: fsm.EndDecision, Reason: fsm.EndCommitTimeout})
+	w.owned(&calls.EndCall{Call: w.place(1, "8613800138000"), Epoch: 1, How: calls.EndDecision, Reason: core.EndCommitTimeout})
 	north, admin := w.agentToken("north"), w.token(client.RoleAdmin)
 	w.script(admin, `200 POST /accounts/acme/zero {}`)
 	w.at = w.at.Add(time.Second)

@@ -8,12 +8,17 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
 func (w *world) agentToken(agent string) string {
 	w.t.Helper()
-	made, _, err := w.admin.CreateToken(w.t.Context(), client.TokenSettings{Name: agent, Role: fsm.RoleAgent, Agent: agent})
+	made, _, err := w.admin.CreateToken(w.t.Context(), client.TokenSettings{Name: agent, Role: access.RoleAgent, Agent: agent})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -24,10 +29,10 @@ func (w *world) agentToken(agent string) string {
 func TestAgentSeesOnlyItsBranch(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1001", Account: "acme"}})
-	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1002", Account: "bakery", Routes: []string{"telco-out"}}})
-	w.must(&fsm.Put{Record: &fsm.MappingGateway{ID: "bakery", Account: "bakery", Access: fsm.Access{User: "b"}, Routes: []string{"telco-out"}, Note: "haggles"}})
-	w.owned(&fsm.EndCall{Call: w.place(1, "8613800138000"), Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal})
+	w.must(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme"}})
+	w.must(&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "bakery", Routes: []string{"telco-out"}}})
+	w.must(&fsm.Put{Record: &directory.MappingGateway{ID: "bakery", Account: "bakery", Access: directory.Access{User: "b"}, Routes: []string{"telco-out"}, Note: "haggles"}})
+	w.owned(&calls.EndCall{Call: w.place(1, "8613800138000"), Epoch: 1, How: calls.EndFact, Reason: core.EndNormal})
 	var everything client.Identity
 	_, text := w.request(http.MethodGet, "/api/v1/session", w.token(client.RoleAdmin), "")
 	if err := json.Unmarshal([]byte(text), &everything); err != nil {
@@ -54,7 +59,7 @@ func TestAgentSeesOnlyItsBranch(t *testing.T) {
 			t.Errorf("it is not shown %s", text)
 		}
 	}
-	v := w.user("of-north", client.Patch{"role": fsm.RolePortal, "account": "north"})
+	v := w.user("of-north", client.Patch{"role": access.RolePortal, "account": "north"})
 	v.signIn(200, "of-north", userPassword, "")
 	if body := v.gets(200, "GET /cdrs", "").Body.String(); hidden.MatchString(body) || !strings.Contains(body, "bakery") {
 		t.Errorf("its portal shows %s", body)
@@ -67,9 +72,9 @@ func TestAgentSeesOnlyItsBranch(t *testing.T) {
 func TestAgentChangesOnlyItsCustomers(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1002", Account: "bakery"}})
-	w.must(&fsm.Put{Record: &fsm.Account{ID: "broker", Type: fsm.Client, Currency: "USD", IsAgent: true, Commission: 1}})
-	w.must(&fsm.Put{Record: &fsm.Account{ID: "brought", Type: fsm.Client, Currency: "USD", Agent: "broker"}})
+	w.must(&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "bakery"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "broker", Type: ledger.Client, Currency: "USD", IsAgent: true, Commission: 1}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "brought", Type: ledger.Client, Currency: "USD", Agent: "broker"}})
 	north, broker, admin := w.agentToken("north"), w.agentToken("broker"), w.token(client.RoleAdmin)
 	const customer = `{"type":"client","currency":"USD","agent":"north"}`
 	for _, c := range []struct {

@@ -9,6 +9,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/monitor"
 	"tandem/node/notify/alarm"
@@ -18,9 +20,9 @@ func (s *server) addAlarms(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("alarms", operation(api, method, path, id, summary, roles...))
 	}
-	resource[*fsm.AlarmRule, client.AlarmRuleSettings, client.AlarmRule]{
+	resource[*alarms.AlarmRule, client.AlarmRuleSettings, client.AlarmRule]{
 		server: s, tag: "alarms", roles: []string{client.RoleOperator},
-		prepare: func(r *fsm.AlarmRule, _ map[string]any) error { return wrongSettings(monitor.CheckRule(r)) },
+		prepare: func(r *alarms.AlarmRule, _ map[string]any) error { return wrongSettings(monitor.CheckRule(r)) },
 	}.serve(api)
 	list := op(http.MethodGet, "/alarms", "list-alarms", "List the alarms that are not closed, the gravest first")
 	list.Metadata[metaLocal] = true // it is needed most when there is no leader
@@ -72,7 +74,7 @@ type raiseAlarm struct {
 
 func (s *server) raiseAlarm(ctx context.Context, in *raiseAlarm) (*object[client.Alarm], error) {
 	b := &in.Body
-	r, err := s.commit(ctx, in.Key, &fsm.RaiseAlarm{Subject: b.Subject, Severity: fsm.SeverityNamed(b.Severity), Text: fsm.SymptomText(b.Text), Next: fsm.SymptomText(b.Next)})
+	r, err := s.commit(ctx, in.Key, &alarms.RaiseAlarm{Subject: b.Subject, Severity: core.SeverityNamed(b.Severity), Text: alarms.SymptomText(b.Text), Next: alarms.SymptomText(b.Next)})
 	if err != nil {
 		return nil, err
 	}
@@ -87,8 +89,8 @@ type setAlarm struct {
 
 func (s *server) setAlarm(ctx context.Context, in *setAlarm) (*object[client.Alarm], error) {
 	by := authorOf(ctx)
-	r, err := s.commit(ctx, in.Key, &fsm.SetAlarm{
-		ID: in.ID, State: fsm.AlarmStateNamed(in.Body.State), For: in.Body.For.Duration(), By: cmp.Or(by.Name, by.Token), Note: fsm.SymptomText(in.Body.Note),
+	r, err := s.commit(ctx, in.Key, &alarms.SetAlarm{
+		ID: in.ID, State: alarms.AlarmStateNamed(in.Body.State), For: in.Body.For.Duration(), By: cmp.Or(by.Name, by.Token), Note: alarms.SymptomText(in.Body.Note),
 	})
 	if err != nil {
 		return nil, err
@@ -107,11 +109,13 @@ func (s *server) alarmEvents(ctx context.Context, in *alarmQuery) (*page[client.
 	if err != nil {
 		return nil, err
 	}
-	match := func(e *fsm.AlarmEvent) bool {
+	match := func(e *alarms.AlarmEvent) bool {
 		return (in.Alarm == 0 || e.Alarm.ID == in.Alarm) && (in.Since.IsZero() || e.At >= logTime(in.Since))
 	}
-	get := func(st *fsm.State, _ string, limit int) []fsm.AlarmEvent { return st.AlarmEvents(before, limit, match) }
-	return pageOf(ctx, s, &in.Paging, get, func(e *fsm.AlarmEvent) string { return strconv.FormatUint(e.Seq, 10) }, nil, monitor.ShowEvent)
+	get := func(st *fsm.State, _ string, limit int) []alarms.AlarmEvent {
+		return st.Alarms.AlarmEvents(before, limit, match)
+	}
+	return pageOf(ctx, s, &in.Paging, get, func(e *alarms.AlarmEvent) string { return strconv.FormatUint(e.Seq, 10) }, nil, monitor.ShowEvent)
 }
 
 func (s *server) deliveries(ctx context.Context, in *Paging) (*page[client.Delivery], error) {
@@ -119,8 +123,8 @@ func (s *server) deliveries(ctx context.Context, in *Paging) (*page[client.Deliv
 	if err != nil {
 		return nil, err
 	}
-	get := func(st *fsm.State, _ string, limit int) []fsm.Delivery { return st.Deliveries(after, limit) }
-	return pageOf(ctx, s, in, get, func(d *fsm.Delivery) string { return strconv.FormatUint(d.ID, 10) }, nil, func(d *fsm.Delivery) client.Delivery {
+	get := func(st *fsm.State, _ string, limit int) []alarms.Delivery { return st.Alarms.Deliveries(after, limit) }
+	return pageOf(ctx, s, in, get, func(d *alarms.Delivery) string { return strconv.FormatUint(d.ID, 10) }, nil, func(d *alarms.Delivery) client.Delivery {
 		e := monitor.ShowEvent(&d.Event)
 		return client.Delivery{ID: d.ID, Channel: d.Channel, At: e.At, Change: e.Change, Alarm: e.Alarm, Attempts: d.Attempts, Due: timeOf(d.Due), Error: d.Error}
 	})

@@ -31,6 +31,10 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
 	"tandem/node/api/console"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
@@ -46,7 +50,7 @@ import (
 type Proposer interface {
 	// Propose commits a command and returns its result after the local replica
 	// has applied it. Key is its idempotency key, or empty.
-	Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
+	Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 }
 
 // State is the local replica of the state machine.
@@ -67,7 +71,7 @@ type Cluster interface {
 // Call-IDs, and those of our legs of the call, unless it is zero. What is found is
 // good even with an error, which says which nodes did not answer.
 type Traces interface {
-	Trace(ctx context.Context, call fsm.CallID, callIDs []string) ([]trace.Message, error)
+	Trace(ctx context.Context, call core.CallID, callIDs []string) ([]trace.Message, error)
 }
 
 // Config is what the API is made of.
@@ -86,24 +90,24 @@ type Config struct {
 	Chaos    Breaker      // nil: this node is not to be broken on purpose
 	Vault    *vault.Vault // seals passwords towards gateways
 	// Lookups asks the servers of lookups; nil: none is asked.
-	Lookups func(context.Context, []fsm.Question) []fsm.LookupAnswer
+	Lookups func(context.Context, []calls.Question) []calls.LookupAnswer
 	// Ping sends OPTIONS to a gateway; nil: this node sends no SIP.
-	Ping func(context.Context, *fsm.RoutingGateway) ([]health.Ping, error)
+	Ping func(context.Context, *directory.RoutingGateway) ([]health.Ping, error)
 	// Now returns the present log time; nil: that of the last entry.
-	Now func() fsm.Time
+	Now func() core.Time
 	// Ready says why the node takes no calls at the moment; nil: it does. A nil
 	// func is always ready.
 	Ready func() error
 	// Events is what subscribers follow; nil: there is nothing.
 	Events *events.Feed
 	// SinkStatus says how a sink is doing; nil: nobody knows.
-	SinkStatus func(*fsm.State, *fsm.Sink) client.SinkStatus
+	SinkStatus func(*fsm.State, *exports.Sink) client.SinkStatus
 	// Certificates returns those that this node shows or relies on; nil: none.
 	Certificates func() []client.Certificate
 	// Alarms returns what is wrong, as all nodes see it; nil: nobody knows.
 	Alarms func(ctx context.Context) []alarm.Alarm
 	// MediaStats asks the owner of a live call what each side has sent. It may be nil.
-	MediaStats func(ctx context.Context, owner fsm.NodeID, id fsm.CallID) ([2]fsm.MediaStats, error)
+	MediaStats func(ctx context.Context, owner core.NodeID, id core.CallID) ([2]calls.MediaStats, error)
 	// Authenticated hears of each request that is authenticated. It may be nil.
 	Authenticated func(request context.Context)
 	// RefusedSignIns counts passwords that were wrong, locked out or too many. It may be nil.
@@ -158,7 +162,7 @@ type server struct {
 
 	// Filled while the operations are registered.
 	operations []*huma.Operation
-	editors    map[fsm.SubjectKind]editor
+	editors    map[core.SubjectKind]editor
 }
 
 // New returns the handler of the API.
@@ -176,7 +180,7 @@ func New(cfg Config) (http.Handler, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &server{
-		cfg: cfg, log: cfg.Logger, turns: newTurns(), editors: map[fsm.SubjectKind]editor{},
+		cfg: cfg, log: cfg.Logger, turns: newTurns(), editors: map[core.SubjectKind]editor{},
 		limits:        newLimits(maxRate, maxBurst),
 		portalLimits:  newLimits(portalRate, portalBurst),
 		numberImport:  make(chan struct{}, 1),

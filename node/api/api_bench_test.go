@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -18,9 +21,9 @@ func (p plain) View(fn func(*fsm.State)) { fn(p.state) }
 func BenchmarkGet(b *testing.B) {
 	made := client.NewCredential()
 	p := plain{state: fsm.New(fsm.Config{})}
-	p.state.Apply(1, fsm.Entry{At: 1, Commands: []fsm.Command{
-		{Body: &fsm.Put{Record: &fsm.Token{ID: made.ID, Role: client.RoleViewer, Hash: made.Hash()}}},
-		{Body: &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}}},
+	p.state.Apply(1, fsm.Entry{At: 1, Commands: []core.Command{
+		{Body: &fsm.Put{Record: &access.Token{ID: made.ID, Role: client.RoleViewer, Hash: made.Hash()}}},
+		{Body: &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}}},
 	}})
 	s := &server{cfg: Config{Node: "n1", State: p}, limits: newLimits(maxRate, maxBurst)}
 	mux := http.NewServeMux()

@@ -14,6 +14,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -38,7 +41,7 @@ type auditQuery struct {
 	Until client.Time `query:"until" doc:"Changes before"`
 }
 
-func (q *auditQuery) match(a *fsm.Audited) bool {
+func (q *auditQuery) match(a *access.Audited) bool {
 	return (q.By == "" || a.By.Name == q.By || a.By.Token == q.By) && (q.Kind == "" || a.About.Kind.String() == q.Kind) &&
 		(q.ID == "" || a.About.ID == q.ID) && (q.Since.IsZero() || a.At >= logTime(q.Since)) && (q.Until.IsZero() || a.At < logTime(q.Until))
 }
@@ -49,14 +52,14 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 		return nil, err
 	}
 	role := asking(ctx).token.Role
-	match := func(a *fsm.Audited) bool { return in.match(a) && s.maySeeChanges(role, a.About.Kind) }
-	var found []fsm.Audited
+	match := func(a *access.Audited) bool { return in.match(a) && s.maySeeChanges(role, a.About.Kind) }
+	var found []access.Audited
 	var index uint64
-	revisions := map[fsm.Subject]uint64{}
+	revisions := map[core.Subject]uint64{}
 	s.cfg.State.View(func(st *fsm.State) {
-		found, index = st.Trail(before, in.Limit, match), st.Index()
+		found, index = st.Access.Trail(before, in.Limit, match), st.Index()
 		for i := range found {
-			revisions[found[i].About] = st.Revision(found[i].About)
+			revisions[found[i].About] = st.Access.Revision(found[i].About)
 		}
 	})
 	items := make([]client.AuditedChange, 0, len(found))
@@ -72,16 +75,16 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 
 // maySeeChanges keeps the trail from showing a role what it may not read otherwise, such as
 // who signs in from where.
-func (s *server) maySeeChanges(role string, kind fsm.SubjectKind) bool {
-	if kind == fsm.SubjectToken {
-		kind = fsm.SubjectUser
+func (s *server) maySeeChanges(role string, kind core.SubjectKind) bool {
+	if kind == core.SubjectToken {
+		kind = core.SubjectUser
 	}
 	read := s.editors[kind].read
 	return role == client.RoleAuditor || read == nil || permitted(role, read)
 }
 
 // showAudited shows a change of a record that now has the given revision.
-func (s *server) showAudited(a *fsm.Audited, revision uint64) client.AuditedChange {
+func (s *server) showAudited(a *access.Audited, revision uint64) client.AuditedChange {
 	out := client.AuditedChange{
 		Seq: a.Seq, At: timeOf(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
 		Kind: a.About.Kind.String(), ID: a.About.ID, Action: actionOf(a), Changes: []client.FieldChange{},
@@ -90,14 +93,14 @@ func (s *server) showAudited(a *fsm.Audited, revision uint64) client.AuditedChan
 	if out.Action == "create" && revision != a.Seq {
 		out.Undoable = false
 	}
-	if before, after := a.Records(); before != nil && after != nil {
+	if before, after := fsm.AuditedRecords(a); before != nil && after != nil {
 		out.Changes = append(out.Changes, settingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
-	} else if attempt, ok := a.Command().(*fsm.SignIn); ok {
+	} else if attempt, ok := fsm.AuditedCommand(a).(*access.SignIn); ok {
 		out.Changes = append(out.Changes, client.FieldChange{Field: "device", After: attempt.Session.Agent})
 		if !attempt.Verified {
 			out.Action = "locked out"
 		}
-	} else if command := a.Command(); command != nil {
+	} else if command := fsm.AuditedCommand(a); command != nil {
 		said := map[string]string{}
 		parts(said, reflect.ValueOf(command).Elem())
 		for _, name := range slices.Sorted(maps.Keys(said)) {
@@ -129,14 +132,14 @@ func settingChanges(was, is schema.Fields, withheld []uint16) (out []client.Fiel
 }
 
 // actionOf is what was done, in a word.
-func actionOf(a *fsm.Audited) string {
+func actionOf(a *access.Audited) string {
 	name := a.Action.String()
 	switch {
 	case strings.HasPrefix(name, "Delete"), strings.HasPrefix(name, "Remove"):
 		return "remove"
 	case strings.HasPrefix(name, "Put") && len(a.Before) == 0 && len(a.After) > 0:
 		return "create"
-	case strings.HasPrefix(name, "Put"), strings.HasPrefix(name, "Set") && a.About.Kind == fsm.SubjectParameter:
+	case strings.HasPrefix(name, "Put"), strings.HasPrefix(name, "Set") && a.About.Kind == core.SubjectParameter:
 		return "change"
 	}
 	var words strings.Builder
@@ -159,14 +162,14 @@ func parts(out map[string]string, command reflect.Value) {
 				out[name] = x.String()
 			}
 			continue
-		case fsm.Dial: // a callback has two
+		case calls.Dial: // a callback has two
 			dial := map[string]string{}
 			parts(dial, v)
 			for field, value := range dial {
 				out[name+"."+field] = value
 			}
 			continue
-		case fsm.CallID, []byte:
+		case core.CallID, []byte:
 			continue
 		}
 		if v.Kind() == reflect.Struct {

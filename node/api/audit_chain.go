@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/table"
 	"tandem/node/client"
 )
 
@@ -15,21 +17,21 @@ type verifyAudit struct {
 	Contains string `query:"contains" pattern:"^[0-9a-f]{64}$" doc:"A hash that was noted down earlier: the trail up to it has to be what it was"`
 }
 
-func hashOf(a *fsm.Audited) string { return fmt.Sprintf("%x", a.Hash()) }
+func hashOf(a *access.Audited) string { return fmt.Sprintf("%x", a.Hash()) }
 
 func (s *server) verifyAudit(_ context.Context, in *verifyAudit) (*object[client.AuditChain], error) {
-	var trail, page []fsm.Audited
+	var trail, page []access.Audited
 	for before := uint64(0); ; before = trail[len(trail)-1].Seq {
-		s.cfg.State.View(func(st *fsm.State) { page = st.Trail(before, fsm.MaxPage, nil) })
+		s.cfg.State.View(func(st *fsm.State) { page = st.Access.Trail(before, table.MaxPage, nil) })
 		if len(page) == 0 {
 			break
 		}
 		trail = append(trail, page...)
 	}
-	if err := fsm.VerifyTrail(trail); err != nil {
+	if err := access.VerifyTrail(trail); err != nil {
 		return nil, problem(http.StatusConflict, client.CodeConflict, "%v", err).hint("compare with the other nodes and with your exports")
 	}
-	if in.Contains != "" && !slices.ContainsFunc(trail, func(a fsm.Audited) bool { return hashOf(&a) == in.Contains }) {
+	if in.Contains != "" && !slices.ContainsFunc(trail, func(a access.Audited) bool { return hashOf(&a) == in.Contains }) {
 		return nil, problem(http.StatusConflict, client.CodeConflict, "none of the %d changes that are kept has this hash", len(trail)).
 			hint("unless it is older than all of them, the trail was rewritten: compare with your exports")
 	}

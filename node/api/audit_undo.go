@@ -10,6 +10,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -31,28 +33,28 @@ func withoutAnswer[I, O any](handle func(context.Context, I) (O, error)) func(co
 
 // undoing is a change to be undone, with the present state of its record.
 type undoing struct {
-	fsm.Audited
+	access.Audited
 	Keyed
-	current  fsm.Record // nil: it is not there
+	current  core.Record // nil: it is not there
 	revision uint64
 	latest   uint64 // the newest change of the record, of any kind
 }
 
 // undoOf returns what undoes a change, or nil if nothing does: it has moved money, or the
 // trail does not keep all that was lost. Each of them, repeated, finds nothing left to do.
-func (s *server) undoOf(a *fsm.Audited) func(context.Context, *undoing) error {
+func (s *server) undoOf(a *access.Audited) func(context.Context, *undoing) error {
 	isMerged := func(f *schema.Field) bool { return f.Kind == schema.KindObject && f.Items == 0 } // by a patch, not replaced
-	before, after := a.Records()
+	before, after := fsm.AuditedRecords(a)
 	switch _, known := s.editors[a.About.Kind]; {
 	case !known || before == nil || after == nil:
-	case a.Action == fsm.KindPut && len(a.Before) == 0:
+	case a.Action == core.KindPut && len(a.Before) == 0:
 		return s.undoCreation
 	case len(a.Withheld) > 0:
-	case a.Action == fsm.KindSetParameter:
+	case a.Action == core.KindSetParameter:
 		return s.undoParameter
-	case a.Action == fsm.KindDelete && !slices.Contains(withContents, a.About.Kind):
+	case a.Action == core.KindDelete && !slices.Contains(withContents, a.About.Kind):
 		return s.undoRemoval
-	case a.Action == fsm.KindPut && !slices.ContainsFunc(schema.Of(before).Unlike(schema.Of(after)), isMerged):
+	case a.Action == core.KindPut && !slices.ContainsFunc(schema.Of(before).Unlike(schema.Of(after)), isMerged):
 		return s.undoSettings
 	}
 	return nil
@@ -60,7 +62,7 @@ func (s *server) undoOf(a *fsm.Audited) func(context.Context, *undoing) error {
 
 // withContents are the entities that their settings do not bring back: prices or numbers would be
 // missing, a fee would be charged again, or a sink would have lost its place.
-var withContents = []fsm.SubjectKind{fsm.SubjectRateTable, fsm.SubjectNumberTable, fsm.SubjectSubscription, fsm.SubjectSink}
+var withContents = []core.SubjectKind{core.SubjectRateTable, core.SubjectNumberTable, core.SubjectSubscription, core.SubjectSink}
 
 type undoChange struct {
 	Keyed
@@ -70,10 +72,10 @@ type undoChange struct {
 func (s *server) undo(ctx context.Context, in *undoChange) (*object[client.Done], error) {
 	u := &undoing{Keyed: in.Keyed}
 	s.cfg.State.View(func(st *fsm.State) {
-		if found := st.Trail(in.Seq+1, 1, nil); len(found) == 1 && found[0].Seq == in.Seq {
+		if found := st.Access.Trail(in.Seq+1, 1, nil); len(found) == 1 && found[0].Seq == in.Seq {
 			u.Audited = found[0]
-			u.current, u.revision = st.Record(u.About), st.Revision(u.About)
-			u.latest = st.Trail(0, 1, func(a *fsm.Audited) bool { return a.About == u.About })[0].Seq
+			u.current, u.revision = st.Record(u.About), st.Access.Revision(u.About)
+			u.latest = st.Access.Trail(0, 1, func(a *access.Audited) bool { return a.About == u.About })[0].Seq
 		}
 	})
 	undo, who := s.undoOf(&u.Audited), asking(ctx)
@@ -104,7 +106,7 @@ func (s *server) undoSettings(ctx context.Context, u *undoing) error {
 	if u.current == nil {
 		return changedAgain(u.About)
 	}
-	before, after := u.Records()
+	before, after := fsm.AuditedRecords(&u.Audited)
 	old := schema.Of(before).Unlike(schema.Of(after)).Unlike(schema.Of(u.current))
 	for _, f := range schema.Of(u.current).Unlike(schema.Of(after)) {
 		if old.Numbered(f.Number) != nil {
@@ -131,7 +133,7 @@ func (s *server) undoCreation(ctx context.Context, u *undoing) error {
 }
 
 func (s *server) undoRemoval(ctx context.Context, u *undoing) error {
-	before, _ := u.Records()
+	before, _ := fsm.AuditedRecords(&u.Audited)
 	if u.current != nil {
 		if len(schema.Of(before).Unlike(schema.Of(u.current))) > 0 {
 			return changedAgain(u.About)
@@ -146,12 +148,12 @@ func (s *server) undoRemoval(ctx context.Context, u *undoing) error {
 }
 
 func (s *server) undoParameter(ctx context.Context, u *undoing) error {
-	p, err := fsm.LookupParameter(u.About.ID)
+	p, err := core.LookupParameter(u.About.ID)
 	if err != nil {
 		return err
 	}
-	valueOf := func(r fsm.Record) string { return r.(*fsm.SetParameter).Value }
-	before, after := u.Records()
+	valueOf := func(r core.Record) string { return r.(*core.SetParameter).Value }
+	before, after := fsm.AuditedRecords(&u.Audited)
 	old := valueOf(before)
 	if len(u.Before) == 0 {
 		old = p.Default
@@ -160,7 +162,7 @@ func (s *server) undoParameter(ctx context.Context, u *undoing) error {
 	case old:
 		return nil
 	case valueOf(after):
-		_, err := s.commitAt(ctx, u.Key, authorOf(ctx), u.revision, &fsm.SetParameter{Name: p.Name, Value: old})
+		_, err := s.commitAt(ctx, u.Key, authorOf(ctx), u.revision, &core.SetParameter{Name: p.Name, Value: old})
 		return err
 	}
 	return changedAgain(u.About)

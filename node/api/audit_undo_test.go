@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -16,10 +18,10 @@ func TestUndo(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	w.business()
 	set := func(p client.Patch) (seq uint64) {
-		if _, err := w.admin.PatchObject(ctx, fsm.SubjectAccount.Entity(), "acme", p); err != nil {
+		if _, err := w.admin.PatchObject(ctx, fsm.EntityOf(core.SubjectAccount), "acme", p); err != nil {
 			t.Fatal(err)
 		}
-		w.View(func(st *fsm.State) { seq = st.Trail(0, 1, nil)[0].Seq })
+		w.View(func(st *fsm.State) { seq = st.Access.Trail(0, 1, nil)[0].Seq })
 		return seq
 	}
 	first, second, _ := set(client.Patch{"max_calls": 5}), set(client.Patch{"max_calls": 9}), set(client.Patch{"name": "Acme"})
@@ -47,7 +49,7 @@ func TestUndoOfCreationsRemovalsAndParameters(t *testing.T) {
 	operator := &visitor{world: w, ticket: w.token(client.RoleOperator)}
 	change := func(request, body string) (undo string) {
 		admin.gets(200, request, body)
-		w.View(func(st *fsm.State) { undo = fmt.Sprintf("POST /audit/%d/undo", st.Trail(0, 1, nil)[0].Seq) })
+		w.View(func(st *fsm.State) { undo = fmt.Sprintf("POST /audit/%d/undo", st.Access.Trail(0, 1, nil)[0].Seq) })
 		return undo
 	}
 	const gateway, parameter = " /gateways/routing/telco-out", " /params/SS_MAX_LOGIN_FAILED"
@@ -78,11 +80,11 @@ func TestSignInsAreAudited(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	olga := w.user("olga", client.Patch{"role": "viewer"})
-	w.must(&fsm.SetParameter{Name: "SS_MAX_LOGIN_FAILED", Value: "3"})
+	w.must(&core.SetParameter{Name: "SS_MAX_LOGIN_FAILED", Value: "3"})
 	olga.signIn(200, "olga", userPassword, "")
 	w.user("guest", client.Patch{"role": "portal", "account": "acme"}).signIn(200, "guest", userPassword, "")
 	for _, from := range slices.Repeat([]string{"192.0.2.66", "192.0.2.67"}, 5) {
-		w.apply("", &fsm.SignIn{User: "olga", Source: from, Session: fsm.Session{From: from}})
+		w.apply("", &access.SignIn{User: "olga", Source: from, Session: access.Session{From: from}})
 	}
 	for role, want := range map[string]string{
 		client.RoleAuditor:  "locked out olga 192.0.2.66; create guest 127.0.0.1; sign in olga 192.0.2.1; create olga 127.0.0.1; ",
@@ -113,12 +115,12 @@ func TestAuditChain(t *testing.T) {
 	_, err = auditor.VerifyAudit(ctx, strings.Repeat("0", 64))
 	wants(t, err, http.StatusConflict, client.CodeConflict)
 
-	var altered []fsm.Audited
-	w.View(func(st *fsm.State) { altered = st.Trail(0, 100, nil) })
+	var altered []access.Audited
+	w.View(func(st *fsm.State) { altered = st.Access.Trail(0, 100, nil) })
 	shortened := slices.Concat(altered[:3], altered[4:])
 	altered[3].By.Name = "somebody else"
-	for _, forged := range [][]fsm.Audited{altered, shortened} {
-		if err := fsm.VerifyTrail(forged); !errors.Is(err, fsm.ErrChain) {
+	for _, forged := range [][]access.Audited{altered, shortened} {
+		if err := access.VerifyTrail(forged); !errors.Is(err, core.ErrChain) {
 			t.Errorf("a forged trail passes: %v", err)
 		}
 	}

@@ -16,13 +16,15 @@ import (
 	"golang.org/x/time/rate"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
 // asker is who makes a request.
 type asker struct {
-	token    fsm.Token // a user has one that is made of name and role
-	signedIn *signedIn // nil: an API token asks
+	token    access.Token // a user has one that is made of name and role
+	signedIn *signedIn    // nil: an API token asks
 	request  *http.Request
 	from     string // IP address
 	reason   string // the purpose, if one was given
@@ -156,22 +158,22 @@ func (s *server) refuse(ctx huma.Context, p *refusal) {
 // authenticate finds the token of an Authorization header. Its secret is
 // compared in constant time, also when there is no such token, so that neither
 // ids nor secrets can be guessed by the clock.
-func (s *server) authenticate(header string) (fsm.Token, *refusal) {
+func (s *server) authenticate(header string) (access.Token, *refusal) {
 	scheme, text, _ := strings.Cut(header, " ")
 	if header == "" || !strings.EqualFold(scheme, "Bearer") {
-		return fsm.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "no token").
+		return access.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "no token").
 			hint("send Authorization: Bearer tandem_<id>_<secret> (--token or TANDEM_TOKEN)")
 	}
 	given, err := client.ParseCredential(strings.TrimSpace(text))
 	if err != nil {
-		return fsm.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "%v", err).
+		return access.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "%v", err).
 			hint("check --token or TANDEM_TOKEN")
 	}
-	var token fsm.Token
+	var token access.Token
 	var found bool
-	var now fsm.Time
+	var now core.Time
 	s.cfg.State.View(func(st *fsm.State) {
-		token, found = st.Token(given.ID)
+		token, found = st.Access.Token(given.ID)
 		now = st.At()
 	})
 	if given.ID == rescueID {
@@ -184,12 +186,12 @@ func (s *server) authenticate(header string) (fsm.Token, *refusal) {
 		p := problem(http.StatusServiceUnavailable, client.CodeNoLeader, "this node cannot know the token yet: %v", s.ready()).
 			hint("try again in a moment, or ask another node")
 		p.RetryAfter = retryAfter
-		return fsm.Token{}, p
+		return access.Token{}, p
 	case !found || !same:
-		return fsm.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "the token is not known, or its secret is wrong").
+		return access.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "the token is not known, or its secret is wrong").
 			hint("it may have been revoked; an administrator makes another: tandem token create")
 	case token.Expires != 0 && token.Expires <= now:
-		return fsm.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "token %q expired at %s", token.ID, timeOf(token.Expires)).
+		return access.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "token %q expired at %s", token.ID, timeOf(token.Expires)).
 			hint("an administrator makes another: tandem token create")
 	}
 	return token, nil
@@ -197,11 +199,11 @@ func (s *server) authenticate(header string) (fsm.Token, *refusal) {
 
 // permitted reports whether a role may use an operation. One without roles is for all staff.
 func permitted(role string, op *huma.Operation) bool {
-	if role == fsm.RoleAgent {
+	if role == access.RoleAgent {
 		_, listed := agentOperations[op.OperationID]
 		return listed || portalOperations[op.OperationID] == scopeNone // one's own login
 	}
-	if role == fsm.RolePortal {
+	if role == access.RolePortal {
 		return portalOperations[op.OperationID] != 0
 	}
 	roles, _ := op.Metadata[metaRoles].([]string)
@@ -209,11 +211,11 @@ func permitted(role string, op *huma.Operation) bool {
 }
 
 // authorize refuses a token whose role may not use an operation, and says which may.
-func authorize(t fsm.Token, op *huma.Operation) *refusal {
+func authorize(t access.Token, op *huma.Operation) *refusal {
 	if permitted(t.Role, op) {
 		return checkScopes(&t, op)
 	}
-	if t.Role == fsm.RolePortal || t.Role == fsm.RoleAgent {
+	if t.Role == access.RolePortal || t.Role == access.RoleAgent {
 		return problem(http.StatusForbidden, client.CodeForbidden, "%s %s is for the provider's staff", op.Method, client.Prefix+op.Path).hint("ask your provider")
 	}
 	roles, _ := op.Metadata[metaRoles].([]string)

@@ -10,6 +10,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/node/client"
 )
 
@@ -65,7 +66,7 @@ func TestWrongTokens(t *testing.T) {
 	good := w.token(client.RoleViewer)
 	gone := client.NewCredential()
 	old := client.NewCredential()
-	w.must(&fsm.Put{Record: &fsm.Token{
+	w.must(&fsm.Put{Record: &access.Token{
 		ID: old.ID, Name: "old", Role: client.RoleAdmin, Hash: old.Hash(), Expires: epoch.Add(time.Minute),
 	}})
 	w.wait(2 * time.Minute)

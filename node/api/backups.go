@@ -10,7 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/alarms"
 	"tandem/node/client"
 )
 
@@ -45,7 +45,7 @@ func (s *server) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, e
 		// The client may hang up as soon as it has the seal.
 		noting, cancel := context.WithTimeout(context.WithoutCancel(ctx.Context()), 5*time.Second)
 		defer cancel()
-		if _, err := s.cfg.Proposer.Propose(noting, cluster.PriorityStart, "", &fsm.BackupTaken{}); err != nil {
+		if _, err := s.cfg.Proposer.Propose(noting, cluster.PriorityStart, "", &alarms.BackupTaken{}); err != nil {
 			s.log.Warn("time of the backup not recorded", "err", err)
 		}
 	}}, nil

@@ -12,6 +12,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/fraud"
 	"tandem/fsm/number"
 	"tandem/node/client"
 	"tandem/sip"
@@ -49,10 +52,10 @@ func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.Bl
 	if err != nil {
 		return nil, err
 	}
-	var records []fsm.BlacklistEntry
+	var records []fraud.BlacklistEntry
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
-		records, index = st.BlacklistEntries(fsm.BlacklistKind(choose(in.List, blacklistKinds())), after, in.Limit), st.Index()
+		records, index = st.Fraud.BlacklistEntries(fraud.BlacklistKind(choose(in.List, blacklistKinds())), after, in.Limit), st.Index()
 	})
 	next := ""
 	if len(records) == in.Limit {
@@ -69,11 +72,11 @@ func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.Bl
 }
 
 // blacklistKey is what names an entry: a cursor. No part of it has a space.
-func blacklistKey(b *fsm.BlacklistEntry) string {
+func blacklistKey(b *fraud.BlacklistEntry) string {
 	return strings.Join([]string{strconv.Itoa(int(b.List)), b.Scope, b.Account, b.Number}, " ")
 }
 
-func (p *Paging) afterBlock() (*fsm.BlacklistEntry, error) {
+func (p *Paging) afterBlock() (*fraud.BlacklistEntry, error) {
 	text, err := p.after()
 	if err != nil || text == "" {
 		return nil, err
@@ -86,7 +89,7 @@ func (p *Paging) afterBlock() (*fsm.BlacklistEntry, error) {
 	if err != nil {
 		return nil, badField("query.cursor", p.Cursor, "is no cursor of this list")
 	}
-	return &fsm.BlacklistEntry{List: fsm.BlacklistKind(list), Scope: parts[1], Account: parts[2], Number: parts[3]}, nil
+	return &fraud.BlacklistEntry{List: fraud.BlacklistKind(list), Scope: parts[1], Account: parts[2], Number: parts[3]}, nil
 }
 
 type getBlacklistEntries struct {
@@ -100,9 +103,9 @@ func (s *server) why(ctx context.Context, in *getBlacklistEntries) (*page[client
 	if err != nil {
 		return nil, err
 	}
-	var records []fsm.BlacklistEntry
+	var records []fraud.BlacklistEntry
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) { records, index = st.BlacklistEntriesOf(n), st.Index() })
+	s.cfg.State.View(func(st *fsm.State) { records, index = st.Fraud.BlacklistEntriesOf(n), st.Index() })
 	if len(records) == 0 {
 		return nil, notThere("%q in the dynamic blacklist", n).hint("tandem blacklist list")
 	}
@@ -127,16 +130,16 @@ func blockable(text string) (string, error) {
 }
 
 // listOf is the list that an entry belongs to.
-func listOf(entry, asked string) (fsm.BlacklistKind, error) {
-	list := fsm.BlacklistKind(choose(asked, blacklistKinds()))
+func listOf(entry, asked string) (fraud.BlacklistKind, error) {
+	list := fraud.BlacklistKind(choose(asked, blacklistKinds()))
 	_, err := netip.ParseAddr(entry)
 	switch address := err == nil; {
-	case address && (list == 0 || list == fsm.Addresses):
-		return fsm.Addresses, nil
-	case address || list == fsm.Addresses:
+	case address && (list == 0 || list == fraud.Addresses):
+		return fraud.Addresses, nil
+	case address || list == fraud.Addresses:
 		return 0, badField("body.list", asked, "is not the list for %s", entry)
 	}
-	return max(list, fsm.Malicious), nil
+	return max(list, fraud.Malicious), nil
 }
 
 type putBlacklistEntry struct {
@@ -155,16 +158,16 @@ func (s *server) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (
 	if err != nil {
 		return nil, err
 	}
-	b := fsm.BlacklistEntry{
+	b := fraud.BlacklistEntry{
 		Number: n, List: list,
 		Scope: in.Body.Scope, Account: in.Body.Account, Memo: in.Body.Memo,
 	}
-	r, err := s.commit(ctx, "", &fsm.PutBlacklistEntry{BlacklistEntry: b, For: time.Duration(in.Body.For), Forever: in.Body.Forever})
+	r, err := s.commit(ctx, "", &fraud.PutBlacklistEntry{BlacklistEntry: b, For: time.Duration(in.Body.For), Forever: in.Body.Forever})
 	if err != nil {
 		return nil, err
 	}
 	s.cfg.State.View(func(st *fsm.State) {
-		for _, stored := range st.BlacklistEntriesOf(n) {
+		for _, stored := range st.Fraud.BlacklistEntriesOf(n) {
 			if blacklistKey(&stored) == blacklistKey(&b) {
 				b = stored
 			}
@@ -186,20 +189,20 @@ func (s *server) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEn
 		return nil, err
 	}
 	if in.List != "" {
-		return s.remove(ctx, "", &fsm.DeleteBlacklistEntry{
-			Number: n, List: fsm.BlacklistKind(choose(in.List, blacklistKinds())), Scope: in.Scope,
+		return s.remove(ctx, "", &fraud.DeleteBlacklistEntry{
+			Number: n, List: fraud.BlacklistKind(choose(in.List, blacklistKinds())), Scope: in.Scope,
 		})
 	}
-	var records []fsm.BlacklistEntry
-	s.cfg.State.View(func(st *fsm.State) { records = st.BlacklistEntriesOf(n) })
-	records = slices.DeleteFunc(records, func(b fsm.BlacklistEntry) bool { return in.Scope != "" && in.Scope != b.Scope })
+	var records []fraud.BlacklistEntry
+	s.cfg.State.View(func(st *fsm.State) { records = st.Fraud.BlacklistEntriesOf(n) })
+	records = slices.DeleteFunc(records, func(b fraud.BlacklistEntry) bool { return in.Scope != "" && in.Scope != b.Scope })
 	if len(records) == 0 {
 		return nil, notThere("%q in the dynamic blacklist", n).hint("tandem blacklist list")
 	}
-	seen := map[fsm.DeleteBlacklistEntry]bool{}
+	seen := map[fraud.DeleteBlacklistEntry]bool{}
 	out := &object[client.Done]{}
 	for _, b := range records {
-		body := fsm.DeleteBlacklistEntry{Number: n, List: b.List, Scope: b.Scope}
+		body := fraud.DeleteBlacklistEntry{Number: n, List: b.List, Scope: b.Scope}
 		if seen[body] {
 			continue
 		}
@@ -214,7 +217,7 @@ func (s *server) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEn
 	return out, nil
 }
 
-func showBlacklistEntry(b *fsm.BlacklistEntry) client.BlacklistEntry {
+func showBlacklistEntry(b *fraud.BlacklistEntry) client.BlacklistEntry {
 	return client.BlacklistEntry{
 		Number: b.Number, List: b.List.String(), Scope: b.Scope, Account: b.Account, Manual: b.Manual,
 		Since: timeOf(b.Since), Until: timeOf(b.Until), Limit: b.Limit, Count: b.Count, Window: client.Seconds(b.Window),
@@ -232,7 +235,7 @@ func (s *server) dryRunBlacklist(ctx context.Context, in *struct{ Body client.Bl
 		return nil, p
 	}
 	defer s.replaying.Unlock()
-	var replay fsm.BlacklistReplay
+	var replay calls.BlacklistReplay
 	out := &object[client.BlacklistDryRun]{Body: client.BlacklistDryRun{Listings: []client.Listing{}}}
 	s.cfg.State.View(func(st *fsm.State) { replay.Params, out.Index = st.Params(), st.Index() })
 	for name, value := range in.Body.Parameters {
@@ -241,14 +244,15 @@ func (s *server) dryRunBlacklist(ctx context.Context, in *struct{ Body client.Bl
 		}
 	}
 	run := &out.Body
-	if run.Records, run.Since, err = s.eachOfLastDay(ctx, replay.Add); err != nil {
+	add := func(st *fsm.State, r *calls.CDR) { replay.Add(st.Calls, r) }
+	if run.Records, run.Since, err = s.eachOfLastDay(ctx, add); err != nil {
 		return nil, s.unavailable(err)
 	}
 	for i, l := range replay.Listings() {
 		run.Numbers, run.Refused, run.Answered = i+1, run.Refused+l.Refused, run.Answered+l.Answered
 		if i < maxListings {
 			run.Listings = append(run.Listings, client.Listing{
-				Number: l.Number, List: fsm.BlacklistKind(l.List).String(), Account: l.Account, At: timeOf(fsm.Time(l.Last)), Refused: l.Refused, Answered: l.Answered,
+				Number: l.Number, List: fraud.BlacklistKind(l.List).String(), Account: l.Account, At: timeOf(core.Time(l.Last)), Refused: l.Refused, Answered: l.Answered,
 			})
 		}
 	}

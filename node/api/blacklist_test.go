@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -15,27 +16,27 @@ import (
 func (w *world) randomCalls() (refused int) {
 	w.business()
 	random := rand.New(rand.NewPCG(1, 2))
-	source, _ := fsm.ParseAddr("192.0.2.10:5060")
-	const calls, longest = 200, 8
-	var ends [calls + longest][]*fsm.EndCall
+	source, _ := core.ParseAddr("192.0.2.10:5060")
+	const callCount, longest = 200, 8
+	var ends [callCount + longest][]*calls.EndCall
 	for i := range ends {
 		w.wait(10 * time.Second)
 		for _, end := range ends[i] {
 			w.owned(end)
 		}
-		if i >= calls {
+		if i >= callCount {
 			continue
 		}
-		id, until, answered := fsm.CallID{1, byte(i)}, i+1+random.IntN(longest), random.IntN(2) == 0
-		start := &fsm.StartCall{Call: id, Source: source, Caller: fmt.Sprint(44200 + random.IntN(6)), Callee: fmt.Sprint(8613800 + random.IntN(20))}
-		if w.tryOwned(start).Code != fsm.OK {
+		id, until, answered := core.CallID{1, byte(i)}, i+1+random.IntN(longest), random.IntN(2) == 0
+		start := &calls.StartCall{Call: id, Source: source, Caller: fmt.Sprint(44200 + random.IntN(6)), Callee: fmt.Sprint(8613800 + random.IntN(20))}
+		if w.tryOwned(start).Code != core.OK {
 			refused++
 			continue
 		}
-		end := &fsm.EndCall{Call: id, Epoch: 1, How: fsm.EndFact, Reason: fsm.EndCanceled}
-		if w.owned(&fsm.Progress{Call: id, Epoch: 1}); answered {
-			w.owned(&fsm.AnswerCall{Call: id, Epoch: 1})
-			end.Reason = fsm.EndNormal
+		end := &calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, Reason: core.EndCanceled}
+		if w.owned(&calls.Progress{Call: id, Epoch: 1}); answered {
+			w.owned(&calls.AnswerCall{Call: id, Epoch: 1})
+			end.Reason = core.EndNormal
 		}
 		ends[until] = append(ends[until], end)
 	}
@@ -55,7 +56,7 @@ func TestBlacklistDryRunPredictsApply(t *testing.T) {
 	} {
 		strict := newWorld(t)
 		for name, value := range parameters {
-			strict.must(&fsm.SetParameter{Name: name, Value: value})
+			strict.must(&core.SetParameter{Name: name, Value: value})
 		}
 		run, err := open.admin.DryRunBlacklist(t.Context(), client.BlacklistTrial{Parameters: parameters})
 		if want := strict.randomCalls(); err != nil || run.Refused != want || want == 0 {

@@ -6,19 +6,20 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
 func (s *server) addCalendars(api huma.API) {
-	resource[*fsm.Calendar, client.CalendarSettings, client.Calendar]{
+	resource[*rates.Calendar, client.CalendarSettings, client.Calendar]{
 		server: s, tag: "calendars", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: resolveZone,
 	}.serve(api)
 }
 
 // resolveZone turns the name of a zone into data: the state asks no time zone database,
 // whose versions differ between nodes.
-func resolveZone(k *fsm.Calendar, given map[string]any) (err error) {
+func resolveZone(k *rates.Calendar, given map[string]any) (err error) {
 	if name, _ := given["zone"].(string); name != "" {
 		if k.Zone, err = zoneNamed(name, time.Now()); err != nil {
 			return badField("body.zone", shown(name), "%v", err)
@@ -32,14 +33,14 @@ func resolveZone(k *fsm.Calendar, given map[string]any) (err error) {
 const yearsAhead = 25
 
 // zoneNamed returns a time zone as data: by its name, or as package fsm reads it.
-func zoneNamed(name string, at time.Time) (fsm.Zone, error) {
+func zoneNamed(name string, at time.Time) (core.Zone, error) {
 	location, err := time.LoadLocation(name)
 	if err != nil || name == "" || name == "Local" {
-		return fsm.ParseZone(name)
+		return core.ParseZone(name)
 	}
 	t := at.AddDate(-1, 0, 0).In(location)
 	_, offset := t.Zone()
-	z := fsm.Zone{Name: name, Offset: time.Duration(offset) * time.Second}
+	z := core.Zone{Name: name, Offset: time.Duration(offset) * time.Second}
 	for last := offset; ; {
 		_, end := t.ZoneBounds()
 		if end.IsZero() || end.After(at.AddDate(yearsAhead, 0, 0)) {
@@ -50,7 +51,7 @@ func zoneNamed(name string, at time.Time) (fsm.Zone, error) {
 		}
 		t = end
 		if _, offset = t.Zone(); offset != last {
-			z.Transitions = append(z.Transitions, fsm.Transition{At: fsm.Time(end.UnixMicro()), Offset: time.Duration(offset) * time.Second})
+			z.Transitions = append(z.Transitions, core.Transition{At: core.Time(end.UnixMicro()), Offset: time.Duration(offset) * time.Second})
 			last = offset
 		}
 	}

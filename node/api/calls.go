@@ -8,7 +8,10 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -39,7 +42,7 @@ func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], 
 	if err != nil {
 		return nil, err
 	}
-	var after fsm.CallID
+	var after core.CallID
 	if text != "" && copy(after[:], text) != len(text) {
 		return nil, badField("query.cursor", in.Cursor, "is no cursor of this list")
 	}
@@ -47,7 +50,7 @@ func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], 
 	var index uint64
 	next := ""
 	s.cfg.State.View(func(st *fsm.State) {
-		records := st.Calls(fsm.CallFilter{Account: in.Account, Owner: fsm.NodeID(in.Node), Number: in.Number}, after, in.Limit)
+		records := st.Calls.List(calls.CallFilter{Account: in.Account, Owner: core.NodeID(in.Node), Number: in.Number}, after, in.Limit)
 		if index = st.Index(); len(records) == in.Limit {
 			next = string(records[len(records)-1].ID[:])
 		}
@@ -78,7 +81,7 @@ type getCall struct {
 	Reading
 }
 
-func (c *OneCall) id() (id fsm.CallID) {
+func (c *OneCall) id() (id core.CallID) {
 	_, _ = hex.Decode(id[:], []byte(c.ID)) // the schema has checked it
 	return id
 }
@@ -87,7 +90,7 @@ func (s *server) call(ctx context.Context, in *getCall) (*object[client.Call], e
 	var out *object[client.Call]
 	var p *refusal
 	s.cfg.State.View(func(st *fsm.State) {
-		if c, ok := st.Call(in.id()); ok {
+		if c, ok := st.Calls.Call(in.id()); ok {
 			out = &object[client.Call]{Index: st.Index(), Body: showCall(st, &c)}
 			return
 		}
@@ -97,7 +100,7 @@ func (s *server) call(ctx context.Context, in *getCall) (*object[client.Call], e
 		return nil, p
 	}
 	if s.cfg.MediaStats != nil {
-		if sides, err := s.cfg.MediaStats(ctx, fsm.NodeID(out.Body.Node), in.id()); err == nil {
+		if sides, err := s.cfg.MediaStats(ctx, core.NodeID(out.Body.Node), in.id()); err == nil {
 			out.Body.MediaA, out.Body.MediaB = showMedia(sides[0]), showMedia(sides[1])
 		}
 	}
@@ -107,7 +110,7 @@ func (s *server) call(ctx context.Context, in *getCall) (*object[client.Call], e
 // goneCall says where a call is that is not live.
 func goneCall(st *fsm.State, in *OneCall) *refusal {
 	p := notThere("live call %s", in.ID)
-	if seq, ok := st.Ended(in.id()); ok && seq != 0 {
+	if seq, ok := st.Calls.Ended(in.id()); ok && seq != 0 {
 		return p.hint("it has ended: tandem cdr show %d", st.Serials().CDR(seq))
 	}
 	return p.hint("tandem calls; ended calls: tandem cdr search")
@@ -116,10 +119,10 @@ func goneCall(st *fsm.State, in *OneCall) *refusal {
 // endCall commits the end, from any node: the owner then hears of it and hangs
 // up both legs.
 func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.Ended], error) {
-	var epoch fsm.Epoch
+	var epoch core.Epoch
 	var p *refusal
 	s.cfg.State.View(func(st *fsm.State) {
-		c, ok := st.Call(in.id())
+		c, ok := st.Calls.Call(in.id())
 		if epoch = c.Epoch; !ok {
 			p = goneCall(st, &in.OneCall)
 		}
@@ -128,17 +131,17 @@ func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.End
 		return nil, p
 	}
 	// A repetition is known by the call alone: it may find another epoch, or none.
-	r, err := s.commitAs(ctx, in.Key, fsm.Change{Request: fsm.Hash(in.id())}, &fsm.EndCall{
-		Call: in.id(), Epoch: epoch, How: fsm.EndDecision, Reason: fsm.EndOperator, By: fsm.ByServer,
+	r, err := s.commitAs(ctx, in.Key, fsm.Change{Request: core.Hash(in.id())}, &calls.EndCall{
+		Call: in.id(), Epoch: epoch, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer,
 		SIPStatus: http.StatusServiceUnavailable, Q850: q850Normal,
 	})
-	if p != nil && (r.Code == fsm.CallEnded || r.Code == fsm.UnknownCall) {
+	if p != nil && (r.Code == core.CallEnded || r.Code == core.UnknownCall) {
 		return nil, p
 	}
 	if err != nil {
 		return nil, err
 	}
-	var serials fsm.Serials
+	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { serials = st.Serials() })
 	return &object[client.Ended]{Index: r.Index, Body: client.Ended{
 		Call: in.ID, CDR: serials.CDR(r.CDR), Fee: r.Fee, Index: r.Index, At: timeOf(r.At),
@@ -149,15 +152,15 @@ func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.End
 const q850Normal = 31
 
 // dialled is the candidate that rings or answered, or nil.
-func dialled(c *fsm.Call) *fsm.Candidate {
-	if int(c.Candidate) < len(c.Candidates) && c.State != fsm.CallStarting {
+func dialled(c *calls.Call) *calls.Candidate {
+	if int(c.Candidate) < len(c.Candidates) && c.State != calls.CallStarting {
 		return &c.Candidates[c.Candidate]
 	}
 	return nil
 }
 
 // egress is the routing gateway that rings or answered.
-func egress(c *fsm.Call) string {
+func egress(c *calls.Call) string {
 	if k := dialled(c); k != nil {
 		return k.Gateway
 	}
@@ -165,23 +168,23 @@ func egress(c *fsm.Call) string {
 }
 
 // isParty reports whether an account is the customer, the carrier or an agent of a call.
-func isParty(c *fsm.Call, account string) bool {
+func isParty(c *calls.Call, account string) bool {
 	k := dialled(c)
 	return c.Account == account || k != nil && k.Vendor == account ||
-		slices.ContainsFunc(c.Agents, func(h fsm.Share) bool { return h.Account == account })
+		slices.ContainsFunc(c.Agents, func(h billing.Share) bool { return h.Account == account })
 }
 
-func showCall(st *fsm.State, c *fsm.Call) client.Call {
+func showCall(st *fsm.State, c *calls.Call) client.Call {
 	at := st.At()
 	out := client.Call{
 		ID: callID(c.ID), State: c.State.String(), Node: string(c.Owner), Epoch: uint64(c.Epoch), Account: c.Account,
 		Ingress: c.Ingress, Egress: egress(c), Caller: c.Caller, Callee: c.Callee, RawCaller: c.RawCaller, RawCallee: c.RawCallee, Routing: c.Ported.Routing,
 		Source: c.Source.String(), SIPCallID: c.SIPCallID, Codec: c.Codec, Started: timeOf(c.Started), Ringing: timeOf(c.Ringing),
 		Answered: timeOf(c.Answered), Currency: c.Currency, Price: c.Rate.Price, Prefix: c.RatePrefix, Area: c.Area, Reserved: c.Reserved,
-		Granted: client.Seconds(c.Granted), Packages: showPrepaid(c.Prepaid), Last: c.LastGrant, Silent: c.Flags&fsm.FlagSilent != 0, Owners: showOwners(c.Owners),
+		Granted: client.Seconds(c.Granted), Packages: showPrepaid(c.Prepaid), Last: c.LastGrant, Silent: c.Flags&calls.FlagSilent != 0, Owners: showOwners(c.Owners),
 	}
 	if k := dialled(c); k != nil {
-		vendor, _ := st.Account(k.Vendor)
+		vendor, _ := st.Ledger.Account(k.Vendor)
 		out.Vendor, out.VendorPrice, out.VendorCurrency, out.SentCallee = k.Vendor, k.Cost.Price, vendor.Currency, k.Callee
 		if c.Answered != 0 {
 			out.VendorCost = k.Cost.Since(c.Answered.Sub(c.Started)).Cost(max(at.Sub(c.Answered), 0))
@@ -195,7 +198,7 @@ func showCall(st *fsm.State, c *fsm.Call) client.Call {
 	return out
 }
 
-func showOwners(list []fsm.Owner) []client.Owner {
+func showOwners(list []calls.Owner) []client.Owner {
 	out := make([]client.Owner, 0, len(list))
 	for _, o := range list {
 		out = append(out, client.Owner{Node: string(o.Node), Epoch: uint64(o.Epoch), Since: timeOf(o.Since)})

@@ -9,6 +9,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/node/call"
 	"tandem/node/client"
@@ -36,17 +38,17 @@ type originateCall struct {
 const maxTestTones = 30
 
 func (s *server) originate(ctx context.Context, in *originateCall) (*object[client.Placed], error) {
-	b := &fsm.Originate{First: dialOf(in.Body.First), Second: dialOf(in.Body.Second), Playback: playbackOf(in.Body.Play)}
+	b := &calls.Originate{First: dialOf(in.Body.First), Second: dialOf(in.Body.Second), Playback: playbackOf(in.Body.Play)}
 	if b.First.Account == "" {
 		return nil, badField("body.first.account", "", "is missing: somebody has to pay")
 	}
 	p := &b.Playback
-	if test := b.First.Gateway != "" && p.Sound == fsm.SoundTone && p.HangUp && p.Times <= maxTestTones; !test && !isAccountant(ctx) {
+	if test := b.First.Gateway != "" && p.Sound == calls.SoundTone && p.HangUp && p.Times <= maxTestTones; !test && !isAccountant(ctx) {
 		return nil, problem(http.StatusForbidden, client.CodeForbidden, "who may call at whose expense is for billing to decide").
 			hint("your role places test calls of up to %d s: tandem gateway test GATEWAY NUMBER --account ACCOUNT", maxTestTones)
 	}
-	var first, second []fsm.Question
-	s.cfg.State.View(func(st *fsm.State) { first, second = b.Questions(st, s.logTime(st)) })
+	var first, second []calls.Question
+	s.cfg.State.View(func(st *fsm.State) { first, second = b.Questions(st.Calls, s.logTime(st)) })
 	b.First.Answers, b.Second.Answers = s.lookUp(ctx, first), s.lookUp(ctx, second)
 	return s.place(ctx, in.Key, in, b)
 }
@@ -60,22 +62,22 @@ func (s *server) transferCall(ctx context.Context, in *transferCall) (*object[cl
 	if _, err := s.codecOf(in.id()); err != nil {
 		return nil, err
 	}
-	keep := map[string]fsm.Party{"caller": fsm.ByCaller, "callee": fsm.ByCallee}[in.Body.Keep]
-	b := &fsm.TransferCall{Call: in.id(), Keep: keep, To: dialOf(in.Body.To), Blind: in.Body.Blind}
-	var questions []fsm.Question
-	s.cfg.State.View(func(st *fsm.State) { questions = b.Questions(st, s.logTime(st)) })
+	keep := map[string]core.Party{"caller": core.ByCaller, "callee": core.ByCallee}[in.Body.Keep]
+	b := &calls.TransferCall{Call: in.id(), Keep: keep, To: dialOf(in.Body.To), Blind: in.Body.Blind}
+	var questions []calls.Question
+	s.cfg.State.View(func(st *fsm.State) { questions = b.Questions(st.Calls, s.logTime(st)) })
 	b.To.Answers = s.lookUp(ctx, questions)
 	return s.place(ctx, in.Key, in, b)
 }
 
 // place commits an order that opens a call. A repetition is known by its request, since lookups
 // may answer otherwise the second time.
-func (s *server) place(ctx context.Context, key string, request any, order fsm.Body) (*object[client.Placed], error) {
+func (s *server) place(ctx context.Context, key string, request any, order core.Body) (*object[client.Placed], error) {
 	if err := needKey(key); err != nil {
 		return nil, err
 	}
 	digest := sha256.Sum256(fmt.Appendf(nil, "%#v", request))
-	r, err := s.commitAs(ctx, key, fsm.Change{Request: fsm.Hash(digest[:])}, order)
+	r, err := s.commitAs(ctx, key, fsm.Change{Request: core.Hash(digest[:])}, order)
 	if err != nil {
 		return nil, err
 	}
@@ -95,19 +97,19 @@ func (s *server) playSound(ctx context.Context, in *playSound) (*object[client.D
 		return nil, problem(http.StatusConflict, client.CodeConflict, "the call talks in %s, and sounds are played in PCMA or PCMU", codec).
 			hint("limit the codecs of one of its gateways: --codecs PCMA,PCMU")
 	}
-	return s.remove(ctx, in.Key, &fsm.Play{Call: in.id(), Playback: playbackOf(in.Body)})
+	return s.remove(ctx, in.Key, &calls.Play{Call: in.id(), Playback: playbackOf(in.Body)})
 }
 
 func (s *server) stopPlayback(ctx context.Context, in *KeyedCall) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.Play{Call: in.id()})
+	return s.remove(ctx, in.Key, &calls.Play{Call: in.id()})
 }
 
 // codecOf refuses an answered call whose media is beyond our reach, which Apply cannot see. About
 // any other call Apply decides, so that a repeated request gets its first answer.
-func (s *server) codecOf(id fsm.CallID) (string, error) {
-	var c fsm.Call
-	s.cfg.State.View(func(st *fsm.State) { c, _ = st.Call(id) })
-	if c.State != fsm.CallAnswered {
+func (s *server) codecOf(id core.CallID) (string, error) {
+	var c calls.Call
+	s.cfg.State.View(func(st *fsm.State) { c, _ = st.Calls.Call(id) })
+	if c.State != calls.CallAnswered {
 		return "", nil
 	}
 	codec, err := call.Codec(&c)
@@ -117,23 +119,23 @@ func (s *server) codecOf(id fsm.CallID) (string, error) {
 	return codec, nil
 }
 
-func dialOf(d client.Dial) fsm.Dial {
-	return fsm.Dial{Account: d.Account, Ingress: d.Ingress, Caller: d.Caller, Callee: d.Callee, Gateway: d.Gateway}
+func dialOf(d client.Dial) calls.Dial {
+	return calls.Dial{Account: d.Account, Ingress: d.Ingress, Caller: d.Caller, Callee: d.Callee, Gateway: d.Gateway}
 }
 
-func playbackOf(p client.Playback) fsm.Playback {
-	to := map[string]fsm.Legs{"caller": fsm.LegA, "callee": fsm.LegB}[p.To]
-	return fsm.Playback{Sound: p.Sound, To: to, Times: p.Times, HangUp: p.HangUp}
+func playbackOf(p client.Playback) calls.Playback {
+	to := map[string]calls.Legs{"caller": calls.LegA, "callee": calls.LegB}[p.To]
+	return calls.Playback{Sound: p.Sound, To: to, Times: p.Times, HangUp: p.HangUp}
 }
 
 // showControl adds what orders have made of a call.
-func showControl(c *fsm.Call, at fsm.Time, out *client.Call) {
+func showControl(c *calls.Call, at core.Time, out *client.Call) {
 	k := c.Controlled()
 	out.Peer, out.Pending = callID(k.Peer), callID(k.Pending)
 	switch k.Vacant {
-	case fsm.LegA:
+	case calls.LegA:
 		out.OnlyParty = "callee"
-	case fsm.LegB:
+	case calls.LegB:
 		out.OnlyParty = "caller"
 	}
 	if c.Answered != 0 && at < k.Playback.Ends(c.Answered) {

@@ -9,6 +9,11 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
+	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/client"
 )
@@ -17,14 +22,14 @@ import (
 func callingWorld(t *testing.T) *world {
 	w := newWorld(t)
 	w.business()
-	w.must(&fsm.NodeUp{Node: "n9", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "203.0.113.99"}}})
+	w.must(&members.NodeUp{Node: "n9", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "203.0.113.99"}}})
 	return w
 }
 
 // refuseAll is the server of every lookup.
-func refuseAll(_ context.Context, questions []fsm.Question) (answers []fsm.LookupAnswer) {
+func refuseAll(_ context.Context, questions []calls.Question) (answers []calls.LookupAnswer) {
 	for _, q := range questions {
-		answers = append(answers, fsm.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Blocked: true})
+		answers = append(answers, calls.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Blocked: true})
 	}
 	return answers
 }
@@ -51,14 +56,14 @@ func TestOriginate(t *testing.T) {
 	}
 	_, err = w.admin.Originate(ctx, "", callback)
 	wants(t, err, http.StatusBadRequest, client.CodeKeyMissing)
-	_, err = w.admin.Play(ctx, callID(w.place(1, "4420733")), client.Playback{Sound: fsm.SoundTone})
+	_, err = w.admin.Play(ctx, callID(w.place(1, "4420733")), client.Playback{Sound: calls.SoundTone})
 	wants(t, err, http.StatusConflict, client.CodeConflict) // it has no media here
 }
 
 func TestOriginateRefusals(t *testing.T) {
 	w := callingWorld(t)
-	w.must(&fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: "4420666", List: fsm.NoAnswer}})
-	w.must(&fsm.Put{Record: &fsm.Lookup{ID: "spam", Prefixes: []string{"44208"}, URL: "https://spam.example/{callee}"}})
+	w.must(&fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: "4420666", List: fraud.NoAnswer}})
+	w.must(&fsm.Put{Record: &directory.Lookup{ID: "spam", Prefixes: []string{"44208"}, URL: "https://spam.example/{callee}"}})
 	type O = client.Origination
 	for _, tt := range []struct {
 		role, want string
@@ -81,7 +86,7 @@ func TestOriginateRefusals(t *testing.T) {
 	} {
 		o := O{
 			First: client.Dial{Account: "acme", Callee: "4420711", Gateway: "telco-out"},
-			Play:  client.Playback{Sound: fsm.SoundTone, Times: maxTestTones, HangUp: true},
+			Play:  client.Playback{Sound: calls.SoundTone, Times: maxTestTones, HangUp: true},
 		}
 		tt.change(&o)
 		_, err := w.as(tt.role).Originate(t.Context(), client.NewKey(), o)
@@ -107,14 +112,14 @@ func TestSounds(t *testing.T) {
 	for i := range 100 {
 		_, _, err = w.admin.PutSound(ctx, fmt.Sprint(i), minute[:8].WAV())
 	}
-	wants(t, err, http.StatusInsufficientStorage, fsm.Full.String())
+	wants(t, err, http.StatusInsufficientStorage, core.Full.String())
 }
 
 func TestFeed(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	for n := range byte(3) {
-		w.owned(&fsm.EndCall{Call: w.place(n+1, "4420711"), Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal})
+		w.owned(&calls.EndCall{Call: w.place(n+1, "4420711"), Epoch: 1, How: calls.EndFact, Reason: core.EndNormal})
 	}
 	for query, want := range map[string]string{"limit=2": "[{1} {2}]", "after=2": "[{3}]", "after=3": "[]", "after=18446744073709551615": "[]"} {
 		var got struct{ Items []struct{ Seq int } }

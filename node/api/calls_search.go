@@ -9,6 +9,9 @@ import (
 	"strings"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -34,10 +37,10 @@ func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[clie
 	has := matcherFor(asking(ctx))
 	var matches []callMatch
 	s.cfg.State.View(func(st *fsm.State) {
-		calls := make([]*fsm.Call, 0, st.Counts().Calls)
-		st.EachCall(func(c *fsm.Call) { calls = append(calls, c) })
-		matches = make([]callMatch, 0, len(calls))
-		for batch := range slices.Chunk(calls, searchBatch) {
+		callList := make([]*calls.Call, 0, st.Counts().Calls)
+		st.Calls.EachCall(func(c *calls.Call) { callList = append(callList, c) })
+		matches = make([]callMatch, 0, len(callList))
+		for batch := range slices.Chunk(callList, searchBatch) {
 			if len(words) > 0 || in.Account != "" {
 				prefetch(batch)
 			}
@@ -55,7 +58,7 @@ func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[clie
 	s.cfg.State.View(func(st *fsm.State) {
 		out.Index = st.Index()
 		for _, m := range matches[offset:min(offset+in.Limit, len(matches))] {
-			if c, live := st.Call(m.id); live {
+			if c, live := st.Calls.Call(m.id); live {
 				out.Body.Items = append(out.Body.Items, showCall(st, &c))
 			}
 		}
@@ -68,7 +71,7 @@ const searchBatch = 64
 
 // prefetch reads what matching is about to need. A search mostly waits for memory, and in
 // so short a loop the processor waits for many calls at once. That halves its time.
-func prefetch(calls []*fsm.Call) {
+func prefetch(calls []*calls.Call) {
 	sum := 0
 	for _, c := range calls {
 		if sum += len(egress(c)) + len(c.Area); c.Caller != "" && c.Callee != "" {
@@ -79,8 +82,8 @@ func prefetch(calls []*fsm.Call) {
 }
 
 type callMatch struct {
-	started fsm.Time
-	id      fsm.CallID
+	started core.Time
+	id      core.CallID
 }
 
 func (a *callMatch) before(b *callMatch) bool {
@@ -108,25 +111,25 @@ func sortWindow(m []callMatch, from, until int) {
 
 // matcherFor searches only the side of a call that the asker may see. Otherwise a customer
 // could find out carriers by trying names, and a carrier customers.
-func matcherFor(who asker) func(c *fsm.Call, word string) bool {
+func matcherFor(who asker) func(c *calls.Call, word string) bool {
 	switch p, confined := portalOf(who); {
-	case confined && p.Type == fsm.Vendor:
-		return func(c *fsm.Call, word string) bool {
+	case confined && p.Type == ledger.Vendor:
+		return func(c *calls.Call, word string) bool {
 			k := dialled(c)
 			return k != nil && strings.Contains(k.Callee, word) || carrierSideHas(c, word)
 		}
 	case confined || who.token.Agent != "":
 		return customerSideHas
 	}
-	return func(c *fsm.Call, word string) bool { return customerSideHas(c, word) || carrierSideHas(c, word) }
+	return func(c *calls.Call, word string) bool { return customerSideHas(c, word) || carrierSideHas(c, word) }
 }
 
-func carrierSideHas(c *fsm.Call, word string) bool {
+func carrierSideHas(c *calls.Call, word string) bool {
 	k := dialled(c)
 	return k != nil && (strings.Contains(k.Gateway, word) || word == k.Vendor)
 }
 
-func customerSideHas(c *fsm.Call, word string) bool {
+func customerSideHas(c *calls.Call, word string) bool {
 	for _, text := range [...]string{c.Caller, c.Callee, c.Account, c.Ingress, c.Area} {
 		if strings.Contains(text, word) {
 			return true

@@ -4,12 +4,12 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 func TestSortWindow(t *testing.T) {
 	const size, window = 100, 7
-	at := func(place int) callMatch { return callMatch{fsm.Time(place / 3), fsm.CallID{byte(place)}} }
+	at := func(place int) callMatch { return callMatch{core.Time(place / 3), core.CallID{byte(place)}} }
 	for from := range size {
 		var matches []callMatch
 		for _, place := range rand.Perm(size) {

@@ -11,6 +11,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
@@ -51,7 +53,7 @@ func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], e
 	}
 	var index uint64
 	var counts fsm.Counts
-	var serials fsm.Serials
+	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { index, counts, serials = st.Index(), st.Counts(), st.Serials() })
 	_, confined := portalOf(asking(ctx)) // a customer must not find out tech prefixes by trying
 	found, err := s.cfg.CDRs.Search(ctx, cdr.Query{
@@ -93,11 +95,11 @@ func rowKey(found *cdr.Page) string {
 }
 
 // endReason finds a reason by its name; no name is any reason.
-func endReason(name string) (fsm.EndReason, bool) {
+func endReason(name string) (core.EndReason, bool) {
 	if name == "" {
 		return 0, true
 	}
-	for r := fsm.EndNormal; r <= fsm.EndTransferred; r++ {
+	for r := core.EndNormal; r <= core.EndTransferred; r++ {
 		if r.String() == name {
 			return r, true
 		}
@@ -108,7 +110,7 @@ func endReason(name string) (fsm.EndReason, bool) {
 // endReasons names all of them.
 func endReasons() string {
 	var names []string
-	for r := fsm.EndNormal; r <= fsm.EndTransferred; r++ {
+	for r := core.EndNormal; r <= core.EndTransferred; r++ {
 		names = append(names, r.String())
 	}
 	return strings.Join(names, ", ")
@@ -118,7 +120,7 @@ func endReasons() string {
 // in the audit trail, which a day of calls would fill.
 func (s *server) chargeExternal(ctx context.Context, in *struct{ Body client.ExternalCall }) (*object[client.Charged], error) {
 	b := &in.Body
-	r, err := s.propose(ctx, "", &fsm.ChargeExternal{
+	r, err := s.propose(ctx, "", &calls.ChargeExternal{
 		Account: b.Account, Reference: b.Reference, Caller: b.Caller, Callee: b.Callee,
 		Answered: logTime(b.Answered), Duration: b.Duration.Duration().Truncate(time.Microsecond), Vendor: b.Vendor,
 	})
@@ -146,9 +148,9 @@ func (s *server) cdr(ctx context.Context, in *getCDR) (*object[client.CDR], erro
 }
 
 // numbered finds the CDR that the outside knows by a number.
-func (s *server) numbered(ctx context.Context, number uint64) (r fsm.CDR, serials fsm.Serials, err error) {
+func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, serials core.Serials, err error) {
 	s.cfg.State.View(func(st *fsm.State) { serials = st.Serials() })
-	seq := fsm.Sequence(number)
+	seq := core.Sequence(number)
 	if serials.CDR(seq) != number {
 		return r, serials, notThere("cdr %d", number).hint("it was lost when the cluster was begun anew: tandem cdr search")
 	}
@@ -165,7 +167,7 @@ func (s *server) numbered(ctx context.Context, number uint64) (r fsm.CDR, serial
 	return r, serials, nil
 }
 
-func (s *server) showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
+func (s *server) showCDR(r *calls.CDR, serials core.Serials) client.CDR {
 	out := client.CDR{
 		Seq: serials.CDR(r.Seq), Index: r.Index, Call: callID(r.Call), Peer: callID(r.Peer), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Vendor: r.Vendor,
 		Ingress: r.Ingress, Egress: r.Egress, Source: r.Source.String(), EgressAddr: r.EgressAddr.String(),
@@ -198,7 +200,7 @@ func (s *server) showCDR(r *fsm.CDR, serials fsm.Serials) client.CDR {
 	return out
 }
 
-func showShares(r *fsm.CDR) (out []client.Share) {
+func showShares(r *calls.CDR) (out []client.Share) {
 	for _, h := range r.Agents {
 		revenue, cost, _ := r.Margin(h.Account)
 		shown := client.Share{Account: h.Account, Fee: h.Fee, Tax: h.TaxRate.Of(h.Fee), Commission: h.Commission, Profit: revenue - cost}
@@ -222,11 +224,11 @@ func showCallRate(table string, version uint64, prefix, area, period string, r b
 	return out
 }
 
-func showMedia(m fsm.MediaStats) client.Media {
+func showMedia(m calls.MediaStats) client.Media {
 	return client.Media{Packets: m.Packets, Bytes: m.Bytes, Lost: m.Lost, Jitter: client.Seconds(m.Jitter)}
 }
 
-func showAttempts(list []fsm.Attempt) []client.Attempt {
+func showAttempts(list []calls.Attempt) []client.Attempt {
 	out := make([]client.Attempt, 0, len(list))
 	for _, a := range list {
 		out = append(out, client.Attempt{
@@ -238,13 +240,13 @@ func showAttempts(list []fsm.Attempt) []client.Attempt {
 }
 
 // profitOf returns the profit of one call: in its own currency, if the vendor has the same.
-func (s *server) profitOf(r *fsm.CDR) (profit billing.Amount, currency string) {
+func (s *server) profitOf(r *calls.CDR) (profit billing.Amount, currency string) {
 	if r.Cost == 0 || r.CostCurrency == r.Currency {
 		return r.Revenue() - r.Cost, r.Currency
 	}
 	s.cfg.State.View(func(st *fsm.State) {
-		revenue, sold := st.InBase(r.Revenue(), r.Currency, r.Ended)
-		if cost, bought := st.InBase(r.Cost, r.CostCurrency, r.Ended); bought == sold {
+		revenue, sold := st.Rates.InBase(r.Revenue(), r.Currency, r.Ended)
+		if cost, bought := st.Rates.InBase(r.Cost, r.CostCurrency, r.Ended); bought == sold {
 			profit, currency = revenue-cost, sold
 		}
 	})

@@ -7,6 +7,8 @@ import (
 	"sort"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
@@ -21,7 +23,7 @@ type followCDRs struct {
 // a program that polls with its last number skips none.
 func (s *server) feed(ctx context.Context, in *followCDRs) (*page[client.CDR], error) {
 	var index, newest uint64
-	var serials fsm.Serials
+	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { index, newest, serials = st.Index(), st.Counts().CDRs, st.Serials() })
 	// Numbers rise over a restore, too, although the last ones before it may be gone.
 	known := sort.Search(int(newest), func(i int) bool { return serials.CDR(uint64(i)+1) > in.After })
@@ -33,7 +35,7 @@ func (s *server) feed(ctx context.Context, in *followCDRs) (*page[client.CDR], e
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
-	slices.SortFunc(records, func(a, b fsm.CDR) int { return cmp.Compare(a.Seq, b.Seq) })
+	slices.SortFunc(records, func(a, b calls.CDR) int { return cmp.Compare(a.Seq, b.Seq) })
 	var items []client.CDR
 	for i := 0; i < len(records) && records[i].Seq == span.First+uint64(i); i++ {
 		items = append(items, s.showCDR(&records[i], serials))

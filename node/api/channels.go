@@ -8,6 +8,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/notify/channel"
 )
@@ -22,9 +24,9 @@ func (s *server) addChannels(api huma.API) {
 		return tagged("alarms", operation(api, method, path, id, summary, client.RoleOperator))
 	}
 	// Whoever sets a URL has the nodes connect to it from inside their network, so only administrators may.
-	resource[*fsm.Channel, client.ChannelSettings, client.Channel]{
+	resource[*alarms.Channel, client.ChannelSettings, client.Channel]{
 		server: s, tag: "alarms", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling},
-		status:  func(_ *fsm.State, c *fsm.Channel, out *client.Channel) { out.HasPassword = c.Password != "" },
+		status:  func(_ *fsm.State, c *alarms.Channel, out *client.Channel) { out.HasPassword = c.Password != "" },
 		prepare: s.prepareChannel,
 	}.serve(api)
 	register(api, op(http.MethodPost, "/channels/{id}/test", "test-channel", "Send a test message from the asked node"), s.testChannel)
@@ -32,7 +34,7 @@ func (s *server) addChannels(api huma.API) {
 	register(api, op(http.MethodDelete, "/channels/{id}/deliveries", "discard-deliveries", "Drop the failed messages of a channel"), s.redeliver(true))
 }
 
-func (s *server) prepareChannel(c *fsm.Channel, given map[string]any) error {
+func (s *server) prepareChannel(c *alarms.Channel, given map[string]any) error {
 	if err := channel.CheckTemplate(c); err != nil {
 		return badField("body.template", "", "%v", err)
 	}
@@ -48,16 +50,16 @@ func (s *server) prepareChannel(c *fsm.Channel, given map[string]any) error {
 
 func (s *server) redeliver(discard bool) func(context.Context, *deleteNamed) (*object[client.Done], error) {
 	return func(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-		return s.remove(ctx, in.Key, &fsm.Redeliver{Channel: in.ID, Discard: discard})
+		return s.remove(ctx, in.Key, &alarms.Redeliver{Channel: in.ID, Discard: discard})
 	}
 }
 
 func (s *server) testChannel(ctx context.Context, in *Named) (*object[client.ChannelTest], error) {
-	about := fsm.Subject{Kind: fsm.SubjectChannel, ID: in.ID}
+	about := core.Subject{Kind: core.SubjectChannel, ID: in.ID}
 	out := &object[client.ChannelTest]{Body: client.ChannelTest{Node: s.cfg.Node}}
-	var c *fsm.Channel
+	var c *alarms.Channel
 	s.cfg.State.View(func(st *fsm.State) {
-		c, _ = st.Record(about).(*fsm.Channel)
+		c, _ = st.Record(about).(*alarms.Channel)
 		out.Index = st.Index()
 	})
 	if c == nil {
@@ -67,7 +69,7 @@ func (s *server) testChannel(ctx context.Context, in *Named) (*object[client.Cha
 	test := client.Notification{
 		ID: client.NewKey(), Attempt: 1, Change: "test", At: now, Cluster: s.cfg.Cluster.Status().ClusterID, Node: s.cfg.Node,
 		Alarm: client.Alarm{State: client.AlarmPending, Group: "channel " + c.ID, Symptom: client.Symptom{
-			Severity: fsm.Warning.String(), Kind: "channel", Subject: c.ID, Text: "is being tested by " + authorOf(ctx).Name,
+			Severity: core.Warning.String(), Kind: "channel", Subject: c.ID, Text: "is being tested by " + authorOf(ctx).Name,
 			Meaning: "messages arrive here", Next: "nothing", Since: now, Nodes: []string{s.cfg.Node},
 		}},
 	}

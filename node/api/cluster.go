@@ -110,7 +110,7 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 // noteOwners adds what operators want to know of who owns what: whatever is not
 // as on a quiet day.
 func noteOwners(out *client.Status, st *fsm.State) {
-	for _, m := range st.Members() {
+	for _, m := range st.Members.List() {
 		n := showNode(st, &m)
 		switch {
 		case !m.Up:
@@ -122,7 +122,7 @@ func noteOwners(out *client.Status, st *fsm.State) {
 		}
 		out.Calls += n.Calls
 	}
-	for _, a := range st.Addresses() {
+	for _, a := range st.Members.Addresses() {
 		if a.Owner != a.Home {
 			out.Away = append(out.Away, showAddress(&a))
 		}
@@ -162,10 +162,10 @@ func (s *server) members(ctx context.Context, _ *Reading) (*page[client.Member],
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		index = st.Index()
-		for _, m := range st.Members() {
+		for _, m := range st.Members.List() {
 			n := of(string(m.Node))
 			n.Witness, n.Up, n.Incarnation, n.Version, n.Level = m.Witness, m.Up, m.Incarnation, m.Version, m.Level
-			n.Calls = st.CountOwnedCalls(m.Node, m.Incarnation)
+			n.Calls = st.Calls.CountOwnedCalls(m.Node, m.Incarnation)
 			for _, a := range m.Addresses {
 				n.Services = append(n.Services, a.IP)
 			}

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -46,10 +48,10 @@ type changing struct {
 
 // edit is a request to change a record, on its way to a command.
 type edit struct {
-	about    fsm.Subject
-	old      fsm.Record // as it was read; nil: it is not there
-	revision uint64     // of old
-	next     fsm.Record
+	about    core.Subject
+	old      core.Record // as it was read; nil: it is not there
+	revision uint64      // of old
+	next     core.Record
 	named    schema.Fields // the settings of next that the request names
 	change   fsm.Change
 	pinned   bool // next was made of more than the request: old must not have changed
@@ -103,9 +105,9 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 }
 
 func (x resource[R, S, T]) begin(ctx context.Context, id string) *edit {
-	e := &edit{about: fsm.Subject{Kind: x.entity().Kind, ID: id}, change: fsm.Change{By: authorOf(ctx)}}
+	e := &edit{about: core.Subject{Kind: x.entity().Kind, ID: id}, change: fsm.Change{By: authorOf(ctx)}}
 	x.server.cfg.State.View(func(st *fsm.State) {
-		e.old, e.next, e.revision = st.Record(e.about), st.Record(e.about), st.Revision(e.about)
+		e.old, e.next, e.revision = st.Record(e.about), st.Record(e.about), st.Access.Revision(e.about)
 	})
 	return e
 }
@@ -131,7 +133,7 @@ func (x resource[R, S, T]) read(e *edit, body []byte) error {
 	}
 	request, err := json.Marshal([]any{e.about, given})
 	sum := sha256.Sum256(request)
-	e.change.Request = fsm.Hash(sum[:])
+	e.change.Request = core.Hash(sum[:])
 	return err
 }
 
@@ -204,19 +206,19 @@ func etag(revision uint64) string { return `"` + strconv.FormatUint(revision, 10
 // isAccountant says whether the asker may decide who pays.
 func isAccountant(ctx context.Context) bool {
 	role := asking(ctx).token.Role
-	return role == client.RoleAdmin || role == client.RoleBilling || role == fsm.RoleAgent
+	return role == client.RoleAdmin || role == client.RoleBilling || role == access.RoleAgent
 }
 
 func isBilling(f *schema.Field) bool { return f.Billing }
 
 // unlike returns the settings that would change a record. A secret counts in any case, or
 // the answer would tell whether it was guessed.
-func unlike(settings schema.Fields, old fsm.Record) schema.Fields {
+func unlike(settings schema.Fields, old core.Record) schema.Fields {
 	return slices.Concat(settings.Unlike(schema.Of(old)), settings.Where(func(f *schema.Field) bool { return f.Secret }))
 }
 
 // spending refuses a change of who pays.
-func spending(about fsm.Subject, billed schema.Fields) error {
+func spending(about core.Subject, billed schema.Fields) error {
 	return problem(http.StatusForbidden, client.CodeForbidden, "%s: who may call at whose expense, and at which prices, is for billing to decide", about).
 		hint("leave %s as it is, or ask somebody with the role billing or admin", billed[0].Name)
 }

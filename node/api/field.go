@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -62,7 +62,7 @@ func nameOf(names []string, i int) string {
 }
 
 // timeOf converts log time; 0 stays zero.
-func timeOf(t fsm.Time) client.Time {
+func timeOf(t core.Time) client.Time {
 	if t == 0 {
 		return client.Time{}
 	}
@@ -70,12 +70,12 @@ func timeOf(t fsm.Time) client.Time {
 }
 
 // now returns the present as log time, which is never far from it.
-func now() fsm.Time { return fsm.Time(time.Now().UnixMicro()) }
+func now() core.Time { return core.Time(time.Now().UnixMicro()) }
 
 // logTime converts to log time; the zero Time stays 0.
-func logTime(t client.Time) fsm.Time {
+func logTime(t client.Time) core.Time {
 	if t.IsZero() {
 		return 0
 	}
-	return fsm.Time(t.UnixMicro())
+	return core.Time(t.UnixMicro())
 }

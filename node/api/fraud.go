@@ -10,6 +10,10 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/fraud"
+	"tandem/fsm/lists"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
@@ -22,8 +26,8 @@ func (s *server) addFraud(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("fraud", operation(api, method, path, id, summary, roles...))
 	}
-	resource[*fsm.FraudRule, client.FraudRuleSettings, client.FraudRule]{server: s, tag: "fraud", roles: roles}.serve(api)
-	resource[*fsm.NetworkList, client.NetworkListSettings, client.NetworkList]{server: s, tag: "fraud", roles: roles}.serve(api)
+	resource[*fraud.FraudRule, client.FraudRuleSettings, client.FraudRule]{server: s, tag: "fraud", roles: roles}.serve(api)
+	resource[*lists.NetworkList, client.NetworkListSettings, client.NetworkList]{server: s, tag: "fraud", roles: roles}.serve(api)
 	register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Try a fraud rule on the calls of the last day", roles...), s.dryRun)
 	register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have broken a fraud rule"), s.incidents)
 	register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Lift all incidents of an account", roles...), s.clearIncidents)
@@ -33,7 +37,7 @@ func (s *server) incidents(ctx context.Context, _ *Reading) (out *page[client.In
 	s.cfg.State.View(func(st *fsm.State) {
 		now := s.logTime(st)
 		var items []client.Incident
-		for _, i := range st.Incidents(now) {
+		for _, i := range st.Fraud.Incidents(now) {
 			items = append(items, client.Incident{
 				Account: i.Account, Rule: i.Rule, Action: i.Action.String(), Since: timeOf(i.Since), Until: timeOf(i.Until),
 				Evidence: i.Evidence, Caller: i.Caller, Callee: i.Callee, Refused: i.Refused, Ended: i.Ended,
@@ -45,15 +49,15 @@ func (s *server) incidents(ctx context.Context, _ *Reading) (out *page[client.In
 }
 
 func (s *server) clearIncidents(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.ClearIncidents{Account: in.ID})
+	return s.remove(ctx, in.Key, &fraud.ClearIncidents{Account: in.ID})
 }
 
 func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRun], error) {
-	about := fsm.Subject{Kind: fsm.SubjectFraudRule, ID: in.ID}
+	about := core.Subject{Kind: core.SubjectFraudRule, ID: in.ID}
 	out := &object[client.DryRun]{Body: client.DryRun{Findings: []client.Finding{}}}
-	var rule *fsm.FraudRule
+	var rule *fraud.FraudRule
 	s.cfg.State.View(func(st *fsm.State) {
-		rule, _ = st.Record(about).(*fsm.FraudRule)
+		rule, _ = st.Record(about).(*fraud.FraudRule)
 		out.Index = st.Index()
 	})
 	if rule == nil {
@@ -65,11 +69,11 @@ func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRu
 	}
 	for _, account := range slices.Sorted(maps.Keys(calls)) {
 		out.Body.Watched += len(calls[account])
-		var replay func([]fsm.PastCall) fsm.Finding
-		s.cfg.State.View(func(st *fsm.State) { replay = st.Replayer(rule, account) })
+		var replay func([]fraud.PastCall) fraud.Finding
+		s.cfg.State.View(func(st *fsm.State) { replay = st.Fraud.Replayer(rule, account) })
 		if f := replay(calls[account]); f.At != 0 {
 			out.Body.Findings = append(out.Body.Findings, client.Finding{
-				Account: account, At: timeOf(fsm.Time(f.At)), Evidence: f.Evidence, Callee: f.Callee, Refused: f.Refused, Fees: f.Fees,
+				Account: account, At: timeOf(core.Time(f.At)), Evidence: f.Evidence, Callee: f.Callee, Refused: f.Refused, Fees: f.Fees,
 			})
 		}
 	}
@@ -81,25 +85,25 @@ const stoppedTalk = time.Minute
 
 // watchedCalls returns, by account, the calls of the last day that a rule counts, and
 // notes in run how far it has read.
-func (s *server) watchedCalls(ctx context.Context, rule *fsm.FraudRule, run *client.DryRun) (map[string][]fsm.PastCall, error) {
-	calls := map[string][]fsm.PastCall{}
+func (s *server) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *client.DryRun) (map[string][]fraud.PastCall, error) {
+	byAccount := map[string][]fraud.PastCall{}
 	var err error
-	run.Records, run.Since, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *fsm.CDR) {
-		if st.Watches(rule, r) {
-			call := fsm.PastCall{Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: r.Fee}
+	run.Records, run.Since, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *calls.CDR) {
+		if st.Calls.Watches(rule, r) {
+			call := fraud.PastCall{Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: r.Fee}
 			if r.StoppedAsFraud() {
 				call.Talk = max(call.Talk, stoppedTalk)
 				call.End = max(call.End, int64(r.Started.Add(stoppedTalk)))
 			}
-			calls[r.Account] = append(calls[r.Account], call)
+			byAccount[r.Account] = append(byAccount[r.Account], call)
 		}
 	})
-	return calls, err
+	return byAccount, err
 }
 
 // eachOfLastDay visits the records that a dry run is made on. It returns how many they were
 // and how far back they reach.
-func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *fsm.CDR)) (records int, since client.Time, _ error) {
+func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *calls.CDR)) (records int, since client.Time, _ error) {
 	q := cdr.Query{Limit: cdr.MaxLimit}
 	s.cfg.State.View(func(st *fsm.State) { q.From = s.logTime(st).Add(-24 * time.Hour) })
 	for records < maxDryRun {

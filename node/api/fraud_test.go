@@ -6,21 +6,24 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/fraud"
 )
 
 // The attack that one rule has stopped shows in the dry run of that rule, and of a laxer one.
 func TestDryRunSeesWhatWasStopped(t *testing.T) {
 	w := newWorld(t)
 	w.business()
-	rule := fsm.FraudRule{ID: "strict", Prefixes: []string{"86"}}
+	rule := fraud.FraudRule{ID: "strict", Prefixes: []string{"86"}}
 	rule.Limits.Parallel = 3
 	w.must(&fsm.Put{Record: new(rule)})
 	rule.ID, rule.Disabled, rule.Limits.Parallel = "lax", true, 8
 	w.must(&fsm.Put{Record: &rule})
-	source, _ := fsm.ParseAddr("192.0.2.10:5060")
+	source, _ := core.ParseAddr("192.0.2.10:5060")
 	for i := range 10 {
 		w.wait(time.Second)
-		w.tryOwned(&fsm.StartCall{Call: fsm.CallID{1, byte(i)}, Source: source, Caller: "44200", Callee: fmt.Sprint(8613800 + i)})
+		w.tryOwned(&calls.StartCall{Call: core.CallID{1, byte(i)}, Source: source, Caller: "44200", Callee: fmt.Sprint(8613800 + i)})
 	}
 	for id, refused := range map[string]int{"strict": 7, "lax": 2} {
 		run, err := w.admin.DryRunFraudRule(t.Context(), id)

@@ -4,25 +4,26 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/node/client"
 	"tandem/sip/auth"
 )
 
 func (s *server) addGateways(api huma.API) {
-	resource[*fsm.MappingGateway, client.MappingSettings, client.MappingGateway]{
+	resource[*directory.MappingGateway, client.MappingSettings, client.MappingGateway]{
 		server: s, tag: "gateways", roles: []string{client.RoleRouting, client.RoleBilling}, status: s.mappingStatus, prepare: s.sealMapping,
 	}.serve(api)
-	resource[*fsm.RoutingGateway, client.RoutingSettings, client.RoutingGateway]{
+	resource[*directory.RoutingGateway, client.RoutingSettings, client.RoutingGateway]{
 		server: s, tag: "gateways", roles: []string{client.RoleRouting}, status: routingStatus, prepare: s.sealRouting,
 	}.serve(api)
 }
 
-func (s *server) mappingStatus(st *fsm.State, g *fsm.MappingGateway, out *client.MappingGateway) {
+func (s *server) mappingStatus(st *fsm.State, g *directory.MappingGateway, out *client.MappingGateway) {
 	out.Idle = g.Live == 0 && s.logTime(st).Sub(g.SecondWindow) > st.Params().IngressIdle
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Access.Realm != ""
 }
 
-func routingStatus(_ *fsm.State, g *fsm.RoutingGateway, out *client.RoutingGateway) {
+func routingStatus(_ *fsm.State, g *directory.RoutingGateway, out *client.RoutingGateway) {
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Login.Password != ""
 	out.OutUntil, out.OutReason = timeOf(g.OutUntil), g.OutReason
 	if r := g.Registration; g.Login.Register {
@@ -30,7 +31,7 @@ func routingStatus(_ *fsm.State, g *fsm.RoutingGateway, out *client.RoutingGatew
 	}
 }
 
-func (s *server) sealMapping(g *fsm.MappingGateway, given map[string]any) error {
+func (s *server) sealMapping(g *directory.MappingGateway, given map[string]any) error {
 	password, realm := passwordOf(given), s.realm()
 	if password == "" {
 		return nil
@@ -41,11 +42,11 @@ func (s *server) sealMapping(g *fsm.MappingGateway, given map[string]any) error 
 	digest := func(a auth.Algorithm) string {
 		return string(s.sealDigest("customer "+g.ID, g.Access.User, realm, password, a))
 	}
-	g.Access.Digests = fsm.Digests{Realm: realm, SHA256: digest(auth.SHA256), MD5: digest(auth.MD5)}
+	g.Access.Digests = directory.Digests{Realm: realm, SHA256: digest(auth.SHA256), MD5: digest(auth.MD5)}
 	return nil
 }
 
-func (s *server) sealRouting(g *fsm.RoutingGateway, given map[string]any) error {
+func (s *server) sealRouting(g *directory.RoutingGateway, given map[string]any) error {
 	if password := passwordOf(given); password != "" {
 		g.Login.Password = s.cfg.Vault.Seal(g.ID, password)
 	}

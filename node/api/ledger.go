@@ -9,6 +9,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -32,10 +34,10 @@ func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transf
 	var name string
 	var index uint64
 	var counts fsm.Counts
-	var serials fsm.Serials
+	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) {
 		index, counts, serials = st.Index(), st.Counts(), st.Serials()
-		if a, ok := st.Account(in.ID); ok {
+		if a, ok := st.Ledger.Account(in.ID); ok {
 			name = a.Type.String() + ":" + a.ID
 		}
 	})
@@ -81,7 +83,7 @@ func sequenceKey(n uint64) string {
 	return strconv.FormatUint(n, 10)
 }
 
-func showTransfer(t *fsm.Transfer, serials fsm.Serials) client.Transfer {
+func showTransfer(t *ledger.Transfer, serials core.Serials) client.Transfer {
 	return client.Transfer{
 		Seq: serials.Transfer(t.Seq), At: timeOf(t.At), Index: t.Index, Kind: t.Kind.String(), Debit: t.Debit, Credit: t.Credit,
 		Amount: t.Amount, Currency: t.Currency, Call: callID(t.Call), CDR: serials.CDR(t.CDR), Memo: t.Memo, Actor: t.Actor,
@@ -89,8 +91,8 @@ func showTransfer(t *fsm.Transfer, serials fsm.Serials) client.Transfer {
 }
 
 // callID prints a call's id; the zero id is empty.
-func callID(id fsm.CallID) string {
-	if id == (fsm.CallID{}) {
+func callID(id core.CallID) string {
+	if id == (core.CallID{}) {
 		return ""
 	}
 	return hex.EncodeToString(id[:])
@@ -98,9 +100,9 @@ func callID(id fsm.CallID) string {
 
 // ledgerSums looks at every account at one index.
 func (s *server) ledgerSums(ctx context.Context, _ *Reading) (*page[client.LedgerSum], error) {
-	var sums []fsm.Sum
+	var sums []ledger.Sum
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) { sums, index = st.Sums(), st.Index() })
+	s.cfg.State.View(func(st *fsm.State) { sums, index = st.Ledger.Sums(), st.Index() })
 	items := make([]client.LedgerSum, 0, len(sums))
 	for _, sum := range sums {
 		items = append(items, client.LedgerSum{

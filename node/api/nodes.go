@@ -12,6 +12,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/node/client"
 	"tandem/node/data/backup"
 )
@@ -54,7 +56,7 @@ func (s *server) nodes(ctx context.Context, _ *Reading) (*page[client.Node], err
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		index = st.Index()
-		for _, m := range st.Members() {
+		for _, m := range st.Members.List() {
 			items = append(items, showNode(st, &m))
 		}
 	})
@@ -79,7 +81,7 @@ func (s *server) node(_ context.Context, in *getNode) (*object[client.Node], err
 func (s *server) findNode(id string) (*object[client.Node], error) {
 	var out *object[client.Node]
 	s.cfg.State.View(func(st *fsm.State) {
-		if m, ok := st.Member(fsm.NodeID(id)); ok {
+		if m, ok := st.Members.Member(core.NodeID(id)); ok {
 			out = &object[client.Node]{Index: st.Index(), Body: showNode(st, &m)}
 		}
 	})
@@ -89,16 +91,16 @@ func (s *server) findNode(id string) (*object[client.Node], error) {
 	return out, nil
 }
 
-func showNode(st *fsm.State, m *fsm.Member) client.Node {
+func showNode(st *fsm.State, m *members.Member) client.Node {
 	n := client.Node{
 		Node: string(m.Node), Up: m.Up, Since: timeOf(m.Since), Witness: m.Witness, Incarnation: m.Incarnation,
-		Version: m.Version, Level: m.Level, Calls: st.CountOwnedCalls(m.Node, m.Incarnation), Addresses: []client.ServiceAddress{},
+		Version: m.Version, Level: m.Level, Calls: st.Calls.CountOwnedCalls(m.Node, m.Incarnation), Addresses: []client.ServiceAddress{},
 		Draining: m.Draining, DrainBy: m.DrainBy, DrainReason: m.DrainReason,
 	}
 	movable := 0
-	for _, a := range st.OwnedAddresses(m.Node, m.Incarnation) {
+	for _, a := range st.Members.OwnedAddresses(m.Node, m.Incarnation) {
 		n.Addresses = append(n.Addresses, showAddress(&a))
-		if a.Move != fsm.MoveReinvite {
+		if a.Move != members.MoveReinvite {
 			movable++
 		}
 	}
@@ -106,9 +108,9 @@ func showNode(st *fsm.State, m *fsm.Member) client.Node {
 	return n
 }
 
-func showAddress(a *fsm.Address) client.ServiceAddress {
+func showAddress(a *members.Address) client.ServiceAddress {
 	return client.ServiceAddress{
-		IP: a.IP, Public: a.Public, Move: cmp.Or(a.Move, fsm.MoveBind), Home: string(a.Home), Owner: string(a.Owner),
+		IP: a.IP, Public: a.Public, Move: cmp.Or(a.Move, members.MoveBind), Home: string(a.Home), Owner: string(a.Owner),
 		Epoch: uint64(a.Epoch), Since: timeOf(a.Since),
 	}
 }
@@ -118,7 +120,7 @@ func (s *server) addresses(ctx context.Context, _ *Reading) (*page[client.Servic
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		index = st.Index()
-		for _, a := range st.Addresses() {
+		for _, a := range st.Members.Addresses() {
 			items = append(items, showAddress(&a))
 		}
 	})
@@ -136,7 +138,7 @@ func (s *server) drain(ctx context.Context, in *drainNode) (*object[client.Node]
 	if err := s.drainable(in.ID); err != nil {
 		return nil, err
 	}
-	return s.setDrain(ctx, in.Key, &fsm.SetDrain{Node: fsm.NodeID(in.ID), On: true, By: asking(ctx).token.Name, Reason: in.Body.Reason})
+	return s.setDrain(ctx, in.Key, &members.SetDrain{Node: core.NodeID(in.ID), On: true, By: asking(ctx).token.Name, Reason: in.Body.Reason})
 }
 
 type undrainNode struct {
@@ -145,10 +147,10 @@ type undrainNode struct {
 }
 
 func (s *server) undrain(ctx context.Context, in *undrainNode) (*object[client.Node], error) {
-	return s.setDrain(ctx, in.Key, &fsm.SetDrain{Node: fsm.NodeID(in.ID), By: asking(ctx).token.Name})
+	return s.setDrain(ctx, in.Key, &members.SetDrain{Node: core.NodeID(in.ID), By: asking(ctx).token.Name})
 }
 
-func (s *server) setDrain(ctx context.Context, key string, body *fsm.SetDrain) (*object[client.Node], error) {
+func (s *server) setDrain(ctx context.Context, key string, body *members.SetDrain) (*object[client.Node], error) {
 	r, err := s.commit(ctx, key, body)
 	if err != nil {
 		return nil, err
@@ -166,7 +168,7 @@ func (s *server) drainable(id string) error {
 	var others []string
 	target := false
 	s.cfg.State.View(func(st *fsm.State) {
-		for _, m := range st.Members() {
+		for _, m := range st.Members.List() {
 			switch {
 			case string(m.Node) == id:
 				found, up, witness = true, m.Up, m.Witness
@@ -222,11 +224,11 @@ func (s *server) removeNode(ctx context.Context, in *deleteNode) (*object[client
 	if err := s.cfg.Operator.Remove(ctx, in.ID, in.Force); err != nil && !strings.Contains(err.Error(), "not a member") {
 		return nil, s.operated(err)
 	}
-	return s.remove(ctx, in.Key, &fsm.RemoveMember{Node: fsm.NodeID(in.ID)})
+	return s.remove(ctx, in.Key, &members.RemoveMember{Node: core.NodeID(in.ID)})
 }
 
 func (s *server) admitNode(ctx context.Context, in *undrainNode) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.AdmitMember{Node: fsm.NodeID(in.ID)})
+	return s.remove(ctx, in.Key, &members.AdmitMember{Node: core.NodeID(in.ID)})
 }
 
 // operated turns an error of the Operator into a problem.

@@ -6,15 +6,16 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/members"
 	"tandem/node/client"
 )
 
 // second brings up another node with a service address.
 func (w *world) second() {
 	w.t.Helper()
-	w.must(&fsm.NodeUp{
+	w.must(&members.NodeUp{
 		Node: "n2", Incarnation: 5, Level: fsm.Level, Version: "1.2.3",
-		Addresses: []fsm.ServiceAddress{{IP: "10.0.0.12", Public: "203.0.113.12", Move: fsm.MoveNetlink}},
+		Addresses: []members.ServiceAddress{{IP: "10.0.0.12", Public: "203.0.113.12", Move: members.MoveNetlink}},
 	})
 }
 
@@ -61,7 +62,7 @@ func TestNodes(t *testing.T) {
 		t.Errorf("%+v, %v", n, err)
 	}
 	addresses, err := w.admin.ServiceAddresses(t.Context())
-	if err != nil || len(addresses.Items) != 1 || addresses.Items[0].Owner != "n2" || addresses.Items[0].Move != fsm.MoveNetlink {
+	if err != nil || len(addresses.Items) != 1 || addresses.Items[0].Owner != "n2" || addresses.Items[0].Move != members.MoveNetlink {
 		t.Errorf("%+v, %v", addresses, err)
 	}
 }
@@ -73,7 +74,7 @@ func TestRemoveNode(t *testing.T) {
 	if p := wants(t, err, http.StatusConflict, client.CodeConflict); !strings.Contains(p.Hint, "tandem node drain n2") {
 		t.Errorf("problem %+v", p)
 	}
-	w.must(&fsm.NodeDown{Node: "n2", Incarnation: 5, Exited: true})
+	w.must(&members.NodeDown{Node: "n2", Incarnation: 5, Exited: true})
 	_, _, err = w.admin.RemoveNode(t.Context(), "n2", false)
 	if p := wants(t, err, http.StatusConflict, client.CodeConflict); !strings.Contains(p.Detail, "2 voters would be left") {
 		t.Errorf("problem %+v", p)

@@ -11,6 +11,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/lists"
 	"tandem/fsm/numtable"
 	"tandem/node/client"
 )
@@ -21,13 +23,13 @@ const (
 	numberFileTime = 10 * time.Minute
 )
 
-func (s *server) numberTables() resource[*fsm.NumberTable, client.NumberTableSettings, client.NumberTable] {
-	show := func(v fsm.NumberVersion) client.NumberVersion {
+func (s *server) numberTables() resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable] {
+	show := func(v lists.NumberVersion) client.NumberVersion {
 		return client.NumberVersion{Version: v.Version, At: timeOf(v.At), Rows: v.Rows, Bytes: v.Bytes}
 	}
-	return resource[*fsm.NumberTable, client.NumberTableSettings, client.NumberTable]{
+	return resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable]{
 		server: s, tag: "numbers", roles: []string{client.RoleRouting},
-		status: func(_ *fsm.State, t *fsm.NumberTable, out *client.NumberTable) {
+		status: func(_ *fsm.State, t *lists.NumberTable, out *client.NumberTable) {
 			out.Active, out.Previous, out.Staged = show(t.Active), show(t.Previous), show(t.Staged)
 		},
 	}
@@ -74,13 +76,13 @@ func (in *importNumbers) read() (_ []numtable.Run, err error) {
 }
 
 // numberTable returns a table with the rows of its active version.
-func (s *server) numberTable(id string) (t *fsm.NumberTable, rows numtable.Run, err error) {
-	about := fsm.Subject{Kind: fsm.SubjectNumberTable, ID: id}
+func (s *server) numberTable(id string) (t *lists.NumberTable, rows numtable.Run, err error) {
+	about := core.Subject{Kind: core.SubjectNumberTable, ID: id}
 	s.cfg.State.View(func(st *fsm.State) {
-		if t, _ = st.Record(about).(*fsm.NumberTable); t == nil {
+		if t, _ = st.Record(about).(*lists.NumberTable); t == nil {
 			err = missing(about)
 		} else {
-			rows = st.NumberRows(id, &t.Active)
+			rows = st.Lists.NumberRows(id, &t.Active)
 		}
 	})
 	return t, rows, err
@@ -112,7 +114,7 @@ func (s *server) importNumbers(ctx context.Context, in *importNumbers) (*object[
 	}
 	var sent numtable.Summary
 	for chunk := range numtable.Merge(runs) {
-		next := &fsm.ImportNumbers{Table: in.ID, Version: begun.Index, Chunk: sent.Chunks, Data: chunk}
+		next := &lists.ImportNumbers{Table: in.ID, Version: begun.Index, Chunk: sent.Chunks, Data: chunk}
 		if sent, err = sent.Add(chunk); err != nil {
 			return nil, badField("body", "", "%v", err)
 		}
@@ -151,8 +153,8 @@ func (s *server) rollBackNumbers(ctx context.Context, in *rollBackNumbers) (*obj
 	return nil, notThere("version %d of %s", in.Body.Version, t.Subject()).hint("tandem number-table list")
 }
 
-func (s *server) activateNumbers(ctx context.Context, t *fsm.NumberTable, version uint64, rows uint32) (*object[client.NumberTable], error) {
-	r, err := s.commit(ctx, "", &fsm.ActivateNumbers{Table: t.ID, Version: version, Rows: rows, Replaces: t.Active.Version})
+func (s *server) activateNumbers(ctx context.Context, t *lists.NumberTable, version uint64, rows uint32) (*object[client.NumberTable], error) {
+	r, err := s.commit(ctx, "", &lists.ActivateNumbers{Table: t.ID, Version: version, Rows: rows, Replaces: t.Active.Version})
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/number"
 	"tandem/node/client"
 )
@@ -24,15 +25,15 @@ func (s *server) addNumberTrials(api huma.API) {
 		return tagged("number lists", operation(api, method, path, id, summary))
 	}
 	register(api, op(http.MethodPost, "/dial-plans/test", "test-dial-plan", "Rewrite a number by a dial plan that need not be saved"), testDialPlan)
-	for _, e := range []*fsm.Entity{fsm.SubjectNumberList.Entity(), fsm.SubjectNumberGroup.Entity()} {
-		test := op(http.MethodGet, e.Path+"/{id}/test/{number}", "test-"+strings.ReplaceAll(e.Name, " ", "-"), "Say whether a "+e.Name+" contains a number")
+	for _, e := range []*core.Entity{fsm.EntityOf(core.SubjectNumberList), fsm.EntityOf(core.SubjectNumberGroup)} {
+		test := op(http.MethodGet, e.Path+"/{id}/test/{number}", "test-"+strings.ReplaceAll(e.Name(), " ", "-"), "Say whether a "+e.Name()+" contains a number")
 		register(api, test, func(_ context.Context, in *testNumber) (*object[client.NumberMatch], error) {
-			return s.testNumber(fsm.Subject{Kind: e.Kind, ID: in.ID}, in.Number)
+			return s.testNumber(core.Subject{Kind: e.Kind, ID: in.ID}, in.Number)
 		})
 	}
 }
 
-func (s *server) testNumber(set fsm.Subject, text string) (*object[client.NumberMatch], error) {
+func (s *server) testNumber(set core.Subject, text string) (*object[client.NumberMatch], error) {
 	n, err := number.Normalise(text)
 	if err != nil {
 		return nil, badField("path.number", "", "%v", err)
@@ -42,7 +43,7 @@ func (s *server) testNumber(set fsm.Subject, text string) (*object[client.Number
 		if st.Record(set) == nil {
 			err = missing(set)
 		}
-		out.Index, out.Body = st.Index(), client.NumberMatch{Number: n.Digits, Matches: st.ContainsNumber(set, n.Digits)}
+		out.Index, out.Body = st.Index(), client.NumberMatch{Number: n.Digits, Matches: st.Lists.ContainsNumber(set, n.Digits)}
 	})
 	return out, err
 }

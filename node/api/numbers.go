@@ -7,17 +7,19 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/directory"
+	"tandem/fsm/lists"
 	"tandem/fsm/number"
 	"tandem/node/client"
 )
 
 func (s *server) addNumbers(api huma.API) {
-	resource[*fsm.Area, client.AreaSettings, client.Area]{server: s, tag: "numbers", roles: []string{client.RoleRouting}}.serve(api)
+	resource[*lists.Area, client.AreaSettings, client.Area]{server: s, tag: "numbers", roles: []string{client.RoleRouting}}.serve(api)
 	// A lookup sends the numbers of calls to its URL, from inside the nodes' network.
-	resource[*fsm.Lookup, client.LookupSettings, client.Lookup]{
+	resource[*directory.Lookup, client.LookupSettings, client.Lookup]{
 		server: s, tag: "numbers", roles: []string{client.RoleAdmin},
-		status: func(_ *fsm.State, l *fsm.Lookup, out *client.Lookup) { out.HasPassword = l.Password != "" },
-		prepare: func(l *fsm.Lookup, given map[string]any) error {
+		status: func(_ *fsm.State, l *directory.Lookup, out *client.Lookup) { out.HasPassword = l.Password != "" },
+		prepare: func(l *directory.Lookup, given map[string]any) error {
 			if owner, sealed := l.Sealed(); passwordOf(given) != "" {
 				*sealed = s.cfg.Vault.Seal(owner, passwordOf(given))
 			}
@@ -38,7 +40,7 @@ func (s *server) numberFacts(_ context.Context, in *getNamed) (out *object[clien
 		return nil, badField("path.id", in.ID, "%v", err)
 	}
 	s.cfg.State.View(func(st *fsm.State) {
-		f := st.NumberFacts(n.Digits)
+		f := st.Directory.NumberFacts(n.Digits)
 		out = &object[client.NumberFacts]{Index: st.Index(), Body: client.NumberFacts{
 			NumberOwner: client.NumberOwner(f.Owner), Area: f.Area, Type: f.Type.String(), Country: f.Country, Lists: f.Lists, Tables: f.Tables,
 		}}
@@ -57,9 +59,9 @@ func (s *server) numberOwners(ctx context.Context, in *listNumbers) (*page[clien
 		return nil, badField("query.range", in.Range, "%v", err)
 	}
 	return pageOf(ctx, s, &in.Paging,
-		func(st *fsm.State, after string, limit int) []fsm.NumberOwner {
-			return st.NumberOwners(r, after, limit)
+		func(st *fsm.State, after string, limit int) []directory.NumberOwner {
+			return st.Directory.NumberOwners(r, after, limit)
 		},
-		func(o *fsm.NumberOwner) string { return o.Number }, nil,
-		func(o *fsm.NumberOwner) client.NumberOwner { return client.NumberOwner(*o) })
+		func(o *directory.NumberOwner) string { return o.Number }, nil,
+		func(o *directory.NumberOwner) client.NumberOwner { return client.NumberOwner(*o) })
 }

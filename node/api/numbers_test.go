@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/directory"
+	"tandem/fsm/lists"
 	"tandem/node/client"
 )
 
 func TestNumberImports(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.Put{Record: &fsm.NumberTable{ID: "ported"}})
+	w.must(&fsm.Put{Record: &lists.NumberTable{ID: "ported"}})
 	c, ctx := w.as(client.RoleRouting), t.Context()
 	has := func(want string) {
 		t.Helper()
@@ -67,7 +69,7 @@ func TestNumberOwners(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	for n, aliases := range map[string][]string{"100": {"4415", "4430"}, "4410": nil, "44100": nil, "4420": nil, "4421": nil} {
-		w.must(&fsm.Put{Record: &fsm.Phone{Number: n, Account: "acme", Aliases: aliases}})
+		w.must(&fsm.Put{Record: &directory.Phone{Number: n, Account: "acme", Aliases: aliases}})
 	}
 	got := ""
 	for o, err := range client.Each(t.Context(), client.Page{Limit: 2}, w.as(client.RoleViewer).NumberOwners("4410-4420")) {

@@ -16,6 +16,10 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/fraud"
+	"tandem/fsm/lists"
 	"tandem/node/client"
 )
 
@@ -187,7 +191,7 @@ func pageOf[E, T any](
 }
 
 // remove commits a deletion, or another change that leaves no object to show.
-func (s *server) remove(ctx context.Context, key string, body fsm.Body) (*object[client.Done], error) {
+func (s *server) remove(ctx context.Context, key string, body core.Body) (*object[client.Done], error) {
 	return doneBy(s.commit(ctx, key, body))
 }
 
@@ -199,30 +203,30 @@ func doneBy(r fsm.Result, err error) (*object[client.Done], error) {
 }
 
 // authorOf is how the audit trail names who asks.
-func authorOf(ctx context.Context) fsm.Author {
+func authorOf(ctx context.Context) access.Author {
 	who := asking(ctx)
-	return fsm.Author{Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason, Agent: who.token.Agent}
+	return access.Author{Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason, Agent: who.token.Agent}
 }
 
 // commit proposes what an operator asked for, with who that is.
-func (s *server) commit(ctx context.Context, key string, body fsm.Body) (fsm.Result, error) {
+func (s *server) commit(ctx context.Context, key string, body core.Body) (fsm.Result, error) {
 	return s.commitAs(ctx, key, fsm.Change{}, body)
 }
 
 // commitAs is commit for a change that has a precondition or a digest of its request.
-func (s *server) commitAs(ctx context.Context, key string, change fsm.Change, body fsm.Body) (fsm.Result, error) {
+func (s *server) commitAs(ctx context.Context, key string, change fsm.Change, body core.Body) (fsm.Result, error) {
 	change.By = authorOf(ctx)
 	return s.change(ctx, key, change, body)
 }
 
 // commitAt commits a change of a record, provided that it still has the revision that was read.
-func (s *server) commitAt(ctx context.Context, key string, by fsm.Author, revision uint64, body fsm.Body) (*object[client.Done], error) {
+func (s *server) commitAt(ctx context.Context, key string, by access.Author, revision uint64, body core.Body) (*object[client.Done], error) {
 	r, err := s.change(ctx, key, fsm.Change{By: by, If: fsm.IfCurrent, Revision: revision}, body)
 	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: timeOf(r.At)}}, err
 }
 
 // change commits body within a change, and returns when it is in force.
-func (s *server) change(ctx context.Context, key string, change fsm.Change, body fsm.Body) (r fsm.Result, err error) {
+func (s *server) change(ctx context.Context, key string, change fsm.Change, body core.Body) (r fsm.Result, err error) {
 	if change.Do, err = fsm.AppendBody(nil, "", body); err != nil {
 		return fsm.Result{}, s.unavailable(err)
 	}
@@ -237,16 +241,16 @@ func (s *server) change(ctx context.Context, key string, change fsm.Change, body
 // setsUp reports whether a command changes what nodes look up in their own replicas before
 // they take a call or a request. Money, prices and calls are read inside Apply or behind a read
 // index, and so are in force with their commit (RULES.md, rule 13).
-func setsUp(body fsm.Body) bool {
+func setsUp(body core.Body) bool {
 	switch body.(type) {
-	case *fsm.Put, *fsm.Delete, *fsm.SetParameter, *fsm.ActivateNumbers, *fsm.PutBlacklistEntry, *fsm.DeleteBlacklistEntry, *fsm.EndSession:
+	case *fsm.Put, *fsm.Delete, *core.SetParameter, *lists.ActivateNumbers, *fraud.PutBlacklistEntry, *fraud.DeleteBlacklistEntry, *access.EndSession:
 		return true
 	}
 	return false
 }
 
 // note writes a change into this node's log; the audit trail is in the state.
-func (s *server) note(ctx context.Context, body fsm.Body, r fsm.Result, err error) {
+func (s *server) note(ctx context.Context, body core.Body, r fsm.Result, err error) {
 	who := asking(ctx)
 	log := s.log.With("command", body.Kind().String(), "path", who.request.URL.Path, "token", who.token.ID, "name", who.token.Name)
 	if err != nil {
@@ -258,7 +262,7 @@ func (s *server) note(ctx context.Context, body fsm.Body, r fsm.Result, err erro
 
 // propose commits a command under a key scoped by the asker's token, and returns
 // the state machine's result or the problem that it is.
-func (s *server) propose(ctx context.Context, key string, body fsm.Body) (fsm.Result, error) {
+func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.Result, error) {
 	if key != "" {
 		key = asking(ctx).token.ID + "/" + key
 	}
@@ -268,7 +272,7 @@ func (s *server) propose(ctx context.Context, key string, body fsm.Body) (fsm.Re
 		return r, s.inDoubt()
 	case err != nil:
 		return r, s.unavailable(err)
-	case r.Code != fsm.OK:
+	case r.Code != core.OK:
 		return r, refused(r)
 	}
 	return r, nil

@@ -8,6 +8,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -15,13 +16,13 @@ func (s *server) addPackages(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("packages", operation(api, method, path, id, summary, roles...))
 	}
-	resource[*fsm.Package, client.PackageSettings, client.Package]{
+	resource[*ledger.Package, client.PackageSettings, client.Package]{
 		server: s, tag: "packages", roles: []string{client.RoleBilling},
-		status: func(_ *fsm.State, p *fsm.Package, out *client.Package) { out.Created = timeOf(p.Created) },
+		status: func(_ *fsm.State, p *ledger.Package, out *client.Package) { out.Created = timeOf(p.Created) },
 	}.serve(api)
-	resource[*fsm.Subscription, client.SubscriptionSettings, client.Subscription]{
+	resource[*ledger.Subscription, client.SubscriptionSettings, client.Subscription]{
 		server: s, tag: "packages", roles: []string{client.RoleBilling},
-		status: func(_ *fsm.State, u *fsm.Subscription, out *client.Subscription) {
+		status: func(_ *fsm.State, u *ledger.Subscription, out *client.Subscription) {
 			out.Status, out.Began, out.Due = u.Status.String(), timeOf(u.Current.Began), timeOf(u.Due)
 			out.Spent, out.GiftLeft = u.Current.Spent, u.Current.GiftLeft()
 		},
@@ -38,8 +39,8 @@ func (s *server) purchases(ctx context.Context, in *getNamed) (*page[client.Purc
 	var index uint64
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) {
-		_, found = st.Account(in.ID)
-		for _, p := range st.Purchases(in.ID) {
+		_, found = st.Ledger.Account(in.ID)
+		for _, p := range st.Ledger.Purchases(in.ID) {
 			items = append(items, showPurchase(&p))
 		}
 		index = st.Index()
@@ -62,7 +63,7 @@ func (s *server) buyPackage(ctx context.Context, in *purchase) (*object[client.B
 	if err := needKey(in.Key); err != nil {
 		return nil, err
 	}
-	r, err := s.commit(ctx, in.Key, &fsm.BuyPackage{
+	r, err := s.commit(ctx, in.Key, &ledger.BuyPackage{
 		Account: in.ID, Package: in.Body.Package, Memo: in.Body.Memo, Actor: actorOf(asking(ctx).token),
 	})
 	if err != nil {
@@ -73,7 +74,7 @@ func (s *server) buyPackage(ctx context.Context, in *purchase) (*object[client.B
 	}}, nil
 }
 
-func showPurchase(p *fsm.Purchase) client.Purchase {
+func showPurchase(p *ledger.Purchase) client.Purchase {
 	return client.Purchase{
 		ID: p.ID, Package: p.Package, Left: client.Seconds(billing.SecondsOf(p.Balance.Funds)),
 		Reserved: client.Seconds(billing.SecondsOf(p.Balance.Reserved)), Prefixes: p.Prefixes, Priority: p.Priority,
@@ -81,7 +82,7 @@ func showPurchase(p *fsm.Purchase) client.Purchase {
 	}
 }
 
-func showPrepaid(list []fsm.Prepaid) []client.PackageUse {
+func showPrepaid(list []ledger.Prepaid) []client.PackageUse {
 	out := make([]client.PackageUse, 0, len(list))
 	for _, p := range list {
 		out = append(out, client.PackageUse{Package: p.Package, Purchase: p.Purchase, Time: client.Seconds(p.Time)})

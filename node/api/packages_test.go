@@ -53,7 +53,7 @@ func TestPackageIsBoughtOnce(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	before, _ := w.state.Account("acme")
+	before, _ := w.state.Ledger.Account("acme")
 	first, err := c.BuyPackage(ctx, "acme", client.Buy{Package: "p10", Memo: "promotion"}, "b-1")
 	if err != nil || first.Index != w.index || first.Purchase == 0 {
 		t.Fatalf("%+v, %v", first, err)
@@ -63,7 +63,7 @@ func TestPackageIsBoughtOnce(t *testing.T) {
 	if err != nil || again != first {
 		t.Errorf("again %+v, %v, want %+v", again, err, first)
 	}
-	if a, _ := w.state.Account("acme"); a.Balance.Funds != before.Balance.Funds-4_000_000 {
+	if a, _ := w.state.Ledger.Account("acme"); a.Balance.Funds != before.Balance.Funds-4_000_000 {
 		t.Errorf("balance %s", a.Balance.Funds)
 	}
 	bought, err := c.Purchases(ctx, "acme")

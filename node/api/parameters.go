@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -19,12 +20,12 @@ func (s *server) addParameters(api huma.API) {
 	register(api, op(http.MethodGet, "/params/{id}", "get-parameter", "Show a system parameter, by its name or an alias"), s.parameter)
 	set := op(http.MethodPut, "/params/{id}", "set-parameter", "Change a system parameter", client.RoleAdmin)
 	register(api, set, s.setParameter)
-	s.editors[fsm.SubjectParameter] = editor{write: &set}
+	s.editors[core.SubjectParameter] = editor{write: &set}
 }
 
 // parameters is a short list: it comes in one page.
 func (s *server) parameters(ctx context.Context, _ *Reading) (*page[client.Parameter], error) {
-	registry := fsm.Registry()
+	registry := core.Registry()
 	items := make([]client.Parameter, 0, len(registry))
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
@@ -41,7 +42,7 @@ func (s *server) parameter(_ context.Context, in *getNamed) (*object[client.Para
 }
 
 func (s *server) findParameter(name string) (*object[client.Parameter], error) {
-	p, err := fsm.LookupParameter(name)
+	p, err := core.LookupParameter(name)
 	if err != nil {
 		return nil, notThere("parameter %q", name).hint("tandem param list")
 	}
@@ -59,11 +60,11 @@ type setParameter struct {
 }
 
 func (s *server) setParameter(ctx context.Context, in *setParameter) (*object[client.Parameter], error) {
-	p, err := fsm.LookupParameter(in.ID)
+	p, err := core.LookupParameter(in.ID)
 	if err != nil {
 		return nil, notThere("parameter %q", in.ID).hint("tandem param list")
 	}
-	if p.Kind == fsm.ParameterZone { // by its name alone
+	if p.Kind == core.ParameterZone { // by its name alone
 		if z, err := zoneNamed(in.Body.Value, time.Now()); err == nil {
 			in.Body.Value = z.String()
 		}
@@ -71,7 +72,7 @@ func (s *server) setParameter(ctx context.Context, in *setParameter) (*object[cl
 	if _, err := p.Parse(in.Body.Value); err != nil {
 		return nil, badField("body.value", in.Body.Value, "%v", err).hint("possible for %s: %s", p.Name, p.Range())
 	}
-	r, err := s.commit(ctx, in.Key, &fsm.SetParameter{Name: p.Name, Value: in.Body.Value})
+	r, err := s.commit(ctx, in.Key, &core.SetParameter{Name: p.Name, Value: in.Body.Value})
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +88,7 @@ func parameterKinds() []string {
 	return []string{"", "flag", "count", "time", "money", "choice", "lengths", "networks", "zone", "name", "order"}
 }
 
-func showParameter(st *fsm.State, p *fsm.Parameter) client.Parameter {
+func showParameter(st *fsm.State, p *core.Parameter) client.Parameter {
 	value, set := st.ParameterValue(p.Name)
 	if !set {
 		value = p.Default

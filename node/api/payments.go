@@ -8,6 +8,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -32,10 +34,10 @@ type searchPayments struct {
 	Reference string `query:"reference" maxLength:"64"`
 	Actor     string `query:"actor" maxLength:"64" doc:"Who made it"`
 
-	since fsm.Time
+	since core.Time
 }
 
-func (q *searchPayments) match(p *fsm.Payment) bool {
+func (q *searchPayments) match(p *ledger.Payment) bool {
 	is := func(want, have string) bool { return want == "" || want == have }
 	return p.At >= q.since && is(q.Account, p.Account) && is(q.Type, p.Type.String()) && is(q.Method, p.Method) && is(q.Reference, p.Reference) && is(q.Actor, p.Actor)
 }
@@ -49,15 +51,15 @@ func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client
 	items, index := []client.PaymentRecord{}, uint64(0)
 	s.cfg.State.View(func(st *fsm.State) {
 		if index = st.Index(); in.Account != "" && in.Reference != "" {
-			if p, ok := st.Payment(st.PaymentWith(in.Account, in.Reference)); ok && in.match(&p) {
+			if p, ok := st.Ledger.Payment(st.Ledger.PaymentWith(in.Account, in.Reference)); ok && in.match(&p) {
 				items = append(items, showPayment(&p))
 			}
 			next = 0
 			return
 		}
-		next = cmp.Or(next, st.NewestPayment())
+		next = cmp.Or(next, st.Ledger.NewestPayment())
 		for scanned := 0; scanned < maxScannedPayments && len(items) < in.Limit; scanned++ {
-			p, ok := st.Payment(next)
+			p, ok := st.Ledger.Payment(next)
 			if !ok {
 				next = 0
 				return
@@ -81,7 +83,7 @@ func (s *server) undoPayment(ctx context.Context, in *undoPayment) (*object[clie
 	if err != nil {
 		return nil, err
 	}
-	return s.counterEntry(ctx, in.Key, &fsm.TopUp{Account: was.Account, Type: fsm.PaymentReversal, Undoes: in.Number, Memo: in.Body.Memo})
+	return s.counterEntry(ctx, in.Key, &ledger.TopUp{Account: was.Account, Type: ledger.PaymentReversal, Undoes: in.Number, Memo: in.Body.Memo})
 }
 
 type zeroAccount struct {
@@ -91,11 +93,11 @@ type zeroAccount struct {
 }
 
 func (s *server) zeroAccount(ctx context.Context, in *zeroAccount) (*object[client.PaymentRecord], error) {
-	return s.counterEntry(ctx, in.Key, &fsm.TopUp{Account: in.ID, Type: fsm.PaymentZeroing, Memo: in.Body.Memo})
+	return s.counterEntry(ctx, in.Key, &ledger.TopUp{Account: in.ID, Type: ledger.PaymentZeroing, Memo: in.Body.Memo})
 }
 
 // counterEntry commits a payment whose amount the state machine works out.
-func (s *server) counterEntry(ctx context.Context, key string, b *fsm.TopUp) (*object[client.PaymentRecord], error) {
+func (s *server) counterEntry(ctx context.Context, key string, b *ledger.TopUp) (*object[client.PaymentRecord], error) {
 	if err := needKey(key); err != nil {
 		return nil, err
 	}
@@ -108,15 +110,15 @@ func (s *server) counterEntry(ctx context.Context, key string, b *fsm.TopUp) (*o
 	return &object[client.PaymentRecord]{Index: r.Index, Body: showPayment(&p)}, err
 }
 
-func (s *server) payment(number uint64) (p fsm.Payment, err error) {
+func (s *server) payment(number uint64) (p ledger.Payment, err error) {
 	found := false
-	if s.cfg.State.View(func(st *fsm.State) { p, found = st.Payment(number) }); !found {
-		return p, notThere("payment %d", number).hint("the newest %d are kept: tandem payment list", fsm.MaxPayments)
+	if s.cfg.State.View(func(st *fsm.State) { p, found = st.Ledger.Payment(number) }); !found {
+		return p, notThere("payment %d", number).hint("the newest %d are kept: tandem payment list", ledger.MaxPayments)
 	}
 	return p, nil
 }
 
-func showPayment(p *fsm.Payment) client.PaymentRecord {
+func showPayment(p *ledger.Payment) client.PaymentRecord {
 	return client.PaymentRecord{
 		Number: p.Number, At: timeOf(p.At), Account: p.Account, Type: p.Type.String(), Amount: p.Amount, Currency: p.Currency,
 		Method: p.Method, Reference: p.Reference, Memo: p.Memo, Actor: p.Actor, Undoes: p.Undoes, UndoneBy: p.UndoneBy,

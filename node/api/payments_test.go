@@ -7,13 +7,14 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
 func TestPaymentsAreFoundAndUndone(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.as(client.RoleBilling)
-	w.must(&fsm.Put{Record: &fsm.Account{ID: "blue", Type: fsm.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "blue", Type: ledger.Client, Currency: "USD"}})
 	wired := client.Payment{Amount: 30 * billing.Unit, Method: "bank", Reference: "R-1"}
 	for _, p := range []client.Payment{{Amount: 5 * billing.Unit, Opening: true}, wired, {Amount: -billing.Unit, Method: "cash"}} {
 		if _, err := c.TopUp(ctx, "blue", p, ""); err != nil {
@@ -72,11 +73,11 @@ func TestPrepaidVendor(t *testing.T) {
 		if _, _, err := w.admin.PatchAccount(t.Context(), "telco", step.change); err != nil {
 			t.Fatal(err)
 		}
-		w.must(&fsm.TopUp{Account: "telco", Amount: step.amount})
+		w.must(&ledger.TopUp{Account: "telco", Amount: step.amount})
 		s, _, err := w.admin.Simulate(t.Context(), client.SimulateRequest{Account: "acme", Callee: "442079460000"})
 		skipped := len(s.Skipped) > 0 && s.Skipped[0].Reason == "money with the vendor used up"
 		low := false
-		w.View(func(st *fsm.State) { st.LowBalances("", func(*fsm.Account) { low = true }) })
+		w.View(func(st *fsm.State) { st.Ledger.LowBalances("", func(*ledger.Account) { low = true }) })
 		if err != nil || low != skipped || skipped != step.skipped || (len(s.Candidates) == 0) != skipped {
 			t.Errorf("%+v: %+v, %v", step, s, err)
 		}

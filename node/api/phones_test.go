@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/node/client"
 	"tandem/node/host/vault"
 	"tandem/sip/auth"
@@ -22,7 +23,7 @@ func TestPhones(t *testing.T) {
 	}
 	secret := func() (ha1 []byte) {
 		w.View(func(s *fsm.State) {
-			phone, _ := s.Phone("1001")
+			phone, _ := s.Directory.Phone("1001")
 			for _, k := range phone.Secrets {
 				if k.Algorithm == "SHA-256" {
 					ha1 = k.HA1
@@ -52,9 +53,9 @@ func TestPhones(t *testing.T) {
 		t.Errorf("another user keeps the password: %+v, %v", p, err)
 	}
 
-	w.must(&fsm.PutBinding{
-		Number: "1001", CallID: "c", CSeq: 1, Flow: fsm.Flow{ServiceAddr: "203.0.113.20", Via: "udp"},
-		Contacts: []fsm.Contact{{URI: "sip:1001@198.51.100.7", Q: 500, For: time.Hour}},
+	w.must(&directory.PutBinding{
+		Number: "1001", CallID: "c", CSeq: 1, Flow: directory.Flow{ServiceAddr: "203.0.113.20", Via: "udp"},
+		Contacts: []directory.Contact{{URI: "sip:1001@198.51.100.7", Q: 500, For: time.Hour}},
 	})
 	p, _, err = c.Phone(t.Context(), "1001")
 	if err != nil || len(p.Contacts) != 1 || p.Contacts[0].URI != "sip:1001@198.51.100.7" || p.Contacts[0].Q != 0.5 {

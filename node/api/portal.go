@@ -12,17 +12,20 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
 // portal is the account that a customer's or carrier's own people are confined to. This
 // file lists the operations, objects and fields that they get, so whatever the API gains
 // stays hidden from them until it is added here.
-type portal struct{ *fsm.Account }
+type portal struct{ *ledger.Account }
 
 // portalOf returns the portal that the asker is confined to, if any.
 func portalOf(who asker) (_ portal, confined bool) {
-	if who.token.Role != fsm.RolePortal {
+	if who.token.Role != access.RolePortal {
 		return portal{}, false
 	}
 	return portal{&who.signedIn.account}, true
@@ -83,15 +86,15 @@ func (p portal) narrow(scope scope, q url.Values) url.Values {
 	switch scope {
 	case scopeList:
 		q.Set("account", p.ID)
-		q.Del("gateway")          // trying names would tell whom we do business with
-		if p.Type == fsm.Vendor { // and trying numbers, who has called
+		q.Del("gateway")             // trying names would tell whom we do business with
+		if p.Type == ledger.Vendor { // and trying numbers, who has called
 			q.Del("number")
 			q.Del("part")
 		}
 	case scopeTraffic:
 		q.Set("by", "account")
 		q.Set("name", p.ID)
-		if p.Type == fsm.Vendor {
+		if p.Type == ledger.Vendor {
 			q.Set("by", "vendor")
 		}
 	case scopeRateTable: // only the version in force
@@ -111,13 +114,13 @@ func (s *server) owns(ctx context.Context, p portal, scope scope, id string) (ow
 		return id == p.RateTable
 	case scopePhone:
 		s.cfg.State.View(func(st *fsm.State) {
-			phone, _ := st.Phone(id)
+			phone, _ := st.Directory.Phone(id)
 			own = phone.Account == p.ID
 		})
 	case scopeCall:
-		if len(id) == hex.EncodedLen(len(fsm.CallID{})) {
+		if len(id) == hex.EncodedLen(len(core.CallID{})) {
 			s.cfg.State.View(func(st *fsm.State) {
-				call, _ := st.Call((&OneCall{id}).id())
+				call, _ := st.Calls.Call((&OneCall{id}).id())
 				own = isParty(&call, p.ID)
 			})
 		}
@@ -189,7 +192,7 @@ func (portal) phone(p client.Phone) client.Phone {
 }
 
 func (p portal) call(c client.Call) client.Call {
-	if p.Type == fsm.Vendor {
+	if p.Type == ledger.Vendor {
 		if c.Vendor != p.ID { // it has just hunted on to another carrier
 			return client.Call{ID: c.ID, State: c.State}
 		}
@@ -229,7 +232,7 @@ func (p portal) cdr(r client.CDR) client.CDR {
 }
 
 func (p portal) traffic(t client.Traffic) client.Traffic {
-	if p.Type == fsm.Vendor {
+	if p.Type == ledger.Vendor {
 		t.Revenue = nil
 	} else {
 		t.Cost = nil

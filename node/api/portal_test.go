@@ -9,6 +9,11 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -17,15 +22,15 @@ import (
 func TestPortalSeesOnlyItsOwn(t *testing.T) {
 	w := newWorld(t)
 	w.business()
-	w.must(&fsm.Put{Record: &fsm.Account{ID: "rival", Type: fsm.Client, Currency: "USD"}})
-	w.must(&fsm.Put{Record: &fsm.Phone{Number: "1001", Account: "acme"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme"}})
 	prefixed := client.Patch{"rules": client.Patch{"callee_plan": []client.Patch{{"from": "86", "to": "77786"}}}}
-	if _, err := w.admin.PatchObject(t.Context(), fsm.SubjectRouting.Entity(), "telco-out", prefixed); err != nil {
+	if _, err := w.admin.PatchObject(t.Context(), fsm.EntityOf(core.SubjectRouting), "telco-out", prefixed); err != nil {
 		t.Fatal(err)
 	}
 	ended, live := w.place(1, "8613800138000"), w.place(2, "8613800138001")
 	w.wait(time.Minute)
-	w.owned(&fsm.EndCall{Call: ended, Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller})
+	w.owned(&calls.EndCall{Call: ended, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
 	if err := w.cdrs.SyncAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +52,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 		"telco": {`cost_rate "cost":{ 7778613800138000 7778613800138001 London`, `acme|retail|rival|192\.0\.2|442071234567|"revenue"|"fee":"0\.01`},
 		"rival": {`"items":[]`, `acme|telco|8613|London|attempts|"next"`},
 	} {
-		v := w.user("of-"+account, client.Patch{"role": fsm.RolePortal, "account": account})
+		v := w.user("of-"+account, client.Patch{"role": access.RolePortal, "account": account})
 		v.ip = "127.0.0.1" // where w.request comes from
 		v.signIn(200, "of-"+account, userPassword, "")
 		seen := ""

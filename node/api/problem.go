@@ -14,6 +14,7 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -136,17 +137,17 @@ func shown(v any) string {
 func refused(r fsm.Result) *refusal {
 	status := http.StatusConflict
 	switch r.Code {
-	case fsm.NotFound, fsm.UnknownCall, fsm.UnknownAccount:
+	case core.NotFound, core.UnknownCall, core.UnknownAccount:
 		status = http.StatusNotFound
-	case fsm.Invalid, fsm.KeyReused, fsm.BadNumber:
+	case core.Invalid, core.KeyReused, core.BadNumber:
 		status = http.StatusUnprocessableEntity
-	case fsm.Forbidden:
+	case core.Forbidden:
 		status = http.StatusForbidden
-	case fsm.Full:
+	case core.Full:
 		status = http.StatusInsufficientStorage
-	case fsm.Exists, fsm.Outdated:
+	case core.Exists, core.Outdated:
 		status = http.StatusPreconditionFailed
-	case fsm.CallEnded:
+	case core.CallEnded:
 		status = http.StatusGone
 	}
 	detail := r.Detail
@@ -156,16 +157,16 @@ func refused(r fsm.Result) *refusal {
 	p := problem(status, r.Code.String(), "%s", detail)
 	p.Index = r.Index
 	switch r.Code {
-	case fsm.Outdated:
+	case core.Outdated:
 		p.hint("read it again, and repeat the change if it is still right")
-	case fsm.KeyReused:
+	case core.KeyReused:
 		p.hint("take a new %s for a new request", client.HeaderKey)
-	case fsm.Unsupported:
+	case core.Unsupported:
 		p.hint("upgrade all nodes first: tandem upgrade run raises the feature level in the end")
-	case fsm.Full:
+	case core.Full:
 		p.Detail = "a bound of the state is reached: " + detail
 		p.hint("delete what is not needed any more")
-	case fsm.Invalid:
+	case core.Invalid:
 		// "field: reason" is how the state machine names what is wrong.
 		if field, reason, ok := strings.Cut(detail, ": "); ok && !strings.ContainsAny(field, " \"") {
 			p.Errors = []client.FieldError{{Location: "body." + field, Message: reason}}

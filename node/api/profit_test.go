@@ -7,6 +7,9 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
@@ -15,16 +18,16 @@ import (
 func (w *world) resale() client.ExternalCall {
 	w.t.Helper()
 	w.business()
-	for _, a := range []fsm.Account{
-		{ID: "north", Type: fsm.Client, Currency: "USD", IsAgent: true, Note: "haggles"},
-		{ID: "bakery", Type: fsm.Client, Currency: "USD", Agent: "north", Taxes: []fsm.Tax{{Percent: billing.Whole / 10}}},
-		{ID: "eurotel", Type: fsm.Vendor, Currency: "EUR"},
+	for _, a := range []ledger.Account{
+		{ID: "north", Type: ledger.Client, Currency: "USD", IsAgent: true, Note: "haggles"},
+		{ID: "bakery", Type: ledger.Client, Currency: "USD", Agent: "north", Taxes: []billing.Tax{{Percent: billing.Whole / 10}}},
+		{ID: "eurotel", Type: ledger.Vendor, Currency: "EUR"},
 	} {
 		price := map[string]billing.Price{"north": 300e6, "bakery": 600e6, "eurotel": 200e6}[a.ID]
 		a.RateTable, a.AllowDebt = a.ID, true
-		w.must(&fsm.Put{Record: &fsm.RateTable{ID: a.ID, Currency: a.Currency, Agent: a.Agent}})
-		w.must(&fsm.ImportRates{Table: a.ID, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "49", Area: "Germany", Price: price, First: 1, Next: 1}})})
-		w.must(&fsm.ActivateRates{Table: a.ID, Version: 1, Rows: 1})
+		w.must(&fsm.Put{Record: &rates.RateTable{ID: a.ID, Currency: a.Currency, Agent: a.Agent}})
+		w.must(&rates.ImportRates{Table: a.ID, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "49", Area: "Germany", Price: price, First: 1, Next: 1}})})
+		w.must(&rates.ActivateRates{Table: a.ID, Version: 1, Rows: 1})
 		w.must(&fsm.Put{Record: &a})
 	}
 	call := client.ExternalCall{
@@ -56,7 +59,7 @@ func TestProfit(t *testing.T) {
 		}
 	}
 	expect(client.ReportQuery{}, "north 0 -0.20 EUR;north 1 0.30 USD;")
-	w.must(&fsm.Put{Record: &fsm.ExchangeRate{ID: "EUR", Value: 1_100_000_000}})
+	w.must(&fsm.Put{Record: &rates.ExchangeRate{ID: "EUR", Value: 1_100_000_000}})
 	expect(client.ReportQuery{By: "vendor"}, "eurotel 1 0.08 USD;")
 	expect(client.ReportQuery{By: "destination", Account: "north"}, "Germany 1 0.08 USD;")
 	expect(client.ReportQuery{By: "day"}, w.at.Std().Format(time.DateOnly)+" 1 0.08 USD;")
@@ -70,7 +73,7 @@ func TestProfit(t *testing.T) {
 	second, third := first, first
 	second.Seq, second.Amends, second.Cost = 2, 1, 150_000
 	third.Seq, third.Amends, third.Cost = 3, 1, 100_000
-	if err := w.cdrs.Append(&fsm.Applied{Index: w.index + 1, CDRs: []fsm.CDR{second, third}}); err != nil {
+	if err := w.cdrs.Append(&fsm.Applied{Index: w.index + 1, CDRs: []calls.CDR{second, third}}); err != nil {
 		t.Fatal(err)
 	}
 	expect(client.ReportQuery{}, "north 1 0.19 USD;")

@@ -13,22 +13,23 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/number"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
-type rateTableResource = resource[*fsm.RateTable, client.RateTableSettings, client.RateTable]
+type rateTableResource = resource[*rates.RateTable, client.RateTableSettings, client.RateTable]
 
 func (s *server) rateTables() rateTableResource {
 	return rateTableResource{
 		server: s, tag: "rates", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: checkDeck,
-		status: func(_ *fsm.State, t *fsm.RateTable, out *client.RateTable) {
+		status: func(_ *fsm.State, t *rates.RateTable, out *client.RateTable) {
 			out.Version, out.Rows, out.Previous, out.Pending = t.Active, t.Rows, t.Previous, len(t.Pending)
 		},
 	}
 }
 
 // checkDeck validates the layout of a table's files, which is opaque to the state.
-func checkDeck(t *fsm.RateTable, _ map[string]any) error {
+func checkDeck(t *rates.RateTable, _ map[string]any) error {
 	text := []byte(cmp.Or(t.Layout, "{}"))
 	var layout any
 	if err := cmp.Or(json.Unmarshal(text, &layout), json.Unmarshal(text, new(client.DeckLayout))); err != nil {
@@ -69,13 +70,13 @@ func csvResponse() *huma.Response {
 // version returns a rate table with the rows of a version; 0: that in force now.
 func (s *server) version(id string, version uint64) (priceList, error) {
 	if version == 0 {
-		return s.priceListOf(id, func(t fsm.RateTable) uint64 { return t.InForce(now()) })
+		return s.priceListOf(id, func(t rates.RateTable) uint64 { return t.InForce(now()) })
 	}
 	var l priceList
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) {
-		l.table, _ = st.RateTable(id)
-		l.rows, found = st.RateChunks(id, version)
+		l.table, _ = st.Rates.RateTable(id)
+		l.rows, found = st.Rates.RateChunks(id, version)
 		l.index = st.Index()
 	})
 	if !found {
@@ -136,13 +137,13 @@ func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], e
 	if err != nil {
 		return nil, err
 	}
-	var row fsm.RateRow
+	var row rates.RateRow
 	var table, found, assumed bool
 	var index, version uint64
 	s.cfg.State.View(func(st *fsm.State) {
-		_, table = st.RateTable(in.ID)
-		row, version, found = st.LookupRate(in.ID, n.Digits, cmp.Or(at, max(now(), st.At())))
-		assumed = at != 0 && slices.ContainsFunc(st.RateVersions(in.ID), func(v fsm.RateVersion) bool { return v.Version == version && at < v.At })
+		_, table = st.Rates.RateTable(in.ID)
+		row, version, found = st.Rates.LookupRate(in.ID, n.Digits, cmp.Or(at, max(now(), st.At())))
+		assumed = at != 0 && slices.ContainsFunc(st.Rates.RateVersions(in.ID), func(v rates.RateVersion) bool { return v.Version == version && at < v.At })
 		index = st.Index()
 	})
 	switch {
@@ -156,7 +157,7 @@ func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], e
 	return out, nil
 }
 
-func showRate(r *fsm.RateRow) client.Rate {
+func showRate(r *rates.RateRow) client.Rate {
 	return client.Rate{
 		Prefix: r.Prefix, Area: r.Area, Price: r.Price, ConnectFee: r.ConnectFee,
 		First: r.First, Next: r.Next, Minimum: r.Minimum, Free: r.Free,

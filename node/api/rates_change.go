@@ -7,6 +7,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
@@ -39,20 +41,20 @@ func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate]
 	if err != nil {
 		return nil, err
 	}
-	change := &fsm.SetRate{Table: in.ID, Row: fsm.RateRow{Prefix: in.Number, Price: b.Price, From: fsm.InstantOf(from), Period: period}}
-	given := func(field fsm.RateFields, is bool) bool {
+	change := &rates.SetRate{Table: in.ID, Row: rates.RateRow{Prefix: in.Number, Price: b.Price, From: core.InstantOf(from), Period: period}}
+	given := func(field rates.RateFields, is bool) bool {
 		if is {
 			change.Given |= field
 		}
 		return is
 	}
-	if given(fsm.GivenArea, b.Area != nil) {
+	if given(rates.GivenArea, b.Area != nil) {
 		change.Row.Area = *b.Area
 	}
-	if given(fsm.GivenConnectFee, b.ConnectFee != nil) {
+	if given(rates.GivenConnectFee, b.ConnectFee != nil) {
 		change.Row.ConnectFee = *b.ConnectFee
 	}
-	if given(fsm.GivenIncrements, b.First != 0 || b.Next != 0) { // one alone means both
+	if given(rates.GivenIncrements, b.First != 0 || b.Next != 0) { // one alone means both
 		change.Row.First, change.Row.Next = b.First, b.Next
 		if b.First == 0 {
 			change.Row.First = b.Next
@@ -61,10 +63,10 @@ func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate]
 			change.Row.Next = b.First
 		}
 	}
-	if given(fsm.GivenMinimum, b.Minimum != nil) {
+	if given(rates.GivenMinimum, b.Minimum != nil) {
 		change.Row.Minimum = *b.Minimum
 	}
-	if given(fsm.GivenFree, b.Free != nil) {
+	if given(rates.GivenFree, b.Free != nil) {
 		change.Row.Free = *b.Free
 	}
 	r, err := s.commit(ctx, in.Key, change)
@@ -74,15 +76,15 @@ func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate]
 	out := &object[client.Rate]{Index: r.Index}
 	at := max(now(), r.At, from)
 	s.cfg.State.View(func(st *fsm.State) {
-		t, _ := st.RateTable(in.ID)
-		rows, _ := st.RateChunks(in.ID, t.InForce(at))
+		t, _ := st.Rates.RateTable(in.ID)
+		rows, _ := st.Rates.RateChunks(in.ID, t.InForce(at))
 		for row := range rows.From(in.Number) {
 			if row.Prefix != in.Number {
 				break
 			}
 			if row.Period == period && row.From.Time() <= at {
 				shown := *row
-				if end := fsm.InstantOf(replacedAt(&t, at)); end != 0 && (row.Until == 0 || row.Until > end) {
+				if end := core.InstantOf(replacedAt(&t, at)); end != 0 && (row.Until == 0 || row.Until > end) {
 					shown.Until = end
 				}
 				out.Body = showRate(&shown)
@@ -94,7 +96,7 @@ func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate]
 
 // periodOf brings hours in their usual form; other names are those of a calendar.
 func periodOf(text string) string {
-	if h, err := fsm.ParseHours(text); err == nil {
+	if h, err := core.ParseHours(text); err == nil {
 		return h.String()
 	}
 	return text
@@ -113,8 +115,8 @@ func (s *server) closeRate(ctx context.Context, in *closeRate) (*object[client.D
 	if err != nil {
 		return nil, err
 	}
-	return s.remove(ctx, in.Key, &fsm.SetRate{
-		Table: in.ID, Close: true, Row: fsm.RateRow{Prefix: in.Number, From: fsm.InstantOf(from), Period: periodOf(in.Period)},
+	return s.remove(ctx, in.Key, &rates.SetRate{
+		Table: in.ID, Close: true, Row: rates.RateRow{Prefix: in.Number, From: core.InstantOf(from), Period: periodOf(in.Period)},
 	})
 }
 
@@ -123,11 +125,11 @@ func (s *server) rateVersions(ctx context.Context, in *getNamed) (*page[client.R
 	items, found := []client.RateVersion{}, false
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
-		var t fsm.RateTable
-		t, found = st.RateTable(in.ID)
+		var t rates.RateTable
+		t, found = st.Rates.RateTable(in.ID)
 		index = st.Index()
 		present := t.InForce(now())
-		for _, v := range st.RateVersions(in.ID) {
+		for _, v := range st.Rates.RateVersions(in.ID) {
 			state := "unfinished"
 			switch {
 			case v.Version == present:
@@ -182,7 +184,7 @@ func (s *server) rateDiff(ctx context.Context, in *rateDiff) (*page[client.RateD
 			next = items[len(items)-1].Prefix
 			break
 		}
-		show := func(rows []fsm.RateRow) (out []client.Rate) {
+		show := func(rows []rates.RateRow) (out []client.Rate) {
 			for i := range rows {
 				out = append(out, showRate(&rows[i]))
 			}
@@ -200,7 +202,7 @@ type rollbackRates struct {
 }
 
 func (s *server) rollbackRates(ctx context.Context, in *rollbackRates) (*object[client.RateTable], error) {
-	r, err := s.commit(ctx, in.Key, &fsm.RollbackRates{Table: in.ID, Version: in.Body.Version})
+	r, err := s.commit(ctx, in.Key, &rates.RollbackRates{Table: in.ID, Version: in.Body.Version})
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
@@ -43,7 +44,7 @@ func (s *server) exportRates(_ context.Context, in *exportRates) (*csvAnswer, er
 }
 
 // writeRates prints rows as an import reads them.
-func writeRates(rows iter.Seq[*fsm.RateRow]) ([]byte, error) {
+func writeRates(rows iter.Seq[*rates.RateRow]) ([]byte, error) {
 	var b bytes.Buffer
 	w := csv.NewWriter(&b)
 	if err := w.Write(client.RateColumns[:]); err != nil {
@@ -64,7 +65,7 @@ func writeRates(rows iter.Seq[*fsm.RateRow]) ([]byte, error) {
 
 func seconds(n uint16) string { return strconv.Itoa(int(n)) }
 
-func instant(i fsm.Instant) string {
+func instant(i core.Instant) string {
 	if i == 0 {
 		return ""
 	}

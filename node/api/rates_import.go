@@ -10,6 +10,10 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
+	"tandem/fsm/table"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 	"tandem/node/office/deck"
@@ -74,7 +78,7 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 	if err != nil {
 		return nil, err
 	}
-	rows, out, lost := deck.Merge(old.rows.From(""), d, deck.Mode(in.Mode), fsm.InstantOf(max(now(), old.begins)), fsm.InstantOf(start))
+	rows, out, lost := deck.Merge(old.rows.From(""), d, deck.Mode(in.Mode), core.InstantOf(max(now(), old.begins)), core.InstantOf(start))
 	if had := out.Removed + out.Raised + out.Lowered + out.Altered + out.Unchanged; had >= fewCodes && 5*out.Removed > had && !in.Accept && !in.DryRun && !old.done {
 		return nil, problem(http.StatusConflict, client.CodeConflict, "%d codes of rate table %q would lose their price, more than a fifth of all: nothing was changed", out.Removed, in.ID).
 			hint("look at it with --dry-run; repeat with --yes if it is meant, or with --mode update to keep them")
@@ -86,7 +90,7 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 		out.From = timeOf(from)
 	}
 	if !in.DryRun && old.needsVersion(in, &out) {
-		r, err := s.importVersion(ctx, in, &fsm.ActivateRates{
+		r, err := s.importVersion(ctx, in, &rates.ActivateRates{
 			Table: in.ID, Version: version, Rows: uint32(out.Rows), From: old.begins, Since: version, Memo: in.Memo,
 		}, rows, old.done)
 		if err != nil {
@@ -100,8 +104,8 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 // importBase is the version that an import changes.
 type importBase struct {
 	priceList
-	begins fsm.Time // of the version that comes of it; 0: at once
-	done   bool     // the import has made that version already, and this is a retry
+	begins core.Time // of the version that comes of it; 0: at once
+	done   bool      // the import has made that version already, and this is a retry
 }
 
 // needsVersion reports whether an import makes a version. The same file once more must not push out
@@ -111,16 +115,16 @@ func (b *importBase) needsVersion(in *importRates, out *client.Import) bool {
 	if b.done || out.Added+out.Removed+out.Raised+out.Lowered+out.Altered > 0 {
 		return true
 	}
-	scheduled := slices.ContainsFunc(b.table.Pending, func(p fsm.PendingRates) bool { return p.From == b.begins })
+	scheduled := slices.ContainsFunc(b.table.Pending, func(p rates.PendingRates) bool { return p.From == b.begins })
 	return in.Mode == string(deck.Replace) && (b.rows.Changed() || b.begins != 0 && !scheduled)
 }
 
 // baseOf finds what an import changes. A whole price list with a start to come becomes a version that
 // begins then. Anything else becomes dated rows in the version that is in force at its first date: as
 // a version to come it would take back whatever else is changed until then.
-func (s *server) baseOf(in *importRates, first, start fsm.Time, version uint64) (b importBase, err error) {
+func (s *server) baseOf(in *importRates, first, start core.Time, version uint64) (b importBase, err error) {
 	amends := in.Mode != string(deck.Replace) || start <= now()
-	b.priceList, err = s.priceListOf(in.ID, func(t fsm.RateTable) uint64 {
+	b.priceList, err = s.priceListOf(in.ID, func(t rates.RateTable) uint64 {
 		if b.done = version != 0 && t.Activated(version); t.Active == version {
 			t.Active = t.Previous
 		}
@@ -133,14 +137,14 @@ func (s *server) baseOf(in *importRates, first, start fsm.Time, version uint64) 
 			return t.InForce(first)
 		}
 		b.begins = start
-		t.Pending = slices.DeleteFunc(slices.Clone(t.Pending), func(p fsm.PendingRates) bool { return p.Version == version })
+		t.Pending = slices.DeleteFunc(slices.Clone(t.Pending), func(p rates.PendingRates) bool { return p.Version == version })
 		return t.InForce(start)
 	})
 	return b, err
 }
 
 // replacedAt returns when the first version to come begins after a time, or 0.
-func replacedAt(t *fsm.RateTable, after fsm.Time) fsm.Time {
+func replacedAt(t *rates.RateTable, after core.Time) core.Time {
 	for _, p := range t.Pending {
 		if p.From > max(after, now()) {
 			return p.From
@@ -152,8 +156,8 @@ func replacedAt(t *fsm.RateTable, after fsm.Time) fsm.Time {
 // mayImport asks ahead what Apply decides at the activation, since chunks have no author.
 func (s *server) mayImport(ctx context.Context, table string) error {
 	var r fsm.Result
-	s.cfg.State.View(func(st *fsm.State) { r = st.AgentMay(confinedTo(ctx), &fsm.ActivateRates{Table: table}) })
-	if r.Code != fsm.OK {
+	s.cfg.State.View(func(st *fsm.State) { r = st.AgentMay(confinedTo(ctx), &rates.ActivateRates{Table: table}) })
+	if r.Code != core.OK {
 		return refused(r)
 	}
 	return nil
@@ -167,7 +171,7 @@ const (
 
 // called returns those of some codes of a table that priced calls in the last days, the
 // most used first. It is advice: what cannot be found out is left out.
-func (s *server) called(ctx context.Context, table string, codes []string) []client.CodeCalls {
+func (s *server) called(ctx context.Context, tableID string, codes []string) []client.CodeCalls {
 	found := []client.CodeCalls{}
 	if len(codes) == 0 {
 		return found
@@ -175,13 +179,13 @@ func (s *server) called(ctx context.Context, table string, codes []string) []cli
 	calls, vendors := map[string]int{}, map[string]bool{}
 	s.cfg.State.View(func(st *fsm.State) {
 		for after := ""; ; {
-			list := st.Accounts(after, fsm.MaxPage)
+			list := st.Ledger.Accounts(after, table.MaxPage)
 			for i := range list {
-				if list[i].Type == fsm.Vendor && list[i].RateTable == table {
+				if list[i].Type == ledger.Vendor && list[i].RateTable == tableID {
 					vendors[list[i].ID] = true
 				}
 			}
-			if len(list) < fsm.MaxPage {
+			if len(list) < table.MaxPage {
 				return
 			}
 			after = list[len(list)-1].ID
@@ -195,7 +199,7 @@ func (s *server) called(ctx context.Context, table string, codes []string) []cli
 		}
 		for i := range page.CDRs {
 			switch r := &page.CDRs[i]; {
-			case r.RateTable == table:
+			case r.RateTable == tableID:
 				calls[r.RatePrefix]++
 			case vendors[r.Vendor]:
 				calls[r.CostPrefix]++
@@ -218,11 +222,11 @@ func (s *server) called(ctx context.Context, table string, codes []string) []cli
 // together.
 func (s *server) readDeck(ctx context.Context, in *importRates) (*deck.Deck, error) {
 	o := deck.Options{Now: now(), Dated: in.From != "", MaxRows: maxRowsFor(ctx), CodesOnly: in.Mode == string(deck.Close)}
-	var t fsm.RateTable
+	var t rates.RateTable
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) {
-		if t, found = st.RateTable(in.ID); found {
-			o.Zone = st.ZoneOf(t.Calendar)
+		if t, found = st.Rates.RateTable(in.ID); found {
+			o.Zone = st.Rates.ZoneOf(t.Calendar)
 		}
 	})
 	if !found {
@@ -272,17 +276,17 @@ func wrongRows(d *deck.Deck) error {
 
 // priceList is a rate table with the rows of one of its versions.
 type priceList struct {
-	table fsm.RateTable
-	rows  fsm.RateChunks
+	table rates.RateTable
+	rows  rates.RateChunks
 	index uint64
 }
 
 // priceListOf returns a rate table with the rows of the version that is picked from it.
-func (s *server) priceListOf(id string, pick func(fsm.RateTable) uint64) (l priceList, err error) {
+func (s *server) priceListOf(id string, pick func(rates.RateTable) uint64) (l priceList, err error) {
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) {
-		l.table, found = st.RateTable(id)
-		l.rows, _ = st.RateChunks(id, pick(l.table))
+		l.table, found = st.Rates.RateTable(id)
+		l.rows, _ = st.Rates.RateChunks(id, pick(l.table))
 		l.index = st.Index()
 	})
 	if !found {
@@ -293,14 +297,14 @@ func (s *server) priceListOf(id string, pick func(fsm.RateTable) uint64) (l pric
 
 // importVersion sends the chunks of a version and activates it. One that has come
 // before is only activated, which gets the first answer.
-func (s *server) importVersion(ctx context.Context, in *importRates, last *fsm.ActivateRates, rows []fsm.PackedRates, done bool) (fsm.Result, error) {
+func (s *server) importVersion(ctx context.Context, in *importRates, last *rates.ActivateRates, rows []rates.PackedRates, done bool) (fsm.Result, error) {
 	if done && !s.same(last, rows) {
-		return fsm.Result{}, refused(fsm.Result{Code: fsm.KeyReused, Detail: "the key was used for another price list"})
+		return fsm.Result{}, refused(fsm.Result{Code: core.KeyReused, Detail: "the key was used for another price list"})
 	}
 	pace := time.NewTicker(chunkEvery)
 	defer pace.Stop()
 	for i := 0; i < len(rows) && !done; i++ {
-		chunk := &fsm.ImportRates{Table: in.ID, Version: last.Version, Chunk: uint32(i), Rows: rows[i]}
+		chunk := &rates.ImportRates{Table: in.ID, Version: last.Version, Chunk: uint32(i), Rows: rows[i]}
 		key := "" // a thousand keys would push out those of the token's payments
 		if i == 0 {
 			key = in.Key + "/0"
@@ -324,7 +328,7 @@ const (
 
 // insist proposes a chunk until it is committed or refused: an import of a minute outlives
 // an election, and a chunk that comes twice counts once.
-func (s *server) insist(ctx context.Context, key string, body fsm.Body) error {
+func (s *server) insist(ctx context.Context, key string, body core.Body) error {
 	for try := 1; ; try++ {
 		_, err := s.propose(ctx, key, body)
 		var p *refusal
@@ -340,15 +344,15 @@ func (s *server) insist(ctx context.Context, key string, body fsm.Body) error {
 }
 
 // same reports whether a version has just these rows.
-func (s *server) same(v *fsm.ActivateRates, rows []fsm.PackedRates) bool {
-	var c fsm.RateChunks
-	s.cfg.State.View(func(st *fsm.State) { c, _ = st.RateChunks(v.Table, v.Version) })
+func (s *server) same(v *rates.ActivateRates, rows []rates.PackedRates) bool {
+	var c rates.RateChunks
+	s.cfg.State.View(func(st *fsm.State) { c, _ = st.Rates.RateChunks(v.Table, v.Version) })
 	return c.Has(rows)
 }
 
 // timeAt reads a time as operators give it for a rate table: where its calendar is. It
 // is 0 for none.
-func (s *server) timeAt(table, text string) (fsm.Time, error) {
+func (s *server) timeAt(table, text string) (core.Time, error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -358,14 +362,14 @@ func (s *server) timeAt(table, text string) (fsm.Time, error) {
 		case t.Year() > deck.LastYear:
 			return 0, badField("from", text, "prices have dates up to %d", deck.LastYear)
 		case layout == time.RFC3339:
-			return fsm.Time(t.UnixMicro()), nil
+			return core.Time(t.UnixMicro()), nil
 		default:
-			var zone fsm.Zone
+			var zone core.Zone
 			s.cfg.State.View(func(st *fsm.State) {
-				t, _ := st.RateTable(table)
-				zone = st.ZoneOf(t.Calendar)
+				t, _ := st.Rates.RateTable(table)
+				zone = st.Rates.ZoneOf(t.Calendar)
 			})
-			return zone.Time(fsm.Time(t.UnixMicro())), nil
+			return zone.Time(core.Time(t.UnixMicro())), nil
 		}
 	}
 	return 0, badField("from", text, "%v", errLocalTime)

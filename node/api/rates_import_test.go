@@ -10,6 +10,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
@@ -180,7 +181,7 @@ func TestImportsKeepTheirDates(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := clerk{t, newWorld(t)}
-			c.w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+			c.w.must(&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
 			c.imports("replace", "", sevenCodes)
 			story(c)
 		})

@@ -8,7 +8,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
@@ -54,7 +55,7 @@ func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, 
 		return nil, err
 	}
 	from = max(from, now())
-	l, err := s.priceListOf(in.ID, func(t fsm.RateTable) uint64 { return t.InForce(from) })
+	l, err := s.priceListOf(in.ID, func(t rates.RateTable) uint64 { return t.InForce(from) })
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +68,7 @@ func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, 
 		return nil, badField("query", "", "%v", err)
 	}
 	out := &csvAnswer{Index: l.index, Disposition: "attachment; filename=" + strconv.Quote(in.ID+"."+in.Format)}
-	out.Body, out.Type, err = tableFile(in.Format, deck.Offer(rows, before, l.table.Currency, fsm.InstantOf(from)))
+	out.Body, out.Type, err = tableFile(in.Format, deck.Offer(rows, before, l.table.Currency, core.InstantOf(from)))
 	return out, err
 }
 

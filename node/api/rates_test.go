@@ -11,6 +11,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
@@ -35,7 +37,7 @@ func TestRateTableLifecycle(t *testing.T) {
 	if diff := cmp.Diff(client.Import{Table: "gold", Rows: 3, Codes: 3, Added: 3, DryRun: true}, counts(dry)); diff != "" {
 		t.Errorf("dry run (-want +got):\n%s", diff)
 	}
-	if got, _ := w.state.RateTable("gold"); got.Active != 0 {
+	if got, _ := w.state.Rates.RateTable("gold"); got.Active != 0 {
 		t.Error("a dry run changed the table")
 	}
 	first, err := c.ImportRates(ctx, "gold", []byte(carrier), client.ImportQuery{Key: "k1"})
@@ -203,7 +205,7 @@ func TestBrokenRates(t *testing.T) {
 func TestImportBounds(t *testing.T) {
 	w := newWorld(t)
 	token := w.token(client.RoleAdmin)
-	w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+	w.must(&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
 	var file strings.Builder
 	file.WriteString("prefix,price\n")
 	for range 3000 {
@@ -228,7 +230,7 @@ func TestImportBounds(t *testing.T) {
 func TestImportRefusesLoss(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.admin
-	w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+	w.must(&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
 	file := "prefix,price\n"
 	for i := 100; i < 150; i++ {
 		file += fmt.Sprintf("%d,1\n", i)
@@ -254,7 +256,7 @@ func TestImportRefusesLoss(t *testing.T) {
 func TestAmendmentsKeepEachOther(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.admin
-	w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+	w.must(&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
 	day := func(d int) string { return fmt.Sprintf("%d-02-%02d", time.Now().Year()+1, d) }
 	imported := func(mode, from, rows string) client.Import {
 		t.Helper()
@@ -297,7 +299,7 @@ func TestAmendmentsKeepEachOther(t *testing.T) {
 func TestImportingTwiceKeepsTheWayBack(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.admin
-	w.must(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+	w.must(&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
 	for _, price := range []string{"1", "2", "2"} {
 		if _, err := c.ImportRates(ctx, "std", []byte("code,rate\n44,"+price+"\n"), client.ImportQuery{}); err != nil {
 			t.Fatal(err)
@@ -383,13 +385,13 @@ func TestZones(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if back, err := fsm.ParseZone(z.String()); err != nil || !cmp.Equal(back, z) {
+		if back, err := core.ParseZone(z.String()); err != nil || !cmp.Equal(back, z) {
 			t.Errorf("%s: %v", name, err)
 		}
 		for h := range 24 * 366 * 20 / 5 {
 			at := start.Add(time.Duration(h) * 5 * time.Hour)
 			_, offset := at.In(location).Zone()
-			if got := z.At(fsm.Time(at.UnixMicro())); got != time.Duration(offset)*time.Second {
+			if got := z.At(core.Time(at.UnixMicro())); got != time.Duration(offset)*time.Second {
 				t.Fatalf("%s at %s: %s", name, at, got)
 			}
 		}

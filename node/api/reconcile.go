@@ -13,6 +13,8 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 	"tandem/node/office/deck"
@@ -81,13 +83,13 @@ func parseMillis(text string, zone *time.Location) (int64, error) {
 }
 
 func (s *server) reconcile(ctx context.Context, in *reconcileCalls) (*object[client.Reconciliation], error) {
-	var vendor fsm.Account
+	var vendor ledger.Account
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
-		vendor, _ = st.Account(in.ID)
+		vendor, _ = st.Ledger.Account(in.ID)
 		index = st.Index()
 	})
-	if vendor.Type != fsm.Vendor {
+	if vendor.Type != ledger.Vendor {
 		return nil, notThere("vendor %q", in.ID).hint("tandem account list")
 	}
 	options, rules, err := in.options(vendor.Currency)
@@ -111,7 +113,7 @@ func (s *server) reconcile(ctx context.Context, in *reconcileCalls) (*object[cli
 		return nil, err
 	}
 	out := client.Reconciliation{
-		Currency: vendor.Currency, From: timeOf(fsm.Time(rules.From * 1000)), To: timeOf(fsm.Time(rules.To * 1000)),
+		Currency: vendor.Currency, From: timeOf(core.Time(rules.From * 1000)), To: timeOf(core.Time(rules.To * 1000)),
 		Reading: bill.Reading, Sums: report.Sums(), Differences: []client.CallDifference{},
 	}
 	shown := map[string]int{}
@@ -129,7 +131,7 @@ func (s *server) reconcile(ctx context.Context, in *reconcileCalls) (*object[cli
 // compareBill refuses while this node lacks records: their calls would be disputed.
 func (s *server) compareBill(ctx context.Context, vendor string, bill *reconcile.Bill, rules reconcile.Rules) (*reconcile.Report, error) {
 	var counts fsm.Counts
-	var serials fsm.Serials
+	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { counts, serials = st.Counts(), st.Serials() })
 	if err := s.cfg.CDRs.SyncAll(ctx); err != nil {
 		return nil, s.unavailable(err)

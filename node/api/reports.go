@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 	"tandem/node/office/report"
@@ -49,7 +50,7 @@ func (s *server) reportMaker() report.Maker {
 func reportsFor(ctx context.Context) (kinds []client.ReportKind, own string) {
 	allowed, own := []string{"statement", "bill", "profit"}, confinedTo(ctx)
 	if p, confined := portalOf(asking(ctx)); confined {
-		if allowed, own = []string{"statement", "bill"}, p.ID; p.Type == fsm.Vendor {
+		if allowed, own = []string{"statement", "bill"}, p.ID; p.Type == ledger.Vendor {
 			allowed[1] = "settlement"
 		}
 	}
@@ -98,7 +99,7 @@ func (x reports) narrow(ctx context.Context, in *Reporting) (chan struct{}, erro
 	}
 	allowed := in.Account == own
 	if confinedTo(ctx) != "" {
-		x.server.cfg.State.View(func(st *fsm.State) { allowed = st.InBranch(own, in.Account) })
+		x.server.cfg.State.View(func(st *fsm.State) { allowed = st.Ledger.InBranch(own, in.Account) })
 	}
 	if !allowed {
 		return nil, notThere("the account").hint("you see account %q only, and its customers if it is an agent", own)

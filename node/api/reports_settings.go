@@ -6,6 +6,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 	"tandem/node/office/report"
 	"tandem/node/office/report/export"
@@ -13,19 +15,19 @@ import (
 )
 
 func (s *server) addReportSettings(api huma.API) {
-	resource[*fsm.Letterhead, client.LetterheadSettings, client.Letterhead]{
+	resource[*exports.Letterhead, client.LetterheadSettings, client.Letterhead]{
 		server: s, tag: "reports", roles: []string{client.RoleBilling}, prepare: checkLogo,
 	}.serve(api)
-	resource[*fsm.ReportSchedule, client.ReportScheduleSettings, client.ReportSchedule]{
+	resource[*exports.ReportSchedule, client.ReportScheduleSettings, client.ReportSchedule]{
 		server: s, tag: "reports", roles: []string{client.RoleBilling}, prepare: s.checkSchedule,
-		status: func(st *fsm.State, r *fsm.ReportSchedule, out *client.ReportSchedule) {
+		status: func(st *fsm.State, r *exports.ReportSchedule, out *client.ReportSchedule) {
 			out.Next, out.Sent, out.LastSent = client.Time{Time: mailing.Due(st, r)}, r.Sent, timeOf(r.LastSent)
 			out.Error, out.Undelivered = r.Error, r.Undelivered
 		},
 	}.serve(api)
 }
 
-func checkLogo(l *fsm.Letterhead, _ map[string]any) error {
+func checkLogo(l *exports.Letterhead, _ map[string]any) error {
 	if _, err := export.Logo(l.Logo); l.Logo != "" && err != nil {
 		return badField("body.logo", shown(l.Logo), "%v", err)
 	}
@@ -33,7 +35,7 @@ func checkLogo(l *fsm.Letterhead, _ map[string]any) error {
 }
 
 // checkSchedule refuses now what would fail when the first mail is due.
-func (s *server) checkSchedule(r *fsm.ReportSchedule, _ map[string]any) error {
+func (s *server) checkSchedule(r *exports.ReportSchedule, _ map[string]any) error {
 	_, err := s.reportMaker().Check(r.Report, client.ReportQuery{By: r.By, Account: r.Account, Period: "1m"})
 	if wrong, ok := errors.AsType[*report.QueryError](err); ok && wrong.Value != "" {
 		return badField("body."+wrong.Field, wrong.Value, "%s", wrong.Problem)
@@ -41,7 +43,7 @@ func (s *server) checkSchedule(r *fsm.ReportSchedule, _ map[string]any) error {
 	return nil
 }
 
-func checkTimeZone(a *fsm.Account, _ map[string]any) error {
+func checkTimeZone(a *ledger.Account, _ map[string]any) error {
 	if _, err := report.LoadZone(a.TimeZone); err != nil {
 		return badField("body.time_zone", shown(a.TimeZone), "%v", err)
 	}

@@ -10,6 +10,10 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 	"tandem/node/office/report"
 )
@@ -18,13 +22,13 @@ func TestStatement(t *testing.T) {
 	w := newWorld(t)
 	call := w.resale()
 	w.wait(24 * time.Hour)
-	w.must(&fsm.TopUp{Account: "bakery", Amount: 5 * billing.Unit, Memo: "cash"})
+	w.must(&ledger.TopUp{Account: "bakery", Amount: 5 * billing.Unit, Memo: "cash"})
 	call.Reference = "b"
 	if _, _, err := w.admin.ChargeExternal(t.Context(), call); err != nil {
 		t.Fatal(err)
 	}
 	w.wait(24 * time.Hour)
-	w.must(&fsm.TopUp{Account: "bakery", Amount: 7 * billing.Unit})
+	w.must(&ledger.TopUp{Account: "bakery", Amount: 7 * billing.Unit})
 	for account, want := range map[string]string{
 		"bakery":  "[[Opening balance -0.66] [Payments 5.00] [Calls -0.60] [Tax on calls -0.06]] 3.68 [[2026-11-22 10:00 cash 5.00]] 5.00 [[Germany 1 1.00 0.60 0.06 0.66]] 0.66 ",
 		"north":   "[[Opening balance -0.30] [Calls -0.30]] -0.60 [[Germany 1 1.00 0.30 0.00 0.30]] 0.30 ",
@@ -43,7 +47,7 @@ func TestStatement(t *testing.T) {
 	// A transfer that this node lacks would falsify every balance before it.
 	w.mu.Lock()
 	w.index++
-	w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []fsm.Command{{Body: &fsm.TopUp{Account: "bakery", Amount: 1}}}})
+	w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []core.Command{{Body: &ledger.TopUp{Account: "bakery", Amount: 1}}}})
 	w.mu.Unlock()
 	if r, err := w.admin.Report(t.Context(), "statement", client.ReportQuery{Account: "bakery", Period: "yesterday"}); err == nil {
 		t.Errorf("a statement without a transfer: %+v", r)
@@ -56,12 +60,12 @@ func TestStatement(t *testing.T) {
 func TestAgentSeesNoEarlierBills(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	w.must(&fsm.Put{Record: &fsm.Account{ID: "broker", Type: fsm.Client, Currency: "USD", IsAgent: true, Commission: 1}})
-	w.must(&fsm.TopUp{Account: "acme", Amount: 1, Memo: "before"})
-	if _, err := w.admin.PatchObject(t.Context(), fsm.SubjectAccount.Entity(), "acme", client.Patch{"agent": "broker"}); err != nil {
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "broker", Type: ledger.Client, Currency: "USD", IsAgent: true, Commission: 1}})
+	w.must(&ledger.TopUp{Account: "acme", Amount: 1, Memo: "before"})
+	if _, err := w.admin.PatchObject(t.Context(), fsm.EntityOf(core.SubjectAccount), "acme", client.Patch{"agent": "broker"}); err != nil {
 		t.Fatal(err)
 	}
-	w.must(&fsm.TopUp{Account: "acme", Amount: 1, Memo: "since"})
+	w.must(&ledger.TopUp{Account: "acme", Amount: 1, Memo: "since"})
 	_, body := w.request(http.MethodGet, client.Prefix+"/reports/statement?account=acme&period=today", w.agentToken("broker"), "")
 	if strings.Contains(body, "before") || !strings.Contains(body, "since") {
 		t.Error(body)
@@ -71,7 +75,7 @@ func TestAgentSeesNoEarlierBills(t *testing.T) {
 func TestWrongReportQueries(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	w.must(&fsm.ForgetDays{Before: fsm.DayOf(w.at)})
+	w.must(&ledger.ForgetDays{Before: core.DayOf(w.at)})
 	for query, field := range map[string]string{
 		"bill?by=colour": "by", "bill?account=eurotel": "account", "statement": "account", "statement?account=nobody": "account",
 		"profit?account=north&gateway=x": "gateway", "traffic?agent=north": "agent", "top?sort=beauty": "sort", "top?zone=../etc": "zone",
@@ -87,10 +91,10 @@ func TestWrongReportQueries(t *testing.T) {
 func TestReportsAreConfined(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	w.must(&fsm.Put{Record: &fsm.Letterhead{ID: fsm.DefaultLetterhead, Name: "Wholesale Ltd"}})
+	w.must(&fsm.Put{Record: &exports.Letterhead{ID: exports.DefaultLetterhead, Name: "Wholesale Ltd"}})
 	agent := w.agentToken("north")
 	portal := func(account string) func(string) (int, string) {
-		v := w.user("of-"+account, client.Patch{"role": fsm.RolePortal, "account": account})
+		v := w.user("of-"+account, client.Patch{"role": access.RolePortal, "account": account})
 		v.signIn(200, "of-"+account, userPassword, "")
 		return func(path string) (int, string) {
 			res := v.send("GET "+path, "")

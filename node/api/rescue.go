@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/node/client"
 )
 
@@ -35,7 +35,7 @@ func Rescue(dataDir string) (string, error) {
 }
 
 // rescueToken returns the token that [Rescue] has made for this node, while it is good.
-func (s *server) rescueToken() (token fsm.Token, found bool) {
+func (s *server) rescueToken() (token access.Token, found bool) {
 	file := filepath.Join(s.cfg.DataDir, rescueFile)
 	if info, err := os.Stat(file); s.cfg.DataDir == "" || err != nil || time.Since(info.ModTime()).Abs() > RescueLifetime {
 		return token, false
@@ -44,5 +44,5 @@ func (s *server) rescueToken() (token fsm.Token, found bool) {
 	if err != nil || len(hash) != len(token.Hash) {
 		return token, false
 	}
-	return fsm.Token{ID: rescueID, Name: rescueID, Role: client.RoleAdmin, Hash: [32]byte(hash)}, true
+	return access.Token{ID: rescueID, Name: rescueID, Role: client.RoleAdmin, Hash: [32]byte(hash)}, true
 }

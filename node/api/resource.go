@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -19,7 +20,7 @@ import (
 // resource is an entity as the API serves it: R is its record, S and T are the client's
 // types of its settings and of the whole object. Settings pass by their description; the
 // functions, any of which may be nil, are for what is not a plain setting.
-type resource[R fsm.Record, S client.Settings, T any] struct {
+type resource[R core.Record, S client.Settings, T any] struct {
 	server  *server  // not embedded: each resource would get a copy of all its methods
 	tag     string   // of its operations in OpenAPI
 	roles   []string // who may change it
@@ -30,7 +31,7 @@ type resource[R fsm.Record, S client.Settings, T any] struct {
 	prepare func(r R, given map[string]any) error
 }
 
-func (resource[R, S, T]) entity() *fsm.Entity {
+func (resource[R, S, T]) entity() *core.Entity {
 	var settings S
 	return settings.Entity()
 }
@@ -64,9 +65,9 @@ type listObjects struct {
 // serve registers the five operations of the resource.
 func (x resource[R, S, T]) serve(api huma.API) {
 	e := x.entity()
-	one, name := e.Path+"/{id}", strings.ReplaceAll(e.Name, " ", "-")
+	one, name := e.Path+"/{id}", strings.ReplaceAll(e.Name(), " ", "-")
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		o := tagged(x.tag, operation(api, method, path, fmt.Sprintf(id, name), fmt.Sprintf(summary, e.Name), roles...))
+		o := tagged(x.tag, operation(api, method, path, fmt.Sprintf(id, name), fmt.Sprintf(summary, e.Name()), roles...))
 		o.Description = e.Help + ". "
 		o.SkipValidateBody = true // the description does that, as it does for flags and files
 		return o
@@ -96,15 +97,15 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 	if err != nil {
 		return nil, err
 	}
-	var records []fsm.Record
+	var records []core.Record
 	var items []T
 	var index uint64
 	next := ""
 	x.server.cfg.State.View(func(st *fsm.State) {
 		switch agent := confinedTo(ctx); {
 		case agent != "" && in.Account == "":
-			records = st.BranchRecords(agent, x.entity(), after, in.Limit)
-		case agent != "" && !st.InBranch(agent, in.Account):
+			records = st.Access.BranchRecords(agent, x.entity(), after, in.Limit)
+		case agent != "" && !st.Ledger.InBranch(agent, in.Account):
 		case in.Account == "":
 			records = st.Records(x.entity(), after, in.Limit)
 		default: // chosen before the page is cut, or its cursor would name an object of another account
@@ -135,9 +136,9 @@ func shownBy[R, T any](st *fsm.State, r R, shows ...func(*fsm.State, R, *T)) (ou
 }
 
 // showSettings writes the name of a record and some of its settings into the client's object.
-func showSettings(r fsm.Record, fields schema.Fields, out any) error {
+func showSettings(r core.Record, fields schema.Fields, out any) error {
 	members := fields.Export()
-	members[r.Subject().Kind.Entity().Key] = r.Subject().ID
+	members[fsm.EntityOf(r.Subject().Kind).Key] = r.Subject().ID
 	text, err := json.Marshal(members)
 	if err != nil {
 		return err
@@ -151,12 +152,12 @@ func (x resource[R, S, T]) get(_ context.Context, in *getNamed) (*object[T], err
 
 // find answers with an object, as of the index of its change if there was one.
 func (x resource[R, S, T]) find(id string, changed uint64) (*object[T], error) {
-	about := fsm.Subject{Kind: x.entity().Kind, ID: id}
-	var r fsm.Record
+	about := core.Subject{Kind: x.entity().Kind, ID: id}
+	var r core.Record
 	var out *object[T]
 	x.server.cfg.State.View(func(st *fsm.State) {
 		if r = st.Record(about); r != nil {
-			out = &object[T]{Index: cmp.Or(changed, st.Index()), ETag: etag(st.Revision(about)), Body: shownBy(st, r.(R), x.status, x.detail)}
+			out = &object[T]{Index: cmp.Or(changed, st.Index()), ETag: etag(st.Access.Revision(about)), Body: shownBy(st, r.(R), x.status, x.detail)}
 		}
 	})
 	if r == nil {
@@ -165,8 +166,8 @@ func (x resource[R, S, T]) find(id string, changed uint64) (*object[T], error) {
 	return out, showSettings(r, schema.Of(r), &out.Body)
 }
 
-func missing(about fsm.Subject) error {
-	command, flags := client.CommandOf(about.Kind.Entity())
+func missing(about core.Subject) error {
+	command, flags := client.CommandOf(fsm.EntityOf(about.Kind))
 	return notThere("%s", about).hint("tandem %s list%s", command, flags)
 }
 

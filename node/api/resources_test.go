@@ -9,6 +9,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node/client"
 )
 
@@ -77,7 +80,7 @@ func TestRoutingGatewayLifecycle(t *testing.T) {
 	if diff := cmp.Diff(client.RoutingGateway{ID: "out2", RoutingSettings: settings}, g); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	w.must(&fsm.GatewayHealth{Gateway: "out2", Out: time.Minute, Reason: "Retry-After"})
+	w.must(&directory.GatewayHealth{Gateway: "out2", Out: time.Minute, Reason: "Retry-After"})
 	got, _, err := c.RoutingGateway(ctx, "out2")
 	if err != nil || got.OutReason != "Retry-After" || got.OutUntil.IsZero() {
 		t.Errorf("%+v, %v", got, err)
@@ -101,7 +104,7 @@ func TestParameters(t *testing.T) {
 	w := newWorld(t)
 	ctx := t.Context()
 	list, err := w.as(client.RoleViewer).Parameters(ctx)
-	if err != nil || len(list.Items) != len(fsm.Registry()) {
+	if err != nil || len(list.Items) != len(core.Registry()) {
 		t.Fatalf("%d parameters, %v", len(list.Items), err)
 	}
 	for _, p := range list.Items {
@@ -272,7 +275,7 @@ func TestCallsAndRecords(t *testing.T) {
 		cdr.CostRate == nil || cdr.Rate.Unrounded == "" || cdr.Account != "acme" || cdr.Vendor != "telco" {
 		t.Errorf("cdr %+v", cdr)
 	}
-	w.owned(&fsm.EndCall{Call: second, Epoch: 1, How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCallee})
+	w.owned(&calls.EndCall{Call: second, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee})
 	var seqs []uint64
 	for r, err := range client.Each(ctx, client.CDRQuery{Page: client.Page{Limit: 1}, From: timeOf(epoch), Account: "acme", Answered: true}, c.CDRs) {
 		if err != nil {

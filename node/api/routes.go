@@ -12,6 +12,11 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
@@ -26,19 +31,19 @@ func (s *server) addRoutes(api huma.API) {
 	register(api, op(http.MethodPost, "/gateways/routing/{id}/ping", "ping-routing-gateway",
 		"Send OPTIONS to each address of a gateway", client.RoleOperator, client.RoleRouting), s.ping)
 	routing := []string{client.RoleRouting}
-	resource[*fsm.GatewayGroup, client.GatewayGroupSettings, client.GatewayGroup]{
+	resource[*directory.GatewayGroup, client.GatewayGroupSettings, client.GatewayGroup]{
 		server: s, tag: "routes", roles: routing,
-		status: func(_ *fsm.State, g *fsm.GatewayGroup, out *client.GatewayGroup) { out.Live = g.Live },
+		status: func(_ *fsm.State, g *directory.GatewayGroup, out *client.GatewayGroup) { out.Live = g.Live },
 	}.serve(api)
-	resource[*fsm.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s, tag: "routes", roles: routing}.serve(api)
-	resource[*fsm.ExchangeRate, client.ExchangeRateSettings, client.ExchangeRate]{
+	resource[*directory.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s, tag: "routes", roles: routing}.serve(api)
+	resource[*rates.ExchangeRate, client.ExchangeRateSettings, client.ExchangeRate]{
 		server: s, tag: "routes", roles: []string{client.RoleBilling},
-		status: func(_ *fsm.State, x *fsm.ExchangeRate, out *client.ExchangeRate) { out.Current = x.At(now()) },
+		status: func(_ *fsm.State, x *rates.ExchangeRate, out *client.ExchangeRate) { out.Current = x.At(now()) },
 	}.serve(api)
 }
 
 // logTime returns the present log time, which in an idle cluster is later than the state's.
-func (s *server) logTime(st *fsm.State) fsm.Time {
+func (s *server) logTime(st *fsm.State) core.Time {
 	if s.cfg.Now == nil {
 		return st.At()
 	}
@@ -46,13 +51,13 @@ func (s *server) logTime(st *fsm.State) fsm.Time {
 }
 
 func (s *server) resume(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.GatewayHealth{Gateway: in.ID})
+	return s.remove(ctx, in.Key, &directory.GatewayHealth{Gateway: in.ID})
 }
 
 func (s *server) ping(ctx context.Context, in *Named) (*page[client.Ping], error) {
-	about := fsm.Subject{Kind: fsm.SubjectRouting, ID: in.ID}
-	var g *fsm.RoutingGateway
-	s.cfg.State.View(func(st *fsm.State) { g, _ = st.Record(about).(*fsm.RoutingGateway) })
+	about := core.Subject{Kind: core.SubjectRouting, ID: in.ID}
+	var g *directory.RoutingGateway
+	s.cfg.State.View(func(st *fsm.State) { g, _ = st.Record(about).(*directory.RoutingGateway) })
 	if g == nil {
 		return nil, missing(about)
 	}
@@ -82,13 +87,13 @@ type listQuality struct {
 func (s *server) quality(ctx context.Context, in *listQuality) (out *page[client.Quality], err error) {
 	s.cfg.State.View(func(st *fsm.State) {
 		now := s.logTime(st)
-		if _, ok := st.RoutingGateway(in.Gateway); !ok && in.Gateway != "" {
-			err = missing(fsm.Subject{Kind: fsm.SubjectRouting, ID: in.Gateway})
+		if _, ok := st.Directory.RoutingGateway(in.Gateway); !ok && in.Gateway != "" {
+			err = missing(core.Subject{Kind: core.SubjectRouting, ID: in.Gateway})
 			return
 		}
 		var items []client.Quality
-		for _, q := range st.Qualities(in.Gateway, now) {
-			if g, ok := st.RoutingGateway(q.Gateway); ok {
+		for _, q := range st.Directory.Qualities(in.Gateway, now) {
+			if g, ok := st.Directory.RoutingGateway(q.Gateway); ok {
 				items = append(items, client.Quality{Gateway: g.ID, Destination: q.Destination, Trouble: troubleOf(st, &g, now), Measured: showMeasured(&q)})
 			}
 		}
@@ -98,9 +103,9 @@ func (s *server) quality(ctx context.Context, in *listQuality) (out *page[client
 }
 
 // troubleOf says why a gateway does not have its usual rank, or "".
-func troubleOf(st *fsm.State, g *fsm.RoutingGateway, now fsm.Time) string {
+func troubleOf(st *fsm.State, g *directory.RoutingGateway, now core.Time) string {
 	var nodes []string
-	st.EachMember(func(m *fsm.Member) {
+	st.Members.EachMember(func(m *members.Member) {
 		if m.Up && slices.Contains(m.Unreachable, g.ID) {
 			nodes = append(nodes, string(m.Node))
 		}
@@ -114,7 +119,7 @@ func troubleOf(st *fsm.State, g *fsm.RoutingGateway, now fsm.Time) string {
 	return g.Poor()
 }
 
-func showMeasured(q *fsm.Quality) client.Measured {
+func showMeasured(q *directory.Quality) client.Measured {
 	m := client.Measured{
 		Attempts: q.Attempts(), ASR: q.ASR(), ACD: client.Seconds(q.ACD().Round(time.Second)), PDD: client.Seconds(q.PDD().Round(time.Millisecond)),
 	}
@@ -126,16 +131,16 @@ type simulate struct{ Body client.SimulateRequest }
 
 // simulate runs the state machine's own decision, for a call that arrives at this node now.
 func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client.Simulation], err error) {
-	start := fsm.StartCall{SourceVia: "udp", Caller: in.Body.Caller, Callee: in.Body.Callee}
+	start := calls.StartCall{SourceVia: "udp", Caller: in.Body.Caller, Callee: in.Body.Callee}
 	s.cfg.State.View(func(st *fsm.State) { err = identify(st, &in.Body, &start) })
 	if err != nil {
 		return nil, err
 	}
-	var questions []fsm.Question
-	s.cfg.State.View(func(st *fsm.State) { questions = st.Questions(&start, s.logTime(st)) })
+	var questions []calls.Question
+	s.cfg.State.View(func(st *fsm.State) { questions = st.Calls.Questions(&start, s.logTime(st)) })
 	start.Answers = s.lookUp(ctx, questions)
 	s.cfg.State.View(func(st *fsm.State) {
-		x := st.Simulate(start, fsm.NodeID(s.cfg.Node), s.logTime(st))
+		x := st.Calls.Simulate(start, core.NodeID(s.cfg.Node), s.logTime(st))
 		out = &object[client.Simulation]{Index: st.Index(), Body: showSimulation(st, &x)}
 	})
 	for _, a := range start.Answers {
@@ -145,13 +150,13 @@ func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client
 }
 
 // identify makes a simulated call come from where one of the asked ingress would.
-func identify(st *fsm.State, in *client.SimulateRequest, start *fsm.StartCall) error {
+func identify(st *fsm.State, in *client.SimulateRequest, start *calls.StartCall) error {
 	if in.Source != "" {
-		a, err := fsm.ParseAddr(in.Source)
+		a, err := core.ParseAddr(in.Source)
 		if err != nil {
 			return badField("body.source", in.Source, "%v", err)
 		}
-		start.Source = fsm.Addr{IP: a.IP, Port: cmp.Or(a.Port, fsm.SIPPort)}
+		start.Source = core.Addr{IP: a.IP, Port: cmp.Or(a.Port, core.SIPPort)}
 	}
 	if in.Ingress == "" && in.Source == "" {
 		in.Ingress = firstIngress(st, in.Account)
@@ -169,7 +174,7 @@ func identify(st *fsm.State, in *client.SimulateRequest, start *fsm.StartCall) e
 	}
 	start.Ingress = g.ID
 	if in.Source == "" && len(g.Addrs) > 0 {
-		start.Source = fsm.AddrFrom16(g.Addrs[0].IP, cmp.Or(g.Port, fsm.SIPPort))
+		start.Source = core.AddrFrom16(g.Addrs[0].IP, cmp.Or(g.Port, core.SIPPort))
 	}
 	if callee := strings.TrimPrefix(start.Callee, "+"); !strings.HasPrefix(callee, g.TechPrefix) {
 		start.Callee = g.TechPrefix + callee
@@ -179,39 +184,39 @@ func identify(st *fsm.State, in *client.SimulateRequest, start *fsm.StartCall) e
 
 // firstIngress names the first mapping gateway of an account, else its first phone, or "".
 func firstIngress(st *fsm.State, account string) string {
-	if gateways := st.RecordsOf(account, fsm.SubjectMapping.Entity(), "", 1); len(gateways) > 0 {
+	if gateways := st.RecordsOf(account, fsm.EntityOf(core.SubjectMapping), "", 1); len(gateways) > 0 {
 		return gateways[0].Subject().ID
 	}
-	if phones := st.RecordsOf(account, fsm.SubjectPhone.Entity(), "", 1); len(phones) > 0 {
+	if phones := st.RecordsOf(account, fsm.EntityOf(core.SubjectPhone), "", 1); len(phones) > 0 {
 		return "phone:" + phones[0].Subject().ID
 	}
 	return ""
 }
 
 // ingressOf returns the mapping gateway that a request names, or says what it lacks.
-func ingressOf(st *fsm.State, in *client.SimulateRequest) (*fsm.MappingGateway, error) {
-	if g, ok := st.MappingGateway(in.Ingress); ok {
+func ingressOf(st *fsm.State, in *client.SimulateRequest) (*directory.MappingGateway, error) {
+	if g, ok := st.Directory.MappingGateway(in.Ingress); ok {
 		return &g, nil
 	}
-	switch _, ok := st.Account(in.Account); {
+	switch _, ok := st.Ledger.Account(in.Account); {
 	case in.Ingress != "":
-		return nil, missing(fsm.Subject{Kind: fsm.SubjectMapping, ID: in.Ingress})
+		return nil, missing(core.Subject{Kind: core.SubjectMapping, ID: in.Ingress})
 	case in.Account == "":
 		return nil, badField("body.ingress", "", "ingress, source or account is needed")
 	case !ok:
-		return nil, missing(fsm.Subject{Kind: fsm.SubjectAccount, ID: in.Account})
+		return nil, missing(core.Subject{Kind: core.SubjectAccount, ID: in.Account})
 	}
 	return nil, problem(http.StatusConflict, client.CodeConflict, "account %q has no mapping gateway or phone: its calls come from nowhere", in.Account).
 		hint("tandem gateway create --role mapping --account %s", in.Account)
 }
 
-func showSimulation(st *fsm.State, x *fsm.Explanation) client.Simulation {
+func showSimulation(st *fsm.State, x *calls.Explanation) client.Simulation {
 	out := client.Simulation{
 		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, Ingress: x.Ingress, Account: x.Account,
 		Caller: x.Caller, Callee: x.Callee, Routing: x.Ported.Routing, Quota: client.Seconds(x.Talk), Prepaid: client.Seconds(x.Prepaid),
 		Candidates: []client.Candidate{}, Skipped: showSkipped(x.Skipped), Order: x.Order.String(),
 	}
-	if a, ok := st.Account(x.Account); ok {
+	if a, ok := st.Ledger.Account(x.Account); ok {
 		out.Currency, out.Available = a.Currency, a.Balance.Available()
 		out.Affords = client.Seconds(x.Affords)
 	}
@@ -227,7 +232,7 @@ func showSimulation(st *fsm.State, x *fsm.Explanation) client.Simulation {
 		for _, a := range c.Addrs {
 			shown.Addrs = append(shown.Addrs, a.String())
 		}
-		if g, ok := st.RoutingGateway(c.Gateway); ok {
+		if g, ok := st.Directory.RoutingGateway(c.Gateway); ok {
 			m := &x.Merits[i]
 			shown.Live, shown.MaxCalls, shown.Quality = g.Live, g.MaxCalls, showMeasured(&m.Quality)
 			shown.Profit, shown.Trouble = m.Profit, m.Trouble
@@ -237,7 +242,7 @@ func showSimulation(st *fsm.State, x *fsm.Explanation) client.Simulation {
 	return out
 }
 
-func showSkipped(list []fsm.Skip) []client.Skipped {
+func showSkipped(list []calls.Skip) []client.Skipped {
 	out := make([]client.Skipped, len(list))
 	for i, k := range list {
 		out[i] = client.Skipped(k)
@@ -246,7 +251,7 @@ func showSkipped(list []fsm.Skip) []client.Skipped {
 }
 
 // lookUp asks the servers of lookups, as a node does before it proposes a call.
-func (s *server) lookUp(ctx context.Context, questions []fsm.Question) []fsm.LookupAnswer {
+func (s *server) lookUp(ctx context.Context, questions []calls.Question) []calls.LookupAnswer {
 	if s.cfg.Lookups == nil || len(questions) == 0 {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/schema"
 )
 
@@ -49,9 +50,9 @@ func (s *server) addSchemas(api huma.API) {
 		for _, e := range fsm.Entities() {
 			fields := e.Fields()
 			if confinedTo(ctx) != "" {
-				fields = fields.Where(func(f *schema.Field) bool { return fsm.AgentMaySet(e.Kind, f.Name) })
+				fields = fields.Where(func(f *schema.Field) bool { return access.AgentMaySet(e.Kind, f.Name) })
 			}
-			items = append(items, EntitySchema{Name: e.Name, Path: e.Path, Key: e.Key, Help: e.Help, Fields: append([]FieldSchema{}, showFields(fields)...)})
+			items = append(items, EntitySchema{Name: e.Name(), Path: e.Path, Key: e.Key, Help: e.Help, Fields: append([]FieldSchema{}, showFields(fields)...)})
 		}
 		return listed(ctx, items, "", 0), nil
 	})

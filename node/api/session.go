@@ -13,6 +13,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 	"tandem/node/host/login"
@@ -72,9 +74,9 @@ type withCookie[T any] struct {
 func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (*withCookie[client.Identity], error) {
 	who, made := asking(ctx), client.NewCredential()
 	ip, _ := netip.ParseAddr(who.from) // all who have no address count as one source
-	attempt := &fsm.SignIn{
+	attempt := &access.SignIn{
 		User: in.Body.User, Source: sip.Network(ip).String(),
-		Session: fsm.Session{ID: made.ID, Hash: made.Hash(), From: who.from, Agent: agentOf(who.request)},
+		Session: access.Session{ID: made.ID, Hash: made.Hash(), From: who.from, Agent: agentOf(who.request)},
 	}
 	if !s.mayTry(attempt) {
 		return nil, s.tooManyTries(sourceSignInEvery)
@@ -82,10 +84,10 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 	if p := s.catchUp(ctx, http.MethodPost); p != nil {
 		return nil, p
 	}
-	var user fsm.User
+	var user access.User
 	s.cfg.State.View(func(st *fsm.State) {
-		user, _ = st.User(attempt.User)
-		attempt.Revision = st.Revision(user.Subject())
+		user, _ = st.Access.User(attempt.User)
+		attempt.Revision = st.Access.Revision(user.Subject())
 	})
 	attempt.Verified = s.verify(&user, in.Body.Password)
 	if secret, err := s.cfg.Vault.Open("user "+user.ID, user.TOTP); err == nil {
@@ -95,7 +97,7 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
-	if r.Code != fsm.OK {
+	if r.Code != core.OK {
 		s.cfg.RefusedSignIns.Add(1)
 		s.log.Warn("sign-in refused", "user", user.ID, "from", who.from, "code", r.Code.String())
 		return nil, problem(http.StatusUnauthorized, client.CodeUnauthorized, "user, password or code is wrong, or the user is locked out from this address").
@@ -112,9 +114,9 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 
 // mayTry takes an attempt from the rates of sign-ins. A few sources can use up the shared
 // one, so it does not bind a user at the address from which they last signed in.
-func (s *server) mayTry(attempt *fsm.SignIn) bool {
-	var user fsm.User
-	s.cfg.State.View(func(st *fsm.State) { user, _ = st.User(attempt.User) })
+func (s *server) mayTry(attempt *access.SignIn) bool {
+	var user access.User
+	s.cfg.State.View(func(st *fsm.State) { user, _ = st.Access.User(attempt.User) })
 	return s.sourceSignIns.allow(attempt.Source, time.Now()) && (user.LastSource == attempt.Source || s.signIns.Allow())
 }
 
@@ -124,7 +126,7 @@ func agentOf(r *http.Request) string {
 	return agent[:min(len(agent), maxAgent)]
 }
 
-func (s *server) verify(u *fsm.User, password string) bool {
+func (s *server) verify(u *access.User, password string) bool {
 	s.hashing.Lock()
 	defer s.hashing.Unlock()
 	return login.Verify(u.Password, password)
@@ -152,7 +154,7 @@ func (s *server) identity(who asker) client.Identity {
 }
 
 func (s *server) signOut(ctx context.Context, me *signedIn, _ *struct{}) (*withCookie[client.Done], error) {
-	r, err := s.propose(ctx, "", &fsm.EndSession{User: me.user.ID, Session: me.session.ID})
+	r, err := s.propose(ctx, "", &access.EndSession{User: me.user.ID, Session: me.session.ID})
 	if err == nil {
 		s.cfg.Operator.Spread(ctx)
 	}
@@ -160,10 +162,10 @@ func (s *server) signOut(ctx context.Context, me *signedIn, _ *struct{}) (*withC
 }
 
 func (s *server) touchSession(ctx context.Context, me *signedIn, _ *struct{}) (_ *struct{}, err error) {
-	var at fsm.Time
+	var at core.Time
 	s.cfg.State.View(func(st *fsm.State) { at = st.At() })
 	if at.Sub(me.session.Active) >= touchEvery {
-		_, err = s.propose(ctx, "", &fsm.TouchSession{User: me.user.ID, Session: me.session.ID})
+		_, err = s.propose(ctx, "", &access.TouchSession{User: me.user.ID, Session: me.session.ID})
 	}
 	return nil, err
 }
@@ -181,7 +183,7 @@ func (s *server) confirm(me *signedIn, password string) error {
 
 // changeOwn commits a change of the user's own login. It is refused if an administrator has
 // changed the user meanwhile: a thief's request must not undo the reset of a stolen password.
-func (s *server) changeOwn(ctx context.Context, me *signedIn, body fsm.Body) (*object[client.Done], error) {
+func (s *server) changeOwn(ctx context.Context, me *signedIn, body core.Body) (*object[client.Done], error) {
 	by := authorOf(ctx)
 	by.Agent = "" // a login is no part of an agent's branch
 	return s.commitAt(ctx, "", by, me.revision, body)
@@ -212,5 +214,5 @@ func (s *server) enrolTOTP(ctx context.Context, me *signedIn, in *struct{ Body c
 	if err := s.confirm(me, in.Body.Password); err != nil {
 		return nil, err
 	}
-	return s.changeOwn(ctx, me, &fsm.EnrolTOTP{User: me.user.ID, Key: []byte(s.cfg.Vault.Seal("user "+me.user.ID, in.Body.Secret)), Step: step})
+	return s.changeOwn(ctx, me, &access.EnrolTOTP{User: me.user.ID, Key: []byte(s.cfg.Vault.Seal("user "+me.user.ID, in.Body.Secret)), Step: step})
 }

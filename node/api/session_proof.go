@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -59,17 +61,17 @@ func (s *server) openTicket(text, from string) string {
 func (s *server) bySession(who *asker, proof string) *refusal {
 	secret, name, _ := strings.Cut(proof, ":")
 	id, session, _ := strings.Cut(name, ":")
-	var user fsm.User
-	var account fsm.Account
+	var user access.User
+	var account ledger.Account
 	var revision uint64
-	var live []fsm.Session
+	var live []access.Session
 	s.cfg.State.View(func(st *fsm.State) {
-		user, _ = st.User(id)
-		account, _ = st.Account(user.Account)
-		live, revision = user.LiveSessions(st.At()), st.Revision(user.Subject())
+		user, _ = st.Access.User(id)
+		account, _ = st.Ledger.Account(user.Account)
+		live, revision = user.LiveSessions(st.At()), st.Access.Revision(user.Subject())
 	})
 	hash := client.Credential{Secret: secret}.Hash()
-	i := slices.IndexFunc(live, func(one fsm.Session) bool {
+	i := slices.IndexFunc(live, func(one access.Session) bool {
 		return one.ID == session && subtle.ConstantTimeCompare(one.Hash[:], hash[:]) == 1
 	})
 	switch {
@@ -78,8 +80,8 @@ func (s *server) bySession(who *asker, proof string) *refusal {
 	case i < 0 || !user.MayComeFrom(who.from):
 		return problem(http.StatusUnauthorized, client.CodeUnauthorized, "the session has ended, or is not for this address").hint("sign in again")
 	}
-	who.token = fsm.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role}
-	if user.Role == fsm.RoleAgent {
+	who.token = access.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role}
+	if user.Role == access.RoleAgent {
 		who.token.Agent = user.Account
 	}
 	who.signedIn = &signedIn{user: user, revision: revision, account: account, session: live[i], proof: proof}
@@ -88,9 +90,9 @@ func (s *server) bySession(who *asker, proof string) *refusal {
 
 // signedIn is a user who asks.
 type signedIn struct {
-	user     fsm.User
-	revision uint64      // of the user
-	account  fsm.Account // of a portal user
-	session  fsm.Session
+	user     access.User
+	revision uint64         // of the user
+	account  ledger.Account // of a portal user
+	session  access.Session
 	proof    string
 }

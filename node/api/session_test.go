@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/host/login"
 )
@@ -30,7 +32,7 @@ type visitor struct {
 func (w *world) user(id string, settings client.Patch) *visitor {
 	w.t.Helper()
 	settings["password"] = userPassword
-	if _, err := w.admin.CreateObject(w.t.Context(), fsm.SubjectUser.Entity(), id, settings); err != nil {
+	if _, err := w.admin.CreateObject(w.t.Context(), fsm.EntityOf(core.SubjectUser), id, settings); err != nil {
 		w.t.Fatal(err)
 	}
 	return &visitor{world: w, ip: "192.0.2.1"}
@@ -157,7 +159,7 @@ func TestGuessingFromEverywhere(t *testing.T) {
 	office, hotel := w.user("olga", client.Patch{"role": "viewer"}), &visitor{world: w, ip: "192.0.2.2"}
 	office.signIn(200, "olga", userPassword, "")
 	for i := range 100 {
-		w.apply("", &fsm.SignIn{User: "olga", Source: fmt.Sprint("203.0.113.", i)})
+		w.apply("", &access.SignIn{User: "olga", Source: fmt.Sprint("203.0.113.", i)})
 	}
 	hotel.signIn(401, "olga", userPassword, "")
 	office.signIn(200, "olga", userPassword, "")
@@ -235,7 +237,7 @@ func TestOwnChangeLosesAgainstAReset(t *testing.T) {
 	w := newWorld(t)
 	thief := w.user("olga", client.Patch{"role": "viewer"})
 	thief.signIn(200, "olga", userPassword, "")
-	w.overtaking = &fsm.Put{Record: &fsm.User{ID: "olga", Role: "viewer", Password: "reset"}}
+	w.overtaking = &fsm.Put{Record: &access.User{ID: "olga", Role: "viewer", Password: "reset"}}
 	thief.gets(412, "PUT /session/password", fmt.Sprintf(`{"password": %q, "new": "nine busy otters"}`, userPassword))
 }
 
@@ -243,7 +245,7 @@ func TestPeopleOfAReseller(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	foreign := w.place(1, "8613800138000")
-	_, err := w.admin.CreateObject(t.Context(), fsm.SubjectUser.Entity(), "x", client.Patch{"role": "agent", "account": "acme"})
+	_, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectUser), "x", client.Patch{"role": "agent", "account": "acme"})
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
 	v := w.user("nora", client.Patch{"role": "agent", "account": "north"})
 	v.signIn(200, "nora", userPassword, "")

@@ -10,6 +10,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/client"
 	"tandem/node/office/sink/target"
 )
@@ -17,7 +19,7 @@ import (
 // addSinks leaves all changes to administrators: a sink gets every call, and has nodes connect
 // to an address of the asker's choice.
 func (s *server) addSinks(api huma.API) {
-	resource[*fsm.Sink, client.SinkSettings, client.Sink]{
+	resource[*exports.Sink, client.SinkSettings, client.Sink]{
 		server: s, tag: "sinks", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling, client.RoleAuditor},
 		status: s.sinkStatus, prepare: s.prepareSink,
 	}.serve(api)
@@ -26,13 +28,13 @@ func (s *server) addSinks(api huma.API) {
 	s.addEvents(api)
 }
 
-func (s *server) sinkStatus(st *fsm.State, k *fsm.Sink, out *client.Sink) {
+func (s *server) sinkStatus(st *fsm.State, k *exports.Sink, out *client.Sink) {
 	if out.HasPassword = k.Password != ""; s.cfg.SinkStatus != nil {
 		out.SinkStatus = s.cfg.SinkStatus(st, k)
 	}
 }
 
-func (s *server) prepareSink(k *fsm.Sink, given map[string]any) error {
+func (s *server) prepareSink(k *exports.Sink, given map[string]any) error {
 	if _, err := target.ParseURL(k.URL); k.URL != "" && err != nil {
 		return badField("body.url", "", "%v", err)
 	}
@@ -56,16 +58,16 @@ func (s *server) seekSink(ctx context.Context, in *seekSink) (*object[client.Don
 	if !ok {
 		return nil, badField("body.to", in.Body.To, "want oldest, now, a day such as 2026-12-01, or the number of a CDR")
 	}
-	return s.remove(ctx, in.Key, &fsm.SeekSink{Sink: in.ID, Next: next})
+	return s.remove(ctx, in.Key, &exports.SeekSink{Sink: in.ID, Next: next})
 }
 
 func sequenceAt(st *fsm.State, place string) (seq uint64, ok bool) {
 	if day, err := time.Parse(time.DateOnly, place); err == nil {
-		at := fsm.Time(day.UnixMicro())
-		return st.FirstCDRSince(fsm.DayOf(at)), at <= st.At()
+		at := core.Time(day.UnixMicro())
+		return st.Ledger.FirstCDRSince(core.DayOf(at)), at <= st.At()
 	}
 	if number, err := strconv.ParseUint(place, 10, 64); err == nil {
-		seq = fsm.Sequence(number)
+		seq = core.Sequence(number)
 		return seq, st.Serials().CDR(seq) == number && seq <= st.Counts().CDRs+1
 	}
 	seq, ok = map[string]uint64{"oldest": 0, "now": math.MaxUint64}[place]

@@ -8,12 +8,15 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/client"
 )
 
 func TestSinkKeepsItsPassword(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
-	settings := client.SinkSettings{Type: fsm.SinkPostgres, URL: "postgres://db/cdr", Username: "u", Password: "open sesame"}
+	settings := client.SinkSettings{Type: exports.SinkPostgres, URL: "postgres://db/cdr", Username: "u", Password: "open sesame"}
 	if k, _, err := w.admin.PutSink(ctx, "db", settings); err != nil || !k.HasPassword || k.Password != "" {
 		t.Fatalf("%+v, %v", k, err)
 	}
@@ -41,9 +44,9 @@ func TestSinkKeepsItsPassword(t *testing.T) {
 
 func TestSeekSink(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.Put{Record: &fsm.Sink{ID: "s", Type: fsm.SinkFile, Node: "n1"}})
+	w.must(&fsm.Put{Record: &exports.Sink{ID: "s", Type: exports.SinkFile, Node: "n1"}})
 	for range 3 {
-		w.must(&fsm.Refused{Reason: fsm.EndBlocked, Count: 1})
+		w.must(&calls.Refused{Reason: core.EndBlocked, Count: 1})
 	}
 	for to, backlog := range map[string]uint64{"oldest": 3, "now": 0, "2": 2, "2026-11-21": 3} {
 		if done, err := w.admin.SeekSink(t.Context(), "s", to); err != nil || done.Count != backlog {
@@ -79,7 +82,7 @@ func TestStreamsAreBoundedAndEndWithTheirToken(t *testing.T) {
 	if res := open(); res.StatusCode != http.StatusTooManyRequests {
 		t.Errorf("one stream too many: %s", res.Status)
 	}
-	w.must(&fsm.Delete{Entity: fsm.SubjectToken, ID: w.tokens[client.RoleOperator].ID})
+	w.must(&fsm.Delete{Entity: core.SubjectToken, ID: w.tokens[client.RoleOperator].ID})
 	if text, err := io.ReadAll(last.Body); err != nil || !strings.Contains(string(text), `"type":"balance.changed"`) {
 		t.Errorf("%s, %v", text, err)
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/node/client"
 )
@@ -28,7 +30,8 @@ func (s *server) addSounds(api huma.API) {
 }
 
 func (s *server) sounds(ctx context.Context, in *Paging) (*page[client.Sound], error) {
-	return pageOf(ctx, s, in, (*fsm.State).Sounds, func(n *fsm.Sound) string { return n.ID }, nil, showSound)
+	page := func(st *fsm.State, after string, limit int) []calls.Sound { return st.Calls.Sounds(after, limit) }
+	return pageOf(ctx, s, in, page, func(n *calls.Sound) string { return n.ID }, nil, showSound)
 }
 
 type soundFile struct {
@@ -37,8 +40,8 @@ type soundFile struct {
 }
 
 func (s *server) sound(_ context.Context, in *getNamed) (*soundFile, error) {
-	var n fsm.Sound
-	s.cfg.State.View(func(st *fsm.State) { n, _ = st.Sound(in.ID) })
+	var n calls.Sound
+	s.cfg.State.View(func(st *fsm.State) { n, _ = st.Calls.Sound(in.ID) })
 	if n.ID == "" {
 		return nil, notThere("sound %q", in.ID).hint("tandem sound list")
 	}
@@ -56,9 +59,9 @@ func (s *server) putSound(ctx context.Context, in *putSound) (*object[client.Sou
 	if err != nil {
 		return nil, badField("body", "", "%v", err).hint("convert it: ffmpeg -i FILE -ac 1 -ar 8000 sound.wav")
 	}
-	n := &fsm.Sound{ID: in.ID, Audio: string(audio)}
-	if n.Length() > fsm.LongestSound {
-		return nil, problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the sound lasts %s, and may last %s", n.Length(), fsm.LongestSound).
+	n := &calls.Sound{ID: in.ID, Audio: string(audio)}
+	if n.Length() > calls.LongestSound {
+		return nil, problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the sound lasts %s, and may last %s", n.Length(), calls.LongestSound).
 			hint("cut it; a playback can repeat it")
 	}
 	r, err := s.commit(ctx, in.Key, &fsm.Put{Record: n})
@@ -69,9 +72,9 @@ func (s *server) putSound(ctx context.Context, in *putSound) (*object[client.Sou
 }
 
 func (s *server) deleteSound(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.Delete{Entity: fsm.SubjectSound, ID: in.ID})
+	return s.remove(ctx, in.Key, &fsm.Delete{Entity: core.SubjectSound, ID: in.ID})
 }
 
-func showSound(n *fsm.Sound) client.Sound {
+func showSound(n *calls.Sound) client.Sound {
 	return client.Sound{ID: n.ID, Length: client.Seconds(n.Length())}
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -21,7 +23,8 @@ func (s *server) addTokens(api huma.API) {
 }
 
 func (s *server) tokens(ctx context.Context, in *Paging) (*page[client.Token], error) {
-	return pageOf(ctx, s, in, (*fsm.State).Tokens, func(t *fsm.Token) string { return t.ID }, nil, showToken)
+	page := func(st *fsm.State, after string, limit int) []access.Token { return st.Access.Tokens(after, limit) }
+	return pageOf(ctx, s, in, page, func(t *access.Token) string { return t.ID }, nil, showToken)
 }
 
 type createToken struct{ Body client.TokenSettings }
@@ -30,7 +33,7 @@ type createToken struct{ Body client.TokenSettings }
 // another token and the one that nobody saw can be revoked.
 func (s *server) createToken(ctx context.Context, in *createToken) (*object[client.Token], error) {
 	made := client.NewCredential()
-	t := fsm.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Agent: in.Body.Agent}
+	t := access.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Agent: in.Body.Agent}
 	if in.Body.Expires < 0 {
 		return nil, badField("body.expires", in.Body.Expires.String(), "is in the past")
 	}
@@ -56,10 +59,10 @@ func (s *server) revokeToken(ctx context.Context, in *deleteNamed) (*object[clie
 		return nil, problem(http.StatusConflict, client.CodeConflict, "token %q is the one that asks", in.ID).
 			hint("revoke it with another administrator's token")
 	}
-	return s.remove(ctx, in.Key, &fsm.Delete{Entity: fsm.SubjectToken, ID: in.ID})
+	return s.remove(ctx, in.Key, &fsm.Delete{Entity: core.SubjectToken, ID: in.ID})
 }
 
-func showToken(t *fsm.Token) client.Token {
+func showToken(t *access.Token) client.Token {
 	out := client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Agent: t.Agent, Expires: timeOf(t.Expires), Created: timeOf(t.Created), Scopes: t.Scopes}
 	for _, network := range t.Networks {
 		out.Networks = append(out.Networks, network.String())

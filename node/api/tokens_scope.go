@@ -7,7 +7,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -26,7 +27,7 @@ func covers(scope string, op *huma.Operation) bool {
 
 // checkScopes refuses an operation that is outside the scopes of a token. A token that has
 // scopes or networks gives nobody access, or it could give itself more.
-func checkScopes(t *fsm.Token, op *huma.Operation) *refusal {
+func checkScopes(t *access.Token, op *huma.Operation) *refusal {
 	if len(t.Scopes)+len(t.Networks) > 0 && op.Method != http.MethodGet && (covers("tokens", op) || covers("users", op)) {
 		return problem(http.StatusForbidden, client.CodeForbidden, "token %q has scopes or networks, and changes no tokens or users", t.ID).
 			hint("use an administrator's token without limits")
@@ -40,8 +41,8 @@ func checkScopes(t *fsm.Token, op *huma.Operation) *refusal {
 
 // checkSource refuses a token that comes from outside its networks. The address is that of the
 // connection: anybody could send a header.
-func checkSource(t *fsm.Token, from string) *refusal {
-	if addr, _ := fsm.ParseAddr(from); t.UsableFrom(addr) {
+func checkSource(t *access.Token, from string) *refusal {
+	if addr, _ := core.ParseAddr(from); t.UsableFrom(addr) {
 		return nil
 	}
 	return problem(http.StatusForbidden, client.CodeForbidden, "token %q may not be used from %s", t.ID, from).
@@ -49,7 +50,7 @@ func checkSource(t *fsm.Token, from string) *refusal {
 }
 
 // restrict gives a new token its scopes and networks.
-func (s *server) restrict(t *fsm.Token, settings *client.TokenSettings) error {
+func (s *server) restrict(t *access.Token, settings *client.TokenSettings) error {
 	for _, scope := range settings.Scopes {
 		if !covers(scope, metricsOperation()) && !slices.ContainsFunc(s.operations, func(op *huma.Operation) bool { return covers(scope, op) }) {
 			return badField("body.scopes", scope, "names no part of the API").hint("such as calls, cdrs:read or get-account: tandem help api")
@@ -57,7 +58,7 @@ func (s *server) restrict(t *fsm.Token, settings *client.TokenSettings) error {
 	}
 	t.Scopes = settings.Scopes
 	for _, text := range settings.Networks {
-		network, err := fsm.ParsePrefix(text)
+		network, err := core.ParsePrefix(text)
 		if err != nil {
 			return badField("body.networks", text, "%v", err)
 		}

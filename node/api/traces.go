@@ -11,6 +11,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/data/trace"
 )
@@ -88,7 +90,7 @@ func (s *server) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) 
 
 // legs finds what the messages of a call are known by: its id, from which the names
 // of the legs towards gateways follow, and the caller's Call-ID in its record or CDR.
-func (s *server) legs(ctx context.Context, text string) (id fsm.CallID, callIDs []string, err error) {
+func (s *server) legs(ctx context.Context, text string) (id core.CallID, callIDs []string, err error) {
 	if len(text) < hex.EncodedLen(len(id)) {
 		number, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
@@ -97,12 +99,12 @@ func (s *server) legs(ctx context.Context, text string) (id fsm.CallID, callIDs 
 		return s.legsEnded(ctx, number)
 	}
 	_, _ = hex.Decode(id[:], []byte(text)) // the schema has checked it
-	var live fsm.Call
+	var live calls.Call
 	var isLive bool
 	var number uint64
 	s.cfg.State.View(func(st *fsm.State) {
-		if live, isLive = st.Call(id); !isLive {
-			seq, _ := st.Ended(id)
+		if live, isLive = st.Calls.Call(id); !isLive {
+			seq, _ := st.Calls.Ended(id)
 			number = st.Serials().CDR(seq)
 		}
 	})
@@ -112,7 +114,7 @@ func (s *server) legs(ctx context.Context, text string) (id fsm.CallID, callIDs 
 	return id, []string{live.SIPCallID}, nil
 }
 
-func (s *server) legsEnded(ctx context.Context, number uint64) (id fsm.CallID, callIDs []string, err error) {
+func (s *server) legsEnded(ctx context.Context, number uint64) (id core.CallID, callIDs []string, err error) {
 	r, _, err := s.numbered(ctx, number)
 	if err != nil {
 		return id, nil, err

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/data/trace"
 )
@@ -18,7 +20,7 @@ import (
 // ring answers for all nodes; one of them is silent.
 type ring struct{ *trace.Ring }
 
-func (r ring) Trace(_ context.Context, id fsm.CallID, callIDs []string) ([]trace.Message, error) {
+func (r ring) Trace(_ context.Context, id core.CallID, callIDs []string) ([]trace.Message, error) {
 	return r.Find(trace.Query{CallIDs: callIDs, Prefix: callID(id)}), errors.New("n3: no answer")
 }
 
@@ -35,8 +37,8 @@ func TestTrace(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	id := w.place(1, "8613800138000")
-	var record fsm.Call
-	w.View(func(s *fsm.State) { record, _ = s.Call(id) })
+	var record calls.Call
+	w.View(func(s *fsm.State) { record, _ = s.Calls.Call(id) })
 	kept := w.kept
 	kept.keep("INVITE sip:a@x SIP/2.0", record.SIPCallID)
 	kept.keep("INVITE sip:b@x SIP/2.0", callID(id)+"-leg-b")

@@ -15,6 +15,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 )
@@ -48,7 +49,7 @@ func (s *server) traffic(ctx context.Context, in *trafficQuery) (*page[client.Tr
 	step, steps := time.Duration(minutes)*time.Minute, (in.Minutes+minutes-1)/minutes
 	grid := time.Duration(max(in.Step, 1)) * time.Minute // hours begin on the hour
 	from := at.Truncate(grid).Add(grid - time.Duration(steps)*step)
-	q := stats.Query{From: fsm.Time(from.UnixMicro()), By: dimensions[in.By], Name: in.Name}
+	q := stats.Query{From: core.Time(from.UnixMicro()), By: dimensions[in.By], Name: in.Name}
 	q.To = q.From.Add(time.Duration(steps) * step)
 	for t := q.From.Add(step); t < q.To; t = t.Add(step) {
 		q.Cuts = append(q.Cuts, t)

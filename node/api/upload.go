@@ -14,7 +14,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
@@ -35,27 +36,27 @@ type turns struct {
 	staff, customers chan struct{}
 
 	mu     sync.Mutex
-	queued map[fsm.Subject]int // by token or account
+	queued map[core.Subject]int // by token or account
 }
 
 func newTurns() turns {
-	return turns{staff: make(chan struct{}, 1), customers: make(chan struct{}, 1), queued: map[fsm.Subject]int{}}
+	return turns{staff: make(chan struct{}, 1), customers: make(chan struct{}, 1), queued: map[core.Subject]int{}}
 }
 
 // queueOf returns the turn that a request waits for and whom it counts against. All tokens and
 // users of a customer count together.
-func (t *turns) queueOf(who asker) (chan struct{}, fsm.Subject) {
+func (t *turns) queueOf(who asker) (chan struct{}, core.Subject) {
 	if p, ok := portalOf(who); ok {
-		return t.customers, fsm.Subject{Kind: fsm.SubjectAccount, ID: p.ID}
+		return t.customers, core.Subject{Kind: core.SubjectAccount, ID: p.ID}
 	}
-	if who.token.Role == fsm.RoleAgent {
-		return t.customers, fsm.Subject{Kind: fsm.SubjectAccount, ID: who.token.Agent}
+	if who.token.Role == access.RoleAgent {
+		return t.customers, core.Subject{Kind: core.SubjectAccount, ID: who.token.Agent}
 	}
-	return t.staff, fsm.Subject{Kind: fsm.SubjectToken, ID: who.token.ID}
+	return t.staff, core.Subject{Kind: core.SubjectToken, ID: who.token.ID}
 }
 
 // join takes one of the owner's places in the queue, if one is free.
-func (t *turns) join(owner fsm.Subject) bool {
+func (t *turns) join(owner core.Subject) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.queued[owner] == maxQueuedFiles {
@@ -65,7 +66,7 @@ func (t *turns) join(owner fsm.Subject) bool {
 	return true
 }
 
-func (t *turns) leave(owner fsm.Subject) {
+func (t *turns) leave(owner core.Subject) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.queued[owner]--; t.queued[owner] == 0 {

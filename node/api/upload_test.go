@@ -10,14 +10,14 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"tandem/fsm"
+	"tandem/fsm/access"
 )
 
 func TestQueuedFilesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, arrived := &server{turns: newTurns()}, make(chan struct{})
 		upload := func(token, agent string, want int) {
-			ctx := context.WithValue(t.Context(), askerKey{}, asker{token: fsm.Token{ID: token, Role: fsm.RoleAgent, Agent: agent}})
+			ctx := context.WithValue(t.Context(), askerKey{}, asker{token: access.Token{ID: token, Role: access.RoleAgent, Agent: agent}})
 			r, w := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil), httptest.NewRecorder()
 			go func() {
 				s.inTurn(humago.NewContext(&huma.Operation{}, r, w), func(huma.Context) { <-arrived })

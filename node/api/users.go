@@ -9,6 +9,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/host/login"
 )
@@ -17,9 +19,9 @@ func (s *server) addUsers(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return tagged("users", operation(api, method, path, id, summary, roles...))
 	}
-	resource[*fsm.User, client.UserSettings, client.User]{
+	resource[*access.User, client.UserSettings, client.User]{
 		server: s, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor}, status: userStatus,
-		prepare: func(u *fsm.User, given map[string]any) error {
+		prepare: func(u *access.User, given map[string]any) error {
 			if password := passwordOf(given); password != "" {
 				return setPassword(u, password)
 			}
@@ -31,7 +33,7 @@ func (s *server) addUsers(api huma.API) {
 	register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
 }
 
-func userStatus(st *fsm.State, u *fsm.User, out *client.User) {
+func userStatus(st *fsm.State, u *access.User, out *client.User) {
 	out.HasPassword, out.HasTOTP, out.LastSignIn = u.Password != "", u.TOTP != "", timeOf(u.LastSignIn)
 	for _, f := range u.Failures {
 		if f.Until > st.At() && f.Count >= st.Params().LoginTries {
@@ -43,7 +45,7 @@ func userStatus(st *fsm.State, u *fsm.User, out *client.User) {
 // minUserPassword is the shortest password of a user, in characters.
 const minUserPassword = 12
 
-func setPassword(u *fsm.User, password string) error {
+func setPassword(u *access.User, password string) error {
 	if utf8.RuneCountInString(password) < minUserPassword {
 		return badField("body.password", "", "is too short: at least %d characters", minUserPassword)
 	}
@@ -61,7 +63,7 @@ type unlockUser struct {
 }
 
 func (s *server) unlockUser(ctx context.Context, in *unlockUser) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.UnlockUser{User: in.ID, RemoveTOTP: in.Body.RemoveTOTP})
+	return s.remove(ctx, in.Key, &access.UnlockUser{User: in.ID, RemoveTOTP: in.Body.RemoveTOTP})
 }
 
 // sessions pages by users, so a page may have more or fewer items than its limit.
@@ -70,10 +72,10 @@ func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session
 	if err != nil {
 		return nil, err
 	}
-	var users []fsm.User
-	var at fsm.Time
+	var users []access.User
+	var at core.Time
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) { users, at, index = st.Users(after, in.Limit), st.At(), st.Index() })
+	s.cfg.State.View(func(st *fsm.State) { users, at, index = st.Access.Users(after, in.Limit), st.At(), st.Index() })
 	var items []client.Session
 	for _, u := range users {
 		for _, one := range u.LiveSessions(at) {
@@ -92,5 +94,5 @@ func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session
 
 func (s *server) endSession(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	user, session, _ := strings.Cut(in.ID, ":")
-	return s.remove(ctx, in.Key, &fsm.EndSession{User: user, Session: session})
+	return s.remove(ctx, in.Key, &access.EndSession{User: user, Session: session})
 }

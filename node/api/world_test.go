@@ -19,6 +19,10 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/node/client"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
@@ -31,7 +35,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var epoch = fsm.Time(time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC).UnixMicro())
+var epoch = core.Time(time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC).UnixMicro())
 
 // world is the API over a real state machine, behind a cluster of one node that
 // applies commands directly.
@@ -43,14 +47,14 @@ type world struct {
 	cdrs       *cdr.Store
 	admin      *client.Client
 	logs       *bytes.Buffer
-	kept       ring     // SIP messages
-	overtaking fsm.Body // is applied just before each proposal
+	kept       ring      // SIP messages
+	overtaking core.Body // is applied just before each proposal
 	feed       *events.Feed
 
 	mu     sync.Mutex // the fields below
 	state  *fsm.State
 	index  uint64
-	at     fsm.Time
+	at     core.Time
 	status cluster.Status
 	err    error    // of consensus
 	late   error    // of proposals alone
@@ -113,7 +117,7 @@ func newWorld(t *testing.T) *world {
 			t.Error(err)
 		}
 	})
-	w.apply("", &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Version: "1.2.3"})
+	w.apply("", &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Version: "1.2.3"})
 	w.admin = w.as(client.RoleAdmin)
 	return w
 }
@@ -133,18 +137,18 @@ func (w *world) token(role string) string {
 	if w.tokens[role].ID == "" {
 		made := client.NewCredential()
 		w.tokens[role] = made
-		w.must(&fsm.Put{Record: &fsm.Token{ID: made.ID, Name: role, Role: role, Hash: made.Hash()}})
+		w.must(&fsm.Put{Record: &access.Token{ID: made.ID, Name: role, Role: role, Hash: made.Hash()}})
 	}
 	return w.tokens[role].String()
 }
 
 // apply commits a command a millisecond later.
-func (w *world) apply(key string, body fsm.Body) fsm.Result {
+func (w *world) apply(key string, body core.Body) fsm.Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.index++
 	w.at = w.at.Add(time.Millisecond)
-	done := w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []fsm.Command{{Key: key, Body: body}}})
+	done := w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []core.Command{{Key: key, Body: body}}})
 	w.feed.Publish(w.index, w.at, w.state.Notices())
 	if err := w.cdrs.Append(&done); err != nil {
 		w.t.Error(err)
@@ -153,10 +157,10 @@ func (w *world) apply(key string, body fsm.Body) fsm.Result {
 }
 
 // must commits a command that has to succeed.
-func (w *world) must(body fsm.Body) fsm.Result {
+func (w *world) must(body core.Body) fsm.Result {
 	w.t.Helper()
 	r := w.apply("", body)
-	if r.Code != fsm.OK {
+	if r.Code != core.OK {
 		w.t.Fatalf("%s: %s: %s", body.Kind(), r.Code, r.Detail)
 	}
 	return r
@@ -186,7 +190,7 @@ func (w *world) failure() error {
 }
 
 // Propose implements Proposer, by way of the encoding as in production.
-func (w *world) Propose(_ context.Context, _ cluster.Priority, key string, body fsm.Body) (fsm.Result, error) {
+func (w *world) Propose(_ context.Context, _ cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	w.mu.Lock()
 	late := cmp.Or(w.err, w.late)
 	w.mu.Unlock()
@@ -357,37 +361,37 @@ func (w *world) business() {
 }
 
 // place starts a call and has it answered.
-func (w *world) place(n byte, callee string) fsm.CallID {
+func (w *world) place(n byte, callee string) core.CallID {
 	w.t.Helper()
-	id := fsm.CallID{15: n}
-	source, err := fsm.ParseAddr("192.0.2.10:5060")
+	id := core.CallID{15: n}
+	source, err := core.ParseAddr("192.0.2.10:5060")
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	start := fsm.StartCall{Call: id, Source: source, SourceVia: "udp", Caller: "442071234567", Callee: callee, SIPCallID: "x@y"}
+	start := calls.StartCall{Call: id, Source: source, SourceVia: "udp", Caller: "442071234567", Callee: callee, SIPCallID: "x@y"}
 	w.owned(&start)
-	w.owned(&fsm.AnswerCall{Call: id, Epoch: 1, Codec: "PCMA"})
+	w.owned(&calls.AnswerCall{Call: id, Epoch: 1, Codec: "PCMA"})
 	return id
 }
 
 // owned commits a command of node n1.
-func (w *world) owned(body fsm.Body) fsm.Result {
+func (w *world) owned(body core.Body) fsm.Result {
 	w.t.Helper()
 	r := w.tryOwned(body)
-	if r.Code != fsm.OK {
+	if r.Code != core.OK {
 		w.t.Fatalf("%s: %s: %s", body.Kind(), r.Code, r.Detail)
 	}
 	return r
 }
 
 // tryOwned is owned for a command that may be refused.
-func (w *world) tryOwned(body fsm.Body) fsm.Result {
+func (w *world) tryOwned(body core.Body) fsm.Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.index++
 	w.at = w.at.Add(time.Millisecond)
-	origin := fsm.Origin{Node: "n1", Incarnation: 1, Seq: w.index, Low: w.index}
-	done := w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []fsm.Command{{Origin: origin, Body: body}}})
+	origin := core.Origin{Node: "n1", Incarnation: 1, Seq: w.index, Low: w.index}
+	done := w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []core.Command{{Origin: origin, Body: body}}})
 	if err := w.cdrs.Append(&done); err != nil {
 		w.t.Error(err)
 	}

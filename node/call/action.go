@@ -4,7 +4,8 @@ import (
 	"log/slog"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -84,7 +85,7 @@ type submit struct{ cmd Command }
 
 // store puts a settlement into the outbox; its outcome comes back as a stored.
 type store struct {
-	body  fsm.Body
+	body  core.Body
 	since time.Time
 }
 
@@ -93,7 +94,7 @@ type store struct {
 type retire struct{ session *media.Session }
 
 // report tells the node of a call that was refused without the state machine.
-type report struct{ refused fsm.Refused }
+type report struct{ refused calls.Refused }
 
 // backoff tells the node of a gateway's Retry-After.
 type backoff struct {

@@ -6,6 +6,10 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/sip"
 )
 
@@ -82,7 +86,7 @@ func TestAdoptAnswered(t *testing.T) {
 		w.restart(2 * time.Second)
 		pause(19 * time.Second)
 		cdr := w.ledger.lastCDR(t)
-		if cdr.Reason != fsm.EndCredit || cdr.Fee != 300_000 {
+		if cdr.Reason != core.EndCredit || cdr.Fee != 300_000 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -90,7 +94,7 @@ func TestAdoptAnswered(t *testing.T) {
 	bubble(t, "the grant is over, and the extension takes a while", "0.30", func(t *testing.T, w *world) {
 		w.connect()
 		w.node.stop()
-		w.ledger.must(t, &fsm.TopUp{Account: "c1", Amount: 6_000_000})
+		w.ledger.must(t, &ledger.TopUp{Account: "c1", Amount: 6_000_000})
 		pause(30 * time.Second)
 		w.start()
 		t.Cleanup(w.node.stop)
@@ -115,7 +119,7 @@ func TestAdoptAnswered(t *testing.T) {
 		if w.one.count(sip.BYE) != 1 {
 			t.Error("the other leg got no BYE")
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.EndedBy != fsm.ByCaller || !cdr.Estimated || cdr.Duration > time.Second {
+		if cdr := w.ledger.lastCDR(t); cdr.EndedBy != core.ByCaller || !cdr.Estimated || cdr.Duration > time.Second {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -127,7 +131,7 @@ func TestAdoptAnswered(t *testing.T) {
 		w.restart(time.Second)
 		pause(98 * time.Second)
 		cdr := w.ledger.lastCDR(t)
-		if cdr.Reason != fsm.EndReaped || !cdr.Estimated || w.stat(Reaped) != 1 {
+		if cdr.Reason != core.EndReaped || !cdr.Estimated || w.stat(Reaped) != 1 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -139,7 +143,7 @@ func TestAdoptAnswered(t *testing.T) {
 		})
 		w.restart(time.Second)
 		pause(5 * time.Minute)
-		if cdr := w.ledger.lastCDR(t); w.one.byes != 1 || w.stat(Vanished) != 1 || cdr.EndedBy != fsm.ByCaller || cdr.Duration > 2*time.Second {
+		if cdr := w.ledger.lastCDR(t); w.one.byes != 1 || w.stat(Vanished) != 1 || cdr.EndedBy != core.ByCaller || cdr.Duration > 2*time.Second {
 			t.Errorf("the callee got %d BYEs, cdr: %+v", w.one.byes, cdr)
 		}
 		w.mute("")
@@ -290,7 +294,7 @@ func TestAdoptUnanswered(t *testing.T) {
 		w.start()
 		w.t.Cleanup(w.node.stop)
 		rec := w.ledger.live()[0]
-		w.ledger.must(t, &fsm.EndCall{Call: rec.ID, Epoch: rec.Epoch, How: fsm.EndDecision, Reason: fsm.EndInternal})
+		w.ledger.must(t, &calls.EndCall{Call: rec.ID, Epoch: rec.Epoch, How: calls.EndDecision, Reason: core.EndInternal})
 		w.one.says(200, true)
 		settle()
 		if w.one.count(sip.ACK) != 1 || w.one.count(sip.BYE) != 1 {
@@ -311,7 +315,7 @@ func TestMoved(t *testing.T) {
 	})
 	bubble(t, "stale epoch at the extension", "10", func(t *testing.T, w *world) {
 		w.connect()
-		w.ledger.must(t, &fsm.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level}) // raises the epoch
+		w.ledger.must(t, &members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level}) // raises the epoch
 		pause(time.Hour)
 		if w.node.control.Live() != 0 || w.caller.byes+w.one.byes != 0 {
 			t.Error("a call of another epoch is dropped in silence")
@@ -322,7 +326,7 @@ func TestMoved(t *testing.T) {
 		w.node.stop()
 		w.start()
 		w.t.Cleanup(w.node.stop)
-		w.ledger.must(t, &fsm.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level})
+		w.ledger.must(t, &members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level})
 		w.caller.sendBye()
 		settle()
 		if w.caller.byeStatus() != 200 || w.one.count(sip.BYE) != 1 {

@@ -3,7 +3,7 @@ package call
 import (
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/sip"
 )
 
@@ -32,5 +32,5 @@ type attempt struct {
 	heard     uint64           // packets of the callee's side before it
 	interval  time.Duration    // least Session-Expires, from a 422; 0: ours
 	forks     map[string]*fork // early dialogs by To-tag
-	cdr       fsm.Attempt      // for the CDR
+	cdr       calls.Attempt    // for the CDR
 }

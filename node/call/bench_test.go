@@ -4,14 +4,14 @@ import (
 	"runtime"
 	"testing"
 
-	"tandem/fsm"
+	"tandem/fsm/directory"
 )
 
 // BenchmarkCall is one answered call through the state machine of call control:
 // names and SIP messages are made, nothing is relayed, sent or committed.
 func BenchmarkCall(b *testing.B) {
 	bench := newBench(b)
-	bench.media = fsm.MediaOff // ports rest before they are given again
+	bench.media = directory.MediaOff // ports rest before they are given again
 	fresh := *bench.call
 	b.ReportAllocs()
 	for b.Loop() {
@@ -30,7 +30,7 @@ func BenchmarkCall(b *testing.B) {
 // without its media session.
 func BenchmarkIdleCall(b *testing.B) {
 	bench := newBench(b)
-	bench.media = fsm.MediaOff
+	bench.media = directory.MediaOff
 	fresh := *bench.call
 	const calls = 5000
 	for b.Loop() {

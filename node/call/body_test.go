@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/sip"
 )
 
@@ -101,7 +101,7 @@ func TestBodiesOfCarriers(t *testing.T) {
 		}
 		w.caller.sendBye()
 		w.over()
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndNormal {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndNormal {
 			t.Errorf("cdr: %+v", cdr)
 		}
 	})

@@ -4,7 +4,9 @@ import (
 	"log/slog"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -29,12 +31,12 @@ const (
 // The work is done by its parts, each in the files of its name, with its own state and
 // deadlines. A part embeds its Call to reach the shared fields and the other parts.
 type Call struct {
-	id       fsm.CallID
+	id       core.CallID
 	kit      *kit
 	listener *Listener
 	phase    phase
-	epoch    fsm.Epoch
-	plan     fsm.Plan
+	epoch    core.Epoch
+	plan     calls.Plan
 	asks     int // requests of ours without a reply
 	actions  []action
 
@@ -55,13 +57,13 @@ type Call struct {
 type kit struct {
 	cfg   *Config
 	names names
-	plain *fsm.Profile // that asks for nothing
+	plain *directory.Profile // that asks for nothing
 
 	trunks *auth.Trunks
 }
 
 // newCall makes a call in which nothing has happened.
-func newCall(id fsm.CallID, k *kit, l *Listener) *Call {
+func newCall(id core.CallID, k *kit, l *Listener) *Call {
 	c := &Call{id: id, kit: k, listener: l}
 	c.setup.Call, c.hunt.Call, c.credit.Call, c.media.Call, c.offers.Call = c, c, c, c, c
 	c.liveness.Call, c.teardown.Call, c.journal.Call, c.takeover.Call, c.steering.Call = c, c, c, c, c
@@ -150,7 +152,7 @@ func (c *Call) drop() {
 }
 
 // params are the system's parameters at this moment.
-func (c *Call) params() *fsm.Params { return c.kit.cfg.Params() }
+func (c *Call) params() *core.Params { return c.kit.cfg.Params() }
 
 // deny refuses a request inside of a call, which goes on.
 func (c *Call) deny(ev request, status int, headers ...sip.Header) {

@@ -1,17 +1,17 @@
 package call
 
 import (
-	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
 // mapped applies a gateway's mapping of failures to one. The first line
 // that matches counts.
-func mapped(p *fsm.Profile, status int, cause uint8) (int, uint8) {
+func mapped(p *directory.Profile, status int, cause uint8) (int, uint8) {
 	if p.Causes == "" {
 		return status, cause
 	}
-	causes, err := fsm.ParseCauses(p.Causes)
+	causes, err := directory.ParseCauses(p.Causes)
 	if err != nil {
 		return status, cause // it was checked when it was set
 	}
@@ -31,7 +31,7 @@ func mapped(p *fsm.Profile, status int, cause uint8) (int, uint8) {
 }
 
 // failureOf is a gateway's final answer as its profile wants it to be understood.
-func failureOf(p *fsm.Profile, res *sip.Response) outcome {
+func failureOf(p *directory.Profile, res *sip.Response) outcome {
 	status, cause := mapped(p, res.Status, peerCause(res.Headers))
 	return outcome{status: status, cause: cause}
 }

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/sip"
 )
 
@@ -50,7 +51,7 @@ func TestRefusals(t *testing.T) {
 // TestRefusalInOtherWords: what the state machine refuses is told as the ingress wants
 // it.
 func TestRefusalInOtherWords(t *testing.T) {
-	var asked *fsm.StartCall
+	var asked *calls.StartCall
 	bubble(t, "no money", "0", func(t *testing.T, w *world) {
 		w.caller.call("4420")
 		settle()
@@ -60,7 +61,7 @@ func TestRefusalInOtherWords(t *testing.T) {
 		}
 		w.over()
 	}, func(c *Config) {
-		c.Causes = func(start *fsm.StartCall) string {
+		c.Causes = func(start *calls.StartCall) string {
 			asked = start
 			return "403=404, 402=480;31"
 		}
@@ -238,8 +239,8 @@ func TestByeWithoutLeader(t *testing.T) {
 		if w.caller.byeStatus() != 200 || len(w.ledger.box) != 1 {
 			t.Errorf("answered %d, outbox %v", w.caller.byeStatus(), w.ledger.box)
 		}
-		end := w.ledger.box[0].(*fsm.EndCall)
-		if end.How != fsm.EndFact || end.By != fsm.ByCaller {
+		end := w.ledger.box[0].(*calls.EndCall)
+		if end.How != calls.EndFact || end.By != core.ByCaller {
 			t.Errorf("outbox holds %+v", end)
 		}
 		w.ledger.setDeaf(false)

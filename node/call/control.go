@@ -15,6 +15,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/node/call/lookup"
 	"tandem/node/notify/alarm"
@@ -37,7 +40,7 @@ const (
 type Command struct {
 	Priority cluster.Priority
 	Flow     string    // fairness within cluster.PriorityStart: the ingress address
-	Body     fsm.Body  //
+	Body     core.Body //
 	Since    time.Time // when the event that it reports happened
 	Until    time.Time // when to give up
 }
@@ -52,25 +55,25 @@ type Proposer interface {
 // Outbox keeps settlements that could not commit. Put returns after the fsync;
 // what it took is offered to the cluster until it commits.
 type Outbox interface {
-	Put(body fsm.Body, since time.Time) error
+	Put(body core.Body, since time.Time) error
 }
 
 // Records reads the local replica.
 type Records interface {
 	// Call returns the record of a live call.
-	Call(id fsm.CallID) (fsm.Call, bool)
+	Call(id core.CallID) (calls.Call, bool)
 	// Ended says whether a call ended a short while ago.
-	Ended(id fsm.CallID) bool
+	Ended(id core.CallID) bool
 	// LogTime is this node's estimate of log time.
-	LogTime() fsm.Time
+	LogTime() core.Time
 	// Sound returns a sound that calls may be played.
-	Sound(name string) (fsm.Sound, bool)
+	Sound(name string) (calls.Sound, bool)
 }
 
 // Config is what call control works with. Key, Proposer, Outbox, Records and
 // Node are required; the zero value of all else is the documented default.
 type Config struct {
-	Node     fsm.NodeID
+	Node     core.NodeID
 	Key      []byte // the cluster's key for identifiers
 	Proposer Proposer
 	Outbox   Outbox
@@ -117,7 +120,7 @@ type Config struct {
 	Answers func(req *sip.Request, size int) bool
 	// Bindings returns the contacts of a phone as they are now. nil: phones stay where
 	// their calls have found them.
-	Bindings func(number string) []fsm.Binding
+	Bindings func(number string) []directory.Binding
 	// Reaches says whether signalling may go to an address that a peer has named and does not talk
 	// from, by the gateway that it belongs to. nil: to any.
 	Reaches func(gateway string, ingress bool, to netip.Addr) bool
@@ -128,20 +131,20 @@ type Config struct {
 	Login func(gateway string) (auth.Credentials, bool)
 	// Params returns the system parameters, which must not be changed. nil: the
 	// defaults.
-	Params func() *fsm.Params
+	Params func() *core.Params
 	// Encrypted reports that the signalling to a peer is encrypted. nil: over TLS and secure
 	// WebSockets.
 	Encrypted func(sip.Peer) bool
 	// Causes returns what the ingress of a call that the state machine refused makes of
-	// failures, see fsm.ParseCauses. nil, and "": nothing.
-	Causes func(refused *fsm.StartCall) string
+	// failures, see directory.ParseCauses. nil, and "": nothing.
+	Causes func(refused *calls.StartCall) string
 	// Lookups is asked before a call is proposed; nil: no server is.
 	Lookups *lookup.Client
 	// Backoff hears of a gateway's Retry-After. nil: it is ignored.
 	Backoff func(gateway string, d time.Duration)
 	// Refused hears of the calls that this node refused by itself, to be reported
 	// in batches. It must not block. nil: they are only counted.
-	Refused func(r fsm.Refused)
+	Refused func(r calls.Refused)
 
 	CommitWait time.Duration // sip.commit_wait; 0: 4 s
 	Ring       time.Duration // longest ringing; 0: the parameter's
@@ -211,8 +214,8 @@ func New(cfg Config) (*Control, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	if cfg.Params == nil {
-		params := fsm.DefaultParams()
-		cfg.Params = func() *fsm.Params { return &params }
+		params := core.DefaultParams()
+		cfg.Params = func() *core.Params { return &params }
 	}
 	made, err := newNames(cfg.Key)
 	if err != nil {
@@ -272,35 +275,35 @@ func (c *Control) Drain(on bool) { c.drain.Store(on) }
 // Adopt takes over a call that the state says belongs to this node. at is the
 // log time now. A call that is served already only learns its new epoch, so the
 // caller may repeat itself.
-func (c *Control) Adopt(record fsm.Call, at fsm.Time) {
+func (c *Control) Adopt(record calls.Call, at core.Time) {
 	c.shard(record.ID).post(item{id: record.ID, ev: adopted{record: record, at: at}, sure: true})
 }
 
 // Ended tells that a call was ended by a command that its owner did not propose
-// (fsm.EventCallEnded): what is left of it gets a BYE.
-func (c *Control) Ended(id fsm.CallID, reason fsm.EndReason) {
+// (core.EventCallEnded): what is left of it gets a BYE.
+func (c *Control) Ended(id core.CallID, reason core.EndReason) {
 	c.shard(id).post(item{id: id, ev: endedElsewhere{reason: reason}, sure: true})
 }
 
 // Moved tells that a call belongs to another node now: it is dropped in silence.
 // Its relay goes on for a grace, until the new owner has the packets.
-func (c *Control) Moved(id fsm.CallID) {
+func (c *Control) Moved(id core.CallID) {
 	c.shard(id).post(item{id: id, ev: moved{}, sure: true})
 }
 
 // Orphan takes over the end of a call whose owner died before both legs knew of it: they are
 // notified, and nothing is committed. The caller may repeat itself.
-func (c *Control) Orphan(o fsm.Orphan, at fsm.Time) {
+func (c *Control) Orphan(o calls.Orphan, at core.Time) {
 	c.shard(o.ID).post(item{id: o.ID, ev: orphaned{orphan: o, record: o.Call(), at: at}, sure: true})
 }
 
 // Shortened tells that the state has taken a part of a call's grant back.
-func (c *Control) Shortened(id fsm.CallID) {
+func (c *Control) Shortened(id core.CallID) {
 	c.shard(id).post(item{id: id, ev: shortened{}, sure: true})
 }
 
-// Controlled tells that an order has opened a call of this node, or changed its fsm.Control.
-func (c *Control) Controlled(id fsm.CallID) {
+// Controlled tells that an order has opened a call of this node, or changed its calls.Control.
+func (c *Control) Controlled(id core.CallID) {
 	c.shard(id).post(item{id: id, ev: controlled{}, sure: true})
 }
 
@@ -333,7 +336,7 @@ func (c *Control) listenerFor(ip netip.Addr) *Listener {
 	return nil
 }
 
-func (c *Control) shard(id fsm.CallID) *shard {
+func (c *Control) shard(id core.CallID) *shard {
 	return c.shards[(uint(id[0])<<8|uint(id[1]))%uint(len(c.shards))]
 }
 

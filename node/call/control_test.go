@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/ledger"
 	"tandem/sip"
 )
 
@@ -163,7 +163,7 @@ func TestTopUpEvent(t *testing.T) {
 	bubble(t, "a released hold is offered to the others", "0.40", func(t *testing.T, w *world) {
 		w.connect()
 		pause(15 * time.Second)
-		w.ledger.must(t, &fsm.TopUp{Account: "c1", Amount: 1_000_000})
+		w.ledger.must(t, &ledger.TopUp{Account: "c1", Amount: 1_000_000})
 		settle()
 		pause(60 * time.Second)
 		if w.node.control.Live() != 1 {

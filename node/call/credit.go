@@ -5,7 +5,8 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 type credit struct {
 	*Call
 	answeredAt time.Time // when the winner's 200 came: the call is charged from there
-	grant      fsm.Grant
+	grant      calls.Grant
 	last       bool // the grant is the last until the account is funded
 	shortened  bool // the state has taken a part of some grant back
 	cutDue     bool // the grant ends while ExtendCall is under way
@@ -47,20 +48,20 @@ func (cr *credit) advance(now time.Time) {
 		cr.grantOver()
 	case cr.limitAt.passed(now):
 		cr.count(CutLimit)
-		cr.teardown.decide(now, fsm.EndLimit)
+		cr.teardown.decide(now, core.EndLimit)
 	}
 }
 
 // setGrant takes the talk time that the state machine has granted. Its times are
 // log time; what counts here is the distance to the answer, on our own clock.
-func (cr *credit) setGrant(g fsm.Grant) {
+func (cr *credit) setGrant(g calls.Grant) {
 	if cr.shortened { // a result may come after the event that has made it obsolete
 		if rec, ok := cr.kit.cfg.Records.Call(cr.id); ok && rec.Granted < g.For {
 			g = rec.Grant()
 		}
 	}
 	if o := cr.steering.orders; o != nil && o.settled {
-		g = fsm.Grant{QuotaSeq: g.QuotaSeq, For: cr.plan.MaxDuration, Last: true}
+		g = calls.Grant{QuotaSeq: g.QuotaSeq, For: cr.plan.MaxDuration, Last: true}
 	}
 	cr.grant, cr.last, cr.cutDue = g, g.Last, false
 	end := cr.answeredAt.Add(g.For)
@@ -88,7 +89,7 @@ func (cr *credit) endAt(end time.Time) {
 }
 
 // limit arms the longest call: the plan's, or the gateway's if that is shorter.
-func (cr *credit) limit(candidate *fsm.Candidate) {
+func (cr *credit) limit(candidate *calls.Candidate) {
 	longest := cr.plan.MaxDuration
 	if l := candidate.Limit; l > 0 && (longest == 0 || l < longest) {
 		longest = l
@@ -108,7 +109,7 @@ func (cr *credit) extend(now time.Time) {
 }
 
 func (cr *credit) request(now time.Time, quota uint32) {
-	body := &fsm.ExtendCall{Call: cr.id, Epoch: cr.epoch, QuotaSeq: quota}
+	body := &calls.ExtendCall{Call: cr.id, Epoch: cr.epoch, QuotaSeq: quota}
 	if cr.journal.changed() {
 		body.DialogA, body.DialogB, body.Media = cr.journal.record(nil)
 	}
@@ -121,7 +122,7 @@ func (cr *credit) request(now time.Time, quota uint32) {
 
 // extending reports whether an ExtendCall is under way, or behind another command.
 func (cr *credit) extending() bool {
-	extends := func(cmd Command) bool { return cmd.Body.Kind() == fsm.KindExtendCall }
+	extends := func(cmd Command) bool { return cmd.Body.Kind() == core.KindExtendCall }
 	return cr.journal.inflight != nil && (extends(*cr.journal.inflight) || slices.ContainsFunc(cr.journal.queue, extends))
 }
 
@@ -134,15 +135,15 @@ func (cr *credit) extended(now time.Time, ev committed) {
 	case ev.err != nil: // no leader is not a refusal: ask until the grant ends
 		cr.legs[0].changed = true // what it carried is not committed
 		cr.extendAt.set(now.Add(extendRetry))
-	case ev.result.Code == fsm.OK:
+	case ev.result.Code == core.OK:
 		if ev.result.Grant.QuotaSeq > cr.grant.QuotaSeq {
 			cr.count(Extended)
 		}
 		cr.setGrant(ev.result.Grant)
-	case ev.result.Code == fsm.StaleEpoch:
+	case ev.result.Code == core.StaleEpoch:
 		cr.drop()
 		return
-	case ev.result.Code == fsm.CallEnded, ev.result.Code == fsm.UnknownCall:
+	case ev.result.Code == core.CallEnded, ev.result.Code == core.UnknownCall:
 		cr.teardown.endedElsewhere(now)
 		return
 	default: // the grant stands until it ends
@@ -166,7 +167,7 @@ func (cr *credit) cut(now time.Time) {
 		return
 	}
 	cr.count(CutCredit)
-	cr.teardown.decide(now, fsm.EndCredit)
+	cr.teardown.decide(now, core.EndCredit)
 }
 
 // grantOver runs when the granted time has passed. Media stops, whether the end could be

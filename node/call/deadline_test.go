@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // A deadline that is not listed would never wake the shard, and one that no part acts on
@@ -25,7 +25,7 @@ func TestEveryDeadlineIsServed(t *testing.T) {
 		}
 		return n
 	}
-	c := newCall(fsm.CallID{}, &kit{cfg: &Config{Params: func() *fsm.Params { return &fsm.Params{} }}}, nil)
+	c := newCall(core.CallID{}, &kit{cfg: &Config{Params: func() *core.Params { return &core.Params{} }}}, nil)
 	c.phase = over
 	now, listed := time.Now(), map[*deadline]bool{}
 	for i, d := range c.deadlines() {

@@ -2,6 +2,8 @@ package call
 
 import (
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -80,14 +82,14 @@ type mediaEvent struct{ event media.Event }
 // The cluster's events.
 type (
 	adopted struct {
-		record fsm.Call
-		at     fsm.Time // log time when the event was made
+		record calls.Call
+		at     core.Time // log time when the event was made
 	}
-	endedElsewhere struct{ reason fsm.EndReason }
+	endedElsewhere struct{ reason core.EndReason }
 	orphaned       struct {
-		orphan fsm.Orphan
-		record *fsm.Call
-		at     fsm.Time
+		orphan calls.Orphan
+		record *calls.Call
+		at     core.Time
 	}
 	moved        struct{}
 	listenerGone struct{ listener *Listener } // of all calls on it

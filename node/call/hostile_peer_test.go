@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -138,7 +141,7 @@ func TestUpdatesWithoutEnd(t *testing.T) {
 			res.SetBody(sdpType, []byte(w.one.sdp))
 			w.one.reply(tx, res)
 		}
-		before := w.commits(fsm.KindExtendCall)
+		before := w.commits(core.KindExtendCall)
 		for i := range 100 {
 			w.caller.asks(sip.INVITE, sdp(callerAddr, 40000+2*i, 2+i))
 			pause(20 * time.Millisecond)
@@ -147,7 +150,7 @@ func TestUpdatesWithoutEnd(t *testing.T) {
 			t.Errorf("%d re-INVITEs were answered", n)
 		}
 		pause(2 * time.Second)
-		if n := w.commits(fsm.KindExtendCall) - before; n < 2 || n > 4 {
+		if n := w.commits(core.KindExtendCall) - before; n < 2 || n > 4 {
 			t.Errorf("%d commits", n)
 		}
 		var state media.State
@@ -160,7 +163,7 @@ func TestUpdatesWithoutEnd(t *testing.T) {
 	})
 }
 
-func (w *world) commits(kind fsm.Kind) (n int) {
+func (w *world) commits(kind core.Kind) (n int) {
 	w.ledger.mu.Lock()
 	defer w.ledger.mu.Unlock()
 	for _, k := range w.ledger.bodies {
@@ -195,10 +198,10 @@ func TestRequestThatCannotBeSent(t *testing.T) {
 // The rule of whose RTP is believed holds for callers without an offer too.
 func TestLateOfferKeepsTheSourceRule(t *testing.T) {
 	bubble(t, "strict", "10", func(t *testing.T, w *world) {
-		prefix, err := fsm.ParsePrefix("10.1.0.0/16")
+		prefix, err := core.ParsePrefix("10.1.0.0/16")
 		w.check(err)
-		w.ledger.must(t, &fsm.Put{Record: &fsm.MappingGateway{
-			ID: "in", Account: "c1", Addrs: []fsm.Prefix{prefix}, Source: fsm.SourceStrict,
+		w.ledger.must(t, &fsm.Put{Record: &directory.MappingGateway{
+			ID: "in", Account: "c1", Addrs: []core.Prefix{prefix}, Source: directory.SourceStrict,
 		}})
 		w.caller.ackBody = w.caller.sdp
 		w.caller.call("4420", func(s *sip.InviteSpec) { s.Body = nil })
@@ -227,7 +230,7 @@ func TestUnservableCallIsReaped(t *testing.T) {
 		w.connect()
 		pause(10 * time.Second)
 		w.node.stop()
-		w.ledger.must(t, &fsm.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level})
+		w.ledger.must(t, &members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level})
 		w.start()
 		for _, rec := range w.ledger.live() {
 			rec.Invite = rec.Invite[:20]
@@ -235,7 +238,7 @@ func TestUnservableCallIsReaped(t *testing.T) {
 		}
 		settle()
 		cdr := w.ledger.lastCDR(t)
-		if cdr.Reason != fsm.EndReaped || !cdr.Estimated {
+		if cdr.Reason != core.EndReaped || !cdr.Estimated {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -247,7 +250,7 @@ func TestUnservableCallIsReaped(t *testing.T) {
 func TestPoorCallsAskSeldom(t *testing.T) {
 	const calls, ends = 300, 100
 	bubble(t, "300 calls, a few ending early", "90", func(t *testing.T, w *world) {
-		w.ledger.must(t, &fsm.SetParameter{Name: "CALL_LIVENESS_CHECK", Value: fsm.None}) // these phones know one dialog each
+		w.ledger.must(t, &core.SetParameter{Name: "CALL_LIVENESS_CHECK", Value: core.None}) // these phones know one dialog each
 		w.one.invite = func(req *sip.Request, tx *sip.ServerTx) {
 			res := w.one.state(req).response(200)
 			res.SetBody(sdpType, []byte(w.one.sdp))
@@ -260,13 +263,13 @@ func TestPoorCallsAskSeldom(t *testing.T) {
 			dialogs = append(dialogs, w.caller.dialog)
 		}
 		pause(time.Second)
-		before := w.commits(fsm.KindExtendCall)
+		before := w.commits(core.KindExtendCall)
 		for i := range ends {
 			_, err := w.caller.Endpoint.Request(dialogs[calls-1-i].Request(sip.BYE), sip.Options{}, nil)
 			w.check(err)
 			pause(30 * time.Millisecond)
 		}
-		if n := w.commits(fsm.KindExtendCall) - before; n > 5*calls {
+		if n := w.commits(core.KindExtendCall) - before; n > 5*calls {
 			t.Errorf("%d commits in 3 s for %d calls of which %d ended", n, calls, ends)
 		}
 		pause(20 * time.Minute)
@@ -284,7 +287,7 @@ func TestUnmatchedAck(t *testing.T) {
 		w.caller.call("4420", func(s *sip.InviteSpec) { s.URI = "http:4420" })
 		settle()
 		w.caller.want(416)
-		for _, tag := range []string{"x", w.node.control.names.toTag(fsm.CallID{1})} {
+		for _, tag := range []string{"x", w.node.control.names.toTag(core.CallID{1})} {
 			w.caller.send(&sip.Request{
 				Method: sip.ACK, URI: "sip:x@" + nodeAddr, From: "<sip:1@x>;tag=1", To: "<sip:2@x>;tag=" + tag,
 				CallID: "nobody", CSeq: 1, MaxForwards: 70, Dest: sip.Peer{Addr: netip.MustParseAddrPort(nodeAddr)},

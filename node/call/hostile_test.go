@@ -6,22 +6,23 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/sip"
 )
 
 // deafened commits every command, but the answer to those of one kind gets lost:
 // the link to the leader broke behind the request.
 type deafened struct {
-	*ledger
-	kind fsm.Kind
+	*books
+	kind core.Kind
 }
 
 func (d deafened) Submit(cmd Command, done func(fsm.Result, error)) {
 	if cmd.Body.Kind() != d.kind {
-		d.ledger.Submit(cmd, done)
+		d.books.Submit(cmd, done)
 		return
 	}
-	d.ledger.Submit(cmd, func(fsm.Result, error) {})
+	d.books.Submit(cmd, func(fsm.Result, error) {})
 	time.AfterFunc(time.Until(cmd.Until), func() { done(fsm.Result{}, cluster.ErrTimeout) })
 }
 
@@ -30,7 +31,7 @@ func (d deafened) Submit(cmd Command, done func(fsm.Result, error)) {
 func TestStartWithoutOutcomeIsVoided(t *testing.T) {
 	bubble(t, "refused", "10", func(t *testing.T, w *world) {
 		w.node.stop()
-		w.start(func(cfg *Config) { cfg.Proposer = deafened{w.ledger, fsm.KindStartCall} })
+		w.start(func(cfg *Config) { cfg.Proposer = deafened{w.ledger, core.KindStartCall} })
 		w.caller.call("4420")
 		pause(5 * time.Second)
 		w.caller.want(504)
@@ -46,7 +47,7 @@ func TestStartWithoutOutcomeIsVoided(t *testing.T) {
 func TestAnswerWithoutOutcomeIsFree(t *testing.T) {
 	bubble(t, "released", "10", func(t *testing.T, w *world) {
 		w.node.stop()
-		w.start(func(cfg *Config) { cfg.Proposer = deafened{w.ledger, fsm.KindAnswerCall} })
+		w.start(func(cfg *Config) { cfg.Proposer = deafened{w.ledger, core.KindAnswerCall} })
 		w.caller.call("4420")
 		settle()
 		w.one.says(200, true)

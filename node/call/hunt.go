@@ -9,7 +9,8 @@ import (
 	"net/netip"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -109,7 +110,7 @@ func (h *hunt) mayTurn() bool {
 
 // passOver reports that one address of a gateway is down, and that one behind it
 // is not.
-func (h *hunt) passOver(candidate *fsm.Candidate, addrs []netip.AddrPort, number int) bool {
+func (h *hunt) passOver(candidate *calls.Candidate, addrs []netip.AddrPort, number int) bool {
 	down := h.kit.cfg.PeerDown
 	if down == nil || !down(addrs[number], candidate.Via) {
 		return false
@@ -123,12 +124,12 @@ func (h *hunt) passOver(candidate *fsm.Candidate, addrs []netip.AddrPort, number
 }
 
 // skip records a candidate that is not tried. Its attempt has no request.
-func (h *hunt) skip(candidate *fsm.Candidate, reason string) {
-	h.attempts = append(h.attempts, &attempt{done: true, cdr: fsm.Attempt{Gateway: candidate.Gateway, Skipped: reason}})
+func (h *hunt) skip(candidate *calls.Candidate, reason string) {
+	h.attempts = append(h.attempts, &attempt{done: true, cdr: calls.Attempt{Gateway: candidate.Gateway, Skipped: reason}})
 }
 
 // addresses are the candidate's, or those of its name.
-func (h *hunt) addresses(candidate *fsm.Candidate) []netip.AddrPort {
+func (h *hunt) addresses(candidate *calls.Candidate) []netip.AddrPort {
 	if len(candidate.Addrs) == 0 && candidate.Host != "" && h.kit.cfg.Resolve != nil {
 		// The call's own order, so that a survivor finds an address by its number.
 		return h.kit.cfg.Resolve(candidate.Host, candidate.Via, binary.BigEndian.Uint64(h.id[:8]))
@@ -141,7 +142,7 @@ func (h *hunt) addresses(candidate *fsm.Candidate) []netip.AddrPort {
 }
 
 // ringTime is how long a candidate may ring.
-func (h *hunt) ringTime(candidate *fsm.Candidate) time.Duration {
+func (h *hunt) ringTime(candidate *calls.Candidate) time.Duration {
 	return cmp.Or(candidate.Ring, h.kit.cfg.Ring, h.params().RingTime)
 }
 
@@ -156,7 +157,7 @@ func (h *hunt) dial(now time.Time, d dialing) bool {
 	if !h.media.open(now, candidate) {
 		return h.phase != hunting // the call has been ended
 	}
-	t := &attempt{candidate: uint8(d.candidate), number: uint8(d.address), started: now, interval: d.interval, cdr: fsm.Attempt{
+	t := &attempt{candidate: uint8(d.candidate), number: uint8(d.address), started: now, interval: d.interval, cdr: calls.Attempt{
 		Gateway: candidate.Gateway, Address: fsmAddr(d.addr), Callee: d.callee, Caller: candidate.Caller,
 		Start: now.Sub(h.setup.arrived),
 	}}
@@ -191,7 +192,7 @@ func (h *hunt) sendInvite(now time.Time, t *attempt) {
 	h.timerC.set(now.Add(h.params().TimerC))
 	var resend []time.Duration
 	if t.req.Dest.Transport == sip.UDP {
-		resend, _ = fsm.ParseResend(candidate.Profile.Resend) // checked when it was set
+		resend, _ = directory.ParseResend(candidate.Profile.Resend) // checked when it was set
 	}
 	first := cmp.Or(candidate.FirstTry, lasts(resend), h.kit.cfg.FirstTry, h.params().FirstResponse)
 	h.do(dial{attempt: t, first: min(first, wait), resend: resend})
@@ -232,8 +233,8 @@ func (h *hunt) cancelAttempt(t *attempt, headers ...sip.Header) {
 }
 
 // records returns the attempts as the CDR lists them.
-func (h *hunt) records() []fsm.Attempt {
-	records := make([]fsm.Attempt, 0, len(h.attempts))
+func (h *hunt) records() []calls.Attempt {
+	records := make([]calls.Attempt, 0, len(h.attempts))
 	for _, t := range h.attempts {
 		records = append(records, t.cdr)
 	}
@@ -268,7 +269,7 @@ func (h *hunt) forget() {
 }
 
 // restore adds the finished attempts of a former owner.
-func (h *hunt) restore(records []fsm.Attempt) {
+func (h *hunt) restore(records []calls.Attempt) {
 	for _, cdr := range records {
 		h.attempts = append(h.attempts, &attempt{done: true, cdr: cdr})
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -60,7 +60,7 @@ func (h *hunt) unreached(now time.Time, t *attempt, err error) {
 	}
 	h.stopTimers()
 	if silent && !h.mayGoOn(t, onSilence) {
-		h.teardown.abandon(now, fsm.EndFailed, 504, 102)
+		h.teardown.abandon(now, core.EndFailed, 504, 102)
 		return
 	}
 	h.proceed(now)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -134,7 +134,7 @@ func (h *hunt) earlyFork(tag string) *fork {
 }
 
 // completeDialog completes a dialog with a gateway.
-func (h *hunt) completeDialog(d *sip.Dialog, candidate *fsm.Candidate) {
+func (h *hunt) completeDialog(d *sip.Dialog, candidate *calls.Candidate) {
 	d.Jump(uint32(min(h.epoch-1, maxJumps))) // a former owner may have sent a PRACK
 	d.NAT, d.Flow, d.LocalAddr = candidate.NAT, candidate.Contact != "", netip.AddrPortFrom(h.listener.ip, 0)
 	h.kit.aim(d, candidate.Gateway, false)

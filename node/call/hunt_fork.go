@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -93,7 +93,7 @@ func (h *hunt) contactRefused(now time.Time, o outcome) bool {
 
 // commitProgress has the cluster know who rings.
 func (h *hunt) commitProgress(now time.Time, t *attempt, status int) {
-	progress := &fsm.Progress{Call: h.id, Epoch: h.epoch, Candidate: t.candidate, Status: uint16(status), Attempts: h.records()}
+	progress := &calls.Progress{Call: h.id, Epoch: h.epoch, Candidate: t.candidate, Status: uint16(status), Attempts: h.records()}
 	progress.DialogA, progress.DialogB, progress.Media = h.journal.record(t)
 	h.journal.commit(now, cluster.PriorityExtend, progress)
 }

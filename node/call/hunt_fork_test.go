@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
@@ -15,11 +16,11 @@ const thirdAddr = "10.2.0.3:5060"
 // registers makes a phone of a number that has three contacts.
 func (w *world) registers() (all []*phone) {
 	w.t.Helper()
-	w.ledger.must(w.t, &fsm.Put{Record: &fsm.Phone{Number: "4420", Account: "c1"}})
+	w.ledger.must(w.t, &fsm.Put{Record: &directory.Phone{Number: "4420", Account: "c1"}})
 	for i, p := range []*phone{w.one, w.two, w.phone(thirdAddr)} {
-		w.ledger.must(w.t, &fsm.PutBinding{
-			Number: "4420", CallID: p.addr.String(), CSeq: 1, Contacts: []fsm.Contact{{URI: "sip:4420@" + p.addr.String(), Q: uint16(1000 - i), For: time.Hour}},
-			Flow: fsm.Flow{ServiceAddr: netipAddr(nodeAddr).Addr().String(), Via: "udp", Peer: fsmAddr(p.addr), Node: "n1", Incarnation: w.ledger.incarnation()},
+		w.ledger.must(w.t, &directory.PutBinding{
+			Number: "4420", CallID: p.addr.String(), CSeq: 1, Contacts: []directory.Contact{{URI: "sip:4420@" + p.addr.String(), Q: uint16(1000 - i), For: time.Hour}},
+			Flow: directory.Flow{ServiceAddr: netipAddr(nodeAddr).Addr().String(), Via: "udp", Peer: fsmAddr(p.addr), Node: "n1", Incarnation: w.ledger.incarnation()},
 		})
 		all = append(all, p)
 	}

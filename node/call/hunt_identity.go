@@ -6,7 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/directory"
 	"tandem/fsm/number"
 	"tandem/sip"
 )
@@ -109,8 +110,8 @@ func readIdentity(from, to string, headers sip.Headers) identity {
 }
 
 // choices are what the state machine may choose the numbers from.
-func (id *identity) choices() fsm.Identity {
-	choice := fsm.Identity{
+func (id *identity) choices() calls.Identity {
+	choice := calls.Identity{
 		Display: id.display, To: id.called,
 		RemoteParty: userOf(id.remoteParty), Asserted: userOf(id.asserted), Preferred: userOf(id.preferred),
 	}
@@ -189,31 +190,31 @@ func digitsOf(user string) string {
 
 // present makes what an egress learns about the caller: From, and the headers that its profile
 // wants.
-func (h *hunt) present(candidate *fsm.Candidate) (sender string, headers sip.Headers) {
+func (h *hunt) present(candidate *calls.Candidate) (sender string, headers sip.Headers) {
 	id, in, out := readIdentity(h.setup.invite.From, h.setup.invite.To, h.setup.pass), &h.plan.Profile, &candidate.Profile
 	hide := id.private
 	switch out.Privacy {
-	case fsm.PrivacyID:
+	case directory.PrivacyID:
 		hide = true
-	case fsm.PrivacyNone:
+	case directory.PrivacyNone:
 		hide = false
 	}
-	disclose := out.Trusted || !hide || out.Privacy == fsm.PrivacyPass // who it is
+	disclose := out.Trusted || !hide || out.Privacy == directory.PrivacyPass // who it is
 	host := h.domain(candidate)
 	places, _ := number.ParsePlaces(in.Contexts) // it was checked when it was set
 	named := in.Trusted && out.Trusted || isPhone(candidate.Gateway)
-	if out.CallerName == fsm.NameNone || out.CallerName == fsm.NameAuto && !named {
+	if out.CallerName == directory.NameNone || out.CallerName == directory.NameAuto && !named {
 		id.unname()
 	}
 	sender = from(id.display, cmp.Or(candidate.Caller, h.namedCaller()), host)
-	if hide && out.Privacy != fsm.PrivacyPass {
+	if hide && out.Privacy != directory.PrivacyPass {
 		sender = from("", "", host)
 	}
 	if disclose {
 		headers = h.identities(&id, candidate, host, places, hide)
 	}
 	switch {
-	case out.Privacy == fsm.PrivacyPass && id.privacy != "":
+	case out.Privacy == directory.PrivacyPass && id.privacy != "":
 		headers.Add("Privacy", id.privacy)
 	case hide:
 		headers.Add("Privacy", "id")
@@ -245,24 +246,24 @@ func (id *identity) unname() {
 }
 
 // identities are the headers that name the caller.
-func (h *hunt) identities(id *identity, candidate *fsm.Candidate, host string, places []number.Place, hide bool) (headers sip.Headers) {
+func (h *hunt) identities(id *identity, candidate *calls.Candidate, host string, places []number.Place, hide bool) (headers sip.Headers) {
 	out := &candidate.Profile
-	auto := fsm.IdentityNone
+	auto := directory.IdentityNone
 	if out.Trusted && h.plan.Profile.Trusted {
-		auto = fsm.IdentityPass
+		auto = directory.IdentityPass
 	}
 	if !h.plan.Profile.Trusted {
 		// RFC 3325 section 5: an untrusted caller's claim must not go on as if we vouched for it.
 		id.asserted, id.remoteParty = nil, nil
 	}
-	add := func(name string, mode, auto fsm.IdentityMode, came []person, params string) {
-		if mode == fsm.IdentityAuto {
+	add := func(name string, mode, auto directory.IdentityMode, came []person, params string) {
+		if mode == directory.IdentityAuto {
 			mode = auto
 		}
 		switch {
-		case mode == fsm.IdentityCaller && candidate.Caller != "":
+		case mode == directory.IdentityCaller && candidate.Caller != "":
 			came = []person{{display: id.display, user: candidate.Caller}}
-		case mode != fsm.IdentityPass:
+		case mode != directory.IdentityPass:
 			return
 		}
 		for _, p := range came {
@@ -272,12 +273,12 @@ func (h *hunt) identities(id *identity, candidate *fsm.Candidate, host string, p
 		}
 	}
 	add("P-Asserted-Identity", out.Asserted, auto, id.asserted, "")
-	add("P-Preferred-Identity", out.Preferred, fsm.IdentityNone, id.preferred, "")
+	add("P-Preferred-Identity", out.Preferred, directory.IdentityNone, id.preferred, "")
 	privacy := ";privacy=off"
 	if hide {
 		privacy = ";privacy=full"
 	}
-	add("Remote-Party-ID", out.RemoteParty, fsm.IdentityNone, id.remoteParty, ";party=calling;screen=yes"+privacy)
+	add("Remote-Party-ID", out.RemoteParty, directory.IdentityNone, id.remoteParty, ";party=calling;screen=yes"+privacy)
 	return headers
 }
 

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
@@ -94,11 +95,11 @@ func TestIdentity(t *testing.T) {
 		signed    = "Identity: abc.def.ghi;info=<https://cert.example/a.pem>;alg=ES256;ppt=shaken"
 		date      = "Date: Sun, 22 Nov 2026 02:22:54 GMT"
 	)
-	trust := func(p *fsm.Profile) { p.Trusted = true }
-	both := func(change func(*fsm.Profile)) func(*world) {
+	trust := func(p *directory.Profile) { p.Trusted = true }
+	both := func(change func(*directory.Profile)) func(*world) {
 		return func(w *world) {
 			w.ledger.profile(w.t, "", trust)
-			w.ledger.profile(w.t, "gw1", func(p *fsm.Profile) {
+			w.ledger.profile(w.t, "gw1", func(p *directory.Profile) {
 				p.Trusted = true
 				if change != nil {
 					change(p)
@@ -106,10 +107,10 @@ func TestIdentity(t *testing.T) {
 			})
 		}
 	}
-	out := func(change func(*fsm.Profile)) func(*world) {
+	out := func(change func(*directory.Profile)) func(*world) {
 		return func(w *world) { w.ledger.profile(w.t, "gw1", change) }
 	}
-	in := func(change func(*fsm.Profile)) func(*world) {
+	in := func(change func(*directory.Profile)) func(*world) {
 		return func(w *world) { w.ledger.profile(w.t, "", change) }
 	}
 	for name, tc := range map[string]struct {
@@ -124,11 +125,11 @@ func TestIdentity(t *testing.T) {
 			[]string{`From: "Front, \"Desk\"" <sip:4930123@10.0.0.1>`}, nil},
 		"a name without quotes": {both(nil), []string{"From: Müller & Co <sip:4930123@10.1.0.1>;tag=f"},
 			[]string{`From: "Müller & Co" <sip:4930123@10.0.0.1>`}, nil},
-		"no names": {both(func(p *fsm.Profile) { p.CallerName = fsm.NameNone }), []string{`From: "Desk" <sip:4930123@10.1.0.1>;tag=f`, pai},
+		"no names": {both(func(p *directory.Profile) { p.CallerName = directory.NameNone }), []string{`From: "Desk" <sip:4930123@10.1.0.1>;tag=f`, pai},
 			[]string{"From: <sip:4930123@10.0.0.1>", "P-Asserted-Identity: <sip:4930999@10.0.0.1>"}, []string{"Alice", "Desk"}},
-		"names for the untrusted": {out(func(p *fsm.Profile) { p.CallerName = fsm.NamePass }), []string{`From: "Desk" <sip:4930123@10.1.0.1>;tag=f`},
+		"names for the untrusted": {out(func(p *directory.Profile) { p.CallerName = directory.NamePass }), []string{`From: "Desk" <sip:4930123@10.1.0.1>;tag=f`},
 			[]string{`From: "Desk" <sip:4930123@10.0.0.1>`}, nil},
-		"no name of who is private": {out(func(p *fsm.Profile) { p.CallerName = fsm.NamePass }),
+		"no name of who is private": {out(func(p *directory.Profile) { p.CallerName = directory.NamePass }),
 			[]string{`From: "Desk" <sip:4930123@10.1.0.1>;tag=f`, "Privacy: id"}, []string{"From: \"Anonymous\""}, []string{"Desk"}},
 		// RFC 3325 section 9.1: two identities are one of each kind.
 		"two sip identities": {both(nil), []string{fromCaller, "P-Asserted-Identity: <sip:4930999@x>, <sip:4930888@x>, <tel:+4930777>"},
@@ -142,13 +143,13 @@ func TestIdentity(t *testing.T) {
 		"caller local to nowhere": {nil, []string{"From: <sip:4930123;phone-context=pbx.example@10.1.0.1>;tag=f"},
 			[]string{"From: \"Anonymous\""}, []string{"4930123"}},
 		"trusted out, not in": {out(trust), []string{fromCaller, pai}, nil, []string{"P-Asserted"}},
-		"asserted by the untrusted": {out(func(p *fsm.Profile) {
-			p.Trusted, p.Asserted, p.Preferred, p.RemoteParty = true, fsm.IdentityPass, fsm.IdentityPass, fsm.IdentityPass
+		"asserted by the untrusted": {out(func(p *directory.Profile) {
+			p.Trusted, p.Asserted, p.Preferred, p.RemoteParty = true, directory.IdentityPass, directory.IdentityPass, directory.IdentityPass
 		}), []string{fromCaller, pai, "Remote-Party-ID: <sip:4930888@x>", "P-Preferred-Identity: <sip:4930777@x>"},
 			[]string{"P-Preferred-Identity: <sip:4930777@10.0.0.1>"}, []string{"P-Asserted", "Remote-Party"}},
-		"never": {both(func(p *fsm.Profile) { p.Asserted = fsm.IdentityNone }), []string{fromCaller, pai}, nil, []string{"P-Asserted"}},
-		"the number that is sent": {out(func(p *fsm.Profile) {
-			p.Asserted, p.Preferred, p.RemoteParty = fsm.IdentityCaller, fsm.IdentityCaller, fsm.IdentityCaller
+		"never": {both(func(p *directory.Profile) { p.Asserted = directory.IdentityNone }), []string{fromCaller, pai}, nil, []string{"P-Asserted"}},
+		"the number that is sent": {out(func(p *directory.Profile) {
+			p.Asserted, p.Preferred, p.RemoteParty = directory.IdentityCaller, directory.IdentityCaller, directory.IdentityCaller
 		}), []string{fromCaller},
 			[]string{"P-Asserted-Identity: <sip:4930123@10.0.0.1>", "P-Preferred-Identity: <sip:4930123@10.0.0.1>",
 				"Remote-Party-ID: <sip:4930123@10.0.0.1>;party=calling;screen=yes;privacy=off"}, nil},
@@ -159,45 +160,45 @@ func TestIdentity(t *testing.T) {
 		"asked for in other words": {nil, []string{fromCaller, "privacy:user; ID"}, []string{"From: \"Anonymous\""}, []string{"4930123"}},
 		"by Remote-Party-ID":       {nil, []string{fromCaller, "Remote-Party-ID: <sip:1@x>;privacy=full"}, []string{"From: \"Anonymous\""}, []string{"4930123"}},
 		"privacy none":             {nil, []string{fromCaller, "Privacy: none"}, []string{"From: <sip:4930123@"}, []string{"Privacy"}},
-		"privacy always":           {out(func(p *fsm.Profile) { p.Privacy = fsm.PrivacyID }), []string{fromCaller}, []string{"From: \"Anonymous\"", "Privacy: id"}, []string{"4930123"}},
-		"privacy never":            {out(func(p *fsm.Profile) { p.Privacy = fsm.PrivacyNone }), []string{fromCaller, "Privacy: id"}, []string{"From: <sip:4930123@"}, []string{"Privacy"}},
-		"diversion": {both(func(p *fsm.Profile) { p.Diversion = true }),
+		"privacy always":           {out(func(p *directory.Profile) { p.Privacy = directory.PrivacyID }), []string{fromCaller}, []string{"From: \"Anonymous\"", "Privacy: id"}, []string{"4930123"}},
+		"privacy never":            {out(func(p *directory.Profile) { p.Privacy = directory.PrivacyNone }), []string{fromCaller, "Privacy: id"}, []string{"From: <sip:4930123@"}, []string{"Privacy"}},
+		"diversion": {both(func(p *directory.Profile) { p.Diversion = true }),
 			[]string{fromCaller, `Diversion: "B" <sip:4930777@core.example>;reason=user-busy;counter=1;x=y`},
 			[]string{"Diversion: <sip:4930777@10.0.0.1>;reason=user-busy;counter=1"}, []string{"core.example", "x=y"}},
-		"diversion by history": {both(func(p *fsm.Profile) { p.Diversion = true }),
+		"diversion by history": {both(func(p *directory.Profile) { p.Diversion = true }),
 			[]string{fromCaller, "History-Info: <sip:4930777@core.example>;index=1,\r\n <sip:4420@x;cause=302>;index=1.1;mp=1"},
 			[]string{"Diversion: <sip:4930777@10.0.0.1>;reason=unconditional"}, []string{"core.example", "History"}},
-		"diversion with quotes": {both(func(p *fsm.Profile) { p.Diversion = true }),
+		"diversion with quotes": {both(func(p *directory.Profile) { p.Diversion = true }),
 			[]string{fromCaller, `Diversion: <tel:+4930777>;reason="no-answer";counter="2";privacy=full;screen=yes`},
 			[]string{"Diversion: <sip:+4930777@10.0.0.1>;reason=no-answer;counter=2;privacy=full;screen=yes"}, nil},
 		"diversion of who is private": {func(w *world) {
 			w.ledger.profile(w.t, "", trust)
-			w.ledger.profile(w.t, "gw1", func(p *fsm.Profile) { p.Diversion = true })
+			w.ledger.profile(w.t, "gw1", func(p *directory.Profile) { p.Diversion = true })
 		}, []string{fromCaller, "Diversion: <sip:4930777@x>;reason=no-answer;privacy=full"},
 			[]string{"Diversion: <sip:anonymous@anonymous.invalid>;reason=no-answer;privacy=full"}, []string{"4930777"}},
-		"diversion by the reason in a history": {both(func(p *fsm.Profile) { p.Diversion = true }),
+		"diversion by the reason in a history": {both(func(p *directory.Profile) { p.Diversion = true }),
 			[]string{fromCaller, "History-Info: <sip:+4930777@a?Reason=SIP%3Bcause%3D486%3Btext%3D%22Busy%22&Privacy=history>;index=1, <sip:4420@b>;index=1.1"},
 			[]string{"Diversion: <sip:+4930777@10.0.0.1>;reason=user-busy;privacy=full"}, nil},
-		"a history of one number": {both(func(p *fsm.Profile) { p.Diversion = true }), // another gateway was tried
+		"a history of one number": {both(func(p *directory.Profile) { p.Diversion = true }), // another gateway was tried
 			[]string{fromCaller, "History-Info: <sip:4420@a?Reason=SIP%3Bcause%3D503>;index=1, <sip:+4420@b>;index=1.1"}, nil, []string{"Diversion"}},
 		"diversion not asked for": {both(nil), []string{fromCaller, "Diversion: <sip:4930777@x>"}, nil, []string{"4930777"}},
 		"charging vector":         {both(nil), []string{fromCaller, "P-Charging-Vector: icid-value=1"}, []string{"P-Charging-Vector: icid-value=1"}, nil},
 		"ported": {func(w *world) {
-			w.ledger.must(w.t, &fsm.SetParameter{Name: "CALL_ROUTING_NUMBER", Value: "1"})
+			w.ledger.must(w.t, &core.SetParameter{Name: "CALL_ROUTING_NUMBER", Value: "1"})
 		}, []string{"INVITE sip:+4420;npdi;rn=+44-77@10.0.0.1;user=phone SIP/2.0", fromCaller}, []string{"sip:4420;npdi;rn=+4477@10.2.0.1:5060;user=phone\n"}, nil},
 		"ported, not told": {func(w *world) {
-			w.ledger.must(w.t, &fsm.SetParameter{Name: "CALL_ROUTING_NUMBER", Value: "1"})
-			w.ledger.profile(w.t, "gw1", func(p *fsm.Profile) { p.Porting = fsm.SwitchOff })
+			w.ledger.must(w.t, &core.SetParameter{Name: "CALL_ROUTING_NUMBER", Value: "1"})
+			w.ledger.profile(w.t, "gw1", func(p *directory.Profile) { p.Porting = directory.SwitchOff })
 		}, []string{"INVITE sip:+4420;npdi;rn=+4477@10.0.0.1 SIP/2.0", fromCaller}, []string{"sip:4420@10.2.0.1:5060\n"}, nil},
 		"signed": {nil, []string{fromCaller, signed, date}, []string{signed, date}, nil},
-		"signed for another callee": {in(func(p *fsm.Profile) { p.CalleeFrom = fsm.CalleeDiversion }),
+		"signed for another callee": {in(func(p *directory.Profile) { p.CalleeFrom = directory.CalleeDiversion }),
 			[]string{fromCaller, signed, date, "Diversion: <sip:4421@x>"}, []string{"sip:4421@"}, []string{"Identity", "Date"}},
-		"signed for another caller": {in(func(p *fsm.Profile) { p.CallerFrom = fsm.CallerAsserted }),
+		"signed for another caller": {in(func(p *directory.Profile) { p.CallerFrom = directory.CallerAsserted }),
 			[]string{fromCaller, signed, date, pai}, []string{"From: <sip:4930999@"}, []string{"abc.def"}},
 		"signed and private": {nil, []string{fromCaller, signed, date, "Privacy: id"}, nil, []string{"abc.def"}},
-		"caller from the display name": {in(func(p *fsm.Profile) { p.CallerFrom = fsm.CallerDisplay }),
+		"caller from the display name": {in(func(p *directory.Profile) { p.CallerFrom = directory.CallerDisplay }),
 			[]string{`From: "4930555" <sip:pbx@10.1.0.1>;tag=f`}, []string{"From: <sip:4930555@"}, []string{"pbx"}},
-		"caller from Remote-Party-ID": {in(func(p *fsm.Profile) { p.CallerFrom = fsm.CallerRemoteParty }),
+		"caller from Remote-Party-ID": {in(func(p *directory.Profile) { p.CallerFrom = directory.CallerRemoteParty }),
 			[]string{fromCaller, "Remote-Party-ID: <sip:4930666@x>;party=calling"}, []string{"From: <sip:4930666@"}, []string{"4930123"}},
 	} {
 		bubble(t, name, "10", func(t *testing.T, w *world) {
@@ -225,7 +226,7 @@ func TestIdentity(t *testing.T) {
 // TestCDRNamesTheChosenNumbers: the CDR has the numbers that the ingress chose.
 func TestCDRNamesTheChosenNumbers(t *testing.T) {
 	bubble(t, "asserted", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "", func(p *fsm.Profile) { p.CallerFrom = fsm.CallerAsserted })
+		w.ledger.profile(t, "", func(p *directory.Profile) { p.CallerFrom = directory.CallerAsserted })
 		w.sendRaw(fromCaller, "P-Asserted-Identity: <sip:+49-30-999@x>")
 		w.one.says(486, false)
 		settle()
@@ -240,8 +241,8 @@ func TestCDRNamesTheChosenNumbers(t *testing.T) {
 // we say, while media goes to an address.
 func TestOurName(t *testing.T) {
 	bubble(t, "egress and ingress", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.OurName = "sbc.example.com" })
-		w.ledger.profile(t, "", func(p *fsm.Profile) { p.OurName = "voice.example.com" })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.OurName = "sbc.example.com" })
+		w.ledger.profile(t, "", func(p *directory.Profile) { p.OurName = "voice.example.com" })
 		w.connect()
 		invite, _ := w.one.last(sip.INVITE)
 		contains(t, invite.Headers.Get("Contact"), "@sbc.example.com:5060>")

@@ -7,13 +7,14 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/directory"
 	"tandem/fsm/number"
 	"tandem/media"
 	"tandem/sip"
 )
 
-func (h *hunt) inviteTo(t *attempt, candidate *fsm.Candidate, addr netip.AddrPort) (*sip.Request, error) {
+func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrPort) (*sip.Request, error) {
 	if h.legs[media.B].breaksSIPS() {
 		return nil, errInsecure
 	}
@@ -74,7 +75,7 @@ func hostOf(ip netip.Addr) string {
 
 // domain is the host of the caller's addresses towards a gateway: ours, or the gateway's
 // own where we have an account, whose address of record is there (RFC 3261 section 8.1.1.3).
-func (h *hunt) domain(candidate *fsm.Candidate) string {
+func (h *hunt) domain(candidate *calls.Candidate) string {
 	if login := h.kit.cfg.Login; login != nil && candidate.Host != "" {
 		if _, ok := login(candidate.Gateway); ok {
 			host, _, _ := strings.Cut(candidate.Host, ":")
@@ -94,7 +95,7 @@ func from(name, caller, host string) string {
 
 // portedTo is the URI parameters of a ported number, so that the gateway need not ask the
 // database again (RFC 4694 section 5).
-func (h *hunt) portedTo(candidate *fsm.Candidate) (parameters string) {
+func (h *hunt) portedTo(candidate *calls.Candidate) (parameters string) {
 	if !candidate.Profile.Porting.Or(h.params().RoutePorted) {
 		return ""
 	}
@@ -116,15 +117,15 @@ func transportOf(via string) sip.Transport {
 }
 
 // extensions are the headers with which an INVITE offers what we can do.
-func (h *hunt) extensions(t *attempt, candidate *fsm.Candidate) (headers sip.Headers) {
+func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.Headers) {
 	p := &candidate.Profile
 	var supported, required []string
-	if p.Timer != fsm.SupportOff {
+	if p.Timer != directory.SupportOff {
 		supported = append(supported, tagTimer)
 	}
-	if p.Reliable != fsm.SupportOff && (!h.setup.late || h.setup.offersEarly()) { // a late offer needs an answer in the PRACK
+	if p.Reliable != directory.SupportOff && (!h.setup.late || h.setup.offersEarly()) { // a late offer needs an answer in the PRACK
 		supported = append(supported, sip.Tag100rel)
-		if p.Reliable == fsm.SupportRequired {
+		if p.Reliable == directory.SupportRequired {
 			required = append(required, sip.Tag100rel)
 		}
 	}
@@ -134,7 +135,7 @@ func (h *hunt) extensions(t *attempt, candidate *fsm.Candidate) (headers sip.Hea
 	if len(required) > 0 {
 		headers.Add("Require", strings.Join(required, ", "))
 	}
-	if p.Timer != fsm.SupportOff {
+	if p.Timer != directory.SupportOff {
 		minimum := max(h.params().MinSE, t.interval)
 		headers.Add("Session-Expires", seconds(max(h.kit.wantedInterval(p), minimum)))
 		headers.Add("Min-SE", seconds(minimum))
@@ -145,7 +146,7 @@ func (h *hunt) extensions(t *attempt, candidate *fsm.Candidate) (headers sip.Hea
 // detour returns the service address by which a candidate is called, if the call is on
 // another one: where a phone has registered, since only there is its connection, or the
 // hole in its NAT; or the one that a gateway knows us by.
-func (h *hunt) detour(candidate *fsm.Candidate) (service netip.Addr, ok bool) {
+func (h *hunt) detour(candidate *calls.Candidate) (service netip.Addr, ok bool) {
 	if candidate.Flow.ServiceAddr != "" {
 		service, _ = netip.ParseAddr(candidate.Flow.ServiceAddr)
 	} else if leaves := h.kit.cfg.Leaves; leaves != nil {
@@ -156,7 +157,7 @@ func (h *hunt) detour(candidate *fsm.Candidate) (service netip.Addr, ok bool) {
 
 // through returns the Route to a candidate by way of a detour, and sets the first hop.
 // Empty: there is none.
-func (h *hunt) through(candidate *fsm.Candidate, dest *sip.Peer) (route string) {
+func (h *hunt) through(candidate *calls.Candidate, dest *sip.Peer) (route string) {
 	service, ok := h.detour(candidate)
 	if !ok {
 		return ""
@@ -170,7 +171,7 @@ func (h *hunt) through(candidate *fsm.Candidate, dest *sip.Peer) (route string) 
 }
 
 // noteCallee notes where the messages of a callee who is called at an address really come from.
-func (h *hunt) noteCallee(candidate *fsm.Candidate, at netip.AddrPort) {
+func (h *hunt) noteCallee(candidate *calls.Candidate, at netip.AddrPort) {
 	b := &h.legs[media.B]
 	b.behind, b.at = netip.Addr{}, sip.Peer{Transport: transportOf(candidate.Via), Addr: at}
 	if _, ok := h.detour(candidate); ok {

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
@@ -28,13 +30,13 @@ type redirection struct {
 // with it; if not, the gateway has failed.
 func (h *hunt) redirected(now time.Time, t *attempt, res *sip.Response) bool {
 	switch h.plan.Candidates[t.candidate].Profile.Redirect {
-	case fsm.RedirectPass:
+	case directory.RedirectPass:
 		h.count(Failed)
 		h.redirects = nil
 		h.contacts = res.Headers.List("Contact")
-		h.teardown.fail(now, fsm.EndRejected, res.Status, 23)
+		h.teardown.fail(now, core.EndRejected, res.Status, 23)
 		return true
-	case fsm.RedirectRecurse:
+	case directory.RedirectRecurse:
 		h.redirects = append(h.redirects, h.namedBy(t, res)...)
 		if len(h.redirects) == 0 {
 			return h.divert(now, t, res)
@@ -62,7 +64,7 @@ func (h *hunt) divert(now time.Time, t *attempt, res *sip.Response) bool {
 			continue
 		}
 		h.followed++
-		body := &fsm.DivertCall{Call: h.id, Epoch: h.epoch, Candidate: t.candidate, Callee: callee}
+		body := &calls.DivertCall{Call: h.id, Epoch: h.epoch, Candidate: t.candidate, Callee: callee}
 		h.journal.commit(now, cluster.PriorityExtend, body)
 		return true
 	}
@@ -71,16 +73,16 @@ func (h *hunt) divert(now time.Time, t *attempt, res *sip.Response) bool {
 
 // diverted goes on at the gateways of the other number, or, where the call may not go
 // there, as after any failure of the one that has named it.
-func (h *hunt) diverted(now time.Time, body *fsm.DivertCall, ev committed) {
+func (h *hunt) diverted(now time.Time, body *calls.DivertCall, ev committed) {
 	if h.phase != hunting {
 		return
 	}
 	h.next = place{candidate: int(body.Candidate) + 1}
 	switch {
-	case ev.err == nil && ev.result.Code == fsm.StaleEpoch:
+	case ev.err == nil && ev.result.Code == core.StaleEpoch:
 		h.drop()
 		return
-	case ev.err != nil || ev.result.Code != fsm.OK || ev.result.Plan == nil:
+	case ev.err != nil || ev.result.Code != core.OK || ev.result.Plan == nil:
 		h.note(slog.LevelInfo, "redirection is not followed", "callee", body.Callee, "code", ev.result.Code, "why", ev.result.Detail, "err", ev.err)
 	default:
 		h.plan.Candidates, h.plan.Ported = ev.result.Plan.Candidates, ev.result.Plan.Ported

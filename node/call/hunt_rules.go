@@ -3,7 +3,7 @@ package call
 import (
 	"slices"
 
-	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/media"
 )
 
@@ -46,7 +46,7 @@ func (h *hunt) heardFrom(t *attempt) bool {
 // rang, a refusal is one carrier's opinion of the number; after that it is the callee's.
 func (h *hunt) huntsOn(t *attempt, status int, o outcome) bool {
 	profile := &h.plan.Candidates[t.candidate].Profile
-	on, stop, _ := fsm.ParseErrorCodes(profile.ErrorCodes) // checked when it was set
+	on, stop, _ := directory.ParseErrorCodes(profile.ErrorCodes) // checked when it was set
 	switch {
 	case slices.Contains(stop, uint16(status)):
 		return false

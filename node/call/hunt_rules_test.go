@@ -6,26 +6,28 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
 // profile changes the profile of a gateway, or with an empty id of the ingress.
-func (l *ledger) profile(t testing.TB, id string, change func(*fsm.Profile)) {
+func (l *books) profile(t testing.TB, id string, change func(*directory.Profile)) {
 	t.Helper()
 	if id == "" {
-		g, _ := l.state.MappingGateway("in")
+		g, _ := l.state.Directory.MappingGateway("in")
 		change(&g.Profile)
 		l.must(t, &fsm.Put{Record: &g})
 		return
 	}
-	g, _ := l.state.RoutingGateway(id)
+	g, _ := l.state.Directory.RoutingGateway(id)
 	change(&g.Profile)
 	l.must(t, &fsm.Put{Record: &g})
 }
 
 func (w *world) set(name, value string) {
 	w.t.Helper()
-	w.ledger.must(w.t, &fsm.SetParameter{Name: name, Value: value})
+	w.ledger.must(w.t, &core.SetParameter{Name: name, Value: value})
 }
 
 // TestHuntingRules is a table: what the first gateway did, what rules
@@ -40,7 +42,7 @@ func TestHuntingRules(t *testing.T) {
 	then := func(first func(*world), status int) func(*world) {
 		return func(w *world) { first(w); w.one.says(status, false) }
 	}
-	with := func(change func(*fsm.Profile)) func(*world) {
+	with := func(change func(*directory.Profile)) func(*world) {
 		return func(w *world) { w.ledger.profile(w.t, "gw1", change) }
 	}
 	param := func(name, value string) func(*world) { return func(w *world) { w.set(name, value) } }
@@ -52,29 +54,35 @@ func TestHuntingRules(t *testing.T) {
 		first func(*world)
 		goes  bool
 	}{
-		"failure":                       {nil, says(503), true},
-		"switch limit 0":                {param(limit, "0"), says(503), false},
-		"switch limit 1":                {param(limit, "1"), says(503), true},
-		"failure after ringing":         {nil, then(ringing, 503), true},
-		"failure after ringing, off":    {with(func(p *fsm.Profile) { p.AfterRing = fsm.SwitchOff }), then(ringing, 503), false},
-		"no answer":                     {nil, tooLong, false},
-		"no answer, until connect":      {param(connect, "1"), tooLong, true},
-		"no answer, gateway's own":      {with(func(p *fsm.Profile) { p.AfterRing = fsm.SwitchOn }), tooLong, true},
-		"busy":                          {nil, says(486), false},
-		"busy, until connect":           {param(connect, "1"), says(486), true},
-		"busy, gateway's own":           {with(func(p *fsm.Profile) { p.AfterBusy = fsm.SwitchOn }), says(600), true},
-		"busy, until connect but here":  {func(w *world) { w.set(connect, "1"); with(func(p *fsm.Profile) { p.AfterBusy = fsm.SwitchOff })(w) }, says(486), false},
-		"failure after sdp":             {nil, then(early, 503), true},
-		"failure after sdp, stop":       {param(sdp, "1"), then(early, 503), false},
-		"failure after sdp, own":        {func(w *world) { w.set(sdp, "1"); with(func(p *fsm.Profile) { p.AfterSDP = fsm.SwitchOn })(w) }, then(early, 503), true},
+		"failure":                    {nil, says(503), true},
+		"switch limit 0":             {param(limit, "0"), says(503), false},
+		"switch limit 1":             {param(limit, "1"), says(503), true},
+		"failure after ringing":      {nil, then(ringing, 503), true},
+		"failure after ringing, off": {with(func(p *directory.Profile) { p.AfterRing = directory.SwitchOff }), then(ringing, 503), false},
+		"no answer":                  {nil, tooLong, false},
+		"no answer, until connect":   {param(connect, "1"), tooLong, true},
+		"no answer, gateway's own":   {with(func(p *directory.Profile) { p.AfterRing = directory.SwitchOn }), tooLong, true},
+		"busy":                       {nil, says(486), false},
+		"busy, until connect":        {param(connect, "1"), says(486), true},
+		"busy, gateway's own":        {with(func(p *directory.Profile) { p.AfterBusy = directory.SwitchOn }), says(600), true},
+		"busy, until connect but here": {func(w *world) {
+			w.set(connect, "1")
+			with(func(p *directory.Profile) { p.AfterBusy = directory.SwitchOff })(w)
+		}, says(486), false},
+		"failure after sdp":       {nil, then(early, 503), true},
+		"failure after sdp, stop": {param(sdp, "1"), then(early, 503), false},
+		"failure after sdp, own": {func(w *world) {
+			w.set(sdp, "1")
+			with(func(p *directory.Profile) { p.AfterSDP = directory.SwitchOn })(w)
+		}, then(early, 503), true},
 		"silence":                       {nil, silent, true},
 		"silence, stop":                 {param(silence, "1"), silent, false},
-		"silence, gateway's own":        {with(func(p *fsm.Profile) { p.AfterTimeout = fsm.SwitchOff }), silent, false},
-		"error list":                    {with(func(p *fsm.Profile) { p.ErrorCodes = "404" }), then(ringing, 404), true},
+		"silence, gateway's own":        {with(func(p *directory.Profile) { p.AfterTimeout = directory.SwitchOff }), silent, false},
+		"error list":                    {with(func(p *directory.Profile) { p.ErrorCodes = "404" }), then(ringing, 404), true},
 		"declined after ringing":        {nil, then(ringing, 603), false},
 		"declined, until connect":       {param(connect, "1"), then(ringing, 603), true},
-		"error list with a minus":       {with(func(p *fsm.Profile) { p.ErrorCodes = "-503" }), says(503), false},
-		"no ringing in time (progress)": {with(func(p *fsm.Profile) { p.Progress = 10 * time.Second }), func(w *world) { w.one.says(100, false); pause(11 * time.Second) }, true},
+		"error list with a minus":       {with(func(p *directory.Profile) { p.ErrorCodes = "-503" }), says(503), false},
+		"no ringing in time (progress)": {with(func(p *directory.Profile) { p.Progress = 10 * time.Second }), func(w *world) { w.one.says(100, false); pause(11 * time.Second) }, true},
 	} {
 		bubble(t, name, "10", func(t *testing.T, w *world) {
 			if tc.rule != nil {
@@ -129,7 +137,7 @@ func TestNoTurnAfterRTP(t *testing.T) {
 
 func TestTimerC(t *testing.T) {
 	bubble(t, "a gateway that only goes on ringing", "10", func(t *testing.T, w *world) {
-		g, _ := w.ledger.state.RoutingGateway("gw1")
+		g, _ := w.ledger.state.Directory.RoutingGateway("gw1")
 		g.Ring = 10 * time.Minute
 		w.ledger.must(t, &fsm.Put{Record: &g})
 		w.caller.call("4420")
@@ -152,8 +160,8 @@ func TestTimerC(t *testing.T) {
 // TestCauses: failures become what the tables of both gateways make of them.
 func TestCauses(t *testing.T) {
 	bubble(t, "egress, then ingress", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.Causes = "404;3=604;1" })
-		w.ledger.profile(t, "", func(p *fsm.Profile) { p.Causes = "604=484;28" })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Causes = "404;3=604;1" })
+		w.ledger.profile(t, "", func(p *directory.Profile) { p.Causes = "604=484;28" })
 		w.caller.call("4420")
 		settle()
 		w.one.says(404, false, header("Reason", "Q.850;cause=3"))
@@ -180,7 +188,7 @@ func TestRedirect(t *testing.T) {
 			}
 		}
 	}
-	recurse := func(p *fsm.Profile) { p.Redirect = fsm.RedirectRecurse }
+	recurse := func(p *directory.Profile) { p.Redirect = directory.RedirectRecurse }
 	bubble(t, "by q, within the number that was rated", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", recurse)
 		three := w.phone("10.2.0.3:5060")
@@ -238,7 +246,7 @@ func TestRedirect(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "to the caller", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.Redirect = fsm.RedirectPass })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Redirect = directory.RedirectPass })
 		w.caller.call("4420")
 		settle()
 		w.one.says(302, false, contacts("<sip:4421@10.9.0.1>"))
@@ -256,8 +264,8 @@ func TestRedirect(t *testing.T) {
 func TestAddressDown(t *testing.T) {
 	for down, want := range map[string]string{gwOneAddr: gwTwoAddr, gwTwoAddr: gwOneAddr, "": gwOneAddr, "both": gwOneAddr} {
 		bubble(t, "down "+down, "10", func(t *testing.T, w *world) {
-			g, _ := w.ledger.state.RoutingGateway("gw1")
-			two, _ := w.ledger.state.RoutingGateway("gw2")
+			g, _ := w.ledger.state.Directory.RoutingGateway("gw1")
+			two, _ := w.ledger.state.Directory.RoutingGateway("gw2")
 			g.Addrs = append(g.Addrs, two.Addrs...)
 			w.ledger.must(t, &fsm.Put{Record: &g})
 			w.caller.call("4420")

@@ -5,7 +5,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
@@ -91,13 +93,13 @@ func TestHunting(t *testing.T) {
 		if h := w.caller.final().Headers; h.Get("Retry-After") != "" || h.Get("Reason") != "Q.850;cause=41" {
 			t.Errorf("headers of the refusal: %v", h)
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndFailed || cdr.Fee != 0 || len(cdr.Attempts) != 2 {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndFailed || cdr.Fee != 0 || len(cdr.Attempts) != 2 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
 	})
 	bubble(t, "down gateway costs the caller no time", "10", func(t *testing.T, w *world) {
-		w.ledger.must(t, &fsm.Beat{Unreachable: []string{"gw1"}})
+		w.ledger.must(t, &calls.Beat{Unreachable: []string{"gw1"}})
 		w.caller.call("4420")
 		settle()
 		w.two.says(503, false)
@@ -109,7 +111,7 @@ func TestHunting(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "all down: only the first is tried", "10", func(t *testing.T, w *world) {
-		w.ledger.must(t, &fsm.Beat{Unreachable: []string{"gw1", "gw2"}})
+		w.ledger.must(t, &calls.Beat{Unreachable: []string{"gw1", "gw2"}})
 		w.caller.call("4420")
 		settle()
 		w.one.says(503, false)
@@ -127,7 +129,7 @@ func TestHunting(t *testing.T) {
 		settle()
 		w.two.says(503, false)
 		settle()
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndFailed {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndFailed {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -161,13 +163,13 @@ func TestRinging(t *testing.T) {
 		if w.one.count(sip.CANCEL) != 1 || w.two.count(sip.INVITE) != 0 {
 			t.Error("callee was not cancelled, or another one tried")
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndNoAnswer || cdr.Q850 != 19 || cdr.EndedBy != fsm.ByServer {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndNoAnswer || cdr.Q850 != 19 || cdr.EndedBy != core.ByServer {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
 	})
 	bubble(t, "too long, then busy", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.AfterRing = fsm.SwitchOn })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.AfterRing = directory.SwitchOn })
 		w.caller.call("4420")
 		settle()
 		w.one.says(180, false)
@@ -248,7 +250,7 @@ func TestCancel(t *testing.T) {
 		if cancel.Headers.Get("Reason") != "SIP;cause=200" {
 			t.Errorf("reason is not passed on: %v", cancel.Headers)
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndCanceled || cdr.EndedBy != fsm.ByCaller || cdr.SIPStatus != 487 {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndCanceled || cdr.EndedBy != core.ByCaller || cdr.SIPStatus != 487 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -303,7 +305,7 @@ func TestCancel(t *testing.T) {
 		w.caller.want(100, 180, 200) // the answer came first
 		w.caller.sendBye()
 		settle()
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndNormal || cdr.Duration < time.Second {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndNormal || cdr.Duration < time.Second {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()

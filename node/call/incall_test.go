@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/sip"
 )
 
@@ -22,7 +24,7 @@ func TestCut(t *testing.T) {
 			t.Errorf("BYEs: callee %d, caller %d", w.one.count(sip.BYE), w.caller.count(sip.BYE))
 		}
 		cdr := w.ledger.lastCDR(t)
-		if cdr.Reason != fsm.EndCredit || cdr.EndedBy != fsm.ByServer || cdr.Fee != 300_000 || cdr.OverGrant != 0 {
+		if cdr.Reason != core.EndCredit || cdr.EndedBy != core.ByServer || cdr.Fee != 300_000 || cdr.OverGrant != 0 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		if w.stat(CutCredit) != 1 || w.stat(Extended) == 0 {
@@ -36,7 +38,7 @@ func TestCut(t *testing.T) {
 	bubble(t, "top-up in time", "0.30", func(t *testing.T, w *world) {
 		w.connect()
 		pause(27 * time.Second)
-		w.ledger.must(t, &fsm.TopUp{Account: "c1", Amount: 600_000})
+		w.ledger.must(t, &ledger.TopUp{Account: "c1", Amount: 600_000})
 		pause(30 * time.Second)
 		if w.one.count(sip.BYE) != 0 {
 			t.Error("cut although money came")
@@ -64,7 +66,7 @@ func TestCut(t *testing.T) {
 			t.Error("cut too early")
 		}
 		pause(2 * time.Second)
-		if w.one.count(sip.BYE) != 1 || w.ledger.lastCDR(t).Reason != fsm.EndLimit {
+		if w.one.count(sip.BYE) != 1 || w.ledger.lastCDR(t).Reason != core.EndLimit {
 			t.Errorf("cdr %+v", w.ledger.lastCDR(t))
 		}
 		w.over()
@@ -288,7 +290,7 @@ func TestReinvite(t *testing.T) {
 		if w.caller.count(sip.BYE) != 1 || w.one.count(sip.BYE) != 0 {
 			t.Errorf("BYEs: caller %d, callee %d", w.caller.count(sip.BYE), w.one.count(sip.BYE))
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.EndedBy != fsm.ByCallee {
+		if cdr := w.ledger.lastCDR(t); cdr.EndedBy != core.ByCallee {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -382,7 +384,7 @@ func TestInDialog(t *testing.T) {
 		w.connect()
 		w.endByOperator()
 		settle()
-		if w.caller.count(sip.BYE) != 1 || w.one.count(sip.BYE) != 1 || w.ledger.lastCDR(t).Reason != fsm.EndOperator {
+		if w.caller.count(sip.BYE) != 1 || w.one.count(sip.BYE) != 1 || w.ledger.lastCDR(t).Reason != core.EndOperator {
 			t.Error("not ended")
 		}
 		w.over()
@@ -390,7 +392,7 @@ func TestInDialog(t *testing.T) {
 	bubble(t, "ended by another command", "10", func(t *testing.T, w *world) {
 		w.connect()
 		rec := w.ledger.live()[0]
-		w.ledger.must(t, &fsm.EndCall{Call: rec.ID, Epoch: rec.Epoch, How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller})
+		w.ledger.must(t, &calls.EndCall{Call: rec.ID, Epoch: rec.Epoch, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
 		settle()
 		if w.caller.count(sip.BYE) != 1 || w.one.count(sip.BYE) != 1 {
 			t.Error("what is left got no BYE")
@@ -433,7 +435,7 @@ func TestLateOffer(t *testing.T) {
 		if w.caller.count(sip.BYE) != 1 || w.one.count(sip.BYE) != 1 || w.one.count(sip.ACK) != 1 {
 			t.Errorf("%d and %d BYEs, want one for each leg", w.caller.count(sip.BYE), w.one.count(sip.BYE))
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndMalformed || cdr.EndedBy != fsm.ByServer {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndMalformed || cdr.EndedBy != core.ByServer {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()

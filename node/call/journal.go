@@ -5,7 +5,8 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 )
 
@@ -56,7 +57,7 @@ func (j *journal) afterCommit(now time.Time, about ...action) {
 	j.pace = later(j.pace, now).Add(saveEvery)
 	j.releaseBy.set(now.Add(maxWithhold))
 	j.changed()
-	body := &fsm.UpdateLegs{Call: j.id, Epoch: j.epoch}
+	body := &calls.UpdateLegs{Call: j.id, Epoch: j.epoch}
 	body.DialogA, body.DialogB, body.Media = j.record(j.hunt.current())
 	j.commit(now, cluster.PriorityUrgent, body)
 }
@@ -76,9 +77,9 @@ func (j *journal) updated(now time.Time, ev committed) {
 		j.legs[0].changed = true // the next save has it
 		j.release()
 		j.save(now)
-	case ev.result.Code == fsm.StaleEpoch:
+	case ev.result.Code == core.StaleEpoch:
 		j.drop()
-	case ev.result.Code == fsm.CallEnded, ev.result.Code == fsm.UnknownCall:
+	case ev.result.Code == core.CallEnded, ev.result.Code == core.UnknownCall:
 		j.teardown.endedElsewhere(now)
 	default:
 		j.release()
@@ -100,12 +101,12 @@ func (j *journal) release() {
 func (j *journal) drained() bool { return j.inflight == nil && len(j.queue) == 0 }
 
 // commit proposes a command about what has happened now, with the usual patience.
-func (j *journal) commit(now time.Time, class cluster.Priority, body fsm.Body) {
+func (j *journal) commit(now time.Time, class cluster.Priority, body core.Body) {
 	j.propose(class, body, now, now.Add(j.kit.cfg.CommitWait))
 }
 
 // propose commits a command, after the one that is under way.
-func (j *journal) propose(class cluster.Priority, body fsm.Body, since, until time.Time) {
+func (j *journal) propose(class cluster.Priority, body core.Body, since, until time.Time) {
 	cmd := Command{Priority: class, Body: body, Since: since, Until: until}
 	if class == cluster.PriorityStart {
 		cmd.Flow = j.setup.invite.Source.Addr.Addr().String()
@@ -126,25 +127,25 @@ func (j *journal) committed(now time.Time, ev committed) {
 	}
 	j.inflight = nil
 	switch body := cmd.Body.(type) {
-	case *fsm.StartCall:
+	case *calls.StartCall:
 		j.setup.started(now, body, ev)
-	case *fsm.AnswerCall:
+	case *calls.AnswerCall:
 		j.setup.answered(now, ev)
-	case *fsm.ExtendCall:
+	case *calls.ExtendCall:
 		j.credit.extended(now, ev)
-	case *fsm.EndCall:
+	case *calls.EndCall:
 		j.teardown.ended(now, body, ev)
-	case *fsm.UpdateLegs:
+	case *calls.UpdateLegs:
 		if body.Offer != nil {
 			j.steering.prepared(now, ev)
 		} else {
 			j.updated(now, ev)
 		}
-	case *fsm.DivertCall:
+	case *calls.DivertCall:
 		j.hunt.diverted(now, body, ev)
-	case *fsm.SeizeGateway:
+	case *calls.SeizeGateway:
 		j.hunt.seizeDecided(now, body, ev)
-	case *fsm.Progress:
+	case *calls.Progress:
 		// Not waited for: a lost race or a stale epoch shows at the answer.
 	}
 	if j.inflight == nil && len(j.queue) > 0 {
@@ -156,7 +157,7 @@ func (j *journal) committed(now time.Time, ev committed) {
 }
 
 // dropQueued removes commands that have not been submitted and are obsolete.
-func (j *journal) dropQueued(kinds ...fsm.Kind) {
+func (j *journal) dropQueued(kinds ...core.Kind) {
 	j.queue = slices.DeleteFunc(j.queue, func(cmd Command) bool { return slices.Contains(kinds, cmd.Body.Kind()) })
 }
 

@@ -9,50 +9,56 @@ import (
 	"tandem/billing"
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 )
 
 // ledger is a cluster of one: a real state machine behind a commit that takes a
 // millisecond, or does not come at all.
-type ledger struct {
+type books struct {
 	mu        sync.Mutex
 	state     *fsm.State
 	seq       uint64
 	deaf      bool // no leader
 	refuse    error
-	cdrs      []fsm.CDR
-	transfers []fsm.Transfer
-	bodies    []fsm.Kind
-	box       []fsm.Body
+	cdrs      []calls.CDR
+	transfers []ledger.Transfer
+	bodies    []core.Kind
+	box       []core.Body
 	boxErr    error
 	applied   func(fsm.Applied)
 	forgotten int // commands before this one died with their node
 	submitted int
-	dead      func() bool    // the proposer is, whatever it says; nil: never
-	committed func(fsm.Kind) // hears of what was proposed; nil: nobody does
+	dead      func() bool     // the proposer is, whatever it says; nil: never
+	committed func(core.Kind) // hears of what was proposed; nil: nobody does
 }
 
 const commitTime = time.Millisecond
 
-func logTime() fsm.Time { return fsm.Time(time.Now().UnixMicro()) }
+func logTime() core.Time { return core.Time(time.Now().UnixMicro()) }
 
-func newLedger(t testing.TB) *ledger {
-	l := &ledger{state: fsm.New(fsm.Config{})}
-	l.must(t, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+func newLedger(t testing.TB) *books {
+	l := &books{state: fsm.New(fsm.Config{})}
+	l.must(t, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	return l
 }
 
 // apply commits one command at once.
-func (l *ledger) apply(body fsm.Body, since time.Time) fsm.Result {
+func (l *books) apply(body core.Body, since time.Time) fsm.Result {
 	return l.applyOf(l.incarnation(), body, since)
 }
 
 // applyOf commits a command of one of the node's lives.
-func (l *ledger) applyOf(incarnation uint64, body fsm.Body, since time.Time) fsm.Result {
+func (l *books) applyOf(incarnation uint64, body core.Body, since time.Time) fsm.Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seq++
-	cmd := fsm.Command{
-		Origin: fsm.Origin{Node: "n1", Incarnation: incarnation, Seq: l.seq, Low: l.seq}, Age: time.Since(since), Body: body,
+	cmd := core.Command{
+		Origin: core.Origin{Node: "n1", Incarnation: incarnation, Seq: l.seq, Low: l.seq}, Age: time.Since(since), Body: body,
 	}
 	raw, err := fsm.AppendCommand(nil, &cmd)
 	if err != nil {
@@ -61,7 +67,7 @@ func (l *ledger) applyOf(incarnation uint64, body fsm.Body, since time.Time) fsm
 	if cmd, err = fsm.DecodeCommand(raw); err != nil {
 		panic(err)
 	}
-	out := l.state.Apply(l.state.Index()+1, fsm.Entry{At: logTime(), Commands: []fsm.Command{cmd}})
+	out := l.state.Apply(l.state.Index()+1, fsm.Entry{At: logTime(), Commands: []core.Command{cmd}})
 	l.cdrs = append(l.cdrs, out.CDRs...)
 	l.transfers = append(l.transfers, out.Transfers...)
 	l.bodies = append(l.bodies, body.Kind())
@@ -72,17 +78,17 @@ func (l *ledger) applyOf(incarnation uint64, body fsm.Body, since time.Time) fsm
 }
 
 // incarnation is the node's present incarnation: what older ones proposed is fenced.
-func (l *ledger) incarnation() uint64 {
+func (l *books) incarnation() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	m, _ := l.state.Member("n1")
+	m, _ := l.state.Members.Member("n1")
 	return m.Incarnation
 }
 
-func (l *ledger) must(t testing.TB, body fsm.Body) fsm.Result {
+func (l *books) must(t testing.TB, body core.Body) fsm.Result {
 	t.Helper()
 	r := l.apply(body, time.Now())
-	if r.Code != fsm.OK {
+	if r.Code != core.OK {
 		t.Fatalf("%T: code %d, %s", body, r.Code, r.Detail)
 	}
 	return r
@@ -90,7 +96,7 @@ func (l *ledger) must(t testing.TB, body fsm.Body) fsm.Result {
 
 // Submit commits after a millisecond. Without a leader it keeps the command until
 // there is one again, or its time is up.
-func (l *ledger) Submit(cmd Command, done func(fsm.Result, error)) {
+func (l *books) Submit(cmd Command, done func(fsm.Result, error)) {
 	incarnation := l.incarnation()
 	l.mu.Lock()
 	l.submitted++
@@ -100,13 +106,13 @@ func (l *ledger) Submit(cmd Command, done func(fsm.Result, error)) {
 }
 
 // forget drops what is under way, as when its node dies, and hears again.
-func (l *ledger) forget() {
+func (l *books) forget() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.forgotten, l.deaf = l.submitted, false
 }
 
-func (l *ledger) commit(incarnation uint64, number int, cmd Command, done func(fsm.Result, error)) {
+func (l *books) commit(incarnation uint64, number int, cmd Command, done func(fsm.Result, error)) {
 	l.mu.Lock()
 	switch {
 	case number <= l.forgotten, l.dead != nil && l.dead():
@@ -135,20 +141,20 @@ func (l *ledger) commit(incarnation uint64, number int, cmd Command, done func(f
 }
 
 // watch says when the proposer is dead, and hears of its commits.
-func (l *ledger) watch(dead func() bool, committed func(fsm.Kind)) {
+func (l *books) watch(dead func() bool, committed func(core.Kind)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dead, l.committed = dead, committed
 }
 
-func (l *ledger) setDeaf(on bool) {
+func (l *books) setDeaf(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.deaf = on
 }
 
 // Put takes a settlement, durably enough for a test.
-func (l *ledger) Put(body fsm.Body, since time.Time) error {
+func (l *books) Put(body core.Body, since time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.boxErr != nil {
@@ -158,23 +164,23 @@ func (l *ledger) Put(body fsm.Body, since time.Time) error {
 	return nil
 }
 
-func (l *ledger) Call(id fsm.CallID) (fsm.Call, bool) {
+func (l *books) Call(id core.CallID) (calls.Call, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state.Call(id)
+	return l.state.Calls.Call(id)
 }
 
-func (l *ledger) Ended(id fsm.CallID) bool {
+func (l *books) Ended(id core.CallID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, ok := l.state.Ended(id)
+	_, ok := l.state.Calls.Ended(id)
 	return ok
 }
 
-func (l *ledger) LogTime() fsm.Time { return logTime() }
+func (l *books) LogTime() core.Time { return logTime() }
 
 // params are the system parameters as they stand.
-func (l *ledger) params() *fsm.Params {
+func (l *books) params() *core.Params {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.state.Params()
@@ -182,13 +188,13 @@ func (l *ledger) params() *fsm.Params {
 }
 
 // live returns the records of all live calls.
-func (l *ledger) live() []fsm.Call {
+func (l *books) live() []calls.Call {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state.Calls(fsm.CallFilter{}, fsm.CallID{}, 0)
+	return l.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0)
 }
 
-func (l *ledger) lastCDR(t testing.TB) fsm.CDR {
+func (l *books) lastCDR(t testing.TB) calls.CDR {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -198,11 +204,11 @@ func (l *ledger) lastCDR(t testing.TB) fsm.CDR {
 	return l.cdrs[len(l.cdrs)-1]
 }
 
-func (l *ledger) account(t testing.TB, id string) fsm.Account {
+func (l *books) account(t testing.TB, id string) ledger.Account {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	a, ok := l.state.Account(id)
+	a, ok := l.state.Ledger.Account(id)
 	if !ok {
 		t.Fatalf("account %s is not there", id)
 	}
@@ -210,43 +216,43 @@ func (l *ledger) account(t testing.TB, id string) fsm.Account {
 }
 
 // setUp makes a customer with money, a vendor, an ingress and the gateways.
-func (l *ledger) setUp(t testing.TB, funds string, source string, gateways map[string]string) {
+func (l *books) setUp(t testing.TB, funds string, source string, gateways map[string]string) {
 	t.Helper()
-	l.must(t, &fsm.Put{Record: &fsm.RateTable{ID: "retail", Currency: "EUR"}})
-	l.must(t, &fsm.Put{Record: &fsm.RateTable{ID: "cost", Currency: "EUR"}})
+	l.must(t, &fsm.Put{Record: &rates.RateTable{ID: "retail", Currency: "EUR"}})
+	l.must(t, &fsm.Put{Record: &rates.RateTable{ID: "cost", Currency: "EUR"}})
 	for table, price := range map[string]string{"retail": "0.60", "cost": "0.30"} {
-		l.must(t, &fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{
+		l.must(t, &rates.ImportRates{Table: table, Version: 1, Rows: rates.PackRates([]rates.RateRow{
 			{Prefix: "44", Area: "UK", Price: price4(t, price), First: 1, Next: 1},
 		})})
-		l.must(t, &fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
+		l.must(t, &rates.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
-	l.must(t, &fsm.Put{Record: &fsm.Account{ID: "c1", Type: fsm.Client, Currency: "EUR", RateTable: "retail"}})
-	l.must(t, &fsm.Put{Record: &fsm.Account{ID: "v1", Type: fsm.Vendor, Currency: "EUR", RateTable: "cost"}})
+	l.must(t, &fsm.Put{Record: &ledger.Account{ID: "c1", Type: ledger.Client, Currency: "EUR", RateTable: "retail"}})
+	l.must(t, &fsm.Put{Record: &ledger.Account{ID: "v1", Type: ledger.Vendor, Currency: "EUR", RateTable: "cost"}})
 	amount, err := billing.ParseAmount(funds)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if amount != 0 {
-		l.must(t, &fsm.TopUp{Account: "c1", Amount: amount})
+		l.must(t, &ledger.TopUp{Account: "c1", Amount: amount})
 	}
-	prefix, err := fsm.ParsePrefix(source)
+	prefix, err := core.ParsePrefix(source)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.must(t, &fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "c1", Addrs: []fsm.Prefix{prefix}}})
+	l.must(t, &fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "c1", Addrs: []core.Prefix{prefix}}})
 	priority := int32(0)
 	for _, id := range []string{"gw1", "gw2", "gw3"} {
 		where, ok := gateways[id]
 		if !ok {
 			continue
 		}
-		addr, err := fsm.ParseAddr(where)
+		addr, err := core.ParseAddr(where)
 		if err != nil {
 			t.Fatal(err)
 		}
 		priority++
-		l.must(t, &fsm.Put{Record: &fsm.RoutingGateway{
-			ID: id, Account: "v1", Prefixes: []string{"44"}, Priority: priority, Addrs: []fsm.Addr{addr},
+		l.must(t, &fsm.Put{Record: &directory.RoutingGateway{
+			ID: id, Account: "v1", Prefixes: []string{"44"}, Priority: priority, Addrs: []core.Addr{addr},
 		}})
 	}
 }
@@ -262,8 +268,8 @@ func price4(t testing.TB, s string) billing.Price {
 
 var errDisk = errors.New("disk is gone")
 
-func (l *ledger) Sound(name string) (fsm.Sound, bool) {
+func (l *books) Sound(name string) (calls.Sound, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state.Sound(name)
+	return l.state.Calls.Sound(name)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"tandem/cluster/wire"
-	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -29,9 +29,9 @@ type leg struct {
 	inAck    uint32 // CSeq of our INVITE whose ACK had the SDP that was sent last
 	update   bool   // it takes UPDATE
 	timing   timing
-	events   uint8        // payload type of its telephone events; 0: none
-	tried    [2]uint8     // candidate and number of the attempt that it is
-	settings *fsm.Profile // of its gateway; nil: the ingress's
+	events   uint8              // payload type of its telephone events; 0: none
+	tried    [2]uint8           // candidate and number of the attempt that it is
+	settings *directory.Profile // of its gateway; nil: the ingress's
 	source   media.Source
 	reason   []sip.Header // of the BYE that waits
 	moved    bool         // it has followed a displaced call
@@ -88,7 +88,7 @@ func (l *leg) ack() *sip.Request {
 func (l *leg) offering() bool { return l.timing.pending && !l.update || l.moving }
 
 // profile is that of a leg's gateway.
-func (l *leg) profile() *fsm.Profile {
+func (l *leg) profile() *directory.Profile {
 	if p := l.settings; p != nil {
 		return p
 	}
@@ -96,9 +96,9 @@ func (l *leg) profile() *fsm.Profile {
 }
 
 // setProfile keeps how a leg's gateway wants to be treated, beyond the plan.
-func (l *leg) setProfile(p *fsm.Profile) {
+func (l *leg) setProfile(p *directory.Profile) {
 	kept := l.kit.plain
-	if *p != (fsm.Profile{}) {
+	if *p != (directory.Profile{}) {
 		copied := *p
 		kept = &copied
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -18,7 +18,7 @@ const phonePrefix = "phone:"
 func isPhone(gateway string) bool { return strings.HasPrefix(gateway, phonePrefix) }
 
 // bindings are the contacts of the phone that a leg is, none if it is a gateway.
-func (l *leg) bindings() []fsm.Binding {
+func (l *leg) bindings() []directory.Binding {
 	gateway := l.plan.Ingress
 	if l.side == media.B {
 		if len(l.hunt.attempts) == 0 {
@@ -34,7 +34,7 @@ func (l *leg) bindings() []fsm.Binding {
 }
 
 // deviceAt names the phone that has registered from where a message of a leg came from.
-func (l *leg) deviceAt(flow fsm.Flow) string {
+func (l *leg) deviceAt(flow directory.Flow) string {
 	for _, b := range l.bindings() {
 		if b.Flow.Peer == flow.Peer && b.Flow.ServiceAddr == flow.ServiceAddr && b.Flow.ID == flow.ID {
 			return b.ID
@@ -47,7 +47,7 @@ func (l *leg) deviceAt(flow fsm.Flow) string {
 // that has lost its connection, or got another address, comes back by another way. One
 // without an instance is named by its Contact, which may have changed with the way: then
 // it is the one with the same user part that has come since the call began.
-func (l *leg) binding(now time.Time) (at fsm.Binding, ok bool) {
+func (l *leg) binding(now time.Time) (at directory.Binding, ok bool) {
 	if l.device == "" {
 		return at, false
 	}

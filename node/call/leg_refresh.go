@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
@@ -35,7 +36,7 @@ type timing struct {
 }
 
 // wantedInterval is our own Session-Expires for a leg.
-func (k *kit) wantedInterval(p *fsm.Profile) time.Duration {
+func (k *kit) wantedInterval(p *directory.Profile) time.Duration {
 	return max(cmp.Or(p.SessionExpires, k.cfg.Params().SessionExpires), k.cfg.Params().MinSE)
 }
 
@@ -69,21 +70,21 @@ func deltaSeconds(text string) time.Duration {
 
 // tooSmall reports a session interval below ours, which gets a 422 with our own
 // (RFC 4028 section 8.1). Only a peer that knows timers understands that.
-func (k *kit) tooSmall(headers sip.Headers, p *fsm.Profile) bool {
+func (k *kit) tooSmall(headers sip.Headers, p *directory.Profile) bool {
 	asked, _ := sessionExpires(headers)
-	return p.Timer != fsm.SupportOff && asked > 0 && asked < k.cfg.Params().MinSE && headers.HasTag("Supported", tagTimer)
+	return p.Timer != directory.SupportOff && asked > 0 && asked < k.cfg.Params().MinSE && headers.HasTag("Supported", tagTimer)
 }
 
 // grantSession answers a peer's INVITE or UPDATE as far as its session timer goes:
 // it writes the headers of the 2xx and starts the clock (RFC 4028 section 9).
 func (l *leg) grantSession(now time.Time, asked sip.Headers, res *sip.Response) {
 	p, t := l.profile(), &l.timing
-	if p.Timer == fsm.SupportOff {
+	if p.Timer == directory.SupportOff {
 		l.arm(now)
 		return
 	}
 	knows := asked.HasTag("Supported", tagTimer) || asked.HasTag("Require", tagTimer)
-	if !knows && p.Timer != fsm.SupportRequired {
+	if !knows && p.Timer != directory.SupportRequired {
 		t.interval = 0
 		l.arm(now)
 		return
@@ -109,9 +110,9 @@ func (l *leg) grantSession(now time.Time, asked sip.Headers, res *sip.Response) 
 func (l *leg) keepSession(now time.Time, res *sip.Response) {
 	p, t := l.profile(), &l.timing
 	t.probing = false
-	if interval, refresher := sessionExpires(res.Headers); interval > 0 && p.Timer != fsm.SupportOff {
+	if interval, refresher := sessionExpires(res.Headers); interval > 0 && p.Timer != directory.SupportOff {
 		t.interval, t.ours = max(interval, l.params().MinSE), refresher != "uas"
-	} else if p.Timer == fsm.SupportRequired {
+	} else if p.Timer == directory.SupportRequired {
 		t.interval, t.ours = l.kit.wantedInterval(p), true // the peer lets us do it alone
 	} else {
 		t.interval = 0
@@ -168,7 +169,7 @@ func (l *leg) sessionDue(now time.Time) {
 	case !now.Before(t.since.Add(t.interval - l.kit.margin(t))):
 		l.count(SessionTimeouts)
 		l.note(slog.LevelInfo, "session expired", "leg", l.side)
-		l.teardown.decide(now, fsm.EndTimeout)
+		l.teardown.decide(now, core.EndTimeout)
 	case !t.ours:
 		l.arm(t.since) // a peer's refresh came between
 	case t.pending || l.offers.pending != nil || !l.acked:

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/sip"
 )
 
@@ -65,7 +65,7 @@ func TestSessionTimerNegotiation(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "gateway wants a longer one", "10", func(t *testing.T, w *world) {
-		w.ledger.must(t, &fsm.SetParameter{Name: "SS_SIP_SESSION_TTL", Value: "600"})
+		w.ledger.must(t, &core.SetParameter{Name: "SS_SIP_SESSION_TTL", Value: "600"})
 		w.caller.call("4420")
 		settle()
 		first, _ := w.one.last(sip.INVITE)
@@ -158,7 +158,7 @@ func TestSessionRefresh(t *testing.T) {
 		if w.caller.count(sip.BYE) != 1 {
 			t.Error("the other leg goes on without it")
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.EndedBy != fsm.ByCallee {
+		if cdr := w.ledger.lastCDR(t); cdr.EndedBy != core.ByCallee {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -188,13 +188,13 @@ func TestSessionRefresh(t *testing.T) {
 		if w.one.count(sip.BYE) != 1 || bye.Headers.Get("Reason") != "Q.850;cause=102" {
 			t.Errorf("expiry: %d BYEs to the callee, reason %q", w.one.count(sip.BYE), bye.Headers.Get("Reason"))
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndTimeout || cdr.Duration < 240*time.Second {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndTimeout || cdr.Duration < 240*time.Second {
 			t.Errorf("cdr: %v after %s", cdr.Reason, cdr.Duration)
 		}
 		w.over()
 	})
 	bubble(t, "a peer without timers refuses each probe", "10", func(t *testing.T, w *world) {
-		w.ledger.must(t, &fsm.SetParameter{Name: "SS_SIP_NO_TIMER_REINVITE_INTERVAL", Value: "60"})
+		w.ledger.must(t, &core.SetParameter{Name: "SS_SIP_NO_TIMER_REINVITE_INTERVAL", Value: "60"})
 		w.one.refreshes = func(req *sip.Request) *sip.Response { return req.Response(488, "") }
 		w.caller.refreshes = w.one.refreshes
 		w.connectTimed(nil)
@@ -206,7 +206,7 @@ func TestSessionRefresh(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "a peer without timers is probed", "10", func(t *testing.T, w *world) {
-		w.ledger.must(t, &fsm.SetParameter{Name: "SS_SIP_NO_TIMER_REINVITE_INTERVAL", Value: "60"})
+		w.ledger.must(t, &core.SetParameter{Name: "SS_SIP_NO_TIMER_REINVITE_INTERVAL", Value: "60"})
 		w.one.refreshes = func(req *sip.Request) *sip.Response { return req.Response(200, "") }
 		w.caller.refreshes = w.one.refreshes
 		w.connectTimed(nil)
@@ -264,7 +264,7 @@ func TestSessionSurvives(t *testing.T) {
 			t.Errorf("%d refreshes by the new owner", n)
 		}
 		pause(80 * time.Second)
-		if w.caller.count(sip.BYE) != 1 || w.ledger.lastCDR(t).Reason != fsm.EndTimeout {
+		if w.caller.count(sip.BYE) != 1 || w.ledger.lastCDR(t).Reason != core.EndTimeout {
 			t.Error("a caller who does not refresh keeps the call")
 		}
 		w.over()

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -154,7 +154,7 @@ func (l *leg) takeAck(now time.Time, ev request) {
 		l.do(send{ack})
 	}
 	if silent && !l.hangup { // RFC 3261 section 13.2.1: nobody shall pay for a call without media
-		l.teardown.decide(now, fsm.EndMalformed)
+		l.teardown.decide(now, core.EndMalformed)
 	}
 	l.offers.ackCame(now)
 	if l.takeover.displaced != nil && l.phase == talking && other.moved && l.moves == 0 {

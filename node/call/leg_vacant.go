@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -13,7 +13,9 @@ import (
 // voice and digits, and no signalling.
 
 // bit is the leg as the state machine names it.
-func (l *leg) bit() fsm.Legs { return [2]fsm.Legs{media.A: fsm.LegA, media.B: fsm.LegB}[l.side] }
+func (l *leg) bit() calls.Legs {
+	return [2]calls.Legs{media.A: calls.LegA, media.B: calls.LegB}[l.side]
+}
 
 // vacant reports a side without a party.
 func (l *leg) vacant() bool { return l.steering.vacancy == l.bit() }

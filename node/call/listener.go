@@ -10,7 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -90,7 +91,7 @@ func (l *Listener) host() string {
 }
 
 // mediaNotify passes on what the relay says about a call's session.
-func (l *Listener) mediaNotify(id fsm.CallID) func(media.Event) {
+func (l *Listener) mediaNotify(id core.CallID) func(media.Event) {
 	return func(ev media.Event) {
 		l.control.shard(id).post(item{id: id, listener: l, ev: mediaEvent{event: ev}, sure: ev.Kind == media.EventTimeout})
 	}
@@ -155,8 +156,8 @@ func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 		invite := req.Invite(c.names.toTag(id))
 		l.answer(tx, refusalTo(&invite, 503, 0, c.cfg.RetryAfter))
 		if c.cfg.Refused != nil {
-			c.cfg.Refused(fsm.Refused{
-				Source: fsmAddr(req.Source.Addr), Reason: fsm.EndOverload, Count: 1, Status: 503,
+			c.cfg.Refused(calls.Refused{
+				Source: fsmAddr(req.Source.Addr), Reason: core.EndOverload, Count: 1, Status: 503,
 				Caller: callerOf(req), Callee: calleeOf(req),
 			})
 		}

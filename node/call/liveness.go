@@ -4,7 +4,8 @@ import (
 	"log/slog"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -90,8 +91,8 @@ func (lv *liveness) vanished(now time.Time, side media.Side) {
 	lv.note(slog.LevelInfo, "a side has vanished", "leg", side, "since", now.Sub(later(since, lv.credit.answeredAt)).Round(time.Second))
 	lv.count(Vanished)
 	lv.offers.abort()
-	end := &fsm.EndCall{
-		How: fsm.EndDecision, Reason: fsm.EndReaped, By: fsm.ByCaller + fsm.Party(side), Dated: !since.IsZero(),
+	end := &calls.EndCall{
+		How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCaller + core.Party(side), Dated: !since.IsZero(),
 		Detail: "the " + partyName(side) + " has vanished: nothing came from there any more, and no answer to three questions",
 	}
 	if since = later(since, lv.credit.answeredAt); !end.Dated {

@@ -3,7 +3,8 @@ package call
 import (
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -33,7 +34,7 @@ func (lv *liveness) probeDue(now time.Time) {
 		p.sent = [2]int{}
 		lv.probeAt.set(now.Add(probeAgain))
 	case now.Sub(p.since) >= probeSilence && lv.media.silentSince(now.Add(-probeSilence)):
-		lv.reapLater(now, func() { lv.teardown.decide(now, fsm.EndReaped) })
+		lv.reapLater(now, func() { lv.teardown.decide(now, core.EndReaped) })
 	default:
 		lv.probeAt.set(now.Add(probeEvery))
 	}
@@ -74,7 +75,7 @@ func (lv *liveness) missed(now time.Time, side media.Side) {
 	lv.reapLater(now, func() {
 		lv.legs[side].closed = true
 		lv.offers.abort()
-		lv.teardown.finish(now, &fsm.EndCall{How: fsm.EndDecision, Reason: fsm.EndReaped, By: fsm.ByCaller + fsm.Party(side)}, now)
+		lv.teardown.finish(now, &calls.EndCall{How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCaller + core.Party(side)}, now)
 	})
 }
 

@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -31,7 +32,7 @@ func TestVanished(t *testing.T) {
 				t.Fatalf("%d calls are left, %d have vanished", n, w.stat(Vanished))
 			}
 			cdr := w.ledger.lastCDR(t)
-			if d := cdr.Duration.Round(time.Second); cdr.Reason != fsm.EndReaped || !cdr.Estimated || d != 30*time.Second ||
+			if d := cdr.Duration.Round(time.Second); cdr.Reason != core.EndReaped || !cdr.Estimated || d != 30*time.Second ||
 				!strings.Contains(cdr.Detail, "has vanished") {
 				t.Errorf("charged %v for %s: %q", cdr.Reason, d, cdr.Detail)
 			}
@@ -110,7 +111,7 @@ func TestForgedCaller(t *testing.T) {
 			pause(20 * time.Millisecond)
 		}
 		cdr := w.ledger.lastCDR(t)
-		if flood != 0 || cdr.Fee != 0 || cdr.Reason != fsm.EndUnacknowledged || w.one.byes != 1 || w.stat(Unacknowledged) != 1 {
+		if flood != 0 || cdr.Fee != 0 || cdr.Reason != core.EndUnacknowledged || w.one.byes != 1 || w.stat(Unacknowledged) != 1 {
 			t.Errorf("%d packets for the victim, fee %s, %v, %d BYEs to the callee", flood, cdr.Fee, cdr.Reason, w.one.byes)
 		}
 		reads.Store(true)
@@ -181,14 +182,14 @@ func TestWordsOfCDR(t *testing.T) {
 		contains(t, w.ledger.lastCDR(t).Detail, "50 packets of voice for the caller's side were refused")
 		w.over()
 	})
-	var refused []fsm.Refused
+	var refused []calls.Refused
 	bubble(t, "malformed offer", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420", func(s *sip.InviteSpec) { s.Body = []byte("v=0\r\nm=audio\r\n") })
 		settle()
 		if len(refused) != 1 || !strings.Contains(refused[0].Detail, "SDP of the caller is malformed") {
 			t.Errorf("reported: %+v", refused)
 		}
-	}, func(c *Config) { c.Refused = func(r fsm.Refused) { refused = append(refused, r) } })
+	}, func(c *Config) { c.Refused = func(r calls.Refused) { refused = append(refused, r) } })
 }
 
 // TestQuestionCrossesTheEnd: a side that was asked whether it is there hangs up, and then

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -33,15 +35,15 @@ type mediaPath struct {
 // relays says whether the media of a call between two gateways passes through us.
 // A side that must have us wins, then one that wants us, then one that
 // does not; two sides that do not care have us.
-func relays(a, b fsm.MediaMode) bool {
-	has := func(m fsm.MediaMode) bool { return a == m || b == m }
-	return has(fsm.MediaMustOn) || has(fsm.MediaOn) || !has(fsm.MediaOff)
+func relays(a, b directory.MediaMode) bool {
+	has := func(m directory.MediaMode) bool { return a == m || b == m }
+	return has(directory.MediaMustOn) || has(directory.MediaOn) || !has(directory.MediaOff)
 }
 
 // open opens the relay session and points it at the caller. It returns false when it has ended
 // the call. Once the caller has been sent our address the media stays here, whatever the next
 // gateway wants.
-func (mp *mediaPath) open(now time.Time, candidate *fsm.Candidate) bool {
+func (mp *mediaPath) open(now time.Time, candidate *calls.Candidate) bool {
 	wanted := relays(mp.plan.Media, candidate.Media) || mp.needsRelay()
 	if mp.relayed && (mp.legs[media.A].sent != nil || wanted) {
 		return mp.legs[media.A].sent != nil || mp.pointCaller(now)
@@ -74,7 +76,7 @@ func (mp *mediaPath) pointCaller(now time.Time) bool {
 	if err := mp.pointOffer(media.A, mp.setup.offer, mp.setup.invite.Source.Addr.Addr(), a.source); err != nil {
 		mp.note(slog.LevelInfo, "offer is unusable", "err", err)
 		mp.teardown.explain("%s", sdpDetail("caller", err))
-		mp.teardown.abandon(now, fsm.EndMalformed, sdpStatus(err), 0)
+		mp.teardown.abandon(now, core.EndMalformed, sdpStatus(err), 0)
 		return false
 	}
 	mp.withhold()
@@ -179,7 +181,7 @@ func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr, 
 }
 
 // offerTo is the caller's offer as a candidate gets it.
-func (mp *mediaPath) offerTo(candidate *fsm.Candidate) ([]byte, error) {
+func (mp *mediaPath) offerTo(candidate *calls.Candidate) ([]byte, error) {
 	body, err := mp.usable(media.A, mp.setup.offer)
 	if err != nil {
 		return nil, err
@@ -206,12 +208,12 @@ func (mp *mediaPath) reoffer(to media.Side, body []byte) ([]byte, error) {
 
 // restrict takes out of an offer what one of the two gateways must not use: codecs
 // and fax.
-func restrict(body []byte, from, to *fsm.Profile) ([]byte, error) {
-	for _, p := range []*fsm.Profile{from, to} {
+func restrict(body []byte, from, to *directory.Profile) ([]byte, error) {
+	for _, p := range []*directory.Profile{from, to} {
 		if p.Codecs == "" && !p.NoFax {
 			continue
 		}
-		codecs, err := fsm.ParseCodecs(p.Codecs)
+		codecs, err := directory.ParseCodecs(p.Codecs)
 		if err != nil {
 			return nil, err // it was checked when it was set
 		}
@@ -259,10 +261,10 @@ func (mp *mediaPath) rewrite(to media.Side, body []byte) ([]byte, error) {
 // of its gateways. Where neither has one, both sides have to be silent.
 func (mp *mediaPath) interrupted(now time.Time, silent media.Side) bool {
 	a, b := mp.legs[media.A].profile().Interrupt, mp.legs[media.B].profile().Interrupt
-	for side, mode := range [2]fsm.InterruptMode{a, b} {
+	for side, mode := range [2]directory.InterruptMode{a, b} {
 		here := media.Side(side) == silent
 		switch {
-		case mode == fsm.InterruptEither, mode == fsm.InterruptHere && here, mode == fsm.InterruptThere && !here:
+		case mode == directory.InterruptEither, mode == directory.InterruptHere && here, mode == directory.InterruptThere && !here:
 			return true
 		}
 	}
@@ -270,7 +272,7 @@ func (mp *mediaPath) interrupted(now time.Time, silent media.Side) bool {
 	if limit == 0 {
 		limit = mp.params().RTPTimeout
 	}
-	return a != fsm.InterruptNone && b != fsm.InterruptNone && mp.silentSince(now.Add(-limit))
+	return a != directory.InterruptNone && b != directory.InterruptNone && mp.silentSince(now.Add(-limit))
 }
 
 // sourceOf is the rule for whose RTP is believed behind a candidate's gateway.
@@ -280,11 +282,11 @@ func (mp *mediaPath) sourceOf(t *attempt) media.Source {
 	return rule
 }
 
-func sourceRule(p fsm.SourcePolicy) media.Source {
+func sourceRule(p directory.SourcePolicy) media.Source {
 	switch p {
-	case fsm.SourceStrict:
+	case directory.SourceStrict:
 		return media.SourceStrict
-	case fsm.SourceAny:
+	case directory.SourceAny:
 		return media.SourceAny
 	}
 	return media.SourceAuto
@@ -332,7 +334,7 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 	case media.EventTimeout:
 		if mp.phase == talking && mp.interrupted(now, ev.Side) {
 			mp.count(MediaTimeouts)
-			mp.teardown.decide(now, fsm.EndMediaTimeout)
+			mp.teardown.decide(now, core.EndMediaTimeout)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -24,7 +24,7 @@ func (mp *mediaPath) setTones() {
 	}
 	for i := range mp.legs {
 		side := media.Side(i)
-		take := mp.legs[side.Other()].profile().DTMF == fsm.DTMFInfo && !mp.legs[side.Other()].vacant()
+		take := mp.legs[side.Other()].profile().DTMF == directory.DTMFInfo && !mp.legs[side.Other()].vacant()
 		mp.session.SetTones(side, media.Tones{Payload: mp.legs[i].events, Take: take})
 	}
 }
@@ -60,7 +60,7 @@ func (mp *mediaPath) pressed(from media.Side, d media.Digit) {
 // if that is how it wants them and can have them. It reports whether it has.
 func (mp *mediaPath) pressInfo(ev request) bool {
 	to := ev.leg.Other()
-	if mp.session == nil || mp.legs[to].profile().DTMF != fsm.DTMFRTP {
+	if mp.session == nil || mp.legs[to].profile().DTMF != directory.DTMFRTP {
 		return false
 	}
 	d, ok := readDigit(ev.req.Headers.Get("Content-Type"), string(ev.req.Body))

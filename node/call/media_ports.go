@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/node/notify/alarm"
 )
@@ -76,7 +77,7 @@ func (mp *mediaPath) openSession(now time.Time) (*media.Session, error) {
 		return nil, err
 	}
 	state, _ := session.State().AppendBinary(nil) // it never fails
-	mp.journal.commit(now, cluster.PriorityUrgent, &fsm.UpdateLegs{Call: mp.id, Epoch: mp.epoch, Media: state})
+	mp.journal.commit(now, cluster.PriorityUrgent, &calls.UpdateLegs{Call: mp.id, Epoch: mp.epoch, Media: state})
 	return session, nil
 }
 
@@ -92,7 +93,7 @@ func (mp *mediaPath) withoutMedia(now time.Time, err error) {
 		wait = 0 // of this customer alone: its trunk is to stay in use
 	}
 	mp.setup.refuse(503, 34, wait)
-	mp.teardown.fail(now, fsm.EndOverload, 503, 34)
+	mp.teardown.fail(now, core.EndOverload, 503, 34)
 }
 
 // ringing counts the calls of each account that have ports and were not answered: they

@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
@@ -89,7 +90,7 @@ func TestRingingCallsLeavePorts(t *testing.T) {
 		if w.stat(NoPorts) < 36 || len(alarms) != 1 {
 			t.Errorf("%d refusals counted, alarms: %q", w.stat(NoPorts), alarms)
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndOverload || cdr.SIPStatus != 503 {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndOverload || cdr.SIPStatus != 503 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -104,7 +105,7 @@ func TestRingingCallsLeavePorts(t *testing.T) {
 // the gateway has the first one.
 func TestTargetRepeatsTheInvite(t *testing.T) {
 	bubble(t, "SRTP", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.SRTP = fsm.SRTPOn })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.SRTP = directory.SRTPOn })
 		var sent []string
 		w.lose(func(_, to netip.AddrPort, raw []byte) bool {
 			if to.String() == gwOneAddr && hasPrefix(raw, "INVITE ") {

@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"strings"
 
-	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/media"
 )
 
 // endsSRTP reports that encryption ends at the relay, because one of the two gateways has it
 // its own way or must not be sent a key. Otherwise keys pass from side to side in the SDP.
 func (mp *mediaPath) endsSRTP() bool {
-	return mp.relayed && (mp.legs[media.A].profile().SRTP != fsm.SRTPPass || mp.legs[media.B].profile().SRTP != fsm.SRTPPass ||
+	return mp.relayed && (mp.legs[media.A].profile().SRTP != directory.SRTPPass || mp.legs[media.B].profile().SRTP != directory.SRTPPass ||
 		!mp.legs[media.A].encrypts() || !mp.legs[media.B].encrypts() || mp.steering.vacancy != 0)
 }
 
@@ -38,7 +38,7 @@ func (mp *mediaPath) keysOf(s *stream, from media.Side, body []byte, m media.Med
 		return media.Crypto{}, nil
 	}
 	if !strings.HasPrefix(strings.ToUpper(m.Proto), "RTP/SAVP") {
-		if mp.legs[from].profile().SRTP == fsm.SRTPOn {
+		if mp.legs[from].profile().SRTP == directory.SRTPOn {
 			return media.Crypto{}, fmt.Errorf("%s is not encrypted: %w", m.Proto, media.ErrNoAudio)
 		}
 		return media.Crypto{}, nil
@@ -84,7 +84,7 @@ func sentKey(l *leg, section int) media.CryptoLine {
 
 // rekeys reports that a description must get profiles and keys of ours before it goes to a leg.
 func (mp *mediaPath) rekeys(to media.Side, body []byte) (bool, error) {
-	if mp.legs[to].profile().SRTP == fsm.SRTPOn && !mp.legs[to].encrypts() {
+	if mp.legs[to].profile().SRTP == directory.SRTPOn && !mp.legs[to].encrypts() {
 		return false, fmt.Errorf("srtp is on for a gateway without tls: %w", media.ErrNoAudio)
 	}
 	return mp.endsSRTP() && (mp.wantsSRTP(to) || media.HasSRTP(body)), nil
@@ -92,7 +92,7 @@ func (mp *mediaPath) rekeys(to media.Side, body []byte) (bool, error) {
 
 // wantsSRTP reports that a leg is offered new streams encrypted: its gateway demands it, or its voice is.
 func (mp *mediaPath) wantsSRTP(to media.Side) bool {
-	return mp.legs[to].profile().SRTP == fsm.SRTPOn || mp.remote[to].Crypto.Suite != media.SuiteNone
+	return mp.legs[to].profile().SRTP == directory.SRTPOn || mp.remote[to].Crypto.Suite != media.SuiteNone
 }
 
 // keyLines returns the a=crypto line of a stream towards a leg, or none for plain RTP: as

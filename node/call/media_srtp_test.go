@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -34,7 +36,7 @@ func cryptoIn(t *testing.T, body []byte) []media.CryptoLine {
 
 func TestSRTP(t *testing.T) {
 	bubble(t, "towards the gateway", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.SRTP = fsm.SRTPOn })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.SRTP = directory.SRTPOn })
 		w.caller.call("4420")
 		settle()
 		offer, _ := w.one.last(sip.INVITE)
@@ -75,7 +77,7 @@ func TestSRTP(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "from the caller, and not beyond", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.SRTP = fsm.SRTPOff })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.SRTP = directory.SRTPOff })
 		w.caller.sdp, _ = secured(t, w.caller.sdp, 7, media.SuiteAES128SHA32)
 		w.caller.call("4420")
 		settle()
@@ -116,8 +118,8 @@ func TestSRTP(t *testing.T) {
 	})
 	bubble(t, "no key in the clear to the gateway", "10", func(t *testing.T, w *world) {
 		w.public[gwOneAddr] = true
-		w.ledger.must(t, &fsm.Put{Record: &fsm.RoutingGateway{ // whatever is wanted of the relay
-			ID: "gw1", Account: "v1", Prefixes: []string{"44"}, Addrs: []fsm.Addr{fsmAddr(netipAddr(gwOneAddr))}, Media: fsm.MediaOff,
+		w.ledger.must(t, &fsm.Put{Record: &directory.RoutingGateway{ // whatever is wanted of the relay
+			ID: "gw1", Account: "v1", Prefixes: []string{"44"}, Addrs: []core.Addr{fsmAddr(netipAddr(gwOneAddr))}, Media: directory.MediaOff,
 		}})
 		w.caller.sdp, _ = secured(t, w.caller.sdp, 1, media.SuiteAES128SHA80)
 		w.caller.call("4420")
@@ -154,7 +156,7 @@ func TestSRTP(t *testing.T) {
 	})
 	bubble(t, "none where SRTP is asked for", "10", func(t *testing.T, w *world) {
 		w.public[gwOneAddr] = true
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.SRTP = fsm.SRTPOn })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.SRTP = directory.SRTPOn })
 		w.caller.call("4420")
 		settle()
 		if w.one.count(sip.INVITE) != 0 || w.two.count(sip.INVITE) != 1 {
@@ -164,7 +166,7 @@ func TestSRTP(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "no key of use", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.SRTP = fsm.SRTPOff })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.SRTP = directory.SRTPOff })
 		w.caller.sdp = strings.Replace(w.caller.sdp, "RTP/AVP", "RTP/SAVP", 1)
 		w.caller.call("4420")
 		settle()
@@ -172,7 +174,7 @@ func TestSRTP(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "a gateway that answers in the clear", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.SRTP = fsm.SRTPOn })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.SRTP = directory.SRTPOn })
 		w.caller.call("4420")
 		settle()
 		w.one.says(200, true)

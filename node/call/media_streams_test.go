@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -193,7 +193,7 @@ func TestSeveralStreams(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "a list of codecs without video", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.Codecs = "PCMA" })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Codecs = "PCMA" })
 		w.caller.sdp += videoAt(40004)
 		w.connect()
 		offer, _ := w.one.last(sip.INVITE)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -56,7 +56,7 @@ func perform(t *testing.T, at int, story func(*stage)) *stage {
 	s.takeOrders()
 	s.cast()
 	s.lose(s.pass)
-	s.ledger.watch(s.dead.Load, func(kind fsm.Kind) { s.event(fmt.Sprint("commit of ", kind)) })
+	s.ledger.watch(s.dead.Load, func(kind core.Kind) { s.event(fmt.Sprint("commit of ", kind)) })
 	stop := s.speak()
 	story(s)
 	stop()
@@ -243,8 +243,8 @@ func (s *stage) inherit() {
 	s.t.Cleanup(s.node.stop)
 	s.adoptAll()
 	s.ledger.mu.Lock()
-	incarnation, _ := s.ledger.state.Member("n1")
-	left := s.ledger.state.Orphans("n1", incarnation.Incarnation)
+	incarnation, _ := s.ledger.state.Members.Member("n1")
+	left := s.ledger.state.Calls.Orphans("n1", incarnation.Incarnation)
 	s.ledger.mu.Unlock()
 	for _, o := range left {
 		s.node.control.Orphan(o, logTime())

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -66,7 +66,7 @@ const (
 // name is what a parsed identifier says.
 type name struct {
 	label     label
-	call      fsm.CallID
+	call      core.CallID
 	candidate uint8
 	attempt   uint8
 }
@@ -97,12 +97,12 @@ func (n names) sum(parts ...[]byte) [sha256.Size]byte {
 
 // Call returns the identifier of the call that an INVITE opens. A retransmission
 // gives the same one on every node, any other INVITE another one (RULES.md, rule 4).
-func (n names) Call(req *sip.Request) fsm.CallID {
+func (n names) Call(req *sip.Request) core.CallID {
 	var seq [4]byte
 	binary.BigEndian.PutUint32(seq[:], req.CSeq)
 	sum := n.sum([]byte("call"), req.Source.Addr.Addr().Unmap().AsSlice(),
 		[]byte(req.CallID), []byte(req.FromTag), seq[:], []byte(req.Branch))
-	return fsm.CallID(sum[:16])
+	return core.CallID(sum[:16])
 }
 
 // make writes a name: the call in the clear, so that any node finds it, and a
@@ -128,13 +128,13 @@ func (n names) parse(s string) (name, bool) {
 	if !hmac.Equal(sum[:macBytes], mac) {
 		return name{}, false
 	}
-	return name{label: label(body[16]), call: fsm.CallID(body[:16]), candidate: body[17], attempt: body[18]}, true
+	return name{label: label(body[16]), call: core.CallID(body[:16]), candidate: body[17], attempt: body[18]}, true
 }
 
 // legB are the identifiers of one attempt of one candidate.
 type legB struct{ callID, fromTag, branch, contact string }
 
-func (n names) legB(call fsm.CallID, candidate, attempt uint8) legB {
+func (n names) legB(call core.CallID, candidate, attempt uint8) legB {
 	nm := name{call: call, candidate: candidate, attempt: attempt}
 	of := func(l label) string { nm.label = l; return n.make(nm) }
 	return legB{
@@ -144,20 +144,20 @@ func (n names) legB(call fsm.CallID, candidate, attempt uint8) legB {
 }
 
 // branch is that of a turn of an INVITE of leg B.
-func (n names) branch(call fsm.CallID, candidate, attempt, turn uint8) string {
+func (n names) branch(call core.CallID, candidate, attempt, turn uint8) string {
 	labels := [maxTurns]label{labelBranch, labelProven, labelFresh, labelLast}
 	return sip.Branch(n.make(name{label: labels[turn], call: call, candidate: candidate, attempt: attempt}))
 }
 
 // toTag is our tag on leg A.
-func (n names) toTag(call fsm.CallID) string { return n.make(name{label: labelTo, call: call}) }
+func (n names) toTag(call core.CallID) string { return n.make(name{label: labelTo, call: call}) }
 
 // contactA is the user part of our Contact on leg A.
-func (n names) contactA(call fsm.CallID) string { return n.make(name{label: labelCaller, call: call}) }
+func (n names) contactA(call core.CallID) string { return n.make(name{label: labelCaller, call: call}) }
 
 // session is the o= session id of what we send on a leg (RFC 8866 section 5.2:
 // numeric); 53 bits, because some peers read it as a double.
-func (n names) session(call fsm.CallID, leg media.Side) uint64 {
+func (n names) session(call core.CallID, leg media.Side) uint64 {
 	sum := n.sum([]byte("sdp"), call[:], []byte{byte(leg)})
 	return binary.BigEndian.Uint64(sum[:8]) >> 11
 }
@@ -177,12 +177,12 @@ func (n names) secret(salt [16]byte, leg media.Side, use []byte) (s [64]byte) {
 const legPrefix = 15
 
 // LegPrefix is how the Call-IDs of all our legs of a call towards gateways begin.
-func LegPrefix(id fsm.CallID) string {
+func LegPrefix(id core.CallID) string {
 	return base32.NewEncoding(alphabet).WithPadding(base32.NoPadding).EncodeToString(id[:legPrefix])
 }
 
 // CallOf returns the call that the Call-ID of one of our legs belongs to.
-func (c *Control) CallOf(sipCallID string) (fsm.CallID, bool) {
+func (c *Control) CallOf(sipCallID string) (core.CallID, bool) {
 	nm, ok := c.names.parse(sipCallID)
 	return nm.call, ok
 }

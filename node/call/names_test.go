@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -15,7 +15,7 @@ func TestNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id := fsm.CallID{1, 2, 3}
+	id := core.CallID{1, 2, 3}
 	b := n.legB(id, 3, 1)
 	for text, want := range map[string]name{
 		b.callID:       {labelCallID, id, 3, 1},
@@ -49,9 +49,9 @@ func TestNamesAreNotMadeUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tag := n.toTag(fsm.CallID{9})
+	tag := n.toTag(core.CallID{9})
 	for _, text := range []string{
-		"", "a", strings.Repeat("a", 40), tag[:39], tag + "a", "c" + tag[1:], other.toTag(fsm.CallID{9}), "ü" + tag[2:],
+		"", "a", strings.Repeat("a", 40), tag[:39], tag + "a", "c" + tag[1:], other.toTag(core.CallID{9}), "ü" + tag[2:],
 	} {
 		if got, ok := n.parse(text); ok {
 			t.Errorf("%q is taken for %+v", text, got)
@@ -69,7 +69,7 @@ func TestNamesCall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	make := func(change func(*sip.Request)) fsm.CallID {
+	make := func(change func(*sip.Request)) core.CallID {
 		req := &sip.Request{
 			CallID: "x", FromTag: "f", CSeq: 1, Branch: "z9hG4bKb",
 			Source: sip.Peer{Addr: netip.MustParseAddrPort("10.0.0.1:5060")},
@@ -101,7 +101,7 @@ func FuzzNames(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Add(n.toTag(fsm.CallID{7}))
+	f.Add(n.toTag(core.CallID{7}))
 	f.Fuzz(func(t *testing.T, text string) {
 		if nm, ok := n.parse(text); ok && !strings.EqualFold(n.make(nm), text) {
 			t.Errorf("%q is %+v, which is %q", text, nm, n.make(nm))

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -22,7 +24,7 @@ func TestMediaTimeout(t *testing.T) {
 		if w.one.count(sip.BYE) != 1 || w.caller.count(sip.BYE) != 1 {
 			t.Errorf("BYEs: %d and %d", w.one.count(sip.BYE), w.caller.count(sip.BYE))
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Reason != fsm.EndMediaTimeout || w.stat(MediaTimeouts) != 1 {
+		if cdr := w.ledger.lastCDR(t); cdr.Reason != core.EndMediaTimeout || w.stat(MediaTimeouts) != 1 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -41,10 +43,10 @@ func TestMediaTimeout(t *testing.T) {
 // TestMediaOff: the SDP of each side reaches the other one as it is.
 func TestMediaOff(t *testing.T) {
 	bubble(t, "bypass", "10", func(t *testing.T, w *world) {
-		prefix, err := fsm.ParsePrefix("10.1.0.0/16")
+		prefix, err := core.ParsePrefix("10.1.0.0/16")
 		w.check(err)
-		w.ledger.must(t, &fsm.Put{Record: &fsm.MappingGateway{
-			ID: "in", Account: "c1", Addrs: []fsm.Prefix{prefix}, Media: fsm.MediaOff,
+		w.ledger.must(t, &fsm.Put{Record: &directory.MappingGateway{
+			ID: "in", Account: "c1", Addrs: []core.Prefix{prefix}, Media: directory.MediaOff,
 		}})
 		w.connect()
 		offer, _ := w.one.last(sip.INVITE)
@@ -101,9 +103,9 @@ func TestResolve(t *testing.T) {
 	}
 	named := func(w *world, host string) {
 		for _, id := range []string{"gw1", "gw2"} {
-			w.ledger.must(w.t, &fsm.Delete{Entity: fsm.SubjectRouting, ID: id})
+			w.ledger.must(w.t, &fsm.Delete{Entity: core.SubjectRouting, ID: id})
 		}
-		w.ledger.must(w.t, &fsm.Put{Record: &fsm.RoutingGateway{
+		w.ledger.must(w.t, &fsm.Put{Record: &directory.RoutingGateway{
 			ID: "named", Account: "v1", Prefixes: []string{"44"}, Host: host,
 		}})
 	}
@@ -146,7 +148,7 @@ func TestResolve(t *testing.T) {
 	}, at(gwOneAddr))
 	bubble(t, "an account there", "10", func(t *testing.T, w *world) {
 		named(w, "gw.example")
-		w.ledger.profile(t, "named", func(p *fsm.Profile) { p.Asserted = fsm.IdentityCaller })
+		w.ledger.profile(t, "named", func(p *directory.Profile) { p.Asserted = directory.IdentityCaller })
 		w.caller.call("4420")
 		settle()
 		if req, _ := w.one.last(sip.INVITE); !strings.HasPrefix(req.From, "<sip:4930123@gw.example>;tag=") || req.Headers.Get("P-Asserted-Identity") != "<sip:4930123@gw.example>" {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -76,7 +78,7 @@ func TestFax(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "refused by profile: the voice goes on", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.NoFax = true })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.NoFax = true })
 		w.connect()
 		if res := w.reinvite(faxSDP(callerAddr, "2"), ""); res.Status != 488 || w.one.count(sip.INVITE) != 1 {
 			t.Errorf("re-INVITE: %d", res.Status)
@@ -93,8 +95,8 @@ func TestFax(t *testing.T) {
 // TestCodecs: an egress is offered what both gateways allow.
 func TestCodecs(t *testing.T) {
 	bubble(t, "intersection", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "", func(p *fsm.Profile) { p.Codecs = "PCMA, PCMU, G729" })
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.Codecs = "PCMU, G722" })
+		w.ledger.profile(t, "", func(p *directory.Profile) { p.Codecs = "PCMA, PCMU, G729" })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Codecs = "PCMU, G722" })
 		w.caller.sdp = strings.Replace(w.caller.sdp, "RTP/AVP 8 101", "RTP/AVP 8 9 0 101", 1)
 		w.caller.call("4420")
 		settle()
@@ -107,7 +109,7 @@ func TestCodecs(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "in a late offer", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "", func(p *fsm.Profile) { p.Codecs = "PCMA" })
+		w.ledger.profile(t, "", func(p *directory.Profile) { p.Codecs = "PCMA" })
 		w.one.sdp = strings.Replace(w.one.sdp, "RTP/AVP 8 101", "RTP/AVP 0 8 101", 1)
 		w.caller.call("4420", func(s *sip.InviteSpec) { s.Body, s.ContentType = nil, "" })
 		w.caller.mu.Lock()
@@ -121,7 +123,7 @@ func TestCodecs(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "none: the next gateway", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.Codecs = "G729" })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Codecs = "G729" })
 		w.caller.call("4420")
 		settle()
 		if w.one.count(sip.INVITE) != 0 || w.two.count(sip.INVITE) != 1 {
@@ -131,7 +133,7 @@ func TestCodecs(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "none at all", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "", func(p *fsm.Profile) { p.Codecs = "G729" })
+		w.ledger.profile(t, "", func(p *directory.Profile) { p.Codecs = "G729" })
 		w.caller.call("4420")
 		settle()
 		w.caller.want(100, 488)
@@ -145,7 +147,7 @@ func TestCodecs(t *testing.T) {
 // TestDigits: digits change their form where a gateway wants another.
 func TestDigits(t *testing.T) {
 	bubble(t, "INFO becomes events", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.DTMF = fsm.DTMFRTP })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.DTMF = directory.DTMFRTP })
 		w.connect()
 		w.caller.mu.Lock()
 		req := w.caller.dialog.Request(sip.INFO)
@@ -162,7 +164,7 @@ func TestDigits(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "events become INFO", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.DTMF = fsm.DTMFInfo })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.DTMF = directory.DTMFInfo })
 		w.connect()
 		stop := w.talk()
 		pause(200 * time.Millisecond)
@@ -206,21 +208,21 @@ func TestDigits(t *testing.T) {
 // TestInterrupt: whose silence ends a call.
 func TestInterrupt(t *testing.T) {
 	for name, tc := range map[string]struct {
-		mode fsm.InterruptMode
+		mode directory.InterruptMode
 		talk string // who goes on
 		ends bool
 	}{
-		"both, one talks":        {fsm.InterruptBoth, "10.1.0.1:40000", false},
-		"both, none":             {fsm.InterruptBoth, "", true},
-		"none":                   {fsm.InterruptNone, "", false},
-		"here, and it is silent": {fsm.InterruptHere, "10.1.0.1:40000", true},
-		"here, and it talks":     {fsm.InterruptHere, "10.2.0.1:40000", false},
-		"there, it is silent":    {fsm.InterruptThere, "10.2.0.1:40000", true},
-		"either":                 {fsm.InterruptEither, "10.1.0.1:40000", true},
+		"both, one talks":        {directory.InterruptBoth, "10.1.0.1:40000", false},
+		"both, none":             {directory.InterruptBoth, "", true},
+		"none":                   {directory.InterruptNone, "", false},
+		"here, and it is silent": {directory.InterruptHere, "10.1.0.1:40000", true},
+		"here, and it talks":     {directory.InterruptHere, "10.2.0.1:40000", false},
+		"there, it is silent":    {directory.InterruptThere, "10.2.0.1:40000", true},
+		"either":                 {directory.InterruptEither, "10.1.0.1:40000", true},
 	} {
 		bubble(t, name, "10", func(t *testing.T, w *world) {
 			w.set("RTP_TIMEOUT", "10")
-			w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.Interrupt = tc.mode })
+			w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Interrupt = tc.mode })
 			w.connect()
 			w.lose(func(from, _ netAddrPort, raw []byte) bool { return isRTP(raw) && from.String() != tc.talk })
 			stop := w.talk()
@@ -234,7 +236,7 @@ func TestInterrupt(t *testing.T) {
 				w.caller.sendBye()
 			}
 			settle()
-			if cdr := w.ledger.lastCDR(t); tc.ends != (cdr.Reason == fsm.EndMediaTimeout) {
+			if cdr := w.ledger.lastCDR(t); tc.ends != (cdr.Reason == core.EndMediaTimeout) {
 				t.Errorf("cdr: %v", cdr.Reason)
 			}
 			w.over()
@@ -245,19 +247,19 @@ func TestInterrupt(t *testing.T) {
 // TestMediaModes: whether RTP passes through us is both gateways' choice.
 func TestMediaModes(t *testing.T) {
 	for _, tc := range []struct {
-		a, b fsm.MediaMode
+		a, b directory.MediaMode
 		want bool
 	}{
-		{fsm.MediaAuto, fsm.MediaAuto, true}, {fsm.MediaOff, fsm.MediaAuto, false}, {fsm.MediaAuto, fsm.MediaOff, false},
-		{fsm.MediaOff, fsm.MediaOn, true}, {fsm.MediaMustOn, fsm.MediaOff, true}, {fsm.MediaOff, fsm.MediaOff, false},
+		{directory.MediaAuto, directory.MediaAuto, true}, {directory.MediaOff, directory.MediaAuto, false}, {directory.MediaAuto, directory.MediaOff, false},
+		{directory.MediaOff, directory.MediaOn, true}, {directory.MediaMustOn, directory.MediaOff, true}, {directory.MediaOff, directory.MediaOff, false},
 	} {
 		if relays(tc.a, tc.b) != tc.want {
 			t.Errorf("%d with %d: relayed %v", tc.a, tc.b, !tc.want)
 		}
 	}
 	bubble(t, "off: the SDP goes as it is", "10", func(t *testing.T, w *world) {
-		g, _ := w.ledger.state.RoutingGateway("gw1")
-		g.Media = fsm.MediaOff
+		g, _ := w.ledger.state.Directory.RoutingGateway("gw1")
+		g.Media = directory.MediaOff
 		w.ledger.must(t, &fsm.Put{Record: &g})
 		w.connect()
 		req, _ := w.one.last(sip.INVITE)
@@ -275,7 +277,7 @@ func TestMediaModes(t *testing.T) {
 // TestResend: an INVITE is repeated by its gateway's list.
 func TestResend(t *testing.T) {
 	bubble(t, "list", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.Resend = "200, 300" })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Resend = "200, 300" })
 		var sent atomic.Int32
 		w.lose(func(_, to netAddrPort, raw []byte) bool {
 			lost := to.String() == gwOneAddr && hasPrefix(raw, "INVITE")

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"tandem/cluster/wire"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -19,7 +20,7 @@ const recordVersion = 1
 // maxDialog is what a record holds of one leg; it is the bound of package fsm. An
 // SDP that does not fit is left out: a survivor then passes refreshes on instead
 // of answering them.
-const maxDialog = fsm.MaxDialog
+const maxDialog = calls.MaxDialog
 
 // legRecord is one leg as another node needs it.
 type legRecord struct {
@@ -155,15 +156,15 @@ func readInvite(b []byte) (inviteRecord, error) {
 }
 
 // fsmAddr turns an address into the form of the state machine, and netAddr back.
-func fsmAddr(a netip.AddrPort) fsm.Addr {
+func fsmAddr(a netip.AddrPort) core.Addr {
 	if !a.IsValid() {
-		return fsm.Addr{}
+		return core.Addr{}
 	}
-	return fsm.Addr{IP: a.Addr().As16(), Port: a.Port()}
+	return core.Addr{IP: a.Addr().As16(), Port: a.Port()}
 }
 
-func netAddr(a fsm.Addr) netip.AddrPort {
+func netAddr(a core.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16(a.IP).Unmap(), a.Port)
 }
 
-func idText(id fsm.CallID) string { return hex.EncodeToString(id[:]) }
+func idText(id core.CallID) string { return hex.EncodeToString(id[:]) }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -80,7 +80,7 @@ func (s *shard) park(it item) bool {
 }
 
 // unpark delivers the messages of a call that have waited. They may wait for a further name.
-func (s *shard) unpark(id fsm.CallID, mayWait bool) {
+func (s *shard) unpark(id core.CallID, mayWait bool) {
 	items := s.parked[id]
 	delete(s.parked, id)
 	for _, it := range items {
@@ -91,7 +91,7 @@ func (s *shard) unpark(id fsm.CallID, mayWait bool) {
 }
 
 // resolve looks the names of a message up, and reports that none of them is pending.
-func (s *shard) resolve(id fsm.CallID, m received, mayWait bool) bool {
+func (s *shard) resolve(id core.CallID, m received, mayWait bool) bool {
 	source, pending, names, missing := m.source.Addr.Addr().Unmap(), false, 0, false
 	find := func(name string, by sip.Transport) (at netip.AddrPort) {
 		var done func()

@@ -12,15 +12,18 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
 
 // Bounds of what the record of a call can hold; they are those of package fsm.
 const (
-	maxOffer  = fsm.MaxSDP
-	maxInvite = fsm.MaxInvite
-	maxRaw    = fsm.MaxRaw // numbers as received, Call-IDs
+	maxOffer  = calls.MaxSDP
+	maxInvite = calls.MaxInvite
+	maxRaw    = core.MaxRaw // numbers as received, Call-IDs
 )
 
 // sdpType is the only body that is understood.
@@ -40,10 +43,10 @@ type setup struct {
 	settled18x bool          // it had none, and the answer came with the PRACK of a 18x
 	late       bool          // it had none: B's 200 has the offer, the caller's ACK the answer
 	arrived    time.Time
-	warning    string        // why the INVITE cannot be used (RFC 3261 section 20.43)
-	answer     *sip.Response // our 200
-	earlyBye   *deferredBye  // a BYE that came while AnswerCall was under way
-	earlyEnd   fsm.EndReason // a decision that came then
+	warning    string         // why the INVITE cannot be used (RFC 3261 section 20.43)
+	answer     *sip.Response  // our 200
+	earlyBye   *deferredBye   // a BYE that came while AnswerCall was under way
+	earlyEnd   core.EndReason // a decision that came then
 
 	startBy  deadline // StartCall takes too long
 	answerBy deadline // AnswerCall takes too long
@@ -82,7 +85,7 @@ func (s *setup) open(now time.Time, ev invite) {
 	start, status := s.read(ev.req)
 	if status != 0 {
 		s.count(RefusedMessage)
-		s.refuseHere(status, fsm.EndMalformed, start)
+		s.refuseHere(status, core.EndMalformed, start)
 		return
 	}
 	s.journal.commit(now, cluster.PriorityStart, start)
@@ -94,8 +97,8 @@ func (s *setup) open(now time.Time, ev invite) {
 
 // read takes out of an INVITE what StartCall needs. A status other than 0 says
 // that the INVITE cannot be used.
-func (s *setup) read(req *sip.Request) (*fsm.StartCall, int) {
-	start := &fsm.StartCall{
+func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
+	start := &calls.StartCall{
 		Call: s.id, Source: fsmAddr(req.Source.Addr), SourceVia: strings.ToLower(req.Source.Transport.String()),
 		SIPCallID: req.CallID, Caller: callerOf(req), Callee: calleeOf(req), ServiceAddr: s.listener.ip.String(),
 		Phone: req.User, Ingress: req.Gateway, Over: req.Over,
@@ -115,7 +118,7 @@ func (s *setup) read(req *sip.Request) (*fsm.StartCall, int) {
 		s.warning = `380 ` + s.listener.host() + ` "SIPS Not Allowed"` // RFC 5630
 		return start, 480
 	}
-	if s.kit.tooSmall(req.Headers, &fsm.Profile{}) {
+	if s.kit.tooSmall(req.Headers, &directory.Profile{}) {
 		return start, 422
 	}
 	switch _, err := s.invite.Dialog(s.contactA()); {
@@ -154,7 +157,7 @@ func (s *setup) loops(req *sip.Request, callee string) bool {
 	return ok && rec.Source.IP == fsmAddr(req.Source.Addr).IP && int(nm.candidate) < len(rec.Candidates) && digitsOf(rec.Candidates[nm.candidate].Callee) == digitsOf(callee)
 }
 
-func (s *setup) readOffer(req *sip.Request, start *fsm.StartCall) int {
+func (s *setup) readOffer(req *sip.Request, start *calls.StartCall) int {
 	if !isSDP(req.Headers, req.Body) {
 		return 415
 	}
@@ -213,7 +216,7 @@ func (s *setup) trying() {
 }
 
 // started takes the outcome of StartCall.
-func (s *setup) started(now time.Time, start *fsm.StartCall, ev committed) {
+func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 	s.startBy.stop()
 	late := s.phase != starting // cancelled or timed out: never dialled
 	switch {
@@ -225,9 +228,9 @@ func (s *setup) started(now time.Time, start *fsm.StartCall, ev committed) {
 		if errors.Is(ev.err, cluster.ErrTimeout) && !errors.Is(ev.err, cluster.ErrUnsent) {
 			s.unheard(now)
 		}
-	case ev.result.Code == fsm.CallExists && !s.ours():
+	case ev.result.Code == core.CallExists && !s.ours():
 		s.phase = over // a retransmission: the node that has the call answers it
-	case ev.result.Code == fsm.OK || ev.result.Code == fsm.CallExists:
+	case ev.result.Code == core.OK || ev.result.Code == core.CallExists:
 		if ev.result.Plan == nil {
 			s.note(slog.LevelError, "plan is missing", "code", ev.result.Code)
 			s.refuse(500, 41, 0)
@@ -237,7 +240,7 @@ func (s *setup) started(now time.Time, start *fsm.StartCall, ev committed) {
 		s.plan = *ev.result.Plan
 		s.epoch = s.plan.Epoch
 		s.credit.grant = ev.result.Grant
-		if ev.result.Code == fsm.CallExists {
+		if ev.result.Code == core.CallExists {
 			s.media.keepPorts()
 		}
 		if late {
@@ -266,16 +269,16 @@ func (s *setup) ours() bool {
 func (s *setup) notStarted(err error) {
 	if errors.Is(err, cluster.ErrTimeout) {
 		s.count(RefusedLate)
-		s.refuseHere(504, fsm.EndCommitTimeout, nil)
+		s.refuseHere(504, core.EndCommitTimeout, nil)
 		return
 	}
 	s.count(RefusedBusy)
-	s.refuseHere(503, fsm.EndOverload, nil)
+	s.refuseHere(503, core.EndOverload, nil)
 }
 
 // refusedByState answers a caller whom the state machine refused, with the status that its
 // ingress maps that to. The CDR has been written with the refusal.
-func (s *setup) refusedByState(start *fsm.StartCall, r fsm.Result) {
+func (s *setup) refusedByState(start *calls.StartCall, r fsm.Result) {
 	s.count(RefusedState)
 	answer := refusal(r.Code)
 	wait := time.Duration(0)
@@ -284,7 +287,7 @@ func (s *setup) refusedByState(start *fsm.StartCall, r fsm.Result) {
 	}
 	status, cause := int(answer.Status), answer.Q850
 	if causes := s.kit.cfg.Causes; causes != nil {
-		status, cause = mapped(&fsm.Profile{Causes: causes(start)}, status, cause)
+		status, cause = mapped(&directory.Profile{Causes: causes(start)}, status, cause)
 	}
 	s.refuse(status, cause, wait)
 }
@@ -295,19 +298,19 @@ func (s *setup) commitTimedOut(now time.Time) {
 		return
 	}
 	s.count(RefusedLate)
-	s.refuseHere(504, fsm.EndCommitTimeout, nil)
-	s.teardown.giveUp(now, fsm.EndCommitTimeout, 504, 102)
+	s.refuseHere(504, core.EndCommitTimeout, nil)
+	s.teardown.giveUp(now, core.EndCommitTimeout, 504, 102)
 }
 
 // firstEpoch is that of a call in its first owner's hands.
-const firstEpoch fsm.Epoch = 1
+const firstEpoch core.Epoch = 1
 
 // unheard ends a call whose StartCall may have committed without our learning it: its money
 // would be reserved for ever. A StartCall that comes later than this end does not count: its
 // number is below those that still may (RULES.md, rule 4).
 func (s *setup) unheard(now time.Time) {
 	if s.teardown.end == nil {
-		s.teardown.giveUp(now, fsm.EndCommitTimeout, 504, 102)
+		s.teardown.giveUp(now, core.EndCommitTimeout, 504, 102)
 	}
 	s.epoch = firstEpoch
 	s.void(now)
@@ -321,13 +324,13 @@ func (s *setup) void(now time.Time) {
 
 // refuseHere answers a call that the state machine has not seen, and has it
 // reported to the cluster in a batch.
-func (s *setup) refuseHere(status int, reason fsm.EndReason, start *fsm.StartCall) {
+func (s *setup) refuseHere(status int, reason core.EndReason, start *calls.StartCall) {
 	wait := time.Duration(0)
-	if reason == fsm.EndOverload {
+	if reason == core.EndOverload {
 		wait = s.kit.cfg.RetryAfter
 	}
 	s.refuse(status, causeOf(status), wait)
-	r := fsm.Refused{Source: fsmAddr(s.invite.Source.Addr), Reason: reason, Count: 1, Status: uint16(status), Detail: s.teardown.detail}
+	r := calls.Refused{Source: fsmAddr(s.invite.Source.Addr), Reason: reason, Count: 1, Status: uint16(status), Detail: s.teardown.detail}
 	if start != nil {
 		r.Caller, r.Callee = start.Caller, start.Callee
 		s.phase = over
@@ -389,8 +392,8 @@ func (s *setup) inviteRecord() []byte {
 }
 
 // callerFlow is the way that the caller's INVITE has come by.
-func (s *setup) callerFlow() fsm.Flow {
-	f := fsm.Flow{ServiceAddr: s.listener.ip.String(), Peer: fsmAddr(s.invite.Source.Addr)}
+func (s *setup) callerFlow() directory.Flow {
+	f := directory.Flow{ServiceAddr: s.listener.ip.String(), Peer: fsmAddr(s.invite.Source.Addr)}
 	if s.invite.Source.Transport.Stream() {
 		f.ID = strconv.FormatUint(uint64(s.invite.Conn), 10)
 	}

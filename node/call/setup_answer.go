@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -31,7 +32,7 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 		// Somebody may be listening there: another callee would be the second one.
 		s.note(slog.LevelWarn, "answer makes no dialog that can be kept", "gateway", t.cdr.Gateway, "err", err)
 		s.hunt.endFork(res, t.offerless)
-		s.teardown.abandon(now, fsm.EndFailed, 502, 38)
+		s.teardown.abandon(now, core.EndFailed, 502, 38)
 		return
 	}
 	candidate := &s.plan.Candidates[t.candidate]
@@ -48,7 +49,7 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 		s.note(slog.LevelWarn, "answer has unusable sdp", "gateway", t.cdr.Gateway, "err", err)
 		s.teardown.explain("%s", sdpDetail("callee at gateway "+t.cdr.Gateway, err))
 		b.sendBye(nil)
-		s.teardown.abandon(now, fsm.EndRejected, 488, 88)
+		s.teardown.abandon(now, core.EndRejected, 488, 88)
 		return
 	}
 	s.dialogA()
@@ -90,12 +91,12 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 }
 
 func (s *setup) proposeAnswer(now time.Time, t *attempt) {
-	body := &fsm.AnswerCall{
+	body := &calls.AnswerCall{
 		Call: s.id, Epoch: s.epoch, Candidate: t.candidate, Codec: s.media.codec,
 		PeerMedia: fsmAddr(s.media.rtp[media.B]), Attempts: s.hunt.records(),
 	}
 	body.DialogA, body.DialogB, body.Media = s.journal.record(t)
-	s.journal.dropQueued(fsm.KindProgress)
+	s.journal.dropQueued(core.KindProgress)
 	s.journal.commit(now, cluster.PriorityUrgent, body)
 }
 
@@ -108,10 +109,10 @@ func (s *setup) answered(now time.Time, ev committed) {
 	case ev.err != nil:
 		s.answerTimedOut(now)
 		return
-	case ev.result.Code == fsm.StaleEpoch:
+	case ev.result.Code == core.StaleEpoch:
 		s.drop()
 		return
-	case ev.result.Code != fsm.OK:
+	case ev.result.Code != core.OK:
 		s.lostAnswer(now, ev.result.Code)
 		return
 	}
@@ -178,7 +179,7 @@ func (s *setup) forget() {
 }
 
 // lostAnswer runs when the call was ended or won by another candidate before our commit.
-func (s *setup) lostAnswer(now time.Time, code fsm.Code) {
+func (s *setup) lostAnswer(now time.Time, code core.Code) {
 	s.note(slog.LevelInfo, "answer came too late", "code", code)
 	s.count(Failed)
 	s.answerBy.stop()
@@ -199,7 +200,7 @@ func (s *setup) answerTimedOut(now time.Time) {
 	s.count(Unanswerable)
 	s.legs[media.B].sendBye(nil)
 	s.refuse(504, 102, 0)
-	s.teardown.fail(now, fsm.EndCommitTimeout, 504, 102)
+	s.teardown.fail(now, core.EndCommitTimeout, 504, 102)
 }
 
 // callerCanceled takes the caller's CANCEL. Once B's 200 is here the answer wins: the caller
@@ -209,12 +210,12 @@ func (s *setup) callerCanceled(now time.Time, ev canceled) {
 	case starting:
 		s.count(Canceled)
 		s.refuse(487, 0, 0)
-		s.teardown.giveUp(now, fsm.EndCanceled, 487, peerCause(ev.cancel.Headers))
+		s.teardown.giveUp(now, core.EndCanceled, 487, peerCause(ev.cancel.Headers))
 	case hunting:
 		s.count(Canceled)
 		s.hunt.cancelPending(sip.PassedHeaders(ev.cancel.Headers)...)
-		s.teardown.finish(now, &fsm.EndCall{
-			How: fsm.EndFact, Reason: fsm.EndCanceled, By: fsm.ByCaller,
+		s.teardown.finish(now, &calls.EndCall{
+			How: calls.EndFact, Reason: core.EndCanceled, By: core.ByCaller,
 			SIPStatus: 487, Q850: peerCause(ev.cancel.Headers),
 		}, now)
 	case talking:
@@ -270,7 +271,7 @@ func (s *setup) ackMissing(now time.Time) {
 		return
 	}
 	if there || s.phase != talking {
-		s.teardown.decide(now, fsm.EndTimeout)
+		s.teardown.decide(now, core.EndTimeout)
 		return
 	}
 	s.count(Unacknowledged)

@@ -5,7 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -33,7 +34,7 @@ func (s *setup) answerEarly(now time.Time, ev request) {
 	if err != nil {
 		s.note(slog.LevelWarn, "answer in prack is unusable", "err", err)
 		s.deny(ev, sdpStatus(err))
-		s.teardown.decide(now, fsm.EndMalformed)
+		s.teardown.decide(now, core.EndMalformed)
 		return
 	}
 	s.late, s.settled18x, s.offer = false, true, ev.req.Body
@@ -71,7 +72,7 @@ type progress struct {
 func (s *setup) wantsReliable() bool {
 	mode := s.plan.Profile.Reliable
 	demands := s.pass.HasTag("Require", sip.Tag100rel)
-	return demands || mode == fsm.SupportRequired && s.pass.HasTag("Supported", sip.Tag100rel)
+	return demands || mode == directory.SupportRequired && s.pass.HasTag("Supported", sip.Tag100rel)
 }
 
 // sendProgress passes a 18x on to the caller.
@@ -125,10 +126,10 @@ func (s *setup) retransmit(now time.Time) {
 		p.held, s.final = false, false
 		s.refuse(504, 102, 0)
 		s.legs[media.A].closed = true
-		s.teardown.fail(now, fsm.EndCommitTimeout, 504, 102)
+		s.teardown.fail(now, core.EndCommitTimeout, 504, 102)
 	default:
 		s.hunt.cancelPending()
-		s.teardown.abandon(now, fsm.EndTimeout, 504, 102)
+		s.teardown.abandon(now, core.EndTimeout, 504, 102)
 	}
 }
 

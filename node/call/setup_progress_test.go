@@ -5,7 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
@@ -190,7 +191,7 @@ func TestPrackOfCaller(t *testing.T) {
 		if w.caller.final().Status != 504 || w.one.count(sip.CANCEL) != 1 {
 			t.Errorf("caller got %v, callee %d CANCELs", w.caller.statuses(), w.one.count(sip.CANCEL))
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Reason != fsm.EndTimeout {
+		if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Reason != core.EndTimeout {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
@@ -375,8 +376,8 @@ func TestPrackOfForks(t *testing.T) {
 // refuses them is a failed gateway.
 func TestExtensionsByProfile(t *testing.T) {
 	bubble(t, "off, and required", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *fsm.Profile) { p.Reliable, p.Timer = fsm.SupportRequired, fsm.SupportRequired })
-		w.ledger.profile(t, "gw2", func(p *fsm.Profile) { p.Reliable, p.Timer = fsm.SupportOff, fsm.SupportOff })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Reliable, p.Timer = directory.SupportRequired, directory.SupportRequired })
+		w.ledger.profile(t, "gw2", func(p *directory.Profile) { p.Reliable, p.Timer = directory.SupportOff, directory.SupportOff })
 		w.caller.call("4420")
 		settle()
 		second, _ := w.two.last(sip.INVITE)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
@@ -23,7 +25,7 @@ const (
 
 // item is one event in a shard's mailbox.
 type item struct {
-	id       fsm.CallID
+	id       core.CallID
 	listener *Listener // that it came through; nil: none
 	ev       event
 	fresh    bool // opens a call
@@ -41,8 +43,8 @@ type shard struct {
 	mail []item
 
 	// Only the shard's goroutine touches what follows.
-	calls   map[fsm.CallID]*entry
-	parked  map[fsm.CallID][]item // messages that wait for a host name, see resolve.go
+	calls   map[core.CallID]*entry
+	parked  map[core.CallID][]item // messages that wait for a host name, see resolve.go
 	alarms  alarms
 	local   []item // events that executing an action brought about
 	retired retirees
@@ -59,8 +61,8 @@ type entry struct {
 
 func newShard(c *Control) *shard {
 	return &shard{
-		control: c, kit: kit{cfg: &c.cfg, names: c.names, plain: &fsm.Profile{}, trunks: &c.trunks},
-		wake: make(chan struct{}, 1), calls: map[fsm.CallID]*entry{}, parked: map[fsm.CallID][]item{},
+		control: c, kit: kit{cfg: &c.cfg, names: c.names, plain: &directory.Profile{}, trunks: &c.trunks},
+		wake: make(chan struct{}, 1), calls: map[core.CallID]*entry{}, parked: map[core.CallID][]item{},
 	}
 }
 
@@ -277,7 +279,7 @@ func (s *shard) add(call *Call) *entry {
 
 // step lets an event happen to a call, executes what follows from it, and keeps
 // timer, bounds and the table in line with the call.
-func (s *shard) step(id fsm.CallID, e *entry, ev event) {
+func (s *shard) step(id core.CallID, e *entry, ev event) {
 	now := time.Now()
 	for _, a := range e.call.step(now, ev) {
 		s.execute(e.call, a)
@@ -290,7 +292,7 @@ func (s *shard) step(id fsm.CallID, e *entry, ev event) {
 	s.alarms.update(e, e.call.nextDeadline())
 }
 
-func (s *shard) forget(id fsm.CallID, e *entry) {
+func (s *shard) forget(id core.CallID, e *entry) {
 	s.alarms.update(e, time.Time{})
 	s.countPending(e, false)
 	e.call.media.free()

@@ -4,7 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 )
 
@@ -24,7 +25,7 @@ const maxAsking = 1024
 
 // retired is the relay session of a call that has left.
 type retired struct {
-	id      fsm.CallID
+	id      core.CallID
 	session *media.Session
 	relayed uint64    // packets, at the last look
 	look    time.Time // when it is looked at next
@@ -35,7 +36,7 @@ type retired struct {
 // the others.
 type retirees []retired
 
-func (r *retirees) add(id fsm.CallID, session *media.Session, now time.Time) {
+func (r *retirees) add(id core.CallID, session *media.Session, now time.Time) {
 	*r = append(*r, retired{
 		id: id, session: session, relayed: session.Relayed(), look: now.Add(retireQuiet), end: now.Add(retireMax),
 	})
@@ -60,7 +61,7 @@ func (r *retirees) expire(now time.Time) {
 }
 
 // close closes the session of one call at once.
-func (r *retirees) close(id fsm.CallID) {
+func (r *retirees) close(id core.CallID) {
 	*r = slices.DeleteFunc(*r, func(left retired) bool {
 		if left.id == id {
 			left.session.Close() //nolint:errcheck // nothing follows from it
@@ -95,7 +96,7 @@ func (s *shard) addOrphan(ev orphaned) *entry {
 		c.log.Warn("legs of an ended call are not notified", "call", idText(o.ID), "err", err)
 		return nil
 	}
-	if o.Notified&fsm.LegA == 0 && call.takeover.mayWait(ev.record, ev.at) {
+	if o.Notified&calls.LegA == 0 && call.takeover.mayWait(ev.record, ev.at) {
 		if call.setup.tx, err = call.listener.endpoint.Load().Restore(call.setup.invite); err != nil {
 			c.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
 		}

@@ -4,7 +4,8 @@ import (
 	"log/slog"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 )
 
@@ -13,7 +14,7 @@ import (
 // failover target has to do, too.
 type steering struct {
 	*Call
-	vacancy fsm.Legs    // the side without a party
+	vacancy calls.Legs  // the side without a party
 	orders  *ordersDone // nil: no order has touched the call
 
 	followAt deadline // the record is looked at again
@@ -23,9 +24,9 @@ type steering struct {
 // ordersDone is how far the owner has followed the record.
 type ordersDone struct {
 	voice    voice
-	playing  [2]fsm.Playback // by side
-	settled  bool            // the rest of the call is free
-	markedBy time.Time       // see awaitsMarks; zero: it has not run
+	playing  [2]calls.Playback // by side
+	settled  bool              // the rest of the call is free
+	markedBy time.Time         // see awaitsMarks; zero: it has not run
 }
 
 func (st *steering) advance(now time.Time) {
@@ -55,11 +56,11 @@ func (st *steering) follow(now time.Time) {
 		return
 	}
 	k, logTime := rec.Controlled(), st.kit.cfg.Records.LogTime()
-	local := func(t fsm.Time) time.Time { return now.Add(t.Sub(logTime)) }
+	local := func(t core.Time) time.Time { return now.Add(t.Sub(logTime)) }
 	if st.phase == hunting {
 		if k.Deserted != 0 {
 			st.count(Canceled)
-			st.teardown.failBy(now, fsm.ByCaller, fsm.EndCanceled, 487, 0)
+			st.teardown.failBy(now, core.ByCaller, core.EndCanceled, 487, 0)
 		}
 		return
 	}
@@ -71,7 +72,7 @@ func (st *steering) follow(now time.Time) {
 	if k.Vacant != 0 {
 		st.bridge(now, &rec)
 	}
-	end := &fsm.EndCall{How: fsm.EndDecision, Reason: fsm.EndNormal, By: fsm.ByServer}
+	end := &calls.EndCall{How: calls.EndDecision, Reason: core.EndNormal, By: core.ByServer}
 	switch played := local(k.Playback.Ends(rec.Answered)); {
 	case k.Deserted != 0:
 		end.Detail = "the call that it was connected with has ended, failed or been transferred"
@@ -81,21 +82,21 @@ func (st *steering) follow(now time.Time) {
 		st.play(k.Playback, played)
 	case k.Playback.HangUp:
 		st.teardown.finish(now, end, now)
-	case k.Pending != fsm.CallID{} && k.Vacant != 0 && (k.Peer == k.Pending || k.Peer == fsm.CallID{}):
-		st.play(fsm.Playback{Sound: ringback, To: ^k.Vacant, Length: fsm.LongestPlayback}, now.Add(fsm.LongestPlayback))
+	case k.Pending != core.CallID{} && k.Vacant != 0 && (k.Peer == k.Pending || k.Peer == core.CallID{}):
+		st.play(calls.Playback{Sound: ringback, To: ^k.Vacant, Length: calls.LongestPlayback}, now.Add(calls.LongestPlayback))
 	default:
-		st.play(fsm.Playback{}, now)
+		st.play(calls.Playback{}, now)
 	}
 }
 
 // bridge releases the party that the record has no more, and connects the other one with the peer.
-func (st *steering) bridge(now time.Time, rec *fsm.Call) {
+func (st *steering) bridge(now time.Time, rec *calls.Call) {
 	k := rec.Control
 	gone := &st.legs[partyWithout(k.Vacant).Other()]
 	if !gone.closed { // a failover target repeats the BYE, since it cannot know
 		st.offers.abort()
 		gone.acked = true
-		gone.sendBye(reasonHeader(fsm.EndTransferred))
+		gone.sendBye(reasonHeader(core.EndTransferred))
 		st.vacate(k.Vacant)
 		st.resume(now, gone.other())
 	}
@@ -114,7 +115,7 @@ func (st *steering) bridge(now time.Time, rec *fsm.Call) {
 }
 
 // vacate makes a side one that is neither waited for nor sent anything.
-func (st *steering) vacate(vacant fsm.Legs) {
+func (st *steering) vacate(vacant calls.Legs) {
 	st.vacancy = vacant
 	party := partyWithout(vacant)
 	l := &st.legs[party.Other()]
@@ -138,7 +139,7 @@ func (st *steering) resume(now time.Time, l *leg) {
 const ringback = "(ringback)"
 
 // play has each party hear what it should until a time, unless it does already.
-func (st *steering) play(p fsm.Playback, until time.Time) {
+func (st *steering) play(p calls.Playback, until time.Time) {
 	v := st.orders.voice
 	if st.media.session == nil || !media.Playable(v.codec) {
 		return
@@ -146,7 +147,7 @@ func (st *steering) play(p fsm.Playback, until time.Time) {
 	for i := range st.legs {
 		l, want := &st.legs[i], p
 		if p.To&l.bit() == 0 || l.vacant() {
-			want = fsm.Playback{}
+			want = calls.Playback{}
 		}
 		if want != st.orders.playing[i] {
 			st.orders.playing[i] = want
@@ -163,7 +164,7 @@ func (st *steering) sound(name string) media.Sound {
 		return ""
 	case ringback:
 		return media.Ringback()
-	case fsm.SoundTone:
+	case calls.SoundTone:
 		return media.Tone()
 	}
 	sound, ok := st.kit.cfg.Records.Sound(name)
@@ -174,8 +175,8 @@ func (st *steering) sound(name string) media.Sound {
 }
 
 // partyWithout returns the side that has a party when the other one is vacant.
-func partyWithout(vacant fsm.Legs) media.Side {
-	if vacant == fsm.LegA {
+func partyWithout(vacant calls.Legs) media.Side {
+	if vacant == calls.LegA {
 		return media.B
 	}
 	return media.A

@@ -9,6 +9,10 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/sip"
 )
 
@@ -24,14 +28,14 @@ func TestEachMomentOfControl(t *testing.T) {
 			s.books("c2 gw2 normal", "c1 gw1 normal")
 		},
 		"callback, the second party is busy": func(s *stage) {
-			s.order(&fsm.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
+			s.order(&calls.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
 			s.pickUp(s.one, 200)
 			s.pickUp(s.two, 486)
 			s.released(s.one)
 			s.books("c2 gw2 busy", "c1 gw1 normal")
 		},
 		"announcement": func(s *stage) {
-			s.order(&fsm.Originate{First: via("gw1", "c1"), Playback: fsm.Playback{Sound: fsm.SoundTone, Times: 4, HangUp: true}})
+			s.order(&calls.Originate{First: via("gw1", "c1"), Playback: calls.Playback{Sound: calls.SoundTone, Times: 4, HangUp: true}})
 			s.pickUp(s.one, 200)
 			s.hears(s.one, nil)
 			s.released(s.one)
@@ -42,11 +46,11 @@ func TestEachMomentOfControl(t *testing.T) {
 		},
 		"play, transfer of the caller": func(s *stage) {
 			id := s.established()
-			s.order(&fsm.Play{Call: id, Playback: fsm.Playback{Sound: fsm.SoundTone, Times: 60, To: fsm.LegA}})
+			s.order(&calls.Play{Call: id, Playback: calls.Playback{Sound: calls.SoundTone, Times: 60, To: calls.LegA}})
 			s.hears(s.caller, nil)
 			s.hears(s.one, s.caller)
-			s.order(&fsm.Play{Call: id})
-			s.order(&fsm.TransferCall{Call: id, To: via("gw2", "")})
+			s.order(&calls.Play{Call: id})
+			s.order(&calls.TransferCall{Call: id, To: via("gw2", "")})
 			s.converse(s.caller, s.one)
 			s.pickUp(s.two, 200)
 			s.released(s.one)
@@ -57,7 +61,7 @@ func TestEachMomentOfControl(t *testing.T) {
 		"blind transfer of the callee, who is on hold": func(s *stage) {
 			id := s.established()
 			s.hold(s.caller)
-			s.order(&fsm.TransferCall{Call: id, Keep: fsm.ByCallee, To: via("gw2", "c2"), Blind: true})
+			s.order(&calls.TransferCall{Call: id, Keep: core.ByCallee, To: via("gw2", "c2"), Blind: true})
 			s.released(s.caller)
 			s.pickUp(s.two, 200)
 			s.converse(s.one, s.two)
@@ -70,29 +74,29 @@ func TestEachMomentOfControl(t *testing.T) {
 	})
 }
 
-func via(gateway, account string) fsm.Dial {
-	return fsm.Dial{Account: account, Caller: "4930123", Callee: "4421", Gateway: gateway}
+func via(gateway, account string) calls.Dial {
+	return calls.Dial{Account: account, Caller: "4930123", Callee: "4421", Gateway: gateway}
 }
 
 // takeOrders gives the node its service address, and the world a second customer.
 func (w *world) takeOrders() {
-	w.ledger.must(w.t, &fsm.NodeUp{
+	w.ledger.must(w.t, &members.NodeUp{
 		Node: "n1", Incarnation: w.ledger.incarnation() + 1, Level: fsm.Level,
-		Addresses: []fsm.ServiceAddress{{IP: netipAddr(nodeAddr).Addr().String()}},
+		Addresses: []members.ServiceAddress{{IP: netipAddr(nodeAddr).Addr().String()}},
 	})
-	w.ledger.must(w.t, &fsm.Put{Record: &fsm.Account{ID: "c2", Type: fsm.Client, Currency: "EUR", RateTable: "retail"}})
-	w.ledger.must(w.t, &fsm.TopUp{Account: "c2", Amount: 10_000_000})
+	w.ledger.must(w.t, &fsm.Put{Record: &ledger.Account{ID: "c2", Type: ledger.Client, Currency: "EUR", RateTable: "retail"}})
+	w.ledger.must(w.t, &ledger.TopUp{Account: "c2", Amount: 10_000_000})
 }
 
 // order commits what an operator has asked any node for.
-func (s *stage) order(body fsm.Body) fsm.CallID {
+func (s *stage) order(body core.Body) core.CallID {
 	s.t.Helper()
 	s.event(fmt.Sprint("order ", body.Kind()))
 	return s.ledger.must(s.t, body).Call
 }
 
 // established brings an ordinary call up. Its moments are those of TestEachMoment.
-func (s *stage) established() fsm.CallID {
+func (s *stage) established() core.CallID {
 	s.mu.Lock()
 	at := s.at
 	s.at = 0
@@ -106,9 +110,9 @@ func (s *stage) established() fsm.CallID {
 }
 
 // callBack connects the two gateways, and returns the first call.
-func (s *stage) callBack() fsm.CallID {
+func (s *stage) callBack() core.CallID {
 	s.t.Helper()
-	id := s.order(&fsm.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
+	id := s.order(&calls.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
 	s.pickUp(s.one, 200)
 	s.hears(s.one, nil)
 	s.pickUp(s.two, 200)
@@ -194,7 +198,7 @@ func (s *stage) books(want ...string) {
 		s.t.Errorf("CDRs %q, want %q", got, want)
 	}
 	for id, funds := range left {
-		if a, _ := s.ledger.state.Account(id); a.Balance.Funds != funds || a.Balance.Reserved != 0 {
+		if a, _ := s.ledger.state.Ledger.Account(id); a.Balance.Funds != funds || a.Balance.Reserved != 0 {
 			s.t.Errorf("%s has %+v, want %s", id, a.Balance, funds)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -20,23 +21,23 @@ const maxForwards = 70
 
 // inviteOf returns the INVITE of a record. A call that an order has opened gets one that stands
 // in for the caller's, so that it hunts as all calls do.
-func inviteOf(rec *fsm.Call) (inviteRecord, error) {
+func inviteOf(rec *calls.Call) (inviteRecord, error) {
 	if !unprepared(rec) {
 		return readInvite(rec.Invite)
 	}
 	ip, err := netip.ParseAddr(rec.ServiceAddr)
-	here := sip.Peer{Addr: netip.AddrPortFrom(ip, fsm.SIPPort)}
+	here := sip.Peer{Addr: netip.AddrPortFrom(ip, core.SIPPort)}
 	return inviteRecord{listener: ip, invite: sip.InviteState{
 		From: from("", rec.Caller, hostOf(ip)), To: from("", rec.Callee, hostOf(ip)), MaxForwards: maxForwards + 1, Source: here, ReplyTo: here,
 	}}, err
 }
 
 // unprepared reports a call that an order has opened and for which no owner has dialled.
-func unprepared(rec *fsm.Call) bool { return rec.Control != nil && len(rec.Invite) == 0 }
+func unprepared(rec *calls.Call) bool { return rec.Control != nil && len(rec.Invite) == 0 }
 
 // prepare commits what StartCall has of other calls: offer, ports and the salt of the keys. Only
 // then is the callee dialled, so that a failover target repeats the very same INVITE.
-func (st *steering) prepare(now time.Time, rec *fsm.Call) {
+func (st *steering) prepare(now time.Time, rec *calls.Call) {
 	st.phase, st.takeover.displaced = hunting, nil
 	st.count(Received)
 	st.setup.offer, st.setup.late = media.PlayableOffer(st.listener.ip), false
@@ -44,17 +45,17 @@ func (st *steering) prepare(now time.Time, rec *fsm.Call) {
 		v, err := voiceOf(&peer)
 		if err != nil {
 			st.teardown.explain("the other call cannot be bridged: %v", err)
-			st.teardown.abandon(now, fsm.EndFailed, 488, 88)
+			st.teardown.abandon(now, core.EndFailed, 488, 88)
 			return
 		}
 		st.setup.offer = v.offer
-		if r, err := readInvite(peer.Invite); err == nil && peer.Controlled().Keep == fsm.ByCaller && readIdentity(r.invite.From, r.invite.To, r.pass).private {
+		if r, err := readInvite(peer.Invite); err == nil && peer.Controlled().Keep == core.ByCaller && readIdentity(r.invite.From, r.invite.To, r.pass).private {
 			st.setup.pass.Add("Privacy", "id") // a transfer does not reveal a withheld number
 		}
 	}
 	st.media.reserve()
 	rand.Read(st.media.salt[:]) // never fails
-	st.journal.commit(now, cluster.PriorityUrgent, &fsm.UpdateLegs{
+	st.journal.commit(now, cluster.PriorityUrgent, &calls.UpdateLegs{
 		Call: st.id, Epoch: st.epoch, ServiceAddr: st.listener.ip.String(), Invite: st.setup.inviteRecord(), Offer: st.setup.offer,
 	})
 }
@@ -63,14 +64,14 @@ func (st *steering) prepare(now time.Time, rec *fsm.Call) {
 func (st *steering) prepared(now time.Time, ev committed) {
 	switch {
 	case st.phase != hunting:
-	case ev.err == nil && ev.result.Code == fsm.OK:
+	case ev.err == nil && ev.result.Code == core.OK:
 		st.count(Placed)
 		st.hunt.proceed(now)
-	case ev.result.Code == fsm.StaleEpoch:
+	case ev.result.Code == core.StaleEpoch:
 		st.drop()
 	default:
 		st.note(slog.LevelWarn, "call is not dialled", "code", ev.result.Code, "err", ev.err)
-		st.teardown.abandon(now, fsm.EndCommitTimeout, 504, 102)
+		st.teardown.abandon(now, core.EndCommitTimeout, 504, 102)
 	}
 }
 
@@ -87,14 +88,14 @@ var (
 )
 
 // voiceOf reads the voice of an answered call, or says why we cannot take part in it.
-func voiceOf(rec *fsm.Call) (voice, error) {
+func voiceOf(rec *calls.Call) (voice, error) {
 	streams, err := media.ReadStreams(rec.Media)
 	if err != nil {
 		return voice{}, errNotRelayed
 	}
 	k, dialogs := rec.Controlled(), [2][]byte{rec.DialogA, rec.DialogB}
 	side := partyWithout(k.Vacant)
-	if k.Keep == fsm.ByCallee {
+	if k.Keep == core.ByCallee {
 		side = media.B
 	}
 	party, errParty := readLeg(dialogs[side])
@@ -123,7 +124,7 @@ func voiceOf(rec *fsm.Call) (voice, error) {
 
 // Codec returns the codec of an answered call, or why the call can neither be played to nor
 // bridged.
-func Codec(rec *fsm.Call) (string, error) {
+func Codec(rec *calls.Call) (string, error) {
 	v, err := voiceOf(rec)
 	return v.codec, err
 }

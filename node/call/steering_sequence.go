@@ -4,7 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 )
 
 // The relay renumbers the RTP to a party who hears several sources in turn. A failover target
@@ -23,12 +24,12 @@ const (
 
 // sequenceMark is the RTP sequence number towards a party at a time; zero: none is known.
 type sequenceMark struct {
-	at     fsm.Time
+	at     core.Time
 	number uint16
 }
 
 // awaitsMarks reports that a party has to keep its source until its first mark is committed.
-func (st *steering) awaitsMarks(now time.Time, rec *fsm.Call) bool {
+func (st *steering) awaitsMarks(now time.Time, rec *calls.Call) bool {
 	o := st.orders
 	if o.voice.codec == "" || st.media.session == nil {
 		return false
@@ -48,7 +49,7 @@ func (st *steering) unmarked() bool {
 }
 
 // resumeSequences goes on above all that a former owner can have sent.
-func (st *steering) resumeSequences(rec *fsm.Call) {
+func (st *steering) resumeSequences(rec *calls.Call) {
 	for i := range st.legs {
 		l := &st.legs[i]
 		if l.mark.at == 0 && l.other().dialog.CallID == "" {

@@ -8,6 +8,10 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -15,14 +19,14 @@ import (
 func TestControl(t *testing.T) {
 	for name, story := range map[string]func(*stage){
 		"a transfer that fails changes nothing": func(s *stage) {
-			s.order(&fsm.TransferCall{Call: s.established(), To: via("gw2", "")})
+			s.order(&calls.TransferCall{Call: s.established(), To: via("gw2", "")})
 			s.pickUp(s.two, 486)
 			s.converse(s.caller, s.one)
 			s.part(s.one, s.caller)
 			s.books("c1 gw2 busy", "c1 gw1 normal")
 		},
 		"the first party hangs up while the second rings": func(s *stage) {
-			s.order(&fsm.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
+			s.order(&calls.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
 			s.pickUp(s.one, 200)
 			s.pickUp(s.two, 180)
 			s.one.sendBye()
@@ -32,8 +36,8 @@ func TestControl(t *testing.T) {
 		"the second number is blocked while the first rings": func(s *stage) {
 			second := via("gw2", "c2")
 			second.Callee = "442299"
-			s.order(&fsm.Originate{First: via("gw1", "c1"), Second: second})
-			s.order(&fsm.PutBlacklistEntry{BlacklistEntry: fsm.BlacklistEntry{Number: "442299", List: fsm.NoAnswer}})
+			s.order(&calls.Originate{First: via("gw1", "c1"), Second: second})
+			s.order(&fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: "442299", List: fraud.NoAnswer}})
 			s.pickUp(s.one, 200)
 			s.released(s.one)
 			if s.two.count(sip.INVITE) > 0 {
@@ -41,8 +45,8 @@ func TestControl(t *testing.T) {
 			}
 		},
 		"a callback is transferred": func(s *stage) {
-			s.order(&fsm.Put{Record: &fsm.RoutingGateway{ID: "gw3", Account: "v1", Prefixes: []string{"1"}, Disabled: true, Addrs: []fsm.Addr{fsmAddr(s.caller.addr)}}})
-			s.order(&fsm.TransferCall{Call: s.callBack(), To: via("gw3", "")})
+			s.order(&fsm.Put{Record: &directory.RoutingGateway{ID: "gw3", Account: "v1", Prefixes: []string{"1"}, Disabled: true, Addrs: []core.Addr{fsmAddr(s.caller.addr)}}})
+			s.order(&calls.TransferCall{Call: s.callBack(), To: via("gw3", "")})
 			s.pickUp(s.caller, 200)
 			s.released(s.two)
 			s.converse(s.one, s.caller)
@@ -50,7 +54,7 @@ func TestControl(t *testing.T) {
 			s.books("c2 gw2 normal", "c1 gw1 normal", "c1 gw3 normal")
 		},
 		"an operator ends one of two calls": func(s *stage) {
-			s.order(&fsm.EndCall{Call: s.callBack(), Epoch: 1, How: fsm.EndDecision, Reason: fsm.EndOperator, By: fsm.ByServer})
+			s.order(&calls.EndCall{Call: s.callBack(), Epoch: 1, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer})
 			s.released(s.one)
 			s.released(s.two)
 			s.books("c1 gw1 operator", "c2 gw2 normal")
@@ -71,13 +75,13 @@ func TestControl(t *testing.T) {
 			s.part(s.one, s.two)
 		},
 		"a test call cannot be kept up": func(s *stage) {
-			id := s.order(&fsm.Originate{First: via("gw1", "c1"), Playback: fsm.Playback{Sound: fsm.SoundTone, HangUp: true}})
+			id := s.order(&calls.Originate{First: via("gw1", "c1"), Playback: calls.Playback{Sound: calls.SoundTone, HangUp: true}})
 			s.pickUp(s.one, 200)
-			s.ledger.apply(&fsm.Play{Call: id}, time.Now())
+			s.ledger.apply(&calls.Play{Call: id}, time.Now())
 			s.released(s.one)
 		},
 		"a callback follows to another address while the second party rings": func(s *stage) {
-			s.order(&fsm.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
+			s.order(&calls.Originate{First: via("gw1", "c1"), Second: via("gw2", "c2")})
 			s.pickUp(s.one, 200)
 			s.pickUp(s.two, 180)
 			s.mu.Lock()
@@ -92,7 +96,7 @@ func TestControl(t *testing.T) {
 			s.books("c2 gw2 normal", "c1 gw1 normal")
 		},
 		"a bridge follows to another address": func(s *stage) {
-			s.order(&fsm.TransferCall{Call: s.established(), To: via("gw2", "")})
+			s.order(&calls.TransferCall{Call: s.established(), To: via("gw2", "")})
 			s.pickUp(s.two, 200)
 			s.released(s.one)
 			s.displace()
@@ -107,7 +111,7 @@ func TestControl(t *testing.T) {
 // transfer connects the caller of the only call with the second gateway.
 func (w *world) transfer() {
 	w.t.Helper()
-	w.ledger.must(w.t, &fsm.TransferCall{Call: w.ledger.live()[0].ID, To: fsm.Dial{Callee: "4421", Gateway: "gw2"}})
+	w.ledger.must(w.t, &calls.TransferCall{Call: w.ledger.live()[0].ID, To: calls.Dial{Callee: "4421", Gateway: "gw2"}})
 	settle()
 	w.two.says(200, true)
 	settle()
@@ -173,8 +177,8 @@ func TestCodecOfCallsBeyondReach(t *testing.T) {
 			w.one.sdp, _ = secured(w.t, w.one.sdp, 1, media.SuiteAES128SHA80)
 		},
 		errNotRelayed: func(w *world) {
-			g, _ := w.ledger.state.RoutingGateway("gw1")
-			g.Media = fsm.MediaOff
+			g, _ := w.ledger.state.Directory.RoutingGateway("gw1")
+			g.Media = directory.MediaOff
 			w.ledger.must(w.t, &fsm.Put{Record: &g})
 		},
 	} {

@@ -9,6 +9,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -267,7 +270,7 @@ type bench struct {
 	attempt *attempt
 	legs    [2]*sip.ServerTx // transactions of the BYEs
 	quota   uint32
-	media   fsm.MediaMode
+	media   directory.MediaMode
 }
 
 func newBench(t testing.TB) *bench {
@@ -302,11 +305,11 @@ func newBench(t testing.TB) *bench {
 type nobody struct{}
 
 func (nobody) Submit(Command, func(fsm.Result, error)) {}
-func (nobody) Put(fsm.Body, time.Time) error           { return nil }
-func (nobody) Call(fsm.CallID) (fsm.Call, bool)        { return fsm.Call{}, false }
-func (nobody) Ended(fsm.CallID) bool                   { return false }
-func (nobody) Sound(string) (fsm.Sound, bool)          { return fsm.Sound{}, false }
-func (nobody) LogTime() fsm.Time                       { return 0 }
+func (nobody) Put(core.Body, time.Time) error          { return nil }
+func (nobody) Call(core.CallID) (calls.Call, bool)     { return calls.Call{}, false }
+func (nobody) Ended(core.CallID) bool                  { return false }
+func (nobody) Sound(string) (calls.Sound, bool)        { return calls.Sound{}, false }
+func (nobody) LogTime() core.Time                      { return 0 }
 
 func (b *bench) check(err error) {
 	b.t.Helper()
@@ -346,7 +349,7 @@ func (b *bench) happen(words string) string {
 	case "bye":
 		ev = b.bye(rest)
 	case "operator":
-		ev = endedElsewhere{reason: fsm.EndOperator}
+		ev = endedElsewhere{reason: core.EndOperator}
 	default:
 		ev = b.response(words)
 	}
@@ -366,26 +369,26 @@ func (b *bench) deadline(name string) time.Time {
 }
 
 func (b *bench) result(code string) fsm.Result {
-	r := fsm.Result{Code: map[string]fsm.Code{
-		"": fsm.OK, "LostRace": fsm.LostRace, "StaleEpoch": fsm.StaleEpoch, "NoMoney": fsm.NoMoney,
-		"NoFunds": fsm.NoFunds, "CallEnded": fsm.CallEnded, "CallExists": fsm.CallExists,
+	r := fsm.Result{Code: map[string]core.Code{
+		"": core.OK, "LostRace": core.LostRace, "StaleEpoch": core.StaleEpoch, "NoMoney": core.NoMoney,
+		"NoFunds": core.NoFunds, "CallEnded": core.CallEnded, "CallExists": core.CallExists,
 	}[code]}
 	if b.call.journal.inflight == nil {
 		return r
 	}
 	switch b.call.journal.inflight.Body.(type) {
-	case *fsm.StartCall:
-		plan := fsm.Plan{Call: b.call.id, Epoch: 1, Account: "c1", Caller: "4930", Callee: "4420", Media: b.media}
+	case *calls.StartCall:
+		plan := calls.Plan{Call: b.call.id, Epoch: 1, Account: "c1", Caller: "4930", Callee: "4420", Media: b.media}
 		for i, gw := range []string{gwOneAddr, gwTwoAddr} {
-			to := fsm.Egress{Gateway: fmt.Sprintf("gw%d", i+1), Addrs: []fsm.Addr{fsmAddr(netip.MustParseAddrPort(gw))}}
-			plan.Candidates = append(plan.Candidates, fsm.Candidate{Egress: &to, Callee: "4420", Caller: "4930"})
+			to := directory.Egress{Gateway: fmt.Sprintf("gw%d", i+1), Addrs: []core.Addr{fsmAddr(netip.MustParseAddrPort(gw))}}
+			plan.Candidates = append(plan.Candidates, calls.Candidate{Egress: &to, Callee: "4420", Caller: "4930"})
 		}
 		r.Plan = &plan
-	case *fsm.ExtendCall:
+	case *calls.ExtendCall:
 		b.quota++
 	}
-	until := fsm.Time(b.quota) * 30_000_000
-	r.Grant = fsm.Grant{QuotaSeq: b.quota, For: time.Duration(b.quota) * 30 * time.Second, Until: until, Next: until - 10_000_000}
+	until := core.Time(b.quota) * 30_000_000
+	r.Grant = calls.Grant{QuotaSeq: b.quota, For: time.Duration(b.quota) * 30 * time.Second, Until: until, Next: until - 10_000_000}
 	return r
 }
 
@@ -463,12 +466,12 @@ func (b *bench) respondWords(a respond) string {
 	return fmt.Sprintf("B %d BYE", a.res.Status)
 }
 
-func bodyWords(body fsm.Body) string {
+func bodyWords(body core.Body) string {
 	kind := strings.TrimPrefix(fmt.Sprintf("%T", body), "*fsm.")
-	end, ok := body.(*fsm.EndCall)
+	end, ok := body.(*calls.EndCall)
 	if !ok {
 		return kind
 	}
-	how := map[fsm.EndKind]string{fsm.EndFact: "fact", fsm.EndDecision: "decision", fsm.EndVoid: "void"}[end.How]
+	how := map[calls.EndKind]string{calls.EndFact: "fact", calls.EndDecision: "decision", calls.EndVoid: "void"}[end.How]
 	return kind + " " + how + " " + strings.ReplaceAll(end.Reason.String(), " ", "-")
 }

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/sip"
 )
 
@@ -189,7 +189,7 @@ func (s *story) judge() {
 	}
 	s.ledger.mu.Lock()
 	defer s.ledger.mu.Unlock()
-	seen := map[fsm.CallID]int{}
+	seen := map[core.CallID]int{}
 	for _, cdr := range s.ledger.cdrs {
 		if cdr.Amends == 0 {
 			seen[cdr.Call]++

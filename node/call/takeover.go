@@ -9,6 +9,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -57,7 +59,7 @@ var errNotHere = errors.New("service address is not here")
 
 // fromRecord makes the call of a record as far as the record goes; the adopted event then
 // resumes it. listener finds what serves an address, nil if nothing here does.
-func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Call, error) {
+func fromRecord(rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*Call, error) {
 	r, err := inviteOf(rec)
 	if err != nil {
 		return nil, err
@@ -74,7 +76,7 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 	c.setup.invite, c.setup.pass, c.setup.offer, c.setup.replied = r.invite, r.pass, rec.Offer, true
 	c.setup.late = len(rec.Offer) == 0
 	c.epoch, c.media.salt = rec.Epoch, r.salt
-	c.plan = fsm.Plan{
+	c.plan = calls.Plan{
 		Call: rec.ID, Epoch: rec.Epoch, Ingress: rec.Ingress, Account: rec.Account, Caller: rec.Caller, Callee: rec.Callee,
 		Candidates: rec.Candidates, Skipped: rec.Skipped, MaxDuration: rec.MaxLength,
 		Media: rec.MediaMode, Source: rec.Policy, NAT: rec.NAT, Profile: rec.Profile, Ported: rec.Ported,
@@ -101,12 +103,12 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 	}
 	if b := &c.legs[media.B]; c.setup.late && b.sent != nil { // the caller has answered the callee's offer
 		c.setup.late, c.setup.settled18x, c.setup.offer = false, true, b.sent
-		if rec.State == fsm.CallAnswered && b.dialog.InviteSeq <= maxTurns {
+		if rec.State == calls.CallAnswered && b.dialog.InviteSeq <= maxTurns {
 			b.inAck = b.dialog.InviteSeq
 		}
 	}
-	if rec.Controlled().Vacant == fsm.LegA && c.legs[media.A].dialog.CallID == "" {
-		c.steering.vacate(fsm.LegA)
+	if rec.Controlled().Vacant == calls.LegA && c.legs[media.A].dialog.CallID == "" {
+		c.steering.vacate(calls.LegA)
 	}
 	if ip != l.ip {
 		c.takeover.displaced = &displacement{from: ip, media: rec.Media}
@@ -116,10 +118,10 @@ func fromRecord(rec *fsm.Call, k *kit, listener func(netip.Addr) *Listener) (*Ca
 
 // reap ends a call that is ours and whose record cannot be read. It is charged to its last
 // proof of life (RULES.md, rule 12), and its reservation is released.
-func (c *Control) reap(rec *fsm.Call) {
+func (c *Control) reap(rec *calls.Call) {
 	now := time.Now()
-	end := &fsm.EndCall{
-		Call: rec.ID, Epoch: rec.Epoch, How: fsm.EndDecision, Reason: fsm.EndReaped, By: fsm.ByServer, SIPStatus: 503, Q850: 41,
+	end := &calls.EndCall{
+		Call: rec.ID, Epoch: rec.Epoch, How: calls.EndDecision, Reason: core.EndReaped, By: core.ByServer, SIPStatus: 503, Q850: 41,
 	}
 	c.stats.add(Reaped)
 	c.cfg.Proposer.Submit(Command{Priority: cluster.PriorityUrgent, Body: end, Since: now, Until: now.Add(c.cfg.CommitWait)}, func(_ fsm.Result, err error) {
@@ -151,11 +153,11 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 	}
 	b := &tk.legs[media.B]
 	switch {
-	case rec.State == fsm.CallAnswered && b.dialog.CallID != "":
+	case rec.State == calls.CallAnswered && b.dialog.CallID != "":
 		tk.adoptAnswered(now, ev)
 	case tk.displaced != nil:
 		tk.restartSetup(now)
-	case rec.State == fsm.CallRinging && b.dialog.CallID != "":
+	case rec.State == calls.CallRinging && b.dialog.CallID != "":
 		tk.adoptRinging(now, ev)
 	default:
 		tk.adoptStarting(now, rec)
@@ -166,7 +168,7 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 const maxJumps = 1 << 20
 
 // reopenMedia opens the ports that the two sides were sent, or may have been.
-func (tk *takeover) reopenMedia(rec *fsm.Call) {
+func (tk *takeover) reopenMedia(rec *calls.Call) {
 	states, err := announcedStreams(rec)
 	if err == nil && len(states) > 0 {
 		err = tk.media.restoreStreams(states, tk.listener.relay.Reopen)
@@ -181,23 +183,23 @@ func (tk *takeover) reopenMedia(rec *fsm.Call) {
 
 // announcedStreams returns the streams of a record: those that were committed open, or else
 // those that the call has reserved ports for.
-func announcedStreams(rec *fsm.Call) ([]media.StreamState, error) {
+func announcedStreams(rec *calls.Call) ([]media.StreamState, error) {
 	if len(rec.Media) > 0 {
 		return media.ReadStreams(rec.Media)
 	}
 	r, err := readInvite(rec.Invite)
-	if err != nil || rec.State == fsm.CallAnswered || r.ports == [2]uint16{} {
+	if err != nil || rec.State == calls.CallAnswered || r.ports == [2]uint16{} {
 		return nil, err
 	}
 	return append([]media.StreamState{{State: media.State{Port: r.ports}}}, r.secondary...), nil
 }
 
 // mayWait reports that the caller may still wait for a final response.
-func (tk *takeover) mayWait(rec *fsm.Call, at fsm.Time) bool {
-	if rec.Controlled().Vacant == fsm.LegA {
+func (tk *takeover) mayWait(rec *calls.Call, at core.Time) bool {
+	if rec.Controlled().Vacant == calls.LegA {
 		return false
 	}
-	return rec.State != fsm.CallAnswered || !tk.legs[media.A].acked && at.Sub(rec.Answered) < ackTime
+	return rec.State != calls.CallAnswered || !tk.legs[media.A].acked && at.Sub(rec.Answered) < ackTime
 }
 
 // ackAgain is how long a failover target waits for the ACK to a 200 that it repeats, four
@@ -241,7 +243,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	if int(rec.Candidate) < len(rec.Candidates) {
 		tk.credit.limit(&rec.Candidates[rec.Candidate])
 	}
-	tk.credit.setGrant(fsm.Grant{QuotaSeq: rec.QuotaSeq, For: rec.Granted, Last: rec.LastGrant})
+	tk.credit.setGrant(calls.Grant{QuotaSeq: rec.QuotaSeq, For: rec.Granted, Last: rec.LastGrant})
 	if tk.displaced != nil {
 		tk.moveAt.set(tk.listener.control.invites.next(now))
 	}
@@ -265,7 +267,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 }
 
 // keepAttempts restores the CDR's earlier attempts.
-func (tk *takeover) keepAttempts(records []fsm.Attempt) {
+func (tk *takeover) keepAttempts(records []calls.Attempt) {
 	if len(records) == 0 {
 		return
 	}
@@ -275,7 +277,7 @@ func (tk *takeover) keepAttempts(records []fsm.Attempt) {
 }
 
 // spread paces the probes of many calls that are adopted at once.
-func spread(id fsm.CallID) time.Duration {
+func spread(id core.CallID) time.Duration {
 	return time.Duration(uint(id[2])<<8|uint(id[3])) * probeSpread / (1 << 16)
 }
 
@@ -315,7 +317,7 @@ func (tk *takeover) adoptAttempt(now time.Time, candidate, number uint8, seq uin
 	if seq == 0 || seq > maxTurns {
 		return nil
 	}
-	t := &attempt{candidate: candidate, number: number, turn: uint8(seq - 1), restored: true, started: now, cdr: fsm.Attempt{
+	t := &attempt{candidate: candidate, number: number, turn: uint8(seq - 1), restored: true, started: now, cdr: calls.Attempt{
 		Gateway: cand.Gateway, Address: fsmAddr(addr), Callee: cand.Callee, Caller: cand.Caller,
 	}}
 	req, err := tk.hunt.inviteTo(t, cand, addr)
@@ -373,11 +375,11 @@ func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 // again from the candidate that has room for it. The names of legs are the same on every
 // node, so that an INVITE which is out already is only repeated, and its answer comes to us
 // (RULES.md, rule 5): nobody rings twice, and nobody rings alone.
-func (tk *takeover) adoptStarting(now time.Time, rec *fsm.Call) {
+func (tk *takeover) adoptStarting(now time.Time, rec *calls.Call) {
 	tk.phase, tk.hunt.inherited = hunting, true
 	tk.setup.dialogA() // the caller may have had a 18x, and send a PRACK
 	tk.legs[media.B].reset(leg{})
-	if rec.State == fsm.CallStarting {
+	if rec.State == calls.CallStarting {
 		tk.hunt.seized, tk.hunt.next = int(rec.Candidate), place{candidate: int(rec.Candidate)}
 		tk.hunt.restore(rec.Attempts)
 	}

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -57,7 +58,7 @@ func (tk *takeover) restartSetup(now time.Time) {
 	tk.legs[media.B].reset(leg{moved: true})
 	tk.displaced.media = nil
 	if tk.setup.settled18x { // of the caller's answer only the copy with the lost address is left
-		tk.teardown.abandon(now, fsm.EndInternal, 503, 41)
+		tk.teardown.abandon(now, core.EndInternal, 503, 41)
 		return
 	}
 	tk.media.reserve()
@@ -198,7 +199,7 @@ func (tk *takeover) arrivedHere(now time.Time) {
 		return
 	}
 	tk.displaced = nil
-	body := &fsm.UpdateLegs{Call: tk.id, Epoch: tk.epoch, ServiceAddr: tk.listener.ip.String()}
+	body := &calls.UpdateLegs{Call: tk.id, Epoch: tk.epoch, ServiceAddr: tk.listener.ip.String()}
 	body.DialogA, body.DialogB, body.Media = tk.journal.record(nil)
 	tk.journal.changed()
 	tk.journal.commit(now, cluster.PriorityExtend, body)

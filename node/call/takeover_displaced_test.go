@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -94,8 +95,8 @@ func TestDisplacedMedia(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "that went past us stays so", "10", func(t *testing.T, w *world) {
-		g, _ := w.ledger.state.RoutingGateway("gw1")
-		g.Media = fsm.MediaOff
+		g, _ := w.ledger.state.Directory.RoutingGateway("gw1")
+		g.Media = directory.MediaOff
 		w.ledger.must(t, &fsm.Put{Record: &g})
 		w.connect()
 		w.displace()

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
 )
 
 // endOrphan tells the legs of a call that it is over, in place of an owner who died between
@@ -18,10 +18,10 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 	for i := range tk.legs {
 		l := &tk.legs[i]
 		l.dialog.Jump(uint32(min(ev.record.Epoch-1, maxJumps)))
-		answered := ev.record.State == fsm.CallAnswered && l.dialog.CallID != ""
+		answered := ev.record.State == calls.CallAnswered && l.dialog.CallID != ""
 		l.open, l.acked, l.closed = answered, true, o.Notified&l.bit() != 0
 	}
-	if ev.record.State == fsm.CallAnswered {
+	if ev.record.State == calls.CallAnswered {
 		if tk.setup.tx != nil {
 			tk.repeatAnswer(now)
 		}
@@ -36,15 +36,15 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 
 // refuseOrphan ends an unanswered call: whoever may ring is cancelled, and the caller gets its
 // answer.
-func (tk *takeover) refuseOrphan(now time.Time, o *fsm.Orphan) {
-	if o.Notified&fsm.LegB == 0 {
+func (tk *takeover) refuseOrphan(now time.Time, o *calls.Orphan) {
+	if o.Notified&calls.LegB == 0 {
 		tk.cancelPlan(now)
 		tk.setup.late, tk.setup.settled18x = false, false // an orphan keeps no offer, whether it had one or not
 		for _, t := range tk.hunt.attempts {
 			t.offerless = false
 		}
 	}
-	if o.Notified&fsm.LegA == 0 && tk.setup.tx != nil && o.Status >= 300 {
+	if o.Notified&calls.LegA == 0 && tk.setup.tx != nil && o.Status >= 300 {
 		tk.do(respond{tk.setup.tx, refusalTo(&tk.setup.invite, int(o.Status), o.Q850, 0)})
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
@@ -19,9 +22,9 @@ const otherAddr = "10.0.0.9:5060"
 // TestRelayedForTarget: the voice of a call that has another owner is relayed here until
 // it goes there, but not for ever.
 func TestRelayedForTarget(t *testing.T) {
-	for name, leave := range map[string]func(*Control, fsm.CallID){
-		"the call": func(c *Control, id fsm.CallID) { c.Moved(id) },
-		"the line": func(c *Control, _ fsm.CallID) { c.Remove(c.listener(netipAddr(nodeAddr).Addr())) },
+	for name, leave := range map[string]func(*Control, core.CallID){
+		"the call": func(c *Control, id core.CallID) { c.Moved(id) },
+		"the line": func(c *Control, _ core.CallID) { c.Remove(c.listener(netipAddr(nodeAddr).Addr())) },
 	} {
 		for _, talks := range []time.Duration{5 * time.Second, time.Minute} {
 			bubble(t, fmt.Sprintf("%s leaves, its voice after %v", name, talks), "10", func(t *testing.T, w *world) {
@@ -60,9 +63,9 @@ func TestOrphan(t *testing.T) {
 		w.start()
 		w.t.Cleanup(w.node.stop)
 		next := w.ledger.incarnation() + 1
-		w.ledger.must(w.t, &fsm.NodeUp{Node: "n1", Incarnation: next, Level: fsm.Level})
+		w.ledger.must(w.t, &members.NodeUp{Node: "n1", Incarnation: next, Level: fsm.Level})
 		w.ledger.mu.Lock()
-		left := w.ledger.state.Orphans("n1", next)
+		left := w.ledger.state.Calls.Orphans("n1", next)
 		w.ledger.mu.Unlock()
 		for _, o := range left {
 			w.node.control.Orphan(o, logTime())
@@ -76,7 +79,7 @@ func TestOrphan(t *testing.T) {
 		pause(10 * time.Second)
 		w.node.stop()
 		rec := w.ledger.live()[0]
-		w.ledger.must(t, &fsm.EndCall{Call: rec.ID, Epoch: rec.Epoch, How: fsm.EndDecision, Reason: fsm.EndOperator, By: fsm.ByServer})
+		w.ledger.must(t, &calls.EndCall{Call: rec.ID, Epoch: rec.Epoch, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer})
 		inherit(w)
 		if w.caller.byes != 1 || w.one.byes != 1 || w.stat(Orphaned) != 1 {
 			t.Errorf("BYEs: caller %d, callee %d, want one each", w.caller.byes, w.one.byes)
@@ -87,7 +90,7 @@ func TestOrphan(t *testing.T) {
 		w.answerUnheard()
 		w.node.stop()
 		rec := w.ledger.live()[0]
-		w.ledger.must(t, &fsm.EndCall{Call: rec.ID, How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCallee})
+		w.ledger.must(t, &calls.EndCall{Call: rec.ID, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee})
 		inherit(w)
 		if w.caller.byes != 0 {
 			t.Error("the BYE came before the 200")
@@ -103,7 +106,7 @@ func TestOrphan(t *testing.T) {
 		w.connect()
 		w.node.stop()
 		rec := w.ledger.live()[0]
-		w.ledger.must(t, &fsm.EndCall{Call: rec.ID, How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller})
+		w.ledger.must(t, &calls.EndCall{Call: rec.ID, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
 		inherit(w)
 		if w.caller.byes != 0 || w.one.byes != 1 {
 			t.Errorf("BYEs: caller %d, callee %d, want one for the callee", w.caller.byes, w.one.byes)
@@ -117,8 +120,8 @@ func TestOrphan(t *testing.T) {
 		settle()
 		w.node.stop()
 		rec := w.ledger.live()[0]
-		w.ledger.must(t, &fsm.EndCall{
-			Call: rec.ID, Epoch: rec.Epoch, How: fsm.EndDecision, Reason: fsm.EndNoAnswer, By: fsm.ByCallee, SIPStatus: 480, Q850: 19,
+		w.ledger.must(t, &calls.EndCall{
+			Call: rec.ID, Epoch: rec.Epoch, How: calls.EndDecision, Reason: core.EndNoAnswer, By: core.ByCallee, SIPStatus: 480, Q850: 19,
 		})
 		inherit(w)
 		if w.one.count(sip.CANCEL) != 1 {
@@ -189,7 +192,7 @@ func TestUnknownDialogIsSilentUntilAsked(t *testing.T) {
 	bubble(t, "unknown", "10", func(t *testing.T, w *world) {
 		w.connect()
 		w.node.control.Moved(w.ledger.live()[0].ID)
-		w.ledger.must(t, &fsm.EndCall{Call: w.ledger.live()[0].ID, How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller})
+		w.ledger.must(t, &calls.EndCall{Call: w.ledger.live()[0].ID, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
 		settle()
 		w.one.asks(sip.INFO, "")
 		settle()
@@ -208,7 +211,7 @@ func TestReaperIsSlowAndRaisesAnAlarm(t *testing.T) {
 	var alarms, now = 0, time.Unix(1000, 0)
 	dry := false
 	c, err := New(Config{
-		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: new(ledger), Outbox: new(ledger), Records: new(ledger),
+		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: new(books), Outbox: new(books), Records: new(books),
 		ReaperDryRun: func() bool { return dry }, Alarm: func(alarm.Kind, string) { alarms++ },
 	})
 	if err != nil {
@@ -277,7 +280,7 @@ func TestKilledWithRequestsUnderWay(t *testing.T) {
 		if w.caller.byeStatus() != 200 || w.one.count(sip.BYE) != 1 {
 			t.Errorf("BYE answered %d, relayed %d", w.caller.byeStatus(), w.one.count(sip.BYE))
 		}
-		if cdr := w.ledger.lastCDR(t); cdr.Estimated || cdr.EndedBy != fsm.ByCaller {
+		if cdr := w.ledger.lastCDR(t); cdr.Estimated || cdr.EndedBy != core.ByCaller {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/sip"
 )
 
@@ -23,7 +23,7 @@ func TestCall(t *testing.T) {
 			t.Errorf("bye answered %d, relayed %d times", w.caller.byeStatus(), w.one.count(sip.BYE))
 		}
 		cdr := w.ledger.lastCDR(t)
-		if cdr.Reason != fsm.EndNormal || cdr.EndedBy != fsm.ByCaller || cdr.Fee != 100_000 || cdr.Cost != 50_000 {
+		if cdr.Reason != core.EndNormal || cdr.EndedBy != core.ByCaller || cdr.Fee != 100_000 || cdr.Cost != 50_000 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()

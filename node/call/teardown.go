@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -23,7 +24,7 @@ const endRetry = time.Second
 // teardown ends a call: it commits EndCall, then releases the legs and waits for late messages.
 type teardown struct {
 	*Call
-	end      *fsm.EndCall
+	end      *calls.EndCall
 	endSince time.Time
 	waiting  []respond // go out once the end is committed
 	outboxed bool
@@ -48,7 +49,7 @@ func (td *teardown) advance(now time.Time) {
 }
 
 // fail ends a call that was not answered. The caller learns it after the commit.
-func (td *teardown) fail(now time.Time, reason fsm.EndReason, status int, cause uint8) {
+func (td *teardown) fail(now time.Time, reason core.EndReason, status int, cause uint8) {
 	td.failBy(now, partyOf(reason), reason, status, cause)
 }
 
@@ -58,9 +59,9 @@ func (td *teardown) failWith(now time.Time, o outcome) {
 	by := partyOf(reason)
 	switch {
 	case o.timedOut:
-		by = fsm.ByServer
+		by = core.ByServer
 		td.count(NoAnswerCalls)
-	case by == fsm.ByCallee:
+	case by == core.ByCallee:
 		td.count(Rejected)
 	default:
 		td.count(Failed)
@@ -69,31 +70,31 @@ func (td *teardown) failWith(now time.Time, o outcome) {
 	td.failBy(now, by, reason, status, cause)
 }
 
-func (td *teardown) failBy(now time.Time, by fsm.Party, reason fsm.EndReason, status int, cause uint8) {
+func (td *teardown) failBy(now time.Time, by core.Party, reason core.EndReason, status int, cause uint8) {
 	status, cause = mapped(&td.plan.Profile, status, cause)
-	td.finish(now, &fsm.EndCall{
-		How: fsm.EndDecision, Reason: reason, By: by,
+	td.finish(now, &calls.EndCall{
+		How: calls.EndDecision, Reason: reason, By: by,
 		SIPStatus: uint16(status), Q850: cmp.Or(cause, causeOf(status)), // what the caller receives
 	}, now)
 }
 
 // abandon is fail for a call that counts as failed.
-func (td *teardown) abandon(now time.Time, reason fsm.EndReason, status int, cause uint8) {
+func (td *teardown) abandon(now time.Time, reason core.EndReason, status int, cause uint8) {
 	td.count(Failed)
 	td.fail(now, reason, status, cause)
 }
 
 // partyOf says who ended an unanswered call.
-func partyOf(reason fsm.EndReason) fsm.Party {
+func partyOf(reason core.EndReason) core.Party {
 	switch reason {
-	case fsm.EndBusy, fsm.EndRejected, fsm.EndNoAnswer:
-		return fsm.ByCallee
+	case core.EndBusy, core.EndRejected, core.EndNoAnswer:
+		return core.ByCallee
 	}
-	return fsm.ByServer
+	return core.ByServer
 }
 
 // finish begins the end of a call: commit first, then tell the outside.
-func (td *teardown) finish(now time.Time, end *fsm.EndCall, since time.Time) {
+func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	td.setup.releaseAnswer(now)
 	td.hunt.cancelPending()
 	td.journal.release()
@@ -107,16 +108,16 @@ func (td *teardown) finish(now time.Time, end *fsm.EndCall, since time.Time) {
 	}
 	end.Detail = cmp.Or(end.Detail, td.detail)
 	td.end, td.endSince = end, since
-	td.journal.dropQueued(fsm.KindProgress, fsm.KindSeizeGateway, fsm.KindExtendCall)
-	if end.How != fsm.EndDecision || !td.legs[media.A].open {
+	td.journal.dropQueued(core.KindProgress, core.KindSeizeGateway, core.KindExtendCall)
+	if end.How != calls.EndDecision || !td.legs[media.A].open {
 		td.media.close() // media that a decision ends goes on until the commit, within the grant
 	}
 	td.submitEnd(now)
 }
 
 // flow is what one side has sent, as the CDR has it.
-func flow(f media.Flow) fsm.MediaStats {
-	return fsm.MediaStats{Packets: f.Packets, Bytes: f.Bytes, Lost: f.Lost, Jitter: f.Jitter}
+func flow(f media.Flow) calls.MediaStats {
+	return calls.MediaStats{Packets: f.Packets, Bytes: f.Bytes, Lost: f.Lost, Jitter: f.Jitter}
 }
 
 func (td *teardown) submitEnd(now time.Time) {
@@ -128,17 +129,17 @@ func (td *teardown) submitEnd(now time.Time) {
 }
 
 // ended takes the outcome of EndCall.
-func (td *teardown) ended(now time.Time, body *fsm.EndCall, ev committed) {
+func (td *teardown) ended(now time.Time, body *calls.EndCall, ev committed) {
 	switch {
 	case td.phase != ending || body != td.end:
 		return // a fact has taken the place of this decision
-	case ev.err != nil && td.end.How == fsm.EndDecision:
+	case ev.err != nil && td.end.How == calls.EndDecision:
 		td.endBy.set(now.Add(endRetry))
 		return
 	case ev.err != nil:
 		td.endLate(now)
 		return
-	case ev.result.Code == fsm.StaleEpoch:
+	case ev.result.Code == core.StaleEpoch:
 		// The call has another owner, and the legs have heard nothing from us yet.
 		td.drop()
 		return
@@ -153,7 +154,7 @@ func (td *teardown) endLate(now time.Time) {
 	td.endBy.stop()
 	switch {
 	case td.phase != ending || td.outboxed:
-	case td.end.How != fsm.EndDecision:
+	case td.end.How != calls.EndDecision:
 		td.outboxed = true
 		td.count(Outboxed)
 		td.do(store{body: td.end, since: td.endSince})
@@ -181,7 +182,7 @@ func (td *teardown) endStored(now time.Time, ev stored) {
 
 // settled releases the legs, now that the end is durable. Everybody may know.
 func (td *teardown) settled(now time.Time) {
-	decision := td.end.How == fsm.EndDecision
+	decision := td.end.How == calls.EndDecision
 	if td.legs[media.A].open {
 		td.count(Ended)
 	}
@@ -216,10 +217,10 @@ func (td *teardown) linger(now time.Time) {
 
 // decide ends an answered call by our own decision: its BYEs go out after the
 // commit. An unanswered one is cancelled and refused.
-func (td *teardown) decide(now time.Time, reason fsm.EndReason) {
+func (td *teardown) decide(now time.Time, reason core.EndReason) {
 	switch td.phase {
 	case talking:
-		td.finish(now, &fsm.EndCall{How: fsm.EndDecision, Reason: reason, By: fsm.ByServer}, now)
+		td.finish(now, &calls.EndCall{How: calls.EndDecision, Reason: reason, By: core.ByServer}, now)
 	case answering:
 		td.setup.earlyEnd = reason
 	case hunting:
@@ -247,7 +248,7 @@ func (td *teardown) bye(now time.Time, ev request) {
 	case talking:
 		td.hungUp(now, ev, now)
 	case ending:
-		if td.end.How == fsm.EndDecision && td.legs[media.A].open && !td.outboxed {
+		if td.end.How == calls.EndDecision && td.legs[media.A].open && !td.outboxed {
 			// The fact needs no epoch and is final: it takes the decision's place.
 			td.hungUp(now, ev, now)
 		}
@@ -259,12 +260,12 @@ func (td *teardown) bye(now time.Time, ev request) {
 // INVITE, answer it, and hang up before the ACK is missed.
 func (td *teardown) hungUp(now time.Time, ev request, since time.Time) {
 	switch {
-	case ev.leg == media.B && td.end != nil && td.end.Reason == fsm.EndUnacknowledged:
+	case ev.leg == media.B && td.end != nil && td.end.Reason == core.EndUnacknowledged:
 	case ev.leg == media.B && td.phase == talking && td.setup.mayBeForged():
 		td.setup.releaseAnswer(now)
 		td.deferred = &deferredBye{ev, since}
 	default:
-		td.journal.dropQueued(fsm.KindEndCall)
+		td.journal.dropQueued(core.KindEndCall)
 		td.endByBye(now, ev, since)
 	}
 }
@@ -289,9 +290,9 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	td.finish(now, td.byeEnd(ev), since)
 }
 
-func (td *teardown) byeEnd(ev request) *fsm.EndCall {
-	return &fsm.EndCall{
-		How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller + fsm.Party(ev.leg), Q850: peerCause(ev.req.Headers),
+func (td *teardown) byeEnd(ev request) *calls.EndCall {
+	return &calls.EndCall{
+		How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(ev.leg), Q850: peerCause(ev.req.Headers),
 	}
 }
 
@@ -304,7 +305,7 @@ func (td *teardown) gone(now time.Time, side media.Side) {
 	td.legs[side].closed = true
 	td.offers.abort()
 	td.legs[side.Other()].sendBye(nil)
-	td.finish(now, &fsm.EndCall{How: fsm.EndFact, Reason: fsm.EndNormal, By: fsm.ByCaller + fsm.Party(side)}, now)
+	td.finish(now, &calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(side)}, now)
 }
 
 // endedElsewhere runs when a command of another node ended the call (an earlier fact, an
@@ -314,7 +315,7 @@ func (td *teardown) endedElsewhere(now time.Time) {
 	case answering:
 		// The answer may have been committed before the end, and then it is charged: its
 		// result decides whether the caller gets a 200 and a BYE, or a refusal.
-		td.setup.earlyEnd = fsm.EndOperator
+		td.setup.earlyEnd = core.EndOperator
 		return
 	case hunting:
 		td.count(Failed)
@@ -340,26 +341,26 @@ func (td *teardown) byeBoth(headers []sip.Header) {
 }
 
 // reasonHeader tells the peers why we hang up.
-func reasonHeader(reason fsm.EndReason) []sip.Header {
+func reasonHeader(reason core.EndReason) []sip.Header {
 	cause := "16" // normal clearing
 	switch reason {
-	case fsm.EndCredit, fsm.EndLimit, fsm.EndOperator:
+	case core.EndCredit, core.EndLimit, core.EndOperator:
 		cause = "31" // normal, unspecified
-	case fsm.EndMediaTimeout, fsm.EndReaped, fsm.EndTimeout:
+	case core.EndMediaTimeout, core.EndReaped, core.EndTimeout:
 		cause = "102" // recovery on timer expiry
 	}
 	return []sip.Header{{Name: "Reason", Value: "Q.850;cause=" + cause}}
 }
 
 // giveUp ends a call that has no plan yet: nothing was dialled.
-func (td *teardown) giveUp(now time.Time, reason fsm.EndReason, status uint16, cause uint8) {
+func (td *teardown) giveUp(now time.Time, reason core.EndReason, status uint16, cause uint8) {
 	td.phase = ending
 	td.endSince = now
-	td.end = &fsm.EndCall{
-		Call: td.id, How: fsm.EndVoid, Reason: reason, By: fsm.ByServer, SIPStatus: status, Q850: cause,
+	td.end = &calls.EndCall{
+		Call: td.id, How: calls.EndVoid, Reason: reason, By: core.ByServer, SIPStatus: status, Q850: cause,
 	}
-	if reason == fsm.EndCanceled {
-		td.end.By = fsm.ByCaller
+	if reason == core.EndCanceled {
+		td.end.By = core.ByCaller
 	}
 }
 

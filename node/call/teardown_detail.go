@@ -4,7 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 )
 
@@ -46,9 +47,9 @@ func (td *teardown) explainSilence(stats *media.Stats) {
 
 // unacknowledged is the end of a call whose caller has not confirmed the answer: the INVITE
 // may have been forged.
-func unacknowledged() *fsm.EndCall {
-	return &fsm.EndCall{
-		How: fsm.EndDecision, Reason: fsm.EndUnacknowledged, By: fsm.ByServer, SIPStatus: 408, Q850: 102,
+func unacknowledged() *calls.EndCall {
+	return &calls.EndCall{
+		How: calls.EndDecision, Reason: core.EndUnacknowledged, By: core.ByServer, SIPStatus: 408, Q850: 102,
 		Detail: "the caller never acknowledged the answer and sent no voice: if this happens often, somebody forges its address",
 	}
 }

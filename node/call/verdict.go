@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/sip"
 )
 
@@ -94,30 +94,30 @@ func (o outcome) forCaller() (status int, cause uint8) {
 }
 
 // endReason is the CDR's word for an unanswered call that ended with o.
-func (o outcome) endReason() fsm.EndReason {
+func (o outcome) endReason() core.EndReason {
 	switch {
 	case o.congested():
-		return fsm.EndFailed
+		return core.EndFailed
 	case o.status == 486, o.status == 600:
-		return fsm.EndBusy
+		return core.EndBusy
 	case o.status == 480:
-		return fsm.EndNoAnswer
+		return core.EndNoAnswer
 	case o.status != 0 && judge(o.status) == stopHunting:
-		return fsm.EndRejected
+		return core.EndRejected
 	}
-	return fsm.EndFailed
+	return core.EndFailed
 }
 
 // refusal is the caller's response for a code of the state machine, whether it is a refusal of
 // the call or a failure of the command.
-func refusal(code fsm.Code) fsm.Refusal {
+func refusal(code core.Code) core.Refusal {
 	if r := code.Refusal(); r.Status != 0 {
 		return r
 	}
-	if code == fsm.CallEnded || code == fsm.LostRace {
-		return fsm.Refusal{Status: 487, Reason: fsm.EndCanceled}
+	if code == core.CallEnded || code == core.LostRace {
+		return core.Refusal{Status: 487, Reason: core.EndCanceled}
 	}
-	return fsm.Refusal{Status: 500, Q850: 41, Reason: fsm.EndInternal}
+	return core.Refusal{Status: 500, Q850: 41, Reason: core.EndInternal}
 }
 
 // causeOf gives the Q.850 cause of a SIP status (RFC 3398 section 7.2.4.1); 0: none.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/sip"
 )
 
@@ -13,16 +13,16 @@ func TestOutcome(t *testing.T) {
 		seen   []int
 		status int
 		cause  uint8
-		reason fsm.EndReason
+		reason core.EndReason
 	}{
-		{nil, 503, 3, fsm.EndFailed},
-		{[]int{503}, 503, 3, fsm.EndFailed},
-		{[]int{503, 500}, 500, 41, fsm.EndFailed},
-		{[]int{500, 503}, 500, 41, fsm.EndFailed},
-		{[]int{408, 503}, 408, 102, fsm.EndFailed},
-		{[]int{302}, 502, 38, fsm.EndFailed},
-		{[]int{407, 502}, 502, 38, fsm.EndFailed},
-		{[]int{504, 302}, 504, 102, fsm.EndFailed},
+		{nil, 503, 3, core.EndFailed},
+		{[]int{503}, 503, 3, core.EndFailed},
+		{[]int{503, 500}, 500, 41, core.EndFailed},
+		{[]int{500, 503}, 500, 41, core.EndFailed},
+		{[]int{408, 503}, 408, 102, core.EndFailed},
+		{[]int{302}, 502, 38, core.EndFailed},
+		{[]int{407, 502}, 502, 38, core.EndFailed},
+		{[]int{504, 302}, 504, 102, core.EndFailed},
 	} {
 		var best outcome
 		for _, status := range tc.seen {
@@ -38,8 +38,8 @@ func TestOutcome(t *testing.T) {
 			t.Errorf("after %v the caller gets %d;%d (%v), want %d;%d", tc.seen, status, cause, best.endReason(), tc.status, tc.cause)
 		}
 	}
-	for status, reason := range map[int]fsm.EndReason{
-		486: fsm.EndBusy, 600: fsm.EndBusy, 480: fsm.EndNoAnswer, 404: fsm.EndRejected, 603: fsm.EndRejected,
+	for status, reason := range map[int]core.EndReason{
+		486: core.EndBusy, 600: core.EndBusy, 480: core.EndNoAnswer, 404: core.EndRejected, 603: core.EndRejected,
 	} {
 		if got := (outcome{status: status}).endReason(); judge(status) != stopHunting || got != reason {
 			t.Errorf("%d ends as %v, want %v", status, got, reason)

@@ -4,19 +4,20 @@ import (
 	"context"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 )
 
 // visit is an event for a shard: look at every call.
 type visit struct {
-	only fsm.CallID // unless it is zero: at this one alone
+	only core.CallID // unless it is zero: at this one alone
 	each func(*Call)
 	done chan<- int // hears how many calls have left whose relay goes on
 }
 
 func (s *shard) visit(v visit) {
-	if v.only == (fsm.CallID{}) {
+	if v.only == (core.CallID{}) {
 		for _, e := range s.calls {
 			v.each(e.call)
 		}
@@ -58,8 +59,8 @@ func (c *Control) Needed(ctx context.Context) (int, error) {
 
 // Served returns the calls that this node serves and that have not ended, for the
 // comparison with those that the state says are its own (RULES.md, rule 6).
-func (c *Control) Served(ctx context.Context) ([]fsm.CallID, error) {
-	var ids []fsm.CallID
+func (c *Control) Served(ctx context.Context) ([]core.CallID, error) {
+	var ids []core.CallID
 	_, err := c.gather(ctx, func(call *Call) {
 		if call.phase < ending {
 			ids = append(ids, call.id)
@@ -75,9 +76,9 @@ func (c *Control) Served(ctx context.Context) ([]fsm.CallID, error) {
 // although both sides should be, for the node's Beat (RULES.md, rule 12): on hold nothing
 // is to come, and media that goes past us is not known. An adopted call is among them
 // until something of it has been heard.
-func (c *Control) Silent(ctx context.Context, quiet time.Duration) ([]fsm.CallID, error) {
+func (c *Control) Silent(ctx context.Context, quiet time.Duration) ([]core.CallID, error) {
 	since := time.Now().Add(-quiet)
-	var ids []fsm.CallID
+	var ids []core.CallID
 	_, err := c.gather(ctx, func(call *Call) {
 		stopped := call.media.session != nil && call.media.relayed && call.media.session.Silence() >= quiet &&
 			call.legs[0].seen.Before(since) && call.legs[1].seen.Before(since) // an answer is proof of life as well
@@ -93,7 +94,7 @@ func (c *Control) Silent(ctx context.Context, quiet time.Duration) ([]fsm.CallID
 
 // MediaStats returns what the relay has counted so far of the caller's and the callee's
 // RTP: nothing for a call that is not relayed here.
-func (c *Control) MediaStats(ctx context.Context, id fsm.CallID) ([2]fsm.MediaStats, error) {
+func (c *Control) MediaStats(ctx context.Context, id core.CallID) ([2]calls.MediaStats, error) {
 	var stats media.Stats
 	done := make(chan int, 1)
 	c.shard(id).post(item{ev: visit{only: id, done: done, each: func(call *Call) {
@@ -103,9 +104,9 @@ func (c *Control) MediaStats(ctx context.Context, id fsm.CallID) ([2]fsm.MediaSt
 	}}}) // a full mailbox has better things to do, and ctx ends
 	select {
 	case <-done:
-		return [2]fsm.MediaStats{flow(stats.From[media.A]), flow(stats.From[media.B])}, nil
+		return [2]calls.MediaStats{flow(stats.From[media.A]), flow(stats.From[media.B])}, nil
 	case <-ctx.Done():
-		return [2]fsm.MediaStats{}, ctx.Err()
+		return [2]calls.MediaStats{}, ctx.Err()
 	}
 }
 

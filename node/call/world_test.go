@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -28,7 +31,7 @@ const (
 type world struct {
 	t      *testing.T
 	net    *network
-	ledger *ledger
+	ledger *books
 	node   *node
 	caller *phone
 	one    *phone
@@ -108,13 +111,13 @@ func (w *world) startAt(at string, change ...func(*Config)) {
 func dispatch(c *Control, out fsm.Applied) {
 	for _, ev := range out.Events {
 		switch ev.Kind {
-		case fsm.EventCallEnded:
+		case core.EventCallEnded:
 			c.Ended(ev.Call, ev.Reason)
-		case fsm.EventGrantShortened:
+		case core.EventGrantShortened:
 			c.Shortened(ev.Call)
-		case fsm.EventCallControlled:
+		case core.EventCallControlled:
 			c.Controlled(ev.Call)
-		case fsm.EventAccountFunded:
+		case core.EventAccountFunded:
 			c.Funded(ev.ID)
 		}
 	}
@@ -124,9 +127,9 @@ func dispatch(c *Control, out fsm.Applied) {
 func (w *world) adoptAll() {
 	w.t.Helper()
 	w.ledger.mu.Lock()
-	m, _ := w.ledger.state.Member("n1")
+	m, _ := w.ledger.state.Members.Member("n1")
 	w.ledger.mu.Unlock()
-	w.ledger.must(w.t, &fsm.NodeUp{Node: "n1", Incarnation: m.Incarnation + 1, Level: fsm.Level, Addresses: m.Addresses})
+	w.ledger.must(w.t, &members.NodeUp{Node: "n1", Incarnation: m.Incarnation + 1, Level: fsm.Level, Addresses: m.Addresses})
 	for _, rec := range w.ledger.live() {
 		w.node.control.Adopt(rec, logTime())
 	}
@@ -197,8 +200,8 @@ func settle() { pause(20 * time.Millisecond) }
 func (w *world) endByOperator() {
 	w.t.Helper()
 	rec := w.ledger.live()[0]
-	w.ledger.must(w.t, &fsm.EndCall{
-		Call: rec.ID, Epoch: rec.Epoch, How: fsm.EndDecision, Reason: fsm.EndOperator, By: fsm.ByServer,
+	w.ledger.must(w.t, &calls.EndCall{
+		Call: rec.ID, Epoch: rec.Epoch, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer,
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // NumberTableSettings is what operators decide about number tables.
@@ -15,7 +16,7 @@ type NumberTableSettings struct {
 }
 
 // Entity implements [Settings].
-func (NumberTableSettings) Entity() *fsm.Entity { return fsm.EntityNamed("number table") }
+func (NumberTableSettings) Entity() *core.Entity { return fsm.EntityNamed("number table") }
 
 // NumberTables returns a page of number tables in the order of their names.
 func (c *Client) NumberTables(ctx context.Context, q ObjectQuery) (List[NumberTable], error) {
@@ -55,7 +56,7 @@ type AreaSettings struct {
 }
 
 // Entity implements [Settings].
-func (AreaSettings) Entity() *fsm.Entity { return fsm.EntityNamed("area") }
+func (AreaSettings) Entity() *core.Entity { return fsm.EntityNamed("area") }
 
 // Areas returns a page of areas in the order of their names.
 func (c *Client) Areas(ctx context.Context, q ObjectQuery) (List[Area], error) {
@@ -95,7 +96,7 @@ type NumberGroupSettings struct {
 }
 
 // Entity implements [Settings].
-func (NumberGroupSettings) Entity() *fsm.Entity { return fsm.EntityNamed("number group") }
+func (NumberGroupSettings) Entity() *core.Entity { return fsm.EntityNamed("number group") }
 
 // NumberGroups returns a page of number groups in the order of their names.
 func (c *Client) NumberGroups(ctx context.Context, q ObjectQuery) (List[NumberGroup], error) {
@@ -133,7 +134,7 @@ type NumberListSettings struct {
 }
 
 // Entity implements [Settings].
-func (NumberListSettings) Entity() *fsm.Entity { return fsm.EntityNamed("number list") }
+func (NumberListSettings) Entity() *core.Entity { return fsm.EntityNamed("number list") }
 
 // NumberLists returns a page of number lists in the order of their names.
 func (c *Client) NumberLists(ctx context.Context, q ObjectQuery) (List[NumberList], error) {
@@ -184,7 +185,7 @@ type CalendarSettings struct {
 }
 
 // Entity implements [Settings].
-func (CalendarSettings) Entity() *fsm.Entity { return fsm.EntityNamed("calendar") }
+func (CalendarSettings) Entity() *core.Entity { return fsm.EntityNamed("calendar") }
 
 // Calendars returns a page of calendars in the order of their names.
 func (c *Client) Calendars(ctx context.Context, q ObjectQuery) (List[Calendar], error) {
@@ -229,7 +230,7 @@ type ChannelSettings struct {
 }
 
 // Entity implements [Settings].
-func (ChannelSettings) Entity() *fsm.Entity { return fsm.EntityNamed("channel") }
+func (ChannelSettings) Entity() *core.Entity { return fsm.EntityNamed("channel") }
 
 // Channels returns a page of channels in the order of their names.
 func (c *Client) Channels(ctx context.Context, q ObjectQuery) (List[Channel], error) {
@@ -281,7 +282,7 @@ type AlarmRuleSettings struct {
 }
 
 // Entity implements [Settings].
-func (AlarmRuleSettings) Entity() *fsm.Entity { return fsm.EntityNamed("alarm rule") }
+func (AlarmRuleSettings) Entity() *core.Entity { return fsm.EntityNamed("alarm rule") }
 
 // AlarmRules returns a page of alarm rules in the order of their names.
 func (c *Client) AlarmRules(ctx context.Context, q ObjectQuery) (List[AlarmRule], error) {
@@ -329,7 +330,7 @@ type RateTableSettings struct {
 }
 
 // Entity implements [Settings].
-func (RateTableSettings) Entity() *fsm.Entity { return fsm.EntityNamed("rate table") }
+func (RateTableSettings) Entity() *core.Entity { return fsm.EntityNamed("rate table") }
 
 // RateTables returns a page of rate tables in the order of their names.
 func (c *Client) RateTables(ctx context.Context, q ObjectQuery) (List[RateTable], error) {
@@ -404,7 +405,7 @@ type AccountSettings struct {
 }
 
 // Entity implements [Settings].
-func (AccountSettings) Entity() *fsm.Entity { return fsm.EntityNamed("account") }
+func (AccountSettings) Entity() *core.Entity { return fsm.EntityNamed("account") }
 
 // Accounts returns a page of accounts in the order of their names.
 func (c *Client) Accounts(ctx context.Context, q ObjectQuery) (List[Account], error) {
@@ -447,7 +448,7 @@ type ExchangeRateSettings struct {
 }
 
 // Entity implements [Settings].
-func (ExchangeRateSettings) Entity() *fsm.Entity { return fsm.EntityNamed("exchange rate") }
+func (ExchangeRateSettings) Entity() *core.Entity { return fsm.EntityNamed("exchange rate") }
 
 // ExchangeRates returns a page of exchange rates in the order of their names.
 func (c *Client) ExchangeRates(ctx context.Context, q ObjectQuery) (List[ExchangeRate], error) {
@@ -502,7 +503,7 @@ type FraudRuleSettings struct {
 }
 
 // Entity implements [Settings].
-func (FraudRuleSettings) Entity() *fsm.Entity { return fsm.EntityNamed("fraud rule") }
+func (FraudRuleSettings) Entity() *core.Entity { return fsm.EntityNamed("fraud rule") }
 
 // FraudRules returns a page of fraud rules in the order of their names.
 func (c *Client) FraudRules(ctx context.Context, q ObjectQuery) (List[FraudRule], error) {
@@ -541,7 +542,7 @@ type NetworkListSettings struct {
 }
 
 // Entity implements [Settings].
-func (NetworkListSettings) Entity() *fsm.Entity { return fsm.EntityNamed("network list") }
+func (NetworkListSettings) Entity() *core.Entity { return fsm.EntityNamed("network list") }
 
 // NetworkLists returns a page of network lists in the order of their names.
 func (c *Client) NetworkLists(ctx context.Context, q ObjectQuery) (List[NetworkList], error) {
@@ -578,7 +579,7 @@ type GatewayGroupSettings struct {
 }
 
 // Entity implements [Settings].
-func (GatewayGroupSettings) Entity() *fsm.Entity { return fsm.EntityNamed("gateway group") }
+func (GatewayGroupSettings) Entity() *core.Entity { return fsm.EntityNamed("gateway group") }
 
 // GatewayGroups returns a page of gateway groups in the order of their names.
 func (c *Client) GatewayGroups(ctx context.Context, q ObjectQuery) (List[GatewayGroup], error) {
@@ -656,7 +657,7 @@ type TimeRuleSettings struct {
 }
 
 // Entity implements [Settings].
-func (TimeRuleSettings) Entity() *fsm.Entity { return fsm.EntityNamed("time rule") }
+func (TimeRuleSettings) Entity() *core.Entity { return fsm.EntityNamed("time rule") }
 
 // TimeRules returns a page of time rules in the order of their names.
 func (c *Client) TimeRules(ctx context.Context, q ObjectQuery) (List[TimeRule], error) {
@@ -774,7 +775,7 @@ type RoutingSettings struct {
 }
 
 // Entity implements [Settings].
-func (RoutingSettings) Entity() *fsm.Entity { return fsm.EntityNamed("routing gateway") }
+func (RoutingSettings) Entity() *core.Entity { return fsm.EntityNamed("routing gateway") }
 
 // RoutingGateways returns a page of routing gateways in the order of their names.
 func (c *Client) RoutingGateways(ctx context.Context, q ObjectQuery) (List[RoutingGateway], error) {
@@ -833,7 +834,7 @@ type MappingSettings struct {
 }
 
 // Entity implements [Settings].
-func (MappingSettings) Entity() *fsm.Entity { return fsm.EntityNamed("mapping gateway") }
+func (MappingSettings) Entity() *core.Entity { return fsm.EntityNamed("mapping gateway") }
 
 // MappingGateways returns a page of mapping gateways in the order of their names.
 func (c *Client) MappingGateways(ctx context.Context, q ObjectQuery) (List[MappingGateway], error) {
@@ -877,7 +878,7 @@ type LookupSettings struct {
 }
 
 // Entity implements [Settings].
-func (LookupSettings) Entity() *fsm.Entity { return fsm.EntityNamed("lookup") }
+func (LookupSettings) Entity() *core.Entity { return fsm.EntityNamed("lookup") }
 
 // Lookups returns a page of lookups in the order of their names.
 func (c *Client) Lookups(ctx context.Context, q ObjectQuery) (List[Lookup], error) {
@@ -938,7 +939,7 @@ type PhoneSettings struct {
 }
 
 // Entity implements [Settings].
-func (PhoneSettings) Entity() *fsm.Entity { return fsm.EntityNamed("phone") }
+func (PhoneSettings) Entity() *core.Entity { return fsm.EntityNamed("phone") }
 
 // Phones returns a page of phones in the order of their names.
 func (c *Client) Phones(ctx context.Context, q ObjectQuery) (List[Phone], error) {
@@ -985,7 +986,7 @@ type PackageSettings struct {
 }
 
 // Entity implements [Settings].
-func (PackageSettings) Entity() *fsm.Entity { return fsm.EntityNamed("package") }
+func (PackageSettings) Entity() *core.Entity { return fsm.EntityNamed("package") }
 
 // Packages returns a page of packages in the order of their names.
 func (c *Client) Packages(ctx context.Context, q ObjectQuery) (List[Package], error) {
@@ -1027,7 +1028,7 @@ type SubscriptionSettings struct {
 }
 
 // Entity implements [Settings].
-func (SubscriptionSettings) Entity() *fsm.Entity { return fsm.EntityNamed("subscription") }
+func (SubscriptionSettings) Entity() *core.Entity { return fsm.EntityNamed("subscription") }
 
 // Subscriptions returns a page of subscriptions in the order of their names.
 func (c *Client) Subscriptions(ctx context.Context, q ObjectQuery) (List[Subscription], error) {
@@ -1077,7 +1078,7 @@ type SinkSettings struct {
 }
 
 // Entity implements [Settings].
-func (SinkSettings) Entity() *fsm.Entity { return fsm.EntityNamed("sink") }
+func (SinkSettings) Entity() *core.Entity { return fsm.EntityNamed("sink") }
 
 // Sinks returns a page of sinks in the order of their names.
 func (c *Client) Sinks(ctx context.Context, q ObjectQuery) (List[Sink], error) {
@@ -1120,7 +1121,7 @@ type UserSettings struct {
 }
 
 // Entity implements [Settings].
-func (UserSettings) Entity() *fsm.Entity { return fsm.EntityNamed("user") }
+func (UserSettings) Entity() *core.Entity { return fsm.EntityNamed("user") }
 
 // Users returns a page of users in the order of their names.
 func (c *Client) Users(ctx context.Context, q ObjectQuery) (List[User], error) {
@@ -1159,7 +1160,7 @@ type LetterheadSettings struct {
 }
 
 // Entity implements [Settings].
-func (LetterheadSettings) Entity() *fsm.Entity { return fsm.EntityNamed("letterhead") }
+func (LetterheadSettings) Entity() *core.Entity { return fsm.EntityNamed("letterhead") }
 
 // Letterheads returns a page of letterheads in the order of their names.
 func (c *Client) Letterheads(ctx context.Context, q ObjectQuery) (List[Letterhead], error) {
@@ -1205,7 +1206,7 @@ type ReportScheduleSettings struct {
 }
 
 // Entity implements [Settings].
-func (ReportScheduleSettings) Entity() *fsm.Entity { return fsm.EntityNamed("report schedule") }
+func (ReportScheduleSettings) Entity() *core.Entity { return fsm.EntityNamed("report schedule") }
 
 // ReportSchedules returns a page of report schedules in the order of their names.
 func (c *Client) ReportSchedules(ctx context.Context, q ObjectQuery) (List[ReportSchedule], error) {

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // DialPlanTrial is a request to test dial plan rules on a number. The rules do not have to be saved.
@@ -26,7 +26,7 @@ func (c *Client) TestDialPlan(ctx context.Context, t DialPlanTrial) (out NumberM
 }
 
 // TestNumber looks a number up in a number list or a number group.
-func (c *Client) TestNumber(ctx context.Context, e *fsm.Entity, id, number string) (out NumberMatch, err error) {
+func (c *Client) TestNumber(ctx context.Context, e *core.Entity, id, number string) (out NumberMatch, err error) {
 	_, err = c.get(ctx, e.Path+path(id, "test", number), nil, &out)
 	return out, err
 }

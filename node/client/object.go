@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"strings"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 )
 
 //go:generate go run ./generate
 
 // Settings is implemented by the settings type of each entity, such as [AccountSettings].
-type Settings interface{ Entity() *fsm.Entity }
+type Settings interface{ Entity() *core.Entity }
 
 // PatchOf returns a Patch with the non-zero settings of s.
 func PatchOf(s Settings) Patch {
@@ -57,7 +57,7 @@ func (o Object) MarshalJSON() ([]byte, error) { return o.JSON, nil }
 
 // read fills in the ID and the settings from o.JSON. If failed, the error of the request, is not nil, read returns it
 // with zero settings.
-func (o Object) read(e *fsm.Entity, failed error) (Object, error) {
+func (o Object) read(e *core.Entity, failed error) (Object, error) {
 	o.Settings = e.Fields()
 	if failed != nil {
 		return o, failed
@@ -68,7 +68,7 @@ func (o Object) read(e *fsm.Entity, failed error) (Object, error) {
 }
 
 // Objects returns a function that fetches pages of an entity's objects, sorted by name.
-func (c *Client) Objects(e *fsm.Entity) func(context.Context, ObjectQuery) (List[Object], error) {
+func (c *Client) Objects(e *core.Entity) func(context.Context, ObjectQuery) (List[Object], error) {
 	return func(ctx context.Context, q ObjectQuery) (List[Object], error) {
 		page, err := fetch[json.RawMessage](ctx, c, e.Path, q.values())
 		out := List[Object]{Items: make([]Object, len(page.Items)), Next: page.Next, Index: page.Index}
@@ -80,37 +80,37 @@ func (c *Client) Objects(e *fsm.Entity) func(context.Context, ObjectQuery) (List
 }
 
 // Object returns one object. If the request fails, the settings of the returned object are all zero.
-func (c *Client) Object(ctx context.Context, e *fsm.Entity, id string) (o Object, err error) {
+func (c *Client) Object(ctx context.Context, e *core.Entity, id string) (o Object, err error) {
 	o.Receipt, err = c.get(ctx, e.Path+path(id), nil, &o.JSON)
 	return o.read(e, err)
 }
 
 // CreateObject creates an object. It fails if an object with that name already exists.
-func (c *Client) CreateObject(ctx context.Context, e *fsm.Entity, id string, settings Patch) (o Object, err error) {
+func (c *Client) CreateObject(ctx context.Context, e *core.Entity, id string, settings Patch) (o Object, err error) {
 	o.Receipt, err = c.replace(ctx, e.Path+path(id), settings, &o.JSON, IfNew)
 	return o.read(e, err)
 }
 
 // PatchObject changes some settings of an object.
-func (c *Client) PatchObject(ctx context.Context, e *fsm.Entity, id string, p Patch, on ...Condition) (o Object, err error) {
+func (c *Client) PatchObject(ctx context.Context, e *core.Entity, id string, p Patch, on ...Condition) (o Object, err error) {
 	o.Receipt, err = c.patch(ctx, e.Path+path(id), p, &o.JSON, on...)
 	return o.read(e, err)
 }
 
 // DeleteObject deletes an object. It fails if the object is in use.
-func (c *Client) DeleteObject(ctx context.Context, e *fsm.Entity, id string) (d Done, err error) {
+func (c *Client) DeleteObject(ctx context.Context, e *core.Entity, id string) (d Done, err error) {
 	_, err = c.remove(ctx, e.Path+path(id), nil, &d)
 	return d, err
 }
 
 // CommandOf returns the command-line command for an entity and the flags that must follow it, for example "gateway" and
 // " --role routing".
-func CommandOf(e *fsm.Entity) (command, flags string) {
-	if role, ok := strings.CutSuffix(e.Name, " gateway"); ok {
+func CommandOf(e *core.Entity) (command, flags string) {
+	if role, ok := strings.CutSuffix(e.Name(), " gateway"); ok {
 		return "gateway", " --role " + role
 	}
-	if e.Kind == fsm.SubjectRateTable {
-		return e.Name, ""
+	if e.Kind == core.SubjectRateTable {
+		return e.Name(), ""
 	}
-	return strings.ReplaceAll(e.Name, " ", "-"), ""
+	return strings.ReplaceAll(e.Name(), " ", "-"), ""
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/members"
 	"tandem/node/failover/listener"
 )
 
@@ -17,9 +18,9 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 	if f.calls == nil || !f.Announced() {
 		return
 	}
-	mine := map[netip.Addr]fsm.Address{}
+	mine := map[netip.Addr]members.Address{}
 	f.cfg.State.View(func(s *fsm.State) {
-		for _, a := range s.Addresses() {
+		for _, a := range s.Members.Addresses() {
 			ip, err := netip.ParseAddr(a.IP)
 			switch {
 			case err != nil: // cannot happen: Apply has validated the IP
@@ -57,8 +58,8 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 // declared dead, because such a node releases its addresses immediately.
 func (f *Agent) movedOn(ip netip.Addr) (moved bool) {
 	f.cfg.State.View(func(s *fsm.State) {
-		a, ok := s.Address(ip.String())
-		m, _ := s.Member(f.id)
+		a, ok := s.Members.Address(ip.String())
+		m, _ := s.Members.Member(f.id)
 		moved = ok && a.Owner != "" && a.Owner != f.id && m.Up && m.Incarnation == f.cluster.Incarnation()
 	})
 	return moved
@@ -72,14 +73,14 @@ func (f *Agent) handedOver(ip netip.Addr) (handed bool) {
 		return false
 	}
 	f.cfg.State.View(func(s *fsm.State) {
-		m, ok := s.Member(from)
+		m, ok := s.Members.Member(from)
 		handed = ok && m.Up
 	})
 	return handed
 }
 
 // takeListener opens a service address and adopts its calls.
-func (f *Agent) takeListener(ctx context.Context, a fsm.Address) {
+func (f *Agent) takeListener(ctx context.Context, a members.Address) {
 	began := time.Now()
 	calls, handed := 0, f.handedOver(netip.MustParseAddr(a.IP))
 	if err := f.listeners.Open(ctx, a, handed, func(l *listener.Listener) { calls = f.adoptListener(l) }); err != nil {
@@ -94,9 +95,9 @@ func (f *Agent) takeListener(ctx context.Context, a fsm.Address) {
 // StandIn returns the address of this node on which the calls of ip continue, if ip is a service address that cannot
 // move.
 func (f *Agent) StandIn(ip netip.Addr) (own netip.Addr, ok bool) {
-	var a fsm.Address
-	f.cfg.State.View(func(s *fsm.State) { a, ok = s.Address(ip.String()) })
-	if !ok || a.Move != fsm.MoveReinvite || a.Owner == f.id {
+	var a members.Address
+	f.cfg.State.View(func(s *fsm.State) { a, ok = s.Members.Address(ip.String()) })
+	if !ok || a.Move != members.MoveReinvite || a.Owner == f.id {
 		return netip.Addr{}, false
 	}
 	for _, l := range f.listeners.All() {

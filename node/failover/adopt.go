@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/failover/listener"
 )
 
@@ -50,20 +52,20 @@ func (f *Agent) adoptLost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	served := make(map[fsm.CallID]bool, len(ids))
+	served := make(map[core.CallID]bool, len(ids))
 	for _, id := range ids {
 		served[id] = true
 	}
-	var lost []fsm.CallID
+	var lost []core.CallID
 	f.cfg.State.View(func(s *fsm.State) {
-		lost = slices.DeleteFunc(s.OwnedCalls(f.id, f.cluster.Incarnation()), func(id fsm.CallID) bool { return served[id] })
+		lost = slices.DeleteFunc(s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()), func(id core.CallID) bool { return served[id] })
 	})
 	f.adopt(lost)
 	return nil
 }
 
 // adopt resumes the given calls on this node from their replicated records.
-func (f *Agent) adopt(ids []fsm.CallID) {
+func (f *Agent) adopt(ids []core.CallID) {
 	at := f.cfg.State.LogTime()
 	for _, id := range ids {
 		if record, ok := f.cfg.State.Call(id); ok {
@@ -78,8 +80,8 @@ func (f *Agent) AdoptAll() {
 	if f.calls == nil || !f.Serving() {
 		return
 	}
-	var mine []fsm.CallID
-	f.cfg.State.View(func(s *fsm.State) { mine = s.OwnedCalls(f.id, f.cluster.Incarnation()) })
+	var mine []core.CallID
+	f.cfg.State.View(func(s *fsm.State) { mine = s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()) })
 	f.adopt(mine)
 	if len(mine) > 0 {
 		f.log.Info("calls adopted", "calls", len(mine))
@@ -102,7 +104,7 @@ func (f *Agent) CheckServed(ctx context.Context) {
 		record, ok := f.cfg.State.Call(id)
 		switch {
 		case !ok && f.cfg.State.Ended(id):
-			f.calls.Ended(id, fsm.EndNormal)
+			f.calls.Ended(id, core.EndNormal)
 		case !ok: // its StartCall has not been applied yet
 		case record.Owner != f.id:
 			f.calls.Moved(id)
@@ -115,10 +117,10 @@ func (f *Agent) CheckServed(ctx context.Context) {
 // adoptListener adopts the calls of a service address and hangs up the orphans that a dead owner left. It returns the
 // number of adopted calls.
 func (f *Agent) adoptListener(l *listener.Listener) int {
-	var mine []fsm.Call
+	var mine []calls.Call
 	f.cfg.State.View(func(s *fsm.State) {
-		for _, id := range s.OwnedCalls(f.id, f.cluster.Incarnation()) {
-			if c, ok := s.Call(id); ok && f.onListener(l, c.ServiceAddr) {
+		for _, id := range s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()) {
+			if c, ok := s.Calls.Call(id); ok && f.onListener(l, c.ServiceAddr) {
 				mine = append(mine, c)
 			}
 		}
@@ -158,8 +160,8 @@ const tellsWithin = 4 * time.Second
 // NotifyOrphans hangs up the legs of calls whose end a former owner committed but may not have signalled. Each call is
 // handled only once.
 func (f *Agent) NotifyOrphans() {
-	var left []fsm.Orphan
-	f.cfg.State.View(func(s *fsm.State) { left = s.Orphans(f.id, f.cluster.Incarnation()) })
+	var left []calls.Orphan
+	f.cfg.State.View(func(s *fsm.State) { left = s.Calls.Orphans(f.id, f.cluster.Incarnation()) })
 	if len(left) == 0 {
 		clear(f.notified)
 		return

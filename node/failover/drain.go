@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/members"
 	"tandem/node/failover/listener"
 )
 
@@ -75,7 +76,7 @@ func (f *Agent) Undrain(ctx context.Context) error {
 }
 
 func (f *Agent) setDrain(ctx context.Context, on bool) error {
-	_, err := f.propose(ctx, &fsm.SetDrain{Node: f.id, On: on, By: "the node itself"})
+	_, err := f.propose(ctx, &members.SetDrain{Node: f.id, On: on, By: "the node itself"})
 	return err
 }
 
@@ -83,9 +84,9 @@ func (f *Agent) setDrain(ctx context.Context, on bool) error {
 // calls.
 func (f *Agent) drainStep(ctx context.Context) (s DrainStep) {
 	f.cfg.State.View(func(st *fsm.State) {
-		s.Calls = len(st.OwnedCalls(f.id, f.cluster.Incarnation()))
-		for _, a := range st.OwnedAddresses(f.id, f.cluster.Incarnation()) {
-			if a.Move != fsm.MoveReinvite {
+		s.Calls = len(st.Calls.OwnedCalls(f.id, f.cluster.Incarnation()))
+		for _, a := range st.Members.OwnedAddresses(f.id, f.cluster.Incarnation()) {
+			if a.Move != members.MoveReinvite {
 				s.Addresses++
 			}
 		}
@@ -108,7 +109,7 @@ func (f *Agent) relayed(ctx context.Context) (calls int, left bool) {
 	}
 	calls, err := f.calls.Needed(ctx)
 	_, leaving := f.listeners.Count()
-	open := slices.ContainsFunc(f.listeners.All(), func(l *listener.Listener) bool { return l.Address.Move != fsm.MoveReinvite })
+	open := slices.ContainsFunc(f.listeners.All(), func(l *listener.Listener) bool { return l.Address.Move != members.MoveReinvite })
 	return calls, err == nil && calls == 0 && leaving == 0 && !open
 }
 
@@ -160,7 +161,7 @@ func (f *Agent) hasTarget() (ok bool) {
 		return false
 	}
 	f.cfg.State.View(func(s *fsm.State) {
-		for _, m := range s.Members() {
+		for _, m := range s.Members.List() {
 			ok = ok || m.Up && !m.Witness && !m.Draining && m.Node != f.id
 		}
 	})

@@ -17,6 +17,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/node/call"
 	"tandem/node/failover/listener"
 )
@@ -29,9 +31,9 @@ type State interface {
 
 // Config holds the dependencies and callbacks that a node provides to its Agent.
 type Config struct {
-	Self       fsm.NodeUp // the node's NodeUp command, without the incarnation
+	Self       members.NodeUp // the node's NodeUp command, without the incarnation
 	State      State
-	Commit     func(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
+	Commit     func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 	CommitWait time.Duration               // how long an INVITE waits for its commit
 	Announced  func(context.Context)       // called when an incarnation is announced
 	Opened     func()                      // called when a service address is open
@@ -42,7 +44,7 @@ type Config struct {
 // Agent does the failover work of one node.
 type Agent struct {
 	cfg       Config
-	id        fsm.NodeID
+	id        core.NodeID
 	log       *slog.Logger
 	listeners *listener.Set
 	cluster   *cluster.Cluster
@@ -57,15 +59,15 @@ type Agent struct {
 	counters    struct{ taken, handedOver, declared, fenced, aside atomic.Uint64 }
 
 	// The fields below are used only by the goroutine that calls SyncAddresses and NotifyOrphans.
-	former   map[netip.Addr]fsm.NodeID // previous owner of each address
-	notified map[fsm.CallID]struct{}   // orphans that NotifyOrphans has already handled
+	former   map[netip.Addr]core.NodeID // previous owner of each address
+	notified map[core.CallID]struct{}   // orphans that NotifyOrphans has already handled
 }
 
 // New returns an Agent. Call [Agent.Attach] before running it.
 func New(cfg Config, listeners *listener.Set) *Agent {
 	return &Agent{
 		cfg: cfg, id: cfg.Self.Node, log: cfg.Logger, listeners: listeners, fenced: make(chan struct{}, 1), moves: make(chan struct{}, 1),
-		former: map[netip.Addr]fsm.NodeID{}, notified: map[fsm.CallID]struct{}{},
+		former: map[netip.Addr]core.NodeID{}, notified: map[core.CallID]struct{}{},
 	}
 }
 
@@ -77,11 +79,11 @@ func (f *Agent) Attach(c *cluster.Cluster, calls *call.Control) {
 
 // propose waits until the node is announced and then commits a command. Any result code other than OK is returned as an
 // error.
-func (f *Agent) propose(ctx context.Context, body fsm.Body) (r fsm.Result, err error) {
+func (f *Agent) propose(ctx context.Context, body core.Body) (r fsm.Result, err error) {
 	if err = f.AwaitAnnounced(ctx); err == nil {
 		r, err = f.cfg.Commit(ctx, cluster.PriorityUrgent, "", body)
 	}
-	if err == nil && r.Code != fsm.OK {
+	if err == nil && r.Code != core.OK {
 		err = fmt.Errorf("%s: %s", r.Code, r.Detail)
 	}
 	return r, err

@@ -9,6 +9,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 )
 
 const (
@@ -85,7 +87,7 @@ func (f *Agent) announce(ctx context.Context) error {
 
 // announceOnce commits a NodeUp and waits until the local replica has caught up to a point after it. It also catches up
 // before committing, because the other members expect the node to respond from its NodeUp onwards (RULES.md, rule 17).
-func (f *Agent) announceOnce(ctx context.Context, up *fsm.NodeUp) (uint64, error) {
+func (f *Agent) announceOnce(ctx context.Context, up *members.NodeUp) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, announceWait)
 	defer cancel()
 	if _, err := f.cluster.ReadIndex(ctx); err != nil {
@@ -95,9 +97,9 @@ func (f *Agent) announceOnce(ctx context.Context, up *fsm.NodeUp) (uint64, error
 	switch {
 	case err != nil:
 		return 0, err
-	case r.Code == fsm.StaleCommand:
+	case r.Code == core.StaleCommand:
 		return 0, fmt.Errorf("%w: %s", errOver, r.Detail)
-	case r.Code != fsm.OK:
+	case r.Code != core.OK:
 		return 0, errors.New(r.Code.String() + ": " + r.Detail)
 	}
 	_, err = f.cluster.ReadIndex(ctx)
@@ -166,7 +168,7 @@ func (f *Agent) CheckIncarnation() {
 	}
 	var dead bool
 	f.cfg.State.View(func(s *fsm.State) {
-		m, ok := s.Member(f.id)
+		m, ok := s.Members.Member(f.id)
 		dead = ok && (!m.Up || m.Incarnation != f.cluster.Incarnation())
 	})
 	if dead {

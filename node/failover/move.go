@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/node/failover/listener"
 )
 
@@ -86,7 +88,7 @@ func (f *Agent) Poke() {
 // draining reports whether the replicated state marks this node as draining.
 func (f *Agent) draining() (on bool) {
 	f.cfg.State.View(func(s *fsm.State) {
-		m, ok := s.Member(f.id)
+		m, ok := s.Members.Member(f.id)
 		on = ok && m.Draining
 	})
 	return on
@@ -117,17 +119,17 @@ func (f *Agent) leads() bool { return f.cluster.Status().Leader == string(f.id) 
 
 // served returns the movable addresses that this process owns, and the addresses that cannot move but have calls on
 // this node.
-func (f *Agent) served() (all []fsm.Address) {
+func (f *Agent) served() (all []members.Address) {
 	f.cfg.State.View(func(s *fsm.State) {
 		calls := map[string]bool{}
-		for _, id := range s.OwnedCalls(f.id, f.cluster.Incarnation()) {
-			if c, ok := s.Call(id); ok {
+		for _, id := range s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()) {
+			if c, ok := s.Calls.Call(id); ok {
 				calls[c.ServiceAddr] = true
 			}
 		}
-		for _, a := range s.Addresses() {
-			if a.Move == fsm.MoveReinvite && calls[a.IP] ||
-				a.Move != fsm.MoveReinvite && a.Owner == f.id && a.Incarnation == f.cluster.Incarnation() {
+		for _, a := range s.Members.Addresses() {
+			if a.Move == members.MoveReinvite && calls[a.IP] ||
+				a.Move != members.MoveReinvite && a.Owner == f.id && a.Incarnation == f.cluster.Incarnation() {
 				all = append(all, a)
 			}
 		}
@@ -136,16 +138,16 @@ func (f *Agent) served() (all []fsm.Address) {
 }
 
 // target selects the failover target for a drain: the ready node with the fewest calls, with ties broken by name.
-func (f *Agent) target(ctx context.Context) (fsm.NodeID, bool) {
+func (f *Agent) target(ctx context.Context) (core.NodeID, bool) {
 	type candidate struct {
-		id    fsm.NodeID
+		id    core.NodeID
 		calls int
 	}
 	var all []candidate
 	f.cfg.State.View(func(s *fsm.State) {
-		for _, m := range s.Members() {
+		for _, m := range s.Members.List() {
 			if m.Up && !m.Witness && !m.Draining && m.Node != f.id {
-				all = append(all, candidate{m.Node, len(s.OwnedCalls(m.Node, m.Incarnation))})
+				all = append(all, candidate{m.Node, len(s.Calls.OwnedCalls(m.Node, m.Incarnation))})
 			}
 		}
 	})
@@ -162,7 +164,7 @@ func (f *Agent) target(ctx context.Context) (fsm.NodeID, bool) {
 
 // isReady asks a node whether it can take over an address or, if home is not empty, take back its own address. See
 // rpcReady.
-func (f *Agent) isReady(ctx context.Context, node fsm.NodeID, home []byte) bool {
+func (f *Agent) isReady(ctx context.Context, node core.NodeID, home []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
 	_, err := f.cluster.Call(ctx, string(node), rpcReady, home)
@@ -176,7 +178,7 @@ func (f *Agent) isReady(ctx context.Context, node fsm.NodeID, home []byte) bool 
 func (f *Agent) sendHome(ctx context.Context) {
 	f.calls.Drain(false)
 	for _, a := range f.served() {
-		if a.Home == f.id || a.Home == "" || a.Move == fsm.MoveReinvite || !f.settledHome(a.Home) || !f.isReady(ctx, a.Home, []byte(a.IP)) {
+		if a.Home == f.id || a.Home == "" || a.Move == members.MoveReinvite || !f.settledHome(a.Home) || !f.isReady(ctx, a.Home, []byte(a.IP)) {
 			continue
 		}
 		if _, err := f.handOver(ctx, a, a.Home); err != nil {
@@ -191,10 +193,10 @@ func (f *Agent) sendHome(ctx context.Context) {
 }
 
 // settledHome reports whether a node has been up for at least homeStable and is not draining.
-func (f *Agent) settledHome(id fsm.NodeID) (ok bool) {
+func (f *Agent) settledHome(id core.NodeID) (ok bool) {
 	now := f.cfg.State.LogTime()
 	f.cfg.State.View(func(s *fsm.State) {
-		m, known := s.Member(id)
+		m, known := s.Members.Member(id)
 		ok = known && m.Up && !m.Draining && now.Sub(m.Since) >= homeStable
 	})
 	return ok
@@ -202,7 +204,7 @@ func (f *Agent) settledHome(id fsm.NodeID) (ok bool) {
 
 // handOver moves an address and its calls to another node and returns the number of calls moved. This node accepts
 // nothing new on the address during the move, but keeps relaying media until the move is complete.
-func (f *Agent) handOver(ctx context.Context, a fsm.Address, to fsm.NodeID) (calls int, err error) {
+func (f *Agent) handOver(ctx context.Context, a members.Address, to core.NodeID) (calls int, err error) {
 	f.moving.Lock()
 	defer f.moving.Unlock()
 	began := time.Now()
@@ -221,7 +223,7 @@ func (f *Agent) handOver(ctx context.Context, a fsm.Address, to fsm.NodeID) (cal
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	r, err := f.propose(ctx, &fsm.HandOver{IP: a.IP, To: to})
+	r, err := f.propose(ctx, &members.HandOver{IP: a.IP, To: to})
 	if err != nil {
 		return 0, err
 	}

@@ -9,6 +9,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 )
 
 // declareWait is the timeout for committing a NodeDown. If the commit fails, the cluster requests it again, on this
@@ -18,9 +20,9 @@ const declareWait = time.Second
 // Declare commits a NodeDown, which records that an incarnation of a member has ended. This is the only way in which
 // calls move away from a node without its consent.
 func (f *Agent) Declare(d cluster.Death) {
-	down := &fsm.NodeDown{Node: fsm.NodeID(d.Node), Incarnation: d.Incarnation, Exited: d.Exited}
+	down := &members.NodeDown{Node: core.NodeID(d.Node), Incarnation: d.Incarnation, Exited: d.Exited}
 	for _, p := range d.FencingVotes {
-		down.FencingVotes = append(down.FencingVotes, fsm.FencingVote{Node: fsm.NodeID(p.Node), Incarnation: p.Incarnation})
+		down.FencingVotes = append(down.FencingVotes, members.FencingVote{Node: core.NodeID(p.Node), Incarnation: p.Incarnation})
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), declareWait)
 	defer cancel()
@@ -38,7 +40,7 @@ func (f *Agent) Declare(d cluster.Death) {
 // a member, which is the same on every replica and in every snapshot.
 func (f *Agent) Peers() (set []cluster.LeaseMember, version uint64) {
 	f.cfg.State.View(func(s *fsm.State) {
-		s.EachMember(func(m *fsm.Member) {
+		s.Members.EachMember(func(m *members.Member) {
 			set = append(set, cluster.LeaseMember{ID: string(m.Node), Incarnation: m.Incarnation, Up: m.Up, Witness: m.Witness})
 			version = max(version, uint64(m.Since))
 		})
@@ -57,12 +59,12 @@ func (f *Agent) Probe(node string) bool {
 	var ips []netip.Addr
 	at := f.cfg.State.LogTime()
 	f.cfg.State.View(func(s *fsm.State) {
-		m, ok := s.Member(fsm.NodeID(node))
+		m, ok := s.Members.Member(core.NodeID(node))
 		if !ok {
 			return
 		}
-		for _, a := range s.OwnedAddresses(m.Node, m.Incarnation) {
-			if ip, err := netip.ParseAddr(a.IP); err == nil && a.Move == fsm.MoveBind && at.Sub(a.Since) > probeAfter {
+		for _, a := range s.Members.OwnedAddresses(m.Node, m.Incarnation) {
+			if ip, err := netip.ParseAddr(a.IP); err == nil && a.Move == members.MoveBind && at.Sub(a.Since) > probeAfter {
 				ips = append(ips, ip)
 			}
 		}

@@ -8,6 +8,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/notify/alarm"
 	"tandem/node/notify/channel"
@@ -16,9 +18,9 @@ import (
 // deliver sends the alarm notifications that are due. Each channel has its own goroutine, so a server that hangs does
 // not delay other channels.
 func (m *Monitor) deliver(ctx context.Context, senders *sync.WaitGroup, st *cluster.Status) {
-	var due map[string]fsm.Delivery
+	var due map[string]alarms.Delivery
 	now := m.cfg.Node.LogTime()
-	m.cfg.Node.View(func(s *fsm.State) { due = s.NextDeliveries(now) })
+	m.cfg.Node.View(func(s *fsm.State) { due = s.Alarms.NextDeliveries(now) })
 	for name := range due {
 		m.occupy(senders, name, func() {
 			if err := m.drain(ctx, st, name); err != nil && ctx.Err() == nil {
@@ -41,9 +43,9 @@ func (m *Monitor) occupy(senders *sync.WaitGroup, name string, send func()) {
 // drain sends the due notifications of a channel and stops at the first failure.
 func (m *Monitor) drain(ctx context.Context, st *cluster.Status, name string) error {
 	for {
-		var d fsm.Delivery
+		var d alarms.Delivery
 		now := m.cfg.Node.LogTime()
-		if m.cfg.Node.View(func(s *fsm.State) { d = s.NextDeliveries(now)[name] }); d.ID == 0 {
+		if m.cfg.Node.View(func(s *fsm.State) { d = s.Alarms.NextDeliveries(now)[name] }); d.ID == 0 {
 			return nil
 		}
 		if err := m.attempt(ctx, st, &d); err != nil {
@@ -52,23 +54,23 @@ func (m *Monitor) drain(ctx context.Context, st *cluster.Status, name string) er
 	}
 }
 
-func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *fsm.Delivery) error {
+func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *alarms.Delivery) error {
 	n := client.Notification{
 		// A restored cluster reuses delivery IDs, so the event time is added to keep the ID unique.
 		ID:      fmt.Sprintf("alarm-%d-%d", d.ID, d.Event.At),
 		Attempt: d.Attempts + 1, Change: d.Event.Change.String(), At: timeOf(d.Event.At), Cluster: st.ClusterID, Node: st.ID,
 	}
-	if err := m.commit(ctx, &fsm.Deliver{ID: d.ID, Attempt: n.Attempt}); err != nil {
+	if err := m.commit(ctx, &alarms.Deliver{ID: d.ID, Attempt: n.Attempt}); err != nil {
 		return err
 	}
-	var c fsm.Channel
+	var c alarms.Channel
 	m.cfg.Node.View(func(s *fsm.State) { // read after the commit to see all changes this message covers
-		c, _ = s.Channel(d.Channel)
+		c, _ = s.Alarms.Channel(d.Channel)
 		if n.Alarm = Find(s, d.Event.Alarm.ID); n.Alarm.ID == 0 {
 			n.Alarm = ShowEvent(&d.Event).Alarm
 		}
 	})
-	outcome := &fsm.Deliver{ID: d.ID, Attempt: n.Attempt, Done: true}
+	outcome := &alarms.Deliver{ID: d.ID, Attempt: n.Attempt, Done: true}
 	failed := m.cfg.Notify(ctx, &c, &n)
 	if failed != nil {
 		outcome.Error = channel.Reason(failed)
@@ -101,15 +103,15 @@ func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, 
 		Kind: alarm.Lease, Subject: st.ID, Severity: alarm.Critical, Text: "has no quorum", Since: lost.since, Nodes: []string{st.ID},
 		Meaning: "it takes no new calls; unless it alone is cut off, no node does", Next: "tandem status on each node; bring the missing ones back",
 	}
-	var symptoms []fsm.Symptom
-	var channels []fsm.Channel
+	var symptoms []alarms.Symptom
+	var channels []alarms.Channel
 	m.cfg.Node.View(func(s *fsm.State) {
-		symptoms, _ = checked(s, []alarm.Alarm{found}, fsm.Time(time.Now().UnixMicro()))
-		channels = s.Subscribers(symptoms)
+		symptoms, _ = checked(s, []alarm.Alarm{found}, core.Time(time.Now().UnixMicro()))
+		channels = s.Alarms.Subscribers(symptoms)
 	})
 	for _, c := range channels {
 		n := client.Notification{
-			ID: fmt.Sprintf("quorum-%s-%s-%d", st.ID, c.ID, lost.since.UnixMicro()), Attempt: lost.attempts, Change: fsm.ChangeOpened.String(),
+			ID: fmt.Sprintf("quorum-%s-%s-%d", st.ID, c.ID, lost.since.UnixMicro()), Attempt: lost.attempts, Change: alarms.ChangeOpened.String(),
 			At: client.Time{Time: lost.since.UTC()}, Cluster: st.ClusterID, Node: st.ID,
 			Alarm: client.Alarm{State: client.AlarmPending, Group: "node " + st.ID, Symptom: showSymptom(symptoms[0])},
 		}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
 	"tandem/node/notify/alarm"
 )
 
@@ -34,13 +36,13 @@ var checkScopes = map[alarm.Kind]scope{
 const aftermath = 30 * time.Minute
 
 // grouped limits the number of present symptoms per rule and assigns each symptom to its alarm group.
-func grouped(s *fsm.State, present, recorded []fsm.Symptom, now fsm.Time) []fsm.Symptom {
+func grouped(s *fsm.State, present, recorded []alarms.Symptom, now core.Time) []alarms.Symptom {
 	was := byKey(recorded)
 	present = bounded(present, was)
 	for i := range present {
 		present[i].Group = ownGroup(s, &present[i])
 	}
-	outages := slices.DeleteFunc(slices.Concat(recorded, present), func(y fsm.Symptom) bool {
+	outages := slices.DeleteFunc(slices.Concat(recorded, present), func(y alarms.Symptom) bool {
 		return y.Subject == others || now.Sub(y.Since) > aftermath
 	})
 	for i := range present {
@@ -50,7 +52,7 @@ func grouped(s *fsm.State, present, recorded []fsm.Symptom, now fsm.Time) []fsm.
 			continue
 		}
 		for _, kind := range causesOf(s, y) {
-			if j := slices.IndexFunc(outages, func(o fsm.Symptom) bool { return o.Kind == string(kind) }); j >= 0 {
+			if j := slices.IndexFunc(outages, func(o alarms.Symptom) bool { return o.Kind == string(kind) }); j >= 0 {
 				y.Group, y.Secondary = outages[j].Group, true
 				break
 			}
@@ -60,8 +62,8 @@ func grouped(s *fsm.State, present, recorded []fsm.Symptom, now fsm.Time) []fsm.
 }
 
 // causesOf returns the kinds of outages that usually cause the symptom y.
-func causesOf(s *fsm.State, y *fsm.Symptom) []alarm.Kind {
-	rule, _ := s.AlarmRule(y.Kind)
+func causesOf(s *fsm.State, y *alarms.Symptom) []alarm.Kind {
+	rule, _ := s.Alarms.AlarmRule(y.Kind)
 	switch kind := alarm.Kind(y.Kind); {
 	case kind == alarm.Quorum:
 		return []alarm.Kind{alarm.Node, alarm.Lease}
@@ -71,28 +73,28 @@ func causesOf(s *fsm.State, y *fsm.Symptom) []alarm.Kind {
 	return nil
 }
 
-func ownGroup(s *fsm.State, y *fsm.Symptom) string {
-	rule, _ := s.AlarmRule(y.Kind)
+func ownGroup(s *fsm.State, y *alarms.Symptom) string {
+	rule, _ := s.Alarms.AlarmRule(y.Kind)
 	group := y.Kind + " " + y.Subject
 	switch cmp.Or(metrics[rule.Metric].scope, checkScopes[alarm.Kind(y.Kind)]) {
 	case ofCarrier:
-		g, _ := s.RoutingGateway(y.Subject)
+		g, _ := s.Directory.RoutingGateway(y.Subject)
 		group = "carrier " + cmp.Or(g.Account, y.Subject)
 	case ofCustomer:
-		g, _ := s.MappingGateway(y.Subject)
+		g, _ := s.Directory.MappingGateway(y.Subject)
 		group = "customer " + cmp.Or(g.Account, y.Subject)
 	case ofNode:
 		group = "node " + y.Subject
 	case ofRule:
 		group = y.Kind
 	}
-	return fsm.SymptomText(group)
+	return alarms.SymptomText(group)
 }
 
 // bounded keeps at most maxSubjects symptoms per rule and summarizes the rest in one further symptom. Symptoms that are
 // already recorded take precedence, or their alarms would close although nothing was fixed.
-func bounded(present []fsm.Symptom, recorded map[fsm.SymptomKey]fsm.Symptom) (out []fsm.Symptom) {
-	var old, fresh []fsm.Symptom
+func bounded(present []alarms.Symptom, recorded map[alarms.SymptomKey]alarms.Symptom) (out []alarms.Symptom) {
+	var old, fresh []alarms.Symptom
 	for _, y := range present {
 		if _, there := recorded[y.SymptomKey]; there {
 			old = append(old, y)
@@ -111,7 +113,7 @@ func bounded(present []fsm.Symptom, recorded map[fsm.SymptomKey]fsm.Symptom) (ou
 		}
 	}
 	for kind, i := range rest {
-		out[i].Text = fsm.SymptomText(fmt.Sprintf("(at least %d) %s", count[kind]-maxSubjects, out[i].Text))
+		out[i].Text = alarms.SymptomText(fmt.Sprintf("(at least %d) %s", count[kind]-maxSubjects, out[i].Text))
 	}
 	return out
 }

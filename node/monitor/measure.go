@@ -8,11 +8,14 @@ import (
 	"tandem/billing"
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/data/stats"
 )
 
 // measure computes the values of a metric by subject. Subjects with too few calls are omitted.
-type measure func(context.Context, *survey, *fsm.AlarmRule) (map[string]float64, error)
+type measure func(context.Context, *survey, *alarms.AlarmRule) (map[string]float64, error)
 
 // wholeCluster is the subject of metrics that apply to the cluster as a whole.
 const wholeCluster = "cluster"
@@ -21,7 +24,7 @@ const wholeCluster = "cluster"
 type survey struct {
 	*Config
 	status  *cluster.Status
-	now     fsm.Time
+	now     core.Time
 	traffic map[span]map[string]*stats.Totals
 	gauges  map[string]Gauges
 	live    *liveCalls
@@ -38,7 +41,7 @@ type liveCalls struct {
 	longest map[string]float64 // longest call in minutes, by account
 }
 
-func newSurvey(cfg *Config, st *cluster.Status, now fsm.Time) *survey {
+func newSurvey(cfg *Config, st *cluster.Status, now core.Time) *survey {
 	return &survey{Config: cfg, status: st, now: now, traffic: map[span]map[string]*stats.Totals{}}
 }
 
@@ -50,7 +53,7 @@ func (v *survey) ended(ctx context.Context, by stats.Dimension, window time.Dura
 	}
 	k := span{by, window}
 	if v.traffic[k] == nil {
-		to := fsm.Time(v.now.Std().Truncate(time.Minute).UnixMicro())
+		to := core.Time(v.now.Std().Truncate(time.Minute).UnixMicro())
 		v.traffic[k], err = v.Stats.Sum(ctx, stats.Query{From: to.Add(-window), To: to, By: by})
 	}
 	return v.traffic[k], err
@@ -62,7 +65,7 @@ func (v *survey) talking() *liveCalls {
 	}
 	in, out, longest := map[string]float64{}, map[string]float64{}, map[string]float64{}
 	v.Node.View(func(s *fsm.State) {
-		s.EachCall(func(c *fsm.Call) {
+		s.Calls.EachCall(func(c *calls.Call) {
 			if c.Answered != 0 {
 				in[c.Ingress]++
 				out[c.Candidates[c.Candidate].Gateway]++
@@ -91,7 +94,7 @@ func failures(t *stats.Totals) (sum float64, calls int64) {
 
 // ratio returns a measure that averages a value over the calls in the rule's window.
 func ratio(by stats.Dimension, of func(*stats.Totals) (sum float64, calls int64)) measure {
-	return func(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+	return func(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)
 		values := map[string]float64{}
 		for name, c := range traffic {
@@ -119,7 +122,7 @@ func rise(now, before, least float64) float64 { return now/max(before, least) - 
 // swing returns a measure that compares the current number of answered calls with its average over the window, in
 // percent. The average is derived from the CDRs, so a new leader knows it immediately.
 func swing(by stats.Dimension, share func(now, before, least float64) float64) measure {
-	return func(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+	return func(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)
 		if err != nil {
 			return nil, err
@@ -135,11 +138,11 @@ func swing(by stats.Dimension, share func(now, before, least float64) float64) m
 	}
 }
 
-func longestCalls(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+func longestCalls(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.talking().longest, nil
 }
 
-func spending(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+func spending(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 	traffic, err := v.ended(ctx, stats.Customer, r.Window)
 	values := map[string]float64{}
 	for account, c := range traffic {
@@ -148,7 +151,7 @@ func spending(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]floa
 	return values, err
 }
 
-func illegalCalls(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+func illegalCalls(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 	traffic, err := v.ended(ctx, stats.All, r.Window)
 	values := map[string]float64{}
 	for _, t := range traffic {
@@ -158,7 +161,7 @@ func illegalCalls(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]
 }
 
 // gauge is the measure for metrics that each node measures itself.
-func gauge(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+func gauge(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 	if v.gauges == nil {
 		v.gauges = v.Gauges(ctx)
 	}
@@ -169,7 +172,7 @@ func gauge(ctx context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64
 	return values, nil
 }
 
-func replicaLag(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+func replicaLag(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
 	values := map[string]float64{}
 	for _, p := range v.status.Peers {
 		values[p.ID] = float64(p.Lag)
@@ -186,9 +189,9 @@ func (v *survey) inState(count func(s *fsm.State, values map[string]float64)) (m
 
 // restarts finds the nodes that restarted within the window. Such a node may have returned too quickly for the check
 // for absent nodes to notice.
-func restarts(_ context.Context, v *survey, r *fsm.AlarmRule) (map[string]float64, error) {
+func restarts(_ context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
-		for _, m := range s.Members() {
+		for _, m := range s.Members.List() {
 			if m.Up && m.Since != m.Joined && v.now.Sub(m.Since) < r.Window {
 				values[string(m.Node)] = 1
 			}
@@ -198,25 +201,25 @@ func restarts(_ context.Context, v *survey, r *fsm.AlarmRule) (map[string]float6
 
 // addressesAway counts, for each node, its service addresses that it does not currently own. It skips nodes that an
 // operator has drained.
-func addressesAway(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+func addressesAway(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
-		for _, a := range s.Addresses() {
-			if home, ok := s.Member(a.Home); ok && !home.Draining && a.Owner != a.Home {
+		for _, a := range s.Members.Addresses() {
+			if home, ok := s.Members.Member(a.Home); ok && !home.Draining && a.Owner != a.Home {
 				values[string(a.Home)]++
 			}
 		}
 	})
 }
 
-func backupAge(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+func backupAge(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
-		values[wholeCluster] = v.now.Sub(s.AlarmTotals().Backup).Hours()
+		values[wholeCluster] = v.now.Sub(s.Alarms.AlarmTotals().Backup).Hours()
 	})
 }
 
-func undelivered(_ context.Context, v *survey, _ *fsm.AlarmRule) (map[string]float64, error) {
+func undelivered(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
-		for channel, count := range s.FailedDeliveries() {
+		for channel, count := range s.Alarms.FailedDeliveries() {
 			values[channel] = float64(count)
 		}
 	})

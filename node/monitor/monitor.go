@@ -21,6 +21,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 	"tandem/node/notify/alarm"
@@ -40,8 +42,8 @@ const (
 // Node is the monitor's interface to the node that it runs on.
 type Node interface {
 	View(func(*fsm.State))
-	Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
-	LogTime() fsm.Time
+	Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
+	LogTime() core.Time
 	// Alarms returns the findings of the checks on all reachable nodes.
 	Alarms(context.Context) []alarm.Alarm
 }
@@ -60,7 +62,7 @@ type Config struct {
 	// Gauges returns the gauges of all reachable nodes, by node name.
 	Gauges func(context.Context) map[string]Gauges
 	// Notify makes one attempt to send a notification to a channel.
-	Notify func(context.Context, *fsm.Channel, *client.Notification) error
+	Notify func(context.Context, *alarms.Channel, *client.Notification) error
 	Logger *slog.Logger
 }
 
@@ -107,8 +109,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 // both think so, Apply merges their reports into one alarm and grants each delivery attempt to only one of them.
 func (m *Monitor) inCharge(st *cluster.Status) (yes bool) {
 	m.cfg.Node.View(func(s *fsm.State) {
-		self, _ := s.Member(fsm.NodeID(st.ID))
-		yes = s.InCharge(fsm.NodeID(st.Leader)) == self.Node && self.Up
+		self, _ := s.Members.Member(core.NodeID(st.ID))
+		yes = s.Members.InCharge(core.NodeID(st.Leader)) == self.Node && self.Up
 	})
 	return yes
 }
@@ -122,18 +124,18 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 		return err
 	}
 	seen, now := m.cfg.Node.Alarms(ctx), m.cfg.Node.LogTime()
-	var rules []fsm.AlarmRule
-	var recorded, present []fsm.Symptom
+	var rules []alarms.AlarmRule
+	var recorded, present []alarms.Symptom
 	m.cfg.Node.View(func(s *fsm.State) {
-		rules = slices.DeleteFunc(s.AlarmRules(), func(r fsm.AlarmRule) bool { return r.Metric == "" || !s.AlarmRuleApplies(&r, now) })
-		recorded = s.Symptoms()
+		rules = slices.DeleteFunc(s.Alarms.AlarmRules(), func(r alarms.AlarmRule) bool { return r.Metric == "" || !s.Alarms.AlarmRuleApplies(&r, now) })
+		recorded = s.Alarms.Symptoms()
 		present, _ = checked(s, seen, now)
 	})
 	judged := time.Since(m.measured) >= measureEvery
 	if judged {
 		m.measured = time.Now()
 	}
-	unknown := map[string]bool{fsm.ExternalAlarm: true} // kinds of symptoms that are left unchanged in this round
+	unknown := map[string]bool{alarms.ExternalAlarm: true} // kinds of symptoms that are left unchanged in this round
 	round := newSurvey(&m.cfg, st, now)
 	for _, r := range rules {
 		if unknown[r.ID] = !judged; judged {
@@ -146,11 +148,11 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 	}
 	var due bool
 	m.cfg.Node.View(func(s *fsm.State) {
-		present, due = grouped(s, present, recorded, now), s.AlarmsDue(now)
+		present, due = grouped(s, present, recorded, now), s.Alarms.AlarmsDue(now)
 	})
-	changed, absent := difference(present, slices.DeleteFunc(recorded, func(y fsm.Symptom) bool { return unknown[y.Kind] }), now)
+	changed, absent := difference(present, slices.DeleteFunc(recorded, func(y alarms.Symptom) bool { return unknown[y.Kind] }), now)
 	for ; due || len(changed)+len(absent) > 0; due = false {
-		report := &fsm.ReportSymptoms{Present: changed[:min(len(changed), fsm.MaxReported)], Absent: absent[:min(len(absent), fsm.MaxReported)]}
+		report := &alarms.ReportSymptoms{Present: changed[:min(len(changed), alarms.MaxReported)], Absent: absent[:min(len(absent), alarms.MaxReported)]}
 		if err := m.commit(ctx, report); err != nil {
 			return err
 		}
@@ -164,21 +166,21 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 func (m *Monitor) installRules(ctx context.Context) error {
 	missing := ReadyRules()
 	m.cfg.Node.View(func(s *fsm.State) {
-		have := s.AlarmRules()
-		missing = slices.DeleteFunc(missing, func(r fsm.AlarmRule) bool { _, there := s.AlarmRule(r.ID); return there })
-		missing = missing[:min(len(missing), fsm.MaxAlarmRules-len(have))]
+		have := s.Alarms.AlarmRules()
+		missing = slices.DeleteFunc(missing, func(r alarms.AlarmRule) bool { _, there := s.Alarms.AlarmRule(r.ID); return there })
+		missing = missing[:min(len(missing), alarms.MaxAlarmRules-len(have))]
 	})
 	if len(missing) == 0 {
 		return nil
 	}
-	return m.commit(ctx, &fsm.InstallAlarmRules{Rules: missing})
+	return m.commit(ctx, &alarms.InstallAlarmRules{Rules: missing})
 }
 
 // commit proposes a command with higher priority than new calls, so that an overload cannot suppress the alarm about
 // it.
-func (m *Monitor) commit(ctx context.Context, body fsm.Body) error {
+func (m *Monitor) commit(ctx context.Context, body core.Body) error {
 	r, err := m.cfg.Node.Propose(ctx, cluster.PriorityExtend, "", body)
-	if err == nil && r.Code != fsm.OK {
+	if err == nil && r.Code != core.OK {
 		err = fmt.Errorf("%s: %s", body.Kind(), r.Detail)
 	}
 	return err
@@ -186,23 +188,23 @@ func (m *Monitor) commit(ctx context.Context, body fsm.Body) error {
 
 // checked converts the findings of the nodes' checks into symptoms. wanted holds the symptoms that an active rule
 // covers, and critical holds the remaining symptoms of critical severity.
-func checked(s *fsm.State, seen []alarm.Alarm, now fsm.Time) (wanted, critical []fsm.Symptom) {
+func checked(s *fsm.State, seen []alarm.Alarm, now core.Time) (wanted, critical []alarms.Symptom) {
 	for _, a := range seen {
-		y := fsm.Symptom{
-			SymptomKey: fsm.SymptomKey{Kind: string(a.Kind), Subject: a.Subject},
-			Severity:   a.Severity, Text: a.Text, Meaning: a.Meaning, Next: a.Next, Nodes: a.Nodes, Since: fsm.Time(a.Since.UnixMicro()),
+		y := alarms.Symptom{
+			SymptomKey: alarms.SymptomKey{Kind: string(a.Kind), Subject: a.Subject},
+			Severity:   a.Severity, Text: a.Text, Meaning: a.Meaning, Next: a.Next, Nodes: a.Nodes, Since: core.Time(a.Since.UnixMicro()),
 		}
-		if r, _ := s.AlarmRule(y.Kind); s.AlarmRuleApplies(&r, now) && r.Watches(y.Subject) {
+		if r, _ := s.Alarms.AlarmRule(y.Kind); s.Alarms.AlarmRuleApplies(&r, now) && r.Watches(y.Subject) {
 			wanted = append(wanted, ruled(&r, y))
-		} else if y.Severity == fsm.Critical {
-			critical = append(critical, ruled(&fsm.AlarmRule{}, y))
+		} else if y.Severity == core.Critical {
+			critical = append(critical, ruled(&alarms.AlarmRule{}, y))
 		}
 	}
 	return wanted, critical
 }
 
 // difference returns the changes to report so that the recorded symptoms match the present symptoms.
-func difference(present, recorded []fsm.Symptom, now fsm.Time) (changed []fsm.Symptom, absent []fsm.SymptomKey) {
+func difference(present, recorded []alarms.Symptom, now core.Time) (changed []alarms.Symptom, absent []alarms.SymptomKey) {
 	was, is := byKey(recorded), byKey(present)
 	for _, y := range present {
 		old, there := was[y.SymptomKey]
@@ -219,8 +221,8 @@ func difference(present, recorded []fsm.Symptom, now fsm.Time) (changed []fsm.Sy
 	return changed, absent
 }
 
-func byKey(symptoms []fsm.Symptom) map[fsm.SymptomKey]fsm.Symptom {
-	out := make(map[fsm.SymptomKey]fsm.Symptom, len(symptoms))
+func byKey(symptoms []alarms.Symptom) map[alarms.SymptomKey]alarms.Symptom {
+	out := make(map[alarms.SymptomKey]alarms.Symptom, len(symptoms))
 	for _, y := range symptoms {
 		out[y.SymptomKey] = y
 	}

@@ -14,6 +14,13 @@ import (
 	"tandem/billing"
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 	"tandem/node/monitor"
@@ -39,8 +46,8 @@ type world struct {
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, state: fsm.New(fsm.Config{}), status: cluster.Status{ID: "n1", Leader: "n1"}}
-		w.do(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-		w.do(&fsm.Put{Record: &fsm.Channel{ID: "noc", URL: "https://example.com", Alarms: fsm.Warning}})
+		w.do(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+		w.do(&fsm.Put{Record: &alarms.Channel{ID: "noc", URL: "https://example.com", Alarms: core.Warning}})
 		w.start()
 		defer func() { w.stop() }()
 		w.after(6 * time.Second)
@@ -58,7 +65,7 @@ func (w *world) start() {
 			return all
 		},
 		Stats: w,
-		Notify: func(ctx context.Context, c *fsm.Channel, n *client.Notification) error {
+		Notify: func(ctx context.Context, c *alarms.Channel, n *client.Notification) error {
 			var hangs bool
 			if w.with(func() { w.sent, hangs = append(w.sent, *n), w.hang == c.ID }); hangs {
 				<-ctx.Done()
@@ -82,7 +89,7 @@ func (w *world) with(f func()) {
 }
 
 func (w *world) View(f func(*fsm.State)) { w.with(func() { f(w.state) }) }
-func (w *world) LogTime() fsm.Time       { return fsm.Time(time.Now().UnixMicro()) }
+func (w *world) LogTime() core.Time      { return core.Time(time.Now().UnixMicro()) }
 
 func (w *world) Behind() (behind bool) {
 	w.with(func() { behind = w.behind })
@@ -99,23 +106,23 @@ func (w *world) Alarms(context.Context) (seen []alarm.Alarm) {
 	return seen
 }
 
-func (w *world) Propose(ctx context.Context, _ cluster.Priority, _ string, body fsm.Body) (r fsm.Result, _ error) {
+func (w *world) Propose(ctx context.Context, _ cluster.Priority, _ string, body core.Body) (r fsm.Result, _ error) {
 	if _, err := fsm.AppendBody(nil, "", body); err != nil || ctx.Err() != nil {
 		return r, errors.Join(err, ctx.Err())
 	}
-	cmd := fsm.Command{Body: body}
-	if !body.Kind().Administrative() && body.Kind() != fsm.KindNodeUp {
-		cmd.Origin = fsm.Origin{Node: "n1", Incarnation: 1}
+	cmd := core.Command{Body: body}
+	if !body.Kind().Administrative() && body.Kind() != core.KindNodeUp {
+		cmd.Origin = core.Origin{Node: "n1", Incarnation: 1}
 	}
 	w.View(func(s *fsm.State) {
-		r = s.Apply(s.Index()+1, fsm.Entry{At: w.LogTime(), Commands: []fsm.Command{cmd}}).Results[0]
+		r = s.Apply(s.Index()+1, fsm.Entry{At: w.LogTime(), Commands: []core.Command{cmd}}).Results[0]
 	})
 	return r, nil
 }
 
-func (w *world) do(body fsm.Body) {
+func (w *world) do(body core.Body) {
 	w.t.Helper()
-	if r, err := w.Propose(context.Background(), 0, "", body); err != nil || r.Code != fsm.OK {
+	if r, err := w.Propose(context.Background(), 0, "", body); err != nil || r.Code != core.OK {
 		w.t.Fatalf("%s: %v %s %v", body.Kind(), r.Code, r.Detail, err)
 	}
 }
@@ -157,25 +164,25 @@ func (w *world) had(by stats.Dimension, name string, c stats.Totals) {
 
 // business makes the customer acme, and the carrier telco with some gateways.
 func (w *world) business(gateways int) {
-	w.do(&fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
-	w.do(&fsm.ImportRates{Table: "std", Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "49", Price: 1000, First: 1, Next: 1}})})
-	w.do(&fsm.ActivateRates{Table: "std", Version: 1, Rows: 1})
-	w.do(&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD", RateTable: "std"}})
-	w.do(&fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD", RateTable: "std"}})
-	w.do(&fsm.TopUp{Account: "acme", Amount: billing.Unit})
-	at, _ := fsm.ParseAddr("192.0.2.1:5060")
-	w.do(&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "acme", Addrs: []fsm.Prefix{{IP: at.IP, Bits: 128}}}})
+	w.do(&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
+	w.do(&rates.ImportRates{Table: "std", Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "49", Price: 1000, First: 1, Next: 1}})})
+	w.do(&rates.ActivateRates{Table: "std", Version: 1, Rows: 1})
+	w.do(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", RateTable: "std"}})
+	w.do(&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD", RateTable: "std"}})
+	w.do(&ledger.TopUp{Account: "acme", Amount: billing.Unit})
+	at, _ := core.ParseAddr("192.0.2.1:5060")
+	w.do(&fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "acme", Addrs: []core.Prefix{{IP: at.IP, Bits: 128}}}})
 	for i := range gateways {
-		w.do(&fsm.Put{Record: &fsm.RoutingGateway{ID: fmt.Sprint("out", i), Account: "telco", Prefixes: []string{"49"}, Addrs: []fsm.Addr{at}}})
+		w.do(&fsm.Put{Record: &directory.RoutingGateway{ID: fmt.Sprint("out", i), Account: "telco", Prefixes: []string{"49"}, Addrs: []core.Addr{at}}})
 	}
 }
 
-func (w *world) talk(calls int) {
+func (w *world) talk(callCount int) {
 	w.business(1)
-	for i := range calls {
-		id := fsm.CallID{1, byte(i)}
-		w.do(&fsm.StartCall{Call: id, Ingress: "in", Callee: fmt.Sprint("4930", i)})
-		w.do(&fsm.AnswerCall{Call: id, Epoch: 1})
+	for i := range callCount {
+		id := core.CallID{1, byte(i)}
+		w.do(&calls.StartCall{Call: id, Ingress: "in", Callee: fmt.Sprint("4930", i)})
+		w.do(&calls.AnswerCall{Call: id, Epoch: 1})
 	}
 }
 
@@ -207,32 +214,32 @@ func TestEveryMetricRaisesItsAlarm(t *testing.T) {
 		"sign-ins n1 refuses 10":               gauge("sign-ins", 10),
 		"pending-cdrs n1 has 100":              gauge("pending-cdrs", 100),
 		"replica-lag n2 is 10000":              func(w *world) { w.with(func() { w.status.Peers = []cluster.Peer{{ID: "n2", Lag: 10_000}} }) },
-		"restart n1 has had":                   func(w *world) { w.do(&fsm.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level}) },
+		"restart n1 has had":                   func(w *world) { w.do(&members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level}) },
 		"call-duration acme has a call of 1": func(w *world) {
 			w.talk(1)
-			w.do(&fsm.Put{Record: &fsm.AlarmRule{ID: "call-duration", Metric: "call-duration", Threshold: 10}})
+			w.do(&fsm.Put{Record: &alarms.AlarmRule{ID: "call-duration", Metric: "call-duration", Threshold: 10}})
 		},
 		"spend x has spent 5.00": func(w *world) {
 			w.had(stats.Customer, "x", calls{stats.Charge: int64(5 * billing.Unit)})
-			w.do(&fsm.Put{Record: &fsm.AlarmRule{ID: "spend", Metric: "spend", Threshold: 5}})
+			w.do(&fsm.Put{Record: &alarms.AlarmRule{ID: "spend", Metric: "spend", Threshold: 5}})
 		},
 		"failover n2 does not serve 1": func(w *world) {
-			w.do(&fsm.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "192.0.2.9", Move: fsm.MoveNetlink}}})
-			w.do(&fsm.NodeDown{Node: "n2", Incarnation: 1, Exited: true})
+			w.do(&members.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "192.0.2.9", Move: members.MoveNetlink}}})
+			w.do(&members.NodeDown{Node: "n2", Incarnation: 1, Exited: true})
 		},
 		"backup-age cluster has had no backup for 48": func(w *world) {
 			w.stop()
 			time.Sleep(time.Hour)
-			w.do(&fsm.BackupTaken{})
+			w.do(&alarms.BackupTaken{})
 			time.Sleep(48 * time.Hour)
 			w.start()
 		},
 		"undelivered broken has not accepted": func(w *world) {
-			w.do(&fsm.Put{Record: &fsm.Channel{ID: "broken", URL: "https://example.com", Alarms: fsm.Major}})
-			w.do(&fsm.RaiseAlarm{Subject: "ups", Text: "fails"})
+			w.do(&fsm.Put{Record: &alarms.Channel{ID: "broken", URL: "https://example.com", Alarms: core.Major}})
+			w.do(&alarms.RaiseAlarm{Subject: "ups", Text: "fails"})
 		},
 	}
-	untested := slices.Clone(fsm.SubjectAlarmRule.Entity().Fields().Named("metric").Values)
+	untested := slices.Clone(fsm.EntityOf(core.SubjectAlarmRule).Fields().Named("metric").Values)
 	for want, cause := range cases {
 		untested = slices.DeleteFunc(untested, func(metric string) bool { return strings.HasPrefix(want, metric+" ") })
 		inWorld(t, func(t *testing.T, w *world) {
@@ -254,8 +261,8 @@ func TestQuietClusterCommitsNothing(t *testing.T) {
 		w.View(func(s *fsm.State) { before = s.Index() })
 		w.want(15*time.Minute, "")
 		w.View(func(s *fsm.State) {
-			if s.Index() != before || len(s.AlarmRules()) != len(monitor.ReadyRules()) {
-				t.Errorf("%d commits, %d rules", s.Index()-before, len(s.AlarmRules()))
+			if s.Index() != before || len(s.Alarms.AlarmRules()) != len(monitor.ReadyRules()) {
+				t.Errorf("%d commits, %d rules", s.Index()-before, len(s.Alarms.AlarmRules()))
 			}
 		})
 	})
@@ -263,8 +270,8 @@ func TestQuietClusterCommitsNothing(t *testing.T) {
 
 func TestWhileAWitnessLeads(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.do(&fsm.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level})
-		w.do(&fsm.NodeUp{Node: "arbiter", Incarnation: 1, Level: fsm.Level, Witness: true})
+		w.do(&members.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level})
+		w.do(&members.NodeUp{Node: "arbiter", Incarnation: 1, Level: fsm.Level, Witness: true})
 		w.had(stats.Gateway, "x", stats.Totals{stats.Attempts: 100, stats.Declined: 100})
 		for want, leader := range []string{"n2", "arbiter"} {
 			w.with(func() { w.status.Leader = leader })
@@ -325,7 +332,7 @@ func TestOneCarrierIsOneAlarm(t *testing.T) {
 
 func TestRuleChoosesSubjectsAndHours(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) { // at midnight
-		w.do(&fsm.Put{Record: &fsm.AlarmRule{ID: "node", Except: []string{"lab"}, QuietHours: "mon-sun 00:00-00:10", Severity: fsm.Minor, Next: "call about NAME"}})
+		w.do(&fsm.Put{Record: &alarms.AlarmRule{ID: "node", Except: []string{"lab"}, QuietHours: "mon-sun 00:00-00:10", Severity: core.Minor, Next: "call about NAME"}})
 		w.see(alarm.Node, "lab", "is down")
 		w.see(alarm.Node, "n2", "is\x1b"+strings.Repeat("é", 500))
 		w.want(9*time.Minute, "pending node lab is down; pending node n2 is "+strings.Repeat("é", 126))
@@ -338,9 +345,9 @@ func TestRuleChoosesSubjectsAndHours(t *testing.T) {
 
 func TestMessageOfDeadLeaderIsRepeatedAndMarked(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.do(&fsm.Put{Record: &fsm.Channel{ID: "other", URL: "https://example.com", Alarms: fsm.Major, Delay: time.Minute}})
+		w.do(&fsm.Put{Record: &alarms.Channel{ID: "other", URL: "https://example.com", Alarms: core.Major, Delay: time.Minute}})
 		w.with(func() { w.hang = "noc" })
-		w.do(&fsm.RaiseAlarm{Subject: "ups", Text: "fails"})
+		w.do(&alarms.RaiseAlarm{Subject: "ups", Text: "fails"})
 		if w.after(70 * time.Second); len(w.messages()) != 2 {
 			t.Fatal("a channel that hangs delays another")
 		}

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/notify/alarm"
 )
@@ -12,8 +14,8 @@ import (
 // Current returns the alarms that are not closed, most severe first. It starts from the alarms in the replicated state
 // and updates them with seen, the current findings of the nodes' checks. Findings that are not in the state yet appear
 // as pending. The list is therefore correct even without a quorum, when the state cannot change.
-func Current(s *fsm.State, seen []alarm.Alarm, now fsm.Time) []client.Alarm {
-	recorded := s.Symptoms()
+func Current(s *fsm.State, seen []alarm.Alarm, now core.Time) []client.Alarm {
+	recorded := s.Alarms.Symptoms()
 	// Always include critical findings. They mark the cluster as degraded, and no rule may hide the reason.
 	wanted, critical := checked(s, seen, now)
 	symptoms := byKey(grouped(s, append(wanted, critical...), recorded, now))
@@ -29,20 +31,20 @@ func Current(s *fsm.State, seen []alarm.Alarm, now fsm.Time) []client.Alarm {
 			symptoms[y.SymptomKey] = y
 		}
 	}
-	groups := map[string][]fsm.Symptom{}
+	groups := map[string][]alarms.Symptom{}
 	for _, y := range symptoms {
 		groups[y.Group] = append(groups[y.Group], y)
 	}
 	out := []client.Alarm{}
-	for _, a := range s.Alarms() {
+	for _, a := range s.Alarms.List() {
 		out = append(out, show(&a, groups[a.Cause.Group]))
 		delete(groups, a.Cause.Group)
 	}
 	for _, pending := range groups {
-		out = append(out, show(&fsm.Alarm{Cause: pending[0]}, pending))
+		out = append(out, show(&alarms.Alarm{Cause: pending[0]}, pending))
 	}
 	slices.SortFunc(out, func(a, b client.Alarm) int {
-		return cmp.Or(a.Gone.Compare(b.Gone.Time), cmp.Compare(fsm.SeverityNamed(a.Severity), fsm.SeverityNamed(b.Severity)),
+		return cmp.Or(a.Gone.Compare(b.Gone.Time), cmp.Compare(core.SeverityNamed(a.Severity), core.SeverityNamed(b.Severity)),
 			a.Since.Compare(b.Since.Time), cmp.Compare(a.Group, b.Group))
 	})
 	return out
@@ -51,27 +53,27 @@ func Current(s *fsm.State, seen []alarm.Alarm, now fsm.Time) []client.Alarm {
 // Find returns the alarm with the given ID from the replicated state, including a closed alarm that is still in the
 // history. It returns the zero Alarm if there is none.
 func Find(s *fsm.State, id uint64) client.Alarm {
-	for _, a := range s.Alarms() {
+	for _, a := range s.Alarms.List() {
 		if a.ID == id {
-			return show(&a, s.SymptomsOf(&a))
+			return show(&a, s.Alarms.SymptomsOf(&a))
 		}
 	}
-	if last := s.AlarmEvents(0, 1, func(e *fsm.AlarmEvent) bool { return e.Alarm.ID == id }); len(last) > 0 {
+	if last := s.Alarms.AlarmEvents(0, 1, func(e *alarms.AlarmEvent) bool { return e.Alarm.ID == id }); len(last) > 0 {
 		return ShowEvent(&last[0]).Alarm
 	}
 	return client.Alarm{}
 }
 
 // ShowEvent converts an alarm event to its API representation.
-func ShowEvent(e *fsm.AlarmEvent) client.AlarmEvent {
+func ShowEvent(e *alarms.AlarmEvent) client.AlarmEvent {
 	out := client.AlarmEvent{Seq: e.Seq, At: timeOf(e.At), Change: e.Change.String(), Alarm: show(&e.Alarm, nil)}
-	if e.Change == fsm.ChangeClosed {
+	if e.Change == alarms.ChangeClosed {
 		out.Alarm.Closed = out.At
 	}
 	return out
 }
 
-func show(a *fsm.Alarm, symptoms []fsm.Symptom) client.Alarm {
+func show(a *alarms.Alarm, symptoms []alarms.Symptom) client.Alarm {
 	out := client.Alarm{
 		ID: a.ID, State: a.State.String(), Group: a.Cause.Group, Symptom: showSymptom(a.Cause),
 		Opened: timeOf(a.Opened), Until: timeOf(a.Until), By: a.By, Note: a.Note,
@@ -79,7 +81,7 @@ func show(a *fsm.Alarm, symptoms []fsm.Symptom) client.Alarm {
 	if a.ID == 0 {
 		out.State = client.AlarmPending
 	}
-	slices.SortFunc(symptoms, fsm.Symptom.Compare)
+	slices.SortFunc(symptoms, alarms.Symptom.Compare)
 	for i, y := range symptoms {
 		if i == 0 {
 			out.Symptom = showSymptom(y)
@@ -90,14 +92,14 @@ func show(a *fsm.Alarm, symptoms []fsm.Symptom) client.Alarm {
 	return out
 }
 
-func showSymptom(y fsm.Symptom) client.Symptom {
+func showSymptom(y alarms.Symptom) client.Symptom {
 	return client.Symptom{
 		Severity: y.Severity.String(), Kind: y.Kind, Subject: y.Subject, Text: y.Text, Meaning: y.Meaning, Next: y.Next,
 		Since: timeOf(y.Since), Gone: timeOf(y.Gone), Nodes: append([]string{}, y.Nodes...),
 	}
 }
 
-func timeOf(t fsm.Time) client.Time {
+func timeOf(t core.Time) client.Time {
 	if t == 0 {
 		return client.Time{}
 	}

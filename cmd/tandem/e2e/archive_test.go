@@ -18,6 +18,12 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
 )
@@ -29,11 +35,11 @@ type archive struct {
 	l      *lab
 	secret []byte
 	state  *fsm.State
-	at     fsm.Time
+	at     core.Time
 	rows   *cdr.Store
 
-	cdrs      []fsm.CDR // not written yet
-	transfers []fsm.Transfer
+	cdrs      []calls.CDR // not written yet
+	transfers []ledger.Transfer
 }
 
 const (
@@ -51,7 +57,7 @@ func (l *lab) aged(accounts, calls int) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	a := &archive{l: l, at: fsm.Time(time.Now().Add(-archiveDays * 24 * time.Hour).UnixMicro())}
+	a := &archive{l: l, at: core.Time(time.Now().Add(-archiveDays * 24 * time.Hour).UnixMicro())}
 	if a.secret, err = hex.DecodeString(string(bytes.TrimSpace(text))); err != nil {
 		l.t.Fatal(err)
 	}
@@ -96,16 +102,16 @@ func (a *archive) key(purpose string) []byte {
 }
 
 // apply commits commands after some time.
-func (a *archive) apply(after time.Duration, bodies ...fsm.Body) {
+func (a *archive) apply(after time.Duration, bodies ...core.Body) {
 	a.l.t.Helper()
 	a.at = a.at.Add(after)
 	e := fsm.Entry{At: a.at}
 	for _, b := range bodies {
-		e.Commands = append(e.Commands, fsm.Command{Body: b})
+		e.Commands = append(e.Commands, core.Command{Body: b})
 	}
 	out := a.state.Apply(a.state.Index()+1, e)
 	for i, r := range out.Results {
-		if r.Code != fsm.OK {
+		if r.Code != core.OK {
 			a.l.t.Fatalf("%T: %s %s", bodies[i], r.Code, r.Detail)
 		}
 	}
@@ -126,26 +132,26 @@ func (a *archive) write(least int) {
 }
 
 // source is where an account calls from.
-func source(account int) fsm.Addr {
-	return fsm.Addr{IP: [16]byte{10: 0xff, 11: 0xff, 12: 10, 13: 1, 14: byte(account >> 8), 15: byte(account)}, Port: 5060}
+func source(account int) core.Addr {
+	return core.Addr{IP: [16]byte{10: 0xff, 11: 0xff, 12: 10, 13: 1, 14: byte(account >> 8), 15: byte(account)}, Port: 5060}
 }
 
 func (a *archive) provision(accounts int) {
 	a.l.t.Helper()
-	a.apply(0, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	a.apply(0, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	for table, price := range map[string]billing.Price{"old-sell": 60_000_000, "old-buy": 30_000_000} {
-		a.apply(0, &fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}},
-			&fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "7", Price: price, First: 1, Next: 1}})},
-			&fsm.ActivateRates{Table: table, Version: 1, Rows: 1})
+		a.apply(0, &fsm.Put{Record: &rates.RateTable{ID: table, Currency: "USD"}},
+			&rates.ImportRates{Table: table, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "7", Price: price, First: 1, Next: 1}})},
+			&rates.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
-	a.apply(0, &fsm.Put{Record: &fsm.Account{ID: "old-carrier", Type: fsm.Vendor, Currency: "USD", RateTable: "old-buy"}},
-		&fsm.Put{Record: &fsm.RoutingGateway{ID: "old-carrier", Account: "old-carrier", Prefixes: []string{"7"}, Addrs: []fsm.Addr{source(0)}}})
+	a.apply(0, &fsm.Put{Record: &ledger.Account{ID: "old-carrier", Type: ledger.Vendor, Currency: "USD", RateTable: "old-buy"}},
+		&fsm.Put{Record: &directory.RoutingGateway{ID: "old-carrier", Account: "old-carrier", Prefixes: []string{"7"}, Addrs: []core.Addr{source(0)}}})
 	for i := range accounts {
 		id := fmt.Sprintf("client%06d", i)
-		a.apply(time.Millisecond, &fsm.Put{Record: &fsm.Account{ID: id, Type: fsm.Client, Currency: "USD", RateTable: "old-sell"}},
-			&fsm.TopUp{Account: id, Amount: 1000 * billing.Unit, Memo: "first"})
+		a.apply(time.Millisecond, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: "old-sell"}},
+			&ledger.TopUp{Account: id, Amount: 1000 * billing.Unit, Memo: "first"})
 		if i < archiveTalkers {
-			a.apply(0, &fsm.Put{Record: &fsm.MappingGateway{ID: id, Account: id, Addrs: []fsm.Prefix{{IP: source(i).IP, Bits: 128}}}})
+			a.apply(0, &fsm.Put{Record: &directory.MappingGateway{ID: id, Account: id, Addrs: []core.Prefix{{IP: source(i).IP, Bits: 128}}}})
 		}
 	}
 }
@@ -153,16 +159,16 @@ func (a *archive) provision(accounts int) {
 // talk is some calls that begin, are answered and end together.
 func (a *archive) talk(first int, every time.Duration) {
 	a.l.t.Helper()
-	var starts, answers, ends []fsm.Body
+	var starts, answers, ends []core.Body
 	for i := first; i < first+archiveAtOnce; i++ {
-		var id fsm.CallID
+		var id core.CallID
 		bytewise.LittleEndian.PutUint64(id[:], uint64(i+1))
-		starts = append(starts, &fsm.StartCall{
+		starts = append(starts, &calls.StartCall{
 			Call: id, Source: source(i % archiveTalkers), SourceVia: "udp", SIPCallID: fmt.Sprintf("%032x@old", i),
 			Caller: fmt.Sprintf("4420%07d", i*7919%10_000_000), Callee: fmt.Sprintf("7%010d", i*104_729%10_000_000_000),
 		})
-		answers = append(answers, &fsm.AnswerCall{Call: id, Epoch: 1, Codec: "PCMA"})
-		ends = append(ends, &fsm.EndCall{Call: id, Epoch: 1, How: fsm.EndFact, By: fsm.ByCaller, Reason: fsm.EndNormal})
+		answers = append(answers, &calls.AnswerCall{Call: id, Epoch: 1, Codec: "PCMA"})
+		ends = append(ends, &calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, By: core.ByCaller, Reason: core.EndNormal})
 	}
 	a.apply(every-archiveTalk-2*time.Second, starts...)
 	a.apply(2*time.Second, answers...)

@@ -19,6 +19,9 @@ import (
 
 	"tandem/cmd/tandem/objects"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/node/client"
 	"tandem/node/host/datadir"
 )
@@ -302,11 +305,11 @@ func (x *intrusion) removedNode(t *testing.T) {
 	const incarnation = 1<<33 - 1
 	for _, h := range x.hosts[:2] {
 		x.tandem("token", "list", "--addr", h.ip.String()+":8443") // it has applied the removal after a read
-		for seq, body := range []fsm.Body{
-			&fsm.NodeUp{Node: "n3", Incarnation: incarnation, Level: fsm.Level},
-			&fsm.Put{Record: &fsm.Token{ID: ghost.ID, Name: "ghost", Role: "admin", Hash: ghost.Hash()}},
+		for seq, body := range []core.Body{
+			&members.NodeUp{Node: "n3", Incarnation: incarnation, Level: fsm.Level},
+			&fsm.Put{Record: &access.Token{ID: ghost.ID, Name: "ghost", Role: "admin", Hash: ghost.Hash()}},
 		} {
-			command, err := fsm.AppendCommand(nil, &fsm.Command{Origin: fsm.Origin{Node: "n3", Incarnation: incarnation, Seq: uint64(seq + 1), Low: 1}, Body: body})
+			command, err := fsm.AppendCommand(nil, &core.Command{Origin: core.Origin{Node: "n3", Incarnation: incarnation, Seq: uint64(seq + 1), Low: 1}, Body: body})
 			succeeds(t, err)
 			const commands, priority = 1, 0
 			answer, err := x.attacker.pose(t, disk, h).call("cluster.batch", slices.Concat([]byte{commands, priority}, counted(""), counted(command)))

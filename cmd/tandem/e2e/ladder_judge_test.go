@@ -124,7 +124,7 @@ func (r *run) hidden(t *testing.T, party string, m message) {
 	t.Helper()
 	text := m.start + "\n" + strings.Join(m.headers, "\n") + "\n" + m.body
 	for _, other := range r.row.parties() {
-		if calls(other) == calls(party) {
+		if isCaller(other) == isCaller(party) {
 			continue
 		}
 		for _, secret := range []string{r.ip(other), other + r.id, r.id + other + "-", secretHeader} {

@@ -41,7 +41,7 @@ type request struct {
 	name      string // by which a ladder tells it from others of its method
 }
 
-func calls(p string) bool { return p == "a" || p == "z" }
+func isCaller(p string) bool { return p == "a" || p == "z" }
 
 // scenario returns the XML.
 func (r *run) scenario(party string) string {
@@ -167,7 +167,7 @@ func (s *script) request(i int, st *step) {
 		s.sent = append(s.sent, r)
 	}
 	from := "<sip:{caller}@{" + s.party + "}>;tag={tag}"
-	if !calls(s.party) {
+	if !isCaller(s.party) {
 		from = "<sip:{callee}@{" + s.party + "}>;tag={tag}"
 	}
 	if uri, ok := st.arg("uri"); ok {

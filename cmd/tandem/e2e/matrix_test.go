@@ -237,7 +237,7 @@ func (r *run) play(t *testing.T) map[string][]message {
 	defer cancel()
 	parties := r.row.parties()
 	slices.SortFunc(parties, func(a, b string) int { return strings.Compare(b, a) })
-	slices.SortStableFunc(parties, func(a, b string) int { return order(calls(a)) - order(calls(b)) })
+	slices.SortStableFunc(parties, func(a, b string) int { return order(isCaller(a)) - order(isCaller(b)) })
 	type end struct {
 		party string
 		err   error
@@ -260,7 +260,7 @@ func (r *run) play(t *testing.T) map[string][]message {
 			}
 			ends <- end{party, cmd.Run(), out}
 		}()
-		if !calls(party) {
+		if !isCaller(party) {
 			listening(t, r.ip(party), r.port(party))
 		}
 	}
@@ -311,7 +311,7 @@ func (r *run) sipp(ctx context.Context, party string) *exec.Cmd {
 	if r.row.exact {
 		args = append(args, "-nr")
 	}
-	if calls(party) {
+	if isCaller(party) {
 		args = append(args, r.node.sip())
 	}
 	cmd := exec.CommandContext(ctx, "sipp", args...)

@@ -20,9 +20,9 @@ func settingsPage() Page {
 		"A change touches only the settings that it names; an empty value (`null` in the API) brings the default back.\n")
 	parts := map[schema.Part]bool{}
 	for _, e := range fsm.Entities() {
-		fmt.Fprintf(&b, "\n## %s\n\n%s.\n", e.Name, e.Help)
+		fmt.Fprintf(&b, "\n## %s\n\n%s.\n", e.Name(), e.Help)
 		if e.Path != "" {
-			fmt.Fprintf(&b, "In files it is `[[%s]]`, named by `%s`.\n", strings.ReplaceAll(e.Name, " ", "_"), e.Key)
+			fmt.Fprintf(&b, "In files it is `[[%s]]`, named by `%s`.\n", strings.ReplaceAll(e.Name(), " ", "_"), e.Key)
 		}
 		b.WriteString("\n| Setting | Value | Meaning | VOS3000 |\n|---|---|---|---|\n")
 		var rows []string

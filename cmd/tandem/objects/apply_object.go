@@ -10,6 +10,7 @@ import (
 
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -20,20 +21,20 @@ func (a applier) objects(all []Object) error {
 	var again []Object
 	var behind []string // names of entities
 	for _, e := range fsm.Entities() {
-		behind = append(behind, e.Name)
+		behind = append(behind, e.Name())
 		for _, o := range ordered(all, &e) {
 			now, later := o.split(behind)
 			if len(later.Settings) > 0 {
 				again = append(again, later)
 			}
 			if err := a.object(now, true); err != nil {
-				return fmt.Errorf("%s %q: %w", e.Name, o.ID, err)
+				return fmt.Errorf("%s %q: %w", e.Name(), o.ID, err)
 			}
 		}
 	}
 	for _, o := range again {
 		if err := a.object(o, false); err != nil {
-			return fmt.Errorf("%s %q: %w", o.Entity.Name, o.ID, err)
+			return fmt.Errorf("%s %q: %w", o.Entity.Name(), o.ID, err)
 		}
 	}
 	return nil
@@ -41,8 +42,8 @@ func (a applier) objects(all []Object) error {
 
 // ordered returns the objects of an entity, each behind those of them that it names: a
 // customer behind its agent.
-func ordered(all []Object, e *fsm.Entity) (out []Object) {
-	refs := e.Fields().Where(func(f *schema.Field) bool { return f.Ref == e.Name })
+func ordered(all []Object, e *core.Entity) (out []Object) {
+	refs := e.Fields().Where(func(f *schema.Field) bool { return f.Ref == e.Name() })
 	all = slices.DeleteFunc(slices.Clone(all), func(o Object) bool { return o.Entity.Kind != e.Kind })
 	waiting := map[string][]Object{}
 	for _, o := range all {
@@ -92,7 +93,7 @@ func (a applier) object(o Object, first bool) error {
 	if err != nil {
 		return err
 	}
-	s, patch := Step{Kind: o.Entity.Name, ID: o.ID, Action: Created}, named.Patch()
+	s, patch := Step{Kind: o.Entity.Name(), ID: o.ID, Action: Created}, named.Patch()
 	if !missing {
 		s.Action, s.Changes, patch = Unchanged, settings.Diff(old.Settings, named), named.Unlike(old.Settings).Patch()
 	}
@@ -123,7 +124,7 @@ func (a applier) object(o Object, first bool) error {
 // number list keeps its numbers, on the condition that nobody changes them meanwhile.
 func (o Object) over(old client.Object) (named schema.Fields, on []client.Condition, err error) {
 	given := maps.Clone(o.Settings)
-	if numbers, ok := given["numbers"].([]any); ok && o.Entity.Kind == fsm.SubjectNumberList {
+	if numbers, ok := given["numbers"].([]any); ok && o.Entity.Kind == core.SubjectNumberList {
 		all := map[any]bool{}
 		kept, _ := old.Settings.Export()["numbers"].([]any)
 		for _, n := range slices.Concat(numbers, kept) {

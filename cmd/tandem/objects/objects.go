@@ -24,6 +24,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 	"tandem/node/host/config"
@@ -42,7 +43,7 @@ type Document struct {
 
 // Object is an object of an entity with the settings that a document gives it.
 type Object struct {
-	Entity   *fsm.Entity
+	Entity   *core.Entity
 	ID       string
 	Settings client.Patch
 	// A rate table gets the rates of a file, whose name is relative to the document;
@@ -73,7 +74,7 @@ var (
 // Describe implements [schema.Record] for the keys that are not settings.
 func (o *Object) Describe(d *schema.Description) {
 	schema.Add(d, 1, o.Entity.Key, &o.ID, anyText, "Name of the object").Required()
-	if o.Entity.Kind == fsm.SubjectRateTable {
+	if o.Entity.Kind == core.SubjectRateTable {
 		schema.Add(d, 2, "rates_file", &o.RatesFile, anyText, "Price list")
 		schema.Add(d, 3, "rates_from", &o.RatesFrom, anyText, "When it comes into force")
 	}

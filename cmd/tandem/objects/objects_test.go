@@ -72,7 +72,7 @@ func TestParse(t *testing.T) {
 		if err != nil || bad != nil {
 			t.Fatal(err, bad)
 		}
-		lines = append(lines, fmt.Sprintf("%s %s %s", o.Entity.Name, o.ID, text))
+		lines = append(lines, fmt.Sprintf("%s %s %s", o.Entity.Name(), o.ID, text))
 	}
 	want := []string{
 		`[{SS_RING_TIMEOUT 40}] [{acme 0.10 first   }]`,

@@ -17,13 +17,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 )
 
 // Bind adds a flag for each setting of some entities, in the order of their descriptions.
 // Settings of the same name share one.
-func Bind(fs *pflag.FlagSet, entities ...*fsm.Entity) {
+func Bind(fs *pflag.FlagSet, entities ...*core.Entity) {
 	fs.SortFlags = false
 	for _, e := range entities {
 		for _, f := range e.Fields() {
@@ -33,7 +33,7 @@ func Bind(fs *pflag.FlagSet, entities ...*fsm.Entity) {
 					added.NoOptDefVal = "true"
 				}
 			case old.Usage != usage(f):
-				old.Usage = fmt.Sprintf("%s: %s\n%s: %s", entities[0].Name, old.Usage, e.Name, usage(f))
+				old.Usage = fmt.Sprintf("%s: %s\n%s: %s", entities[0].Name(), old.Usage, e.Name(), usage(f))
 			}
 		}
 	}
@@ -78,7 +78,7 @@ func (f *Flag) Type() string {
 
 // Given returns the settings of an entity that flags name, and apart from them the texts of
 // secrets by name. The error names the first flag that is wrong.
-func Given(fs *pflag.FlagSet, e *fsm.Entity) (named schema.Fields, secrets map[string]string, err error) {
+func Given(fs *pflag.FlagSet, e *core.Entity) (named schema.Fields, secrets map[string]string, err error) {
 	fields, secrets := e.Fields(), map[string]string{}
 	fs.VisitAll(func(each *pflag.Flag) {
 		given, ok := each.Value.(*Flag)
@@ -87,7 +87,7 @@ func Given(fs *pflag.FlagSet, e *fsm.Entity) (named schema.Fields, secrets map[s
 		}
 		switch f := fields.Named(given.Field.Name); {
 		case f == nil:
-			err = fmt.Errorf("--%s is no setting of a %s", each.Name, e.Name)
+			err = fmt.Errorf("--%s is no setting of a %s", each.Name, e.Name())
 		case f.Secret:
 			secrets[f.Name] = given.text
 		default:

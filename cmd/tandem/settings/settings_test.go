@@ -12,23 +12,24 @@ import (
 
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 )
 
 // given reads arguments as the flags of both kinds of gateway, or of another entity.
-func given(t *testing.T, kind fsm.SubjectKind, args ...string) (schema.Fields, error) {
+func given(t *testing.T, kind core.SubjectKind, args ...string) (schema.Fields, error) {
 	t.Helper()
 	fs := pflag.NewFlagSet("test", pflag.ContinueOnError)
-	settings.Bind(fs, kind.Entity(), fsm.SubjectMapping.Entity())
+	settings.Bind(fs, fsm.EntityOf(kind), fsm.EntityOf(core.SubjectMapping))
 	if err := fs.Parse(args); err != nil {
 		t.Fatal(err)
 	}
-	named, _, err := settings.Given(fs, kind.Entity())
+	named, _, err := settings.Given(fs, fsm.EntityOf(kind))
 	return named, err
 }
 
 func TestFlagsNameTheirSettings(t *testing.T) {
-	named, err := given(t, fsm.SubjectRouting, "--prefixes", "86,any", "--prefixes", "44", "--ring", "45", "--nat", "--max-calls", "0",
+	named, err := given(t, core.SubjectRouting, "--prefixes", "86,any", "--prefixes", "44", "--ring", "45", "--nat", "--max-calls", "0",
 		"--min-profit", "-0.001", "--callee-plan", "00:,0:44,49", "--priority=-3", "--password", "not shown")
 	got, _ := json.Marshal(named.Patch())
 	want := `{"max_calls":null,"min_profit":"-0.001","nat":true,"prefixes":["","44","86"],"priority":-3,"ring":45,` +
@@ -49,7 +50,7 @@ func TestBadFlags(t *testing.T) {
 		"--account=":       "--account: is required",
 		"--host=a\r\nVia":  `--host: "a\r\nVia" has a control character`,
 	} {
-		if _, err := given(t, fsm.SubjectRouting, arg); err == nil || err.Error() != want {
+		if _, err := given(t, core.SubjectRouting, arg); err == nil || err.Error() != want {
 			t.Errorf("%s: %v, want %s", arg, err, want)
 		}
 	}

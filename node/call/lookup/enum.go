@@ -12,12 +12,12 @@ import (
 
 	"github.com/miekg/dns"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/number"
 )
 
 // askENUM looks up the routing number of the callee in its NAPTR records (RFC 6116 section 3.2).
-func askENUM(ctx context.Context, q *fsm.Question) (answer, error) {
+func askENUM(ctx context.Context, q *calls.Question) (answer, error) {
 	u, err := url.Parse(q.URL)
 	if err != nil {
 		return answer{}, errors.New("its URL is malformed")

@@ -1,7 +1,7 @@
 // Package lookup queries external servers about the numbers of a call, over HTTP or ENUM: whether the called number was
 // ported and to which routing number, and whether a blacklist blocks the call.
 //
-// The package makes no decisions. The state machine says which queries are needed ([fsm.State.Questions]). The answers,
+// The package makes no decisions. The state machine says which queries are needed ([calls.State.Questions]). The answers,
 // including failures, become part of the StartCall command, so that all replicas reach the same decision.
 package lookup
 
@@ -19,6 +19,8 @@ import (
 	lru "github.com/hashicorp/golang-lru"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/data/replica"
 	"tandem/node/host/vault"
 )
@@ -38,7 +40,7 @@ const (
 // Client performs all number lookups of one node and caches the answers.
 type Client struct {
 	state   *replica.Replica
-	now     func() fsm.Time // returns the log time
+	now     func() core.Time // returns the log time
 	vault   *vault.Vault
 	http    *http.Transport
 	cache   *lru.Cache                 // maps query to cached
@@ -67,7 +69,7 @@ type answer struct {
 }
 
 // New returns a Client. It queries servers only while [Client.Run] is running.
-func New(state *replica.Replica, now func() fsm.Time, passwords *vault.Vault) *Client {
+func New(state *replica.Replica, now func() core.Time, passwords *vault.Vault) *Client {
 	cache, _ := lru.New(maxCached) // fails only for a size below one
 	return &Client{
 		state: state, now: now, vault: passwords, cache: cache, counts: map[Outcome]uint64{},
@@ -95,22 +97,22 @@ func (c *Client) Run(ctx context.Context) error {
 }
 
 // DiversionQuestions returns the lookups that are needed before a DivertCall is proposed.
-func (c *Client) DiversionQuestions(b *fsm.DivertCall) (all []fsm.Question) {
-	c.state.View(func(s *fsm.State) { all = b.Questions(s) })
+func (c *Client) DiversionQuestions(b *calls.DivertCall) (all []calls.Question) {
+	c.state.View(func(s *fsm.State) { all = b.Questions(s.Calls) })
 	return all
 }
 
 // Questions returns the lookups that are needed before a StartCall is proposed. Most calls need none.
-func (c *Client) Questions(start *fsm.StartCall) (all []fsm.Question) {
+func (c *Client) Questions(start *calls.StartCall) (all []calls.Question) {
 	now := c.now()
-	c.state.View(func(s *fsm.State) { all = s.Questions(start, now) })
+	c.state.View(func(s *fsm.State) { all = s.Calls.Questions(start, now) })
 	return all
 }
 
 // Ask runs all lookups concurrently, each with its own timeout, and calls done with one answer per question. It never
 // blocks. It may call done before it returns.
-func (c *Client) Ask(questions []fsm.Question, done func([]fsm.LookupAnswer)) {
-	answers := make([]fsm.LookupAnswer, len(questions))
+func (c *Client) Ask(questions []calls.Question, done func([]calls.LookupAnswer)) {
+	answers := make([]calls.LookupAnswer, len(questions))
 	var open []int
 	for i := range questions {
 		q := &questions[i]
@@ -144,9 +146,9 @@ func (c *Client) Ask(questions []fsm.Question, done func([]fsm.LookupAnswer)) {
 }
 
 // Answers is the blocking form of Ask. It returns nil if ctx is done first.
-func (c *Client) Answers(ctx context.Context, questions []fsm.Question) []fsm.LookupAnswer {
-	result := make(chan []fsm.LookupAnswer, 1)
-	c.Ask(questions, func(answers []fsm.LookupAnswer) { result <- answers })
+func (c *Client) Answers(ctx context.Context, questions []calls.Question) []calls.LookupAnswer {
+	result := make(chan []calls.LookupAnswer, 1)
+	c.Ask(questions, func(answers []calls.LookupAnswer) { result <- answers })
 	select {
 	case answers := <-result:
 		return answers
@@ -165,7 +167,7 @@ func (c *Client) Counts() map[Outcome]uint64 {
 	return maps.Clone(c.counts)
 }
 
-func queryOf(q *fsm.Question) query {
+func queryOf(q *calls.Question) query {
 	k := query{lookup: q.ID, url: q.URL, callee: q.Callee}
 	if strings.Contains(q.URL, "{caller}") {
 		if k.caller = q.Caller; !strings.Contains(q.URL, "{callee}") {
@@ -175,7 +177,7 @@ func queryOf(q *fsm.Question) query {
 	return k
 }
 
-func (c *Client) ask(ctx context.Context, q *fsm.Question) fsm.LookupAnswer {
+func (c *Client) ask(ctx context.Context, q *calls.Question) calls.LookupAnswer {
 	timeout, ask := cmp.Or(q.Timeout, defaultTimeout), c.askHTTP
 	if strings.HasPrefix(q.URL, "enum:") {
 		ask = askENUM
@@ -201,11 +203,11 @@ func (c *Client) ask(ctx context.Context, q *fsm.Question) fsm.LookupAnswer {
 // ends up in a CDR, which the customer can read.
 var errUnreachable = errors.New("its server cannot be reached")
 
-func (c *Client) conclude(q *fsm.Question, result string, a answer, err error) fsm.LookupAnswer {
+func (c *Client) conclude(q *calls.Question, result string, a answer, err error) calls.LookupAnswer {
 	c.mu.Lock()
 	c.counts[Outcome{q.ID, result}]++
 	c.mu.Unlock()
-	out := fsm.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: a.routing, Blocked: a.blocked}
+	out := calls.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: a.routing, Blocked: a.blocked}
 	if err != nil {
 		out.Failure = err.Error()
 	}

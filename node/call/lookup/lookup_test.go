@@ -13,7 +13,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/directory"
 	"tandem/node/host/vault"
 )
 
@@ -29,9 +30,9 @@ func running(t *testing.T) *Client {
 	return c
 }
 
-func (c *Client) says(l fsm.Lookup, caller, callee string) string {
-	result := make(chan fsm.LookupAnswer, 1)
-	c.Ask([]fsm.Question{{Lookup: l, Caller: caller, Callee: callee}}, func(all []fsm.LookupAnswer) { result <- all[0] })
+func (c *Client) says(l directory.Lookup, caller, callee string) string {
+	result := make(chan calls.LookupAnswer, 1)
+	c.Ask([]calls.Question{{Lookup: l, Caller: caller, Callee: callee}}, func(all []calls.LookupAnswer) { result <- all[0] })
 	a := <-result
 	if a.Blocked {
 		return "blocked"
@@ -61,7 +62,7 @@ func TestHTTP(t *testing.T) {
 	defer server.Close()
 	c := running(t)
 	for _, path := range []string{"/?n={callee}", "/?n={callee}&key={password}"} {
-		l := fsm.Lookup{ID: "lrn", URL: server.URL + path, Timeout: time.Minute}
+		l := directory.Lookup{ID: "lrn", URL: server.URL + path, Timeout: time.Minute}
 		owner, sealed := l.Sealed()
 		*sealed = c.vault.Seal(owner, "a&b")
 		for callee, tc := range cases {
@@ -81,7 +82,7 @@ func TestCache(t *testing.T) {
 		fmt.Fprint(w, asked.Load())
 	}))
 	defer server.Close()
-	c, l := running(t), fsm.Lookup{URL: server.URL + "/{callee}", Timeout: time.Minute}
+	c, l := running(t), directory.Lookup{URL: server.URL + "/{callee}", Timeout: time.Minute}
 	byCaller, brief := l, l
 	byCaller.URL, brief.Cache = server.URL+"/{caller}", time.Nanosecond
 	got := []string{
@@ -96,13 +97,13 @@ func TestCache(t *testing.T) {
 func TestSlowServer(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer server.Close()
-	l := fsm.Lookup{ID: "slow", URL: server.URL + "/{callee}", Timeout: 20 * time.Millisecond}
+	l := directory.Lookup{ID: "slow", URL: server.URL + "/{callee}", Timeout: 20 * time.Millisecond}
 	if got := running(t).says(l, "", "44"); got != "no answer within 20ms" {
 		t.Error(got)
 	}
 	c := New(nil, nil, nil) // it does not run, so all calls wait
 	for range maxWaiting {
-		c.Ask([]fsm.Question{{Lookup: l}}, func([]fsm.LookupAnswer) { t.Error("refused below the bound") })
+		c.Ask([]calls.Question{{Lookup: l}}, func([]calls.LookupAnswer) { t.Error("refused below the bound") })
 	}
 	if got := c.says(l, "", "44"); !strings.Contains(got, "wait for servers") || c.Counts()[Outcome{"slow", "overloaded"}] != 1 || c.Waiting() != maxWaiting {
 		t.Errorf("%q, %v", got, c.Counts())
@@ -134,7 +135,7 @@ func TestENUM(t *testing.T) {
 	serving.Go(func() { _ = server.ActivateAndServe() }) // it ends with an error when conn is closed
 	defer serving.Wait()
 	defer conn.Close()
-	c, l := running(t), fsm.Lookup{URL: "enum://" + conn.LocalAddr().String() + "/e164.test", Timeout: time.Minute}
+	c, l := running(t), directory.Lookup{URL: "enum://" + conn.LocalAddr().String() + "/e164.test", Timeout: time.Minute}
 	for callee, want := range map[string]string{"41": "1215555", "42": "445566", "43": "", "44": "", "45": "DNS status REFUSED"} {
 		if got := c.says(l, "", callee); got != want {
 			t.Errorf("%s: %q, want %q", callee, got, want)

@@ -15,7 +15,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/cluster/wire"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/call"
 )
 
@@ -28,20 +29,20 @@ const (
 
 // Fetcher requests RTP statistics from the nodes that own the calls.
 type Fetcher struct {
-	self  fsm.NodeID
+	self  core.NodeID
 	peers *cluster.Cluster
 	calls *call.Control
 }
 
 // New returns a Fetcher and registers the handler for requests from other nodes. On a witness, calls is nil.
-func New(self fsm.NodeID, peers *cluster.Cluster, calls *call.Control) *Fetcher {
+func New(self core.NodeID, peers *cluster.Cluster, calls *call.Control) *Fetcher {
 	f := &Fetcher{self, peers, calls}
 	peers.Handle(rpcName, f.answer)
 	return f
 }
 
 // Of returns the statistics of the RTP that the caller and the callee have sent to the call's current owner.
-func (f *Fetcher) Of(ctx context.Context, owner fsm.NodeID, id fsm.CallID) (sides [2]fsm.MediaStats, _ error) {
+func (f *Fetcher) Of(ctx context.Context, owner core.NodeID, id core.CallID) (sides [2]calls.MediaStats, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	if owner == f.self {
@@ -60,10 +61,10 @@ func (f *Fetcher) Of(ctx context.Context, owner fsm.NodeID, id fsm.CallID) (side
 }
 
 func (f *Fetcher) answer(ctx context.Context, _ string, request []byte) ([]byte, error) {
-	if len(request) != len(fsm.CallID{}) {
+	if len(request) != len(core.CallID{}) {
 		return nil, errors.New("not the id of a call")
 	}
-	sides, err := f.Of(ctx, f.self, fsm.CallID(request))
+	sides, err := f.Of(ctx, f.self, core.CallID(request))
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +73,7 @@ func (f *Fetcher) answer(ctx context.Context, _ string, request []byte) ([]byte,
 	return e.Buffer(), e.Err()
 }
 
-func fields(c *wire.Codec, sides *[2]fsm.MediaStats) {
+func fields(c *wire.Codec, sides *[2]calls.MediaStats) {
 	for i := range sides {
 		c.Uint(&sides[i].Packets)
 		c.Uint(&sides[i].Bytes)

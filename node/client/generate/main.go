@@ -46,7 +46,7 @@ import (
 // entity name and the URL path.
 const methods = `
 // Entity implements [Settings].
-func (%[2]s) Entity() *fsm.Entity { return fsm.EntityNamed(%[3]q) }
+func (%[2]s) Entity() *core.Entity { return fsm.EntityNamed(%[3]q) }
 
 // %[1]ss returns a page of %[3]ss in the order of their names.
 func (c *Client) %[1]ss(ctx context.Context, q ObjectQuery) (List[%[1]s], error) {
@@ -87,10 +87,10 @@ func source() ([]byte, error) {
 	w := file{declared: map[string]bool{}}
 	w.WriteString(head)
 	for _, e := range fsm.Entities() {
-		object := identifier(e.Name)
+		object := identifier(e.Name())
 		settings := strings.TrimSuffix(object, "Gateway") + "Settings"
-		w.declare(settings, "what operators decide about "+e.Name+"s", e.Fields(), schema.Part{})
-		fmt.Fprintf(&w, methods, object, settings, e.Name, e.Path)
+		w.declare(settings, "what operators decide about "+e.Name()+"s", e.Fields(), schema.Part{})
+		fmt.Fprintf(&w, methods, object, settings, e.Name(), e.Path)
 	}
 	return format.Source(w.Bytes())
 }

@@ -11,19 +11,20 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica"
 )
 
 // Config holds the dependencies of a [Keeper].
 type Config struct {
-	Node    fsm.NodeID
+	Node    core.NodeID
 	Witness bool
 	State   *replica.Replica
 	Cluster *cluster.Cluster
 	CDRs    *cdr.Store
 	Serving func() bool // reports whether the node is announced and holds its lease
-	Propose func(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
+	Propose func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 	Logger  *slog.Logger
 }
 

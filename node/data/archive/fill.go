@@ -10,6 +10,9 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/data/cdr"
 )
 
@@ -128,8 +131,8 @@ func (k *Keeper) fill(ctx context.Context, w wanted) (filled int, err error) {
 
 // load is a batch of CDRs and transfers that is written in one transaction.
 type load struct {
-	cdrs      []fsm.CDR
-	transfers []fsm.Transfer
+	cdrs      []calls.CDR
+	transfers []ledger.Transfer
 }
 
 func (l *load) rows() int { return len(l.cdrs) + len(l.transfers) }
@@ -161,7 +164,7 @@ func (k *Keeper) fillFrom(ctx context.Context, peer string, w wanted) (filled in
 
 // fetch fetches the next batch of a gap from peer, removes it from w and advances before to the link of its last CDR.
 // It returns more == false when the gap is complete or the peer has no further rows.
-func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *fsm.Hash) (l load, more bool, err error) {
+func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *core.Hash) (l load, more bool, err error) {
 	for l.rows() < fillLoad {
 		if w.cdrs.Last == 0 && w.transfers.Last == 0 {
 			return l, false, nil
@@ -180,7 +183,7 @@ func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *fsm.
 		if err != nil {
 			return l, false, err
 		}
-		transfers = unbroken(transfers, w.transfers, func(t *fsm.Transfer) uint64 { return t.Seq })
+		transfers = unbroken(transfers, w.transfers, func(t *ledger.Transfer) uint64 { return t.Seq })
 		if len(cdrs)+len(transfers) == 0 {
 			return l, false, nil
 		}
@@ -194,15 +197,15 @@ func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *fsm.
 }
 
 // decodeRows decodes a peer's response into CDRs and transfers.
-func decodeRows(b []byte) (cdrs []fsm.CDR, transfers []fsm.Transfer, err error) {
+func decodeRows(b []byte) (cdrs []calls.CDR, transfers []ledger.Transfer, err error) {
 	var r rows
 	d := wire.Decoder(b)
 	r.fields(d)
 	if err := d.Finish(); err != nil {
 		return nil, nil, err
 	}
-	cdrs = make([]fsm.CDR, len(r.cdrs))
-	transfers = make([]fsm.Transfer, len(r.transfers))
+	cdrs = make([]calls.CDR, len(r.cdrs))
+	transfers = make([]ledger.Transfer, len(r.transfers))
 	for i, b := range r.cdrs {
 		if cdrs[i], err = fsm.DecodeCDR(b); err != nil {
 			return nil, nil, err
@@ -231,9 +234,9 @@ func unbroken[T any](rows []T, gap cdr.Span, seq func(*T) uint64) []T {
 
 // linkBefore returns the hash chain link of the CDR just before gap, which is needed to verify the first CDR in the
 // gap.
-func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before fsm.Hash, err error) {
+func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before core.Hash, err error) {
 	if gap.First <= max(k.CDRs.Horizon().CDR, 1) {
-		k.State.View(func(s *fsm.State) { _, before = s.Horizon() })
+		k.State.View(func(s *fsm.State) { _, before = s.Ledger.Horizon() })
 		return before, nil
 	}
 	r, found, err := k.CDRs.Get(ctx, gap.First-1)
@@ -246,8 +249,8 @@ func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before fsm.Hash,
 // verified returns the consecutive CDRs at the beginning of gap after checking them against the hash chain. The first
 // CDR must follow from the link before the gap. If the CDRs fill the whole gap, the stored CDR after the gap must
 // follow from them.
-func (k *Keeper) verified(ctx context.Context, before fsm.Hash, gap cdr.Span, rows []fsm.CDR) ([]fsm.CDR, error) {
-	rows = unbroken(rows, gap, func(r *fsm.CDR) uint64 { return r.Seq })
+func (k *Keeper) verified(ctx context.Context, before core.Hash, gap cdr.Span, rows []calls.CDR) ([]calls.CDR, error) {
+	rows = unbroken(rows, gap, func(r *calls.CDR) uint64 { return r.Seq })
 	check := rows
 	if uint64(len(rows)) == gap.Len() {
 		next, found, err := k.CDRs.Get(ctx, gap.Last+1)
@@ -258,8 +261,8 @@ func (k *Keeper) verified(ctx context.Context, before fsm.Hash, gap cdr.Span, ro
 			check = append(slices.Clip(rows), next)
 		}
 	}
-	var chain fsm.Chain
-	k.State.View(func(s *fsm.State) { chain = s.Chain() })
+	var chain calls.Chain
+	k.State.View(func(s *fsm.State) { chain = s.Calls.Chain() })
 	if err := chain.Verify(before, check); err != nil {
 		k.Logger.Error("alarm", "kind", "cdr", "text", err)
 		return nil, err

@@ -8,18 +8,22 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica/replicatest"
 )
 
 // lagging is a node that has all of the log but only some of the rows, as after a
 // snapshot install, and the rows that its peers have.
-func lagging(t *testing.T, has ...uint64) (*Keeper, []fsm.CDR) {
+func lagging(t *testing.T, has ...uint64) (*Keeper, []calls.CDR) {
 	t.Helper()
 	full, all := replicatest.New(t, nil)
-	replicatest.Apply(t, full, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	replicatest.Apply(t, full, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	for i := range uint64(8) { // each refusal of an unknown source is a row
-		replicatest.Apply(t, full, 2+i, &fsm.Refused{Reason: fsm.EndUnknownSource, Count: 1, Status: 403, Callee: "86138"})
+		replicatest.Apply(t, full, 2+i, &calls.Refused{Reason: core.EndUnknownSource, Count: 1, Status: 403, Callee: "86138"})
 	}
 	page, err := all.Search(t.Context(), cdr.Query{})
 	if err != nil || len(page.CDRs) != 8 {
@@ -49,34 +53,34 @@ func TestRowsOfPeersAreVerified(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	altered := func(change func(*fsm.CDR)) []fsm.CDR {
+	altered := func(change func(*calls.CDR)) []calls.CDR {
 		out := slices.Clone(rows[2:5])
 		change(&out[1])
 		return out
 	}
-	for name, bad := range map[string][]fsm.CDR{
-		"another callee": altered(func(r *fsm.CDR) { r.Callee = "1" }),
-		"another link":   altered(func(r *fsm.CDR) { r.Link[0]++ }),
+	for name, bad := range map[string][]calls.CDR{
+		"another callee": altered(func(r *calls.CDR) { r.Callee = "1" }),
+		"another link":   altered(func(r *calls.CDR) { r.Link[0]++ }),
 	} {
-		if got, err := k.verified(t.Context(), before, w.cdrs, bad); !errors.Is(err, fsm.ErrChain) {
+		if got, err := k.verified(t.Context(), before, w.cdrs, bad); !errors.Is(err, core.ErrChain) {
 			t.Errorf("%s: %d rows, %v, want ErrChain", name, len(got), err)
 		}
 	}
 	// A row that is itself right, but before another history than ours.
 	forked := slices.Clone(rows[2:5])
 	forked[2].Detail = "forked"
-	k.State.View(func(s *fsm.State) { forked[2].Link = s.Chain().Link(forked[1].Link, forked[2]) })
-	if _, err := k.verified(t.Context(), before, w.cdrs, forked); !errors.Is(err, fsm.ErrChain) {
+	k.State.View(func(s *fsm.State) { forked[2].Link = s.Calls.Chain().Link(forked[1].Link, forked[2]) })
+	if _, err := k.verified(t.Context(), before, w.cdrs, forked); !errors.Is(err, core.ErrChain) {
 		t.Errorf("a forked history: %v, want ErrChain", err)
 	}
 	for name, c := range map[string]struct {
-		rows []fsm.CDR
+		rows []calls.CDR
 		want int
 	}{
 		"all":           {rows[2:5], 3},
-		"unsorted":      {[]fsm.CDR{rows[4], rows[2], rows[3]}, 3},
+		"unsorted":      {[]calls.CDR{rows[4], rows[2], rows[3]}, 3},
 		"the beginning": {rows[2:4], 2},
-		"with a hole":   {[]fsm.CDR{rows[2], rows[4]}, 1},
+		"with a hole":   {[]calls.CDR{rows[2], rows[4]}, 1},
 		"the end":       {rows[3:5], 0},
 	} {
 		if got, err := k.verified(t.Context(), before, w.cdrs, slices.Clone(c.rows)); err != nil || len(got) != c.want {
@@ -97,8 +101,8 @@ func TestHorizon(t *testing.T) {
 	if w, _ := k.gap(); w.cdrs.First != 1 {
 		t.Fatalf("missing %v, want it from 1", w.cdrs)
 	}
-	replicatest.ApplyAt(t, k.State, 11, 24*time.Hour, &fsm.Refused{Reason: fsm.EndUnknownSource, Count: 1, Status: 403})
-	replicatest.ApplyAt(t, k.State, 12, 24*time.Hour, &fsm.ForgetDays{Before: 1})
+	replicatest.ApplyAt(t, k.State, 11, 24*time.Hour, &calls.Refused{Reason: core.EndUnknownSource, Count: 1, Status: 403})
+	replicatest.ApplyAt(t, k.State, 12, 24*time.Hour, &ledger.ForgetDays{Before: 1})
 	k.Fill(t.Context())
 	if w, missing := k.gap(); missing {
 		t.Errorf("missing %v although it is expired", w.cdrs)

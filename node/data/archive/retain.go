@@ -9,6 +9,9 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/node/data/cdr"
 )
 
@@ -53,12 +56,12 @@ func (k *Keeper) expire() {
 
 // Horizon returns the sequence numbers of the oldest CDR and the oldest transfer that are still retained.
 func Horizon(s *fsm.State) cdr.Horizon {
-	if day, _ := s.Horizon(); day == 0 {
+	if day, _ := s.Ledger.Horizon(); day == 0 {
 		return cdr.Horizon{} // no day has expired yet
 	}
 	counts := s.Counts()
 	h := cdr.Horizon{CDR: counts.CDRs + 1, Transfer: counts.Transfers + 1}
-	for _, d := range s.Days() {
+	for _, d := range s.Ledger.Days() {
 		if d.First != 0 {
 			h.CDR = min(h.CDR, d.First)
 		}
@@ -77,7 +80,7 @@ func (k *Keeper) forget(ctx context.Context) {
 	var before, oldest int32
 	k.State.View(func(s *fsm.State) {
 		before = firstKept(s)
-		if days := s.Days(); s.Params().CDRDays > 0 && len(days) > 0 {
+		if days := s.Ledger.Days(); s.Params().CDRDays > 0 && len(days) > 0 {
 			oldest = days[0].Day
 		} else {
 			oldest = before // CDRs are kept forever, or there are none
@@ -93,8 +96,8 @@ func (k *Keeper) forget(ctx context.Context) {
 		}
 		k.Logger.Error("alarm", "kind", "cdr", "text", fmt.Sprintf("cdrs are deleted %d days after their time, although a member may miss some of them: %v", retainGrace, err))
 	}
-	r, err := k.Propose(ctx, cluster.PriorityStart, "", &fsm.ForgetDays{Before: before})
-	if err != nil || r.Code != fsm.OK {
+	r, err := k.Propose(ctx, cluster.PriorityStart, "", &ledger.ForgetDays{Before: before})
+	if err != nil || r.Code != core.OK {
 		k.Logger.Warn("old cdrs not forgotten", "code", r.Code, "detail", r.Detail, "err", err)
 	}
 }
@@ -102,8 +105,8 @@ func (k *Keeper) forget(ctx context.Context) {
 // firstKept returns the oldest day to retain. A day that has not been delivered to a sink is kept longer, but by at
 // most retainGrace days, so that an abandoned sink cannot fill the disks.
 func firstKept(s *fsm.State) int32 {
-	due := fsm.DayOf(s.At()) - int32(s.Params().CDRDays)
-	return max(min(due, s.OldestUndeliveredDay()), due-retainGrace)
+	due := core.DayOf(s.At()) - int32(s.Params().CDRDays)
+	return max(min(due, s.Exports.OldestUndeliveredDay()), due-retainGrace)
 }
 
 // incomplete reports whether any row is missing from this node's disk. A full disk leaves rows waiting to be written.
@@ -123,8 +126,8 @@ func (k *Keeper) complete(ctx context.Context) error {
 	if missing, err := k.incomplete(ctx); err != nil || missing {
 		return errors.Join(err, fmt.Errorf("%s may have gaps", k.Node))
 	}
-	var members []fsm.Member
-	k.State.View(func(s *fsm.State) { members = s.Members() })
+	var members []members.Member
+	k.State.View(func(s *fsm.State) { members = s.Members.List() })
 	for _, m := range members {
 		if m.Node == k.Node {
 			continue

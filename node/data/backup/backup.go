@@ -27,6 +27,8 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/ledger"
 )
 
 // version is the version of the file format.
@@ -142,7 +144,7 @@ func (s stateWriter) Write(p []byte) (int, error) {
 }
 
 // Rows appends CDRs and transfers to the backup.
-func (b *Writer) Rows(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
+func (b *Writer) Rows(cdrs []calls.CDR, transfers []ledger.Transfer) error {
 	for i := range cdrs {
 		b.frame(frameCDR, fsm.AppendCDR(nil, &cdrs[i]))
 	}
@@ -186,7 +188,7 @@ const rowsAtOnce = 30_000
 type Sink struct {
 	// State is called once and must read the whole state.
 	State func(io.Reader) error
-	Rows  func([]fsm.CDR, []fsm.Transfer) error
+	Rows  func([]calls.CDR, []ledger.Transfer) error
 }
 
 // Read reads a whole backup, verifies it and passes its contents to sink. One of the keys must be the key of the

@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/ledger"
 	"tandem/node/data/backup"
 )
 
@@ -24,7 +25,7 @@ func written(t *testing.T, state string) []byte {
 		t.Fatal(err)
 	}
 	for i := range 5 {
-		cdrs, transfers := make([]fsm.CDR, 300), make([]fsm.Transfer, 200)
+		cdrs, transfers := make([]calls.CDR, 300), make([]ledger.Transfer, 200)
 		for j := range cdrs {
 			cdrs[j].Seq = uint64(i*300 + j + 1)
 		}
@@ -53,7 +54,7 @@ func TestRoundTrip(t *testing.T) {
 			got = string(b)
 			return err
 		},
-		Rows: func(c []fsm.CDR, x []fsm.Transfer) error {
+		Rows: func(c []calls.CDR, x []ledger.Transfer) error {
 			if got != state {
 				return errors.New("rows come before the state")
 			}
@@ -105,7 +106,7 @@ func TestSinkFails(t *testing.T) {
 	full := errors.New("full")
 	for name, sink := range map[string]backup.Sink{
 		"state": {State: func(io.Reader) error { return full }},
-		"rows":  {Rows: func([]fsm.CDR, []fsm.Transfer) error { return full }},
+		"rows":  {Rows: func([]calls.CDR, []ledger.Transfer) error { return full }},
 	} {
 		if _, err := backup.Read(bytes.NewReader(file), [][]byte{[]byte("a later key"), key}, sink); !errors.Is(err, full) {
 			t.Errorf("%s: %v", name, err)

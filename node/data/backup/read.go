@@ -8,6 +8,8 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/ledger"
 )
 
 // reader holds the state of one call to Read.
@@ -21,8 +23,8 @@ type reader struct {
 
 	state     *io.PipeWriter // pipe to Sink.State; nil before and after the state
 	stateDone chan error     // receives the result of Sink.State
-	cdrs      []fsm.CDR      // not yet passed to the sink
-	transfers []fsm.Transfer
+	cdrs      []calls.CDR    // not yet passed to the sink
+	transfers []ledger.Transfer
 }
 
 // read passes the contents of all frames to the sink and returns the manifest stored in the file.

@@ -24,6 +24,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // maxPending is the maximum number of rows waiting to be written, about 16 MB. At this limit Append blocks, and so does
@@ -66,8 +69,8 @@ type Store struct {
 // batch holds the rows that are written to disk together.
 type batch struct {
 	index     uint64
-	cdrs      []fsm.CDR
-	transfers []fsm.Transfer
+	cdrs      []calls.CDR
+	transfers []ledger.Transfer
 }
 
 func (b *batch) rows() int { return len(b.cdrs) + len(b.transfers) }
@@ -203,7 +206,7 @@ func (s *Store) writePending() error {
 // are large and growing the slices would copy each row several times.
 func (b *batch) successor() batch {
 	room := func(n int) int { return min(n, maxLinger) * 5 / 4 }
-	return batch{index: b.index, cdrs: make([]fsm.CDR, 0, room(len(b.cdrs))), transfers: make([]fsm.Transfer, 0, room(len(b.transfers)))}
+	return batch{index: b.index, cdrs: make([]calls.CDR, 0, room(len(b.cdrs))), transfers: make([]ledger.Transfer, 0, room(len(b.transfers)))}
 }
 
 // finish closes the store and records err as the reason why the writer stopped.
@@ -218,7 +221,7 @@ func (s *Store) finish(err error) error {
 }
 
 // Fill stores rows that another node sent to fill a gap. Rows that are not in a gap are ignored.
-func (s *Store) Fill(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
+func (s *Store) Fill(cdrs []calls.CDR, transfers []ledger.Transfer) error {
 	return s.days.write(&batch{cdrs: cdrs, transfers: transfers})
 }
 
@@ -261,7 +264,7 @@ func poke(c chan struct{}) {
 const fileSuffix = ".cdr"
 
 // dayOf returns the name of the day file (YYYYMMDD) for rows with log time t.
-func dayOf(t fsm.Time) string { return t.Std().Format("20060102") }
+func dayOf(t core.Time) string { return t.Std().Format("20060102") }
 
 // dayFiles returns the days that have a file in dir, oldest first.
 func dayFiles(dir string) ([]string, error) {

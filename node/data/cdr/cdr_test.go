@@ -14,6 +14,9 @@ import (
 	"go.uber.org/goleak"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -43,14 +46,14 @@ func start(t *testing.T, dir string) (*Store, func()) {
 	return s, stop
 }
 
-var midnight = fsm.Time(time.Date(2026, 11, 21, 0, 0, 0, 0, time.UTC).UnixMicro())
+var midnight = core.Time(time.Date(2026, 11, 21, 0, 0, 0, 0, time.UTC).UnixMicro())
 
 // record makes the nth CDR: one every ten minutes, so 144 a day.
-func record(n uint64) fsm.CDR {
+func record(n uint64) calls.CDR {
 	at := midnight.Add(time.Duration(n) * 10 * time.Minute)
-	return fsm.CDR{
+	return calls.CDR{
 		Seq: n, Account: fmt.Sprintf("acme%d", n%3), Vendor: "telco", Ingress: "in", Egress: "out",
-		Caller: "4420", Callee: fmt.Sprintf("86%d", n), Started: at, Ended: at, Reason: fsm.EndNormal,
+		Caller: "4420", Callee: fmt.Sprintf("86%d", n), Started: at, Ended: at, Reason: core.EndNormal,
 	}
 }
 
@@ -92,7 +95,7 @@ func applied(index uint64, seqs ...uint64) *fsm.Applied {
 	for _, n := range seqs {
 		r := record(n)
 		a.CDRs = append(a.CDRs, r)
-		a.Transfers = append(a.Transfers, fsm.Transfer{
+		a.Transfers = append(a.Transfers, ledger.Transfer{
 			Seq: n, At: r.Ended, Debit: "client:" + r.Account, Credit: "house:revenue", Amount: 5, CDR: n,
 		})
 	}
@@ -108,7 +111,7 @@ func fill(t *testing.T, s *Store, from, to uint64) {
 	}
 }
 
-func sequences(rows []fsm.CDR) []uint64 {
+func sequences(rows []calls.CDR) []uint64 {
 	out := []uint64{}
 	for _, r := range rows {
 		out = append(out, r.Seq)
@@ -185,7 +188,7 @@ func TestRowsOfMidnight(t *testing.T) {
 func TestSearchFilters(t *testing.T) {
 	s, _ := start(t, t.TempDir())
 	fill(t, s, 1, 300)
-	day := func(d, hours int) fsm.Time {
+	day := func(d, hours int) core.Time {
 		return midnight.Add(time.Duration(d)*24*time.Hour + time.Duration(hours)*time.Hour)
 	}
 	tests := []struct {
@@ -199,7 +202,7 @@ func TestSearchFilters(t *testing.T) {
 		{"account and time", Query{Account: "acme0", From: day(1, 0), To: day(1, 1)}, []uint64{147, 144}},
 		{"vendor", Query{Account: "telco", Limit: 2}, []uint64{300, 299}},
 		{"gateway", Query{Gateway: "out", Before: 10, Limit: 2}, []uint64{9, 8}},
-		{"reason", Query{Reason: fsm.EndBusy}, []uint64{}},
+		{"reason", Query{Reason: core.EndBusy}, []uint64{}},
 		{"answered", Query{Answered: true}, []uint64{}},
 	}
 	for _, tt := range tests {
@@ -369,7 +372,7 @@ func TestExpire(t *testing.T) {
 	if after, err := s.Size(); err != nil || after >= before {
 		t.Errorf("size %d, before %d, %v", after, before, err)
 	}
-	if err := s.Fill([]fsm.CDR{record(10)}, nil); err != nil {
+	if err := s.Fill([]calls.CDR{record(10)}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, found, err := s.Get(t.Context(), 10); found || err != nil {
@@ -402,16 +405,16 @@ func TestExpire(t *testing.T) {
 // disk without a wait for what is not.
 func TestEncoded(t *testing.T) {
 	s, _ := start(t, t.TempDir())
-	var cdrs []fsm.CDR
-	var transfers []fsm.Transfer
+	var cdrs []calls.CDR
+	var transfers []ledger.Transfer
 	for n := uint64(1); n <= 400; n++ { // three days
 		cdrs = append(cdrs, record(n))
-		transfers = append(transfers, fsm.Transfer{Seq: n, At: record(n).Ended, Debit: "client:acme", Credit: "house:revenue"})
+		transfers = append(transfers, ledger.Transfer{Seq: n, At: record(n).Ended, Debit: "client:acme", Credit: "house:revenue"})
 	}
 	if err := s.Fill(cdrs, transfers); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Append(&fsm.Applied{Index: 1, CDRs: []fsm.CDR{record(401)}}); err != nil {
+	if err := s.Append(&fsm.Applied{Index: 1, CDRs: []calls.CDR{record(401)}}); err != nil {
 		t.Fatal(err)
 	}
 	size := len(fsm.AppendCDR(nil, &cdrs[299]))

@@ -13,6 +13,9 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // The buckets of a day file. An index key consists of the indexed text, a NUL byte and the sequence number, and its
@@ -240,7 +243,7 @@ func (d *days) write(b *batch) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	byDay := map[string]*part{}
-	of := func(t fsm.Time) *part {
+	of := func(t core.Time) *part {
 		day := dayOf(t)
 		if byDay[day] == nil {
 			byDay[day] = &part{}
@@ -271,8 +274,8 @@ func (d *days) write(b *batch) error {
 
 // part holds the rows of a batch that belong to one day.
 type part struct {
-	cdrs      []*fsm.CDR
-	transfers []*fsm.Transfer
+	cdrs      []*calls.CDR
+	transfers []*ledger.Transfer
 }
 
 func (d *days) writeDay(day string, p *part) error {
@@ -327,7 +330,7 @@ func (k indexKeys) add(bucket []byte, text string, seq uint64) {
 	}
 }
 
-func (k indexKeys) cdr(r *fsm.CDR) {
+func (k indexKeys) cdr(r *calls.CDR) {
 	k.add(bucketAccount, r.Account, r.Seq)
 	for i := range r.Agents {
 		k.add(bucketAccount, r.Agents[i].Account, r.Seq)

@@ -13,6 +13,9 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // The default and the maximum number of rows in a page of results.
@@ -28,12 +31,12 @@ const maxScanned = 200_000
 // Query selects CDRs. An empty field matches every CDR. Results are ordered newest first: by the day on which the call
 // ended, and within a day by sequence number.
 type Query struct {
-	From, To fsm.Time // From <= CDR.Filed() < To, usually the end time; 0: no bound
-	Account  string   // customer, reseller or carrier
-	Number   string   // normalised caller or callee
-	Part     string   // part of a raw, normalised or sent number; or a call ID or SIP Call-ID
-	Gateway  string   // mapping gateway or routing gateway
-	Reason   fsm.EndReason
+	From, To core.Time // From <= CDR.Filed() < To, usually the end time; 0: no bound
+	Account  string    // customer, reseller or carrier
+	Number   string    // normalised caller or callee
+	Part     string    // part of a raw, normalised or sent number; or a call ID or SIP Call-ID
+	Gateway  string    // mapping gateway or routing gateway
+	Reason   core.EndReason
 	Answered bool   // answered calls only
 	Before   uint64 // cursor: only lower sequence numbers; 0: start at the newest
 	Day      string // cursor: the day that Before applies to; empty: all days
@@ -44,7 +47,7 @@ type Query struct {
 
 // Page is one page of a query's results.
 type Page struct {
-	CDRs    []fsm.CDR
+	CDRs    []calls.CDR
 	Next    uint64 // Query.Before for the next page; 0 on the last page
 	Day     string // Query.Day for the next page
 	Partial bool   // the node has gaps, so rows may be missing
@@ -164,7 +167,7 @@ func indexWalk(b *bolt.Bucket, text string, before uint64) func() (uint64, bool)
 	}
 }
 
-func (q *Query) match(r *fsm.CDR) bool {
+func (q *Query) match(r *calls.CDR) bool {
 	return (q.From == 0 || r.Filed() >= q.From) &&
 		(q.To == 0 || r.Filed() < q.To) &&
 		(q.Account == "" || r.Involves(q.Account)) &&
@@ -175,7 +178,7 @@ func (q *Query) match(r *fsm.CDR) bool {
 		(!q.Answered || r.Answered != 0)
 }
 
-func (q *Query) hasPart(r *fsm.CDR) bool {
+func (q *Query) hasPart(r *calls.CDR) bool {
 	numbers := strings.Join([]string{r.Caller, r.Callee, r.RawCaller, r.RawCallee}, " ")
 	if !q.CallerSide {
 		numbers += " " + r.SentCaller + " " + r.SentCallee
@@ -184,10 +187,10 @@ func (q *Query) hasPart(r *fsm.CDR) bool {
 }
 
 // Get returns the CDR with sequence number seq and reports whether it was found.
-func (s *Store) Get(ctx context.Context, seq uint64) (fsm.CDR, bool, error) {
+func (s *Store) Get(ctx context.Context, seq uint64) (calls.CDR, bool, error) {
 	rows, _, err := s.Range(ctx, Span{seq, seq}, Span{}, 1)
 	if err != nil || len(rows) == 0 {
-		return fsm.CDR{}, false, err
+		return calls.CDR{}, false, err
 	}
 	return rows[0], true, nil
 }
@@ -195,7 +198,7 @@ func (s *Store) Get(ctx context.Context, seq uint64) (fsm.CDR, bool, error) {
 // Ledger returns an account's transfers with sequence numbers below before, newest first. If before is 0, it starts at
 // the newest transfer. It also returns the cursor for the next page, which is 0 on the last page. The account is a
 // ledger name such as "client:acme".
-func (s *Store) Ledger(ctx context.Context, account string, before uint64, limit int) ([]fsm.Transfer, uint64, error) {
+func (s *Store) Ledger(ctx context.Context, account string, before uint64, limit int) ([]ledger.Transfer, uint64, error) {
 	if limit <= 0 {
 		limit = DefaultLimit
 	}
@@ -203,7 +206,7 @@ func (s *Store) Ledger(ctx context.Context, account string, before uint64, limit
 	if err := s.SyncAll(ctx); err != nil {
 		return nil, 0, err
 	}
-	var out []fsm.Transfer
+	var out []ledger.Transfer
 	var next uint64
 	for _, day := range s.days.newestFirst(Query{}) {
 		err := s.days.view(day, func(tx *bolt.Tx) error {
@@ -236,9 +239,9 @@ func (s *Store) Ledger(ctx context.Context, account string, before uint64, limit
 }
 
 // Range returns up to max stored CDRs and transfers in the given spans, starting with the oldest day.
-func (s *Store) Range(ctx context.Context, cdrs, transfers Span, max int) ([]fsm.CDR, []fsm.Transfer, error) {
-	var outC []fsm.CDR
-	var outT []fsm.Transfer
+func (s *Store) Range(ctx context.Context, cdrs, transfers Span, max int) ([]calls.CDR, []ledger.Transfer, error) {
+	var outC []calls.CDR
+	var outT []ledger.Transfer
 	err := s.rows(ctx, cdrs, transfers, func(v []byte) (bool, error) {
 		r, err := fsm.DecodeCDR(v)
 		outC = append(outC, r)

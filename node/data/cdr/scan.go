@@ -6,6 +6,8 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/ledger"
 )
 
 // Dir returns the directory of the store. Data derived from the rows should be kept there, so that it is deleted when
@@ -21,8 +23,8 @@ func (s *Store) OnDisk() (cdrs, transfers []Span) {
 
 // EachCDR calls visit, in no particular order, for the stored CDRs in span that involve account, or for all of them if
 // account is "". The function visit must not retain the CDR or use the store.
-func (s *Store) EachCDR(span Span, account string, visit func(*fsm.CDR)) error {
-	var r fsm.CDR
+func (s *Store) EachCDR(span Span, account string, visit func(*calls.CDR)) error {
+	var r calls.CDR
 	return s.scan(s.days.with(span, Span{}), bucketCDR, bucketAccount, account, span, func(row []byte) (_ bool, err error) {
 		if r, err = fsm.DecodeCDR(row); err == nil {
 			visit(&r)
@@ -32,8 +34,8 @@ func (s *Store) EachCDR(span Span, account string, visit func(*fsm.CDR)) error {
 }
 
 // EachTransfer is like [Store.EachCDR] but visits the transfers of a ledger account.
-func (s *Store) EachTransfer(span Span, account string, visit func(*fsm.Transfer)) error {
-	var t fsm.Transfer
+func (s *Store) EachTransfer(span Span, account string, visit func(*ledger.Transfer)) error {
+	var t ledger.Transfer
 	return s.scan(s.days.with(Span{}, span), bucketTransfer, bucketLedger, account, span, func(row []byte) (_ bool, err error) {
 		if t, err = fsm.DecodeTransfer(row); err == nil {
 			visit(&t)
@@ -44,7 +46,7 @@ func (s *Store) EachTransfer(span Span, account string, visit func(*fsm.Transfer
 
 // Superseded returns the CDR that an amendment replaces: either the call's original CDR or the previous amendment. If
 // that CDR is not stored, the result has sequence number 0.
-func (s *Store) Superseded(amendment *fsm.CDR) (last fsm.CDR, err error) {
+func (s *Store) Superseded(amendment *calls.CDR) (last calls.CDR, err error) {
 	span := Span{amendment.Amends, amendment.Seq - 1}
 	err = s.scan(s.days.with(span, Span{}), bucketCDR, bucketNumber, amendment.Callee, span, func(row []byte) (bool, error) {
 		r, err := fsm.DecodeCDR(row)

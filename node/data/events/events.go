@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 
 	"tandem/cluster/wire"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -74,11 +74,11 @@ type Feed struct {
 // collector's marking work on a busy node.
 type event struct {
 	id     Position
-	at     fsm.Time
+	at     core.Time
 	notice []byte // immutable
 }
 
-func noticeFields(c *wire.Codec, n *fsm.Notice) {
+func noticeFields(c *wire.Codec, n *core.Notice) {
 	wire.Text(c, &n.Type, math.MaxInt32)
 	for _, text := range [...]*string{&n.Account, &n.Subject, &n.Reason, &n.Caller, &n.Callee, &n.Ingress, &n.Egress, &n.Currency} {
 		c.String(text, math.MaxInt32)
@@ -105,13 +105,13 @@ func (f *Feed) Reset(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.end.Index = index
-	for _, topic := range fsm.Topics() {
+	for _, topic := range core.Topics() {
 		f.topics[topic] = &ring{dropped: f.end}
 	}
 }
 
 // Publish adds copies of the notices of the log entry at index to the feed.
-func (f *Feed) Publish(index uint64, at fsm.Time, notices []fsm.Notice) {
+func (f *Feed) Publish(index uint64, at core.Time, notices []core.Notice) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.end.Index = index
@@ -145,7 +145,7 @@ func (f *Feed) Read(after Position, filter Filter) (out []client.Event, next Pos
 	}
 	slices.SortFunc(found, func(a, b event) int { return a.id.compare(b.id) })
 	for _, e := range found {
-		var n fsm.Notice
+		var n core.Notice
 		if noticeFields(wire.Decoder(e.notice), &n); selects(filter.Accounts, n.Account) {
 			out = append(out, e.show(n))
 		}
@@ -179,12 +179,12 @@ func (f *Feed) copyAfter(after Position, topics []string) (found []event, next P
 	return found, next, gap
 }
 
-func (e *event) show(n fsm.Notice) client.Event {
+func (e *event) show(n core.Notice) client.Event {
 	out := client.Event{
 		ID: e.id.String(), Type: string(n.Type), At: client.Time{Time: e.at.Std()}, Account: n.Account, Subject: n.Subject, Reason: n.Reason,
 		Caller: n.Caller, Callee: n.Callee, Ingress: n.Ingress, Egress: n.Egress, CDR: n.CDR, Duration: client.Seconds(n.Duration), Currency: n.Currency,
 	}
-	if n.Call != (fsm.CallID{}) {
+	if n.Call != (core.CallID{}) {
 		out.Call = hex.EncodeToString(n.Call[:])
 	}
 	if n.Alarm != 0 {
@@ -193,7 +193,7 @@ func (e *event) show(n fsm.Notice) client.Event {
 	if n.Currency != "" {
 		out.Amount = &n.Amount
 	}
-	if n.Type == fsm.NoticeBalance || n.Type == fsm.NoticeCharge {
+	if n.Type == core.NoticeBalance || n.Type == core.NoticeCharge {
 		out.Balance = &n.Balance
 	}
 	return out

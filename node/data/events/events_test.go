@@ -6,12 +6,12 @@ import (
 	"testing/quick"
 
 	"tandem/cluster/wire"
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 var (
-	started = fsm.Notice{Type: fsm.NoticeCallStarted, Account: "acme"}
-	paid    = fsm.Notice{Type: fsm.NoticeBalance, Account: "other"}
+	started = core.Notice{Type: core.NoticeCallStarted, Account: "acme"}
+	paid    = core.Notice{Type: core.NoticeBalance, Account: "other"}
 )
 
 // readAll returns the ids of all events after a position, and "gap" for each gap.
@@ -32,8 +32,8 @@ func readAll(f *Feed, after Position, filter Filter) (ids []string) {
 func TestResume(t *testing.T) {
 	f := New(2)
 	f.Reset(4)
-	f.Publish(5, 1, []fsm.Notice{started, paid, started})
-	f.Publish(7, 2, []fsm.Notice{paid})
+	f.Publish(5, 1, []core.Notice{started, paid, started})
+	f.Publish(7, 2, []core.Notice{paid})
 	for _, c := range []struct {
 		after  string
 		filter Filter
@@ -57,9 +57,9 @@ func TestResume(t *testing.T) {
 }
 
 func TestFloodOfOneTopic(t *testing.T) {
-	f, one, index := New(1), []fsm.Notice{started}, uint64(1)
+	f, one, index := New(1), []core.Notice{started}, uint64(1)
 	begin := f.End()
-	f.Publish(index, 1, []fsm.Notice{paid})
+	f.Publish(index, 1, []core.Notice{paid})
 	publish := func() { index++; f.Publish(index, 1, one) }
 	for range maxKept {
 		publish()
@@ -77,8 +77,8 @@ func TestFloodOfOneTopic(t *testing.T) {
 
 // A field that is added to notices must not be forgotten here.
 func TestNoticeIsKeptWhole(t *testing.T) {
-	same := func(n fsm.Notice) bool {
-		var back fsm.Notice
+	same := func(n core.Notice) bool {
+		var back core.Notice
 		c := wire.Encoder(nil)
 		noticeFields(c, &n)
 		noticeFields(wire.Decoder(c.Buffer()), &back)

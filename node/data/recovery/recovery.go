@@ -18,6 +18,8 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/store"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/ledger"
 	"tandem/node/data/archive"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
@@ -32,7 +34,7 @@ type Recovered struct {
 	Index      uint64          `json:"index"` // index at which the log continues
 	At         time.Time       `json:"log_time"`
 	Ended      int             `json:"calls_ended"` // live calls that were ended and charged up to their last proof of life
-	Charged    []fsm.CDR       `json:"-"`           // CDRs of the calls that were ended
+	Charged    []calls.CDR     `json:"-"`           // CDRs of the calls that were ended
 	Missing    []cdr.Span      `json:"records_missing,omitempty"`
 	Behind     int             `json:"records_behind"`          // records in the backup that are newer than its state and were dropped
 	Lost       []LostPayment   `json:"payments_lost,omitempty"` // lost payments found in the given old data directories
@@ -64,7 +66,7 @@ func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	if head.Index != m.Index || state.Index() > m.Index {
 		return m, state.Counts(), fmt.Errorf("%w: its state is that of index %d, not %d", backup.ErrDamaged, state.Index(), m.Index)
 	}
-	for _, s := range state.Sums() {
+	for _, s := range state.Ledger.Sums() {
 		if s.Total != 0 {
 			return m, state.Counts(), fmt.Errorf("%w: the ledger in %s sums to %s", backup.ErrDamaged, s.Currency, s.Total)
 		}
@@ -211,7 +213,7 @@ func (r *recovery) recover(state io.Reader) (err error) {
 
 // rows stores the CDRs and transfers of a backup. It drops records that are newer than the backup's state, because
 // their events have not happened in the restored cluster.
-func (r *recovery) rows(cdrs []fsm.CDR, transfers []fsm.Transfer) error {
+func (r *recovery) rows(cdrs []calls.CDR, transfers []ledger.Transfer) error {
 	last := r.machine.before
 	keptC, keptT := cdrs[:0], transfers[:0]
 	for _, c := range cdrs {

@@ -5,6 +5,10 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
+	"tandem/fsm/table"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica"
 )
@@ -43,29 +47,29 @@ func (s *successor) begin(st *fsm.State) error {
 		return err
 	}
 	entry := fsm.Entry{At: st.At()}
-	for after := (fsm.CallID{}); ; {
-		page := st.Calls(fsm.CallFilter{}, after, fsm.MaxPage)
+	for after := (core.CallID{}); ; {
+		page := st.Calls.List(calls.CallFilter{}, after, table.MaxPage)
 		for _, c := range page {
-			entry.Commands = append(entry.Commands, fsm.Command{Body: &fsm.EndCall{
-				Call: c.ID, Epoch: c.Epoch, How: fsm.EndDecision, Reason: fsm.EndRestored, By: fsm.ByServer,
+			entry.Commands = append(entry.Commands, core.Command{Body: &calls.EndCall{
+				Call: c.ID, Epoch: c.Epoch, How: calls.EndDecision, Reason: core.EndRestored, By: core.ByServer,
 			}})
 			after = c.ID
 		}
-		if len(page) < fsm.MaxPage {
+		if len(page) < table.MaxPage {
 			break
 		}
 	}
-	members := st.Members()
-	for _, m := range members {
-		entry.Commands = append(entry.Commands, fsm.Command{Body: &fsm.NodeDown{Node: m.Node, Incarnation: m.Incarnation, Exited: true}})
+	memberList := st.Members.List()
+	for _, m := range memberList {
+		entry.Commands = append(entry.Commands, core.Command{Body: &members.NodeDown{Node: m.Node, Incarnation: m.Incarnation, Exited: true}})
 	}
-	for _, m := range members {
-		entry.Commands = append(entry.Commands, fsm.Command{Body: &fsm.RemoveMember{Node: m.Node, Welcome: true}})
+	for _, m := range memberList {
+		entry.Commands = append(entry.Commands, core.Command{Body: &members.RemoveMember{Node: m.Node, Welcome: true}})
 	}
-	entry.Commands = append(entry.Commands, fsm.Command{Body: &fsm.RaiseFeatureLevel{Level: fsm.Level}})
+	entry.Commands = append(entry.Commands, core.Command{Body: &fsm.RaiseFeatureLevel{Level: fsm.Level}})
 	applied := st.Apply(st.Index(), entry)
 	for i, r := range applied.Results {
-		if r.Code != fsm.OK {
+		if r.Code != core.OK {
 			return fmt.Errorf("begin the new generation: %s: %s: %s", entry.Commands[i].Body.Kind(), r.Code, r.Detail)
 		}
 	}

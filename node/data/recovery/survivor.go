@@ -13,6 +13,7 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/store"
 	"tandem/fsm"
+	"tandem/fsm/ledger"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica"
 	"tandem/node/host/datadir"
@@ -48,7 +49,7 @@ func (r *recovery) lost(survivors []string, last uint64) error {
 			return fmt.Errorf("%s: %w", dir, err)
 		}
 		for _, t := range moved {
-			if t.Kind == fsm.TransferPayment || t.Kind == fsm.TransferAdjustment {
+			if t.Kind == ledger.TransferPayment || t.Kind == ledger.TransferAdjustment {
 				found[t.Seq] = LostPayment{
 					Seq: t.Seq, At: t.At.Std(), Kind: t.Kind.String(), Debit: t.Debit, Credit: t.Credit,
 					Amount: t.Amount, Currency: t.Currency, Memo: t.Memo, Actor: t.Actor,
@@ -66,7 +67,7 @@ func (r *recovery) lost(survivors []string, last uint64) error {
 // transfersOf returns the sequence number of the last transfer known to a stopped node, and the node's transfers after
 // the given sequence number. The newest records may exist only in the node's log, so transfersOf writes them to the CDR
 // store, as the node would at its next start. Nothing else in the directory changes.
-func (r *recovery) transfersOf(dir string, behind uint64) (last uint64, moved []fsm.Transfer, err error) {
+func (r *recovery) transfersOf(dir string, behind uint64) (last uint64, moved []ledger.Transfer, err error) {
 	if used, err := store.Used(dir); err != nil || used == "" {
 		return 0, nil, errors.Join(ErrNoSurvivor, err)
 	}

@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // The queue of changes is bounded; what does not fit makes the reader compare
@@ -11,7 +11,7 @@ import (
 func TestChangesAreBounded(t *testing.T) {
 	c := newChanges()
 	for range maxChanges + 1 {
-		c.add([]fsm.Event{{Kind: fsm.EventConfig}})
+		c.add([]core.Event{{Kind: core.EventConfig}})
 	}
 	events, all := c.Take()
 	if !all || len(events) > maxChanges {

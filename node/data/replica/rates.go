@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/rates"
 )
 
 // rateVersion identifies a version of a rate table.
@@ -79,9 +80,9 @@ func (r *Replica) WantRates(table string, version uint64) {
 // WantActiveRates requests the indexes of the active, previous and pending versions of all rate tables. A state
 // restored from a snapshot lacks these indexes.
 func (r *Replica) WantActiveRates() {
-	var tables []fsm.RateTable
+	var tables []rates.RateTable
 	r.View(func(s *fsm.State) {
-		tables = All(s.RateTables, func(t fsm.RateTable) string { return t.ID })
+		tables = All(s.Rates.RateTables, func(t rates.RateTable) string { return t.ID })
 	})
 	for _, t := range tables {
 		r.indexes.want(rateVersion{t.ID, t.Active})
@@ -95,22 +96,22 @@ func (r *Replica) WantActiveRates() {
 // buildRates builds the index of a rate table version outside Apply, provided that the version is complete and has no
 // index yet (RULES.md, rule 10).
 func (r *Replica) buildRates(v rateVersion) {
-	var chunks fsm.RateChunks
+	var chunks rates.RateChunks
 	var ok bool
 	r.View(func(s *fsm.State) {
-		if t, _ := s.RateTable(v.table); t.Activated(v.version) && !s.RatesBuilt(v.table, v.version) {
-			chunks, ok = s.RateChunks(v.table, v.version)
+		if t, _ := s.Rates.RateTable(v.table); t.Activated(v.version) && !s.Rates.IndexBuilt(v.table, v.version) {
+			chunks, ok = s.Rates.RateChunks(v.table, v.version)
 		}
 	})
 	if !ok {
 		return
 	}
 	start := time.Now()
-	built, err := fsm.BuildRates(chunks, func() { time.Sleep(indexPause) })
+	built, err := rates.BuildIndex(chunks, func() { time.Sleep(indexPause) })
 	if err != nil {
 		r.log.Error("rate table not built", "table", v.table, "version", v.version, "err", err)
 		return
 	}
-	r.Update(func(s *fsm.State) { s.InstallRates(built) })
+	r.Update(func(s *fsm.State) { s.Rates.InstallIndex(built) })
 	r.log.Debug("rate table built", "table", v.table, "version", v.version, "took", time.Since(start))
 }

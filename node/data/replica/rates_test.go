@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 	"tandem/node/data/replica/replicatest"
 )
 
@@ -32,14 +34,14 @@ func TestRatesOfManyChunks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lineLog
 		r, _ := replicatest.New(t, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
-		replicatest.Apply(t, r, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-		replicatest.Apply(t, r, 2, &fsm.Put{Record: &fsm.RateTable{ID: "std", Currency: "USD"}})
+		replicatest.Apply(t, r, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+		replicatest.Apply(t, r, 2, &fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
 		r.Changes.Take()
 		for i := range uint32(30) {
-			replicatest.Apply(t, r, uint64(3+i), &fsm.ImportRates{Table: "std", Version: 1, Chunk: i, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: fmt.Sprintf("86%02d", i), First: 1, Next: 1}})})
+			replicatest.Apply(t, r, uint64(3+i), &rates.ImportRates{Table: "std", Version: 1, Chunk: i, Rows: rates.PackRates([]rates.RateRow{{Prefix: fmt.Sprintf("86%02d", i), First: 1, Next: 1}})})
 		}
-		replicatest.Apply(t, r, 33, &fsm.ActivateRates{Table: "std", Version: 1, Rows: 30})
-		replicatest.Apply(t, r, 34, &fsm.ImportRates{Table: "std", Version: 2, Rows: fsm.PackRates([]fsm.RateRow{{Prefix: "1"}})})
+		replicatest.Apply(t, r, 33, &rates.ActivateRates{Table: "std", Version: 1, Rows: 30})
+		replicatest.Apply(t, r, 34, &rates.ImportRates{Table: "std", Version: 2, Rows: rates.PackRates([]rates.RateRow{{Prefix: "1"}})})
 		events, _ := r.Changes.Take()
 		for _, e := range events {
 			r.WantRates(e.ID, e.Version)

@@ -16,6 +16,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
 )
@@ -24,9 +25,9 @@ import (
 // the [cluster.Machine] of a node.
 type Replica struct {
 	Changes *Changes
-	Feed    *events.Feed                                        // receives the state machine's notices; may be nil
-	Applied func(index uint64, cmd *fsm.Command, r *fsm.Result) // called for each applied command; may be nil
-	Broken  atomic.Uint64                                       // number of snapshots whose recomputed hash differed from the running hash
+	Feed    *events.Feed                                         // receives the state machine's notices; may be nil
+	Applied func(index uint64, cmd *core.Command, r *fsm.Result) // called for each applied command; may be nil
+	Broken  atomic.Uint64                                        // number of snapshots whose recomputed hash differed from the running hash
 
 	log      *slog.Logger
 	cdrs     *cdr.Store
@@ -70,15 +71,15 @@ func (r *Replica) Update(fn func(*fsm.State)) {
 
 // Apply implements cluster.Machine.
 func (r *Replica) Apply(index uint64, at int64, envelopes []cluster.Envelope) ([][]byte, error) {
-	entry := fsm.Entry{At: fsm.Time(at), Commands: make([]fsm.Command, len(envelopes))}
+	entry := fsm.Entry{At: core.Time(at), Commands: make([]core.Command, len(envelopes))}
 	for i, e := range envelopes {
 		key, body, err := fsm.DecodeBody(e.Body)
 		if err != nil {
 			return nil, fmt.Errorf("entry %d, command %d from %s: %w", index, i, e.Node, err)
 		}
-		entry.Commands[i] = fsm.Command{
-			Origin: fsm.Origin{Node: fsm.NodeID(e.Node), Incarnation: e.Incarnation, Seq: e.Seq, Low: e.Low},
-			Age:    e.Age, Deadline: fsm.Time(e.Deadline), Key: key, Body: body,
+		entry.Commands[i] = core.Command{
+			Origin: core.Origin{Node: core.NodeID(e.Node), Incarnation: e.Incarnation, Seq: e.Seq, Low: e.Low},
+			Age:    e.Age, Deadline: core.Time(e.Deadline), Key: key, Body: body,
 		}
 	}
 	r.mu.Lock()
@@ -161,7 +162,7 @@ const snapshotSync = 30 * time.Second
 type snapshot struct {
 	view *fsm.View
 	of   *Replica
-	hash fsm.Hash // of the records in the view; set by WriteTo
+	hash core.Hash // of the records in the view; set by WriteTo
 }
 
 func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
@@ -201,13 +202,13 @@ type Changes struct {
 	wake chan struct{} // capacity 1; signals that there is something to take
 
 	mu     sync.Mutex // guards the fields below
-	events []fsm.Event
+	events []core.Event
 	all    bool // events were lost, so the reader must reconcile with the whole state
 }
 
 func newChanges() *Changes { return &Changes{wake: make(chan struct{}, 1)} }
 
-func (c *Changes) add(events []fsm.Event) {
+func (c *Changes) add(events []core.Event) {
 	if len(events) == 0 {
 		return
 	}
@@ -241,7 +242,7 @@ func (c *Changes) Wake() <-chan struct{} { return c.wake }
 
 // Take removes and returns the queued events. If all is true, events were lost and the caller must first reconcile with
 // the whole state.
-func (c *Changes) Take() (events []fsm.Event, all bool) {
+func (c *Changes) Take() (events []core.Event, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	events, all = c.events, c.all

@@ -6,6 +6,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/node/data/replica"
 	"tandem/node/data/replica/replicatest"
 )
@@ -13,8 +16,8 @@ import (
 // A snapshot carries the state and its records add up to the hash that was kept.
 func TestSnapshotIsVerified(t *testing.T) {
 	r, _ := replicatest.New(t, nil)
-	replicatest.Apply(t, r, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	replicatest.Apply(t, r, 2, &fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
+	replicatest.Apply(t, r, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	replicatest.Apply(t, r, 2, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
 	w, err := r.Snapshot()
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +40,7 @@ func TestSnapshotIsVerified(t *testing.T) {
 	if err := other.Restore(&file); err != nil {
 		t.Fatal(err)
 	}
-	var a, b fsm.Hash
+	var a, b core.Hash
 	r.Update(func(s *fsm.State) { a = s.Hash() })
 	other.Update(func(s *fsm.State) { b = s.Hash() })
 	if a != b {

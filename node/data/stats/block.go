@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	bolt "go.etcd.io/bbolt"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // A block holds the cells of one view for one period, sorted by key. It is written once, as chunks that are indexed by
@@ -51,15 +51,15 @@ func newCodec() codec {
 // ErrDamaged is returned when the stored sums are corrupt.
 var ErrDamaged = errors.New("the statistics on this node's disk are damaged")
 
-func timeKey(t fsm.Time) []byte { return binary.BigEndian.AppendUint64(nil, uint64(max(t, 0))) }
+func timeKey(t core.Time) []byte { return binary.BigEndian.AppendUint64(nil, uint64(max(t, 0))) }
 
-func timeOfKey(key []byte) fsm.Time { return fsm.Time(binary.BigEndian.Uint64(key)) }
+func timeOfKey(key []byte) core.Time { return core.Time(binary.BigEndian.Uint64(key)) }
 
 // blockWriter writes one block. Cells must be added in ascending order of key.
 type blockWriter struct {
 	codec
 	bucket              *bolt.Bucket
-	start               fsm.Time
+	start               core.Time
 	chunk, last, totals []byte
 	err                 error
 }
@@ -113,7 +113,7 @@ type blockReader struct {
 
 // seek positions the reader in the block that begins at start, so that next returns the cells with the given key
 // prefix.
-func (r *blockReader) seek(b *bolt.Bucket, start fsm.Time, prefix []byte) {
+func (r *blockReader) seek(b *bolt.Bucket, start core.Time, prefix []byte) {
 	r.cursor, r.start, r.prefix = b.Cursor(), timeKey(start), prefix
 	r.load(r.cursor.Seek(append(timeKey(start), prefix...)))
 }
@@ -149,7 +149,7 @@ func (r *blockReader) next() bool {
 	return false
 }
 
-func (c codec) writeBlock(b *bolt.Bucket, start fsm.Time, t *table) error {
+func (c codec) writeBlock(b *bolt.Bucket, start core.Time, t *table) error {
 	w := blockWriter{codec: c, bucket: b, start: start}
 	var totals Totals
 	for _, key := range slices.Sorted(maps.Keys(t.index)) {
@@ -160,7 +160,7 @@ func (c codec) writeBlock(b *bolt.Bucket, start fsm.Time, t *table) error {
 
 // mergeBlocks builds the block of a grain (a period length) from the blocks of the next finer grain. It merges cell by
 // cell, so that a day with millions of cells is never fully unpacked in memory.
-func (c codec) mergeBlocks(coarse, fine *bolt.Bucket, grain int, start fsm.Time) error {
+func (c codec) mergeBlocks(coarse, fine *bolt.Bucket, grain int, start core.Time) error {
 	var parts []*blockReader
 	for t := start; t < start+grains[grain]; t += grains[grain-1] {
 		r := &blockReader{codec: c}
@@ -191,7 +191,7 @@ func (c codec) mergeBlocks(coarse, fine *bolt.Bucket, grain int, start fsm.Time)
 }
 
 // dropBlocks deletes the blocks that start in [from, to) and for which keep returns false.
-func dropBlocks(b *bolt.Bucket, from, to fsm.Time, keep func(start fsm.Time) bool) error {
+func dropBlocks(b *bolt.Bucket, from, to core.Time, keep func(start core.Time) bool) error {
 	var keys [][]byte
 	c := b.Cursor()
 	for key, _ := c.Seek(timeKey(from)); key != nil && timeOfKey(key) < to; key, _ = c.Next() {

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
 
@@ -20,8 +21,8 @@ func (s callSource) stored() ([]cdr.Span, uint64) {
 }
 
 func (s callSource) read(span cdr.Span, account string, b *batch) error {
-	var amendments []fsm.CDR
-	err := s.rows.EachCDR(span, account, func(r *fsm.CDR) {
+	var amendments []calls.CDR
+	err := s.rows.EachCDR(span, account, func(r *calls.CDR) {
 		if r.Amends != 0 {
 			amendments = append(amendments, *r)
 			return
@@ -43,7 +44,7 @@ func (s callSource) read(span cdr.Span, account string, b *batch) error {
 }
 
 // appendAmendment appends facts that subtract the superseded CDR of a call and add the amended CDR.
-func appendAmendment(facts []fact, is, was *fsm.CDR) []fact {
+func appendAmendment(facts []fact, is, was *calls.CDR) []fact {
 	if was.Seq == 0 {
 		return facts // the superseded CDR has expired
 	}
@@ -57,7 +58,7 @@ func appendAmendment(facts []fact, is, was *fsm.CDR) []fact {
 }
 
 // appendCall appends the facts for a call, for its attempts and for its resellers.
-func appendCall(facts []fact, r *fsm.CDR) []fact {
+func appendCall(facts []fact, r *calls.CDR) []fact {
 	call := fact{names: [dimensions]string{
 		Customer: r.Account, Ingress: r.Ingress, Carrier: r.Vendor, Gateway: r.Egress, Buyer: r.Buyer(""),
 		Destination: cmp.Or(r.Area, r.RatePrefix), Cause: strconv.Itoa(int(r.SIPStatus)) + " " + r.Reason.String(),
@@ -89,7 +90,7 @@ func appendCall(facts []fact, r *fsm.CDR) []fact {
 }
 
 // appendAttempts appends facts that describe the call from the point of view of each gateway that was tried.
-func appendAttempts(facts []fact, call *fact, r *fsm.CDR) []fact {
+func appendAttempts(facts []fact, call *fact, r *calls.CDR) []fact {
 	answered := r.Answered != 0 && r.Egress != ""
 	if answered {
 		facts = append(facts, *call)
@@ -105,7 +106,7 @@ func appendAttempts(facts []fact, call *fact, r *fsm.CDR) []fact {
 			f.names[Carrier] = "" // the CDR does not name this gateway's carrier
 		}
 		if a.Status != r.SIPStatus {
-			f.names[Cause] = strconv.Itoa(int(a.Status)) + " " + fsm.EndFailed.String()
+			f.names[Cause] = strconv.Itoa(int(a.Status)) + " " + core.EndFailed.String()
 		}
 		f.countAttempts(1, a.Status, a.PDD)
 		facts = append(facts, f)
@@ -125,18 +126,18 @@ func (t *Totals) countAttempts(n int64, status uint16, pdd time.Duration) {
 	}
 }
 
-func (t *Totals) countAbuse(r *fsm.CDR) {
+func (t *Totals) countAbuse(r *calls.CDR) {
 	switch {
 	case r.StoppedAsFraud():
 		t[Fraud] = t[Attempts]
-	case r.Reason == fsm.EndBlocked:
+	case r.Reason == core.EndBlocked:
 		t[Blocked] = t[Attempts]
-	case r.Reason == fsm.EndUnknownSource, r.Reason == fsm.EndWrongAddress, r.Reason == fsm.EndForbidden:
+	case r.Reason == core.EndUnknownSource, r.Reason == core.EndWrongAddress, r.Reason == core.EndForbidden:
 		t[Unauthorised] = t[Attempts]
 	}
 }
 
-func (t *Totals) countAnswer(r *fsm.CDR) {
+func (t *Totals) countAnswer(r *calls.CDR) {
 	t[Answered], t[Talk], t[Billed] = 1, r.Duration.Milliseconds(), int64(r.Billed/time.Second)
 	t[Charge], t[Tax], t[Shared] = int64(r.Fee), int64(r.Tax()), int64(r.Fee-r.Revenue())
 	if r.CostCurrency != "" {
@@ -155,7 +156,7 @@ func (t *Totals) countAnswer(r *fsm.CDR) {
 
 // score estimates the MOS of one direction, in hundredths. It uses the E-model (ITU-T G.107) for G.711 with packet loss
 // concealment and a jitter buffer of twice the jitter. Integer arithmetic makes the result the same on all processors.
-func score(m fsm.MediaStats) int64 {
+func score(m calls.MediaStats) int64 {
 	loss := int64(min(m.Lost*10_000/max(m.Packets+m.Lost, 1), 10_000)) // hundredths of a percent
 	r := min(max(9320-9500*loss/(loss+2510)-5*m.Jitter.Milliseconds(), 0), 10_000)
 	return max(100+(35e7*r+7*r*(r-6000)*(10_000-r))/1e10, 100)

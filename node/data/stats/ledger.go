@@ -5,7 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/data/cdr"
 )
 
@@ -24,20 +25,20 @@ func (s ledgerSource) stored() ([]cdr.Span, uint64) {
 }
 
 func (s ledgerSource) read(span cdr.Span, book string, b *batch) error {
-	return s.rows.EachTransfer(span, book, func(t *fsm.Transfer) { b.add(t.Seq, t.At, appendTransfer(b.facts, t)) })
+	return s.rows.EachTransfer(span, book, func(t *ledger.Transfer) { b.add(t.Seq, t.At, appendTransfer(b.facts, t)) })
 }
 
-func appendTransfer(facts []fact, t *fsm.Transfer) []fact {
+func appendTransfer(facts []fact, t *ledger.Transfer) []fact {
 	return appendSide(appendSide(facts, t, t.Debit, -int64(t.Amount)), t, t.Credit, int64(t.Amount))
 }
 
 // appendSide appends the facts for one side of a transfer, if that side is a customer or a carrier.
-func appendSide(facts []fact, t *fsm.Transfer, book string, gain int64) []fact {
+func appendSide(facts []fact, t *ledger.Transfer, book string, gain int64) []fact {
 	if !strings.HasPrefix(book, "client:") && !strings.HasPrefix(book, "vendor:") {
 		return facts
 	}
 	f := fact{names: [dimensions]string{Book: book, Movement: movementOf(t)}, currency: t.Currency, Totals: Totals{Charge: gain}}
-	if facts = append(facts, f); t.Kind == fsm.TransferPayment || t.Kind == fsm.TransferAdjustment {
+	if facts = append(facts, f); t.Kind == ledger.TransferPayment || t.Kind == ledger.TransferAdjustment {
 		f.unit, f.names[Payment] = Payment, fmt.Sprintf("%016x%016x%s", t.Seq, uint64(t.At), t.Memo)
 		facts = append(facts, f)
 	}
@@ -46,16 +47,16 @@ func appendSide(facts []fact, t *fsm.Transfer, book string, gain int64) []fact {
 
 // PaymentOf decodes a name in the [Payment] dimension. The name contains the time and memo that a statement shows, so a
 // statement does not have to open the files of past days. The names sort in chronological order.
-func PaymentOf(name string) (at fsm.Time, memo string) {
+func PaymentOf(name string) (at core.Time, memo string) {
 	micros, _ := strconv.ParseInt(name[16:32], 16, 64) // appendSide wrote the name, so it is valid
-	return fsm.Time(micros), name[32:]
+	return core.Time(micros), name[32:]
 }
 
-func movementOf(t *fsm.Transfer) string {
+func movementOf(t *ledger.Transfer) string {
 	switch {
-	case t.Kind == fsm.TransferCharge, t.Kind == fsm.TransferCost, t.Kind == fsm.TransferAmendment:
+	case t.Kind == ledger.TransferCharge, t.Kind == ledger.TransferCost, t.Kind == ledger.TransferAmendment:
 		return CallCharges
-	case t.Kind == fsm.TransferTax && t.CDR != 0:
+	case t.Kind == ledger.TransferTax && t.CDR != 0:
 		return CallTaxes
 	}
 	return t.Kind.String()

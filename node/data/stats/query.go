@@ -9,7 +9,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
 
@@ -22,8 +22,8 @@ var ErrTooFine = errors.New("no sums are kept at this detail, and the records ar
 
 // Query selects the sums of a period, optionally filtered by one dimension and broken down by another.
 type Query struct {
-	From, To fsm.Time   // selects rows booked in [From, To)
-	Cuts     []fsm.Time // ascending times between From and To that divide the period into steps
+	From, To core.Time   // selects rows booked in [From, To)
+	Cuts     []core.Time // ascending times between From and To that divide the period into steps
 	By       Dimension
 	Where    Dimension // dimension to filter by; All means no filter
 	Name     string    // name to select in the dimension Where
@@ -98,7 +98,7 @@ func (s *Store) Margins(ctx context.Context, q Query) (map[string]map[string]bil
 
 // Complete reports whether all rows booked at or after from have been counted, up to the sequence numbers lastCDR and
 // lastTransfer.
-func (s *Store) Complete(ctx context.Context, from fsm.Time, lastCDR, lastTransfer uint64) bool {
+func (s *Store) Complete(ctx context.Context, from core.Time, lastCDR, lastTransfer uint64) bool {
 	whole := s.Backlog(lastCDR, lastTransfer) == 0
 	for _, each := range []*series{s.calls, s.ledger} {
 		err := each.exclusively(ctx, func() error {
@@ -123,7 +123,7 @@ type scan struct {
 // edge is a part of the period that no stored sums cover, so its rows must be counted. It lies within one step and one
 // day.
 type edge struct {
-	from, to fsm.Time
+	from, to core.Time
 	rows     cdr.Span // range of rows that may fall in the edge
 }
 
@@ -156,7 +156,7 @@ func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(K
 }
 
 // stepAt returns the index and the end time of the step that contains t.
-func (sc *scan) stepAt(t fsm.Time) (step int, end fsm.Time) {
+func (sc *scan) stepAt(t core.Time) (step int, end core.Time) {
 	if step, _ = slices.BinarySearch(sc.Cuts, t+1); step < len(sc.Cuts) {
 		return step, sc.Cuts[step]
 	}
@@ -164,7 +164,7 @@ func (sc *scan) stepAt(t fsm.Time) (step int, end fsm.Time) {
 }
 
 // fits reports whether the query can use the sums for [from, to) as a whole.
-func (sc *scan) fits(from, to fsm.Time) bool {
+func (sc *scan) fits(from, to core.Time) bool {
 	_, end := sc.stepAt(from)
 	return sc.view.retention != retention{} && sc.From <= from && to <= end && (sc.Last == 0 || to <= floor(sc.To-1, minute))
 }
@@ -209,7 +209,7 @@ func (sc *scan) readStored(ctx context.Context, tx *bolt.Tx, open *period) error
 }
 
 // coarsest returns the grain of the longest usable block that begins at t, or -1 if there is none.
-func (sc *scan) coarsest(t, now fsm.Time) int {
+func (sc *scan) coarsest(t, now core.Time) int {
 	for g, length := range slices.Backward(grains[:]) {
 		if t%length == 0 && t+length <= now && sc.fits(t, t+length) && sc.view.keeps(g, t, now) {
 			return g
@@ -254,7 +254,7 @@ func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 	return nil
 }
 
-func (sc *scan) emitTable(at fsm.Time, t *table) {
+func (sc *scan) emitTable(at core.Time, t *table) {
 	var totals Totals
 	for cell, i := range t.index {
 		if key, ok := sc.keyOf(at, []byte(cell)); ok {
@@ -263,7 +263,7 @@ func (sc *scan) emitTable(at fsm.Time, t *table) {
 	}
 }
 
-func (sc *scan) emitBlock(b *bolt.Bucket, start fsm.Time) error {
+func (sc *scan) emitBlock(b *bolt.Bucket, start core.Time) error {
 	var prefix []byte
 	if sc.selects() && sc.Where == sc.view.first {
 		prefix = appendName(nil, sc.Name)
@@ -280,7 +280,7 @@ func (sc *scan) emitBlock(b *bolt.Bucket, start fsm.Time) error {
 }
 
 // keyOf decodes the key of a cell and reports whether the query selects the cell.
-func (sc *scan) keyOf(at fsm.Time, cell []byte) (_ Key, selected bool) {
+func (sc *scan) keyOf(at core.Time, cell []byte) (_ Key, selected bool) {
 	first, rest := cutName(cell)
 	currency, rest := cutName(rest)
 	costCurrency, second := cutName(rest)
@@ -297,7 +297,7 @@ func (sc *scan) keyOf(at fsm.Time, cell []byte) (_ Key, selected bool) {
 		return Key{}, false
 	}
 	step, _ := sc.stepAt(at)
-	return Key{sc.intern(name(sc.By)), sc.intern(name(sc.Where)), step, fsm.DayOf(at), sc.intern(currency), sc.intern(costCurrency)}, true
+	return Key{sc.intern(name(sc.By)), sc.intern(name(sc.Where)), step, core.DayOf(at), sc.intern(currency), sc.intern(costCurrency)}, true
 }
 
 func (sc *scan) intern(name []byte) string {

@@ -13,7 +13,9 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/data/cdr"
 )
 
@@ -42,25 +44,25 @@ func newWholesaler() *wholesaler {
 	}
 }
 
-func (w *wholesaler) call(seq uint64) fsm.CDR {
+func (w *wholesaler) call(seq uint64) calls.CDR {
 	n := w.random.IntN
-	customer, area, at := int(w.customer.Uint64()), int(w.area.Uint64()), midnight+fsm.Time(seq-1)*(day/callsADay)
+	customer, area, at := int(w.customer.Uint64()), int(w.area.Uint64()), midnight+core.Time(seq-1)*(day/callsADay)
 	area = 5*area + (customer+area)%5
 	carrier := (area + n(4)) % 30
-	r := fsm.CDR{
+	r := calls.CDR{
 		Seq: seq, At: at, Ended: at, Account: w.customers[customer], Ingress: w.customers[2*customer+n(2)],
 		Vendor: w.carriers[carrier], Egress: w.carriers[2*carrier+n(2)], Area: w.areas[area],
 		Caller: w.codes[w.area.Uint64()%200], Callee: w.codes[area%200], SIPCallIDA: "4f2a6c1e9b7d4e0f@10.0.0.1",
-		Currency: "USD", Reason: fsm.EndNormal, PDD: time.Duration(500+n(6000)) * time.Millisecond,
+		Currency: "USD", Reason: core.EndNormal, PDD: time.Duration(500+n(6000)) * time.Millisecond,
 		SIPStatus: []uint16{200, 200, 200, 200, 404, 480, 486, 487, 487, 503}[n(10)],
 	}
-	r.Attempts = []fsm.Attempt{{Gateway: r.Egress, Status: r.SIPStatus, PDD: r.PDD}}
+	r.Attempts = []calls.Attempt{{Gateway: r.Egress, Status: r.SIPStatus, PDD: r.PDD}}
 	if r.SIPStatus == 200 {
 		r.Duration = time.Duration(w.random.ExpFloat64()*180e3) * time.Millisecond
 		r.Answered, r.Billed, r.CostCurrency = at.Add(-r.Duration), r.Duration, "USD"
 		r.CostRate = billing.Rate{First: 1, Next: 1}
 		r.Fee, r.Cost = billing.Amount(r.Duration.Milliseconds()), billing.Amount(r.Duration.Milliseconds()*8/10)
-		r.MediaA, r.MediaB = fsm.MediaStats{Packets: 9000, Lost: uint64(n(90))}, fsm.MediaStats{Packets: 9000}
+		r.MediaA, r.MediaB = calls.MediaStats{Packets: 9000, Lost: uint64(n(90))}, calls.MediaStats{Packets: 9000}
 	}
 	return r
 }
@@ -69,14 +71,14 @@ func (w *wholesaler) call(seq uint64) fsm.CDR {
 func BenchmarkIngest(b *testing.B) {
 	const n = 75_000 // more than ten minutes
 	s, w := newStore(b), newWholesaler()
-	var cdrs []fsm.CDR
-	var transfers []fsm.Transfer
+	var cdrs []calls.CDR
+	var transfers []ledger.Transfer
 	for seq := range uint64(n) {
 		r := w.call(seq + 1)
 		if cdrs = append(cdrs, r); r.Answered != 0 {
 			for _, book := range []string{"client:" + r.Account, "vendor:" + r.Vendor} {
-				transfers = append(transfers, fsm.Transfer{
-					Seq: uint64(len(transfers) + 1), At: r.At, Kind: fsm.TransferCharge, Debit: book, Credit: "house:revenue", Amount: r.Fee, Currency: "USD",
+				transfers = append(transfers, ledger.Transfer{
+					Seq: uint64(len(transfers) + 1), At: r.At, Kind: ledger.TransferCharge, Debit: book, Credit: "house:revenue", Amount: r.Fee, Currency: "USD",
 				})
 			}
 		}
@@ -158,7 +160,7 @@ func BenchmarkYear(b *testing.B) {
 		if v := callViews[viewFor(callViews, where, by)]; v.retention == rare || by == All && v.retention == thousands {
 			first = first.AddDate(0, 9, 0)
 		}
-		q := Query{From: fsm.Time(first.UnixMicro()), To: fsm.Time(first.AddDate(0, 1, 0).UnixMicro()), By: by, Where: where, Name: busiest[where]}
+		q := Query{From: core.Time(first.UnixMicro()), To: core.Time(first.AddDate(0, 1, 0).UnixMicro()), By: by, Where: where, Name: busiest[where]}
 		name := titles[where] + " by " + titles[by]
 		for t := q.From + hour; by == All && t < q.To; t += hour {
 			q.Cuts, name = append(q.Cuts, t), titles[where]+" by hour"

@@ -10,7 +10,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
 
@@ -39,12 +39,12 @@ type batch struct {
 
 type row struct {
 	seq      uint64
-	at       fsm.Time
+	at       core.Time
 	from, to int // range of the row's facts in batch.facts
 }
 
 // add adds a row. The facts argument must be b.facts with the row's facts appended.
-func (b *batch) add(seq uint64, at fsm.Time, facts []fact) {
+func (b *batch) add(seq uint64, at core.Time, facts []fact) {
 	b.rows, b.facts = append(b.rows, row{seq, at, len(b.facts), len(facts)}), facts
 }
 
@@ -72,7 +72,7 @@ type series struct {
 	closed  bool
 	db      *bolt.DB // nil until the first minute has ended
 	open    period
-	newest  fsm.Time  // booking time of the last row counted
+	newest  core.Time // booking time of the last row counted
 	stalled time.Time // when the next row was first found missing
 	skipped gap
 	batch   batch
@@ -82,16 +82,16 @@ type series struct {
 // period holds the sums of one minute.
 type period struct {
 	first  uint64 // sequence number of the minute's first row; 0 if there is none yet
-	at     fsm.Time
+	at     core.Time
 	tables []table // one table per view
 }
 
-func (p *period) start() fsm.Time { return floor(p.at, minute) }
+func (p *period) start() core.Time { return floor(p.at, minute) }
 
 // gap describes the most recent range of missing rows that counting has skipped.
 type gap struct {
 	last   uint64
-	before fsm.Time // the skipped rows were booked at or before this time
+	before core.Time // the skipped rows were booked at or before this time
 }
 
 func newSeries(path string, views []view, from source) *series {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/cluster/wire"
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
 
@@ -165,7 +165,7 @@ func (s *series) save(ended []period, horizon uint64) error {
 
 // saveMinute stores a minute, and builds the blocks of the longer periods that have ended by next, the start of the
 // next minute that has rows.
-func (s *series) saveMinute(tx *bolt.Tx, p *period, next fsm.Time) error {
+func (s *series) saveMinute(tx *bolt.Tx, p *period, next core.Time) error {
 	for i, v := range s.views {
 		err := s.codec.writeBlock(tx.Bucket(v.bucket(0)), p.start(), &p.tables[i])
 		for g := 1; err == nil && g < len(grains) && floor(next, grains[g]) > p.at; g++ {
@@ -179,12 +179,12 @@ func (s *series) saveMinute(tx *bolt.Tx, p *period, next fsm.Time) error {
 }
 
 // thin drops the sums whose retention has run out between since and the start of the open minute.
-func (s *series) thin(tx *bolt.Tx, since fsm.Time) error {
+func (s *series) thin(tx *bolt.Tx, since core.Time) error {
 	now := s.open.start()
 	for _, v := range s.views {
 		for g := range grains {
-			for _, age := range [...]fsm.Time{v.age[g], v.longest()} {
-				if err := dropBlocks(tx.Bucket(v.bucket(g)), since-age, now-age, func(start fsm.Time) bool { return v.keeps(g, start, now) }); err != nil {
+			for _, age := range [...]core.Time{v.age[g], v.longest()} {
+				if err := dropBlocks(tx.Bucket(v.bucket(g)), since-age, now-age, func(start core.Time) bool { return v.keeps(g, start, now) }); err != nil {
 					return err
 				}
 			}
@@ -201,7 +201,7 @@ func (s *series) expire(tx *bolt.Tx, horizon uint64) error {
 		return nil
 	}
 	for _, name := range s.bucketsByTime() {
-		if err := dropBlocks(tx.Bucket(name), 0, end, func(fsm.Time) bool { return false }); err != nil {
+		if err := dropBlocks(tx.Bucket(name), 0, end, func(core.Time) bool { return false }); err != nil {
 			return err
 		}
 	}
@@ -210,7 +210,7 @@ func (s *series) expire(tx *bolt.Tx, horizon uint64) error {
 
 // firstRow returns the first sequence number of the first stored minute that begins at or after t. If there is no such
 // minute, it returns the argument otherwise.
-func firstRow(tx *bolt.Tx, t fsm.Time, otherwise uint64) uint64 {
+func firstRow(tx *bolt.Tx, t core.Time, otherwise uint64) uint64 {
 	if key, seq := tx.Bucket(bucketMinutes).Cursor().Seek(timeKey(t)); key != nil {
 		return binary.BigEndian.Uint64(seq)
 	}

@@ -16,11 +16,12 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
 
-var midnight = fsm.Time(time.Date(2026, 10, 28, 0, 0, 0, 0, time.UTC).UnixMicro())
+var midnight = core.Time(time.Date(2026, 10, 28, 0, 0, 0, 0, time.UTC).UnixMicro())
 
 func must(t testing.TB, err error) {
 	t.Helper()
@@ -34,7 +35,7 @@ func closing(t testing.TB, run func(context.Context) error) {
 	t.Cleanup(func() { must(t, run(t.Context())) })
 }
 
-func newStore(t testing.TB, cdrs ...fsm.CDR) *Store {
+func newStore(t testing.TB, cdrs ...calls.CDR) *Store {
 	rows, err := cdr.Open(t.TempDir(), nil)
 	must(t, err)
 	closing(t, rows.Run)
@@ -56,10 +57,10 @@ func sum(t *testing.T, s *Store, q Query) map[string]*Totals {
 }
 
 // calls returns answered calls, each some time after the one before.
-func calls(n int, pause func() fsm.Time) (out []fsm.CDR) {
+func drawCalls(n int, pause func() core.Time) (out []calls.CDR) {
 	at := midnight
 	for i := range n {
-		out = append(out, fsm.CDR{
+		out = append(out, calls.CDR{
 			Seq: uint64(i + 1), At: at, Ended: at, Answered: 1, Account: fmt.Sprint("customer", i%11), Ingress: fmt.Sprint("in", i%3),
 			Area: fmt.Sprint("area", i%7), Currency: "USD", Fee: billing.Amount(i + 1),
 		})
@@ -68,17 +69,17 @@ func calls(n int, pause func() fsm.Time) (out []fsm.CDR) {
 	return out
 }
 
-func every(pause fsm.Time) func() fsm.Time { return func() fsm.Time { return pause } }
+func every(pause core.Time) func() core.Time { return func() core.Time { return pause } }
 
 func TestWhatACallCounts(t *testing.T) {
-	first := fsm.CDR{
+	first := calls.CDR{
 		Seq: 1, At: midnight - 1, Ended: midnight - 1, Answered: 1, Account: "acme", Egress: "good", Callee: "493012345", SIPStatus: 200,
-		Duration: time.Minute, PDD: time.Second, Currency: "USD", Fee: 30, Agents: []fsm.Share{{Account: "north", Fee: 25}},
-		Attempts: []fsm.Attempt{{Gateway: "off", Skipped: "down"}, {Gateway: "bad", Status: 503}, {Gateway: "good", Status: 200}},
+		Duration: time.Minute, PDD: time.Second, Currency: "USD", Fee: 30, Agents: []billing.Share{{Account: "north", Fee: 25}},
+		Attempts: []calls.Attempt{{Gateway: "off", Skipped: "down"}, {Gateway: "bad", Status: 503}, {Gateway: "good", Status: 200}},
 	}
 	second := first
 	second.Seq, second.At, second.Amends, second.Fee = 2, midnight, 1, 28
-	refused := fsm.CDR{Seq: 3, At: midnight, Ended: midnight, Callee: first.Callee, Reason: fsm.EndBlocked, Aggregate: 7}
+	refused := calls.CDR{Seq: 3, At: midnight, Ended: midnight, Callee: first.Callee, Reason: core.EndBlocked, Aggregate: 7}
 	third := second
 	third.Seq, third.Fee, third.Duration = 4, 26, 5*time.Second
 	s := newStore(t, first, second, refused, third)
@@ -101,8 +102,8 @@ func TestWhatACallCounts(t *testing.T) {
 // Any period equals a recount: whichever grains are left of it, and across restarts.
 func TestEqualsRecount(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	lengths := []fsm.Time{1, minute / 4, minute, 5 * minute, hour, day}
-	rows := calls(600, func() fsm.Time { return fsm.Time(random.Int64N(int64(lengths[random.IntN(len(lengths))]))) })
+	lengths := []core.Time{1, minute / 4, minute, 5 * minute, hour, day}
+	rows := drawCalls(600, func() core.Time { return core.Time(random.Int64N(int64(lengths[random.IntN(len(lengths))]))) })
 	s := newStore(t)
 	for part := range slices.Chunk(rows, 170) {
 		must(t, s.rows.Fill(part, nil))
@@ -114,9 +115,9 @@ func TestEqualsRecount(t *testing.T) {
 		step int
 	}
 	for i := range 100 {
-		var times []fsm.Time
+		var times []core.Time
 		for range 4 {
-			near := rows[len(rows)-1-random.IntN([]int{3, 40, len(rows)}[i%3])].At + fsm.Time(random.IntN(2))
+			near := rows[len(rows)-1-random.IntN([]int{3, 40, len(rows)}[i%3])].At + core.Time(random.IntN(2))
 			times = append(times, floor(near, lengths[random.IntN(len(lengths))]))
 		}
 		slices.Sort(times)
@@ -125,7 +126,7 @@ func TestEqualsRecount(t *testing.T) {
 		want, got := map[group]billing.Amount{}, map[group]billing.Amount{}
 		for _, r := range rows {
 			names := map[Dimension]string{Customer: r.Account, Destination: r.Area, Ingress: r.Ingress}
-			if step := slices.IndexFunc(times, func(t fsm.Time) bool { return r.At < t }); step > 0 && names[q.Where] == q.Name {
+			if step := slices.IndexFunc(times, func(t core.Time) bool { return r.At < t }); step > 0 && names[q.Where] == q.Name {
 				want[group{names[q.By], step - 1}] += r.Fee
 			}
 		}
@@ -137,7 +138,7 @@ func TestEqualsRecount(t *testing.T) {
 }
 
 func TestBlocksOfManyChunks(t *testing.T) {
-	rows := calls(4000, every(minute/700))
+	rows := drawCalls(4000, every(minute/700))
 	for i := range rows {
 		rows[i].Area = fmt.Sprint(i, " has a name of some length")
 	}
@@ -151,7 +152,7 @@ func TestBlocksOfManyChunks(t *testing.T) {
 }
 
 func TestOldMonthsNeedNoRecount(t *testing.T) {
-	s := newStore(t, calls(50*6, every(4*hour))...)
+	s := newStore(t, drawCalls(50*6, every(4*hour))...)
 	must(t, s.Sync(t.Context()))
 	november := Query{From: midnight + 4*day - 8*hour, To: midnight + 34*day - 8*hour, By: Customer, Where: Destination, Name: "area1"}
 	must(t, s.calls.each(t.Context(), november, 0, func(Key, *Totals) {}))
@@ -162,7 +163,7 @@ func TestOldMonthsNeedNoRecount(t *testing.T) {
 }
 
 func TestLastMonthHasAllPairs(t *testing.T) {
-	rows := calls(100*2, every(12*hour))
+	rows := drawCalls(100*2, every(12*hour))
 	s := newStore(t, rows[:65*2]...) // up to the last day of December
 	november := func(where, by Dimension) error {
 		must(t, s.Sync(t.Context()))
@@ -188,7 +189,7 @@ func TestLastMonthHasAllPairs(t *testing.T) {
 }
 
 func TestLastRow(t *testing.T) {
-	s := newStore(t, calls(5, every(0))...)
+	s := newStore(t, drawCalls(5, every(0))...)
 	if got := sum(t, s, Query{To: midnight + 1, Last: 3})[""][Attempts]; got != 3 {
 		t.Errorf("%d calls", got)
 	}
@@ -196,9 +197,9 @@ func TestLastRow(t *testing.T) {
 
 func TestGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rows := calls(10, every(minute))
+		rows := drawCalls(10, every(minute))
 		s := newStore(t, slices.Concat(rows[:3], rows[5:])...)
-		expect := func(attempts int64, from fsm.Time, complete bool) {
+		expect := func(attempts int64, from core.Time, complete bool) {
 			t.Helper()
 			if got := sum(t, s, Query{})[""][Attempts]; got != attempts || s.Complete(t.Context(), from, 10, 0) != complete {
 				t.Fatalf("%d attempts, want %d and complete %t", got, attempts, complete)
@@ -215,7 +216,7 @@ func TestGap(t *testing.T) {
 }
 
 func TestSumsExpireWithTheirRows(t *testing.T) {
-	rows := calls(8, every(12*hour))
+	rows := drawCalls(8, every(12*hour))
 	s := newStore(t, rows[:7]...)
 	must(t, s.Sync(t.Context()))
 	must(t, errors.Join(s.rows.Expire(cdr.Horizon{CDR: 3, Transfer: 1}), s.rows.Fill(rows[7:], nil)))
@@ -227,7 +228,7 @@ func TestSumsExpireWithTheirRows(t *testing.T) {
 }
 
 func TestDamagedAndForeignFiles(t *testing.T) {
-	s := newStore(t, calls(10, every(minute))...)
+	s := newStore(t, drawCalls(10, every(minute))...)
 	must(t, errors.Join(s.Sync(t.Context()), s.calls.unload()))
 	file, err := os.ReadFile(s.calls.path)
 	must(t, err)
@@ -236,7 +237,7 @@ func TestDamagedAndForeignFiles(t *testing.T) {
 		t.Errorf("damaged: %v", err)
 	}
 	must(t, s.Rebuild(t.Context()))
-	other := newStore(t, calls(4, every(hour))...)
+	other := newStore(t, drawCalls(4, every(hour))...)
 	must(t, os.WriteFile(other.calls.path, file, 0o600))
 	if a, b := sum(t, s, Query{})[""][Attempts], sum(t, other, Query{})[""][Attempts]; a != 10 || b != 4 {
 		t.Errorf("%d calls after a rebuild, %d with the file of other rows", a, b)

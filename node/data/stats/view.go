@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // Dimension is an attribute by which sums are grouped or filtered.
@@ -33,45 +33,45 @@ const (
 
 // Durations in units of log time.
 const (
-	minute = fsm.Time(time.Minute / time.Microsecond)
+	minute = core.Time(time.Minute / time.Microsecond)
 	hour   = 60 * minute
 	day    = 24 * hour
 	// lastMonth is long enough to reach the start of the previous month in any time zone.
 	lastMonth = 64 * day
-	forever   = fsm.Time(math.MaxInt64 / 2)
+	forever   = core.Time(math.MaxInt64 / 2)
 )
 
 // grains are the lengths of the periods for which sums are stored.
-var grains = [...]fsm.Time{minute, 5 * minute, hour, day}
+var grains = [...]core.Time{minute, 5 * minute, hour, day}
 
-func floor(t, grain fsm.Time) fsm.Time { return t - t%grain }
+func floor(t, grain core.Time) core.Time { return t - t%grain }
 
 // retention specifies how long the sums of each grain are kept. They are kept at least until they have been merged into
 // the next grain, and at most as long as the rows.
 type retention struct {
-	age [len(grains)]fsm.Time
+	age [len(grains)]core.Time
 	// monthly is the finest grain whose sums are kept longer around the turn of a month, so that queries for whole
 	// months are fast in every time zone.
-	monthly fsm.Time
+	monthly core.Time
 }
 
 // Retention policies. The more names a view has, the sooner its fine-grained sums are dropped.
 var (
-	few       = retention{[...]fsm.Time{8 * day, forever, forever, forever}, 5 * minute}
-	hundreds  = retention{[...]fsm.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
-	thousands = retention{[...]fsm.Time{25 * hour, 9 * day, lastMonth, forever}, 5 * minute}
-	myriads   = retention{[...]fsm.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
+	few       = retention{[...]core.Time{8 * day, forever, forever, forever}, 5 * minute}
+	hundreds  = retention{[...]core.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
+	thousands = retention{[...]core.Time{25 * hour, 9 * day, lastMonth, forever}, 5 * minute}
+	myriads   = retention{[...]core.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
 	// charted is like myriads, but keeps the 5-minute sums that the console needs for the last 24 hours.
-	charted = retention{[...]fsm.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
+	charted = retention{[...]core.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
 	// rare is for pairs of dimensions that are seldom queried. Keeping all of them for a year would double the size of
 	// the file.
-	rare = retention{[...]fsm.Time{2 * hour, 2 * hour, 2 * day, lastMonth}, hour}
+	rare = retention{[...]core.Time{2 * hour, 2 * hour, 2 * day, lastMonth}, hour}
 )
 
-func (r *retention) longest() fsm.Time { return r.age[len(grains)-1] }
+func (r *retention) longest() core.Time { return r.age[len(grains)-1] }
 
 // keeps reports whether the sums of a grain for the period that begins at start are still retained at the time now.
-func (r *retention) keeps(grain int, start, now fsm.Time) bool {
+func (r *retention) keeps(grain int, start, now core.Time) bool {
 	if now-start > r.longest() {
 		return false
 	}

@@ -18,7 +18,8 @@ import (
 
 	"github.com/gaissmai/bart"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 )
 
 // Limits of a reporting round, which lasts one second.
@@ -57,7 +58,7 @@ type View struct {
 }
 
 // Submit proposes a report of rejections to the replicated log. It must not block.
-type Submit func(fsm.Refused)
+type Submit func(calls.Refused)
 
 // Control is the admission control of one node.
 type Control struct {
@@ -69,7 +70,7 @@ type Control struct {
 
 	mu      sync.Mutex // guards the counters below
 	counts  map[key]*count
-	totals  map[fsm.EndReason]uint64
+	totals  map[core.EndReason]uint64
 	dropped uint64             // rejections counted under the zero address since the start
 	seen    [2]map[uint64]bool // packets rejected in the current and the previous seenFor period
 	turned  time.Time          // start of the period of seen[0]
@@ -84,7 +85,7 @@ type table struct {
 
 type key struct {
 	source netip.Addr
-	reason fsm.EndReason
+	reason core.EndReason
 }
 
 type count struct {
@@ -100,7 +101,7 @@ type count struct {
 func New(submit Submit) *Control {
 	g := &Control{
 		submit: submit, seed: maphash.MakeSeed(),
-		counts: map[key]*count{}, totals: map[fsm.EndReason]uint64{}, seen: [2]map[uint64]bool{{}, {}},
+		counts: map[key]*count{}, totals: map[core.EndReason]uint64{}, seen: [2]map[uint64]bool{{}, {}},
 	}
 	g.table.Store(&table{})
 	return g
@@ -160,7 +161,7 @@ func (g *Control) Admit(now time.Time, src netip.Addr) bool {
 // Refusal describes a call or packet that this node rejected locally, without asking the state machine.
 type Refusal struct {
 	Source         netip.AddrPort
-	Reason         fsm.EndReason
+	Reason         core.EndReason
 	Caller, Callee string // as received; may be empty
 	Status         uint16 // SIP status of the response; 0 if none was sent
 	Detail         string // human-readable reason; may be empty
@@ -212,10 +213,10 @@ func (g *Control) again(now time.Time, print uint64) bool {
 }
 
 // Totals returns the number of rejections for each reason since the node started.
-func (g *Control) Totals() map[fsm.EndReason]uint64 {
+func (g *Control) Totals() map[core.EndReason]uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	out := make(map[fsm.EndReason]uint64, len(g.totals))
+	out := make(map[core.EndReason]uint64, len(g.totals))
 	for r, n := range g.totals {
 		out[r] = n
 	}
@@ -240,7 +241,7 @@ func (g *Control) Run(ctx context.Context) error {
 
 // round resets the counters and returns them as reports. The sources with the most rejections are reported
 // individually, and the other sources are combined into one report for each reason.
-func (g *Control) round(now time.Time) []fsm.Refused {
+func (g *Control) round(now time.Time) []calls.Refused {
 	g.mu.Lock()
 	counts := g.counts
 	g.counts = make(map[key]*count)
@@ -259,12 +260,12 @@ func (g *Control) round(now time.Time) []fsm.Refused {
 		}
 		return int(a.reason) - int(b.reason)
 	})
-	var out []fsm.Refused
-	rest := map[fsm.EndReason]int{} // index into out
+	var out []calls.Refused
+	rest := map[core.EndReason]int{} // index into out
 	for i, k := range keys {
 		r := counts[k].report(k, now)
 		if i >= maxReports || !k.source.IsValid() {
-			r.Source = fsm.Addr{}
+			r.Source = core.Addr{}
 			if at, ok := rest[k.reason]; ok {
 				out[at].Count += r.Count
 				out[at].First = max(out[at].First, r.First)
@@ -278,9 +279,9 @@ func (g *Control) round(now time.Time) []fsm.Refused {
 	return out
 }
 
-func (c *count) report(k key, now time.Time) fsm.Refused {
-	return fsm.Refused{
-		Source: fsm.Addr{IP: k.source.As16(), Port: c.port}, Reason: k.reason, Count: c.n,
+func (c *count) report(k key, now time.Time) calls.Refused {
+	return calls.Refused{
+		Source: core.Addr{IP: k.source.As16(), Port: c.port}, Reason: k.reason, Count: c.n,
 		First: now.Sub(c.first), Last: now.Sub(c.last),
 		Caller: c.caller, Callee: c.callee, Status: c.status, Detail: c.detail,
 	}

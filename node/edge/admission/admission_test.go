@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 func view() View {
@@ -82,11 +82,11 @@ func TestRoundIsBoundedAndComplete(t *testing.T) {
 	for i := range sources {
 		src := netip.AddrPortFrom(netip.AddrFrom4([4]byte{203, 0, byte(i >> 8), byte(i)}), 5060)
 		for range each {
-			g.Refused(start, Refusal{Source: src, Reason: fsm.EndUnknownSource, Callee: fmt.Sprint(i)})
+			g.Refused(start, Refusal{Source: src, Reason: core.EndUnknownSource, Callee: fmt.Sprint(i)})
 		}
 	}
 	loud := netip.MustParseAddrPort("198.18.0.1:5060")
-	g.Refused(start, Refusal{Source: loud, Reason: fsm.EndCPS, Status: 503})
+	g.Refused(start, Refusal{Source: loud, Reason: core.EndCPS, Status: 503})
 	if len(g.counts) > maxSources+2 {
 		t.Errorf("%d sources are held, want at most %d", len(g.counts), maxSources+2)
 	}
@@ -104,7 +104,7 @@ func TestRoundIsBoundedAndComplete(t *testing.T) {
 	if sum != sources*each+1 {
 		t.Errorf("reports add up to %d, want %d", sum, sources*each+1)
 	}
-	if got := g.Totals()[fsm.EndUnknownSource]; got != sources*each {
+	if got := g.Totals()[core.EndUnknownSource]; got != sources*each {
 		t.Errorf("total = %d", got)
 	}
 	if len(g.round(start)) != 0 {
@@ -118,21 +118,21 @@ func TestRetransmissionsCountOnce(t *testing.T) {
 	now := time.Unix(1000, 0)
 	src := netip.MustParseAddrPort("203.0.113.5:5060")
 	say := func(packet string) {
-		g.Refused(now, Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: []byte(packet)})
+		g.Refused(now, Refusal{Source: src, Reason: core.EndUnknownSource, Packet: []byte(packet)})
 	}
 	for _, after := range []time.Duration{0, 500 * time.Millisecond, time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second} {
 		now = now.Add(after)
 		say("INVITE a")
 	}
 	say("INVITE b")
-	if n := g.Totals()[fsm.EndUnknownSource]; n != 2 {
+	if n := g.Totals()[core.EndUnknownSource]; n != 2 {
 		t.Errorf("%d calls, want 2", n)
 	}
 	now = now.Add(3 * seenFor)
 	say("INVITE c")
 	now = now.Add(seenFor + 1)
 	say("INVITE a")
-	if n := g.Totals()[fsm.EndUnknownSource]; n != 4 {
+	if n := g.Totals()[core.EndUnknownSource]; n != 4 {
 		t.Errorf("%d calls after a while, want 4", n)
 	}
 	for i := range 3 * maxSeen {

@@ -7,6 +7,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/node/call"
 )
 
@@ -28,8 +29,8 @@ func (d *Directory) Backoff() func(gateway string, wait time.Duration) {
 	b := &backoffs{propose: d.cfg.Proposer, log: d.cfg.Logger, under: map[string]bool{}, out: func(gateway string) (out, known bool) {
 		now := d.logTime()
 		d.cfg.State.View(func(s *fsm.State) {
-			var g fsm.RoutingGateway
-			g, known = s.RoutingGateway(gateway)
+			var g directory.RoutingGateway
+			g, known = s.Directory.RoutingGateway(gateway)
 			out = g.OutUntil > now
 		})
 		return out, known
@@ -42,7 +43,7 @@ func (b *backoffs) take(gateway string, d time.Duration) {
 	if out, known := b.out(gateway); out || !known || !b.begin(gateway) {
 		return
 	}
-	body := &fsm.GatewayHealth{Gateway: gateway, Out: d, Reason: "Retry-After"}
+	body := &directory.GatewayHealth{Gateway: gateway, Out: d, Reason: "Retry-After"}
 	b.propose.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body}, func(_ fsm.Result, err error) {
 		b.mu.Lock()
 		delete(b.under, gateway)

@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node/call"
 )
 
 // commits keeps what is proposed until the test answers it.
 type commits struct {
-	bodies []fsm.Body
+	bodies []core.Body
 	done   []func(fsm.Result, error)
 }
 
@@ -34,7 +36,7 @@ func TestBackoffIsCommittedOnce(t *testing.T) {
 		}
 	}
 	all()
-	if len(log.bodies) != 1 || *log.bodies[0].(*fsm.GatewayHealth) != (fsm.GatewayHealth{Gateway: "telco", Out: time.Minute, Reason: "Retry-After"}) {
+	if len(log.bodies) != 1 || *log.bodies[0].(*directory.GatewayHealth) != (directory.GatewayHealth{Gateway: "telco", Out: time.Minute, Reason: "Retry-After"}) {
 		t.Fatalf("%d commits: %+v", len(log.bodies), log.bodies)
 	}
 	b.take("other", time.Second)

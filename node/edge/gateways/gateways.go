@@ -21,6 +21,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/members"
 	"tandem/node/call"
 	"tandem/node/data/replica"
 	"tandem/node/edge/health"
@@ -34,7 +37,7 @@ import (
 
 // Config holds the dependencies of a [Directory].
 type Config struct {
-	Node      fsm.NodeID
+	Node      core.NodeID
 	State     *replica.Replica
 	Cluster   *cluster.Cluster
 	Failover  *failover.Agent
@@ -54,7 +57,7 @@ type Directory struct {
 	Trunks *trunks.Registrations
 
 	cfg        Config
-	params     atomic.Pointer[fsm.Params]
+	params     atomic.Pointer[core.Params]
 	owners     atomic.Pointer[owners]
 	refreshing sync.Mutex // serializes RefreshTrunks, so the last call applies the newest state
 }
@@ -75,7 +78,7 @@ const checkWait = 5 * time.Second
 // New returns an empty Directory. [Directory.Configure] adds the gateways.
 func New(cfg Config) (d *Directory, err error) {
 	d = &Directory{cfg: cfg}
-	d.params.Store(new(fsm.DefaultParams()))
+	d.params.Store(new(core.DefaultParams()))
 	d.owners.Store(&owners{})
 	check := health.Config{Probe: d.probeGateway, Logger: cfg.Logger}
 	if cfg.Names != nil {
@@ -92,9 +95,9 @@ func New(cfg Config) (d *Directory, err error) {
 }
 
 // Params returns the system parameters as of the last [Directory.Configure].
-func (d *Directory) Params() *fsm.Params { return d.params.Load() }
+func (d *Directory) Params() *core.Params { return d.params.Load() }
 
-func (d *Directory) logTime() fsm.Time { return fsm.Time(d.cfg.Cluster.LogTime()) }
+func (d *Directory) logTime() core.Time { return core.Time(d.cfg.Cluster.LogTime()) }
 
 // Resolve returns the addresses of a gateway's host name, or nil if host names are not resolved.
 func (d *Directory) Resolve(host, via string, seed uint64) []netip.AddrPort {
@@ -157,7 +160,7 @@ func (d *Directory) Behind(cfg *tls.Config) {
 
 // Configure updates the directory with the gateways and system parameters of the replicated state. It returns the
 // addresses of the routing gateways, which admission control must allow.
-func (d *Directory) Configure(mappings []fsm.MappingGateway, routings []fsm.RoutingGateway, params fsm.Params) (peers []netip.Prefix) {
+func (d *Directory) Configure(mappings []directory.MappingGateway, routings []directory.RoutingGateway, params core.Params) (peers []netip.Prefix) {
 	d.params.Store(&params)
 	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, pinned: map[netip.Addr]string{}}
 	for i := range mappings {
@@ -178,7 +181,7 @@ func (d *Directory) Configure(mappings []fsm.MappingGateway, routings []fsm.Rout
 			hosts = append(hosts, health.Host{Name: r.Host, Via: t.Via})
 			at = d.Resolve(r.Host, t.Via, 0)
 		}
-		if r.Check != (fsm.Addr{}) {
+		if r.Check != (core.Addr{}) {
 			t.Check = replica.AddrPort(r.Check)
 			at = append(slices.Clone(at), t.Check)
 		}
@@ -211,9 +214,9 @@ func (d *Directory) Configure(mappings []fsm.MappingGateway, routings []fsm.Rout
 // differs from the one in the replicated state.
 func (d *Directory) Unreachable() (ids []string, changed bool) {
 	ids = d.Check.AllDown()
-	ids = ids[:min(len(ids), fsm.MaxUnreachable)]
+	ids = ids[:min(len(ids), members.MaxUnreachable)]
 	d.cfg.State.View(func(s *fsm.State) {
-		m, _ := s.Member(d.cfg.Node)
+		m, _ := s.Members.Member(d.cfg.Node)
 		changed = !slices.Equal(m.Unreachable, ids)
 	})
 	return ids, changed
@@ -223,8 +226,8 @@ func (d *Directory) Unreachable() (ids []string, changed bool) {
 // address if the gateway requires none or no node owns it.
 func (d *Directory) Leaves(gateway string) (service netip.Addr) {
 	d.cfg.State.View(func(s *fsm.State) {
-		g, _ := s.RoutingGateway(gateway)
-		if a, ok := s.Address(g.Login.ServiceAddr); ok && a.Owner != "" {
+		g, _ := s.Directory.RoutingGateway(gateway)
+		if a, ok := s.Members.Address(g.Login.ServiceAddr); ok && a.Owner != "" {
 			service, _ = netip.ParseAddr(a.IP)
 		}
 	})
@@ -234,9 +237,9 @@ func (d *Directory) Leaves(gateway string) (service netip.Addr) {
 // Login returns the credentials with which we authenticate to a routing gateway, and reports whether usable credentials
 // exist.
 func (d *Directory) Login(gateway string) (auth.Credentials, bool) {
-	var l fsm.Login
+	var l directory.Login
 	d.cfg.State.View(func(s *fsm.State) {
-		if g, ok := s.RoutingGateway(gateway); ok {
+		if g, ok := s.Directory.RoutingGateway(gateway); ok {
 			l = g.Login
 		}
 	})
@@ -251,7 +254,7 @@ func (d *Directory) Login(gateway string) (auth.Credentials, bool) {
 	return auth.Credentials{User: l.User, Password: password, Realm: l.Realm}, true
 }
 
-func viaOf(g *fsm.RoutingGateway) string {
+func viaOf(g *directory.RoutingGateway) string {
 	if g.Via == "" {
 		return "udp"
 	}

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node/data/replica"
 	"tandem/node/edge/health"
 	"tandem/sip"
@@ -21,22 +22,22 @@ func TestGatewaysKnowTheirAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := &Directory{Check: check}
-	addr := func(text string) fsm.Addr {
-		a, err := fsm.ParseAddr(text)
+	addr := func(text string) core.Addr {
+		a, err := core.ParseAddr(text)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return a
 	}
-	network, err := fsm.ParsePrefix("192.0.2.0/28")
+	network, err := core.ParsePrefix("192.0.2.0/28")
 	if err != nil {
 		t.Fatal(err)
 	}
-	params := fsm.DefaultParams()
+	params := core.DefaultParams()
 	peers := g.Configure(
-		[]fsm.MappingGateway{{ID: "in", Addrs: []fsm.Prefix{network}}},
-		[]fsm.RoutingGateway{
-			{ID: "out", Addrs: []fsm.Addr{addr("203.0.113.1:5060"), addr("203.0.113.2:5060")}, Check: addr("203.0.113.9:5080")},
+		[]directory.MappingGateway{{ID: "in", Addrs: []core.Prefix{network}}},
+		[]directory.RoutingGateway{
+			{ID: "out", Addrs: []core.Addr{addr("203.0.113.1:5060"), addr("203.0.113.2:5060")}, Check: addr("203.0.113.9:5080")},
 			{ID: "named", Host: "carrier.example"},
 		}, params)
 	for _, tc := range []struct {
@@ -80,12 +81,12 @@ func TestOptionsCarryOurName(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := &Directory{Check: check}
-	named, plain := fsm.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), fsm.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
-	g.Configure(nil, []fsm.RoutingGateway{
-		{ID: "teams", Host: "sip.teams.example:5061", Addrs: []fsm.Addr{named}, Via: "tls", Profile: fsm.Profile{OurName: "sbc.example.com"}},
-		{ID: "telco", Addrs: []fsm.Addr{plain}, Via: "tls"},
-	}, fsm.DefaultParams())
-	for to, want := range map[fsm.Addr][2]string{
+	named, plain := core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), core.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
+	g.Configure(nil, []directory.RoutingGateway{
+		{ID: "teams", Host: "sip.teams.example:5061", Addrs: []core.Addr{named}, Via: "tls", Profile: directory.Profile{OurName: "sbc.example.com"}},
+		{ID: "telco", Addrs: []core.Addr{plain}, Via: "tls"},
+	}, core.DefaultParams())
+	for to, want := range map[core.Addr][2]string{
 		named: {"sip:sip.teams.example:5061", "sip:check@sbc.example.com:5061;transport=tls"},
 		plain: {"sip:203.0.113.2:5061", "sip:check@192.0.2.1:5061;transport=tls"},
 	} {

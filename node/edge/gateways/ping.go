@@ -5,14 +5,14 @@ import (
 	"net/netip"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/directory"
 	"tandem/node/data/replica"
 	"tandem/node/edge/health"
 )
 
 // Ping sends OPTIONS to all addresses of a routing gateway concurrently, even if the gateway is disabled or has health
 // checks turned off. The results do not affect the gateway's health status.
-func (d *Directory) Ping(ctx context.Context, g *fsm.RoutingGateway) (all []health.Ping, _ error) {
+func (d *Directory) Ping(ctx context.Context, g *directory.RoutingGateway) (all []health.Ping, _ error) {
 	var addrs []netip.AddrPort
 	for _, a := range g.Addrs {
 		addrs = append(addrs, replica.AddrPort(a))

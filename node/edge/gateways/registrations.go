@@ -10,6 +10,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/members"
 	"tandem/node/call"
 	"tandem/node/data/replica"
 	"tandem/node/edge/trunks"
@@ -25,18 +28,18 @@ func (d *Directory) RefreshTrunks() {
 	d.refreshing.Lock()
 	defer d.refreshing.Unlock()
 	type wish struct {
-		gateway fsm.RoutingGateway
-		service fsm.Address
+		gateway directory.RoutingGateway
+		service members.Address
 	}
 	var wishes []wish
 	mine := map[netip.Addr]bool{}
 	d.cfg.State.View(func(s *fsm.State) {
-		for _, a := range s.Addresses() {
+		for _, a := range s.Members.Addresses() {
 			ip, err := netip.ParseAddr(a.IP)
 			mine[ip] = err == nil && a.Owner == d.cfg.Node && a.Incarnation == d.cfg.Cluster.Incarnation()
 		}
-		for _, g := range replica.All(s.RoutingGateways, func(g fsm.RoutingGateway) string { return g.ID }) {
-			if a, ok := s.Registrant(&g); ok && a.Owner == d.cfg.Node {
+		for _, g := range replica.All(s.Directory.RoutingGateways, func(g directory.RoutingGateway) string { return g.ID }) {
+			if a, ok := s.Directory.Registrant(&g); ok && a.Owner == d.cfg.Node {
 				wishes = append(wishes, wish{g, a})
 			}
 		}
@@ -52,7 +55,7 @@ func (d *Directory) RefreshTrunks() {
 
 // trunk returns the registration to maintain with gateway g from the service address at. It returns false if the
 // registrar's address, the listener or the Contact mark is not available yet.
-func (d *Directory) trunk(g *fsm.RoutingGateway, at fsm.Address) (t trunks.Trunk, ok bool) {
+func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t trunks.Trunk, ok bool) {
 	via, _ := sip.ParseTransport(viaOf(g))
 	ip := netip.MustParseAddr(at.IP)
 	t = trunks.Trunk{Gateway: g.ID, ServiceAddr: ip, Via: via, Domain: g.Host, Expires: g.Login.Expires}
@@ -108,10 +111,10 @@ func markOf(gateway, mark string) string {
 // renewMark commits a new random mark for a gateway. The mark is registered only after it is in the replicated state,
 // so that a node that takes over the address recognises the calls that carry it.
 func (d *Directory) renewMark(gateway, service string) {
-	body := &fsm.Registered{Gateway: gateway, ServiceAddr: service, Mark: rand.Text()}
+	body := &directory.Registered{Gateway: gateway, ServiceAddr: service, Mark: rand.Text()}
 	now := time.Now()
 	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(r fsm.Result, err error) {
-		if err != nil || r.Code != fsm.OK {
+		if err != nil || r.Code != core.OK {
 			d.cfg.Logger.Warn("registration has no new mark", "gateway", gateway, "code", r.Code, "err", err)
 		}
 	})
@@ -135,8 +138,8 @@ func (d *Directory) IngressOf(req *sip.Request) (ingress, over string) {
 	if err != nil {
 		return "", ""
 	}
-	var g fsm.RoutingGateway
-	d.cfg.State.View(func(s *fsm.State) { g, _ = s.RoutingGateway(string(id)) })
+	var g directory.RoutingGateway
+	d.cfg.State.View(func(s *fsm.State) { g, _ = s.Directory.RoutingGateway(string(id)) })
 	known := false
 	for _, m := range []string{g.Registration.Mark, g.Registration.Former} {
 		known = known || m != "" && hmac.Equal([]byte(strings.ToLower(mark)), []byte(markOf(g.ID, m)))
@@ -166,7 +169,7 @@ func (d *Directory) sendRegister(service netip.Addr, req *sip.Request, wait time
 func (d *Directory) registered(r trunks.Report) {
 	service, known := r.ServiceAddr.String(), false
 	d.cfg.State.View(func(s *fsm.State) {
-		g, ok := s.RoutingGateway(r.Gateway)
+		g, ok := s.Directory.RoutingGateway(r.Gateway)
 		old := g.Registration
 		known = !ok || int(old.Status) == r.Status && old.ServiceAddr == service && old.Node == d.cfg.Node
 	})
@@ -174,7 +177,7 @@ func (d *Directory) registered(r trunks.Report) {
 		return
 	}
 	d.cfg.Logger.Info("registration", "gateway", r.Gateway, "service_address", service, "status", r.Status, "reason", r.Reason)
-	body := &fsm.Registered{Gateway: r.Gateway, ServiceAddr: service, Status: uint16(r.Status), Reason: clipped(r.Reason)}
+	body := &directory.Registered{Gateway: r.Gateway, ServiceAddr: service, Status: uint16(r.Status), Reason: clipped(r.Reason)}
 	now := time.Now()
 	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(_ fsm.Result, err error) {
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/number"
 	"tandem/node/call"
 	"tandem/node/data/replica"
@@ -88,7 +89,7 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 		return f.hears(src, packet)
 	}
 	if isInvite { // count it as an unauthorized call attempt
-		f.Admission.Refused(time.Now(), admission.Refusal{Source: src, Reason: fsm.EndUnknownSource, Packet: packet})
+		f.Admission.Refused(time.Now(), admission.Refusal{Source: src, Reason: core.EndUnknownSource, Packet: packet})
 	}
 	return false
 }
@@ -168,19 +169,19 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 				return
 			}
 		case !a.f.Admission.Known(src.Addr()):
-			a.refuse(now, req, tx, fsm.EndUnknownSource, sipForbidden)
+			a.refuse(now, req, tx, core.EndUnknownSource, sipForbidden)
 			return
 		case !a.f.Admission.Admit(now, src.Addr()) && !a.f.urgent(req):
-			a.refuse(now, req, tx, fsm.EndCPS, sipCPS)
+			a.refuse(now, req, tx, core.EndCPS, sipCPS)
 			return
 		}
 		if proven && !a.f.mayCall(now, req) && !a.f.urgent(req) {
-			a.refuse(now, req, tx, fsm.EndCPS, sipCPS)
+			a.refuse(now, req, tx, core.EndCPS, sipCPS)
 			return
 		}
 		// Check the node's limit last, so that callers who are rejected for other reasons do not use it up.
 		if !a.f.hasRoom(now) && !a.f.urgent(req) {
-			a.refuse(now, req, tx, fsm.EndOverload, sipFull)
+			a.refuse(now, req, tx, core.EndOverload, sipFull)
 			return
 		}
 	}
@@ -208,7 +209,7 @@ func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.CommitDelay) || f.urgent(req) {
 		return true
 	}
-	f.Admission.Refused(now, admission.Refusal{Source: src, Reason: fsm.EndOverload, Status: 503})
+	f.Admission.Refused(now, admission.Refusal{Source: src, Reason: core.EndOverload, Status: 503})
 	return false
 }
 
@@ -223,7 +224,7 @@ func (f *Filter) urgent(req *sip.Request) (urgent bool) {
 	if err != nil {
 		return false
 	}
-	f.State.View(func(s *fsm.State) { urgent = s.Emergency(callee.Digits) })
+	f.State.View(func(s *fsm.State) { urgent = s.Lists.Emergency(callee.Digits) })
 	return urgent
 }
 
@@ -235,7 +236,7 @@ func (f *Filter) mayCall(now time.Time, req *sip.Request) bool {
 	}
 	var rate uint32
 	f.State.View(func(s *fsm.State) {
-		g, _ := s.MappingGateway(req.Gateway)
+		g, _ := s.Directory.MappingGateway(req.Gateway)
 		rate = g.MaxCPS
 	})
 	return f.Admission.Within(now, admission.Sender{Name: "gateway " + req.Gateway}, cmp.Or(rate, admission.DefaultCPS))
@@ -257,7 +258,7 @@ type refusal struct {
 }
 
 // refuse rejects a call and counts the rejection for the next report of admission control.
-func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why fsm.EndReason, with refusal) {
+func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why core.EndReason, with refusal) {
 	a.f.Admission.Refused(now, admission.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
 	res := req.Response(with.status, a.listener.Endpoint.NewIdentifier())
 	res.Headers.Add("Reason", "Q.850;cause="+strconv.Itoa(with.cause))
@@ -272,7 +273,7 @@ func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why
 // shutOut reports whether an operator has manually banned an address.
 func (f *Filter) shutOut(source netip.Addr) (out bool) {
 	f.State.View(func(s *fsm.State) {
-		b, ok := s.AddressBan(fsm.Addr{IP: sip.Network(source).As16()}, "")
+		b, ok := s.Fraud.AddressBan(core.Addr{IP: sip.Network(source).As16()}, "")
 		out = ok && b.Manual
 	})
 	return out
@@ -281,7 +282,7 @@ func (f *Filter) shutOut(source netip.Addr) (out bool) {
 // shut drops a request from an address that an operator has banned, without a response.
 func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 	if req.Method == sip.INVITE {
-		a.f.Admission.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: fsm.EndBlocked})
+		a.f.Admission.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: core.EndBlocked})
 	}
 	a.drop(req, tx)
 }

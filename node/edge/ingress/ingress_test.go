@@ -13,6 +13,11 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
+	"tandem/fsm/members"
 	"tandem/node/call"
 	"tandem/node/data/replica/replicatest"
 	"tandem/node/edge/admission"
@@ -26,7 +31,7 @@ import (
 type nothing struct{}
 
 func (nothing) View(func(*fsm.State))                        {}
-func (nothing) LogTime() fsm.Time                            { return 0 }
+func (nothing) LogTime() core.Time                           { return 0 }
 func (nothing) Submit(call.Command, func(fsm.Result, error)) {}
 
 // From who is no gateway, what may be a phone's is heard, and what belongs to a call.
@@ -154,11 +159,11 @@ func TestNewCallsOfANode(t *testing.T) {
 	const most = 3
 	state, _ := replicatest.New(t, nil)
 	f := &Filter{Admission: admission.New(nil), State: state, Open: new(atomic.Bool), MaxCPS: most}
-	replicatest.Apply(t, f.State, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	replicatest.Apply(t, f.State, 2, &fsm.Put{Record: &fsm.NumberList{Name: "emergency", Numbers: []string{"112"}}})
+	replicatest.Apply(t, f.State, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	replicatest.Apply(t, f.State, 2, &fsm.Put{Record: &lists.NumberList{Name: "emergency", Numbers: []string{"112"}}})
 	f.Admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
 	answers, took := calls(t, f, "sip:1@h", 3*most)
-	if refused := within(t, most, answers, took, true); f.Admission.Totals()[fsm.EndOverload] != refused {
+	if refused := within(t, most, answers, took, true); f.Admission.Totals()[core.EndOverload] != refused {
 		t.Errorf("%v are counted, want %d", f.Admission.Totals(), refused)
 	}
 	f.Admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", CPS: 1, From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
@@ -174,15 +179,15 @@ func TestNewCallsOverARegistration(t *testing.T) {
 	state, _ := replicatest.New(t, nil)
 	f := &Filter{Admission: admission.New(nil), State: state, Open: new(atomic.Bool)}
 	f.Gateways, _ = gateways.New(gateways.Config{State: state})
-	replicatest.Apply(t, f.State, 1, &fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "10.0.0.1"}}})
+	replicatest.Apply(t, f.State, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "10.0.0.1"}}})
 	replicatest.Apply(t, f.State, 2,
-		&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}},
-		&fsm.Put{Record: &fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD"}},
-		&fsm.Put{Record: &fsm.MappingGateway{ID: "in", Account: "acme", MaxCPS: most, Addrs: []fsm.Prefix{{Bits: 128}}}},
-		&fsm.Put{Record: &fsm.RoutingGateway{ID: "out", Account: "telco", Host: "h", Login: fsm.Login{User: "u", Register: true, Ingress: "in", Anywhere: true}}},
-		&fsm.Registered{Gateway: "out", ServiceAddr: "10.0.0.1", Mark: "secret"})
+		&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}},
+		&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD"}},
+		&fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "acme", MaxCPS: most, Addrs: []core.Prefix{{Bits: 128}}}},
+		&fsm.Put{Record: &directory.RoutingGateway{ID: "out", Account: "telco", Host: "h", Login: directory.Login{User: "u", Register: true, Ingress: "in", Anywhere: true}}},
+		&directory.Registered{Gateway: "out", ServiceAddr: "10.0.0.1", Mark: "secret"})
 	answers, took := calls(t, f, "sip:u@h;reg=n52xi.secret", 3*most) // "out" in base32
-	if refused := within(t, most, answers, took, false); f.Admission.Totals()[fsm.EndCPS] != refused {
+	if refused := within(t, most, answers, took, false); f.Admission.Totals()[core.EndCPS] != refused {
 		t.Errorf("%v are counted, want %d", f.Admission.Totals(), refused)
 	}
 }

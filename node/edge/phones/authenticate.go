@@ -7,6 +7,9 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
 	"tandem/node/call"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -147,10 +150,10 @@ func (s *Service) barred(from netip.AddrPort, user string) bar {
 	ofUser, all, at := false, false, false
 	s.cfg.Directory.View(func(st *fsm.State) {
 		peer := addrOf(netip.AddrPortFrom(sip.Network(from.Addr()), from.Port()))
-		_, ofUser = st.AddressBan(peer, user)
-		_, all = st.AddressBan(peer, "")
-		phone, _ := st.PhoneOf(user)
-		at = slices.ContainsFunc(st.Bindings(phone.Number), func(b fsm.Binding) bool { return b.Flow.Peer == addrOf(from) })
+		_, ofUser = st.Fraud.AddressBan(peer, user)
+		_, all = st.Fraud.AddressBan(peer, "")
+		phone, _ := st.Directory.PhoneOf(user)
+		at = slices.ContainsFunc(st.Directory.Bindings(phone.Number), func(b directory.Binding) bool { return b.Flow.Peer == addrOf(from) })
 	})
 	switch {
 	case at || s.bans.shown(from, user):
@@ -181,17 +184,17 @@ func (s *Service) block(src netip.Addr, user string, d time.Duration, count int)
 	s.stats.Blocked.Add(1)
 	s.log.Warn("source blocked: too many wrong passwords", "source", src, "user", user, "for", d)
 	now := time.Now()
-	body := &fsm.PutBlacklistEntry{For: d, BlacklistEntry: fsm.BlacklistEntry{
-		Number: sip.Network(src).String(), List: fsm.Addresses, Scope: user, Node: s.cfg.Node, Limit: uint32(count), Count: uint32(count),
+	body := &fraud.PutBlacklistEntry{For: d, BlacklistEntry: fraud.BlacklistEntry{
+		Number: sip.Network(src).String(), List: fraud.Addresses, Scope: user, Node: s.cfg.Node, Limit: uint32(count), Count: uint32(count),
 	}}
 	s.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: "phones", Body: body, Since: now, Until: now.Add(commitWait)}, func(r fsm.Result, err error) {
-		if err != nil || r.Code != fsm.OK {
+		if err != nil || r.Code != core.OK {
 			s.log.Warn("source not blocked", "source", src, "code", r.Code, "detail", r.Detail, "err", err)
 		}
 	})
 }
 
 // limitsOf extracts the limits on failed authentication and the ban durations from the system parameters.
-func limitsOf(p fsm.Params) limits {
+func limitsOf(p core.Params) limits {
 	return limits{tries: int(p.AuthTries), suspend: p.AuthSuspend, failures: int(p.AuthFailures), block: p.AuthBan}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/fraud"
 	"tandem/sip"
 )
 
@@ -33,12 +35,12 @@ func TestGuessing(t *testing.T) {
 			t.Errorf("%s got %+v", name, a)
 		}
 	}
-	var blocks []fsm.BlacklistEntry
-	w.View(func(s *fsm.State) { blocks = s.BlacklistEntriesOf("127.0.0.1") })
+	var blocks []fraud.BlacklistEntry
+	w.View(func(s *fsm.State) { blocks = s.Fraud.BlacklistEntriesOf("127.0.0.1") })
 	if len(blocks) != 1 || blocks[0].Scope != "1001" || blocks[0].Count != 6 || blocks[0].Node != "n1" || blocks[0].Until == 0 {
 		t.Fatalf("the state says %+v", blocks)
 	}
-	if r := w.apply(&fsm.DeleteBlacklistEntry{Number: "127.0.0.1", List: fsm.Addresses, Scope: "1001"}); r.Code != fsm.OK {
+	if r := w.apply(&fraud.DeleteBlacklistEntry{Number: "127.0.0.1", List: fraud.Addresses, Scope: "1001"}); r.Code != core.OK {
 		t.Fatalf("%+v", r)
 	}
 	p.password = "wonder"
@@ -60,8 +62,8 @@ func TestManyUsersGuessed(t *testing.T) {
 	for i := range 8 {
 		hasty(fmt.Sprint(2001+i), "guess").register()
 	}
-	var block fsm.BlacklistEntry
-	w.View(func(s *fsm.State) { block, _ = s.AddressBan(fsm.AddrFrom4([4]byte{127, 0, 0, 1}, 0), "") })
+	var block fraud.BlacklistEntry
+	w.View(func(s *fsm.State) { block, _ = s.Fraud.AddressBan(core.AddrFrom4([4]byte{127, 0, 0, 1}, 0), "") })
 	if block.Manual || block.Limit != 5 {
 		t.Fatalf("the state says %+v", block)
 	}
@@ -103,7 +105,7 @@ func TestSuspended(t *testing.T) {
 	for name, value := range map[string]string{
 		"SS_REG_FAIL_BLACKLIST_COUNT": "1000", "SS_AUTHENTICATION_MAX_RETRY": "6", "SS_AUTHENTICATION_FAILED_SUSPEND": "1",
 	} {
-		w.apply(&fsm.SetParameter{Name: name, Value: value})
+		w.apply(&core.SetParameter{Name: name, Value: value})
 	}
 	p := w.phone("1001", "guess")
 	for i := range 6 {

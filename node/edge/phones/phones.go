@@ -20,6 +20,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node/call"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -30,12 +32,12 @@ import (
 type Directory interface {
 	View(fn func(*fsm.State))
 	// LogTime returns this node's estimate of the current log time.
-	LogTime() fsm.Time
+	LogTime() core.Time
 }
 
 // Config configures a Service. Key, Incarnation, Directory and Proposer are required.
 type Config struct {
-	Node fsm.NodeID
+	Node core.NodeID
 	// Incarnation returns the node's current incarnation, which can change while the node runs.
 	Incarnation func() uint64
 	Key         []byte // the cluster's key for nonces
@@ -140,7 +142,7 @@ func (l *Listener) server() *auth.Server {
 func (s *Service) Stats() *Stats { return &s.stats }
 
 // params reads the system parameters.
-func (s *Service) params() (p fsm.Params) {
+func (s *Service) params() (p core.Params) {
 	s.cfg.Directory.View(func(st *fsm.State) { p = st.Params() })
 	return p
 }
@@ -153,8 +155,8 @@ func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway s
 		return "", "", false
 	}
 	l.s.cfg.Directory.View(func(st *fsm.State) {
-		p, _ := st.PhoneOf(user)
-		g, _ := st.GatewayOf(user)
+		p, _ := st.Directory.PhoneOf(user)
+		g, _ := st.Directory.GatewayOf(user)
 		number, gateway = p.Number, g.ID
 	})
 	if number == "" && gateway == "" { // deleted a moment ago
@@ -172,8 +174,8 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	if !ok {
 		return
 	}
-	var phone fsm.Phone
-	if s.cfg.Directory.View(func(st *fsm.State) { phone, ok = st.PhoneOf(user) }); !ok {
+	var phone directory.Phone
+	if s.cfg.Directory.View(func(st *fsm.State) { phone, ok = st.Directory.PhoneOf(user) }); !ok {
 		l.refuse(req, tx, req.Response(403, "")) // the user is a gateway, and gateways cannot register
 		return
 	}
@@ -212,10 +214,10 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 		case err != nil:
 			s.stats.Uncommitted.Add(1)
 			l.later(req, tx)
-		case r.Code == fsm.OK:
+		case r.Code == core.OK:
 			s.stats.Bound.Add(1)
 			l.answer(req, tx, phone.Number)
-		case r.Code == fsm.Conflict: // out-of-order REGISTER (RFC 3261 section 10.3, step 7)
+		case r.Code == core.Conflict: // out-of-order REGISTER (RFC 3261 section 10.3, step 7)
 			l.refuse(req, tx, req.Response(500, ""))
 		default:
 			s.log.Info("registration refused", "phone", phone.Number, "code", r.Code, "detail", r.Detail)
@@ -225,39 +227,39 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 }
 
 // command returns the command to commit for a REGISTER, or nil if the request only queries the bindings.
-func (l *Listener) command(req *sip.Request, reg *registrar.Register, number string) fsm.Body {
+func (l *Listener) command(req *sip.Request, reg *registrar.Register, number string) core.Body {
 	if reg.All {
-		return &fsm.DropBinding{Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Reason: "the phone's wish"}
+		return &directory.DropBinding{Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Reason: "the phone's wish"}
 	}
 	if len(reg.Contacts) == 0 {
 		return nil
 	}
-	body := &fsm.PutBinding{
+	body := &directory.PutBinding{
 		Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Path: reg.Path, UserAgent: reg.UserAgent,
-		Flow: fsm.Flow{ServiceAddr: l.ip.String(), Via: strings.ToLower(req.Source.Transport.String()), Peer: addrOf(req.Source.Addr)},
+		Flow: directory.Flow{ServiceAddr: l.ip.String(), Via: strings.ToLower(req.Source.Transport.String()), Peer: addrOf(req.Source.Addr)},
 	}
 	if req.Source.Transport.Stream() {
 		body.Flow.Node, body.Flow.Incarnation = l.s.cfg.Node, l.s.cfg.Incarnation()
 		body.Flow.ID = strconv.FormatUint(uint64(req.Conn), 10)
 	}
 	for _, c := range reg.Contacts {
-		body.Contacts = append(body.Contacts, fsm.Contact{URI: c.URI, Instance: c.Instance, RegID: c.RegID, Q: c.Q, For: c.For})
+		body.Contacts = append(body.Contacts, directory.Contact{URI: c.URI, Instance: c.Instance, RegID: c.RegID, Q: c.Q, For: c.For})
 	}
 	return body
 }
 
-func addrOf(a netip.AddrPort) fsm.Addr { return fsm.Addr{IP: a.Addr().As16(), Port: a.Port()} }
+func addrOf(a netip.AddrPort) core.Addr { return core.Addr{IP: a.Addr().As16(), Port: a.Port()} }
 
 // unchanged reports whether a REGISTER only refreshes bindings that still have more than half of their lifetime left.
 // Such a request is not committed, so phones that register every minute do not cost a commit each time.
-func (s *Service) unchanged(body fsm.Body) bool {
-	put, ok := body.(*fsm.PutBinding)
+func (s *Service) unchanged(body core.Body) bool {
+	put, ok := body.(*directory.PutBinding)
 	if !ok {
 		return false
 	}
 	at := s.cfg.Directory.LogTime()
-	var known []fsm.Binding
-	s.cfg.Directory.View(func(st *fsm.State) { known = st.Bindings(put.Number) })
+	var known []directory.Binding
+	s.cfg.Directory.View(func(st *fsm.State) { known = st.Directory.Bindings(put.Number) })
 	for i := range put.Contacts {
 		c := &put.Contacts[i]
 		if !same(known, put, c, at) {
@@ -269,7 +271,7 @@ func (s *Service) unchanged(body fsm.Body) bool {
 
 // same reports whether known has a binding that is identical to contact c and has more than half of the requested
 // lifetime left.
-func same(known []fsm.Binding, put *fsm.PutBinding, c *fsm.Contact, at fsm.Time) bool {
+func same(known []directory.Binding, put *directory.PutBinding, c *directory.Contact, at core.Time) bool {
 	for i := range known {
 		b := &known[i]
 		if b.Contact != c.URI || b.Q != c.Q || b.Flow != put.Flow || !slices.Equal(b.Path, put.Path) || b.CallID != put.CallID {
@@ -283,8 +285,8 @@ func same(known []fsm.Binding, put *fsm.PutBinding, c *fsm.Contact, at fsm.Time)
 // answer responds to a REGISTER with the phone's current bindings.
 func (l *Listener) answer(req *sip.Request, tx *sip.ServerTx, number string) {
 	at := l.s.cfg.Directory.LogTime()
-	var known []fsm.Binding
-	l.s.cfg.Directory.View(func(st *fsm.State) { known = st.Bindings(number) })
+	var known []directory.Binding
+	l.s.cfg.Directory.View(func(st *fsm.State) { known = st.Directory.Bindings(number) })
 	bound := make([]registrar.Bound, 0, len(known))
 	for _, b := range known {
 		c := registrar.Contact{URI: b.Contact, Q: b.Q, For: max(b.Expires.Sub(at), 0)}
@@ -295,7 +297,7 @@ func (l *Listener) answer(req *sip.Request, tx *sip.ServerTx, number string) {
 }
 
 // instanceOf extracts +sip.instance and reg-id from a binding's ID. It returns zero values if the ID has none.
-func instanceOf(b fsm.Binding) (instance string, id uint32) {
+func instanceOf(b directory.Binding) (instance string, id uint32) {
 	at := strings.LastIndexByte(b.ID, ';')
 	if b.ID == b.Contact || at < 0 {
 		return "", 0

@@ -19,6 +19,10 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/node/call"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -39,22 +43,22 @@ type world struct {
 	mu    sync.Mutex // the fields below
 	state *fsm.State
 	index uint64
-	at    fsm.Time
+	at    core.Time
 	err   error // of consensus
 }
 
 func newWorld(t *testing.T, offered ...auth.Algorithm) *world {
 	t.Helper()
-	w := &world{t: t, state: fsm.New(fsm.Config{}), at: fsm.Time(1_700_000_000_000_000), overdue: make(chan UnprovenCalls, 10)}
-	secrets := []fsm.Secret{
+	w := &world{t: t, state: fsm.New(fsm.Config{}), at: core.Time(1_700_000_000_000_000), overdue: make(chan UnprovenCalls, 10)}
+	secrets := []directory.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1("1001", "tandem", "wonder", auth.SHA256)},
 		{Algorithm: "MD5", Realm: "tandem", HA1: auth.HA1("1001", "tandem", "wonder", auth.MD5)},
 	}
-	w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	w.apply(&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
-	w.apply(&fsm.Put{Record: &fsm.Phone{Number: "1001", Account: "acme", Secrets: secrets, MaxContacts: 2}})
+	w.apply(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	w.apply(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	w.apply(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme", Secrets: secrets, MaxContacts: 2}})
 	for _, number := range []string{"1002", "1003"} {
-		w.apply(&fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme", Secrets: []fsm.Secret{
+		w.apply(&fsm.Put{Record: &directory.Phone{Number: number, Account: "acme", Secrets: []directory.Secret{
 			{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 			{Algorithm: "MD5", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.MD5)},
 		}}})
@@ -117,7 +121,7 @@ func (w *world) View(fn func(*fsm.State)) {
 	fn(w.state)
 }
 
-func (w *world) LogTime() fsm.Time {
+func (w *world) LogTime() core.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.at
@@ -135,12 +139,12 @@ func (w *world) Submit(c call.Command, done func(fsm.Result, error)) {
 	done(w.apply(c.Body), nil)
 }
 
-func (w *world) apply(body fsm.Body) fsm.Result {
+func (w *world) apply(body core.Body) fsm.Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.index++
-	out := w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []fsm.Command{{
-		Origin: fsm.Origin{Node: "n1", Incarnation: 1, Seq: w.index, Low: w.index}, Body: body,
+	out := w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []core.Command{{
+		Origin: core.Origin{Node: "n1", Incarnation: 1, Seq: w.index, Low: w.index}, Body: body,
 	}}})
 	return out.Results[0]
 }
@@ -277,8 +281,8 @@ func TestRegister(t *testing.T) {
 	if a.status != 200 || a.header.Get("Contact") != "<sip:1001@198.51.100.7:5070>;expires=600" {
 		t.Fatalf("got %+v", a)
 	}
-	var bound []fsm.Binding
-	w.View(func(s *fsm.State) { bound = s.Bindings("1001") })
+	var bound []directory.Binding
+	w.View(func(s *fsm.State) { bound = s.Directory.Bindings("1001") })
 	if len(bound) != 1 || bound[0].Flow.ServiceAddr != "203.0.113.20" || bound[0].Flow.Via != "udp" || bound[0].Flow.Peer.IsZero() {
 		t.Fatalf("bindings %+v", bound)
 	}

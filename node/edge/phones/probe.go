@@ -9,6 +9,8 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/directory"
+	"tandem/fsm/table"
 	"tandem/node/call"
 	"tandem/sip"
 )
@@ -30,11 +32,11 @@ const (
 // Probe sends an OPTIONS request over a phone's flow and calls done exactly once. The status is that of the final
 // response, 408 on a timeout, 503 if the flow is gone, or 0 if the request could not be sent, which says nothing about
 // the phone. A Probe must not block.
-type Probe func(to fsm.Binding, done func(status int))
+type Probe func(to directory.Binding, done func(status int))
 
 // watched is the probing state of a contact whose flow this node owns.
 type watched struct {
-	binding fsm.Binding
+	binding directory.Binding
 	next    time.Time // time of the next probe; zero while a probe is in progress
 	missed  int
 }
@@ -63,12 +65,12 @@ func newWatch() watch {
 // Follow reloads a phone's contacts from the replicated state. From then on, this node probes the contacts whose flows
 // it owns.
 func (s *Service) Follow(number string) {
-	var mine []fsm.Binding
+	var mine []directory.Binding
 	var homes []netip.AddrPort
 	s.cfg.Directory.View(func(st *fsm.State) {
-		for _, b := range st.Bindings(number) {
+		for _, b := range st.Directory.Bindings(number) {
 			homes = append(homes, netip.AddrPortFrom(netip.AddrFrom16(b.Flow.Peer.IP).Unmap(), b.Flow.Peer.Port))
-			if owner, ok := st.FlowOwner(b.Flow); ok && owner == s.cfg.Node {
+			if owner, ok := st.Directory.FlowOwner(b.Flow); ok && owner == s.cfg.Node {
 				mine = append(mine, b)
 			}
 		}
@@ -105,12 +107,12 @@ func (s *Service) FollowAll() {
 
 func (s *Service) followAll() {
 	for after := ""; ; {
-		var page []fsm.Phone
-		s.cfg.Directory.View(func(st *fsm.State) { page = st.Phones(after, fsm.MaxPage) })
+		var page []directory.Phone
+		s.cfg.Directory.View(func(st *fsm.State) { page = st.Directory.Phones(after, table.MaxPage) })
 		for i := range page {
 			s.Follow(page[i].Number)
 		}
-		if len(page) < fsm.MaxPage {
+		if len(page) < table.MaxPage {
 			return
 		}
 		after = page[len(page)-1].Number
@@ -125,7 +127,7 @@ func (w *watch) poke() {
 }
 
 // every returns the interval between the probes of a contact.
-func (s *Service) every(b *fsm.Binding) time.Duration {
+func (s *Service) every(b *directory.Binding) time.Duration {
 	every := s.params().ProbePhones
 	if b.Flow.ID == "" && behindNAT(b) {
 		every = min(every, natEvery)
@@ -134,7 +136,7 @@ func (s *Service) every(b *fsm.Binding) time.Duration {
 }
 
 // behindNAT reports whether a contact's URI names an address other than the one that it registered from.
-func behindNAT(b *fsm.Binding) bool {
+func behindNAT(b *directory.Binding) bool {
 	uri, err := sip.ParseURI(b.Contact)
 	if err != nil {
 		return true
@@ -230,11 +232,11 @@ func (s *Service) probe(k *watched) {
 }
 
 // lost removes an unreachable contact. If the contact has meanwhile registered again over another flow, it is kept.
-func (s *Service) lost(b fsm.Binding) {
+func (s *Service) lost(b directory.Binding) {
 	s.stats.Lost.Add(1)
 	s.log.Info("phone does not answer", "phone", b.Number, "contact", b.Contact)
 	now := time.Now()
-	body := &fsm.DropBinding{Number: b.Number, ID: b.ID, Flow: b.Flow, Reason: "no answer to OPTIONS"}
+	body := &directory.DropBinding{Number: b.Number, ID: b.ID, Flow: b.Flow, Reason: "no answer to OPTIONS"}
 	s.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: "phones", Body: body, Since: now, Until: now.Add(commitWait)}, func(_ fsm.Result, err error) {
 		if err != nil {
 			s.log.Debug("contact not removed", "phone", b.Number, "err", err)

@@ -8,6 +8,10 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 )
 
 // TestProbe: a phone that answers keeps its contact, and behind a NAT is asked often
@@ -15,14 +19,14 @@ import (
 // whose connection has ended at once.
 func TestProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, state: fsm.New(fsm.Config{}), at: fsm.Time(1_700_000_000_000_000)}
-		w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []fsm.ServiceAddress{{IP: "203.0.113.20"}}})
-		w.apply(&fsm.Put{Record: &fsm.Account{ID: "acme", Type: fsm.Client, Currency: "USD"}})
+		w := &world{t: t, state: fsm.New(fsm.Config{}), at: core.Time(1_700_000_000_000_000)}
+		w.apply(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "203.0.113.20"}}})
+		w.apply(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
 		var mu sync.Mutex
 		asked, answers := map[string]int{}, map[string]int{"1001": 200, "1002": 408, "1003": 503}
 		s, err := New(Config{
 			Node: "n1", Incarnation: func() uint64 { return 1 }, Directory: w, Proposer: w,
-			Probe: func(to fsm.Binding, done func(int)) {
+			Probe: func(to directory.Binding, done func(int)) {
 				mu.Lock()
 				defer mu.Unlock()
 				asked[to.Number]++
@@ -33,12 +37,12 @@ func TestProbe(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, number := range []string{"1001", "1002", "1003"} {
-			w.apply(&fsm.Put{Record: &fsm.Phone{Number: number, Account: "acme"}})
-			r := w.apply(&fsm.PutBinding{
-				Number: number, CallID: "a", CSeq: 1, Contacts: []fsm.Contact{{URI: "sip:" + number + "@192.168.1.7:5060", For: time.Hour}},
-				Flow: fsm.Flow{ServiceAddr: "203.0.113.20", Via: "udp", Peer: fsm.AddrFrom4([4]byte{198, 51, 100, 7}, 33000)},
+			w.apply(&fsm.Put{Record: &directory.Phone{Number: number, Account: "acme"}})
+			r := w.apply(&directory.PutBinding{
+				Number: number, CallID: "a", CSeq: 1, Contacts: []directory.Contact{{URI: "sip:" + number + "@192.168.1.7:5060", For: time.Hour}},
+				Flow: directory.Flow{ServiceAddr: "203.0.113.20", Via: "udp", Peer: core.AddrFrom4([4]byte{198, 51, 100, 7}, 33000)},
 			})
-			if r.Code != fsm.OK {
+			if r.Code != core.OK {
 				t.Fatalf("%+v", r)
 			}
 		}
@@ -48,7 +52,7 @@ func TestProbe(t *testing.T) {
 		s.FollowAll()
 		time.Sleep(5 * time.Minute)
 		bound := func(number string) (n int) {
-			w.View(func(st *fsm.State) { n = len(st.Bindings(number)) })
+			w.View(func(st *fsm.State) { n = len(st.Directory.Bindings(number)) })
 			return n
 		}
 		if bound("1001") != 1 || bound("1002") != 0 || bound("1003") != 0 {

@@ -10,10 +10,10 @@ import (
 func (s *Service) secrets(user string, a auth.Algorithm) (ha1 []byte, ok bool) {
 	var owner string
 	s.cfg.Directory.View(func(st *fsm.State) {
-		p, found := st.PhoneOf(user)
+		p, found := st.Directory.PhoneOf(user)
 		realm := st.Params().Realm
 		if !found {
-			g, _ := st.GatewayOf(user)
+			g, _ := st.Directory.GatewayOf(user)
 			var sealed string
 			sealed, ok = g.Access.Secret(string(a), realm)
 			ha1, owner = []byte(sealed), "customer "+g.ID

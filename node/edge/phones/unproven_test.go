@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/sip/auth"
 )
 
@@ -120,11 +121,11 @@ func TestPhonesThatGiveUp(t *testing.T) {
 func TestHomes(t *testing.T) {
 	w := newWorld(t)
 	home := netip.MustParseAddr("198.51.100.7")
-	put := &fsm.PutBinding{
-		Number: "1001", CallID: "a", CSeq: 1, Contacts: []fsm.Contact{{URI: "sip:a@198.51.100.7", For: time.Hour}},
-		Flow: fsm.Flow{ServiceAddr: "203.0.113.21", Via: "udp", Peer: fsm.AddrFrom4(home.As4(), 5060)},
+	put := &directory.PutBinding{
+		Number: "1001", CallID: "a", CSeq: 1, Contacts: []directory.Contact{{URI: "sip:a@198.51.100.7", For: time.Hour}},
+		Flow: directory.Flow{ServiceAddr: "203.0.113.21", Via: "udp", Peer: core.AddrFrom4(home.As4(), 5060)},
 	}
-	if r := w.apply(put); r.Code != fsm.OK {
+	if r := w.apply(put); r.Code != core.OK {
 		t.Fatalf("%+v", r)
 	}
 	for range 2 {
@@ -133,7 +134,7 @@ func TestHomes(t *testing.T) {
 	if w.service.Unproven(home) || !w.service.Unproven(netip.MustParseAddr("198.51.100.8")) {
 		t.Error("the wrong address is an unproven source's")
 	}
-	w.apply(&fsm.DropBinding{Number: "1001", CallID: "a", CSeq: 2})
+	w.apply(&directory.DropBinding{Number: "1001", CallID: "a", CSeq: 2})
 	w.service.Follow("1001")
 	if !w.service.Unproven(home) {
 		t.Error("an address is remembered without its phone")

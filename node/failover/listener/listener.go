@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/call"
 	"tandem/node/failover/address"
@@ -36,7 +36,7 @@ const (
 
 // Listener serves one service address on this node.
 type Listener struct {
-	Address  fsm.Address // the replicated record when the listener was opened
+	Address  members.Address // the replicated record when the listener was opened
 	IP       netip.Addr
 	Public   netip.Addr // the address as seen by peers
 	Handed   bool       // the previous owner is alive and handed the address over
@@ -63,11 +63,11 @@ type Listener struct {
 }
 
 // New returns a Listener for an address. It does not open any socket.
-func New(cfg *Config, a fsm.Address) *Listener {
+func New(cfg *Config, a members.Address) *Listener {
 	l := &Listener{Address: a, IP: netip.MustParseAddr(a.IP), cfg: cfg, done: make(chan struct{}), adopted: make(chan struct{}), gone: make(chan struct{})}
 	public, _ := netip.ParseAddr(a.Public) // a.Public may be a host name or empty
 	l.Public = cmp.Or(public, l.IP)
-	l.present.Store(a.Move == fsm.MoveBind || a.Move == fsm.MoveReinvite)
+	l.present.Store(a.Move == members.MoveBind || a.Move == members.MoveReinvite)
 	return l
 }
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/call"
 	"tandem/node/failover/address"
@@ -57,7 +57,7 @@ func NewSet() *Set {
 
 // Open serves an address until Leave is called or ctx is done. The sockets are not read until adopt has returned, so
 // that incoming messages find their calls.
-func (s *Set) Open(ctx context.Context, a fsm.Address, handed bool, adopt func(*Listener)) error {
+func (s *Set) Open(ctx context.Context, a members.Address, handed bool, adopt func(*Listener)) error {
 	l := New(&s.Config, a)
 	l.Handed, l.former = handed, s.former(l.IP)
 	for _, old := range l.former {

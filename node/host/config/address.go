@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"tandem/fsm"
+	"tandem/fsm/directory"
 )
 
 // The values of address.move, which determines how calls continue when the node that has their address dies.
@@ -52,7 +52,7 @@ func (c *Config) checkAddress(i int) (key, problem string) {
 	if slices.ContainsFunc(c.Address[:i], func(other Address) bool { return other.IP == a.IP }) {
 		return "address.ip", a.IP + " is there twice"
 	}
-	if _, err := netip.ParseAddr(a.Public); err != nil && (len(a.Public) > maxName || !fsm.IsHostName(a.Public)) {
+	if _, err := netip.ParseAddr(a.Public); err != nil && (len(a.Public) > maxName || !directory.IsHostName(a.Public)) {
 		return "address.public", fmt.Sprintf("%q is neither an IP address nor a host name of up to %d letters", a.Public, maxName)
 	}
 	if key, problem := oneOf("address.move", a.Move, moveBind, moveNetlink, moveHook, moveReinvite); problem != "" {

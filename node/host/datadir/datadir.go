@@ -16,7 +16,7 @@ import (
 
 	"tandem/cluster/pki"
 	"tandem/cluster/store"
-	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/node/host/config"
 )
 
@@ -101,15 +101,15 @@ func (d Dir) Identity() (Identity, pki.Credentials, error) {
 }
 
 // Token returns the initial administrator token. Its ID is empty if there is none.
-func (id Identity) Token() (fsm.Token, error) {
+func (id Identity) Token() (access.Token, error) {
 	if id.AdminToken.ID == "" {
-		return fsm.Token{}, nil
+		return access.Token{}, nil
 	}
 	hash, err := hex.DecodeString(id.AdminToken.SHA256)
 	if err != nil || len(hash) != 32 {
-		return fsm.Token{}, fmt.Errorf("%s: admin_token.sha256: want 64 hex digits", FileCluster)
+		return access.Token{}, fmt.Errorf("%s: admin_token.sha256: want 64 hex digits", FileCluster)
 	}
-	return fsm.Token{ID: id.AdminToken.ID, Name: "admin", Hash: [32]byte(hash), Role: "admin"}, nil
+	return access.Token{ID: id.AdminToken.ID, Name: "admin", Hash: [32]byte(hash), Role: "admin"}, nil
 }
 
 // WriteIdentity replaces cluster.json.

@@ -4,6 +4,9 @@ import (
 	"fmt"
 
 	"tandem/fsm"
+	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
+	"tandem/fsm/table"
 	"tandem/node/notify/alarm"
 )
 
@@ -20,9 +23,9 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	var incidents, poor []alarm.Alarm
 	now := c.Node.LogTime()
 	c.Node.View(func(s *fsm.State) {
-		incidents, poor = fraudAlarms(s.Incidents(now)), qualityAlarms(s)
+		incidents, poor = fraudAlarms(s.Fraud.Incidents(now)), qualityAlarms(s)
 		most := int(s.Params().LowBalances)
-		scan.after = s.LowBalances(scan.after, func(a *fsm.Account) {
+		scan.after = s.Ledger.LowBalances(scan.after, func(a *ledger.Account) {
 			if len(scan.found) < most {
 				scan.found = append(scan.found, balanceAlarm(a))
 			}
@@ -36,7 +39,7 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	}
 }
 
-func balanceAlarm(a *fsm.Account) alarm.Alarm {
+func balanceAlarm(a *ledger.Account) alarm.Alarm {
 	if left, capped := a.Headroom(); capped {
 		return alarm.Alarm{
 			Subject: a.ID, Text: fmt.Sprintf("carries calls for %s %s more", max(left, 0), a.Currency),
@@ -46,7 +49,7 @@ func balanceAlarm(a *fsm.Account) alarm.Alarm {
 	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency), Next: "tell the customer; tandem account topup " + a.ID + " AMOUNT"}
 }
 
-func fraudAlarms(incidents []fsm.Incident) (out []alarm.Alarm) {
+func fraudAlarms(incidents []fraud.Incident) (out []alarm.Alarm) {
 	for _, i := range incidents {
 		text := fmt.Sprintf("%s, such as to %s (action: %s)", i.Evidence, i.Callee, i.Action)
 		out = append(out, alarm.Alarm{Subject: i.Account + "/" + i.Rule, Text: text, Next: "tandem fraud list; ask the customer, then tandem fraud clear " + i.Account})
@@ -55,7 +58,7 @@ func fraudAlarms(incidents []fsm.Incident) (out []alarm.Alarm) {
 }
 
 func qualityAlarms(s *fsm.State) (out []alarm.Alarm) {
-	for page := s.RoutingGateways("", fsm.MaxPage); len(page) > 0; page = s.RoutingGateways(page[len(page)-1].ID, fsm.MaxPage) {
+	for page := s.Directory.RoutingGateways("", table.MaxPage); len(page) > 0; page = s.Directory.RoutingGateways(page[len(page)-1].ID, table.MaxPage) {
 		for i := range page {
 			if g := &page[i]; g.Poor() != "" && !g.Disabled {
 				out = append(out, alarm.Alarm{Subject: g.ID, Text: g.Poor(), Next: "tandem route quality " + g.ID})

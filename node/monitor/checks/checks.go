@@ -15,6 +15,10 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/fraud"
+	"tandem/fsm/members"
+	"tandem/fsm/table"
 	"tandem/node/data/cdr"
 	"tandem/node/data/stats"
 	"tandem/node/edge/admission"
@@ -57,9 +61,9 @@ type Room func() (free, total uint64, err error)
 
 // Node is the node that is checked.
 type Node interface {
-	ID() fsm.NodeID
+	ID() core.NodeID
 	View(func(*fsm.State))
-	LogTime() fsm.Time
+	LogTime() core.Time
 	Certificates() []certs.Certificate
 }
 
@@ -125,8 +129,8 @@ func (c *Checker) Check(context.Context) {
 // phoneAlarms returns an alarm for each phone that is banned at some address because of wrong passwords.
 func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {
 	where := map[string][]string{}
-	for _, b := range s.BlacklistEntries(fsm.Addresses, nil, fsm.MaxPage) {
-		if p, ok := s.PhoneOf(b.Scope); ok && b.Scope != "" {
+	for _, b := range s.Fraud.BlacklistEntries(fraud.Addresses, nil, table.MaxPage) {
+		if p, ok := s.Directory.PhoneOf(b.Scope); ok && b.Scope != "" {
 			where[p.Number] = append(where[p.Number], b.Number)
 		}
 	}
@@ -198,7 +202,7 @@ func quorumAlarm(st *cluster.Status) []alarm.Alarm {
 }
 
 func awayAlarms(s *fsm.State) (out []alarm.Alarm) {
-	for _, m := range s.Members() {
+	for _, m := range s.Members.List() {
 		if !m.Up {
 			out = append(out, alarm.Alarm{Subject: string(m.Node), Text: "is down since " + m.Since.Std().UTC().Format(time.DateTime) + " UTC"})
 		}
@@ -209,7 +213,7 @@ func awayAlarms(s *fsm.State) (out []alarm.Alarm) {
 // loginAlarms returns an alarm for each routing gateway that does not accept our registration.
 func loginAlarms(s *fsm.State) (out []alarm.Alarm) {
 	for after := ""; ; {
-		page := s.RoutingGateways(after, fsm.MaxPage)
+		page := s.Directory.RoutingGateways(after, table.MaxPage)
 		for i := range page {
 			g := &page[i]
 			if r := &g.Registration; g.Login.Register && !g.Disabled && r.Status >= 300 {
@@ -217,7 +221,7 @@ func loginAlarms(s *fsm.State) (out []alarm.Alarm) {
 				out = append(out, alarm.Alarm{Subject: g.ID, Text: strings.TrimSpace(text), Next: "tandem gateway show " + g.ID, After: loginPatience})
 			}
 		}
-		if len(page) < fsm.MaxPage {
+		if len(page) < table.MaxPage {
 			return out
 		}
 		after = page[len(page)-1].ID
@@ -230,7 +234,7 @@ func (c *Checker) silentGateways(s *fsm.State) (out []string) {
 		return nil
 	}
 	for _, id := range c.Gateways.Check.AllDown() {
-		if g, ok := s.RoutingGateway(id); ok && !g.Disabled {
+		if g, ok := s.Directory.RoutingGateway(id); ok && !g.Disabled {
 			out = append(out, id)
 		}
 	}
@@ -262,8 +266,8 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 	if c.Gateways == nil || !c.Failover.Serving() {
 		return nil // a node that is not serving is covered by another alarm
 	}
-	var mine []fsm.Address
-	c.Node.View(func(s *fsm.State) { mine = s.OwnedAddresses(c.Node.ID(), c.Cluster.Incarnation()) })
+	var mine []members.Address
+	c.Node.View(func(s *fsm.State) { mine = s.Members.OwnedAddresses(c.Node.ID(), c.Cluster.Incarnation()) })
 	for _, a := range mine {
 		why := "its ports are not open, as the log says"
 		if l := c.Listeners.Find(a.IP); l != nil {
@@ -273,7 +277,7 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 			continue
 		}
 		next := "on " + string(c.Node.ID()) + ": ip address show; tandem config check FILE"
-		if a.Move == fsm.MoveNetlink {
+		if a.Move == members.MoveNetlink {
 			next += "; does another host have " + a.IP + "?"
 		}
 		out = append(out, alarm.Alarm{

@@ -9,6 +9,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/data/stats"
 	"tandem/node/notify/alarm"
 )
@@ -24,7 +25,7 @@ const (
 // CheckLosses reports customers and vendors whose calls have lately cost more than they brought.
 func (c *Checker) CheckLosses(ctx context.Context) {
 	now := c.Node.LogTime()
-	q := stats.Query{To: fsm.Time(now.Std().Truncate(time.Minute).Add(time.Minute).UnixMicro())}
+	q := stats.Query{To: core.Time(now.Std().Truncate(time.Minute).Add(time.Minute).UnixMicro())}
 	q.From = q.To.Add(-lossWindow)
 	var found []alarm.Alarm
 	for _, q.By = range []stats.Dimension{stats.Carrier, stats.Customer} {
@@ -47,10 +48,10 @@ func (c *Checker) CheckLosses(ctx context.Context) {
 
 // sumInBase adds up amounts in different currencies after converting them to the base currency. The sum is 0 if a
 // missing exchange rate leaves the amounts in more than one currency.
-func (c *Checker) sumInBase(amounts map[string]billing.Amount, at fsm.Time) (sum billing.Amount, currency string) {
+func (c *Checker) sumInBase(amounts map[string]billing.Amount, at core.Time) (sum billing.Amount, currency string) {
 	c.Node.View(func(s *fsm.State) {
 		for from, amount := range amounts {
-			amount, to := s.InBase(amount, from, at)
+			amount, to := s.Rates.InBase(amount, from, at)
 			if currency != "" && currency != to {
 				sum = 0
 				return

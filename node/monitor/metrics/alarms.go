@@ -1,19 +1,25 @@
 package metrics
 
-import "tandem/fsm"
+import (
+	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
+)
 
 // alarms adds the metrics of the alarms in the replicated state, which are the same on all nodes.
 func (s *scrape) alarms() {
-	var alarms []fsm.Alarm
+	var alarmList []alarms.Alarm
 	var failed map[string]int
-	var totals fsm.AlarmTotals
-	s.from.State.View(func(st *fsm.State) { alarms, failed, totals = st.Alarms(), st.FailedDeliveries(), st.AlarmTotals() })
-	var counts [fsm.Warning + 1][fsm.AlarmClosed]float64
-	for _, a := range alarms {
+	var totals alarms.AlarmTotals
+	s.from.State.View(func(st *fsm.State) {
+		alarmList, failed, totals = st.Alarms.List(), st.Alarms.FailedDeliveries(), st.Alarms.AlarmTotals()
+	})
+	var counts [core.Warning + 1][alarms.AlarmClosed]float64
+	for _, a := range alarmList {
 		counts[a.Cause.Severity][a.State]++
 	}
-	for severity := fsm.Critical; severity <= fsm.Warning; severity++ {
-		for state := range fsm.AlarmClosed {
+	for severity := core.Critical; severity <= core.Warning; severity++ {
+		for state := range alarms.AlarmClosed {
 			s.add(Alarms, counts[severity][state], severity.String(), state.String())
 		}
 	}

@@ -3,6 +3,8 @@ package metrics
 import (
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node/data/cdr"
 )
 
@@ -12,14 +14,14 @@ const maxGateways = 1000
 // state adds the metrics of the replicated state. It reads only counts, not individual records, except for gateways.
 func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	var n fsm.Counts
-	var bounds []fsm.Bound
+	var bounds []core.Bound
 	var index uint64
-	var at fsm.Time
-	var mappings []fsm.MappingGateway
-	var routings []fsm.RoutingGateway
+	var at core.Time
+	var mappings []directory.MappingGateway
+	var routings []directory.RoutingGateway
 	from.View(func(st *fsm.State) {
 		n, bounds, index, at = st.Counts(), st.Bounds(), st.Index(), st.At()
-		mappings, routings = st.MappingGateways("", maxGateways), st.RoutingGateways("", maxGateways)
+		mappings, routings = st.Directory.MappingGateways("", maxGateways), st.Directory.RoutingGateways("", maxGateways)
 	})
 	s.bounds(bounds)
 	s.add(StateIndex, float64(index))
@@ -125,7 +127,7 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 }
 
 // bounds adds the used fraction of each size limit of the replicated state.
-func (s *scrape) bounds(all []fsm.Bound) {
+func (s *scrape) bounds(all []core.Bound) {
 	for _, b := range all {
 		s.add(StateBoundUsage, float64(b.Used)/float64(b.Most), b.Name)
 	}

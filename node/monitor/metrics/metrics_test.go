@@ -17,6 +17,10 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
 	"tandem/media"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
@@ -43,11 +47,11 @@ func (b box) Len() int { return int(b) }
 func sources(t *testing.T) Sources {
 	t.Helper()
 	st := fsm.New(fsm.Config{})
-	vendor := fsm.Account{ID: "telco", Type: fsm.Vendor, Currency: "USD"}
-	gateway := fsm.RoutingGateway{ID: "out", Account: "telco", Host: "sip.example", Prefixes: []string{"44"}, Disabled: true, Login: fsm.Login{User: "u", Register: true}}
-	for i, body := range []fsm.Body{&fsm.Put{Record: &vendor}, &fsm.Put{Record: &gateway}} {
-		done := st.Apply(uint64(i+1), fsm.Entry{At: 1_000_000, Commands: []fsm.Command{{Body: body}}})
-		if r := done.Results[0]; r.Code != fsm.OK {
+	vendor := ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD"}
+	gateway := directory.RoutingGateway{ID: "out", Account: "telco", Host: "sip.example", Prefixes: []string{"44"}, Disabled: true, Login: directory.Login{User: "u", Register: true}}
+	for i, body := range []core.Body{&fsm.Put{Record: &vendor}, &fsm.Put{Record: &gateway}} {
+		done := st.Apply(uint64(i+1), fsm.Entry{At: 1_000_000, Commands: []core.Command{{Body: body}}})
+		if r := done.Results[0]; r.Code != core.OK {
 			t.Fatal(r.Detail)
 		}
 	}
@@ -55,8 +59,8 @@ func sources(t *testing.T) Sources {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := admission.New(func(fsm.Refused) {})
-	g.Refused(time.Now(), admission.Refusal{Reason: fsm.EndUnknownSource})
+	g := admission.New(func(calls.Refused) {})
+	g.Refused(time.Now(), admission.Refusal{Reason: core.EndUnknownSource})
 	endpoint := &sip.Stats{}
 	endpoint.ResponsesOut[2].Add(3)
 	checks, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})

@@ -22,18 +22,18 @@ import (
 	"sync"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // Severity says how urgent an alarm is.
-type Severity = fsm.Severity
+type Severity = core.Severity
 
 // The severities of checks. An alarm rule may override the severity of a check's findings.
 const (
-	Critical = fsm.Critical // the cluster counts as degraded
-	Major    = fsm.Major    // money is being lost fast
-	Minor    = fsm.Minor    // calls, CDRs or money will be lost unless someone acts
-	Warning  = fsm.Warning
+	Critical = core.Critical // the cluster counts as degraded
+	Major    = core.Major    // money is being lost fast
+	Minor    = core.Minor    // calls, CDRs or money will be lost unless someone acts
+	Warning  = core.Warning
 )
 
 // Alarm is a problem found by a check. The code that raises it sets Kind, Subject and Text. If Severity, Meaning or

@@ -13,7 +13,7 @@ import (
 	"net"
 	"strings"
 
-	"tandem/fsm"
+	"tandem/fsm/alarms"
 	"tandem/node/client"
 	"tandem/node/host/vault"
 	"tandem/node/notify/mail"
@@ -28,18 +28,18 @@ type Opener struct {
 }
 
 // Mail returns the server of a mail channel.
-func (o Opener) Mail(c *fsm.Channel) (mail.Server, error) {
+func (o Opener) Mail(c *alarms.Channel) (mail.Server, error) {
 	password, err := o.password(c)
 	return mail.Server{URL: c.URL, User: c.User, Password: password, From: c.From, Dial: o.Dial}, err
 }
 
 // Webhook returns the endpoint of a webhook channel.
-func (o Opener) Webhook(c *fsm.Channel) (webhook.Endpoint, error) {
+func (o Opener) Webhook(c *alarms.Channel) (webhook.Endpoint, error) {
 	secret, err := o.password(c)
 	return webhook.Endpoint{URL: strings.ReplaceAll(c.URL, "{password}", secret), Secret: secret, Dial: o.Dial}, err
 }
 
-func (o Opener) password(c *fsm.Channel) (string, error) {
+func (o Opener) password(c *alarms.Channel) (string, error) {
 	owner, sealed := c.Sealed()
 	if *sealed == "" {
 		return "", nil
@@ -52,7 +52,7 @@ func (o Opener) password(c *fsm.Channel) (string, error) {
 }
 
 // Notify makes one attempt to send an alarm notification through c.
-func (o Opener) Notify(ctx context.Context, c *fsm.Channel, n *client.Notification) error {
+func (o Opener) Notify(ctx context.Context, c *alarms.Channel, n *client.Notification) error {
 	body, contentType, err := render(c, n)
 	if err != nil {
 		return err
@@ -73,4 +73,4 @@ func (o Opener) Notify(ctx context.Context, c *fsm.Channel, n *client.Notificati
 
 // Reason returns a sender's error as one short line. The error needs this cleanup because it may quote a hostile
 // server.
-func Reason(err error) string { return fsm.SymptomText(err.Error()) }
+func Reason(err error) string { return alarms.SymptomText(err.Error()) }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/alarms"
 	"tandem/node/client"
 )
 
@@ -36,14 +36,14 @@ var (
 )
 
 // CheckTemplate returns an error if a channel's template is invalid.
-func CheckTemplate(c *fsm.Channel) error {
+func CheckTemplate(c *alarms.Channel) error {
 	_, _, err := render(c, &client.Notification{})
 	return err
 }
 
 // render returns the body and the content type of a notification. Templates contain only placeholders and no logic, so
 // they cannot loop. In a JSON template, every value is escaped automatically.
-func render(c *fsm.Channel, n *client.Notification) (body []byte, contentType string, err error) {
+func render(c *alarms.Channel, n *client.Notification) (body []byte, contentType string, err error) {
 	template := cmp.Or(c.Template, templates[c.Format])
 	if template == "" && !c.IsMail() {
 		body, err = json.Marshal(n)
@@ -84,9 +84,9 @@ func placeholders(n *client.Notification) map[string]string {
 func summary(n *client.Notification) string {
 	tags := n.Alarm.Severity
 	switch {
-	case n.Alarm.State == fsm.AlarmClosed.String():
+	case n.Alarm.State == alarms.AlarmClosed.String():
 		tags = n.Alarm.State
-	case n.Change != fsm.ChangeOpened.String():
+	case n.Change != alarms.ChangeOpened.String():
 		tags += ", " + n.Change
 	}
 	if n.Attempt > 1 {
@@ -105,7 +105,7 @@ func message(n *client.Notification) string {
 	} else {
 		fmt.Fprintf(&b, "Until: %s\nNext:  nothing, it is over; tandem alarm history %d\n", utc(a.Closed), a.ID)
 	}
-	if a.ID != 0 && a.State == fsm.AlarmOpen.String() {
+	if a.ID != 0 && a.State == alarms.AlarmOpen.String() {
 		fmt.Fprintf(&b, "Take it on: tandem alarm ack %d\n", a.ID)
 	}
 	fmt.Fprintf(&b, "From:  node %s of Tandem cluster %s\n", n.Node, n.Cluster)

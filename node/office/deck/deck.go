@@ -17,7 +17,8 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 	"tandem/node/office/deck/xlsx"
 )
@@ -38,8 +39,8 @@ const (
 // Options supplies information that is not in the file.
 type Options struct {
 	Layout client.DeckLayout
-	Zone   fsm.Zone // used for dates that have no time zone
-	Now    fsm.Time // the current time; if 0, no date counts as a future date
+	Zone   core.Zone // used for dates that have no time zone
+	Now    core.Time // the current time; if 0, no date counts as a future date
 	// Dated means that the operator gives the effective date, so a date in a remark above the header row is not used.
 	Dated bool
 	// CodesOnly means that the file lists prefixes to take out of service and needs no prices.
@@ -49,7 +50,7 @@ type Options struct {
 
 // Row is a rate for a prefix, or the removal of that rate.
 type Row struct {
-	fsm.RateRow
+	rates.RateRow
 	Line  int32 // line number in the file, starting at 1
 	Close bool  // the carrier stops serving the prefix at RateRow.From
 	end   ending
@@ -76,18 +77,18 @@ type Deck struct {
 	Reading  client.DeckReading // how the file was interpreted
 	Total    int                // rows with prices, both valid and invalid
 	Wrong    int
-	Problems []Problem   // up to 1,000 invalid rows, in row order
-	Begins   fsm.Instant // earliest effective date of any row; 0 if a row has no date
+	Problems []Problem    // up to 1,000 invalid rows, in row order
+	Begins   core.Instant // earliest effective date of any row; 0 if a row has no date
 
-	priceColumn string            // title of the price column that Merge compares
-	blocks      []fsm.PackedRates // the rows in the order of the file
+	priceColumn string              // title of the price column that Merge compares
+	blocks      []rates.PackedRates // the rows in the order of the file
 	order       []entry
 }
 
 // entry holds the position of a row in Deck.blocks and the fields of the row that the blocks do not store.
 type entry struct {
 	place, line int32
-	until       fsm.Instant
+	until       core.Instant
 	close       bool
 	end         ending
 }
@@ -163,8 +164,8 @@ type reader struct {
 	known   bool
 	area    string // area of the previous row, shared by adjacent rows
 	codes   []string
-	block   []fsm.RateRow // rows that have not been packed yet
-	entries [][]entry     // per block: copying one growing slice would stall other goroutines
+	block   []rates.RateRow // rows that have not been packed yet
+	entries [][]entry       // per block: copying one growing slice would stall other goroutines
 	rows    int
 	priced  [4]priced // scratch space for the current row
 	current Row
@@ -190,7 +191,7 @@ type written struct{ value, clock, zone string }
 // dated is the text of a date and the time parsed from it.
 type dated struct {
 	written
-	at fsm.Instant
+	at core.Instant
 }
 
 type sampled struct {
@@ -240,7 +241,7 @@ func (r *reader) add(row *Row) {
 		d.Begins = begins
 	}
 	if r.block = append(r.block, row.RateRow); len(r.block) == blockRows {
-		d.blocks, r.block = append(d.blocks, fsm.PackRates(r.block)), r.block[:0]
+		d.blocks, r.block = append(d.blocks, rates.PackRates(r.block)), r.block[:0]
 	}
 }
 
@@ -288,7 +289,7 @@ func clip(s string) string {
 // finish sorts the rows and resolves duplicate or overlapping rows for the same prefix.
 func (r *reader) finish() {
 	d := r.deck
-	d.blocks = append(d.blocks, fsm.PackRates(r.block))
+	d.blocks = append(d.blocks, rates.PackRates(r.block))
 	d.order, r.entries = slices.Concat(r.entries...), nil
 	if d.Total == 0 && d.Wrong == 0 {
 		r.problem(r.head.line+1, none, "", "there are no rates")

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -52,7 +52,7 @@ func TestDecks(t *testing.T) {
 }
 
 // testNow is when the decks come.
-func testNow() fsm.Time { return fsm.Time(time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC).UnixMicro()) }
+func testNow() core.Time { return core.Time(time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC).UnixMicro()) }
 
 func describe(t *testing.T, file, layout string) string {
 	text, err := os.ReadFile(file)
@@ -60,7 +60,7 @@ func describe(t *testing.T, file, layout string) string {
 		t.Fatal(err)
 	}
 	o := Options{}
-	if o.Zone, err = fsm.ParseZone("+01:00"); err != nil {
+	if o.Zone, err = core.ParseZone("+01:00"); err != nil {
 		t.Fatal(err)
 	}
 	if l, err := os.ReadFile(layout); err == nil {
@@ -105,7 +105,7 @@ func show(r *Row) string {
 	if r.Period != "" {
 		text += " at " + r.Period
 	}
-	for name, at := range map[string]fsm.Instant{"from": r.From} {
+	for name, at := range map[string]core.Instant{"from": r.From} {
 		if at != 0 {
 			text += " " + name + " " + time.Unix(int64(at), 0).UTC().Format(time.RFC3339)
 		}

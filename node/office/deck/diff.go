@@ -5,17 +5,17 @@ import (
 	"iter"
 	"slices"
 
-	"tandem/fsm"
+	"tandem/fsm/rates"
 )
 
 // Difference is a prefix whose rates differ between two lists of rates.
 type Difference struct {
 	Prefix   string
-	Old, New []fsm.RateRow // empty if that list has no rate for the prefix
+	Old, New []rates.RateRow // empty if that list has no rate for the prefix
 }
 
 // Differences yields the prefixes whose rates differ between the lists old and now, in order of prefix.
-func Differences(old, now iter.Seq[*fsm.RateRow]) iter.Seq[Difference] {
+func Differences(old, now iter.Seq[*rates.RateRow]) iter.Seq[Difference] {
 	return func(yield func(Difference) bool) {
 		nextOld, stopOld := iter.Pull(groups(old))
 		defer stopOld()

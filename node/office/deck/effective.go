@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -70,7 +70,7 @@ func (r *reader) dates(row *Row, cells []string) (f *failure) {
 
 // date parses the field from or until with instant. It caches the last result, because most rows have the same dates as
 // the previous row.
-func (r *reader) date(f field, w written) (fsm.Instant, *failure) {
+func (r *reader) date(f field, w written) (core.Instant, *failure) {
 	if undated(w.value) {
 		return 0, nil
 	}
@@ -87,7 +87,7 @@ func (r *reader) date(f field, w written) (fsm.Instant, *failure) {
 
 // instant converts the date in column f to a point in time, or returns 0 if the date sets no limit. An end date is
 // inclusive: the rate still applies on that day.
-func (r *reader) instant(f field, w written) (fsm.Instant, error) {
+func (r *reader) instant(f field, w written) (core.Instant, error) {
 	s, err := r.style.stampOf(w.value, w.clock)
 	if err != nil {
 		return 0, err
@@ -116,9 +116,9 @@ func (r *reader) instant(f field, w written) (fsm.Instant, error) {
 	case s.zone == nil && named.err != nil && !chosen(&r.o.Layout, from):
 		return 0, named.err
 	case s.zone != nil || named.zone != nil:
-		return fsm.Instant(s.in(named.zone).Unix()), nil
+		return core.Instant(s.in(named.zone).Unix()), nil
 	}
-	return fsm.InstantOf(r.o.Zone.Time(fsm.Time(s.wall.UnixMicro()))), nil
+	return core.InstantOf(r.o.Zone.Time(core.Time(s.wall.UnixMicro()))), nil
 }
 
 // useAnnounced returns the effective date announced above the heading, or "". The first call records in the import

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // A date that is left out lets a price begin at once. So it is read, or the file is refused.
 func TestBeginnings(t *testing.T) {
 	const plain, titled, dated = "\nCode,Rate\n44,1", "Code,Rate,", "\nCode,Rate,Effective Date\n44,1,2027-01-04"
-	zone, err := fsm.ParseZone("+01:00")
+	zone, err := core.ParseZone("+01:00")
 	if err != nil {
 		t.Fatal(err)
 	}

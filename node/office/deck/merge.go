@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
@@ -34,7 +35,7 @@ const (
 // No row of the deck takes effect before from. A prefix in the deck keeps its existing rates until its first date in
 // the deck, and from then on has only the deck's rates. The rows are returned in chunks that fit in one command each.
 // The rows of a prefix are never split across chunks.
-func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now, from fsm.Instant) (chunks []fsm.PackedRates, out client.Import, lost []string) {
+func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Instant) (chunks []rates.PackedRates, out client.Import, lost []string) {
 	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from), begins: max(now, from, d.Begins), weeks: weeks{}}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
 	m.out.Reading = d.Reading
@@ -51,7 +52,7 @@ func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now, from fsm.Instant
 		default:
 			order = cmp.Compare(have[0].Prefix, d.code(file[0]))
 		}
-		var was []fsm.RateRow
+		var was []rates.RateRow
 		says = says[:0]
 		if order <= 0 {
 			was = have
@@ -76,14 +77,14 @@ func Merge(old iter.Seq[*fsm.RateRow], d *Deck, mode Mode, now, from fsm.Instant
 func (m *merger) pack() {
 	if len(m.rows) > 0 {
 		m.out.Rows += len(m.rows)
-		m.chunks, m.rows = append(m.chunks, fsm.PackRates(m.rows)), m.rows[:0]
+		m.chunks, m.rows = append(m.chunks, rates.PackRates(m.rows)), m.rows[:0]
 	}
 }
 
 // groups yields the rows of each prefix as one slice. The slice is valid only until the next iteration.
-func groups(rows iter.Seq[*fsm.RateRow]) iter.Seq[[]fsm.RateRow] {
-	return func(yield func([]fsm.RateRow) bool) {
-		var group []fsm.RateRow
+func groups(rows iter.Seq[*rates.RateRow]) iter.Seq[[]rates.RateRow] {
+	return func(yield func([]rates.RateRow) bool) {
+		var group []rates.RateRow
 		for r := range rows {
 			if len(group) > 0 && group[0].Prefix != r.Prefix {
 				if !yield(group) {
@@ -102,17 +103,17 @@ func groups(rows iter.Seq[*fsm.RateRow]) iter.Seq[[]fsm.RateRow] {
 type merger struct {
 	column    string
 	mode      Mode
-	now, from fsm.Instant
-	begins    fsm.Instant // when the earliest row of the deck takes effect
+	now, from core.Instant
+	begins    core.Instant // when the earliest row of the deck takes effect
 	weeks     weeks
-	chunks    []fsm.PackedRates
-	rows      []fsm.RateRow // not packed yet
+	chunks    []rates.PackedRates
+	rows      []rates.RateRow // not packed yet
 	out       client.Import
 	lost      []string
 }
 
 // code merges the existing rows of one prefix (was) with its rows in the deck (says).
-func (m *merger) code(was []fsm.RateRow, says []Row) {
+func (m *merger) code(was []rates.RateRow, says []Row) {
 	was = m.shortest(was, math.MaxUint32)
 	start := len(m.rows)
 	switch {
@@ -135,7 +136,7 @@ func (m *merger) code(was []fsm.RateRow, says []Row) {
 // shortest normalizes the sorted rows of a prefix in place so that they can be compared. It drops expired rows, clears
 // effective dates that have passed, and joins consecutive rows with identical terms if they meet at or after since. An
 // earlier boundary is kept, because a rate that is set later may end there.
-func (m *merger) shortest(rows []fsm.RateRow, since fsm.Instant) []fsm.RateRow {
+func (m *merger) shortest(rows []rates.RateRow, since core.Instant) []rates.RateRow {
 	out := rows[:0]
 	for _, r := range rows {
 		if r.Until != 0 && r.Until <= max(m.now, r.From) {
@@ -158,7 +159,7 @@ func (m *merger) shortest(rows []fsm.RateRow, since fsm.Instant) []fsm.RateRow {
 
 // named merges a prefix that is in the deck. It adds the deck's rows and keeps each existing row until the deck's rows
 // replace it.
-func (m *merger) named(was []fsm.RateRow, says []Row) {
+func (m *merger) named(was []rates.RateRow, says []Row) {
 	start, first := len(m.rows), says[0].From
 	for i := range says {
 		first = min(first, says[i].From)
@@ -176,7 +177,7 @@ func (m *merger) named(was []fsm.RateRow, says []Row) {
 		m.rows = append(m.rows, r)
 	}
 	now := m.rows[start:]
-	slices.SortFunc(now, func(a, b fsm.RateRow) int {
+	slices.SortFunc(now, func(a, b rates.RateRow) int {
 		return cmp.Or(cmp.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
 	})
 	now = m.shortest(now, max(first, m.from))
@@ -186,7 +187,7 @@ func (m *merger) named(was []fsm.RateRow, says []Row) {
 	}
 }
 
-func endBy(r fsm.RateRow, latest fsm.Instant) fsm.Instant {
+func endBy(r rates.RateRow, latest core.Instant) core.Instant {
 	return min(cmp.Or(r.Until, latest), latest)
 }
 
@@ -194,8 +195,8 @@ func endBy(r fsm.RateRow, latest fsm.Instant) fsm.Instant {
 // for the same period, the result is their first date. Otherwise, an existing rate for all hours fills the gaps until
 // each of the deck's periods has begun. Any other rate ends when the first overlapping period begins or, if none
 // overlaps, at first, the earliest date in says.
-func (m *merger) takeOver(says []Row, period string, first fsm.Instant) fsm.Instant {
-	last, shared := first, fsm.Instant(math.MaxUint32)
+func (m *merger) takeOver(says []Row, period string, first core.Instant) core.Instant {
+	last, shared := first, core.Instant(math.MaxUint32)
 	for i := range says {
 		if says[i].Period == period {
 			return says[i].From
@@ -216,16 +217,16 @@ func (m *merger) takeOver(says []Row, period string, first fsm.Instant) fsm.Inst
 }
 
 // supersedes reports whether the merge cancels a future price that was scheduled for the prefix.
-func (m *merger) supersedes(was, now []fsm.RateRow) bool {
-	return slices.ContainsFunc(was, func(old fsm.RateRow) bool {
-		return old.From > m.now && !slices.ContainsFunc(now, func(r fsm.RateRow) bool {
+func (m *merger) supersedes(was, now []rates.RateRow) bool {
+	return slices.ContainsFunc(was, func(old rates.RateRow) bool {
+		return old.From > m.now && !slices.ContainsFunc(now, func(r rates.RateRow) bool {
 			return r.Period == old.Period && r.Price == old.Price && r.From <= old.From && (r.Until == 0 || r.Until > old.From)
 		})
 	})
 }
 
 // count adds the outcome for one prefix to the import summary.
-func (m *merger) count(was, now []fsm.RateRow, says []Row) {
+func (m *merger) count(was, now []rates.RateRow, says []Row) {
 	before, after := present(was, m.now), last(now)
 	line := 0
 	if len(says) > 0 {
@@ -257,7 +258,7 @@ func (m *merger) count(was, now []fsm.RateRow, says []Row) {
 
 // present returns the current row of a prefix, preferring the row that covers the most hours. If no row is in effect
 // yet, it returns the first future row.
-func present(rows []fsm.RateRow, now fsm.Instant) *fsm.RateRow {
+func present(rows []rates.RateRow, now core.Instant) *rates.RateRow {
 	for i := range rows {
 		if rows[i].From <= now {
 			return &rows[i]
@@ -270,7 +271,7 @@ func present(rows []fsm.RateRow, now fsm.Instant) *fsm.RateRow {
 }
 
 // last returns the row that covers the most hours once all scheduled changes have taken effect.
-func last(rows []fsm.RateRow) (found *fsm.RateRow) {
+func last(rows []rates.RateRow) (found *rates.RateRow) {
 	for i := range rows {
 		if found == nil || rows[i].Period == found.Period || found.Until != 0 && rows[i].Until == 0 {
 			found = &rows[i]
@@ -281,7 +282,7 @@ func last(rows []fsm.RateRow) (found *fsm.RateRow) {
 
 // move lists a price change in the summary if it is among the largest. It separately lists changes by a factor of ten
 // or more.
-func (m *merger) move(before, after *fsm.RateRow, line int) {
+func (m *merger) move(before, after *rates.RateRow, line int) {
 	p := client.PriceMove{Prefix: after.Prefix, Area: after.Area, Old: before.Price, New: after.Price, Row: line, Column: m.column}
 	if after.From > m.now {
 		p.From = client.Time{Time: time.Unix(int64(after.From), 0).UTC()}

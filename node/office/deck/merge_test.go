@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 )
 
 const before = `prefix,area,price,connect_fee,first,next,minimum,free,from,until,period
@@ -31,7 +32,7 @@ func read(t *testing.T, text string) *Deck {
 	return d
 }
 
-func rowsOf(d *Deck) (rows []*fsm.RateRow) {
+func rowsOf(d *Deck) (rows []*rates.RateRow) {
 	for i := range d.Len() {
 		rows = append(rows, new(d.Row(i).RateRow))
 	}
@@ -81,8 +82,8 @@ func TestMerge(t *testing.T) {
 				}
 				tt.rows = strings.Join(same, "|")
 			}
-			chunks, out, _ := Merge(slices.Values(rowsOf(old)), read(t, tt.deck), tt.mode, fsm.InstantOf(testNow()), 0)
-			var rows []fsm.RateRow
+			chunks, out, _ := Merge(slices.Values(rowsOf(old)), read(t, tt.deck), tt.mode, core.InstantOf(testNow()), 0)
+			var rows []rates.RateRow
 			for _, chunk := range chunks {
 				for i := range chunk.Len() {
 					rows = append(rows, chunk.Row(i))
@@ -106,9 +107,9 @@ func TestMerge(t *testing.T) {
 func TestMergeAgainstDays(t *testing.T) {
 	const codes, days = 3, 30
 	dice := rand.New(rand.NewPCG(1, 2))
-	day := func(d int) fsm.Instant { return fsm.Instant(time.Date(2027, 1, d, 0, 0, 0, 0, time.UTC).Unix()) }
+	day := func(d int) core.Instant { return core.Instant(time.Date(2027, 1, d, 0, 0, 0, 0, time.UTC).Unix()) }
 	for range 50 {
-		var rows []*fsm.RateRow
+		var rows []*rates.RateRow
 		var want [codes][days]billing.Price // 0: closed
 		for now := 1; now < 12; now += 1 + dice.IntN(3) {
 			from, file := max(now, dice.IntN(2)*dice.IntN(25)), "code,rate,effective date,status\n"
@@ -154,7 +155,7 @@ func TestMoves(t *testing.T) {
 	}
 	deck.WriteString("7,1\n")
 	old.WriteString("7,0.1\n")
-	_, out, _ := Merge(slices.Values(rowsOf(read(t, old.String()))), read(t, deck.String()), Replace, fsm.InstantOf(testNow()), 0)
+	_, out, _ := Merge(slices.Values(rowsOf(read(t, old.String()))), read(t, deck.String()), Replace, core.InstantOf(testNow()), 0)
 	if len(out.Moves) != 10 || out.Moves[0].Prefix != "7" || out.Moves[0].Row != 32 || out.Moves[1].Prefix != "39" || len(out.Tenfold) != 1 || out.Raised != 30 {
 		t.Errorf("%+v", out)
 	}
@@ -175,6 +176,6 @@ func BenchmarkMillion(b *testing.B) {
 			b.Fatal(err, d.Len())
 		}
 		b.ReportMetric(time.Since(start).Seconds(), "s/read")
-		Merge(slices.Values(rowsOf(d)), d, Replace, fsm.InstantOf(testNow()), 0)
+		Merge(slices.Values(rowsOf(d)), d, Replace, core.InstantOf(testNow()), 0)
 	}
 }

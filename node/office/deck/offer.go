@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 )
 
 // Markup derives selling prices from buying prices.
@@ -21,7 +22,7 @@ type Markup struct {
 
 // Apply returns the rows with the markup added. It checks all rows first, and returns an error if the markup or a
 // resulting increase is out of range.
-func (m Markup) Apply(rows iter.Seq[*fsm.RateRow]) (iter.Seq[*fsm.RateRow], error) {
+func (m Markup) Apply(rows iter.Seq[*rates.RateRow]) (iter.Seq[*rates.RateRow], error) {
 	if min(m.Percent, m.Fixed, m.Margin) < 0 || max(m.Percent, m.Fixed, m.Margin) > maxPrice || m.Decimals < 0 || m.Decimals > 9 {
 		return nil, fmt.Errorf("a markup is from 0 to %s, and has 0 to 9 decimals", maxPrice)
 	}
@@ -30,8 +31,8 @@ func (m Markup) Apply(rows iter.Seq[*fsm.RateRow]) (iter.Seq[*fsm.RateRow], erro
 			return nil, fmt.Errorf("code %s: %s%% more is too much", r.Prefix, m.Percent)
 		}
 	}
-	return func(yield func(*fsm.RateRow) bool) {
-		var raised fsm.RateRow
+	return func(yield func(*rates.RateRow) bool) {
+		var raised rates.RateRow
 		for r := range rows {
 			if raised, _ = m.raise(*r); !yield(&raised) {
 				return
@@ -40,7 +41,7 @@ func (m Markup) Apply(rows iter.Seq[*fsm.RateRow]) (iter.Seq[*fsm.RateRow], erro
 	}, nil
 }
 
-func (m Markup) raise(r fsm.RateRow) (fsm.RateRow, bool) {
+func (m Markup) raise(r rates.RateRow) (rates.RateRow, bool) {
 	step := billing.Price(1)
 	for range 9 - m.Decimals {
 		step *= 10
@@ -55,7 +56,7 @@ func (m Markup) raise(r fsm.RateRow) (fsm.RateRow, bool) {
 // Offer returns the rows of a rate deck for a customer, starting with the heading. Each row is marked with its change
 // from before, the deck that the customer received last. A change takes effect at since unless its row has a later
 // effective date.
-func Offer(rows iter.Seq[*fsm.RateRow], before *Deck, currency string, since fsm.Instant) iter.Seq[[]any] {
+func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since core.Instant) iter.Seq[[]any] {
 	return func(yield func([]any) bool) {
 		if !yield([]any{
 			"Destination", "Code", "Rate (" + currency + ")", "Connect Fee", "Increment", "Minimum", "Free Seconds", "Period", "Effective Date", "End Date", "Change",
@@ -63,7 +64,7 @@ func Offer(rows iter.Seq[*fsm.RateRow], before *Deck, currency string, since fsm
 			return
 		}
 		old := previousList{deck: before, since: since}
-		var known *fsm.RateRow
+		var known *rates.RateRow
 		for r := range rows {
 			if r.Until != 0 && r.Until <= since {
 				continue
@@ -89,22 +90,22 @@ func Offer(rows iter.Seq[*fsm.RateRow], before *Deck, currency string, since fsm
 	}
 }
 
-func byCodeAndPeriod(a, b *fsm.RateRow) int {
+func byCodeAndPeriod(a, b *rates.RateRow) int {
 	return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(a.Period, b.Period))
 }
 
 // previousList is a cursor in the customer's previous rate deck, which is read in step with the new deck.
 type previousList struct {
 	deck    *Deck
-	since   fsm.Instant
+	since   core.Instant
 	at      int
 	deleted []int // one row index per prefix and period missing from the new deck
 }
 
 // advance moves past the prefix and period of the row to, or to the end if to is nil. It returns the customer's
 // previous rate for that prefix and period, or nil.
-func (l *previousList) advance(to *fsm.RateRow) (known *fsm.RateRow) {
-	var last fsm.RateRow // the row most recently added to deleted
+func (l *previousList) advance(to *rates.RateRow) (known *rates.RateRow) {
+	var last rates.RateRow // the row most recently added to deleted
 	for ; l.at < l.deck.Len(); l.at++ {
 		r, order := l.deck.Row(l.at), -1
 		if to != nil {
@@ -125,7 +126,7 @@ func (l *previousList) advance(to *fsm.RateRow) (known *fsm.RateRow) {
 
 const unchanged = "Unchanged"
 
-func changeOf(old, r *fsm.RateRow) string {
+func changeOf(old, r *rates.RateRow) string {
 	switch {
 	case old == nil:
 		return "New"
@@ -139,8 +140,8 @@ func changeOf(old, r *fsm.RateRow) string {
 	return unchanged
 }
 
-func offerCells(r *fsm.RateRow, from fsm.Instant, change string) []any {
-	date := func(i fsm.Instant) string {
+func offerCells(r *rates.RateRow, from core.Instant, change string) []any {
+	date := func(i core.Instant) string {
 		if i == 0 {
 			return ""
 		}

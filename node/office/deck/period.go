@@ -3,17 +3,18 @@ package deck
 import (
 	"slices"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
 )
 
 // weeks caches the minutes of the week that each period covers, keyed by the period's text. The result is nil for a
 // named period that only a calendar defines, and for new periods once the cache has maxWeeks entries.
-type weeks map[string]*fsm.Week
+type weeks map[string]*core.Week
 
 // maxWeeks limits the number of periods that one merge parses.
 const maxWeeks = 1000
 
-func (w weeks) of(period string) *fsm.Week {
+func (w weeks) of(period string) *core.Week {
 	week, known := w[period]
 	if known || len(w) == maxWeeks {
 		return week
@@ -22,7 +23,7 @@ func (w weeks) of(period string) *fsm.Week {
 	if period == "" {
 		text = "mon-sun"
 	}
-	if hours, err := fsm.ParseHours(text); err == nil {
+	if hours, err := core.ParseHours(text); err == nil {
 		week = new(hours.Week())
 	}
 	w[period] = week
@@ -62,7 +63,7 @@ func (w weeks) cover(some, others []string) bool {
 	return true
 }
 
-func (w weeks) union(periods []string) (all fsm.Week, known bool) {
+func (w weeks) union(periods []string) (all core.Week, known bool) {
 	for _, period := range periods {
 		week := w.of(period)
 		if week == nil {
@@ -81,12 +82,12 @@ func containsAll(list, wanted []string) bool {
 
 // losesHours reports whether a prefix with rates by period has no rate for some hours that had a rate before the merge.
 // It checks the current time and the end dates of the new rows.
-func (m *merger) losesHours(was, now []fsm.RateRow) bool {
-	byPeriod := func(r fsm.RateRow) bool { return r.Period != "" }
+func (m *merger) losesHours(was, now []rates.RateRow) bool {
+	byPeriod := func(r rates.RateRow) bool { return r.Period != "" }
 	if !slices.ContainsFunc(was, byPeriod) && !slices.ContainsFunc(now, byPeriod) {
 		return false
 	}
-	var ends []fsm.Instant
+	var ends []core.Instant
 	for i := range now {
 		if now[i].Until > m.now {
 			ends = append(ends, now[i].Until)
@@ -94,7 +95,7 @@ func (m *merger) losesHours(was, now []fsm.RateRow) bool {
 	}
 	slices.Sort(ends)
 	ends = slices.Compact(ends)
-	return slices.ContainsFunc(append(ends[max(0, len(ends)-maxEnds):], m.now), func(at fsm.Instant) bool {
+	return slices.ContainsFunc(append(ends[max(0, len(ends)-maxEnds):], m.now), func(at core.Instant) bool {
 		return !m.weeks.cover(periodsAt(now, at), periodsAt(was, at))
 	})
 }
@@ -103,7 +104,7 @@ func (m *merger) losesHours(was, now []fsm.RateRow) bool {
 const maxEnds = 4
 
 // periodsAt returns the periods of the rows that are in effect at the given time.
-func periodsAt(rows []fsm.RateRow, at fsm.Instant) (periods []string) {
+func periodsAt(rows []rates.RateRow, at core.Instant) (periods []string) {
 	for i := range rows {
 		if r := &rows[i]; r.From <= at && (r.Until == 0 || r.Until > at) {
 			periods = append(periods, r.Period)

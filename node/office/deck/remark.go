@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 var (
@@ -127,7 +127,7 @@ func (r *reader) hasDateToCome(remark string, labelled bool) bool {
 			if !ok {
 				continue
 			}
-			if fsm.Time(day.UnixMicro()) > r.o.Now && day.Year() <= LastYear && !notBeginning.MatchString(strings.Join(words[:i], " ")) {
+			if core.Time(day.UnixMicro()) > r.o.Now && day.Year() <= LastYear && !notBeginning.MatchString(strings.Join(words[:i], " ")) {
 				return true
 			}
 			i += n - 1
@@ -148,7 +148,7 @@ func (r *reader) meantDay(text string, serial bool) (meant time.Time, ok bool) {
 	for _, order := range [...]string{"dmy", "mdy"} {
 		s := style{dates: cmp.Or(r.style.dates, order), sheet: serial && r.style.sheet}
 		day, err := s.dayOf(text)
-		switch age := r.o.Now.Sub(fsm.Time(day.UnixMicro())); {
+		switch age := r.o.Now.Sub(core.Time(day.UnixMicro())); {
 		case err != nil:
 		case day.Year() >= firstYear && day.Year() <= LastYear && age >= 0 && age < recent:
 			return day, true

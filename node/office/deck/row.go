@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/core"
 )
 
 // failure describes an invalid cell.
@@ -240,7 +240,7 @@ func (r *reader) hours(row *Row, cells []string) *failure {
 	text := h.at(cells, period)
 	if text != "" {
 		row.Period = strings.Clone(text)
-		if h, err := fsm.ParseHours(text); err == nil {
+		if h, err := core.ParseHours(text); err == nil {
 			row.Period = h.String()
 		}
 		return nil
@@ -252,7 +252,7 @@ func (r *reader) hours(row *Row, cells []string) *failure {
 	if text == "" {
 		return nil
 	}
-	parsed, err := fsm.ParseHours(text)
+	parsed, err := core.ParseHours(text)
 	if err != nil {
 		return &failure{days, text, err}
 	}

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 	"tandem/node/office/deck"
@@ -43,20 +44,20 @@ var ErrTooMany = fmt.Errorf("we have more than %d calls in the period", deck.Max
 
 // Ours returns our records of the answered calls that a carrier carried in the period of the rules, widened by the time
 // tolerance. Amendments are applied. It returns ErrTooMany if there are more than deck.MaxCalls calls.
-func Ours(ctx context.Context, store *cdr.Store, serials fsm.Serials, vendor string, rules Rules) (*List, error) {
-	from, to := fsm.Time(rules.From*1000).Add(-rules.Time), fsm.Time(rules.To*1000).Add(rules.Time)
-	calls, amended := new(List), map[uint64]fsm.CDR{}
-	err := eachRecord(ctx, store, cdr.Query{Account: vendor, Answered: true, From: from, To: to.Add(longestCall)}, func(r *fsm.CDR) error {
+func Ours(ctx context.Context, store *cdr.Store, serials core.Serials, vendor string, rules Rules) (*List, error) {
+	from, to := core.Time(rules.From*1000).Add(-rules.Time), core.Time(rules.To*1000).Add(rules.Time)
+	callList, amended := new(List), map[uint64]calls.CDR{}
+	err := eachRecord(ctx, store, cdr.Query{Account: vendor, Answered: true, From: from, To: to.Add(longestCall)}, func(r *calls.CDR) error {
 		switch {
 		case r.Vendor != vendor || r.Started > to:
 		case r.Amends != 0:
 			if first := serials.CDR(r.Amends); r.Seq > amended[first].Seq {
 				amended[first] = *r
 			}
-		case calls.Len() == deck.MaxCalls:
+		case callList.Len() == deck.MaxCalls:
 			return ErrTooMany
 		default:
-			calls.Add(Call{
+			callList.Add(Call{
 				Number: serials.CDR(r.Seq), CallID: r.SIPCallIDB, Caller: r.SentCaller, Callee: strings.TrimPrefix(r.SentCallee, rules.Prefix),
 				Started: r.Started.Std().UnixMilli(), Answered: r.Answered.Std().UnixMilli(),
 				Duration: r.Duration, Billed: r.CostRate.Billed(r.Duration), Cost: r.Cost,
@@ -64,17 +65,17 @@ func Ours(ctx context.Context, store *cdr.Store, serials fsm.Serials, vendor str
 		}
 		return nil
 	})
-	for i := range calls.count {
-		c := calls.record(i)
+	for i := range callList.count {
+		c := callList.record(i)
 		if r, ok := amended[c.number]; ok {
 			c.number, c.cost = serials.CDR(r.Seq), r.Cost
 			c.duration, c.billed = uint32(r.Duration.Milliseconds()), uint32(r.CostRate.Billed(r.Duration).Milliseconds())
 		}
 	}
-	return calls, err
+	return callList, err
 }
 
-func eachRecord(ctx context.Context, store *cdr.Store, q cdr.Query, visit func(*fsm.CDR) error) error {
+func eachRecord(ctx context.Context, store *cdr.Store, q cdr.Query, visit func(*calls.CDR) error) error {
 	for q.Limit = cdr.MaxLimit; ; {
 		page, err := store.Search(ctx, q)
 		for i := 0; i < len(page.CDRs) && err == nil; i++ {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
 
@@ -17,11 +19,11 @@ func TestOursCountsTheLastAmendment(t *testing.T) {
 	var running sync.WaitGroup
 	running.Go(func() { _ = store.Run(t.Context()) }) // the search reports its errors
 	t.Cleanup(running.Wait)
-	const at = fsm.Time(18e14)
-	record := func(seq, amends uint64, vendor string, talk time.Duration) fsm.CDR {
-		return fsm.CDR{Seq: seq, Amends: amends, Vendor: vendor, SentCallee: "7749", Started: at, Answered: at, Ended: at.Add(talk), Duration: talk}
+	const at = core.Time(18e14)
+	record := func(seq, amends uint64, vendor string, talk time.Duration) calls.CDR {
+		return calls.CDR{Seq: seq, Amends: amends, Vendor: vendor, SentCallee: "7749", Started: at, Answered: at, Ended: at.Add(talk), Duration: talk}
 	}
-	if err := store.Append(&fsm.Applied{Index: 1, CDRs: []fsm.CDR{
+	if err := store.Append(&fsm.Applied{Index: 1, CDRs: []calls.CDR{
 		record(1, 0, "telco", time.Hour), record(2, 1, "telco", time.Minute), record(3, 0, "other", time.Hour), record(4, 1, "telco", time.Second),
 	}}); err != nil {
 		t.Fatal(err)

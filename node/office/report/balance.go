@@ -9,13 +9,16 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/table"
 	"tandem/node/data/stats"
 )
 
 // book identifies a ledger account in one currency.
 type book struct{ name, currency string }
 
-func bookOf(a *fsm.Account) book { return book{a.Type.String() + ":" + a.ID, a.Currency} }
+func bookOf(a *ledger.Account) book { return book{a.Type.String() + ":" + a.ID, a.Currency} }
 
 // turnover holds the closing balance of a book and its movements during the period.
 type turnover struct {
@@ -32,9 +35,9 @@ func (t *turnover) opening() billing.Amount {
 }
 
 // ledger maps books to their turnover.
-type ledger map[book]*turnover
+type turnovers map[book]*turnover
 
-func (l ledger) at(b book) *turnover {
+func (l turnovers) at(b book) *turnover {
 	if l[b] == nil {
 		l[b] = &turnover{gained: map[string]billing.Amount{}}
 	}
@@ -43,15 +46,15 @@ func (l ledger) at(b book) *turnover {
 
 // readLedger returns the turnover of the selected account, or of all accounts if none is selected. Old transfers
 // expire, so balances are computed backwards from the current balances, which are all read at the same log index.
-func (j *job) readLedger(ctx context.Context) (ledger, error) {
-	l, q := ledger{}, stats.Query{From: j.start(), By: stats.Movement, Where: stats.Book, EveryName: j.Account == "", Name: bookOf(&j.account).name}
+func (j *job) readLedger(ctx context.Context) (turnovers, error) {
+	l, q := turnovers{}, stats.Query{From: j.start(), By: stats.Movement, Where: stats.Book, EveryName: j.Account == "", Name: bookOf(&j.account).name}
 	j.State.View(func(s *fsm.State) {
 		q.To, q.Last = s.At()+1, s.Counts().Transfers
-		if a, ok := s.Account(j.Account); ok {
+		if a, ok := s.Ledger.Account(j.Account); ok {
 			l.at(bookOf(&a)).closing = a.Balance.Funds
 		}
 		for after := ""; q.EveryName && len(l) <= maxRows; {
-			page := s.Accounts(after, fsm.MaxPage)
+			page := s.Ledger.Accounts(after, table.MaxPage)
 			if len(page) == 0 {
 				break
 			}
@@ -66,7 +69,7 @@ func (j *job) readLedger(ctx context.Context) (ledger, error) {
 	if j.Stats.Backlog(0, q.Last) > 0 {
 		return nil, ErrIncomplete
 	}
-	q.Cuts = []fsm.Time{j.end()}
+	q.Cuts = []core.Time{j.end()}
 	err := j.Stats.Each(ctx, q, func(k stats.Key, t *stats.Totals) {
 		const isoCode = 3 // length of a currency code; package seconds use longer unit names
 		if len(k.Currency) != isoCode || len(l) > maxRows {
@@ -86,7 +89,7 @@ func (j *job) readLedger(ctx context.Context) (ledger, error) {
 
 // end returns the time up to which sums are taken. If the period is not over yet, this is the job's current time, so
 // that all tables cover the same span.
-func (j *job) end() fsm.Time { return min(logTime(j.to), j.now+1) }
+func (j *job) end() core.Time { return min(logTime(j.to), j.now+1) }
 
 // balance adds two tables of account balances to the report, one for customers and one for carriers.
 func (j *job) balance(ctx context.Context) error {
@@ -94,7 +97,7 @@ func (j *job) balance(ctx context.Context) error {
 	books := slices.SortedFunc(maps.Keys(l), func(a, b book) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency)) })
 	for _, side := range []struct{ prefix, title string }{{"client:", "Customers"}, {"vendor:", "Carriers"}} {
 		t := newTable(strings.ToLower(side.title), side.title, 2, "Account", "Currency", "Opening", "Payments", "Calls", "Other", "Tax", "Closing")
-		totals := ledger{}
+		totals := turnovers{}
 		for _, b := range books {
 			if account, ok := strings.CutPrefix(b.name, side.prefix); ok && (l[b].closing != 0 || len(l[b].gained) > 0) {
 				t.Rows = append(t.Rows, l[b].cells(account, b.currency))

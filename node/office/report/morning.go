@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
 )
 
 // maxAlarms is the maximum number of alarms in a morning report. If there are more, the newest are omitted.
@@ -38,20 +40,20 @@ func (j *job) morning(ctx context.Context) error {
 
 // alarms adds a table of the alarms that were open at any time during the period.
 func (j *job) alarms() {
-	var found []fsm.AlarmEvent // At is the time the alarm closed, or 0 if it is still open
+	var found []alarms.AlarmEvent // At is the time the alarm closed, or 0 if it is still open
 	j.State.View(func(s *fsm.State) {
-		found = s.AlarmEvents(0, math.MaxInt, func(e *fsm.AlarmEvent) bool { return e.Change == fsm.ChangeClosed && e.At >= logTime(j.from) })
-		for _, a := range s.Alarms() {
-			found = append(found, fsm.AlarmEvent{Alarm: a})
+		found = s.Alarms.AlarmEvents(0, math.MaxInt, func(e *alarms.AlarmEvent) bool { return e.Change == alarms.ChangeClosed && e.At >= logTime(j.from) })
+		for _, a := range s.Alarms.List() {
+			found = append(found, alarms.AlarmEvent{Alarm: a})
 		}
 	})
-	found = slices.DeleteFunc(found, func(e fsm.AlarmEvent) bool { return e.Alarm.Opened >= logTime(j.to) })
-	slices.SortFunc(found, func(a, b fsm.AlarmEvent) int { return int(a.Alarm.ID) - int(b.Alarm.ID) })
+	found = slices.DeleteFunc(found, func(e alarms.AlarmEvent) bool { return e.Alarm.Opened >= logTime(j.to) })
+	slices.SortFunc(found, func(a, b alarms.AlarmEvent) int { return int(a.Alarm.ID) - int(b.Alarm.ID) })
 	if len(found) > maxAlarms {
 		j.note(fmt.Sprintf("There were %d more alarms.", len(found)-maxAlarms))
 		found = found[:maxAlarms]
 	}
-	clock := func(t fsm.Time) string {
+	clock := func(t core.Time) string {
 		if t == 0 {
 			return ""
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 	_ "time/tzdata" // a node knows all time zones, whatever its machine has
 
-	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -20,16 +20,16 @@ const (
 // period is the half-open interval [from, to), in the time zone of a report.
 type period struct{ from, to time.Time }
 
-func logTime(t time.Time) fsm.Time { return fsm.Time(t.UnixMicro()) }
+func logTime(t time.Time) core.Time { return core.Time(t.UnixMicro()) }
 
-func startOfDay(n int32) fsm.Time { return fsm.Time(0).Add(time.Duration(n) * day) }
+func startOfDay(n int32) core.Time { return core.Time(0).Add(time.Duration(n) * day) }
 
 // LoadZone returns the time zone with a name such as "Europe/Berlin" or an offset such as "+05:30".
 func LoadZone(name string) (*time.Location, error) {
 	if zone, err := time.LoadLocation(name); err == nil && name != "Local" {
 		return zone, nil
 	}
-	if zone, err := fsm.ParseZone(name); err == nil && zone.Name == name {
+	if zone, err := core.ParseZone(name); err == nil && zone.Name == name {
 		return time.FixedZone(name, int(zone.Offset.Seconds())), nil
 	}
 	return nil, errors.New("is no time zone such as Europe/Berlin or +05:30")
@@ -37,7 +37,7 @@ func LoadZone(name string) (*time.Location, error) {
 
 // Location converts a time zone of the replicated state. If LoadZone does not know the zone, Location returns a fixed
 // zone with the offset in effect at now.
-func Location(z fsm.Zone, now fsm.Time) *time.Location {
+func Location(z core.Zone, now core.Time) *time.Location {
 	if zone, err := LoadZone(z.Name); err == nil {
 		return zone
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -40,7 +41,7 @@ func TestPeriods(t *testing.T) {
 
 // The state machine has lists of its own, since it must not change with this package.
 func TestSettingsNameWhatThereIs(t *testing.T) {
-	schedule := fsm.SubjectReportSchedule.Entity().Fields()
+	schedule := fsm.EntityOf(core.SubjectReportSchedule).Fields()
 	for _, name := range schedule.Named("report").Values {
 		if kindNamed(name).make == nil {
 			t.Errorf("no report %q", name)
@@ -51,7 +52,7 @@ func TestSettingsNameWhatThereIs(t *testing.T) {
 			t.Errorf("no rows by %q", by)
 		}
 	}
-	for _, code := range fsm.SubjectAccount.Entity().Fields().Named("language").Values {
+	for _, code := range fsm.EntityOf(core.SubjectAccount).Fields().Named("language").Values {
 		if languageOf(code).code != code {
 			t.Errorf("no language %q", code)
 		}

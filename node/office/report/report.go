@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 )
@@ -57,9 +59,9 @@ type job struct {
 	client.ReportQuery
 	period
 	kind    kind
-	account fsm.Account // the account selected by the query's Account or Agent
-	now     fsm.Time
-	kept    fsm.Time // records before this time have expired
+	account ledger.Account // the account selected by the query's Account or Agent
+	now     core.Time
+	kept    core.Time // records before this time have expired
 	counts  fsm.Counts
 	base    string // the system's base currency
 	out     *client.Report
@@ -106,13 +108,13 @@ func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 	}
 	j.out = &client.Report{Title: j.kind.Title, Language: "en"}
 	var zone *time.Location
-	var system fsm.Zone
+	var system core.Zone
 	m.State.View(func(s *fsm.State) {
-		firstDay, _ := s.Horizon()
+		firstDay, _ := s.Ledger.Horizon()
 		j.now, j.kept, j.counts = s.At(), startOfDay(firstDay), s.Counts()
 		j.base, system = s.Params().BaseCurrency, s.Params().Zone
-		j.account, _ = s.Account(cmp.Or(q.Agent, q.Account))
-		l := s.LetterheadFor(&j.account)
+		j.account, _ = s.Ledger.Account(cmp.Or(q.Agent, q.Account))
+		l := s.Exports.LetterheadFor(&j.account)
 		j.out.Issuer = client.Party{Name: l.Name, Address: lines(l.Address), Footer: l.Footer, Logo: l.Logo}
 	})
 	if err := j.check(); err != nil {
@@ -143,7 +145,7 @@ func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 
 // start returns the time from which sums are taken. It is never before the account's creation, because older records
 // belong to an earlier account with the same ID.
-func (j *job) start() fsm.Time { return max(logTime(j.from), j.account.Created) }
+func (j *job) start() core.Time { return max(logTime(j.from), j.account.Created) }
 
 // selections returns the call filters that are set in the query, as labelled facts.
 func (j *job) selections() []client.ReportFact {
@@ -169,7 +171,7 @@ func (j *job) check() error {
 		return &QueryError{"account", "", "is required for a statement"}
 	case j.Account+j.Agent != j.account.ID:
 		return &QueryError{strings.ToLower(selected[0].Label), selected[0].Value, "is not there"}
-	case k.Name == "bill" && j.account.Type == fsm.Vendor, k.Name == "settlement" && j.account.Type == fsm.Client:
+	case k.Name == "bill" && j.account.Type == ledger.Vendor, k.Name == "settlement" && j.account.Type == ledger.Client:
 		return &QueryError{"account", j.Account, "is of the other type: customers have a bill, carriers a settlement"}
 	case j.Agent != "" && !slices.Contains([]string{"", "customer", "destination", "day"}, j.By):
 		return &QueryError{"by", j.By, "is not possible for an agent: want customer, destination or day"}

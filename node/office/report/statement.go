@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"tandem/billing"
-	"tandem/fsm"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 )
@@ -94,7 +94,7 @@ func (j *job) payments(ctx context.Context, words language) error {
 // example at the maximum balance. In that case an "Adjustments" row shows the difference.
 func (j *job) calls(ctx context.Context, of *turnover, words language) error {
 	b, net, tax, sign := bill(), stats.Charge, stats.Tax, billing.Amount(-1)
-	if j.account.Type == fsm.Vendor {
+	if j.account.Type == ledger.Vendor {
 		b, net, tax, sign = settlement(), stats.Cost, stats.CostTax, 1
 	}
 	b.key, b.title, b.by = "calls", "Calls by destination", "destination"

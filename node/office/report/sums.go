@@ -8,6 +8,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/ledger"
 	"tandem/node/data/stats"
 )
 
@@ -89,7 +90,7 @@ func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Qu
 	switch {
 	case j.Agent != "":
 		q.Where = stats.Agent
-	case j.account.Type == fsm.Vendor:
+	case j.account.Type == ledger.Vendor:
 		q.Where = stats.Carrier
 	case j.Account != "":
 		branch := q
@@ -165,8 +166,8 @@ func (j *job) convert(foreign map[int32]sheet, rows sheet) {
 			var revenue, cost billing.Amount
 			sold, bought := g, g
 			j.State.View(func(s *fsm.State) {
-				revenue, sold.currency = s.InBase(billing.Amount(part.revenue), g.currency, closing)
-				cost, bought.currency = s.InBase(billing.Amount(part.cost), g.currency, closing)
+				revenue, sold.currency = s.Rates.InBase(billing.Amount(part.revenue), g.currency, closing)
+				cost, bought.currency = s.Rates.InBase(billing.Amount(part.cost), g.currency, closing)
 			})
 			rows.at(sold).of.Add(&part.of)
 			rows.at(sold).revenue += int64(revenue)

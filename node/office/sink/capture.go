@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/data/trace"
 	"tandem/node/office/sink/hep"
 )
@@ -21,7 +24,7 @@ const (
 type capture struct {
 	*hep.Exporter
 	sink    string
-	node    fsm.NodeID
+	node    core.NodeID
 	invalid error // set if the sink's settings are unusable
 	failure atomic.Pointer[failure]
 }
@@ -31,7 +34,7 @@ type failure struct {
 	at   time.Time
 }
 
-func newCapture(cfg *Config, k *fsm.Sink) *capture {
+func newCapture(cfg *Config, k *exports.Sink) *capture {
 	t, err := cfg.targetOf(k)
 	exporter := hep.New(hep.Config{URL: t.URL, Password: t.Password, Node: string(cfg.ID), Dialer: t.Dialer, Correlate: cfg.callerLeg})
 	return &capture{Exporter: exporter, sink: k.ID, node: cfg.ID, invalid: err}
@@ -40,9 +43,9 @@ func newCapture(cfg *Config, k *fsm.Sink) *capture {
 // callerLeg returns the Call-ID of the caller's leg, given the Call-ID of a leg towards a gateway. It returns "" if the
 // call is unknown.
 func (c *Config) callerLeg(sipCallID string) string {
-	var call fsm.Call
+	var call calls.Call
 	if id, ok := c.CallOf(sipCallID); ok {
-		c.Node.View(func(s *fsm.State) { call, _ = s.Call(id) })
+		c.Node.View(func(s *fsm.State) { call, _ = s.Calls.Call(id) })
 	}
 	return call.SIPCallID
 }

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/data/cdr"
 	"tandem/node/office/sink/target"
 )
@@ -29,7 +32,7 @@ type cdrStream struct {
 
 // deliver sends the next batch of CDRs. It opens the target even if no CDRs are waiting, so that wrong settings are
 // reported at once.
-func (s *cdrStream) deliver(ctx context.Context, k *fsm.Sink, attempt int) (step, error) {
+func (s *cdrStream) deliver(ctx context.Context, k *exports.Sink, attempt int) (step, error) {
 	if s.target == nil {
 		config, err := s.cfg.targetOf(k)
 		if err != nil {
@@ -41,8 +44,8 @@ func (s *cdrStream) deliver(ctx context.Context, k *fsm.Sink, attempt int) (step
 	}
 	now, cursor := s.cfg.Node.LogTime(), k.Progress.Cursor
 	var last uint64
-	var serials fsm.Serials
-	s.cfg.Node.View(func(st *fsm.State) { last, serials = cursor+st.SinkBacklog(k), st.Serials() })
+	var serials core.Serials
+	s.cfg.Node.View(func(st *fsm.State) { last, serials = cursor+st.Exports.SinkBacklog(k), st.Serials() })
 	rows, err := s.read(ctx, cdr.Span{First: cursor + 1, Last: min(last, cursor+uint64(target.BatchSize(k.Type)))})
 	if err != nil {
 		return step{}, err
@@ -61,7 +64,7 @@ func (s *cdrStream) deliver(ctx context.Context, k *fsm.Sink, attempt int) (step
 
 // read returns the consecutive CDRs at the start of a span, stopping at the first CDR that this node lacks. It returns
 // an error if the span's first CDR is still missing after one retry.
-func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]fsm.CDR, error) {
+func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]calls.CDR, error) {
 	if span.First > span.Last {
 		return nil, nil
 	}
@@ -69,7 +72,7 @@ func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]fsm.CDR, error) 
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(rows, func(a, b fsm.CDR) int { return cmp.Compare(a.Seq, b.Seq) }) // the sequence ranges of days overlap around midnight
+	slices.SortFunc(rows, func(a, b calls.CDR) int { return cmp.Compare(a.Seq, b.Seq) }) // the sequence ranges of days overlap around midnight
 	n := 0
 	for n < len(rows) && rows[n].Seq == span.First+uint64(n) {
 		n++
@@ -92,23 +95,23 @@ func (s *cdrStream) close() {
 }
 
 // selects reports whether a CDR passes a sink's filters.
-func selects(k *fsm.Sink, r *fsm.CDR) bool {
+func selects(k *exports.Sink, r *calls.CDR) bool {
 	switch {
 	case len(k.Accounts) > 0 && !slices.ContainsFunc(k.Accounts, r.Involves):
 		return false
-	case k.Type == fsm.SinkOTLP:
-		return r.Amends == 0 && r.Mode != fsm.ModeExternal && (failed(r) || silence(r) >= cmp.Or(k.Slow, defaultSlow))
+	case k.Type == exports.SinkOTLP:
+		return r.Amends == 0 && r.Mode != calls.ModeExternal && (failed(r) || silence(r) >= cmp.Or(k.Slow, defaultSlow))
 	}
 	return !k.Answered || r.Answered != 0
 }
 
 // failed reports whether a call ended for a reason other than a person's action or an agreed limit.
-func failed(r *fsm.CDR) bool {
-	return !slices.Contains([]fsm.EndReason{fsm.EndNormal, fsm.EndCanceled, fsm.EndBusy, fsm.EndNoAnswer, fsm.EndCredit, fsm.EndLimit, fsm.EndOperator}, r.Reason)
+func failed(r *calls.CDR) bool {
+	return !slices.Contains([]core.EndReason{core.EndNormal, core.EndCanceled, core.EndBusy, core.EndNoAnswer, core.EndCredit, core.EndLimit, core.EndOperator}, r.Reason)
 }
 
 // silence returns the post-dial delay of a call. If the call neither rang nor was answered, it returns the time until
 // the call ended.
-func silence(r *fsm.CDR) time.Duration {
+func silence(r *calls.CDR) time.Duration {
 	return cmp.Or(r.Ringing, r.Answered, r.Ended).Sub(r.Started)
 }

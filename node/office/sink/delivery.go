@@ -8,7 +8,8 @@ import (
 	"unicode"
 
 	"tandem/cluster"
-	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 // stream delivers either CDRs or events to a target.
 type stream interface {
 	// deliver sends one batch, starting after the sink's cursor.
-	deliver(ctx context.Context, k *fsm.Sink, attempt int) (step, error)
+	deliver(ctx context.Context, k *exports.Sink, attempt int) (step, error)
 	// close closes the connection. The next call to deliver opens a new connection.
 	close()
 }
@@ -40,7 +41,7 @@ type step struct {
 // delivery sends the batches of one sink and advances its cursor.
 type delivery struct {
 	cfg    *Config
-	sink   fsm.Sink // its Progress is the last committed progress
+	sink   exports.Sink // its Progress is the last committed progress
 	stream stream
 	every  time.Duration
 }
@@ -54,7 +55,7 @@ func (d *delivery) run(ctx context.Context) {
 		done, err := d.stream.deliver(limited, &d.sink, attempt)
 		cancel()
 		p, pause := &d.sink.Progress, d.every
-		report := fsm.AdvanceSink{Sink: d.sink.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor}
+		report := exports.AdvanceSink{Sink: d.sink.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor}
 		var changed bool
 		if err != nil {
 			d.stream.close()
@@ -80,13 +81,13 @@ func (d *delivery) run(ctx context.Context) {
 
 // commit proposes a progress report and reports whether the state machine accepted it. It retries until there is a
 // leader, because giving up would mean sending the batch again.
-func (d *delivery) commit(ctx context.Context, report *fsm.AdvanceSink) bool {
+func (d *delivery) commit(ctx context.Context, report *exports.AdvanceSink) bool {
 	for ok := ctx.Err() == nil; ok; ok = sleep(ctx, firstRetry) {
 		if r, err := d.cfg.Node.Propose(ctx, cluster.PriorityStart, "", report); err == nil {
 			if report.Error != "" {
 				d.cfg.Logger.Warn("sink fails", "sink", report.Sink, "err", report.Error)
 			}
-			return r.Code == fsm.OK
+			return r.Code == core.OK
 		}
 	}
 	return false
@@ -94,7 +95,7 @@ func (d *delivery) commit(ctx context.Context, report *fsm.AdvanceSink) bool {
 
 // errorText formats an error as one short, printable line that starts with the node's ID. The text of the error may
 // come from another system.
-func errorText(node fsm.NodeID, err error) string {
+func errorText(node core.NodeID, err error) string {
 	words := strings.FieldsFunc(strings.ToValidUTF8(err.Error(), "?"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	return fmt.Sprintf("%.*s", maxErrorText, string(node)+": "+strings.Join(words, " "))
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/fsm"
+	"tandem/fsm/exports"
 	"tandem/node/client"
 	"tandem/node/data/events"
 	"tandem/node/notify/webhook"
@@ -22,7 +22,7 @@ const (
 // eventStream posts the node's events as {"events": [...]}.
 type eventStream struct{ cfg *Config }
 
-func (s eventStream) deliver(ctx context.Context, k *fsm.Sink, attempt int) (step, error) {
+func (s eventStream) deliver(ctx context.Context, k *exports.Sink, attempt int) (step, error) {
 	end := s.cfg.Events.End()
 	after := events.Position{Generation: end.Generation, Index: k.Progress.Cursor}
 	list, next := s.cfg.Events.Read(after, events.Filter{Topics: k.Topics, Accounts: k.Accounts})

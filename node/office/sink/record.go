@@ -4,13 +4,14 @@ import (
 	"encoding/hex"
 	"net/netip"
 
-	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/office/sink/target"
 )
 
 // recordOf converts a CDR to the form that targets receive. It numbers the CDR as the API does, so that IDs stay unique
 // across a restore (RULES.md, rule 19).
-func recordOf(r *fsm.CDR, serials fsm.Serials) target.Record {
+func recordOf(r *calls.CDR, serials core.Serials) target.Record {
 	out := target.Record{
 		ID: serials.CDR(r.Seq), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(),
 		Account: r.Account, Vendor: r.Vendor, Ingress: r.Ingress, Egress: r.Egress, SourceIP: ipOf(r.Source), EgressIP: ipOf(r.EgressAddr),
@@ -22,7 +23,7 @@ func recordOf(r *fsm.CDR, serials fsm.Serials) target.Record {
 		Codec: r.Codec, PacketsA: r.MediaA.Packets, LostA: r.MediaA.Lost, PacketsB: r.MediaB.Packets, LostB: r.MediaB.Lost,
 		SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB, Node: string(r.Node), Failed: failed(r), Detail: r.Detail,
 	}
-	if r.Call != (fsm.CallID{}) {
+	if r.Call != (core.CallID{}) {
 		out.Call = hex.EncodeToString(r.Call[:])
 	}
 	if r.Answered != 0 {
@@ -43,7 +44,7 @@ func recordOf(r *fsm.CDR, serials fsm.Serials) target.Record {
 }
 
 // ipOf returns an address without its port.
-func ipOf(a fsm.Addr) string {
+func ipOf(a core.Addr) string {
 	if a.IsZero() {
 		return ""
 	}

@@ -15,6 +15,11 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/node/data/cdr"
 	"tandem/node/notify/alarm"
 )
@@ -42,8 +47,8 @@ func inWorld(t *testing.T, story func(*testing.T, *world)) {
 		for _, run := range []func(context.Context) error{store.Run, w.Run} {
 			parts.Go(func() { w.check(run(t.Context())) })
 		}
-		w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-		w.apply(&fsm.Put{Record: &fsm.Sink{ID: "s", Type: fsm.SinkFile, Node: "n1", Format: "jsonl"}})
+		w.apply(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+		w.apply(&fsm.Put{Record: &exports.Sink{ID: "s", Type: exports.SinkFile, Node: "n1", Format: "jsonl"}})
 		story(t, w)
 	})
 }
@@ -54,8 +59,8 @@ func (w *world) check(err error) {
 	}
 }
 
-func (w *world) Serving() bool     { return true }
-func (w *world) LogTime() fsm.Time { return fsm.Time(time.Now().UnixMicro()) }
+func (w *world) Serving() bool      { return true }
+func (w *world) LogTime() core.Time { return core.Time(time.Now().UnixMicro()) }
 
 func (w *world) View(f func(*fsm.State)) {
 	w.mu.Lock()
@@ -63,7 +68,7 @@ func (w *world) View(f func(*fsm.State)) {
 	f(w.state)
 }
 
-func (w *world) Propose(_ context.Context, _ cluster.Priority, _ string, body fsm.Body) (fsm.Result, error) {
+func (w *world) Propose(_ context.Context, _ cluster.Priority, _ string, body core.Body) (fsm.Result, error) {
 	var leaderless bool
 	if w.View(func(*fsm.State) { leaderless = w.leaderless }); leaderless {
 		return fsm.Result{}, cluster.ErrNoLeader
@@ -71,19 +76,19 @@ func (w *world) Propose(_ context.Context, _ cluster.Priority, _ string, body fs
 	return w.apply(body).Results[0], nil
 }
 
-func (w *world) apply(body fsm.Body) (done fsm.Applied) {
+func (w *world) apply(body core.Body) (done fsm.Applied) {
 	w.View(func(s *fsm.State) {
-		done = s.Apply(s.Index()+1, fsm.Entry{At: w.LogTime(), Commands: []fsm.Command{{Body: body}}})
+		done = s.Apply(s.Index()+1, fsm.Entry{At: w.LogTime(), Commands: []core.Command{{Body: body}}})
 	})
 	return done
 }
 
 // book makes a CDR of a call that ended some time ago. It is not stored yet.
-func (w *world) book(ago time.Duration) []fsm.CDR {
-	return w.apply(&fsm.Refused{Reason: fsm.EndBlocked, Count: 1, First: ago, Last: ago}).CDRs
+func (w *world) book(ago time.Duration) []calls.CDR {
+	return w.apply(&calls.Refused{Reason: core.EndBlocked, Count: 1, First: ago, Last: ago}).CDRs
 }
 
-func (w *world) store(cdrs []fsm.CDR) { w.check(w.cfg.CDRs.Fill(cdrs, nil)) }
+func (w *world) store(cdrs []calls.CDR) { w.check(w.cfg.CDRs.Fill(cdrs, nil)) }
 
 // expect lets the sink work for a while, and compares its alarm and its files.
 func (w *world) expect(alarm string, ids ...uint64) {
@@ -135,7 +140,7 @@ func TestSeekWhileTheCursorWaitsForALeader(t *testing.T) {
 		w.View(func(*fsm.State) { w.leaderless = true })
 		w.store(w.book(0))
 		w.expect("none", 1)
-		w.apply(&fsm.SeekSink{Sink: "s"})
+		w.apply(&exports.SeekSink{Sink: "s"})
 		w.View(func(*fsm.State) { w.leaderless = false })
 		w.expect("none", 1, 1)
 	})
@@ -148,25 +153,25 @@ func TestRetentionPassesTheCursor(t *testing.T) {
 		tomorrow := w.LogTime().Add(24 * time.Hour)
 		w.View(func(s *fsm.State) { s.Apply(s.Index()+1, fsm.Entry{At: tomorrow}) })
 		w.store(w.book(0))
-		w.apply(&fsm.ForgetDays{Before: fsm.DayOf(tomorrow)})
+		w.apply(&ledger.ForgetDays{Before: core.DayOf(tomorrow)})
 		w.expect("has missed 1 CDRs", 2)
 	})
 }
 
 func TestSelection(t *testing.T) {
 	const second = 1_000_000
-	traces := fsm.Sink{Type: fsm.SinkOTLP}
+	traces := exports.Sink{Type: exports.SinkOTLP}
 	for name, c := range map[string]struct {
-		sink fsm.Sink
-		cdr  fsm.CDR
+		sink exports.Sink
+		cdr  calls.CDR
 		want bool
 	}{
-		"another account":    {fsm.Sink{Accounts: []string{"a"}}, fsm.CDR{Account: "b"}, false},
-		"its vendor":         {fsm.Sink{Accounts: []string{"a"}}, fsm.CDR{Vendor: "a"}, true},
-		"not answered":       {fsm.Sink{Answered: true}, fsm.CDR{}, false},
-		"no route":           {traces, fsm.CDR{Reason: fsm.EndNoRoute}, true},
-		"rang for long":      {traces, fsm.CDR{Reason: fsm.EndNoAnswer, Ringing: second, Ended: 60 * second}, false},
-		"gave up in silence": {traces, fsm.CDR{Reason: fsm.EndCanceled, Ended: 5 * second}, true},
+		"another account":    {exports.Sink{Accounts: []string{"a"}}, calls.CDR{Account: "b"}, false},
+		"its vendor":         {exports.Sink{Accounts: []string{"a"}}, calls.CDR{Vendor: "a"}, true},
+		"not answered":       {exports.Sink{Answered: true}, calls.CDR{}, false},
+		"no route":           {traces, calls.CDR{Reason: core.EndNoRoute}, true},
+		"rang for long":      {traces, calls.CDR{Reason: core.EndNoAnswer, Ringing: second, Ended: 60 * second}, false},
+		"gave up in silence": {traces, calls.CDR{Reason: core.EndCanceled, Ended: 5 * second}, true},
 	} {
 		if selects(&c.sink, &c.cdr) != c.want {
 			t.Errorf("%s: selected is not %v", name, c.want)

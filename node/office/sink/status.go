@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/client"
 	"tandem/node/notify/alarm"
 )
@@ -17,10 +19,10 @@ const (
 
 // Status returns the delivery status of a sink. The status is cluster-wide, except that for a sink of SIP messages it
 // covers only this node.
-func (s *Service) Status(st *fsm.State, k *fsm.Sink) client.SinkStatus {
+func (s *Service) Status(st *fsm.State, k *exports.Sink) client.SinkStatus {
 	p := &k.Progress
 	out := client.SinkStatus{
-		State: client.SinkOK, Runner: string(st.SinkRunner(k)), Backlog: st.SinkBacklog(k),
+		State: client.SinkOK, Runner: string(st.Exports.SinkRunner(k)), Backlog: st.Exports.SinkBacklog(k),
 		Delivered: p.Delivered, DeliveredAt: timeOf(p.DeliveredAt), Lost: p.Lost, Error: p.Error, FailingSince: timeOf(p.FailingSince),
 	}
 	if k.TakesCDRs() {
@@ -49,7 +51,7 @@ func (s *Service) Status(st *fsm.State, k *fsm.Sink) client.SinkStatus {
 func (s *Service) Statuses() map[string]client.SinkStatus {
 	out := map[string]client.SinkStatus{}
 	s.cfg.Node.View(func(st *fsm.State) {
-		for _, k := range st.Sinks() {
+		for _, k := range st.Exports.Sinks() {
 			out[k.ID] = s.Status(st, &k)
 		}
 	})
@@ -60,7 +62,7 @@ func (s *Service) reportAlarms() {
 	var alarms []alarm.Alarm
 	now := s.cfg.Node.LogTime()
 	s.cfg.Node.View(func(st *fsm.State) {
-		for _, k := range st.Sinks() {
+		for _, k := range st.Exports.Sinks() {
 			a := alarm.Alarm{Subject: k.ID, Next: "tandem sink show " + k.ID, After: alarmPatience}
 			status, lost := s.Status(st, &k), k.Progress.Lost > 0 && now.Sub(k.Progress.LostAt) < alarmLostFor
 			switch {
@@ -80,7 +82,7 @@ func (s *Service) reportAlarms() {
 	s.cfg.Alarms.Report(alarm.Sink, alarms...)
 }
 
-func timeOf(t fsm.Time) client.Time {
+func timeOf(t core.Time) client.Time {
 	if t == 0 {
 		return client.Time{}
 	}

@@ -27,8 +27,8 @@ func area(n int) string { return fmt.Sprint(firstArea + n) }
 // their rates and gateways.
 func business(cfg Config) objects.Document {
 	var doc objects.Document
-	doc.AddRates("sell", "USD", rates(cfg.Rates, sellBase))
-	doc.AddRates("buy", "USD", rates(cfg.Rates, buyBase))
+	doc.AddRates("sell", "USD", rateDeck(cfg.Rates, sellBase))
+	doc.AddRates("buy", "USD", rateDeck(cfg.Rates, buyBase))
 	for i, ip := range cfg.Customers {
 		id := fmt.Sprintf("customer-%d", i+1)
 		doc.Add(id, client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
@@ -57,7 +57,7 @@ func share(carrier int) []string {
 
 // rates is a rates file: per-second, and every third row with a connect fee and
 // 30/6 increments.
-func rates(n int, base billing.Price) []byte {
+func rateDeck(n int, base billing.Price) []byte {
 	prefixes := make([]string, n)
 	for i := range prefixes {
 		prefixes[i] = area(i)

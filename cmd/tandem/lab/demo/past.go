@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
 )
 
 // pastNode is the node that the records of simulated calls name.
@@ -23,14 +26,14 @@ type past struct {
 	apply   func(fsm.Entry) (fsm.Applied, error)
 	now     time.Time
 	seq     uint64
-	pending map[int64][]fsm.Body // answers and ends, by their second
+	pending map[int64][]core.Body // answers and ends, by their second
 	err     error
 }
 
 func playPast(apply func(fsm.Entry) (fsm.Applied, error)) error {
 	end := time.Now()
-	p := &past{apply: apply, now: end.Add(-day - time.Hour), pending: map[int64][]fsm.Body{}}
-	p.must(&fsm.NodeUp{Node: pastNode, Incarnation: 1, Level: fsm.Level})
+	p := &past{apply: apply, now: end.Add(-day - time.Hour), pending: map[int64][]core.Body{}}
+	p.must(&members.NodeUp{Node: pastNode, Incarnation: 1, Level: fsm.Level})
 	p.must(founding()...)
 	for ; !p.now.After(end) && p.err == nil; p.now = p.now.Add(time.Second) {
 		p.must(p.pending[p.now.Unix()]...)
@@ -46,8 +49,8 @@ func playPast(apply func(fsm.Entry) (fsm.Applied, error)) error {
 			}
 		}
 	}
-	p.must(&fsm.NodeDown{Node: pastNode, Incarnation: 1, Exited: true})
-	_, err := apply(p.entry(fsm.Command{Body: &fsm.RemoveMember{Node: pastNode, Welcome: true}}))
+	p.must(&members.NodeDown{Node: pastNode, Incarnation: 1, Exited: true})
+	_, err := apply(p.entry(core.Command{Body: &members.RemoveMember{Node: pastNode, Welcome: true}}))
 	return cmp.Or(p.err, err)
 }
 
@@ -56,54 +59,54 @@ const answerAfter = 6 * time.Second
 
 // call starts a call, hunts through its plan and schedules how it goes on.
 func (p *past) call(from customer, callee string) {
-	var id fsm.CallID
+	var id core.CallID
 	binary.BigEndian.PutUint64(id[:], p.seq)
-	plan := p.do(&fsm.StartCall{
+	plan := p.do(&calls.StartCall{
 		Call: id, Source: sipAddr(from.ip), SourceVia: "udp", Caller: anyCaller(0), Callee: callee, SIPCallID: fmt.Sprintf("%d@%s", p.seq, from.id),
 	}).Plan
 	if plan == nil {
 		return // refused, with a record
 	}
-	end := &fsm.EndCall{Call: id, Epoch: plan.Epoch, How: fsm.EndFact, By: fsm.ByCallee}
+	end := &calls.EndCall{Call: id, Epoch: plan.Epoch, How: calls.EndFact, By: core.ByCallee}
 	for i, candidate := range plan.Candidates {
 		via := carriers[slices.IndexFunc(carriers, func(c carrier) bool { return c.id == candidate.Gateway })]
 		end.SIPStatus = uint16(cmp.Or(via.refusal(callee), 200))
-		end.Reason = cmp.Or(endReasons[end.SIPStatus], fsm.EndRejected)
-		end.Attempts = append(end.Attempts, fsm.Attempt{Gateway: via.id, Address: sipAddr(via.ip), Callee: callee, Status: end.SIPStatus})
-		if end.Reason == fsm.EndNormal {
+		end.Reason = cmp.Or(endReasons[end.SIPStatus], core.EndRejected)
+		end.Attempts = append(end.Attempts, calls.Attempt{Gateway: via.id, Address: sipAddr(via.ip), Callee: callee, Status: end.SIPStatus})
+		if end.Reason == core.EndNormal {
 			end.Attempts[i].PDD = via.pdd
-			p.after(answerAfter, &fsm.AnswerCall{Call: id, Epoch: plan.Epoch, Candidate: uint8(i), Codec: "PCMA", Attempts: end.Attempts})
+			p.after(answerAfter, &calls.AnswerCall{Call: id, Epoch: plan.Epoch, Candidate: uint8(i), Codec: "PCMA", Attempts: end.Attempts})
 			p.after(answerAfter+talk(callee), end)
 			return
 		}
-		if end.Reason != fsm.EndFailed {
+		if end.Reason != core.EndFailed {
 			break
 		}
 	}
 	p.after(answerAfter, end)
 }
 
-var endReasons = map[uint16]fsm.EndReason{200: fsm.EndNormal, 480: fsm.EndNoAnswer, 486: fsm.EndBusy, 503: fsm.EndFailed}
+var endReasons = map[uint16]core.EndReason{200: core.EndNormal, 480: core.EndNoAnswer, 486: core.EndBusy, 503: core.EndFailed}
 
-func (p *past) after(d time.Duration, body fsm.Body) {
+func (p *past) after(d time.Duration, body core.Body) {
 	second := p.now.Add(d).Unix()
 	p.pending[second] = append(p.pending[second], body)
 }
 
-func (p *past) entry(c fsm.Command) fsm.Entry {
-	return fsm.Entry{At: fsm.Time(p.now.UnixMicro()), Commands: []fsm.Command{c}}
+func (p *past) entry(c core.Command) fsm.Entry {
+	return fsm.Entry{At: core.Time(p.now.UnixMicro()), Commands: []core.Command{c}}
 }
 
-func (p *past) do(body fsm.Body) fsm.Result {
+func (p *past) do(body core.Body) fsm.Result {
 	p.seq++
-	applied, err := p.apply(p.entry(fsm.Command{Origin: fsm.Origin{Node: pastNode, Incarnation: 1, Seq: p.seq, Low: p.seq}, Body: body}))
+	applied, err := p.apply(p.entry(core.Command{Origin: core.Origin{Node: pastNode, Incarnation: 1, Seq: p.seq, Low: p.seq}, Body: body}))
 	p.err = cmp.Or(p.err, err)
 	return applied.Results[0]
 }
 
-func (p *past) must(bodies ...fsm.Body) {
+func (p *past) must(bodies ...core.Body) {
 	for _, body := range bodies {
-		if r := p.do(body); r.Code != fsm.OK && p.err == nil {
+		if r := p.do(body); r.Code != core.OK && p.err == nil {
 			p.err = fmt.Errorf("simulate %s: %s: %s", body.Kind(), r.Code, r.Detail)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/data/recovery"
 	"tandem/node/host/config"
@@ -29,8 +31,8 @@ func Showcase(ctx context.Context, cfg Config) (err error) {
 	defer func() { err = errors.Join(err, stop()) }()
 
 	guest := customers[0].id
-	settings := client.Patch{"role": fsm.RolePortal, "account": guest, "password": cluster.Password()}
-	if _, err := cluster.Client().CreateObject(ctx, fsm.SubjectUser.Entity(), guest, settings); err != nil {
+	settings := client.Patch{"role": access.RolePortal, "account": guest, "password": cluster.Password()}
+	if _, err := cluster.Client().CreateObject(ctx, fsm.EntityOf(core.SubjectUser), guest, settings); err != nil {
 		return err
 	}
 	show.event("a customer's view: user %s, the same password", guest)

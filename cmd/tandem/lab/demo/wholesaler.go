@@ -9,6 +9,10 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 )
 
 // This file describes the small wholesaler of [Showcase], for its past and its live calls alike.
@@ -74,35 +78,35 @@ func (c carrier) refusal(string) int {
 }
 
 // founding returns the commands that set the wholesaler up.
-func founding() []fsm.Body {
+func founding() []core.Body {
 	bodies := append(priceList("retail", 100), priceList("wholesale", 78)...)
-	put := func(r fsm.Record) { bodies = append(bodies, &fsm.Put{Record: r}) }
+	put := func(r core.Record) { bodies = append(bodies, &fsm.Put{Record: r}) }
 	for _, c := range customers {
-		source, _ := fsm.ParsePrefix(c.ip.String()) // an address is a network
-		put(&fsm.Account{ID: c.id, Name: c.name, Type: fsm.Client, Currency: "USD", RateTable: "retail", LowBalance: 100 * billing.Unit})
-		put(&fsm.MappingGateway{ID: c.id + "-sbc", Account: c.id, Addrs: []fsm.Prefix{source}, MaxCalls: 120})
+		source, _ := core.ParsePrefix(c.ip.String()) // an address is a network
+		put(&ledger.Account{ID: c.id, Name: c.name, Type: ledger.Client, Currency: "USD", RateTable: "retail", LowBalance: 100 * billing.Unit})
+		put(&directory.MappingGateway{ID: c.id + "-sbc", Account: c.id, Addrs: []core.Prefix{source}, MaxCalls: 120})
 		if c.funds > 0 {
-			bodies = append(bodies, &fsm.TopUp{Account: c.id, Amount: c.funds, Memo: "bank transfer", Actor: "admin"})
+			bodies = append(bodies, &ledger.TopUp{Account: c.id, Amount: c.funds, Memo: "bank transfer", Actor: "admin"})
 		}
 	}
 	for _, c := range carriers {
-		put(&fsm.Account{ID: c.id, Name: c.name, Type: fsm.Vendor, Currency: "USD", RateTable: "wholesale"})
-		put(&fsm.RoutingGateway{ID: c.id, Account: c.id, Prefixes: c.prefixes, Addrs: []fsm.Addr{sipAddr(c.ip)}, MaxCalls: 120})
+		put(&ledger.Account{ID: c.id, Name: c.name, Type: ledger.Vendor, Currency: "USD", RateTable: "wholesale"})
+		put(&directory.RoutingGateway{ID: c.id, Account: c.id, Prefixes: c.prefixes, Addrs: []core.Addr{sipAddr(c.ip)}, MaxCalls: 120})
 	}
 	return bodies
 }
 
-func priceList(table string, percent billing.Price) []fsm.Body {
+func priceList(table string, percent billing.Price) []core.Body {
 	const thousandth = 1_000_000
-	var rows []fsm.RateRow
+	var rows []rates.RateRow
 	for _, d := range destinations {
-		rows = append(rows, fsm.RateRow{Prefix: d.prefix, Area: d.area, Price: d.price * thousandth * percent / 100, First: 6, Next: 6})
+		rows = append(rows, rates.RateRow{Prefix: d.prefix, Area: d.area, Price: d.price * thousandth * percent / 100, First: 6, Next: 6})
 	}
-	return []fsm.Body{
-		&fsm.Put{Record: &fsm.RateTable{ID: table, Currency: "USD"}},
-		&fsm.ImportRates{Table: table, Version: 1, Rows: fsm.PackRates(rows)},
-		&fsm.ActivateRates{Table: table, Version: 1, Rows: uint32(len(rows))},
+	return []core.Body{
+		&fsm.Put{Record: &rates.RateTable{ID: table, Currency: "USD"}},
+		&rates.ImportRates{Table: table, Version: 1, Rows: rates.PackRates(rows)},
+		&rates.ActivateRates{Table: table, Version: 1, Rows: uint32(len(rows))},
 	}
 }
 
-func sipAddr(ip netip.Addr) fsm.Addr { return fsm.AddrFrom16(ip.As16(), sipPort) }
+func sipAddr(ip netip.Addr) core.Addr { return core.AddrFrom16(ip.As16(), sipPort) }

@@ -12,6 +12,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica"
 )
@@ -46,13 +47,13 @@ func New(t T, log *slog.Logger) (*replica.Replica, *cdr.Store) {
 }
 
 // Apply applies commands as the log entry at index, with a log time of index seconds.
-func Apply(t T, r *replica.Replica, index uint64, bodies ...fsm.Body) {
+func Apply(t T, r *replica.Replica, index uint64, bodies ...core.Body) {
 	t.Helper()
 	ApplyAt(t, r, index, time.Duration(index)*time.Second, bodies...)
 }
 
 // ApplyAt applies commands as the log entry at index, with the given log time. The test fails if a command is rejected.
-func ApplyAt(t T, r *replica.Replica, index uint64, at time.Duration, bodies ...fsm.Body) {
+func ApplyAt(t T, r *replica.Replica, index uint64, at time.Duration, bodies ...core.Body) {
 	t.Helper()
 	var entry []cluster.Envelope
 	for i, body := range bodies {
@@ -67,7 +68,7 @@ func ApplyAt(t T, r *replica.Replica, index uint64, at time.Duration, bodies ...
 		t.Fatal(err)
 	}
 	for _, b := range results {
-		if res, err := fsm.DecodeResult(b); err != nil || res.Code != fsm.OK {
+		if res, err := fsm.DecodeResult(b); err != nil || res.Code != core.OK {
 			t.Fatalf("%v %v", res, err)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/client"
 	"tandem/node/office/report"
 )
@@ -13,14 +15,14 @@ const day = 24 * time.Hour
 
 // run is one reporting period of a schedule and the time at which its mail is due.
 type run struct {
-	fsm.ReportSchedule
+	exports.ReportSchedule
 	zone *time.Location
 	end  time.Time // the first date after the period
 	due  time.Time
 }
 
 // Due returns the time at which the next mail of a schedule is due, or the zero time if the schedule is paused.
-func Due(s *fsm.State, schedule *fsm.ReportSchedule) time.Time {
+func Due(s *fsm.State, schedule *exports.ReportSchedule) time.Time {
 	if schedule.Paused {
 		return time.Time{}
 	}
@@ -29,15 +31,15 @@ func Due(s *fsm.State, schedule *fsm.ReportSchedule) time.Time {
 
 // nextRun returns the oldest period whose mail is not finished, so that periods missed while no node could send are
 // caught up.
-func nextRun(s *fsm.State, schedule *fsm.ReportSchedule) run {
-	r := run{ReportSchedule: *schedule, zone: report.Location(s.ZoneOf(schedule.Calendar), s.At())}
+func nextRun(s *fsm.State, schedule *exports.ReportSchedule) run {
+	r := run{ReportSchedule: *schedule, zone: report.Location(s.Rates.ZoneOf(schedule.Calendar), s.At())}
 	done := time.Unix(0, 0).UTC().AddDate(0, 0, int(r.Done.Day))
 	if r.end = report.Date(r.Since.Std().In(r.zone)); done.After(r.end) {
 		r.end = done
 	}
 	for r.end, _ = report.Around(r.end, r.Every); ; _, r.end = report.Around(r.end, r.Every) {
 		date := r.end
-		for r.Workdays && !s.Workday(r.Calendar, dayNumber(date)) {
+		for r.Workdays && !s.Rates.Workday(r.Calendar, dayNumber(date)) {
 			date = date.Add(day)
 		}
 		if r.due = r.clock(date); !r.due.Before(r.Since.Std()) && (r.end.After(done) || r.end.Equal(done) && r.Done.Account != "") {
@@ -46,11 +48,11 @@ func nextRun(s *fsm.State, schedule *fsm.ReportSchedule) run {
 	}
 }
 
-func dayNumber(date time.Time) int32 { return fsm.DayOf(fsm.Time(date.UnixMicro())) }
+func dayNumber(date time.Time) int32 { return core.DayOf(core.Time(date.UnixMicro())) }
 
 // clock returns the schedule's time of day on a date.
 func (r *run) clock(date time.Time) time.Time {
-	at, _ := fsm.ParseTimeOfDay(cmp.Or(r.At, "07:00")) // the state machine has already validated r.At
+	at, _ := exports.ParseTimeOfDay(cmp.Or(r.At, "07:00")) // the state machine has already validated r.At
 	return time.Date(date.Year(), date.Month(), date.Day(), at.Hour(), at.Minute(), 0, 0, r.zone)
 }
 

@@ -19,6 +19,11 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
+	"tandem/fsm/table"
 	"tandem/node/client"
 	"tandem/node/notify/alarm"
 	"tandem/node/notify/channel"
@@ -41,7 +46,7 @@ const (
 
 // Proposer commits commands.
 type Proposer interface {
-	Propose(ctx context.Context, class cluster.Priority, key string, body fsm.Body) (fsm.Result, error)
+	Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 }
 
 // Sender sends scheduled reports.
@@ -59,8 +64,8 @@ type Sender struct {
 func (s *Sender) SendDue(ctx context.Context) {
 	for progress := true; progress && ctx.Err() == nil; {
 		progress = false
-		var schedules []fsm.ReportSchedule
-		s.Reports.State.View(func(st *fsm.State) { schedules = st.ReportSchedules() })
+		var schedules []exports.ReportSchedule
+		s.Reports.State.View(func(st *fsm.State) { schedules = st.Exports.ReportSchedules() })
 		s.raiseAlarms(schedules)
 		for i := range schedules {
 			if s.InCharge() && s.advance(ctx, &schedules[i]) {
@@ -70,7 +75,7 @@ func (s *Sender) SendDue(ctx context.Context) {
 	}
 }
 
-func (s *Sender) raiseAlarms(schedules []fsm.ReportSchedule) {
+func (s *Sender) raiseAlarms(schedules []exports.ReportSchedule) {
 	var found []alarm.Alarm
 	for _, r := range schedules {
 		if problems := slices.Concat([]string{r.Error}, r.Undelivered); cmp.Or(problems...) != "" && !r.Paused {
@@ -82,21 +87,21 @@ func (s *Sender) raiseAlarms(schedules []fsm.ReportSchedule) {
 
 // advance sends the next mail of a schedule if it is due, and reports whether the caller may go on to the schedule's
 // following mail.
-func (s *Sender) advance(ctx context.Context, schedule *fsm.ReportSchedule) bool {
+func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) bool {
 	var r run
-	var now fsm.Time
-	var account fsm.Account
+	var now core.Time
+	var account ledger.Account
 	s.Reports.State.View(func(st *fsm.State) {
 		r, now = nextRun(st, schedule), st.At()
-		account, _ = st.Account(r.Account)
+		account, _ = st.Ledger.Account(r.Account)
 	})
 	if r.Paused || now < r.Wait || now.Std().Before(r.due) {
 		return false
 	}
-	step := fsm.AdvanceMailing{Schedule: r.ID, Mailing: fsm.Mailing{Day: dayNumber(r.end)}}
+	step := exports.AdvanceMailing{Schedule: r.ID, Mailing: exports.Mailing{Day: dayNumber(r.end)}}
 	if r.forEachCustomer() {
 		if account = s.nextCustomer(&r); account.ID == "" {
-			step.Step = fsm.MailingSkipped
+			step.Step = exports.MailingSkipped
 			return s.conclude(ctx, step)
 		}
 		step.Mailing.Account = account.ID
@@ -106,9 +111,9 @@ func (s *Sender) advance(ctx context.Context, schedule *fsm.ReportSchedule) bool
 	}
 	message, err := s.compose(ctx, &r, &account)
 	// Compute the deadline before the claim, so that it falls within the mailing lease however long the claim takes.
-	deadline := time.Now().Add(fsm.MailingLease / 2)
+	deadline := time.Now().Add(exports.MailingLease / 2)
 	claim, claimErr := s.Proposer.Propose(ctx, cluster.PriorityStart, "", new(step))
-	if claimErr != nil || claim.Code != fsm.OK {
+	if claimErr != nil || claim.Code != core.OK {
 		return false
 	}
 	ctx, cancel := withGrace(ctx)
@@ -116,11 +121,11 @@ func (s *Sender) advance(ctx context.Context, schedule *fsm.ReportSchedule) bool
 	if err == nil {
 		err = s.send(ctx, deadline, r.Channel, message)
 	}
-	if step.Step, step.Claim = fsm.MailingSent, uint32(claim.Count); err != nil {
+	if step.Step, step.Claim = exports.MailingSent, uint32(claim.Count); err != nil {
 		s.Log.Warn("report not sent", "schedule", r.ID, "account", account.ID, "err", err)
-		step.Step, step.Error = fsm.MailingFailed, channel.Reason(fmt.Errorf("%s: %w", cmp.Or(account.ID, r.Report), err))
+		step.Step, step.Error = exports.MailingFailed, channel.Reason(fmt.Errorf("%s: %w", cmp.Or(account.ID, r.Report), err))
 		if hopeless(err) && step.Claim >= maxRefusals {
-			step.Step = fsm.MailingSkipped
+			step.Step = exports.MailingSkipped
 		}
 	}
 	return s.conclude(ctx, step)
@@ -138,18 +143,18 @@ func withGrace(parent context.Context) (context.Context, context.CancelFunc) {
 
 // nextCustomer returns the next customer that is due a statement, or the zero Account if there is none. Customers of
 // resellers are skipped, because the mail would reveal the operator to them.
-func (s *Sender) nextCustomer(r *run) (next fsm.Account) {
+func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
 	after, end := "", report.Midnight(r.end, r.zone)
 	if r.Done.Day == dayNumber(r.end) {
 		after = r.Done.Account
 	}
 	for more := true; more && next.ID == ""; {
 		s.Reports.State.View(func(st *fsm.State) {
-			page := st.Accounts(after, fsm.MaxPage)
+			page := st.Ledger.Accounts(after, table.MaxPage)
 			more = len(page) > 0
 			for i := 0; i < len(page) && next.ID == ""; i++ {
 				a := &page[i]
-				if after = a.ID; a.Type == fsm.Client && len(a.Email) > 0 && a.Created.Std().Before(end) && !st.Resold(a) {
+				if after = a.ID; a.Type == ledger.Client && len(a.Email) > 0 && a.Created.Std().Before(end) && !st.Ledger.Resold(a) {
 					next = *a
 				}
 			}
@@ -160,7 +165,7 @@ func (s *Sender) nextCustomer(r *run) (next fsm.Account) {
 
 var errNoRecipient = errors.New("the account has no email")
 
-func (s *Sender) compose(ctx context.Context, r *run, account *fsm.Account) (mail.Message, error) {
+func (s *Sender) compose(ctx context.Context, r *run, account *ledger.Account) (mail.Message, error) {
 	m := mail.Message{To: r.To}
 	if len(m.To) == 0 {
 		if m.To = account.Email; len(m.To) == 0 {
@@ -194,8 +199,8 @@ func abridged(r client.Report) *client.Report {
 func (s *Sender) send(ctx context.Context, deadline time.Time, through string, m mail.Message) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	var c fsm.Channel
-	s.Reports.State.View(func(st *fsm.State) { c, _ = st.Channel(through) })
+	var c alarms.Channel
+	s.Reports.State.View(func(st *fsm.State) { c, _ = st.Alarms.Channel(through) })
 	server, err := s.Channels.Mail(&c)
 	if err != nil {
 		return err
@@ -211,10 +216,10 @@ func hopeless(err error) bool {
 
 // conclude commits the outcome of a mail and reports whether the command was accepted. It retries until ctx ends, so
 // that it outlasts a leader election.
-func (s *Sender) conclude(ctx context.Context, step fsm.AdvanceMailing) bool {
+func (s *Sender) conclude(ctx context.Context, step exports.AdvanceMailing) bool {
 	for {
-		if r, err := s.Proposer.Propose(ctx, cluster.PriorityExtend, "", &step); err == nil && r.Code != fsm.StaleCommand {
-			return r.Code == fsm.OK
+		if r, err := s.Proposer.Propose(ctx, cluster.PriorityExtend, "", &step); err == nil && r.Code != core.StaleCommand {
+			return r.Code == core.OK
 		}
 		select {
 		case <-ctx.Done():

@@ -11,6 +11,12 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
 	"tandem/node/data/cdr"
 	"tandem/node/data/stats"
 	"tandem/node/notify/alarm"
@@ -23,10 +29,10 @@ type world struct {
 	*testing.T
 	Sender
 	state  *fsm.State
-	now    fsm.Time
+	now    core.Time
 	server *mailtest.Server
-	before func(*fsm.AdvanceMailing) (commit bool) // nil: all steps are committed
-	ids    []string                                // of the mail so far
+	before func(*exports.AdvanceMailing) (commit bool) // nil: all steps are committed
+	ids    []string                                    // of the mail so far
 }
 
 func newWorld(t *testing.T) *world {
@@ -42,32 +48,32 @@ func newWorld(t *testing.T) *world {
 		InCharge: func() bool { return true }, Alarms: alarm.New("n1", log), Log: log,
 	}
 	w.at("2026-12-22 12:00")
-	w.apply(&fsm.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	w.put(&fsm.Channel{ID: "post", URL: "smtp+plain://" + l.Addr().String(), From: "we@example.com"})
+	w.apply(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	w.put(&alarms.Channel{ID: "post", URL: "smtp+plain://" + l.Addr().String(), From: "we@example.com"})
 	return w
 }
 
 func (w *world) View(fn func(*fsm.State)) { fn(w.state) }
 
-func (w *world) Propose(_ context.Context, _ cluster.Priority, _ string, body fsm.Body) (fsm.Result, error) {
-	if w.before != nil && !w.before(body.(*fsm.AdvanceMailing)) {
-		return fsm.Result{Code: fsm.Conflict}, nil
+func (w *world) Propose(_ context.Context, _ cluster.Priority, _ string, body core.Body) (fsm.Result, error) {
+	if w.before != nil && !w.before(body.(*exports.AdvanceMailing)) {
+		return fsm.Result{Code: core.Conflict}, nil
 	}
 	return w.apply(body), nil
 }
 
-func (w *world) apply(body fsm.Body) fsm.Result {
-	return w.state.Apply(w.state.Index()+1, fsm.Entry{At: w.now, Commands: []fsm.Command{{Body: body}}}).Results[0]
+func (w *world) apply(body core.Body) fsm.Result {
+	return w.state.Apply(w.state.Index()+1, fsm.Entry{At: w.now, Commands: []core.Command{{Body: body}}}).Results[0]
 }
 
-func (w *world) put(r fsm.Record) {
+func (w *world) put(r core.Record) {
 	w.Helper()
-	if result := w.apply(&fsm.Put{Record: r}); result.Code != fsm.OK {
+	if result := w.apply(&fsm.Put{Record: r}); result.Code != core.OK {
 		w.Fatal(result.Detail)
 	}
 }
 
-func (w *world) schedule(r fsm.ReportSchedule) {
+func (w *world) schedule(r exports.ReportSchedule) {
 	w.Helper()
 	if r.ID, r.Channel, r.Format = "s", "post", "csv"; r.Report == "" {
 		r.Report, r.Every, r.To = "profit", "day", []string{"boss@example.com"}
@@ -79,7 +85,7 @@ func (w *world) schedule(r fsm.ReportSchedule) {
 func (w *world) at(when string, want ...string) {
 	w.Helper()
 	t, err := time.Parse("2006-01-02 15:04", when)
-	w.now = fsm.Time(t.UnixMicro())
+	w.now = core.Time(t.UnixMicro())
 	w.apply(&fsm.Tick{})
 	w.SendDue(w.Context())
 	var got []string
@@ -88,35 +94,35 @@ func (w *world) at(when string, want ...string) {
 		got, w.ids = append(got, m.Subject), append(w.ids, m.Header.Get("Message-ID"))
 	}
 	if err != nil || !slices.Equal(got, want) {
-		w.Fatalf("%s: got %q, want %q: %v %+v", when, got, want, err, w.state.ReportSchedules())
+		w.Fatalf("%s: got %q, want %q: %v %+v", when, got, want, err, w.state.Exports.ReportSchedules())
 	}
 }
 
 func TestCalendar(t *testing.T) {
 	w := newWorld(t)
 	christmas := dayNumber(time.Date(2026, 12, 25, 0, 0, 0, 0, time.UTC))
-	w.put(&fsm.Calendar{ID: "de", Zone: fsm.Zone{Name: "Europe/Berlin", Offset: time.Hour}, Special: []fsm.SpecialDay{{Day: christmas}}})
-	w.schedule(fsm.ReportSchedule{Calendar: "de", Workdays: true})
+	w.put(&rates.Calendar{ID: "de", Zone: core.Zone{Name: "Europe/Berlin", Offset: time.Hour}, Special: []rates.SpecialDay{{Day: christmas}}})
+	w.schedule(exports.ReportSchedule{Calendar: "de", Workdays: true})
 	w.at("2026-12-23 05:59")
 	w.at("2026-12-23 06:00", "Profit, 2026-12-22")
 	w.at("2026-12-27 12:00", "Profit, 2026-12-23")
 	w.at("2026-12-28 06:00", "Profit, 2026-12-24", "Profit, 2026-12-25", "Profit, 2026-12-26", "Profit, 2026-12-27")
-	w.schedule(fsm.ReportSchedule{Paused: true})
+	w.schedule(exports.ReportSchedule{Paused: true})
 	w.at("2026-12-30 12:00")
-	w.schedule(fsm.ReportSchedule{})
+	w.schedule(exports.ReportSchedule{})
 	w.at("2026-12-31 07:00", "Profit, 2026-12-30")
 }
 
 func TestStatementsForEachCustomer(t *testing.T) {
 	w := newWorld(t)
 	to := []string{"you@example.com"}
-	for _, a := range []fsm.Account{
+	for _, a := range []ledger.Account{
 		{ID: "a", Email: to, Language: "de", IsAgent: true}, {ID: "b"}, {ID: "c", Email: to, Agent: "a"}, {ID: "d", Email: to, TimeZone: "America/Los_Angeles"},
 	} {
-		a.Type, a.Currency = fsm.Client, "USD"
+		a.Type, a.Currency = ledger.Client, "USD"
 		w.put(&a)
 	}
-	w.schedule(fsm.ReportSchedule{Report: "statement", Every: "month"})
+	w.schedule(exports.ReportSchedule{Report: "statement", Every: "month"})
 	w.at("2027-01-01 07:00", "Kontoauszug a, 01.12.2026 – 31.12.2026")
 	w.at("2027-01-01 08:00", "Statement d, 2026-12-01 – 2026-12-31")
 	w.at("2027-01-31 08:00")
@@ -124,11 +130,11 @@ func TestStatementsForEachCustomer(t *testing.T) {
 }
 
 func TestTwoLeaders(t *testing.T) {
-	for _, step := range []fsm.MailingStep{fsm.MailingClaim, fsm.MailingSent} {
+	for _, step := range []exports.MailingStep{exports.MailingClaim, exports.MailingSent} {
 		w := newWorld(t)
-		w.schedule(fsm.ReportSchedule{})
-		stale := w.state.ReportSchedules()[0]
-		w.before = func(b *fsm.AdvanceMailing) bool {
+		w.schedule(exports.ReportSchedule{})
+		stale := w.state.Exports.ReportSchedules()[0]
+		w.before = func(b *exports.AdvanceMailing) bool {
 			if b.Step == step {
 				w.before = nil
 				w.advance(w.Context(), &stale) // the other one
@@ -142,10 +148,10 @@ func TestTwoLeaders(t *testing.T) {
 
 func TestDeathOfTheSender(t *testing.T) {
 	w := newWorld(t)
-	w.schedule(fsm.ReportSchedule{})
-	w.before = func(b *fsm.AdvanceMailing) bool { w.apply(b); return false } // after its claim
+	w.schedule(exports.ReportSchedule{})
+	w.before = func(b *exports.AdvanceMailing) bool { w.apply(b); return false } // after its claim
 	w.at("2026-12-23 07:00")
-	w.before = func(b *fsm.AdvanceMailing) bool { return b.Step == fsm.MailingClaim } // after the server's acceptance
+	w.before = func(b *exports.AdvanceMailing) bool { return b.Step == exports.MailingClaim } // after the server's acceptance
 	w.at("2026-12-23 07:01")
 	w.at("2026-12-23 07:02", "Profit, 2026-12-22")
 	w.before = nil
@@ -163,7 +169,7 @@ func TestFailures(t *testing.T) {
 			t.Fatalf("alarms: %+v", got)
 		}
 	}
-	w.schedule(fsm.ReportSchedule{})
+	w.schedule(exports.ReportSchedule{})
 	w.Channels.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("down") }
 	for _, hour := range []string{"07", "08", "09", "10"} {
 		w.at("2026-12-23 " + hour + ":00")
@@ -173,12 +179,12 @@ func TestFailures(t *testing.T) {
 	w.at("2026-12-23 11:00", "Profit, 2026-12-22")
 	alarms(0)
 
-	w.put(&fsm.Account{ID: "silent", Type: fsm.Client, Currency: "USD"})
-	w.schedule(fsm.ReportSchedule{Report: "statement", Every: "day", Account: "silent"})
+	w.put(&ledger.Account{ID: "silent", Type: ledger.Client, Currency: "USD"})
+	w.schedule(exports.ReportSchedule{Report: "statement", Every: "day", Account: "silent"})
 	for _, hour := range []string{"07", "08", "09"} {
 		w.at("2026-12-24 " + hour + ":00")
 	}
-	if alarms(1); !slices.Equal(w.state.ReportSchedules()[0].Undelivered, []string{"silent: the account has no email"}) {
-		t.Errorf("not given up: %+v", w.state.ReportSchedules())
+	if alarms(1); !slices.Equal(w.state.Exports.ReportSchedules()[0].Undelivered, []string{"silent: the account has no email"}) {
+		t.Errorf("not given up: %+v", w.state.Exports.ReportSchedules())
 	}
 }

@@ -1,0 +1,190 @@
+package access
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+)
+
+// Limits on the audit trail. The oldest changes are dropped, so export them to keep them longer.
+const (
+	maxTrail      = 20_000
+	maxTrailBytes = 32 << 20
+	// maxKeptValue is the size in bytes of the largest value stored with a change. For a larger value, such as a list
+	// of thousands of numbers, the audit trail records only that it changed.
+	maxKeptValue = 16 << 10
+)
+
+// Audited is one entry in the audit trail.
+type Audited struct {
+	Seq    uint64 // sequential, without gaps; also the revision of the changed record
+	At     core.Time
+	Index  uint64
+	By     Author
+	About  core.Subject
+	Action core.Kind // the kind of command
+	// Before and After hold the encoded settings that changed; fsm.AuditedRecords decodes them. An empty value means
+	// that the record did not exist. For a command that changes no settings, After holds the encoded command.
+	Before []byte
+	After  []byte
+	// Withheld lists the numbers of the settings that changed but are omitted from Before and After because they are
+	// secret or too long.
+	Withheld []uint16
+	Previous [32]byte // the [Audited.Hash] of the previous change
+}
+
+func (a *Audited) size() int { return len(a.Before) + len(a.After) }
+
+// AuditCommand adds a command that has just been applied to the audit trail. The record before is a copy of the
+// subject from before the command, or nil. A command that left all settings as they were is not recorded.
+func (s *State) AuditCommand(_ *core.Tx, by Author, about core.Subject, do core.Body, before core.Record) {
+	a := Audited{At: s.env.Now, Index: s.env.Index, By: by, About: about, Action: do.Kind()}
+	if !a.Action.ChangesSettings() {
+		a.After = core.Encode(nil, do)
+	} else if !a.compare(before, s.env.Record(about), s.env.Blank(about)) {
+		return
+	}
+	s.audit(a)
+}
+
+// compare stores in a the settings that differ between two copies of a record, and reports whether there are any. One
+// of the copies may be nil. It resets all other settings in both copies.
+func (a *Audited) compare(before, after, blank core.Record) (differs bool) {
+	was, is := schema.Of(cmp.Or(before, blank)), schema.Of(cmp.Or(after, blank))
+	for i := range is {
+		old, next := was[i].Bytes(), is[i].Bytes()
+		if !bytes.Equal(old, next) {
+			differs = true
+			if !is[i].Secret && max(len(old), len(next)) <= maxKeptValue {
+				continue
+			}
+			a.Withheld = append(a.Withheld, is[i].Number)
+		}
+		was[i].Reset()
+		is[i].Reset()
+	}
+	if before != nil {
+		a.Before = core.Encode(nil, core.SettingsOf{Record: before})
+	}
+	if after != nil {
+		a.After = core.Encode(nil, core.SettingsOf{Record: after})
+	}
+	return differs || before == nil || after == nil
+}
+
+// audit appends a change to the audit trail, updates the record's revision and drops the oldest changes if the trail is
+// full.
+func (s *State) audit(a Audited) {
+	if last := s.trail.Get(s.env.Head.Changes); last != nil {
+		a.Previous = last.Hash()
+	}
+	s.env.Head.Changes++
+	a.Seq = s.env.Head.Changes
+	s.trail.Put(a.Seq, a)
+	s.ix.trail += a.size()
+	switch {
+	case a.Action == core.KindDelete:
+		s.revisions.Remove(a.About)
+	case a.Action.ChangesSettings():
+		s.revisions.Put(a.About, revision{a.Seq})
+	}
+	for s.trail.Len() > maxTrail || s.ix.trail > maxTrailBytes {
+		oldest := a.Seq - uint64(s.trail.Len()) + 1
+		s.ix.trail -= s.trail.Get(oldest).size()
+		s.trail.Remove(oldest)
+	}
+}
+
+// revision holds the audit sequence number of the last change to a record's settings.
+type revision struct{ Seq uint64 }
+
+// Fields implements [core.Encodable].
+func (r *revision) Fields(c *wire.Codec) {
+	c.Uint(&r.Seq)
+	c.Extra().End()
+}
+
+// Revision returns the revision of a record's settings, which increases with every change. It returns 0 if no revision
+// is recorded.
+func (s *State) Revision(about core.Subject) uint64 {
+	if r := s.revisions.Get(about); r != nil {
+		return r.Seq
+	}
+	return 0
+}
+
+// Trail returns up to limit changes with sequence numbers below before, newest first. If before is 0, it starts at the
+// latest change. If match is not nil, it returns only the changes that match.
+func (s *State) Trail(before uint64, limit int, match func(*Audited) bool) (out []Audited) {
+	if before == 0 || before > s.env.Head.Changes {
+		before = s.env.Head.Changes + 1
+	}
+	for seq := before - 1; seq > 0 && len(out) < table.PageSize(limit); seq-- {
+		a := s.trail.Get(seq)
+		if a == nil {
+			break
+		}
+		if match == nil || match(a) {
+			out = append(out, *a)
+		}
+	}
+	return out
+}
+
+// Fields implements [core.Encodable].
+func (a *Audited) Fields(c *wire.Codec) {
+	c.Uint(&a.Seq)
+	wire.Int(c, &a.At)
+	c.Uint(&a.Index)
+	a.By.Fields(c)
+	a.About.Fields(c)
+	wire.Enum(c, &a.Action, core.LastKind)
+	c.Bytes(&a.Before, maxTrailBytes)
+	c.Bytes(&a.After, maxTrailBytes)
+	wire.Slice(c, &a.Withheld, core.MaxSettings, (*wire.Codec).U16)
+	x := c.Extra()
+	wire.Add(&x, 1, &a.Previous, func(c *wire.Codec, hash *[32]byte) { c.Fixed(hash[:]) })
+	x.End()
+}
+
+// Hash returns the SHA-256 hash of a change. It covers the hash of the previous change, so a hash stored outside the
+// cluster can verify the whole audit trail up to that point.
+func (a *Audited) Hash() [32]byte { return sha256.Sum256(core.Encode(nil, a)) }
+
+// VerifyTrail verifies the hash chain of consecutive changes, given newest first. The error wraps [core.ErrChain] and names
+// the change that was altered or removed.
+func VerifyTrail(changes []Audited) error {
+	for i := 1; i < len(changes); i++ {
+		newer, older := &changes[i-1], &changes[i]
+		if newer.Previous != older.Hash() {
+			return fmt.Errorf("change %d: %w", newer.Seq-1, core.ErrChain)
+		}
+	}
+	return nil
+}
+
+// Author identifies the origin of a change in the audit trail.
+type Author struct {
+	Token  string // ID of the API token; empty if a node made the change by itself
+	Name   string // name of the token or node
+	From   string // IP address
+	Reason string // the purpose, if one was given
+	Agent  string // the agent whose branch the token is restricted to; empty: unrestricted
+}
+
+// Fields implements [core.Encodable].
+func (a *Author) Fields(c *wire.Codec) {
+	core.WireName(c, &a.Token)
+	core.WireName(c, &a.Name)
+	core.WireName(c, &a.From)
+	core.WireMemo(c, &a.Reason)
+	x := c.Extra()
+	wire.Add(&x, 1, &a.Agent, core.WireName)
+	x.End()
+}

@@ -1,0 +1,198 @@
+package access
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+)
+
+const (
+	// maxSessions limits the number of sessions of one user. An additional sign-in ends the oldest session.
+	maxSessions = 16
+	// maxFailingSources limits the number of sources that may try wrong passwords for one user within the lockout time.
+	// Beyond the limit, the only additional source accepted is the source of the user's last successful sign-in.
+	maxFailingSources = 16
+
+	defaultIdleLimit    = 30 * time.Minute
+	defaultSessionLimit = 12 * time.Hour
+)
+
+// Session is one sign-in of a user. It is replicated, so it survives the failure of the node that created it.
+type Session struct {
+	ID      string
+	Hash    [32]byte // SHA-256 of the secret in its cookie
+	From    string   // IP address
+	Agent   string   // the browser's User-Agent
+	Started core.Time
+	Active  core.Time // time of the user's last keystroke or click
+}
+
+// SignInFailures counts a user's failed sign-ins from one source. Lockouts apply per user and source, so that an
+// attacker cannot lock users out of their usual location.
+type SignInFailures struct {
+	Source string
+	Count  uint32
+	Until  core.Time // when the failures expire
+}
+
+// Expiry returns the time at which a session expires if there is no further activity.
+func (u *User) Expiry(s Session) core.Time {
+	return min(s.Active.Add(cmp.Or(u.IdleLimit, defaultIdleLimit)), s.Started.Add(cmp.Or(u.SessionLimit, defaultSessionLimit)))
+}
+
+// LiveSessions returns a copy of the sessions that have not expired.
+func (u *User) LiveSessions(now core.Time) []Session {
+	return slices.DeleteFunc(slices.Clone(u.Sessions), func(s Session) bool { return u.Expiry(s) <= now })
+}
+
+// SignIn reports a sign-in attempt, successful or not. The node has already checked the password hash. The state
+// machine decides whether the attempt is accepted, so that guessing on all nodes at once gains nothing. The result is
+// [core.WrongAddress] for a disabled user or a forbidden address, [core.Locked] during a lockout, and [core.Invalid] for a wrong
+// password or code.
+type SignIn struct {
+	User     string
+	Source   string // IPv4 address or IPv6 network by which failures are counted
+	Verified bool   // the password was correct
+	Revision uint64 // revision of the user record that the password was checked against
+	TOTPStep uint64 // time step of a valid code; 0 if there was none
+	Session  Session
+}
+
+func (b *SignIn) apply(s *State, u *User) core.Outcome {
+	if u.Disabled || !u.MayComeFrom(b.Session.From) {
+		return core.Reject(core.WrongAddress, "the user is disabled, or may not come from there")
+	}
+	var failed uint32
+	var others []SignInFailures
+	for _, f := range u.Failures {
+		switch {
+		case f.Until <= s.env.Now:
+		case f.Source == b.Source:
+			failed = f.Count
+		default:
+			others = append(others, f)
+		}
+	}
+	room := maxFailingSources
+	if b.Source == u.LastSource {
+		room++
+	}
+	if failed >= s.env.Params.LoginTries || len(others) >= room {
+		return core.Reject(core.Locked, "locked out after too many failures")
+	}
+	if !b.Verified || b.Revision != s.Revision(u.Subject()) || u.TOTP != "" && b.TOTPStep <= u.TOTPStep {
+		u.Failures = append(others, SignInFailures{b.Source, failed + 1, s.env.Now.Add(s.env.Params.LoginLock)})
+		isLockedOut := func(f SignInFailures) bool { return f.Count >= s.env.Params.LoginTries }
+		if failed+1 == s.env.Params.LoginTries && !slices.ContainsFunc(others, isLockedOut) {
+			b.audit(s, u, false)
+		}
+		return core.Reject(core.Invalid, "wrong password or code")
+	}
+
+	session := b.Session
+	session.Started, session.Active = s.env.Now, s.env.Now
+	sessions := append(u.LiveSessions(s.env.Now), session)
+	u.Sessions = sessions[max(len(sessions)-maxSessions, 0):]
+	u.Failures, u.TOTPStep, u.LastSignIn, u.LastSource = others, b.TOTPStep, s.env.Now, b.Source
+	b.audit(s, u, true)
+	return core.Outcome{}
+}
+
+// audit records a staff member's sign-in or lockout in the audit trail. The trail has a limited size, and outsiders
+// must not be able to push changes out of it. It therefore omits customers' sign-ins and individual failures, and
+// records only the first of a user's overlapping lockouts.
+func (b *SignIn) audit(s *State, u *User, admitted bool) {
+	if u.Account != "" {
+		return
+	}
+	s.audit(Audited{
+		At: s.env.Now, Index: s.env.Index, By: Author{Token: u.TokenID(), Name: u.ID, From: b.Session.From}, About: u.Subject(), Action: core.KindSignIn,
+		After: core.Encode(nil, &SignIn{Verified: admitted, Session: Session{Agent: b.Session.Agent}}),
+	})
+}
+
+// TokenID returns the identifier that represents the user in places where an API client is represented by its token ID.
+func (u *User) TokenID() string { return "user:" + u.ID }
+
+// TouchSession records activity in a session, which restarts its idle timeout.
+type TouchSession struct{ User, Session string }
+
+func (b *TouchSession) apply(s *State, u *User) core.Outcome {
+	u.Sessions = u.LiveSessions(s.env.Now)
+	for i := range u.Sessions {
+		if u.Sessions[i].ID == b.Session {
+			u.Sessions[i].Active = s.env.Now
+		}
+	}
+	return core.Outcome{}
+}
+
+// EndSession signs a user out.
+type EndSession struct{ User, Session string }
+
+func (b *EndSession) apply(_ *State, u *User) core.Outcome {
+	i := slices.IndexFunc(u.Sessions, func(s Session) bool { return s.ID == b.Session })
+	if i < 0 {
+		return core.Reject(core.NotFound, "the session is not there")
+	}
+	u.Sessions = slices.Concat(u.Sessions[:i], u.Sessions[i+1:])
+	return core.Outcome{}
+}
+
+// Kind returns [core.KindSignIn].
+func (*SignIn) Kind() core.Kind { return core.KindSignIn }
+
+// Kind returns [core.KindTouchSession].
+func (*TouchSession) Kind() core.Kind { return core.KindTouchSession }
+
+// Kind returns [core.KindEndSession].
+func (*EndSession) Kind() core.Kind { return core.KindEndSession }
+
+func (b *SignIn) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
+
+func (b *TouchSession) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
+
+func (b *EndSession) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
+
+// Fields implements [core.Encodable].
+func (s *Session) Fields(c *wire.Codec) {
+	core.WireName(c, &s.ID)
+	c.Fixed(s.Hash[:])
+	core.WireName(c, &s.From)
+	core.WireMemo(c, &s.Agent)
+	wire.Int(c, &s.Started)
+	wire.Int(c, &s.Active)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (f *SignInFailures) Fields(c *wire.Codec) {
+	core.WireName(c, &f.Source)
+	c.U32(&f.Count)
+	wire.Int(c, &f.Until)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (b *SignIn) Fields(c *wire.Codec) {
+	core.WireName(c, &b.User)
+	core.WireName(c, &b.Source)
+	c.Bool(&b.Verified)
+	c.Uint(&b.Revision)
+	c.Uint(&b.TOTPStep)
+	b.Session.Fields(c)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (b *TouchSession) Fields(c *wire.Codec) { (*EndSession)(b).Fields(c) }
+
+// Fields implements [core.Encodable].
+func (b *EndSession) Fields(c *wire.Codec) {
+	core.WireName(c, &b.User)
+	core.WireName(c, &b.Session)
+	c.Extra().End()
+}

@@ -1,0 +1,206 @@
+package alarms
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+)
+
+var alarmSeverity = schema.Enum[core.Severity](core.SeverityNames...)
+
+// AlarmState says what operators have done about an alarm.
+type AlarmState uint8
+
+// The states of an alarm.
+const (
+	AlarmOpen         AlarmState = iota
+	AlarmAcknowledged            // being handled: no reminders, but it reopens if it worsens
+	AlarmSilenced                // no messages are sent until Alarm.Until
+	AlarmClosed
+)
+
+var alarmStateNames = []string{"open", "acknowledged", "silenced", "closed"}
+
+// String returns the state's name.
+func (v AlarmState) String() string { return core.EnumName(alarmStateNames, int(v)) }
+
+// AlarmStateNamed returns the state with the given name, or AlarmOpen if the name is unknown.
+func AlarmStateNamed(name string) AlarmState {
+	return AlarmState(max(slices.Index(alarmStateNames, name), 0))
+}
+
+// Alarm groups the symptoms of one carrier, node or customer into a single incident for operators to handle.
+type Alarm struct {
+	ID       uint64 // sequential, without gaps
+	State    AlarmState
+	Cause    Symptom // first most severe symptom, kept after it clears; Group is the alarm's key
+	Opened   core.Time
+	Until    core.Time // when a silence ends
+	By, Note string    // the operator who set the state, and the operator's note
+	Notified core.Time // when messages were last queued for channels
+	Sent     []Sent    // last message per channel; replaced, never modified in place
+}
+
+// AlarmChange is a kind of change to an alarm.
+type AlarmChange uint8
+
+// The kinds of change. The first four have the same values as the states that they lead to.
+const (
+	ChangeReopened AlarmChange = iota // by an operator, or because a silence ended
+	ChangeAcknowledged
+	ChangeSilenced
+	ChangeClosed
+	ChangeOpened
+	ChangeWorsened
+	ChangeReminded // only in messages, never in the history
+)
+
+// String returns the change's name.
+func (v AlarmChange) String() string {
+	return core.EnumName([]string{"reopened", "acknowledged", "silenced", "closed", "opened", "worsened", "reminded"}, int(v))
+}
+
+// AlarmEvent is one change in the history of alarms.
+type AlarmEvent struct {
+	Seq    uint64 // sequential, without gaps
+	At     core.Time
+	Change AlarmChange
+	// Alarm is the alarm after the change, without Sent. If the alarm has worsened, Cause is the new symptom.
+	Alarm Alarm
+}
+
+// maxAlarmEvents limits the alarm history, which takes about 500 bytes per event. The oldest events are dropped.
+const maxAlarmEvents = 10_000
+
+// AlarmTotals holds the cluster's counters for alarms and their messages.
+type AlarmTotals struct {
+	Alarms, Events, Deliveries uint64 // the last ID or sequence number assigned to each
+	Delivered                  uint64
+	DroppedSymptoms            uint64    // reports dropped because there were too many symptoms
+	DroppedDeliveries          uint64    // undelivered messages dropped to make room for newer messages
+	Backup                     core.Time // time of the last backup or, before the first, when monitoring began
+}
+
+// Command is implemented by the commands that change alarmTables.
+type Command interface {
+	core.Body
+	apply(*core.Tx, *State) core.Outcome
+}
+
+// Apply applies a command about alarms.
+func (s *State) Apply(tx *core.Tx, b Command) core.Outcome { return b.apply(tx, s) }
+
+func (s *State) editAlarmTotals() *AlarmTotals {
+	if t := s.alarmTotals.Edit(0); t != nil {
+		return t
+	}
+	return s.alarmTotals.Put(0, AlarmTotals{Backup: s.env.Now})
+}
+
+// recordAlarm adds a change to the alarm history and emits a notification for it.
+func (s *State) recordAlarm(tx *core.Tx, change AlarmChange, a Alarm) {
+	totals := s.editAlarmTotals()
+	totals.Events++
+	a.Sent = nil
+	s.alarmEvents.Put(totals.Events, AlarmEvent{Seq: totals.Events, At: s.env.Now, Change: change, Alarm: a})
+	s.notifyAlarm(tx, change, &a)
+	if totals.Events > maxAlarmEvents {
+		s.alarmEvents.Remove(totals.Events - maxAlarmEvents)
+	}
+}
+
+// List returns the alarms that are not closed, sorted by group.
+func (s *State) List() []Alarm { return table.All(s.alarms) }
+
+// AlarmTotals returns the counters for alarms and their messages.
+func (s *State) AlarmTotals() AlarmTotals {
+	totals, _ := table.Copy(s.alarmTotals, 0)
+	return totals
+}
+
+// AlarmEvents returns up to limit matching events, newest first. If before is not 0, it returns only events with a
+// lower sequence number.
+func (s *State) AlarmEvents(before uint64, limit int, match func(*AlarmEvent) bool) (out []AlarmEvent) {
+	seq := s.AlarmTotals().Events
+	if before != 0 {
+		seq = min(seq, before-1)
+	}
+	for e := s.alarmEvents.Get(seq); e != nil && len(out) < limit; e = s.alarmEvents.Get(e.Seq - 1) {
+		if match(e) {
+			out = append(out, *e)
+		}
+	}
+	return out
+}
+
+// Verify verifies that every confirmed symptom has an alarm, and that every alarm without a confirmed symptom is
+// silenced.
+func (s *State) Verify() error {
+	groups := map[string]bool{}
+	for _, y := range s.Symptoms() {
+		if y.Confirmed && s.alarms.Get(y.Group) == nil || !y.Confirmed && y.Gone != 0 {
+			return fmt.Errorf("symptom %s %s has no alarm", y.Kind, y.Subject)
+		}
+		groups[y.Group] = groups[y.Group] || y.Confirmed
+	}
+	for _, a := range s.List() {
+		if !groups[a.Cause.Group] && a.State != AlarmSilenced {
+			return fmt.Errorf("alarm %d has no symptom", a.ID)
+		}
+	}
+	return nil
+}
+
+// BackupTaken records that a node has written a complete backup.
+type BackupTaken struct{}
+
+// Kind returns [core.KindBackupTaken].
+func (*BackupTaken) Kind() core.Kind { return core.KindBackupTaken }
+
+// Fields implements [core.Encodable].
+func (*BackupTaken) Fields(c *wire.Codec) { c.Extra().End() }
+
+func (*BackupTaken) apply(_ *core.Tx, s *State) core.Outcome {
+	s.editAlarmTotals().Backup = s.env.Now
+	return core.Outcome{}
+}
+
+// Fields implements [core.Encodable].
+func (a *Alarm) Fields(c *wire.Codec) {
+	c.Uint(&a.ID)
+	wire.Enum(c, &a.State, AlarmClosed)
+	a.Cause.Fields(c)
+	wire.Int(c, &a.Opened)
+	wire.Int(c, &a.Until)
+	core.WireName(c, &a.By)
+	core.WireMemo(c, &a.Note)
+	wire.Int(c, &a.Notified)
+	wire.Slice(c, &a.Sent, maxChannels, core.WireEach)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (e *AlarmEvent) Fields(c *wire.Codec) {
+	c.Uint(&e.Seq)
+	wire.Int(c, &e.At)
+	wire.Enum(c, &e.Change, ChangeReminded)
+	e.Alarm.Fields(c)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (t *AlarmTotals) Fields(c *wire.Codec) {
+	for _, n := range []*uint64{&t.Alarms, &t.Events, &t.Deliveries, &t.Delivered, &t.DroppedSymptoms, &t.DroppedDeliveries} {
+		c.Uint(n)
+	}
+	wire.Int(c, &t.Backup)
+	c.Extra().End()
+}
+
+func (s *State) notifyAlarm(tx *core.Tx, change AlarmChange, a *Alarm) {
+	tx.Notify(core.Notice{Type: core.NoticeType("alarm." + change.String()), Alarm: a.ID, Severity: a.Cause.Severity, Subject: a.Cause.Subject, Reason: a.Cause.Text})
+}

@@ -1,0 +1,57 @@
+// Package alarms owns alarm rules, symptoms, alarms with their history, notification channels and the queue of messages to
+// those channels.
+//
+// Nodes report what they observe with [ReportSymptoms], and this package decides by log time when an alarm opens or
+// closes. It measures nothing and sends nothing itself. Every command goes through [State.Apply].
+package alarms
+
+import (
+	"cmp"
+	"strings"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
+	"tandem/fsm/table"
+)
+
+// State holds the alarms, their rules and their channels.
+type State struct {
+	env   *core.Env
+	rates *rates.State
+
+	channels    table.Table[string, Channel]
+	alarmRules  table.Table[string, AlarmRule]
+	symptoms    table.Table[SymptomKey, Symptom]
+	alarms      table.Table[string, Alarm] // keyed by group; closed alarms exist only in the history
+	alarmEvents table.Table[uint64, AlarmEvent]
+	deliveries  table.Table[uint64, Delivery]
+	alarmTotals table.Table[uint64, AlarmTotals] // a single record with key 0
+}
+
+// New returns an empty state and adds its tables to env.
+func New(env *core.Env, rates *rates.State) *State {
+	s := &State{env: env, rates: rates}
+	s.channels = core.AddStore(env, core.RecordChannel, ChannelEntity, core.StoreRules[Channel]{
+		Limit: maxChannels, ValidID: core.ValidName, Admit: s.admitChannel, Release: s.releaseChannel,
+	})
+	s.alarmRules = core.AddStore(env, core.RecordAlarmRule, AlarmRuleEntity, core.StoreRules[AlarmRule]{
+		Limit: MaxAlarmRules, ValidID: core.ValidName, Admit: s.admitAlarmRule,
+	})
+	s.symptoms = table.Add(&env.Tables, table.Shape[SymptomKey, Symptom]{
+		Kind: core.RecordSymptom, Key: (*SymptomKey).Fields, Value: (*Symptom).Fields, Order: SymptomKey.compare,
+	})
+	s.alarms = table.Add(&env.Tables, table.Shape[string, Alarm]{
+		Kind: core.RecordAlarm, Key: func(k *string, c *wire.Codec) { core.WireMemo(c, k) }, Value: (*Alarm).Fields, Order: strings.Compare,
+	})
+	s.alarmEvents = table.Add(&env.Tables, table.Shape[uint64, AlarmEvent]{
+		Kind: core.RecordAlarmEvent, Key: core.WireSerial, Value: (*AlarmEvent).Fields, Order: cmp.Compare[uint64],
+	})
+	s.deliveries = table.Add(&env.Tables, table.Shape[uint64, Delivery]{
+		Kind: core.RecordDelivery, Key: core.WireSerial, Value: (*Delivery).Fields, Order: cmp.Compare[uint64],
+	})
+	s.alarmTotals = table.Add(&env.Tables, table.Shape[uint64, AlarmTotals]{
+		Kind: core.RecordAlarmTotals, Key: core.WireSerial, Value: (*AlarmTotals).Fields, Order: cmp.Compare[uint64],
+	})
+	return s
+}

@@ -1,0 +1,239 @@
+package alarms
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+const (
+	// maxDeliveries is the number of newer messages after which an undelivered message is dropped.
+	maxDeliveries = 10_000
+	// defaultDelay is how long a message waits before it is sent. It covers one round of OPTIONS checks, during which a
+	// carrier's gateways are found to be down one after another.
+	defaultDelay = 45 * time.Second
+	// attemptLease is the time after which a delivery attempt with no reported outcome is assumed to have died with its
+	// node. Senders time out sooner.
+	attemptLease = 90 * time.Second
+	// The delay after a failed attempt doubles from firstRetry up to lastRetry. Delivery is abandoned after
+	// deliveryPatience.
+	firstRetry       = 10 * time.Second
+	lastRetry        = 15 * time.Minute
+	deliveryPatience = 24 * time.Hour
+)
+
+// Delivery is a message about an alarm that its channel has not accepted yet.
+type Delivery struct {
+	ID       uint64
+	Channel  string
+	Event    AlarmEvent
+	After    uint64    // ID of the previous message about this alarm, which must be sent first
+	Attempts uint32    // number of attempts started
+	Due      core.Time // time of the next attempt; 0: delivery was abandoned
+	Error    string    // error of the last attempt
+}
+
+// Sent identifies the last message about an alarm that was queued for a channel.
+type Sent struct {
+	Channel  string
+	Delivery uint64
+}
+
+// Deliveries returns up to limit undelivered messages with IDs greater than after, oldest first.
+func (s *State) Deliveries(after uint64, limit int) []Delivery {
+	return s.deliveries.Page(&after, limit, nil)
+}
+
+// FailedDeliveries counts, by channel, the messages whose last attempt has failed.
+func (s *State) FailedDeliveries() map[string]int {
+	failed := map[string]int{}
+	s.deliveries.Each(func(_ uint64, d *Delivery) {
+		if d.Error != "" {
+			failed[d.Channel]++
+		}
+	})
+	return failed
+}
+
+// NextDeliveries returns, for each channel, the message that has been due the longest at the given time. It skips
+// messages that are waiting for an earlier message about the same alarm.
+func (s *State) NextDeliveries(at core.Time) map[string]Delivery {
+	next := map[string]Delivery{}
+	s.deliveries.Each(func(_ uint64, d *Delivery) {
+		if before := s.deliveries.Get(d.After); d.Due == 0 || d.Due > at || before != nil && before.Due != 0 {
+			return
+		}
+		if best, ok := next[d.Channel]; !ok || d.Due < best.Due || d.Due == best.Due && d.ID < best.ID {
+			next[d.Channel] = *d
+		}
+	})
+	return next
+}
+
+// Subscribers returns the channels that subscribe to any of the symptoms. Symptoms that have cleared are ignored.
+func (s *State) Subscribers(symptoms []Symptom) []Channel {
+	return slices.DeleteFunc(s.Channels(), func(c Channel) bool {
+		return !slices.ContainsFunc(symptoms, func(y Symptom) bool { return y.Gone == 0 && s.subscribes(&c, &y) })
+	})
+}
+
+func (s *State) subscribes(c *Channel, y *Symptom) bool {
+	rule := s.alarmRules.Get(y.Kind)
+	return y.Severity <= c.Alarms || rule != nil && slices.Contains(rule.Channels, c.ID)
+}
+
+// announceAlarm queues a message for each channel that subscribes to one of the symptoms, unless the alarm is silenced.
+// A channel is told only once that an alarm has opened.
+func (s *State) announceAlarm(a *Alarm, change AlarmChange, symptoms []Symptom) {
+	if a.State == AlarmSilenced {
+		return
+	}
+	a.Notified = s.env.Now
+	for _, c := range s.Subscribers(symptoms) {
+		if change != ChangeOpened || a.lastSent(c.ID) == 0 {
+			s.enqueue(a, change, &c, 0)
+		}
+	}
+}
+
+// enqueue queues a message that is sent no sooner than delay from now. A message shows the alarm as it is at the time
+// of sending, so a message that is still waiting also covers all later changes except closing.
+func (s *State) enqueue(a *Alarm, change AlarmChange, c *Channel, delay time.Duration) {
+	d := Delivery{Channel: c.ID, Event: AlarmEvent{At: s.env.Now, Change: change, Alarm: *a}, After: a.lastSent(c.ID), Due: s.env.Now}
+	d.Event.Alarm.Sent = nil
+	if change != ChangeClosed {
+		d.Due = s.env.Now.Add(max(delay, cmp.Or(c.Delay, defaultDelay)))
+		if waiting := s.deliveries.Edit(d.After); waiting != nil && waiting.Attempts == 0 {
+			waiting.Due, waiting.Event.Alarm = min(waiting.Due, d.Due), d.Event.Alarm
+			return
+		}
+	}
+	totals := s.editAlarmTotals()
+	totals.Deliveries++
+	d.ID = totals.Deliveries
+	s.deliveries.Put(d.ID, d)
+	if d.ID > maxDeliveries && s.deliveries.Remove(d.ID-maxDeliveries) {
+		totals.DroppedDeliveries++
+	}
+	stale := func(m Sent) bool { return m.Channel == c.ID || s.channels.Get(m.Channel) == nil }
+	a.Sent = append(slices.DeleteFunc(slices.Clone(a.Sent), stale), Sent{c.ID, d.ID})
+}
+
+// withdrawMessages drops the messages about an alarm that no node has tried to send yet.
+func (s *State) withdrawMessages(a *Alarm) {
+	a.Sent = slices.Clone(a.Sent)
+	for i, m := range a.Sent {
+		if d := s.deliveries.Get(m.Delivery); d != nil && d.Attempts == 0 {
+			a.Sent[i].Delivery = d.After
+			s.deliveries.Remove(m.Delivery)
+		}
+	}
+}
+
+// lastSent returns the ID of the last message about the alarm that was queued for a channel, or 0 if there is none.
+func (a *Alarm) lastSent(channel string) uint64 {
+	if i := slices.IndexFunc(a.Sent, func(m Sent) bool { return m.Channel == channel }); i >= 0 {
+		return a.Sent[i].Delivery
+	}
+	return 0
+}
+
+// Deliver starts an attempt to send a message, or reports the attempt's outcome. A node sends only after the start is
+// committed. As a result, no two nodes make the same attempt, and the node that makes the next attempt knows that the
+// message may already have arrived.
+type Deliver struct {
+	ID      uint64
+	Attempt uint32
+	Done    bool
+	Error   string // outcome if Done; empty: the message was delivered
+}
+
+// Kind returns [core.KindDeliver].
+func (*Deliver) Kind() core.Kind { return core.KindDeliver }
+
+func (b *Deliver) apply(_ *core.Tx, s *State) core.Outcome {
+	switch d := s.deliveries.Edit(b.ID); {
+	case d == nil:
+		return core.Reject(core.NotFound, fmt.Sprintf("message %d has arrived or was withdrawn", b.ID))
+	case !b.Done && b.Attempt == d.Attempts+1:
+		d.Attempts, d.Due = b.Attempt, s.env.Now.Add(attemptLease)
+	case b.Done && b.Error == "":
+		s.deliveries.Remove(b.ID)
+		s.editAlarmTotals().Delivered++
+	case b.Done && b.Attempt == d.Attempts:
+		d.Error, d.Due = b.Error, s.env.Now.Add(min(firstRetry<<min(d.Attempts-1, 16), lastRetry))
+		if s.env.Now.Sub(d.Event.At) >= deliveryPatience {
+			d.Due = 0
+		}
+	default:
+		return core.Reject(core.Conflict, fmt.Sprintf("message %d is at attempt %d", b.ID, d.Attempts))
+	}
+	return core.Outcome{}
+}
+
+// Redeliver retries a channel's failed messages immediately, including abandoned messages, or discards them.
+// Result.Count is the number of messages affected.
+type Redeliver struct {
+	Channel string
+	Discard bool
+}
+
+// Kind returns [core.KindRedeliver].
+func (*Redeliver) Kind() core.Kind { return core.KindRedeliver }
+
+func (b *Redeliver) apply(_ *core.Tx, s *State) (r core.Outcome) {
+	if s.channels.Get(b.Channel) == nil {
+		return core.Missing(core.Subject{Kind: core.SubjectChannel, ID: b.Channel})
+	}
+	for _, d := range table.All(s.deliveries) {
+		if d.Channel != b.Channel || d.Error == "" {
+			continue
+		}
+		if r.Count++; b.Discard {
+			s.deliveries.Remove(d.ID)
+		} else {
+			s.deliveries.Edit(d.ID).Due = s.env.Now
+		}
+	}
+	return r
+}
+
+// Fields implements [core.Encodable].
+func (d *Delivery) Fields(c *wire.Codec) {
+	c.Uint(&d.ID)
+	core.WireName(c, &d.Channel)
+	d.Event.Fields(c)
+	c.Uint(&d.After)
+	c.U32(&d.Attempts)
+	wire.Int(c, &d.Due)
+	core.WireMemo(c, &d.Error)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (m *Sent) Fields(c *wire.Codec) {
+	core.WireName(c, &m.Channel)
+	c.Uint(&m.Delivery)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (b *Deliver) Fields(c *wire.Codec) {
+	c.Uint(&b.ID)
+	c.U32(&b.Attempt)
+	c.Bool(&b.Done)
+	core.WireMemo(c, &b.Error)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (b *Redeliver) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Channel)
+	c.Bool(&b.Discard)
+	c.Extra().End()
+}

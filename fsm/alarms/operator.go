@@ -1,0 +1,134 @@
+package alarms
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+// ExternalAlarm is the kind of the symptoms that [RaiseAlarm] creates.
+const ExternalAlarm = "external"
+
+const (
+	maxExternalAlarms = 200 // keeps another system from crowding out our own alarms
+	maxSilence        = 31 * 24 * time.Hour
+)
+
+// SetAlarm acknowledges, silences, reopens or closes an alarm.
+type SetAlarm struct {
+	ID       uint64
+	State    AlarmState
+	For      time.Duration // length of a silence, at most 31 days
+	By, Note string
+}
+
+// Kind returns [core.KindSetAlarm].
+func (*SetAlarm) Kind() core.Kind { return core.KindSetAlarm }
+
+func (b *SetAlarm) apply(tx *core.Tx, s *State) core.Outcome {
+	all := s.List()
+	i := slices.IndexFunc(all, func(a Alarm) bool { return a.ID == b.ID })
+	if i < 0 {
+		return core.Reject(core.NotFound, fmt.Sprintf("alarm %d is closed or has never opened", b.ID))
+	}
+	a := all[i]
+	symptoms := s.SymptomsOf(&a)
+	lasts := slices.ContainsFunc(symptoms, func(y Symptom) bool { return y.Gone == 0 && y.Kind != ExternalAlarm })
+	switch {
+	case strings.ContainsFunc(b.Note, unicode.IsControl):
+		return core.Invalidf("note", "it has a control character")
+	case b.State == AlarmSilenced && (b.For <= 0 || b.For > maxSilence):
+		return core.Invalidf("for", "a silence needs a length, of at most 31 days")
+	case b.State == AlarmClosed && lasts:
+		return core.Reject(core.Conflict, fmt.Sprintf("alarm %d would open again, since its cause lasts: acknowledge or silence it, or change its rule", b.ID))
+	case b.State == AlarmOpen && a.State == AlarmOpen:
+		return core.Outcome{}
+	}
+	s.moveAlarm(tx, a, b, symptoms)
+	s.reviewAlarms(tx) // the alarm may have existed only because it was silenced
+	return core.Outcome{}
+}
+
+// moveAlarm changes the state of an alarm that has the given symptoms, updates its messages and records the change.
+func (s *State) moveAlarm(tx *core.Tx, a Alarm, to *SetAlarm, symptoms []Symptom) {
+	a.State, a.By, a.Note, a.Until = to.State, to.By, to.Note, 0
+	switch to.State {
+	case AlarmOpen:
+		s.announceAlarm(&a, ChangeReopened, symptoms)
+	case AlarmSilenced:
+		a.Until = s.env.Now.Add(to.For)
+		s.withdrawMessages(&a)
+	case AlarmClosed:
+		for _, c := range s.Channels() {
+			if c.SendClosed && a.lastSent(c.ID) != 0 {
+				s.enqueue(&a, ChangeClosed, &c, 0)
+			}
+		}
+		for _, y := range symptoms {
+			s.symptoms.Remove(y.SymptomKey)
+		}
+	}
+	s.recordAlarm(tx, AlarmChange(to.State), a)
+	if to.State == AlarmClosed {
+		s.alarms.Remove(a.Cause.Group)
+	} else {
+		s.alarms.Put(a.Cause.Group, a)
+	}
+}
+
+// RaiseAlarm opens an alarm on behalf of another system, or updates the external alarm with the same subject. The alarm
+// remains until [SetAlarm] closes it. Result.Count is the alarm's ID.
+type RaiseAlarm struct {
+	Subject    string
+	Severity   core.Severity
+	Text, Next string
+}
+
+// Kind returns [core.KindRaiseAlarm].
+func (*RaiseAlarm) Kind() core.Kind { return core.KindRaiseAlarm }
+
+func (b *RaiseAlarm) apply(tx *core.Tx, s *State) core.Outcome {
+	if err := core.ValidName(b.Subject); err != nil {
+		return core.Invalidf("subject", "%v", err)
+	}
+	if b.Text == "" || strings.ContainsFunc(b.Text+b.Next, unicode.IsControl) {
+		return core.Invalidf("text", "want one line that says what is wrong")
+	}
+	y := Symptom{
+		SymptomKey: SymptomKey{ExternalAlarm, b.Subject}, Group: ExternalAlarm + " " + b.Subject, Severity: cmp.Or(b.Severity, core.Major),
+		Text: b.Text, Meaning: "another system has reported this", Next: cmp.Or(b.Next, "see to it, then close this alarm"),
+	}
+	others := slices.DeleteFunc(s.symptoms.Keys(), func(k SymptomKey) bool { return k.Kind != ExternalAlarm || k == y.SymptomKey })
+	if len(others) >= maxExternalAlarms || !s.putSymptom(y) {
+		return core.Reject(core.Full, fmt.Sprintf("%d alarms of other systems are open: close some", len(others)))
+	}
+	s.reviewAlarms(tx)
+	a, _ := table.Copy(s.alarms, y.Group)
+	return core.Outcome{Count: a.ID}
+}
+
+// Fields implements [core.Encodable].
+func (b *SetAlarm) Fields(c *wire.Codec) {
+	c.Uint(&b.ID)
+	wire.Enum(c, &b.State, AlarmClosed)
+	wire.Int(c, &b.For)
+	core.WireName(c, &b.By)
+	core.WireMemo(c, &b.Note)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (b *RaiseAlarm) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Subject)
+	wire.Enum(c, &b.Severity, core.Warning)
+	core.WireMemo(c, &b.Text)
+	core.WireMemo(c, &b.Next)
+	c.Extra().End()
+}

@@ -1,0 +1,335 @@
+package calls
+
+import (
+	"fmt"
+	"time"
+
+	"tandem/billing"
+	"tandem/chaos/plant"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/route"
+)
+
+// gone returns the result for a command about a call that is not live: CallEnded if the call has a tombstone, and
+// UnknownCall otherwise.
+func (s *State) gone(id core.CallID) Result {
+	if t := s.ended.Get(id); t != nil {
+		return Result{Code: core.CallEnded, CDR: t.CDR, Fee: t.Fee}
+	}
+	return Result{Code: core.UnknownCall}
+}
+
+// present returns a live call if epoch is its current epoch. Otherwise it returns nil and StaleEpoch, CallEnded or
+// UnknownCall.
+func (s *State) present(id core.CallID, epoch core.Epoch) (*Call, Result) {
+	c := s.live.Get(id)
+	if c == nil {
+		return nil, s.gone(id)
+	}
+	if c.Epoch != epoch && !plant.On(plant.NoEpoch) {
+		return nil, refuse(core.StaleEpoch, fmt.Sprintf("epoch %d, owned by %s since %d", epoch, c.Owner, c.Epoch))
+	}
+	return c, Result{}
+}
+
+// Progress records that a candidate is ringing.
+func (s *State) Progress(tx *core.Tx, cmd *core.Command, b *Progress) Result {
+	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
+	if c == nil {
+		return r
+	}
+	c = s.live.Edit(b.Call)
+	at := s.env.EventTime(cmd, c.Started)
+	if c.State != CallRinging || c.Candidate != b.Candidate {
+		c.Ringing = at
+	}
+	s.tryCandidate(tx, c, b.Candidate, b.Attempts)
+	if c.State != CallRinging {
+		s.notifyCall(tx, core.NoticeCallRinging, c)
+	}
+	c.State = CallRinging
+	c.Alive = max(c.Alive, at)
+	c.dialogs(b.DialogA, b.DialogB, b.Media)
+	if b.Attempts != nil {
+		c.Attempts = b.Attempts
+	}
+	return Result{Grant: c.grant(c.Granted)}
+}
+
+// dialogs replaces the call's stored dialogs and media state. A nil argument leaves that part unchanged.
+func (c *Call) dialogs(a, b, media []byte) {
+	for _, part := range []struct {
+		now *[]byte
+		new []byte
+	}{{&c.DialogA, a}, {&c.DialogB, b}, {&c.Media, media}} {
+		if part.new != nil {
+			*part.now = part.new
+		}
+	}
+}
+
+// UpdateLegs stores changes to a call's legs. It returns Conflict if the call's owner does not serve the new service
+// address, because calls move together with their address.
+func (s *State) UpdateLegs(_ *core.Tx, cmd *core.Command, b *UpdateLegs) Result {
+	c, r := s.present(b.Call, b.Epoch)
+	if c == nil {
+		return r
+	}
+	if a := s.members.FindAddress(b.ServiceAddr); a != nil && (a.Owner != c.Owner || a.Incarnation != c.Incarnation) {
+		return refuse(core.Conflict, a.Served())
+	}
+	c = s.live.Edit(b.Call)
+	c.dialogs(b.DialogA, b.DialogB, b.Media)
+	if len(c.Invite) == 0 && len(b.Invite) > 0 {
+		c.Invite, c.Offer = b.Invite, b.Offer
+	}
+	if b.ServiceAddr != "" {
+		c.ServiceAddr = b.ServiceAddr
+	}
+	if c.Flags&FlagSilent == 0 {
+		c.Alive = max(c.Alive, s.env.EventTime(cmd, max(c.Started, c.Ringing, c.Answered)))
+	}
+	return Result{Grant: c.grant(min(c.Granted, billing.LongestQuota))}
+}
+
+// AnswerCall marks a call as answered and starts charging for it. Only one candidate can win; any other gets LostRace.
+// A cancelled call cannot be answered.
+func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result {
+	c, r := s.present(b.Call, b.Epoch)
+	if c == nil {
+		return r
+	}
+	if c.State == CallAnswered {
+		if c.Candidate != b.Candidate {
+			return Result{Code: core.LostRace}
+		}
+		return Result{Grant: c.grant(c.Granted)}
+	}
+	if int(b.Candidate) >= len(c.Candidates) {
+		return invalid("candidate", "%d of %d", b.Candidate, len(c.Candidates))
+	}
+	c = s.live.Edit(b.Call)
+	s.tryCandidate(tx, c, b.Candidate, b.Attempts)
+	s.measureAttempt(tx, c, c.candidate(), route.Answered, lastAttempt(b.Attempts, c.gateway()))
+	c.State = CallAnswered
+	s.notifyCall(tx, core.NoticeCallAnswered, c)
+	c.Answered = s.env.EventTime(cmd, max(c.Started, c.Ringing))
+	c.Alive = max(c.Alive, c.Answered)
+	c.dialogs(b.DialogA, b.DialogB, b.Media)
+	c.Codec, c.CalleeMedia, c.Attempts = b.Codec, b.PeerMedia, b.Attempts
+	if len(c.Rate.Changes) > 0 {
+		s.cashier.answerAtHours(tx, c)
+	}
+	s.cashier.answerAgents(tx, c)
+	s.cashier.markLast(tx, c, c.LastGrant && !s.cashier.canReclaim(c))
+	s.cashier.reprice(tx, c)
+	r = Result{Grant: c.grant(c.Granted)}
+	if c.Control != nil && c.Granted > 0 { // a call that cannot pay its new price ends at once and replaces no party
+		s.followAnswer(tx, c.ID, *c.Control, c.Answered)
+	}
+	return r
+}
+
+// answerAtHours makes a call's time-of-day price changes count from its answer, and releases the money that is no
+// longer needed. Until the answer, money was reserved at the highest price because the answer time was unknown.
+func (s *cashier) answerAtHours(tx *core.Tx, c *Call) {
+	c.Rate = c.Rate.Since(c.Answered.Sub(c.Started))
+	needed := c.Cover().Cost(c.Granted)
+	if needed >= c.Reserved {
+		return
+	}
+	s.ledger.Release(tx, s.ledger.EditAccount(tx, c.Account), c.TaxRate.Gross(c.Reserved)-c.TaxRate.Gross(needed))
+	s.calls.ix.remove(c)
+	c.Reserved, c.LastGrant = needed, c.LastGrant && c.Granted >= c.MaxLength
+	s.calls.ix.add(c)
+	s.calls.Funded(tx, c.Account)
+}
+
+// ExtendCall reserves the next quota of an answered call, or returns NoFunds. A repeated request for the current quota
+// gets the same grant again.
+func (s *State) ExtendCall(tx *core.Tx, cmd *core.Command, b *ExtendCall) Result {
+	c, r := s.present(b.Call, b.Epoch)
+	if c == nil {
+		return r
+	}
+	switch {
+	case c.State != CallAnswered:
+		return invalid("call", "not answered yet")
+	case b.QuotaSeq != c.QuotaSeq && b.QuotaSeq != c.QuotaSeq+1:
+		return invalid("quota", "%d, the call has %d", b.QuotaSeq, c.QuotaSeq)
+	}
+	c = s.live.Edit(b.Call)
+	if c.Flags&FlagSilent == 0 {
+		c.Alive = max(c.Alive, s.env.EventTime(cmd, c.Answered))
+	}
+	c.dialogs(b.DialogA, b.DialogB, b.Media)
+	if b.QuotaSeq == c.QuotaSeq || c.Controlled().Settled != 0 {
+		return Result{Grant: c.grant(min(c.Granted, billing.LongestQuota))}
+	}
+	if !s.screenTalk(tx, c) {
+		return s.gone(b.Call)
+	}
+	before := c.Granted
+	if !s.cashier.reserveQuota(tx, c) {
+		return Result{Code: core.NoFunds, Grant: c.grant(0)}
+	}
+	c.QuotaSeq = b.QuotaSeq
+	return Result{Grant: c.grant(c.Granted - before)}
+}
+
+// reserveQuota adds a quota to the grant of an answered call. It reports false if any payer cannot afford another
+// quota.
+func (s *cashier) reserveQuota(tx *core.Tx, c *Call) bool {
+	a := s.ledger.EditAccount(tx, c.Account)
+	now := billing.Quota{Granted: c.Granted, Prepaid: c.prepaid(), Reserved: c.Reserved, Last: c.LastGrant}
+	follow := func() (billing.Quota, bool) {
+		next, ok := now.Follow(c.Rate, s.means(a, c, s.env.Now), c.MaxLength)
+		next, short := s.limitByAgents(c, next)
+		return next, ok && short == ""
+	}
+	next, ok := follow()
+	if !ok {
+		s.reclaimFor(tx, c)
+		next, ok = follow()
+	}
+	if !ok || !s.ledger.ChangeReservation(tx, c.Account, c.TaxRate.Gross(now.Reserved), c.TaxRate.Gross(next.Reserved)) {
+		s.markLast(tx, c, true)
+		return false
+	}
+	c.Granted, c.Reserved = next.Granted, next.Reserved
+	s.reservePrepaid(tx, c, next.Prepaid, s.env.Now)
+	s.reserveAgents(tx, c)
+	s.markLast(tx, c, next.Last && !s.canReclaim(c))
+	return true
+}
+
+const extendBefore = 8 * time.Second // minimum lead time; longer than the slowest election and takeover
+
+// grant returns the Grant that tells a call's owner how long the call may last and when to extend it. The argument
+// newest is the length of the most recent quota.
+func (c *Call) grant(newest time.Duration) Grant {
+	g := Grant{QuotaSeq: c.QuotaSeq, For: c.Granted, Last: c.LastGrant}
+	if c.Answered == 0 {
+		return g
+	}
+	g.Until = c.Answered.Add(c.Granted)
+	if !c.LastGrant {
+		g.Next = max(g.Until.Add(-max(newest/3, extendBefore)), c.Answered)
+	}
+	return g
+}
+
+// Progress reports the first 18x of a candidate.
+type Progress struct {
+	Call      core.CallID
+	Epoch     core.Epoch
+	Candidate uint8 // index into Plan.Candidates
+	Status    uint16
+	DialogA   []byte // early dialogs and SDP as sent and received; opaque
+	DialogB   []byte
+	Media     []byte    // media session state; opaque
+	Attempts  []Attempt // the attempts made so far; nil: unchanged
+}
+
+// Kind returns [core.KindProgress].
+func (*Progress) Kind() core.Kind { return core.KindProgress }
+
+// Fields implements [core.Encodable].
+func (b *Progress) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	c.U8(&b.Candidate)
+	c.U16(&b.Status)
+	c.Bytes(&b.DialogA, MaxDialog)
+	c.Bytes(&b.DialogB, MaxDialog)
+	c.Bytes(&b.Media, MaxMedia)
+	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	c.Extra().End()
+}
+
+// AnswerCall reports a candidate's 200 response. Command.Age is the time since the response arrived, and the call is
+// charged from that moment. At most one candidate of a call can win.
+type AnswerCall struct {
+	Call      core.CallID
+	Epoch     core.Epoch
+	Candidate uint8
+	DialogA   []byte
+	DialogB   []byte
+	Media     []byte
+	Codec     string
+	PeerMedia core.Addr // signalled media address of the callee, for the CDR
+	Attempts  []Attempt
+}
+
+// Kind returns [core.KindAnswerCall].
+func (*AnswerCall) Kind() core.Kind { return core.KindAnswerCall }
+
+// Fields implements [core.Encodable].
+func (b *AnswerCall) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	c.U8(&b.Candidate)
+	c.Bytes(&b.DialogA, MaxDialog)
+	c.Bytes(&b.DialogB, MaxDialog)
+	c.Bytes(&b.Media, MaxMedia)
+	core.WireName(c, &b.Codec)
+	b.PeerMedia.Fields(c)
+	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	c.Extra().End()
+}
+
+// ExtendCall requests the next quota of an answered call. It also counts as proof that the call is alive.
+type ExtendCall struct {
+	Call     core.CallID
+	Epoch    core.Epoch
+	QuotaSeq uint32 // number of the requested quota; StartCall reserves quota 1
+	// The dialogs and media state, if they changed since the last commit. Nil means unchanged.
+	DialogA, DialogB, Media []byte
+}
+
+// Kind returns [core.KindExtendCall].
+func (*ExtendCall) Kind() core.Kind { return core.KindExtendCall }
+
+// Fields implements [core.Encodable].
+func (b *ExtendCall) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	c.U32(&b.QuotaSeq)
+	c.Bytes(&b.DialogA, MaxDialog)
+	c.Bytes(&b.DialogB, MaxDialog)
+	c.Bytes(&b.Media, MaxMedia)
+	c.Extra().End()
+}
+
+// UpdateLegs reports changes to a call that do not affect billing. Either a re-INVITE was answered, or the call's
+// service address cannot move and the failover target has re-invited both legs to its own address. Nil and empty fields
+// are left unchanged.
+type UpdateLegs struct {
+	Call        core.CallID
+	Epoch       core.Epoch
+	ServiceAddr string // a service address that the call's owner serves
+	DialogA     []byte
+	DialogB     []byte
+	Media       []byte
+	// Invite and Offer are as in [StartCall]. They are set for a call that was placed by a call control order.
+	Invite, Offer []byte
+}
+
+// Fields implements [core.Encodable].
+func (b *UpdateLegs) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	core.WireName(c, &b.ServiceAddr)
+	c.Bytes(&b.DialogA, MaxDialog)
+	c.Bytes(&b.DialogB, MaxDialog)
+	c.Bytes(&b.Media, MaxMedia)
+	x := c.Extra()
+	given := func(v *[]byte) bool { return len(*v) > 0 }
+	wire.AddIf(&x, 1, &b.Invite, given, func(c *wire.Codec, v *[]byte) { c.Bytes(v, MaxInvite) })
+	wire.AddIf(&x, 2, &b.Offer, given, func(c *wire.Codec, v *[]byte) { c.Bytes(v, MaxSDP) })
+	x.End()
+}
+
+// Kind returns [core.KindUpdateLegs].
+func (*UpdateLegs) Kind() core.Kind { return core.KindUpdateLegs }

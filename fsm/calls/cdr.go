@@ -1,0 +1,257 @@
+package calls
+
+import (
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+)
+
+// Attempt records one INVITE to one candidate. Attempts are stored in the CDR.
+type Attempt struct {
+	Gateway string
+	Address core.Addr
+	Callee  string
+	Caller  string
+	Start   time.Duration // time since the call started
+	PDD     time.Duration // post-dial delay until the first 18x; 0: none arrived
+	Status  uint16        // final SIP status; 0: none
+	Q850    uint8
+	Skipped string // why it was skipped, e.g. "down"; empty: it was tried
+	CallID  string // SIP Call-ID of the leg
+}
+
+// Fields implements [core.Encodable].
+func (a *Attempt) Fields(c *wire.Codec) {
+	WireSide(c, &a.Gateway)
+	a.Address.Fields(c)
+	core.WireRaw(c, &a.Callee)
+	core.WireRaw(c, &a.Caller)
+	wire.Int(c, &a.Start)
+	wire.Int(c, &a.PDD)
+	c.U16(&a.Status)
+	c.U8(&a.Q850)
+	core.WireMemo(c, &a.Skipped)
+	core.WireRaw(c, &a.CallID)
+	c.Extra().End()
+}
+
+// MediaStats are the statistics of one direction of RTP.
+type MediaStats struct {
+	Packets uint64
+	Bytes   uint64
+	Lost    uint64
+	Jitter  time.Duration
+}
+
+// Fields implements [core.Encodable].
+func (m *MediaStats) Fields(c *wire.Codec) {
+	c.Uint(&m.Packets)
+	c.Uint(&m.Bytes)
+	c.Uint(&m.Lost)
+	wire.Int(c, &m.Jitter)
+	c.Extra().End()
+}
+
+// BillingMode says on what basis a CDR was billed.
+type BillingMode int8
+
+// String returns the mode as CDRs show it.
+func (m BillingMode) String() string {
+	switch m {
+	case ModeNone:
+		return "none"
+	case ModePhone:
+		return "phone"
+	case ModeMapping:
+		return "mapping"
+	case ModeExternal:
+		return "external"
+	case ModeIllegal:
+		return "illegal"
+	}
+	return "unknown"
+}
+
+// The billing modes.
+const (
+	ModeNone     BillingMode = -1
+	ModePhone    BillingMode = 0
+	ModeMapping  BillingMode = 1
+	ModeExternal BillingMode = 8 // carried by another switch
+	ModeIllegal  BillingMode = 9 // our sub-code for illegal calls
+)
+
+// CDR is the call detail record of one call or rejected attempt. It is written once and never changed. Times are in log
+// time. Fee is in Currency, and Cost is in CostCurrency.
+type CDR struct {
+	Seq          uint64 // sequential across the cluster, without gaps
+	Index        uint64 // index of the log entry that wrote the CDR
+	Call         core.CallID
+	Amends       uint64 // Seq of the CDR that this CDR corrects; 0: none
+	Mode         BillingMode
+	Account      string
+	Vendor       string
+	Ingress      string
+	Egress       string
+	Source       core.Addr
+	EgressAddr   core.Addr
+	CallerMedia  core.Addr
+	CalleeMedia  core.Addr
+	SIPCallIDA   string
+	SIPCallIDB   string
+	RawCaller    string
+	RawCallee    string
+	Caller       string
+	Callee       string
+	SentCaller   string
+	SentCallee   string
+	Started      core.Time
+	Ringing      core.Time
+	Answered     core.Time
+	Ended        core.Time
+	PDD          time.Duration
+	Duration     time.Duration // talk time, from answer to end
+	Billed       time.Duration
+	EndedBy      core.Party
+	Reason       core.EndReason
+	SIPStatus    uint16
+	Q850         uint8
+	Codec        string
+	MediaA       MediaStats
+	MediaB       MediaStats
+	RateTable    string
+	RateVersion  uint64
+	RatePrefix   string
+	Area         string
+	Rate         billing.Rate
+	CostPrefix   string
+	CostVersion  uint64
+	CostRate     billing.Rate
+	Currency     string
+	CostCurrency string
+	Fee          billing.Amount
+	Cost         billing.Amount
+	Reserved     billing.Amount // money that was reserved when the call ended
+	OverGrant    time.Duration  // talk time beyond the grant, not charged to the customer
+	Estimated    bool           // no end was reported; charged up to the last proof of life
+	Aggregate    uint32         // number of rejected attempts that this CDR represents; 0 means 1
+	Attempts     []Attempt
+	Owners       []Owner
+	Node         core.NodeID // the node that proposed the end of the call
+	Detail       string
+	ChargeSeq    uint64 // Seq of the fee's transfer, as CostSeq is of the cost's; 0: none
+	CostSeq      uint64
+	Link         core.Hash        // link in the hash chain over all CDRs; see Chain
+	At           core.Time        // log time when written; never decreases as Seq increases
+	Prepaid      []ledger.Prepaid // package time used; Fee covers the rest of the call
+	RatePeriod   string           // hours in which the rate applies; empty: all
+	CostPeriod   string
+	TaxRate      billing.Percent // tax rate on Fee
+	CostTaxRate  billing.Percent // tax rate on Cost
+	Agents       []billing.Share
+	Ported       Porting
+	Skipped      []Skip      // the first matching gateways that were left out of the plan
+	Peer         core.CallID // the call that a callback or transfer connected it to, or was meant to
+}
+
+// Fields implements [core.Encodable].
+func (r *CDR) Fields(c *wire.Codec) {
+	c.Uint(&r.Seq)
+	c.Uint(&r.Index)
+	core.WireCallID(c, &r.Call)
+	c.Uint(&r.Amends)
+	mode := int64(r.Mode)
+	c.Int(&mode)
+	if int64(BillingMode(mode)) != mode {
+		c.Fail("billing mode %d: %w", mode, wire.ErrMalformed)
+	}
+	if c.Decoding() { // encoding must not write: views are encoded concurrently with Apply
+		r.Mode = BillingMode(mode)
+	}
+	r.parties(c)
+	r.times(c)
+	r.outcome(c)
+	r.money(c)
+	wire.Slice(c, &r.Attempts, maxAttempts, core.WireEach[Attempt])
+	wire.Slice(c, &r.Owners, maxOwners, core.WireEach[Owner])
+	core.WireNode(c, &r.Node)
+	core.WireDetail(c, &r.Detail)
+	c.Uint(&r.ChargeSeq)
+	c.Uint(&r.CostSeq)
+	c.Fixed(r.Link[:])
+	wire.Int(c, &r.At)
+	wire.Slice(c, &r.Prepaid, ledger.MaxPurchasesEach, core.WireEach[ledger.Prepaid])
+	x := c.Extra()
+	wire.Add(&x, 1, &r.RatePeriod, core.WireName)
+	wire.AddSlice(&x, 2, &r.Rate.Changes, billing.MaxChanges, core.WirePriceChange)
+	wire.Add(&x, 3, &r.CostPeriod, core.WireName)
+	wire.AddSlice(&x, 4, &r.CostRate.Changes, billing.MaxChanges, core.WirePriceChange)
+	wire.Add(&x, 5, &r.Ported, porting)
+	wire.AddSlice(&x, 6, &r.Skipped, maxRecordedSkips, core.WireEach[Skip])
+	wire.Add(&x, 10, &r.TaxRate, core.WirePercent)
+	wire.AddSlice(&x, 11, &r.Agents, ledger.MaxAgents, wireShare)
+	wire.Add(&x, 12, &r.CostTaxRate, core.WirePercent)
+	wire.Add(&x, 30, &r.Peer, core.WireCallID)
+	x.End()
+}
+
+func (r *CDR) parties(c *wire.Codec) {
+	core.WireName(c, &r.Account)
+	core.WireName(c, &r.Vendor)
+	WireSide(c, &r.Ingress)
+	WireSide(c, &r.Egress)
+	r.Source.Fields(c)
+	r.EgressAddr.Fields(c)
+	r.CallerMedia.Fields(c)
+	r.CalleeMedia.Fields(c)
+	core.WireRaw(c, &r.SIPCallIDA)
+	core.WireRaw(c, &r.SIPCallIDB)
+	core.WireRaw(c, &r.RawCaller)
+	core.WireRaw(c, &r.RawCallee)
+	core.WireDigits(c, &r.Caller)
+	core.WireDigits(c, &r.Callee)
+	core.WireRaw(c, &r.SentCaller)
+	core.WireRaw(c, &r.SentCallee)
+}
+
+func (r *CDR) times(c *wire.Codec) {
+	wire.Int(c, &r.Started)
+	wire.Int(c, &r.Ringing)
+	wire.Int(c, &r.Answered)
+	wire.Int(c, &r.Ended)
+	wire.Int(c, &r.PDD)
+	wire.Int(c, &r.Duration)
+	wire.Int(c, &r.Billed)
+}
+
+func (r *CDR) outcome(c *wire.Codec) {
+	wire.Enum(c, &r.EndedBy, core.ByServer)
+	wire.Enum(c, &r.Reason, core.EndTransferred)
+	c.U16(&r.SIPStatus)
+	c.U8(&r.Q850)
+	core.WireName(c, &r.Codec)
+	r.MediaA.Fields(c)
+	r.MediaB.Fields(c)
+}
+
+func (r *CDR) money(c *wire.Codec) {
+	core.WireName(c, &r.RateTable)
+	c.Uint(&r.RateVersion)
+	core.WireDigits(c, &r.RatePrefix)
+	core.WireName(c, &r.Area)
+	WireRate(c, &r.Rate)
+	core.WireDigits(c, &r.CostPrefix)
+	c.Uint(&r.CostVersion)
+	WireRate(c, &r.CostRate)
+	core.WireName(c, &r.Currency)
+	core.WireName(c, &r.CostCurrency)
+	wire.Int(c, &r.Fee)
+	wire.Int(c, &r.Cost)
+	wire.Int(c, &r.Reserved)
+	wire.Int(c, &r.OverGrant)
+	c.Bool(&r.Estimated)
+	c.U32(&r.Aggregate)
+}

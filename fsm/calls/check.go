@@ -1,0 +1,79 @@
+package calls
+
+import (
+	"errors"
+	"fmt"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+)
+
+// Verify checks the loaded records for faults that would make Reindex or a command panic.
+// In particular, the ledger must hold exactly the reservations of the live calls.
+func (s *State) Verify() error {
+	var errs []error
+	money, seconds, live := map[string]billing.Amount{}, map[ledger.PurchaseKey]billing.Amount{}, map[string]uint32{}
+	s.live.Each(func(id core.CallID, c *Call) {
+		if c.ID != id || int(c.Candidate) >= len(c.Candidates) || len(c.Owners) == 0 {
+			errs = append(errs, fmt.Errorf("call %x is invalid", id))
+		}
+		for payer, amount := range c.payers {
+			money[payer] += amount
+		}
+		for _, p := range c.Prepaid {
+			seconds[ledger.PurchaseKey{Account: c.Account, ID: p.Purchase}] += billing.AmountOf(p.Time)
+		}
+		live[c.Account]++
+	})
+	s.ended.Each(func(id core.CallID, t *tombstone) {
+		if t.Left && t.Last == nil || t.Last != nil && !t.Last.fits(id) {
+			errs = append(errs, fmt.Errorf("ended call %x is invalid", id))
+		}
+	})
+	return errors.Join(append(errs, s.ledger.CheckAccounts(money, live), s.ledger.CheckPurchases(seconds))...)
+}
+
+// Check verifies that counters and indexes match the live calls, and that each reseller has reserved the price of the
+// time that its customers may talk. The error wraps [core.ErrInvariant].
+func (s *State) Check() error {
+	ingresses, egresses := map[string]uint32{}, map[string]uint32{}
+	s.live.Each(func(_ core.CallID, c *Call) {
+		ingresses[c.Ingress]++
+		egresses[c.gateway()]++
+	})
+	return errors.Join(s.directory.CheckCounters(ingresses, egresses), s.checkOwners(), s.checkPayers())
+}
+
+func (s *State) checkOwners() error {
+	first := ""
+	owned := 0
+	for _, ids := range s.ix.owned {
+		owned += len(ids)
+	}
+	if owned != s.live.Len() {
+		first = fmt.Sprintf("%d calls have owners, there are %d", owned, s.live.Len())
+	}
+	return core.Violation(first)
+}
+
+func (s *State) checkPayers() error {
+	first := ""
+	bad := func(format string, args ...any) { first = core.Earlier(first, fmt.Sprintf(format, args...)) }
+	s.live.Each(func(id core.CallID, c *Call) {
+		for payer := range c.payers {
+			if x := s.ix.surplus[payer]; x != nil && (x.keys[id] != c.surplusKey(payer) || len(x.keys) != len(s.ix.paidBy[payer])) {
+				bad("call %x is out of its place among the surpluses of %s", id, payer)
+			}
+		}
+		for _, h := range c.Agents {
+			// A price may rise unexpectedly while a call is ringing, so reservations are exact only for constant
+			// prices.
+			steady := len(h.Rate.Changes) == 0 && c.Answered.Sub(c.Started) < longestSetUp/2
+			if steady && c.Flags&FlagEmergency == 0 && h.Reserved != h.Rate.Cost(c.Granted) {
+				bad("call %x may talk for %s, agent %s has reserved %s", id, c.Granted, h.Account, h.Reserved)
+			}
+		}
+	})
+	return core.Violation(first)
+}

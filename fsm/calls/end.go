@@ -1,0 +1,278 @@
+package calls
+
+import (
+	"fmt"
+	"strings"
+
+	"tandem/billing"
+	"tandem/chaos/plant"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+)
+
+// EndCall ends a call. The first EndCall wins. A fact, such as a peer's BYE at a given time, is accepted from any
+// current or former owner. A decision of our own needs the call's current epoch (RULES.md, rule 1).
+func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
+	c := s.live.Get(b.Call)
+	if c == nil {
+		return s.endedAlready(tx, cmd, b)
+	}
+	switch {
+	case b.How < EndFact || b.How > EndVoid:
+		return invalid("how", "%d", b.How)
+	case (b.Epoch > c.Epoch || b.How != EndFact && b.Epoch != c.Epoch) && !plant.On(plant.NoEpoch):
+		return refuse(core.StaleEpoch, fmt.Sprintf("epoch %d, owned by %s since %d", b.Epoch, c.Owner, c.Epoch))
+	case b.How == EndVoid && c.Answered != 0:
+		return Result{Code: core.LostRace}
+	}
+	e := ending{
+		reason: b.Reason, by: b.By, status: b.SIPStatus, q850: b.Q850, attempts: b.Attempts,
+		mediaA: b.MediaA, mediaB: b.MediaB, node: cmd.Origin.Node, detail: b.Detail,
+		at: s.env.EventTime(cmd, max(c.Started, c.Ringing, c.Answered)),
+	}
+	if b.How == EndVoid {
+		e.reason, e.by = core.EndVoided, core.ByServer
+	}
+	if (e.reason == core.EndReaped || e.reason == core.EndRestored) && b.How == EndDecision {
+		// The real end time is unknown, so the call is charged only up to its last proof of life.
+		e.estimated = true
+		if !b.Dated {
+			e.at = max(s.alive(c), c.Started, c.Ringing, c.Answered)
+		}
+	}
+	if (e.reason == core.EndCommitTimeout || e.reason == core.EndUnacknowledged) && b.How == EndDecision {
+		// The call counts as unanswered. Either AnswerCall was committed after the owner had timed out, sent 504 to the
+		// caller and released the callee, or the caller never acknowledged the answer.
+		c = s.live.Edit(c.ID)
+		c.Answered = 0
+	}
+	e.last = c.legacy(b, &e, s.env.Now)
+	settled := c.Controlled().Final
+	cdr, fee := s.finish(tx, c, e)
+	if settled != nil && b.How == EndFact && e.at < settled.Ended { // the BYE arrived before the transfer
+		s.cashier.amend(tx, b, settled, e.at)
+	}
+	if e.reason == core.EndOperator {
+		s.orphanIfMoved(b.Call)
+	}
+	return Result{CDR: cdr, Fee: fee}
+}
+
+// ending describes how a call ended.
+type ending struct {
+	at        core.Time
+	reason    core.EndReason
+	by        core.Party
+	status    uint16
+	q850      uint8
+	attempts  []Attempt
+	mediaA    MediaStats
+	mediaB    MediaStats
+	node      core.NodeID
+	detail    string
+	estimated bool
+	last      *Orphan // for the tombstone
+}
+
+// finish settles a call with the customer and the carrier, writes its CDR if one is required, and removes the call. It
+// returns the CDR's sequence number, or 0 if there is none, and the fee.
+func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.Amount) {
+	if k := c.Control; k != nil {
+		s.desert(tx, k.Peer, c.ID, e.at)
+		s.desert(tx, k.Pending, c.ID, e.at)
+		if k.Settled != 0 {
+			s.ix.remove(c)
+			s.removeCall(tx, c, e, tombstone{CDR: k.Settled, Fee: k.Final.Fee, Final: core.Pack(s.env.Hasher.Codec, k.Final)})
+			return k.Settled, 0
+		}
+	}
+	r := s.closeBooks(tx, c, e)
+	t := tombstone{Fee: r.Fee}
+	// A call affected by a call control order always gets a CDR, because the API client learns the outcome from it.
+	if c.Answered != 0 || c.Control != nil || e.reason == core.EndUnacknowledged || s.env.Params.RecordZero && (e.by != core.ByServer || s.env.Params.RecordHangUp) {
+		s.write(tx, &r)
+		t.CDR = r.Seq
+	}
+	if c.Answered != 0 {
+		t.Final = core.Pack(s.env.Hasher.Codec, &r)
+	}
+	s.removeCall(tx, c, e, t)
+	s.offerUnspent(tx, c, &r)
+	return t.CDR, r.Fee
+}
+
+// closeBooks converts a call's reservations into charges and removes the call from its routing gateway and from the
+// indexes. It returns the call's CDR, which must be the next CDR written.
+func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
+	r := c.cdr(e)
+	r.Seq, r.Index, r.At = s.env.Head.CDRs+1, s.env.Index, s.env.Now
+	if len(c.Owners) < 2 || !plant.On(plant.LostReservation) {
+		for payer, reserved := range c.payers {
+			s.ledger.Release(tx, s.ledger.EditAccount(tx, payer), reserved)
+		}
+	}
+	covered, _ := c.Cover().Split(r.Duration) // zero for an unanswered call
+	r.Prepaid = s.ledger.UseSeconds(tx, r.ref(), c.Prepaid, covered)
+	if c.Answered != 0 {
+		s.cashier.settle(tx, c, &r)
+	}
+	s.measureEnd(tx, c, &r)
+	s.fraud.CountEnded(tx, c.Account, c.FraudRules, r.Fee-c.Screened, r.Duration)
+	s.leave(tx, c)
+	s.ix.remove(c)
+	s.watchEnd(tx, c, e)
+	return r
+}
+
+// removeCall removes a call from the live counts of its account and its mapping gateway or phone, and replaces the call
+// with a tombstone.
+func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
+	s.ledger.EditAccount(tx, c.Account).Live--
+	s.directory.LeaveIngress(tx, c.Ingress)
+	if e.last != nil {
+		e.last.keep(s.env.Hasher.Codec, s.live.Edit(c.ID))
+	}
+	s.live.Remove(c.ID)
+	t.At, t.Last = s.env.Now, e.last
+	s.addTombstone(c.ID, t)
+	tx.Emit(core.Event{Kind: core.EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})
+}
+
+// offerUnspent lets the payers of a settled call use the part of its reservations that was not spent.
+func (s *State) offerUnspent(tx *core.Tx, c *Call, r *CDR) {
+	if covered, _ := c.Cover().Split(r.Duration); r.Fee < c.Reserved || covered < c.prepaid() {
+		s.ledger.Replenished(tx, c.Account)
+	}
+	for i := range r.Agents {
+		if h := &r.Agents[i]; h.Fee < h.Reserved || h.Earned > 0 {
+			s.ledger.Replenished(tx, h.Account)
+		}
+	}
+}
+
+// note appends text to the CDR's Detail, to record something that could not be done.
+func (r *CDR) note(text string) {
+	if r.Detail != "" {
+		text = r.Detail + "; " + text
+	}
+	r.Detail = core.Clip(text)
+}
+
+// maxRecordedSkips limits the skipped gateways listed in a CDR, because CDRs are kept for a year.
+const maxRecordedSkips = 8
+
+// cdr returns the CDR of a call that is ending, without the fee and cost.
+func (c *Call) cdr(e ending) CDR {
+	k := c.candidate()
+	r := CDR{
+		Call: c.ID, Mode: ModeNone, Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Egress: k.Gateway,
+		Source: c.Source, CallerMedia: c.CallerMedia, CalleeMedia: c.CalleeMedia, SIPCallIDA: c.SIPCallID,
+		RawCaller: c.RawCaller, RawCallee: c.RawCallee, Caller: c.Caller, Callee: c.Callee,
+		SentCaller: k.Caller, SentCallee: k.Callee,
+		Started: c.Started, Ringing: c.Ringing, Answered: c.Answered, Ended: e.at,
+		EndedBy: e.by, Reason: e.reason, SIPStatus: e.status, Q850: e.q850, Codec: c.Codec,
+		MediaA: e.mediaA, MediaB: e.mediaB, TaxRate: c.TaxRate, Agents: c.Agents,
+		RateTable: c.RateTable, RateVersion: c.RateVer, RatePrefix: c.RatePrefix, Area: c.Area, Rate: c.Rate,
+		CostPrefix: k.CostPrefix, CostVersion: k.CostVer, CostRate: k.Cost,
+		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
+		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail,
+		Skipped: c.Skipped[:min(len(c.Skipped), maxRecordedSkips)], Peer: c.Controlled().Peer,
+	}
+	if len(e.attempts) > 0 {
+		r.Attempts = e.attempts
+	}
+	r.tried(k.Gateway)
+	if c.Answered != 0 {
+		r.Mode, r.SIPStatus = ModeMapping, 200
+		if strings.HasPrefix(c.Ingress, core.PhonePrefix) {
+			r.Mode = ModePhone
+		}
+		r.Duration = max(r.Ended.Sub(r.Answered), 0)
+		r.CostRate = k.Cost.Since(c.Answered.Sub(c.Started))
+	}
+	return r
+}
+
+// tried fills in the address, Call-ID and post-dial delay from the last attempt at the gateway.
+func (r *CDR) tried(gateway string) {
+	if t := lastAttempt(r.Attempts, gateway); t != nil {
+		r.EgressAddr, r.SIPCallIDB, r.PDD = t.Address, t.CallID, t.PDD
+		return
+	}
+	if r.Ringing != 0 {
+		r.PDD = r.Ringing.Sub(r.Started)
+	}
+}
+
+// endedAlready handles an EndCall for a call that is not live. If it reports a fact with an earlier end time than was
+// charged, the charge is corrected (RULES.md, rule 1).
+func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
+	t := s.ended.Get(b.Call)
+	if t != nil && b.How == EndFact && t.Final != nil {
+		final := t.Final.Unpack()
+		if at := s.env.EventTime(cmd, max(final.Ringing, final.Answered)); at < final.Ended {
+			s.cashier.amend(tx, b, final, at)
+		}
+	}
+	return s.gone(b.Call)
+}
+
+// EndKind says whether an EndCall reports a fact or a decision. A fact is final and is accepted from any epoch. A
+// decision needs the call's current epoch (RULES.md, rule 1).
+type EndKind uint8
+
+// The kinds of EndCall.
+const (
+	EndDecision EndKind = 2 // our decision: credit, limit, no proof of life, operator, failed setup
+	EndVoid     EndKind = 3 // the plan arrived too late and was never dialled
+	EndFact     EndKind = 1 // a peer's BYE, CANCEL or 481, received Command.Age ago
+)
+
+// EndCall ends a call: the reservation is settled and the CDR written.
+type EndCall struct {
+	Call      core.CallID
+	Epoch     core.Epoch
+	How       EndKind
+	Reason    core.EndReason
+	By        core.Party
+	SIPStatus uint16 // final status sent to the caller, if the call was not answered
+	Q850      uint8
+	Attempts  []Attempt
+	MediaA    MediaStats // RTP received from the caller
+	MediaB    MediaStats // RTP received from the callee
+	Notified  Legs       // legs that are known to have learned of the end, e.g. by a 200 to our BYE
+	Dated     bool       // for an estimated end: the last sign of life was Command.Age ago
+	Detail    string     // explanation for the customer
+}
+
+// Kind returns [core.KindEndCall].
+func (*EndCall) Kind() core.Kind { return core.KindEndCall }
+
+// Fields implements [core.Encodable].
+func (b *EndCall) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	wire.Enum(c, &b.How, EndVoid)
+	wire.Enum(c, &b.Reason, core.EndTransferred)
+	wire.Enum(c, &b.By, core.ByServer)
+	c.U16(&b.SIPStatus)
+	c.U8(&b.Q850)
+	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	b.MediaA.Fields(c)
+	b.MediaB.Fields(c)
+	wire.Enum(c, &b.Notified, bothLegs)
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Dated, (*wire.Codec).Bool)
+	wire.Add(&x, 2, &b.Detail, core.WireMemo)
+	x.End()
+}
+
+func (s *State) notifyEnd(tx *core.Tx, r *CDR) {
+	if r.Amends != 0 || r.Mode == ModeExternal || r.Aggregate != 0 {
+		return
+	}
+	tx.Notify(core.Notice{
+		Type: core.NoticeCallEnded, Account: r.Account, Call: r.Call, Caller: r.Caller, Callee: r.Callee, Ingress: r.Ingress, Egress: r.Egress,
+		Reason: r.Reason.String(), CDR: s.env.Head.Serials().CDR(r.Seq), Duration: r.Duration, Amount: r.Fee, Currency: r.Currency,
+	})
+}

@@ -1,0 +1,168 @@
+package calls
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/number"
+	"tandem/fsm/rates"
+)
+
+// ChargeExternal charges for a call that another switch carried, applying packages, agents and taxes as for our own
+// calls. It succeeds only if the customer and every reseller can pay. Result.Count is 1 the first time. A repeated
+// command returns the original Result.CDR and Result.Fee with Result.Count 0.
+type ChargeExternal struct {
+	Account   string
+	Reference string // unique among the account's external calls
+	Caller    string
+	Callee    string
+	Answered  core.Time
+	Duration  time.Duration
+	Vendor    string // the carrier that is owed the cost; empty: none
+}
+
+// Limits on external calls. A reference is remembered for as long as its call would be accepted, so no call is ever
+// charged twice.
+const (
+	maxExternals    = 2_000_000
+	longestExternal = 24 * time.Hour
+	externalSkew    = time.Minute // how far the other switch's clock may be ahead
+)
+
+// external remembers a call that was charged by [ChargeExternal].
+type external struct {
+	Until core.Time
+	Body  core.Hash
+	CDR   uint64
+	Fee   billing.Amount
+}
+
+// Filed returns the time by which a CDR is stored and searched. This is normally the end of the call. For an external
+// call it is the time of the charge, so that days that have already been reported do not change.
+func (r *CDR) Filed() core.Time {
+	if r.Mode == ModeExternal {
+		return r.At
+	}
+	return r.Ended
+}
+
+// Kind returns [core.KindChargeExternal].
+func (*ChargeExternal) Kind() core.Kind { return core.KindChargeExternal }
+
+// Fields implements [core.Encodable].
+func (b *ChargeExternal) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Account)
+	core.WireRaw(c, &b.Reference)
+	core.WireRaw(c, &b.Caller)
+	core.WireRaw(c, &b.Callee)
+	wire.Int(c, &b.Answered)
+	wire.Int(c, &b.Duration)
+	core.WireName(c, &b.Vendor)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (x *external) Fields(c *wire.Codec) {
+	wire.Int(c, &x.Until)
+	c.Fixed(x.Body[:])
+	c.Uint(&x.CDR)
+	wire.Int(c, &x.Fee)
+	c.Extra().End()
+}
+
+func (s *State) ChargeExternal(tx *core.Tx, cmd *core.Command, b *ChargeExternal) Result {
+	id := core.CallID(s.env.HashBody(&ChargeExternal{Account: b.Account, Reference: b.Reference}))
+	body := s.env.HashBody(b)
+	switch first := s.externals.Get(id); {
+	case first != nil && first.Body == body:
+		return Result{CDR: first.CDR, Fee: first.Fee}
+	case first != nil:
+		return refuse(core.Conflict, fmt.Sprintf("reference %q was used for another call", b.Reference))
+	case b.Reference == "":
+		return invalid("reference", "is required")
+	case b.Duration <= 0 || b.Duration > longestExternal:
+		return invalid("duration", "%s: want more than 0 and at most %s", b.Duration, longestExternal)
+	case b.Answered <= s.env.Now.Add(-rates.ExternalWindow) || b.Answered > s.env.Now.Add(externalSkew-b.Duration):
+		return invalid("answered", "want a call that has ended, and was answered within the last %.0f days", rates.ExternalWindow.Hours()/24)
+	case s.externals.Len() >= maxExternals:
+		return refuse(core.Full, fmt.Sprintf("%d external calls are remembered", maxExternals))
+	}
+	c, refusal := s.priceExternal(b)
+	if c == nil {
+		return refusal
+	}
+	c.ID = id
+	prepaid := s.cashier.coverExternal(c)
+	for account, amount := range c.payers {
+		if !s.ledger.FindAccount(account).Covers(amount) {
+			return refuse(core.Conflict, fmt.Sprintf("account %q cannot pay %s: nothing was charged", account, amount))
+		}
+	}
+	r := c.cdr(ending{at: c.Answered.Add(b.Duration), reason: core.EndNormal, node: cmd.Origin.Node})
+	r.Seq, r.Index, r.At, r.Mode = s.env.Head.CDRs+1, s.env.Index, s.env.Now, ModeExternal
+	s.cashier.reservePrepaid(tx, c, prepaid, c.Answered)
+	r.Prepaid = s.ledger.UseSeconds(tx, r.ref(), c.Prepaid, prepaid)
+	s.cashier.settle(tx, c, &r)
+	s.write(tx, &r)
+	s.ix.addExternal(id, s.externals.Put(id, external{Until: b.Answered.Add(rates.ExternalWindow), Body: body, CDR: r.Seq, Fee: r.Fee}))
+	return Result{CDR: r.Seq, Fee: r.Fee, Count: 1}
+}
+
+// priceExternal builds a Call with the prices that applied to all parties at its answer time. On failure it returns nil
+// and the rejection.
+func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
+	a := s.ledger.FindAccount(b.Account)
+	if a == nil || a.Type != ledger.Client {
+		return nil, refuse(core.NotFound, fmt.Sprintf("there is no client %q", b.Account))
+	}
+	callee, err := number.Normalise(b.Callee)
+	if err != nil {
+		return nil, invalid("callee", "%v", err)
+	}
+	caller, _ := number.Normalise(b.Caller) // a caller that is not a valid number is anonymous
+	d := decision{account: a, callee: callee.Digits}
+	p, ok := s.ledger.SellingPrice(a, a.RateTable, d.callee, b.Answered)
+	if s.admission.priceAgents(&d, b.Answered); !ok || d.code != core.OK {
+		return nil, invalid("callee", "%s", cmp.Or(d.detail, fmt.Sprintf("rate table %q has no rate for %q", a.RateTable, d.callee)))
+	}
+	way := Candidate{Egress: &directory.Egress{Vendor: b.Vendor}, Caller: caller.Digits, Callee: d.callee}
+	if b.Vendor != "" {
+		v, _ := s.ledger.Account(b.Vendor)
+		cost, ok := s.rates.PriceAt(v.RateTable, d.callee, b.Answered)
+		if !ok || v.Type != ledger.Vendor {
+			return nil, invalid("vendor", "%q is no vendor with a rate for %q", b.Vendor, d.callee)
+		}
+		way.Cost, way.CostVer, way.CostPrefix, way.CostPeriod = cost.Rate, cost.Version, cost.Prefix, cost.Period
+	}
+	return &Call{
+		Account: a.ID, Currency: a.Currency, SIPCallID: b.Reference, Candidates: []Candidate{way},
+		Caller: caller.Digits, Callee: d.callee, RawCaller: b.Caller, RawCallee: b.Callee,
+		Rate: p.Rate, RateTable: p.Table, RateVer: p.Version, RatePrefix: p.Prefix, RatePeriod: p.Period, Area: p.Area,
+		Started: b.Answered, Answered: b.Answered, Granted: b.Duration, TaxRate: s.cashier.taxRate(a, d.callee), Agents: d.agents,
+	}, Result{}
+}
+
+// coverExternal sets the amounts that the customer and each reseller must pay, and returns the talk time that packages
+// cover.
+func (s *cashier) coverExternal(c *Call) time.Duration {
+	cover := billing.Cover{Rate: c.Rate}
+	if c.Rate.Cost(c.Granted) > 0 {
+		cover.Prepaid = billing.SecondsOf(s.means(s.ledger.FindAccount(c.Account), c, c.Answered).Seconds)
+	}
+	c.Reserved = cover.Cost(c.Granted)
+	for i := range c.Agents {
+		c.Agents[i].Reserved = c.Agents[i].Rate.Cost(c.Granted)
+	}
+	prepaid, _ := cover.Split(c.Granted)
+	return prepaid
+}
+
+func (x *indexes) addExternal(id core.CallID, e *external) {
+	x.externals.Add(e.Until, id)
+}

@@ -1,0 +1,94 @@
+package calls
+
+import (
+	"strings"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+)
+
+// cashier reserves money and package time for live calls, and settles them in the ledger.
+type cashier struct {
+	*domains
+	calls *State
+}
+
+// leftOfMonth returns how much more money the calling phone may reserve this month. limited is false unless the call
+// comes from a phone with a monthly maximum. Existing reservations are deducted, so that concurrent calls cannot exceed
+// the maximum together.
+func (s *cashier) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
+	number, isPhone := strings.CutPrefix(c.Ingress, core.PhonePrefix)
+	if !isPhone {
+		return 0, false
+	}
+	p := s.directory.FindPhone(number)
+	if p == nil || p.MonthlyMax == 0 {
+		return 0, false
+	}
+	left = p.MonthlyMax - p.Month.Spent
+	if alone := p.LiveOut == 0 || p.LiveOut == 1 && c.State != 0; alone {
+		return max(left.Plus(-c.Reserved), 0), true
+	}
+	for id := range s.calls.ix.paidBy[c.Account] {
+		if other := s.calls.live.Get(id); other.Ingress == c.Ingress {
+			left = left.Plus(-other.Reserved)
+		}
+	}
+	return max(left, 0), true
+}
+
+// means returns the package seconds and money that account a has available for call c at the given time. The call need
+// not be live yet.
+func (s *cashier) means(a *ledger.Account, c *Call, at core.Time) billing.Means {
+	m := billing.Means{Others: a.Live}
+	if c.State != 0 {
+		m.Others--
+	}
+	m.Money, m.Limited = s.ledger.Spendable(a)
+	m.Money = billing.BeforeTax(c.TaxRate, c.Reserved, m.Money)
+	if left, limited := s.leftOfMonth(c); limited && (!m.Limited || left < m.Money) {
+		m.Money, m.Limited = left, true
+	}
+	m.Seconds = s.ledger.AvailableSeconds(a.ID, c.Ported.routed(c.Callee), at)
+	return m
+}
+
+// prepaid returns the total time that the call has reserved from packages.
+func (c *Call) prepaid() time.Duration { return total(c.Prepaid) }
+
+func total(parts []ledger.Prepaid) (sum time.Duration) {
+	for _, p := range parts {
+		sum += p.Time
+	}
+	return sum
+}
+
+// Cover returns how the call is paid for: its package time, and the rate for the rest.
+func (c *Call) Cover() billing.Cover { return billing.Cover{Prepaid: c.prepaid(), Rate: c.Rate} }
+
+// Cover returns how the CDR's call was paid for. The result is valid up to the call's recorded duration.
+func (r *CDR) Cover() billing.Cover { return billing.Cover{Prepaid: total(r.Prepaid), Rate: r.Rate} }
+
+// reservePrepaid reserves additional package seconds until the call's reserved package time equals quota.
+func (s *cashier) reservePrepaid(tx *core.Tx, c *Call, quota time.Duration, at core.Time) {
+	if wanted := quota - c.prepaid(); wanted > 0 {
+		c.Prepaid = s.ledger.ReserveSeconds(tx, c.Account, c.Ported.routed(c.Callee), at, c.Prepaid, wanted)
+	}
+}
+
+func (r *CDR) ref() ledger.CallRef {
+	return ledger.CallRef{Account: r.Account, Call: r.Call, CDR: r.Seq}
+}
+
+// taxRate returns the tax that an account pays on a call to a number.
+func (s *cashier) taxRate(a *ledger.Account, callee string) billing.Percent {
+	return billing.TaxRate(a.Taxes, callee, len(a.Taxes) > 0 && s.directory.FindPhone(callee) != nil)
+}
+
+// Tax returns the tax that the customer paid in addition to Fee.
+func (r *CDR) Tax() billing.Amount { return r.TaxRate.Of(r.Fee) }
+
+// CostTax returns the tax owed to the carrier in addition to Cost.
+func (r *CDR) CostTax() billing.Amount { return r.CostTaxRate.Of(r.Cost) }

@@ -1,0 +1,170 @@
+package calls
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/members"
+)
+
+// LongestPlayback limits the total length of a playback, including repetitions. After a longer gap in a party's stream,
+// SRTP could not tell whether the sequence number has wrapped (RFC 3711 section 3.3.1).
+const LongestPlayback = 10 * time.Minute
+
+func (b *Originate) apply(tx *core.Tx, s *State, by core.NodeID) Result {
+	playback, r := s.schedulePlayback(b.Playback)
+	if r.Code != core.OK {
+		return r
+	}
+	if playback.To == LegA {
+		return invalid("to", "the call has no caller")
+	}
+	a := s.members.AddressToCallFrom(by)
+	if a == nil {
+		return refuse(core.Conflict, "no node that takes calls serves a service address")
+	}
+	first, second := b.dials()
+	control := Control{Playback: playback}
+	if second.Callee != "" {
+		control.Next = *second
+		if playback.HangUp {
+			return invalid("play", "it cannot hang up a callback")
+		}
+		// Check the second call first, so that the first party is not called and charged for a callback that is certain
+		// to be rejected.
+		if d, _ := s.admission.decideDial(nil, second, a); d.code != core.OK {
+			return refuse(d.code, core.Clip("second call: "+d.detail))
+		}
+	}
+	return s.dial(tx, first, a, control)
+}
+
+// dials returns the two calls to place, each completed with defaults from the other.
+func (b *Originate) dials() (first, second *Dial) {
+	return b.First.following("", "", b.Second.Callee), b.Second.following(b.First.Account, b.First.Ingress, b.First.Callee)
+}
+
+// Questions returns the queries that must be sent to lookup servers for each of the two calls.
+func (b *Originate) Questions(s *State, at core.Time) (first, second []Question) {
+	one, two := b.dials()
+	return s.admission.dialQuestions(one, at), s.admission.dialQuestions(two, at)
+}
+
+func (s *admission) dialQuestions(to *Dial, at core.Time) []Question {
+	return s.questions(s.startOf(to), to, at)
+}
+
+// following returns a copy of d in which a missing payer and caller number are taken from the party that the call is
+// placed for.
+func (d Dial) following(account, ingress, number string) *Dial {
+	if d.Account == "" {
+		d.Account, d.Ingress = account, cmp.Or(d.Ingress, ingress)
+	}
+	d.Caller = cmp.Or(d.Caller, number)
+	return &d
+}
+
+// dial starts a call without a caller's leg on the node that owns the address from. The call passes the same checks as
+// an incoming INVITE.
+func (s *State) dial(tx *core.Tx, to *Dial, from *members.Address, control Control) Result {
+	d, start := s.admission.decideDial(tx, to, from)
+	if d.code == core.NotFound { // an error in the order, not a customer's call attempt
+		return refuse(d.code, d.detail)
+	}
+	r := s.carryOut(tx, &core.Command{Origin: core.Origin{Node: from.Owner, Incarnation: from.Incarnation}}, start, d)
+	if r.Code != core.OK {
+		return r
+	}
+	c := s.live.Edit(start.Call)
+	c.MediaMode, c.Profile = directory.MediaMustOn, directory.Profile{} // the caller's side is our own relay
+	control.Vacant = LegA
+	s.control(tx, c.ID, func(k *Control) { *k = control })
+	return Result{Call: start.Call}
+}
+
+// startOf returns a StartCall with the numbers of a Dial as its mapping gateway would send them in an INVITE, including
+// the tech prefix.
+func (s *admission) startOf(to *Dial) *StartCall {
+	start := &StartCall{Caller: to.Caller, Callee: to.Callee, Answers: to.Answers}
+	if g := s.directory.FindMappingGateway(to.Ingress); g != nil && g.TechPrefix != "" {
+		start.Callee = g.TechPrefix + strings.TrimPrefix(to.Callee, "+")
+	}
+	return start
+}
+
+func (s *admission) decideDial(tx *core.Tx, to *Dial, from *members.Address) (*decision, *StartCall) {
+	start := s.startOf(to)
+	start.Call, start.ServiceAddr = s.calls.newCallID(), from.IP
+	s.decision = decision{call: start.Call, node: from.Owner, tx: tx, dial: to}
+	return s.runDecision(start), start
+}
+
+// newCallID returns an unused call ID that is derived deterministically from the position in the log.
+func (s *State) newCallID() core.CallID {
+	for n := s.env.Head.Calls; ; n++ {
+		c := s.env.Hasher.Begin(byte(core.RecordCall))
+		c.Uint(&s.env.Index)
+		c.Int((*int64)(&s.env.Now))
+		c.Uint(&n)
+		if id := core.CallID(s.env.Hasher.Sum().Hash()); s.live.Get(id) == nil && s.ended.Get(id) == nil {
+			return id
+		}
+	}
+}
+
+// throughGateway reports whether the call's order names a routing gateway. Such a call leaves through that gateway even
+// if the callee is one of our phones.
+func (d *decision) throughGateway() bool { return d.dial != nil && d.dial.Gateway != "" }
+
+func (b *Play) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
+	c, r := s.answeredCall(b.Call)
+	if c == nil {
+		return r
+	}
+	playback, r := s.schedulePlayback(b.Playback)
+	switch k := c.Controlled(); {
+	case r.Code != core.OK:
+	case k.Playback.HangUp && k.Playback.Since == c.Started: // otherwise a test call could be prolonged indefinitely
+		r = refuse(core.Conflict, "the call was placed to play a sound and end")
+	case playback.Sound != "" && playback.To == k.Vacant:
+		r = invalid("to", "the call has no such party")
+	default:
+		s.control(tx, b.Call, func(k *Control) { k.Playback = playback })
+	}
+	return r
+}
+
+// schedulePlayback validates a playback that starts now and fills in its legs, start time and length.
+func (s *State) schedulePlayback(p Playback) (Playback, Result) {
+	length := time.Second
+	switch sound := s.sounds.Get(p.Sound); {
+	case p.Sound == "":
+		return Playback{}, Result{}
+	case sound != nil:
+		length = sound.Length()
+	case p.Sound != SoundTone:
+		return p, notFound(core.Subject{Kind: core.SubjectSound, ID: p.Sound})
+	}
+	p.To, p.Since, p.Length = cmp.Or(p.To, bothLegs), s.env.Now, length*time.Duration(max(p.Times, 1))
+	if p.Length > LongestPlayback {
+		return p, invalid("times", "%d times %s is longer than %s", p.Times, length, LongestPlayback)
+	}
+	return p, Result{}
+}
+
+// answeredCall returns a live, answered call that can accept call control orders, or nil and the rejection.
+func (s *State) answeredCall(id core.CallID) (*Call, Result) {
+	switch c := s.live.Get(id); {
+	case c == nil:
+		return nil, s.gone(id)
+	case c.State != CallAnswered:
+		return nil, refuse(core.Conflict, "the call is not answered yet")
+	case c.Controlled().Deserted != 0:
+		return nil, refuse(core.CallEnded, "the other party has hung up")
+	default:
+		return c, Result{}
+	}
+}

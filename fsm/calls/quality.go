@@ -1,0 +1,66 @@
+package calls
+
+import (
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/route"
+)
+
+// measureFailures records the failed attempts at the call's candidates, from the current candidate up to but not
+// including next. Each gateway is counted once, by its last response, regardless of how many of its addresses were
+// tried.
+func (s *State) measureFailures(tx *core.Tx, c *Call, next int, attempts []Attempt) {
+	for i := int(c.Candidate); i < next; i++ {
+		k := &c.Candidates[i]
+		a := lastAttempt(attempts, k.Gateway)
+		if a == nil {
+			continue
+		}
+		s.measureAttempt(tx, c, k, route.OutcomeOf(a.Status, a.PDD > 0), a)
+		switch g := s.directory.EditRoutingGateway(tx, k.Gateway); {
+		case g == nil:
+		case a.Status/100 == 3 && k.Profile.Redirect != directory.RedirectFail: // a redirect server has done its job
+			g.Stall = route.Stall{}
+		case i > int(c.Candidate): // this candidate was dialled without a commit
+			s.directory.Attempted(tx, g)
+		}
+	}
+}
+
+// measureAttempt records the outcome of one attempt. a is nil if the call's owner has not reported the attempt's
+// details.
+func (s *State) measureAttempt(tx *core.Tx, c *Call, k *Candidate, outcome route.Outcome, a *Attempt) {
+	var counts route.Counts
+	counts.Outcomes[outcome] = 1
+	if a != nil && a.PDD > 0 {
+		counts.Rang, counts.Delay = 1, a.PDD
+	}
+	s.measure(tx, c, k, &counts)
+}
+
+// measureEnd updates the quality statistics of a call's gateways when the call ends.
+func (s *State) measureEnd(tx *core.Tx, c *Call, r *CDR) {
+	switch {
+	case c.State != CallAnswered:
+		s.measureFailures(tx, c, len(c.Candidates), r.Attempts)
+	case c.Answered != 0:
+		s.measure(tx, c, c.candidate(), &route.Counts{Ended: 1, Talk: r.Duration})
+	}
+}
+
+// lastAttempt returns the last INVITE that was sent to a gateway, or nil.
+func lastAttempt(attempts []Attempt, gateway string) *Attempt {
+	for i := len(attempts) - 1; i >= 0; i-- {
+		if a := &attempts[i]; a.Gateway == gateway && a.Skipped == "" {
+			return a
+		}
+	}
+	return nil
+}
+
+// measure adds to the quality statistics of a candidate, unless the candidate is a phone.
+func (s *State) measure(tx *core.Tx, c *Call, k *Candidate, counts *route.Counts) {
+	if k.Contact == "" {
+		s.directory.MeasureGateway(tx, k.Gateway, c.Ported.routed(c.Callee), c.Started, counts)
+	}
+}

@@ -1,0 +1,189 @@
+package calls
+
+import (
+	"slices"
+
+	"tandem/fsm/core"
+	"tandem/fsm/route"
+)
+
+// quoteMemo caches the carriers' prices for destinations that were routed by least cost. Without it, 200 carriers mean
+// 200 searches through main memory per call. The cache keeps all data for one destination together.
+//
+// Each replica caches different entries, so the cache may hold only results that a fresh lookup would also return. It
+// is cleared on every settings or rates event, including a rate version taking effect, and as soon
+// as any cached price or any exchange rate expires. The zero quoteMemo is empty.
+type quoteMemo struct {
+	roots         map[string]*destination // keyed by the customer's currency
+	until         core.Time
+	configChanges uint64 // the value of Env.ConfigChanges that the memo is valid for
+	size          int    // approximate size in bytes
+}
+
+// destination is a node in a trie of digits. It represents all numbers that start with the digits on the path to it.
+type destination struct {
+	next   [10]*destination
+	scores []memoScore // indexed by carrier; nil: no scores are known
+	offers []memoOffer // offers of the first chosen carriers that have a score
+}
+
+// memoScore is [offer.score] plus one, so that 0 means not cached.
+type memoScore uint64
+
+type memoOffer struct {
+	vendor uint16
+	offer
+}
+
+const (
+	// MaxMemoSize is the size limit in bytes, enough for 15,000 destinations with 200 carriers. A full cache is
+	// cleared.
+	MaxMemoSize   = 48 << 20
+	maxMemoOffers = 2 * route.MaxCandidates
+
+	destinationSize, scoreSize, offerSize = 128, 8, 176
+)
+
+// scoreCosts scores gateways by the cost of the call, using cached scores where possible.
+func (w *routing) scoreCosts(tied []route.Rival) {
+	const unknown = -1
+	if w.recalled == nil {
+		w.recall()
+	}
+	w.known = append(w.known[:0], w.recalled.scores...) // one sequential copy is faster than many random reads
+	known, vendorOf, missing := w.known, w.index.VendorOf, w.missing[:0]
+	for i := range tied {
+		r := &tied[i]
+		if r.Score = unknown; len(known) != 0 {
+			r.Score = int64(known[vendorOf[r.Ref()]] - 1)
+		}
+		if r.Score == unknown {
+			missing = append(missing, r.Ref())
+		}
+	}
+	if w.missing = missing; len(missing) == 0 {
+		return
+	}
+	w.lookUpQuotes(missing)
+	for i := range tied {
+		if r := &tied[i]; r.Score == unknown {
+			r.Score = w.quoteFor(r.Ref()).score()
+		}
+	}
+	w.keepScores(missing)
+}
+
+// recall finds the longest prefix of the callee that has cached scores. It first clears the cache if it has expired or
+// is full.
+func (w *routing) recall() {
+	m, currency, number := &w.memo, w.d.account.Currency, decimalStart(w.d.routed())
+	if w.s.env.Now >= m.until || m.size > MaxMemoSize || m.configChanges != w.s.env.ConfigChanges {
+		*m = quoteMemo{roots: map[string]*destination{}, until: w.s.rates.NextExchange(), configChanges: w.s.env.ConfigChanges}
+	}
+	at := m.roots[currency]
+	if at == nil {
+		at = new(destination)
+		m.roots[currency] = at
+	}
+	w.recalled, w.depth = at, 0
+	for i := range len(number) {
+		if at = at.next[number[i]-'0']; at == nil {
+			return
+		}
+		if at.scores != nil {
+			w.recalled, w.depth = at, i+1
+		}
+	}
+}
+
+// keepScores caches the scores that were just looked up for the given gateways. If the scores depend on more digits
+// than the recalled destination has, it creates a longer destination for them.
+func (w *routing) keepScores(gateways []route.Ref) {
+	m, number, depth := &w.memo, decimalStart(w.d.routed()), w.depth
+	gateways = slices.DeleteFunc(gateways, func(g route.Ref) bool {
+		q := w.quoteFor(g)
+		return q.search.Until == 0 || q.search.Depth > len(number)
+	})
+	if len(gateways) == 0 {
+		return
+	}
+	for _, g := range gateways {
+		q := w.quoteFor(g)
+		depth, m.until = max(depth, q.search.Depth), min(m.until, q.search.Until)
+	}
+	to := w.recalled
+	for i := w.depth; i < depth; i++ {
+		next := &to.next[number[i]-'0']
+		if *next == nil {
+			*next = new(destination)
+			m.size += destinationSize
+		}
+		to = *next
+	}
+	if to.scores == nil {
+		to.scores = make([]memoScore, len(w.quotes))
+		m.size += scoreSize * len(to.scores)
+		copy(to.scores, w.recalled.scores)
+	}
+	for _, g := range gateways {
+		to.scores[w.index.VendorOf[g]] = memoScore(w.quoteFor(g).score()) + 1
+	}
+	w.recalled, w.depth = to, depth
+}
+
+// Quote fills in the quotes of gateways that are about to be chosen.
+func (w *routing) Quote(gateways []route.Ref) {
+	to := w.recalled
+	if to == nil || to.scores == nil {
+		w.lookUpQuotes(gateways)
+		return
+	}
+	missing := w.missing[:0]
+	for _, g := range gateways {
+		if kept := to.offerOf(w.index.VendorOf[g]); kept == nil {
+			missing = append(missing, g)
+		} else if q := w.quoteFor(g); q.serial != w.serial {
+			w.locateVendor(q, g)
+			q.serial, q.offer = w.serial, *kept
+		}
+	}
+	w.missing = missing
+	w.lookUpQuotes(missing)
+	w.keepOffers(missing)
+}
+
+// keepOffers caches the offers that were just looked up for the given gateways in the recalled destination. An offer is
+// valid for the same numbers and the same time as its score.
+func (w *routing) keepOffers(gateways []route.Ref) {
+	to := w.recalled
+	before := cap(to.offers)
+	for i, g := range gateways {
+		if v := w.index.VendorOf[g]; to.scores[v] != 0 && len(to.offers) < maxMemoOffers && to.offerOf(v) == nil {
+			room := min(len(gateways)-i, len(w.quotes)-len(to.offers))
+			to.offers = append(slices.Grow(to.offers, room), memoOffer{v, w.quoteFor(g).offer})
+		}
+	}
+	w.memo.size += offerSize * (cap(to.offers) - before)
+}
+
+func (d *destination) offerOf(vendor uint16) *offer {
+	for i := range d.offers {
+		if o := &d.offers[i]; o.vendor == vendor {
+			return &o.offer
+		}
+	}
+	return nil
+}
+
+// decimalStart returns the part of a number before its first * or #.
+func decimalStart(number string) string {
+	for i := range len(number) {
+		if number[i]-'0' > 9 {
+			return number[:i]
+		}
+	}
+	return number
+}
+
+// MemoSize returns the approximate size in bytes of the carriers' prices that this replica has cached for routing.
+func (s *State) MemoSize() int { return s.admission.routing.memo.size }

@@ -1,0 +1,171 @@
+package calls
+
+import (
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+)
+
+// Result is the result of one command. Fields that do not apply to the command are zero.
+type Result struct {
+	Code   core.Code
+	Index  uint64
+	At     core.Time
+	Detail string // human-readable explanation, with names and numbers
+	Plan   *Plan  // set by StartCall
+	Grant  Grant  // set by StartCall, AnswerCall and ExtendCall
+	CDR    uint64 // CDR sequence number for EndCall and rejections; 0 if no CDR
+	Fee    billing.Amount
+	Count  uint64      // number of items, for imports and deletions
+	Call   core.CallID // the new call, for Originate and TransferCall
+}
+
+// Fields implements [core.Encodable].
+func (r *Result) Fields(c *wire.Codec) {
+	wire.Enum(c, &r.Code, core.LastCode)
+	c.Uint(&r.Index)
+	wire.Int(c, &r.At)
+	core.WireDetail(c, &r.Detail)
+	wire.Optional(c, &r.Plan, core.WireEach[Plan])
+	r.Grant.Fields(c)
+	c.Uint(&r.CDR)
+	wire.Int(c, &r.Fee)
+	c.Uint(&r.Count)
+	x := c.Extra()
+	wire.Add(&x, 30, &r.Call, core.WireCallID)
+	x.End()
+}
+
+// Grant is the talk time that a call may use, from its answer until Until. Before the call is answered, For is the talk
+// time that the reservation covers.
+type Grant struct {
+	QuotaSeq uint32
+	For      time.Duration // total reserved talk time, counted from the answer
+	Until    core.Time     // answer time plus For; 0 while unanswered
+	Next     core.Time     // when ExtendCall is due; 0 means never (see Last)
+	Last     bool          // funds are exhausted; no ExtendCall until EventAccountFunded
+}
+
+// Fields implements [core.Encodable].
+func (g *Grant) Fields(c *wire.Codec) {
+	c.U32(&g.QuotaSeq)
+	wire.Int(c, &g.For)
+	wire.Int(c, &g.Until)
+	wire.Int(c, &g.Next)
+	c.Bool(&g.Last)
+	c.Extra().End()
+}
+
+// Plan says how to place a call. It lists the candidates in the order in which they are tried.
+type Plan struct {
+	Call        core.CallID
+	Epoch       core.Epoch
+	Ingress     string // mapping gateway
+	Account     string
+	Caller      string // normalised
+	Callee      string
+	Candidates  []Candidate
+	Skipped     []Skip
+	MaxDuration time.Duration // lowest duration limit of gateway, account and system
+	Media       directory.MediaMode
+	Source      directory.SourcePolicy // source policy of the ingress
+	NAT         bool
+	Profile     directory.Profile // profile of the ingress
+	Ported      Porting
+}
+
+// Fields implements [core.Encodable].
+func (p *Plan) Fields(c *wire.Codec) {
+	core.WireCallID(c, &p.Call)
+	wire.Uint(c, &p.Epoch)
+	WireSide(c, &p.Ingress)
+	core.WireName(c, &p.Account)
+	core.WireDigits(c, &p.Caller)
+	core.WireDigits(c, &p.Callee)
+	wire.Slice(c, &p.Candidates, maxCandidates, core.WireEach[Candidate])
+	wire.Slice(c, &p.Skipped, maxSkipped, core.WireEach[Skip])
+	wire.Int(c, &p.MaxDuration)
+	wire.Enum(c, &p.Media, directory.MediaMustOn)
+	wire.Enum(c, &p.Source, directory.SourceAny)
+	c.Bool(&p.NAT)
+	p.Profile.Fields(c)
+	x := c.Extra()
+	wire.Add(&x, 1, &p.Ported, porting)
+	x.End()
+}
+
+// Candidate is one destination to try for a call: a routing gateway or a contact of a phone.
+type Candidate struct {
+	*directory.Egress
+	Callee     string // number as sent to the destination
+	Caller     string
+	Prefix     string // gateway prefix that matched
+	Cost       billing.Rate
+	CostVer    uint64
+	CostPrefix string // rate table prefix that determined Cost
+	CostPeriod string // period that Cost applies to; empty means all hours
+	Priority   int32
+	Pooled     string // caller pool number from which Caller was derived
+}
+
+// Fields implements [core.Encodable].
+func (d *Candidate) Fields(c *wire.Codec) {
+	if c.Decoding() {
+		d.Egress = new(directory.Egress)
+	}
+	WireSide(c, &d.Gateway)
+	core.WireName(c, &d.Vendor)
+	wire.Slice(c, &d.Addrs, core.MaxAddrs, core.WireEach[core.Addr])
+	core.WireRaw(c, &d.Host)
+	core.WireName(c, &d.Via)
+	core.WireRaw(c, &d.Callee)
+	core.WireRaw(c, &d.Caller)
+	core.WireDigits(c, &d.Prefix)
+	WireRate(c, &d.Cost)
+	c.Uint(&d.CostVer)
+	core.WireDigits(c, &d.CostPrefix)
+	core.WireInt32(c, &d.Priority)
+	wire.Int(c, &d.Ring)
+	wire.Int(c, &d.FirstTry)
+	wire.Enum(c, &d.Source, directory.SourceAny)
+	c.Bool(&d.NAT)
+	wire.Int(c, &d.Limit)
+	wire.Enum(c, &d.Media, directory.MediaMustOn)
+	d.Profile.Fields(c)
+	c.String(&d.Contact, core.MaxContact)
+	wire.Slice(c, &d.Path, core.MaxPath, core.WireRaw)
+	d.Flow.Fields(c)
+	x := c.Extra()
+	wire.Add(&x, 1, &d.CostPeriod, core.WireName)
+	wire.AddSlice(&x, 2, &d.Cost.Changes, billing.MaxChanges, core.WirePriceChange)
+	wire.Add(&x, 3, &d.Limited, (*wire.Codec).Bool)
+	wire.Add(&x, 4, &d.Pooled, core.WireDigits)
+	x.End()
+}
+
+// Skip records a gateway that was not chosen for a call, and the reason.
+type Skip struct {
+	Gateway string
+	Reason  string
+}
+
+// Fields implements [core.Encodable].
+func (s *Skip) Fields(c *wire.Codec) {
+	core.WireName(c, &s.Gateway)
+	core.WireMemo(c, &s.Reason)
+	c.Extra().End()
+}
+
+// ResultOf returns the result that reports an outcome.
+func ResultOf(o core.Outcome) Result { return Result{Code: o.Code, Detail: o.Detail, Count: o.Count} }
+
+func refuse(c core.Code, detail string) Result { return ResultOf(core.Reject(c, detail)) }
+
+func invalid(field, format string, args ...any) Result {
+	return ResultOf(core.Invalidf(field, format, args...))
+}
+
+func notFound(about core.Subject) Result { return ResultOf(core.Missing(about)) }

@@ -1,0 +1,125 @@
+package fsm
+
+import (
+	"tandem/cluster/wire"
+	"tandem/fsm/access"
+	"tandem/fsm/alarms"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
+	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
+)
+
+// RaiseFeatureLevel raises the level once every member can apply it.
+type RaiseFeatureLevel struct{ Level uint16 }
+
+// Kind returns [core.KindRaiseFeatureLevel].
+func (*RaiseFeatureLevel) Kind() core.Kind { return core.KindRaiseFeatureLevel }
+
+// Fields implements [core.Encodable].
+func (b *RaiseFeatureLevel) Fields(c *wire.Codec) {
+	c.U16(&b.Level)
+	c.Extra().End()
+}
+
+// Compare makes all replicas hash their state at this log entry, without waiting for the next regular comparison.
+// Result.Index is the index of the entry.
+type Compare struct{}
+
+// Kind returns [core.KindCompare].
+func (*Compare) Kind() core.Kind { return core.KindCompare }
+
+// Fields implements [core.Encodable].
+func (b *Compare) Fields(c *wire.Codec) { c.Extra().End() }
+
+// Tick advances log time when there are no other commands.
+type Tick struct{}
+
+// Kind returns [core.KindTick].
+func (*Tick) Kind() core.Kind { return core.KindTick }
+
+// Fields implements [core.Encodable].
+func (b *Tick) Fields(c *wire.Codec) { c.Extra().End() }
+
+// bodies creates an empty body for each kind of command.
+var bodies = [core.LastKind + 1]func() core.Body{
+	core.KindStartCall:            empty[calls.StartCall],
+	core.KindProgress:             empty[calls.Progress],
+	core.KindAnswerCall:           empty[calls.AnswerCall],
+	core.KindExtendCall:           empty[calls.ExtendCall],
+	core.KindEndCall:              empty[calls.EndCall],
+	core.KindBeat:                 empty[calls.Beat],
+	core.KindRefused:              empty[calls.Refused],
+	core.KindGatewayHealth:        empty[directory.GatewayHealth],
+	core.KindPut:                  empty[Put],
+	core.KindDelete:               empty[Delete],
+	core.KindTopUp:                empty[ledger.TopUp],
+	core.KindImportRates:          empty[rates.ImportRates],
+	core.KindActivateRates:        empty[rates.ActivateRates],
+	core.KindSetParameter:         empty[core.SetParameter],
+	core.KindPutBlacklistEntry:    empty[fraud.PutBlacklistEntry],
+	core.KindDeleteBlacklistEntry: empty[fraud.DeleteBlacklistEntry],
+	core.KindNodeUp:               empty[members.NodeUp],
+	core.KindNodeDown:             empty[members.NodeDown],
+	core.KindRaiseFeatureLevel:    empty[RaiseFeatureLevel],
+	core.KindTick:                 empty[Tick],
+	core.KindHandOver:             empty[members.HandOver],
+	core.KindSetDrain:             empty[members.SetDrain],
+	core.KindRemoveMember:         empty[members.RemoveMember],
+	core.KindUpdateLegs:           empty[calls.UpdateLegs],
+	core.KindAdvanceSink:          empty[exports.AdvanceSink],
+	core.KindSeekSink:             empty[exports.SeekSink],
+	core.KindForgetDays:           empty[ledger.ForgetDays],
+	core.KindChargeExternal:       empty[calls.ChargeExternal],
+	core.KindBuyPackage:           empty[ledger.BuyPackage],
+	core.KindPutBinding:           empty[directory.PutBinding],
+	core.KindDropBinding:          empty[directory.DropBinding],
+	core.KindRegistered:           empty[directory.Registered],
+	core.KindAdmitMember:          empty[members.AdmitMember],
+	core.KindSetRate:              empty[rates.SetRate],
+	core.KindRollbackRates:        empty[rates.RollbackRates],
+	core.KindDivertCall:           empty[calls.DivertCall],
+	core.KindOriginate:            empty[calls.Originate],
+	core.KindTransferCall:         empty[calls.TransferCall],
+	core.KindPlay:                 empty[calls.Play],
+	core.KindReseal:               empty[Reseal],
+	core.KindChange:               empty[Change],
+	core.KindSeizeGateway:         empty[calls.SeizeGateway],
+	core.KindClearIncidents:       empty[fraud.ClearIncidents],
+	core.KindImportNumbers:        empty[lists.ImportNumbers],
+	core.KindActivateNumbers:      empty[lists.ActivateNumbers],
+	core.KindCompare:              empty[Compare],
+	core.KindSignIn:               empty[access.SignIn],
+	core.KindTouchSession:         empty[access.TouchSession],
+	core.KindEndSession:           empty[access.EndSession],
+	core.KindEnrolTOTP:            empty[access.EnrolTOTP],
+	core.KindUnlockUser:           empty[access.UnlockUser],
+	core.KindInstallAlarmRules:    empty[alarms.InstallAlarmRules],
+	core.KindReportSymptoms:       empty[alarms.ReportSymptoms],
+	core.KindSetAlarm:             empty[alarms.SetAlarm],
+	core.KindRaiseAlarm:           empty[alarms.RaiseAlarm],
+	core.KindDeliver:              empty[alarms.Deliver],
+	core.KindRedeliver:            empty[alarms.Redeliver],
+	core.KindBackupTaken:          empty[alarms.BackupTaken],
+	core.KindAdvanceMailing:       empty[exports.AdvanceMailing],
+}
+
+func empty[T any, P interface {
+	*T
+	core.Body
+}]() core.Body {
+	return P(new(T))
+}
+
+// newBody returns an empty body of a kind, or nil for a kind that this binary does not know.
+func newBody(k core.Kind) core.Body {
+	if k > core.LastKind || bodies[k] == nil {
+		return nil
+	}
+	return bodies[k]()
+}

@@ -1,0 +1,35 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Earlier returns the lexically smaller string, treating an empty a as unset. It makes the result of a map scan
+// independent of the iteration order.
+func Earlier(a, b string) string {
+	if a == "" || b < a {
+		return b
+	}
+	return a
+}
+
+// ErrInvariant reports that the ledger or the counters of a state are inconsistent.
+var ErrInvariant = errors.New("broken invariant")
+
+// Violation returns an error that wraps [ErrInvariant] with the given description, or nil if the description is empty.
+func Violation(description string) error {
+	if description == "" {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", description, ErrInvariant)
+}
+
+// ErrChain reports that records differ from the records that the cluster wrote.
+var ErrChain = errors.New("broken chain of records")
+
+// Bound is a capacity limit of the state, together with its current usage.
+type Bound struct {
+	Name       string
+	Used, Most int
+}

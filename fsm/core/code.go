@@ -1,0 +1,68 @@
+package core
+
+// Code is the outcome of a command. Rejections are codes rather than errors, so they are replicated like any other
+// outcome.
+type Code uint8
+
+// String returns the documented name of the result code, such as "no-money".
+func (c Code) String() string {
+	names := [...]string{
+		OK: "ok", UnknownSource: "unknown-source", UnknownAccount: "unknown-account", Locked: "locked",
+		Expired: "expired", WrongAddress: "wrong-address", CallerForbidden: "caller-forbidden",
+		CalleeForbidden: "callee-forbidden", CallerBlocked: "caller-blocked", CalleeBlocked: "callee-blocked",
+		BadNumber: "bad-number", NoMoney: "no-money", NoRate: "no-rate", NoRoute: "no-route",
+		AccountLimit: "account-limit", GatewayLimit: "gateway-limit", CallerLimit: "caller-limit", CPSLimit: "cps-limit",
+		DailySpend: "daily-spend", CallExists: "call-exists", UnknownCall: "unknown-call", CallEnded: "call-ended",
+		StaleEpoch: "stale-epoch", StaleCommand: "stale-command", LostRace: "lost-race", NoFunds: "no-funds",
+		NotFound: "not-found", Conflict: "conflict", Invalid: "invalid", Unsupported: "unsupported", Full: "full",
+		KeyReused: "key-reused", CalleeOffline: "callee-offline", CalleeBusy: "callee-busy",
+		Forbidden: "forbidden", Exists: "exists", Outdated: "outdated", FraudSuspected: "fraud-suspected",
+	}
+	return EnumName(names[:], int(c))
+}
+
+// The result codes. Each code that rejects a call maps to one SIP status, one Q.850 cause and one [EndReason] (see
+// [Code.Refusal]).
+const (
+	OK             Code = 0
+	UnknownSource  Code = iota // no mapping gateway matches the source address
+	UnknownAccount             // the account of the ingress does not exist
+	Locked                     // the account is locked or the gateway is disabled
+	Expired
+	WrongAddress // the source is not an access address of the account
+	CallerForbidden
+	CalleeForbidden
+	CallerBlocked // blocked by the dynamic blacklist
+	CalleeBlocked
+	BadNumber // the number contains letters or has no digits
+	NoMoney
+	NoRate
+	NoRoute
+	AccountLimit // the account's concurrent call limit is reached
+	GatewayLimit
+	CallerLimit // the caller has too many concurrent calls
+	CPSLimit
+	DailySpend
+	CallExists     // retransmission via another node; the result has the original plan
+	UnknownCall    // the call ended long ago or never existed
+	CallEnded      // the call has ended; Result.CDR identifies its CDR
+	StaleEpoch     // the call has another owner
+	StaleCommand   // below the idempotency window, from a fenced incarnation, or too late
+	LostRace       // another candidate won, or the call was cancelled
+	NoFunds        // ExtendCall: no funds left; the current grant stays valid
+	NotFound       // administrative: the object does not exist
+	Conflict       // administrative: in use, duplicate or ambiguous; see Detail
+	Invalid        // administrative: Detail gives the field and the reason
+	Unsupported    // needs a higher feature level
+	Full           // a capacity limit of the state is reached; see Detail
+	KeyReused      // an idempotency key was reused with a different body
+	CalleeOffline  // the called phone is not registered
+	CalleeBusy     // the called phone has reached its call limit
+	Exists         // administrative: the object to be created already exists
+	Outdated       // administrative: the object changed since the author read it
+	FraudSuspected // a fraud rule rejects the call
+	Forbidden      // administrative: the object is outside the author's branch
+)
+
+// LastCode is the newest code.
+const LastCode = Forbidden

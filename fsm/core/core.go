@@ -1,0 +1,80 @@
+// Package core holds what all domains of the replicated state share: log time, identifiers, result codes, events, system
+// parameters, the encoding of common fields, and the generic handling of configuration records.
+//
+// A domain reads the current log time and the parameters from an [Env], and changes the state only inside a [Tx]. It
+// stores the records of each [Entity] with [AddStore]. This package makes no decision about calls or money.
+package core
+
+import (
+	"errors"
+	"fmt"
+
+	"tandem/billing"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+)
+
+// Env is the environment that all domains share: the log position, the system parameters and the tables.
+type Env struct {
+	Head          Header
+	Index         uint64
+	Now           Time   // log time of the entry being applied
+	Params        Params // parsed form of params
+	Rounding      billing.Rounding
+	Hasher        table.Hasher
+	params        table.Table[string, parameter]
+	Tables        table.Set // the tables of all domains
+	stores        [SubjectKinds]Store
+	referrers     referrers
+	ConfigChanges uint64 // counts changes of settings and rates on this replica, for invalidating caches
+}
+
+// NewEnv returns the environment of an empty state at feature level 1. The key is used for all hashes of the state.
+func NewEnv(hashKey [16]byte) *Env {
+	s := &Env{Head: Header{HashKey: hashKey, Level: 1}, Hasher: table.NewHasher(hashKey)}
+	s.params = table.Add(&s.Tables, ByName(recordParameter, (*parameter).Fields))
+	return s
+}
+
+// At returns a copy of the environment for a query at a later time. The log time of an idle cluster stands still, but
+// time rules and prices do not.
+func (s *Env) At(t Time) *Env {
+	r := *s
+	r.Now = max(s.Head.At, t)
+	return &r
+}
+
+// Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
+func (s *Env) Reindex() {
+	s.referrers = referrers{}
+	s.eachRecord(func(_ string, r Record) { s.referrers.add(r) })
+	s.resolve()
+}
+
+// Verify checks that the loaded system parameters are valid, and that every record of an entity is stored under its own
+// ID and refers only to existing records.
+func (s *Env) Verify() error {
+	var errs []error
+	for _, k := range s.params.Keys() {
+		if name, _, err := ParseParameter(k, s.params.Get(k).Value); err != nil || name != k {
+			errs = append(errs, fmt.Errorf("parameter %s is invalid", k))
+		}
+	}
+	s.eachRecord(func(id string, r Record) {
+		if r.Subject().ID != id {
+			errs = append(errs, fmt.Errorf("%s is stored as %q", r.Subject(), id))
+		}
+		schema.Refs(r, func(entity, id string) {
+			if s.Record(Subject{SubjectKindNamed(entity), id}) == nil {
+				errs = append(errs, fmt.Errorf("%s: %s %q not found", r.Subject(), entity, id))
+			}
+		})
+	})
+	return errors.Join(errs...)
+}
+
+// ParameterValue returns the value of a system parameter by its canonical name, or false if it was never set.
+func (s *Env) ParameterValue(name string) (string, bool) {
+	p, ok := table.Copy(s.params, name)
+	return p.Value, ok
+}

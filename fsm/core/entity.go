@@ -1,0 +1,47 @@
+package core
+
+import (
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// SettingsOf encodes only a record's settings, without its ID and counters.
+type SettingsOf struct{ Record }
+
+// Fields implements [Encodable].
+func (r SettingsOf) Fields(c *wire.Codec) { schema.Wire(c, r.Record) }
+
+// Record is an object with settings that operators can change.
+type Record interface {
+	schema.Record
+	// Subject returns the kind and ID of the record.
+	Subject() Subject
+}
+
+// Entity describes a kind of record that operators create, change and delete with fsm.Put and fsm.Delete. The API, the
+// command line, configuration files and the manual are all derived from the Entity and from the description of its
+// settings.
+type Entity struct {
+	Kind SubjectKind
+	Path string                 // path of the collection in the API; empty if the entity has its own operations
+	Key  string                 // name of the ID field in JSON and in files
+	Help string                 // one sentence that describes the entity to operators
+	New  func(id string) Record // returns a record whose settings are all zero
+}
+
+// Name returns the name of the entity, such as "rate table".
+func (e *Entity) Name() string { return e.Kind.String() }
+
+// Fields returns the settings of a new record.
+func (e *Entity) Fields() schema.Fields { return schema.Of(e.New("")) }
+
+// MaxSettings is the maximum number of settings in one record.
+const MaxSettings = 1024
+
+// SecretRecord is a record with one encrypted secret. Its entity must be limited to at most [table.MaxPage] records.
+type SecretRecord interface {
+	Record
+	// Sealed returns the owner name under which the secret is encrypted, and a pointer to the field that holds the
+	// secret.
+	Sealed() (owner string, secret *string)
+}

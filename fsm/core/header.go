@@ -1,0 +1,56 @@
+package core
+
+import "tandem/cluster/wire"
+
+// MaxRemovals is the maximum number of removed node names that the state records.
+const MaxRemovals = 1000
+
+// Removal records a node that was removed from the cluster. The node's certificate is still valid and its disk could be
+// in anyone's hands, so its name is barred until an operator admits it again.
+type Removal struct {
+	Node NodeID
+	At   Time
+}
+
+// Fields implements [Encodable].
+func (r *Removal) Fields(c *wire.Codec) {
+	WireNode(c, &r.Node)
+	wire.Int(c, &r.At)
+	c.Extra().End()
+}
+
+// Header is the only record that is not in a table.
+type Header struct {
+	HashKey   [16]byte
+	At        Time // log time of the last entry
+	Level     uint16
+	CDRs      uint64 // sequence number of the last CDR
+	Transfers uint64
+	Link      Hash  // hash chain link of the last CDR
+	Horizon   int32 // first UTC day whose records are still kept
+	Forgotten Hash  // hash chain link of the last CDR before Horizon
+	// Generations lists the generations after the first, oldest first. The slice is never modified in place.
+	Generations []generation
+	// Removals lists the removed nodes that may not rejoin, sorted by name. The slice is never modified in place.
+	Removals []Removal
+	Changes  uint64 // sequence number of the last change in the audit trail
+	Calls    uint64 // total number of calls ever started
+}
+
+// Fields implements [Encodable].
+func (h *Header) Fields(c *wire.Codec) {
+	c.Fixed(h.HashKey[:])
+	wire.Int(c, &h.At)
+	c.U16(&h.Level)
+	c.Uint(&h.CDRs)
+	c.Uint(&h.Transfers)
+	c.Fixed(h.Link[:])
+	WireInt32(c, &h.Horizon)
+	c.Fixed(h.Forgotten[:])
+	wire.Slice(c, &h.Generations, maxGenerations, func(c *wire.Codec, g *generation) { g.Fields(c) })
+	x := c.Extra()
+	wire.AddSlice(&x, 1, &h.Removals, MaxRemovals, WireEach[Removal])
+	wire.Add(&x, 2, &h.Changes, (*wire.Codec).Uint)
+	wire.Add(&x, 3, &h.Calls, (*wire.Codec).Uint)
+	x.End()
+}

@@ -1,0 +1,77 @@
+package core
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/billing"
+)
+
+// NoticeType identifies a kind of notice. It has the form "topic.event", such as "call.started".
+type NoticeType string
+
+// The notice types. In addition, each [AlarmChange] has a type that consists of "alarm." and the name of the change.
+const (
+	NoticeCallStarted  NoticeType = "call.started"
+	NoticeCallRinging  NoticeType = "call.ringing"
+	NoticeCallAnswered NoticeType = "call.answered"
+	NoticeCallEnded    NoticeType = "call.ended"      // also sent for a rejected call, which never started
+	NoticeBalance      NoticeType = "balance.changed" // a balance changed for a reason other than a call
+	NoticeCharge       NoticeType = "charge.booked"   // a call has changed a balance
+	NoticePhoneOnline  NoticeType = "phone.online"
+	NoticePhoneOffline NoticeType = "phone.offline"
+)
+
+// Topics returns the topics that subscribers can choose from.
+func Topics() []string { return []string{"call", "balance", "charge", "phone", "alarm"} }
+
+// Topic returns the topic of the notice type, which is one of [Topics].
+func (t NoticeType) Topic() string {
+	topic, _, _ := strings.Cut(string(t), ".")
+	return topic
+}
+
+// Notice is an output of Apply that external systems can subscribe to, whereas an [Event] is for the nodes themselves.
+// Notices are identical on all replicas and are not part of the state.
+type Notice struct {
+	Type            NoticeType
+	Account         string
+	Subject         string // phone number, or the subject of an alarm
+	Reason          string // end reason, kind of transfer, or text of an alarm
+	Call            CallID
+	Caller, Callee  string
+	Ingress, Egress string
+	CDR             uint64 // serial number
+	Duration        time.Duration
+	Amount, Balance billing.Amount
+	Currency        string
+	Alarm           uint64
+	Severity        Severity
+}
+
+func EnumName(names []string, i int) string {
+	if i < len(names) && names[i] != "" {
+		return names[i]
+	}
+	return "unknown"
+}
+
+// Severity says how urgent an alarm is.
+type Severity uint8
+
+// String returns the severity's name.
+func (v Severity) String() string { return EnumName(SeverityNames, int(v)) }
+
+// The severities of ITU-T X.733, most severe first.
+const (
+	Critical Severity = 1 + iota // calls or money are affected, or will be at the next failure: act now
+	Major                        // service is degraded: act within hours
+	Minor                        // act today
+	Warning                      // nothing is affected yet: act within days
+)
+
+var SeverityNames = []string{"", "critical", "major", "minor", "warning"}
+
+// SeverityNamed returns the severity with the given name, or 0 if the name is unknown.
+func SeverityNamed(name string) Severity { return Severity(max(slices.Index(SeverityNames, name), 0)) }

@@ -1,0 +1,57 @@
+package core
+
+import (
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+)
+
+// SetParameter changes a system parameter with immediate effect.
+func (s *Env) SetParameter(tx *Tx, b *SetParameter) Outcome {
+	key, value, err := ParseParameter(b.Name, b.Value)
+	if err != nil {
+		return Reject(Invalid, err.Error())
+	}
+	s.params.Put(key, parameter{value})
+	s.resolve()
+	tx.Emit(Event{Kind: EventConfig, ID: key})
+	return Outcome{}
+}
+
+// resolve rebuilds the parsed parameters from the stored parameter records.
+func (s *Env) resolve() {
+	p, err := ParamsOf(func(yield func(string, string) bool) {
+		for _, k := range s.params.Keys() {
+			if !yield(k, s.params.Get(k).Value) {
+				return
+			}
+		}
+	})
+	if err != nil {
+		panic("fsm: stored parameters: " + err.Error())
+	}
+	s.Params, s.Rounding = p, p.Rounding()
+}
+
+// Subject implements [Record]. It identifies the parameter by its canonical name, even if the command uses an alias.
+func (b *SetParameter) Subject() Subject {
+	if p, err := LookupParameter(b.Name); err == nil {
+		return Subject{SubjectParameter, p.Name}
+	}
+	return Subject{SubjectParameter, b.Name}
+}
+
+var parameterValue = schema.Text(MaxDetail)
+
+// Describe implements [Record], for the audit trail.
+func (b *SetParameter) Describe(d *schema.Description) {
+	schema.Add(d, 1, "value", &b.Value, parameterValue, "Value of the parameter")
+}
+
+// parameter is the stored value of a system parameter that overrides its default.
+type parameter struct{ Value string }
+
+// Fields implements [Encodable].
+func (p *parameter) Fields(c *wire.Codec) {
+	WireDetail(c, &p.Value)
+	c.Extra().End()
+}

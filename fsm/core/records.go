@@ -1,0 +1,113 @@
+package core
+
+import (
+	"cmp"
+	"strings"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/table"
+)
+
+// VersionKey identifies a version of a rate table.
+type VersionKey struct {
+	Table   string
+	Version uint64
+}
+
+func (k VersionKey) Compare(o VersionKey) int {
+	return cmp.Or(strings.Compare(k.Table, o.Table), cmp.Compare(k.Version, o.Version))
+}
+
+// Fields implements [Encodable].
+func (k *VersionKey) Fields(c *wire.Codec) {
+	WireName(c, &k.Table)
+	c.Uint(&k.Version)
+}
+
+// ChunkKey identifies a chunk of a version.
+type ChunkKey struct {
+	VersionKey
+	Chunk uint32
+}
+
+func (k ChunkKey) Compare(o ChunkKey) int {
+	return cmp.Or(k.VersionKey.Compare(o.VersionKey), cmp.Compare(k.Chunk, o.Chunk))
+}
+
+// Fields implements [Encodable].
+func (k *ChunkKey) Fields(c *wire.Codec) {
+	k.VersionKey.Fields(c)
+	c.U32(&k.Chunk)
+}
+
+const (
+	RecordHeader table.Kind = 1 + iota
+	RecordAccount
+	RecordHouse
+	RecordMapping
+	RecordRouting
+	RecordRateTable
+	RecordRateVersion
+	RecordRateChunk
+	RecordNumberList
+	RecordBlacklistEntry
+	RecordWindow
+	recordParameter
+	RecordToken
+	RecordMember
+	RecordCall
+	RecordEnded
+	RecordResult
+	RecordAdminKey
+	RecordAddress
+	RecordDay
+	RecordPackage
+	RecordPurchase
+	RecordPhone
+	RecordBinding
+	RecordRateChange
+	RecordCalendar
+	RecordEnd // ends a snapshot, so that truncation can be detected
+	RecordAudited
+	RecordRevision
+	RecordNumberGroup
+	RecordMeter
+	RecordPayment
+	RecordGatewayGroup
+	RecordTimeRule
+	RecordExchangeRate
+	RecordFraudRule
+	RecordActivity
+	RecordIncident
+	RecordNetworkList
+	RecordUser
+	RecordSubscription
+	RecordExternal
+	RecordSound
+	RecordChannel
+	RecordAlarmRule
+	RecordSymptom
+	RecordAlarm
+	RecordAlarmEvent
+	RecordDelivery
+	RecordAlarmTotals
+	RecordNumberTable
+	RecordNumberChunk
+	RecordArea
+	RecordLookup
+	RecordSketchPage
+	RecordLetterhead
+	RecordReportSchedule
+	RecordSink
+)
+
+// ByName returns the shape of a table whose records are keyed by name.
+func ByName[V any](kind table.Kind, value func(*V, *wire.Codec)) table.Shape[string, V] {
+	return table.Shape[string, V]{
+		Kind: kind, Value: value, Order: strings.Compare, Paged: true,
+		Key: func(k *string, c *wire.Codec) { WireName(c, k) },
+	}
+}
+
+// WireSerial encodes a sequence number that is used as a key.
+func WireSerial(n *uint64, c *wire.Codec) { c.Uint(n) }

@@ -1,0 +1,66 @@
+package core
+
+import (
+	"cmp"
+	"time"
+
+	"tandem/fsm/table"
+)
+
+// Due is an entry of a [Schedule]: the key of a record and the log time at which the record is due.
+type Due[K any] struct {
+	At  Time
+	Key K
+}
+
+// ByDue returns a function that orders entries by time and then by key.
+func ByDue[K any](compare func(a, b K) int) func(a, b Due[K]) int {
+	return func(a, b Due[K]) int { return cmp.Or(cmp.Compare(a.At, b.At), compare(a.Key, b.Key)) }
+}
+
+// Schedule holds the times at which records expire or become due. An entry is not removed when its record changes, so
+// the entry may be stale when its time comes.
+type Schedule[K any] struct{ heap table.Heap[Due[K], struct{}] }
+
+// NewSchedule returns an empty schedule. Keys that are due at the same time are ordered by compare.
+func NewSchedule[K any](compare func(a, b K) int) Schedule[K] {
+	return Schedule[K]{table.Heap[Due[K], struct{}]{Order: ByDue(compare)}}
+}
+
+// Add schedules a key for a log time.
+func (q *Schedule[K]) Add(at Time, key K) { q.heap.Push(Due[K]{at, key}, struct{}{}) }
+
+// Len returns the number of entries, including stale entries.
+func (q *Schedule[K]) Len() int { return q.heap.Len() }
+
+// Top returns the earliest entry. The schedule must not be empty.
+func (q *Schedule[K]) Top() Due[K] {
+	due, _ := q.heap.Top()
+	return due
+}
+
+// Pop removes and returns the earliest entry. The schedule must not be empty.
+func (q *Schedule[K]) Pop() Due[K] {
+	due, _ := q.heap.Pop()
+	return due
+}
+
+// Expire passes the entries that are due by upTo to handle, which returns false for a stale entry. It stops after
+// [ExpiriesPerEntry] entries that were not stale. Stale entries must not count, because a schedule that was rebuilt
+// from a snapshot does not contain them.
+func (q *Schedule[K]) Expire(upTo Time, handle func(Due[K]) bool) {
+	for n := 0; n < ExpiriesPerEntry && q.Len() > 0 && q.Top().At <= upTo; {
+		if handle(q.Pop()) {
+			n++
+		}
+	}
+}
+
+// TombstoneLifetime is how long an ended call is remembered (RULES.md, rule 4).
+const TombstoneLifetime = 60 * time.Second
+
+// ImportTimeout is how long an import of rates or numbers may take, from its first chunk to its activation. After
+// that time the import counts as abandoned, and its chunks are deleted.
+const ImportTimeout = time.Hour
+
+const ExpiriesPerEntry = 256 // keeps cleanup from delaying a log entry for long

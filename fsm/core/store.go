@@ -1,0 +1,265 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+)
+
+// Update creates a record or changes its settings.
+type Update struct {
+	Record Record // a record of an [Entity]
+	// Only lists the numbers of the settings to change in an existing record. If it is empty, all settings change.
+	Only []uint16
+}
+
+// Changes reports whether the update sets the given setting. A secret that is not given keeps its value.
+func (u *Update) Changes(f *schema.Field) bool {
+	if len(u.Only) > 0 {
+		return slices.Contains(u.Only, f.Number)
+	}
+	return !f.Secret || f.IsSet()
+}
+
+// Store holds the records of one entity. It validates settings and references between records in the same way for all
+// entities, and leaves the remaining rules to the domain that owns the entity.
+type Store interface {
+	catalogue
+	// Put creates or changes a record.
+	Put(*Tx, *Update) Outcome
+	// Edit returns a record that may be changed in place, or nil.
+	Edit(tx *Tx, id string) Record
+	// Remove deletes a record, unless another record refers to it.
+	Remove(tx *Tx, id string) Outcome
+	// Usage returns the number of records and its limit.
+	Usage() (used, most int)
+}
+
+// catalogue is the read-only part of a [Store].
+type catalogue interface {
+	// Get returns a copy of a record, or nil.
+	Get(id string) Record
+	// Page returns copies of at most limit records whose IDs sort after the given ID.
+	Page(after string, limit int) []Record
+	blank(id string) Record
+	each(func(id string, r Record))
+}
+
+// StoreRules are the rules that a domain adds to the store of an entity whose records have type V.
+type StoreRules[V any] struct {
+	Limit   int // maximum number of records
+	ValidID func(string) error
+	// Admit, if set, runs just before next replaces old, which is nil for a new record. Each setting is valid by
+	// itself and all references exist. Admit checks the rules between settings and records, and updates the domain's
+	// indexes. It must change nothing if it rejects the record.
+	Admit func(tx *Tx, next, old *V) Outcome
+	// Release, if set, runs just before a record is deleted. It may reject the deletion.
+	Release func(tx *Tx, r *V) Outcome
+}
+
+// stored is a pointer to the record of an entity.
+type stored[V any] interface {
+	*V
+	Record
+	Encodable
+}
+
+// AddStore adds the table and the [Store] of an entity to the state, and returns the table.
+func AddStore[V any, P stored[V]](s *Env, kind table.Kind, e Entity, rules StoreRules[V]) table.Table[string, V] {
+	records := table.Add(&s.Tables, ByName(kind, func(v *V, c *wire.Codec) { P(v).Fields(c) }))
+	s.stores[e.Kind] = &tableStore[V, P]{s, e, records, rules}
+	return records
+}
+
+type tableStore[V any, P stored[V]] struct {
+	env     *Env
+	entity  Entity
+	records table.Table[string, V]
+	rules   StoreRules[V]
+}
+
+func (t *tableStore[V, P]) blank(id string) Record { return t.entity.New(id) }
+
+func (t *tableStore[V, P]) each(f func(string, Record)) {
+	t.records.Each(func(id string, v *V) { f(id, P(v)) })
+}
+
+// Get implements [Store].
+func (t *tableStore[V, P]) Get(id string) Record {
+	if v, ok := table.Copy(t.records, id); ok {
+		return P(&v)
+	}
+	return nil
+}
+
+// Edit implements [Store].
+func (t *tableStore[V, P]) Edit(_ *Tx, id string) Record {
+	if v := t.records.Edit(id); v != nil {
+		return P(v)
+	}
+	return nil
+}
+
+// Page implements [Store].
+func (t *tableStore[V, P]) Page(after string, limit int) (out []Record) {
+	page := table.Page(t.records, after, limit)
+	for i := range page {
+		out = append(out, P(&page[i]))
+	}
+	return out
+}
+
+// Usage implements [Store].
+func (t *tableStore[V, P]) Usage() (used, most int) { return t.records.Len(), t.rules.Limit }
+
+// Put implements [Store].
+func (t *tableStore[V, P]) Put(tx *Tx, u *Update) Outcome {
+	about := u.Record.Subject()
+	if err := t.rules.ValidID(about.ID); err != nil {
+		return Invalidf(t.entity.Key, "%v", err)
+	}
+	old, next := t.records.Get(about.ID), t.blank(about.ID).(P)
+	switch {
+	case old != nil:
+		*next = *old
+	case len(u.Only) > 0:
+		return Missing(about)
+	case t.records.Len() >= t.rules.Limit:
+		return Reject(Full, fmt.Sprintf("%d %ss", t.rules.Limit, about.Kind))
+	}
+	if err := t.env.takeSettings(next, u); err != nil {
+		return Reject(Invalid, err.Error())
+	}
+	if t.rules.Admit != nil {
+		if o := t.rules.Admit(tx, next, old); o.Code != OK {
+			return o
+		}
+	}
+	if old != nil {
+		t.env.referrers.remove(P(old))
+	}
+	t.env.referrers.add(next)
+	t.records.Put(about.ID, *next)
+	tx.Emit(Event{Kind: EventConfig, ID: about.ID})
+	return Outcome{}
+}
+
+// Remove implements [Store].
+func (t *tableStore[V, P]) Remove(tx *Tx, id string) Outcome {
+	r, about := t.Get(id), Subject{t.entity.Kind, id}
+	if r == nil {
+		return Missing(about)
+	}
+	if user := t.env.FirstReferrer(about, nil); user != "" {
+		return Reject(Conflict, fmt.Sprintf("%s is used by %s", about, user))
+	}
+	if t.rules.Release != nil {
+		if o := t.rules.Release(tx, r.(P)); o.Code != OK {
+			return o
+		}
+	}
+	t.env.referrers.remove(r)
+	t.records.Remove(id)
+	tx.Emit(Event{Kind: EventConfig, ID: id})
+	return Outcome{}
+}
+
+// takeSettings copies the settings that an update changes into a record, and validates each of them.
+func (s *Env) takeSettings(r Record, u *Update) error {
+	given := schema.Of(u.Record)
+	for i, f := range schema.Of(r) {
+		if !u.Changes(given[i]) {
+			continue
+		}
+		f.Take(given[i])
+		err := f.Check()
+		f.Refs(func(entity, id string) {
+			if err == nil && s.Record(Subject{SubjectKindNamed(entity), id}) == nil {
+				err = fmt.Errorf("%s: %s %q is not there", f.Path(), entity, id)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Store returns the store of an entity, or nil if the kind is not that of an entity.
+func (s *Env) Store(kind SubjectKind) Store {
+	if kind >= SubjectKinds {
+		return nil
+	}
+	return s.stores[kind]
+}
+
+// Record returns a copy of a record, or nil. A system parameter has a record once it has been set.
+func (s *Env) Record(about Subject) Record {
+	if records := s.Store(about.Kind); records != nil {
+		return records.Get(about.ID)
+	}
+	if p := s.params.Get(about.ID); p != nil && about.Kind == SubjectParameter {
+		return &SetParameter{Name: about.ID, Value: p.Value}
+	}
+	return nil
+}
+
+// Blank returns the record of an entity or a system parameter with all settings zero.
+func (s *Env) Blank(about Subject) Record {
+	if about.Kind == SubjectParameter {
+		return &SetParameter{Name: about.ID}
+	}
+	return s.stores[about.Kind].blank(about.ID)
+}
+
+func (s *Env) eachRecord(f func(id string, r Record)) {
+	for _, records := range s.stores {
+		if records != nil {
+			records.each(f)
+		}
+	}
+}
+
+// referrers maps each record to the records that name it in their settings.
+type referrers map[Subject]map[Subject]struct{}
+
+func (x referrers) add(r Record) {
+	schema.Refs(r, func(entity, id string) {
+		to := Subject{SubjectKindNamed(entity), id}
+		if x[to] == nil {
+			x[to] = map[Subject]struct{}{}
+		}
+		x[to][r.Subject()] = struct{}{}
+	})
+}
+
+func (x referrers) remove(r Record) {
+	schema.Refs(r, func(entity, id string) {
+		to := Subject{SubjectKindNamed(entity), id}
+		if delete(x[to], r.Subject()); len(x[to]) == 0 {
+			delete(x, to)
+		}
+	})
+}
+
+// ReferrersOf returns the set of records that name a record in their settings. The caller must not modify the set, and
+// no outcome may depend on its iteration order.
+func (s *Env) ReferrersOf(to Subject) map[Subject]struct{} { return s.referrers[to] }
+
+// FirstReferrer returns the kind and ID of the first record that refers to the given record and that match accepts, or
+// "" if there is none. A nil match accepts every record.
+func (s *Env) FirstReferrer(to Subject, match func(Subject) bool) string {
+	var first Subject
+	for by := range s.referrers[to] {
+		if (first.Kind == 0 || by.Compare(first) < 0) && (match == nil || match(by)) {
+			first = by
+		}
+	}
+	if first.Kind == 0 {
+		return ""
+	}
+	return first.Kind.String() + " " + first.ID
+}

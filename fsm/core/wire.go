@@ -1,0 +1,98 @@
+package core
+
+import (
+	"fmt"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/number"
+)
+
+// Size limits, in bytes unless noted, for data that arrives from the network. Code that builds commands must respect
+// them, because AppendBody rejects longer values.
+const (
+	MaxRaw = 256 // user parts as received, Call-IDs, host names, dial plan rules
+
+	MaxContact = 512 // a URI that a phone registers; longer than any seen in practice
+	MaxPath    = 8   // number of proxies between a phone and us
+)
+
+// Size limits for operators' settings and the data derived from them. Each is far above legitimate use, and keeps a
+// single command from filling the log or a replica's memory.
+const (
+	MaxName     = 64               // IDs, names, currencies, codecs, software versions
+	MaxNumber   = number.MaxDigits // normalised numbers and prefixes
+	MaxMemo     = 256
+	MaxDetail   = 4 << 10 // messages that this package builds from such values
+	MaxAddrs    = 32      // addresses per gateway, account or node
+	MaxPrefixes = 4096    // prefixes per gateway or account
+	MaxRoutes   = 4096    // routing gateways listed by one mapping gateway
+	MaxMembers  = 256
+)
+
+// WireEach encodes or decodes one element, for use with wire.Slice and wire.Optional.
+func WireEach[T any, P pointerTo[T]](c *wire.Codec, v *T) {
+	P(v).Fields(c)
+}
+
+func WireName(c *wire.Codec, v *string) { c.String(v, MaxName) }
+
+func WireDigits(c *wire.Codec, v *string) { c.String(v, MaxNumber) }
+
+func WireRaw(c *wire.Codec, v *string) { c.String(v, MaxRaw) }
+
+func WireMemo(c *wire.Codec, v *string) { c.String(v, MaxMemo) }
+
+func WireDetail(c *wire.Codec, v *string) { c.String(v, MaxDetail) }
+
+func WireCallID(c *wire.Codec, v *CallID) { c.Fixed(v[:]) }
+
+func WireNode(c *wire.Codec, v *NodeID) { wire.Text(c, v, MaxName) }
+
+// WireInt32 encodes a signed 32-bit integer as Codec.Int does.
+func WireInt32(c *wire.Codec, v *int32) {
+	i := int64(*v)
+	c.Int(&i)
+	if int64(int32(i)) != i {
+		c.Fail("integer %d beyond 32 bits: %w", i, wire.ErrMalformed)
+		return
+	}
+	if c.Decoding() {
+		*v = int32(i)
+	}
+}
+
+// Encode appends a record's fields to dst, without a frame. It panics if a field exceeds its size limit. Sizes are
+// checked when data enters this package in a command, so an oversized record is a bug.
+func Encode(dst []byte, r Encodable) []byte {
+	c := wire.Encoder(dst)
+	r.Fields(c)
+	if err := c.Err(); err != nil {
+		panic(fmt.Sprintf("fsm: encode %T: %v", r, err))
+	}
+	return c.Buffer()
+}
+
+// Decode decodes a record's fields from b, which has no frame. Trailing bytes are an error.
+func Decode(b []byte, r Encodable) error {
+	c := wire.Decoder(b)
+	r.Fields(c)
+	return c.Finish()
+}
+
+// Encodable is a record that has a wire encoding. Its fields method both encodes and decodes it. A field that the method
+// omits is lost in the log, so a test fills every exported field and fails if one does not survive a round trip.
+type Encodable interface{ Fields(c *wire.Codec) }
+
+// WirePriceChange encodes or decodes one price change of a rate. The changes are stored among the extra fields of the
+// record that contains the rate.
+func WirePriceChange(c *wire.Codec, v *billing.Change) {
+	wire.Int(c, &v.After)
+	wire.Int(c, &v.Price)
+}
+
+func WirePercent(c *wire.Codec, p *billing.Percent) {
+	if wire.U32(c, p); *p > billing.Whole {
+		c.Fail("%s percent: %w", *p, wire.ErrMalformed)
+	}
+}

@@ -1,0 +1,437 @@
+package directory
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+// Flow is the connection or NAT mapping over which a phone's REGISTER arrived and through which the phone can be
+// reached (RFC 5626 section 3.3).
+type Flow struct {
+	ServiceAddr string    // service address
+	Via         string    // "udp", "tcp", "tls", "ws", "wss"
+	Peer        core.Addr // source address of the REGISTER
+	// Node and Incarnation identify the process that holds the flow, and ID is that process's name for the connection.
+	// The connection ends with the process. An empty ID means UDP, in which case any node that serves ServiceAddr can
+	// reach the phone.
+	Node        core.NodeID
+	Incarnation uint64
+	ID          string
+}
+
+// Fields implements [core.Encodable].
+func (f *Flow) Fields(c *wire.Codec) {
+	core.WireName(c, &f.ServiceAddr)
+	core.WireName(c, &f.Via)
+	f.Peer.Fields(c)
+	core.WireNode(c, &f.Node)
+	c.Uint(&f.Incarnation)
+	core.WireName(c, &f.ID)
+	c.Extra().End()
+}
+
+// Contact is one contact of a REGISTER.
+type Contact struct {
+	URI      string
+	Instance string        // +sip.instance (RFC 5626), used with RegID; empty: identified by URI
+	RegID    uint32        // reg-id
+	Q        uint16        // q-value in thousandths
+	For      time.Duration // time until it expires; 0: remove the contact
+}
+
+// Fields implements [core.Encodable].
+func (t *Contact) Fields(c *wire.Codec) {
+	c.String(&t.URI, core.MaxContact)
+	c.String(&t.Instance, core.MaxContact)
+	c.U32(&t.RegID)
+	c.U16(&t.Q)
+	wire.Int(c, &t.For)
+	c.Extra().End()
+}
+
+// id returns the string that identifies the contact among its phone's contacts.
+func (c *Contact) id() string {
+	if c.Instance != "" && c.RegID != 0 {
+		return fmt.Sprintf("%s;%d", c.Instance, c.RegID)
+	}
+	return c.URI
+}
+
+// bindingID encodes or decodes a binding's ID, which is a URI or an instance ID followed by a reg-id.
+func bindingID(c *wire.Codec, v *string) { c.String(v, core.MaxContact+16) }
+
+// Binding is a registered contact at which a phone can be reached.
+type Binding struct {
+	Number    string
+	ID        string // unique among the phone's bindings
+	Contact   string // URI
+	Path      []string
+	Flow      Flow
+	Q         uint16
+	CallID    string // Call-ID of the latest REGISTER
+	CSeq      uint32
+	UserAgent string
+	Since     core.Time // time of the first REGISTER
+	Renewed   core.Time // time of the latest REGISTER
+	Expires   core.Time
+}
+
+// Fields implements [core.Encodable].
+func (b *Binding) Fields(c *wire.Codec) {
+	core.WireDigits(c, &b.Number)
+	bindingID(c, &b.ID)
+	c.String(&b.Contact, core.MaxContact)
+	wire.Slice(c, &b.Path, core.MaxPath, core.WireRaw)
+	b.Flow.Fields(c)
+	c.U16(&b.Q)
+	core.WireRaw(c, &b.CallID)
+	c.U32(&b.CSeq)
+	core.WireRaw(c, &b.UserAgent)
+	wire.Int(c, &b.Since)
+	wire.Int(c, &b.Renewed)
+	wire.Int(c, &b.Expires)
+	c.Extra().End()
+}
+
+// bindingKey identifies a binding across the cluster.
+type bindingKey struct{ Number, ID string }
+
+// Fields implements [core.Encodable].
+func (k *bindingKey) Fields(c *wire.Codec) {
+	core.WireDigits(c, &k.Number)
+	bindingID(c, &k.ID)
+}
+
+func (k bindingKey) compare(l bindingKey) int {
+	return cmp.Or(strings.Compare(k.Number, l.Number), strings.Compare(k.ID, l.ID))
+}
+
+// PutBinding applies a REGISTER, accepting either all of its contacts or none (RFC 3261 section 10.3). A duplicate,
+// whether retransmitted or received by another node at the same time, changes nothing. Result.Count is the phone's
+// number of bindings.
+func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.Outcome {
+	p := s.phones.Get(b.Number)
+	if p == nil {
+		return core.Reject(core.NotFound, fmt.Sprintf("phone %q is not there", b.Number))
+	}
+	if code := s.mayRegister(p, b.Flow.Peer); code != core.OK {
+		return core.Reject(code, fmt.Sprintf("phone %s of account %q", p.Number, p.Account))
+	}
+	if r := s.outdated(b); r.Code != core.OK {
+		return r
+	}
+	s.unbindDead(tx, b.Number)
+	if r := s.admitContacts(tx, p, b); r.Code != core.OK {
+		return r
+	}
+	at := s.env.EventTime(cmd, 0)
+	for i := range b.Contacts {
+		c := &b.Contacts[i]
+		k := bindingKey{b.Number, c.id()}
+		if c.For <= 0 {
+			s.unbind(tx, k)
+			continue
+		}
+		n := Binding{
+			Number: b.Number, ID: k.ID, Contact: c.URI, Path: b.Path, Flow: b.Flow, Q: c.Q, CallID: b.CallID, CSeq: b.CSeq,
+			UserAgent: b.UserAgent, Since: at, Renewed: at, Expires: at.Add(min(c.For, s.env.Params.LongestBinding)),
+		}
+		if old := s.bindings.Get(k); old != nil {
+			if old.CallID == b.CallID && old.CSeq == b.CSeq {
+				continue // duplicate REGISTER
+			}
+			n.Since = old.Since
+		}
+		s.bind(tx, k, n)
+	}
+	tx.Emit(core.Event{Kind: core.EventBinding, ID: b.Number})
+	return core.Outcome{Count: uint64(len(s.ix.bound[b.Number]))}
+}
+
+const maxBindings = 1_000_000
+
+// mayRegister returns OK if a phone may register from an address. Otherwise it returns UnknownAccount, Locked, Expired
+// or WrongAddress, according to the phone's account.
+func (s *State) mayRegister(p *Phone, from core.Addr) core.Code {
+	a := s.ledger.FindAccount(p.Account)
+	switch {
+	case a == nil:
+		return core.UnknownAccount
+	case a.Locked:
+		return core.Locked
+	case a.Expiry != 0 && s.env.Head.At >= a.Expiry:
+		return core.Expired
+	case s.env.Params.CheckAccessIP && len(a.AccessIPs) > 0 && !core.AnyContains(a.AccessIPs, from), s.lists.FencedOut(a.ID, from) != "":
+		return core.WrongAddress
+	}
+	return core.OK
+}
+
+// outdated rejects a REGISTER that is older than the stored binding of one of its contacts, meaning that it has the
+// same Call-ID and a lower CSeq.
+func (s *State) outdated(b *PutBinding) core.Outcome {
+	for i := range b.Contacts {
+		id := b.Contacts[i].id()
+		if id == "" {
+			return core.Invalidf("contacts", "an empty URI")
+		}
+		old := s.bindings.Get(bindingKey{b.Number, id})
+		if old != nil && old.CallID == b.CallID && b.CSeq < old.CSeq {
+			return core.Reject(core.Conflict, fmt.Sprintf("CSeq %d of %s is below %d", b.CSeq, b.CallID, old.CSeq))
+		}
+	}
+	return core.Outcome{}
+}
+
+// admitContacts makes room for the contacts of a REGISTER. If the phone would exceed its limit,
+// SS_ENDPOINT_REGISTER_REPLACE decides whether the least recently renewed bindings are removed or the REGISTER is
+// rejected with Full.
+func (s *State) admitContacts(tx *core.Tx, p *Phone, b *PutBinding) core.Outcome {
+	after := map[string]bool{}
+	for _, id := range s.ix.bound[p.Number] {
+		after[id] = true
+	}
+	for i := range b.Contacts {
+		if c := &b.Contacts[i]; c.For > 0 {
+			after[c.id()] = true
+		} else {
+			delete(after, c.id())
+		}
+	}
+	most := int(cmp.Or(p.MaxContacts, defaultContacts))
+	excess := len(after) - most
+	switch {
+	case excess <= 0 && s.bindings.Len()+len(after)-len(s.ix.bound[p.Number]) > maxBindings:
+		return core.Reject(core.Full, fmt.Sprintf("%d registered contacts", maxBindings))
+	case excess <= 0:
+		return core.Outcome{}
+	case !s.env.Params.ReplaceBindings || len(b.Contacts) > most:
+		return core.Reject(core.Full, fmt.Sprintf("phone %s may have %d contacts", p.Number, most))
+	}
+	for i := range b.Contacts { // never evict a contact that is being renewed
+		delete(after, b.Contacts[i].id())
+	}
+	var oldest []*Binding
+	for id := range after {
+		oldest = append(oldest, s.bindings.Get(bindingKey{p.Number, id}))
+	}
+	slices.SortFunc(oldest, func(x, y *Binding) int { return cmp.Or(cmp.Compare(x.Renewed, y.Renewed), cmp.Compare(x.ID, y.ID)) })
+	for _, old := range oldest[:min(excess, len(oldest))] {
+		s.unbind(tx, bindingKey{p.Number, old.ID})
+	}
+	return core.Outcome{}
+}
+
+// DropBinding removes the matching bindings of a phone. Result.Count is the number removed.
+func (s *State) DropBinding(tx *core.Tx, b *DropBinding) core.Outcome {
+	if s.phones.Get(b.Number) == nil {
+		return core.Reject(core.NotFound, fmt.Sprintf("phone %q is not there", b.Number))
+	}
+	var drop []bindingKey
+	for _, id := range s.ix.bound[b.Number] {
+		k := bindingKey{b.Number, id}
+		old := s.bindings.Get(k)
+		switch {
+		case b.ID != "" && b.ID != id, b.Flow != Flow{} && b.Flow != old.Flow:
+			continue
+		case b.CallID != "" && b.CallID == old.CallID && b.CSeq < old.CSeq:
+			return core.Reject(core.Conflict, fmt.Sprintf("CSeq %d of %s is below %d", b.CSeq, b.CallID, old.CSeq))
+		}
+		drop = append(drop, k)
+	}
+	for _, k := range drop {
+		s.unbind(tx, k)
+	}
+	if len(drop) > 0 {
+		tx.Emit(core.Event{Kind: core.EventBinding, ID: b.Number})
+	}
+	return core.Outcome{Count: uint64(len(drop))}
+}
+
+// bind adds or replaces a binding.
+func (s *State) bind(tx *core.Tx, k bindingKey, b Binding) {
+	if len(s.ix.bound[k.Number]) == 0 {
+		s.notifyPhone(tx, core.NoticePhoneOnline, k.Number)
+	}
+	if s.bindings.Get(k) == nil {
+		s.ix.bind(k)
+	}
+	s.bindings.Put(k, b)
+	s.ix.expiring.Add(b.Expires, k)
+}
+
+// unbind removes a binding if it exists.
+func (s *State) unbind(tx *core.Tx, k bindingKey) {
+	if s.bindings.Remove(k) {
+		s.ix.unbind(k)
+		if len(s.ix.bound[k.Number]) == 0 {
+			s.notifyPhone(tx, core.NoticePhoneOffline, k.Number)
+		}
+	}
+}
+
+// unbindDead removes a phone's bindings that have expired or whose connection belonged to a process that has ended.
+func (s *State) unbindDead(tx *core.Tx, n string) {
+	for _, id := range slices.Clone(s.ix.bound[n]) {
+		k := bindingKey{n, id}
+		if b := s.bindings.Get(k); b.Expires <= s.env.Now || b.Flow.ID != "" && s.flowOwner(&b.Flow) == "" {
+			s.unbind(tx, k)
+		}
+	}
+}
+
+// expireBindings removes bindings that were not renewed.
+func (s *State) expireBindings(tx *core.Tx) {
+	s.ix.expiring.Expire(s.env.Now, func(due core.Due[bindingKey]) bool {
+		b := s.bindings.Get(due.Key)
+		if b == nil || b.Expires != due.At {
+			return false
+		}
+		s.unbind(tx, due.Key)
+		tx.Emit(core.Event{Kind: core.EventBinding, ID: due.Key.Number})
+		return true
+	})
+}
+
+// flowOwner returns the node that can use a flow, or "" if there is none.
+func (s *State) flowOwner(f *Flow) core.NodeID {
+	n, incarnation := f.Node, f.Incarnation
+	if a := s.members.FindAddress(f.ServiceAddr); a != nil && f.ID == "" {
+		n, incarnation = a.Owner, a.Incarnation
+	}
+	if m := s.members.FindMember(n); m != nil && m.Up && m.Incarnation == incarnation {
+		return n
+	}
+	return ""
+}
+
+// Reachable returns the bindings at which a phone can be called now, best first.
+func (s *State) Reachable(n string) []*Binding {
+	var out []*Binding
+	for _, id := range s.ix.bound[n] {
+		if b := s.bindings.Get(bindingKey{n, id}); s.env.Head.At < b.Expires && s.flowOwner(&b.Flow) != "" {
+			out = append(out, b)
+		}
+	}
+	slices.SortStableFunc(out, func(x, y *Binding) int { return cmp.Or(cmp.Compare(y.Q, x.Q), cmp.Compare(y.Renewed, x.Renewed)) })
+	return out
+}
+
+// bind adds a binding to the index of its phone's bindings.
+func (x *indexes) bind(k bindingKey) {
+	i, _ := slices.BinarySearch(x.bound[k.Number], k.ID)
+	x.bound[k.Number] = slices.Insert(x.bound[k.Number], i, k.ID)
+}
+
+func (x *indexes) unbind(k bindingKey) {
+	if i, ok := slices.BinarySearch(x.bound[k.Number], k.ID); ok {
+		x.bound[k.Number] = slices.Delete(x.bound[k.Number], i, i+1)
+	}
+	if len(x.bound[k.Number]) == 0 {
+		delete(x.bound, k.Number)
+	}
+}
+
+// Phone returns a phone by its number.
+func (s *State) Phone(n string) (Phone, bool) { return table.Copy(s.phones, n) }
+
+// PhoneOf returns the phone that authenticates with the given username.
+func (s *State) PhoneOf(user string) (Phone, bool) { return table.Copy(s.phones, s.ix.users[user]) }
+
+// Phones returns up to limit phones whose numbers sort after the given number, in order.
+func (s *State) Phones(after string, limit int) []Phone { return table.Page(s.phones, after, limit) }
+
+// Bindings returns all unexpired bindings of a phone. The reachable bindings come first, in order of preference.
+func (s *State) Bindings(n string) []Binding {
+	var out []Binding
+	there := map[string]bool{}
+	for _, b := range s.Reachable(n) {
+		there[b.ID] = true
+		out = append(out, *b)
+	}
+	for _, id := range s.ix.bound[n] {
+		if b := s.bindings.Get(bindingKey{n, id}); !there[id] && s.env.Head.At < b.Expires {
+			out = append(out, *b)
+		}
+	}
+	return out
+}
+
+// FlowOwner returns the node that can use a flow now. It reports false if no node can.
+func (s *State) FlowOwner(f Flow) (core.NodeID, bool) {
+	n := s.flowOwner(&f)
+	return n, n != ""
+}
+
+// PutBinding reports a REGISTER from an authenticated phone. Either all of its contacts are accepted or none. A
+// registrar proposes it when something has changed or half of the binding's lifetime has passed. Result.Count is the
+// number of contacts that the phone now has.
+type PutBinding struct {
+	Number    string
+	CallID    string
+	CSeq      uint32
+	Flow      Flow
+	Path      []string
+	UserAgent string
+	Contacts  []Contact
+}
+
+// Fields implements [core.Encodable].
+func (b *PutBinding) Fields(c *wire.Codec) {
+	core.WireDigits(c, &b.Number)
+	core.WireRaw(c, &b.CallID)
+	c.U32(&b.CSeq)
+	b.Flow.Fields(c)
+	wire.Slice(c, &b.Path, core.MaxPath, core.WireRaw)
+	core.WireRaw(c, &b.UserAgent)
+	wire.Slice(c, &b.Contacts, maxContacts, core.WireEach[Contact])
+	c.Extra().End()
+}
+
+// Kind returns [core.KindPutBinding].
+func (*PutBinding) Kind() core.Kind { return core.KindPutBinding }
+
+// DropBinding removes contacts of a phone: all of them (for "Contact: *" or at an operator's request), the contact with
+// a given ID, or the contacts of a failed flow. Result.Count is the number removed.
+type DropBinding struct {
+	Number string
+	ID     string // empty: all
+	Flow   Flow   // zero: any flow
+	CallID string // Call-ID of the REGISTER that asks for the removal, if any
+	CSeq   uint32
+	Reason string
+}
+
+// Fields implements [core.Encodable].
+func (b *DropBinding) Fields(c *wire.Codec) {
+	core.WireDigits(c, &b.Number)
+	bindingID(c, &b.ID)
+	b.Flow.Fields(c)
+	core.WireRaw(c, &b.CallID)
+	c.U32(&b.CSeq)
+	core.WireMemo(c, &b.Reason)
+	c.Extra().End()
+}
+
+// Kind returns [core.KindDropBinding].
+func (*DropBinding) Kind() core.Kind { return core.KindDropBinding }
+
+// notifyPhone emits a notice when a phone gains its first contact or loses its last contact.
+func (s *State) notifyPhone(tx *core.Tx, t core.NoticeType, number string) {
+	if last := len(tx.Notices) - 1; last >= 0 && tx.Notices[last].Type == core.NoticePhoneOffline && tx.Notices[last].Subject == number {
+		tx.Notices = tx.Notices[:last] // one contact has replaced another
+		return
+	}
+	n := core.Notice{Type: t, Subject: number}
+	if p := s.phones.Get(number); p != nil {
+		n.Account = p.Account
+	}
+	tx.Notify(n)
+}

@@ -1,0 +1,201 @@
+// Package directory owns the endpoints of calls: mapping gateways (inbound trunks), routing gateways (outbound trunks),
+// gateway groups, phones with their registrations, time rules and number lookups. It also keeps their call counters and
+// quality statistics.
+//
+// It does not route or admit calls. Package calls does that with the facts that it reads from [State].
+package directory
+
+import (
+	"errors"
+	"fmt"
+
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
+	"tandem/fsm/members"
+	"tandem/fsm/number"
+	"tandem/fsm/rates"
+	"tandem/fsm/table"
+)
+
+const maxGateways = 20_000
+
+// State holds the gateways and phones.
+type State struct {
+	env     *core.Env
+	members *members.State
+	lists   *lists.State
+	rates   *rates.State
+	ledger  *ledger.State
+
+	mappings      table.Table[string, MappingGateway]
+	routings      table.Table[string, RoutingGateway]
+	gatewayGroups table.Table[string, GatewayGroup]
+	timeRules     table.Table[string, TimeRule]
+	phones        table.Table[string, Phone]
+	bindings      table.Table[bindingKey, Binding]
+	meters        table.Table[meterKey, meter]
+	lookups       table.Table[string, Lookup]
+	calls         Calls
+
+	ix indexes
+}
+
+// indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
+// the records were written.
+type indexes struct {
+	sources      sourceIndex
+	routes       *RouteIndex         // nil until built on first use
+	plansIn      map[string]Plans    // dial plans by mapping gateway
+	out          map[string]Outlet   // by routing gateway
+	plansTimed   map[string]Plans    // dial plans by time rule
+	plansToPhone map[string]Plans    // only for phones that have such dial plans
+	logins       map[string]string   // mapping gateway IDs by authentication user name
+	users        map[string]string   // phone numbers by authentication user name
+	aliases      lists.Claims        // phones by their additional numbers
+	bound        map[string][]string // sorted binding IDs by phone number
+	expiring     core.Schedule[bindingKey]
+	meters       core.Schedule[meterKey] // one entry per meter, ordered by review time
+}
+
+// New returns an empty state and adds its tables to env.
+func New(env *core.Env, members *members.State, lists *lists.State, rates *rates.State, ledger *ledger.State) *State {
+	s := &State{env: env, members: members, lists: lists, rates: rates, ledger: ledger}
+	s.mappings = core.AddStore(env, core.RecordMapping, MappingGatewayEntity, core.StoreRules[MappingGateway]{
+		Limit: maxGateways, ValidID: core.ValidName, Admit: s.admitMappingGateway, Release: s.releaseMappingGateway,
+	})
+	s.routings = core.AddStore(env, core.RecordRouting, RoutingGatewayEntity, core.StoreRules[RoutingGateway]{
+		Limit: maxGateways, ValidID: core.ValidName, Admit: s.admitRoutingGateway, Release: s.releaseRoutingGateway,
+	})
+	s.gatewayGroups = core.AddStore(env, core.RecordGatewayGroup, GatewayGroupEntity, core.StoreRules[GatewayGroup]{
+		Limit: maxGateways, ValidID: core.ValidName,
+	})
+	s.timeRules = core.AddStore(env, core.RecordTimeRule, TimeRuleEntity, core.StoreRules[TimeRule]{
+		Limit: maxTimeRules, ValidID: core.ValidName, Admit: s.admitTimeRule, Release: s.releaseTimeRule,
+	})
+	s.phones = core.AddStore(env, core.RecordPhone, PhoneEntity, core.StoreRules[Phone]{
+		Limit: maxPhones, ValidID: validPhoneNumber, Admit: s.admitPhone, Release: s.releasePhone,
+	})
+	s.bindings = table.Add(&env.Tables, table.Shape[bindingKey, Binding]{
+		Kind: core.RecordBinding, Key: (*bindingKey).Fields, Value: (*Binding).Fields, Order: bindingKey.compare,
+	})
+	s.meters = table.Add(&env.Tables, table.Shape[meterKey, meter]{
+		Kind: core.RecordMeter, Key: (*meterKey).Fields, Value: (*meter).Fields, Order: meterKey.compare,
+	})
+	s.lookups = core.AddStore(env, core.RecordLookup, LookupEntity, core.StoreRules[Lookup]{
+		Limit: MaxLookups, ValidID: core.ValidName, Admit: s.admitLookup,
+	})
+	return s
+}
+
+// Connect gives the state access to the live calls. It must be called before any other method.
+func (s *State) Connect(calls Calls) { s.calls = calls }
+
+// Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
+func (s *State) Reindex() {
+	s.ix = indexes{
+		sources: sourceIndex{nets: map[core.Prefix][]source{}}, out: map[string]Outlet{},
+		plansIn: map[string]Plans{}, plansTimed: map[string]Plans{}, plansToPhone: map[string]Plans{},
+		logins: map[string]string{}, users: map[string]string{}, aliases: lists.Claims{}, bound: map[string][]string{},
+		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare),
+	}
+	s.mappings.Each(func(id string, g *MappingGateway) {
+		s.ix.known(g)
+		s.ix.plansIn[id] = mustCompile(&g.Rules, false)
+	})
+	s.routings.Each(func(id string, g *RoutingGateway) { s.ix.out[id] = g.outlet(mustCompile(&g.Rules, true)) })
+	s.timeRules.Each(func(id string, t *TimeRule) { s.ix.plansTimed[id] = mustCompile(&t.Rules, false) })
+	s.phones.Each(func(n string, p *Phone) {
+		s.ix.users[p.user()] = n
+		s.ix.plansIn[core.PhonePrefix+n] = mustCompile(&p.Rules, false)
+		s.ix.reachPhone(p, nil)
+		s.ledger.BookAt(p.MonthEnd, p.Subject())
+	})
+	s.bindings.Each(func(k bindingKey, b *Binding) {
+		s.ix.bind(k)
+		s.ix.expiring.Add(b.Expires, k)
+	})
+	s.meters.Each(func(k meterKey, m *meter) { s.ix.meters.Add(m.Review, k) })
+}
+
+// Verify checks the loaded records for faults that would make Reindex or a command panic.
+func (s *State) Verify() error {
+	var errs []error
+	note := func(r core.Record, err error) {
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", r.Subject(), err))
+		}
+	}
+	compiles := func(r core.Record, rules *NumberRules, sent bool) {
+		_, err := compilePlans(rules, sent)
+		note(r, err)
+	}
+	s.mappings.Each(func(_ string, g *MappingGateway) { compiles(g, &g.Rules, false) })
+	s.timeRules.Each(func(_ string, t *TimeRule) { compiles(t, &t.Rules, false) })
+	s.routings.Each(func(_ string, g *RoutingGateway) {
+		compiles(g, &g.Rules, true)
+		_, err := number.Prefixes(g.Prefixes)
+		note(g, err)
+	})
+	s.phones.Each(func(_ string, p *Phone) {
+		_, err := p.compile()
+		note(p, err)
+	})
+	s.bindings.Each(func(k bindingKey, b *Binding) {
+		if b.Number != k.Number || b.ID != k.ID || s.phones.Get(k.Number) == nil {
+			errs = append(errs, fmt.Errorf("contact %s of phone %s is invalid", k.ID, k.Number))
+		}
+	})
+	return errors.Join(errs...)
+}
+
+// CheckCounters verifies the call counters of gateways, gateway groups and phones against the given numbers of live
+// calls by ingress and by egress. The error wraps [core.ErrInvariant].
+func (s *State) CheckCounters(ingresses, egresses map[string]uint32) error {
+	first := ""
+	s.mappings.Each(func(id string, g *MappingGateway) {
+		if g.Live != ingresses[id] {
+			first = core.Earlier(first, fmt.Sprintf("mapping gateway %s counts %d calls, there are %d", id, g.Live, ingresses[id]))
+		}
+	})
+	grouped := map[string]uint32{}
+	s.routings.Each(func(id string, g *RoutingGateway) {
+		grouped[g.Group] += g.Live
+		if g.Live != egresses[id] {
+			first = core.Earlier(first, fmt.Sprintf("routing gateway %s counts %d calls, there are %d", id, g.Live, egresses[id]))
+		}
+	})
+	s.gatewayGroups.Each(func(id string, g *GatewayGroup) {
+		if g.Live != grouped[id] {
+			first = core.Earlier(first, fmt.Sprintf("gateway group %s counts %d calls, there are %d", id, g.Live, grouped[id]))
+		}
+	})
+	s.phones.Each(func(n string, p *Phone) {
+		if in, out := egresses[core.PhonePrefix+n], ingresses[core.PhonePrefix+n]; p.LiveIn != in || p.LiveOut != out {
+			first = core.Earlier(first, fmt.Sprintf("phone %s counts %d calls to it and %d from it, there are %d and %d", n, p.LiveIn, p.LiveOut, in, out))
+		}
+	})
+	return core.Violation(first)
+}
+
+// Expire does a bounded part of the work that has become due with the passing of log time.
+func (s *State) Expire(tx *core.Tx) {
+	s.expireBindings(tx)
+	s.ix.meters.Expire(s.env.Now, s.reviewMeter)
+}
+
+// WantsTick reports whether a registration is waiting to expire.
+func (s *State) WantsTick() bool { return s.ix.expiring.Len() > 0 }
+
+// Bounds returns the usage of the limits that do not belong to an entity.
+func (s *State) Bounds() []core.Bound {
+	return []core.Bound{{Name: "phone_alias", Used: len(s.ix.aliases), Most: maxAllAliases}, {Name: "quality_meter", Used: s.meters.Len(), Most: maxMeters}}
+}
+
+// Reader returns a copy that reads the same records through other readers. It lets a query run the code of Apply at
+// another time, and must not be used to change anything.
+func (s *State) Reader(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State) *State {
+	r := *s
+	r.env, r.lists, r.rates, r.ledger = env, lists, rates, ledger
+	return &r
+}

@@ -1,0 +1,90 @@
+package directory
+
+import (
+	"fmt"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+)
+
+// Access is how a mapping gateway proves itself by a password instead of by its
+// address. Its addresses, if it has any, bound where that counts.
+type Access struct {
+	User string // digest username; if empty, the source address identifies the gateway
+	Digests
+}
+
+// Digests holds a user's HA1 hashes, one per algorithm, for verifying digest responses (RFC 7616 section 3.4.2). The
+// node that received the password encrypts the hashes, so Apply stores them but cannot read them.
+type Digests struct{ Realm, SHA256, MD5 string }
+
+var sealedDigests = schema.Secret(core.WireEach[Digests], func(d *Digests) bool { return *d != Digests{} })
+
+// Fields implements [core.Encodable].
+func (d *Digests) Fields(c *wire.Codec) {
+	core.WireRaw(c, &d.Realm)
+	c.String(&d.SHA256, core.MaxSealed)
+	c.String(&d.MD5, core.MaxSealed)
+	c.Extra().End()
+}
+
+// Secret returns the gateway's encrypted HA1 hash for the algorithm "SHA-256" or "MD5". It reports false if the gateway
+// has no username, the realm differs or the algorithm is unknown.
+func (a *Access) Secret(algorithm, realm string) (sealed string, ok bool) {
+	switch {
+	case a.User == "" || a.Realm != realm:
+	case algorithm == "SHA-256":
+		return a.SHA256, true
+	case algorithm == "MD5":
+		return a.MD5, true
+	}
+	return "", false
+}
+
+// checkAccess rejects a mapping gateway whose calls could not be distinguished from the calls of another gateway or
+// phone.
+func (s *State) checkAccess(g *MappingGateway) core.Outcome {
+	switch other := s.ix.sources.tie(g); {
+	case g.Access.User != "":
+		return s.checkUsername(g.Access.User, g.Subject())
+	case len(g.Addrs) == 0:
+		return core.Invalidf("addrs", "at least one signalling address")
+	case other != "":
+		return core.Reject(core.Conflict, fmt.Sprintf("gateway %q has the same address, port and tech prefix", other))
+	}
+	return core.Outcome{}
+}
+
+// checkUsername returns Conflict if another gateway or phone already authenticates with the username.
+func (s *State) checkUsername(user string, of core.Subject) core.Outcome {
+	for _, other := range []core.Subject{{Kind: core.SubjectMapping, ID: s.ix.logins[user]}, {Kind: core.SubjectPhone, ID: s.ix.users[user]}} {
+		if other.ID != "" && other != of {
+			return core.Reject(core.Conflict, fmt.Sprintf("%s authenticates as %q, too", other, user))
+		}
+	}
+	return core.Outcome{}
+}
+
+// known indexes a mapping gateway by its username or, if it has none, by its source addresses.
+func (x *indexes) known(g *MappingGateway) {
+	if g.Access.User != "" {
+		x.logins[g.Access.User] = g.ID
+		return
+	}
+	x.sources.add(g)
+}
+
+func (x *indexes) unknown(g *MappingGateway) {
+	if g.Access.User != "" {
+		delete(x.logins, g.Access.User)
+		return
+	}
+	x.sources.remove(g)
+}
+
+// GatewayOf returns the mapping gateway that authenticates with the given username.
+func (s *State) GatewayOf(user string) (MappingGateway, bool) {
+	return table.Copy(s.mappings, s.ix.logins[user])
+}

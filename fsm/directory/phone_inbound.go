@@ -1,0 +1,57 @@
+package directory
+
+import (
+	"fmt"
+
+	"tandem/fsm/core"
+)
+
+// CalledPhone returns the phone that has n as its number or as an alias, or nil.
+func (s *State) CalledPhone(n string) *Phone {
+	if own, ok := s.ix.aliases[n]; ok {
+		n = own
+	}
+	return s.phones.Get(n)
+}
+
+// checkAliases returns Conflict if the number or an alias of p belongs to another phone, and Full if there would be too
+// many aliases in total.
+func (s *State) checkAliases(p *Phone) core.Outcome {
+	added := 0
+	for _, n := range append([]string{p.Number}, p.Aliases...) {
+		switch other := s.CalledPhone(n); {
+		case other != nil && other.Number != p.Number:
+			return core.Reject(core.Conflict, fmt.Sprintf("number %s belongs to another phone", n))
+		case other == nil && n != p.Number:
+			added++
+		}
+	}
+	if added > 0 && len(s.ix.aliases)+added > maxAllAliases {
+		return core.Reject(core.Full, fmt.Sprintf("%d aliases of all phones", maxAllAliases))
+	}
+	return core.Outcome{}
+}
+
+func (p *Phone) inboundRules() *NumberRules {
+	return &NumberRules{CallerPlan: p.InboundCallerPlan, CalleePlan: p.InboundCalleePlan}
+}
+
+// compile validates the phone's inbound and outbound dial plans and returns the compiled outbound plans.
+func (p *Phone) compile() (Plans, error) {
+	if _, err := compilePlans(p.inboundRules(), true); err != nil {
+		return Plans{}, fmt.Errorf("inbound %w", err)
+	}
+	return compilePlans(&p.Rules, false)
+}
+
+// reachPhone indexes the aliases and inbound dial plans of phone p. They replace the entries of old, which may be nil.
+func (x *indexes) reachPhone(p, old *Phone) {
+	if old != nil {
+		x.aliases.Replace(p.Number, old.Aliases, nil)
+		delete(x.plansToPhone, p.Number)
+	}
+	x.aliases.Replace(p.Number, nil, p.Aliases)
+	if len(p.InboundCallerPlan)+len(p.InboundCalleePlan) > 0 {
+		x.plansToPhone[p.Number] = mustCompile(p.inboundRules(), true)
+	}
+}

@@ -1,0 +1,69 @@
+package directory
+
+import (
+	"tandem/billing"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+)
+
+// firstOfMonth is the anchor day for periods that follow calendar months. It is 1 January 1970.
+const firstOfMonth = 0
+
+// monthly reports whether the phone has a monthly fee, minimum or maximum.
+func (p *Phone) monthly() bool { return p.MonthlyFee > 0 || p.MonthlyMin > 0 || p.MonthlyMax > 0 }
+
+// admitMonth starts tracking monthly usage when a phone gets monthly terms or moves to another account. No fee or
+// minimum applies to the rest of the current month.
+func (s *State) admitMonth(tx *core.Tx, p, old *Phone) {
+	if old != nil && old.Account != p.Account {
+		s.closeMonth(tx, old)
+		p.Month, p.MonthEnd = ledger.Usage{}, 0
+	}
+	if p.MonthEnd == 0 && p.monthly() {
+		p.Month.Began = s.env.Now
+		s.scheduleMonthEnd(p, s.env.Today())
+	}
+	if old != nil && old.MonthlyMax != p.MonthlyMax {
+		s.calls.Funded(tx, p.Account)
+	}
+}
+
+func (s *State) scheduleMonthEnd(p *Phone, today int32) {
+	p.MonthEnd = s.ledger.BookAt(s.env.Params.Zone.Midnight(ledger.RentMonthly.After(firstOfMonth, today)), p.Subject())
+}
+
+// TurnMonth closes a phone's month and starts the next month. It returns false and does nothing if the phone's month
+// does not end at the given time.
+func (s *State) TurnMonth(tx *core.Tx, number string, at core.Time) bool {
+	if p := s.phones.Get(number); p == nil || p.MonthEnd != at {
+		return false
+	}
+	p := s.phones.Edit(number)
+	s.closeMonth(tx, p)
+	if p.Month, p.MonthEnd = (ledger.Usage{}), 0; !p.monthly() {
+		return true
+	}
+	p.Month.Began = at
+	s.scheduleMonthEnd(p, s.ledger.DueDay(at))
+	if a := s.ledger.EditAccount(tx, p.Account); !a.Expired(at) {
+		p.Month.Minimum = p.MonthlyMin
+		s.ledger.Bill(tx, a, ledger.TransferRent, p.MonthlyFee, s.ledger.PeriodMemo(p.Subject(), at))
+	}
+	s.calls.Funded(tx, p.Account)
+	return true
+}
+
+// closeMonth charges the shortfall if a phone has spent less than its monthly minimum.
+func (s *State) closeMonth(tx *core.Tx, p *Phone) {
+	if short := p.Month.Minimum - p.Month.Spent; short > 0 {
+		s.ledger.Bill(tx, s.ledger.EditAccount(tx, p.Account), ledger.TransferMinimum, short, s.ledger.PeriodMemo(p.Subject(), p.Month.Began))
+	}
+}
+
+// CountForPhone adds a fee to the monthly spend of the calling phone. A negative fee is a refund, and charged is the
+// time of the original charge. Charges from before the current month are ignored.
+func (s *State) CountForPhone(_ *core.Tx, ingress, account string, fee billing.Amount, charged core.Time) {
+	if p := s.phoneNamed(ingress); p != nil && p.MonthEnd != 0 && p.Account == account && charged >= p.Month.Began {
+		p.Month.Spent = max(p.Month.Spent.Plus(fee), 0)
+	}
+}

@@ -1,0 +1,172 @@
+package directory
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/route"
+	"tandem/fsm/table"
+)
+
+// maxMeters limits the number of per-destination meters, which take about 600 bytes each. Beyond the limit, a new
+// destination is ranked by the gateway's overall meter, which always exists.
+const maxMeters = 50_000
+
+// meterKey identifies a quality meter of a routing gateway.
+type meterKey struct {
+	Gateway     string
+	Destination string // leading digits of the callee; empty means all calls
+}
+
+// meter measures the recent call quality of a gateway.
+type meter struct {
+	Review core.Time // when the meter is deleted if it is empty by then
+	route.Meter
+}
+
+func (k meterKey) compare(o meterKey) int {
+	return cmp.Or(strings.Compare(k.Gateway, o.Gateway), strings.Compare(k.Destination, o.Destination))
+}
+
+// Fields implements [core.Encodable].
+func (k *meterKey) Fields(c *wire.Codec) {
+	core.WireName(c, &k.Gateway)
+	core.WireDigits(c, &k.Destination)
+}
+
+// Fields implements [core.Encodable].
+func (m *meter) Fields(c *wire.Codec) {
+	wire.Int(c, &m.Review)
+	m.Meter.Fields(c)
+}
+
+// destination returns the leading digits of callee, by which quality statistics are grouped.
+func (s *State) destination(callee string) string {
+	return callee[:min(len(callee), int(s.env.Params.DestinationDigits))]
+}
+
+// Attempted records that a call was sent to gateway g. For a demoted gateway, this call is the probe call.
+func (s *State) Attempted(_ *core.Tx, g *RoutingGateway) {
+	if s.env.Params.StallTime > 0 {
+		g.Stall.Attempt(s.env.Params.QualityCalls, s.env.Params.StallTime, int64(s.env.Now))
+	} else {
+		g.Stall = route.Stall{}
+	}
+	if g.MinASR > 0 || g.MinACD > 0 || g.Stall.Tripped {
+		g.NextProbe = s.env.Now.Add(s.env.Params.ProbeEvery)
+	}
+}
+
+// judgeGateway feeds the outcome of one attempt, or the end of one call, to the gateway's ASR and ACD breakers.
+func (s *State) judgeGateway(id string, started core.Time, counts *route.Counts) {
+	g := s.routings.Edit(id)
+	if g == nil {
+		return
+	}
+	if counts.Outcomes[route.Answered] > 0 {
+		g.Stall = route.Stall{}
+	}
+	switch {
+	case counts.Ended > 0 && g.MinACD > 0:
+		g.ACDBreaker.Observe(int64(counts.Talk), int64(g.MinACD), s.env.Params.QualityCalls, int64(s.env.Now))
+	case counts.Ended == 0 && g.MinASR > 0 && int64(started) >= g.ASRBreaker.Since: // older calls say nothing about a recovery
+		g.ASRBreaker.Observe(int64(counts.ASR()), int64(g.MinASR), s.env.Params.QualityCalls, int64(s.env.Now))
+	}
+}
+
+// Poor returns a human-readable reason why the gateway is demoted or suspended, or "" if it is neither.
+func (g *RoutingGateway) Poor() string {
+	if g.Tripped() == route.Usable {
+		return ""
+	}
+	return g.Tripped().String()
+}
+
+// Tripped returns the reason for which a breaker has demoted or suspended the gateway, or route.Usable.
+func (g *RoutingGateway) Tripped() route.Reason {
+	switch {
+	case g.ASRBreaker.Tripped():
+		return route.LowASR
+	case g.ACDBreaker.Tripped():
+		return route.LowACD
+	case g.Stall.Tripped:
+		return route.Stalled
+	}
+	return route.Usable
+}
+
+func (s *State) scheduleReview(k meterKey, m *meter) {
+	m.Review = s.env.Now.Add(s.env.Params.Quality.Length)
+	s.ix.meters.Add(m.Review, k)
+}
+
+// reviewMeter deletes a meter whose window is empty, or schedules its next review.
+func (s *State) reviewMeter(due core.Due[meterKey]) bool {
+	if s.measured(due.Key) == (route.Counts{}) {
+		s.meters.Remove(due.Key)
+	} else {
+		s.scheduleReview(due.Key, s.meters.Edit(due.Key))
+	}
+	return true
+}
+
+func (s *State) measured(k meterKey) route.Counts {
+	if m := s.meters.Get(k); m != nil {
+		return m.Sum(s.env.Params.Quality, int64(s.env.Now))
+	}
+	return route.Counts{}
+}
+
+// Quality returns the counts by which a gateway is ranked for a callee. It uses the counts for the callee's destination
+// if they include at least ROUTE_QUALITY_CALLS attempts, and otherwise the counts for all calls of the gateway.
+func (s *State) Quality(gateway, callee string) route.Counts {
+	if c := s.measured(meterKey{gateway, s.destination(callee)}); c.Attempts() >= s.env.Params.QualityCalls {
+		return c
+	}
+	return s.measured(meterKey{Gateway: gateway})
+}
+
+// Quality holds the call statistics of a routing gateway within the measurement window.
+type Quality struct {
+	Gateway     string
+	Destination string // empty means all calls
+	route.Counts
+}
+
+// Qualities returns call statistics for the window that ends at the given time, busiest first. If gateway is empty, it
+// returns the totals of every routing gateway that had calls. Otherwise it returns the statistics of that gateway by
+// destination. It returns at most [table.MaxPage] entries.
+func (s *State) Qualities(gateway string, at core.Time) (all []Quality) {
+	s.meters.Each(func(k meterKey, m *meter) {
+		if k.Gateway != gateway && (gateway != "" || k.Destination != "") {
+			return
+		}
+		if c := m.Sum(s.env.Params.Quality, int64(max(at, s.env.Head.At))); c != (route.Counts{}) {
+			all = append(all, Quality{k.Gateway, k.Destination, c})
+		}
+	})
+	slices.SortFunc(all, func(a, b Quality) int {
+		return cmp.Or(cmp.Compare(b.Attempts(), a.Attempts()), strings.Compare(a.Gateway, b.Gateway), strings.Compare(a.Destination, b.Destination))
+	})
+	return all[:min(len(all), table.MaxPage)]
+}
+
+// MeasureGateway adds counts to the meters of a candidate's gateway. Phones have no meters.
+func (s *State) MeasureGateway(_ *core.Tx, id, callee string, started core.Time, counts *route.Counts) {
+	s.judgeGateway(id, started, counts)
+	for _, destination := range [...]string{"", s.destination(callee)} {
+		key := meterKey{id, destination}
+		m := s.meters.Edit(key)
+		if m == nil {
+			if destination != "" && s.meters.Len() >= maxMeters {
+				return
+			}
+			m = s.meters.Put(key, meter{})
+			s.scheduleReview(key, m)
+		}
+		m.Add(s.env.Params.Quality, int64(s.env.Now), counts)
+	}
+}

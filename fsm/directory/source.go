@@ -1,0 +1,75 @@
+package directory
+
+import (
+	"slices"
+	"strings"
+
+	"tandem/fsm/core"
+)
+
+// sourceIndex finds the mapping gateway for a source address. The most specific network wins. Within a network, a
+// gateway with a matching port is preferred to a gateway that accepts any port. After that, the longest tech prefix
+// wins.
+type sourceIndex struct {
+	nets map[core.Prefix][]source
+	bits []uint8 // network prefix lengths in use, longest first
+}
+
+func (x *sourceIndex) add(g *MappingGateway) {
+	for _, p := range core.Distinct(g.Addrs) {
+		x.nets[p] = append(x.nets[p], source{g.ID, g.Port, g.TechPrefix})
+		if !slices.Contains(x.bits, p.Bits) {
+			x.bits = append(x.bits, p.Bits)
+			slices.Sort(x.bits)
+			slices.Reverse(x.bits)
+		}
+	}
+}
+
+func (x *sourceIndex) remove(g *MappingGateway) {
+	for _, p := range core.Distinct(g.Addrs) {
+		x.nets[p] = slices.DeleteFunc(x.nets[p], func(s source) bool { return s.gateway == g.ID })
+		if len(x.nets[p]) == 0 {
+			delete(x.nets, p)
+		}
+	}
+}
+
+// tie returns the ID of another gateway with the same network, port and tech prefix as g, or "" if there is none.
+func (x *sourceIndex) tie(g *MappingGateway) (other string) {
+	for _, p := range core.Distinct(g.Addrs) {
+		for _, s := range x.nets[p] {
+			if s.gateway != g.ID && s.port == g.Port && s.tech == g.TechPrefix {
+				other = core.Earlier(other, s.gateway)
+			}
+		}
+	}
+	return other
+}
+
+// find returns the ID of the mapping gateway for a call's source address and callee, or "" if none matches.
+func (x *sourceIndex) find(from core.Addr, callee string) string {
+	for _, bits := range x.bits {
+		var best *source
+		list := x.nets[core.Mask(core.Prefix{IP: from.IP, Bits: bits})]
+		for i := range list {
+			s := &list[i]
+			if s.port != 0 && s.port != from.Port || !strings.HasPrefix(callee, s.tech) {
+				continue
+			}
+			if best == nil || s.port > best.port || s.port == best.port && len(s.tech) > len(best.tech) {
+				best = s
+			}
+		}
+		if best != nil {
+			return best.gateway
+		}
+	}
+	return ""
+}
+
+type source struct {
+	gateway string
+	port    uint16
+	tech    string
+}

@@ -1,0 +1,85 @@
+package directory
+
+import (
+	"time"
+
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+)
+
+// Calls is what the directory needs from the live calls, which are in a higher package.
+type Calls interface {
+	// CountFrom returns the number of live calls from a mapping gateway or phone.
+	CountFrom(ingress string) uint32
+	// CountTo returns the number of live calls to a routing gateway or phone.
+	CountTo(egress string) uint32
+	// Funded is called when a spending limit may have risen, so that the account's calls may ask for more talk time.
+	Funded(tx *core.Tx, account string)
+}
+
+// EnterIngress counts a new call from a mapping gateway or phone. An empty ID stands for a call without an ingress.
+func (s *State) EnterIngress(_ *core.Tx, id string, source core.Addr) {
+	if p := s.phoneNamed(id); p != nil {
+		p.LiveOut++
+		p.CallsTotal++
+	} else if g := s.mappings.Edit(id); g != nil {
+		g.Live++
+		g.CallsTotal++
+		g.countCall(s.env.Now, source)
+	}
+}
+
+// LeaveIngress counts the end of a call from a mapping gateway or phone, which may have been deleted in the meantime.
+func (s *State) LeaveIngress(_ *core.Tx, id string) {
+	if g := s.mappings.Edit(id); g != nil && g.Live > 0 {
+		g.Live--
+	}
+	if p := s.phoneNamed(id); p != nil && p.LiveOut > 0 {
+		p.LiveOut--
+	}
+}
+
+// EnterEgress counts a call that is offered to a routing gateway or phone.
+func (s *State) EnterEgress(tx *core.Tx, id string) {
+	if p := s.phoneNamed(id); p != nil {
+		p.LiveIn++
+	}
+	if g := s.routings.Edit(id); g != nil {
+		g.Live++
+		g.CallsTotal++
+		w := core.RateWindow{Start: g.SecondWindow, Calls: g.SecondCalls}.After(s.env.Now, g.CPSPeriod)
+		g.SecondWindow, g.SecondCalls = w.Start, w.Calls
+		s.Attempted(tx, g)
+		if group := s.groupOf(g); group != nil {
+			w := core.RateWindow{Start: group.SecondWindow, Calls: group.SecondCalls}.After(s.env.Now, time.Second)
+			group.Live, group.SecondWindow, group.SecondCalls = group.Live+1, w.Start, w.Calls
+		}
+	}
+}
+
+// LeaveEgress counts a call that leaves a routing gateway or phone, which may have been deleted in the meantime.
+func (s *State) LeaveEgress(_ *core.Tx, id string) {
+	if p := s.phoneNamed(id); p != nil && p.LiveIn > 0 {
+		p.LiveIn--
+	}
+	if g := s.routings.Edit(id); g != nil && g.Live > 0 {
+		g.Live--
+		if group := s.groupOf(g); group != nil {
+			group.Live--
+		}
+	}
+}
+
+// Misfit implements [ledger.Directory].
+func (s *State) Misfit(a *ledger.Account, by core.Subject) bool {
+	switch by.Kind {
+	case core.SubjectMapping:
+		return s.checkGatewayPayer(s.mappings.Get(by.ID), a).Code != core.OK
+	case core.SubjectPhone:
+		return s.ledger.CheckPayer(a, s.phones.Get(by.ID).RateTable).Code != core.OK
+	}
+	return by.Kind == core.SubjectRouting && a.Type != ledger.Vendor
+}
+
+// CountBindings returns the number of registered contacts.
+func (s *State) CountBindings() int { return s.bindings.Len() }

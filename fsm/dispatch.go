@@ -1,0 +1,382 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"tandem/chaos/plant"
+	"tandem/cluster/wire"
+	"tandem/fsm/access"
+	"tandem/fsm/alarms"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
+	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
+	"tandem/fsm/members"
+	"tandem/fsm/rates"
+)
+
+// Capacity limits of the state. When a limit is reached, either the command is rejected with [Full] or the oldest
+// entries are dropped.
+const (
+	maxResults = 4_096  // per node; also the limit on its commands in flight
+	maxKeys    = 10_000 // idempotency keys per token
+)
+
+// keyLifetime is how long the idempotency key of an administrative command is remembered (RULES.md, rule 4).
+const keyLifetime = 24 * time.Hour
+
+// command applies one command. If the command was already applied, it returns the original result.
+func (s *State) command(cmd *core.Command) Result {
+	if why := s.forbidden(cmd); why != "" {
+		return s.stamp(calls.ResultOf(core.Reject(core.Conflict, why)))
+	}
+	if up, ok := cmd.Body.(*members.NodeUp); ok {
+		return s.stamp(s.fencing(up.Node, func() core.Outcome { return s.Members.NodeUp(s.tx, up) }))
+	}
+	first, verdict := s.admit(cmd)
+	switch verdict {
+	case answered:
+		return first
+	case refused:
+		return s.stamp(first)
+	case unnumbered:
+		return s.stamp(s.keyed(cmd))
+	}
+	r := s.stamp(s.keyed(cmd))
+	s.results.Put(resultKey{cmd.Origin.Node, cmd.Origin.Seq}, r)
+	return r
+}
+
+// stamp sets the log index and time of a result. A result that was decided earlier keeps its original index and time.
+func (s *State) stamp(r Result) Result {
+	if r.Index == 0 {
+		r.Index, r.At = s.env.Index, s.env.Now
+	}
+	return r
+}
+
+// verdict says how an incoming command is handled.
+type verdict uint8
+
+const (
+	fresh      verdict = iota // apply it and remember the result
+	unnumbered                // apply it; a duplicate would be harmless
+	answered                  // already applied; return the original result
+	refused
+)
+
+// admit checks a command against its node's idempotency window. Results are kept from the node's lowest unanswered
+// sequence number upwards. A command below that number, or from a fenced incarnation, is stale. A fact (EndFact) is the
+// exception: a peer's BYE is true whoever reports it, and a call can end only once (RULES.md, rule 1, 8).
+func (s *State) admit(cmd *core.Command) (Result, verdict) {
+	o := &cmd.Origin
+	if o.Node == "" || o.Seq == 0 {
+		return Result{}, unnumbered
+	}
+	end, ok := cmd.Body.(*calls.EndCall)
+	fact := ok && end.How == calls.EndFact
+	m := s.Members.FindMember(o.Node)
+	if m == nil || !m.Up || m.Incarnation != o.Incarnation {
+		if fact {
+			return Result{}, unnumbered
+		}
+		return calls.ResultOf(core.Reject(core.StaleCommand, fmt.Sprintf("node %s, incarnation %d is not up", o.Node, o.Incarnation))), refused
+	}
+	if low := min(o.Low, o.Seq); low > m.Low {
+		s.forget(m, low)
+		m = s.Members.EditMember(s.tx, o.Node)
+		m.Low = low
+	}
+	if o.Seq < m.Low {
+		if fact {
+			return Result{}, unnumbered
+		}
+		return calls.ResultOf(core.Reject(core.StaleCommand, fmt.Sprintf("sequence %d is below %d", o.Seq, m.Low))), refused
+	}
+	if o.Seq-m.Low >= maxResults {
+		return calls.ResultOf(core.Reject(core.Full, fmt.Sprintf("sequence %d is %d above the lowest unanswered one", o.Seq, o.Seq-m.Low))), refused
+	}
+	if r := s.results.Get(resultKey{o.Node, o.Seq}); r != nil && !plant.On(plant.DoubleApply) {
+		return *r, answered
+	}
+	if cmd.Deadline != 0 && s.env.Now > cmd.Deadline && !fact {
+		return calls.ResultOf(core.Reject(core.StaleCommand, fmt.Sprintf("%s past its deadline", s.env.Now.Sub(cmd.Deadline)))), refused
+	}
+	return Result{}, fresh
+}
+
+// forget drops a node's results with sequence numbers below low. At most maxResults results exist from m.Low upwards,
+// which limits the work even if low is far ahead.
+func (s *State) forget(m *members.Member, low uint64) {
+	for seq := m.Low; seq < low && seq-m.Low < maxResults; seq++ {
+		s.results.Remove(resultKey{m.Node, seq})
+	}
+}
+
+// keyed applies a command, using its idempotency key if it has one. A repeated key returns the original result, or
+// KeyReused if the body differs.
+func (s *State) keyed(cmd *core.Command) Result {
+	if cmd.Key == "" || plant.On(plant.DoubleApply) {
+		return s.body(cmd)
+	}
+	hash := s.env.HashBody(request(cmd.Body))
+	if k := s.keys.Get(cmd.Key); k != nil && s.env.Now < k.At.Add(keyLifetime) {
+		if k.Body != hash {
+			return calls.ResultOf(core.Reject(core.KeyReused, "the key was used for another request"))
+		}
+		return k.Result
+	}
+	r := s.stamp(s.body(cmd))
+	s.remember(cmd.Key, adminResult{At: s.env.Now, Body: hash, Result: r})
+	return r
+}
+
+// remember stores the result for an idempotency key. If the token then has more than maxKeys keys, its oldest keys are
+// dropped.
+func (s *State) remember(key string, r adminResult) {
+	s.keys.Put(key, r)
+	s.ix.addKey(key, r.At)
+	own := s.ix.keysOf[tokenOf(key)]
+	for kept := own.Len() - maxKeys; kept > 0; kept-- {
+		s.forgetKey(own.Top())
+	}
+}
+
+// forgetKey drops an idempotency key, unless the key was used again after this schedule entry was made. It also removes
+// the entry from the top of the token's schedule.
+func (s *State) forgetKey(due core.Due[string]) {
+	token := tokenOf(due.Key)
+	own := s.ix.keysOf[token]
+	if own != nil && own.Top() == due {
+		own.Pop()
+	}
+	if own != nil && own.Len() == 0 {
+		delete(s.ix.keysOf, token)
+	}
+	if r := s.keys.Get(due.Key); r != nil && r.At == due.At {
+		s.keys.Remove(due.Key)
+	}
+}
+
+// tokenOf returns the ID of the token that an idempotency key belongs to.
+func tokenOf(key string) string {
+	token, _, _ := strings.Cut(key, "/")
+	return token
+}
+
+// body applies the commands that nodes send by themselves, and passes all other commands to setting.
+func (s *State) body(cmd *core.Command) Result {
+	switch b := cmd.Body.(type) {
+	case *calls.StartCall:
+		return s.Calls.StartCall(s.tx, cmd, b)
+	case *calls.Progress:
+		return s.Calls.Progress(s.tx, cmd, b)
+	case *calls.AnswerCall:
+		return s.Calls.AnswerCall(s.tx, cmd, b)
+	case *calls.ExtendCall:
+		return s.Calls.ExtendCall(s.tx, cmd, b)
+	case *calls.EndCall:
+		return s.Calls.EndCall(s.tx, cmd, b)
+	case *calls.UpdateLegs:
+		return s.Calls.UpdateLegs(s.tx, cmd, b)
+	case *calls.DivertCall:
+		return s.Calls.DivertCall(s.tx, b)
+	case *calls.SeizeGateway:
+		return s.Calls.SeizeGateway(s.tx, b)
+	case *calls.Beat:
+		return s.Calls.Beat(s.tx, cmd, b)
+	case *calls.Refused:
+		return s.Calls.RefusedCalls(s.tx, cmd, b)
+	case *directory.Registered:
+		return calls.ResultOf(s.Directory.Registered(s.tx, cmd, b))
+	case *members.NodeDown:
+		return s.fencing(b.Node, func() core.Outcome { return s.Members.NodeDown(s.tx, b) })
+	case *members.HandOver:
+		return calls.ResultOf(s.Members.HandOver(s.tx, cmd, b))
+	case *Reseal:
+		return s.reseal(b)
+	case *exports.AdvanceMailing:
+		return calls.ResultOf(s.Exports.AdvanceMailing(s.tx, b))
+	case *exports.AdvanceSink:
+		return calls.ResultOf(s.Exports.AdvanceSink(s.tx, cmd.Origin.Node, b))
+	case *ledger.ForgetDays:
+		o := s.Ledger.ForgetDays(s.tx, b)
+		s.Exports.SkipForgotten(s.tx)
+		return calls.ResultOf(o)
+	case *Tick:
+		return Result{}
+	}
+	return s.setting(cmd)
+}
+
+// fencing applies a change of membership. If the change ends an incarnation of the node, the results that were kept
+// for that incarnation are dropped.
+func (s *State) fencing(n core.NodeID, change func() core.Outcome) Result {
+	before, known := s.Members.Member(n)
+	o := change()
+	if after, _ := s.Members.Member(n); known && (before.Up && !after.Up || after.Incarnation != before.Incarnation) {
+		s.forget(&before, before.Low+maxResults)
+	}
+	return calls.ResultOf(o)
+}
+
+// setting applies an administrative command and records changes of settings in the audit trail. Operators' commands
+// arrive wrapped in a Change. Commands that nodes issue themselves have no author.
+func (s *State) setting(cmd *core.Command) Result {
+	if c, ok := cmd.Body.(*Change); ok {
+		return s.authored(cmd, c)
+	}
+	if !cmd.Body.Kind().ChangesSettings() {
+		return s.administer(cmd) // for example, a ban after wrong passwords
+	}
+	return s.recording(cmd, access.Author{Name: string(cmd.Origin.Node)}, subjectOf(cmd.Body))
+}
+
+// administer applies a command that an operator may send.
+func (s *State) administer(cmd *core.Command) Result {
+	switch b := cmd.Body.(type) {
+	case calls.Order:
+		return s.Calls.ApplyOrder(s.tx, b, cmd.Origin.Node)
+	case *calls.ChargeExternal:
+		return s.Calls.ChargeExternal(s.tx, cmd, b)
+	case *calls.EndCall:
+		return s.Calls.EndCall(s.tx, cmd, b)
+	case *Compare:
+		s.comparing = true
+		return Result{}
+	}
+	return calls.ResultOf(s.configuring(cmd))
+}
+
+// configuring applies an operator's command that does not concern a call.
+func (s *State) configuring(cmd *core.Command) core.Outcome {
+	switch b := cmd.Body.(type) {
+	case *Put:
+		return s.env.Store(b.Record.Subject().Kind).Put(s.tx, (*core.Update)(b))
+	case *Delete:
+		return s.env.Store(b.Entity).Remove(s.tx, b.ID)
+	case *core.SetParameter:
+		return s.changeParameter(b)
+	case *RaiseFeatureLevel:
+		return s.raiseLevel(b)
+	case alarms.Command:
+		return s.Alarms.Apply(s.tx, b)
+	case access.UserCommand:
+		return s.Access.ApplyUserCommand(s.tx, b)
+	case *fraud.ClearIncidents:
+		return s.Fraud.ClearIncidents(s.tx, b)
+	case *fraud.PutBlacklistEntry:
+		return s.Fraud.PutBlacklistEntry(s.tx, b)
+	case *fraud.DeleteBlacklistEntry:
+		return s.Fraud.DeleteBlacklistEntry(s.tx, b)
+	case *ledger.TopUp:
+		return s.Ledger.TopUp(s.tx, b)
+	case *ledger.BuyPackage:
+		return s.Ledger.BuyPackage(s.tx, b)
+	case *rates.ImportRates:
+		return s.Rates.ImportRates(s.tx, b)
+	case *rates.ActivateRates:
+		return s.Rates.ActivateRates(s.tx, b)
+	case *rates.SetRate:
+		return s.Rates.SetRate(s.tx, b)
+	case *rates.RollbackRates:
+		return s.Rates.RollbackRates(s.tx, b)
+	case *lists.ImportNumbers:
+		return s.Lists.ImportNumbers(s.tx, b)
+	case *lists.ActivateNumbers:
+		return s.Lists.ActivateNumbers(s.tx, b)
+	case *directory.PutBinding:
+		return s.Directory.PutBinding(s.tx, cmd, b)
+	case *directory.DropBinding:
+		return s.Directory.DropBinding(s.tx, b)
+	case *directory.GatewayHealth:
+		return s.Directory.GatewayHealth(s.tx, b)
+	case *exports.SeekSink:
+		return s.Exports.SeekSink(s.tx, b)
+	case *members.SetDrain:
+		return s.Members.SetDrain(s.tx, b)
+	case *members.RemoveMember:
+		return s.Members.RemoveMember(s.tx, b)
+	case *members.AdmitMember:
+		return s.Members.AdmitMember(s.tx, b.Node)
+	}
+	return core.Reject(core.Unsupported, "unknown command")
+}
+
+func (s *State) changeParameter(b *core.SetParameter) core.Outcome {
+	o := s.env.SetParameter(s.tx, b)
+	if o.Code == core.OK { // the parameter may change which calls the dynamic blacklist counts together
+		s.Fraud.ResetCounters(s.tx)
+		s.Calls.RecountCallers(s.tx)
+	}
+	return o
+}
+
+// addKey indexes the idempotency key of an administrative command.
+func (x *indexes) addKey(key string, at core.Time) {
+	token := tokenOf(key)
+	if x.keysOf[token] == nil {
+		x.keysOf[token] = new(core.NewSchedule(strings.Compare))
+	}
+	x.keysOf[token].Add(at, key)
+	x.keys.Add(at, key)
+}
+
+// forbidden returns the reason why the originating node may not issue cmd, or "" if it may. A removed node may issue no
+// commands, and a node may not announce another node. A witness only stores and votes, so it may issue only NodeUp,
+// NodeDown and Tick.
+func (s *State) forbidden(cmd *core.Command) string {
+	from := cmd.Origin.Node
+	if from == "" {
+		return ""
+	}
+	if s.Members.Removed(from) {
+		return fmt.Sprintf("node %s was removed from the cluster", from)
+	}
+	if up, ok := cmd.Body.(*members.NodeUp); ok {
+		if up.Node != from {
+			return fmt.Sprintf("node %s announces node %s", from, up.Node)
+		}
+		return ""
+	}
+	if m := s.Members.FindMember(from); m != nil && m.Witness {
+		switch cmd.Body.(type) {
+		case *members.NodeDown, *Tick:
+		default:
+			return fmt.Sprintf("node %s is a witness: it votes and stores, and changes nothing", from)
+		}
+	}
+	return ""
+}
+
+// resultKey identifies a command from a node's current incarnation.
+type resultKey struct {
+	Node core.NodeID
+	Seq  uint64
+}
+
+// Fields implements [core.Encodable].
+func (k *resultKey) Fields(c *wire.Codec) {
+	core.WireNode(c, &k.Node)
+	c.Uint(&k.Seq)
+}
+
+// adminResult records the request and result of an administrative command under its idempotency key.
+type adminResult struct {
+	At     core.Time
+	Body   core.Hash // hash of the encoded body
+	Result Result
+}
+
+// Fields implements [core.Encodable].
+func (r *adminResult) Fields(c *wire.Codec) {
+	wire.Int(c, &r.At)
+	c.Fixed(r.Body[:])
+	r.Result.Fields(c)
+	c.Extra().End()
+}

@@ -1,0 +1,279 @@
+package fraud
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"tandem/fsm/core"
+	"tandem/fsm/number"
+	"tandem/fsm/table"
+)
+
+const maxBlacklistEntries = 200_000
+
+// watch holds the dynamic blacklist's in-memory counters, which are derived from the replicated records.
+type watch struct {
+	malicious *Tracker
+	noAnswer  *Tracker
+	live      Live
+}
+
+// ResetCounters rebuilds the counters of the dynamic blacklist from the stored windows. The caller must then count all
+// live calls again with [State.CountLive].
+func (s *State) ResetCounters(_ *core.Tx) { s.reindexWatch() }
+
+func (s *State) reindexWatch() {
+	s.ix.watch = watch{malicious: NewTracker(s.windowsOf(Malicious)), noAnswer: NewTracker(s.windowsOf(NoAnswer))}
+}
+
+// Attempt is a call as the dynamic blacklist and the fraud rules see it.
+type Attempt struct {
+	Account string
+	Caller  string // as the customer sent it, before any dial plan
+	Callee  string
+	Routing string      // the routing number of a ported callee, or empty
+	Node    core.NodeID // the node that handles the call
+}
+
+// CountConcurrent reports whether one more live call would take the caller over the limit of concurrent calls, and
+// blocks the caller if so. With a nil tx it changes nothing.
+func (s *State) CountConcurrent(tx *core.Tx, a Attempt) (Evidence, bool) {
+	k := s.counter(Concurrent, "", a.Account, a.Caller)
+	e, tripped := s.ix.watch.live.Check(k, Rule{Limit: s.env.Params.ConcurrentLimit}, int64(s.env.Now))
+	if tripped && tx != nil {
+		s.blockNumber(tx, k, e, s.env.Params.ConcurrentExpire, a.Node, a.Callee)
+	}
+	return e, tripped
+}
+
+// CountLive counts a live call towards its caller's limit of concurrent calls.
+func (s *State) CountLive(_ *core.Tx, account, caller string) {
+	if s.env.Params.ConcurrentLimit > 0 {
+		s.ix.watch.live.Start(s.counter(Concurrent, "", account, caller))
+	}
+}
+
+// UncountLive undoes [State.CountLive] when the call ends.
+func (s *State) UncountLive(_ *core.Tx, account, caller string) {
+	if s.env.Params.ConcurrentLimit > 0 {
+		s.ix.watch.live.End(s.counter(Concurrent, "", account, caller))
+	}
+}
+
+// CountAnswer counts a call that rang, and blocks the callee after too many unanswered calls in a row. An answered call
+// resets the count. The gateway is the call's egress, which may keep its own blacklist.
+func (s *State) CountAnswer(tx *core.Tx, a Attempt, gateway string, answered bool) {
+	if s.env.Params.NoAnswerLimit == 0 || !Countable(a.Callee) {
+		return
+	}
+	scope := ""
+	if g := s.directory.FindRoutingGateway(gateway); g != nil && g.Standalone {
+		scope = g.ID
+	}
+	k, rule := s.counter(NoAnswer, scope, a.Account, a.Callee), Rule{Limit: s.env.Params.NoAnswerLimit, Within: s.env.Params.NoAnswerWindow}
+	if answered {
+		s.ix.watch.noAnswer.Reset(windowStore{s, tx}, k)
+	} else if e, tripped := s.ix.watch.noAnswer.Count(windowStore{s, tx}, k, rule, int64(s.env.Now)); tripped {
+		s.blockNumber(tx, k, e, s.env.Params.NoAnswerExpire, a.Node, a.Caller)
+	}
+}
+
+// CountHit records that a blacklist entry has rejected a call or kept it from a gateway.
+func (s *State) CountHit(_ *core.Tx, k Key, at core.Time, by core.NodeID) {
+	if entry := s.blacklist.Edit(k); entry != nil {
+		entry.Hits++
+		entry.LastCall, entry.Node = at, by
+	}
+}
+
+// AnyBlocked reports whether the dynamic blacklist has any entry.
+func (s *State) AnyBlocked() bool { return s.blacklist.Len() > 0 }
+
+// CountEntries returns the number of blacklist entries, of attempt windows, and of windows that this replica has
+// evicted to stay within its limits.
+func (s *State) CountEntries() (entries, windows int, evicted uint64) {
+	return s.blacklist.Len(), s.windows.Len(), s.ix.watch.malicious.Evicted() + s.ix.watch.noAnswer.Evicted()
+}
+
+func (s *State) windowsOf(list BlacklistKind) iter.Seq2[Key, Window] {
+	return func(yield func(Key, Window) bool) {
+		for _, k := range s.windows.Keys() {
+			if k.List == uint8(list) && !yield(k, *s.windows.Get(k)) {
+				return
+			}
+		}
+	}
+}
+
+// windowStore lets package fraud store its counting windows in the replicated state.
+type windowStore struct {
+	s  *State
+	tx *core.Tx
+}
+
+// Window returns the counting window for a key, and whether it exists.
+func (w windowStore) Window(k Key) (Window, bool) {
+	if v := w.s.windows.Get(k); v != nil {
+		return *v, true
+	}
+	return Window{}, false
+}
+
+// SetWindow adds or replaces a window.
+func (w windowStore) SetWindow(k Key, v Window) { w.s.windows.Put(k, v) }
+
+// DropWindow removes a window.
+func (w windowStore) DropWindow(k Key) { w.s.windows.Remove(k) }
+
+// counter returns the key under which a number's calls through an account are counted. If CrossAccount is set, all
+// accounts share one key.
+func (s *State) counter(list BlacklistKind, scope, account, n string) Key {
+	if bare := number.Bare(n); Countable(bare) {
+		n = bare // otherwise, moving a * would make each attempt a different caller
+	}
+	k := Key{List: uint8(list), Scope: scope, Account: account, Number: n}
+	if s.env.Params.CrossAccount {
+		k.Account = ""
+	}
+	return k
+}
+
+// CountMalicious counts a call attempt of a caller at one routing gateway, or everywhere if the scope is empty. At the
+// limit it blocks the caller in that scope and returns the key of the entry. With a nil tx it changes nothing.
+func (s *State) CountMalicious(tx *core.Tx, a Attempt, scope string) (k Key, e Evidence, tripped bool) {
+	k = s.counter(Malicious, scope, a.Account, a.Caller)
+	rule := Rule{Limit: s.env.Params.MaliciousLimit, Within: s.env.Params.MaliciousWindow, Spilled: s.spilled(k)}
+	if tx == nil {
+		before, _ := table.Copy(s.windows, k)
+		_, e, tripped = rule.Try(before, int64(s.env.Now))
+		return k, e, tripped
+	}
+	if e, tripped = s.ix.watch.malicious.Count(windowStore{s, tx}, k, rule, int64(s.env.Now)); tripped {
+		s.blockNumber(tx, k, e, s.env.Params.MaliciousExpire, a.Node, a.Callee)
+		if s.blacklist.Get(k) == nil { // the blacklist is full, so the count alone must keep the caller out
+			s.spill(tx, k, int(e.Count-rule.Spilled))
+		}
+	}
+	return k, e, tripped
+}
+
+// blockNumber adds a number to the dynamic blacklist for the given lifetime, together with the evidence.
+func (s *State) blockNumber(tx *core.Tx, k Key, e Evidence, lifetime time.Duration, by core.NodeID, sample string) {
+	old, until := s.blacklist.Get(k), s.env.Now.Add(lifetime)
+	switch {
+	case old == nil && s.blacklist.Len() >= maxBlacklistEntries:
+		return // a full blacklist takes no new entries until old entries expire
+	case old != nil && (old.Until == 0 || old.Until > until):
+		return // keep a longer (usually manual) entry; rejected calls are counted too
+	}
+	b := BlacklistEntry{
+		Number: k.Number, List: BlacklistKind(k.List), Scope: k.Scope, Account: k.Account,
+		Since: s.env.Now, Until: until, LastCall: s.env.Now, Node: by,
+		Limit: e.Limit, Count: e.Count, Window: e.Within, First: core.Time(e.First), Sample: sample,
+	}
+	s.enlist(tx, k, b)
+}
+
+func (s *State) enlist(tx *core.Tx, k Key, b BlacklistEntry) {
+	if b.List == Addresses && s.blacklist.Get(k) == nil {
+		s.ix.addresses++
+	}
+	s.blacklist.Put(k, b)
+	if b.Until != 0 {
+		s.ix.blacklist.Add(b.Until, k)
+	}
+	tx.Emit(core.Event{Kind: core.EventBlocked, ID: b.Number})
+}
+
+// unlist removes a blacklist entry and emits EventUnblocked.
+func (s *State) unlist(tx *core.Tx, k Key) {
+	if s.blacklist.Remove(k) {
+		if BlacklistKind(k.List) == Addresses {
+			s.ix.addresses--
+		}
+		tx.Emit(core.Event{Kind: core.EventUnblocked, ID: k.Number})
+	}
+}
+
+// longestBlock is the maximum lifetime of a blacklist entry that expires: 100 years.
+const longestBlock = 100 * 365 * 24 * time.Hour
+
+// PutBlacklistEntry adds or replaces a manual blacklist entry.
+func (s *State) PutBlacklistEntry(tx *core.Tx, put *PutBlacklistEntry) core.Outcome {
+	b := &put.BlacklistEntry
+	if b.List == Addresses {
+		return s.putAddress(tx, put)
+	}
+	if err := number.Valid(b.Number); err != nil || b.Number == "" {
+		return core.Invalidf("number", "%q: digits are needed", b.Number)
+	}
+	if b.List < Malicious || b.List > Concurrent {
+		return core.Invalidf("list", "%d: malicious, no-answer or concurrent", b.List)
+	}
+	if b.Scope != "" && s.directory.FindRoutingGateway(b.Scope) == nil {
+		return core.Invalidf("scope", "routing gateway %q is not there", b.Scope)
+	}
+	if b.Account != "" && s.ledger.FindAccount(b.Account) == nil {
+		return core.Invalidf("account", "%q is not there", b.Account)
+	}
+	if put.For < 0 {
+		return core.Invalidf("for", "%s: negative", put.For)
+	}
+	k := Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
+	old := s.blacklist.Get(k)
+	if old == nil && s.blacklist.Len() >= maxBlacklistEntries {
+		return core.Reject(core.Full, fmt.Sprintf("%d entries in the dynamic blacklist", maxBlacklistEntries))
+	}
+	n := BlacklistEntry{Number: b.Number, List: b.List, Scope: b.Scope, Account: b.Account, Since: s.env.Now}
+	if old != nil {
+		n = *old
+	}
+	n.Manual, n.Memo, n.Until = true, b.Memo, 0
+	if !put.Forever {
+		n.Until = s.env.Now.Add(cmp.Or(min(put.For, longestBlock), s.env.Params.BlockExpire))
+	}
+	s.enlist(tx, k, n)
+	return core.Outcome{}
+}
+
+// DeleteBlacklistEntry removes a number's entries in one list and scope, for all accounts. Result.Count is the number
+// removed.
+func (s *State) DeleteBlacklistEntry(tx *core.Tx, b *DeleteBlacklistEntry) core.Outcome {
+	var found []Key
+	s.blacklist.Each(func(k Key, _ *BlacklistEntry) {
+		if k.Number == b.Number && k.List == uint8(b.List) && k.Scope == b.Scope {
+			found = append(found, k)
+		}
+	})
+	if len(found) == 0 {
+		return core.Reject(core.NotFound, fmt.Sprintf("number %q is not on the %s list", b.Number, b.List))
+	}
+	slices.SortFunc(found, Key.Compare)
+	for _, k := range found {
+		s.unlist(tx, k)
+	}
+	return core.Outcome{Count: uint64(len(found))}
+}
+
+// String returns the name of a list.
+func (l BlacklistKind) String() string {
+	switch l {
+	case Malicious:
+		return "malicious"
+	case NoAnswer:
+		return "no-answer"
+	case Concurrent:
+		return "concurrent"
+	case Addresses:
+		return "address"
+	}
+	return "unknown"
+}
+
+// key returns the key of an entry.
+func (b *BlacklistEntry) key() Key {
+	return Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
+}

@@ -1,0 +1,65 @@
+package fraud
+
+import (
+	"cmp"
+	"fmt"
+
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+// maxBlockedAddresses limits the addresses that nodes block automatically after wrong passwords. Numbers share the same
+// blacklist, and an attacker with many addresses must not be able to fill it.
+const maxBlockedAddresses = 20_000
+
+// putAddress bans an IP address, or a single user at that address.
+func (s *State) putAddress(tx *core.Tx, put *PutBlacklistEntry) core.Outcome {
+	b := &put.BlacklistEntry
+	ip, ok := core.ParseIP(b.Number)
+	switch {
+	case !ok:
+		return core.Invalidf("number", "%q is no IP address", b.Number)
+	case b.Scope != "" && !core.IsName(b.Scope):
+		return core.Invalidf("scope", "%q: letters, digits and . _ - only", b.Scope)
+	case b.Account != "":
+		return core.Invalidf("account", "an address has none")
+	case put.For < 0:
+		return core.Invalidf("for", "%s: negative", put.For)
+	}
+	n := BlacklistEntry{Number: string(core.AppendIP(nil, ip)), List: Addresses, Scope: b.Scope, Since: s.env.Now, Manual: b.Node == "", Memo: b.Memo}
+	k := n.key()
+	old := s.blacklist.Get(k)
+	switch {
+	case old == nil && (s.blacklist.Len() >= maxBlacklistEntries || !n.Manual && s.ix.addresses >= maxBlockedAddresses):
+		return core.Reject(core.Full, fmt.Sprintf("%d addresses in the dynamic blacklist", s.ix.addresses))
+	case old != nil && old.Manual && !n.Manual:
+		return core.Outcome{} // an automatic ban never replaces a manual ban
+	case old != nil:
+		n.Since = old.Since
+	}
+	if !n.Manual {
+		n.Node, n.Limit, n.Count, n.LastCall = b.Node, b.Limit, b.Count, s.env.Now
+	}
+	if !put.Forever {
+		n.Until = s.env.Now.Add(cmp.Or(min(put.For, longestBlock), s.env.Params.BlockExpire))
+	}
+	s.enlist(tx, k, n)
+	return core.Outcome{}
+}
+
+// AddressBan returns the entry that bans a user at an address. If user is empty, it returns the entry that bans the
+// whole address.
+func (s *State) AddressBan(ip core.Addr, user string) (BlacklistEntry, bool) {
+	if s.ix.addresses == 0 {
+		return BlacklistEntry{}, false
+	}
+	return table.Copy(s.blacklist, Key{List: uint8(Addresses), Scope: user, Number: string(core.AppendIP(nil, ip.IP))})
+}
+
+// UserBans returns the entries that ban a user at an address.
+func (s *State) UserBans(user string) []BlacklistEntry {
+	if s.ix.addresses == 0 {
+		return nil
+	}
+	return s.blacklist.Page(nil, table.MaxPage, func(b *BlacklistEntry) bool { return b.List == Addresses && b.Scope == user })
+}

@@ -1,0 +1,64 @@
+package fraud
+
+import (
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+// When the exact windows or the blacklist have no room for a malicious caller, its attempts are counted in a sketch (an
+// approximate counter of fixed size), so that it cannot hide in a flood of other callers. The sketch may overcount, so
+// it is consulted only for accounts that have added to it.
+
+// sketchPlace returns a caller's page in the sketch and the hash that selects its counters in that page. The hash is
+// keyed so that a caller cannot choose numbers that collide with another caller's.
+func (s *State) sketchPlace(k Key) (page uint32, hash uint64) {
+	sum := table.SipHash(s.env.Head.HashKey, []byte(k.Scope+"/"+k.Account+"/"+k.Number))
+	return uint32(sum.Hi % SketchPages), sum.Lo
+}
+
+// Spill counts in the sketch the attempts of a malicious caller whose exact window was dropped. Unanswered callees are
+// not counted: forgetting a callee only delays its block, and an answer must reset its count, which a sketch cannot do.
+func (w windowStore) Spill(k Key, attempts int) { w.s.spill(w.tx, k, attempts) }
+
+func (s *State) spill(tx *core.Tx, k Key, attempts int) {
+	if BlacklistKind(k.List) != Malicious {
+		return
+	}
+	n, hash := s.sketchPlace(k)
+	page := s.sketch.Edit(n)
+	if page == nil {
+		page = s.sketch.Put(n, SketchPage{})
+	}
+	before := page.Until
+	if page.Add(hash, attempts, s.env.Params.MaliciousWindow, int64(s.env.Now)); page.Until != before {
+		s.ix.sketch.Add(core.Time(page.Until), n)
+	}
+	if a := s.ledger.EditAccount(tx, k.Account); a != nil {
+		a.Spilled = s.env.Now
+	}
+}
+
+// spilled returns the number of a caller's recent attempts that are in the sketch instead of its exact window. The
+// result may be too high, but not too low.
+func (s *State) spilled(k Key) uint32 {
+	if s.sketch.Len() == 0 {
+		return 0
+	}
+	if a := s.ledger.FindAccount(k.Account); a != nil && s.env.Now > a.Spilled.Add(s.env.Params.MaliciousWindow) {
+		return 0
+	}
+	n, hash := s.sketchPlace(k)
+	if page := s.sketch.Get(n); page != nil {
+		return uint32(page.Count(hash, s.env.Params.MaliciousWindow, int64(s.env.Now)))
+	}
+	return 0
+}
+
+func (s *State) expireSketch(due core.Due[uint32]) bool {
+	page := s.sketch.Get(due.Key)
+	return page != nil && core.Time(page.Until) == due.At && s.sketch.Remove(due.Key)
+}
+
+// LimitCallerWindows lowers the number of callers that are counted exactly, so that a test can reach the sketch. It
+// changes the outcome of Apply, so a node must not call it.
+func (s *State) LimitCallerWindows(n int) { s.ix.watch.malicious.SetBounds(n, MaxEvents) }

@@ -1,0 +1,124 @@
+package fraud
+
+import (
+	"cmp"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
+	"tandem/fsm/rates"
+	"tandem/fsm/table"
+)
+
+// State holds the dynamic blacklist, the fraud rules, and their counters and incidents.
+type State struct {
+	env       *core.Env
+	lists     *lists.State
+	rates     *rates.State
+	ledger    *ledger.State
+	directory *directory.State
+
+	blacklist  table.Table[Key, BlacklistEntry]
+	windows    table.Table[Key, Window]
+	sketch     table.Table[uint32, SketchPage]
+	fraudRules table.Table[string, FraudRule]
+	activities table.Table[WatchKey, Activity]
+	incidents  table.Table[WatchKey, Incident]
+
+	ix indexes
+}
+
+// indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
+// the records were written.
+type indexes struct {
+	blacklist core.Schedule[Key]
+	addresses int // blacklist entries that block an address rather than a number
+	watch     watch
+	sketch    core.Schedule[uint32]
+}
+
+func numberKey(k *Key, c *wire.Codec) {
+	c.U8(&k.List)
+	core.WireName(c, &k.Scope)
+	core.WireName(c, &k.Account)
+	core.WireDigits(c, &k.Number)
+}
+
+// New returns an empty state and adds its tables to env.
+func New(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State, directory *directory.State) *State {
+	s := &State{env: env, lists: lists, rates: rates, ledger: ledger, directory: directory}
+	s.blacklist = table.Add(&env.Tables, table.Shape[Key, BlacklistEntry]{
+		Kind: core.RecordBlacklistEntry, Key: numberKey, Value: (*BlacklistEntry).Fields, Order: Key.Compare, Paged: true,
+	})
+	s.windows = table.Add(&env.Tables, table.Shape[Key, Window]{
+		Kind: core.RecordWindow, Key: numberKey, Value: (*Window).Fields, Order: Key.Compare,
+	})
+	s.sketch = table.Add(&env.Tables, table.Shape[uint32, SketchPage]{
+		Kind: core.RecordSketchPage, Value: (*SketchPage).Fields, Order: cmp.Compare[uint32],
+		Key: func(n *uint32, c *wire.Codec) { c.U32(n) },
+	})
+	s.fraudRules = core.AddStore(env, core.RecordFraudRule, FraudRuleEntity, core.StoreRules[FraudRule]{
+		Limit: MaxFraudRules, ValidID: core.ValidName, Admit: s.admitFraudRule, Release: s.releaseFraudRule,
+	})
+	s.activities = table.Add(&env.Tables, table.Shape[WatchKey, Activity]{
+		Kind: core.RecordActivity, Key: (*WatchKey).Fields, Value: (*Activity).Fields, Order: WatchKey.compare,
+	})
+	s.incidents = table.Add(&env.Tables, table.Shape[WatchKey, Incident]{
+		Kind: core.RecordIncident, Key: (*WatchKey).Fields, Value: (*Incident).Fields, Order: WatchKey.compare,
+	})
+	return s
+}
+
+// Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
+func (s *State) Reindex() {
+	s.ix = indexes{blacklist: core.NewSchedule(Key.Compare), sketch: core.NewSchedule(cmp.Compare[uint32])}
+	s.blacklist.Each(func(k Key, b *BlacklistEntry) {
+		if b.List == Addresses {
+			s.ix.addresses++
+		}
+		if b.Until != 0 {
+			s.ix.blacklist.Add(b.Until, k)
+		}
+	})
+	s.sketch.Each(func(n uint32, p *SketchPage) { s.ix.sketch.Add(core.Time(p.Until), n) })
+	s.reindexWatch()
+}
+
+// Expire does a bounded part of the work that has become due with the passing of log time.
+func (s *State) Expire(tx *core.Tx) {
+	s.ix.sketch.Expire(s.env.Now, s.expireSketch)
+	s.ix.blacklist.Expire(s.env.Now, func(due core.Due[Key]) bool {
+		if b := s.blacklist.Get(due.Key); b == nil || b.Until != due.At {
+			return false
+		}
+		s.unlist(tx, due.Key)
+		return true
+	})
+}
+
+// WantsTick reports whether a blacklist entry is waiting to expire.
+func (s *State) WantsTick() bool { return s.ix.blacklist.Len() > 0 }
+
+// Bounds returns the usage of the limits that do not belong to an entity.
+func (s *State) Bounds() []core.Bound {
+	callers, attempts := s.ix.watch.malicious.Len()
+	callees, _ := s.ix.watch.noAnswer.Len()
+	return []core.Bound{
+		{Name: "blacklist_entry", Used: s.blacklist.Len(), Most: maxBlacklistEntries},
+		{Name: "callee_window", Used: callees, Most: MaxWindows},
+		{Name: "caller_attempt", Used: attempts, Most: MaxEvents},
+		{Name: "caller_sketch_page", Used: s.sketch.Len(), Most: SketchPages},
+		{Name: "caller_window", Used: callers, Most: MaxWindows},
+		{Name: "fraud_activity", Used: s.activities.Len(), Most: maxActivities},
+	}
+}
+
+// Reader returns a copy that reads the same records through other readers. It lets a query run the code of Apply at
+// another time, and must not be used to change anything.
+func (s *State) Reader(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State, directory *directory.State) *State {
+	r := *s
+	r.env, r.lists, r.rates, r.ledger, r.directory = env, lists, rates, ledger, directory
+	return &r
+}

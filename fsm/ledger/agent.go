@@ -1,0 +1,149 @@
+package ledger
+
+import (
+	"fmt"
+	"iter"
+	"strings"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+)
+
+// An agent is a customer that has customers of its own. There are two kinds. A reseller buys its customers' calls at
+// the prices of its own rate table and sells them at the prices of their rate tables. A commission agent buys nothing:
+// its customers pay the seller that the agent itself would pay, and the agent earns a share of those fees.
+//
+// Each seller has its own accounts in the ledger. The payments and charges of a reseller's customers never touch the
+// reseller's balance, so it cannot create money by crediting them.
+
+// MaxAgents is the maximum number of agents between a customer and the house (the operator of the switch).
+const MaxAgents = 4
+
+// Resells reports whether the account is a reseller: an agent that buys and sells its customers' calls instead of
+// earning a commission.
+func (a *Account) Resells() bool { return a.IsAgent && a.Commission == 0 }
+
+// CustomerSince returns when the account was created or last changed its agent. Earlier records under its name belong
+// to another seller or another account, and its current agents must not see them.
+func (a *Account) CustomerSince() core.Time { return max(a.Created, a.Moved) }
+
+// AgentsOf yields the agents above an account, starting with the nearest.
+func (s *State) AgentsOf(a *Account) iter.Seq[*Account] {
+	return func(yield func(*Account) bool) {
+		for i, at := 0, a; i < MaxAgents && at.Agent != ""; i++ {
+			if at = s.accounts.Get(at.Agent); at == nil || !yield(at) {
+				return
+			}
+		}
+	}
+}
+
+// InBranch reports whether account is in the branch of agent, which consists of the agent and all accounts below it.
+func (s *State) InBranch(agent, account string) bool {
+	a := s.accounts.Get(account)
+	if a == nil {
+		return false
+	}
+	for above := range s.AgentsOf(a) {
+		if above.ID == agent {
+			return true
+		}
+	}
+	return account == agent
+}
+
+// Resold reports whether an account buys from a reseller rather than from the house.
+func (s *State) Resold(a *Account) bool { return s.SellerOf(a) != "" }
+
+// SellerOf returns the reseller that an account buys from, or "" if it buys from the house.
+func (s *State) SellerOf(a *Account) string {
+	for above := range s.AgentsOf(a) {
+		if above.Resells() {
+			return above.ID
+		}
+	}
+	return ""
+}
+
+// admitBranch validates an account's position in the agent hierarchy. An agent that has customers cannot change its own
+// agent or its kind, so checking the agents above the account is enough to rule out cycles and overlong chains.
+func (s *State) admitBranch(a, old *Account) core.Outcome {
+	switch {
+	case (a.IsAgent || a.Agent != "") && a.Type != Client:
+		return core.Invalidf("type", "only clients are agents or have one")
+	case a.Commission != 0 && !a.IsAgent:
+		return core.Invalidf("commission", "is for agents: set is_agent, too")
+	case a.Agent == a.ID:
+		return core.Invalidf("agent", "an account cannot be its own")
+	}
+	if old.IsAgent && (!a.IsAgent || a.Resells() != old.Resells() || a.Agent != old.Agent || a.Currency != old.Currency) {
+		if customer := s.env.FirstReferrer(a.Subject(), func(by core.Subject) bool { return by.Kind == core.SubjectAccount }); customer != "" {
+			return core.Reject(core.Conflict, fmt.Sprintf("agent %q has customers, such as %s: its own agent, its currency and whether it resells stay", a.ID, customer))
+		}
+	}
+	depth := 0
+	for above := range s.AgentsOf(a) {
+		switch depth++; {
+		case !above.IsAgent:
+			return core.Invalidf("agent", "%q is none: set is_agent there first", above.ID)
+		case above.Currency != a.Currency:
+			return core.Invalidf("currency", "agent %q has %s, and so has its whole branch", above.ID, above.Currency)
+		case depth == MaxAgents && a.IsAgent:
+			return core.Invalidf("is_agent", "%d agents are above it, which is the most that a customer may have", depth)
+		}
+	}
+	if a.Agent != old.Agent && (old.Live > 0 || s.SellerOf(a) != s.SellerOf(old) && (old.Balance.Funds != 0 || old.Arrears != 0)) {
+		return core.Reject(core.Conflict, fmt.Sprintf("account %q has calls, or money with its present seller: its agent stays until both are zero", a.ID))
+	}
+	if a.Agent != old.Agent && s.misfit(a) != "" {
+		return core.Reject(core.Conflict, fmt.Sprintf("%s of account %q has a rate table of its present agent", s.misfit(a), a.ID))
+	}
+	return s.checkOwnPrices(a, a.RateTable)
+}
+
+// book is a ledger account that is about to be debited or credited.
+type book struct {
+	name    string
+	balance *billing.Balance
+}
+
+func (a *Account) Book() book { return book{a.ledger(), &a.Balance} }
+
+// BookOf returns the named house account or, if seller is not empty, that reseller's equivalent account.
+func (s *State) BookOf(_ *core.Tx, seller, house, currency string) book {
+	name := bookName(seller, house)
+	return book{name, s.house(name, currency)}
+}
+
+// bookName returns a seller's name for a house account. For example, "house:revenue" becomes "agent:north:revenue" for
+// the reseller "north".
+func bookName(seller, house string) string {
+	if seller == "" {
+		return house
+	}
+	return "agent:" + seller + strings.TrimPrefix(house, "house")
+}
+
+// Post records a transfer between two ledger accounts and returns its sequence number. A negative amount reverses the
+// direction.
+func (s *State) Post(tx *core.Tx, t Transfer, debit, credit book) (uint64, error) {
+	if t.Amount < 0 {
+		t.Amount, debit, credit = -t.Amount, credit, debit
+	}
+	t.Debit, t.Credit = debit.name, credit.name
+	seq, err := s.transfer(t, debit.balance, credit.balance)
+	if seq != 0 {
+		s.notifyBalance(tx, &t, debit, -t.Amount)
+		s.notifyBalance(tx, &t, credit, t.Amount)
+	}
+	return seq, err
+}
+
+// checkOwnPrices rejects an agent's rate table for any account that is not below that agent. Otherwise the agent could
+// set the prices that it, or an account outside its branch, pays.
+func (s *State) checkOwnPrices(a *Account, table string) core.Outcome {
+	if t := s.rates.FindRateTable(table); t != nil && t.Agent != "" && !s.InBranch(t.Agent, a.Agent) {
+		return core.Invalidf("rate_table", "%q belongs to agent %q, and is for its customers alone", table, t.Agent)
+	}
+	return core.Outcome{}
+}

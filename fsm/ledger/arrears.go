@@ -1,0 +1,76 @@
+package ledger
+
+import (
+	"tandem/billing"
+	"tandem/fsm/core"
+)
+
+// Some charges, such as a minimum spend, fall due whether or not the account can pay them. They never take a balance
+// below its credit limit. The shortfall is recorded as arrears and collected from the next money that becomes
+// available.
+
+// payable returns how much of an amount the account can pay now.
+func (a *Account) payable(amount billing.Amount) billing.Amount {
+	if a.Balance.Overdraft {
+		return amount
+	}
+	return min(amount, max(a.Balance.Available(), 0))
+}
+
+// Covers reports whether the account can pay an amount in addition to its arrears.
+func (a *Account) Covers(amount billing.Amount) bool {
+	_, err := a.Balance.Post(-amount.Plus(a.Arrears))
+	return amount == 0 || err == nil
+}
+
+// Demand moves t.Amount from an account to one of its seller's ledger accounts, recording any shortfall as arrears. A
+// negative amount moves the other way. It reports false, without moving anything, only if a balance would be out of
+// range.
+func (s *State) Demand(tx *core.Tx, a *Account, t Transfer, to book) bool {
+	if _, err := to.balance.Post(t.Amount); err != nil {
+		return false
+	}
+	if unpaid := t.Amount - a.payable(t.Amount); unpaid > 0 {
+		// The seller advances the shortfall, so that the account's statement shows the full charge.
+		advance := Transfer{Kind: TransferArrears, Amount: unpaid, Currency: a.Currency, Memo: t.Memo}
+		if _, err := s.Post(tx, advance, s.BookOf(tx, s.SellerOf(a), houseArrears, a.Currency), a.Book()); err != nil {
+			return false
+		}
+		a.Arrears += unpaid
+	}
+	_, err := s.Post(tx, t, a.Book(), to)
+	return err == nil
+}
+
+// Bill charges an account an amount that is not for a call, plus tax. Any shortfall becomes arrears.
+func (s *State) Bill(tx *core.Tx, a *Account, kind TransferKind, amount billing.Amount, memo string) {
+	t := Transfer{Kind: kind, Amount: amount, Currency: a.Currency, Memo: memo}
+	if amount > 0 && s.Demand(tx, a, t, s.BookOf(tx, s.SellerOf(a), HouseRevenue, a.Currency)) {
+		s.billTax(tx, a, t)
+	}
+}
+
+// billTax charges the tax on a transfer that is not for a call.
+func (s *State) billTax(tx *core.Tx, a *Account, t Transfer) {
+	if t.Kind, t.Amount = TransferTax, a.chargeTax().Of(t.Amount); t.Amount > 0 {
+		s.Demand(tx, a, t, s.BookOf(tx, s.SellerOf(a), HouseTax, a.Currency))
+	}
+}
+
+// Replenished distributes money that has become available in an account: first to arrears, then to unpaid
+// subscriptions, and then to calls.
+func (s *State) Replenished(tx *core.Tx, account string) {
+	if a := s.accounts.Get(account); a.Arrears > 0 {
+		a = s.accounts.Edit(account)
+		t := Transfer{Kind: TransferArrears, Amount: a.payable(a.Arrears), Currency: a.Currency}
+		if _, err := s.Post(tx, t, a.Book(), s.BookOf(tx, s.SellerOf(a), houseArrears, a.Currency)); err == nil {
+			a.Arrears -= t.Amount
+		}
+	}
+	for _, id := range s.ix.subscriptions[account] {
+		if s.subscriptions.Get(id).Status == SubscriptionWaiting {
+			s.openPeriod(tx, s.subscriptions.Edit(id), s.env.Now)
+		}
+	}
+	s.calls.Funded(tx, account)
+}

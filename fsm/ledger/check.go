@@ -1,0 +1,90 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+)
+
+// Check verifies that the balances of each currency sum to zero, that no balance is below its limit, and that
+// reseller hierarchies and arrears are consistent. The error wraps [core.ErrInvariant].
+func (s *State) Check() error {
+	return errors.Join(s.checkSums(), s.checkLimitsKept(), s.checkSellers())
+}
+
+// checkLimitsKept verifies that no balance is below its limit.
+func (s *State) checkLimitsKept() error {
+	first := ""
+	s.accounts.Each(func(id string, a *Account) {
+		if b := a.Balance; !b.Overdraft && b.Available() < 0 {
+			first = core.Earlier(first, fmt.Sprintf("account %s has %s available", id, b.Available()))
+		}
+	})
+	return core.Violation(first)
+}
+
+// checkSellers verifies that reseller hierarchies are valid and that the arrears of accounts match their sellers' books.
+func (s *State) checkSellers() error {
+	first := ""
+	bad := func(format string, args ...any) { first = core.Earlier(first, fmt.Sprintf(format, args...)) }
+	owed := map[houseKey]billing.Amount{}
+	s.accounts.Each(func(id string, a *Account) {
+		if r := s.admitBranch(a, a); r.Code != core.OK {
+			bad("account %s: %s", id, r.Detail)
+		}
+		if a.Arrears != 0 {
+			owed[houseKey{bookName(s.SellerOf(a), houseArrears), a.Currency}] += a.Arrears
+		}
+	})
+	s.houses.Each(func(k houseKey, b *billing.Balance) {
+		if strings.HasSuffix(k.Name, ":arrears") {
+			owed[k] += b.Funds
+		}
+	})
+	for k, difference := range owed {
+		if difference != 0 {
+			bad("%s differs by %s %s from the arrears of its accounts", k.Name, difference, k.Currency)
+		}
+	}
+	return core.Violation(first)
+}
+
+// CheckAccounts verifies that each account has the given reservation and number of live calls. The error wraps
+// [core.ErrInvariant].
+func (s *State) CheckAccounts(reserved map[string]billing.Amount, live map[string]uint32) error {
+	first := ""
+	s.accounts.Each(func(id string, a *Account) {
+		b := a.Balance
+		switch {
+		case b.Reserved != reserved[id]:
+			first = core.Earlier(first, fmt.Sprintf("account %s has reserved %s, its calls %s", id, b.Reserved, reserved[id]))
+		case a.Live != live[id]:
+			first = core.Earlier(first, fmt.Sprintf("account %s counts %d calls, there are %d", id, a.Live, live[id]))
+		}
+	})
+	for id := range reserved {
+		if s.accounts.Get(id) == nil {
+			first = core.Earlier(first, fmt.Sprintf("a live call is charged to account %s, which is not there", id))
+		}
+	}
+	return core.Violation(first)
+}
+
+// CheckPurchases verifies that each purchase has the given reservation and is not overdrawn. It empties the map. The
+// error wraps [core.ErrInvariant].
+func (s *State) CheckPurchases(reserved map[PurchaseKey]billing.Amount) error {
+	first := ""
+	s.purchases.Each(func(k PurchaseKey, p *Purchase) {
+		if p.Balance.Reserved != reserved[k] || p.Balance.Available() < 0 || p.Balance.Overdraft {
+			first = core.Earlier(first, fmt.Sprintf("account %s has reserved %s of %s of package %s, its calls %s", k.Account, p.Balance.Reserved, p.Balance.Funds, p.Package, reserved[k]))
+		}
+		delete(reserved, k)
+	})
+	for k := range reserved {
+		first = core.Earlier(first, fmt.Sprintf("a live call of account %s has reserved of purchase %d, which is not there", k.Account, k.ID))
+	}
+	return core.Violation(first)
+}

@@ -1,0 +1,108 @@
+package ledger
+
+import (
+	"cmp"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+)
+
+// Day records which CDRs and transfers were written on one UTC day of log time. A node that was offline uses it to find
+// out which records it is missing, and to verify that the records another node sends are complete and correct, even
+// after the log entries have been discarded (RULES.md, rule 8).
+type Day struct {
+	Day           int32  // days since 1970-01-01
+	First         uint64 // First and Last are CDR sequence numbers; 0: no CDR was written
+	Last          uint64
+	FirstTransfer uint64 // the same for transfers
+	LastTransfer  uint64
+	Link          core.Hash // hash chain link of the CDR Last
+}
+
+// Fields implements [core.Encodable].
+func (d *Day) Fields(c *wire.Codec) {
+	core.WireInt32(c, &d.Day)
+	c.Uint(&d.First)
+	c.Uint(&d.Last)
+	c.Uint(&d.FirstTransfer)
+	c.Uint(&d.LastTransfer)
+	c.Fixed(d.Link[:])
+	c.Extra().End()
+}
+
+// today returns the Day record for the current log time, creating it if needed.
+func (s *State) today() *Day {
+	n := core.DayOf(s.env.Now)
+	if d := s.days.Edit(n); d != nil {
+		return d
+	}
+	return s.days.Put(n, Day{Day: n})
+}
+
+// Days returns the records of all retained days that have CDRs or transfers, oldest first.
+func (s *State) Days() []Day {
+	out := make([]Day, 0, s.days.Len())
+	for _, n := range s.days.Keys() {
+		out = append(out, *s.days.Get(n))
+	}
+	return out
+}
+
+// Horizon returns the first UTC day whose CDRs and transfers are retained, and the link of the last CDR before that
+// day. Nodes need not fetch older records.
+func (s *State) Horizon() (day int32, before core.Hash) {
+	return s.env.Head.Horizon, s.env.Head.Forgotten
+}
+
+// ForgetDays drops the Day records before b.Before. The current day cannot be dropped, because it is still being
+// written.
+func (s *State) ForgetDays(_ *core.Tx, b *ForgetDays) core.Outcome {
+	if today := core.DayOf(s.env.Now); b.Before > today {
+		return core.Invalidf("before", "day %d is to come, today is %d", b.Before, today)
+	}
+	var n uint64
+	for _, day := range s.days.Keys() {
+		if day >= b.Before {
+			break
+		}
+		if d := s.days.Get(day); d.Last != 0 {
+			s.env.Head.Forgotten = d.Link
+		}
+		s.days.Remove(day)
+		n++
+	}
+	s.env.Head.Horizon = max(s.env.Head.Horizon, b.Before)
+	return core.Outcome{Count: n}
+}
+
+// CountCDR enters a new CDR and its link in the chain of CDRs into today's bookkeeping.
+func (s *State) CountCDR(_ *core.Tx, seq uint64, link core.Hash) {
+	d := s.today()
+	d.First, d.Last, d.Link = cmp.Or(d.First, seq), seq, link
+}
+
+// ForgetDays drops the [Day] records of days whose CDRs and transfers have been deleted. It is proposed only when no
+// node is missing any of them.
+type ForgetDays struct {
+	Before int32 // number of the first UTC day that is kept
+}
+
+// Fields implements [core.Encodable].
+func (b *ForgetDays) Fields(c *wire.Codec) {
+	core.WireInt32(c, &b.Before)
+	c.Extra().End()
+}
+
+// Kind returns [core.KindForgetDays].
+func (*ForgetDays) Kind() core.Kind { return core.KindForgetDays }
+
+// FirstCDRSince returns the sequence number of the first retained CDR that was written on or after the given UTC day.
+// If there is none, it returns the sequence number that the next CDR will get.
+func (s *State) FirstCDRSince(day int32) uint64 {
+	for _, d := range s.Days() {
+		if d.Day >= day && d.First != 0 {
+			return d.First
+		}
+	}
+	return s.env.Head.CDRs + 1
+}

@@ -1,0 +1,138 @@
+// Package ledger owns all money: accounts, reseller hierarchies, payments, arrears, packages and subscriptions. Every
+// change of a balance is a [Transfer] between two ledger accounts, so each currency always sums to zero.
+//
+// It does not know what a call is. Package calls reserves money with [State.Reserve] and books charges with
+// [State.Post], and the ledger reaches higher packages only through the interfaces given to [State.Connect].
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
+	"tandem/fsm/table"
+)
+
+const maxAccounts = 2_000_000
+
+// State holds the accounts and all other books.
+type State struct {
+	env   *core.Env
+	rates *rates.State
+
+	accounts      table.Table[string, Account]
+	houses        table.Table[houseKey, billing.Balance]
+	payments      table.Table[uint64, Payment]
+	packages      table.Table[string, Package]
+	purchases     table.Table[PurchaseKey, Purchase]
+	subscriptions table.Table[string, Subscription]
+	days          table.Table[int32, Day]
+	transfers     []Transfer // booked by the current entry
+	calls         Calls
+	directory     Directory
+	fraud         Fraud
+
+	ix indexes
+}
+
+// indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
+// the records were written.
+type indexes struct {
+	purchases     map[string][]uint64 // by account, in order of use
+	lapses        core.Schedule[PurchaseKey]
+	payments      paymentIndex
+	sums          sums
+	subscriptions map[string][]string         // by account, in order of use
+	bookings      core.Schedule[core.Subject] // upcoming bookings of subscriptions and phones
+}
+
+func WireBalance(c *wire.Codec, b *billing.Balance) {
+	wire.Int(c, &b.Funds)
+	wire.Int(c, &b.Credit)
+	wire.Int(c, &b.Reserved)
+	c.Bool(&b.Overdraft)
+}
+
+// New returns an empty state and adds its tables to env.
+func New(env *core.Env, rates *rates.State) *State {
+	s := &State{env: env, rates: rates}
+	s.accounts = core.AddStore(env, core.RecordAccount, AccountEntity, core.StoreRules[Account]{
+		Limit: maxAccounts, ValidID: core.ValidName, Admit: s.admitAccount, Release: s.releaseAccount,
+	})
+	s.houses = table.Add(&env.Tables, table.Shape[houseKey, billing.Balance]{
+		Kind: core.RecordHouse, Key: (*houseKey).Fields,
+		Value: func(b *billing.Balance, c *wire.Codec) { WireBalance(c, b) },
+		Order: func(a, b houseKey) int {
+			return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Currency, b.Currency))
+		},
+	})
+	s.payments = table.Add(&env.Tables, table.Shape[uint64, Payment]{
+		Kind: core.RecordPayment, Value: (*Payment).Fields, Order: cmp.Compare[uint64],
+		Key: core.WireSerial,
+	})
+	s.packages = core.AddStore(env, core.RecordPackage, PackageEntity, core.StoreRules[Package]{
+		Limit: maxPackages, ValidID: core.ValidName, Admit: s.admitPackage,
+	})
+	s.purchases = table.Add(&env.Tables, table.Shape[PurchaseKey, Purchase]{
+		Kind: core.RecordPurchase, Key: (*PurchaseKey).Fields, Value: (*Purchase).Fields, Order: PurchaseKey.compare,
+	})
+	s.subscriptions = core.AddStore(env, core.RecordSubscription, SubscriptionEntity, core.StoreRules[Subscription]{
+		Limit: maxSubscriptions, ValidID: core.ValidName, Admit: s.admitSubscription, Release: s.releaseSubscription,
+	})
+	s.days = table.Add(&env.Tables, table.Shape[int32, Day]{
+		Kind: core.RecordDay, Value: (*Day).Fields, Order: cmp.Compare[int32],
+		Key: func(n *int32, c *wire.Codec) { core.WireInt32(c, n) },
+	})
+	return s
+}
+
+// Connect gives the state access to the higher domains. It must be called before any other method.
+func (s *State) Connect(calls Calls, directory Directory, fraud Fraud) {
+	s.calls, s.directory, s.fraud = calls, directory, fraud
+}
+
+// Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
+func (s *State) Reindex() {
+	s.ix = indexes{
+		purchases: map[string][]uint64{}, lapses: core.NewSchedule(PurchaseKey.compare),
+		payments: paymentIndex{references: map[paymentReference]uint64{}}, sums: s.sumUp(),
+		subscriptions: map[string][]string{}, bookings: core.NewSchedule(core.Subject.Compare),
+	}
+	s.purchases.Each(func(_ PurchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
+	s.payments.Each(s.ix.payments.add)
+	s.subscriptions.Each(func(_ string, u *Subscription) {
+		s.indexSubscription(u)
+		s.BookAt(u.Due, u.Subject())
+	})
+}
+
+// Verify checks the loaded records for faults that would make Reindex or a command panic.
+func (s *State) Verify() error {
+	for _, k := range s.purchases.Keys() {
+		if p := s.purchases.Get(k); p.Account != k.Account || p.ID != k.ID || s.accounts.Get(k.Account) == nil {
+			return fmt.Errorf("purchase %d of account %s is invalid", k.ID, k.Account)
+		}
+	}
+	return nil
+}
+
+// Expire does a bounded part of the work that has become due with the passing of log time.
+func (s *State) Expire(tx *core.Tx) {
+	s.ix.lapses.Expire(s.env.Now, func(due core.Due[PurchaseKey]) bool { return s.lapsePurchase(due) })
+	s.ix.bookings.Expire(s.env.Now, func(due core.Due[core.Subject]) bool { return s.bookDue(tx, due) })
+}
+
+// WantsTick reports whether a recurring charge is waiting for its time.
+func (s *State) WantsTick() bool { return s.ix.bookings.Len() > 0 }
+
+// Reader returns a copy that reads the same records through other readers. It lets a query run the code of Apply at
+// another time, and must not be used to change anything.
+func (s *State) Reader(env *core.Env, rates *rates.State) *State {
+	r := *s
+	r.env, r.rates = env, rates
+	return &r
+}

@@ -1,0 +1,365 @@
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+)
+
+// Package is a product: either prepaid talk time that an account buys, or terms that it rents through a [Subscription].
+// Changing or deleting a package does not affect existing purchases.
+type Package struct {
+	ID        string
+	Name      string
+	Currency  string
+	Price     billing.Amount
+	Time      time.Duration // whole seconds
+	Prefixes  []string      // callee prefixes that it covers; empty means all
+	Validity  time.Duration // counted from the purchase; 0 means until used up
+	Priority  int32         // lower values are used first
+	Hours     string        // weekly hours in which it can be used; empty means always
+	Period    RentPeriod
+	Gift      billing.Amount
+	MinSpend  billing.Amount
+	RateTable string
+	Created   core.Time
+}
+
+var (
+	rentPeriod   = schema.Enum[RentPeriod]("once", "day", "month", "year")
+	packageHours = core.LongText.Normalised(core.NormalHours)
+)
+
+// PackageEntity describes the package as an entity.
+var PackageEntity = core.Entity{
+	Kind: core.SubjectPackage, Path: "/packages", Key: "id",
+	Help: "Talk time and terms that accounts buy or rent; a purchase stays as it was bought",
+	New:  func(id string) core.Record { return &Package{ID: id} },
+}
+
+// Subject implements [core.Record].
+func (p *Package) Subject() core.Subject { return core.Subject{Kind: core.SubjectPackage, ID: p.ID} }
+
+// Describe implements [core.Record].
+func (p *Package) Describe(d *schema.Description) {
+	d.Group("product")
+	schema.Add(d, 1, "name", &p.Name, core.ShortText, "Name for people").Common()
+	schema.Add(d, 2, "currency", &p.Currency, core.CurrencyCode, "Currency (ISO 4217) of the accounts that can buy it").Required()
+	schema.Add(d, 3, "price", &p.Price, core.MoneyAmount, "Price of one purchase, or rent of one period").Common().Default("a gift")
+	schema.Add(d, 4, "time", &p.Time, schema.Duration, "Talk time of one purchase or period, in whole seconds").Common().Within(1, int64(maxPackageTime/time.Second))
+	schema.Add(d, 5, "prefixes", &p.Prefixes, core.PrefixList, "Callees that it is for").Common().Default("all")
+	schema.Add(d, 6, "validity", &p.Validity, schema.Duration, "Time from the purchase in which it has to be used").Common().Default("no end")
+	schema.Add(d, 7, "priority", &p.Priority, core.PriorityRank, "Smaller is used first; then what ends first, then what was bought first").Common()
+	schema.Add(d, 8, "hours", &p.Hours, packageHours, "When its talk time may be used, such as mon-fri 18:00-08:00; sat,sun").Default("always")
+	d.Group("subscription")
+	schema.Add(d, 20, "period", &p.Period, rentPeriod, "How often a subscription pays the price and gets time and gift anew").Common()
+	schema.Add(d, 21, "gift", &p.Gift, core.MoneyAmount, "Money for calls in each period; what is not used lapses")
+	schema.Add(d, 22, "min_spend", &p.MinSpend, core.MoneyAmount, "What the calls of a period fall short of it is charged at its end")
+	schema.Add(d, 23, "rate_table", &p.RateTable, core.RateTableRef, "Prices that go before the subscriber's own, where it has one for the number")
+}
+
+// Fields implements [core.Encodable].
+func (p *Package) Fields(c *wire.Codec) {
+	core.WireName(c, &p.ID)
+	schema.Wire(c, p)
+	wire.Int(c, &p.Created)
+	c.Extra().End()
+}
+
+func (s *State) admitPackage(_ *core.Tx, p, old *Package) core.Outcome {
+	t := s.rates.FindRateTable(p.RateTable)
+	switch {
+	case len(p.ID) > maxPackageID:
+		return core.Invalidf("id", "%q: at most %d letters, digits and . _ -", p.ID, maxPackageID)
+	case p.Time%time.Second != 0:
+		return core.Invalidf("time", "%s: want whole seconds", p.Time)
+	case p.Time == 0 && !p.rented():
+		return core.Invalidf("time", "0s: want 1 to %d seconds", maxPackageTime/time.Second)
+	case p.Validity != 0 && p.Period != RentOnce:
+		return core.Invalidf("validity", "a package with a period is valid for that period")
+	case t != nil && t.Currency != p.Currency:
+		return core.Invalidf("rate_table", "%q is in %s, the package in %s", t.ID, t.Currency, p.Currency)
+	case t != nil && t.Agent != "":
+		return core.Invalidf("rate_table", "%q belongs to agent %q", t.ID, t.Agent)
+	case old == nil:
+		p.Created = s.env.Now
+	case old.Currency != p.Currency || old.Period != p.Period:
+		if user := s.env.FirstReferrer(p.Subject(), nil); user != "" {
+			return core.Reject(core.Conflict, fmt.Sprintf("package %q is used by %s: its currency and its period stay", p.ID, user))
+		}
+	}
+	return core.Outcome{}
+}
+
+// rented reports whether the package has terms that require a subscription.
+func (p *Package) rented() bool {
+	return p.Period != RentOnce || p.Gift != 0 || p.MinSpend != 0 || p.RateTable != ""
+}
+
+// validUntil returns the expiry time of a purchase made at the given time, or 0 if it does not expire.
+func (p *Package) validUntil(bought core.Time) core.Time {
+	if p.Validity == 0 {
+		return 0
+	}
+	return bought.Add(p.Validity)
+}
+
+// Purchase holds the remaining talk time of a package that an account bought. The seconds are a ledger balance in the
+// package's own unit. Calls reserve and spend them like money, so no two calls can use the same second.
+type Purchase struct {
+	ID       uint64 // sequence number of the transfer that issued the seconds
+	Account  string
+	Package  string
+	Prefixes []string
+	Priority int32
+	Bought   core.Time
+	Until    core.Time // expiry time; 0 means never
+	Used     core.Time // when a call last used the purchase
+	Balance  billing.Balance
+	Hours    string
+}
+
+// Prepaid is the talk time that a live call has reserved from a purchase, or that an ended call has used.
+type Prepaid struct {
+	Package  string
+	Purchase uint64
+	Time     time.Duration // whole seconds
+}
+
+// PackageUnit returns the ledger unit for the seconds of a package. Transfers and totals use it in place of a currency.
+// An amount of 1.00 is one second.
+func PackageUnit(id string) string { return packageUnit + id }
+
+const packageUnit = "sec:"
+
+// Limits on packages and purchases.
+const (
+	maxPackages      = 10_000
+	maxPurchases     = 2_000_000
+	MaxPurchasesEach = 64 // per account, because a call checks all of them
+	maxPackageTime   = 100_000 * time.Hour
+	maxPackageID     = core.MaxName - len(packageUnit)
+)
+
+// PurchaseKey identifies a purchase.
+type PurchaseKey struct {
+	Account string
+	ID      uint64
+}
+
+func (k PurchaseKey) compare(o PurchaseKey) int {
+	return cmp.Or(strings.Compare(k.Account, o.Account), cmp.Compare(k.ID, o.ID))
+}
+
+// Fields implements [core.Encodable].
+func (k *PurchaseKey) Fields(c *wire.Codec) {
+	core.WireName(c, &k.Account)
+	c.Uint(&k.ID)
+}
+
+func WirePrefixes(c *wire.Codec, v *[]string) { wire.Slice(c, v, core.MaxPrefixes, core.WireDigits) }
+
+// Fields implements [core.Encodable].
+func (p *Purchase) Fields(c *wire.Codec) {
+	c.Uint(&p.ID)
+	core.WireName(c, &p.Account)
+	core.WireName(c, &p.Package)
+	WirePrefixes(c, &p.Prefixes)
+	core.WireInt32(c, &p.Priority)
+	wire.Int(c, &p.Bought)
+	wire.Int(c, &p.Until)
+	wire.Int(c, &p.Used)
+	WireBalance(c, &p.Balance)
+	x := c.Extra()
+	wire.Add(&x, 1, &p.Hours, core.WireMemo)
+	x.End()
+}
+
+// Fields implements [core.Encodable].
+func (p *Prepaid) Fields(c *wire.Codec) {
+	core.WireName(c, &p.Package)
+	c.Uint(&p.Purchase)
+	wire.Int(c, &p.Time)
+	c.Extra().End()
+}
+
+// Package returns the package with the given ID and reports whether it exists.
+func (s *State) Package(id string) (Package, bool) { return table.Copy(s.packages, id) }
+
+// Purchases returns the purchases of an account in the order in which calls use them. Purchases that are used up or
+// expired remain in the list for a while.
+func (s *State) Purchases(account string) []Purchase {
+	var out []Purchase
+	for _, id := range s.ix.purchases[account] {
+		out = append(out, *s.purchases.Get(PurchaseKey{account, id}))
+	}
+	return out
+}
+
+// BuyPackage atomically charges the price of a package and issues its seconds. Result.Count is the ID of the purchase.
+func (s *State) BuyPackage(tx *core.Tx, b *BuyPackage) core.Outcome {
+	a, p := s.accounts.Edit(b.Account), s.packages.Get(b.Package)
+	switch {
+	case a == nil:
+		return core.Reject(core.NotFound, fmt.Sprintf("account %q is not there", b.Account))
+	case p == nil:
+		return core.Reject(core.NotFound, fmt.Sprintf("package %q is not there", b.Package))
+	case a.Type != Client:
+		return core.Reject(core.Conflict, fmt.Sprintf("account %q is a vendor's", a.ID))
+	case a.Currency != p.Currency:
+		return core.Reject(core.Conflict, fmt.Sprintf("package %q costs %s, account %q has %s", p.ID, p.Currency, a.ID, a.Currency))
+	case p.rented():
+		return core.Reject(core.Conflict, fmt.Sprintf("package %q has a period, a gift, a minimum or prices: it takes a subscription", p.ID))
+	}
+	if gross := a.chargeTax().Gross(p.Price); gross > p.Price && !a.Covers(gross) {
+		return core.Reject(core.Conflict, fmt.Sprintf("account %q cannot pay %s, the price with tax", a.ID, gross))
+	}
+	if r := s.roomFor(a, p); r.Code != core.OK {
+		return r
+	}
+	price := Transfer{Kind: TransferPackage, Amount: p.Price, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
+	if _, err := s.Post(tx, price, a.Book(), s.BookOf(tx, s.SellerOf(a), HouseRevenue, a.Currency)); err != nil {
+		return core.Reject(core.Conflict, err.Error())
+	}
+	s.billTax(tx, a, price)
+	id := s.issue(p, Purchase{Account: a.ID, Priority: p.Priority, Until: p.validUntil(s.env.Now)}, b.Memo, b.Actor)
+	s.calls.Funded(tx, a.ID)
+	return core.Outcome{Count: id}
+}
+
+// roomFor returns Full if the state cannot hold another purchase of package p by account a.
+func (s *State) roomFor(a *Account, p *Package) core.Outcome {
+	s.dropUsed(a.ID)
+	if s.purchases.Len() >= maxPurchases || len(s.ix.purchases[a.ID]) >= MaxPurchasesEach {
+		return core.Reject(core.Full, fmt.Sprintf("account %q has %d packages", a.ID, len(s.ix.purchases[a.ID])))
+	}
+	if s.soldOut(p) {
+		return core.Reject(core.Full, fmt.Sprintf("package %q: accounts have as much of it as can be counted", p.ID))
+	}
+	return core.Outcome{}
+}
+
+// issue fills in and stores a purchase, credits it with the seconds of package p, and returns its ID.
+func (s *State) issue(p *Package, bought Purchase, memo, actor string) uint64 {
+	bought.Package, bought.Prefixes, bought.Hours, bought.Bought, bought.Used = p.ID, p.Prefixes, p.Hours, s.env.Now, s.env.Now
+	t := bought.seconds(TransferPackage, billing.AmountOf(p.Time))
+	t.Debit, t.Credit, t.Memo, t.Actor = houseIssued, t.Debit, memo, actor
+	var err error
+	if bought.ID, err = s.transfer(t, s.house(houseIssued, t.Currency), &bought.Balance); err != nil {
+		panic("fsm: an empty balance cannot take a package: " + err.Error())
+	}
+	s.ix.addPurchase(s.purchases.Put(PurchaseKey{bought.Account, bought.ID}, bought), s.purchases)
+	return bought.ID
+}
+
+// soldOut reports whether issuing package p once more would overflow the house's balance of issued seconds.
+func (s *State) soldOut(p *Package) bool {
+	owed := s.houses.Get(houseKey{houseIssued, PackageUnit(p.ID)})
+	if owed == nil {
+		return false
+	}
+	_, err := owed.Post(-billing.AmountOf(p.Time))
+	return err != nil
+}
+
+// seconds returns a transfer of seconds from the purchase to a house account. The caller must set the house account.
+func (p *Purchase) seconds(kind TransferKind, a billing.Amount) Transfer {
+	return Transfer{Kind: kind, Debit: "client:" + p.Account, Amount: a, Currency: PackageUnit(p.Package)}
+}
+
+// over reports whether the purchase has expired, so that calls can no longer reserve time from it.
+func (p *Purchase) over(now core.Time) bool { return p.Until != 0 && now >= p.Until }
+
+// lapse returns the unreserved seconds of an expired purchase to the house, and deletes the purchase if nothing is
+// left. It is called again when a call that had reserved seconds ends. It reports whether anything changed.
+func (s *State) lapse(p *Purchase) bool {
+	if !p.over(s.env.Now) {
+		return false
+	}
+	left := p.Balance.Available()
+	back := p.seconds(TransferLapse, left)
+	back.Credit = houseIssued
+	if _, err := s.transfer(back, &p.Balance, s.house(houseIssued, back.Currency)); err != nil {
+		panic("fsm: what is available can be moved: " + err.Error())
+	}
+	if p.empty() {
+		s.dropPurchase(PurchaseKey{p.Account, p.ID})
+	}
+	return left > 0 || p.empty()
+}
+
+func (p *Purchase) empty() bool { return p.Balance.Funds == 0 && p.Balance.Reserved == 0 }
+
+// lapsePurchase handles the scheduled expiry of a purchase and reports whether anything changed.
+func (s *State) lapsePurchase(due core.Due[PurchaseKey]) bool {
+	p := s.purchases.Edit(due.Key)
+	return p != nil && s.lapse(p)
+}
+
+// dropUsed deletes the used-up purchases of an account once a late report about a call can no longer refund seconds to
+// them.
+func (s *State) dropUsed(account string) {
+	for _, id := range slices.Clone(s.ix.purchases[account]) {
+		k := PurchaseKey{account, id}
+		if p := s.purchases.Get(k); p.empty() && s.env.Now.Sub(p.Used) > core.TombstoneLifetime {
+			s.dropPurchase(k)
+		}
+	}
+}
+
+func (s *State) dropPurchase(k PurchaseKey) {
+	s.ix.removePurchase(k)
+	s.purchases.Remove(k)
+}
+
+// dropPurchases ends all purchases of an account that is being deleted. The account must have no live calls.
+func (s *State) dropPurchases(account string) {
+	for _, id := range slices.Clone(s.ix.purchases[account]) {
+		s.endPurchase(s.purchases.Edit(PurchaseKey{account, id}))
+	}
+}
+
+// endPurchase expires a purchase immediately, unless it has already expired.
+func (s *State) endPurchase(p *Purchase) {
+	p.Until = min(p.end(), s.env.Now)
+	s.lapse(p)
+}
+
+// addPurchase adds a purchase to the account's index, which is sorted in order of use: by priority, then earliest
+// expiry, then oldest first.
+func (x *indexes) addPurchase(p *Purchase, all table.Table[PurchaseKey, Purchase]) {
+	of := func(id uint64) *Purchase { return all.Get(PurchaseKey{p.Account, id}) }
+	ids := append(slices.Clip(x.purchases[p.Account]), p.ID)
+	slices.SortFunc(ids, func(a, b uint64) int { return of(a).before(of(b)) })
+	x.purchases[p.Account] = ids
+	if p.Until != 0 {
+		x.lapses.Add(p.Until, PurchaseKey{p.Account, p.ID})
+	}
+}
+
+func (x *indexes) removePurchase(k PurchaseKey) {
+	ids := slices.DeleteFunc(slices.Clone(x.purchases[k.Account]), func(id uint64) bool { return id == k.ID })
+	if x.purchases[k.Account] = ids; len(ids) == 0 {
+		delete(x.purchases, k.Account)
+	}
+}
+
+func (p *Purchase) before(o *Purchase) int {
+	return cmp.Or(cmp.Compare(p.Priority, o.Priority), cmp.Compare(p.end(), o.end()), cmp.Compare(p.ID, o.ID))
+}
+
+// end returns Until as a sort key. A purchase that never expires sorts after all others.
+func (p *Purchase) end() core.Time {
+	if p.Until == 0 {
+		return core.LatestTime + 1
+	}
+	return p.Until
+}

@@ -1,0 +1,215 @@
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+// MaxPayments is the number of payments that the state keeps. Older payments remain only in the ledger. They cannot be
+// reversed by number, and their references can be reused.
+const MaxPayments = 200_000
+
+// PaymentType says why money moved between an account and the house's cash.
+type PaymentType uint8
+
+// The types of payments.
+const (
+	PaymentRecharge   PaymentType = 1 + iota // money paid in
+	PaymentDebit                             // money paid to a carrier or refunded to a customer
+	PaymentOpening                           // opening balance of an account
+	PaymentAdjustment                        // a correction
+	PaymentZeroing                           // the amount that brings the balance to zero
+	PaymentReversal                          // the counter-entry of another payment
+)
+
+func (t PaymentType) String() string {
+	return core.EnumName([]string{"", "recharge", "debit", "opening", "adjustment", "zeroing", "reversal"}, int(t))
+}
+
+// Payment is the record of a [TopUp]. It is kept even after the ledger entries of its day are deleted.
+type Payment struct {
+	Number    uint64 // consecutive, starting at 1
+	At        core.Time
+	Account   string
+	Type      PaymentType
+	Amount    billing.Amount // added to the balance
+	Currency  string
+	Method    string
+	Reference string // optional; unique among the account's payments
+	Memo      string
+	Actor     string
+	Undoes    uint64
+	UndoneBy  uint64
+}
+
+// paymentIndex finds payments by their references.
+type paymentIndex struct {
+	newest     uint64
+	references map[paymentReference]uint64
+}
+
+type paymentReference struct{ account, reference string }
+
+func (x *paymentIndex) add(number uint64, p *Payment) {
+	x.newest = max(x.newest, number)
+	if k := (paymentReference{p.Account, p.Reference}); p.Reference != "" {
+		x.references[k] = max(x.references[k], number)
+	}
+}
+
+// Payment returns a payment by its number.
+func (s *State) Payment(number uint64) (Payment, bool) { return table.Copy(s.payments, number) }
+
+// NewestPayment returns the number of the most recent payment.
+func (s *State) NewestPayment() uint64 { return s.ix.payments.newest }
+
+// PaymentWith returns the number of the account's payment with the given reference, or 0 if there is none.
+func (s *State) PaymentWith(account, reference string) uint64 {
+	p := s.payments.Get(s.ix.payments.references[paymentReference{account, reference}])
+	if a := s.accounts.Get(account); p == nil || a == nil || !p.belongsTo(a) {
+		return 0
+	}
+	return p.Number
+}
+
+// belongsTo reports whether the payment belongs to account a. It returns false for payments of a deleted account that
+// had the same ID.
+func (p *Payment) belongsTo(a *Account) bool {
+	return p.Account == a.ID && p.At >= a.Created && p.Currency == a.Currency
+}
+
+// TopUp moves money between the house's cash and an account. Result.Count is the number of
+// the payment.
+func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
+	a := s.accounts.Edit(b.Account)
+	if a == nil {
+		return core.Reject(core.NotFound, fmt.Sprintf("account %q is not there", b.Account))
+	}
+	p, r := s.paymentOf(b, a)
+	if r.Code != core.OK {
+		return r
+	}
+	if _, err := a.Balance.Post(p.Amount); err != nil { // checked first, because bookOf may create a ledger account
+		return core.Reject(core.Invalid, a.ledger()+": "+err.Error())
+	}
+	t := Transfer{Kind: TransferPayment, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
+	if p.Type >= PaymentAdjustment {
+		t.Kind = TransferAdjustment
+	}
+	t.Amount = p.Amount
+	if _, err := s.Post(tx, t, s.BookOf(tx, s.SellerOf(a), houseCash, a.Currency), a.Book()); err != nil {
+		return core.Reject(core.Invalid, err.Error())
+	}
+	if p.Amount > 0 {
+		s.Replenished(tx, b.Account)
+	}
+	s.keepPayment(&p)
+	return core.Outcome{Count: p.Number}
+}
+
+// paymentOf validates a TopUp command and returns the payment that it would make.
+func (s *State) paymentOf(b *TopUp, a *Account) (Payment, core.Outcome) {
+	p := Payment{
+		Number: s.NewestPayment() + 1, At: s.env.Now, Account: a.ID, Type: b.Type, Amount: b.Amount, Currency: a.Currency,
+		Method: b.Method, Reference: b.Reference, Memo: b.Memo, Actor: b.Actor,
+	}
+	switch {
+	case b.Type == PaymentReversal:
+		was := s.payments.Get(b.Undoes)
+		switch {
+		case was == nil || !was.belongsTo(a):
+			return p, core.Reject(core.NotFound, fmt.Sprintf("account %q has no payment %d", a.ID, b.Undoes))
+		case was.UndoneBy != 0:
+			return p, core.Reject(core.Conflict, fmt.Sprintf("payment %d was undone already, by payment %d", was.Number, was.UndoneBy))
+		}
+		p.Amount, p.Undoes, p.Method = -was.Amount, was.Number, was.Method
+	case b.Type == PaymentZeroing:
+		p.Amount = -a.Balance.Funds
+	case b.Adjust:
+		p.Type = PaymentAdjustment
+	case b.Amount < 0:
+		p.Type = cmp.Or(b.Type, PaymentDebit)
+	default:
+		p.Type = cmp.Or(b.Type, PaymentRecharge)
+	}
+	if n := s.PaymentWith(a.ID, b.Reference); n != 0 {
+		return p, core.Reject(core.Conflict, fmt.Sprintf("account %q has payment %d with the reference %q already", a.ID, n, b.Reference))
+	}
+	if p.Amount == 0 {
+		return p, core.Reject(core.Invalid, "amount 0.00: nothing to move")
+	}
+	return p, core.Outcome{}
+}
+
+// keepPayment stores a payment and deletes the oldest payment if there are more than MaxPayments.
+func (s *State) keepPayment(p *Payment) {
+	s.payments.Put(p.Number, *p)
+	s.ix.payments.add(p.Number, p)
+	if p.Undoes != 0 {
+		s.payments.Edit(p.Undoes).UndoneBy = p.Number
+	}
+	if p.Number <= MaxPayments {
+		return
+	}
+	old := s.payments.Get(p.Number - MaxPayments)
+	if k := (paymentReference{old.Account, old.Reference}); s.ix.payments.references[k] == old.Number {
+		delete(s.ix.payments.references, k)
+	}
+	s.payments.Remove(old.Number)
+}
+
+func paymentType(c *wire.Codec, t *PaymentType) { wire.Enum(c, t, PaymentReversal) }
+
+// Fields implements [core.Encodable].
+func (p *Payment) Fields(c *wire.Codec) {
+	c.Uint(&p.Number)
+	wire.Int(c, &p.At)
+	core.WireName(c, &p.Account)
+	paymentType(c, &p.Type)
+	wire.Int(c, &p.Amount)
+	core.WireName(c, &p.Currency)
+	core.WireName(c, &p.Method)
+	core.WireName(c, &p.Reference)
+	core.WireMemo(c, &p.Memo)
+	core.WireName(c, &p.Actor)
+	c.Uint(&p.Undoes)
+	c.Uint(&p.UndoneBy)
+	c.Extra().End()
+}
+
+// TopUp moves money between house:cash and an account. A negative amount is deducted from the account.
+type TopUp struct {
+	Account string
+	Amount  billing.Amount
+	Adjust  bool // record the transfer as an adjustment instead of a payment
+	Memo    string
+	Actor   string // token name, for the ledger
+
+	Type      PaymentType // 0: derived from Adjust and the sign; zeroing and reversal ignore Amount
+	Method    string
+	Reference string // a second payment with the same reference is rejected
+	Undoes    uint64 // for a reversal: the payment to reverse
+}
+
+// Kind returns [core.KindTopUp].
+func (*TopUp) Kind() core.Kind { return core.KindTopUp }
+
+// Fields implements [core.Encodable].
+func (b *TopUp) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Account)
+	wire.Int(c, &b.Amount)
+	c.Bool(&b.Adjust)
+	core.WireMemo(c, &b.Memo)
+	core.WireName(c, &b.Actor)
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Type, paymentType)
+	wire.Add(&x, 2, &b.Method, core.WireName)
+	wire.Add(&x, 3, &b.Reference, core.WireName)
+	wire.Add(&x, 4, &b.Undoes, (*wire.Codec).Uint)
+	x.End()
+}

@@ -1,0 +1,165 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/number"
+)
+
+// usable yields the account's purchases that can pay for a call to callee at the given time, in order of use.
+func (s *State) usable(account, callee string, at core.Time) func(yield func(*Purchase) bool) {
+	return func(yield func(*Purchase) bool) {
+		for _, id := range s.ix.purchases[account] {
+			p := s.purchases.Get(PurchaseKey{account, id})
+			if p.over(s.env.Now) || !number.Permitted(p.Prefixes, nil, callee) || p.Hours != "" && !s.rates.Within("", p.Hours, at) {
+				continue
+			}
+			if !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// addPrepaid adds the time of p to the entry for the same purchase, or appends p if there is no such entry.
+func addPrepaid(parts []Prepaid, p Prepaid) []Prepaid {
+	for i := range parts {
+		if parts[i].Purchase == p.Purchase {
+			parts[i].Time += p.Time
+			return parts
+		}
+	}
+	return append(parts, p)
+}
+
+// reservePurchase adds d to the reserved time of a purchase. A negative d releases time.
+func (s *State) reservePurchase(p *Purchase, d time.Duration) {
+	var err error
+	a := billing.AmountOf(d)
+	if d > 0 {
+		p.Balance, err = p.Balance.Reserve(a)
+	} else {
+		p.Balance, err = p.Balance.Release(-a)
+	}
+	if err != nil {
+		panic("fsm: prepaid seconds: " + err.Error())
+	}
+	s.ix.sums.of(PackageUnit(p.Package)).Reserved += a
+}
+
+// giveBack refunds seconds to their purchase, or to the house if the purchase has expired and been deleted.
+func (s *State) giveBack(tx *core.Tx, by CallRef, part Prepaid, d time.Duration) error {
+	back := Transfer{
+		Kind: TransferAmendment, Debit: houseUsed, Credit: houseIssued, Amount: billing.AmountOf(d),
+		Currency: PackageUnit(part.Package), Call: by.Call, CDR: by.CDR,
+	}
+	to := s.house(houseIssued, back.Currency)
+	p := s.purchases.Edit(PurchaseKey{by.Account, part.Purchase})
+	if p != nil {
+		back.Credit, to = "client:"+p.Account, &p.Balance
+	}
+	_, err := s.transfer(back, s.house(houseUsed, back.Currency), to)
+	if p != nil {
+		s.lapse(p)
+		s.calls.Funded(tx, p.Account)
+	}
+	return err
+}
+
+// AvailableSeconds returns the package time that an account can still reserve for a call to a number.
+func (s *State) AvailableSeconds(account, callee string, at core.Time) (seconds billing.Amount) {
+	for p := range s.usable(account, callee, at) {
+		seconds += p.Balance.Available()
+	}
+	return min(seconds, billing.AmountOf(maxPackageTime))
+}
+
+// ReserveSeconds reserves more package time for a call and returns all that the call has then reserved. The caller must
+// have checked with [State.AvailableSeconds] that the time is available.
+func (s *State) ReserveSeconds(_ *core.Tx, account, callee string, at core.Time, reserved []Prepaid, wanted time.Duration) []Prepaid {
+	reserved = slices.Clone(reserved)
+	for p := range s.usable(account, callee, at) {
+		part := min(wanted, billing.SecondsOf(p.Balance.Available()))
+		if part <= 0 {
+			continue
+		}
+		s.reservePurchase(s.purchases.Edit(PurchaseKey{p.Account, p.ID}), part)
+		reserved = addPrepaid(reserved, Prepaid{Package: p.Package, Purchase: p.ID, Time: part})
+		if wanted -= part; wanted == 0 {
+			break
+		}
+	}
+	if wanted > 0 {
+		panic("fsm: a quota has more prepaid seconds than there are")
+	}
+	return reserved
+}
+
+// UseSeconds releases the package time that a call has reserved, charges the talked time against it, and returns what
+// was charged to each package.
+func (s *State) UseSeconds(_ *core.Tx, by CallRef, reserved []Prepaid, talked time.Duration) (charged []Prepaid) {
+	for _, part := range reserved {
+		p := s.purchases.Edit(PurchaseKey{by.Account, part.Purchase})
+		s.reservePurchase(p, -part.Time)
+		if take := min(part.Time, talked); take > 0 {
+			talked -= take
+			used := p.seconds(TransferUse, billing.AmountOf(take))
+			used.Credit, used.Call, used.CDR = houseUsed, by.Call, by.CDR
+			if _, err := s.transfer(used, &p.Balance, s.house(houseUsed, used.Currency)); err != nil {
+				panic("fsm: what was reserved can be taken: " + err.Error())
+			}
+			p.Used = s.env.Now
+			charged = append(charged, Prepaid{Package: part.Package, Purchase: part.Purchase, Time: take})
+		}
+		s.lapse(p)
+	}
+	return charged
+}
+
+// CallRef names the call and the CDR that a transfer of package time belongs to.
+type CallRef struct {
+	Account string
+	Call    core.CallID
+	CDR     uint64
+}
+
+// RefundSeconds reduces the package time that a call was charged to the talked time, and returns what stays charged.
+// The error reports time that could not be moved back because a sum would overflow.
+func (s *State) RefundSeconds(tx *core.Tx, by CallRef, charged []Prepaid, talked time.Duration) (kept []Prepaid, err error) {
+	kept = make([]Prepaid, 0, len(charged))
+	for _, part := range charged {
+		take := min(part.Time, talked)
+		talked -= take
+		if take > 0 {
+			kept = append(kept, Prepaid{Package: part.Package, Purchase: part.Purchase, Time: take})
+		}
+		err = cmp.Or(err, s.giveBack(tx, by, part, part.Time-take))
+	}
+	return kept, err
+}
+
+// BuyPackage charges a package's price to an account and credits the package's seconds to it. Result.Count is the ID of
+// the purchase.
+type BuyPackage struct {
+	Account string
+	Package string
+	Memo    string
+	Actor   string
+}
+
+// Kind returns [core.KindBuyPackage].
+func (*BuyPackage) Kind() core.Kind { return core.KindBuyPackage }
+
+// Fields implements [core.Encodable].
+func (b *BuyPackage) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Account)
+	core.WireName(c, &b.Package)
+	core.WireMemo(c, &b.Memo)
+	core.WireName(c, &b.Actor)
+	c.Extra().End()
+}

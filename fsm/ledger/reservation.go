@@ -1,0 +1,80 @@
+package ledger
+
+import (
+	"tandem/billing"
+	"tandem/fsm/core"
+)
+
+// Spendable returns how much money the account's calls may still reserve today, and whether there is a limit at all.
+func (s *State) Spendable(a *Account) (billing.Amount, bool) {
+	free, limited := a.Balance.Available().Plus(-a.Arrears), !a.Balance.Overdraft
+	if a.MaxSpend > 0 {
+		// Reservations count toward the daily spending limit, so that concurrent calls cannot exceed it together.
+		left, ok := a.MaxSpend.Sub(s.SpentToday(a))
+		if !ok {
+			left = 0
+		}
+		if left, ok = left.Sub(a.Balance.Reserved); !ok {
+			left = 0
+		}
+		if !limited || left < free {
+			free = left
+		}
+		limited = true
+	}
+	return max(free, 0), limited
+}
+
+// SpentToday returns what an account has been charged since midnight.
+func (s *State) SpentToday(a *Account) billing.Amount {
+	if a.SpentDay != s.env.Today() {
+		return 0
+	}
+	return a.Spent
+}
+
+// Spend counts a fee toward the account's daily spending limit.
+func (s *State) Spend(_ *core.Tx, a *Account, fee billing.Amount) {
+	if day := s.env.Today(); a.SpentDay != day {
+		a.Spent, a.SpentDay = 0, day
+	}
+	if sum, ok := a.Spent.Add(fee); ok {
+		a.Spent = sum
+	}
+}
+
+// ChangeReservation replaces one of an account's reservations by a larger one, and reports whether it can afford that.
+func (s *State) ChangeReservation(_ *core.Tx, account string, from, to billing.Amount) bool {
+	a := s.accounts.Edit(account)
+	reserved, err := a.Balance.Extend(from, to)
+	if err == nil {
+		a.Balance = reserved
+		s.ix.sums.of(a.Currency).Reserved += to - from
+	}
+	return err == nil
+}
+
+// Creditworthy reports whether a carrier's account may be used: it is not locked, expired or over its credit limit.
+func (s *State) Creditworthy(a *Account) bool {
+	return !a.Locked && (a.Expiry == 0 || s.env.Now < a.Expiry) && (a.Balance.Overdraft || a.Balance.Available() >= 0)
+}
+
+// Reserve reserves money that is known to be available. It panics if the money is not available.
+func (s *State) Reserve(_ *core.Tx, a *Account, amount billing.Amount) {
+	after, err := a.Balance.Reserve(amount)
+	if err != nil {
+		panic("fsm: a quota is above what is available: " + err.Error())
+	}
+	a.Balance = after
+	s.ix.sums.of(a.Currency).Reserved += amount
+}
+
+// Release frees an amount that an account has reserved. It panics if the account has not reserved that much.
+func (s *State) Release(_ *core.Tx, a *Account, reserved billing.Amount) {
+	after, err := a.Balance.Release(reserved)
+	if err != nil {
+		panic("fsm: reserved " + a.Balance.Reserved.String() + ", released " + reserved.String() + ": " + err.Error())
+	}
+	a.Balance = after
+	s.ix.sums.of(a.Currency).Reserved -= reserved
+}

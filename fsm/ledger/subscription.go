@@ -1,0 +1,208 @@
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
+	"tandem/fsm/schema"
+)
+
+// Subscription is an account's recurring purchase of a package. Each period is booked when log time reaches its start,
+// on the terms that the package has at that time.
+type Subscription struct {
+	ID       string
+	Account  string
+	Package  string
+	Start    core.Time // 0 means when the subscription is created
+	Until    core.Time // expiry time; 0 means never
+	Priority int32
+	Discount billing.Percent
+	Unpaid   UnpaidPolicy
+
+	// The state machine maintains the following fields. A fsm.Put does not change them.
+	Status  SubscriptionStatus
+	Anchor  int32     // local day from which periods are counted
+	Due     core.Time // time of the next booking; 0 if there is none
+	Current Usage     // usage in the current period, while active
+}
+
+// Usage holds the totals for one period of a subscription or one month of a phone. A call counts towards the period in
+// which it is charged.
+type Usage struct {
+	Began    core.Time
+	Minimum  billing.Amount
+	Spent    billing.Amount // fees, before tax
+	Gift     billing.Amount
+	Drawn    billing.Amount // fees and tax not paid by an earlier gift; may exceed Gift
+	Purchase uint64         // ID of the purchase that holds the period's talk time
+}
+
+// GiftLeft returns the gift money that calls have not used.
+func (u *Usage) GiftLeft() billing.Amount { return max(u.Gift-u.Drawn, 0) }
+
+// UnpaidPolicy says what happens when an account cannot pay a subscription's rent.
+type UnpaidPolicy uint8
+
+// The policies for unpaid rent.
+const (
+	UnpaidWait   UnpaidPolicy = iota // start a full period as soon as there is money
+	UnpaidSkip                       // skip this period and try the next
+	UnpaidCancel                     // the subscription ends
+)
+
+// SubscriptionStatus is the lifecycle state of a subscription.
+type SubscriptionStatus uint8
+
+// The subscription statuses.
+const (
+	SubscriptionPending SubscriptionStatus = iota // before its start
+	SubscriptionActive
+	SubscriptionWaiting
+	SubscriptionSkipped
+	SubscriptionEnded
+)
+
+// String returns the name of the status, such as "active".
+func (t SubscriptionStatus) String() string {
+	return core.EnumName([]string{"pending", "active", "waiting", "skipped", "ended"}, int(t))
+}
+
+// Limits on subscriptions.
+const (
+	maxSubscriptions     = 2_000_000
+	maxSubscriptionsEach = 16 // per account, because a call checks all of them
+)
+
+var (
+	packageRef   = schema.Ref("package")
+	unpaidPolicy = schema.Enum[UnpaidPolicy]("wait", "skip", "cancel")
+)
+
+// SubscriptionEntity describes the subscription as an entity.
+var SubscriptionEntity = core.Entity{
+	Kind: core.SubjectSubscription, Path: "/subscriptions", Key: "id",
+	Help: "A package that an account rents, period after period",
+	New:  func(id string) core.Record { return &Subscription{ID: id} },
+}
+
+// Subject implements [core.Record].
+func (u *Subscription) Subject() core.Subject {
+	return core.Subject{Kind: core.SubjectSubscription, ID: u.ID}
+}
+
+// Describe implements [core.Record].
+func (u *Subscription) Describe(d *schema.Description) {
+	d.Group("product")
+	schema.Add(d, 1, "account", &u.Account, core.AccountRef, "The client that pays the rent").Required()
+	schema.Add(d, 2, "package", &u.Package, packageRef, "What it rents").Required()
+	schema.Add(d, 3, "start", &u.Start, core.PointInTime, "The first period begins then, but never in the past").Default("at once")
+	schema.Add(d, 4, "until", &u.Until, core.PointInTime, "No period begins from then on; one that is paid for runs to its end").Common().Default("no end")
+	schema.Add(d, 5, "priority", &u.Priority, core.PriorityRank, "Prices, gift money and talk time of the smaller are used first")
+	d.Group("money")
+	schema.Add(d, 20, "discount", &u.Discount, core.ExactPercent, "Percent off the rent")
+	schema.Add(d, 21, "unpaid", &u.Unpaid, unpaidPolicy, "When the rent cannot be paid: wait for money, skip the period, or cancel")
+}
+
+// Fields implements [core.Encodable].
+func (u *Subscription) Fields(c *wire.Codec) {
+	core.WireName(c, &u.ID)
+	schema.Wire(c, u)
+	wire.Enum(c, &u.Status, SubscriptionEnded)
+	core.WireInt32(c, &u.Anchor)
+	wire.Int(c, &u.Due)
+	u.Current.Fields(c)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (u *Usage) Fields(c *wire.Codec) {
+	wire.Int(c, &u.Began)
+	wire.Int(c, &u.Minimum)
+	wire.Int(c, &u.Spent)
+	wire.Int(c, &u.Gift)
+	wire.Int(c, &u.Drawn)
+	c.Uint(&u.Purchase)
+	c.Extra().End()
+}
+
+func (s *State) admitSubscription(tx *core.Tx, u, old *Subscription) core.Outcome {
+	a, p := s.accounts.Get(u.Account), s.packages.Get(u.Package)
+	switch {
+	case a.Type != Client:
+		return core.Invalidf("account", "%q is no client", a.ID)
+	case a.Currency != p.Currency:
+		return core.Invalidf("package", "%q costs %s, account %q has %s", p.ID, p.Currency, a.ID, a.Currency)
+	case u.Until != 0 && u.Until <= u.Start:
+		return core.Invalidf("until", "is not after the start")
+	case old == nil && len(s.ix.subscriptions[a.ID]) >= maxSubscriptionsEach:
+		return core.Reject(core.Full, fmt.Sprintf("account %q has %d subscriptions: delete those that have ended", a.ID, maxSubscriptionsEach))
+	case old != nil && (old.Account != u.Account || old.Package != u.Package):
+		return core.Reject(core.Conflict, fmt.Sprintf("account and package of subscription %q stay: end it and make another", u.ID))
+	}
+	s.indexSubscription(u)
+	switch {
+	case u.Status == SubscriptionPending && u.Start > s.env.Now:
+		u.Due = s.BookAt(u.Start, u.Subject())
+	case u.Status == SubscriptionPending, u.Status == SubscriptionWaiting:
+		s.openPeriod(tx, u, s.env.Now)
+	}
+	return core.Outcome{}
+}
+
+// releaseSubscription ends the current period immediately. Its rent is not refunded.
+func (s *State) releaseSubscription(tx *core.Tx, u *Subscription) core.Outcome {
+	s.closePeriod(tx, u)
+	ids := slices.DeleteFunc(s.ix.subscriptions[u.Account], func(id string) bool { return id == u.ID })
+	if s.ix.subscriptions[u.Account] = ids; len(ids) == 0 {
+		delete(s.ix.subscriptions, u.Account)
+	}
+	return core.Outcome{}
+}
+
+// indexSubscription inserts a subscription into its account's index, which is sorted by priority and then by ID.
+func (s *State) indexSubscription(u *Subscription) {
+	ids := slices.DeleteFunc(s.ix.subscriptions[u.Account], func(id string) bool { return id == u.ID })
+	i, _ := slices.BinarySearchFunc(ids, u, func(id string, u *Subscription) int {
+		return cmp.Or(cmp.Compare(s.subscriptions.Get(id).Priority, u.Priority), strings.Compare(id, u.ID))
+	})
+	s.ix.subscriptions[u.Account] = slices.Insert(ids, i, u.ID)
+}
+
+// SellingPrice returns the customer's rate for a call at the given time. It uses the first active subscription whose
+// package has a rate for the number, and otherwise the given rate table.
+func (s *State) SellingPrice(a *Account, table, dialled string, at core.Time) (p rates.Priced, ok bool) {
+	for _, id := range s.ix.subscriptions[a.ID] {
+		if u := s.subscriptions.Get(id); !ok && u.Status == SubscriptionActive {
+			p, ok = s.rates.PriceAt(s.packages.Get(u.Package).RateTable, dialled, at)
+		}
+	}
+	if !ok {
+		p, ok = s.rates.PriceAt(table, dialled, at)
+	}
+	if p.Rate.Free == 0 { // system free time applies to customers only, not to carriers
+		p.Rate.Free = billing.Seconds(s.env.Params.FreeTime / time.Second)
+	}
+	return p, ok
+}
+
+// CountForSubscriptions counts a call's charge towards the account's subscriptions: fee, without tax, towards minimum
+// spends, and gross, with tax, towards gifts. A refund is negative and counts only in the period in which its call was
+// charged.
+func (s *State) CountForSubscriptions(_ *core.Tx, account string, fee, gross billing.Amount, charged core.Time) {
+	for _, id := range s.ix.subscriptions[account] {
+		if u := s.subscriptions.Get(id); u.Status != SubscriptionActive || charged < u.Current.Began {
+			continue
+		}
+		u := &s.subscriptions.Edit(id).Current
+		left := u.GiftLeft()
+		u.Spent, u.Drawn = max(u.Spent.Plus(fee), 0), max(u.Drawn.Plus(gross), 0)
+		gross -= left - u.GiftLeft()
+	}
+}

@@ -1,0 +1,92 @@
+package ledger
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+)
+
+// Sum holds the total balances of all accounts in one currency, or in the seconds of one package ([PackageUnit]). Total
+// is zero at every log index, because money is only moved and never created or destroyed. A sum that overflows an
+// Amount wraps around, which does not affect Total.
+type Sum struct {
+	Currency string
+	Clients  billing.Amount
+	Vendors  billing.Amount
+	House    billing.Amount
+	Total    billing.Amount // Clients + Vendors + House
+	Reserved billing.Amount // reserved for live calls
+}
+
+// Sums returns the total balances of all accounts by currency. The totals are updated with each transfer, so the call
+// is cheap.
+func (s *State) Sums() []Sum { return s.ix.sums.list() }
+
+// sums holds the running totals by currency.
+type sums map[string]*Sum
+
+func (x sums) of(currency string) *Sum {
+	if x[currency] == nil {
+		x[currency] = &Sum{Currency: currency}
+	}
+	return x[currency]
+}
+
+// move adds an amount to the total that the named ledger account belongs to.
+func (x sums) move(currency, ledger string, a billing.Amount) {
+	sum := x.of(currency)
+	switch {
+	case strings.HasPrefix(ledger, "client:"):
+		sum.Clients += a
+	case strings.HasPrefix(ledger, "vendor:"):
+		sum.Vendors += a
+	default:
+		sum.House += a
+	}
+	sum.Total += a
+}
+
+// list returns the sums that are not all zero, sorted by currency.
+func (x sums) list() []Sum {
+	out := make([]Sum, 0, len(x))
+	for _, currency := range slices.Sorted(maps.Keys(x)) {
+		if sum := x[currency]; *sum != (Sum{Currency: currency}) {
+			out = append(out, *sum)
+		}
+	}
+	return out
+}
+
+// sumUp computes the sums from the balances of all accounts.
+func (s *State) sumUp() sums {
+	all := sums{}
+	s.houses.Each(func(k houseKey, b *billing.Balance) { all.move(k.Currency, k.Name, b.Funds) })
+	s.accounts.Each(func(_ string, a *Account) {
+		all.move(a.Currency, a.ledger(), a.Balance.Funds)
+		all.of(a.Currency).Reserved += a.Balance.Reserved
+	})
+	s.purchases.Each(func(_ PurchaseKey, p *Purchase) {
+		all.move(PackageUnit(p.Package), "client:"+p.Account, p.Balance.Funds)
+		all.of(PackageUnit(p.Package)).Reserved += p.Balance.Reserved
+	})
+	return all
+}
+
+// checkSums verifies that each currency sums to zero and that the running totals match the account balances. The error
+// wraps [core.ErrInvariant].
+func (s *State) checkSums() error {
+	all := s.sumUp().list()
+	for _, sum := range all {
+		if sum.Total != 0 {
+			return fmt.Errorf("all balances in %s sum up to %s: %w", sum.Currency, sum.Total, core.ErrInvariant)
+		}
+	}
+	if kept := s.Sums(); !slices.Equal(all, kept) {
+		return fmt.Errorf("sums of accounts are %+v, those kept %+v: %w", all, kept, core.ErrInvariant)
+	}
+	return nil
+}

@@ -1,0 +1,188 @@
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+// house returns the balance of a house account for modification, creating it on first use. House accounts may always be
+// overdrawn.
+func (s *State) house(name, currency string) *billing.Balance {
+	k := houseKey{name, currency}
+	if b := s.houses.Edit(k); b != nil {
+		return b
+	}
+	return s.houses.Put(k, billing.Balance{Overdraft: true})
+}
+
+// ledger returns an account's name in the ledger.
+func (a *Account) ledger() string {
+	if a.Type == Vendor {
+		return "vendor:" + a.ID
+	}
+	return "client:" + a.ID
+}
+
+// transfer atomically moves t.Amount from the debit balance to the credit balance and records the transfer. It returns
+// the transfer's sequence number, or 0 if the amount is zero. On error, neither balance changes.
+func (s *State) transfer(t Transfer, debit, credit *billing.Balance) (uint64, error) {
+	if t.Amount == 0 {
+		return 0, nil
+	}
+	from, err := debit.Post(-t.Amount)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", t.Debit, err)
+	}
+	to, err := credit.Post(t.Amount)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", t.Credit, err)
+	}
+	*debit, *credit = from, to
+	s.ix.sums.move(t.Currency, t.Debit, -t.Amount)
+	s.ix.sums.move(t.Currency, t.Credit, t.Amount)
+	s.env.Head.Transfers++
+	t.Seq, t.At, t.Index = s.env.Head.Transfers, s.env.Now, s.env.Index
+	d := s.today()
+	d.FirstTransfer, d.LastTransfer = cmp.Or(d.FirstTransfer, t.Seq), t.Seq
+	s.transfers = append(s.transfers, t)
+	return t.Seq, nil
+}
+
+// TakeTransfers returns the transfers that were booked since the last call.
+func (s *State) TakeTransfers(_ *core.Tx) (booked []Transfer) {
+	booked, s.transfers = s.transfers, nil
+	return booked
+}
+
+// Transfer is one movement of money between two ledger accounts
+// (client:ID, vendor:ID, house:cash, house:revenue, house:cost, house:loss).
+type Transfer struct {
+	Seq      uint64 // sequential across the cluster, without gaps
+	At       core.Time
+	Index    uint64
+	Debit    string // the ledger account that pays
+	Credit   string // the ledger account that receives
+	Amount   billing.Amount
+	Currency string
+	Kind     TransferKind
+	Call     core.CallID
+	CDR      uint64
+	Memo     string
+	Actor    string
+}
+
+// Fields implements [core.Encodable].
+func (t *Transfer) Fields(c *wire.Codec) {
+	c.Uint(&t.Seq)
+	wire.Int(c, &t.At)
+	c.Uint(&t.Index)
+	core.WireRaw(c, &t.Debit)
+	core.WireRaw(c, &t.Credit)
+	wire.Int(c, &t.Amount)
+	core.WireName(c, &t.Currency)
+	wire.Enum(c, &t.Kind, TransferArrears)
+	core.WireCallID(c, &t.Call)
+	c.Uint(&t.CDR)
+	core.WireMemo(c, &t.Memo)
+	core.WireName(c, &t.Actor)
+	c.Extra().End()
+}
+
+// TransferKind says why money moved.
+type TransferKind uint8
+
+// The kinds of transfers.
+const (
+	TransferPayment TransferKind = 1 + iota
+	TransferAdjustment
+	TransferCharge // from a customer to revenue
+	TransferCost   // from cost to a carrier
+	TransferLoss
+	TransferAmendment // correction after an earlier end was reported for a settled call
+	TransferUse       // package seconds used by a call
+	TransferPackage   // a package's price, or the crediting of its seconds
+	TransferLapse     // package seconds or gift money that expired unused
+	TransferTax
+	TransferCommission
+	TransferRent    // recurring fee for a package or a phone
+	TransferMinimum // shortfall from a minimum spend
+	TransferGift
+	TransferArrears // an advance for a charge that could not be paid, or its repayment
+)
+
+// String returns the name of the transfer kind, such as "payment".
+func (k TransferKind) String() string {
+	names := [...]string{
+		0: "none", TransferPayment: "payment", TransferAdjustment: "adjustment", TransferCharge: "charge",
+		TransferCost: "cost", TransferLoss: "loss", TransferAmendment: "amendment",
+		TransferUse: "use", TransferPackage: "package", TransferLapse: "lapse", TransferTax: "tax",
+		TransferCommission: "commission", TransferRent: "rent", TransferMinimum: "minimum", TransferGift: "gift", TransferArrears: "arrears",
+	}
+	return core.EnumName(names[:], int(k))
+}
+
+// notifyBalance emits a notice for one side of a transfer if that side is a customer or carrier account.
+func (s *State) notifyBalance(tx *core.Tx, t *Transfer, side book, change billing.Amount) {
+	role, account, _ := strings.Cut(side.name, ":")
+	if role != "client" && role != "vendor" {
+		return
+	}
+	n := core.Notice{
+		Type: core.NoticeBalance, Account: account, Reason: t.Kind.String(), Call: t.Call, CDR: s.env.Head.Serials().CDR(t.CDR),
+		Amount: change, Balance: side.balance.Funds, Currency: t.Currency,
+	}
+	if t.CDR != 0 {
+		n.Type = core.NoticeCharge
+	}
+	tx.Notify(n)
+}
+
+// House returns the balance of a house account, such as house:revenue, in the given currency.
+func (s *State) House(name, currency string) billing.Amount {
+	b, _ := table.Copy(s.houses, houseKey{name, currency})
+	return b.Funds
+}
+
+// HouseBalance is the balance of one house account.
+type HouseBalance struct {
+	Name     string
+	Currency string
+	Amount   billing.Amount
+}
+
+// Houses returns the balances of all house accounts, sorted by name and currency.
+func (s *State) Houses() []HouseBalance {
+	var out []HouseBalance
+	for _, k := range s.houses.Keys() {
+		out = append(out, HouseBalance{k.Name, k.Currency, s.houses.Get(k).Funds})
+	}
+	return out
+}
+
+// houseKey identifies a house account, such as "house:cash", in one currency.
+type houseKey struct{ Name, Currency string }
+
+// Fields implements [core.Encodable].
+func (k *houseKey) Fields(c *wire.Codec) {
+	core.WireRaw(c, &k.Name)
+	core.WireName(c, &k.Currency)
+}
+
+// The house accounts, which are the operator's own ledger accounts.
+const (
+	houseCash    = "house:cash"
+	HouseRevenue = "house:revenue"
+	HouseCost    = "house:cost"
+	HouseLoss    = "house:loss"
+	HouseTax     = "house:tax" // tax collected from customers, less tax owed to carriers
+	houseGifts   = "house:gifts"
+	houseArrears = "house:arrears" // advances for charges that customers could not pay
+	houseIssued  = "house:issued"  // owes the package seconds that accounts hold
+	houseUsed    = "house:used"    // receives the package seconds that calls have used
+)

@@ -1,0 +1,104 @@
+// Package lists owns the sets of numbers and networks that operators maintain: number lists, number groups, imported
+// number tables, areas and network lists.
+//
+// It answers whether a number or address is in a set, and never decides what follows for a call. Packages directory,
+// fraud and calls ask their questions through [State].
+package lists
+
+import (
+	"fmt"
+	"strings"
+
+	"tandem/fsm/core"
+	"tandem/fsm/numtable"
+	"tandem/fsm/table"
+)
+
+const maxLists = 10_000
+
+// State holds the number lists, number groups, number tables, areas and network lists.
+type State struct {
+	env *core.Env
+
+	lists        table.Table[string, NumberList]
+	groups       table.Table[string, NumberGroup]
+	numberTables table.Table[string, NumberTable]
+	numberChunks table.Table[core.ChunkKey, numtable.Chunk]
+	areas        table.Table[string, Area]
+	networkLists table.Table[string, NetworkList]
+
+	ix indexes
+}
+
+// indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
+// the records were written.
+type indexes struct {
+	listed        int                   // total entries in all number lists and groups
+	numberBytes   int                   // total size of all number tables
+	areas         Claims                // areas by prefix
+	numberImports core.Schedule[string] // timeouts of number imports, by table
+}
+
+// New returns an empty state and adds its tables to env.
+func New(env *core.Env) *State {
+	s := &State{env: env}
+	s.lists = core.AddStore(env, core.RecordNumberList, NumberListEntity, core.StoreRules[NumberList]{
+		Limit: maxLists, ValidID: core.ValidName, Admit: s.admitNumberList, Release: s.releaseNumberList,
+	})
+	s.groups = core.AddStore(env, core.RecordNumberGroup, NumberGroupEntity, core.StoreRules[NumberGroup]{
+		Limit: maxLists, ValidID: core.ValidName, Admit: s.admitNumberGroup, Release: s.releaseNumberGroup,
+	})
+	s.numberTables = core.AddStore(env, core.RecordNumberTable, NumberTableEntity, core.StoreRules[NumberTable]{
+		Limit: maxNumberTables, ValidID: core.ValidName, Release: s.releaseNumberTable,
+	})
+	s.numberChunks = table.Add(&env.Tables, table.Shape[core.ChunkKey, numtable.Chunk]{
+		Kind: core.RecordNumberChunk, Key: (*core.ChunkKey).Fields, Value: numberChunk, Order: core.ChunkKey.Compare,
+	})
+	s.areas = core.AddStore(env, core.RecordArea, AreaEntity, core.StoreRules[Area]{
+		Limit: maxAreas, ValidID: core.ValidName, Admit: s.admitArea, Release: s.releaseArea,
+	})
+	s.networkLists = core.AddStore(env, core.RecordNetworkList, NetworkListEntity, core.StoreRules[NetworkList]{
+		Limit: maxNetworkLists, ValidID: core.ValidName,
+	})
+	return s
+}
+
+// Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
+func (s *State) Reindex() {
+	s.ix = indexes{areas: Claims{}, numberImports: core.NewSchedule(strings.Compare)}
+	s.groups.Each(func(_ string, g *NumberGroup) { s.ix.listed += g.size() })
+	s.lists.Each(func(_ string, l *NumberList) { s.ix.listed += len(l.Numbers) })
+	s.areas.Each(func(id string, a *Area) { s.ix.areas.Replace(id, nil, a.Prefixes) })
+	s.numberTables.Each(func(_ string, t *NumberTable) { s.scheduleNumberImport(t) })
+	s.numberChunks.Each(func(_ core.ChunkKey, c *numtable.Chunk) { s.ix.numberBytes += len(*c) })
+}
+
+// Verify checks the loaded records for faults that would make Reindex or a command panic.
+func (s *State) Verify() error {
+	for _, id := range s.numberTables.Keys() {
+		if err := s.verifyNumbers(s.numberTables.Get(id)); err != nil {
+			return fmt.Errorf("number table %s: %w", id, err)
+		}
+	}
+	return nil
+}
+
+// Expire does a bounded part of the work that has become due with the passing of log time.
+func (s *State) Expire(_ *core.Tx) { s.ix.numberImports.Expire(s.env.Now, s.expireNumberImport) }
+
+// Bounds returns the usage of the limits that do not belong to an entity.
+func (s *State) Bounds() []core.Bound {
+	return []core.Bound{
+		{Name: "area_prefix", Used: len(s.ix.areas), Most: maxAreaPrefixes},
+		{Name: "listed_number", Used: s.ix.listed, Most: maxListed},
+		{Name: "number_table_byte", Used: s.ix.numberBytes, Most: maxNumberBytes},
+	}
+}
+
+// Reader returns a copy that reads the same records through other readers. It lets a query run the code of Apply at
+// another time, and must not be used to change anything.
+func (s *State) Reader(env *core.Env) *State {
+	r := *s
+	r.env = env
+	return &r
+}

@@ -1,0 +1,101 @@
+package lists
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
+)
+
+// NetworkList is a list of IP networks from which customers may not call or register, such as a feed of known
+// attackers. If Allow is set, it is a geofence: customers may call or register only from its networks. Network lists
+// make a stolen password useless.
+type NetworkList struct {
+	ID       string
+	Networks []core.Prefix // sorted; no network contains another
+	Allow    bool
+	Accounts []string
+	Expires  core.Time
+}
+
+// Limits on network lists. Every call searches each list.
+const (
+	maxNetworkLists = 64
+	maxNetworks     = 16 << 10
+)
+
+var networkSet = schema.List(core.IpNetwork, maxNetworks).Normalised(disjoint)
+
+// NetworkListEntity describes the network list as an entity.
+var NetworkListEntity = core.Entity{
+	Kind: core.SubjectNetworkList, Path: "/network-lists", Key: "id",
+	Help: "IP networks from which customers may not call or register, or the only ones from which they may",
+	New:  func(id string) core.Record { return &NetworkList{ID: id} },
+}
+
+// Subject implements [core.Record].
+func (l *NetworkList) Subject() core.Subject {
+	return core.Subject{Kind: core.SubjectNetworkList, ID: l.ID}
+}
+
+// Describe implements [core.Record].
+func (l *NetworkList) Describe(d *schema.Description) {
+	d.Group("who")
+	schema.Add(d, 1, "networks", &l.Networks, networkSet, "Addresses and networks, such as 203.0.113.0/24").Required().Bulky()
+	schema.Add(d, 2, "allow", &l.Allow, schema.Bool, "It is a geofence: what is on no such list is refused").Common()
+	schema.Add(d, 3, "accounts", &l.Accounts, core.RuleAccounts, "Customers that it watches").Common().Default("all")
+	schema.Add(d, 4, "expires", &l.Expires, core.PointInTime, "It has no effect from then on").Common().Default("never")
+}
+
+// Fields implements [core.Encodable].
+func (l *NetworkList) Fields(c *wire.Codec) {
+	core.WireName(c, &l.ID)
+	schema.Wire(c, l)
+	c.Extra().End()
+}
+
+// disjoint sorts networks and drops those that lie within another.
+func disjoint(given []core.Prefix) (out []core.Prefix, _ error) {
+	all := make([]core.Prefix, len(given))
+	for i, p := range given {
+		all[i] = core.Mask(p)
+	}
+	slices.SortFunc(all, func(a, b core.Prefix) int {
+		return cmp.Or(bytes.Compare(a.IP[:], b.IP[:]), cmp.Compare(a.Bits, b.Bits))
+	})
+	for _, p := range all {
+		if len(out) == 0 || !core.AnyContains(out[len(out)-1:], core.Addr{IP: p.IP}) {
+			out = append(out, p)
+		}
+	}
+	return out, nil
+}
+
+func (l *NetworkList) has(a core.Addr) bool {
+	i, found := slices.BinarySearchFunc(l.Networks, a, func(p core.Prefix, a core.Addr) int { return bytes.Compare(p.IP[:], a.IP[:]) })
+	return found || i > 0 && core.AnyContains(l.Networks[i-1:i], a)
+}
+
+// FencedOut returns the ID of a network list that forbids the account to use the source address, or "" if the address
+// is allowed.
+func (s *State) FencedOut(account string, from core.Addr) string {
+	var ban, fence string
+	inside := false
+	s.networkLists.Ranked().Above(nil, func(id string) bool {
+		switch l := s.networkLists.Get(id); {
+		case l.Expires != 0 && s.env.Now >= l.Expires, len(l.Accounts) > 0 && !slices.Contains(l.Accounts, account):
+		case l.Allow:
+			fence, inside = id, inside || l.has(from)
+		case l.has(from):
+			ban = id
+		}
+		return ban == ""
+	})
+	if ban != "" || inside {
+		return ban
+	}
+	return fence
+}

@@ -1,0 +1,222 @@
+package members
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+// maxAddresses limits the service addresses in the cluster. It allows every member to configure the maximum number.
+const maxAddresses = core.MaxMembers * core.MaxAddrs
+
+// checkAddresses validates the service addresses in a node's configuration. It returns Invalid for a malformed entry,
+// Conflict for an address that another node has configured, and Full if there would be too many.
+func (s *State) checkAddresses(b *NodeUp) core.Outcome {
+	if b.Witness && len(b.Addresses) > 0 {
+		return core.Invalidf("addresses", "a witness serves none")
+	}
+	known := make(map[string]bool, len(b.Addresses))
+	added := 0
+	for _, a := range b.Addresses {
+		switch a.Move {
+		case "", MoveBind, MoveNetlink, MoveHook, MoveReinvite:
+		default:
+			return core.Invalidf("addresses", "move %q: bind, netlink, hook or reinvite", a.Move)
+		}
+		// Require the canonical form, so that each address has only one spelling.
+		if ip, ok := core.ParseIP(a.IP); !ok || string(core.AppendIP(nil, ip)) != a.IP {
+			return core.Invalidf("addresses", "%q is no IP address in its usual form", a.IP)
+		}
+		if known[a.IP] {
+			return core.Invalidf("addresses", "%s is named twice", a.IP)
+		}
+		known[a.IP] = true
+		if old := s.addresses.Get(a.IP); old == nil {
+			added++
+		} else if old.Home != "" && old.Home != b.Node {
+			return core.Reject(core.Conflict, fmt.Sprintf("address %s is in the configuration of node %s, too", a.IP, old.Home))
+		}
+	}
+	if s.addresses.Len()+added > maxAddresses {
+		return core.Reject(core.Full, fmt.Sprintf("%d service addresses", maxAddresses))
+	}
+	return core.Outcome{}
+}
+
+// configure updates the service addresses to match the configuration of a node that is starting. An address that
+// another node currently serves stays with that node until a HandOver returns it.
+func (s *State) configure(tx *core.Tx, b *NodeUp) {
+	for _, own := range b.Addresses {
+		a := s.addresses.Edit(own.IP)
+		if a == nil {
+			a = s.addresses.Put(own.IP, Address{IP: own.IP})
+		}
+		a.Home, a.Public, a.Move = b.Node, own.Public, own.Move
+		if a.Move == "" {
+			a.Move = MoveBind
+		}
+		if a.Owner == "" {
+			s.serve(tx, a, b.Node, b.Incarnation)
+		}
+	}
+	configured := func(ip string) bool {
+		return slices.ContainsFunc(b.Addresses, func(a ServiceAddress) bool { return a.IP == ip })
+	}
+	for _, ip := range s.addresses.Keys() {
+		a := s.addresses.Get(ip)
+		switch {
+		case a.Owner == b.Node && a.Incarnation != b.Incarnation:
+			s.serve(tx, s.addresses.Edit(ip), b.Node, b.Incarnation)
+		case a.Home != b.Node:
+			continue
+		}
+		if a.Home == b.Node && !configured(ip) {
+			s.addresses.Edit(ip).Home = ""
+		}
+	}
+	s.sweepAddresses(tx)
+}
+
+// serve assigns an address to an incarnation of a node, or to no node if n is empty, and increments the address's
+// epoch.
+func (s *State) serve(tx *core.Tx, a *Address, n core.NodeID, incarnation uint64) {
+	a.Owner, a.Incarnation, a.Since = n, incarnation, s.env.Now
+	a.Epoch++
+	tx.Emit(core.Event{Kind: core.EventAddress, ID: a.IP, Node: n})
+}
+
+// sweepAddresses removes service addresses that are in no node's configuration and carry no calls.
+func (s *State) sweepAddresses(tx *core.Tx) {
+	var homeless []string
+	s.addresses.Each(func(ip string, a *Address) {
+		if a.Home == "" {
+			homeless = append(homeless, ip)
+		}
+	})
+	if len(homeless) == 0 {
+		return
+	}
+	carries := s.calls.UsedAddresses()
+	slices.Sort(homeless)
+	for _, ip := range homeless {
+		if !carries[ip] {
+			s.addresses.Remove(ip)
+			tx.Emit(core.Event{Kind: core.EventAddress, ID: ip})
+		}
+	}
+}
+
+// addressesOf returns the sorted addresses that a node serves.
+func (s *State) addressesOf(n core.NodeID) []string {
+	var ips []string
+	s.addresses.Each(func(ip string, a *Address) {
+		if a.Owner == n {
+			ips = append(ips, ip)
+		}
+	})
+	slices.Sort(ips)
+	return ips
+}
+
+// HandOver moves a service address and its calls to another node at the request of the current owner. Result.Count is
+// the number of calls moved.
+func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outcome {
+	a := s.addresses.Get(b.IP)
+	if a == nil {
+		return core.Reject(core.NotFound, fmt.Sprintf("service address %q is not there", b.IP))
+	}
+	from, to := &cmd.Origin, s.members.Get(b.To)
+	switch {
+	case to == nil:
+		return core.Reject(core.NotFound, fmt.Sprintf("node %q is not a member", b.To))
+	case b.To == from.Node:
+		return core.Invalidf("to", "node %s has it", b.To)
+	case !to.Up:
+		return core.Reject(core.Conflict, fmt.Sprintf("node %s is down", b.To))
+	case to.Witness:
+		return core.Reject(core.Conflict, fmt.Sprintf("node %s is a witness", b.To))
+	case to.Draining:
+		return core.Reject(core.Conflict, fmt.Sprintf("node %s is draining", b.To))
+	}
+	served := a.Owner == from.Node && a.Incarnation == from.Incarnation
+	// An address that cannot move may still be away from its home node, because it was movable earlier. It is allowed
+	// to return home.
+	moves := a.Move != MoveReinvite || served && b.To == a.Home
+	if moves && !served {
+		return core.Reject(core.StaleEpoch, a.Served())
+	}
+	if moves {
+		s.serve(tx, s.addresses.Edit(b.IP), to.Node, to.Incarnation)
+	}
+	n := s.calls.Move(tx, from.Node, to, b.IP)
+	s.sweepAddresses(tx)
+	return core.Outcome{Count: uint64(n)}
+}
+
+// Served describes the address's current owner for error messages.
+func (a *Address) Served() string {
+	return fmt.Sprintf("address %s is served by %s since epoch %d", a.IP, cmp.Or(string(a.Owner), "nobody"), a.Epoch)
+}
+
+// AddressToCallFrom picks the service address for an originated call, or returns nil if there is none. It prefers IPv4,
+// which most gateways support, and then an address of the node that received the request.
+func (s *State) AddressToCallFrom(asked core.NodeID) (best *Address) {
+	bestScore := 0
+	for _, ip := range s.addresses.Keys() {
+		a := s.addresses.Get(ip)
+		if m := s.members.Get(a.Owner); m == nil || !m.Up || m.Draining || a.Home == "" {
+			continue
+		}
+		score := 1
+		if !strings.Contains(ip, ":") {
+			score += 2
+		}
+		if a.Owner == asked {
+			score++
+		}
+		if score > bestScore {
+			best, bestScore = a, score
+		}
+	}
+	return best
+}
+
+// HandOver moves a service address and its calls to another node. The current owner (Command.Origin) proposes it after
+// it has stopped serving them. If the address cannot move, only the calls change their owner. Result.Count is the
+// number of calls moved.
+type HandOver struct {
+	IP string
+	To core.NodeID
+}
+
+// Fields implements [core.Encodable].
+func (b *HandOver) Fields(c *wire.Codec) {
+	core.WireName(c, &b.IP)
+	core.WireNode(c, &b.To)
+	c.Extra().End()
+}
+
+// Kind returns [core.KindHandOver].
+func (*HandOver) Kind() core.Kind { return core.KindHandOver }
+
+// Address returns the service address with the given IP and reports whether it exists.
+func (s *State) Address(ip string) (Address, bool) { return table.Copy(s.addresses, ip) }
+
+// Addresses returns all service addresses, sorted by their IP strings.
+func (s *State) Addresses() []Address { return s.addresses.Page(nil, maxAddresses, nil) }
+
+// OwnedAddresses returns the service addresses that the given incarnation of node n must serve, sorted by their IP
+// strings.
+func (s *State) OwnedAddresses(n core.NodeID, incarnation uint64) []Address {
+	return s.addresses.Page(nil, maxAddresses, func(a *Address) bool {
+		return a.Owner == n && a.Incarnation == incarnation
+	})
+}
+
+// FindAddress returns the stored address, or nil. The caller must not change it or keep it beyond the current entry.
+func (s *State) FindAddress(id string) *Address { return s.addresses.Get(id) }

@@ -1,0 +1,60 @@
+// Package members owns the nodes of the cluster and their service addresses. It decides when a node counts as dead, which
+// node takes over from it, and who serves each address.
+//
+// It does not know what a call is: it moves calls through the [Calls] interface. Package fsm applies its commands, such
+// as [NodeUp], [NodeDown] and [HandOver], and other packages read it through [State].
+package members
+
+import (
+	"cmp"
+	"fmt"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+// State holds the members and service addresses.
+type State struct {
+	env *core.Env
+
+	members   table.Table[core.NodeID, Member]
+	addresses table.Table[string, Address]
+	calls     Calls
+}
+
+// New returns an empty state and adds its tables to env.
+func New(env *core.Env) *State {
+	s := &State{env: env}
+	s.members = table.Add(&env.Tables, table.Shape[core.NodeID, Member]{
+		Kind: core.RecordMember, Value: (*Member).Fields, Order: cmp.Compare[core.NodeID],
+		Key: func(n *core.NodeID, c *wire.Codec) { core.WireNode(c, n) },
+	})
+	s.addresses = table.Add(&env.Tables, core.ByName(core.RecordAddress, (*Address).Fields))
+	return s
+}
+
+// Connect gives the state access to the live calls. It must be called before any other method.
+func (s *State) Connect(calls Calls) { s.calls = calls }
+
+// Verify checks the loaded records for faults that would make Reindex or a command panic.
+func (s *State) Verify() error {
+	for _, ip := range s.addresses.Keys() {
+		if stored := s.addresses.Get(ip).IP; stored != ip {
+			return fmt.Errorf("address %s is stored as %s", stored, ip)
+		}
+	}
+	return nil
+}
+
+// Check verifies that each service address is served by a known process or by nobody. The error wraps [core.ErrInvariant].
+func (s *State) Check() error {
+	first := ""
+	s.addresses.Each(func(ip string, a *Address) {
+		m := s.members.Get(a.Owner)
+		if a.Owner != "" && (m == nil || m.Incarnation != a.Incarnation) {
+			first = core.Earlier(first, fmt.Sprintf("address %s is served by %s#%d, which there is not", ip, a.Owner, a.Incarnation))
+		}
+	})
+	return core.Violation(first)
+}

@@ -1,0 +1,55 @@
+package members
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+)
+
+// AdmitMember allows a removed node to rejoin the cluster.
+type AdmitMember struct{ Node core.NodeID }
+
+// Removals returns the removed nodes, sorted by name.
+func (s *State) Removals() []core.Removal { return slices.Clone(s.env.Head.Removals) }
+
+// Removed reports whether a node was removed and is barred from rejoining.
+func (s *State) Removed(id core.NodeID) bool {
+	_, found := s.findRemoval(id)
+	return found
+}
+
+func (s *State) findRemoval(id core.NodeID) (at int, found bool) {
+	return slices.BinarySearchFunc(s.env.Head.Removals, id, func(r core.Removal, id core.NodeID) int { return cmp.Compare(r.Node, id) })
+}
+
+// keepOut records the removal of a node. It replaces the list instead of modifying it in place, because views share the
+// list.
+func (s *State) keepOut(id core.NodeID) {
+	at, found := s.findRemoval(id)
+	if !found {
+		s.env.Head.Removals = slices.Insert(slices.Clone(s.env.Head.Removals), at, core.Removal{Node: id, At: s.env.Now})
+	}
+}
+
+// AdmitMember allows a removed node to rejoin. It returns NotFound if the node was not removed.
+func (s *State) AdmitMember(tx *core.Tx, id core.NodeID) core.Outcome {
+	at, found := s.findRemoval(id)
+	if !found {
+		return core.Reject(core.NotFound, fmt.Sprintf("node %q was not removed", id))
+	}
+	s.env.Head.Removals = slices.Delete(slices.Clone(s.env.Head.Removals), at, at+1)
+	tx.Emit(core.Event{Kind: core.EventMember, Node: id})
+	return core.Outcome{}
+}
+
+// Fields implements [core.Encodable].
+func (b *AdmitMember) Fields(c *wire.Codec) {
+	core.WireNode(c, &b.Node)
+	c.Extra().End()
+}
+
+// Kind returns [core.KindAdmitMember].
+func (*AdmitMember) Kind() core.Kind { return core.KindAdmitMember }

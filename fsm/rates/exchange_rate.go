@@ -1,0 +1,129 @@
+package rates
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/route"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+)
+
+// ExchangeRate is the value of a currency in BASE_CURRENCY. It is used only to compare prices; the ledger never
+// converts currencies.
+type ExchangeRate struct {
+	ID      string // ISO 4217
+	Value   billing.Price
+	Changes []ExchangeChange // oldest first
+}
+
+// ExchangeChange is the value of a currency from a given time onward.
+type ExchangeChange struct {
+	From  core.Time
+	Value billing.Price
+}
+
+func (c *ExchangeChange) describe(d *schema.Description) {
+	schema.Add(d, 1, "from", &c.From, core.PointInTime, "When it takes effect").Required()
+	schema.Add(d, 2, "value", &c.Value, core.MinutePrice, "One unit in BASE_CURRENCY").Required()
+}
+
+// MaxExchangeChanges limits the dated values of a currency. It allows one per day for the default CDR retention period.
+const MaxExchangeChanges = 400
+
+var exchangeChanges = schema.List(schema.Object("ExchangeChange", "=", 2, (*ExchangeChange).describe), MaxExchangeChanges).Normalised(sortChanges)
+
+func sortChanges(changes []ExchangeChange) ([]ExchangeChange, error) {
+	changes = slices.SortedFunc(slices.Values(changes), func(a, b ExchangeChange) int { return cmp.Compare(a.From, b.From) })
+	for i := 1; i < len(changes); i++ {
+		if changes[i].From == changes[i-1].From {
+			return nil, fmt.Errorf("two values from %s", core.PrintTime(changes[i].From))
+		}
+	}
+	return changes, nil
+}
+
+// At returns the currency's value at time t.
+func (x *ExchangeRate) At(t core.Time) billing.Price {
+	for _, c := range slices.Backward(x.Changes) {
+		if c.From <= t {
+			return c.Value
+		}
+	}
+	return x.Value
+}
+
+// maxCurrencies is above the number of currencies in the world.
+const maxCurrencies = 500
+
+// ExchangeRateEntity describes the exchange rate as an entity.
+var ExchangeRateEntity = core.Entity{
+	Kind: core.SubjectExchangeRate, Path: "/exchange-rates", Key: "id",
+	Help: "What a currency is worth, for comparing prices",
+	New:  func(id string) core.Record { return &ExchangeRate{ID: id} },
+}
+
+// Subject implements [core.Record].
+func (x *ExchangeRate) Subject() core.Subject {
+	return core.Subject{Kind: core.SubjectExchangeRate, ID: x.ID}
+}
+
+// Describe implements [core.Record].
+func (x *ExchangeRate) Describe(d *schema.Description) {
+	d.Group("money")
+	schema.Add(d, 1, "value", &x.Value, core.MinutePrice, "One unit of it in BASE_CURRENCY, until the first change").Required()
+	schema.Add(d, 2, "changes", &x.Changes, exchangeChanges, "Later values, each with the time from which it counts").Common()
+}
+
+// Fields implements [core.Encodable].
+func (x *ExchangeRate) Fields(c *wire.Codec) {
+	core.WireName(c, &x.ID)
+	schema.Wire(c, x)
+	c.Extra().End()
+}
+
+// Convert converts a price to another currency at the current exchange rates. It reports false if either rate is
+// unknown.
+func (s *State) Convert(p billing.Price, from, to string) (billing.Price, bool) {
+	if from == to {
+		return p, true
+	}
+	by, over := s.ValueOf(from, s.env.Now), s.ValueOf(to, s.env.Now)
+	if by <= 0 || over <= 0 {
+		return 0, false
+	}
+	return route.Scale(p, int64(by), int64(over)), true
+}
+
+func (s *State) ValueOf(currency string, at core.Time) billing.Price {
+	if currency == s.env.Params.BaseCurrency {
+		return billing.Par
+	}
+	x, _ := table.Copy(s.exchangeRates, currency)
+	return x.At(at)
+}
+
+// InBase converts an amount to BASE_CURRENCY at the exchange rate of the given time, and returns the result and its
+// currency. If there is no exchange rate, it returns the amount and currency unchanged.
+func (s *State) InBase(a billing.Amount, currency string, at core.Time) (billing.Amount, string) {
+	value := s.ValueOf(currency, at)
+	if converted, ok := billing.Scale(a, value, billing.Par); ok && value > 0 {
+		return converted, s.env.Params.BaseCurrency
+	}
+	return a, currency
+}
+
+// NextExchange returns the next time at which any exchange rate changes.
+func (s *State) NextExchange() core.Time {
+	next := core.LatestTime
+	s.exchangeRates.Each(func(_ string, x *ExchangeRate) {
+		for i := len(x.Changes) - 1; i >= 0 && x.Changes[i].From > s.env.Now; i-- {
+			next = min(next, x.Changes[i].From)
+		}
+	})
+	return next
+}

@@ -1,0 +1,176 @@
+// Package rates owns rate tables with their versions, the calendars that name their periods, and exchange rates.
+//
+// It finds the price of a number at a given time with [State.PriceAt], and never charges anybody. A version is imported
+// in chunks with [ImportRates] and takes effect with [ActivateRates].
+package rates
+
+import (
+	"fmt"
+	"strings"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+	"tandem/fsm/table"
+)
+
+// Capacity limits of the state. When a limit is reached, either the command is rejected with [Full] or the oldest
+// entries are dropped.
+const (
+	maxRateTables = 10_000
+	maxRateRows   = 20_000_000 // across all tables and versions; about 2 GB
+)
+
+// State holds the rate tables, calendars and exchange rates.
+type State struct {
+	env *core.Env
+
+	tables        table.Table[string, RateTable]
+	versions      table.Table[core.VersionKey, rateVersion]
+	chunks        table.Table[core.ChunkKey, rateChunk]
+	changes       table.Table[changeKey, rateChange]
+	calendars     table.Table[string, Calendar]
+	exchangeRates table.Table[string, ExchangeRate]
+	resellers     Resellers
+	sharedIndexes bool // ix.rates belongs to the state that this reader was copied from
+
+	ix indexes
+}
+
+// indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
+// the records were written.
+type indexes struct {
+	rates       map[core.VersionKey]*Index
+	changed     map[core.VersionKey]*changed
+	activation  core.Schedule[string]          // pending rate versions, keyed by rate table
+	rateImports core.Schedule[core.VersionKey] // timeouts of rate imports
+	rateRows    int
+}
+
+// New returns an empty state and adds its tables to env.
+func New(env *core.Env) *State {
+	s := &State{env: env}
+	s.tables = core.AddStore(env, core.RecordRateTable, RateTableEntity, core.StoreRules[RateTable]{
+		Limit: maxRateTables, ValidID: core.ValidName, Admit: s.admitRateTable, Release: s.releaseRateTable,
+	})
+	s.versions = table.Add(&env.Tables, table.Shape[core.VersionKey, rateVersion]{
+		Kind: core.RecordRateVersion, Key: (*core.VersionKey).Fields, Value: (*rateVersion).Fields, Order: core.VersionKey.Compare,
+	})
+	s.chunks = table.Add(&env.Tables, table.Shape[core.ChunkKey, rateChunk]{
+		Kind: core.RecordRateChunk, Key: (*core.ChunkKey).Fields, Value: (*rateChunk).Fields, Order: core.ChunkKey.Compare,
+	})
+	s.changes = table.Add(&env.Tables, table.Shape[changeKey, rateChange]{
+		Kind: core.RecordRateChange, Key: (*changeKey).Fields, Value: (*rateChange).Fields, Order: changeKey.compare,
+	})
+	s.calendars = core.AddStore(env, core.RecordCalendar, CalendarEntity, core.StoreRules[Calendar]{
+		Limit: maxCalendars, ValidID: core.ValidName, Admit: s.admitCalendar,
+	})
+	s.exchangeRates = core.AddStore(env, core.RecordExchangeRate, ExchangeRateEntity, core.StoreRules[ExchangeRate]{
+		Limit: maxCurrencies, ValidID: core.ValidCurrency,
+	})
+	return s
+}
+
+// Connect gives the state access to the resellers. It must be called before any other method.
+func (s *State) Connect(r Resellers) { s.resellers = r }
+
+// Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
+func (s *State) Reindex() {
+	s.ix = indexes{
+		rates: map[core.VersionKey]*Index{}, changed: map[core.VersionKey]*changed{},
+		activation: core.NewSchedule(strings.Compare), rateImports: core.NewSchedule(core.VersionKey.Compare),
+	}
+	s.versions.Each(func(k core.VersionKey, v *rateVersion) {
+		s.ix.rateRows += int(v.Rows)
+		s.ix.rateImports.Add(v.At.Add(core.ImportTimeout), k)
+	})
+	s.changes.Each(func(k changeKey, _ *rateChange) { s.ix.noteChange(k) })
+	s.tables.Each(func(id string, t *RateTable) {
+		for _, p := range t.Pending {
+			s.ix.activation.Add(p.From, id)
+		}
+	})
+}
+
+// Verify checks the loaded records for faults that would make Reindex or a command panic.
+func (s *State) Verify() error {
+	for _, k := range s.versions.Keys() {
+		// A rate whose period is unknown is never in force, which Apply can work with.
+		if err := s.verifyVersion(k, func(string) error { return nil }); err != nil {
+			return err
+		}
+	}
+	for _, id := range s.tables.Keys() {
+		t := s.tables.Get(id)
+		for _, p := range append([]PendingRates{{Version: t.Active}}, t.Pending...) {
+			if p.Version != 0 && s.versions.Get(core.VersionKey{Table: id, Version: p.Version}) == nil {
+				return fmt.Errorf("rate table %s: version %d not found", id, p.Version)
+			}
+		}
+	}
+	for _, k := range s.changes.Keys() {
+		if s.versions.Get(k.VersionKey) == nil || len(k.Prefix) > billing.MaxPrefix {
+			return fmt.Errorf("rate table %s: invalid change to version %d", k.Table, k.Version)
+		}
+	}
+	return nil
+}
+
+// verifyVersion checks the rows of one version of a rate table.
+func (s *State) verifyVersion(k core.VersionKey, checkPeriod func(string) error) error {
+	v, t := s.versions.Get(k), s.tables.Get(k.Table)
+	if t == nil {
+		return fmt.Errorf("rate table %s of version %d is not there", k.Table, k.Version)
+	}
+	var seen rateVersion
+	for i := range min(v.Chunks, maxChunks) {
+		chunk := s.chunks.Get(core.ChunkKey{VersionKey: k, Chunk: i})
+		if chunk == nil || chunk.Rows.Len() == 0 {
+			return fmt.Errorf("rate table %s, version %d: chunk %d is not there", k.Table, k.Version, i)
+		}
+		stored := &chunk.Rows
+		for j := range stored.Len() {
+			if err := checkRow(checkPeriod, stored, j, &seen); err != nil {
+				return fmt.Errorf("rate table %s, version %d: %w", k.Table, k.Version, err)
+			}
+		}
+		seen.Last = stored.Prefix(stored.Len() - 1)
+		seen.Rows += uint32(stored.Len())
+	}
+	rows := seen.Rows
+	if rows != v.Rows {
+		return fmt.Errorf("rate table %s, version %d: %d rows of %d", k.Table, k.Version, rows, v.Rows)
+	}
+	return nil
+}
+
+// Check verifies that the calendar of each rate table has the periods that its rates name. The error wraps [core.ErrInvariant].
+func (s *State) Check() error {
+	for _, k := range s.versions.Keys() {
+		if err := s.verifyVersion(k, s.clock(s.tables.Get(k.Table).Calendar).checkPeriod); err != nil {
+			return fmt.Errorf("%w: %w", err, core.ErrInvariant)
+		}
+	}
+	return nil
+}
+
+// Expire does a bounded part of the work that has become due with the passing of log time.
+func (s *State) Expire(tx *core.Tx) {
+	s.ix.activation.Expire(s.env.Now, func(due core.Due[string]) bool { return s.activatePending(tx, due) })
+	s.ix.rateImports.Expire(s.env.Now, s.expireRateImport)
+}
+
+// WantsTick reports whether a version of a rate table is waiting for its effective time.
+func (s *State) WantsTick() bool { return s.ix.activation.Len() > 0 }
+
+// Bounds returns the usage of the limits that do not belong to an entity.
+func (s *State) Bounds() []core.Bound {
+	return []core.Bound{{Name: "rate_row", Used: s.ix.rateRows, Most: maxRateRows}}
+}
+
+// Reader returns a copy that reads the same records through the given environment and lower domains. A reader lets
+// a query run the code of Apply at another time, and must not be used to change anything.
+func (s *State) Reader(env *core.Env) *State {
+	r := *s
+	r.env, r.sharedIndexes = env, true
+	return &r
+}

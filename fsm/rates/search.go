@@ -1,0 +1,77 @@
+package rates
+
+import (
+	"cmp"
+	"math"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+)
+
+// MaxSearches is the maximum number of searches in one call of [State.SearchAll]. It is roughly the number of fetches
+// from main memory that a processor can have in flight.
+const MaxSearches = 24
+
+// Search looks up prices in one rate table repeatedly. It remembers where the table and its index are, so it must
+// be reset to the zero value whenever [State.Moves] changes.
+type Search struct {
+	table *RateTable
+	rates *Index
+
+	Found bool // the last search found a price
+	// Every number that starts with the same Depth digits gets the same answer until the time Until. Until is 0 if
+	// that is not known.
+	Depth int
+	Until core.Time
+}
+
+// Moves returns a counter that changes whenever a pointer to a rate table or its index becomes invalid.
+func (s *State) Moves() uint64 { return s.tables.Moves() + s.versions.Moves() + s.chunks.Moves() }
+
+// PrepareSearch points a search at the version of a table that is in force. It returns false if there is no such
+// version or its index has not been built; the search must then not be passed to [State.SearchAll].
+func (s *State) PrepareSearch(q *Search, id string) bool {
+	if q.table == nil || q.table.ID != id {
+		if q.table, q.rates = s.tables.Get(id), nil; q.table == nil {
+			return false
+		}
+	}
+	version := q.table.versionAt(s.env.Now)
+	if version == 0 {
+		return false
+	}
+	if q.rates == nil || q.rates.key.Version != version || q.rates.tariff == nil {
+		q.rates = s.ratesOf(core.VersionKey{Table: id, Version: version})
+	}
+	return q.rates.tariff != nil
+}
+
+// SearchAll looks up the current price of a number in several tables and stores it in the corresponding element of
+// prices, without the table and area names. The tables of many carriers do not fit into any CPU cache, so their rows
+// are fetched together.
+func (s *State) SearchAll(all []*Search, number string, prices []*Priced) {
+	var searches [MaxSearches]billing.Search
+	var rows [MaxSearches]packedRate
+	for i, q := range all {
+		searches[i] = q.rates.tariff.Search()
+	}
+	billing.LookupAll(searches[:len(all)], number)
+	for i, q := range all {
+		if value, _, ok := searches[i].Result(); ok {
+			rows[i] = q.rates.chunks[value>>chunkAt].rows[value&rowMask]
+		}
+	}
+	now := core.InstantOf(s.env.Now)
+	for i, q := range all {
+		value, length, ok := searches[i].Result()
+		q.Found, q.Depth, q.Until = ok, searches[i].Depth(), cmp.Or(rows[i].until, math.MaxUint32).Time()
+		switch p := prices[i]; {
+		case ok && (value&severalRows != 0 || !rows[i].holds(now)), s.ix.changed[q.rates.key].reaches(length):
+			*p, q.Found = s.Price(q.table.ID, number) // the price depends on the time or was changed after the import
+			q.Until = 0
+		case ok:
+			rows[i].terms(&p.Rate, cmp.Or(q.table.Rounding, s.env.Rounding))
+			p.Version, p.Prefix, p.Period = q.rates.key.Version, number[:length], ""
+		}
+	}
+}

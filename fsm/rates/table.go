@@ -1,0 +1,184 @@
+package rates
+
+import (
+	"fmt"
+	"strconv"
+
+	"tandem/billing"
+	"tandem/chaos/plant"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+)
+
+const maxPending = 8 // scheduled versions per rate table
+
+// RateTable is a named set of rates. The rates themselves are stored in its versions.
+type RateTable struct {
+	ID       string
+	Currency string
+	Rounding billing.Rounding
+	Calendar string // defines periods and time zone; empty means TIME_ZONE
+	Split    bool   // charge each part of a call by its own period, not by the call's start
+	Agent    string // reseller that may change the rates
+	Layout   string // how to parse rate decks for this table; opaque to Apply
+
+	// The state machine maintains the following fields. A fsm.Put does not change them.
+	Active   uint64    // active version; 0 if there is none yet
+	Rows     uint32    // row count of the active version
+	Previous uint64    // previous version, kept for a one-step rollback
+	Since    core.Time // when Active replaced Previous; 0 after a rollback, which is retroactive
+	Pending  []PendingRates
+	Changed  uint64 // log index of the last change to its rates
+}
+
+// PendingRates is a rate table version that is scheduled to take effect automatically at From.
+type PendingRates struct {
+	Version uint64
+	From    core.Time
+}
+
+// Fields implements [core.Encodable].
+func (p *PendingRates) Fields(c *wire.Codec) {
+	c.Uint(&p.Version)
+	wire.Int(c, &p.From)
+	c.Extra().End()
+}
+
+// RateTableEntity describes the rate table as an entity.
+var RateTableEntity = core.Entity{
+	Kind: core.SubjectRateTable, Path: "/rate-tables", Key: "id",
+	Help: "A price list; its rates are imported",
+	New:  func(id string) core.Record { return &RateTable{ID: id} },
+}
+
+// Subject implements [core.Record].
+func (t *RateTable) Subject() core.Subject {
+	return core.Subject{Kind: core.SubjectRateTable, ID: t.ID}
+}
+
+// Describe implements [core.Record].
+func (t *RateTable) Describe(d *schema.Description) {
+	d.Group("prices")
+	schema.Add(d, 1, "currency", &t.Currency, core.CurrencyCode, "Currency of its prices (ISO 4217), such as USD").Required()
+	schema.Add(d, 2, "rounding", &t.Rounding, feeRounding, "How durations and fees are rounded").Default("as the system's parameters say")
+	schema.Add(d, 3, "calendar", &t.Calendar, core.CalendarRef, "Calendar that names periods and has the time zone").Common().Default("TIME_ZONE, no names")
+	schema.Add(d, 4, "split", &t.Split, schema.Bool, "Calls that go on into other hours are charged by parts, not by their start")
+	schema.Add(d, 10, "agent", &t.Agent, core.AccountRef, "The reseller that sets its prices, for its customers").Default("none")
+	d.Group("import")
+	schema.Add(d, 20, "deck", &t.Layout, deckLayout, "How its files are read, where they do not say it themselves")
+}
+
+// Fields implements [core.Encodable].
+func (t *RateTable) Fields(c *wire.Codec) {
+	core.WireName(c, &t.ID)
+	schema.Wire(c, t)
+	c.Uint(&t.Active)
+	c.U32(&t.Rows)
+	c.Uint(&t.Previous)
+	wire.Slice(c, &t.Pending, maxPending, core.WireEach)
+	c.Uint(&t.Changed)
+	x := c.Extra()
+	wire.Add(&x, 1, &t.Since, wire.Int)
+	x.End()
+}
+
+var (
+	deckLayout        = schema.Opaque("DeckLayout", core.MaxDetail)
+	feeRounding       = schema.Object("Rounding", "/", 3, describeRounding).Checked(func(r billing.Rounding) error { return billing.Rate{Rounding: r}.Validate() })
+	roundingThreshold = schema.Integer[uint16]("ms", 0, 999)
+	roundingMode      = schema.Enum[billing.RoundingMode]("half-up", "up", "down", "half-even")
+	// billing.Rounding stores the number of decimals to drop, but users specify the number of decimals to keep.
+	keptDecimals = schema.Scalar(schema.Shape{Kind: schema.KindInteger, Title: "uint8", Max: 6}, (*wire.Codec).U8,
+		func(drop uint8) string { return strconv.Itoa(billing.Rounding{Drop: drop}.Decimals()) },
+		func(text string) (uint8, error) {
+			n, err := strconv.ParseInt(text, 10, 8)
+			r, bad := billing.NewRounding(0, n, billing.HalfUp)
+			if err != nil || bad != nil {
+				return 0, fmt.Errorf("%q: want 0 to 6", text)
+			}
+			return r.Drop, nil
+		})
+)
+
+func describeRounding(r *billing.Rounding, d *schema.Description) {
+	schema.Add(d, 1, "threshold_ms", &r.ThresholdMillis, roundingThreshold, "Fraction of a second from which a duration is rounded up; 1 bills every started second").Default("50")
+	schema.Add(d, 2, "decimals", &r.Drop, keptDecimals, "Decimals of fees").Required()
+	schema.Add(d, 3, "mode", &r.Mode, roundingMode, "What becomes of further decimals").Required()
+}
+
+func (s *State) admitRateTable(_ *core.Tx, t, old *RateTable) core.Outcome {
+	if old == nil {
+		return core.Outcome{}
+	}
+	if old.Currency != t.Currency {
+		if user := s.env.FirstReferrer(t.Subject(), nil); user != "" {
+			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s: its currency stays", t.ID, user))
+		}
+	}
+	if user := s.resellers.Outsider(t); user != "" {
+		return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, which is not below agent %q", t.ID, user, t.Agent))
+	}
+	priced := old.Active != 0 || len(old.Pending) > 0
+	if k := s.calendars.Get(old.Calendar); priced && old.Calendar != t.Calendar && k != nil && len(k.Periods) > 0 {
+		return core.Reject(core.Conflict, fmt.Sprintf("rate table %q may have prices by the periods of calendar %q: it stays", t.ID, old.Calendar))
+	}
+	if old.Calendar != t.Calendar && !plant.On(plant.StaleImport) {
+		s.dropUnfinished(old, 0) // their periods were checked against the old calendar
+	}
+	return core.Outcome{}
+}
+
+func (s *State) releaseRateTable(_ *core.Tx, t *RateTable) core.Outcome {
+	for _, v := range s.versionsOf(t.ID) {
+		s.dropVersion(v)
+	}
+	return core.Outcome{}
+}
+
+// Resellers is what package rates needs to know about resellers, which are in a higher package.
+type Resellers interface {
+	// Outsider names a record that uses the table but does not belong to a customer of the table's reseller, or "".
+	Outsider(*RateTable) string
+	// BranchRateRows counts the rows of all rate tables in the hierarchy that a reseller belongs to.
+	BranchRateRows(agent string) int
+}
+
+// RowsOwnedBy counts the rows in all versions of the tables whose reseller is accepted by match.
+func (s *State) RowsOwnedBy(match func(agent string) bool) (rows int) {
+	s.versions.Each(func(k core.VersionKey, v *rateVersion) {
+		if match(s.tables.Get(k.Table).Agent) {
+			rows += int(v.Rows)
+		}
+	})
+	return rows
+}
+
+// CountRows returns the number of rows in all versions of all tables.
+func (s *State) CountRows() int { return s.ix.rateRows }
+
+// RateTable returns a rate table's settings.
+func (s *State) RateTable(id string) (RateTable, bool) { return table.Copy(s.tables, id) }
+
+// RateTables returns up to limit rate tables whose IDs sort after the given ID, in ID order.
+func (s *State) RateTables(after string, limit int) []RateTable {
+	return table.Page(s.tables, after, limit)
+}
+
+// LookupRate returns the row of a rate table that applies to number at the given time, and the version that contains
+// the row. ok is false if there is no such table or row.
+func (s *State) LookupRate(table, number string, at core.Time) (row RateRow, version uint64, ok bool) {
+	t := s.tables.Get(table)
+	if t == nil {
+		return RateRow{}, 0, false
+	}
+	found, _, version := s.Reader(s.env).rowAt(nil, t, number, at)
+	if found == nil {
+		return RateRow{}, version, false
+	}
+	return *found, version, true
+}
+
+// FindRateTable returns the stored rate table, or nil. The caller must not change it or keep it beyond the current entry.
+func (s *State) FindRateTable(id string) *RateTable { return s.tables.Get(id) }

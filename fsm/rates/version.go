@@ -1,0 +1,306 @@
+package rates
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/billing"
+	"tandem/chaos/plant"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+)
+
+// InForce returns the version that is in effect at the given time, or 0 if there is none.
+func (t *RateTable) InForce(at core.Time) uint64 {
+	version := t.Active
+	for _, p := range t.Pending {
+		if p.From <= at {
+			version = p.Version
+		}
+	}
+	return version
+}
+
+// versionAt is like InForce, but also handles a time before the last activation. This is needed because a call's answer
+// is committed some time after it happened.
+func (t *RateTable) versionAt(at core.Time) uint64 {
+	if at < t.Since && t.Previous != 0 {
+		return t.Previous
+	}
+	return t.InForce(at)
+}
+
+func (t *RateTable) pending(version uint64) int {
+	return slices.IndexFunc(t.Pending, func(p PendingRates) bool { return p.Version == version })
+}
+
+// Activated reports whether a version is the active version, the previous version or a pending version.
+func (t *RateTable) Activated(version uint64) bool {
+	return version == t.Active || version == t.Previous || t.pending(version) >= 0
+}
+
+// dropUnfinished deletes the table's unfinished imports, except for the newest keep of them.
+func (s *State) dropUnfinished(t *RateTable, keep int) {
+	all := slices.DeleteFunc(s.versionsOf(t.ID), func(k core.VersionKey) bool {
+		return t.Activated(k.Version)
+	})
+	for len(all) > keep {
+		s.dropVersion(all[0])
+		all = all[1:]
+	}
+}
+
+// discardImport removes a version that has not been activated, and reports whether there was such a version.
+func (s *State) discardImport(k core.VersionKey) bool {
+	if s.versions.Get(k) == nil || s.tables.Get(k.Table).Activated(k.Version) || plant.On(plant.StaleImport) {
+		return false
+	}
+	s.dropVersion(k)
+	return true
+}
+
+// expireRateImport discards an import that has not been activated within [core.ImportTimeout].
+func (s *State) expireRateImport(due core.Due[core.VersionKey]) bool {
+	v := s.versions.Get(due.Key)
+	return v != nil && v.At.Add(core.ImportTimeout) == due.At && s.discardImport(due.Key)
+}
+
+// ActivateRates makes a completely imported version price new calls, either now or from a future time. Calls that are
+// already answered keep their rate.
+func (s *State) ActivateRates(tx *core.Tx, b *ActivateRates) core.Outcome {
+	t := s.tables.Get(b.Table)
+	if t == nil {
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q is not there", b.Table))
+	}
+	k := core.VersionKey{Table: b.Table, Version: b.Version}
+	v := s.versions.Get(k)
+	switch {
+	case v == nil:
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no version %d", b.Table, b.Version))
+	case v.Rows != b.Rows:
+		return core.Reject(core.Conflict, fmt.Sprintf("version %d has %d rows, not %d: the import is not complete", b.Version, v.Rows, b.Rows))
+	case b.Since != 0 && t.Changed > b.Since:
+		s.discardImport(k)
+		return core.Reject(core.Conflict, fmt.Sprintf("prices of rate table %q have changed since the import began: import again", b.Table))
+	case b.From > s.env.Now && t.pending(b.Version) < 0 && len(t.Pending) >= maxPending:
+		s.discardImport(k)
+		return core.Reject(core.Full, fmt.Sprintf("rate table %q has %d versions to come", b.Table, len(t.Pending)))
+	case b.From > s.env.Now && b.Version == t.Active:
+		return core.Reject(core.Conflict, fmt.Sprintf("version %d is in force already", b.Version))
+	}
+	if b.Memo != "" {
+		s.versions.Edit(k).Memo = b.Memo
+	}
+	if b.From > s.env.Now {
+		s.schedule(b)
+	} else {
+		s.promote(b.Table, b.Version, s.env.Now)
+	}
+	tx.Emit(core.Event{Kind: core.EventRates, ID: b.Table, Version: b.Version})
+	return core.Outcome{Count: uint64(v.Rows)}
+}
+
+// schedule makes a version pending until b.From. It replaces any other version that was scheduled for the same time.
+func (s *State) schedule(b *ActivateRates) {
+	t := s.tables.Edit(b.Table)
+	var gone []core.VersionKey
+	left := slices.DeleteFunc(slices.Clone(t.Pending), func(p PendingRates) bool {
+		if p.From == b.From && p.Version != b.Version && p.Version != t.Previous {
+			gone = append(gone, core.VersionKey{Table: t.ID, Version: p.Version})
+		}
+		return p.Version == b.Version || p.From == b.From
+	})
+	at, _ := slices.BinarySearchFunc(left, b.From, func(p PendingRates, from core.Time) int { return int(min(max(p.From-from, -1), 1)) })
+	t.Pending, t.Changed = slices.Insert(left, at, PendingRates{b.Version, b.From}), s.env.Index
+	for _, k := range gone {
+		s.dropVersion(k)
+	}
+	s.ix.activation.Add(b.From, t.ID)
+}
+
+// promote makes a version active and keeps the formerly active version for rollback.
+func (s *State) promote(table string, version uint64, since core.Time) {
+	t := s.tables.Edit(table)
+	t.Changed = s.env.Index
+	t.Pending = slices.DeleteFunc(slices.Clone(t.Pending), func(p PendingRates) bool { return p.Version == version })
+	if t.Active == version {
+		return
+	}
+	t.Since = since
+	gone := core.VersionKey{Table: table, Version: t.Previous}
+	t.Previous, t.Active, t.Rows = t.Active, version, s.versions.Get(core.VersionKey{Table: table, Version: version}).Rows
+	if gone.Version != version && t.pending(gone.Version) < 0 && s.versions.Get(gone) != nil {
+		s.dropVersion(gone)
+	}
+}
+
+// activatePending activates the pending versions of a table that are due, and reports whether there were any. Calls
+// look up the version by time, so their prices do not depend on when this runs.
+func (s *State) activatePending(tx *core.Tx, due core.Due[string]) bool {
+	t := s.tables.Get(due.Key)
+	if t == nil || len(t.Pending) == 0 || t.Pending[0].From > s.env.Now {
+		return false
+	}
+	for len(t.Pending) > 0 && t.Pending[0].From <= s.env.Now {
+		s.promote(due.Key, t.Pending[0].Version, t.Pending[0].From)
+		t = s.tables.Get(due.Key)
+	}
+	tx.Emit(core.Event{Kind: core.EventRates, ID: t.ID, Version: t.Active})
+	return true
+}
+
+// RollbackRates reactivates the previous version of a rate table, or cancels a pending version.
+func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
+	t := s.tables.Get(b.Table)
+	if t == nil {
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q is not there", b.Table))
+	}
+	if b.Version == 0 || b.Version == t.Previous && b.Version != 0 {
+		v := s.versions.Get(core.VersionKey{Table: t.ID, Version: t.Previous})
+		if v == nil {
+			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q has no version before the one in force", t.ID))
+		}
+		s.promote(t.ID, t.Previous, 0)
+		tx.Emit(core.Event{Kind: core.EventRates, ID: t.ID, Version: s.tables.Get(t.ID).Active})
+		return core.Outcome{Count: uint64(v.Rows)}
+	}
+	i := t.pending(b.Version)
+	if i < 0 {
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no version %d to come", t.ID, b.Version))
+	}
+	t = s.tables.Edit(b.Table)
+	t.Pending, t.Changed = slices.Delete(slices.Clone(t.Pending), i, i+1), s.env.Index
+	k := core.VersionKey{Table: b.Table, Version: b.Version}
+	rows := s.versions.Get(k).Rows
+	s.dropVersion(k)
+	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
+	return core.Outcome{Count: uint64(rows)}
+}
+
+// moment is the time for which a rate is looked up. The effective dates of a row are compared with dates, the time when
+// the call was answered. The period of a row is compared with hours, the time within the call that is being priced.
+type moment struct {
+	clock
+	dates core.Instant
+	hours core.Time
+}
+
+// pick returns the row that is in effect among the rows of one prefix, or nil. A row whose period matches takes
+// precedence over a row without a period.
+func (m moment) pick(rows []RateRow) (found *RateRow) {
+	var local core.LocalTime
+	known := false
+	for i := range rows {
+		r := &rows[i]
+		if r.From > m.dates || r.Until != 0 && r.Until <= m.dates {
+			continue
+		}
+		if r.Period == "" {
+			found = r
+			continue
+		}
+		if !known {
+			local, known = m.at(m.hours), true
+		}
+		if m.clock.hours(r.Period).Has(local) {
+			return r
+		}
+	}
+	return found
+}
+
+// changesOf returns the price changes that occur as a call of at most the given length crosses the period boundaries of
+// its rows. During hours that have no price, the previous price continues to apply.
+func (m moment) changesOf(rows []RateRow, price billing.Price, longest core.Time) (changes []billing.Change) {
+	var all []core.Hours
+	for i := range rows {
+		if rows[i].Period != "" {
+			all = append(all, m.clock.hours(rows[i].Period))
+		}
+	}
+	start := m.hours
+	for len(all) > 0 && len(changes) < billing.MaxChanges {
+		if m.hours = m.edge(m.hours, all); m.hours >= start+longest {
+			break
+		}
+		if r := m.pick(rows); r != nil && r.Price != price {
+			price = r.Price
+			changes = append(changes, billing.Change{After: m.hours.Sub(start), Price: price})
+		}
+	}
+	return changes
+}
+
+// ActivateRates makes a completely imported version of a rate table the version that prices new calls.
+type ActivateRates struct {
+	Table   string
+	Version uint64
+	Rows    uint32    // how many rows the version must have
+	From    core.Time // when the version takes effect; 0 or a past time: now
+	// Since is the log index at which the rows were derived from the table's prices. If any price has changed after
+	// that index, the version is not activated. It is 0 if the rows do not depend on the existing prices.
+	Since uint64
+	Memo  string // where the rows came from
+}
+
+// Kind returns [core.KindActivateRates].
+func (*ActivateRates) Kind() core.Kind { return core.KindActivateRates }
+
+// Fields implements [core.Encodable].
+func (b *ActivateRates) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Table)
+	c.Uint(&b.Version)
+	c.U32(&b.Rows)
+	x := c.Extra()
+	wire.Add(&x, 1, &b.From, wire.Int)
+	wire.Add(&x, 2, &b.Since, (*wire.Codec).Uint)
+	wire.Add(&x, 3, &b.Memo, core.WireMemo)
+	x.End()
+}
+
+// RollbackRates either reactivates the previous version of a rate table or cancels a pending version. A version that is
+// rolled back is kept, so that the rollback can be undone.
+type RollbackRates struct {
+	Table   string
+	Version uint64 // the pending version to cancel; 0: return to the previous version
+}
+
+// Kind returns [core.KindRollbackRates].
+func (*RollbackRates) Kind() core.Kind { return core.KindRollbackRates }
+
+// Fields implements [core.Encodable].
+func (b *RollbackRates) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Table)
+	c.Uint(&b.Version)
+	c.Extra().End()
+}
+
+// RateVersion is one version of a rate table.
+type RateVersion struct {
+	Version uint64
+	Rows    uint32    // number of imported rows
+	Changes int       // number of prefixes changed individually since the import
+	At      core.Time // when its import began
+	From    core.Time // when it takes effect; set only while the version is pending
+	Memo    string
+}
+
+// RateVersions returns the versions of a table, oldest first.
+func (s *State) RateVersions(table string) (out []RateVersion) {
+	t := s.tables.Get(table)
+	if t == nil {
+		return nil
+	}
+	for _, k := range s.versionsOf(table) {
+		v := s.versions.Get(k)
+		r := RateVersion{Version: k.Version, Rows: v.Rows, At: v.At, Memo: v.Memo}
+		if i := t.pending(k.Version); i >= 0 {
+			r.From = t.Pending[i].From
+		}
+		if c := s.ix.changed[k]; c != nil {
+			r.Changes = len(c.prefixes)
+		}
+		out = append(out, r)
+	}
+	return out
+}

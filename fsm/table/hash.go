@@ -1,0 +1,50 @@
+package table
+
+import (
+	"slices"
+
+	"tandem/cluster/wire"
+)
+
+// Hasher computes the hashes of records.
+type Hasher struct {
+	key   [16]byte
+	Codec *wire.Codec
+}
+
+// Begin resets and returns the encoder. Its first byte is kind, which identifies the type of the hashed value.
+func (h *Hasher) Begin(kind byte) *wire.Codec {
+	h.Codec.Reset(append(h.Codec.Buffer()[:0], kind))
+	return h.Codec
+}
+
+func (h *Hasher) Sum() Sum128 { return SipHash(h.key, h.Codec.Buffer()) }
+
+func NewHasher(key [16]byte) Hasher { return Hasher{key: key, Codec: wire.Encoder(nil)} }
+
+// hashRecord hashes the kind, key and canonical bytes of a record.
+func hashRecord[K comparable, V any](h *Hasher, s *Shape[K, V], k K, v *V) Sum128 {
+	s.encode(h.Begin(byte(s.Kind)), k, v)
+	return h.Sum()
+}
+
+// total returns the table's hash sum, including the records written since the sum was last updated.
+func (t *layered[K, V]) total(h *Hasher) Sum128 {
+	sum := t.sum
+	dirty := slices.Clone(t.dirty)
+	slices.SortFunc(dirty, t.Order)
+	for _, k := range slices.Compact(dirty) {
+		if r, _ := t.find(hashKey(t.seed, k), k); r != nil && !r.gone {
+			sum = sum.sub(r.sum).Add(hashRecord(h, &t.Shape, k, &r.value))
+		}
+	}
+	return sum
+}
+
+// sums returns the recomputed sum of all record hashes, and the stored sum updated for the records that are marked as
+// changed.
+func (t *tableView[K, V]) sums(h *Hasher) (full, kept Sum128) {
+	eachOf(t.layers, func(k K, v *V) { full = full.Add(hashRecord(h, &t.Shape, k, v)) })
+	as := layered[K, V]{Shape: t.Shape, seed: t.seed, layers: t.layers, sum: t.sum, dirty: t.dirty}
+	return full, as.total(h)
+}

@@ -1,0 +1,149 @@
+package table
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tandem/cluster/wire"
+)
+
+// Set holds all tables of a state. It is used by one goroutine at a time. The zero value is an empty set.
+type Set struct {
+	tables []shelf // ordered by kind
+	views  []*View // not yet released
+}
+
+// shelf is a table without its key and value types.
+type shelf interface {
+	freeze() frozenTable
+	thaw()
+	recycle()
+	merge(steps int) int
+	books
+}
+
+// books is the part of a table that serves hashes and snapshots.
+type books interface {
+	Rehash(h *Hasher, parts int)
+	total(*Hasher) Sum128
+	load(payload []byte) error
+	number() Kind
+}
+
+// mergesPerEntry limits how many records return from an upper layer while one log entry is applied.
+const mergesPerEntry = 512
+
+// Add adds an empty table to the set, which makes it part of the state's hash and snapshots.
+func Add[K comparable, V any](s *Set, of Shape[K, V]) Table[K, V] {
+	t := newTable(of)
+	at, taken := s.position(of.Kind)
+	if taken {
+		panic(fmt.Sprintf("table: two tables of kind %d", of.Kind))
+	}
+	s.tables = slices.Insert(s.tables, at, shelf(t))
+	return t
+}
+
+func (s *Set) position(kind Kind) (int, bool) {
+	return slices.BinarySearchFunc(s.tables, kind, func(t shelf, kind Kind) int { return cmp.Compare(t.number(), kind) })
+}
+
+// Tidy must be called between log entries. It recycles removed records and, once all views have been released, merges
+// a bounded number of records back into the lowest layer.
+func (s *Set) Tidy() {
+	for _, t := range s.tables {
+		t.recycle()
+	}
+	if len(s.views) > 0 {
+		if s.views = slices.DeleteFunc(s.views, (*View).isReleased); len(s.views) > 0 {
+			return
+		}
+		for _, t := range s.tables {
+			t.thaw()
+		}
+	}
+	steps := mergesPerEntry
+	for _, t := range s.tables {
+		steps = t.merge(steps)
+	}
+}
+
+// Rehash divides the changed records of each table into the given number of parts and hashes the oldest part.
+func (s *Set) Rehash(h *Hasher, parts int) {
+	for _, t := range s.tables {
+		t.Rehash(h, parts)
+	}
+}
+
+// Sum returns the sum of the hashes of all records. It changes nothing.
+func (s *Set) Sum(h *Hasher) (sum Sum128) {
+	for _, t := range s.tables {
+		sum = sum.Add(t.total(h))
+	}
+	return sum
+}
+
+// Load adds an encoded record from a snapshot. The keys of each kind must arrive in ascending order. An unknown kind or
+// a key that is out of order gives an error that wraps [ErrSnapshot].
+func (s *Set) Load(kind Kind, payload []byte) error {
+	at, known := s.position(kind)
+	if !known {
+		return ErrSnapshot
+	}
+	return s.tables[at].load(payload)
+}
+
+// View is an immutable view of all tables. Other goroutines may read it while the tables change.
+type View struct {
+	tables   []frozenTable
+	released chan struct{} // receives one value when the view is released
+}
+
+// Freeze returns a view of the current records in constant time. Until the view is released, every record that changes
+// is kept twice.
+func (s *Set) Freeze() *View {
+	s.Tidy()
+	v := &View{released: make(chan struct{}, 1)}
+	for _, t := range s.tables {
+		v.tables = append(v.tables, t.freeze())
+	}
+	s.views = append(s.views, v)
+	return v
+}
+
+// Release ends the use of the view. It may be called from any goroutine, and more than once.
+func (v *View) Release() {
+	select {
+	case v.released <- struct{}{}:
+	default:
+	}
+}
+
+func (v *View) isReleased() bool {
+	select {
+	case <-v.released: // all reads of the view happened before this receive
+		return true
+	default:
+		return false
+	}
+}
+
+// Write writes one frame for each record, ordered by kind and key.
+func (v *View) Write(w *wire.Writer) error {
+	for _, t := range v.tables {
+		if err := t.write(w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Sums returns the sum of all record hashes twice: computed from every record, and as the tables have maintained it.
+func (v *View) Sums(h *Hasher) (full, kept Sum128) {
+	for _, t := range v.tables {
+		f, k := t.sums(h)
+		full, kept = full.Add(f), kept.Add(k)
+	}
+	return full, kept
+}

@@ -1,0 +1,368 @@
+// Package table provides the keyed tables of the replicated state. A [Set] of tables can be hashed incrementally and frozen
+// in constant time, so that a snapshot is written while the state keeps changing.
+//
+// It knows nothing about telephony. Create a table with [Add], change it from one goroutine, and read a [View] from
+// any other.
+package table
+
+import (
+	"hash/maphash"
+	"slices"
+
+	"tandem/cluster/wire"
+)
+
+// Table stores the records of one kind by key. One goroutine writes to it. It can be frozen in constant time to give a
+// view that another goroutine reads.
+//
+// It is an interface to reduce compile time. Otherwise every package that refers to [State] would compile all methods
+// of all tables again, which takes six seconds.
+type Table[K comparable, V any] interface {
+	Get(K) *V
+	Edit(K) *V
+	Put(K, V) *V
+	Remove(K) bool
+	Len() int
+	Moves() uint64
+	Rehash(h *Hasher, parts int)
+	Each(func(K, *V))
+	Keys() []K
+	Ranked() *Ranks[K]
+	Page(after *K, limit int, keep func(*V) bool) []V
+}
+
+// layered is the only implementation of [table].
+//
+// While there is no view, the table has one layer, whose records are modified in place. Creating a view freezes the
+// existing layers. Their records no longer change, and writes go to a new layer on top. After the last view is
+// released, the layers are merged again in steps of limited size.
+type layered[K comparable, V any] struct {
+	Shape[K, V]
+	seed    maphash.Seed
+	layers  []layer[K, V] // never empty; the highest layer that has a key wins
+	frozen  int           // layers[:frozen] belong to views; less than len(layers)
+	count   int
+	moved   uint64          // see the moves method
+	sum     Sum128          // sum of all record hashes as of the last rehash
+	dirty   []K             // keys to rehash; may repeat or be removed; views share the array
+	ranks   *Ranks[K]       // nil unless the shape is paged
+	removed []*record[K, V] // removed in this entry and in no view; reusable after the entry
+	free    []*record[K, V] // records available for reuse, at most maxFree
+}
+
+// maxFree limits the number of records that a table keeps for reuse. Calls start and end constantly, and without reuse
+// each call would leave garbage.
+const maxFree = 1024
+
+// Shape describes how the records of a table are keyed, ordered and encoded.
+type Shape[K comparable, V any] struct {
+	Kind  Kind
+	Order func(a, b K) int
+	Key   func(*K, *wire.Codec)
+	Value func(*V, *wire.Codec)
+	Paged bool // keep the keys sorted, because users list this table
+}
+
+type layer[K comparable, V any] struct {
+	slots[K, V]
+	keys []K // in upper layers: keys to merge, in the order written
+}
+
+type record[K comparable, V any] struct {
+	key   K
+	dirty bool   // value has changed since sum was computed
+	gone  bool   // deletion marker that hides a record in a frozen layer
+	sum   Sum128 // the record's hash in the table's sum; zero if not yet hashed
+	value V
+}
+
+func newTable[K comparable, V any](s Shape[K, V]) *layered[K, V] {
+	t := &layered[K, V]{Shape: s, seed: maphash.MakeSeed(), layers: make([]layer[K, V], 1)}
+	if s.Paged {
+		t.ranks = &Ranks[K]{Order: s.Order}
+	}
+	return t
+}
+
+func (t *layered[K, V]) Len() int { return t.count }
+
+// Moves returns the number of times that a record was added, copied or removed. While this number is unchanged, get
+// returns the same pointer for each key.
+func (t *layered[K, V]) Moves() uint64 { return t.moved }
+
+// find returns the record with key k and the index of its layer, or nil and -1 if no layer has it. hash must be the
+// hash of k. The record may be a deletion marker.
+func (t *layered[K, V]) find(hash uint64, k K) (*record[K, V], int) {
+	for i := len(t.layers) - 1; i >= 0; i-- {
+		if r := t.layers[i].get(hash, k); r != nil {
+			return r, i
+		}
+	}
+	return nil, -1
+}
+
+// Get returns the value for key k, or nil. The caller must not modify the value.
+func (t *layered[K, V]) Get(k K) *V {
+	if r, _ := t.find(hashKey(t.seed, k), k); r != nil && !r.gone {
+		return &r.value
+	}
+	return nil
+}
+
+// Edit returns the value for key k for modification in place, or nil. Slices in the value are shared with views, so the
+// caller must replace them instead of writing to their elements.
+func (t *layered[K, V]) Edit(k K) *V {
+	hash := hashKey(t.seed, k)
+	r, i := t.find(hash, k)
+	if r == nil || r.gone {
+		return nil
+	}
+	return &t.writable(hash, r, i).value
+}
+
+// writable returns a modifiable version of record r, which was found in layer i, and marks it for the next rehash. If
+// the layer is frozen, it first copies the record to an unfrozen layer.
+func (t *layered[K, V]) writable(hash uint64, r *record[K, V], i int) *record[K, V] {
+	if i < t.frozen {
+		c := *r
+		r = &c
+		t.insert(hash, r, t.frozen)
+	}
+	if !r.dirty {
+		r.dirty = true
+		t.dirty = append(t.dirty, r.key)
+	}
+	return r
+}
+
+func (t *layered[K, V]) insert(hash uint64, r *record[K, V], i int) {
+	t.moved++
+	l := &t.layers[i]
+	if i > 0 {
+		l.keys = append(l.keys, r.key)
+	}
+	l.set(hash, r)
+}
+
+// Put adds or replaces a record. It returns the stored value, which may be modified in place until the end of the
+// command.
+func (t *layered[K, V]) Put(k K, v V) *V {
+	hash := hashKey(t.seed, k)
+	r, i := t.find(hash, k)
+	if r != nil && !r.gone {
+		w := t.writable(hash, r, i)
+		w.value = v
+		return &w.value
+	}
+	r = t.blank()
+	*r = record[K, V]{key: k, dirty: true, value: v}
+	t.insert(hash, r, max(i, t.frozen))
+	t.dirty = append(t.dirty, k)
+	t.count++
+	if t.ranks != nil {
+		t.ranks.Add(k)
+	}
+	return &r.value
+}
+
+// blank returns a new or recycled record for the caller to fill in.
+func (t *layered[K, V]) blank() *record[K, V] {
+	last := len(t.free) - 1
+	if last < 0 {
+		return new(record[K, V])
+	}
+	r := t.free[last]
+	t.free = t.free[:last]
+	return r
+}
+
+// Remove deletes a record and reports whether it existed. Its value remains readable until the end of the log entry.
+func (t *layered[K, V]) Remove(k K) bool {
+	hash := hashKey(t.seed, k)
+	r, _ := t.find(hash, k)
+	if r == nil || r.gone {
+		return false
+	}
+	t.unlink(hash, r)
+	if len(t.layers) == 1 && len(t.removed) < maxFree {
+		t.removed = append(t.removed, r)
+	}
+	return true
+}
+
+// unlink takes a record out of the table.
+func (t *layered[K, V]) unlink(hash uint64, r *record[K, V]) {
+	k := r.key
+	t.sum = t.sum.sub(r.sum)
+	t.count--
+	t.moved++
+	if t.ranks != nil {
+		t.ranks.Remove(k)
+	}
+	for i := len(t.layers) - 1; i >= t.frozen; i-- {
+		t.layers[i].remove(hash, k)
+	}
+	if t.frozen > 0 {
+		if below, _ := t.find(hash, k); below != nil && !below.gone {
+			t.insert(hash, &record[K, V]{key: k, gone: true}, t.frozen)
+		}
+	}
+}
+
+// recycle makes the records removed by the last log entry available for reuse. It is called once nothing reads them any
+// more.
+func (t *layered[K, V]) recycle() {
+	if len(t.removed) == 0 {
+		return
+	}
+	n := min(len(t.removed), maxFree-len(t.free))
+	t.free = append(t.free, t.removed[:n]...)
+	clear(t.removed)
+	t.removed = t.removed[:0]
+}
+
+// Rehash updates the table's sum with the oldest 1/parts of the records written since they were last hashed.
+func (t *layered[K, V]) Rehash(h *Hasher, parts int) {
+	if len(t.dirty) < parts {
+		return
+	}
+	part := t.dirty[:len(t.dirty)/parts]
+	t.dirty = t.dirty[len(part):]
+	for _, k := range part {
+		hash := hashKey(t.seed, k)
+		r, i := t.find(hash, k)
+		if r == nil || r.gone || !r.dirty {
+			continue
+		}
+		r = t.writable(hash, r, i)
+		t.sum = t.sum.sub(r.sum)
+		r.sum = hashRecord(h, &t.Shape, k, &r.value)
+		t.sum = t.sum.Add(r.sum)
+		r.dirty = false
+	}
+	if len(t.dirty) == 0 {
+		t.dirty = nil
+	}
+}
+
+// freeze returns an immutable view of the table as it is now.
+func (t *layered[K, V]) freeze() frozenTable {
+	if t.layers[len(t.layers)-1].count > 0 {
+		t.layers = append(t.layers, layer[K, V]{})
+	}
+	// The top layer is now empty, so the layers below it hold the whole table.
+	t.frozen = len(t.layers) - 1
+	return &tableView[K, V]{
+		Shape:  t.Shape,
+		seed:   t.seed,
+		layers: slices.Clone(t.layers[:t.frozen]),
+		count:  t.count,
+		sum:    t.sum,
+		dirty:  t.dirty[:len(t.dirty):len(t.dirty)],
+	}
+}
+
+// thaw makes the frozen layers writable again. It is called after the last view is released.
+func (t *layered[K, V]) thaw() { t.frozen = 0 }
+
+// merge moves at most steps records down one layer and returns the number of unused steps. It does nothing while views
+// exist.
+func (t *layered[K, V]) merge(steps int) int {
+	for steps > 0 && t.frozen == 0 && len(t.layers) > 1 {
+		upper := &t.layers[1]
+		if len(upper.keys) == 0 {
+			t.layers = slices.Delete(t.layers, 1, 2)
+			continue
+		}
+		k := upper.keys[0]
+		upper.keys = upper.keys[1:]
+		steps--
+		hash := hashKey(t.seed, k)
+		switch r := upper.get(hash, k); {
+		case r == nil: // removed in the meantime, or listed twice
+		case r.gone:
+			t.layers[0].remove(hash, k)
+		default:
+			t.layers[0].set(hash, r)
+		}
+		upper.remove(hash, k)
+	}
+	return steps
+}
+
+// Each calls f for every record, in no particular order. f must not write to the table, and its effect must not depend
+// on the order.
+func (t *layered[K, V]) Each(f func(K, *V)) { eachOf(t.layers, f) }
+
+func eachOf[K comparable, V any](layers []layer[K, V], f func(K, *V)) {
+	for i := range layers {
+		layers[i].each(func(hash uint64, r *record[K, V]) {
+			if !r.gone && !hidden(layers[i+1:], hash, r.key) {
+				f(r.key, &r.value)
+			}
+		})
+	}
+}
+
+// hidden reports whether any of the layers in above has its own record for key k.
+func hidden[K comparable, V any](above []layer[K, V], hash uint64, k K) bool {
+	for i := range above {
+		if above[i].get(hash, k) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Keys returns all keys in order.
+func (t *layered[K, V]) Keys() []K { return keysOf(t.layers, t.count, t.Order) }
+
+func keysOf[K comparable, V any](layers []layer[K, V], count int, order func(a, b K) int) []K {
+	keys := make([]K, 0, count)
+	eachOf(layers, func(k K, _ *V) { keys = append(keys, k) })
+	slices.SortFunc(keys, order)
+	return keys
+}
+
+// Ranked returns the sorted keys of a paged table, for iterating in order without allocation.
+func (t *layered[K, V]) Ranked() *Ranks[K] { return t.ranks }
+
+// Page returns copies of up to limit values whose keys sort after *after, in key order. If after is nil, it starts at
+// the first key. If keep is not nil, only values that keep accepts are returned.
+func (t *layered[K, V]) Page(after *K, limit int, keep func(*V) bool) []V {
+	if t.ranks == nil {
+		return t.search(after, limit, keep)
+	}
+	var out []V
+	t.ranks.Above(after, func(k K) bool {
+		if v := t.Get(k); keep == nil || keep(v) {
+			out = append(out, *v)
+		}
+		return len(out) < limit
+	})
+	return out
+}
+
+// search implements page for a table without sorted keys. It scans every record once and keeps only the records of the
+// page.
+func (t *layered[K, V]) search(after *K, limit int, keep func(*V) bool) []V {
+	heap := Heap[K, *V]{Order: func(a, b K) int { return t.Order(b, a) }} // largest key on top
+	t.Each(func(k K, v *V) {
+		if after != nil && t.Order(k, *after) <= 0 || keep != nil && !keep(v) {
+			return
+		}
+		heap.Push(k, v)
+		if heap.Len() > limit {
+			heap.Pop()
+		}
+	})
+	out := make([]V, heap.Len())
+	for i := len(out) - 1; i >= 0; i-- {
+		_, v := heap.Pop()
+		out[i] = *v
+	}
+	return out
+}
+
+// Kind identifies the type of a record in snapshots and in the state hash. Numbers are never reused.
+type Kind uint8
