@@ -9,14 +9,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a *app) alarmCommand() *cobra.Command {
-	return group("alarm", "What is wrong, who sees to it, and what was",
+func (a clusterCommands) alarmCommand() *cobra.Command {
+	return cli.Group("alarm", "What is wrong, who sees to it, and what was",
 		a.alarmList(), a.alarmShow(), a.alarmHistory(),
 		a.alarmSet("ack", alarms.AlarmAcknowledged, "Take an alarm on: no more reminders, but a message if it worsens"),
 		a.alarmSet("silence", alarms.AlarmSilenced, "Send no messages about an alarm for a while"),
@@ -25,56 +26,56 @@ func (a *app) alarmCommand() *cobra.Command {
 		a.alarmRaise())
 }
 
-func (a *app) alarmList() *cobra.Command {
+func (a clusterCommands) alarmList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List the alarms that are not closed, the gravest first", Args: cobra.NoArgs}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Alarms(ctx)
 		if err != nil {
 			return err
 		}
 		type A = client.Alarm
-		return render.List(a.printer(), list.Items, []render.Column[A]{
-			col("ID", func(x A) any { return strings.TrimPrefix(fmt.Sprint(x.ID), "0") }), // a pending one has none
-			col("SEVERITY", func(x A) any { return x.Severity }),
-			col("STATE", func(x A) any { return x.State }),
-			col("SINCE", func(x A) any { return x.Since }),
-			col("WHAT", func(x A) any { return x.Headline() }),
-			col("BY", func(x A) any { return x.By }),
-			col("NEXT", func(x A) any { return x.Next }),
+		return render.List(a.Printer(), list.Items, []render.Column[A]{
+			cli.Col("ID", func(x A) any { return strings.TrimPrefix(fmt.Sprint(x.ID), "0") }), // a pending one has none
+			cli.Col("SEVERITY", func(x A) any { return x.Severity }),
+			cli.Col("STATE", func(x A) any { return x.State }),
+			cli.Col("SINCE", func(x A) any { return x.Since }),
+			cli.Col("WHAT", func(x A) any { return x.Headline() }),
+			cli.Col("BY", func(x A) any { return x.By }),
+			cli.Col("NEXT", func(x A) any { return x.Next }),
 		})
 	})
 	return cmd
 }
 
 // aboutAlarm runs a command whose argument, if it has one, is the number of an alarm.
-func (a *app) aboutAlarm(run func(context.Context, *client.Client, uint64) error) func(*cobra.Command, []string) error {
-	return a.api(func(ctx context.Context, c *client.Client, args []string) error {
+func (a clusterCommands) aboutAlarm(run func(context.Context, *client.Client, uint64) error) func(*cobra.Command, []string) error {
+	return a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if len(args) == 0 {
 			return run(ctx, c, 0)
 		}
 		number, err := strconv.ParseUint(args[0], 10, 64)
 		if err != nil {
-			return badUsage("%q: want the number of an alarm, as tandem alarm list shows it", args[0])
+			return cli.BadUsage("%q: want the number of an alarm, as tandem alarm list shows it", args[0])
 		}
 		return run(ctx, c, number)
 	})
 }
 
-func (a *app) alarmShow() *cobra.Command {
+func (a clusterCommands) alarmShow() *cobra.Command {
 	cmd := &cobra.Command{Use: "show ID", Short: "Show one alarm with all its symptoms", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) error {
 		found, err := c.Alarm(ctx, number)
 		if err != nil {
 			return err
 		}
-		p := a.printer()
+		p := a.Printer()
 		if p.Format == render.Table {
-			return a.say("%s", alarmText(p, &found, len(found.Others)))
+			return a.Say("%s", alarmText(p, &found, len(found.Others)))
 		}
 		return render.Object(p, found, []render.Column[client.Alarm]{
-			col("ID", func(x client.Alarm) any { return id(x.ID) }),
-			col("STATE", func(x client.Alarm) any { return x.State }),
-			col("WHAT", func(x client.Alarm) any { return x.Headline() }),
+			cli.Col("ID", func(x client.Alarm) any { return id(x.ID) }),
+			cli.Col("STATE", func(x client.Alarm) any { return x.State }),
+			cli.Col("WHAT", func(x client.Alarm) any { return x.Headline() }),
 		})
 	})
 	return cmd
@@ -117,34 +118,34 @@ func alarmText(p render.Printer, a *client.Alarm, most int) string {
 	return b.String()
 }
 
-func (a *app) alarmHistory() *cobra.Command {
+func (a clusterCommands) alarmHistory() *cobra.Command {
 	cmd := &cobra.Command{Use: "history [ID]", Short: "List the changes of alarms, newest first", Args: cobra.MaximumNArgs(1)}
 	since := cmd.Flags().String("since", "", "changes from then on: RFC 3339, a day (2026-11-21) or an age (24h)")
 	limit := cmd.Flags().Int("limit", 50, "most changes; 0: all")
 	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) (err error) {
-		q := client.AlarmQuery{Page: page(*limit), Alarm: number}
+		q := client.AlarmQuery{Page: cli.Page(*limit), Alarm: number}
 		if q.Since, err = a.moment(*since, time.Now()); err != nil {
-			return badUsage("--since: %v", err)
+			return cli.BadUsage("--since: %v", err)
 		}
-		items, err := collect(*limit, client.Each(ctx, q, c.AlarmEvents))
+		items, err := cli.Collect(*limit, client.Each(ctx, q, c.AlarmEvents))
 		if err != nil {
 			return err
 		}
 		type E = client.AlarmEvent
-		return listing(a, items, *limit, []render.Column[E]{
-			col("AT", func(e E) any { return e.At }),
-			col("ALARM", func(e E) any { return id(e.Alarm.ID) }),
-			col("CHANGE", func(e E) any { return e.Change }),
-			col("SEVERITY", func(e E) any { return e.Alarm.Severity }),
-			col("WHAT", func(e E) any { return e.Alarm.Line() }),
-			col("BY", func(e E) any { return e.Alarm.By }),
-			col("NOTE", func(e E) any { return e.Alarm.Note }),
+		return cli.Listing(a.Session, items, *limit, []render.Column[E]{
+			cli.Col("AT", func(e E) any { return e.At }),
+			cli.Col("ALARM", func(e E) any { return id(e.Alarm.ID) }),
+			cli.Col("CHANGE", func(e E) any { return e.Change }),
+			cli.Col("SEVERITY", func(e E) any { return e.Alarm.Severity }),
+			cli.Col("WHAT", func(e E) any { return e.Alarm.Line() }),
+			cli.Col("BY", func(e E) any { return e.Alarm.By }),
+			cli.Col("NOTE", func(e E) any { return e.Alarm.Note }),
 		})
 	})
 	return cmd
 }
 
-func (a *app) alarmSet(verb string, state alarms.AlarmState, short string) *cobra.Command {
+func (a clusterCommands) alarmSet(verb string, state alarms.AlarmState, short string) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1)}
 	to := client.AlarmUpdate{State: state.String()}
 	cmd.Flags().StringVar(&to.Note, "note", "", "for colleagues and the history")
@@ -156,16 +157,16 @@ func (a *app) alarmSet(verb string, state alarms.AlarmState, short string) *cobr
 		if err != nil {
 			return err
 		}
-		done := change{What: fmt.Sprintf("alarm %d is %s", number, now.State), Index: receipt.Index, Object: now}
+		done := cli.Change{What: fmt.Sprintf("alarm %d is %s", number, now.State), Index: receipt.Index, Object: now}
 		if state == alarms.AlarmAcknowledged || state == alarms.AlarmSilenced {
 			done.Undo = fmt.Sprint("tandem alarm reopen ", number)
 		}
-		return a.changed(done)
+		return a.Changed(done)
 	})
 	return cmd
 }
 
-func (a *app) alarmRaise() *cobra.Command {
+func (a clusterCommands) alarmRaise() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "raise SUBJECT TEXT", Short: "Raise an alarm for another system; it stays until it is closed", Args: cobra.ExactArgs(2),
 		Example: "  tandem alarm raise ups-1 'runs on battery' --severity critical",
@@ -173,13 +174,13 @@ func (a *app) alarmRaise() *cobra.Command {
 	var x client.ExternalAlarm
 	cmd.Flags().StringVar(&x.Severity, "severity", "major", "critical, major, minor or warning")
 	cmd.Flags().StringVar(&x.Next, "next", "", "what to do")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		x.Subject, x.Text = args[0], args[1]
 		made, receipt, err := c.RaiseAlarm(ctx, x)
 		if err != nil {
 			return err
 		}
-		return a.changed(change{
+		return a.Changed(cli.Change{
 			What: fmt.Sprintf("alarm %d is %s", made.ID, made.State), Index: receipt.Index, Undo: fmt.Sprint("tandem alarm close ", made.ID), Object: made,
 		})
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/objects"
 	"tandem/cmd/tandem/render"
 	"tandem/node/client"
@@ -21,15 +22,15 @@ func (a *app) applyCommand() *cobra.Command {
 	}
 	files := cmd.Flags().StringSliceP("file", "f", nil, "objects file; repeat for more")
 	dryRun := cmd.Flags().Bool("dry-run", false, "say what would be done")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		if len(*files) == 0 {
-			return badUsage("which file? -f FILE.toml")
+			return cli.BadUsage("which file? -f FILE.toml")
 		}
 		docs := make([]objects.Document, len(*files))
 		for i, f := range *files {
 			var err error
 			if docs[i], err = objects.Load(f); err != nil {
-				return &failure{Code: exitFailed, What: "nothing was applied: " + err.Error(), Next: "correct the file and apply it again"}
+				return &cli.Failure{Code: cli.ExitFailed, What: "nothing was applied: " + err.Error(), Next: "correct the file and apply it again"}
 			}
 		}
 		return a.apply(ctx, c, docs, *dryRun)
@@ -42,29 +43,29 @@ func (a *app) apply(ctx context.Context, c *client.Client, docs []objects.Docume
 	var steps []objects.Step
 	var err error
 	for i := range docs {
-		err = docs[i].Apply(ctx, c, objects.Options{DryRun: dryRun, Accept: a.flags.yes, Report: func(s objects.Step) { steps = append(steps, s) }})
+		err = docs[i].Apply(ctx, c, objects.Options{DryRun: dryRun, Accept: a.Flags.Yes, Report: func(s objects.Step) { steps = append(steps, s) }})
 		if err != nil {
 			break
 		}
 	}
-	if a.flags.quiet {
+	if a.Flags.Quiet {
 		return err
 	}
 	if err != nil && len(steps) == 0 {
 		return fmt.Errorf("nothing was applied: %w", err)
 	}
-	p := a.printer()
+	p := a.Printer()
 	if printed := render.List(p, steps, []render.Column[objects.Step]{
-		col("KIND", func(s objects.Step) any { return s.Kind }),
-		col("ID", func(s objects.Step) any { return s.ID }),
-		col("ACTION", func(s objects.Step) any { return s.Action }),
-		col("INDEX", func(s objects.Step) any { return orNone(s.Index) }),
-		col("WHAT", func(s objects.Step) any { return stepText(s) }),
+		cli.Col("KIND", func(s objects.Step) any { return s.Kind }),
+		cli.Col("ID", func(s objects.Step) any { return s.ID }),
+		cli.Col("ACTION", func(s objects.Step) any { return s.Action }),
+		cli.Col("INDEX", func(s objects.Step) any { return cli.OrNone(s.Index) }),
+		cli.Col("WHAT", func(s objects.Step) any { return stepText(s) }),
 	}); printed != nil {
 		return printed
 	}
 	if err != nil {
-		return fmt.Errorf("stopped after %s: %w", count(len(steps), "object"), err)
+		return fmt.Errorf("stopped after %s: %w", cli.Count(len(steps), "object"), err)
 	}
 	actions := map[string]int{}
 	for _, s := range steps {
@@ -74,7 +75,7 @@ func (a *app) apply(ctx context.Context, c *client.Client, docs []objects.Docume
 	if dryRun {
 		end = " (dry run, nothing was changed)"
 	}
-	return a.say("%d created, %d changed, %d unchanged%s\n",
+	return a.Say("%d created, %d changed, %d unchanged%s\n",
 		actions[objects.Created], actions[objects.Changed], actions[objects.Unchanged], end)
 }
 
@@ -84,7 +85,7 @@ func stepText(s objects.Step) string {
 		if text != "" {
 			text += "; "
 		}
-		text += fmt.Sprintf("%s %s -> %s", c.Name, shown(c.Old), shown(c.New))
+		text += fmt.Sprintf("%s %s -> %s", c.Name, cli.Shown(c.Old), cli.Shown(c.New))
 	}
 	return text
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node"
 	"tandem/node/data/backup"
@@ -19,11 +20,11 @@ import (
 	"tandem/node/host/datadir"
 )
 
-func (a *app) backupCommand() *cobra.Command {
-	return group("backup", "Back the cluster up, and begin it anew from a backup", a.backupCreate(), a.backupVerify(), a.backupRestore())
+func (a clusterCommands) backupCommand() *cobra.Command {
+	return cli.Group("backup", "Back the cluster up, and begin it anew from a backup", a.backupCreate(), a.backupVerify(), a.backupRestore())
 }
 
-func (a *app) backupCreate() *cobra.Command {
+func (a clusterCommands) backupCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create FILE", Short: "Write the cluster's state and records to a file", Args: cobra.ExactArgs(1),
 		Long: "Writes the state as of everything that was acknowledged before, and all records and transfers up to there. The file\n" +
@@ -40,13 +41,13 @@ func (a *app) backupCreate() *cobra.Command {
 	return cmd
 }
 
-func (a *app) createBackup(ctx context.Context, path string) (backup.Manifest, error) {
-	c, err := a.client()
+func (a clusterCommands) createBackup(ctx context.Context, path string) (backup.Manifest, error) {
+	c, err := a.Client()
 	if err != nil {
 		return backup.Manifest{}, err
 	}
 	if _, err := os.Lstat(path); err == nil {
-		return backup.Manifest{}, &failure{Code: exitFailed, What: path + " is there already", Why: "a backup never replaces another one", Next: "another name"}
+		return backup.Manifest{}, &cli.Failure{Code: cli.ExitFailed, What: path + " is there already", Why: "a backup never replaces another one", Next: "another name"}
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), ".backup-*")
 	if err != nil {
@@ -66,7 +67,7 @@ func (a *app) createBackup(ctx context.Context, path string) (backup.Manifest, e
 	return m, os.Rename(f.Name(), path)
 }
 
-func (a *app) backupVerify() *cobra.Command {
+func (a clusterCommands) backupVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify FILE", Short: "Check a backup, without a cluster", Args: cobra.ExactArgs(1),
 		Long: "Reads the whole file and checks every checksum. With --key, the file pki/cluster.key of a node, it decrypts it, rebuilds\n" +
@@ -88,38 +89,38 @@ func (a *app) backupVerify() *cobra.Command {
 		defer f.Close()
 		m, _, err := recovery.Inspect(f, keys)
 		if err != nil {
-			return &failure{Code: exitFailed, What: args[0] + " cannot be restored", Why: err.Error(), Next: "tandem backup create, or an older file"}
+			return &cli.Failure{Code: cli.ExitFailed, What: args[0] + " cannot be restored", Why: err.Error(), Next: "tandem backup create, or an older file"}
 		}
 		return a.showManifest(m)
 	}
 	return cmd
 }
 
-func (a *app) showManifest(m backup.Manifest) error {
+func (a clusterCommands) showManifest(m backup.Manifest) error {
 	type M = backup.Manifest
-	if a.flags.quiet {
+	if a.Flags.Quiet {
 		return nil
 	}
 	columns := []render.Column[M]{
-		col("CLUSTER", func(m M) any { return m.ClusterID }),
-		col("GENERATION", func(m M) any { return m.Generation }),
-		col("INDEX", func(m M) any { return m.Index }),
-		col("LOG TIME", func(m M) any { return m.At.Format(time.RFC3339) }),
-		col("TAKEN", func(m M) any { return m.Taken.Format(time.RFC3339) + " by " + m.Node }),
-		col("STATE", func(m M) any { return fmt.Sprintf("%d bytes", m.State) }),
-		col("CDRS", func(m M) any { return m.CDRs }),
-		col("TRANSFERS", func(m M) any { return m.Transfers }),
-		col("SHA-256", func(m M) any { return m.SHA256 }),
+		cli.Col("CLUSTER", func(m M) any { return m.ClusterID }),
+		cli.Col("GENERATION", func(m M) any { return m.Generation }),
+		cli.Col("INDEX", func(m M) any { return m.Index }),
+		cli.Col("LOG TIME", func(m M) any { return m.At.Format(time.RFC3339) }),
+		cli.Col("TAKEN", func(m M) any { return m.Taken.Format(time.RFC3339) + " by " + m.Node }),
+		cli.Col("STATE", func(m M) any { return fmt.Sprintf("%d bytes", m.State) }),
+		cli.Col("CDRS", func(m M) any { return m.CDRs }),
+		cli.Col("TRANSFERS", func(m M) any { return m.Transfers }),
+		cli.Col("SHA-256", func(m M) any { return m.SHA256 }),
 	}
 	if m.Missing > 0 {
-		columns = append(columns, col("MISSING", func(m M) any {
-			return fmt.Sprintf("%s that %s did not have: make another backup, with --addr of another node", count(m.Missing, "record"), m.Node)
+		columns = append(columns, cli.Col("MISSING", func(m M) any {
+			return fmt.Sprintf("%s that %s did not have: make another backup, with --addr of another node", cli.Count(m.Missing, "record"), m.Node)
 		}))
 	}
-	return render.Object(a.printer(), m, columns)
+	return render.Object(a.Printer(), m, columns)
 }
 
-func (a *app) backupRestore() *cobra.Command {
+func (a clusterCommands) backupRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore FILE", Short: "Begin the cluster anew from a backup, on this machine", Args: cobra.ExactArgs(1),
 		Long: "Makes a new generation of the cluster in the empty data directory of one node, which tandem init has made. Start that\n" +
@@ -150,7 +151,7 @@ func (a *app) backupRestore() *cobra.Command {
 	return cmd
 }
 
-func (a *app) recoverCommand() *cobra.Command {
+func (a clusterCommands) recoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "recover", Short: "Begin the cluster anew from this node, when the majority is lost for good", Args: cobra.NoArgs,
 		Long: "Makes a new generation of the cluster from the data directory of the one node that has survived: the others must never\n" +
@@ -164,8 +165,8 @@ func (a *app) recoverCommand() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("nothing recovered: %w", err)
 		}
-		if !a.flags.yes {
-			return refused("recover from "+c.Node.Name, "as long as a majority can be started again, nothing has to be lost:\n"+
+		if !a.Flags.Yes {
+			return cli.Refused("recover from "+c.Node.Name, "as long as a majority can be started again, nothing has to be lost:\n"+
 				"start it instead; recovering takes this node's word for everything")
 		}
 		r, err := recovery.Recover(c, *survivors, a.logger(c.Log))
@@ -183,7 +184,7 @@ func survivorFlag(cmd *cobra.Command) *[]string {
 
 // unrecovered explains why a new generation was not begun.
 func unrecovered(what string, c config.Config, err error) error {
-	f := &failure{Code: exitFailed, What: what + " into " + c.Node.DataDir, Why: err.Error()}
+	f := &cli.Failure{Code: cli.ExitFailed, What: what + " into " + c.Node.DataDir, Why: err.Error()}
 	switch {
 	case errors.Is(err, node.ErrInUse):
 		f.Next = "stop the node first"
@@ -200,34 +201,34 @@ func unrecovered(what string, c config.Config, err error) error {
 }
 
 // showRecovered says what the new generation begins with and what to do next.
-func (a *app) showRecovered(file string, r recovery.Recovered) error {
-	p := a.printer()
+func (a clusterCommands) showRecovered(file string, r recovery.Recovered) error {
+	p := a.Printer()
 	type R = recovery.Recovered
-	if a.flags.quiet {
+	if a.Flags.Quiet {
 		return nil
 	}
 	err := render.Object(p, r, []render.Column[R]{
-		col("GENERATION", func(r R) any { return r.Generation }),
-		col("INDEX", func(r R) any { return r.Index }),
-		col("LOG TIME", func(r R) any { return r.At.Format(time.RFC3339) }),
-		col("CALLS ENDED", func(r R) any { return fmt.Sprintf("%d, charged to their last proof of life", r.Ended) }),
-		col("RECORDS MISSING", func(r R) any { return spans(r) }),
-		col("LOST", func(R) any { return "whatever was acknowledged behind that index: payments, changes, calls" }),
+		cli.Col("GENERATION", func(r R) any { return r.Generation }),
+		cli.Col("INDEX", func(r R) any { return r.Index }),
+		cli.Col("LOG TIME", func(r R) any { return r.At.Format(time.RFC3339) }),
+		cli.Col("CALLS ENDED", func(r R) any { return fmt.Sprintf("%d, charged to their last proof of life", r.Ended) }),
+		cli.Col("RECORDS MISSING", func(r R) any { return spans(r) }),
+		cli.Col("LOST", func(R) any { return "whatever was acknowledged behind that index: payments, changes, calls" }),
 	})
 	if err != nil {
 		return err
 	}
 	for _, cdr := range r.Charged {
-		if err := a.say("  call %x  account %s  %v  charged %s %s\n", cdr.Call, cdr.Account, cdr.Duration, cdr.Fee, cdr.Currency); err != nil {
+		if err := a.Say("  call %x  account %s  %v  charged %s %s\n", cdr.Call, cdr.Account, cdr.Duration, cdr.Fee, cdr.Currency); err != nil {
 			return err
 		}
 	}
 	for _, l := range r.Lost {
-		if err := a.say("  lost %s  %s  %s -> %s  %s %s  %s\n", l.At.Format(time.RFC3339), l.Kind, l.Debit, l.Credit, l.Amount, l.Currency, l.Memo); err != nil {
+		if err := a.Say("  lost %s  %s  %s -> %s  %s %s  %s\n", l.At.Format(time.RFC3339), l.Kind, l.Debit, l.Credit, l.Amount, l.Currency, l.Memo); err != nil {
 			return err
 		}
 	}
-	return a.say("next: tandem serve --config %s\n"+
+	return a.Say("next: tandem serve --config %s\n"+
 		"when it runs, start each other node with a data_dir that is empty but for pki/ and %s\n", file, datadir.FileCluster)
 }
 

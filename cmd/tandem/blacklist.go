@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm/schema"
@@ -18,37 +19,37 @@ import (
 // whitelist is the number list that stands above every blacklist.
 const whitelist = "whitelist"
 
-func (a *app) blacklistCommand() *cobra.Command {
-	c := group("blacklist", "Numbers and addresses that the cluster refuses, and why", a.blacklistList(), a.blacklistAdd(), a.blacklistRemove(), a.blacklistWhy(), a.blacklistDryRun())
+func (a callCommands) blacklistCommand() *cobra.Command {
+	c := cli.Group("blacklist", "Numbers and addresses that the cluster refuses, and why", a.blacklistList(), a.blacklistAdd(), a.blacklistRemove(), a.blacklistWhy(), a.blacklistDryRun())
 	c.Aliases = []string{"bl"}
 	return c
 }
 
-func (a *app) blacklistList() *cobra.Command {
+func (a callCommands) blacklistList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List blocked numbers and addresses", Args: cobra.NoArgs}
 	list := cmd.Flags().String("list", "", "malicious, no-answer, concurrent or address; none: all")
 	account := cmd.Flags().String("account", "", "entries of this ingress account")
 	limit := cmd.Flags().Int("limit", 100, "most entries; 0: all")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		q := client.BlacklistQuery{Page: page(*limit), List: *list, Account: *account}
-		items, err := collect(*limit, client.Each(ctx, q, c.BlacklistEntries))
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		q := client.BlacklistQuery{Page: cli.Page(*limit), List: *list, Account: *account}
+		items, err := cli.Collect(*limit, client.Each(ctx, q, c.BlacklistEntries))
 		if err != nil {
 			return err
 		}
 		type B = client.BlacklistEntry
-		return listing(a, items, *limit, []render.Column[B]{
-			col("NUMBER", func(b B) any { return b.Number }),
-			col("LIST", func(b B) any { return b.List }),
-			col("SCOPE", func(b B) any { return b.Scope }),
-			col("ACCOUNT", func(b B) any { return b.Account }),
-			col("UNTIL", func(b B) any { return until(b) }),
-			col("COUNT", func(b B) any { return orNone(uint64(b.Count)) }),
-			col("LIMIT", func(b B) any { return orNone(uint64(b.Limit)) }),
-			col("WINDOW", func(b B) any { return orNothing(b.Window) }),
-			col("NODE", func(b B) any { return b.Node }),
-			col("HITS", func(b B) any { return b.Hits }),
-			col("MANUAL", func(b B) any { return b.Manual }),
-			col("MEMO", func(b B) any { return b.Memo }),
+		return cli.Listing(a.Session, items, *limit, []render.Column[B]{
+			cli.Col("NUMBER", func(b B) any { return b.Number }),
+			cli.Col("LIST", func(b B) any { return b.List }),
+			cli.Col("SCOPE", func(b B) any { return b.Scope }),
+			cli.Col("ACCOUNT", func(b B) any { return b.Account }),
+			cli.Col("UNTIL", func(b B) any { return until(b) }),
+			cli.Col("COUNT", func(b B) any { return cli.OrNone(uint64(b.Count)) }),
+			cli.Col("LIMIT", func(b B) any { return cli.OrNone(uint64(b.Limit)) }),
+			cli.Col("WINDOW", func(b B) any { return cli.OrNothing(b.Window) }),
+			cli.Col("NODE", func(b B) any { return b.Node }),
+			cli.Col("HITS", func(b B) any { return b.Hits }),
+			cli.Col("MANUAL", func(b B) any { return b.Manual }),
+			cli.Col("MEMO", func(b B) any { return b.Memo }),
 		})
 	})
 	return cmd
@@ -61,7 +62,7 @@ func until(b client.BlacklistEntry) any {
 	return b.Until
 }
 
-func (a *app) blacklistAdd() *cobra.Command {
+func (a callCommands) blacklistAdd() *cobra.Command {
 	cmd := &cobra.Command{Use: "add NUMBER", Short: "Block a number or an IP address, or with --allow never block a number", Args: cobra.ExactArgs(1)}
 	var s client.BlacklistEntrySettings
 	f := cmd.Flags()
@@ -76,7 +77,7 @@ func (a *app) blacklistAdd() *cobra.Command {
 	f.BoolVar(&s.Forever, "forever", false, "until it is removed")
 	f.StringVar(&s.Memo, "memo", "", "why, for people")
 	allow := cmd.Flags().Bool("allow", false, "put the number on the white list, which stands above every blacklist")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		number := args[0]
 		if *allow {
 			return a.allow(ctx, c, number)
@@ -87,9 +88,9 @@ func (a *app) blacklistAdd() *cobra.Command {
 		}
 		what := fmt.Sprintf("%s blocked until removed (%s)", block.Number, block.List)
 		if !block.Until.IsZero() {
-			what = fmt.Sprintf("%s blocked until %s (%s)", block.Number, a.printer().Time(block.Until), block.List)
+			what = fmt.Sprintf("%s blocked until %s (%s)", block.Number, a.Printer().Time(block.Until), block.List)
 		}
-		return a.changed(change{
+		return a.Changed(cli.Change{
 			What: what, Index: r.Index, Object: block,
 			Undo: fmt.Sprintf("tandem blacklist rm %s --list %s", settings.Quote(block.Number), block.List),
 		})
@@ -105,7 +106,7 @@ const maxTries = 20
 func rewrite(ctx context.Context, c *client.Client, edit func([]string) ([]string, bool)) (l client.NumberList, r client.Receipt, changed bool, err error) {
 	for range maxTries {
 		l, r, err = c.NumberList(ctx, whitelist)
-		missing, err := notFound(err, true)
+		missing, err := cli.NotFound(err, true)
 		if err != nil {
 			return l, r, false, err
 		}
@@ -127,7 +128,7 @@ func rewrite(ctx context.Context, c *client.Client, edit func([]string) ([]strin
 }
 
 // allow adds a number to the white list.
-func (a *app) allow(ctx context.Context, c *client.Client, number string) error {
+func (a callCommands) allow(ctx context.Context, c *client.Client, number string) error {
 	changed, r, done, err := rewrite(ctx, c, func(numbers []string) ([]string, bool) {
 		return append(numbers, number), !slices.Contains(numbers, number)
 	})
@@ -135,20 +136,20 @@ func (a *app) allow(ctx context.Context, c *client.Client, number string) error 
 		return fmt.Errorf("%s not put on the white list: %w", number, err)
 	}
 	if !done {
-		return a.unchanged("%s is on the white list", number)
+		return a.Unchanged("%s is on the white list", number)
 	}
-	return a.changed(change{
-		What: fmt.Sprintf("%s is on the white list now, one of %s", number, count(len(changed.Numbers), "number")), Index: r.Index,
+	return a.Changed(cli.Change{
+		What: fmt.Sprintf("%s is on the white list now, one of %s", number, cli.Count(len(changed.Numbers), "number")), Index: r.Index,
 		Undo: fmt.Sprintf("tandem blacklist rm %s --allow", settings.Quote(number)), Object: changed,
 	})
 }
 
-func (a *app) blacklistRemove() *cobra.Command {
+func (a callCommands) blacklistRemove() *cobra.Command {
 	cmd := &cobra.Command{Use: "rm NUMBER", Short: "Unblock a number or an IP address, or with --allow take it off the white list", Args: cobra.ExactArgs(1)}
 	list := cmd.Flags().String("list", "", "malicious, no-answer, concurrent or address; none: all of them")
 	scope := cmd.Flags().String("scope", "", "routing gateway whose own blacklist is meant; needs --list")
 	allow := cmd.Flags().Bool("allow", false, "take the number off the white list")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		number := args[0]
 		if *allow {
 			return a.disallow(ctx, c, number)
@@ -157,8 +158,8 @@ func (a *app) blacklistRemove() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("%s not unblocked: %w", number, err)
 		}
-		return a.changed(change{
-			What: fmt.Sprintf("%s unblocked, %s of it removed", number, count(max(done.Count, 1), "block")), Index: done.Index,
+		return a.Changed(cli.Change{
+			What: fmt.Sprintf("%s unblocked, %s of it removed", number, cli.Count(max(done.Count, 1), "block")), Index: done.Index,
 			Undo: fmt.Sprintf("tandem blacklist add %s", settings.Quote(number)), Object: done,
 		})
 	})
@@ -166,7 +167,7 @@ func (a *app) blacklistRemove() *cobra.Command {
 }
 
 // disallow takes a number off the white list.
-func (a *app) disallow(ctx context.Context, c *client.Client, number string) error {
+func (a callCommands) disallow(ctx context.Context, c *client.Client, number string) error {
 	changed, r, done, err := rewrite(ctx, c, func(numbers []string) ([]string, bool) {
 		at := slices.Index(numbers, number)
 		if at < 0 {
@@ -178,34 +179,34 @@ func (a *app) disallow(ctx context.Context, c *client.Client, number string) err
 		return fmt.Errorf("%s not taken off the white list: %w", number, err)
 	}
 	if !done {
-		return a.unchanged("%s is not on the white list", number)
+		return a.Unchanged("%s is not on the white list", number)
 	}
-	return a.changed(change{
-		What: fmt.Sprintf("%s is off the white list, %s left", number, count(len(changed.Numbers), "number")), Index: r.Index,
+	return a.Changed(cli.Change{
+		What: fmt.Sprintf("%s is off the white list, %s left", number, cli.Count(len(changed.Numbers), "number")), Index: r.Index,
 		Undo: fmt.Sprintf("tandem blacklist add %s --allow", settings.Quote(number)), Object: changed,
 	})
 }
 
-func (a *app) blacklistWhy() *cobra.Command {
+func (a callCommands) blacklistWhy() *cobra.Command {
 	cmd := &cobra.Command{Use: "why NUMBER", Short: "Show why a number or an IP address is blocked, with the evidence", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		list, err := c.WhyBlocked(ctx, args[0])
-		if _, err := notFound(err, true); err != nil {
+		if _, err := cli.NotFound(err, true); err != nil {
 			return err
 		}
-		p := a.printer()
+		p := a.Printer()
 		if p.Format != render.Table {
 			return render.List(p, list.Items, []render.Column[client.BlacklistEntry]{
-				col("NUMBER", func(b client.BlacklistEntry) any { return b.Number }),
-				col("LIST", func(b client.BlacklistEntry) any { return b.List }),
-				col("UNTIL", func(b client.BlacklistEntry) any { return b.Until }),
+				cli.Col("NUMBER", func(b client.BlacklistEntry) any { return b.Number }),
+				cli.Col("LIST", func(b client.BlacklistEntry) any { return b.List }),
+				cli.Col("UNTIL", func(b client.BlacklistEntry) any { return b.Until }),
 			})
 		}
 		if len(list.Items) == 0 {
-			return a.say("%s is not blocked\n", args[0])
+			return a.Say("%s is not blocked\n", args[0])
 		}
 		for _, b := range list.Items {
-			if err := a.say("%s", evidence(p, b)); err != nil {
+			if err := a.Say("%s", evidence(p, b)); err != nil {
 				return err
 			}
 		}
@@ -259,29 +260,29 @@ func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
 	if !b.Until.IsZero() {
 		end = "until " + p.Time(b.Until)
 	}
-	why := fmt.Sprintf("%s from there, the last on %s at %s", count(int(b.Count), "wrong password"), b.Node, p.Time(b.LastCall))
+	why := fmt.Sprintf("%s from there, the last on %s at %s", cli.Count(int(b.Count), "wrong password"), b.Node, p.Time(b.LastCall))
 	switch {
 	case b.Manual:
 		if who, why = "for everything but live calls", "added by hand"; b.Memo != "" {
 			why += ": " + b.Memo
 		}
 	case b.Scope == "":
-		why = fmt.Sprintf("wrong passwords for %s, the last on %s at %s", count(int(b.Count), "user"), b.Node, p.Time(b.LastCall))
+		why = fmt.Sprintf("wrong passwords for %s, the last on %s at %s", cli.Count(int(b.Count), "user"), b.Node, p.Time(b.LastCall))
 	}
 	return fmt.Sprintf("%s  blocked %s %s, since %s\n %s\n undo: %s\n", b.Number, who, end, p.Time(b.Since), why, undo)
 }
 
-func (a *app) blacklistDryRun() *cobra.Command {
+func (a callCommands) blacklistDryRun() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "dry-run [PARAMETER=VALUE...]", Short: "Show what other limits would have blocked in the last day",
 		Example: "  tandem blacklist dry-run SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT=10",
 	}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		trial := client.BlacklistTrial{Parameters: map[string]string{}}
 		for _, arg := range args {
 			name, value, ok := strings.Cut(arg, "=")
 			if !ok {
-				return badUsage("%q is not PARAMETER=VALUE", arg)
+				return cli.BadUsage("%q is not PARAMETER=VALUE", arg)
 			}
 			trial.Parameters[name] = value
 		}
@@ -289,22 +290,22 @@ func (a *app) blacklistDryRun() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		p := a.printer()
+		p := a.Printer()
 		if p.Format == render.Table {
-			err := a.say("would have blocked %s and refused %d of %d calls since %s; %d of those were answered\n",
-				count(run.Numbers, "number"), run.Refused, run.Records, p.Text(run.Since), run.Answered)
+			err := a.Say("would have blocked %s and refused %d of %d calls since %s; %d of those were answered\n",
+				cli.Count(run.Numbers, "number"), run.Refused, run.Records, p.Text(run.Since), run.Answered)
 			if err != nil || run.Numbers == 0 {
 				return err
 			}
 		}
 		type L = client.Listing
 		return render.List(p, run.Listings, []render.Column[L]{
-			col("NUMBER", func(l L) any { return l.Number }),
-			col("LIST", func(l L) any { return l.List }),
-			col("ACCOUNT", func(l L) any { return l.Account }),
-			col("AT", func(l L) any { return l.At }),
-			col("WOULD REFUSE", func(l L) any { return l.Refused }),
-			col("WERE ANSWERED", func(l L) any { return l.Answered }),
+			cli.Col("NUMBER", func(l L) any { return l.Number }),
+			cli.Col("LIST", func(l L) any { return l.List }),
+			cli.Col("ACCOUNT", func(l L) any { return l.Account }),
+			cli.Col("AT", func(l L) any { return l.At }),
+			cli.Col("WOULD REFUSE", func(l L) any { return l.Refused }),
+			cli.Col("WERE ANSWERED", func(l L) any { return l.Answered }),
 		})
 	})
 	return cmd

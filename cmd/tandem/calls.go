@@ -9,12 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node/client"
 )
 
-func (a *app) callsCommand() *cobra.Command {
-	return group("calls", "Live calls", a.callsList(), a.callsShow(), a.callsCount(), a.callsTrace(), a.callsKill(),
+func (a callCommands) callsCommand() *cobra.Command {
+	return cli.Group("calls", "Live calls", a.callsList(), a.callsShow(), a.callsCount(), a.callsTrace(), a.callsKill(),
 		a.callsOriginate(), a.callsTransfer(), a.callsPlay(), a.callsStopPlayback())
 }
 
@@ -33,66 +34,66 @@ func callQuery(cmd *cobra.Command) *client.CallQuery {
 func callColumns() []render.Column[client.Call] {
 	type C = client.Call
 	return []render.Column[C]{
-		col("ID", func(c C) any { return c.ID }),
-		col("STATE", func(c C) any { return c.State }),
-		col("NODE", func(c C) any { return c.Node }),
-		col("ACCOUNT", func(c C) any { return c.Account }),
-		col("CALLER", func(c C) any { return c.Caller }),
-		col("CALLEE", func(c C) any { return c.Callee }),
-		col("INGRESS", func(c C) any { return c.Ingress }),
-		col("EGRESS", func(c C) any { return c.Egress }),
-		col("TALK", func(c C) any { return c.Duration }),
-		col("COST", func(c C) any { return c.Cost }),
-		col("RESERVED", func(c C) any { return c.Reserved }),
-		col("CUR", func(c C) any { return c.Currency }),
-		col("SILENT", func(c C) any { return c.Silent }),
+		cli.Col("ID", func(c C) any { return c.ID }),
+		cli.Col("STATE", func(c C) any { return c.State }),
+		cli.Col("NODE", func(c C) any { return c.Node }),
+		cli.Col("ACCOUNT", func(c C) any { return c.Account }),
+		cli.Col("CALLER", func(c C) any { return c.Caller }),
+		cli.Col("CALLEE", func(c C) any { return c.Callee }),
+		cli.Col("INGRESS", func(c C) any { return c.Ingress }),
+		cli.Col("EGRESS", func(c C) any { return c.Egress }),
+		cli.Col("TALK", func(c C) any { return c.Duration }),
+		cli.Col("COST", func(c C) any { return c.Cost }),
+		cli.Col("RESERVED", func(c C) any { return c.Reserved }),
+		cli.Col("CUR", func(c C) any { return c.Currency }),
+		cli.Col("SILENT", func(c C) any { return c.Silent }),
 	}
 }
 
-func (a *app) callsList() *cobra.Command {
+func (a callCommands) callsList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List live calls", Args: cobra.NoArgs}
 	q := callQuery(cmd)
 	limit := cmd.Flags().Int("limit", 100, "most calls; 0: all")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		q.Page = page(*limit)
-		items, err := collect(*limit, client.Each(ctx, *q, c.Calls))
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		q.Page = cli.Page(*limit)
+		items, err := cli.Collect(*limit, client.Each(ctx, *q, c.Calls))
 		if err != nil {
 			return err
 		}
-		return listing(a, items, *limit, callColumns())
+		return cli.Listing(a.Session, items, *limit, callColumns())
 	})
 	return cmd
 }
 
-func (a *app) callsShow() *cobra.Command {
+func (a callCommands) callsShow() *cobra.Command {
 	cmd := &cobra.Command{Use: "show ID", Short: "Show a live call", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		call, _, err := c.Call(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		type C = client.Call
-		return render.Object(a.printer(), call, append(callColumns(),
-			col("PRICE", func(c C) any { return c.Price }),
-			col("PREFIX", func(c C) any { return c.Prefix }),
-			col("AREA", func(c C) any { return c.Area }),
-			col("GRANTED", func(c C) any { return c.Granted }),
-			col("STARTED", func(c C) any { return c.Started }),
-			col("RINGING", func(c C) any { return c.Ringing }),
-			col("ANSWERED", func(c C) any { return c.Answered }),
-			col("SOURCE", func(c C) any { return c.Source }),
-			col("CODEC", func(c C) any { return c.Codec }),
-			col("FROM CALLER", func(c C) any { return mediaText(c.MediaA) }),
-			col("FROM CALLEE", func(c C) any { return mediaText(c.MediaB) }),
-			col("VENDOR COST", func(c C) any { return c.VendorCost }),
-			col("RAW CALLER", func(c C) any { return c.RawCaller }),
-			col("RAW CALLEE", func(c C) any { return c.RawCallee }),
-			col("ROUTED AS", func(c C) any { return c.Routing }),
-			col("SIP CALL-ID", func(c C) any { return c.SIPCallID }),
-			col("EPOCH", func(c C) any { return c.Epoch }),
-			col("PEER", func(c C) any { return c.Peer }),
-			col("PENDING", func(c C) any { return c.Pending }),
-			col("PLAYING", func(c C) any { return c.Playing }),
+		return render.Object(a.Printer(), call, append(callColumns(),
+			cli.Col("PRICE", func(c C) any { return c.Price }),
+			cli.Col("PREFIX", func(c C) any { return c.Prefix }),
+			cli.Col("AREA", func(c C) any { return c.Area }),
+			cli.Col("GRANTED", func(c C) any { return c.Granted }),
+			cli.Col("STARTED", func(c C) any { return c.Started }),
+			cli.Col("RINGING", func(c C) any { return c.Ringing }),
+			cli.Col("ANSWERED", func(c C) any { return c.Answered }),
+			cli.Col("SOURCE", func(c C) any { return c.Source }),
+			cli.Col("CODEC", func(c C) any { return c.Codec }),
+			cli.Col("FROM CALLER", func(c C) any { return mediaText(c.MediaA) }),
+			cli.Col("FROM CALLEE", func(c C) any { return mediaText(c.MediaB) }),
+			cli.Col("VENDOR COST", func(c C) any { return c.VendorCost }),
+			cli.Col("RAW CALLER", func(c C) any { return c.RawCaller }),
+			cli.Col("RAW CALLEE", func(c C) any { return c.RawCallee }),
+			cli.Col("ROUTED AS", func(c C) any { return c.Routing }),
+			cli.Col("SIP CALL-ID", func(c C) any { return c.SIPCallID }),
+			cli.Col("EPOCH", func(c C) any { return c.Epoch }),
+			cli.Col("PEER", func(c C) any { return c.Peer }),
+			cli.Col("PENDING", func(c C) any { return c.Pending }),
+			cli.Col("PLAYING", func(c C) any { return c.Playing }),
 		))
 	})
 	return cmd
@@ -104,9 +105,9 @@ type callCount struct {
 	Calls int    `json:"calls"`
 }
 
-func (a *app) callsCount() *cobra.Command {
+func (a callCommands) callsCount() *cobra.Command {
 	cmd := &cobra.Command{Use: "count", Short: "Count live calls by node", Args: cobra.NoArgs}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		members, err := c.Members(ctx)
 		if err != nil {
 			return err
@@ -117,20 +118,20 @@ func (a *app) callsCount() *cobra.Command {
 			items = append(items, callCount{m.Node, m.Calls})
 			total.Calls += m.Calls
 		}
-		return render.List(a.printer(), append(items, total), []render.Column[callCount]{
-			col("NODE", func(c callCount) any { return c.Node }),
-			col("CALLS", func(c callCount) any { return c.Calls }),
+		return render.List(a.Printer(), append(items, total), []render.Column[callCount]{
+			cli.Col("NODE", func(c callCount) any { return c.Node }),
+			cli.Col("CALLS", func(c callCount) any { return c.Calls }),
 		})
 	})
 	return cmd
 }
 
-func (a *app) callsKill() *cobra.Command {
+func (a callCommands) callsKill() *cobra.Command {
 	cmd := &cobra.Command{Use: "kill ID", Short: "End a live call", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		id := args[0]
-		if !a.flags.yes {
-			return refused("end call "+id, "both sides get a BYE and the talk time is charged; it cannot be undone")
+		if !a.Flags.Yes {
+			return cli.Refused("end call "+id, "both sides get a BYE and the talk time is charged; it cannot be undone")
 		}
 		ended, err := c.EndCall(ctx, id)
 		if err != nil {
@@ -140,7 +141,7 @@ func (a *app) callsKill() *cobra.Command {
 		if ended.CDR != 0 {
 			undo = fmt.Sprintf("not possible; see tandem cdr show %d", ended.CDR)
 		}
-		return a.changed(change{What: fmt.Sprintf("call %s ended, charged %s", id, ended.Fee), Index: ended.Index, Undo: undo, Object: ended})
+		return a.Changed(cli.Change{What: fmt.Sprintf("call %s ended, charged %s", id, ended.Fee), Index: ended.Index, Undo: undo, Object: ended})
 	})
 	return cmd
 }
@@ -148,12 +149,12 @@ func (a *app) callsKill() *cobra.Command {
 func parseSeq(s string) (uint64, error) {
 	n, err := strconv.ParseUint(strings.ReplaceAll(s, " ", ""), 10, 64) // as tables group digits
 	if err != nil || n == 0 {
-		return 0, badUsage("%q is no sequence of a CDR: want a number from 1", s)
+		return 0, cli.BadUsage("%q is no sequence of a CDR: want a number from 1", s)
 	}
 	return n, nil
 }
 
-func (a *app) callsTrace() *cobra.Command {
+func (a callCommands) callsTrace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "trace ID", Short: "Show the SIP messages of a call, both legs", Args: cobra.ExactArgs(1),
 		Long: "Show the SIP messages of a live call, or of a CDR, as a ladder.\n\n" +
@@ -162,7 +163,7 @@ func (a *app) callsTrace() *cobra.Command {
 	full := cmd.Flags().Bool("full", false, "the messages themselves")
 	file := cmd.Flags().String("pcap", "", "write a capture file instead")
 	cmd.MarkFlagsMutuallyExclusive("full", "pcap")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		form := "ladder"
 		switch {
 		case *full:
@@ -175,7 +176,7 @@ func (a *app) callsTrace() *cobra.Command {
 			return err
 		}
 		if *file == "" {
-			_, err = a.out.Write(body)
+			_, err = a.Out.Write(body)
 			return err
 		}
 		if err := os.WriteFile(*file, body, 0o600); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm/calls"
@@ -31,25 +32,25 @@ func playbackFlags(cmd *cobra.Command, p *client.Playback) {
 }
 
 // place gives an order that opens a call, and says how to repeat it without a second call.
-func (a *app) place(key, callee string, order func(key string) (client.Placed, error)) error {
+func (a callCommands) place(key, callee string, order func(key string) (client.Placed, error)) error {
 	key = cmp.Or(key, client.NewKey())
 	p, err := order(key)
 	switch {
 	case client.InDoubt(err):
-		f := explain(err)
-		return &failure{Code: f.Code, What: "no answer: the call may have been placed", Why: f.What, Next: "repeat the command with --key " + settings.Quote(key)}
+		f := cli.Explain(err)
+		return &cli.Failure{Code: f.Code, What: "no answer: the call may have been placed", Why: f.What, Next: "repeat the command with --key " + settings.Quote(key)}
 	case err != nil:
 		return fmt.Errorf("%s not called: %w", callee, err)
-	case a.flags.quiet:
-		_, err = fmt.Fprintln(a.out, p.Call)
+	case a.Flags.Quiet:
+		_, err = fmt.Fprintln(a.Out, p.Call)
 		return err
 	}
-	return a.changed(change{What: fmt.Sprintf("call %s to %s placed", p.Call, callee), Index: p.Index, Undo: "tandem calls kill " + p.Call + " --yes", Object: p})
+	return a.Changed(cli.Change{What: fmt.Sprintf("call %s to %s placed", p.Call, callee), Index: p.Index, Undo: "tandem calls kill " + p.Call + " --yes", Object: p})
 }
 
 const callKeyHelp = "idempotency key: a repetition with it places no second call"
 
-func (a *app) callsOriginate() *cobra.Command {
+func (a callCommands) callsOriginate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "originate NUMBER [SECOND]", Short: "Call a number; with a second one, connect the two", Args: cobra.RangeArgs(1, 2),
 		Aliases: []string{"callback"},
@@ -60,7 +61,7 @@ func (a *app) callsOriginate() *cobra.Command {
 	cmd.Flags().StringVar(&o.Play.Sound, "play", "", "sound for the first party")
 	playbackFlags(cmd, &o.Play)
 	key := cmd.Flags().String("key", "", callKeyHelp)
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if o.First.Callee = args[0]; len(args) == 2 {
 			o.Second.Callee = args[1]
 		}
@@ -69,44 +70,44 @@ func (a *app) callsOriginate() *cobra.Command {
 	return cmd
 }
 
-func (a *app) callsTransfer() *cobra.Command {
+func (a callCommands) callsTransfer() *cobra.Command {
 	cmd := &cobra.Command{Use: "transfer ID NUMBER", Short: "Connect one party of a call with another number", Args: cobra.ExactArgs(2)}
 	var t client.CallTransfer
 	dialFlags(cmd, &t.To, "", "the new call")
 	cmd.Flags().StringVar(&t.Keep, "keep", "", "who stays: caller or callee; default: the caller, if the call has one")
 	cmd.Flags().BoolVar(&t.Blind, "blind", false, "release the other party at once, and not when the new one answers")
 	key := cmd.Flags().String("key", "", callKeyHelp)
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		t.To.Callee = args[1]
 		return a.place(*key, args[1], func(key string) (client.Placed, error) { return c.TransferCall(ctx, args[0], key, t) })
 	})
 	return cmd
 }
 
-func (a *app) callsPlay() *cobra.Command {
+func (a callCommands) callsPlay() *cobra.Command {
 	cmd := &cobra.Command{Use: "play ID SOUND", Short: "Play a sound into a call", Args: cobra.ExactArgs(2)}
 	var p client.Playback
 	cmd.Flags().StringVar(&p.To, "to", "both", "who hears it: caller, callee or both")
 	playbackFlags(cmd, &p)
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		p.Sound = args[1]
 		done, err := c.Play(ctx, args[0], p)
 		if err != nil {
 			return fmt.Errorf("sound %q not played: %w", p.Sound, err)
 		}
-		return a.changed(change{What: fmt.Sprintf("sound %q started", p.Sound), Index: done.Index, Undo: "tandem calls stop-playback " + args[0], Object: done})
+		return a.Changed(cli.Change{What: fmt.Sprintf("sound %q started", p.Sound), Index: done.Index, Undo: "tandem calls stop-playback " + args[0], Object: done})
 	})
 	return cmd
 }
 
-func (a *app) callsStopPlayback() *cobra.Command {
+func (a callCommands) callsStopPlayback() *cobra.Command {
 	cmd := &cobra.Command{Use: "stop-playback ID", Short: "Stop the sound of a call", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.StopPlayback(ctx, args[0])
 		if err != nil {
 			return fmt.Errorf("playback not stopped: %w", err)
 		}
-		return a.changed(change{What: "playback stopped", Index: done.Index, Object: done})
+		return a.Changed(cli.Change{What: "playback stopped", Index: done.Index, Object: done})
 	})
 	return cmd
 }
@@ -117,7 +118,7 @@ func (a *app) gatewayTest() *cobra.Command {
 	cmd.Flags().StringVar(&o.First.Account, "account", "", "who pays")
 	cmd.Flags().StringVar(&o.First.Caller, "caller", "", "number that is shown")
 	cmd.Flags().Uint16Var(&o.Play.Times, "seconds", 5, "length of the tone")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		o.First.Gateway, o.First.Callee = args[0], args[1]
 		placed, err := c.Originate(ctx, client.NewKey(), o)
 		if err != nil {
@@ -128,11 +129,11 @@ func (a *app) gatewayTest() *cobra.Command {
 			return err
 		}
 		type R = client.CDR
-		err = render.Object(a.printer(), r, append(cdrSummary(),
-			col("PDD", func(r R) any { return r.PDD }),
-			col("CODEC", func(r R) any { return r.Codec }),
-			col("PACKETS HEARD", func(r R) any { return r.MediaB.Packets }),
-			col("PACKETS LOST", func(r R) any { return r.MediaB.Lost }),
+		err = render.Object(a.Printer(), r, append(cdrSummary(),
+			cli.Col("PDD", func(r R) any { return r.PDD }),
+			cli.Col("CODEC", func(r R) any { return r.Codec }),
+			cli.Col("PACKETS HEARD", func(r R) any { return r.MediaB.Packets }),
+			cli.Col("PACKETS LOST", func(r R) any { return r.MediaB.Lost }),
 		))
 		if err == nil && r.Answered.IsZero() {
 			return fmt.Errorf("the call was not answered: tandem calls trace %d", r.Seq)
@@ -145,7 +146,7 @@ func (a *app) gatewayTest() *cobra.Command {
 // awaitCDR waits for the end of a call.
 func (a *app) awaitCDR(ctx context.Context, c *client.Client, placed client.Placed) (client.CDR, error) {
 	look := func() (found client.List[client.CDR], err error) {
-		ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+		ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 		defer cancel()
 		_, _, err = c.Call(ctx, placed.Call)
 		if p, ok := errors.AsType[*client.Problem](err); ok && p.Status == http.StatusNotFound {

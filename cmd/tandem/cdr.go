@@ -12,33 +12,34 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node/client"
 )
 
-func (a *app) cdrCommand() *cobra.Command {
-	return group("cdr", "Call detail records", a.cdrSearch(), a.cdrShow(), a.cdrCharge())
+func (a callCommands) cdrCommand() *cobra.Command {
+	return cli.Group("cdr", "Call detail records", a.cdrSearch(), a.cdrShow(), a.cdrCharge())
 }
 
 func cdrColumns() []render.Column[client.CDR] {
 	type R = client.CDR
 	return []render.Column[R]{
-		col("SEQ", func(r R) any { return id(r.Seq) }),
-		col("ENDED", func(r R) any { return r.Ended }),
-		col("ACCOUNT", func(r R) any { return r.Account }),
-		col("CALLER", func(r R) any { return r.Caller }),
-		col("CALLEE", func(r R) any { return r.Callee }),
-		col("INGRESS", func(r R) any { return cmp.Or(r.Ingress, r.Source) }), // the address, if the source is unknown
-		col("EGRESS", func(r R) any { return r.Egress }),
-		col("DURATION", func(r R) any { return r.Duration }),
-		col("BILLED", func(r R) any { return r.Billed }),
-		col("FEE", func(r R) any { return r.Fee }),
-		col("COST", func(r R) any { return r.Cost }),
-		col("CUR", func(r R) any { return r.Currency }),
-		col("REASON", func(r R) any { return r.Reason }),
-		col("SIP", func(r R) any { return orNone(uint64(r.SIPStatus)) }),
-		col("BY", func(r R) any { return r.EndedBy }),
-		col("ESTIMATED", func(r R) any { return r.Estimated }),
+		cli.Col("SEQ", func(r R) any { return id(r.Seq) }),
+		cli.Col("ENDED", func(r R) any { return r.Ended }),
+		cli.Col("ACCOUNT", func(r R) any { return r.Account }),
+		cli.Col("CALLER", func(r R) any { return r.Caller }),
+		cli.Col("CALLEE", func(r R) any { return r.Callee }),
+		cli.Col("INGRESS", func(r R) any { return cmp.Or(r.Ingress, r.Source) }), // the address, if the source is unknown
+		cli.Col("EGRESS", func(r R) any { return r.Egress }),
+		cli.Col("DURATION", func(r R) any { return r.Duration }),
+		cli.Col("BILLED", func(r R) any { return r.Billed }),
+		cli.Col("FEE", func(r R) any { return r.Fee }),
+		cli.Col("COST", func(r R) any { return r.Cost }),
+		cli.Col("CUR", func(r R) any { return r.Currency }),
+		cli.Col("REASON", func(r R) any { return r.Reason }),
+		cli.Col("SIP", func(r R) any { return cli.OrNone(uint64(r.SIPStatus)) }),
+		cli.Col("BY", func(r R) any { return r.EndedBy }),
+		cli.Col("ESTIMATED", func(r R) any { return r.Estimated }),
 	}
 }
 
@@ -76,29 +77,29 @@ func cdrBilling() []render.Column[client.CDR] {
 	}
 	sell, buy := func(r R) *client.CallRate { return r.Rate }, func(r R) *client.CallRate { return r.CostRate }
 	return append(cdrColumns(),
-		col("STARTED", func(r R) any { return r.Started }),
-		col("ANSWERED", func(r R) any { return r.Answered }),
-		col("VENDOR", func(r R) any { return r.Vendor }),
-		col("RATE", price(sell, func(c *client.CallRate) any { return c.Price })),
-		col("RATE PREFIX", price(sell, func(c *client.CallRate) any { return c.Prefix })),
-		col("CONNECT FEE", price(sell, func(c *client.CallRate) any { return c.ConnectFee })),
-		col("RATE TABLE", price(sell, func(c *client.CallRate) any { return c.Table })),
-		col("COST RATE", price(buy, func(c *client.CallRate) any { return c.Price })),
-		col("COST PREFIX", price(buy, func(c *client.CallRate) any { return c.Prefix })),
-		col("COST CUR", func(r R) any { return r.CostCurrency }),
-		col("SOURCE", func(r R) any { return r.Source }),
-		col("SENT TO", func(r R) any { return r.EgressAddr }),
-		col("SENT CALLER", func(r R) any { return r.SentCaller }),
-		col("SENT CALLEE", func(r R) any { return r.SentCallee }),
-		col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
-		col("CALL-ID B", func(r R) any { return r.SIPCallIDB }),
-		col("AMENDS", func(r R) any { return id(r.Amends) }),
-		col("TAX", func(r R) any { return r.Tax }),
-		col("COST TAX", func(r R) any { return r.CostTax }),
+		cli.Col("STARTED", func(r R) any { return r.Started }),
+		cli.Col("ANSWERED", func(r R) any { return r.Answered }),
+		cli.Col("VENDOR", func(r R) any { return r.Vendor }),
+		cli.Col("RATE", price(sell, func(c *client.CallRate) any { return c.Price })),
+		cli.Col("RATE PREFIX", price(sell, func(c *client.CallRate) any { return c.Prefix })),
+		cli.Col("CONNECT FEE", price(sell, func(c *client.CallRate) any { return c.ConnectFee })),
+		cli.Col("RATE TABLE", price(sell, func(c *client.CallRate) any { return c.Table })),
+		cli.Col("COST RATE", price(buy, func(c *client.CallRate) any { return c.Price })),
+		cli.Col("COST PREFIX", price(buy, func(c *client.CallRate) any { return c.Prefix })),
+		cli.Col("COST CUR", func(r R) any { return r.CostCurrency }),
+		cli.Col("SOURCE", func(r R) any { return r.Source }),
+		cli.Col("SENT TO", func(r R) any { return r.EgressAddr }),
+		cli.Col("SENT CALLER", func(r R) any { return r.SentCaller }),
+		cli.Col("SENT CALLEE", func(r R) any { return r.SentCallee }),
+		cli.Col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
+		cli.Col("CALL-ID B", func(r R) any { return r.SIPCallIDB }),
+		cli.Col("AMENDS", func(r R) any { return id(r.Amends) }),
+		cli.Col("TAX", func(r R) any { return r.Tax }),
+		cli.Col("COST TAX", func(r R) any { return r.CostTax }),
 	)
 }
 
-func (a *app) cdrSearch() *cobra.Command {
+func (a callCommands) cdrSearch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "search", Args: cobra.NoArgs, Short: "Find records, newest first",
 		Example: "  tandem cdr search --account acme --from 24h --answered -o csv > calls.csv",
@@ -114,21 +115,21 @@ func (a *app) cdrSearch() *cobra.Command {
 	f.StringVar(&q.Reason, "reason", "", "end reason, such as normal or no-money")
 	f.BoolVar(&q.Answered, "answered", false, "answered calls only")
 	limit := f.Int("limit", 50, "most records; 0: all, which is the default of -o csv")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		now := time.Now()
 		var err error
 		if q.From, err = a.moment(*from, now); err != nil {
-			return badUsage("--from: %v", err)
+			return cli.BadUsage("--from: %v", err)
 		}
 		if q.To, err = a.moment(*to, now); err != nil {
-			return badUsage("--to: %v", err)
+			return cli.BadUsage("--to: %v", err)
 		}
-		if a.flags.format == render.CSV && !f.Changed("limit") {
+		if a.Flags.Format == render.CSV && !f.Changed("limit") {
 			*limit = 0 // a bill must not lack calls
 		}
-		q.Page = page(*limit)
+		q.Page = cli.Page(*limit)
 		partial := false
-		items, err := collect(*limit, client.Each(ctx, q, noting(&partial, c.CDRs)))
+		items, err := cli.Collect(*limit, client.Each(ctx, q, noting(&partial, c.CDRs)))
 		if err != nil {
 			return err
 		}
@@ -136,10 +137,10 @@ func (a *app) cdrSearch() *cobra.Command {
 			a.warnPartial()
 		}
 		columns := cdrSummary()
-		if a.flags.format == render.CSV {
+		if a.Flags.Format == render.CSV {
 			columns = cdrBilling()
 		}
-		return listing(a, items, *limit, columns)
+		return cli.Listing(a.Session, items, *limit, columns)
 	})
 	return cmd
 }
@@ -155,7 +156,7 @@ func noting[Q, T any](partial *bool, list func(context.Context, Q) (client.List[
 
 // warnPartial says that a list may lack what the asked node lacks.
 func (a *app) warnPartial() {
-	fmt.Fprintln(a.errOut, "warning: the node is still filling gaps, records may be missing; ask another one with --addr")
+	fmt.Fprintln(a.ErrOut, "warning: the node is still filling gaps, records may be missing; ask another one with --addr")
 }
 
 // moment reads a time: RFC 3339, a day in the zone that is printed, or an age.
@@ -166,8 +167,8 @@ func (a *app) moment(s string, now time.Time) (client.Time, error) {
 	if age, err := time.ParseDuration(s); err == nil {
 		return client.Time{Time: now.Add(-age)}, nil
 	}
-	zone := a.printer().Zone
-	if a.flags.format != render.Table {
+	zone := a.Printer().Zone
+	if a.Flags.Format != render.Table {
 		zone = time.UTC // as the times that are printed
 	}
 	if day, err := time.ParseInLocation(time.DateOnly, s, zone); err == nil {
@@ -180,9 +181,9 @@ func (a *app) moment(s string, now time.Time) (client.Time, error) {
 	return client.Time{Time: t}, nil
 }
 
-func (a *app) cdrShow() *cobra.Command {
+func (a callCommands) cdrShow() *cobra.Command {
 	cmd := &cobra.Command{Use: "show SEQ", Short: "Show all of a record", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		seq, err := parseSeq(args[0])
 		if err != nil {
 			return err
@@ -191,7 +192,7 @@ func (a *app) cdrShow() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := render.Object(a.printer(), cdr, cdrDetails()); err != nil || a.flags.format != render.Table {
+		if err := render.Object(a.Printer(), cdr, cdrDetails()); err != nil || a.Flags.Format != render.Table {
 			return err
 		}
 		return a.attempts(cdr.Attempts)
@@ -205,45 +206,45 @@ func cdrDetails() []render.Column[client.CDR] {
 		return func(r R) any { return rateText(pick(r)) }
 	}
 	return append(cdrSummary(),
-		col("CALL", func(r R) any { return r.Call }),
-		col("STARTED", func(r R) any { return r.Started }),
-		col("RINGING", func(r R) any { return r.Ringing }),
-		col("ANSWERED", func(r R) any { return r.Answered }),
-		col("PDD", func(r R) any { return orNothing(r.PDD) }),
-		col("RATE", rate(func(r R) *client.CallRate { return r.Rate })),
-		col("COST RATE", rate(func(r R) *client.CallRate { return r.CostRate })),
-		col("VENDOR", func(r R) any { return r.Vendor }),
-		col("SOURCE", func(r R) any { return r.Source }),
-		col("SENT TO", func(r R) any { return r.EgressAddr }),
-		col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
-		col("CALL-ID B", func(r R) any { return r.SIPCallIDB }),
-		col("RAW CALLER", func(r R) any { return r.RawCaller }),
-		col("RAW CALLEE", func(r R) any { return r.RawCallee }),
-		col("ROUTED AS", func(r R) any { return r.Routing }),
-		col("SENT CALLER", func(r R) any { return r.SentCaller }),
-		col("SENT CALLEE", func(r R) any { return r.SentCallee }),
-		col("CODEC", func(r R) any { return r.Codec }),
-		col("FROM CALLER", func(r R) any { return mediaText(r.MediaA) }),
-		col("FROM CALLEE", func(r R) any { return mediaText(r.MediaB) }),
-		col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
-		col("TAX", func(r R) any { return unlessZero(r.Tax) }),
-		col("COST TAX", func(r R) any { return unlessZero(r.CostTax) }),
-		col("PROFIT", func(r R) any {
+		cli.Col("CALL", func(r R) any { return r.Call }),
+		cli.Col("STARTED", func(r R) any { return r.Started }),
+		cli.Col("RINGING", func(r R) any { return r.Ringing }),
+		cli.Col("ANSWERED", func(r R) any { return r.Answered }),
+		cli.Col("PDD", func(r R) any { return cli.OrNothing(r.PDD) }),
+		cli.Col("RATE", rate(func(r R) *client.CallRate { return r.Rate })),
+		cli.Col("COST RATE", rate(func(r R) *client.CallRate { return r.CostRate })),
+		cli.Col("VENDOR", func(r R) any { return r.Vendor }),
+		cli.Col("SOURCE", func(r R) any { return r.Source }),
+		cli.Col("SENT TO", func(r R) any { return r.EgressAddr }),
+		cli.Col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
+		cli.Col("CALL-ID B", func(r R) any { return r.SIPCallIDB }),
+		cli.Col("RAW CALLER", func(r R) any { return r.RawCaller }),
+		cli.Col("RAW CALLEE", func(r R) any { return r.RawCallee }),
+		cli.Col("ROUTED AS", func(r R) any { return r.Routing }),
+		cli.Col("SENT CALLER", func(r R) any { return r.SentCaller }),
+		cli.Col("SENT CALLEE", func(r R) any { return r.SentCallee }),
+		cli.Col("CODEC", func(r R) any { return r.Codec }),
+		cli.Col("FROM CALLER", func(r R) any { return mediaText(r.MediaA) }),
+		cli.Col("FROM CALLEE", func(r R) any { return mediaText(r.MediaB) }),
+		cli.Col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
+		cli.Col("TAX", func(r R) any { return unlessZero(r.Tax) }),
+		cli.Col("COST TAX", func(r R) any { return unlessZero(r.CostTax) }),
+		cli.Col("PROFIT", func(r R) any {
 			if r.ProfitCurrency == "" {
 				return nil
 			}
 			return r.Profit.String() + " " + r.ProfitCurrency
 		}),
-		col("AGENTS", func(r R) any { return sharesText(r.Agents) }),
-		col("RESERVED", func(r R) any { return r.Reserved }),
-		col("OVER GRANT", func(r R) any { return orNothing(r.OverGrant) }),
-		col("STANDS FOR", func(r R) any { return orNone(uint64(r.Aggregate)) }),
-		col("PEER", func(r R) any { return r.Peer }),
-		col("AMENDS", func(r R) any { return id(r.Amends) }),
-		col("TRANSFERS", func(r R) any { return transfers(r) }),
-		col("NODE", func(r R) any { return r.Node }),
-		col("INDEX", func(r R) any { return r.Index }),
-		col("DETAIL", func(r R) any { return r.Detail }),
+		cli.Col("AGENTS", func(r R) any { return sharesText(r.Agents) }),
+		cli.Col("RESERVED", func(r R) any { return r.Reserved }),
+		cli.Col("OVER GRANT", func(r R) any { return cli.OrNothing(r.OverGrant) }),
+		cli.Col("STANDS FOR", func(r R) any { return cli.OrNone(uint64(r.Aggregate)) }),
+		cli.Col("PEER", func(r R) any { return r.Peer }),
+		cli.Col("AMENDS", func(r R) any { return id(r.Amends) }),
+		cli.Col("TRANSFERS", func(r R) any { return transfers(r) }),
+		cli.Col("NODE", func(r R) any { return r.Node }),
+		cli.Col("INDEX", func(r R) any { return r.Index }),
+		cli.Col("DETAIL", func(r R) any { return r.Detail }),
 	)
 }
 
@@ -277,24 +278,24 @@ func transfers(r client.CDR) any {
 }
 
 // attempts prints which gateways were tried.
-func (a *app) attempts(list []client.Attempt) error {
+func (a callCommands) attempts(list []client.Attempt) error {
 	if len(list) == 0 {
 		return nil
 	}
-	if err := a.say("attempts\n"); err != nil {
+	if err := a.Say("attempts\n"); err != nil {
 		return err
 	}
 	type A = client.Attempt
-	return render.List(a.printer(), list, []render.Column[A]{
-		col("GATEWAY", func(t A) any { return t.Gateway }),
-		col("ADDRESS", func(t A) any { return t.Address }),
-		col("CALLER", func(t A) any { return t.Caller }),
-		col("CALLEE", func(t A) any { return t.Callee }),
-		col("AFTER", func(t A) any { return t.Start }),
-		col("PDD", func(t A) any { return orNothing(t.PDD) }),
-		col("SIP", func(t A) any { return orNone(uint64(t.Status)) }),
-		col("Q.850", func(t A) any { return orNone(uint64(t.Q850)) }),
-		col("SKIPPED", func(t A) any { return t.Skipped }),
+	return render.List(a.Printer(), list, []render.Column[A]{
+		cli.Col("GATEWAY", func(t A) any { return t.Gateway }),
+		cli.Col("ADDRESS", func(t A) any { return t.Address }),
+		cli.Col("CALLER", func(t A) any { return t.Caller }),
+		cli.Col("CALLEE", func(t A) any { return t.Callee }),
+		cli.Col("AFTER", func(t A) any { return t.Start }),
+		cli.Col("PDD", func(t A) any { return cli.OrNothing(t.PDD) }),
+		cli.Col("SIP", func(t A) any { return cli.OrNone(uint64(t.Status)) }),
+		cli.Col("Q.850", func(t A) any { return cli.OrNone(uint64(t.Q850)) }),
+		cli.Col("SKIPPED", func(t A) any { return t.Skipped }),
 	})
 }
 

@@ -7,11 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
 
-func (a *app) cdrCharge() *cobra.Command {
+func (a callCommands) cdrCharge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "charge ACCOUNT REFERENCE CALLEE ANSWERED DURATION", Args: cobra.ExactArgs(5),
 		Short:   "Charge a call that another switch has carried, once for each reference",
@@ -20,14 +21,14 @@ func (a *app) cdrCharge() *cobra.Command {
 	var call client.ExternalCall
 	cmd.Flags().StringVar(&call.Caller, "caller", "", "who has called")
 	cmd.Flags().StringVar(&call.Vendor, "vendor", "", "account that is owed the cost")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		answered, err := time.Parse(time.RFC3339, args[3])
 		if err != nil {
-			return badUsage("answered %q: want RFC 3339, such as 2026-11-21T10:42:07Z", args[3])
+			return cli.BadUsage("answered %q: want RFC 3339, such as 2026-11-21T10:42:07Z", args[3])
 		}
 		duration, err := schema.ParseDuration(args[4])
 		if err != nil {
-			return badUsage("%v", err)
+			return cli.BadUsage("%v", err)
 		}
 		call.Account, call.Reference, call.Callee = args[0], args[1], args[2]
 		call.Answered, call.Duration = client.Time{Time: answered}, client.Seconds(duration)
@@ -39,7 +40,7 @@ func (a *app) cdrCharge() *cobra.Command {
 		if charged.Duplicate {
 			what += " before: nothing has changed"
 		}
-		return a.changed(change{What: what, Index: receipt.Index, Object: charged})
+		return a.Changed(cli.Change{What: what, Index: receipt.Index, Object: charged})
 	})
 	return cmd
 }

@@ -6,74 +6,75 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a *app) channelCommand() *cobra.Command {
+func (a clusterCommands) channelCommand() *cobra.Command {
 	return a.entityCommand(core.SubjectChannel, a.channelTest(), a.channelUndelivered(), a.channelRetry(), a.channelDiscard())
 }
 
-func (a *app) channelTest() *cobra.Command {
+func (a clusterCommands) channelTest() *cobra.Command {
 	cmd := &cobra.Command{Use: "test ID", Short: "Send a test message from the asked node", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		test, err := c.TestChannel(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		if test.Error != "" {
-			return &failure{Code: exitFailed, What: fmt.Sprintf("node %s cannot send to channel %q", test.Node, args[0]), Why: test.Error, Next: "tandem channel show " + args[0]}
+			return &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("node %s cannot send to channel %q", test.Node, args[0]), Why: test.Error, Next: "tandem channel show " + args[0]}
 		}
-		return render.Object(a.printer(), test, []render.Column[client.ChannelTest]{col("ACCEPTED FROM", func(t client.ChannelTest) any { return t.Node })})
+		return render.Object(a.Printer(), test, []render.Column[client.ChannelTest]{cli.Col("ACCEPTED FROM", func(t client.ChannelTest) any { return t.Node })})
 	})
 	return cmd
 }
 
-func (a *app) channelUndelivered() *cobra.Command {
+func (a clusterCommands) channelUndelivered() *cobra.Command {
 	cmd := &cobra.Command{Use: "undelivered", Short: "List the messages about alarms that have not arrived", Args: cobra.NoArgs}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		items, err := collect(0, client.Each(ctx, page(0), c.Deliveries))
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		items, err := cli.Collect(0, client.Each(ctx, cli.Page(0), c.Deliveries))
 		if err != nil {
 			return err
 		}
 		type D = client.Delivery
-		return render.List(a.printer(), items, []render.Column[D]{
-			col("AT", func(d D) any { return d.At }),
-			col("CHANNEL", func(d D) any { return d.Channel }),
-			col("ALARM", func(d D) any { return id(d.Alarm.ID) }),
-			col("CHANGE", func(d D) any { return d.Change }),
-			col("ATTEMPTS", func(d D) any { return d.Attempts }),
-			col("NEXT ATTEMPT", func(d D) any { return d.Due }),
-			col("ERROR", func(d D) any { return d.Error }),
+		return render.List(a.Printer(), items, []render.Column[D]{
+			cli.Col("AT", func(d D) any { return d.At }),
+			cli.Col("CHANNEL", func(d D) any { return d.Channel }),
+			cli.Col("ALARM", func(d D) any { return id(d.Alarm.ID) }),
+			cli.Col("CHANGE", func(d D) any { return d.Change }),
+			cli.Col("ATTEMPTS", func(d D) any { return d.Attempts }),
+			cli.Col("NEXT ATTEMPT", func(d D) any { return d.Due }),
+			cli.Col("ERROR", func(d D) any { return d.Error }),
 		})
 	})
 	return cmd
 }
 
-func (a *app) channelRetry() *cobra.Command {
+func (a clusterCommands) channelRetry() *cobra.Command {
 	cmd := &cobra.Command{Use: "retry ID", Short: "Try a channel's failed messages at once, also those that were given up", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.RetryDeliveries(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return a.changed(change{What: count(int(done.Count), "message") + " queued again", Index: done.Index, Object: done})
+		return a.Changed(cli.Change{What: cli.Count(int(done.Count), "message") + " queued again", Index: done.Index, Object: done})
 	})
 	return cmd
 }
 
-func (a *app) channelDiscard() *cobra.Command {
+func (a clusterCommands) channelDiscard() *cobra.Command {
 	cmd := &cobra.Command{Use: "discard ID", Short: "Drop a channel's failed messages", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		if !a.flags.yes {
-			return refused(fmt.Sprintf("discard the messages of channel %q", args[0]), "they are never sent then; the history of alarms stays")
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		if !a.Flags.Yes {
+			return cli.Refused(fmt.Sprintf("discard the messages of channel %q", args[0]), "they are never sent then; the history of alarms stays")
 		}
 		done, err := c.DiscardDeliveries(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return a.changed(change{What: count(int(done.Count), "message") + " discarded", Index: done.Index, Object: done})
+		return a.Changed(cli.Change{What: cli.Count(int(done.Count), "message") + " discarded", Index: done.Index, Object: done})
 	})
 	return cmd
 }

@@ -11,16 +11,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/node/client"
 	"tandem/node/host/datadir"
 	"tandem/node/host/setup"
 )
 
-func (a *app) clusterCommand() *cobra.Command {
-	return group("cluster", "What all nodes have in common", a.rotateCommand())
+func (a clusterCommands) clusterCommand() *cobra.Command {
+	return cli.Group("cluster", "What all nodes have in common", a.rotateCommand())
 }
 
-func (a *app) rotateCommand() *cobra.Command {
+func (a clusterCommands) rotateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rotate", Short: "Replace the CA, all keys and all nodes' certificates while the cluster runs", Args: cobra.NoArgs,
 		Long: "Makes a new CA, new keys for gossip and secrets and new certificates for all nodes, and has the nodes use them: first\n" +
@@ -31,7 +32,7 @@ func (a *app) rotateCommand() *cobra.Command {
 	dir := cmd.Flags().String("dir", "tandem-data", "the directory of tandem init, with the CA's key in cluster/")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		err := a.rotate(cmd.Context(), *dir)
-		var said *failure
+		var said *cli.Failure
 		if err != nil && !errors.As(err, &said) {
 			return fmt.Errorf("not all keys are replaced yet, and old and new ones work: repeat the command: %w", err)
 		}
@@ -41,10 +42,10 @@ func (a *app) rotateCommand() *cobra.Command {
 }
 
 // rotate brings all nodes from stage to stage, none of them two ahead of another.
-func (a *app) rotate(ctx context.Context, dir string) error {
+func (a clusterCommands) rotate(ctx context.Context, dir string) error {
 	ca := filepath.Join(dir, "cluster", datadir.FileCA)
-	if _, err := os.Stat(ca); err == nil && a.flags.ca != "" {
-		a.flags.ca = ca // it has both CAs during a rotation, also one that is taken up again
+	if _, err := os.Stat(ca); err == nil && a.Flags.CA != "" {
+		a.Flags.CA = ca // it has both CAs during a rotation, also one that is taken up again
 	}
 	nodes, err := a.allUp(ctx)
 	if err != nil {
@@ -52,7 +53,7 @@ func (a *app) rotate(ctx context.Context, dir string) error {
 	}
 	r, err := setup.Rotate(dir, time.Now())
 	if err != nil {
-		return &failure{Code: exitFailed, What: "no keys replaced", Why: err.Error(), Next: "--dir with the directory that tandem init has made"}
+		return &cli.Failure{Code: cli.ExitFailed, What: "no keys replaced", Why: err.Error(), Next: "--dir with the directory that tandem init has made"}
 	}
 	says := map[setup.Stage]string{setup.Trusts: "accepts the new keys", setup.Uses: "uses the new keys", setup.Forgets: "has forgotten the old keys"}
 	for _, to := range []setup.Stage{setup.Trusts, setup.Uses, setup.Forgets} {
@@ -67,7 +68,7 @@ func (a *app) rotate(ctx context.Context, dir string) error {
 				return fmt.Errorf("node %s: %w", name, err)
 			}
 			if moved {
-				if err := a.say("%s  %s\n", name, says[to]); err != nil {
+				if err := a.Say("%s  %s\n", name, says[to]); err != nil {
 					return err
 				}
 			}
@@ -77,17 +78,17 @@ func (a *app) rotate(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	return a.say("all keys and certificates are new; the old ones are in %s: backups of their time need them\n"+
+	return a.Say("all keys and certificates are new; the old ones are in %s: backups of their time need them\n"+
 		"next: give %s to those who use the API\n", retired, ca)
 }
 
 // allUp returns the names of the nodes, if all of them can take part.
-func (a *app) allUp(ctx context.Context) (names []string, err error) {
-	c, err := a.client()
+func (a clusterCommands) allUp(ctx context.Context) (names []string, err error) {
+	c, err := a.Client()
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	list, err := c.Nodes(ctx)
 	if err != nil {
@@ -100,8 +101,8 @@ func (a *app) allUp(ctx context.Context) (names []string, err error) {
 		}
 	}
 	if len(down) > 0 {
-		return nil, &failure{
-			Code: exitFailed, What: "no keys replaced: " + strings.Join(down, ", ") + " is down", Why: "it would come back with keys that nobody accepts",
+		return nil, &cli.Failure{
+			Code: cli.ExitFailed, What: "no keys replaced: " + strings.Join(down, ", ") + " is down", Why: "it would come back with keys that nobody accepts",
 			Next: "start it, or take it out: tandem members remove " + down[0],
 		}
 	}
@@ -109,10 +110,10 @@ func (a *app) allUp(ctx context.Context) (names []string, err error) {
 }
 
 // rotateNode brings a node to a stage, if it is not there yet.
-func (a *app) rotateNode(ctx context.Context, r *setup.Rotation, name string, to setup.Stage) (moved bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+func (a clusterCommands) rotateNode(ctx context.Context, r *setup.Rotation, name string, to setup.Stage) (moved bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
-	c, err := a.client()
+	c, err := a.Client()
 	if err != nil {
 		return false, err
 	}
@@ -139,11 +140,11 @@ func (a *app) rotateNode(ctx context.Context, r *setup.Rotation, name string, to
 const resealWithin = 10 * time.Minute
 
 // resealed waits until no secret needs the old key any more.
-func (a *app) resealed(ctx context.Context, nodes []string) error {
+func (a clusterCommands) resealed(ctx context.Context, nodes []string) error {
 	ctx, cancel := context.WithTimeout(ctx, resealWithin)
 	defer cancel()
 	for {
-		c, err := a.client()
+		c, err := a.Client()
 		if err != nil {
 			return err
 		}

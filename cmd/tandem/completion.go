@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -67,10 +68,10 @@ func (a *app) completeNames(root *cobra.Command) {
 // suggest asks the cluster. Without an answer nothing is suggested: a message would
 // land in the middle of somebody's command line.
 func (a *app) suggest(names namer, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	if a.flags.complete(a.env) != nil {
+	if a.Flags.Complete(a.Env) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	c, err := a.client()
+	c, err := a.Client()
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -104,7 +105,7 @@ func described[T any](l client.List[T], err error, name func(T) (id, what string
 func namesOf(kinds ...core.SubjectKind) namer {
 	return func(ctx context.Context, c *client.Client) (all []cobra.Completion, _ error) {
 		for _, k := range kinds {
-			l, err := c.Objects(fsm.EntityOf(k))(ctx, client.ObjectQuery{Page: page(mostSuggested)})
+			l, err := c.Objects(fsm.EntityOf(k))(ctx, client.ObjectQuery{Page: cli.Page(mostSuggested)})
 			names, err := described(l, err, func(o client.Object) (string, string) { return o.ID, o.Settings[0].String() })
 			if err != nil {
 				return nil, err

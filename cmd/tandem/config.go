@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node"
 	"tandem/node/host/certs"
@@ -16,11 +17,11 @@ import (
 	"tandem/node/host/datadir"
 )
 
-func (a *app) configCommand() *cobra.Command {
-	return group("config", "Configuration files", a.configCheckCommand(), a.configDocsCommand())
+func (a clusterCommands) configCommand() *cobra.Command {
+	return cli.Group("config", "Configuration files", a.configCheckCommand(), a.configDocsCommand())
 }
 
-func (a *app) configCheckCommand() *cobra.Command {
+func (a clusterCommands) configCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "check FILE", Args: cobra.ExactArgs(1), Short: "Check a node's configuration file, and that it can work on this host",
 		Long: "Checks the file, and what it needs of this host: data directory, certificates, interfaces, addresses, programs.\n" +
@@ -41,13 +42,13 @@ func (a *app) configCheckCommand() *cobra.Command {
 			err = certs.Check(c, time.Now())
 		}
 		if err != nil {
-			return &failure{Code: exitFailed, What: file + ": " + err.Error(), Next: "renew it; a node that runs takes the new one by itself"}
+			return &cli.Failure{Code: cli.ExitFailed, What: file + ": " + err.Error(), Next: "renew it; a node that runs takes the new one by itself"}
 		}
 		serves := make([]string, len(c.Address))
 		for i, at := range c.Address {
 			serves[i] = at.IP
 		}
-		return a.say("%s is good: node %s (%s), cluster port %s, calls at %s, API %s\n",
+		return a.Say("%s is good: node %s (%s), cluster port %s, calls at %s, API %s\n",
 			file, c.Node.Name, c.Node.Role, c.Advertise(), cmp.Or(strings.Join(serves, ", "), "no address"), c.HTTP.Listen)
 	}
 	return cmd
@@ -60,10 +61,10 @@ func unfit(err error) error {
 	if errors.Is(err, datadir.ErrNotInitialized) || errors.As(err, &at) && at.Key == "cluster.bind" {
 		next = "correct it and check again; is it the file of another host? tandem config check --elsewhere FILE"
 	}
-	return &failure{Code: exitFailed, What: err.Error(), Next: next}
+	return &cli.Failure{Code: cli.ExitFailed, What: err.Error(), Next: next}
 }
 
-func (a *app) configDocsCommand() *cobra.Command {
+func (a clusterCommands) configDocsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "docs [TABLE]", Args: cobra.MaximumNArgs(1), Short: "Explain all keys of the configuration file, or print a complete example",
 		Long: "Explains the keys of the configuration file, all of them or those of a table. --example prints a complete file:\n" +
@@ -75,27 +76,27 @@ func (a *app) configDocsCommand() *cobra.Command {
 		if *example != "" {
 			text, err := config.Example(*example)
 			if err != nil {
-				return badUsage("--example: %v", err)
+				return cli.BadUsage("--example: %v", err)
 			}
-			_, err = a.out.Write(text)
+			_, err = a.Out.Write(text)
 			return err
 		}
 		keys := config.Keys()
 		if len(args) > 0 {
 			if keys = keysOf(keys, args[0]); len(keys) == 0 {
-				return badUsage("no table %q: tandem config docs shows all", args[0])
+				return cli.BadUsage("no table %q: tandem config docs shows all", args[0])
 			}
 		}
-		if p := a.printer(); p.Format != render.Table {
+		if p := a.Printer(); p.Format != render.Table {
 			type K = config.Key
 			return render.List(p, keys, []render.Column[K]{
-				col("KEY", func(k K) any { return k.Name }),
-				col("KIND", func(k K) any { return k.Kind }),
-				col("DEFAULT", func(k K) any { return k.Default }),
-				col("MEANING", func(k K) any { return k.Doc }),
+				cli.Col("KEY", func(k K) any { return k.Name }),
+				cli.Col("KIND", func(k K) any { return k.Kind }),
+				cli.Col("DEFAULT", func(k K) any { return k.Default }),
+				cli.Col("MEANING", func(k K) any { return k.Doc }),
 			})
 		}
-		_, err := fmt.Fprint(a.out, explained(keys))
+		_, err := fmt.Fprint(a.Out, explained(keys))
 		return err
 	}
 	return cmd

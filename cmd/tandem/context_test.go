@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/cmd/tandem/cli"
 )
 
 // at runs a command line of a person who has a home and gives neither address nor token.
@@ -16,7 +18,7 @@ func at(t *testing.T, home string, args ...string) (printed string, code int) {
 	t.Helper()
 	var out bytes.Buffer
 	env := map[string]string{"HOME": home, "TANDEM_UTC": "true"}
-	a := &app{in: strings.NewReader(""), out: &out, errOut: &out, env: func(name string) string { return env[name] }}
+	a := &app{&cli.Session{In: strings.NewReader(""), Out: &out, ErrOut: &out, Env: func(name string) string { return env[name] }}}
 	code = a.run(t.Context(), args)
 	return out.String(), code
 }
@@ -29,18 +31,18 @@ func TestContexts(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"context save prod", "needs a token", exitUsage},
+		{"context save prod", "needs a token", cli.ExitUsage},
 		{"context save prod --token tandem_aa_bb --addr " + srv.URL, "in use: prod", 0},
 		{"status", "cluster", 0},
 		{"context save gone --token tandem_aa_bb --addr 127.0.0.1:1", "in use: gone", 0},
-		{"status", "127.0.0.1:1", exitUnreachable},
+		{"status", "127.0.0.1:1", cli.ExitUnreachable},
 		{"status --context prod", "cluster", 0},
-		{"status --addr 127.0.0.1:1", "127.0.0.1:1", exitUnreachable},
+		{"status --addr 127.0.0.1:1", "127.0.0.1:1", cli.ExitUnreachable},
 		{"context list -o csv", "prod,false", 0},
-		{"context use nothing", `there is no context "nothing"`, exitUsage},
+		{"context use nothing", `there is no context "nothing"`, cli.ExitUsage},
 		{"context use prod", "in use: prod", 0},
 		{"context rm prod", "in use: none", 0},
-		{"status --context prod", "saved are: [gone]", exitUsage},
+		{"status --context prod", "saved are: [gone]", cli.ExitUsage},
 		{"version", "tandem", 0},
 	}
 	for _, s := range steps {
@@ -84,7 +86,7 @@ func TestWatch(t *testing.T) {
 	defer cancel()
 	out := &counter{enough: 3, done: cancel}
 	env := map[string]string{"TANDEM_ADDR": srv.URL, "TANDEM_TOKEN": "tandem_aa_bb"}
-	a := &app{in: strings.NewReader(""), out: out, errOut: out, env: func(name string) string { return env[name] }}
+	a := &app{&cli.Session{In: strings.NewReader(""), Out: out, ErrOut: out, Env: func(name string) string { return env[name] }}}
 	begun := time.Now()
 	if code := a.run(ctx, []string{"status", "--watch=1ms"}); code != 0 || out.pictures < 3 {
 		t.Errorf("exit %d, %d pictures", code, out.pictures)

@@ -9,36 +9,37 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
-func (a *app) currencyCommand() *cobra.Command {
+func (a moneyCommands) currencyCommand() *cobra.Command {
 	list := &cobra.Command{Use: "list", Short: "List what currencies are worth now, in BASE_CURRENCY", Args: cobra.NoArgs}
-	list.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		items, err := collect(0, client.Each(ctx, client.ObjectQuery{Page: page(0)}, c.ExchangeRates))
+	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		items, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.ExchangeRates))
 		if err != nil {
 			return err
 		}
-		return render.List(a.printer(), items, []render.Column[client.ExchangeRate]{
-			col("CURRENCY", func(x client.ExchangeRate) any { return x.ID }),
-			col("VALUE", func(x client.ExchangeRate) any { return x.Current }),
+		return render.List(a.Printer(), items, []render.Column[client.ExchangeRate]{
+			cli.Col("CURRENCY", func(x client.ExchangeRate) any { return x.ID }),
+			cli.Col("VALUE", func(x client.ExchangeRate) any { return x.Current }),
 		})
 	})
-	return group("currency", "Today's exchange rates; exchange-rate edits their history", list, a.currencySet())
+	return cli.Group("currency", "Today's exchange rates; exchange-rate edits their history", list, a.currencySet())
 }
 
-func (a *app) currencySet() *cobra.Command {
+func (a moneyCommands) currencySet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set CURRENCY OTHER RATE", Short: "Say what one unit of a currency costs in another, and keep what it cost before", Args: cobra.ExactArgs(3),
 		Example: "  tandem currency set EUR USD 1.08 --from 2027-01-04",
 	}
 	from := cmd.Flags().String("from", "0s", "day or time from which it counts; a currency's first rate counts for the past, too")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		since, err := a.moment(*from, time.Now().Truncate(time.Second))
 		if err != nil {
-			return usage(err)
+			return cli.Usage(err)
 		}
 		base, _, err := c.Parameter(ctx, "BASE_CURRENCY")
 		if err != nil {
@@ -49,7 +50,7 @@ func (a *app) currencySet() *cobra.Command {
 			return err
 		}
 		x, r, err := c.ExchangeRate(ctx, currency)
-		if isNotThere(err) {
+		if cli.IsNotFound(err) {
 			x, r, err = c.PutExchangeRate(ctx, currency, client.ExchangeRateSettings{Value: value}, client.IfNew)
 		} else if err == nil {
 			x, r, err = c.PutExchangeRate(ctx, currency, withChange(x.ExchangeRateSettings, since, value), client.IfMatch(r.ETag))
@@ -57,7 +58,7 @@ func (a *app) currencySet() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("exchange rate %q not set: %w", currency, err)
 		}
-		return a.changed(change{What: fmt.Sprintf("1 %s is %s %s from %s", currency, value, base.Value, a.printer().Time(since)), Index: r.Index, Object: x})
+		return a.Changed(cli.Change{What: fmt.Sprintf("1 %s is %s %s from %s", currency, value, base.Value, a.Printer().Time(since)), Index: r.Index, Object: x})
 	})
 	return cmd
 }
@@ -66,9 +67,9 @@ func (a *app) currencySet() *cobra.Command {
 func inBase(unit, other, rate, base string) (currency string, value billing.Price, err error) {
 	switch value, err = billing.ParsePrice(rate); {
 	case err != nil || value <= 0:
-		return "", 0, badUsage("rate %q: want a number above zero", rate)
+		return "", 0, cli.BadUsage("rate %q: want a number above zero", rate)
 	case (unit == base) == (other == base):
-		return "", 0, badUsage("one of the two currencies has to be %s (BASE_CURRENCY); rates between others follow from theirs", base)
+		return "", 0, cli.BadUsage("one of the two currencies has to be %s (BASE_CURRENCY); rates between others follow from theirs", base)
 	case other == base:
 		return unit, value, nil
 	}

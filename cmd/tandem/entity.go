@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
@@ -44,7 +45,7 @@ func (a *app) noun(kinds ...core.SubjectKind) noun {
 // entityCommand is the command of an entity, with those that it has besides the usual ones.
 func (a *app) entityCommand(kind core.SubjectKind, more ...*cobra.Command) *cobra.Command {
 	n := a.noun(kind)
-	return group(n.name(), fsm.EntityOf(kind).Help, append([]*cobra.Command{n.list(), n.show(nil), n.create(), n.set(), n.remove()}, more...)...)
+	return cli.Group(n.name(), fsm.EntityOf(kind).Help, append([]*cobra.Command{n.list(), n.show(nil), n.create(), n.set(), n.remove()}, more...)...)
 }
 
 func (n noun) name() string {
@@ -79,7 +80,7 @@ func (n noun) verb(use, short string, run func(context.Context, *client.Client, 
 	if len(n.entities) > 1 {
 		role = cmd.Flags().String("role", "", "mapping (ingress) or routing (egress); needed to create one, or when both have this name")
 	}
-	cmd.RunE = n.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = n.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkRole(*role, len(n.entities) == 1 || use != "create"); err != nil {
 			return err
 		}
@@ -99,17 +100,17 @@ func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t ta
 			continue
 		}
 		old, missing := c.Object(ctx, e, id)
-		switch _, err := notFound(missing, true); {
+		switch _, err := cli.NotFound(missing, true); {
 		case err != nil:
 			return t, err
 		case t.Entity == nil || t.missing != nil:
 			t = target{Entity: e, id: id, old: old, missing: missing}
 		case missing == nil:
-			return t, badUsage("%q is a %s and a %s: which one? --role mapping or --role routing", id, t.Name(), e.Name())
+			return t, cli.BadUsage("%q is a %s and a %s: which one? --role mapping or --role routing", id, t.Name(), e.Name())
 		}
 	}
 	if t.missing != nil && len(n.entities) > 1 && role == "" {
-		t.missing = &failure{Code: exitFailed, What: fmt.Sprintf("%s %q is not there", n.name(), id), Next: "tandem " + n.name() + " list"}
+		t.missing = &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("%s %q is not there", n.name(), id), Next: "tandem " + n.name() + " list"}
 	}
 	return t, nil
 }
@@ -119,9 +120,9 @@ type objectColumn = render.Column[client.Object]
 
 // settingColumns returns a column for the name of an object, and one for each setting that keep accepts.
 func settingColumns(e *core.Entity, keep func(*schema.Field) bool) []objectColumn {
-	out := []objectColumn{col(strings.ToUpper(e.Key), func(o client.Object) any { return o.ID })}
+	out := []objectColumn{cli.Col(strings.ToUpper(e.Key), func(o client.Object) any { return o.ID })}
 	for _, f := range e.Fields().Where(func(f *schema.Field) bool { return !f.Secret && keep(f) }) {
-		out = append(out, col(strings.ToUpper(strings.ReplaceAll(f.Name, "_", " ")), func(o client.Object) any { return cell(o.Settings.Named(f.Name)) }))
+		out = append(out, cli.Col(strings.ToUpper(strings.ReplaceAll(f.Name, "_", " ")), func(o client.Object) any { return cell(o.Settings.Named(f.Name)) }))
 	}
 	return out
 }
@@ -145,12 +146,12 @@ func cell(f *schema.Field) any {
 func (n noun) list() *cobra.Command {
 	e := n.entities[0]
 	cmd := &cobra.Command{Use: "list", Short: "List " + e.Name() + "s", Args: cobra.NoArgs}
-	cmd.RunE = n.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		items, err := collect(0, client.Each(ctx, client.ObjectQuery{Page: page(0)}, c.Objects(e)))
+	cmd.RunE = n.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		items, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.Objects(e)))
 		if err != nil {
 			return err
 		}
-		return render.List(n.printer(), items, settingColumns(e, func(f *schema.Field) bool { return f.Common && !f.Bulky }))
+		return render.List(n.Printer(), items, settingColumns(e, func(f *schema.Field) bool { return f.Common && !f.Bulky }))
 	})
 	return cmd
 }
@@ -178,16 +179,16 @@ func showObject[T any](a *app, t target, status []render.Column[T]) (typed T, _ 
 	columns := settingColumns(t.Entity, func(*schema.Field) bool { return true })
 	for _, c := range status {
 		if !slices.ContainsFunc(columns, func(o objectColumn) bool { return o.Head == c.Head }) {
-			columns = append(columns, col(c.Head, func(client.Object) any { return c.Value(typed) }))
+			columns = append(columns, cli.Col(c.Head, func(client.Object) any { return c.Value(typed) }))
 		}
 	}
-	return typed, render.Object(a.printer(), t.old, columns)
+	return typed, render.Object(a.Printer(), t.old, columns)
 }
 
 func (n noun) create() *cobra.Command {
 	return n.editing("create", "Create one %s", func(t target) error {
 		if t.missing == nil {
-			return exists(t.Name(), t.id, t.command("set", ""))
+			return cli.Exists(t.Name(), t.id, t.command("set", ""))
 		}
 		return nil
 	})
@@ -206,7 +207,7 @@ func (n noun) editing(use, short string, allow func(target) error) *cobra.Comman
 		}
 		named, secrets, err := settings.Given(flags, t.Entity)
 		if err != nil {
-			return usage(err)
+			return cli.Usage(err)
 		}
 		if err := allow(t); err != nil {
 			return err
@@ -223,7 +224,7 @@ func (n noun) editing(use, short string, allow func(target) error) *cobra.Comman
 // save creates an object with some settings, or changes these and no others.
 func (a *app) save(ctx context.Context, c *client.Client, t target, named schema.Fields, secrets map[string]string) error {
 	if t.missing == nil && len(named.Unlike(t.old.Settings))+len(secrets) == 0 {
-		return a.unchanged("%s", t)
+		return a.Unchanged("%s", t)
 	}
 	patch := client.Patch(named.Patch())
 	fresh, err := a.addSecrets(patch, secrets)
@@ -245,34 +246,34 @@ func (a *app) save(ctx context.Context, c *client.Client, t target, named schema
 	}
 	for name, secret := range fresh { // also for --quiet: nobody sees it again
 		made.JSON = fmt.Appendf(nil, "{%q:%q,%s", name, secret, made.JSON[1:])
-		if a.flags.quiet || a.flags.format == render.Table {
-			fmt.Fprintf(a.out, "%s: %s\n", name, secret)
+		if a.Flags.Quiet || a.Flags.Format == render.Table {
+			fmt.Fprintf(a.Out, "%s: %s\n", name, secret)
 		}
 	}
 	done.Index, done.Object = made.Index, made
-	return a.changed(done)
+	return a.Changed(done)
 }
 
 // createObject takes the first of a required choice that is not given, and asks for other
 // required settings.
-func createObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made client.Object, _ change, err error) {
+func createObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made client.Object, _ cli.Change, err error) {
 	for _, f := range t.Fields().Where(func(f *schema.Field) bool { return f.Required && patch[f.Name] == nil }) {
 		if f.Values == nil {
-			return made, change{}, badUsage("--%s is required: %s", f.Flag(), f.Help)
+			return made, cli.Change{}, cli.BadUsage("--%s is required: %s", f.Flag(), f.Help)
 		}
 		patch[f.Name] = f.Values[0]
 	}
 	if made, err = c.CreateObject(ctx, t.Entity, t.id, patch); err != nil {
 		err = fmt.Errorf("%s not written: %w", t, err)
 	}
-	return made, change{What: t.String() + " created", Undo: t.command("rm", "--yes")}, err
+	return made, cli.Change{What: t.String() + " created", Undo: t.command("rm", "--yes")}, err
 }
 
-func patchObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made client.Object, _ change, err error) {
+func patchObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made client.Object, _ cli.Change, err error) {
 	if made, err = c.PatchObject(ctx, t.Entity, t.id, patch, t.on...); err != nil {
 		err = fmt.Errorf("%s not written: %w", t, err)
 	}
-	return made, change{What: t.String() + " changed", Changes: settings.Diff(t.old.Settings, made.Settings)}, err
+	return made, cli.Change{What: t.String() + " changed", Changes: settings.Diff(t.old.Settings, made.Settings)}, err
 }
 
 // addSecrets puts passwords into a patch, and returns those that it has made up.
@@ -281,7 +282,7 @@ func (a *app) addSecrets(patch client.Patch, secrets map[string]string) (fresh m
 	for name, text := range secrets {
 		switch text {
 		case "-": // where no list of processes shows it
-			if text, err = readPassword(a.in); err != nil {
+			if text, err = readPassword(a.In); err != nil {
 				return nil, err
 			}
 		case "new":
@@ -300,7 +301,7 @@ func readPassword(in io.Reader) (string, error) {
 		return "", fmt.Errorf("read password: %w", err)
 	}
 	if line = strings.TrimRight(line, "\r\n"); line == "" {
-		return "", badUsage("--password -: standard input is empty")
+		return "", cli.BadUsage("--password -: standard input is empty")
 	}
 	return line, nil
 }
@@ -310,8 +311,8 @@ func (n noun) remove() *cobra.Command {
 		if t.missing != nil {
 			return t.missing
 		}
-		if !n.flags.yes {
-			return refused("remove "+t.String(), "its settings are gone then; live calls go on, CDRs and transfers stay")
+		if !n.Flags.Yes {
+			return cli.Refused("remove "+t.String(), "its settings are gone then; live calls go on, CDRs and transfers stay")
 		}
 		done, err := c.DeleteObject(ctx, t.Entity, t.id)
 		if err != nil {
@@ -321,6 +322,6 @@ func (n noun) remove() *cobra.Command {
 		if shown, _ := schema.Decode(t.old.JSON); shown["has_password"] == true {
 			undo += " --password -"
 		}
-		return n.changed(change{What: t.String() + " removed", Index: done.Index, Undo: t.command("create", undo), Object: done})
+		return n.Changed(cli.Change{What: t.String() + " removed", Index: done.Index, Undo: t.command("create", undo), Object: done})
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"tandem/node/client"
 )
 
-func (a *app) eventsCommand() *cobra.Command {
+func (a callCommands) eventsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "events", Short: "Follow calls, balances, phones and alarms, as lines of JSON", Args: cobra.NoArgs,
 		Example: "  tandem events --topics call,balance --accounts acme",
@@ -21,13 +21,13 @@ func (a *app) eventsCommand() *cobra.Command {
 	cmd.Flags().StringVar(&q.After, "after", "", "go on after the event with this id (default: from now on)")
 	left := cmd.Flags().Int("count", 0, "stop after so many events (default: never)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := a.client()
+		c, err := a.Client()
 		if err != nil {
 			return err
 		}
 		for e, err := range c.Events(cmd.Context(), q) {
 			if err == nil {
-				err = json.NewEncoder(a.out).Encode(e)
+				err = json.NewEncoder(a.Out).Encode(e)
 			}
 			if *left--; err != nil || *left == 0 {
 				return err

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/fsm/core"
 	"tandem/node/client"
@@ -50,7 +51,7 @@ func (g gateway) common() common {
 
 func (a *app) gatewayCommand() *cobra.Command {
 	n := a.noun(core.SubjectMapping, core.SubjectRouting)
-	c := group("gateway", "Customers' and carriers' gateways", a.gatewayList(), a.gatewayResume(), a.gatewayPing(), a.gatewayTest(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
+	c := cli.Group("gateway", "Customers' and carriers' gateways", a.gatewayList(), a.gatewayResume(), a.gatewayPing(), a.gatewayTest(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
 		n.verb("enable", "Give a %s calls again", a.disableGateway(false)),
 		n.verb("disable", "Give a %s no new calls; live ones go on", a.disableGateway(true)))
 	c.Aliases = []string{"gw"}
@@ -61,14 +62,14 @@ func (a *app) gatewayList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List gateways", Args: cobra.NoArgs}
 	role := cmd.Flags().String("role", "", "mapping (ingress) or routing (egress); none: both")
 	account := cmd.Flags().String("account", "", "gateways of this account")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		if err := checkRole(*role, true); err != nil {
 			return err
 		}
-		q := client.ObjectQuery{Page: page(0), Account: *account}
+		q := client.ObjectQuery{Page: cli.Page(0), Account: *account}
 		var items []gateway
 		if *role != roleRouting {
-			list, err := collect(0, client.Each(ctx, q, c.MappingGateways))
+			list, err := cli.Collect(0, client.Each(ctx, q, c.MappingGateways))
 			if err != nil {
 				return err
 			}
@@ -77,7 +78,7 @@ func (a *app) gatewayList() *cobra.Command {
 			}
 		}
 		if *role != roleMapping {
-			list, err := collect(0, client.Each(ctx, q, c.RoutingGateways))
+			list, err := cli.Collect(0, client.Each(ctx, q, c.RoutingGateways))
 			if err != nil {
 				return err
 			}
@@ -85,7 +86,7 @@ func (a *app) gatewayList() *cobra.Command {
 				items = append(items, gateway{Role: roleRouting, Routing: &list[i]})
 			}
 		}
-		return render.List(a.printer(), items, gatewayColumns())
+		return render.List(a.Printer(), items, gatewayColumns())
 	})
 	return cmd
 }
@@ -101,19 +102,19 @@ func gatewayColumns() []render.Column[gateway] {
 		}
 	}
 	return []render.Column[G]{
-		col("ID", func(g G) any { return g.common().id }),
-		col("ROLE", func(g G) any { return g.Role }),
-		col("ACCOUNT", func(g G) any { return g.common().account }),
-		col("ADDRESS", func(g G) any { return g.common().addrs }),
-		col("PREFIXES", routing(func(r *client.RoutingGateway) any { return prefixes(r.Prefixes) })),
-		col("PRIO", routing(func(r *client.RoutingGateway) any { return r.Priority })),
-		col("CALLS", func(g G) any { return g.common().live }),
-		col("MAX", func(g G) any { return orNone(uint64(g.common().maxCalls)) }),
-		col("EVER", func(g G) any { return g.common().callsTotal }),
-		col("DISABLED", func(g G) any { return g.common().disabled }),
-		col("REGISTERED", routing(func(r *client.RoutingGateway) any { return r.Registration.String() })),
-		col("OUT UNTIL", routing(func(r *client.RoutingGateway) any { return r.OutUntil })),
-		col("IDLE", func(g G) any {
+		cli.Col("ID", func(g G) any { return g.common().id }),
+		cli.Col("ROLE", func(g G) any { return g.Role }),
+		cli.Col("ACCOUNT", func(g G) any { return g.common().account }),
+		cli.Col("ADDRESS", func(g G) any { return g.common().addrs }),
+		cli.Col("PREFIXES", routing(func(r *client.RoutingGateway) any { return prefixes(r.Prefixes) })),
+		cli.Col("PRIO", routing(func(r *client.RoutingGateway) any { return r.Priority })),
+		cli.Col("CALLS", func(g G) any { return g.common().live }),
+		cli.Col("MAX", func(g G) any { return cli.OrNone(uint64(g.common().maxCalls)) }),
+		cli.Col("EVER", func(g G) any { return g.common().callsTotal }),
+		cli.Col("DISABLED", func(g G) any { return g.common().disabled }),
+		cli.Col("REGISTERED", routing(func(r *client.RoutingGateway) any { return r.Registration.String() })),
+		cli.Col("OUT UNTIL", routing(func(r *client.RoutingGateway) any { return r.OutUntil })),
+		cli.Col("IDLE", func(g G) any {
 			if g.Mapping == nil {
 				return nil
 			}
@@ -142,13 +143,13 @@ func prefixes(list []string) []string {
 func (a *app) showGateway(t target) error {
 	type G = client.RoutingGateway
 	_, err := showObject(a, t, []render.Column[G]{
-		col("ROLE", func(G) any { return strings.TrimSuffix(t.Name(), " gateway") }),
-		col("PASSWORD", func(g G) any { return g.HasPassword }),
-		col("CALLS", func(g G) any { return g.Live }),
-		col("CALLS EVER", func(g G) any { return g.CallsTotal }),
-		col("REGISTERED", func(g G) any { return g.Registration.String() }),
-		col("OUT UNTIL", func(g G) any { return g.OutUntil }),
-		col("OUT BECAUSE", func(g G) any { return g.OutReason }),
+		cli.Col("ROLE", func(G) any { return strings.TrimSuffix(t.Name(), " gateway") }),
+		cli.Col("PASSWORD", func(g G) any { return g.HasPassword }),
+		cli.Col("CALLS", func(g G) any { return g.Live }),
+		cli.Col("CALLS EVER", func(g G) any { return g.CallsTotal }),
+		cli.Col("REGISTERED", func(g G) any { return g.Registration.String() }),
+		cli.Col("OUT UNTIL", func(g G) any { return g.OutUntil }),
+		cli.Col("OUT BECAUSE", func(g G) any { return g.OutReason }),
 	})
 	return err
 }
@@ -167,5 +168,5 @@ func checkRole(role string, optional bool) error {
 	if role == roleMapping || role == roleRouting || optional && role == "" {
 		return nil
 	}
-	return badUsage("--role %q: want mapping (calls come in) or routing (calls go out)", role)
+	return cli.BadUsage("--role %q: want mapping (calls come in) or routing (calls go out)", role)
 }

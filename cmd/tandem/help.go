@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/manual"
 )
 
@@ -37,14 +38,14 @@ func (a *app) helpCommand() *cobra.Command {
 				if c, _, err := cmd.Root().Find(args); err == nil && c != cmd.Root() {
 					text += "\nFlags and commands: " + c.CommandPath() + " --help\n"
 				}
-				_, err := fmt.Fprint(a.out, text)
+				_, err := fmt.Fprint(a.Out, text)
 				return err
 			}
 		}
 		found, rest, err := cmd.Root().Find(args)
 		if err != nil || found == cmd.Root() || len(rest) > 0 {
-			return &failure{
-				Code: exitUsage, What: fmt.Sprintf("%q is neither a command nor a topic", strings.Join(args, " ")),
+			return &cli.Failure{
+				Code: cli.ExitUsage, What: fmt.Sprintf("%q is neither a command nor a topic", strings.Join(args, " ")),
 				Why: "topics are " + strings.Join(topicNames(), ", "), Next: "tandem help help",
 			}
 		}

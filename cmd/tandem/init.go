@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/settings"
 	"tandem/node/failover/address"
 	"tandem/node/host/config"
@@ -18,7 +19,7 @@ import (
 	"tandem/node/host/setup"
 )
 
-func (a *app) initCommand() *cobra.Command {
+func (a clusterCommands) initCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "init", Args: cobra.NoArgs, Short: "Make a cluster's keys, certificates and configuration files",
 		Long: "Makes DIR/cluster (the CA's key: keep it away from the nodes) and a directory for each node:\n" +
@@ -52,7 +53,7 @@ func (a *app) initCommand() *cobra.Command {
 		var file *config.Error
 		switch {
 		case errors.As(err, &file):
-			return &failure{Code: exitFailed, What: "nothing was made: " + file.Key + ": " + file.Problem, Next: "give other --nodes or --service"}
+			return &cli.Failure{Code: cli.ExitFailed, What: "nothing was made: " + file.Key + ": " + file.Problem, Next: "give other --nodes or --service"}
 		case err != nil:
 			return fmt.Errorf("nothing was made: %w", err)
 		}
@@ -96,7 +97,7 @@ func (o *initOptions) read() error {
 		n.Public = ip
 	}
 	if o.Interface != "" && len(o.service) == 0 {
-		return badUsage("--interface is for addresses that move: want --service too")
+		return cli.BadUsage("--interface is for addresses that move: want --service too")
 	}
 	return nil
 }
@@ -109,7 +110,7 @@ func (o *initOptions) ofNode(flag, text string) (*setup.Node, netip.Addr, error)
 	}
 	i := slices.IndexFunc(o.Nodes, func(n setup.Node) bool { return n.Name == name })
 	if i < 0 {
-		return nil, ip, badUsage("%s %s: no node %s in --nodes", flag, text, name)
+		return nil, ip, cli.BadUsage("%s %s: no node %s in --nodes", flag, text, name)
 	}
 	return &o.Nodes[i], ip, nil
 }
@@ -119,19 +120,19 @@ func namedAddress(flag, text string) (string, netip.Addr, error) {
 	name, ip, _ := strings.Cut(text, "=")
 	addr, err := netip.ParseAddr(ip)
 	if err != nil || name == "" {
-		return "", addr, badUsage("%s %q: want NAME=IP", flag, text)
+		return "", addr, cli.BadUsage("%s %q: want NAME=IP", flag, text)
 	}
 	return name, addr, nil
 }
 
 // initialized says what was made and what to do next. The token is printed even
 // with --quiet: it is nowhere else.
-func (a *app) initialized(dir string, made setup.Made) error {
-	if a.flags.quiet {
+func (a clusterCommands) initialized(dir string, made setup.Made) error {
+	if a.Flags.Quiet {
 		if made.Token == "" {
 			return nil
 		}
-		_, err := fmt.Fprintln(a.out, made.Token)
+		_, err := fmt.Fprintln(a.Out, made.Token)
 		return err
 	}
 	var b strings.Builder
@@ -152,7 +153,7 @@ func (a *app) initialized(dir string, made setup.Made) error {
 		fmt.Fprintf(&b, "\nconsole: %s://%s/ user admin, password %s\n", scheme, made.Nodes[0].API, made.Password)
 		fmt.Fprintf(&b, "next: start the nodes, then: tandem status\n")
 	}
-	_, err := fmt.Fprint(a.out, b.String())
+	_, err := fmt.Fprint(a.Out, b.String())
 	return err
 }
 

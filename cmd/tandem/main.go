@@ -15,7 +15,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -24,6 +23,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
+
+	"tandem/cmd/tandem/cli"
 )
 
 // version is stamped by the linker: -X main.version=v1.2.3.
@@ -32,53 +33,46 @@ var version = ""
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second Ctrl-C does not wait
-	a := &app{
-		in: os.Stdin, out: os.Stdout, errOut: os.Stderr, env: os.Getenv,
-		terminal: isTerminal(os.Stdout), keyboard: isTerminal(os.Stdin), unicode: speaksUnicode(os.Getenv),
-	}
+	a := &app{&cli.Session{
+		Version: buildVersion(),
+		In:      os.Stdin, Out: os.Stdout, ErrOut: os.Stderr, Env: os.Getenv,
+		Terminal: isTerminal(os.Stdout), Keyboard: isTerminal(os.Stdin), Unicode: speaksUnicode(os.Getenv),
+	}}
 	code := a.run(ctx, os.Args[1:])
 	os.Exit(code)
 }
 
-// app is what the commands share.
-type app struct {
-	in          io.Reader
-	out, errOut io.Writer
-	env         func(string) string
-	terminal    bool // out is one
-	keyboard    bool // in is a terminal
-	unicode     bool // out understands more than ASCII
-	flags       globals
-}
+// app builds the command tree and implements the commands on entities and the helpers that several areas use.
+type app struct{ *cli.Session }
 
 // run executes one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
 	root := a.root()
 	root.SetArgs(append([]string{}, args...)) // nil would be the process's own
-	root.SetIn(a.in)
-	root.SetOut(a.out)
-	root.SetErr(a.errOut)
+	root.SetIn(a.In)
+	root.SetOut(a.Out)
+	root.SetErr(a.ErrOut)
 	started := false
 	root.PersistentPreRunE = func(*cobra.Command, []string) error {
 		started = true
-		return a.flags.complete(a.env)
+		return a.Flags.Complete(a.Env)
 	}
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
-		return exitOK
+		return cli.ExitOK
 	}
-	f := explain(err)
+	f := cli.Explain(err)
 	if !started {
-		f = usage(err)
+		f = cli.Usage(err)
 		f.Next = meant(cmd)
 	}
-	if f.Code == exitUsage && f.Next == "" && f.Why == "" && !cmd.HasSubCommands() {
+	if f.Code == cli.ExitUsage && f.Next == "" && f.Why == "" && !cmd.HasSubCommands() {
 		f.Why = "usage: " + cmd.UseLine()
 	}
 	if f.Next == "" && !errors.Is(err, context.Canceled) {
 		f.Next = cmd.CommandPath() + " --help"
 	}
-	fmt.Fprint(a.errOut, f.text(a.printer()))
+	fmt.Fprint(a.ErrOut, f.Text(a.Printer()))
 	return f.Code
 }
 

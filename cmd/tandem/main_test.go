@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/objects"
 	"tandem/node/client"
 	"tandem/node/host/config"
@@ -92,7 +93,7 @@ func replay(t *testing.T, transcript string) string {
 func run(addr string, args ...string) (printed string, code int) {
 	var out bytes.Buffer
 	env := map[string]string{"TANDEM_ADDR": addr, "TANDEM_TOKEN": "tandem_aa_bb", "TANDEM_UTC": "true"}
-	a := &app{in: strings.NewReader(""), out: &out, errOut: &out, env: func(name string) string { return env[name] }}
+	a := &app{&cli.Session{In: strings.NewReader(""), Out: &out, ErrOut: &out, Env: func(name string) string { return env[name] }}}
 	code = a.run(context.Background(), args)
 	return out.String(), code
 }
@@ -111,7 +112,7 @@ func TestFlagsAreExplained(t *testing.T) {
 			look(below)
 		}
 	}
-	look((&app{env: func(string) string { return "" }}).root())
+	look((&app{&cli.Session{Env: func(string) string { return "" }}}).root())
 }
 
 // words splits a command line at spaces, except in single quotes.
@@ -240,7 +241,7 @@ func TestPaymentWithoutAnswer(t *testing.T) {
 			}
 		}
 	}
-	if out, code := run("127.0.0.1:1", "account", "topup", "acme", "100"); code != exitUnreachable || strings.Contains(out, "--key") {
+	if out, code := run("127.0.0.1:1", "account", "topup", "acme", "100"); code != cli.ExitUnreachable || strings.Contains(out, "--key") {
 		t.Errorf("nobody there: exit %d:\n%s", code, out)
 	}
 }

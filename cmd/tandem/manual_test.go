@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/manual"
 )
 
@@ -43,7 +44,7 @@ func TestManualCommands(t *testing.T) {
 
 // understood reports whether a command line would be accepted.
 func understood(line string) error {
-	root := (&app{env: func(string) string { return "" }}).root()
+	root := (&app{&cli.Session{Env: func(string) string { return "" }}}).root()
 	root.InitDefaultCompletionCmd()
 	line, _, _ = strings.Cut(line, " >") // into a file
 	line, _, _ = strings.Cut(line, " #")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
@@ -22,7 +23,7 @@ func (a *app) networkImport() *cobra.Command {
 	}
 	lasts := cmd.Flags().Duration("for", 0, "the list expires after so long, unless it is imported again")
 	allow := cmd.Flags().Bool("allow", false, "make it a geofence")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		file, err := a.read(args[1])
 		if err != nil {
 			return err
@@ -49,7 +50,7 @@ func (a *app) networkImport() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.changed(change{What: fmt.Sprintf("%s: %d networks imported", t, len(networks)), Index: made.Index})
+		return a.Changed(cli.Change{What: fmt.Sprintf("%s: %d networks imported", t, len(networks)), Index: made.Index})
 	})
 	return cmd
 }

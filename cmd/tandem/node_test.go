@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/node/client"
 )
 
@@ -31,7 +32,7 @@ func TestDetachedDrain(t *testing.T) {
 	}))
 	defer srv.Close()
 	var out bytes.Buffer
-	a := &app{in: strings.NewReader(""), out: &out, errOut: &out, env: func(string) string { return "" }}
+	a := &app{&cli.Session{In: strings.NewReader(""), Out: &out, ErrOut: &out, Env: func(string) string { return "" }}}
 	code := a.run(ctx, []string{"node", "drain", "n2", "--addr", srv.URL, "--token", "tandem_aa_bb"})
 	if code != 0 || !strings.Contains(out.String(), "7 calls left") || !strings.Contains(out.String(), "the drain goes on") {
 		t.Errorf("exit %d\n%s", code, out.String())

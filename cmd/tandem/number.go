@@ -9,18 +9,19 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
 func (a *app) numberCommand() *cobra.Command {
-	return group("number", "What is known of a number, and whose it is", a.numberShow(), a.numberOwners())
+	return cli.Group("number", "What is known of a number, and whose it is", a.numberShow(), a.numberOwners())
 }
 
 func (a *app) numberShow() *cobra.Command {
 	cmd := &cobra.Command{Use: "show NUMBER", Short: "Look a number up in areas, lists, tables and phones", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		facts, err := c.NumberFacts(ctx, args[0])
 		if err != nil {
 			return err
@@ -30,15 +31,15 @@ func (a *app) numberShow() *cobra.Command {
 			tables = append(tables, strings.TrimSuffix(id+": "+facts.Tables[id], ": "))
 		}
 		type F = client.NumberFacts
-		return render.Object(a.printer(), facts, []render.Column[F]{
-			col("NUMBER", func(f F) any { return f.Number }),
-			col("COUNTRY", func(f F) any { return f.Country }),
-			col("AREA", func(f F) any { return f.Area }),
-			col("TYPE", func(f F) any { return f.Type }),
-			col("PHONE", func(f F) any { return f.Phone }),
-			col("ACCOUNT", func(f F) any { return f.Account }),
-			col("LISTS", func(f F) any { return strings.Join(f.Lists, ", ") }),
-			col("TABLES", func(F) any { return strings.Join(tables, ", ") }),
+		return render.Object(a.Printer(), facts, []render.Column[F]{
+			cli.Col("NUMBER", func(f F) any { return f.Number }),
+			cli.Col("COUNTRY", func(f F) any { return f.Country }),
+			cli.Col("AREA", func(f F) any { return f.Area }),
+			cli.Col("TYPE", func(f F) any { return f.Type }),
+			cli.Col("PHONE", func(f F) any { return f.Phone }),
+			cli.Col("ACCOUNT", func(f F) any { return f.Account }),
+			cli.Col("LISTS", func(f F) any { return strings.Join(f.Lists, ", ") }),
+			cli.Col("TABLES", func(F) any { return strings.Join(tables, ", ") }),
 		})
 	})
 	return cmd
@@ -46,16 +47,16 @@ func (a *app) numberShow() *cobra.Command {
 
 func (a *app) numberOwners() *cobra.Command {
 	cmd := &cobra.Command{Use: "owners FIRST-LAST", Short: "List the numbers of a range that phones have", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		owners, err := collect(0, client.Each(ctx, page(0), c.NumberOwners(args[0])))
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		owners, err := cli.Collect(0, client.Each(ctx, cli.Page(0), c.NumberOwners(args[0])))
 		if err != nil {
 			return err
 		}
 		type O = client.NumberOwner
-		return render.List(a.printer(), owners, []render.Column[O]{
-			col("NUMBER", func(o O) any { return o.Number }),
-			col("PHONE", func(o O) any { return o.Phone }),
-			col("ACCOUNT", func(o O) any { return o.Account }),
+		return render.List(a.Printer(), owners, []render.Column[O]{
+			cli.Col("NUMBER", func(o O) any { return o.Number }),
+			cli.Col("PHONE", func(o O) any { return o.Phone }),
+			cli.Col("ACCOUNT", func(o O) any { return o.Account }),
 		})
 	})
 	return cmd
@@ -67,18 +68,18 @@ func (a *app) numberTableCommand() *cobra.Command {
 		_, err := showObject(a, t, numberTableColumns())
 		return err
 	})
-	return group(n.name(), n.entities[0].Help, a.numberTableList(), show, n.create(), n.set(), n.remove(), a.numberImport(), a.numberRollback())
+	return cli.Group(n.name(), n.entities[0].Help, a.numberTableList(), show, n.create(), n.set(), n.remove(), a.numberImport(), a.numberRollback())
 }
 
 func numberTableColumns() []render.Column[client.NumberTable] {
 	type T = client.NumberTable
 	return []render.Column[T]{
-		col("ID", func(t T) any { return t.ID }),
-		col("ACTIVE", func(t T) any { return numberVersion(t.Active) }),
-		col("IMPORTED", func(t T) any { return t.Active.At }),
-		col("PREVIOUS", func(t T) any { return numberVersion(t.Previous) }),
-		col("UNFINISHED", func(t T) any { return numberVersion(t.Staged) }),
-		col("NOTE", func(t T) any { return t.Note }),
+		cli.Col("ID", func(t T) any { return t.ID }),
+		cli.Col("ACTIVE", func(t T) any { return numberVersion(t.Active) }),
+		cli.Col("IMPORTED", func(t T) any { return t.Active.At }),
+		cli.Col("PREVIOUS", func(t T) any { return numberVersion(t.Previous) }),
+		cli.Col("UNFINISHED", func(t T) any { return numberVersion(t.Staged) }),
+		cli.Col("NOTE", func(t T) any { return t.Note }),
 	}
 }
 
@@ -91,12 +92,12 @@ func numberVersion(v client.NumberVersion) string {
 
 func (a *app) numberTableList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List number tables with their versions", Args: cobra.NoArgs}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		tables, err := collect(0, client.Each(ctx, client.ObjectQuery{Page: page(0)}, c.NumberTables))
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		tables, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.NumberTables))
 		if err != nil {
 			return err
 		}
-		return render.List(a.printer(), tables, numberTableColumns())
+		return render.List(a.Printer(), tables, numberTableColumns())
 	})
 	return cmd
 }
@@ -109,7 +110,7 @@ func (a *app) numberImport() *cobra.Command {
 		Example: "  tandem number-table import ported all.csv.gz\n  tandem number-table import ported today.csv --mode update",
 	}
 	mode := cmd.Flags().String("mode", "replace", "update: rows that the file lacks stay, and the value - removes one")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		file, err := a.read(args[1])
 		if err != nil {
 			return err
@@ -121,13 +122,13 @@ func (a *app) numberImport() *cobra.Command {
 
 func (a *app) numberRollback() *cobra.Command {
 	cmd := &cobra.Command{Use: "rollback ID", Short: "Bring the previous version of a table back", Args: cobra.ExactArgs(1)}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		t, _, err := c.NumberTable(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		if t.Previous.Version == 0 {
-			return &failure{Code: exitFailed, What: fmt.Sprintf("number table %q has no previous version", t.ID), Next: "tandem number-table list"}
+			return &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("number table %q has no previous version", t.ID), Next: "tandem number-table list"}
 		}
 		return a.numbersActivated(c.RollBackNumbers(ctx, t.ID, t.Previous.Version))
 	})
@@ -138,9 +139,9 @@ func (a *app) numbersActivated(t client.NumberTable, r client.Receipt, err error
 	if err != nil {
 		return err
 	}
-	done := change{What: fmt.Sprintf("number table %q has %s", t.ID, numberVersion(t.Active)), Index: r.Index, Object: t}
+	done := cli.Change{What: fmt.Sprintf("number table %q has %s", t.ID, numberVersion(t.Active)), Index: r.Index, Object: t}
 	if t.Previous.Version != 0 {
 		done.Undo = "tandem number-table rollback " + t.ID
 	}
-	return a.changed(done)
+	return a.Changed(done)
 }

@@ -8,24 +8,25 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/node/client"
 )
 
-func (a *app) paymentCommand() *cobra.Command {
+func (a moneyCommands) paymentCommand() *cobra.Command {
 	undo := func(c *client.Client, ctx context.Context, arg, memo, key string) (client.PaymentRecord, client.Receipt, error) {
 		number, err := strconv.ParseUint(arg, 10, 64)
 		if err != nil {
-			return client.PaymentRecord{}, client.Receipt{}, badUsage("%q is no number of a payment: see tandem payment list", arg)
+			return client.PaymentRecord{}, client.Receipt{}, cli.BadUsage("%q is no number of a payment: see tandem payment list", arg)
 		}
 		return c.UndoPayment(ctx, number, memo, key)
 	}
-	return group("payment", "Money that was paid into and out of accounts", a.paymentList(),
+	return cli.Group("payment", "Money that was paid into and out of accounts", a.paymentList(),
 		a.counterEntry("undo NUMBER", "Undo a payment by a counter-entry", undo))
 }
 
-func (a *app) paymentList() *cobra.Command {
+func (a moneyCommands) paymentList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "Search payments, newest first", Args: cobra.NoArgs}
 	var q client.PaymentQuery
 	f := cmd.Flags()
@@ -35,44 +36,44 @@ func (a *app) paymentList() *cobra.Command {
 	f.StringVar(&q.Reference, "reference", "", "with this reference")
 	f.StringVar(&q.Actor, "by", "", "made by this token or user")
 	limit := f.Int("limit", 50, "most payments; 0: all")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		q.Page = page(*limit)
-		items, err := collect(*limit, client.Each(ctx, q, c.Payments))
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		q.Page = cli.Page(*limit)
+		items, err := cli.Collect(*limit, client.Each(ctx, q, c.Payments))
 		if err != nil {
 			return err
 		}
 		type P = client.PaymentRecord
-		return listing(a, items, *limit, []render.Column[P]{
-			col("NUMBER", func(p P) any { return id(p.Number) }),
-			col("AT", func(p P) any { return p.At }),
-			col("ACCOUNT", func(p P) any { return p.Account }),
-			col("TYPE", func(p P) any { return p.Type }),
-			col("AMOUNT", func(p P) any { return p.Amount }),
-			col("CUR", func(p P) any { return p.Currency }),
-			col("METHOD", func(p P) any { return p.Method }),
-			col("REFERENCE", func(p P) any { return p.Reference }),
-			col("BY", func(p P) any { return p.Actor }),
-			col("UNDONE BY", func(p P) any { return id(p.UndoneBy) }),
-			col("MEMO", func(p P) any { return p.Memo }),
+		return cli.Listing(a.Session, items, *limit, []render.Column[P]{
+			cli.Col("NUMBER", func(p P) any { return id(p.Number) }),
+			cli.Col("AT", func(p P) any { return p.At }),
+			cli.Col("ACCOUNT", func(p P) any { return p.Account }),
+			cli.Col("TYPE", func(p P) any { return p.Type }),
+			cli.Col("AMOUNT", func(p P) any { return p.Amount }),
+			cli.Col("CUR", func(p P) any { return p.Currency }),
+			cli.Col("METHOD", func(p P) any { return p.Method }),
+			cli.Col("REFERENCE", func(p P) any { return p.Reference }),
+			cli.Col("BY", func(p P) any { return p.Actor }),
+			cli.Col("UNDONE BY", func(p P) any { return id(p.UndoneBy) }),
+			cli.Col("MEMO", func(p P) any { return p.Memo }),
 		})
 	})
 	return cmd
 }
 
 // counterEntry is a command for a payment whose amount the cluster works out.
-func (a *app) counterEntry(
+func (a moneyCommands) counterEntry(
 	use, short string, post func(c *client.Client, ctx context.Context, arg, memo, key string) (client.PaymentRecord, client.Receipt, error),
 ) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(1)}
 	memo := cmd.Flags().String("memo", "", "for the ledger")
 	key := cmd.Flags().String("key", "", "pays once, however often the command is repeated")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		*key = cmp.Or(*key, client.NewKey())
 		p, r, err := post(c, ctx, args[0], *memo, *key)
 		if err != nil {
-			return unpaid("no counter-entry made", err, cmd.CommandPath()+" "+settings.Quote(args[0])+once(*key, *memo))
+			return cli.Unpaid("no counter-entry made", err, cmd.CommandPath()+" "+settings.Quote(args[0])+cli.Once(*key, *memo))
 		}
-		return a.changed(change{
+		return a.Changed(cli.Change{
 			What:  fmt.Sprintf("account %q: %s of %s %s", p.Account, p.Type, p.Amount, p.Currency),
 			Index: r.Index, Undo: fmt.Sprint("tandem payment undo ", p.Number), Object: p,
 		})

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/lab/bench"
 	"tandem/cmd/tandem/lab/demo"
 	"tandem/cmd/tandem/lab/local"
@@ -64,7 +65,7 @@ func TestDemo(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
 	if !verdict.Kept() {
-		t.Errorf("%s%s", out.String(), verdict.Text(new(app).printer(), true))
+		t.Errorf("%s%s", out.String(), verdict.Text(new(cli.Session).Printer(), true))
 	}
 	empty(t)
 }

@@ -8,12 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/node/client"
 )
 
-func (a *app) rateAt() *cobra.Command {
+func (a moneyCommands) rateAt() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "at TABLE NUMBER DATE", Short: "Show the rate that prices a number at another time",
 		Example: "  tandem rate at std 442071234567 2027-01-04\n  tandem rate at std 442071234567 \"2027-01-04 06:00\"",
@@ -23,17 +24,17 @@ func (a *app) rateAt() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := render.Object(a.printer(), rate, rateColumns()); err != nil || !rate.Assumed {
+		if err := render.Object(a.Printer(), rate, rateColumns()); err != nil || !rate.Assumed {
 			return err
 		}
-		return a.say("this is version %d, which was imported later: older prices are not kept, but each CDR has its own\n", rate.Version)
+		return a.Say("this is version %d, which was imported later: older prices are not kept, but each CDR has its own\n", rate.Version)
 	})
 	return cmd
 }
 
 const fromHelp = "day, or day and time, where the table's calendar is; else now"
 
-func (a *app) rateSet() *cobra.Command {
+func (a moneyCommands) rateSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set TABLE CODE PRICE", Short: "Change the price of one code",
 		Long: "Changes the price of one code, now or from a day on. What is not given stays as it is for that code,\n" +
@@ -51,17 +52,17 @@ func (a *app) rateSet() *cobra.Command {
 		s := client.RateChange{From: *from, Period: *hours}
 		var err error
 		if s.Price, err = billing.ParsePrice(args[1]); err != nil {
-			return badUsage("%v", err)
+			return cli.BadUsage("%v", err)
 		}
 		if *increments != "" {
 			if n, _ := fmt.Sscanf(strings.ReplaceAll(*increments, "/", " "), "%d %d", &s.First, &s.Next); n == 0 {
-				return badUsage("--increments %s: want such as 60/1", *increments)
+				return cli.BadUsage("--increments %s: want such as 60/1", *increments)
 			}
 		}
 		if *fee != "" {
 			amount, err := billing.ParseAmount(*fee)
 			if err != nil {
-				return badUsage("--connect-fee: %v", err)
+				return cli.BadUsage("--connect-fee: %v", err)
 			}
 			s.ConnectFee = &amount
 		}
@@ -83,7 +84,7 @@ func (a *app) rateSet() *cobra.Command {
 		if *from != "" {
 			undo += " --from " + settings.Quote(*from)
 		}
-		return a.changed(change{
+		return a.Changed(cli.Change{
 			What:  fmt.Sprintf("rate table %q: %s costs %s%s, in %d/%d s%s", table, code, rate.Price, plusFee(rate), rate.First, rate.Next, terms(rate)),
 			Index: r.Index, Undo: undo, Object: rate,
 		})
@@ -113,7 +114,7 @@ func terms(r client.Rate) string {
 	return text
 }
 
-func (a *app) rateClose() *cobra.Command {
+func (a moneyCommands) rateClose() *cobra.Command {
 	cmd := &cobra.Command{Use: "close TABLE CODE", Short: "Take the price of one code away: a shorter code counts"}
 	from := cmd.Flags().String("from", "", fromHelp)
 	hours := cmd.Flags().String("hours", "", "only the price for these hours")
@@ -127,14 +128,14 @@ func (a *app) rateClose() *cobra.Command {
 		if before == nil && old.Prefix == args[0] && *hours == "" && *from == "" {
 			undo = fmt.Sprintf("tandem rate set %s %s %s --increments %d/%d", settings.Quote(table), settings.Quote(args[0]), old.Price, old.First, old.Next)
 		}
-		return a.changed(change{
+		return a.Changed(cli.Change{
 			What: fmt.Sprintf("rate table %q: %s has no price of its own any more", table, args[0]), Index: done.Index, Undo: undo, Object: done,
 		})
 	})
 	return cmd
 }
 
-func (a *app) rateVersions() *cobra.Command {
+func (a moneyCommands) rateVersions() *cobra.Command {
 	cmd := &cobra.Command{Use: "versions TABLE", Short: "List the versions of a rate table: in force, before it, to come"}
 	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
 		items, err := c.RateVersions(ctx, table)
@@ -142,36 +143,36 @@ func (a *app) rateVersions() *cobra.Command {
 			return err
 		}
 		type V = client.RateVersion
-		return render.List(a.printer(), items, []render.Column[V]{
-			col("VERSION", func(v V) any { return v.Version }),
-			col("STATE", func(v V) any { return v.State }),
-			col("RATES", func(v V) any { return v.Rows }),
-			col("CHANGED SINCE", func(v V) any { return uint32(v.Changes) }),
-			col("IMPORTED", func(v V) any { return v.Imported }),
-			col("FROM", func(v V) any { return v.From }),
-			col("FILE", func(v V) any { return v.Memo }),
+		return render.List(a.Printer(), items, []render.Column[V]{
+			cli.Col("VERSION", func(v V) any { return v.Version }),
+			cli.Col("STATE", func(v V) any { return v.State }),
+			cli.Col("RATES", func(v V) any { return v.Rows }),
+			cli.Col("CHANGED SINCE", func(v V) any { return uint32(v.Changes) }),
+			cli.Col("IMPORTED", func(v V) any { return v.Imported }),
+			cli.Col("FROM", func(v V) any { return v.From }),
+			cli.Col("FILE", func(v V) any { return v.Memo }),
 		})
 	})
 	return cmd
 }
 
-func (a *app) rateDiff() *cobra.Command {
+func (a moneyCommands) rateDiff() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "diff TABLE [OLD NEW]", Short: "Compare two versions of a rate table",
 		Long: "Compares two versions of a rate table; without them, the one in force with the one before.",
 		Args: cobra.MatchAll(cobra.MinimumNArgs(1), cobra.MaximumNArgs(3)),
 	}
 	limit := cmd.Flags().Int("limit", 100, "most codes; 0: all")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		q := client.RateDiffQuery{Page: page(*limit), Table: args[0]}
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		q := client.RateDiffQuery{Page: cli.Page(*limit), Table: args[0]}
 		for i, version := range []*uint64{&q.Old, &q.New} {
 			if len(args) > i+1 {
 				if _, err := fmt.Sscan(args[i+1], version); err != nil {
-					return badUsage("version %q: tandem rate versions %s lists them", args[i+1], settings.Quote(args[0]))
+					return cli.BadUsage("version %q: tandem rate versions %s lists them", args[i+1], settings.Quote(args[0]))
 				}
 			}
 		}
-		items, err := collect(*limit, client.Each(ctx, q, c.RateDiff))
+		items, err := cli.Collect(*limit, client.Each(ctx, q, c.RateDiff))
 		if err != nil {
 			return err
 		}
@@ -183,16 +184,16 @@ func (a *app) rateDiff() *cobra.Command {
 			}
 			return strings.Join(parts, "; ")
 		}
-		return listing(a, items, *limit, []render.Column[D]{
-			col("PREFIX", func(d D) any { return d.Prefix }),
-			col("OLD", func(d D) any { return show(d.Old) }),
-			col("NEW", func(d D) any { return show(d.New) }),
+		return cli.Listing(a.Session, items, *limit, []render.Column[D]{
+			cli.Col("PREFIX", func(d D) any { return d.Prefix }),
+			cli.Col("OLD", func(d D) any { return show(d.Old) }),
+			cli.Col("NEW", func(d D) any { return show(d.New) }),
 		})
 	})
 	return cmd
 }
 
-func (a *app) rateRollback() *cobra.Command {
+func (a moneyCommands) rateRollback() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback TABLE", Short: "Bring the version before back into force, or withdraw one that is to come",
 		Long: "Brings the version before back into force; once more, and it is undone. With --version a version that is\nto come is withdrawn: the whole list, with all amendments to it.",
@@ -203,13 +204,13 @@ func (a *app) rateRollback() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("rate table %q not changed: %w", table, err)
 		}
-		ch := change{What: fmt.Sprintf("rate table %q: version %d is in force, %d rates", table, t.Version, t.Rows), Index: r.Index, Object: t}
+		ch := cli.Change{What: fmt.Sprintf("rate table %q: version %d is in force, %d rates", table, t.Version, t.Rows), Index: r.Index, Object: t}
 		if *version == 0 {
 			ch.Undo = "tandem rate rollback " + settings.Quote(table)
 		} else {
 			ch.What = fmt.Sprintf("rate table %q: version %d will not come into force", table, *version)
 		}
-		return a.changed(ch)
+		return a.Changed(ch)
 	})
 	return cmd
 }

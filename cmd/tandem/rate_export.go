@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/node/client"
 )
 
@@ -15,7 +16,7 @@ type customerDeck struct {
 	file, previous string
 }
 
-func (a *app) rateExport() *cobra.Command {
+func (a moneyCommands) rateExport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "export TABLE", Short: "Print the rates in force as CSV, or write a customer's price list",
 		Long:    "Prints the rates in force as CSV. With --for customer it writes the list that a customer gets; the other flags are for that.",
@@ -38,11 +39,11 @@ func (a *app) rateExport() *cobra.Command {
 			return a.offer(ctx, c, table, d)
 		}
 		if *reader != "" || d != plain {
-			return badUsage("markups and files need --for customer")
+			return cli.BadUsage("markups and files need --for customer")
 		}
 		csv, _, err := c.ExportRates(ctx, table)
 		if err == nil {
-			_, err = a.out.Write(csv)
+			_, err = a.Out.Write(csv)
 		}
 		return err
 	})
@@ -50,7 +51,7 @@ func (a *app) rateExport() *cobra.Command {
 }
 
 // offer writes a customer's list. Without a file it prints CSV.
-func (a *app) offer(ctx context.Context, c *client.Client, table string, d customerDeck) (err error) {
+func (a moneyCommands) offer(ctx context.Context, c *client.Client, table string, d customerDeck) (err error) {
 	var previous []byte
 	if d.previous != "" {
 		if previous, err = a.read(d.previous); err != nil {
@@ -64,7 +65,7 @@ func (a *app) offer(ctx context.Context, c *client.Client, table string, d custo
 	case d.file != "":
 		err = os.WriteFile(d.file, list, 0o644)
 	default:
-		_, err = a.out.Write(list)
+		_, err = a.Out.Write(list)
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/node/client"
@@ -25,12 +26,12 @@ const importTimeout = 3 * time.Minute
 
 // allowTimeForFiles is the PreRun of commands that work through large files.
 func (a *app) allowTimeForFiles(*cobra.Command, []string) {
-	if !a.flags.set.Changed("timeout") {
-		a.flags.timeout = importTimeout
+	if !a.Flags.Set.Changed("timeout") {
+		a.Flags.Timeout = importTimeout
 	}
 }
 
-func (a *app) rateImport() *cobra.Command {
+func (a moneyCommands) rateImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import TABLE FILE", Short: "Bring a price list into a table",
 		Long: "Brings a price list into a table: CSV of any make, or XLSX; \"-\" reads standard input.\n" +
@@ -62,14 +63,14 @@ func (a *app) rateImport() *cobra.Command {
 		if q.Layout, err = layout(t.Deck); err != nil {
 			return err
 		}
-		q.Accept, q.Memo = a.flags.yes, filepath.Base(file)
-		ask := a.terminal && a.keyboard && a.flags.format == render.Table && !q.Accept && !q.DryRun && file != "-"
+		q.Accept, q.Memo = a.Flags.Yes, filepath.Base(file)
+		ask := a.Terminal && a.Keyboard && a.Flags.Format == render.Table && !q.Accept && !q.DryRun && file != "-"
 		if ask {
 			if err := a.confirmImport(ctx, c, table, text, q); err != nil {
 				return err
 			}
 			var cancel context.CancelFunc // the time that the operator has taken does not count
-			ctx, cancel = context.WithTimeout(cmd.Context(), a.flags.timeout)
+			ctx, cancel = context.WithTimeout(cmd.Context(), a.Flags.Timeout)
 			defer cancel()
 		}
 		done, err := c.ImportRates(ctx, table, text, q)
@@ -77,7 +78,7 @@ func (a *app) rateImport() *cobra.Command {
 			return notImported(file, err)
 		}
 		if !ask {
-			err = a.say("%s", preview(done))
+			err = a.Say("%s", preview(done))
 		}
 		return cmp.Or(err, a.imported(table, q.Mode != "replace" || done.From.IsZero(), done))
 	})
@@ -85,18 +86,18 @@ func (a *app) rateImport() *cobra.Command {
 }
 
 // confirmImport shows what an import would do, and fails unless the operator agrees.
-func (a *app) confirmImport(ctx context.Context, c *client.Client, table string, file []byte, q client.ImportQuery) error {
+func (a moneyCommands) confirmImport(ctx context.Context, c *client.Client, table string, file []byte, q client.ImportQuery) error {
 	q.DryRun = true
 	would, err := c.ImportRates(ctx, table, file, q)
 	if err != nil {
 		return notImported(q.Memo, err)
 	}
-	if _, err := fmt.Fprintf(a.out, "%s%s\nImport it? [y/N] ", preview(would), importSummary(table, would)); err != nil {
+	if _, err := fmt.Fprintf(a.Out, "%s%s\nImport it? [y/N] ", preview(would), importSummary(table, would)); err != nil {
 		return err
 	}
 	answer := make(chan string, 1)
 	go func() { // a read of the terminal cannot be interrupted; it ends with the program
-		line, _ := bufio.NewReader(a.in).ReadString('\n') // no answer is no
+		line, _ := bufio.NewReader(a.In).ReadString('\n') // no answer is no
 		answer <- strings.ToLower(strings.TrimSpace(line))
 	}()
 	select {
@@ -106,7 +107,7 @@ func (a *app) confirmImport(ctx context.Context, c *client.Client, table string,
 		}
 	case <-ctx.Done():
 	}
-	return &failure{Code: exitFailed, What: "rate file " + q.Memo + " not imported", Why: "it was not confirmed", Next: "answer y, or add --yes"}
+	return &cli.Failure{Code: cli.ExitFailed, What: "rate file " + q.Memo + " not imported", Why: "it was not confirmed", Next: "answer y, or add --yes"}
 }
 
 func importSummary(table string, done client.Import) string {
@@ -121,18 +122,18 @@ func importSummary(table string, done client.Import) string {
 }
 
 // imported tells what an import has changed, or would.
-func (a *app) imported(table string, amends bool, done client.Import) error {
+func (a moneyCommands) imported(table string, amends bool, done client.Import) error {
 	what := importSummary(table, done)
-	if done.DryRun && a.flags.format != render.Table {
-		return render.Object(a.printer(), done, []render.Column[client.Import]{col("WHAT", func(client.Import) any { return what })})
+	if done.DryRun && a.Flags.Format != render.Table {
+		return render.Object(a.Printer(), done, []render.Column[client.Import]{cli.Col("WHAT", func(client.Import) any { return what })})
 	}
 	if done.DryRun {
-		return a.say("%s (dry run, nothing was changed)\n", what)
+		return a.Say("%s (dry run, nothing was changed)\n", what)
 	}
-	ch := change{What: what + fmt.Sprintf(", version %d", done.Version), Index: done.Index, Object: done}
+	ch := cli.Change{What: what + fmt.Sprintf(", version %d", done.Version), Index: done.Index, Object: done}
 	switch rollback := "tandem rate rollback " + settings.Quote(table); {
-	case done.Version == 0 && a.flags.format == render.Table:
-		return a.unchanged("%s", what)
+	case done.Version == 0 && a.Flags.Format == render.Table:
+		return a.Unchanged("%s", what)
 	case done.Version == 0:
 		ch.What = what + ": nothing to change"
 	case done.Pending && amends:
@@ -142,7 +143,7 @@ func (a *app) imported(table string, amends bool, done client.Import) error {
 	case done.Previous != 0:
 		ch.Undo = rollback
 	}
-	return a.changed(ch)
+	return a.Changed(ch)
 }
 
 // readBy says which columns of a file were taken for what.
@@ -163,7 +164,7 @@ func preview(done client.Import) string {
 		fmt.Fprintf(&b, "not read: %s\n", strings.Join(r.Ignored, ", "))
 	}
 	if r.Notes > 0 {
-		fmt.Fprintf(&b, "left out: %s without code and price\n", count(r.Notes, "row"))
+		fmt.Fprintf(&b, "left out: %s without code and price\n", cli.Count(r.Notes, "row"))
 	}
 	moves := func(title string, list []client.PriceMove) {
 		for i, m := range list {
@@ -179,7 +180,7 @@ func preview(done client.Import) string {
 		if i == 0 {
 			b.WriteString("without a price then, although calls went there in the last 7 days:\n")
 		}
-		fmt.Fprintf(&b, "  %-12s %s\n", code.Prefix, count(code.Calls, "call"))
+		fmt.Fprintf(&b, "  %-12s %s\n", code.Prefix, cli.Count(code.Calls, "call"))
 	}
 	if len(done.Lost) > 0 {
 		fmt.Fprintf(&b, "without a price then: %s", strings.Join(done.Lost[:min(len(done.Lost), 10)], ", "))
@@ -232,7 +233,7 @@ func layoutFlags(cmd *cobra.Command) func(*client.DeckLayout) (*client.DeckLayou
 			field, title, ok := strings.Cut(c, "=")
 			to := columnOf(&out.Columns, field)
 			if !ok || to == nil {
-				return nil, badUsage("--column %s: want FIELD=TITLE, such as price=\"Rate USD\"", c)
+				return nil, cli.BadUsage("--column %s: want FIELD=TITLE, such as price=\"Rate USD\"", c)
 			}
 			*to = title
 		}
@@ -257,12 +258,12 @@ func notImported(file string, err error) error {
 	if !errors.As(err, &p) || len(p.Errors) == 0 {
 		return fmt.Errorf("rate file %s not imported: %w", file, err)
 	}
-	f := explainProblem(err, p)
+	f := cli.ExplainProblem(err, p)
 	rows := map[int]bool{}
 	for _, e := range p.Errors {
 		rows[e.Row] = true
 	}
-	f.What = fmt.Sprintf("rate file %s not imported: %s wrong (nothing was changed)", file, count(len(rows), "row"))
+	f.What = fmt.Sprintf("rate file %s not imported: %s wrong (nothing was changed)", file, cli.Count(len(rows), "row"))
 	if f.Why == "" {
 		f.Why = p.Detail
 	}
@@ -273,7 +274,7 @@ func notImported(file string, err error) error {
 // read reads a file, or standard input for "-".
 func (a *app) read(file string) ([]byte, error) {
 	if file == "-" {
-		return io.ReadAll(a.in)
+		return io.ReadAll(a.In)
 	}
 	return os.ReadFile(file)
 }

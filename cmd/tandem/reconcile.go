@@ -7,11 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node/client"
 )
 
-func (a *app) reconcileCommand() *cobra.Command {
+func (a moneyCommands) reconcileCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "reconcile VENDOR FILE", Short: "Compare a carrier's list of calls with our records", Args: cobra.ExactArgs(2),
 		Long: "Compares a carrier's calls, CSV of any make or XLSX, with ours: by Call-ID, else by numbers and time.\n" +
@@ -32,7 +33,7 @@ func (a *app) reconcileCommand() *cobra.Command {
 	f.StringVar(&q.Sheet, "sheet", "", "sheet of a workbook")
 	f.StringVar(&q.Decimal, "decimal", "", "point or comma")
 	f.StringVar(&q.Dates, "dates", "", "day-month-year or month-day-year")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		file, err := a.read(args[1])
 		if err != nil {
 			return err
@@ -52,23 +53,23 @@ func (a *app) reconcileCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) reconciled(found *client.Reconciliation) error {
-	if err := a.say("%s", readBy(&found.Reading)); err != nil {
+func (a moneyCommands) reconciled(found *client.Reconciliation) error {
+	if err := a.Say("%s", readBy(&found.Reading)); err != nil {
 		return err
 	}
 	type S = client.FindingSum
-	err := render.List(a.printer(), found.Sums, []render.Column[S]{
-		col("FINDING", func(s S) any { return s.Finding }),
-		col("CALLS", func(s S) any { return s.Calls }),
-		col("OUR COST", func(s S) any { return s.Ours }),
-		col("THEIR COST", func(s S) any { return s.Theirs }),
-		col("DISPUTED", func(s S) any { return s.Disputed }),
-		col("CUR", func(S) any { return found.Currency }),
+	err := render.List(a.Printer(), found.Sums, []render.Column[S]{
+		cli.Col("FINDING", func(s S) any { return s.Finding }),
+		cli.Col("CALLS", func(s S) any { return s.Calls }),
+		cli.Col("OUR COST", func(s S) any { return s.Ours }),
+		cli.Col("THEIR COST", func(s S) any { return s.Theirs }),
+		cli.Col("DISPUTED", func(s S) any { return s.Disputed }),
+		cli.Col("CUR", func(S) any { return found.Currency }),
 	})
 	if err != nil || !mostlyUnpaired(found.Sums) {
 		return err
 	}
-	return a.say("most of the file's calls are unknown here: look at --zone and --prefix before you dispute them\n")
+	return a.Say("most of the file's calls are unknown here: look at --zone and --prefix before you dispute them\n")
 }
 
 // mostlyUnpaired reports whether we lack more of the carrier's calls than we have.

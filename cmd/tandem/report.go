@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -21,7 +22,7 @@ import (
 )
 
 // reportCommands returns the command of all reports, profit as a short form, and those of their settings.
-func (a *app) reportCommands() []*cobra.Command {
+func (a callCommands) reportCommands() []*cobra.Command {
 	all := []*cobra.Command{a.scheduleCommand(), a.entityCommand(core.SubjectLetterhead, a.logoCommand())}
 	var kinds []*cobra.Command
 	for _, k := range report.Kinds() {
@@ -29,13 +30,13 @@ func (a *app) reportCommands() []*cobra.Command {
 			all = append(all, a.reportCommand(k))
 		}
 	}
-	reports := group("report", "Bills, statements, profit and traffic, as a table or a file", append(kinds, a.rebuildCommand())...)
+	reports := cli.Group("report", "Bills, statements, profit and traffic, as a table or a file", append(kinds, a.rebuildCommand())...)
 	reports.Example = "  tandem report morning\n  tandem report profit --by carrier --period last-month --file profit.xlsx\n" +
 		"  tandem report statement --account acme --period 2026-11 --file acme.pdf"
 	return append(all, reports)
 }
 
-func (a *app) reportCommand(k client.ReportKind) *cobra.Command {
+func (a callCommands) reportCommand(k client.ReportKind) *cobra.Command {
 	cmd := &cobra.Command{Use: k.Name, Args: cobra.NoArgs, Short: k.Help}
 	var q client.ReportQuery
 	f := cmd.Flags()
@@ -61,8 +62,8 @@ func (a *app) reportCommand(k client.ReportKind) *cobra.Command {
 		f.StringVar(selections[name].value, name, "", selections[name].help)
 	}
 	file := f.String("file", "", "write it to a file that ends in .pdf, .xlsx or .csv")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		if a.flags.utc && q.Zone == "" {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		if a.Flags.UTC && q.Zone == "" {
 			q.Zone = "UTC"
 		}
 		if *file != "" {
@@ -77,24 +78,24 @@ func (a *app) reportCommand(k client.ReportKind) *cobra.Command {
 	return cmd
 }
 
-func (a *app) printReport(r *client.Report) error {
-	switch a.flags.format {
+func (a callCommands) printReport(r *client.Report) error {
+	switch a.Flags.Format {
 	case render.Table:
-		_, err := fmt.Fprint(a.out, export.Text(r))
+		_, err := fmt.Fprint(a.Out, export.Text(r))
 		return err
 	case render.CSV:
 		if r.Partial {
 			a.warnPartial()
 		}
-		return export.CSV(a.out, r)
+		return export.CSV(a.Out, r)
 	}
-	return render.Object(a.printer(), r, nil)
+	return render.Object(a.Printer(), r, nil)
 }
 
-func (a *app) saveReport(ctx context.Context, c *client.Client, kind string, q client.ReportQuery, name string) error {
+func (a callCommands) saveReport(ctx context.Context, c *client.Client, kind string, q client.ReportQuery, name string) error {
 	format := strings.ToLower(strings.TrimPrefix(filepath.Ext(name), "."))
 	if export.Types[format] == "" {
-		return badUsage("--file %s: want a name that ends in .pdf, .xlsx or .csv", name)
+		return cli.BadUsage("--file %s: want a name that ends in .pdf, .xlsx or .csv", name)
 	}
 	data, err := c.ReportFile(ctx, kind, q, format)
 	if err != nil {
@@ -103,19 +104,19 @@ func (a *app) saveReport(ctx context.Context, c *client.Client, kind string, q c
 	if err := os.WriteFile(name, data, 0o640); err != nil {
 		return err
 	}
-	return a.say("%s written, %d bytes\n", name, len(data))
+	return a.Say("%s written, %d bytes\n", name, len(data))
 }
 
-func (a *app) rebuildCommand() *cobra.Command {
+func (a callCommands) rebuildCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "rebuild", Args: cobra.NoArgs, Short: "Count the records again, on each node of the context or of --addr"}
-	cmd.RunE = a.api(func(ctx context.Context, _ *client.Client, _ []string) (failed error) {
+	cmd.RunE = a.API(func(ctx context.Context, _ *client.Client, _ []string) (failed error) {
 		type rebuilt struct {
 			Node string `json:"node"`
 			Left uint64 `json:"left"`
 		}
 		var nodes []rebuilt
-		for _, addr := range a.flags.addrs {
-			c, err := a.clientOf([]string{addr}, a.flags.token)
+		for _, addr := range a.Flags.Addrs {
+			c, err := a.ClientOf([]string{addr}, a.Flags.Token)
 			if err != nil {
 				return err
 			}
@@ -124,45 +125,45 @@ func (a *app) rebuildCommand() *cobra.Command {
 				nodes = append(nodes, rebuilt{by.Node, done.Count})
 			}
 		}
-		return errors.Join(failed, render.List(a.printer(), nodes, []render.Column[rebuilt]{
-			col("NODE", func(r rebuilt) any { return r.Node }),
-			col("STILL TO COUNT", func(r rebuilt) any { return r.Left }),
+		return errors.Join(failed, render.List(a.Printer(), nodes, []render.Column[rebuilt]{
+			cli.Col("NODE", func(r rebuilt) any { return r.Node }),
+			cli.Col("STILL TO COUNT", func(r rebuilt) any { return r.Left }),
 		}))
 	})
 	return cmd
 }
 
-func (a *app) scheduleCommand() *cobra.Command {
+func (a callCommands) scheduleCommand() *cobra.Command {
 	type S = client.ReportSchedule
 	n := a.noun(core.SubjectReportSchedule)
 	show := n.show(func(t target) error {
-		_, err := showObject(a, t, []render.Column[S]{
-			col("NEXT", func(s S) any { return s.Next }),
-			col("SENT", func(s S) any { return s.Sent }),
-			col("LAST SENT", func(s S) any { return s.LastSent }),
-			col("ERROR", func(s S) any { return s.Error }),
-			col("UNDELIVERED", func(s S) any { return s.Undelivered }),
+		_, err := showObject(a.app, t, []render.Column[S]{
+			cli.Col("NEXT", func(s S) any { return s.Next }),
+			cli.Col("SENT", func(s S) any { return s.Sent }),
+			cli.Col("LAST SENT", func(s S) any { return s.LastSent }),
+			cli.Col("ERROR", func(s S) any { return s.Error }),
+			cli.Col("UNDELIVERED", func(s S) any { return s.Undelivered }),
 		})
 		return err
 	})
-	return group(n.name(), n.entities[0].Help, n.list(), show, n.create(), n.set(), n.remove())
+	return cli.Group(n.name(), n.entities[0].Help, n.list(), show, n.create(), n.set(), n.remove())
 }
 
-func (a *app) logoCommand() *cobra.Command {
+func (a callCommands) logoCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "logo ID FILE", Args: cobra.ExactArgs(2), Short: "Give a letterhead its logo, from a PNG or JPEG file"}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		logo, err := os.ReadFile(args[1])
 		if err != nil {
 			return err
 		}
 		if len(logo) > exports.MaxLogo {
-			return badUsage("%s has %d bytes, at most %d are possible: 700 by 200 pixels are enough", args[1], len(logo), exports.MaxLogo)
+			return cli.BadUsage("%s has %d bytes, at most %d are possible: 700 by 200 pixels are enough", args[1], len(logo), exports.MaxLogo)
 		}
 		_, err = c.PatchObject(ctx, fsm.EntityOf(core.SubjectLetterhead), args[0], client.Patch{"logo": base64.StdEncoding.EncodeToString(logo)})
 		if err != nil {
 			return err
 		}
-		return a.say("letterhead %q has the logo %s\n", args[0], args[1])
+		return a.Say("letterhead %q has the logo %s\n", args[0], args[1])
 	})
 	return cmd
 }

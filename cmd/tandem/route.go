@@ -8,68 +8,69 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node/client"
 )
 
-func (a *app) routeCommand() *cobra.Command {
-	return group("route", "Where calls go, and why", a.routeSimulate(), a.routeBatch(), a.routeExplain(), a.routeQuality(), a.routeMatch())
+func (a callCommands) routeCommand() *cobra.Command {
+	return cli.Group("route", "Where calls go, and why", a.routeSimulate(), a.routeBatch(), a.routeExplain(), a.routeQuality(), a.routeMatch())
 }
 
 // simulation adds the flags that say whose call it is, and runs a command with them.
-func (a *app) simulation(cmd *cobra.Command, run func(context.Context, *client.Client, client.SimulateRequest, string) error) *cobra.Command {
+func (a callCommands) simulation(cmd *cobra.Command, run func(context.Context, *client.Client, client.SimulateRequest, string) error) *cobra.Command {
 	var s client.SimulateRequest
 	f := cmd.Flags()
 	f.StringVar(&s.Account, "account", "", "whose call it is: the first mapping gateway of this account")
 	f.StringVar(&s.Source, "from", "", "whose call it is: the address that the INVITE comes from")
 	f.StringVar(&s.Ingress, "ingress", "", "whose call it is: this mapping gateway, or phone:NUMBER")
 	f.StringVar(&s.Caller, "caller", "", "the caller's number")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if s.Account == "" && s.Source == "" && s.Ingress == "" {
-			return badUsage("whose call is it? --account, --from or --ingress")
+			return cli.BadUsage("whose call is it? --account, --from or --ingress")
 		}
 		return run(ctx, c, s, args[0])
 	})
 	return cmd
 }
 
-func (a *app) routeSimulate() *cobra.Command {
+func (a callCommands) routeSimulate() *cobra.Command {
 	return a.simulation(&cobra.Command{
 		Use: "simulate NUMBER", Args: cobra.ExactArgs(1), Short: "Show what would become of a call that is not made",
 		Example: "  tandem route simulate 8613800138000 --account acme --caller 442071234567",
 	}, a.simulate)
 }
 
-func (a *app) simulate(ctx context.Context, c *client.Client, s client.SimulateRequest, callee string) error {
+func (a callCommands) simulate(ctx context.Context, c *client.Client, s client.SimulateRequest, callee string) error {
 	s.Callee = callee
 	sim, _, err := c.Simulate(ctx, s)
 	if err != nil {
 		return err
 	}
-	p := a.printer()
+	p := a.Printer()
 	if p.Format != render.Table {
 		return render.Object(p, sim, []render.Column[client.Simulation]{
-			col("CODE", func(s client.Simulation) any { return s.Code }),
-			col("ACCOUNT", func(s client.Simulation) any { return s.Account }),
-			col("CALLEE", func(s client.Simulation) any { return s.Callee }),
+			cli.Col("CODE", func(s client.Simulation) any { return s.Code }),
+			cli.Col("ACCOUNT", func(s client.Simulation) any { return s.Account }),
+			cli.Col("CALLEE", func(s client.Simulation) any { return s.Callee }),
 		})
 	}
 	tried := candidates(sim)
-	if _, err := fmt.Fprint(a.out, simulated(p, sim)); err != nil || len(tried) == 0 {
+	if _, err := fmt.Fprint(a.Out, simulated(p, sim)); err != nil || len(tried) == 0 {
 		return err
 	}
 	return render.List(p, tried, []render.Column[candidate]{
-		col("TRY", func(c candidate) any { return c.place }),
-		col("GATEWAY", func(c candidate) any { return c.Gateway }),
-		col("VENDOR", func(c candidate) any { return c.Vendor }),
-		col("PREFIX", func(c candidate) any { return c.Prefix }),
-		col("PRI", func(c candidate) any { return c.unless(c.Priority) }),
-		col("BUY", func(c candidate) any { return c.unless(c.Cost) }),
-		col("PROFIT", func(c candidate) any { return knownPrice(c.Profit) }),
-		col("ASR", func(c candidate) any { return answerRatio(c.Quality) }),
-		col("CH", func(c candidate) any { return channels(c) }),
-		col("SENT CALLEE", func(c candidate) any { return c.Callee }),
-		col("VERDICT", func(c candidate) any { return c.verdict }),
+		cli.Col("TRY", func(c candidate) any { return c.place }),
+		cli.Col("GATEWAY", func(c candidate) any { return c.Gateway }),
+		cli.Col("VENDOR", func(c candidate) any { return c.Vendor }),
+		cli.Col("PREFIX", func(c candidate) any { return c.Prefix }),
+		cli.Col("PRI", func(c candidate) any { return c.unless(c.Priority) }),
+		cli.Col("BUY", func(c candidate) any { return c.unless(c.Cost) }),
+		cli.Col("PROFIT", func(c candidate) any { return knownPrice(c.Profit) }),
+		cli.Col("ASR", func(c candidate) any { return answerRatio(c.Quality) }),
+		cli.Col("CH", func(c candidate) any { return channels(c) }),
+		cli.Col("SENT CALLEE", func(c candidate) any { return c.Callee }),
+		cli.Col("VERDICT", func(c candidate) any { return c.verdict }),
 	})
 }
 

@@ -6,13 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a *app) routeMatch() *cobra.Command {
+func (a callCommands) routeMatch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "match NUMBER", Short: "Try a dial plan, a number list or a number group on a number", Args: cobra.ExactArgs(1),
 		Example: "  tandem route match 030123 --plan 00:,0:49\n  tandem route match 4990012345 --group premium",
@@ -33,22 +34,22 @@ func (a *app) routeMatch() *cobra.Command {
 		for _, rule := range *plan {
 			from, to, ok := strings.Cut(rule, ":")
 			if !ok {
-				return client.NumberMatch{}, badUsage("--plan: %q is not FROM:TO", rule)
+				return client.NumberMatch{}, cli.BadUsage("--plan: %q is not FROM:TO", rule)
 			}
 			trial.Rules = append(trial.Rules, client.Transform{From: from, To: to})
 		}
 		return c.TestDialPlan(ctx, trial)
 	}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		m, err := match(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
 		type M = client.NumberMatch
-		return render.Object(a.printer(), m, []render.Column[M]{
-			col("NUMBER", func(m M) any { return m.Number }),
-			col("MATCHES", func(m M) any { return m.Matches }),
-			col("RESULT", func(m M) any { return m.Result }),
+		return render.Object(a.Printer(), m, []render.Column[M]{
+			cli.Col("NUMBER", func(m M) any { return m.Number }),
+			cli.Col("MATCHES", func(m M) any { return m.Matches }),
+			cli.Col("RESULT", func(m M) any { return m.Result }),
 		})
 	})
 	return cmd

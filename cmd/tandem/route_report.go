@@ -10,30 +10,31 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node/client"
 )
 
-func (a *app) routeQuality() *cobra.Command {
+func (a callCommands) routeQuality() *cobra.Command {
 	cmd := &cobra.Command{Use: "quality [GATEWAY]", Args: cobra.MaximumNArgs(1), Short: "Compare gateways by their recent calls, or the destinations of one"}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		list, err := c.Quality(ctx, cmp.Or(args...))
 		if err != nil {
 			return err
 		}
 		type Q = client.Quality
-		return render.List(a.printer(), list.Items, []render.Column[Q]{
-			col("GATEWAY", func(q Q) any { return q.Gateway }),
-			col("TO", func(q Q) any { return cmp.Or(q.Destination, "all") }),
-			col("ATTEMPTS", func(q Q) any { return q.Attempts }),
-			col("ASR", func(q Q) any { return answerRatio(q.Measured) }),
-			col("ACD", func(q Q) any { return orNothing(q.ACD) }),
-			col("PDD", func(q Q) any { return orNothing(q.PDD) }),
-			col("BUSY", func(q Q) any { return q.Busy }),
-			col("NO ANSWER", func(q Q) any { return q.NoAnswer }),
-			col("REJECTED", func(q Q) any { return q.Rejected }),
-			col("FAILED", func(q Q) any { return q.Failed }),
-			col("TROUBLE", func(q Q) any { return q.Trouble }),
+		return render.List(a.Printer(), list.Items, []render.Column[Q]{
+			cli.Col("GATEWAY", func(q Q) any { return q.Gateway }),
+			cli.Col("TO", func(q Q) any { return cmp.Or(q.Destination, "all") }),
+			cli.Col("ATTEMPTS", func(q Q) any { return q.Attempts }),
+			cli.Col("ASR", func(q Q) any { return answerRatio(q.Measured) }),
+			cli.Col("ACD", func(q Q) any { return cli.OrNothing(q.ACD) }),
+			cli.Col("PDD", func(q Q) any { return cli.OrNothing(q.PDD) }),
+			cli.Col("BUSY", func(q Q) any { return q.Busy }),
+			cli.Col("NO ANSWER", func(q Q) any { return q.NoAnswer }),
+			cli.Col("REJECTED", func(q Q) any { return q.Rejected }),
+			cli.Col("FAILED", func(q Q) any { return q.Failed }),
+			cli.Col("TROUBLE", func(q Q) any { return q.Trouble }),
 		})
 	})
 	return cmd
@@ -55,17 +56,17 @@ func knownPrice(p *billing.Price) any {
 
 func (a *app) gatewayPing() *cobra.Command {
 	cmd := &cobra.Command{Use: "ping ID", Args: cobra.ExactArgs(1), Short: "Send OPTIONS to each address of a routing gateway, from the asked node"}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		pings, err := c.PingGateway(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		type P = client.Ping
-		return render.List(a.printer(), pings.Items, []render.Column[P]{
-			col("NODE", func(p P) any { return p.Node }),
-			col("ADDRESS", func(p P) any { return p.Address }),
-			col("ANSWER", func(p P) any { return p.Answer }),
-			col("AFTER", func(p P) any { return p.Took.Duration().String() }),
+		return render.List(a.Printer(), pings.Items, []render.Column[P]{
+			cli.Col("NODE", func(p P) any { return p.Node }),
+			cli.Col("ADDRESS", func(p P) any { return p.Address }),
+			cli.Col("ANSWER", func(p P) any { return p.Answer }),
+			cli.Col("AFTER", func(p P) any { return p.Took.Duration().String() }),
 		})
 	})
 	return cmd
@@ -73,19 +74,19 @@ func (a *app) gatewayPing() *cobra.Command {
 
 func (a *app) gatewayResume() *cobra.Command {
 	cmd := &cobra.Command{Use: "resume ID", Args: cobra.ExactArgs(1), Short: "End a carrier's Retry-After, or its demotion for poor quality"}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.ResumeGateway(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return a.changed(change{What: fmt.Sprintf("routing gateway %q resumed", args[0]), Index: done.Index})
+		return a.Changed(cli.Change{What: fmt.Sprintf("routing gateway %q resumed", args[0]), Index: done.Index})
 	})
 	return cmd
 }
 
-func (a *app) routeExplain() *cobra.Command {
+func (a callCommands) routeExplain() *cobra.Command {
 	cmd := &cobra.Command{Use: "explain CDR", Args: cobra.ExactArgs(1), Short: "Show where a past call went, and where it would go now"}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		seq, err := parseSeq(args[0])
 		if err != nil {
 			return err
@@ -94,7 +95,7 @@ func (a *app) routeExplain() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		p := a.printer()
+		p := a.Printer()
 		if p.Format != render.Table {
 			return render.Object(p, r, cdrDetails())
 		}
@@ -105,10 +106,10 @@ func (a *app) routeExplain() *cobra.Command {
 		for _, k := range r.Skipped {
 			then += fmt.Sprintf("skipped   %s: %s\n", k.Gateway, k.Reason)
 		}
-		if err := cmp.Or(a.say("%s", then), a.attempts(r.Attempts)); err != nil || r.RawCallee == "" {
+		if err := cmp.Or(a.Say("%s", then), a.attempts(r.Attempts)); err != nil || r.RawCallee == "" {
 			return err
 		}
-		if err := a.say("\nnow\n"); err != nil {
+		if err := a.Say("\nnow\n"); err != nil {
 			return err
 		}
 		return a.simulate(ctx, c, client.SimulateRequest{Ingress: r.Ingress, Source: r.Source, Caller: r.RawCaller}, r.RawCallee)
@@ -125,14 +126,14 @@ type routed struct {
 	Profit  *billing.Price `json:"profit,omitempty"`
 }
 
-func (a *app) routeBatch() *cobra.Command {
+func (a callCommands) routeBatch() *cobra.Command {
 	return a.simulation(&cobra.Command{
 		Use: "batch FILE", Args: cobra.ExactArgs(1), Short: "Show first gateway and profit a minute for each number of a file, one a line",
 		Example: "  tandem route batch numbers.txt --account acme -o csv", PreRun: a.allowTimeForFiles,
 	}, a.simulateFile)
 }
 
-func (a *app) simulateFile(ctx context.Context, c *client.Client, s client.SimulateRequest, file string) error {
+func (a callCommands) simulateFile(ctx context.Context, c *client.Client, s client.SimulateRequest, file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -159,16 +160,16 @@ func (a *app) simulateFile(ctx context.Context, c *client.Client, s client.Simul
 			sum, priced, currency = sum+*row.Profit, priced+1, sim.Currency
 		}
 	}
-	p := a.printer()
+	p := a.Printer()
 	err = render.List(p, rows, []render.Column[routed]{
-		col("NUMBER", func(r routed) any { return r.Number }),
-		col("VERDICT", func(r routed) any { return r.Code }),
-		col("GATEWAY", func(r routed) any { return r.Gateway }),
-		col("SELL", func(r routed) any { return knownPrice(r.Sell) }),
-		col("PROFIT", func(r routed) any { return knownPrice(r.Profit) }),
+		cli.Col("NUMBER", func(r routed) any { return r.Number }),
+		cli.Col("VERDICT", func(r routed) any { return r.Code }),
+		cli.Col("GATEWAY", func(r routed) any { return r.Gateway }),
+		cli.Col("SELL", func(r routed) any { return knownPrice(r.Sell) }),
+		cli.Col("PROFIT", func(r routed) any { return knownPrice(r.Profit) }),
 	})
 	if err != nil || priced == 0 || p.Format != render.Table {
 		return err
 	}
-	return a.say("%d of %d numbers have a route with a known price; expected profit %s %s a minute on average\n", priced, len(rows), sum/billing.Price(priced), currency)
+	return a.Say("%d of %d numbers have a route with a known price; expected profit %s %s a minute on average\n", priced, len(rows), sum/billing.Price(priced), currency)
 }

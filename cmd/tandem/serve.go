@@ -15,17 +15,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/service"
 	"tandem/node"
 	"tandem/node/failover"
 	"tandem/node/host/config"
 )
 
-func (a *app) serveCommand() *cobra.Command {
+func (a clusterCommands) serveCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "serve", Short: "Run a node", Args: cobra.NoArgs}
 	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "configuration file (TANDEM_CONFIG)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if v := a.env("TANDEM_CONFIG"); v != "" && !cmd.Flags().Changed("config") {
+		if v := a.Env("TANDEM_CONFIG"); v != "" && !cmd.Flags().Changed("config") {
 			*file = v
 		}
 		c, err := config.Load(*file)
@@ -38,18 +39,18 @@ func (a *app) serveCommand() *cobra.Command {
 }
 
 // serve runs a node until ctx ends.
-func (a *app) serve(ctx context.Context, file string, c config.Config) error {
+func (a clusterCommands) serve(ctx context.Context, file string, c config.Config) error {
 	var level slog.LevelVar
 	log := a.loggerAt(c.Log, &level)
 	fatal := func(err error) {
 		log.Error("node ends at once", "err", err)
-		os.Exit(exitFailed)
+		os.Exit(cli.ExitFailed)
 	}
 	n, err := node.Open(c, buildVersion(), log, fatal)
 	if err != nil {
 		return fmt.Errorf("node %s not started: %w", c.Node.Name, config.In(file, err))
 	}
-	if err := a.say("%s", greeting(c)); err != nil {
+	if err := a.Say("%s", greeting(c)); err != nil {
 		return err
 	}
 	stopWatchdog := a.keepWatchdog(file, n, log)
@@ -59,7 +60,7 @@ func (a *app) serve(ctx context.Context, file string, c config.Config) error {
 	if err != nil {
 		return fmt.Errorf("node %s stopped: %w", c.Node.Name, err)
 	}
-	return a.say("node %s stopped\n", c.Node.Name)
+	return a.Say("node %s stopped\n", c.Node.Name)
 }
 
 // runNode runs a node until ctx ends, drains it then within a deadline, and stops it.
@@ -123,16 +124,16 @@ func greeting(c config.Config) string {
 
 // logger writes to standard error: text on a terminal, JSON elsewhere, unless
 // the configuration says which.
-func (a *app) logger(c config.Log) *slog.Logger { return a.loggerAt(c, new(slog.LevelVar)) }
+func (a clusterCommands) logger(c config.Log) *slog.Logger { return a.loggerAt(c, new(slog.LevelVar)) }
 
 // loggerAt is logger with a level that can be changed.
-func (a *app) loggerAt(c config.Log, level *slog.LevelVar) *slog.Logger {
+func (a clusterCommands) loggerAt(c config.Log, level *slog.LevelVar) *slog.Logger {
 	setLevel(c, level)
 	opts := &slog.HandlerOptions{Level: level}
-	if c.Format == "text" || c.Format == "" && a.terminal {
-		return slog.New(slog.NewTextHandler(a.errOut, opts))
+	if c.Format == "text" || c.Format == "" && a.Terminal {
+		return slog.New(slog.NewTextHandler(a.ErrOut, opts))
 	}
-	return slog.New(slog.NewJSONHandler(a.errOut, opts))
+	return slog.New(slog.NewJSONHandler(a.ErrOut, opts))
 }
 
 func setLevel(c config.Log, to *slog.LevelVar) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -16,58 +17,58 @@ import (
 	sinks "tandem/node/office/sink/target"
 )
 
-func (a *app) sinkCommand() *cobra.Command {
+func (a callCommands) sinkCommand() *cobra.Command {
 	type S = client.Sink
 	columns := []render.Column[S]{
-		col("ID", func(s S) any { return s.ID }),
-		col("TYPE", func(s S) any { return s.Type }),
-		col("STATE", func(s S) any { return s.State }),
-		col("RUNNER", func(s S) any { return s.Runner }),
-		col("BACKLOG", func(s S) any { return s.Backlog }),
-		col("DELIVERED", func(s S) any { return s.Delivered }),
-		col("LAST", func(s S) any { return s.DeliveredAt }),
-		col("LOST", func(s S) any { return s.Lost }),
-		col("ERROR", func(s S) any { return s.Error }),
+		cli.Col("ID", func(s S) any { return s.ID }),
+		cli.Col("TYPE", func(s S) any { return s.Type }),
+		cli.Col("STATE", func(s S) any { return s.State }),
+		cli.Col("RUNNER", func(s S) any { return s.Runner }),
+		cli.Col("BACKLOG", func(s S) any { return s.Backlog }),
+		cli.Col("DELIVERED", func(s S) any { return s.Delivered }),
+		cli.Col("LAST", func(s S) any { return s.DeliveredAt }),
+		cli.Col("LOST", func(s S) any { return s.Lost }),
+		cli.Col("ERROR", func(s S) any { return s.Error }),
 	}
 	details := []render.Column[S]{
-		col("FAILING SINCE", func(s S) any { return s.FailingSince }),
-		col("CURSOR", func(s S) any { return s.Cursor }),
+		cli.Col("FAILING SINCE", func(s S) any { return s.FailingSince }),
+		cli.Col("CURSOR", func(s S) any { return s.Cursor }),
 	}
 	list := &cobra.Command{Use: "list", Short: "List sinks, with how far each is behind", Args: cobra.NoArgs}
-	list.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
-		all, err := collect(0, client.Each(ctx, client.ObjectQuery{Page: page(0)}, c.Sinks))
+	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		all, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.Sinks))
 		if err != nil {
 			return err
 		}
-		return render.List(a.printer(), all, columns)
+		return render.List(a.Printer(), all, columns)
 	})
 	n := a.noun(core.SubjectSink)
 	show := n.show(func(t target) error {
-		_, err := showObject(a, t, slices.Concat(columns, details))
+		_, err := showObject(a.app, t, slices.Concat(columns, details))
 		return err
 	})
-	return group(n.name(), fsm.EntityOf(core.SubjectSink).Help, list, show, n.create(), n.set(), n.remove(), a.sinkSeek(), a.sinkSQL())
+	return cli.Group(n.name(), fsm.EntityOf(core.SubjectSink).Help, list, show, n.create(), n.set(), n.remove(), a.sinkSeek(), a.sinkSQL())
 }
 
-func (a *app) sinkSeek() *cobra.Command {
+func (a callCommands) sinkSeek() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "seek ID oldest|now|DAY|CDR", Short: "Send CDRs again, or skip them", Args: cobra.ExactArgs(2),
 		Example: "  tandem sink seek warehouse 2026-12-01 --yes",
 	}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, args []string) error {
-		if !a.flags.yes {
-			return refused(fmt.Sprintf("move the cursor of sink %q", args[0]), "earlier CDRs that wait are skipped, and later ones are sent again")
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		if !a.Flags.Yes {
+			return cli.Refused(fmt.Sprintf("move the cursor of sink %q", args[0]), "earlier CDRs that wait are skipped, and later ones are sent again")
 		}
 		done, err := c.SeekSink(ctx, args[0], args[1])
 		if err != nil {
 			return err
 		}
-		return a.changed(change{What: fmt.Sprintf("cursor of sink %q moved: %d CDRs to go", args[0], done.Count), Index: done.Index, Object: done})
+		return a.Changed(cli.Change{What: fmt.Sprintf("cursor of sink %q moved: %d CDRs to go", args[0], done.Count), Index: done.Index, Object: done})
 	})
 	return cmd
 }
 
-func (a *app) sinkSQL() *cobra.Command {
+func (a callCommands) sinkSQL() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "sql postgres|clickhouse", Short: "Print the definition of the table, or ten reports over it",
 		ValidArgs: []string{exports.SinkPostgres, exports.SinkClickHouse}, Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
@@ -82,7 +83,7 @@ func (a *app) sinkSQL() *cobra.Command {
 				return err
 			}
 		}
-		_, err = fmt.Fprint(a.out, text)
+		_, err = fmt.Fprint(a.Out, text)
 		return err
 	}
 	return cmd

@@ -9,30 +9,31 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node/client"
 )
 
-func (a *app) statusCommand() *cobra.Command {
-	return &cobra.Command{Use: "status", Short: "One screen about the cluster (the default)", Args: cobra.NoArgs, RunE: a.api(a.status)}
+func (a clusterCommands) statusCommand() *cobra.Command {
+	return &cobra.Command{Use: "status", Short: "One screen about the cluster (the default)", Args: cobra.NoArgs, RunE: a.API(a.status)}
 }
 
-func (a *app) status(ctx context.Context, c *client.Client, _ []string) error {
+func (a clusterCommands) status(ctx context.Context, c *client.Client, _ []string) error {
 	s, _, err := c.Status(ctx)
 	if err != nil {
 		return err
 	}
-	p := a.printer()
+	p := a.Printer()
 	switch {
-	case a.flags.quiet:
+	case a.Flags.Quiet:
 	case p.Format == render.Table:
-		_, err = fmt.Fprint(a.out, summary(p, s))
+		_, err = fmt.Fprint(a.Out, summary(p, s))
 	default:
 		err = render.Object(p, s, statusColumns())
 	}
 	if err == nil && s.Health == client.NoQuorum {
-		return &failure{
-			Code: exitNoLeader, What: fmt.Sprintf("no quorum: %d of %d voters are up", s.VotersUp, s.Voters),
+		return &cli.Failure{
+			Code: cli.ExitNoLeader, What: fmt.Sprintf("no quorum: %d of %d voters are up", s.VotersUp, s.Voters),
 			Why: "reads still work with --stale; writes and new calls resume when a majority sees each other", Next: "tandem members --stale",
 		}
 	}
@@ -42,16 +43,16 @@ func (a *app) status(ctx context.Context, c *client.Client, _ []string) error {
 func statusColumns() []render.Column[client.Status] {
 	type S = client.Status
 	return []render.Column[S]{
-		col("CLUSTER", func(s S) any { return s.Cluster }),
-		col("HEALTH", func(s S) any { return s.Health }),
-		col("LEADER", func(s S) any { return s.Leader }),
-		col("VOTERS", func(s S) any { return s.Voters }),
-		col("VOTERS UP", func(s S) any { return s.VotersUp }),
-		col("TERM", func(s S) any { return s.Term }),
-		col("COMMIT", func(s S) any { return s.Commit }),
-		col("CALLS", func(s S) any { return s.Calls }),
-		col("CDRS", func(s S) any { return s.CDRs }),
-		col("ALARMS", func(s S) any { return alarmNames(s.Alarms) }),
+		cli.Col("CLUSTER", func(s S) any { return s.Cluster }),
+		cli.Col("HEALTH", func(s S) any { return s.Health }),
+		cli.Col("LEADER", func(s S) any { return s.Leader }),
+		cli.Col("VOTERS", func(s S) any { return s.Voters }),
+		cli.Col("VOTERS UP", func(s S) any { return s.VotersUp }),
+		cli.Col("TERM", func(s S) any { return s.Term }),
+		cli.Col("COMMIT", func(s S) any { return s.Commit }),
+		cli.Col("CALLS", func(s S) any { return s.Calls }),
+		cli.Col("CDRS", func(s S) any { return s.CDRs }),
+		cli.Col("ALARMS", func(s S) any { return alarmNames(s.Alarms) }),
 	}
 }
 
@@ -83,15 +84,15 @@ func summary(p render.Printer, s client.Status) string {
 		text := fmt.Sprintf("faults on purpose by %s: %s", cmp.Or(g.By, "somebody"), g.Reason)
 		fmt.Fprintf(&b, "%s\n  %s\n", p.Bad(text), strings.Join(g.Faults, "\n  "))
 	}
-	line("cluster", "%s   %s   survives %s   %s", s.Cluster, health, count(s.Survives, "more node failure"), s.Version)
+	line("cluster", "%s   %s   survives %s   %s", s.Cluster, health, cli.Count(s.Survives, "more node failure"), s.Version)
 	line("leader", "%s   term %d   index %s   %d of %d voters up", cmp.Or(s.Leader, "none"), s.Term, p.Text(s.Commit), s.VotersUp, s.Voters)
 	calls := p.Text(s.Calls) + " live"
 	if s.Waiting > 0 {
 		calls += "   " + p.Bad(p.Text(s.Waiting)+" on nodes that are down")
 	}
-	line("calls", "%s   %s   %s", calls, count(s.CDRs, "CDR"), count(s.Transfers, "transfer"))
-	line("objects", "%s   %s   %s   %s", count(s.Accounts, "account"), count(s.Gateways, "gateway"),
-		count(s.Tables, "rate table"), count(s.Blocked, "blocked number"))
+	line("calls", "%s   %s   %s", calls, cli.Count(s.CDRs, "CDR"), cli.Count(s.Transfers, "transfer"))
+	line("objects", "%s   %s   %s   %s", cli.Count(s.Accounts, "account"), cli.Count(s.Gateways, "gateway"),
+		cli.Count(s.Tables, "rate table"), cli.Count(s.Blocked, "blocked number"))
 	asked := s.Node + " takes calls"
 	if !s.Ready {
 		asked = p.Warn(s.Node + " takes no calls: " + cmp.Or(s.NotReady, "not ready"))
@@ -129,7 +130,7 @@ func alarmLines(p render.Printer, all []client.Alarm) string {
 func outOfPlace(s client.Status) []string {
 	var out []string
 	for _, n := range s.Draining {
-		text := fmt.Sprintf("%s is %s, %s left, asked for by %s", n.Node, nodeState(n), count(n.Calls, "call"), cmp.Or(n.DrainBy, "itself"))
+		text := fmt.Sprintf("%s is %s, %s left, asked for by %s", n.Node, nodeState(n), cli.Count(n.Calls, "call"), cmp.Or(n.DrainBy, "itself"))
 		if n.DrainReason != "" {
 			text += ": " + n.DrainReason
 		}
@@ -142,69 +143,69 @@ func outOfPlace(s client.Status) []string {
 	return out
 }
 
-func (a *app) membersCommand() *cobra.Command {
+func (a clusterCommands) membersCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "members", Short: "The nodes, as gossip and the state machine see them", Args: cobra.NoArgs}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Members(ctx)
 		if err != nil {
 			return err
 		}
 		type M = client.Member
-		return render.List(a.printer(), list.Items, []render.Column[M]{
-			col("NODE", func(m M) any { return m.Node }),
-			col("ADDRESS", func(m M) any { return m.Address }),
-			col("STATE", func(m M) any { return m.State }),
-			col("ROLE", func(m M) any { return m.Role }),
-			col("ADMITTED", func(m M) any { return m.Up }),
-			col("CALLS", func(m M) any { return m.Calls }),
-			col("SERVES", func(m M) any { return m.Services }),
-			col("VERSION", func(m M) any { return m.Version }),
-			col("SINCE", func(m M) any { return m.Since }),
-			col("WITNESS", func(m M) any { return m.Witness }),
+		return render.List(a.Printer(), list.Items, []render.Column[M]{
+			cli.Col("NODE", func(m M) any { return m.Node }),
+			cli.Col("ADDRESS", func(m M) any { return m.Address }),
+			cli.Col("STATE", func(m M) any { return m.State }),
+			cli.Col("ROLE", func(m M) any { return m.Role }),
+			cli.Col("ADMITTED", func(m M) any { return m.Up }),
+			cli.Col("CALLS", func(m M) any { return m.Calls }),
+			cli.Col("SERVES", func(m M) any { return m.Services }),
+			cli.Col("VERSION", func(m M) any { return m.Version }),
+			cli.Col("SINCE", func(m M) any { return m.Since }),
+			cli.Col("WITNESS", func(m M) any { return m.Witness }),
 		})
 	})
 	cmd.AddCommand(a.removeCommand(), a.admitCommand())
 	return cmd
 }
 
-func (a *app) raftCommand() *cobra.Command {
+func (a clusterCommands) raftCommand() *cobra.Command {
 	peers := &cobra.Command{Use: "peers", Short: "Raft's configuration, as the asked node sees it", Args: cobra.NoArgs}
-	peers.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+	peers.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Peers(ctx)
 		if err != nil {
 			return err
 		}
 		type P = client.Peer
-		return render.List(a.printer(), list.Items, []render.Column[P]{
-			col("NODE", func(p P) any { return p.Node }),
-			col("ADDRESS", func(p P) any { return p.Address }),
-			col("STATE", func(p P) any { return p.State }),
-			col("VOTER", func(p P) any { return p.Voter }),
-			col("LAST CONTACT", func(p P) any { return contact(p) }),
-			col("COMMIT", func(p P) any { return p.Commit }),
-			col("APPLIED", func(p P) any { return p.Applied }),
-			col("BEHIND", func(p P) any { return p.Lag }),
-			col("SNAPSHOT", func(p P) any { return orNone(p.Snapshot) }),
-			col("CLOCK", func(p P) any { return p.WallOffset }),
-			col("DISK HANGS", func(p P) any { return orNothing(p.DiskStalled) }),
+		return render.List(a.Printer(), list.Items, []render.Column[P]{
+			cli.Col("NODE", func(p P) any { return p.Node }),
+			cli.Col("ADDRESS", func(p P) any { return p.Address }),
+			cli.Col("STATE", func(p P) any { return p.State }),
+			cli.Col("VOTER", func(p P) any { return p.Voter }),
+			cli.Col("LAST CONTACT", func(p P) any { return contact(p) }),
+			cli.Col("COMMIT", func(p P) any { return p.Commit }),
+			cli.Col("APPLIED", func(p P) any { return p.Applied }),
+			cli.Col("BEHIND", func(p P) any { return p.Lag }),
+			cli.Col("SNAPSHOT", func(p P) any { return cli.OrNone(p.Snapshot) }),
+			cli.Col("CLOCK", func(p P) any { return p.WallOffset }),
+			cli.Col("DISK HANGS", func(p P) any { return cli.OrNothing(p.DiskStalled) }),
 		})
 	})
-	return group("raft", "Consensus", peers, a.raftElections(), a.transferCommand())
+	return cli.Group("raft", "Consensus", peers, a.raftElections(), a.transferCommand())
 }
 
-func (a *app) raftElections() *cobra.Command {
+func (a clusterCommands) raftElections() *cobra.Command {
 	cmd := &cobra.Command{Use: "elections", Short: "Changes of the leader that the asked node has seen since its start", Args: cobra.NoArgs}
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Elections(ctx)
 		if err != nil {
 			return err
 		}
 		type E = client.Election
-		return render.List(a.printer(), list.Items, []render.Column[E]{
-			col("AT", func(e E) any { return e.At }),
-			col("TERM", func(e E) any { return e.Term }),
-			col("LEADER", func(e E) any { return e.Leader }),
-			col("WITHOUT LEADER", func(e E) any { return orNothing(e.Gap) }),
+		return render.List(a.Printer(), list.Items, []render.Column[E]{
+			cli.Col("AT", func(e E) any { return e.At }),
+			cli.Col("TERM", func(e E) any { return e.Term }),
+			cli.Col("LEADER", func(e E) any { return e.Leader }),
+			cli.Col("WITHOUT LEADER", func(e E) any { return cli.OrNothing(e.Gap) }),
 		})
 	})
 	return cmd

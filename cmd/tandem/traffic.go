@@ -11,11 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node/client"
 )
 
-func (a *app) trafficCommand() *cobra.Command {
+func (a callCommands) trafficCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "traffic", Args: cobra.NoArgs, Short: "ASR, ACD, PDD and money, by minute, account or gateway",
 		Example: "  tandem traffic --by egress --last 15m\n  tandem traffic --by account --name acme --last 24h --step 1h",
@@ -26,23 +27,23 @@ func (a *app) trafficCommand() *cobra.Command {
 	f.StringVar(&q.Name, "name", "", "only this account or gateway; goes with --by")
 	last := f.Duration("last", time.Hour, "how far back, from a minute to 168h")
 	step := f.Duration("step", 0, "a row for each period of this length, in whole minutes")
-	cmd.RunE = a.api(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		q.Minutes, q.Step = int(last.Minutes()), int(step.Minutes())
 		list, err := c.Traffic(ctx, q)
 		if err != nil {
 			return err
 		}
 		type T = client.Traffic
-		return render.List(a.printer(), list.Items, []render.Column[T]{
-			col("NAME", func(t T) any { return t.Name }),
-			col("FROM", func(t T) any { return t.From }),
-			col("ATTEMPTS", func(t T) any { return t.Attempts }),
-			col("ANSWERED", func(t T) any { return t.Answered }),
-			col("ASR", func(t T) any { return fmt.Sprintf("%.1f %%", t.ASR) }),
-			col("ACD", func(t T) any { return t.ACD }),
-			col("PDD", func(t T) any { return t.PDD }),
-			col("REVENUE", func(t T) any { return byCurrency(t.Revenue) }),
-			col("COST", func(t T) any { return byCurrency(t.Cost) }),
+		return render.List(a.Printer(), list.Items, []render.Column[T]{
+			cli.Col("NAME", func(t T) any { return t.Name }),
+			cli.Col("FROM", func(t T) any { return t.From }),
+			cli.Col("ATTEMPTS", func(t T) any { return t.Attempts }),
+			cli.Col("ANSWERED", func(t T) any { return t.Answered }),
+			cli.Col("ASR", func(t T) any { return fmt.Sprintf("%.1f %%", t.ASR) }),
+			cli.Col("ACD", func(t T) any { return t.ACD }),
+			cli.Col("PDD", func(t T) any { return t.PDD }),
+			cli.Col("REVENUE", func(t T) any { return byCurrency(t.Revenue) }),
+			cli.Col("COST", func(t T) any { return byCurrency(t.Cost) }),
 		})
 	})
 	return cmd

@@ -8,39 +8,40 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/upgrade"
 	"tandem/node/client"
 )
 
-func (a *app) upgradeCommand() *cobra.Command {
+func (a clusterCommands) upgradeCommand() *cobra.Command {
 	var file string
-	c := group("upgrade", "Roll the cluster to another program, node by node",
+	c := cli.Group("upgrade", "Roll the cluster to another program, node by node",
 		a.upgradePlan(&file), a.upgradeRun(&file), a.upgradeStatus(&file), a.upgradePause(&file))
 	c.PersistentFlags().StringVar(&file, "state", "tandem-upgrade.json", "file that keeps how far the upgrade is")
 	return c
 }
 
 // fleet connects to each node by itself. Every node has to be among --addr.
-func (a *app) fleet(ctx context.Context) (*upgrade.Fleet, error) {
-	any, err := a.client()
+func (a clusterCommands) fleet(ctx context.Context) (*upgrade.Fleet, error) {
+	any, err := a.Client()
 	if err != nil {
 		return nil, err
 	}
 	var each []*client.Client
-	for _, addr := range a.flags.addrs {
-		c, err := a.clientOf([]string{addr}, a.flags.token)
+	for _, addr := range a.Flags.Addrs {
+		c, err := a.ClientOf([]string{addr}, a.Flags.Token)
 		if err != nil {
 			return nil, err
 		}
 		each = append(each, c)
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	return upgrade.NewFleet(ctx, any, each)
 }
 
-func (a *app) upgradePlan(file *string) *cobra.Command {
+func (a clusterCommands) upgradePlan(file *string) *cobra.Command {
 	return &cobra.Command{Use: "plan", Short: "What a run would do, in its order", Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
 		f, err := a.fleet(cmd.Context())
 		if err != nil {
@@ -50,14 +51,14 @@ func (a *app) upgradePlan(file *string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		p := a.printer()
+		p := a.Printer()
 		if p.Format != render.Table {
-			return render.Object(p, plan, []render.Column[upgrade.Plan]{col("CLUSTER", func(p upgrade.Plan) any { return p.Cluster })})
+			return render.Object(p, plan, []render.Column[upgrade.Plan]{cli.Col("CLUSTER", func(p upgrade.Plan) any { return p.Cluster })})
 		}
 		if err := render.List(p, plan.Nodes, nodeColumns()); err != nil {
 			return err
 		}
-		return a.say("in this order; the cluster is %s, feature level %d is in force, all nodes know %d\nnext: tandem upgrade run --binary FILE --state %s\n",
+		return a.Say("in this order; the cluster is %s, feature level %d is in force, all nodes know %d\nnext: tandem upgrade run --binary FILE --state %s\n",
 			plan.Health, plan.Level, plan.Possible, *file)
 	}}
 }
@@ -67,7 +68,7 @@ type upgradeOptions struct {
 	keepLevel                                       bool
 }
 
-func (a *app) upgradeRun(file *string) *cobra.Command {
+func (a clusterCommands) upgradeRun(file *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "run", Short: "Upgrade all nodes, or go on with a run that has stopped", Args: cobra.NoArgs,
 		Long: "For each node, the leader last: drain it, put the new program in place, restart it, wait until it serves, has caught\n" +
@@ -92,10 +93,10 @@ func (a *app) upgradeRun(file *string) *cobra.Command {
 	return cmd
 }
 
-func (a *app) runUpgrade(ctx context.Context, file string, o upgradeOptions) error {
+func (a clusterCommands) runUpgrade(ctx context.Context, file string, o upgradeOptions) error {
 	cfg := upgrade.Config{
 		Store: upgrade.NewStore(file), Want: o.want, Reason: o.reason, Restart: upgrade.Command(o.restart), KeepLevel: o.keepLevel,
-		Report: func(node, text string) { fmt.Fprintf(a.errOut, "%s  %s\n", node, text) },
+		Report: func(node, text string) { fmt.Fprintf(a.ErrOut, "%s  %s\n", node, text) },
 	}
 	switch {
 	case o.replace != "":
@@ -116,32 +117,32 @@ func (a *app) runUpgrade(ctx context.Context, file string, o upgradeOptions) err
 	var doubt *upgrade.Doubt
 	switch {
 	case errors.As(err, &doubt):
-		return &failure{Code: exitFailed, What: doubt.Error(), Why: "the other nodes serve as before", Next: doubt.Next + "; then tandem upgrade run goes on"}
+		return &cli.Failure{Code: cli.ExitFailed, What: doubt.Error(), Why: "the other nodes serve as before", Next: doubt.Next + "; then tandem upgrade run goes on"}
 	case errors.Is(err, upgrade.ErrPaused):
-		return a.say("paused; go on: tandem upgrade run\n")
+		return a.Say("paused; go on: tandem upgrade run\n")
 	case err != nil:
 		return err
 	}
-	return a.say("all nodes are upgraded\n  undo: tandem upgrade run with the old program, as long as its feature level is not below the one in force\n")
+	return a.Say("all nodes are upgraded\n  undo: tandem upgrade run with the old program, as long as its feature level is not below the one in force\n")
 }
 
-func (a *app) upgradeStatus(file *string) *cobra.Command {
+func (a clusterCommands) upgradeStatus(file *string) *cobra.Command {
 	return &cobra.Command{Use: "status", Short: "How far the upgrade is", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
 		st, ok, err := upgrade.NewStore(*file).Read()
 		if err != nil {
 			return err
 		}
 		if !ok {
-			return &failure{Code: exitFailed, What: "no upgrade is under way: " + *file + " is not there", Next: "tandem upgrade plan"}
+			return &cli.Failure{Code: cli.ExitFailed, What: "no upgrade is under way: " + *file + " is not there", Next: "tandem upgrade plan"}
 		}
 		type S = upgrade.State
-		return render.Object(a.printer(), st, []render.Column[S]{
-			col("CLUSTER", func(s S) any { return s.Cluster }),
-			col("TO", func(s S) any { return s.Want }),
-			col("STATE", func(s S) any { return upgradeState(s) }),
-			col("DONE", func(s S) any { return strings.Join(s.Done, ", ") }),
-			col("BEGUN", func(s S) any { return client.Time{Time: s.Begun} }),
-			col("UPDATED", func(s S) any { return client.Time{Time: s.Updated} }),
+		return render.Object(a.Printer(), st, []render.Column[S]{
+			cli.Col("CLUSTER", func(s S) any { return s.Cluster }),
+			cli.Col("TO", func(s S) any { return s.Want }),
+			cli.Col("STATE", func(s S) any { return upgradeState(s) }),
+			cli.Col("DONE", func(s S) any { return strings.Join(s.Done, ", ") }),
+			cli.Col("BEGUN", func(s S) any { return client.Time{Time: s.Begun} }),
+			cli.Col("UPDATED", func(s S) any { return client.Time{Time: s.Updated} }),
 		})
 	}}
 }
@@ -162,14 +163,14 @@ func upgradeState(s upgrade.State) string {
 	return "running" + at
 }
 
-func (a *app) upgradePause(file *string) *cobra.Command {
+func (a clusterCommands) upgradePause(file *string) *cobra.Command {
 	return &cobra.Command{Use: "pause", Short: "Let a run stop before its next step", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
 		switch err := upgrade.NewStore(*file).Pause(); {
 		case errors.Is(err, upgrade.ErrNone):
-			return &failure{Code: exitFailed, What: err.Error() + ", as " + *file + " says", Next: "tandem upgrade status"}
+			return &cli.Failure{Code: cli.ExitFailed, What: err.Error() + ", as " + *file + " says", Next: "tandem upgrade status"}
 		case err != nil:
 			return err
 		}
-		return a.say("the run stops before its next step; go on: tandem upgrade run\n")
+		return a.Say("the run stops before its next step; go on: tandem upgrade run\n")
 	}}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 )
 
@@ -22,24 +23,24 @@ func (a *app) versionCommand() *cobra.Command {
 	sbom := cmd.Flags().Bool("sbom", false, "print a bill of materials (CycloneDX 1.5, JSON)")
 	cmd.MarkFlagsMutuallyExclusive("deps", "sbom")
 	cmd.RunE = func(*cobra.Command, []string) error {
-		switch p := a.printer(); {
+		switch p := a.Printer(); {
 		case *deps:
 			return render.List(p, modules(), []render.Column[module]{
-				col("MODULE", func(m module) any { return m.Path }),
-				col("VERSION", func(m module) any { return m.Version }),
-				col("CHECKSUM", func(m module) any { return m.Sum }),
+				cli.Col("MODULE", func(m module) any { return m.Path }),
+				cli.Col("VERSION", func(m module) any { return m.Version }),
+				cli.Col("CHECKSUM", func(m module) any { return m.Sum }),
 			})
 		case *sbom:
-			e := json.NewEncoder(a.out)
+			e := json.NewEncoder(a.Out)
 			e.SetIndent("", "  ")
 			return e.Encode(materials(modules()))
 		case p.Format != render.Table:
 			type V struct {
 				Version string `json:"version"`
 			}
-			return render.Object(p, V{buildVersion()}, []render.Column[V]{col("VERSION", func(v V) any { return v.Version })})
+			return render.Object(p, V{buildVersion()}, []render.Column[V]{cli.Col("VERSION", func(v V) any { return v.Version })})
 		}
-		_, err := fmt.Fprintf(a.out, "tandem %s\n", buildVersion())
+		_, err := fmt.Fprintf(a.Out, "tandem %s\n", buildVersion())
 		return err
 	}
 	return cmd

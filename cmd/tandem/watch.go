@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"tandem/cmd/tandem/cli"
 )
 
 // watched are the commands that only look, and are worth looking at again.
@@ -47,15 +49,15 @@ func (a *app) watch(root *cobra.Command) {
 // repeat shows a command's output until its context ends. An error is shown too, and
 // the watch goes on: a cluster without a leader is when people watch.
 func (a *app) repeat(cmd *cobra.Command, args []string, every time.Duration, once func(*cobra.Command, []string) error) error {
-	screen := a.out
-	defer func() { a.out = screen }()
+	screen := a.Out
+	defer func() { a.Out = screen }()
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
 		var picture bytes.Buffer
-		a.out = &picture
+		a.Out = &picture
 		if err := once(cmd, args); err != nil && !errors.Is(err, context.Canceled) {
-			picture.WriteString(explain(err).text(a.printer()))
+			picture.WriteString(cli.Explain(err).Text(a.Printer()))
 		}
 		if cmd.Context().Err() != nil {
 			return nil // Ctrl-C is how it ends
@@ -75,7 +77,7 @@ func (a *app) repeat(cmd *cobra.Command, args []string, every time.Duration, onc
 // adds to anything else.
 func (a *app) refresh(screen io.Writer, picture []byte) error {
 	const home, below, restOfLine = "\x1b[H", "\x1b[J", "\x1b[K\n"
-	if !a.terminal {
+	if !a.Terminal {
 		_, err := fmt.Fprintf(screen, "%s\n", picture)
 		return err
 	}

@@ -20,7 +20,7 @@ import (
 
 // watchdogCommand is the watchdog of a node: "tandem serve" starts it, nobody
 // else does.
-func (a *app) watchdogCommand() *cobra.Command {
+func (a clusterCommands) watchdogCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "watchdog", Short: "Watch the node that has started this process", Args: cobra.NoArgs, Hidden: true}
 	file := cmd.Flags().String("config", "", "the node's configuration file")
 	pid := cmd.Flags().Int("pid", 0, "the node's process")
@@ -37,7 +37,7 @@ func (a *app) watchdogCommand() *cobra.Command {
 }
 
 // watchNode watches a node's process until it has ended and the peers know.
-func (a *app) watchNode(ctx context.Context, c config.Config, pid int) error {
+func (a clusterCommands) watchNode(ctx context.Context, c config.Config, pid int) error {
 	log := a.logger(c.Log).With("watchdog", os.Getpid())
 	if err := watchdog.Urgent(); err != nil {
 		log.Debug("watchdog runs at the node's priority", "err", err)
@@ -55,15 +55,15 @@ func (a *app) watchNode(ctx context.Context, c config.Config, pid int) error {
 	if err != nil {
 		return fmt.Errorf("watchdog of %s: %w", c.Node.Name, err)
 	}
-	if _, err := fmt.Fprintln(a.out, watchdog.Watching); err != nil {
+	if _, err := fmt.Fprintln(a.Out, watchdog.Watching); err != nil {
 		return err
 	}
-	return watchdog.Watch(ctx, watchdog.Config{PID: pid, Status: a.in, Voice: notifier, Release: release, Withdraw: withdraw, Logger: log})
+	return watchdog.Watch(ctx, watchdog.Config{PID: pid, Status: a.In, Voice: notifier, Release: release, Withdraw: withdraw, Logger: log})
 }
 
 // keepWatchdog runs a node's watchdog beside it until stop is called, which returns when
 // the watchdog knows that the end is near.
-func (a *app) keepWatchdog(file string, n *node.Node, log *slog.Logger) (stop func()) {
+func (a clusterCommands) keepWatchdog(file string, n *node.Node, log *slog.Logger) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var keeper sync.WaitGroup
 	keeper.Go(func() {

@@ -70,7 +70,10 @@ type Config struct {
 }
 
 // Client sends requests to the API. It is safe for concurrent use.
-type Client struct {
+type Client struct{ conn }
+
+// conn sends HTTP requests to the first node that answers. The methods of Client build the requests.
+type conn struct {
 	bases []string
 	cfg   Config
 	batch string // value of [HeaderBatch]; empty outside a batch
@@ -87,7 +90,7 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Agent == "" {
 		cfg.Agent = "tandem"
 	}
-	c := &Client{cfg: cfg}
+	c := &Client{conn{cfg: cfg}}
 	for _, a := range cfg.Addrs {
 		base, err := baseURL(a)
 		if err != nil {
@@ -185,7 +188,7 @@ const maxThrottled = 10
 // send sends a request and returns the response body. After a network error, it tries the next address only if no
 // connection was established or if the request is safe to repeat. GET, PUT and DELETE are always safe to repeat, and
 // POST is safe if it has an idempotency key.
-func (c *Client) send(ctx context.Context, r request) ([]byte, Receipt, error) {
+func (c *conn) send(ctx context.Context, r request) ([]byte, Receipt, error) {
 	repeatable := r.method != http.MethodPost || r.key != ""
 	var last error
 	for i, base := range c.bases {
@@ -206,7 +209,7 @@ func (c *Client) send(ctx context.Context, r request) ([]byte, Receipt, error) {
 }
 
 // try sends a request to one node. If the node responds with status 429 and Retry-After, try waits and retries.
-func (c *Client) try(ctx context.Context, base string, r request) ([]byte, Receipt, error) {
+func (c *conn) try(ctx context.Context, base string, r request) ([]byte, Receipt, error) {
 	for attempt := 0; ; attempt++ {
 		res, err := c.do(ctx, base, r)
 		if err != nil {
@@ -234,7 +237,7 @@ func (c *Client) try(ctx context.Context, base string, r request) ([]byte, Recei
 	}
 }
 
-func (c *Client) do(ctx context.Context, base string, r request) (*http.Response, error) {
+func (c *conn) do(ctx context.Context, base string, r request) (*http.Response, error) {
 	if c.cfg.Stale && r.method == http.MethodGet {
 		if r.query == nil {
 			r.query = url.Values{}
@@ -275,27 +278,27 @@ func (c *Client) do(ctx context.Context, base string, r request) (*http.Response
 }
 
 // get reads a resource into out.
-func (c *Client) get(ctx context.Context, path string, query url.Values, out any) (Receipt, error) {
+func (c *conn) get(ctx context.Context, path string, query url.Values, out any) (Receipt, error) {
 	return c.exchange(ctx, request{method: http.MethodGet, path: path, query: query}, nil, out)
 }
 
 // put writes in to a resource and decodes the response into out.
-func (c *Client) put(ctx context.Context, path string, in, out any) (Receipt, error) {
+func (c *conn) put(ctx context.Context, path string, in, out any) (Receipt, error) {
 	return c.exchange(ctx, request{method: http.MethodPut, path: path}, in, out)
 }
 
 // post sends in with an idempotency key, which may be empty, and decodes the response into out.
-func (c *Client) post(ctx context.Context, path, key string, in, out any) (Receipt, error) {
+func (c *conn) post(ctx context.Context, path, key string, in, out any) (Receipt, error) {
 	return c.exchange(ctx, request{method: http.MethodPost, path: path, key: key}, in, out)
 }
 
 // remove deletes a resource. The request carries an idempotency key, so that a retry at another node gets the original
 // response instead of a 404.
-func (c *Client) remove(ctx context.Context, path string, query url.Values, out any) (Receipt, error) {
+func (c *conn) remove(ctx context.Context, path string, query url.Values, out any) (Receipt, error) {
 	return c.exchange(ctx, request{method: http.MethodDelete, path: path, query: query, key: NewKey()}, nil, out)
 }
 
-func (c *Client) exchange(ctx context.Context, r request, in, out any) (Receipt, error) {
+func (c *conn) exchange(ctx context.Context, r request, in, out any) (Receipt, error) {
 	if in != nil {
 		body, err := json.Marshal(in)
 		if err != nil {

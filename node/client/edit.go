@@ -23,7 +23,7 @@ func IfMatch(etag string) Condition {
 }
 
 // replace creates an object or replaces all its settings, and decodes the resulting object into out.
-func (c *Client) replace(ctx context.Context, path string, in, out any, conditions ...Condition) (Receipt, error) {
+func (c *conn) replace(ctx context.Context, path string, in, out any, conditions ...Condition) (Receipt, error) {
 	r := request{method: http.MethodPut, path: path}
 	if len(conditions) == 0 {
 		r.query = url.Values{"replace": {"true"}}
@@ -35,7 +35,7 @@ func (c *Client) replace(ctx context.Context, path string, in, out any, conditio
 }
 
 // patch changes some settings of an object and decodes the resulting object into out.
-func (c *Client) patch(ctx context.Context, path string, p Patch, out any, conditions ...Condition) (Receipt, error) {
+func (c *conn) patch(ctx context.Context, path string, p Patch, out any, conditions ...Condition) (Receipt, error) {
 	r := request{method: http.MethodPatch, path: path, key: NewKey()}
 	for _, on := range conditions {
 		on(&r)

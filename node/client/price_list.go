@@ -47,7 +47,7 @@ func queryOf(values map[string]string) query {
 }
 
 // upload posts a file to a read-only operation and returns the response body.
-func (c *Client) upload(ctx context.Context, path string, q query, file []byte) ([]byte, error) {
+func (c *conn) upload(ctx context.Context, path string, q query, file []byte) ([]byte, error) {
 	body, _, err := c.send(ctx, request{method: http.MethodPost, path: path, query: q.Values, kind: "application/octet-stream", body: file})
 	return body, err
 }

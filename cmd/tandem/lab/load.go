@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"context"
@@ -14,16 +14,17 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/lab/game"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/render"
 )
 
-func (a *app) loadCommand() *cobra.Command {
-	return group("load", "Built-in SIP load with voice", a.loadRunCommand(), a.loadAnswerCommand())
+func (a commands) loadCommand() *cobra.Command {
+	return cli.Group("load", "Built-in SIP load with voice", a.loadRunCommand(), a.loadAnswerCommand())
 }
 
-func (a *app) loadRunCommand() *cobra.Command {
+func (a commands) loadRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "run", Args: cobra.NoArgs, Short: "Place calls at a rate, and with --carrier answer them too",
 		Long: "Calls the given nodes in turn from one address and reports set-up times, refusals, lost packets and silences.\n" +
@@ -41,7 +42,7 @@ func (a *app) loadRunCommand() *cobra.Command {
 	f.IntVar(&o.calls, "calls", 100, "calls in all; 0: until interrupted")
 	f.IntVar(&o.most, "max-live", 0, "most calls at once; 0: no limit")
 	f.DurationVar(&o.talk, "talk", 10*time.Second, "talk time; 0: until the switch ends the call")
-	aliasFlags(cmd, map[string]string{"hold": "talk"}) // hold time, as VOS3000 says
+	cli.AliasFlags(cmd, map[string]string{"hold": "talk"}) // hold time, as VOS3000 says
 	f.StringVar(&o.caller, "caller", "", "number of all callers; default: another one each")
 	f.StringVar(&o.callee, "callee", "8613", "what called numbers begin with")
 	f.IntVar(&o.limits.failed, "max-failed", 0, "calls that may stay unanswered, be cut by the switch, or lose their BYE")
@@ -53,7 +54,7 @@ func (a *app) loadRunCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) loadAnswerCommand() *cobra.Command {
+func (a commands) loadAnswerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "answer ADDRESS", Args: cobra.ExactArgs(1), Short: "Be the carrier: answer calls until interrupted",
 		Example: "  tandem load answer 127.0.0.52:5060 --ring 2s",
@@ -95,7 +96,7 @@ func listenUDP(a netip.AddrPort) (net.PacketConn, error) {
 	return net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
 }
 
-func (a *app) loadRun(ctx context.Context, o loadOptions) error {
+func (a commands) loadRun(ctx context.Context, o loadOptions) error {
 	cfg, err := o.callers()
 	if err != nil {
 		return err
@@ -116,7 +117,7 @@ func (a *app) loadRun(ctx context.Context, o loadOptions) error {
 		return err
 	}
 	thresholds := o.limits.judge(report)
-	p := a.printer()
+	p := a.Printer()
 	if p.Format == render.JSON {
 		err = render.Object(p, struct {
 			load.Report
@@ -124,14 +125,14 @@ func (a *app) loadRun(ctx context.Context, o loadOptions) error {
 		}{report, thresholds}, nil)
 	} else if err = render.Object(p, report, reportColumns()); err == nil && p.Format == render.Table {
 		good, bad := a.marks(p)
-		_, err = fmt.Fprint(a.out, game.Text(thresholds, good, bad))
+		_, err = fmt.Fprint(a.Out, game.Text(thresholds, good, bad))
 	}
 	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(thresholds, func(t game.Threshold) bool { return !t.OK }) {
-		return &failure{
-			Code: exitBreached, What: "a threshold was breached",
+		return &cli.Failure{
+			Code: cli.ExitBreached, What: "a threshold was breached",
 			Next: "tandem cdr search --limit 10 shows why calls failed; silence means an unknown source or no node",
 		}
 	}
@@ -176,7 +177,7 @@ func (o loadOptions) callers() (load.CallersConfig, error) {
 		cfg.Targets = append(cfg.Targets, target)
 	}
 	if o.cps <= 0 {
-		return cfg, badUsage("--cps %v: want more than 0", o.cps)
+		return cfg, cli.BadUsage("--cps %v: want more than 0", o.cps)
 	}
 	return cfg, nil
 }
@@ -185,11 +186,11 @@ func (o loadOptions) callers() (load.CallersConfig, error) {
 func (o *loadOptions) address(flag, text string) (netip.AddrPort, error) {
 	a, err := netip.ParseAddrPort(text)
 	if err != nil {
-		return a, badUsage("%s: %v", flag, err)
+		return a, cli.BadUsage("%s: %v", flag, err)
 	}
 	if !a.Addr().IsLoopback() && !o.anywhere && !ownNetwork() {
-		return a, &failure{
-			Code: exitRefused, What: fmt.Sprintf("refusing to use %s %s", flag, text),
+		return a, &cli.Failure{
+			Code: cli.ExitRefused, What: fmt.Sprintf("refusing to use %s %s", flag, text),
 			Why: "it is no loopback address, and this process shares the machine's network: others may get the load", Next: "repeat with --anywhere",
 		}
 	}
@@ -225,17 +226,17 @@ func startCarrier(ctx context.Context, o loadOptions) (carrier *load.Carrier, st
 }
 
 // loadAnswer is a carrier by itself.
-func (a *app) loadAnswer(ctx context.Context, o loadOptions) error {
+func (a commands) loadAnswer(ctx context.Context, o loadOptions) error {
 	carrier, stop, err := startCarrier(ctx, o)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.errOut, "answering calls at %s; Ctrl-C ends it\n", carrier.Addr())
+	fmt.Fprintf(a.ErrOut, "answering calls at %s; Ctrl-C ends it\n", carrier.Addr())
 	<-ctx.Done()
 	err = stop()
-	return errors.Join(err, render.Object(a.printer(), carrier, []render.Column[*load.Carrier]{
-		col("ANSWERED", func(c *load.Carrier) any { return c.Answered() }),
-		col("ENDED", func(c *load.Carrier) any { return c.Ended() }),
+	return errors.Join(err, render.Object(a.Printer(), carrier, []render.Column[*load.Carrier]{
+		cli.Col("ANSWERED", func(c *load.Carrier) any { return c.Answered() }),
+		cli.Col("ENDED", func(c *load.Carrier) any { return c.Ended() }),
 	}))
 }
 
@@ -243,23 +244,23 @@ func reportColumns() []render.Column[load.Report] {
 	type R = load.Report
 	span := func(d time.Duration) any { return d.Round(100 * time.Microsecond) }
 	return []render.Column[R]{
-		col("PLACED", func(r R) any { return r.Placed }),
-		col("ANSWERED", func(r R) any { return r.Answered }),
-		col("COMPLETED", func(r R) any { return r.Completed }),
-		col("CUT BY THE SWITCH", func(r R) any { return r.Cut }),
-		col("NOT ANSWERED", func(r R) any { return refusals(r) }),
-		col("BYES LOST", func(r R) any { return r.ByesLost }),
-		col("SETUP P50", func(r R) any { return span(r.SetupP50) }),
-		col("SETUP P90", func(r R) any { return span(r.SetupP90) }),
-		col("SETUP P99", func(r R) any { return span(r.SetupP99) }),
-		col("SETUP MAX", func(r R) any { return span(r.SetupMax) }),
-		col("RTP SENT", func(r R) any { return r.RTPSent }),
-		col("RTP RECEIVED", func(r R) any { return r.RTPGot }),
-		col("RTP LOST", func(r R) any { return r.RTPLost }),
-		col("GAP P50", func(r R) any { return span(r.GapP50) }),
-		col("GAP P99", func(r R) any { return span(r.GapP99) }),
-		col("LONGEST GAP", func(r R) any { return span(r.LongestGap) }),
-		col("PROBLEMS", func(r R) any { return r.Problems }),
+		cli.Col("PLACED", func(r R) any { return r.Placed }),
+		cli.Col("ANSWERED", func(r R) any { return r.Answered }),
+		cli.Col("COMPLETED", func(r R) any { return r.Completed }),
+		cli.Col("CUT BY THE SWITCH", func(r R) any { return r.Cut }),
+		cli.Col("NOT ANSWERED", func(r R) any { return refusals(r) }),
+		cli.Col("BYES LOST", func(r R) any { return r.ByesLost }),
+		cli.Col("SETUP P50", func(r R) any { return span(r.SetupP50) }),
+		cli.Col("SETUP P90", func(r R) any { return span(r.SetupP90) }),
+		cli.Col("SETUP P99", func(r R) any { return span(r.SetupP99) }),
+		cli.Col("SETUP MAX", func(r R) any { return span(r.SetupMax) }),
+		cli.Col("RTP SENT", func(r R) any { return r.RTPSent }),
+		cli.Col("RTP RECEIVED", func(r R) any { return r.RTPGot }),
+		cli.Col("RTP LOST", func(r R) any { return r.RTPLost }),
+		cli.Col("GAP P50", func(r R) any { return span(r.GapP50) }),
+		cli.Col("GAP P99", func(r R) any { return span(r.GapP99) }),
+		cli.Col("LONGEST GAP", func(r R) any { return span(r.LongestGap) }),
+		cli.Col("PROBLEMS", func(r R) any { return r.Problems }),
 	}
 }
 

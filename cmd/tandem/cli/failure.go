@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -21,17 +21,17 @@ import (
 
 // The exit codes.
 const (
-	exitOK          = 0
-	exitFailed      = 1
-	exitUsage       = 2
-	exitUnreachable = 3
-	exitNoLeader    = 4
-	exitBreached    = 5 // a threshold
-	exitRefused     = 6 // by a safety check: repeat with --yes
+	ExitOK          = 0
+	ExitFailed      = 1
+	ExitUsage       = 2
+	ExitUnreachable = 3
+	ExitNoLeader    = 4
+	ExitBreached    = 5 // a threshold
+	ExitRefused     = 6 // by a safety check: repeat with --yes
 )
 
-// failure is an error as people see it: what, why, next.
-type failure struct {
+// Failure is an error as people see it: what, why, next.
+type Failure struct {
 	Code int
 	What string // one line
 	Why  string // may be empty; several lines are allowed
@@ -39,10 +39,10 @@ type failure struct {
 }
 
 // Error implements error.
-func (f *failure) Error() string { return f.What }
+func (f *Failure) Error() string { return f.What }
 
-// text prints the three parts.
-func (f *failure) text(p render.Printer) string {
+// Text prints the three parts.
+func (f *Failure) Text(p render.Printer) string {
 	var b strings.Builder
 	what, rest, _ := strings.Cut(f.What, "\n")
 	fmt.Fprintf(&b, "%s %s\n", p.Bad("error:"), what)
@@ -60,23 +60,24 @@ func (f *failure) text(p render.Printer) string {
 	return b.String()
 }
 
-// refused is a command that needs --yes.
-func refused(what, why string) error {
-	return &failure{Code: exitRefused, What: "refusing to " + what, Why: why, Next: "repeat with --yes"}
+// Refused is a command that needs --yes.
+func Refused(what, why string) error {
+	return &Failure{Code: ExitRefused, What: "refusing to " + what, Why: why, Next: "repeat with --yes"}
 }
 
-func usage(err error) *failure {
+// Usage reports err as a mistake in the command line.
+func Usage(err error) *Failure {
 	what, more, _ := strings.Cut(err.Error(), "\n")
-	return &failure{Code: exitUsage, What: what, Why: strings.TrimSpace(more)}
+	return &Failure{Code: ExitUsage, What: what, Why: strings.TrimSpace(more)}
 }
 
-// badUsage is a mistake in a command line that only the command itself finds.
-func badUsage(format string, args ...any) error { return usage(fmt.Errorf(format, args...)) }
+// BadUsage is a mistake in a command line that only the command itself finds.
+func BadUsage(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
 
-// explain finds the three parts of an error. What stands before a problem of the
+// Explain finds the three parts of an error. What stands before a problem of the
 // API in the error's text says what was not done.
-func explain(err error) *failure {
-	var f *failure
+func Explain(err error) *Failure {
+	var f *Failure
 	var problem *client.Problem
 	var away *client.UnreachableError
 	var file *config.Error
@@ -85,61 +86,62 @@ func explain(err error) *failure {
 	case errors.As(err, &f):
 		return f
 	case errors.As(err, &problem):
-		return explainProblem(err, problem)
+		return ExplainProblem(err, problem)
 	case errors.As(err, &untrusted):
-		return &failure{
-			Code: exitUnreachable, What: "the node's certificate is not of a known CA", Why: err.Error(),
+		return &Failure{
+			Code: ExitUnreachable, What: "the node's certificate is not of a known CA", Why: err.Error(),
 			Next: "--ca FILE with the cluster's ca.pem (TANDEM_CA)",
 		}
 	case errors.As(err, &away):
-		return &failure{
-			Code: exitUnreachable, What: strings.TrimSuffix(err.Error(), away.Error()) + "no node answers at " + strings.Join(away.Addrs, ", "),
+		return &Failure{
+			Code: ExitUnreachable, What: strings.TrimSuffix(err.Error(), away.Error()) + "no node answers at " + strings.Join(away.Addrs, ", "),
 			Why: away.Err.Error(), Next: "tandem serve on that machine, or another node: --addr HOST:PORT (TANDEM_ADDR)",
 		}
 	case errors.Is(err, datadir.ErrNotInitialized):
-		return &failure{Code: exitFailed, What: err.Error(), Next: "tandem init --nodes NAME=IP,... --dir DIR"}
+		return &Failure{Code: ExitFailed, What: err.Error(), Next: "tandem init --nodes NAME=IP,... --dir DIR"}
 	case errors.As(err, &file):
 		next := "tandem config check " + file.File
 		if _, err := os.Stat(file.File); errors.Is(err, fs.ErrNotExist) {
 			next = "--config FILE (TANDEM_CONFIG); tandem init makes one"
 		}
-		return &failure{Code: exitFailed, What: err.Error(), Next: next}
+		return &Failure{Code: ExitFailed, What: err.Error(), Next: next}
 	case errors.Is(err, node.ErrInUse):
-		return &failure{Code: exitFailed, What: err.Error(), Next: "see who has it open: fuser FILE; a node runs once on its data_dir"}
+		return &Failure{Code: ExitFailed, What: err.Error(), Next: "see who has it open: fuser FILE; a node runs once on its data_dir"}
 	case errors.Is(err, node.ErrCorrupt):
-		return &failure{
-			Code: exitFailed, What: err.Error(), Why: "the disk does not hold what was written; nothing of it was used",
+		return &Failure{
+			Code: ExitFailed, What: err.Error(), Why: "the disk does not hold what was written; nothing of it was used",
 			Next: "if most of the other nodes are up, move raft/ out of the data_dir and start again: it is fetched from them",
 		}
 	case errors.Is(err, node.ErrRemoved):
-		return &failure{
-			Code: exitFailed, What: err.Error(), Why: "its certificate is not enough to come back",
+		return &Failure{
+			Code: ExitFailed, What: err.Error(), Why: "its certificate is not enough to come back",
 			Next: "where TANDEM_ADDR leads to the others: tandem members admit NODE; then start it with an empty data_dir that has only pki/ and cluster.json",
 		}
 	case errors.Is(err, setup.ErrExists):
-		return &failure{
-			Code: exitFailed, What: err.Error(), Why: "keys and certificates are never overwritten",
+		return &Failure{
+			Code: ExitFailed, What: err.Error(), Why: "keys and certificates are never overwritten",
 			Next: "give other nodes, or another --dir",
 		}
 	case errors.Is(err, context.DeadlineExceeded):
-		return &failure{Code: exitUnreachable, What: "no answer in time", Why: err.Error(), Next: "a longer --timeout, or another node: --addr"}
+		return &Failure{Code: ExitUnreachable, What: "no answer in time", Why: err.Error(), Next: "a longer --timeout, or another node: --addr"}
 	case errors.Is(err, context.Canceled):
-		return &failure{Code: exitFailed, What: "interrupted"}
+		return &Failure{Code: ExitFailed, What: "interrupted"}
 	}
-	return &failure{Code: exitFailed, What: err.Error()}
+	return &Failure{Code: ExitFailed, What: err.Error()}
 }
 
 // maxRows is how many wrong rows or fields are printed.
 const maxRows = 20
 
-func explainProblem(err error, p *client.Problem) *failure {
-	f := &failure{Code: exitFailed, What: err.Error(), Next: p.Hint}
+// ExplainProblem turns err, which wraps the API problem p, into a failure.
+func ExplainProblem(err error, p *client.Problem) *Failure {
+	f := &Failure{Code: ExitFailed, What: err.Error(), Next: p.Hint}
 	if strings.Contains(p.Hint, "openapi.json") || p.Hint == client.GeneralHint(p.Status) {
 		f.Next = "" // for programs; people get the command's --help
 	}
 	switch p.Code {
 	case client.CodeNoLeader, client.CodeTimeout, client.CodeBusy:
-		f.Code = exitNoLeader
+		f.Code = ExitNoLeader
 	case client.CodeUnauthorized:
 		f.Next = cmp.Or(f.Next, "--token tandem_<id>_<secret> (TANDEM_TOKEN); tandem init printed the first one")
 	case client.CodeConflict:
@@ -186,21 +188,21 @@ func fieldText(e client.FieldError) string {
 	return text + " " + e.Message
 }
 
-// unpaid explains why money was not moved, or that it may have been: then another try has
+// Unpaid explains why money was not moved, or that it may have been: then another try has
 // to be the same, with its key.
-func unpaid(what string, err error, again string) error {
+func Unpaid(what string, err error, again string) error {
 	if !client.InDoubt(err) {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	f := explain(err)
-	return &failure{
+	f := Explain(err)
+	return &Failure{
 		Code: f.Code, What: "no answer: the money may have been moved all the same",
 		Why: strings.TrimSpace(f.What + "\n" + f.Why), Next: again + "   (moves it once, however often it is repeated)",
 	}
 }
 
-// once are the flags that make a payment the same one as before.
-func once(key, memo string) string {
+// Once are the flags that make a payment the same one as before.
+func Once(key, memo string) string {
 	flags := " --key " + settings.Quote(key)
 	if memo != "" {
 		flags += " --memo " + settings.Quote(memo)
@@ -208,24 +210,25 @@ func once(key, memo string) string {
 	return flags
 }
 
-// notFound takes a 404 out of an error when an object may be missing.
-func notFound(err error, allowed bool) (bool, error) {
-	if allowed && isNotThere(err) {
+// NotFound takes a 404 out of an error when an object may be missing.
+func NotFound(err error, allowed bool) (bool, error) {
+	if allowed && IsNotFound(err) {
 		return true, nil
 	}
 	return false, err
 }
 
-func isNotThere(err error) bool {
+// IsNotFound reports whether err says that an object does not exist.
+func IsNotFound(err error) bool {
 	var p *client.Problem
 	if errors.As(err, &p) {
 		return p.Code == client.CodeNotFound
 	}
-	var f *failure
+	var f *Failure
 	return errors.As(err, &f) && strings.HasSuffix(f.What, "is not there")
 }
 
-// exists refuses to create what is there.
-func exists(kind, id, next string) error {
-	return &failure{Code: exitFailed, What: fmt.Sprintf("%s %q is there already", kind, id), Why: "nothing was changed", Next: next}
+// Exists refuses to create what is there.
+func Exists(kind, id, next string) error {
+	return &Failure{Code: ExitFailed, What: fmt.Sprintf("%s %q is there already", kind, id), Why: "nothing was changed", Next: next}
 }

@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"context"
@@ -16,17 +16,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/chaos/live"
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/lab/game"
 	"tandem/cmd/tandem/render"
 )
 
-func (a *app) chaosCommand() *cobra.Command {
-	return group("chaos", "Break a cluster on purpose, and see what callers notice",
+func (a commands) chaosCommand() *cobra.Command {
+	return cli.Group("chaos", "Break a cluster on purpose, and see what callers notice",
 		a.chaosListCommand(), a.chaosRunCommand(), a.chaosStopCommand(), a.chaosHealCommand(), a.chaosReportCommand(),
 		a.chaosHealerCommand(), a.chaosFreezeCommand())
 }
 
-func (a *app) chaosListCommand() *cobra.Command {
+func (a commands) chaosListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Args: cobra.NoArgs, Short: "Scenarios that are known by name",
 		Long: "A scenario is a file: copy one from deploy/chaos, change it, and run it by its path.",
@@ -39,12 +40,12 @@ func (a *app) chaosListCommand() *cobra.Command {
 				}
 				all = append(all, s)
 			}
-			return render.List(a.printer(), all, []render.Column[game.Scenario]{
-				col("SCENARIO", func(s game.Scenario) any { return s.Name }),
-				col("NODES", func(s game.Scenario) any { return s.Nodes }),
-				col("DURATION", func(s game.Scenario) any { return time.Duration(s.Duration) }),
-				col("ABOUT", func(s game.Scenario) any { return s.About }),
-				col("HERE", func(s game.Scenario) any { return s.Possible() == nil }),
+			return render.List(a.Printer(), all, []render.Column[game.Scenario]{
+				cli.Col("SCENARIO", func(s game.Scenario) any { return s.Name }),
+				cli.Col("NODES", func(s game.Scenario) any { return s.Nodes }),
+				cli.Col("DURATION", func(s game.Scenario) any { return time.Duration(s.Duration) }),
+				cli.Col("ABOUT", func(s game.Scenario) any { return s.About }),
+				cli.Col("HERE", func(s game.Scenario) any { return s.Possible() == nil }),
 			})
 		},
 	}
@@ -60,7 +61,7 @@ type chaosOptions struct {
 	staging           stagingOptions
 }
 
-func (a *app) chaosRunCommand() *cobra.Command {
+func (a commands) chaosRunCommand() *cobra.Command {
 	var o chaosOptions
 	cmd := &cobra.Command{
 		Use: "run SCENARIO", Args: cobra.ExactArgs(1), Short: "Start a cluster, call through it, break it, and judge",
@@ -86,23 +87,23 @@ func (a *app) chaosRunCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) chaosRun(ctx context.Context, name string, o chaosOptions) error {
+func (a commands) chaosRun(ctx context.Context, name string, o chaosOptions) error {
 	s, err := game.Load(name)
 	if errors.Is(err, game.ErrUnknown) {
-		return &failure{Code: exitUsage, What: err.Error(), Why: "known are: " + strings.Join(game.Names(), ", "), Next: "tandem chaos list"}
+		return &cli.Failure{Code: cli.ExitUsage, What: err.Error(), Why: "known are: " + strings.Join(game.Names(), ", "), Next: "tandem chaos list"}
 	}
 	if err == nil {
 		err = s.Possible()
 	}
 	if err != nil {
-		return badUsage("%v", err)
+		return cli.BadUsage("%v", err)
 	}
 	if o.duration > 0 {
 		s.Duration = max(s.Duration, game.Duration(o.duration))
 	}
 	if o.seed != 0 {
 		if s.Seed == 0 {
-			return badUsage("--seed: the faults of %s are written down; storm invents them", s.Name)
+			return cli.BadUsage("--seed: the faults of %s are written down; storm invents them", s.Name)
 		}
 		s.Seed = o.seed
 	}
@@ -125,9 +126,9 @@ func (a *app) chaosRun(ctx context.Context, name string, o chaosOptions) error {
 		return err
 	}
 	defer release()
-	out := a.out
-	if a.printer().Format != render.Table {
-		out = a.errOut
+	out := a.Out
+	if a.Printer().Format != render.Table {
+		out = a.ErrOut
 	}
 	fmt.Fprintf(out, "%s: %s\n", s.Name, s.About)
 	result, err := game.Run(ctx, s, game.Config{Exe: exe, Out: out, Safety: safety, First: o.first, Staging: staging})
@@ -138,7 +139,7 @@ func (a *app) chaosRun(ctx context.Context, name string, o chaosOptions) error {
 }
 
 // chaosVerdict prints and writes what came out.
-func (a *app) chaosVerdict(r game.Result, o chaosOptions) error {
+func (a commands) chaosVerdict(r game.Result, o chaosOptions) error {
 	for _, file := range []struct {
 		name  string
 		write func(io.Writer, game.Result) error
@@ -150,27 +151,27 @@ func (a *app) chaosVerdict(r game.Result, o chaosOptions) error {
 			return err
 		}
 	}
-	p := a.printer()
+	p := a.Printer()
 	if p.Format == render.Table {
-		fmt.Fprint(a.out, r.Text(a.marks(p)))
-		fmt.Fprintf(a.out, "  report: %s\n", o.html)
+		fmt.Fprint(a.Out, r.Text(a.marks(p)))
+		fmt.Fprintf(a.Out, "  report: %s\n", o.html)
 	} else if err := render.List(p, r.Thresholds, []render.Column[game.Threshold]{
-		col("THRESHOLD", func(t game.Threshold) any { return t.Name }),
-		col("VALUE", func(t game.Threshold) any { return t.Value }),
-		col("LIMIT", func(t game.Threshold) any { return t.Limit }),
-		col("OK", func(t game.Threshold) any { return t.OK }),
+		cli.Col("THRESHOLD", func(t game.Threshold) any { return t.Name }),
+		cli.Col("VALUE", func(t game.Threshold) any { return t.Value }),
+		cli.Col("LIMIT", func(t game.Threshold) any { return t.Limit }),
+		cli.Col("OK", func(t game.Threshold) any { return t.OK }),
 	}); err != nil {
 		return err
 	}
 	if !r.Kept() {
-		return &failure{Code: exitBreached, What: "a threshold was breached", Next: "open " + o.html + ": what happened, and when"}
+		return &cli.Failure{Code: cli.ExitBreached, What: "a threshold was breached", Next: "open " + o.html + ": what happened, and when"}
 	}
 	return nil
 }
 
 // marks are put before thresholds that were kept and breached.
-func (a *app) marks(p render.Printer) (good, bad string) {
-	if a.unicode {
+func (a commands) marks(p render.Printer) (good, bad string) {
+	if a.Unicode {
 		return p.Good("✓"), p.Bad("✗")
 	}
 	return p.Good("ok    "), p.Bad("FAILED")
@@ -218,10 +219,10 @@ func withHealer(exe string, limit time.Duration) (*live.Safety, func(), error) {
 	}, nil
 }
 
-func (a *app) chaosHealerCommand() *cobra.Command {
+func (a commands) chaosHealerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "healer FILE", Args: cobra.ExactArgs(1), Hidden: true, Short: "Mend what FILE says when standard input ends",
-		RunE: func(cmd *cobra.Command, args []string) error { return live.Heal(args[0], a.in) },
+		RunE: func(cmd *cobra.Command, args []string) error { return live.Heal(args[0], a.In) },
 	}
 }
 
@@ -234,7 +235,7 @@ func runs() ([]string, error) {
 	return filepath.Glob(filepath.Join(dir, "*.json"))
 }
 
-func (a *app) chaosHealCommand() *cobra.Command {
+func (a commands) chaosHealCommand() *cobra.Command {
 	staging := false
 	cmd := &cobra.Command{
 		Use: "heal", Args: cobra.NoArgs, Short: "Mend at once what any run here has broken",
@@ -247,7 +248,7 @@ func (a *app) chaosHealCommand() *cobra.Command {
 				err = errors.Join(err, live.Mend(f))
 			}
 			if err == nil {
-				fmt.Fprintf(a.out, "mended %d runs\n", len(files))
+				fmt.Fprintf(a.Out, "mended %d runs\n", len(files))
 			}
 			return err
 		},
@@ -256,7 +257,7 @@ func (a *app) chaosHealCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) chaosStopCommand() *cobra.Command {
+func (a commands) chaosStopCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "stop", Args: cobra.NoArgs, Short: "End the runs on this machine: they heal what they broke",
 		RunE: func(*cobra.Command, []string) error {
@@ -277,13 +278,13 @@ func (a *app) chaosStopCommand() *cobra.Command {
 					stopped++
 				}
 			}
-			fmt.Fprintf(a.out, "asked %d runs to stop\n", stopped)
+			fmt.Fprintf(a.Out, "asked %d runs to stop\n", stopped)
 			return nil
 		},
 	}
 }
 
-func (a *app) chaosReportCommand() *cobra.Command {
+func (a commands) chaosReportCommand() *cobra.Command {
 	var o chaosOptions
 	cmd := &cobra.Command{
 		Use: "report RESULT.json", Args: cobra.ExactArgs(1), Short: "Show a result again, and write its page",

@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/lab/game"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/node/client"
@@ -38,12 +39,12 @@ func (o *stagingOptions) bind(f *pflag.FlagSet) {
 }
 
 // staging looks at the cluster that is to be struck; nil: one of our own is.
-func (a *app) staging(ctx context.Context, o stagingOptions) (*game.Staging, error) {
+func (a commands) staging(ctx context.Context, o stagingOptions) (*game.Staging, error) {
 	if !o.on {
 		return nil, nil
 	}
 	if o.reason == "" {
-		return nil, badUsage("--staging needs a --reason: others will see what happens, and ask")
+		return nil, cli.BadUsage("--staging needs a --reason: others will see what happens, and ask")
 	}
 	s := &game.Staging{Reason: o.reason, Callee: o.callee}
 	for _, at := range []struct {
@@ -55,38 +56,38 @@ func (a *app) staging(ctx context.Context, o stagingOptions) (*game.Staging, err
 		}
 		var err error
 		if *at.to, err = netip.ParseAddrPort(at.text); err != nil {
-			return nil, badUsage("%s: %v", at.flag, err)
+			return nil, cli.BadUsage("%s: %v", at.flag, err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	members, err := a.strikable(ctx, o.port)
 	if err != nil {
 		return nil, err
 	}
-	if !a.flags.yes {
+	if !a.Flags.Yes {
 		var names []string
 		for _, m := range members {
 			names = append(names, m.Name)
 		}
-		return nil, refused("break "+strings.Join(names, ", ")+" on purpose", "calls on this cluster may suffer")
+		return nil, cli.Refused("break "+strings.Join(names, ", ")+" on purpose", "calls on this cluster may suffer")
 	}
-	via, err := a.transport()
+	via, err := a.Transport()
 	if err != nil {
 		return nil, err
 	}
-	s.Cluster = local.Attach(members, a.flags.token, via)
+	s.Cluster = local.Attach(members, a.Flags.Token, via)
 	return s, nil
 }
 
 // strikable asks each address which node it is, and whether it may be broken: with a
 // game without faults. All nodes of the cluster have to be among them.
-func (a *app) strikable(ctx context.Context, port uint16) ([]local.Member, error) {
+func (a commands) strikable(ctx context.Context, port uint16) ([]local.Member, error) {
 	var members []local.Member
 	var homes client.List[client.ServiceAddress]
 	var all client.List[client.Node]
-	for _, addr := range a.flags.addrs {
-		c, err := a.clientOf([]string{addr}, a.flags.token)
+	for _, addr := range a.Flags.Addrs {
+		c, err := a.ClientOf([]string{addr}, a.Flags.Token)
 		if err != nil {
 			return nil, err
 		}
@@ -113,7 +114,7 @@ func (a *app) strikable(ctx context.Context, port uint16) ([]local.Member, error
 	}
 	for _, n := range all.Items {
 		if !slices.ContainsFunc(members, func(m local.Member) bool { return m.Name == n.Node }) {
-			return nil, badUsage("no --addr for %s: each node is sent its faults directly, also when it is cut off", n.Node)
+			return nil, cli.BadUsage("no --addr for %s: each node is sent its faults directly, also when it is cut off", n.Node)
 		}
 	}
 	slices.SortFunc(members, func(a, b local.Member) int { return strings.Compare(a.Name, b.Name) })
@@ -121,12 +122,12 @@ func (a *app) strikable(ctx context.Context, port uint16) ([]local.Member, error
 }
 
 // healStaging ends every game at the nodes.
-func (a *app) healStaging(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+func (a commands) healStaging(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	var failed error
-	for _, addr := range a.flags.addrs {
-		c, err := a.clientOf([]string{addr}, a.flags.token)
+	for _, addr := range a.Flags.Addrs {
+		c, err := a.ClientOf([]string{addr}, a.Flags.Token)
 		if err == nil {
 			_, _, err = c.PlayGame(ctx, client.GameRequest{Faults: []string{}})
 		}
@@ -137,21 +138,21 @@ func (a *app) healStaging(ctx context.Context) error {
 	if failed != nil {
 		return failed
 	}
-	return a.say("healed %d nodes\n", len(a.flags.addrs))
+	return a.Say("healed %d nodes\n", len(a.Flags.Addrs))
 }
 
 // chaosFreezeCommand is how a node freezes itself: somebody else has to thaw it.
-func (a *app) chaosFreezeCommand() *cobra.Command {
+func (a commands) chaosFreezeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "freeze PID FOR", Args: cobra.ExactArgs(2), Hidden: true, Short: "Stop a process for a time",
 		RunE: func(_ *cobra.Command, args []string) error {
 			pid, err := strconv.Atoi(args[0])
 			if err != nil {
-				return badUsage("%v", err)
+				return cli.BadUsage("%v", err)
 			}
 			length, err := time.ParseDuration(args[1])
 			if err != nil {
-				return badUsage("%v", err)
+				return cli.BadUsage("%v", err)
 			}
 			return faults.Freeze(pid, length)
 		},

@@ -1,0 +1,195 @@
+// Package cli holds what all commands of tandem share: the global flags, saved contexts, the connection to the API,
+// and the formats of results and errors.
+//
+// It defines no command. A command gets a [Session], and prints and reaches the cluster only through it.
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"tandem/cmd/tandem/render"
+	"tandem/node/client"
+)
+
+// Session is one run of the program: its streams, its environment and its global flags.
+type Session struct {
+	Version     string // of the build
+	In          io.Reader
+	Out, ErrOut io.Writer
+	Env         func(string) string
+	Terminal    bool // Out is a terminal
+	Keyboard    bool // In is a terminal
+	Unicode     bool // Out understands more than ASCII
+	Flags       Flags
+}
+
+// Flags are the flags of all commands. Each may come from the environment
+// too: --addr from TANDEM_ADDR and so on; the flag wins.
+type Flags struct {
+	Set     *pflag.FlagSet
+	context string
+	Addrs   []string
+	Token   string
+	CA      string
+	output  string
+	Timeout time.Duration
+	Quiet   bool
+	Yes     bool
+	noColor bool
+	stale   bool
+	UTC     bool
+
+	Format render.Format
+	lost   error // why there is no saved context: shown by commands that need a cluster
+}
+
+const (
+	defaultAddr    = "127.0.0.1:8443"
+	defaultTimeout = 15 * time.Second
+)
+
+// Bind defines the flags in fs.
+func (g *Flags) Bind(fs *pflag.FlagSet) {
+	g.Set = fs
+	fs.StringSliceVar(&g.Addrs, "addr", []string{defaultAddr}, "API of a node, HOST:PORT or URL; repeat for more, tried in order")
+	fs.StringVar(&g.Token, "token", "", "API token, tandem_<id>_<secret>")
+	fs.StringVar(&g.context, "context", "", "saved context that names the cluster; default: the one in use, unless --addr or --token are given")
+	fs.StringVar(&g.CA, "ca", "", "file with the cluster's CA certificate (pki/ca.pem)")
+	fs.StringVarP(&g.output, "output", "o", "table", "table, json, ndjson or csv")
+	fs.DurationVar(&g.Timeout, "timeout", defaultTimeout, "for the whole command")
+	fs.BoolVarP(&g.Quiet, "quiet", "q", false, "print nothing when all is well")
+	fs.BoolVarP(&g.Yes, "yes", "y", false, "do what is refused otherwise (exit code 6)")
+	fs.BoolVar(&g.noColor, "no-color", false, "no colours (NO_COLOR)")
+	fs.BoolVar(&g.stale, "stale", false, "read from the asked node without asking the leader")
+	fs.BoolVar(&g.UTC, "utc", false, "print times in UTC")
+}
+
+// Complete takes what is not on the command line from the environment.
+func (g *Flags) Complete(env func(string) string) error {
+	var err error
+	g.Set.VisitAll(func(f *pflag.Flag) {
+		name := "TANDEM_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
+		v := env(name)
+		if v == "" || f.Changed || err != nil {
+			return
+		}
+		if e := g.Set.Set(f.Name, v); e != nil {
+			err = BadUsage("%s: %v", name, e)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	g.lost = g.fromContext(env)
+	if g.Format, err = render.ParseFormat(g.output); err != nil {
+		return Usage(err)
+	}
+	return nil
+}
+
+// Printer prints to the session's output as the flags say.
+func (a *Session) Printer() render.Printer {
+	p := render.Printer{Out: a.Out, Format: a.Flags.Format, Zone: time.Local}
+	p.Color = a.Terminal && !a.Flags.noColor && a.Env("NO_COLOR") == ""
+	if a.Flags.UTC {
+		p.Zone = time.UTC
+	}
+	return p
+}
+
+// Client connects to the API as the flags say.
+func (a *Session) Client() (*client.Client, error) {
+	return a.ClientOf(a.Flags.Addrs, a.Flags.Token)
+}
+
+// ClientOf connects to the API at other addresses, or with another token, than the flags give.
+func (a *Session) ClientOf(addrs []string, token string) (*client.Client, error) {
+	if a.Flags.lost != nil {
+		return nil, a.Flags.lost
+	}
+	via, err := a.Transport()
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.New(client.Config{Addrs: addrs, Token: token, HTTP: via, Stale: a.Flags.stale, Agent: "tandem/" + a.Version})
+	if err != nil {
+		return nil, Usage(err)
+	}
+	return c, nil
+}
+
+// Transport sends requests to nodes whose certificates --ca has signed.
+func (a *Session) Transport() (*http.Client, error) {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	if a.Flags.CA != "" {
+		pem, err := os.ReadFile(a.Flags.CA)
+		if err != nil {
+			return nil, fmt.Errorf("--ca: %w", err)
+		}
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(pem) {
+			return nil, BadUsage("--ca %s: no certificate in it", a.Flags.CA)
+		}
+		transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots}
+	}
+	return &http.Client{Transport: transport}, nil
+}
+
+// API wraps a command that talks to the API: it gets a client and a context that
+// ends with --timeout.
+func (a *Session) API(do func(context.Context, *client.Client, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := a.Client()
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(cmd.Context(), a.Flags.Timeout)
+		defer cancel()
+		return do(ctx, c, args)
+	}
+}
+
+// Group is a command that only has commands below it. By itself it lists, when
+// listing comes first.
+func Group(use, short string, below ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+		return BadUsage("%s needs a command: %s", cmd.CommandPath(), strings.Join(names(below), ", "))
+	}}
+	if below[0].Use == "list" {
+		c.RunE = below[0].RunE
+	}
+	c.AddCommand(below...)
+	for _, b := range below {
+		if b.Name() == "rm" {
+			b.SuggestFor = []string{"delete", "remove"}
+		}
+	}
+	return c
+}
+
+func names(commands []*cobra.Command) []string {
+	out := make([]string, len(commands))
+	for i, c := range commands {
+		out[i] = c.Name()
+	}
+	return out
+}
+
+// AliasFlags lets flags of a command be given under other names, which the help does not show.
+func AliasFlags(cmd *cobra.Command, aliases map[string]string) {
+	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(aliases[name], name))
+	})
+}

@@ -1,0 +1,20 @@
+// Package lab holds the commands that test a cluster: demo, load, chaos and bench.
+//
+// It only reads flags and prints results; it does not do the work, which is in its sub-packages. The program adds
+// [Commands] to its command tree.
+package lab
+
+import (
+	"github.com/spf13/cobra"
+
+	"tandem/cmd/tandem/cli"
+)
+
+// commands implements the commands that test a cluster.
+type commands struct{ *cli.Session }
+
+// Commands returns the commands demo, load, chaos and bench.
+func Commands(s *cli.Session) []*cobra.Command {
+	a := commands{s}
+	return []*cobra.Command{a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand()}
+}
