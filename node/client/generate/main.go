@@ -39,6 +39,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/core"
 )
 `
 
