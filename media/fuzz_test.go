@@ -45,12 +45,13 @@ func FuzzSDP(f *testing.F) {
 	for _, body := range sdpSamples() {
 		f.Add([]byte(body))
 	}
+	f.Add([]byte("v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 phone.example"))
 	rw := Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000"), SessionID: 7, Version: 9}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		before, parseErr := Parse(body)
 		out, err := Rewrite(body, rw)
 		if err != nil {
-			if !errors.Is(err, ErrSDP) && !errors.Is(err, ErrNoAudio) {
+			if !errors.Is(err, ErrSDP) && !errors.Is(err, ErrHostName) && !errors.Is(err, ErrNoAudio) {
 				t.Errorf("error %v", err)
 			}
 			return

@@ -62,7 +62,7 @@ type Media struct {
 	Section   int           // its position among the m= sections, from 0
 }
 
-// Parse reads a description. Errors wrap ErrSDP and name the line.
+// Parse reads a description. Errors wrap ErrSDP or ErrHostName and name the line.
 func Parse(body []byte) (Description, error) {
 	lines, err := splitSDP(body)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 // many m= sections as were offered, in the same order (RFC 3264 section 6). What the answer
 // leaves out is there with port 0, and so is what it must not say: a stream that was not
 // offered, one of another kind, or one that has no encoding in common with the offer. Errors
-// wrap ErrSDP.
+// wrap ErrSDP or ErrHostName.
 func Match(offer, answer []byte) ([]byte, error) {
 	offered, err := sectionsOf(offer)
 	if err != nil {
@@ -89,7 +89,7 @@ func fits(offered, answered []part) bool {
 // open reports a stream that is not refused.
 func (p *part) open() bool {
 	port, _, _ := strings.Cut(p.fields[1], "/")
-	return port != "0"
+	return strings.TrimLeft(port, "0") != ""
 }
 
 // answeredBy finds the section of an answer that is for p, the offer's section i: the one
@@ -137,9 +137,13 @@ func (p *part) admits(a *part) bool {
 
 func isConnection(l sdpLine) bool { return l.kind == 'c' }
 
-// terminate ends a last line that has no end of its own.
+// terminate completes the ending of the last line, which may lack its LF or its whole CRLF.
 func terminate(out *bytes.Buffer) {
-	if !bytes.HasSuffix(out.Bytes(), []byte{'\n'}) {
+	switch b := out.Bytes(); {
+	case bytes.HasSuffix(b, []byte{'\n'}):
+	case bytes.HasSuffix(b, []byte{'\r'}):
+		out.WriteByte('\n')
+	default:
 		out.WriteString("\r\n")
 	}
 }

@@ -58,6 +58,8 @@ func FuzzMatch(f *testing.F) {
 			f.Add([]byte(offer), []byte(answer))
 		}
 	}
+	f.Add([]byte(offerOf("m=audio 6000 RTP/AVP 8")), []byte("v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\nc=IN IP4 192.0.2.1\r"))
+	f.Add([]byte(offerOf("m=audio 00 RTP/AVP 8")), []byte(offerOf("m=audio 6000 RTP/AVP 8")))
 	f.Fuzz(func(t *testing.T, offer, answer []byte) {
 		out, err := Match(offer, answer)
 		if err != nil {

@@ -121,7 +121,7 @@ func FuzzRestrict(f *testing.F) {
 		}
 		out, err := Restrict(body, r)
 		if err != nil {
-			if !errors.Is(err, ErrSDP) && !errors.Is(err, ErrNoAudio) {
+			if !errors.Is(err, ErrSDP) && !errors.Is(err, ErrHostName) && !errors.Is(err, ErrNoAudio) {
 				t.Errorf("another error: %v", err)
 			}
 			return

@@ -22,7 +22,7 @@ type Rewriting struct {
 // relayed streams' ports and a=rtcp are ours, ICE lines and those that name the sender
 // are gone, streams that are not relayed get port 0 (RFC 3264 section 6) and lose their
 // keys, and all else is kept byte for byte.
-// A c= of 0.0.0.0 (hold) stays. Errors wrap ErrSDP or are ErrNoAudio.
+// A c= of 0.0.0.0 (hold) stays. Errors wrap ErrSDP, ErrHostName or ErrNoAudio.
 func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
 	lines, err := splitSDP(body)
 	if err != nil {
