@@ -4,14 +4,16 @@ import "time"
 
 // Lengths of quotas (RULES.md, rule 3).
 const (
-	shortestQuota = 15 * time.Second // outlasts a node failover; a quota is shorter only if money is short
-	LongestQuota  = 300 * time.Second
+	// shortestQuota outlasts a node failover. A quota is shorter only if money is short.
+	shortestQuota = 15 * time.Second
+	// LongestQuota is the most talk time that one quota adds, unless a single billing increment is longer.
+	LongestQuota = 300 * time.Second
 )
 
 // Quota is the total talk time, measured from the answer, that a call's reserved money and package seconds pay for.
 type Quota struct {
 	Granted  time.Duration
-	Prepaid  time.Duration // the first part of granted, paid with package seconds
+	Prepaid  time.Duration // the first part of Granted, paid with package seconds
 	Reserved Amount        // money that pays for the rest
 	Last     bool          // no further billing increment can be granted
 }
@@ -90,10 +92,10 @@ type Means struct {
 	Others  uint32 // number of the account's other live calls
 }
 
-// Follow is like next, but draws on everything that the account has: first package seconds, then money. It returns the
-// next quota and reports whether more time was granted. Once a call has reserved money it gets no more package seconds,
-// so that it spends seconds and money in the order in which they were granted (RULES.md, rule 3). A free call uses no
-// package seconds.
+// Follow is like [Quota.Next], but draws on everything that the account has: first package seconds, then money. It
+// returns the next quota and reports whether more time was granted. Once a call has reserved money it gets no more
+// package seconds, so that it spends seconds and money in the order in which they were granted (RULES.md, rule 3). A
+// free call uses no package seconds.
 func (q Quota) Follow(r Rate, m Means, most time.Duration) (Quota, bool) {
 	n := q
 	if q.Granted == q.Prepaid && m.Seconds > 0 && r.Cost(Unlimited) > 0 {

@@ -17,6 +17,7 @@ type Share struct {
 	Earned     Amount // CDRs only: the commission earned
 }
 
+// Pays reports whether the agent is a reseller, which pays for the call instead of earning a commission.
 func (h *Share) Pays() bool { return h.Commission == 0 }
 
 // SellerAmong returns the first reseller in shares, or "" if there is none and the house is the seller.

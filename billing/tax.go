@@ -5,10 +5,11 @@ import "strings"
 // Tax is the tax rate for one type of an account's calls. Prices never include tax.
 type Tax struct {
 	Percent Percent
-	Calls   string // callee prefix or onNet; empty means all other calls, and rents
+	Calls   string // callee prefix or OnNet; empty means all other calls, and rents
 }
 
-const OnNet = "net" // calls to phones of this switch
+// OnNet is the value of [Tax.Calls] that selects calls to phones of this switch.
+const OnNet = "net"
 
 // TaxRate returns the tax on a call to a number, or on a charge other than a call if the number is empty. The flag
 // toPhone tells whether the number belongs to a phone of this switch.

@@ -45,6 +45,16 @@ type Change struct {
 // Kind returns [core.KindChange].
 func (*Change) Kind() core.Kind { return core.KindChange }
 
+// Fields implements [core.Encodable].
+func (b *Change) Fields(c *wire.Codec) {
+	b.By.Fields(c)
+	wire.Enum(c, &b.If, IfCurrent)
+	c.Uint(&b.Revision)
+	c.Bytes(&b.Do, MaxCommand)
+	c.Fixed(b.Request[:])
+	c.Extra().End()
+}
+
 // authored applies the command in a Change if the author is allowed to make it and the precondition holds. A failed
 // precondition returns Exists, NotFound or Outdated.
 func (s *State) authored(cmd *core.Command, c *Change) Result {
@@ -106,16 +116,6 @@ func Asked(cmd *core.Command) (body core.Body, object, author string) {
 	}
 	about := subjectOf(body)
 	return body, about.Kind.String() + " " + about.ID, author
-}
-
-// Fields implements [core.Encodable].
-func (b *Change) Fields(c *wire.Codec) {
-	b.By.Fields(c)
-	wire.Enum(c, &b.If, IfCurrent)
-	c.Uint(&b.Revision)
-	c.Bytes(&b.Do, MaxCommand)
-	c.Fixed(b.Request[:])
-	c.Extra().End()
 }
 
 // request returns the part of a command that must be equal when an idempotency key is used again. The retry of a
@@ -205,8 +205,8 @@ func (s *State) recording(cmd *core.Command, by access.Author, about core.Subjec
 	return r
 }
 
-// AuditedRecords returns the record as it was before and after a change of settings. Only the settings that changed are filled
-// in, and a record that did not exist is blank. Both results are nil for other commands.
+// AuditedRecords returns the record as it was before and after a change of settings. Only the settings that changed are
+// filled in, and a record that did not exist is blank. Both results are nil for other commands.
 func AuditedRecords(a *access.Audited) (before, after core.Record) {
 	read := func(b []byte) core.Record {
 		r := blankOf(a.About)

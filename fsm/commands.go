@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"fmt"
+
 	"tandem/cluster/wire"
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
@@ -25,6 +27,25 @@ func (*RaiseFeatureLevel) Kind() core.Kind { return core.KindRaiseFeatureLevel }
 func (b *RaiseFeatureLevel) Fields(c *wire.Codec) {
 	c.U16(&b.Level)
 	c.Extra().End()
+}
+
+// raiseLevel activates a feature level, provided that all members support it.
+func (s *State) raiseLevel(b *RaiseFeatureLevel) core.Outcome {
+	if b.Level < s.env.Head.Level {
+		return core.Reject(core.Conflict, fmt.Sprintf("feature level %d is in force and cannot fall", s.env.Head.Level))
+	}
+	for _, m := range s.Members.List() {
+		if m.Level < b.Level {
+			return core.Reject(core.Conflict, fmt.Sprintf("node %s knows feature level %d", m.Node, m.Level))
+		}
+	}
+	// This check must come after the check of the members, because its result depends on the binary and replicas may
+	// run different binaries.
+	if b.Level > s.supported {
+		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, s.supported))
+	}
+	s.env.Head.Level = b.Level
+	return core.Outcome{}
 }
 
 // Compare makes all replicas hash their state at this log entry, without waiting for the next regular comparison.

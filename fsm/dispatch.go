@@ -20,8 +20,8 @@ import (
 	"tandem/fsm/rates"
 )
 
-// Capacity limits of the state. When a limit is reached, either the command is rejected with [Full] or the oldest
-// entries are dropped.
+// Limits on the results that are kept for retries. A command beyond maxResults is rejected with [core.Full]. Beyond
+// maxKeys, the token's oldest keys are dropped.
 const (
 	maxResults = 4_096  // per node; also the limit on its commands in flight
 	maxKeys    = 10_000 // idempotency keys per token
@@ -169,7 +169,7 @@ func tokenOf(key string) string {
 	return token
 }
 
-// body applies the commands that nodes send by themselves, and passes all other commands to setting.
+// body applies the commands that nodes send automatically, and passes all other commands to setting.
 func (s *State) body(cmd *core.Command) Result {
 	switch b := cmd.Body.(type) {
 	case *calls.StartCall:

@@ -12,8 +12,6 @@ import (
 	"tandem/fsm/ledger"
 )
 
-const maxKey = 192 // idempotency keys: token/key
-
 // Versions of the wire formats. Any change to a format needs a new version, gated by a feature level, and the previous
 // version must remain readable.
 const (
@@ -43,6 +41,8 @@ const (
 	// must fit in one Raft message.
 	MaxCommand = 512 << 10
 )
+
+const maxKey = 192 // idempotency keys: token/key
 
 // ErrKind reports a well-formed command of a kind that this binary does not know.
 var ErrKind = errors.New("unknown kind of command")

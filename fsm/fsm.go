@@ -1,8 +1,11 @@
 // Package fsm implements the replicated state machine. Every decision that costs money or blocks a call is made here
 // and nowhere else.
 //
-// [State] holds accounts and their balances, rate tables, gateways, number lists, the dynamic blacklist with its
-// counters, system parameters, live calls with their reservations, the cluster's members and the feature level.
+// The records and rules are in the domain packages below this directory: members, lists, rates, ledger, directory,
+// fraud, calls, alarms, exports and access. A domain imports only domains that come before it in this list, and all of
+// them build on packages core and table. This package combines the domains into a [State]. It encodes commands, applies
+// each command only once, passes it to its domain, and writes snapshots.
+//
 // [State.Apply] takes one committed log [Entry] and returns the outcome. Apply handles every input and is
 // deterministic: it uses no clock, no randomness and no I/O, and does not depend on map iteration order. The time comes
 // from the log entry. A rejection is a result code rather than a Go error, because rejections are replicated too.
@@ -16,7 +19,6 @@ package fsm
 
 import (
 	"cmp"
-	"fmt"
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -54,25 +56,6 @@ type Applied struct {
 	CDRs      []calls.CDR       // every node must store them; Seq has no gaps
 	Transfers []ledger.Transfer // stored and numbered in the same way as CDRs
 	Events    []core.Event      // changes that a node may need to act on
-}
-
-// raiseLevel activates a feature level, provided that all members support it.
-func (s *State) raiseLevel(b *RaiseFeatureLevel) core.Outcome {
-	if b.Level < s.env.Head.Level {
-		return core.Reject(core.Conflict, fmt.Sprintf("feature level %d is in force and cannot fall", s.env.Head.Level))
-	}
-	for _, m := range s.Members.List() {
-		if m.Level < b.Level {
-			return core.Reject(core.Conflict, fmt.Sprintf("node %s knows feature level %d", m.Node, m.Level))
-		}
-	}
-	// This check must come after the check of the members, because its result depends on the binary and replicas may
-	// run different binaries.
-	if b.Level > s.supported {
-		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, s.supported))
-	}
-	s.env.Head.Level = b.Level
-	return core.Outcome{}
 }
 
 // Result is the answer to one command.

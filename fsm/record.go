@@ -105,6 +105,26 @@ func (s *State) RecordsOf(account string, e *core.Entity, after string, limit in
 // secrets that the command does not provide.
 type Put core.Update
 
+// Kind returns [core.KindPut].
+func (*Put) Kind() core.Kind { return core.KindPut }
+
+// Fields implements [core.Encodable].
+func (b *Put) Fields(c *wire.Codec) {
+	var about core.Subject
+	if b.Record != nil {
+		about = b.Record.Subject()
+	}
+	if recordName(c, &about.Kind, &about.ID); c.Err() != nil {
+		return
+	}
+	if c.Decoding() {
+		b.Record = blankOf(about)
+	}
+	schema.Wire(c, b.Record)
+	wire.Slice(c, &b.Only, core.MaxSettings, (*wire.Codec).U16)
+	c.Extra().End()
+}
+
 // Patch returns a command that changes only the given settings of a record. The other settings keep the values that
 // they have when the command is applied. At least one setting must be given.
 func Patch(about core.Subject, settings schema.Fields) *Put {
@@ -124,28 +144,8 @@ type Delete struct {
 	ID     string
 }
 
-// Kind returns [core.KindPut].
-func (*Put) Kind() core.Kind { return core.KindPut }
-
 // Kind returns [core.KindDelete].
 func (*Delete) Kind() core.Kind { return core.KindDelete }
-
-// Fields implements [core.Encodable].
-func (b *Put) Fields(c *wire.Codec) {
-	var about core.Subject
-	if b.Record != nil {
-		about = b.Record.Subject()
-	}
-	if recordName(c, &about.Kind, &about.ID); c.Err() != nil {
-		return
-	}
-	if c.Decoding() {
-		b.Record = blankOf(about)
-	}
-	schema.Wire(c, b.Record)
-	wire.Slice(c, &b.Only, core.MaxSettings, (*wire.Codec).U16)
-	c.Extra().End()
-}
 
 // Fields implements [core.Encodable].
 func (b *Delete) Fields(c *wire.Codec) {

@@ -45,9 +45,29 @@ type Resealed struct {
 	New    string
 }
 
+// Fields implements [core.Encodable].
+func (r *Resealed) Fields(c *wire.Codec) {
+	wire.Enum(c, &r.Keeper, KeeperRecord)
+	core.WireName(c, &r.ID)
+	c.String(&r.Old, core.MaxSealed)
+	c.String(&r.New, core.MaxSealed)
+	x := c.Extra()
+	wire.Add(&x, 1, &r.Entity, func(c *wire.Codec, k *core.SubjectKind) { wire.Enum(c, k, core.SubjectKinds-1) })
+	x.End()
+}
+
 // Reseal replaces encrypted secrets with their re-encrypted values. A secret that no longer equals its Old value was
 // changed in the meantime and is left alone. Result.Count is the number of secrets replaced.
 type Reseal struct{ Secrets []Resealed }
+
+// Kind returns [core.KindReseal].
+func (*Reseal) Kind() core.Kind { return core.KindReseal }
+
+// Fields implements [core.Encodable].
+func (b *Reseal) Fields(c *wire.Codec) {
+	wire.Slice(c, &b.Secrets, MaxResealed, core.WireEach[Resealed])
+	c.Extra().End()
+}
 
 func (s *State) reseal(b *Reseal) Result {
 	var n uint64
@@ -98,23 +118,3 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 	}
 	return done
 }
-
-// Fields implements [core.Encodable].
-func (r *Resealed) Fields(c *wire.Codec) {
-	wire.Enum(c, &r.Keeper, KeeperRecord)
-	core.WireName(c, &r.ID)
-	c.String(&r.Old, core.MaxSealed)
-	c.String(&r.New, core.MaxSealed)
-	x := c.Extra()
-	wire.Add(&x, 1, &r.Entity, func(c *wire.Codec, k *core.SubjectKind) { wire.Enum(c, k, core.SubjectKinds-1) })
-	x.End()
-}
-
-// Fields implements [core.Encodable].
-func (b *Reseal) Fields(c *wire.Codec) {
-	wire.Slice(c, &b.Secrets, MaxResealed, core.WireEach[Resealed])
-	c.Extra().End()
-}
-
-// Kind returns [core.KindReseal].
-func (*Reseal) Kind() core.Kind { return core.KindReseal }

@@ -64,6 +64,7 @@ type countingWriter struct {
 	n int64
 }
 
+// Write implements [io.Writer].
 func (c *countingWriter) Write(p []byte) (int, error) {
 	n, err := c.w.Write(p)
 	c.n += int64(n)
@@ -135,9 +136,9 @@ func (s *State) restoreHeader(frames *wire.Reader) error {
 	return nil
 }
 
-// BeginGeneration notes that what is written from now on belongs to a new
-// generation of the cluster. It is called between two entries, before the state is
-// the first one of its new log; again with the same number it does nothing.
+// BeginGeneration records that all later CDRs and transfers belong to a new generation of the cluster. It must be
+// called between two entries, with exclusive access, before the state becomes the start of a new log. It does nothing
+// if that generation has already begun, and returns [core.ErrGenerations] if there have been too many.
 func (s *State) BeginGeneration(number uint32) error { return s.env.Head.BeginGeneration(number) }
 
 // Serials returns the serial number converter for this state's CDRs and transfers.

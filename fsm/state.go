@@ -23,9 +23,18 @@ import (
 
 // State is the replicated state machine. Its exported fields are the domains, from the lowest to the highest.
 //
-// Any number of goroutines may call the methods that take no [core.Tx], on State and on its domains, but not at the same
-// time as [State.Apply], [State.Snapshot] or [rates.State.InstallIndex]. Queries return copies of records. The slices
-// in those copies are shared and must not be modified.
+// A method of a domain that changes records takes a [core.Tx], which only this package has. The methods of State and
+// of its domains that take no Tx are queries, with these exceptions:
+//
+//   - [State.Apply], [State.Snapshot], [State.BeginGeneration], [rates.State.InstallIndex] and
+//     [fraud.State.LimitCallerWindows] need exclusive access to the state.
+//   - The Connect methods are called only while the state is being created.
+//   - [rates.State.Price], [rates.State.PriceAt], [rates.State.PrepareSearch], [rates.State.SearchAll],
+//     [ledger.State.SellingPrice] and [directory.State.RouteIndex] fill caches. Outside Apply, they must be called on
+//     a copy that the domain's Reader method has made.
+//
+// Any number of goroutines may run queries at once. The Find methods return pointers to stored records, and most other
+// queries return shallow copies. The caller must not modify a stored record or the slices in a copy.
 type State struct {
 	Members   *members.State
 	Lists     *lists.State
@@ -69,7 +78,7 @@ type Config struct {
 // New returns the state of a new cluster, which holds only the default fraud rules.
 func New(cfg Config) *State {
 	s := blank(cfg)
-	s.Fraud.AddDefaultFraudRules(s.tx)
+	s.Fraud.AddDefaultRules(s.tx)
 	s.reindex()
 	return s
 }
@@ -135,7 +144,10 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	} else if left := int(checkpointEvery - index%checkpointEvery); left < hashAhead {
 		s.env.Tables.Rehash(&s.env.Hasher, left+1)
 	}
-	return Applied{Index: index, At: s.env.Now, Results: results, CDRs: s.Calls.TakeCDRs(s.tx), Transfers: s.Ledger.TakeTransfers(s.tx), Events: s.tx.Events}
+	return Applied{
+		Index: index, At: s.env.Now, Results: results,
+		CDRs: s.Calls.TakeCDRs(s.tx), Transfers: s.Ledger.TakeTransfers(s.tx), Events: s.tx.Events,
+	}
 }
 
 // Notices returns the notices of the last entry. The slice is valid until the next call of Apply.
@@ -165,14 +177,14 @@ func (s *State) WantsTick() bool {
 
 // reindex builds the indexes of all domains, the lower domains first.
 func (s *State) reindex() {
-	s.env.Reindex()
-	s.Lists.Reindex()
-	s.Rates.Reindex()
-	s.Ledger.Reindex()
-	s.Directory.Reindex()
-	s.Fraud.Reindex()
+	s.env.Reindex(s.tx)
+	s.Lists.Reindex(s.tx)
+	s.Rates.Reindex(s.tx)
+	s.Ledger.Reindex(s.tx)
+	s.Directory.Reindex(s.tx)
+	s.Fraud.Reindex(s.tx)
 	s.Calls.Reindex(s.tx)
-	s.Access.Reindex()
+	s.Access.Reindex(s.tx)
 	s.ix = indexes{keys: core.NewSchedule(strings.Compare), keysOf: map[string]*core.Schedule[string]{}}
 	s.keys.Each(func(k string, r *adminResult) { s.ix.addKey(k, r.At) })
 }

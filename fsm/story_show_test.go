@@ -366,10 +366,6 @@ func eventText(e *core.Event) string {
 		return fmt.Sprintf("call %s has a shorter grant", callName(e.Call))
 	case core.EventAccountFunded:
 		return "account " + e.ID + " is funded"
-	case core.EventBlocked:
-		return "number " + e.ID + " is blocked"
-	case core.EventUnblocked:
-		return "number " + e.ID + " is unblocked"
 	case core.EventMember:
 		return "member " + string(e.Node)
 	case core.EventAddress:

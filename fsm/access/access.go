@@ -55,7 +55,7 @@ func New(env *core.Env, rates *rates.State, ledger *ledger.State) *State {
 }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
-func (s *State) Reindex() {
+func (s *State) Reindex(_ *core.Tx) {
 	s.ix = indexes{}
 	s.trail.Each(func(_ uint64, a *Audited) { s.ix.trail += a.size() })
 }

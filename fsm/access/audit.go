@@ -39,6 +39,46 @@ type Audited struct {
 	Previous [32]byte // the [Audited.Hash] of the previous change
 }
 
+// Fields implements [core.Encodable].
+func (a *Audited) Fields(c *wire.Codec) {
+	c.Uint(&a.Seq)
+	wire.Int(c, &a.At)
+	c.Uint(&a.Index)
+	a.By.Fields(c)
+	a.About.Fields(c)
+	wire.Enum(c, &a.Action, core.LastKind)
+	c.Bytes(&a.Before, maxTrailBytes)
+	c.Bytes(&a.After, maxTrailBytes)
+	wire.Slice(c, &a.Withheld, core.MaxSettings, (*wire.Codec).U16)
+	x := c.Extra()
+	wire.Add(&x, 1, &a.Previous, func(c *wire.Codec, hash *[32]byte) { c.Fixed(hash[:]) })
+	x.End()
+}
+
+// Hash returns the SHA-256 hash of a change. It covers the hash of the previous change, so a hash stored outside the
+// cluster can verify the whole audit trail up to that point.
+func (a *Audited) Hash() [32]byte { return sha256.Sum256(core.Encode(nil, a)) }
+
+// Author identifies the origin of a change in the audit trail.
+type Author struct {
+	Token  string // ID of the API token; empty if a node made the change automatically
+	Name   string // name of the token or node
+	From   string // IP address
+	Reason string // the purpose, if one was given
+	Agent  string // the agent whose branch the token is restricted to; empty: unrestricted
+}
+
+// Fields implements [core.Encodable].
+func (a *Author) Fields(c *wire.Codec) {
+	core.WireName(c, &a.Token)
+	core.WireName(c, &a.Name)
+	core.WireName(c, &a.From)
+	core.WireMemo(c, &a.Reason)
+	x := c.Extra()
+	wire.Add(&x, 1, &a.Agent, core.WireName)
+	x.End()
+}
+
 func (a *Audited) size() int { return len(a.Before) + len(a.After) }
 
 // AuditCommand adds a command that has just been applied to the audit trail. The record before is a copy of the
@@ -137,28 +177,8 @@ func (s *State) Trail(before uint64, limit int, match func(*Audited) bool) (out 
 	return out
 }
 
-// Fields implements [core.Encodable].
-func (a *Audited) Fields(c *wire.Codec) {
-	c.Uint(&a.Seq)
-	wire.Int(c, &a.At)
-	c.Uint(&a.Index)
-	a.By.Fields(c)
-	a.About.Fields(c)
-	wire.Enum(c, &a.Action, core.LastKind)
-	c.Bytes(&a.Before, maxTrailBytes)
-	c.Bytes(&a.After, maxTrailBytes)
-	wire.Slice(c, &a.Withheld, core.MaxSettings, (*wire.Codec).U16)
-	x := c.Extra()
-	wire.Add(&x, 1, &a.Previous, func(c *wire.Codec, hash *[32]byte) { c.Fixed(hash[:]) })
-	x.End()
-}
-
-// Hash returns the SHA-256 hash of a change. It covers the hash of the previous change, so a hash stored outside the
-// cluster can verify the whole audit trail up to that point.
-func (a *Audited) Hash() [32]byte { return sha256.Sum256(core.Encode(nil, a)) }
-
-// VerifyTrail verifies the hash chain of consecutive changes, given newest first. The error wraps [core.ErrChain] and names
-// the change that was altered or removed.
+// VerifyTrail verifies the hash chain of consecutive changes, given newest first. The error wraps [core.ErrChain] and
+// names the change that was altered or removed.
 func VerifyTrail(changes []Audited) error {
 	for i := 1; i < len(changes); i++ {
 		newer, older := &changes[i-1], &changes[i]
@@ -167,24 +187,4 @@ func VerifyTrail(changes []Audited) error {
 		}
 	}
 	return nil
-}
-
-// Author identifies the origin of a change in the audit trail.
-type Author struct {
-	Token  string // ID of the API token; empty if a node made the change by itself
-	Name   string // name of the token or node
-	From   string // IP address
-	Reason string // the purpose, if one was given
-	Agent  string // the agent whose branch the token is restricted to; empty: unrestricted
-}
-
-// Fields implements [core.Encodable].
-func (a *Author) Fields(c *wire.Codec) {
-	core.WireName(c, &a.Token)
-	core.WireName(c, &a.Name)
-	core.WireName(c, &a.From)
-	core.WireMemo(c, &a.Reason)
-	x := c.Extra()
-	wire.Add(&x, 1, &a.Agent, core.WireName)
-	x.End()
 }

@@ -10,7 +10,9 @@ import (
 const defaultAgentChanges = 1000 // changes per day
 
 // maxBranchRecords is the number of records of each kind at which a reseller may no longer create more in its branch.
-var maxBranchRecords = map[core.SubjectKind]int{core.SubjectAccount: maxCustomers, core.SubjectPhone: 10_000, core.SubjectMapping: 500, core.SubjectRateTable: 50}
+var maxBranchRecords = map[core.SubjectKind]int{
+	core.SubjectAccount: maxCustomers, core.SubjectPhone: 10_000, core.SubjectMapping: 500, core.SubjectRateTable: 50,
+}
 
 // agentLimit describes the limit that keeps a reseller from changing or creating a record. It returns "" if no limit is
 // reached.
@@ -34,6 +36,7 @@ func (s *State) agentLimit(agent string, about core.Subject) string {
 	return ""
 }
 
+// CountChange counts a change that a reseller has made toward its daily limit of changes.
 func (s *State) CountChange(tx *core.Tx, agent string) {
 	a := s.ledger.EditAccount(tx, agent)
 	if a.ChangesDay != s.env.Today() {
@@ -42,8 +45,8 @@ func (s *State) CountChange(tx *core.Tx, agent string) {
 	a.Changes++
 }
 
-// BranchRateRows counts the rows in all versions of all rate tables in the branch of the topmost reseller above agent,
-// or of agent itself if there is none.
+// BranchRateRows implements [rates.Resellers]. It counts the rows in all versions of all rate tables in the branch of
+// the topmost reseller above agent, or of agent itself if there is none.
 func (s *State) BranchRateRows(agent string) int {
 	for above := range s.ledger.AgentsOf(s.ledger.FindAccount(agent)) {
 		if above.Resells() {

@@ -88,8 +88,8 @@ func (s *State) BranchRecords(agent string, e *core.Entity, after string, limit 
 	return out
 }
 
-// CheckAgent rejects a command that the reseller may not send, with [core.Forbidden] or [core.Full]. The update holds the settings
-// of a Put and is nil for other commands. An empty agent stands for the operator, who is not restricted.
+// CheckAgent rejects a command that the reseller may not send, with [core.Forbidden] or [core.Full]. The update holds
+// the settings of a Put and is nil for other commands. An empty agent stands for the operator, who is not restricted.
 func (s *State) CheckAgent(agent string, do core.Body, about core.Subject, update *core.Update) core.Outcome {
 	if agent == "" {
 		return core.Outcome{}
@@ -192,16 +192,17 @@ func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update) string {
 			return notAllotted(a, b.Record)
 		case (f.Name == "port" || f.Name == "tech_prefix" || f.Name == "username") && notAllotted(a, old) != "":
 			return notAllotted(a, old) // these settings separate its calls from other gateways' at that address
-		case f.Name == "rate_table" && value != "" && value != a.RateTable && !s.ledger.InBranch(a.ID, s.AccountOf(core.Subject{Kind: core.SubjectRateTable, ID: value})):
+		case f.Name == "rate_table" && value != "" && value != a.RateTable &&
+			!s.ledger.InBranch(a.ID, s.AccountOf(core.Subject{Kind: core.SubjectRateTable, ID: value})):
 			return fmt.Sprintf("it has no rate table %q", value)
 		}
 	}
 	return ""
 }
 
-// Outsider returns the name of a record that uses the rate table but does not belong to a customer of the table's
-// agent, or "" if there is none.
-func (s *State) Outsider(t *rates.RateTable) string {
+// OutsideReferrer implements [rates.Resellers]. It returns the name of a record that uses the rate table but does not
+// belong to a customer of the table's agent, or "" if there is none.
+func (s *State) OutsideReferrer(t *rates.RateTable) string {
 	if t.Agent == "" {
 		return ""
 	}

@@ -30,12 +30,31 @@ type Session struct {
 	Active  core.Time // time of the user's last keystroke or click
 }
 
+// Fields implements [core.Encodable].
+func (s *Session) Fields(c *wire.Codec) {
+	core.WireName(c, &s.ID)
+	c.Fixed(s.Hash[:])
+	core.WireName(c, &s.From)
+	core.WireMemo(c, &s.Agent)
+	wire.Int(c, &s.Started)
+	wire.Int(c, &s.Active)
+	c.Extra().End()
+}
+
 // SignInFailures counts a user's failed sign-ins from one source. Lockouts apply per user and source, so that an
 // attacker cannot lock users out of their usual location.
 type SignInFailures struct {
 	Source string
 	Count  uint32
 	Until  core.Time // when the failures expire
+}
+
+// Fields implements [core.Encodable].
+func (f *SignInFailures) Fields(c *wire.Codec) {
+	core.WireName(c, &f.Source)
+	c.U32(&f.Count)
+	wire.Int(c, &f.Until)
+	c.Extra().End()
 }
 
 // Expiry returns the time at which a session expires if there is no further activity.
@@ -50,8 +69,8 @@ func (u *User) LiveSessions(now core.Time) []Session {
 
 // SignIn reports a sign-in attempt, successful or not. The node has already checked the password hash. The state
 // machine decides whether the attempt is accepted, so that guessing on all nodes at once gains nothing. The result is
-// [core.WrongAddress] for a disabled user or a forbidden address, [core.Locked] during a lockout, and [core.Invalid] for a wrong
-// password or code.
+// [core.WrongAddress] for a disabled user or a forbidden address, [core.Locked] during a lockout, and [core.Invalid]
+// for a wrong password or code.
 type SignIn struct {
 	User     string
 	Source   string // IPv4 address or IPv6 network by which failures are counted
@@ -59,6 +78,23 @@ type SignIn struct {
 	Revision uint64 // revision of the user record that the password was checked against
 	TOTPStep uint64 // time step of a valid code; 0 if there was none
 	Session  Session
+}
+
+// Kind returns [core.KindSignIn].
+func (*SignIn) Kind() core.Kind { return core.KindSignIn }
+
+// About implements [UserCommand].
+func (b *SignIn) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
+
+// Fields implements [core.Encodable].
+func (b *SignIn) Fields(c *wire.Codec) {
+	core.WireName(c, &b.User)
+	core.WireName(c, &b.Source)
+	c.Bool(&b.Verified)
+	c.Uint(&b.Revision)
+	c.Uint(&b.TOTPStep)
+	b.Session.Fields(c)
+	c.Extra().End()
 }
 
 func (b *SignIn) apply(s *State, u *User) core.Outcome {
@@ -120,6 +156,15 @@ func (u *User) TokenID() string { return "user:" + u.ID }
 // TouchSession records activity in a session, which restarts its idle timeout.
 type TouchSession struct{ User, Session string }
 
+// Kind returns [core.KindTouchSession].
+func (*TouchSession) Kind() core.Kind { return core.KindTouchSession }
+
+// About implements [UserCommand].
+func (b *TouchSession) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
+
+// Fields implements [core.Encodable].
+func (b *TouchSession) Fields(c *wire.Codec) { (*EndSession)(b).Fields(c) }
+
 func (b *TouchSession) apply(s *State, u *User) core.Outcome {
 	u.Sessions = u.LiveSessions(s.env.Now)
 	for i := range u.Sessions {
@@ -133,6 +178,19 @@ func (b *TouchSession) apply(s *State, u *User) core.Outcome {
 // EndSession signs a user out.
 type EndSession struct{ User, Session string }
 
+// Kind returns [core.KindEndSession].
+func (*EndSession) Kind() core.Kind { return core.KindEndSession }
+
+// About implements [UserCommand].
+func (b *EndSession) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
+
+// Fields implements [core.Encodable].
+func (b *EndSession) Fields(c *wire.Codec) {
+	core.WireName(c, &b.User)
+	core.WireName(c, &b.Session)
+	c.Extra().End()
+}
+
 func (b *EndSession) apply(_ *State, u *User) core.Outcome {
 	i := slices.IndexFunc(u.Sessions, func(s Session) bool { return s.ID == b.Session })
 	if i < 0 {
@@ -140,59 +198,4 @@ func (b *EndSession) apply(_ *State, u *User) core.Outcome {
 	}
 	u.Sessions = slices.Concat(u.Sessions[:i], u.Sessions[i+1:])
 	return core.Outcome{}
-}
-
-// Kind returns [core.KindSignIn].
-func (*SignIn) Kind() core.Kind { return core.KindSignIn }
-
-// Kind returns [core.KindTouchSession].
-func (*TouchSession) Kind() core.Kind { return core.KindTouchSession }
-
-// Kind returns [core.KindEndSession].
-func (*EndSession) Kind() core.Kind { return core.KindEndSession }
-
-func (b *SignIn) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
-
-func (b *TouchSession) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
-
-func (b *EndSession) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
-
-// Fields implements [core.Encodable].
-func (s *Session) Fields(c *wire.Codec) {
-	core.WireName(c, &s.ID)
-	c.Fixed(s.Hash[:])
-	core.WireName(c, &s.From)
-	core.WireMemo(c, &s.Agent)
-	wire.Int(c, &s.Started)
-	wire.Int(c, &s.Active)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (f *SignInFailures) Fields(c *wire.Codec) {
-	core.WireName(c, &f.Source)
-	c.U32(&f.Count)
-	wire.Int(c, &f.Until)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (b *SignIn) Fields(c *wire.Codec) {
-	core.WireName(c, &b.User)
-	core.WireName(c, &b.Source)
-	c.Bool(&b.Verified)
-	c.Uint(&b.Revision)
-	c.Uint(&b.TOTPStep)
-	b.Session.Fields(c)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (b *TouchSession) Fields(c *wire.Codec) { (*EndSession)(b).Fields(c) }
-
-// Fields implements [core.Encodable].
-func (b *EndSession) Fields(c *wire.Codec) {
-	core.WireName(c, &b.User)
-	core.WireName(c, &b.Session)
-	c.Extra().End()
 }

@@ -35,7 +35,7 @@ type User struct {
 	IdleLimit    time.Duration
 	SessionLimit time.Duration
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	TOTP       string // encrypted authenticator key; empty means no second factor
 	TOTPStep   uint64 // time step of the last accepted code
 	LastSignIn core.Time
@@ -121,13 +121,18 @@ func (s *State) User(id string) (User, bool) { return table.Copy(s.users, id) }
 // Users returns up to limit users whose IDs sort after the given ID, in ID order.
 func (s *State) Users(after string, limit int) []User { return table.Page(s.users, after, limit) }
 
+// EditUser returns the stored user for modification in place, or nil.
+func (s *State) EditUser(_ *core.Tx, id string) *User { return s.users.Edit(id) }
+
 // UserCommand is a command that changes the fields that the state machine maintains for one user. Snapshots share the
 // record's slices, so apply must replace them instead of writing to their elements.
 type UserCommand interface {
+	// About returns the user that the command changes.
 	About() core.Subject
 	apply(*State, *User) core.Outcome
 }
 
+// ApplyUserCommand applies a command to the user that it names. It returns [core.NotFound] for an unknown user.
 func (s *State) ApplyUserCommand(_ *core.Tx, b UserCommand) core.Outcome {
 	u := s.users.Edit(b.About().ID)
 	if u == nil {
@@ -146,6 +151,7 @@ type EnrolTOTP struct {
 // Kind returns [core.KindEnrolTOTP].
 func (*EnrolTOTP) Kind() core.Kind { return core.KindEnrolTOTP }
 
+// About implements [UserCommand].
 func (b *EnrolTOTP) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
 
 func (b *EnrolTOTP) apply(_ *State, u *User) core.Outcome {
@@ -174,6 +180,7 @@ type UnlockUser struct {
 // Kind returns [core.KindUnlockUser].
 func (*UnlockUser) Kind() core.Kind { return core.KindUnlockUser }
 
+// About implements [UserCommand].
 func (b *UnlockUser) About() core.Subject { return core.Subject{Kind: core.SubjectUser, ID: b.User} }
 
 func (b *UnlockUser) apply(_ *State, u *User) core.Outcome {
@@ -190,6 +197,3 @@ func (b *UnlockUser) Fields(c *wire.Codec) {
 	c.Bool(&b.RemoveTOTP)
 	c.Extra().End()
 }
-
-// EditUser returns the stored user so that its counters can be changed in place, or nil.
-func (s *State) EditUser(_ *core.Tx, id string) *User { return s.users.Edit(id) }

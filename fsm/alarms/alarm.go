@@ -1,16 +1,12 @@
 package alarms
 
 import (
-	"fmt"
 	"slices"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
-	"tandem/fsm/schema"
 	"tandem/fsm/table"
 )
-
-var alarmSeverity = schema.Enum[core.Severity](core.SeverityNames...)
 
 // AlarmState says what operators have done about an alarm.
 type AlarmState uint8
@@ -45,6 +41,20 @@ type Alarm struct {
 	Sent     []Sent    // last message per channel; replaced, never modified in place
 }
 
+// Fields implements [core.Encodable].
+func (a *Alarm) Fields(c *wire.Codec) {
+	c.Uint(&a.ID)
+	wire.Enum(c, &a.State, AlarmClosed)
+	a.Cause.Fields(c)
+	wire.Int(c, &a.Opened)
+	wire.Int(c, &a.Until)
+	core.WireName(c, &a.By)
+	core.WireMemo(c, &a.Note)
+	wire.Int(c, &a.Notified)
+	wire.Slice(c, &a.Sent, maxChannels, core.WireEach)
+	c.Extra().End()
+}
+
 // AlarmChange is a kind of change to an alarm.
 type AlarmChange uint8
 
@@ -73,6 +83,15 @@ type AlarmEvent struct {
 	Alarm Alarm
 }
 
+// Fields implements [core.Encodable].
+func (e *AlarmEvent) Fields(c *wire.Codec) {
+	c.Uint(&e.Seq)
+	wire.Int(c, &e.At)
+	wire.Enum(c, &e.Change, ChangeReminded)
+	e.Alarm.Fields(c)
+	c.Extra().End()
+}
+
 // maxAlarmEvents limits the alarm history, which takes about 500 bytes per event. The oldest events are dropped.
 const maxAlarmEvents = 10_000
 
@@ -85,14 +104,14 @@ type AlarmTotals struct {
 	Backup                     core.Time // time of the last backup or, before the first, when monitoring began
 }
 
-// Command is implemented by the commands that change alarmTables.
-type Command interface {
-	core.Body
-	apply(*core.Tx, *State) core.Outcome
+// Fields implements [core.Encodable].
+func (t *AlarmTotals) Fields(c *wire.Codec) {
+	for _, n := range []*uint64{&t.Alarms, &t.Events, &t.Deliveries, &t.Delivered, &t.DroppedSymptoms, &t.DroppedDeliveries} {
+		c.Uint(n)
+	}
+	wire.Int(c, &t.Backup)
+	c.Extra().End()
 }
-
-// Apply applies a command about alarms.
-func (s *State) Apply(tx *core.Tx, b Command) core.Outcome { return b.apply(tx, s) }
 
 func (s *State) editAlarmTotals() *AlarmTotals {
 	if t := s.alarmTotals.Edit(0); t != nil {
@@ -111,6 +130,13 @@ func (s *State) recordAlarm(tx *core.Tx, change AlarmChange, a Alarm) {
 	if totals.Events > maxAlarmEvents {
 		s.alarmEvents.Remove(totals.Events - maxAlarmEvents)
 	}
+}
+
+func (s *State) notifyAlarm(tx *core.Tx, change AlarmChange, a *Alarm) {
+	tx.Notify(core.Notice{
+		Type:  core.NoticeType("alarm." + change.String()),
+		Alarm: a.ID, Severity: a.Cause.Severity, Subject: a.Cause.Subject, Reason: a.Cause.Text,
+	})
 }
 
 // List returns the alarms that are not closed, sorted by group.
@@ -137,24 +163,6 @@ func (s *State) AlarmEvents(before uint64, limit int, match func(*AlarmEvent) bo
 	return out
 }
 
-// Verify verifies that every confirmed symptom has an alarm, and that every alarm without a confirmed symptom is
-// silenced.
-func (s *State) Verify() error {
-	groups := map[string]bool{}
-	for _, y := range s.Symptoms() {
-		if y.Confirmed && s.alarms.Get(y.Group) == nil || !y.Confirmed && y.Gone != 0 {
-			return fmt.Errorf("symptom %s %s has no alarm", y.Kind, y.Subject)
-		}
-		groups[y.Group] = groups[y.Group] || y.Confirmed
-	}
-	for _, a := range s.List() {
-		if !groups[a.Cause.Group] && a.State != AlarmSilenced {
-			return fmt.Errorf("alarm %d has no symptom", a.ID)
-		}
-	}
-	return nil
-}
-
 // BackupTaken records that a node has written a complete backup.
 type BackupTaken struct{}
 
@@ -167,40 +175,4 @@ func (*BackupTaken) Fields(c *wire.Codec) { c.Extra().End() }
 func (*BackupTaken) apply(_ *core.Tx, s *State) core.Outcome {
 	s.editAlarmTotals().Backup = s.env.Now
 	return core.Outcome{}
-}
-
-// Fields implements [core.Encodable].
-func (a *Alarm) Fields(c *wire.Codec) {
-	c.Uint(&a.ID)
-	wire.Enum(c, &a.State, AlarmClosed)
-	a.Cause.Fields(c)
-	wire.Int(c, &a.Opened)
-	wire.Int(c, &a.Until)
-	core.WireName(c, &a.By)
-	core.WireMemo(c, &a.Note)
-	wire.Int(c, &a.Notified)
-	wire.Slice(c, &a.Sent, maxChannels, core.WireEach)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (e *AlarmEvent) Fields(c *wire.Codec) {
-	c.Uint(&e.Seq)
-	wire.Int(c, &e.At)
-	wire.Enum(c, &e.Change, ChangeReminded)
-	e.Alarm.Fields(c)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (t *AlarmTotals) Fields(c *wire.Codec) {
-	for _, n := range []*uint64{&t.Alarms, &t.Events, &t.Deliveries, &t.Delivered, &t.DroppedSymptoms, &t.DroppedDeliveries} {
-		c.Uint(n)
-	}
-	wire.Int(c, &t.Backup)
-	c.Extra().End()
-}
-
-func (s *State) notifyAlarm(tx *core.Tx, change AlarmChange, a *Alarm) {
-	tx.Notify(core.Notice{Type: core.NoticeType("alarm." + change.String()), Alarm: a.ID, Severity: a.Cause.Severity, Subject: a.Cause.Subject, Reason: a.Cause.Text})
 }

@@ -1,5 +1,5 @@
-// Package alarms owns alarm rules, symptoms, alarms with their history, notification channels and the queue of messages to
-// those channels.
+// Package alarms owns alarm rules, symptoms, alarms with their history, notification channels and the queue of messages
+// to those channels.
 //
 // Nodes report what they observe with [ReportSymptoms], and this package decides by log time when an alarm opens or
 // closes. It measures nothing and sends nothing itself. Every command goes through [State.Apply].
@@ -7,6 +7,7 @@ package alarms
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"tandem/cluster/wire"
@@ -54,4 +55,31 @@ func New(env *core.Env, rates *rates.State) *State {
 		Kind: core.RecordAlarmTotals, Key: core.WireSerial, Value: (*AlarmTotals).Fields, Order: cmp.Compare[uint64],
 	})
 	return s
+}
+
+// Command is implemented by all commands of this package.
+type Command interface {
+	core.Body
+	apply(*core.Tx, *State) core.Outcome
+}
+
+// Apply applies a command about alarms.
+func (s *State) Apply(tx *core.Tx, b Command) core.Outcome { return b.apply(tx, s) }
+
+// Verify checks that every confirmed symptom has an alarm, and that every alarm without a confirmed symptom is
+// silenced.
+func (s *State) Verify() error {
+	groups := map[string]bool{}
+	for _, y := range s.Symptoms() {
+		if y.Confirmed && s.alarms.Get(y.Group) == nil || !y.Confirmed && y.Gone != 0 {
+			return fmt.Errorf("symptom %s %s has no alarm", y.Kind, y.Subject)
+		}
+		groups[y.Group] = groups[y.Group] || y.Confirmed
+	}
+	for _, a := range s.List() {
+		if !groups[a.Cause.Group] && a.State != AlarmSilenced {
+			return fmt.Errorf("alarm %d has no symptom", a.ID)
+		}
+	}
+	return nil
 }

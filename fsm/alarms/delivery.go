@@ -38,10 +38,29 @@ type Delivery struct {
 	Error    string    // error of the last attempt
 }
 
+// Fields implements [core.Encodable].
+func (d *Delivery) Fields(c *wire.Codec) {
+	c.Uint(&d.ID)
+	core.WireName(c, &d.Channel)
+	d.Event.Fields(c)
+	c.Uint(&d.After)
+	c.U32(&d.Attempts)
+	wire.Int(c, &d.Due)
+	core.WireMemo(c, &d.Error)
+	c.Extra().End()
+}
+
 // Sent identifies the last message about an alarm that was queued for a channel.
 type Sent struct {
 	Channel  string
 	Delivery uint64
+}
+
+// Fields implements [core.Encodable].
+func (m *Sent) Fields(c *wire.Codec) {
+	core.WireName(c, &m.Channel)
+	c.Uint(&m.Delivery)
+	c.Extra().End()
 }
 
 // Deliveries returns up to limit undelivered messages with IDs greater than after, oldest first.
@@ -156,6 +175,15 @@ type Deliver struct {
 // Kind returns [core.KindDeliver].
 func (*Deliver) Kind() core.Kind { return core.KindDeliver }
 
+// Fields implements [core.Encodable].
+func (b *Deliver) Fields(c *wire.Codec) {
+	c.Uint(&b.ID)
+	c.U32(&b.Attempt)
+	c.Bool(&b.Done)
+	core.WireMemo(c, &b.Error)
+	c.Extra().End()
+}
+
 func (b *Deliver) apply(_ *core.Tx, s *State) core.Outcome {
 	switch d := s.deliveries.Edit(b.ID); {
 	case d == nil:
@@ -186,6 +214,13 @@ type Redeliver struct {
 // Kind returns [core.KindRedeliver].
 func (*Redeliver) Kind() core.Kind { return core.KindRedeliver }
 
+// Fields implements [core.Encodable].
+func (b *Redeliver) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Channel)
+	c.Bool(&b.Discard)
+	c.Extra().End()
+}
+
 func (b *Redeliver) apply(_ *core.Tx, s *State) (r core.Outcome) {
 	if s.channels.Get(b.Channel) == nil {
 		return core.Missing(core.Subject{Kind: core.SubjectChannel, ID: b.Channel})
@@ -201,39 +236,4 @@ func (b *Redeliver) apply(_ *core.Tx, s *State) (r core.Outcome) {
 		}
 	}
 	return r
-}
-
-// Fields implements [core.Encodable].
-func (d *Delivery) Fields(c *wire.Codec) {
-	c.Uint(&d.ID)
-	core.WireName(c, &d.Channel)
-	d.Event.Fields(c)
-	c.Uint(&d.After)
-	c.U32(&d.Attempts)
-	wire.Int(c, &d.Due)
-	core.WireMemo(c, &d.Error)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (m *Sent) Fields(c *wire.Codec) {
-	core.WireName(c, &m.Channel)
-	c.Uint(&m.Delivery)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (b *Deliver) Fields(c *wire.Codec) {
-	c.Uint(&b.ID)
-	c.U32(&b.Attempt)
-	c.Bool(&b.Done)
-	core.WireMemo(c, &b.Error)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (b *Redeliver) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Channel)
-	c.Bool(&b.Discard)
-	c.Extra().End()
 }

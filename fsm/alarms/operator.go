@@ -32,6 +32,16 @@ type SetAlarm struct {
 // Kind returns [core.KindSetAlarm].
 func (*SetAlarm) Kind() core.Kind { return core.KindSetAlarm }
 
+// Fields implements [core.Encodable].
+func (b *SetAlarm) Fields(c *wire.Codec) {
+	c.Uint(&b.ID)
+	wire.Enum(c, &b.State, AlarmClosed)
+	wire.Int(c, &b.For)
+	core.WireName(c, &b.By)
+	core.WireMemo(c, &b.Note)
+	c.Extra().End()
+}
+
 func (b *SetAlarm) apply(tx *core.Tx, s *State) core.Outcome {
 	all := s.List()
 	i := slices.IndexFunc(all, func(a Alarm) bool { return a.ID == b.ID })
@@ -94,6 +104,15 @@ type RaiseAlarm struct {
 // Kind returns [core.KindRaiseAlarm].
 func (*RaiseAlarm) Kind() core.Kind { return core.KindRaiseAlarm }
 
+// Fields implements [core.Encodable].
+func (b *RaiseAlarm) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Subject)
+	wire.Enum(c, &b.Severity, core.Warning)
+	core.WireMemo(c, &b.Text)
+	core.WireMemo(c, &b.Next)
+	c.Extra().End()
+}
+
 func (b *RaiseAlarm) apply(tx *core.Tx, s *State) core.Outcome {
 	if err := core.ValidName(b.Subject); err != nil {
 		return core.Invalidf("subject", "%v", err)
@@ -112,23 +131,4 @@ func (b *RaiseAlarm) apply(tx *core.Tx, s *State) core.Outcome {
 	s.reviewAlarms(tx)
 	a, _ := table.Copy(s.alarms, y.Group)
 	return core.Outcome{Count: a.ID}
-}
-
-// Fields implements [core.Encodable].
-func (b *SetAlarm) Fields(c *wire.Codec) {
-	c.Uint(&b.ID)
-	wire.Enum(c, &b.State, AlarmClosed)
-	wire.Int(c, &b.For)
-	core.WireName(c, &b.By)
-	core.WireMemo(c, &b.Note)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (b *RaiseAlarm) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Subject)
-	wire.Enum(c, &b.Severity, core.Warning)
-	core.WireMemo(c, &b.Text)
-	core.WireMemo(c, &b.Next)
-	c.Extra().End()
 }

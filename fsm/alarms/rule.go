@@ -37,6 +37,8 @@ type AlarmRule struct {
 // MaxAlarmRules limits the number of alarm rules, including the predefined rules.
 const MaxAlarmRules = 200
 
+var alarmSeverity = schema.Enum[core.Severity](core.SeverityNames...)
+
 var (
 	alarmMetric = schema.OneOf(
 		"egress-asr", "egress-acd", "egress-pdd", "egress-failures", "egress-drop", "egress-rise",
@@ -118,7 +120,8 @@ func (r *AlarmRule) Watches(subject string) bool {
 
 // AlarmRuleApplies reports whether a rule is enabled and in effect at the given time.
 func (s *State) AlarmRuleApplies(r *AlarmRule, at core.Time) bool {
-	return !r.Disabled && (r.Hours == "" || s.rates.Within(r.Calendar, r.Hours, at)) && (r.QuietHours == "" || !s.rates.Within(r.Calendar, r.QuietHours, at))
+	return !r.Disabled && (r.Hours == "" || s.rates.InHours(r.Calendar, r.Hours, at)) &&
+		(r.QuietHours == "" || !s.rates.InHours(r.Calendar, r.QuietHours, at))
 }
 
 // AlarmRule returns the rule with the given ID. If there is none, it returns false and the zero rule, which stands for

@@ -24,6 +24,16 @@ type SymptomKey struct {
 	Subject string // the affected gateway, account, node or address
 }
 
+func (k SymptomKey) compare(o SymptomKey) int {
+	return cmp.Or(strings.Compare(k.Kind, o.Kind), strings.Compare(k.Subject, o.Subject))
+}
+
+// Fields implements [core.Encodable].
+func (k *SymptomKey) Fields(c *wire.Codec) {
+	core.WireName(c, &k.Kind)
+	core.WireMemo(c, &k.Subject)
+}
+
 // Symptom is one problem with one subject, such as a node or a gateway.
 type Symptom struct {
 	SymptomKey
@@ -40,6 +50,23 @@ type Symptom struct {
 	Reported  core.Time // time of the latest report
 	Gone      core.Time // when the symptom cleared; 0: it is still present
 	Confirmed bool      // it has lasted as long as its rule requires and is part of an alarm
+}
+
+// Fields implements [core.Encodable].
+func (y *Symptom) Fields(c *wire.Codec) {
+	y.SymptomKey.Fields(c)
+	core.WireMemo(c, &y.Group)
+	c.Bool(&y.Secondary)
+	wire.Enum(c, &y.Severity, core.Warning)
+	core.WireMemo(c, &y.Text)
+	core.WireMemo(c, &y.Meaning)
+	core.WireMemo(c, &y.Next)
+	wire.Slice(c, &y.Nodes, core.MaxMembers, core.WireName)
+	wire.Int(c, &y.Since)
+	wire.Int(c, &y.Reported)
+	wire.Int(c, &y.Gone)
+	c.Bool(&y.Confirmed)
+	c.Extra().End()
 }
 
 // SymptomText sanitizes text for use in a symptom or delivery, reducing it to one line of limited length. The text may
@@ -87,6 +114,13 @@ type ReportSymptoms struct {
 
 // Kind returns [core.KindReportSymptoms].
 func (*ReportSymptoms) Kind() core.Kind { return core.KindReportSymptoms }
+
+// Fields implements [core.Encodable].
+func (b *ReportSymptoms) Fields(c *wire.Codec) {
+	wire.Slice(c, &b.Present, MaxReported, core.WireEach)
+	wire.Slice(c, &b.Absent, MaxReported, core.WireEach)
+	c.Extra().End()
+}
 
 func (b *ReportSymptoms) apply(tx *core.Tx, s *State) core.Outcome {
 	for _, k := range b.Absent {
@@ -232,38 +266,4 @@ func (s *State) worsenAlarm(tx *core.Tx, a *Alarm, by Symptom) {
 			s.enqueue(a, ChangeWorsened, &c, delay)
 		}
 	}
-}
-
-func (k SymptomKey) compare(o SymptomKey) int {
-	return cmp.Or(strings.Compare(k.Kind, o.Kind), strings.Compare(k.Subject, o.Subject))
-}
-
-// Fields implements [core.Encodable].
-func (k *SymptomKey) Fields(c *wire.Codec) {
-	core.WireName(c, &k.Kind)
-	core.WireMemo(c, &k.Subject)
-}
-
-// Fields implements [core.Encodable].
-func (y *Symptom) Fields(c *wire.Codec) {
-	y.SymptomKey.Fields(c)
-	core.WireMemo(c, &y.Group)
-	c.Bool(&y.Secondary)
-	wire.Enum(c, &y.Severity, core.Warning)
-	core.WireMemo(c, &y.Text)
-	core.WireMemo(c, &y.Meaning)
-	core.WireMemo(c, &y.Next)
-	wire.Slice(c, &y.Nodes, core.MaxMembers, core.WireName)
-	wire.Int(c, &y.Since)
-	wire.Int(c, &y.Reported)
-	wire.Int(c, &y.Gone)
-	c.Bool(&y.Confirmed)
-	c.Extra().End()
-}
-
-// Fields implements [core.Encodable].
-func (b *ReportSymptoms) Fields(c *wire.Codec) {
-	wire.Slice(c, &b.Present, MaxReported, core.WireEach)
-	wire.Slice(c, &b.Absent, MaxReported, core.WireEach)
-	c.Extra().End()
 }

@@ -6,39 +6,10 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/number"
 )
-
-func rounding(c *wire.Codec, r *billing.Rounding) {
-	c.U16(&r.ThresholdMillis)
-	c.U8(&r.Drop)
-	wire.Enum(c, &r.Mode, billing.HalfEven)
-}
-
-func WireRate(c *wire.Codec, r *billing.Rate) {
-	wire.Int(c, &r.Price)
-	wire.Int(c, &r.ConnectFee)
-	wire.U32(c, &r.First)
-	wire.U32(c, &r.Next)
-	wire.U32(c, &r.Minimum)
-	wire.U32(c, &r.Free)
-	rounding(c, &r.Rounding)
-}
-
-func wireShare(c *wire.Codec, h *billing.Share) {
-	core.WireName(c, &h.Account)
-	core.WirePercent(c, &h.Commission)
-	WireRate(c, &h.Rate)
-	wire.Slice(c, &h.Rate.Changes, billing.MaxChanges, core.WirePriceChange)
-	core.WirePercent(c, &h.TaxRate)
-	wire.Int(c, &h.Reserved)
-	wire.Int(c, &h.Fee)
-	wire.Int(c, &h.Earned)
-	c.Extra().End()
-}
 
 // Involves reports whether an account is the customer, an agent or the carrier of a call.
 func (r *CDR) Involves(account string) bool {

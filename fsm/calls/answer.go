@@ -33,6 +33,34 @@ func (s *State) present(id core.CallID, epoch core.Epoch) (*Call, Result) {
 	return c, Result{}
 }
 
+// Progress reports the first 18x of a candidate.
+type Progress struct {
+	Call      core.CallID
+	Epoch     core.Epoch
+	Candidate uint8 // index into Plan.Candidates
+	Status    uint16
+	DialogA   []byte // early dialogs and SDP as sent and received; opaque
+	DialogB   []byte
+	Media     []byte    // media session state; opaque
+	Attempts  []Attempt // the attempts made so far; nil: unchanged
+}
+
+// Kind returns [core.KindProgress].
+func (*Progress) Kind() core.Kind { return core.KindProgress }
+
+// Fields implements [core.Encodable].
+func (b *Progress) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	c.U8(&b.Candidate)
+	c.U16(&b.Status)
+	c.Bytes(&b.DialogA, MaxDialog)
+	c.Bytes(&b.DialogB, MaxDialog)
+	c.Bytes(&b.Media, MaxMedia)
+	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	c.Extra().End()
+}
+
 // Progress records that a candidate is ringing.
 func (s *State) Progress(tx *core.Tx, cmd *core.Command, b *Progress) Result {
 	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
@@ -69,6 +97,38 @@ func (c *Call) dialogs(a, b, media []byte) {
 	}
 }
 
+// UpdateLegs reports changes to a call that do not affect billing. Either a re-INVITE was answered, or the call's
+// service address cannot move and the failover target has re-invited both legs to its own address. Nil and empty fields
+// are left unchanged.
+type UpdateLegs struct {
+	Call        core.CallID
+	Epoch       core.Epoch
+	ServiceAddr string // a service address that the call's owner serves
+	DialogA     []byte
+	DialogB     []byte
+	Media       []byte
+	// Invite and Offer are as in [StartCall]. They are set for a call that was placed by a call control order.
+	Invite, Offer []byte
+}
+
+// Kind returns [core.KindUpdateLegs].
+func (*UpdateLegs) Kind() core.Kind { return core.KindUpdateLegs }
+
+// Fields implements [core.Encodable].
+func (b *UpdateLegs) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	core.WireName(c, &b.ServiceAddr)
+	c.Bytes(&b.DialogA, MaxDialog)
+	c.Bytes(&b.DialogB, MaxDialog)
+	c.Bytes(&b.Media, MaxMedia)
+	x := c.Extra()
+	given := func(v *[]byte) bool { return len(*v) > 0 }
+	wire.AddIf(&x, 1, &b.Invite, given, func(c *wire.Codec, v *[]byte) { c.Bytes(v, MaxInvite) })
+	wire.AddIf(&x, 2, &b.Offer, given, func(c *wire.Codec, v *[]byte) { c.Bytes(v, MaxSDP) })
+	x.End()
+}
+
 // UpdateLegs stores changes to a call's legs. It returns Conflict if the call's owner does not serve the new service
 // address, because calls move together with their address.
 func (s *State) UpdateLegs(_ *core.Tx, cmd *core.Command, b *UpdateLegs) Result {
@@ -77,7 +137,7 @@ func (s *State) UpdateLegs(_ *core.Tx, cmd *core.Command, b *UpdateLegs) Result 
 		return r
 	}
 	if a := s.members.FindAddress(b.ServiceAddr); a != nil && (a.Owner != c.Owner || a.Incarnation != c.Incarnation) {
-		return refuse(core.Conflict, a.Served())
+		return refuse(core.Conflict, a.DescribeOwner())
 	}
 	c = s.live.Edit(b.Call)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
@@ -91,6 +151,37 @@ func (s *State) UpdateLegs(_ *core.Tx, cmd *core.Command, b *UpdateLegs) Result 
 		c.Alive = max(c.Alive, s.env.EventTime(cmd, max(c.Started, c.Ringing, c.Answered)))
 	}
 	return Result{Grant: c.grant(min(c.Granted, billing.LongestQuota))}
+}
+
+// AnswerCall reports a candidate's 200 response. Command.Age is the time since the response arrived, and the call is
+// charged from that moment. At most one candidate of a call can win.
+type AnswerCall struct {
+	Call      core.CallID
+	Epoch     core.Epoch
+	Candidate uint8
+	DialogA   []byte
+	DialogB   []byte
+	Media     []byte
+	Codec     string
+	PeerMedia core.Addr // signalled media address of the callee, for the CDR
+	Attempts  []Attempt
+}
+
+// Kind returns [core.KindAnswerCall].
+func (*AnswerCall) Kind() core.Kind { return core.KindAnswerCall }
+
+// Fields implements [core.Encodable].
+func (b *AnswerCall) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	c.U8(&b.Candidate)
+	c.Bytes(&b.DialogA, MaxDialog)
+	c.Bytes(&b.DialogB, MaxDialog)
+	c.Bytes(&b.Media, MaxMedia)
+	core.WireName(c, &b.Codec)
+	b.PeerMedia.Fields(c)
+	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	c.Extra().End()
 }
 
 // AnswerCall marks a call as answered and starts charging for it. Only one candidate can win; any other gets LostRace.
@@ -144,6 +235,29 @@ func (s *cashier) answerAtHours(tx *core.Tx, c *Call) {
 	c.Reserved, c.LastGrant = needed, c.LastGrant && c.Granted >= c.MaxLength
 	s.calls.ix.add(c)
 	s.calls.Funded(tx, c.Account)
+}
+
+// ExtendCall requests the next quota of an answered call. It also counts as proof that the call is alive.
+type ExtendCall struct {
+	Call     core.CallID
+	Epoch    core.Epoch
+	QuotaSeq uint32 // number of the requested quota; StartCall reserves quota 1
+	// The dialogs and media state, if they changed since the last commit. Nil means unchanged.
+	DialogA, DialogB, Media []byte
+}
+
+// Kind returns [core.KindExtendCall].
+func (*ExtendCall) Kind() core.Kind { return core.KindExtendCall }
+
+// Fields implements [core.Encodable].
+func (b *ExtendCall) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	c.U32(&b.QuotaSeq)
+	c.Bytes(&b.DialogA, MaxDialog)
+	c.Bytes(&b.DialogB, MaxDialog)
+	c.Bytes(&b.Media, MaxMedia)
+	c.Extra().End()
 }
 
 // ExtendCall reserves the next quota of an answered call, or returns NoFunds. A repeated request for the current quota
@@ -219,117 +333,3 @@ func (c *Call) grant(newest time.Duration) Grant {
 	}
 	return g
 }
-
-// Progress reports the first 18x of a candidate.
-type Progress struct {
-	Call      core.CallID
-	Epoch     core.Epoch
-	Candidate uint8 // index into Plan.Candidates
-	Status    uint16
-	DialogA   []byte // early dialogs and SDP as sent and received; opaque
-	DialogB   []byte
-	Media     []byte    // media session state; opaque
-	Attempts  []Attempt // the attempts made so far; nil: unchanged
-}
-
-// Kind returns [core.KindProgress].
-func (*Progress) Kind() core.Kind { return core.KindProgress }
-
-// Fields implements [core.Encodable].
-func (b *Progress) Fields(c *wire.Codec) {
-	core.WireCallID(c, &b.Call)
-	wire.Uint(c, &b.Epoch)
-	c.U8(&b.Candidate)
-	c.U16(&b.Status)
-	c.Bytes(&b.DialogA, MaxDialog)
-	c.Bytes(&b.DialogB, MaxDialog)
-	c.Bytes(&b.Media, MaxMedia)
-	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
-	c.Extra().End()
-}
-
-// AnswerCall reports a candidate's 200 response. Command.Age is the time since the response arrived, and the call is
-// charged from that moment. At most one candidate of a call can win.
-type AnswerCall struct {
-	Call      core.CallID
-	Epoch     core.Epoch
-	Candidate uint8
-	DialogA   []byte
-	DialogB   []byte
-	Media     []byte
-	Codec     string
-	PeerMedia core.Addr // signalled media address of the callee, for the CDR
-	Attempts  []Attempt
-}
-
-// Kind returns [core.KindAnswerCall].
-func (*AnswerCall) Kind() core.Kind { return core.KindAnswerCall }
-
-// Fields implements [core.Encodable].
-func (b *AnswerCall) Fields(c *wire.Codec) {
-	core.WireCallID(c, &b.Call)
-	wire.Uint(c, &b.Epoch)
-	c.U8(&b.Candidate)
-	c.Bytes(&b.DialogA, MaxDialog)
-	c.Bytes(&b.DialogB, MaxDialog)
-	c.Bytes(&b.Media, MaxMedia)
-	core.WireName(c, &b.Codec)
-	b.PeerMedia.Fields(c)
-	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
-	c.Extra().End()
-}
-
-// ExtendCall requests the next quota of an answered call. It also counts as proof that the call is alive.
-type ExtendCall struct {
-	Call     core.CallID
-	Epoch    core.Epoch
-	QuotaSeq uint32 // number of the requested quota; StartCall reserves quota 1
-	// The dialogs and media state, if they changed since the last commit. Nil means unchanged.
-	DialogA, DialogB, Media []byte
-}
-
-// Kind returns [core.KindExtendCall].
-func (*ExtendCall) Kind() core.Kind { return core.KindExtendCall }
-
-// Fields implements [core.Encodable].
-func (b *ExtendCall) Fields(c *wire.Codec) {
-	core.WireCallID(c, &b.Call)
-	wire.Uint(c, &b.Epoch)
-	c.U32(&b.QuotaSeq)
-	c.Bytes(&b.DialogA, MaxDialog)
-	c.Bytes(&b.DialogB, MaxDialog)
-	c.Bytes(&b.Media, MaxMedia)
-	c.Extra().End()
-}
-
-// UpdateLegs reports changes to a call that do not affect billing. Either a re-INVITE was answered, or the call's
-// service address cannot move and the failover target has re-invited both legs to its own address. Nil and empty fields
-// are left unchanged.
-type UpdateLegs struct {
-	Call        core.CallID
-	Epoch       core.Epoch
-	ServiceAddr string // a service address that the call's owner serves
-	DialogA     []byte
-	DialogB     []byte
-	Media       []byte
-	// Invite and Offer are as in [StartCall]. They are set for a call that was placed by a call control order.
-	Invite, Offer []byte
-}
-
-// Fields implements [core.Encodable].
-func (b *UpdateLegs) Fields(c *wire.Codec) {
-	core.WireCallID(c, &b.Call)
-	wire.Uint(c, &b.Epoch)
-	core.WireName(c, &b.ServiceAddr)
-	c.Bytes(&b.DialogA, MaxDialog)
-	c.Bytes(&b.DialogB, MaxDialog)
-	c.Bytes(&b.Media, MaxMedia)
-	x := c.Extra()
-	given := func(v *[]byte) bool { return len(*v) > 0 }
-	wire.AddIf(&x, 1, &b.Invite, given, func(c *wire.Codec, v *[]byte) { c.Bytes(v, MaxInvite) })
-	wire.AddIf(&x, 2, &b.Offer, given, func(c *wire.Codec, v *[]byte) { c.Bytes(v, MaxSDP) })
-	x.End()
-}
-
-// Kind returns [core.KindUpdateLegs].
-func (*UpdateLegs) Kind() core.Kind { return core.KindUpdateLegs }

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"time"
 
 	"tandem/billing"
@@ -13,7 +14,7 @@ import (
 )
 
 // Size limits, in bytes unless noted, for data that arrives from the network. Code that builds commands must respect
-// them, because AppendBody rejects longer values.
+// them, because fsm.AppendBody rejects longer values.
 const (
 	MaxSDP    = 16 << 10 // an SDP offer; browsers send up to 10 kB with all codecs and candidates
 	MaxInvite = 8 << 10  // data for responding to the caller: mostly Via and Record-Route headers
@@ -21,11 +22,12 @@ const (
 	MaxMedia  = 4 << 10  // a media session's state
 )
 
-// Size limits for operators' settings and the data derived from them. Each is far above legitimate use, and keeps a
-// single command from filling the log or a replica's memory.
+// Limits on the lists in a call's record and CDR.
 const (
-	maxOwners  = 256
-	maxSkipped = route.MaxSkipped + route.MaxCandidates // candidates may be moved to the skipped list later
+	maxCandidates = route.MaxCandidates
+	maxAttempts   = maxCandidates * core.MaxAddrs          // one for each address of each candidate
+	maxOwners     = 256                                    // entries in the owner history
+	maxSkipped    = route.MaxSkipped + route.MaxCandidates // candidates may be moved to the skipped list later
 )
 
 // CallState is the stage that a live call has reached.
@@ -42,11 +44,6 @@ const (
 	CallRinging
 	CallAnswered
 )
-
-func porting(c *wire.Codec, p *Porting) {
-	core.WireDigits(c, &p.Routing)
-	c.Bool(&p.Dipped)
-}
 
 // Call is the replicated record of a live call: its owner, what it may spend, and everything that another node needs to
 // take it over. The record is a value that is replaced as a whole.
@@ -119,7 +116,7 @@ func (l *Call) Fields(c *wire.Codec) {
 	wire.Uint(c, &l.Epoch)
 	wire.Enum(c, &l.State, CallAnswered)
 	core.WireName(c, &l.Account)
-	WireSide(c, &l.Ingress)
+	wireSide(c, &l.Ingress)
 	l.Source.Fields(c)
 	core.WireName(c, &l.SourceVia)
 	core.WireDigits(c, &l.Caller)
@@ -130,7 +127,7 @@ func (l *Call) Fields(c *wire.Codec) {
 	wire.Slice(c, &l.Candidates, maxCandidates, core.WireEach[Candidate])
 	wire.Slice(c, &l.Skipped, maxSkipped, core.WireEach[Skip])
 	c.U8(&l.Candidate)
-	WireRate(c, &l.Rate)
+	wireRate(c, &l.Rate)
 	core.WireName(c, &l.RateTable)
 	c.Uint(&l.RateVer)
 	core.WireDigits(c, &l.RatePrefix)
@@ -169,15 +166,33 @@ func (l *Call) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &l.RatePeriod, core.WireName)
 	wire.AddSlice(&x, 2, &l.Rate.Changes, billing.MaxChanges, core.WirePriceChange)
-	wire.Add(&x, 3, &l.Ported, porting)
+	wire.Add(&x, 3, &l.Ported, wirePorting)
 	wire.Add(&x, 4, &l.GivenCaller, core.WireDigits)
-	wire.AddSlice(&x, 5, &l.FraudRules, fraud.MaxFraudRules, core.WireName)
+	wire.AddSlice(&x, 5, &l.FraudRules, fraud.MaxRules, core.WireName)
 	wire.Add(&x, 6, &l.Screened, wire.Int)
 	wire.Add(&x, 10, &l.TaxRate, core.WirePercent)
 	wire.AddSlice(&x, 11, &l.Agents, ledger.MaxAgents, wireShare)
 	wire.Add(&x, 12, &l.Rating, core.WireEach[Rating])
-	wire.Add(&x, 30, &l.Control, optionalControl)
+	wire.Add(&x, 30, &l.Control, wireControl)
 	x.End()
+}
+
+// gateway returns the call's current routing gateway or phone. Initially this is the first candidate, and later the
+// candidate that is ringing or has answered.
+func (c *Call) gateway() string { return c.candidate().Gateway }
+
+func (c *Call) candidate() *Candidate { return &c.Candidates[c.Candidate] }
+
+// givenCaller returns the caller as the customer sent it.
+func (c *Call) givenCaller() string { return cmp.Or(c.GivenCaller, c.Caller) }
+
+// plan returns the call's plan with the current epoch.
+func (c *Call) plan() *Plan {
+	return &Plan{
+		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
+		Candidates: c.Candidates, Skipped: c.Skipped, MaxDuration: c.MaxLength,
+		Media: c.MediaMode, Source: c.Policy, NAT: c.NAT, Profile: c.Profile, Ported: c.Ported,
+	}
 }
 
 // CallFlags are properties of a call fixed at its start.
@@ -191,6 +206,17 @@ const (
 	FlagUncounted                       // caller is anonymous or too short for the blacklist to count
 	FlagInbound                         // arrived over one of our own registrations; may reach only phones
 )
+
+// Legs is a set of the legs of a call.
+type Legs uint8
+
+// The legs of a call.
+const (
+	LegA Legs = 1 << iota // to the caller
+	LegB                  // to the callee
+)
+
+const bothLegs = LegA | LegB
 
 // Owner is one entry of a call's owner history.
 type Owner struct {

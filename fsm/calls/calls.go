@@ -1,9 +1,10 @@
-// Package calls owns the live calls and writes their CDRs. It is the only package that combines the lower domains: it admits
-// and routes a call, reserves its money, and settles it.
+// Package calls owns the live calls and writes their CDRs. It is the only package that combines the lower domains: it
+// admits and routes a call, reserves its money, and settles it.
 //
 // A call passes through [StartCall], [AnswerCall], any number of [ExtendCall] and [EndCall]. [State] applies these
-// commands and keeps the records. It leaves the decision about a new call to its admission, and the money to its cashier.
-// The package never reads SIP or SDP: dialogs and media sessions are opaque bytes that another node needs for a takeover.
+// commands and keeps the records. It leaves the decision about a new call to its admission, and the money to its
+// cashier. The package never reads SIP or SDP: dialogs and media sessions are opaque bytes that another node needs for
+// a takeover.
 package calls
 
 import (
@@ -88,7 +89,8 @@ func (s *State) link(d *domains) {
 	s.admission = admission{domains: d, calls: s, cashier: &s.cashier}
 }
 
-// Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
+// Reindex builds the indexes from the tables. It must be called after the tables have been loaded. Package fraud must
+// be reindexed first, because the live calls are added to its counters.
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
 		owned: callSets[core.NodeID]{}, silent: callSets[core.NodeID]{}, served: map[process]int{},

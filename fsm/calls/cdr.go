@@ -25,7 +25,7 @@ type Attempt struct {
 
 // Fields implements [core.Encodable].
 func (a *Attempt) Fields(c *wire.Codec) {
-	WireSide(c, &a.Gateway)
+	wireSide(c, &a.Gateway)
 	a.Address.Fields(c)
 	core.WireRaw(c, &a.Callee)
 	core.WireRaw(c, &a.Caller)
@@ -157,6 +157,15 @@ type CDR struct {
 	Peer         core.CallID // the call that a callback or transfer connected it to, or was meant to
 }
 
+// Filed returns the time by which a CDR is stored and searched. This is normally the end of the call. For an external
+// call it is the time of the charge, so that days that have already been reported do not change.
+func (r *CDR) Filed() core.Time {
+	if r.Mode == ModeExternal {
+		return r.At
+	}
+	return r.Ended
+}
+
 // Fields implements [core.Encodable].
 func (r *CDR) Fields(c *wire.Codec) {
 	c.Uint(&r.Seq)
@@ -189,7 +198,7 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 2, &r.Rate.Changes, billing.MaxChanges, core.WirePriceChange)
 	wire.Add(&x, 3, &r.CostPeriod, core.WireName)
 	wire.AddSlice(&x, 4, &r.CostRate.Changes, billing.MaxChanges, core.WirePriceChange)
-	wire.Add(&x, 5, &r.Ported, porting)
+	wire.Add(&x, 5, &r.Ported, wirePorting)
 	wire.AddSlice(&x, 6, &r.Skipped, maxRecordedSkips, core.WireEach[Skip])
 	wire.Add(&x, 10, &r.TaxRate, core.WirePercent)
 	wire.AddSlice(&x, 11, &r.Agents, ledger.MaxAgents, wireShare)
@@ -201,8 +210,8 @@ func (r *CDR) Fields(c *wire.Codec) {
 func (r *CDR) parties(c *wire.Codec) {
 	core.WireName(c, &r.Account)
 	core.WireName(c, &r.Vendor)
-	WireSide(c, &r.Ingress)
-	WireSide(c, &r.Egress)
+	wireSide(c, &r.Ingress)
+	wireSide(c, &r.Egress)
 	r.Source.Fields(c)
 	r.EgressAddr.Fields(c)
 	r.CallerMedia.Fields(c)
@@ -242,10 +251,10 @@ func (r *CDR) money(c *wire.Codec) {
 	c.Uint(&r.RateVersion)
 	core.WireDigits(c, &r.RatePrefix)
 	core.WireName(c, &r.Area)
-	WireRate(c, &r.Rate)
+	wireRate(c, &r.Rate)
 	core.WireDigits(c, &r.CostPrefix)
 	c.Uint(&r.CostVersion)
-	WireRate(c, &r.CostRate)
+	wireRate(c, &r.CostRate)
 	core.WireName(c, &r.Currency)
 	core.WireName(c, &r.CostCurrency)
 	wire.Int(c, &r.Fee)

@@ -19,8 +19,8 @@ func (c Chain) Link(before core.Hash, r CDR) core.Hash {
 	return link(&h, before, &r)
 }
 
-// Verify checks consecutive CDRs, given the link of the CDR before the first. The error wraps [core.ErrChain] and names the
-// first CDR that is wrong or missing.
+// Verify checks consecutive CDRs, given the link of the CDR before the first. The error wraps [core.ErrChain] and names
+// the first CDR that is wrong or missing.
 func (c Chain) Verify(before core.Hash, rows []CDR) error {
 	h := table.NewHasher(c.key)
 	for i := range rows {

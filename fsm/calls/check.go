@@ -54,12 +54,12 @@ func (s *State) checkOwners() error {
 	if owned != s.live.Len() {
 		first = fmt.Sprintf("%d calls have owners, there are %d", owned, s.live.Len())
 	}
-	return core.Violation(first)
+	return core.InvariantError(first)
 }
 
 func (s *State) checkPayers() error {
 	first := ""
-	bad := func(format string, args ...any) { first = core.Earlier(first, fmt.Sprintf(format, args...)) }
+	bad := func(format string, args ...any) { first = core.MinNonEmpty(first, fmt.Sprintf(format, args...)) }
 	s.live.Each(func(id core.CallID, c *Call) {
 		for payer := range c.payers {
 			if x := s.ix.surplus[payer]; x != nil && (x.keys[id] != c.surplusKey(payer) || len(x.keys) != len(s.ix.paidBy[payer])) {
@@ -75,5 +75,5 @@ func (s *State) checkPayers() error {
 			}
 		}
 	})
-	return core.Violation(first)
+	return core.InvariantError(first)
 }

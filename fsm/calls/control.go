@@ -25,95 +25,6 @@ type Control struct {
 	Playback Playback
 }
 
-// Dial specifies the number to call and the account that pays for the call.
-type Dial struct {
-	Account string
-	Ingress string // mapping gateway or "phone:NUMBER" whose rules and prices apply; optional
-	Caller  string
-	Callee  string
-	Gateway string         // the only routing gateway to try; empty: normal routing
-	Answers []LookupAnswer // as in [StartCall]
-}
-
-// Playback is a request to play a sound to the parties of a call. They hear the sound instead of each other.
-type Playback struct {
-	Sound  string // empty: none
-	To     Legs
-	Times  uint16
-	HangUp bool          // end the call when the playback ends
-	Since  core.Time     // start time, set by Apply; playback never starts before the answer
-	Length time.Duration // total length of all repetitions, set by Apply
-}
-
-// Originate places a call. If Second is set, the call is a callback: when the first party answers, the second party is
-// called and the two are bridged. Result.Call is the ID of the first call.
-type Originate struct {
-	First, Second Dial
-	Playback      Playback // played to the first party when it answers
-}
-
-// TransferCall connects one party of an answered call to another number. Result.Call is the ID of the new call. If To
-// names no account, the account of the existing call pays for the new call.
-type TransferCall struct {
-	Call core.CallID
-	Keep core.Party // the party that stays; 0: the caller, or the callee if there is no caller
-	To   Dial
-	// Blind releases the other party immediately. Otherwise the other party is released when the new call is answered,
-	// and a failed transfer changes nothing.
-	Blind bool
-}
-
-// Play starts, replaces or stops the playback of an answered call.
-type Play struct {
-	Call     core.CallID
-	Playback Playback
-}
-
-// Order is implemented by the third-party call control commands.
-type Order interface {
-	core.Body
-	Subject() core.Subject
-	apply(tx *core.Tx, s *State, by core.NodeID) Result
-}
-
-// Kind returns [core.KindOriginate].
-func (*Originate) Kind() core.Kind { return core.KindOriginate }
-
-// Kind returns [core.KindTransferCall].
-func (*TransferCall) Kind() core.Kind { return core.KindTransferCall }
-
-// Kind returns [core.KindPlay].
-func (*Play) Kind() core.Kind { return core.KindPlay }
-
-func (b *Originate) Subject() core.Subject {
-	return core.Subject{Kind: core.SubjectAccount, ID: b.First.Account}
-}
-
-func (b *TransferCall) Subject() core.Subject { return b.Call.Subject() }
-
-func (b *Play) Subject() core.Subject { return b.Call.Subject() }
-
-// Controlled returns a copy of Call.Control, or the zero Control if it is nil, as it is for most calls.
-func (c *Call) Controlled() Control {
-	if c.Control == nil {
-		return Control{}
-	}
-	return *c.Control
-}
-
-// Ends returns when the playback ends in a call that was answered at the given time.
-func (p *Playback) Ends(answered core.Time) core.Time { return max(p.Since, answered).Add(p.Length) }
-
-// control changes the Control of a live call and notifies its owner. It modifies a copy, because views of the state
-// share the old value.
-func (s *State) control(tx *core.Tx, id core.CallID, change func(*Control)) {
-	if c := s.live.Edit(id); c != nil {
-		c.Control = new(c.Controlled())
-		change(c.Control)
-		tx.Emit(core.Event{Kind: core.EventCallControlled, Call: id, Node: c.Owner})
-	}
-}
-
 // Fields implements [core.Encodable].
 func (k *Control) Fields(c *wire.Codec) {
 	wire.Enum(c, &k.Vacant, bothLegs)
@@ -128,22 +39,39 @@ func (k *Control) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-func optionalControl(c *wire.Codec, k **Control) { wire.Optional(c, k, core.WireEach[Control]) }
-
-// WireSide encodes or decodes the name of a call's ingress or egress, which is a gateway ID or "phone:NUMBER". It has its
-// own limit because a phone number alone can be nearly as long as a name.
-func WireSide(c *wire.Codec, v *string) { c.String(v, len(core.PhonePrefix)+core.MaxNumber) }
+// Dial specifies the number to call and the account that pays for the call.
+type Dial struct {
+	Account string
+	Ingress string // mapping gateway or "phone:NUMBER" whose rules and prices apply; optional
+	Caller  string
+	Callee  string
+	Gateway string         // the only routing gateway to try; empty: normal routing
+	Answers []LookupAnswer // as in [StartCall]
+}
 
 // Fields implements [core.Encodable].
 func (d *Dial) Fields(c *wire.Codec) {
 	core.WireName(c, &d.Account)
-	WireSide(c, &d.Ingress)
+	wireSide(c, &d.Ingress)
 	core.WireName(c, &d.Caller)
 	core.WireName(c, &d.Callee)
 	core.WireName(c, &d.Gateway)
 	wire.Slice(c, &d.Answers, directory.MaxLookups, core.WireEach[LookupAnswer])
 	c.Extra().End()
 }
+
+// Playback is a request to play a sound to the parties of a call. They hear the sound instead of each other.
+type Playback struct {
+	Sound  string // empty: none
+	To     Legs
+	Times  uint16
+	HangUp bool          // end the call when the playback ends
+	Since  core.Time     // start time, set by Apply; playback never starts before the answer
+	Length time.Duration // total length of all repetitions, set by Apply
+}
+
+// Ends returns when the playback ends in a call that was answered at the given time.
+func (p *Playback) Ends(answered core.Time) core.Time { return max(p.Since, answered).Add(p.Length) }
 
 // Fields implements [core.Encodable].
 func (p *Playback) Fields(c *wire.Codec) {
@@ -156,6 +84,21 @@ func (p *Playback) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// Originate places a call. If Second is set, the call is a callback: when the first party answers, the second party is
+// called and the two are bridged. Result.Call is the ID of the first call.
+type Originate struct {
+	First, Second Dial
+	Playback      Playback // played to the first party when it answers
+}
+
+// Kind returns [core.KindOriginate].
+func (*Originate) Kind() core.Kind { return core.KindOriginate }
+
+// Subject implements [Order].
+func (b *Originate) Subject() core.Subject {
+	return core.Subject{Kind: core.SubjectAccount, ID: b.First.Account}
+}
+
 // Fields implements [core.Encodable].
 func (b *Originate) Fields(c *wire.Codec) {
 	b.First.Fields(c)
@@ -163,6 +106,23 @@ func (b *Originate) Fields(c *wire.Codec) {
 	b.Playback.Fields(c)
 	c.Extra().End()
 }
+
+// TransferCall connects one party of an answered call to another number. Result.Call is the ID of the new call. If To
+// names no account, the account of the existing call pays for the new call.
+type TransferCall struct {
+	Call core.CallID
+	Keep core.Party // the party that stays; 0: the caller, or the callee if there is no caller
+	To   Dial
+	// Blind releases the other party immediately. Otherwise the other party is released when the new call is answered,
+	// and a failed transfer changes nothing.
+	Blind bool
+}
+
+// Kind returns [core.KindTransferCall].
+func (*TransferCall) Kind() core.Kind { return core.KindTransferCall }
+
+// Subject implements [Order].
+func (b *TransferCall) Subject() core.Subject { return b.Call.Subject() }
 
 // Fields implements [core.Encodable].
 func (b *TransferCall) Fields(c *wire.Codec) {
@@ -173,6 +133,18 @@ func (b *TransferCall) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// Play starts, replaces or stops the playback of an answered call.
+type Play struct {
+	Call     core.CallID
+	Playback Playback
+}
+
+// Kind returns [core.KindPlay].
+func (*Play) Kind() core.Kind { return core.KindPlay }
+
+// Subject implements [Order].
+func (b *Play) Subject() core.Subject { return b.Call.Subject() }
+
 // Fields implements [core.Encodable].
 func (b *Play) Fields(c *wire.Codec) {
 	core.WireCallID(c, &b.Call)
@@ -180,5 +152,31 @@ func (b *Play) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// Order is implemented by the third-party call control commands.
+type Order interface {
+	core.Body
+	// Subject returns the account or call under which the audit trail records the order.
+	Subject() core.Subject
+	apply(tx *core.Tx, s *State, by core.NodeID) Result
+}
+
 // ApplyOrder applies a third-party call control command that was proposed by the given node.
 func (s *State) ApplyOrder(tx *core.Tx, b Order, by core.NodeID) Result { return b.apply(tx, s, by) }
+
+// Controlled returns a copy of Call.Control, or the zero Control if it is nil, as it is for most calls.
+func (c *Call) Controlled() Control {
+	if c.Control == nil {
+		return Control{}
+	}
+	return *c.Control
+}
+
+// control changes the Control of a live call and notifies its owner. It modifies a copy, because views of the state
+// share the old value.
+func (s *State) control(tx *core.Tx, id core.CallID, change func(*Control)) {
+	if c := s.live.Edit(id); c != nil {
+		c.Control = new(c.Controlled())
+		change(c.Control)
+		tx.Emit(core.Event{Kind: core.EventCallControlled, Call: id, Node: c.Owner})
+	}
+}

@@ -19,6 +19,31 @@ import (
 
 const maxLiveCalls = 200_000 // about 0.5 GB with dialogs and SDP
 
+// admission decides whether a new call is accepted, what it costs and where it is sent. It reuses its scratch space for
+// every call.
+type admission struct {
+	*domains
+	calls   *State
+	cashier *cashier
+
+	decision  decision // scratch space, like the fields that follow
+	selection route.Selection
+	routing   routing
+}
+
+// reader returns an admission for a query at the given time. It has its own scratch space and caches, so any number of
+// readers can run at once.
+func (s *admission) reader(at core.Time) *admission {
+	env := s.env.At(at)
+	d := &domains{env: env, members: s.members, lists: s.lists.Reader(env), rates: s.rates.Reader(env)}
+	d.ledger = s.ledger.Reader(env, d.rates)
+	d.directory = s.directory.Reader(env, d.lists, d.rates, d.ledger)
+	d.fraud = s.fraud.Reader(env, d.lists, d.rates, d.ledger, d.directory)
+	r := *s.calls
+	r.link(d)
+	return &r.admission
+}
+
 // decision is the outcome of evaluating a StartCall, before the call is created. Apply carries it out, and Simulate
 // reports it.
 type decision struct {
@@ -58,10 +83,10 @@ type decision struct {
 }
 
 func (d *decision) refuse(c core.Code, format string, args ...any) {
-	d.code, d.detail = c, core.Clip(fmt.Sprintf(format, args...))
+	d.code, d.detail = c, core.ClipDetail(fmt.Sprintf(format, args...))
 }
 
-// decide evaluates a new call and, unless dryRun is set, counts the attempt. It stops at the first reason to reject the
+// decide evaluates a new call and, unless tx is nil, counts the attempt. It stops at the first reason to reject the
 // call. The checks are ordered by their cost and by what a rejection may disclose to the caller. The result is valid
 // only until the next decision.
 func (s *admission) decide(tx *core.Tx, b *StartCall, node core.NodeID) *decision {
@@ -98,7 +123,7 @@ func (s *admission) checkEntry(d *decision, b *StartCall) {
 	}
 	s.checkWhite(d)
 	a := d.account
-	switch fence := s.lists.FencedOut(a.ID, b.Source); {
+	switch fence := s.lists.BlockingNetworkList(a.ID, b.Source); {
 	case d.ingress.Disabled:
 		d.refuse(core.Locked, "gateway %q is disabled", d.ingress.ID)
 	case d.timed != nil && d.timed.Closed:
@@ -325,29 +350,4 @@ func (s *admission) emergencyQuota(d *decision) billing.Quota {
 		q.Reserved = 0
 	}
 	return q
-}
-
-// admission decides whether a new call is accepted, what it costs and where it is sent. Its other fields are scratch
-// space that is reused for every call.
-type admission struct {
-	*domains
-	calls   *State
-	cashier *cashier
-
-	decision  decision // scratch space, like the fields that follow
-	selection route.Selection
-	routing   routing
-}
-
-// reader returns an admission for a query at the given time. It has its own scratch space and caches, so any number of
-// readers can run at once.
-func (s *admission) reader(at core.Time) *admission {
-	env := s.env.At(at)
-	d := &domains{env: env, members: s.members, lists: s.lists.Reader(env), rates: s.rates.Reader(env)}
-	d.ledger = s.ledger.Reader(env, d.rates)
-	d.directory = s.directory.Reader(env, d.lists, d.rates, d.ledger)
-	d.fraud = s.fraud.Reader(env, d.lists, d.rates, d.ledger, d.directory)
-	r := *s.calls
-	r.link(d)
-	return &r.admission
 }

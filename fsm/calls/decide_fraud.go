@@ -61,6 +61,6 @@ func (s *admission) checkFraud(d *decision, _ *StartCall) {
 		return
 	}
 	if d.fraud = s.fraud.Screen(d.attempt(), &d.price.Rate, s.calls.ix.watched); d.fraud.RefusedBy != "" {
-		d.code, d.detail = core.FraudSuspected, fraud.FraudDetail(d.fraud.RefusedBy, d.fraud.Evidence)
+		d.code, d.detail = core.FraudSuspected, fraud.Detail(d.fraud.RefusedBy, d.fraud.Evidence)
 	}
 }

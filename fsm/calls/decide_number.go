@@ -77,10 +77,10 @@ func (s *admission) applyDialPlan(d *decision, _ *StartCall) {
 	if r := &d.ingress.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
 		d.rewrite(s.directory.IngressPlans(d.ingress.ID), "ingress")
 	}
-	d.caller, d.callee = s.directory.Translated(&d.ingress.Rules, d.caller, d.callee)
+	d.caller, d.callee = s.directory.Translate(&d.ingress.Rules, d.caller, d.callee)
 	if d.timed = s.directory.TimeRule(d.ingress.TimeRules); d.timed != nil {
 		d.rewrite(s.directory.TimedPlans(d.timed.ID), d.timed.ID)
-		d.caller, d.callee = s.directory.Translated(&d.timed.Rules, d.caller, d.callee)
+		d.caller, d.callee = s.directory.Translate(&d.timed.Rules, d.caller, d.callee)
 	}
 	if d.callee == "" {
 		d.refuse(core.BadNumber, "callee: no digits are left by the dial plan of gateway %q", d.ingress.ID)
@@ -114,7 +114,7 @@ func (s *admission) checkIngressRules(d *decision, _ *StartCall) {
 	}
 }
 
-// checkGatewayNumbers applies a gateway's own rules and those of its time rule, if any.
+// checkGatewayNumbers applies a gateway's own number rules and the number rules of its time rule, if any.
 func (s *admission) checkGatewayNumbers(own *directory.NumberRules, timed *directory.TimeRule, d *decision, caller, callee string) route.Reason {
 	if r := s.checkNumbers(own, d, caller, callee); r != route.Usable || timed == nil {
 		return r
@@ -127,7 +127,7 @@ func (s *admission) checkGatewayNumbers(own *directory.NumberRules, timed *direc
 // blacklists, but not the prefixes that a gateway cannot carry.
 func (s *admission) checkNumbers(r *directory.NumberRules, d *decision, caller, callee string) route.Reason {
 	black := func(list string, forms ...string) bool {
-		return list != "" && d.flags&FlagWhite == 0 && slices.ContainsFunc(forms, func(n string) bool { return s.lists.Banned(list, n) })
+		return list != "" && d.flags&FlagWhite == 0 && slices.ContainsFunc(forms, func(n string) bool { return s.lists.DenyListed(list, n) })
 	}
 	switch {
 	case !number.Permitted(r.AllowCaller, r.DenyCaller, caller),

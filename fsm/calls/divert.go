@@ -13,8 +13,6 @@ import (
 	"tandem/fsm/route"
 )
 
-const maxCandidates = route.MaxCandidates
-
 // DivertCall requests new candidates after a gateway has redirected the call to another number with a 302 response. The
 // call must be unanswered.
 type DivertCall struct {
@@ -24,6 +22,9 @@ type DivertCall struct {
 	Callee    string
 	Answers   []LookupAnswer // as in [StartCall]
 }
+
+// Kind returns [core.KindDivertCall].
+func (*DivertCall) Kind() core.Kind { return core.KindDivertCall }
 
 // Fields implements [core.Encodable].
 func (b *DivertCall) Fields(c *wire.Codec) {
@@ -35,9 +36,6 @@ func (b *DivertCall) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 1, &b.Answers, directory.MaxLookups, core.WireEach[LookupAnswer])
 	x.End()
 }
-
-// Kind returns [core.KindDivertCall].
-func (*DivertCall) Kind() core.Kind { return core.KindDivertCall }
 
 // DivertCall plans a call again for a new number. The new number is subject to the same restrictions as a number that
 // the caller dials. The caller knows only the price of the dialled number and pays that price, so the new number must

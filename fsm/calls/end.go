@@ -10,6 +10,56 @@ import (
 	"tandem/fsm/core"
 )
 
+// EndKind says whether an EndCall reports a fact or a decision. A fact is final and is accepted from any epoch. A
+// decision needs the call's current epoch (RULES.md, rule 1).
+type EndKind uint8
+
+// The kinds of EndCall.
+const (
+	EndFact     EndKind = 1 // a peer's BYE, CANCEL or 481, received Command.Age ago
+	EndDecision EndKind = 2 // our decision: credit, limit, no proof of life, operator, failed setup
+	EndVoid     EndKind = 3 // the plan arrived too late and was never dialled
+)
+
+// EndCall ends a call: the reservation is settled and the CDR written.
+type EndCall struct {
+	Call      core.CallID
+	Epoch     core.Epoch
+	How       EndKind
+	Reason    core.EndReason
+	By        core.Party
+	SIPStatus uint16 // final status sent to the caller, if the call was not answered
+	Q850      uint8
+	Attempts  []Attempt
+	MediaA    MediaStats // RTP received from the caller
+	MediaB    MediaStats // RTP received from the callee
+	Notified  Legs       // legs that are known to have learned of the end, e.g. by a 200 to our BYE
+	Dated     bool       // for an estimated end: the last sign of life was Command.Age ago
+	Detail    string     // explanation for the customer
+}
+
+// Kind returns [core.KindEndCall].
+func (*EndCall) Kind() core.Kind { return core.KindEndCall }
+
+// Fields implements [core.Encodable].
+func (b *EndCall) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	wire.Enum(c, &b.How, EndVoid)
+	wire.Enum(c, &b.Reason, core.EndTransferred)
+	wire.Enum(c, &b.By, core.ByServer)
+	c.U16(&b.SIPStatus)
+	c.U8(&b.Q850)
+	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	b.MediaA.Fields(c)
+	b.MediaB.Fields(c)
+	wire.Enum(c, &b.Notified, bothLegs)
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Dated, (*wire.Codec).Bool)
+	wire.Add(&x, 2, &b.Detail, core.WireMemo)
+	x.End()
+}
+
 // EndCall ends a call. The first EndCall wins. A fact, such as a peer's BYE at a given time, is accepted from any
 // current or former owner. A decision of our own needs the call's current epoch (RULES.md, rule 1).
 func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
@@ -89,7 +139,8 @@ func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.
 	r := s.closeBooks(tx, c, e)
 	t := tombstone{Fee: r.Fee}
 	// A call affected by a call control order always gets a CDR, because the API client learns the outcome from it.
-	if c.Answered != 0 || c.Control != nil || e.reason == core.EndUnacknowledged || s.env.Params.RecordZero && (e.by != core.ByServer || s.env.Params.RecordHangUp) {
+	if c.Answered != 0 || c.Control != nil || e.reason == core.EndUnacknowledged ||
+		s.env.Params.RecordZero && (e.by != core.ByServer || s.env.Params.RecordHangUp) {
 		s.write(tx, &r)
 		t.CDR = r.Seq
 	}
@@ -141,11 +192,11 @@ func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 // offerUnspent lets the payers of a settled call use the part of its reservations that was not spent.
 func (s *State) offerUnspent(tx *core.Tx, c *Call, r *CDR) {
 	if covered, _ := c.Cover().Split(r.Duration); r.Fee < c.Reserved || covered < c.prepaid() {
-		s.ledger.Replenished(tx, c.Account)
+		s.ledger.DistributeFunds(tx, c.Account)
 	}
 	for i := range r.Agents {
 		if h := &r.Agents[i]; h.Fee < h.Reserved || h.Earned > 0 {
-			s.ledger.Replenished(tx, h.Account)
+			s.ledger.DistributeFunds(tx, h.Account)
 		}
 	}
 }
@@ -155,7 +206,7 @@ func (r *CDR) note(text string) {
 	if r.Detail != "" {
 		text = r.Detail + "; " + text
 	}
-	r.Detail = core.Clip(text)
+	r.Detail = core.ClipDetail(text)
 }
 
 // maxRecordedSkips limits the skipped gateways listed in a CDR, because CDRs are kept for a year.
@@ -215,56 +266,6 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 		}
 	}
 	return s.gone(b.Call)
-}
-
-// EndKind says whether an EndCall reports a fact or a decision. A fact is final and is accepted from any epoch. A
-// decision needs the call's current epoch (RULES.md, rule 1).
-type EndKind uint8
-
-// The kinds of EndCall.
-const (
-	EndDecision EndKind = 2 // our decision: credit, limit, no proof of life, operator, failed setup
-	EndVoid     EndKind = 3 // the plan arrived too late and was never dialled
-	EndFact     EndKind = 1 // a peer's BYE, CANCEL or 481, received Command.Age ago
-)
-
-// EndCall ends a call: the reservation is settled and the CDR written.
-type EndCall struct {
-	Call      core.CallID
-	Epoch     core.Epoch
-	How       EndKind
-	Reason    core.EndReason
-	By        core.Party
-	SIPStatus uint16 // final status sent to the caller, if the call was not answered
-	Q850      uint8
-	Attempts  []Attempt
-	MediaA    MediaStats // RTP received from the caller
-	MediaB    MediaStats // RTP received from the callee
-	Notified  Legs       // legs that are known to have learned of the end, e.g. by a 200 to our BYE
-	Dated     bool       // for an estimated end: the last sign of life was Command.Age ago
-	Detail    string     // explanation for the customer
-}
-
-// Kind returns [core.KindEndCall].
-func (*EndCall) Kind() core.Kind { return core.KindEndCall }
-
-// Fields implements [core.Encodable].
-func (b *EndCall) Fields(c *wire.Codec) {
-	core.WireCallID(c, &b.Call)
-	wire.Uint(c, &b.Epoch)
-	wire.Enum(c, &b.How, EndVoid)
-	wire.Enum(c, &b.Reason, core.EndTransferred)
-	wire.Enum(c, &b.By, core.ByServer)
-	c.U16(&b.SIPStatus)
-	c.U8(&b.Q850)
-	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
-	b.MediaA.Fields(c)
-	b.MediaB.Fields(c)
-	wire.Enum(c, &b.Notified, bothLegs)
-	x := c.Extra()
-	wire.Add(&x, 1, &b.Dated, (*wire.Codec).Bool)
-	wire.Add(&x, 2, &b.Detail, core.WireMemo)
-	x.End()
 }
 
 func (s *State) notifyEnd(tx *core.Tx, r *CDR) {

@@ -27,6 +27,21 @@ type ChargeExternal struct {
 	Vendor    string // the carrier that is owed the cost; empty: none
 }
 
+// Kind returns [core.KindChargeExternal].
+func (*ChargeExternal) Kind() core.Kind { return core.KindChargeExternal }
+
+// Fields implements [core.Encodable].
+func (b *ChargeExternal) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Account)
+	core.WireRaw(c, &b.Reference)
+	core.WireRaw(c, &b.Caller)
+	core.WireRaw(c, &b.Callee)
+	wire.Int(c, &b.Answered)
+	wire.Int(c, &b.Duration)
+	core.WireName(c, &b.Vendor)
+	c.Extra().End()
+}
+
 // Limits on external calls. A reference is remembered for as long as its call would be accepted, so no call is ever
 // charged twice.
 const (
@@ -43,30 +58,6 @@ type external struct {
 	Fee   billing.Amount
 }
 
-// Filed returns the time by which a CDR is stored and searched. This is normally the end of the call. For an external
-// call it is the time of the charge, so that days that have already been reported do not change.
-func (r *CDR) Filed() core.Time {
-	if r.Mode == ModeExternal {
-		return r.At
-	}
-	return r.Ended
-}
-
-// Kind returns [core.KindChargeExternal].
-func (*ChargeExternal) Kind() core.Kind { return core.KindChargeExternal }
-
-// Fields implements [core.Encodable].
-func (b *ChargeExternal) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Account)
-	core.WireRaw(c, &b.Reference)
-	core.WireRaw(c, &b.Caller)
-	core.WireRaw(c, &b.Callee)
-	wire.Int(c, &b.Answered)
-	wire.Int(c, &b.Duration)
-	core.WireName(c, &b.Vendor)
-	c.Extra().End()
-}
-
 // Fields implements [core.Encodable].
 func (x *external) Fields(c *wire.Codec) {
 	wire.Int(c, &x.Until)
@@ -76,6 +67,8 @@ func (x *external) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// ChargeExternal prices and charges a call that another switch carried, and writes its CDR. It returns [core.Conflict]
+// if a payer cannot pay or the reference belongs to another call.
 func (s *State) ChargeExternal(tx *core.Tx, cmd *core.Command, b *ChargeExternal) Result {
 	id := core.CallID(s.env.HashBody(&ChargeExternal{Account: b.Account, Reference: b.Reference}))
 	body := s.env.HashBody(b)

@@ -13,6 +13,7 @@ func (s *State) RecountCallers(tx *core.Tx) {
 	s.live.Each(func(_ core.CallID, c *Call) { s.watchStart(tx, c) })
 }
 
+// uncounted holds the flags that keep the dynamic blacklist from counting a call against its caller.
 const uncounted = FlagEmergency | FlagWhite | FlagUncounted
 
 // watchStart counts a live call towards its caller's limit of concurrent calls.
@@ -73,7 +74,7 @@ func (s *State) enforce(tx *core.Tx, b fraud.Breach, by fraud.Attempt) {
 	for _, id := range covered {
 		s.EndCall(tx, &core.Command{Origin: core.Origin{Node: by.Node}}, &EndCall{
 			Call: id, Epoch: s.live.Get(id).Epoch, How: EndDecision, By: core.ByServer,
-			Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850, Detail: fraud.FraudDetail(b.Rule.ID, b.Evidence),
+			Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850, Detail: fraud.Detail(b.Rule.ID, b.Evidence),
 		})
 		s.orphanIfMoved(id)
 	}
@@ -95,7 +96,7 @@ func (s *State) screenTalk(tx *core.Tx, c *Call) bool {
 
 // StoppedAsFraud reports whether a fraud rule rejected or ended the call.
 func (r *CDR) StoppedAsFraud() bool {
-	return r.Reason == core.EndBlocked && strings.HasPrefix(r.Detail, fraud.FraudMark)
+	return r.Reason == core.EndBlocked && strings.HasPrefix(r.Detail, fraud.DetailPrefix)
 }
 
 // Watches reports whether a rule would have counted a past call. Calls that a fraud rule stopped are included, because

@@ -8,17 +8,18 @@ import (
 	"tandem/fsm/route"
 )
 
-const maxAttempts = maxCandidates * core.MaxAddrs // attempts per call
-
 // SeizeGateway claims capacity at the next gateway during route failover. The call's owner sends it before dialling a
-// candidate that is [directory.Egress.Limited]; StartCall has already seized the first candidate. The result is OK, with a new
-// plan if the gateway has a caller pool, or GatewayLimit with the name of the limit in its detail.
+// candidate that is [directory.Egress.Limited]; StartCall has already seized the first candidate. The result is OK,
+// with a new plan if the gateway has a caller pool, or GatewayLimit with the name of the limit in its detail.
 type SeizeGateway struct {
 	Call      core.CallID
 	Epoch     core.Epoch
 	Candidate uint8
 	Attempts  []Attempt // the attempts made so far
 }
+
+// Kind returns [core.KindSeizeGateway].
+func (*SeizeGateway) Kind() core.Kind { return core.KindSeizeGateway }
 
 // Fields implements [core.Encodable].
 func (b *SeizeGateway) Fields(c *wire.Codec) {
@@ -29,23 +30,8 @@ func (b *SeizeGateway) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Kind returns [core.KindSeizeGateway].
-func (*SeizeGateway) Kind() core.Kind { return core.KindSeizeGateway }
-
-// hunting returns a live, unanswered call after checking the epoch and the candidate index. Otherwise it returns nil
-// and the rejection, which is LostRace if the call has been answered.
-func (s *State) hunting(id core.CallID, epoch core.Epoch, candidate uint8) (*Call, Result) {
-	c, r := s.present(id, epoch)
-	switch {
-	case c == nil:
-	case c.State == CallAnswered:
-		return nil, Result{Code: core.LostRace}
-	case int(candidate) >= len(c.Candidates):
-		return nil, invalid("candidate", "%d of %d", candidate, len(c.Candidates))
-	}
-	return c, r
-}
-
+// SeizeGateway moves an unanswered call to a candidate. It returns [core.GatewayLimit] if the candidate's gateway has
+// no capacity.
 func (s *State) SeizeGateway(tx *core.Tx, b *SeizeGateway) Result {
 	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
 	if c == nil {
@@ -73,6 +59,20 @@ func (c *Call) seized() Result {
 	return Result{Plan: c.plan()}
 }
 
+// hunting returns a live, unanswered call after checking the epoch and the candidate index. Otherwise it returns nil
+// and the rejection, which is LostRace if the call has been answered.
+func (s *State) hunting(id core.CallID, epoch core.Epoch, candidate uint8) (*Call, Result) {
+	c, r := s.present(id, epoch)
+	switch {
+	case c == nil:
+	case c.State == CallAnswered:
+		return nil, Result{Code: core.LostRace}
+	case int(candidate) >= len(c.Candidates):
+		return nil, invalid("candidate", "%d of %d", candidate, len(c.Candidates))
+	}
+	return c, r
+}
+
 // roomAt checks whether the gateway of candidate next has capacity for the call. It returns the candidates to continue
 // with, or the limit that was reached. It picks the number from a caller pool again, because the planned number may be
 // in use by now.
@@ -81,7 +81,8 @@ func (s *State) roomAt(c *Call, next uint8) ([]Candidate, route.Reason) {
 	if g == nil || c.Flags&FlagEmergency != 0 {
 		return c.Candidates, route.Usable
 	}
-	if limit := s.directory.LimitReached(g, s.directory.TimeRule(g.TimeRules), s.directory.FindRoutingGateway(c.gateway())); limit != route.Usable || g.Pool.List == "" {
+	limit := s.directory.LimitReached(g, s.directory.TimeRule(g.TimeRules), s.directory.FindRoutingGateway(c.gateway()))
+	if limit != route.Usable || g.Pool.List == "" {
 		return c.Candidates, limit
 	}
 	candidates := slices.Clone(c.Candidates) // plans and snapshots share the old slice

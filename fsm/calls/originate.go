@@ -36,7 +36,7 @@ func (b *Originate) apply(tx *core.Tx, s *State, by core.NodeID) Result {
 		// Check the second call first, so that the first party is not called and charged for a callback that is certain
 		// to be rejected.
 		if d, _ := s.admission.decideDial(nil, second, a); d.code != core.OK {
-			return refuse(d.code, core.Clip("second call: "+d.detail))
+			return refuse(d.code, core.ClipDetail("second call: "+d.detail))
 		}
 	}
 	return s.dial(tx, first, a, control)

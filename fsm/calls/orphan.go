@@ -10,9 +10,9 @@ import (
 	"tandem/fsm/members"
 )
 
-// OrphanLifetime is how long after the end of a call its legs may still need to be notified. It equals the time for
+// orphanLifetime is how long after the end of a call its legs may still need to be notified. It equals the time for
 // which a peer retransmits a BYE (RFC 3261 section 17.1.2.2, Timer F) and is shorter than the lifetime of a tombstone.
-const OrphanLifetime = 32 * time.Second
+const orphanLifetime = 32 * time.Second
 
 // Orphan is an ended call whose owner died so soon after the end that the legs may not have been notified. The failover
 // target notifies them with a BYE or a final response to the INVITE, without committing anything to the log.
@@ -108,9 +108,9 @@ func (s *State) forgetOrphan(due core.Due[core.CallID]) {
 	t.Last, t.Left = nil, false
 }
 
-// expireOrphans discards orphans older than OrphanLifetime. By then their legs have been notified or have timed out.
+// expireOrphans discards orphans older than orphanLifetime. By then their legs have been notified or have timed out.
 func (s *State) expireOrphans() {
-	upTo := s.env.Now.Add(-OrphanLifetime)
+	upTo := s.env.Now.Add(-orphanLifetime)
 	for n := 0; n < core.ExpiriesPerEntry && s.ix.orphans.len() > 0 && s.ix.orphans.top().At <= upTo; n++ {
 		s.forgetOrphan(s.ix.orphans.pop())
 	}
@@ -132,10 +132,10 @@ func (s *State) inheritOrphans(from core.NodeID, to *members.Member, service str
 	}
 }
 
-// endedLately returns the calls that ended within OrphanLifetime and whose legs may still need to be notified. The
+// endedLately returns the calls that ended within orphanLifetime and whose legs may still need to be notified. The
 // order is unspecified.
 func (s *State) endedLately() iter.Seq2[core.CallID, *tombstone] {
-	since := s.env.Head.At.Add(-OrphanLifetime)
+	since := s.env.Head.At.Add(-orphanLifetime)
 	return func(yield func(core.CallID, *tombstone) bool) {
 		for _, due := range slices.Backward(s.ix.orphans.waiting()) {
 			if due.At <= since || !yield(due.Key, s.ended.Get(due.Key)) {
@@ -157,14 +157,3 @@ func (s *State) Orphans(n core.NodeID, incarnation uint64) []Orphan {
 	slices.SortFunc(out, func(a, b Orphan) int { return a.ID.Compare(b.ID) })
 	return out
 }
-
-// Legs is a set of the legs of a call.
-type Legs uint8
-
-// The legs of a call.
-const (
-	LegA Legs = 1 << iota // to the caller
-	LegB                  // to the callee
-)
-
-const bothLegs = LegA | LegB

@@ -9,8 +9,6 @@ import (
 	"tandem/fsm/members"
 )
 
-const maxCallIDs = 16 << 10
-
 // Move implements [members.Calls]. Each call that moves gets the next epoch. The new owner also inherits the calls
 // that ended recently, because their legs may still have to be notified.
 func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address string) (n int) {
@@ -58,6 +56,27 @@ func (s *State) alive(c *Call) core.Time {
 	return max(c.Alive, m.LastBeat)
 }
 
+const maxCallIDs = 16 << 10 // silent calls in one Beat
+
+// Beat is a node's heartbeat, sent every 5 s. It is proof of life for the node's calls.
+type Beat struct {
+	Silent []core.CallID // calls of this node whose RTP has stopped in both directions
+	// Unreachable lists up to [members.MaxUnreachable] routing gateways that do not answer this node's OPTIONS
+	// requests. The node's calls are routed without them.
+	Unreachable []string
+}
+
+// Kind returns [core.KindBeat].
+func (*Beat) Kind() core.Kind { return core.KindBeat }
+
+// Fields implements [core.Encodable].
+func (b *Beat) Fields(c *wire.Codec) {
+	wire.Slice(c, &b.Silent, maxCallIDs, core.WireCallID)
+	x := c.Extra()
+	wire.AddSlice(&x, 1, &b.Unreachable, members.MaxUnreachable, core.WireName)
+	x.End()
+}
+
 // Beat records a node's proof of life for all of its calls, except the calls that it lists as silent.
 func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 	m := s.members.FindMember(cmd.Origin.Node)
@@ -86,25 +105,6 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 	}
 	s.members.RecordBeat(tx, cmd, b.Unreachable)
 	return Result{Count: uint64(len(silent))}
-}
-
-// Beat is a node's heartbeat, sent every 5 s. It is proof of life for the node's calls.
-type Beat struct {
-	Silent []core.CallID // calls of this node whose RTP has stopped in both directions
-	// Unreachable lists up to MaxUnreachable routing gateways that do not answer this node's OPTIONS requests. The
-	// node's calls are routed without them.
-	Unreachable []string
-}
-
-// Kind returns [core.KindBeat].
-func (*Beat) Kind() core.Kind { return core.KindBeat }
-
-// Fields implements [core.Encodable].
-func (b *Beat) Fields(c *wire.Codec) {
-	wire.Slice(c, &b.Silent, maxCallIDs, core.WireCallID)
-	x := c.Extra()
-	wire.AddSlice(&x, 1, &b.Unreachable, members.MaxUnreachable, core.WireName)
-	x.End()
 }
 
 // CountOwnedCalls returns the number of calls in [State.OwnedCalls], in constant time.

@@ -22,7 +22,7 @@ func (s *State) measureFailures(tx *core.Tx, c *Call, next int, attempts []Attem
 		case a.Status/100 == 3 && k.Profile.Redirect != directory.RedirectFail: // a redirect server has done its job
 			g.Stall = route.Stall{}
 		case i > int(c.Candidate): // this candidate was dialled without a commit
-			s.directory.Attempted(tx, g)
+			s.directory.CountAttempt(tx, g)
 		}
 	}
 }

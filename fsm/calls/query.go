@@ -60,7 +60,8 @@ func (s *State) fundedBranch(tx *core.Tx, agent string) {
 	}
 }
 
-// Funded notifies the owners of calls that are on their last grant that the account has received money.
+// Funded implements [ledger.Calls] and [directory.Calls]. It notifies the owners of calls that are on their last grant
+// that the account has received money.
 func (s *State) Funded(tx *core.Tx, account string) {
 	if s.ix.lastGrants[account] > 0 {
 		tx.Emit(core.Event{Kind: core.EventAccountFunded, ID: account})

@@ -1,6 +1,8 @@
 package calls
 
 import (
+	"time"
+
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
@@ -17,7 +19,8 @@ type BlacklistReplay struct {
 // Add adds a CDR to the simulation, unless the blacklist does not count such a call.
 func (b *BlacklistReplay) Add(s *State, r *CDR) {
 	given, _ := number.Normalise(r.RawCaller) // an invalid number is not counted
-	exempt := s.lists.Listed(lists.EmergencyList, r.Callee) || s.lists.Listed(lists.Whitelist, r.Callee) || s.lists.EitherListed(lists.Whitelist, given.Digits, r.Caller)
+	exempt := s.lists.Listed(lists.EmergencyList, r.Callee) || s.lists.Listed(lists.Whitelist, r.Callee) ||
+		s.lists.EitherListed(lists.Whitelist, given.Digits, r.Caller)
 	if exempt || r.Ingress == "" || r.Amends != 0 {
 		return
 	}
@@ -34,9 +37,12 @@ func (b *BlacklistReplay) Add(s *State, r *CDR) {
 // Listings returns the numbers that would have been blocked.
 func (b *BlacklistReplay) Listings() []fraud.Listing {
 	p := &b.Params
+	rule := func(list fraud.BlacklistKind, limit uint32, within, lasts time.Duration) fraud.ListRule {
+		return fraud.ListRule{List: uint8(list), Rule: fraud.Rule{Limit: limit, Within: within}, Lasts: lasts}
+	}
 	return fraud.Blacklist{
-		Malicious:  fraud.ListRule{List: uint8(fraud.Malicious), Rule: fraud.Rule{Limit: p.MaliciousLimit, Within: p.MaliciousWindow}, Lasts: p.MaliciousExpire},
-		NoAnswer:   fraud.ListRule{List: uint8(fraud.NoAnswer), Rule: fraud.Rule{Limit: p.NoAnswerLimit, Within: p.NoAnswerWindow}, Lasts: p.NoAnswerExpire},
-		Concurrent: fraud.ListRule{List: uint8(fraud.Concurrent), Rule: fraud.Rule{Limit: p.ConcurrentLimit}, Lasts: p.ConcurrentExpire},
+		Malicious:  rule(fraud.Malicious, p.MaliciousLimit, p.MaliciousWindow, p.MaliciousExpire),
+		NoAnswer:   rule(fraud.NoAnswer, p.NoAnswerLimit, p.NoAnswerWindow, p.NoAnswerExpire),
+		Concurrent: rule(fraud.Concurrent, p.ConcurrentLimit, 0, p.ConcurrentExpire),
 	}.Replay(b.attempts)
 }

@@ -12,8 +12,8 @@ import (
 // A call is admitted and routed using the prices at its start, but charged using the prices at its answer. If a rate
 // table no longer has a price for the call, the price from the start applies.
 
-// Rating is what the prices of a call are looked up by. It is zero for a call that keeps the
-// terms of its start: a free call or an emergency call.
+// Rating holds the keys by which a call's prices are looked up again at its answer. It is zero for a free call or an
+// emergency call, which keeps the terms of its start.
 type Rating struct {
 	Number     string
 	Table      string // the mapping gateway's rate table; empty: the account's table

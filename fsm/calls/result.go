@@ -81,7 +81,7 @@ type Plan struct {
 func (p *Plan) Fields(c *wire.Codec) {
 	core.WireCallID(c, &p.Call)
 	wire.Uint(c, &p.Epoch)
-	WireSide(c, &p.Ingress)
+	wireSide(c, &p.Ingress)
 	core.WireName(c, &p.Account)
 	core.WireDigits(c, &p.Caller)
 	core.WireDigits(c, &p.Callee)
@@ -93,7 +93,7 @@ func (p *Plan) Fields(c *wire.Codec) {
 	c.Bool(&p.NAT)
 	p.Profile.Fields(c)
 	x := c.Extra()
-	wire.Add(&x, 1, &p.Ported, porting)
+	wire.Add(&x, 1, &p.Ported, wirePorting)
 	x.End()
 }
 
@@ -116,7 +116,7 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	if c.Decoding() {
 		d.Egress = new(directory.Egress)
 	}
-	WireSide(c, &d.Gateway)
+	wireSide(c, &d.Gateway)
 	core.WireName(c, &d.Vendor)
 	wire.Slice(c, &d.Addrs, core.MaxAddrs, core.WireEach[core.Addr])
 	core.WireRaw(c, &d.Host)
@@ -124,7 +124,7 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	core.WireRaw(c, &d.Callee)
 	core.WireRaw(c, &d.Caller)
 	core.WireDigits(c, &d.Prefix)
-	WireRate(c, &d.Cost)
+	wireRate(c, &d.Cost)
 	c.Uint(&d.CostVer)
 	core.WireDigits(c, &d.CostPrefix)
 	core.WireInt32(c, &d.Priority)
@@ -159,7 +159,7 @@ func (s *Skip) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// ResultOf returns the result that reports an outcome.
+// ResultOf converts the outcome of a command that does not concern a call to a Result.
 func ResultOf(o core.Outcome) Result { return Result{Code: o.Code, Detail: o.Detail, Count: o.Count} }
 
 func refuse(c core.Code, detail string) Result { return ResultOf(core.Reject(c, detail)) }

@@ -30,7 +30,7 @@ type routing struct {
 	index    *directory.RouteIndex
 	moves    uint64
 	gateways []bookmark // indexed by route.Ref
-	quotes   []quote    // indexed like routeIndex.vendors
+	quotes   []quote    // indexed like index.Vendors
 
 	memo     quoteMemo
 	recalled *destination // the callee's entry in memo; nil: no cost was requested yet
@@ -95,9 +95,9 @@ func (w *routing) Facts(found route.Ref, f *route.Facts) {
 	}
 	if f.Skip == route.Usable && w.s.env.Now < g.NextProbe {
 		if g.SuspendPoor {
-			f.Skip = g.Tripped()
+			f.Skip = g.TripReason()
 		}
-		f.Demoted = g.Tripped() != route.Usable
+		f.Demoted = g.TripReason() != route.Usable
 	}
 }
 
@@ -134,7 +134,7 @@ func (w *routing) Score(tied []route.Rival, key route.Key) {
 }
 
 func (w *routing) scoreQuality(g route.Ref, key route.Key) int64 {
-	counts := w.s.directory.Quality(w.index.ID(g), w.d.routed())
+	counts := w.s.directory.RankingCounts(w.index.ID(g), w.d.routed())
 	// Calls that are still in progress have no duration yet, and they tend to be the long calls.
 	talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0
 	if counts.Attempts() < w.s.env.Params.QualityCalls || talking {
@@ -244,7 +244,8 @@ func (s *admission) poolNumber(g *directory.RoutingGateway, call core.CallID) st
 // no prefix for the number. Its limits, number rules and prices still apply.
 func (s *admission) routeThrough(d *decision, g *directory.RoutingGateway) {
 	w := s.routingFor(d)
-	if why := cmp.Or(s.directory.LimitReached(g, s.directory.TimeRule(g.TimeRules), nil), w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g.Account))); why != route.Usable {
+	limit := s.directory.LimitReached(g, s.directory.TimeRule(g.TimeRules), nil)
+	if why := cmp.Or(limit, w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g.Account))); why != route.Usable {
 		d.refuse(core.NoRoute, "gateway %q does not take %q: %s", g.ID, d.callee, why)
 		return
 	}

@@ -57,13 +57,14 @@ func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
 // fee's transfer.
 func (s *cashier) charge(tx *core.Tx, r *CDR, to sale, cost, reserved billing.Amount) (billing.Amount, uint64) {
 	fee := min(cost, reserved)
-	seq, err := s.ledger.Post(tx, r.transfer(ledger.TransferCharge, fee, r.Currency), to.buyer.Book(), s.ledger.BookOf(tx, to.seller, ledger.HouseRevenue, r.Currency))
+	revenue := s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency)
+	seq, err := s.ledger.Post(tx, r.transfer(ledger.TransferCharge, fee, r.Currency), to.buyer.Book(), revenue)
 	if err != nil {
 		r.note("charge: " + err.Error())
 		fee = 0
 	}
 	s.bookTax(tx, r, to, to.tax.Of(fee))
-	s.ledger.Spend(tx, to.buyer, to.tax.Gross(fee))
+	s.ledger.CountDailySpend(tx, to.buyer, to.tax.Gross(fee))
 	s.ledger.CountForSubscriptions(tx, to.buyer.ID, fee, to.tax.Gross(fee), s.env.Now)
 	s.bookLoss(tx, r, ledger.TransferLoss, to.seller, cost-fee)
 	return fee, seq
@@ -75,7 +76,8 @@ func (s *cashier) bookTax(tx *core.Tx, r *CDR, to sale, amount billing.Amount) {
 		return
 	}
 	currency := to.buyer.Currency
-	if _, err := s.ledger.Post(tx, r.transfer(ledger.TransferTax, amount, currency), to.buyer.Book(), s.ledger.BookOf(tx, to.seller, ledger.HouseTax, currency)); err != nil {
+	taxes := s.ledger.HouseBook(tx, to.seller, ledger.HouseTax, currency)
+	if _, err := s.ledger.Post(tx, r.transfer(ledger.TransferTax, amount, currency), to.buyer.Book(), taxes); err != nil {
 		r.note("tax: " + err.Error())
 	}
 }
@@ -85,7 +87,8 @@ func (s *cashier) bookLoss(tx *core.Tx, r *CDR, kind ledger.TransferKind, seller
 	if amount == 0 {
 		return
 	}
-	loss, revenue := s.ledger.BookOf(tx, seller, ledger.HouseLoss, r.Currency), s.ledger.BookOf(tx, seller, ledger.HouseRevenue, r.Currency)
+	loss := s.ledger.HouseBook(tx, seller, ledger.HouseLoss, r.Currency)
+	revenue := s.ledger.HouseBook(tx, seller, ledger.HouseRevenue, r.Currency)
 	if _, err := s.ledger.Post(tx, r.transfer(kind, amount, r.Currency), loss, revenue); err != nil {
 		r.note("loss: " + err.Error())
 	}
@@ -98,7 +101,8 @@ func (s *cashier) payCommission(tx *core.Tx, r *CDR, h *billing.Share, to sale, 
 		return
 	}
 	earned := h.Commission.Of(fee)
-	if s.ledger.Demand(tx, to.buyer, r.transfer(ledger.TransferCommission, h.Earned-earned, r.Currency), s.ledger.BookOf(tx, to.seller, ledger.HouseRevenue, r.Currency)) {
+	revenue := s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency)
+	if s.ledger.Collect(tx, to.buyer, r.transfer(ledger.TransferCommission, h.Earned-earned, r.Currency), revenue) {
 		h.Earned = earned
 	}
 }
@@ -111,7 +115,8 @@ func (s *cashier) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.
 		_, err = v.Balance.Post((cost - r.Cost).Plus(tax)) // post both the cost and the tax, or neither
 	}
 	if err == nil {
-		r.CostSeq, err = s.ledger.Post(tx, r.transfer(kind, cost-r.Cost, v.Currency), s.ledger.BookOf(tx, "", ledger.HouseCost, v.Currency), v.Book())
+		costs := s.ledger.HouseBook(tx, "", ledger.HouseCost, v.Currency)
+		r.CostSeq, err = s.ledger.Post(tx, r.transfer(kind, cost-r.Cost, v.Currency), costs, v.Book())
 	}
 	if err != nil {
 		r.note("cost: " + err.Error()) // e.g. the carrier was paid out before an amendment
@@ -174,7 +179,7 @@ func (s *cashier) refund(tx *core.Tx, r *CDR, to sale, was charged, cost billing
 	if a := to.buyer; a != nil {
 		back := r.transfer(ledger.TransferAmendment, max(was.fee-cost, 0), r.Currency)
 		var err error
-		if seq, err = s.ledger.Post(tx, back, s.ledger.BookOf(tx, to.seller, ledger.HouseRevenue, r.Currency), a.Book()); err != nil {
+		if seq, err = s.ledger.Post(tx, back, s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency), a.Book()); err != nil {
 			r.note("refund: " + err.Error())
 		} else {
 			fee -= back.Amount
@@ -187,7 +192,7 @@ func (s *cashier) refund(tx *core.Tx, r *CDR, to sale, was charged, cost billing
 			a.Spent = max(a.Spent+gross, 0)
 		}
 		s.ledger.CountForSubscriptions(tx, a.ID, fee-was.fee, gross, was.at)
-		s.ledger.Replenished(tx, a.ID)
+		s.ledger.DistributeFunds(tx, a.ID)
 	}
 	s.bookLoss(tx, r, ledger.TransferAmendment, to.seller, min((cost-fee)-(was.cost-was.fee), 0))
 	return fee, seq

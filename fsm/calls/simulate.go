@@ -76,7 +76,7 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 
 func (w *routing) merit(c route.Candidate) Merit {
 	g := w.s.directory.FindRoutingGateway(c.ID)
-	m := Merit{Quality: directory.Quality{Gateway: c.ID, Counts: w.s.directory.Quality(c.ID, w.d.routed())}, Trouble: g.Poor()}
+	m := Merit{Quality: directory.Quality{Gateway: c.ID, Counts: w.s.directory.RankingCounts(c.ID, w.d.routed())}, Trouble: g.Poor()}
 	if c.Despite != route.Usable {
 		m.Trouble = c.Despite.String()
 	}

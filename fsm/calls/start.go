@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"cmp"
 	"time"
 
 	"tandem/billing"
@@ -10,207 +9,6 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
 )
-
-// Capacity limits of the state. When a limit is reached, either the command is rejected with [Full] or the oldest
-// entries are dropped.
-const (
-	maxEnded   = 100_000 // tombstones; beyond this, the oldest are dropped early
-	maxOrphans = 16_384  // ended calls with legs to notify; the oldest are dropped early
-)
-
-// StartCall starts or rejects a call. If the call is already known, because another node saw a retransmission,
-// startCall returns the original plan or rejection, with the call's current epoch.
-//
-// This also lets a failover target resume a call that has not been reported as ringing. The target reads the plan from
-// the call record, or gets it with a StartCall for the same ID, and runs it again. Legs have the same identifiers on
-// every node, so an INVITE that was already sent is merely retransmitted (RULES.md, rule 5).
-func (s *State) StartCall(tx *core.Tx, cmd *core.Command, b *StartCall) Result {
-	if c := s.live.Get(b.Call); c != nil {
-		return Result{Code: core.CallExists, Plan: c.plan(), Grant: c.grant(c.Granted)}
-	}
-	if t := s.ended.Get(b.Call); t != nil {
-		if t.Code != core.OK {
-			return Result{Code: t.Code, CDR: t.CDR}
-		}
-		return Result{Code: core.CallEnded, CDR: t.CDR, Fee: t.Fee}
-	}
-	if a := s.members.FindAddress(b.ServiceAddr); a != nil && (a.Owner != cmd.Origin.Node || a.Incarnation != cmd.Origin.Incarnation) {
-		// The address moved while this command was in flight. Its new owner will receive the caller's retransmitted
-		// INVITE and must not find an existing call.
-		return refuse(core.StaleCommand, a.Served())
-	}
-	return s.carryOut(tx, cmd, b, s.admission.decide(tx, b, cmd.Origin.Node))
-}
-
-// carryOut starts or rejects a call according to the decision, and updates the blacklist hit counts and fraud counters.
-func (s *State) carryOut(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision) Result {
-	at := s.env.EventTime(cmd, 0)
-	for _, k := range d.hits {
-		s.fraud.CountHit(tx, k, at, cmd.Origin.Node)
-	}
-	s.recordScreening(tx, d)
-	if d.code != core.OK {
-		return s.refuseCall(tx, cmd, b, d, at)
-	}
-	c := s.open(tx, cmd, b, d, at)
-	return Result{Plan: c.plan(), Grant: c.grant(c.Granted)}
-}
-
-// open reserves the first quota and creates the call's record.
-func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, at core.Time) *Call {
-	a := s.ledger.EditAccount(tx, d.account.ID)
-	s.ledger.Reserve(tx, a, d.tax.Gross(d.quota.Reserved))
-	a.Live++
-	a.CallsTotal++
-	a.InvalidCalls = 0
-	in := d.ingress
-	s.directory.EnterIngress(tx, in.ID, b.Source)
-	c := s.live.Put(b.Call, Call{
-		ID: b.Call, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1, State: CallStarting,
-		Account: a.ID, Ingress: in.ID, Source: b.Source, SourceVia: b.SourceVia,
-		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.rawCallee, SIPCallID: b.SIPCallID,
-		Candidates: d.routes, Skipped: d.skipped,
-		Rate: d.price.Rate.Since(at.Sub(s.env.Now)), RatePeriod: d.price.Period, RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area,
-		Currency: a.Currency, Reserved: d.quota.Reserved, QuotaSeq: 1, Granted: d.quota.Granted, LastGrant: d.quota.Last,
-		TaxRate: d.tax, Agents: d.agents, Rating: s.admission.ratingOf(d),
-		MaxLength: d.maxLength, MediaMode: in.Media, Policy: in.Source, NAT: in.NAT,
-		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
-		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags, Profile: in.Profile,
-		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules,
-	})
-	if d.givenCaller != d.caller {
-		c.GivenCaller = d.givenCaller
-	}
-	s.env.Head.Calls++
-	s.cashier.countStart(tx, c)
-	s.cashier.reservePrepaid(tx, c, d.quota.Prepaid, s.env.Now)
-	s.cashier.reserveAgents(tx, c)
-	c.Agents = billing.SharesSince(c.Agents, at.Sub(s.env.Now))
-	s.enter(tx, c)
-	s.ix.add(c)
-	s.watchStart(tx, c)
-	s.notifyCall(tx, core.NoticeCallStarted, c)
-	return c
-}
-
-// gateway returns the call's current routing gateway or phone. Initially this is the first candidate, and later the
-// candidate that is ringing or has answered.
-func (c *Call) gateway() string { return c.candidate().Gateway }
-
-func (c *Call) candidate() *Candidate { return &c.Candidates[c.Candidate] }
-
-// givenCaller returns the caller as the customer sent it.
-func (c *Call) givenCaller() string { return cmp.Or(c.GivenCaller, c.Caller) }
-
-// plan returns the call's plan with the current epoch.
-func (c *Call) plan() *Plan {
-	return &Plan{
-		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
-		Candidates: c.Candidates, Skipped: c.Skipped, MaxDuration: c.MaxLength,
-		Media: c.MediaMode, Source: c.Policy, NAT: c.NAT, Profile: c.Profile, Ported: c.Ported,
-	}
-}
-
-// refuseCall writes the CDR of a rejected call, if the system parameters ask for one, and leaves a tombstone so that
-// retransmissions get the same result.
-func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, at core.Time) Result {
-	refusal := d.code.Refusal()
-	r := CDR{
-		Call: b.Call, Mode: ModeNone, Source: b.Source, CallerMedia: b.MediaAddr, SIPCallIDA: b.SIPCallID,
-		RawCaller: d.rawCaller, RawCallee: d.rawCallee, Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
-		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
-		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported,
-	}
-	if d.ingress != nil {
-		r.Ingress, r.Account = d.ingress.ID, d.ingress.Account
-	}
-	if d.account != nil {
-		r.Currency = d.account.Currency
-	}
-	wanted := s.env.Params.RecordZero
-	if d.code == core.UnknownSource || d.code == core.CallerBlocked || d.code == core.CalleeBlocked {
-		r.Mode, wanted = ModeIllegal, s.env.Params.RecordIllegal
-	}
-	res := Result{Code: d.code, Detail: d.detail}
-	if wanted {
-		res.CDR = s.record(tx, r)
-	}
-	s.addTombstone(b.Call, tombstone{At: s.env.Now, Code: d.code, CDR: res.CDR})
-	return res
-}
-
-// record writes a CDR and returns its sequence number.
-func (s *State) record(tx *core.Tx, r CDR) uint64 {
-	r.Seq, r.Index, r.At = s.env.Head.CDRs+1, s.env.Index, s.env.Now
-	s.write(tx, &r)
-	return r.Seq
-}
-
-// RefusedCalls writes one aggregate CDR for calls that a node's admission control rejected (RULES.md, rule 9).
-func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result {
-	if b.Count == 0 {
-		return invalid("count", "0")
-	}
-	illegal := b.Reason == core.EndUnknownSource || b.Reason == core.EndBlocked
-	if illegal && !s.env.Params.RecordIllegal || !illegal && !s.env.Params.RecordZero {
-		return Result{}
-	}
-	first, last := max(b.First, b.Last, 0), max(min(b.First, b.Last), 0)
-	r := CDR{
-		Mode: ModeNone, Source: b.Source, RawCaller: b.Caller, RawCallee: b.Callee,
-		Started: s.env.Now.Add(-min(first, core.LongestAge)), Ended: s.env.Now.Add(-min(last, core.LongestAge)),
-		EndedBy: core.ByServer, Reason: b.Reason, SIPStatus: b.Status, Aggregate: b.Count, Node: cmd.Origin.Node, Detail: b.Detail,
-	}
-	if illegal {
-		r.Mode = ModeIllegal
-	} else { // support searches for calls by number; invalid numbers stay empty
-		caller, _ := number.Normalise(b.Caller)
-		callee, _ := number.Normalise(b.Callee)
-		r.Caller, r.Callee = caller.Digits, callee.Digits
-	}
-	if in := s.directory.IngressAt(b.Source, ""); in != nil {
-		r.Ingress, r.Account = in.ID, in.Account
-	}
-	return Result{CDR: s.record(tx, r), Count: uint64(b.Count)}
-}
-
-// addTombstone stores a tombstone. If there are more than maxEnded, the oldest are dropped early.
-func (s *State) addTombstone(id core.CallID, t tombstone) {
-	s.ended.Put(id, t)
-	s.ix.ended.push(t.At, id)
-	for s.ended.Len() > maxEnded {
-		s.dropTombstone(s.ix.ended.pop())
-	}
-	if t.Last != nil {
-		s.ix.orphans.push(t.At, id)
-	}
-	for s.ix.orphans.len() > maxOrphans {
-		s.forgetOrphan(s.ix.orphans.pop())
-	}
-}
-
-// dropTombstone removes a tombstone. If the call has legs that still need to be notified, it is also at the front of
-// the orphan queue, because both queues have the same order.
-func (s *State) dropTombstone(due core.Due[core.CallID]) {
-	if s.ix.orphans.len() > 0 && s.ix.orphans.top() == due {
-		s.ix.orphans.pop()
-	}
-	s.ended.Remove(due.Key)
-}
-
-// enter counts a call at its current egress.
-func (s *State) enter(tx *core.Tx, c *Call) {
-	s.directory.EnterEgress(tx, c.gateway())
-	s.ix.usePooled(c)
-}
-
-// leave undoes enter.
-func (s *State) leave(tx *core.Tx, c *Call) {
-	s.directory.LeaveEgress(tx, c.gateway())
-	if n := c.candidate().Pooled; n != "" {
-		decrement(s.ix.pooled, n)
-	}
-}
 
 // StartCall reports an INVITE that starts a call. Apply finds the mapping gateway, checks lists, limits and money,
 // rates the number, orders the candidates and reserves the first quota. The Result carries the [Plan] or the rejection.
@@ -227,8 +25,8 @@ type StartCall struct {
 	Identity    Identity
 	ServiceAddr string // the service address that received the INVITE, as an IP string
 	Phone       string // number of the authenticated phone, if a phone is calling
-	// Ingress is the mapping gateway that has proven itself otherwise than by its
-	// source; empty: the source says who calls.
+	// Ingress is the mapping gateway, if it was identified by something other than its source address, such as a
+	// password. If it is empty, the source address identifies the gateway.
 	Ingress string
 	// Over is set if the call arrived over one of our own registrations. It names the routing gateway with which we are
 	// registered.
@@ -259,42 +57,6 @@ func (b *StartCall) Fields(c *wire.Codec) {
 	wire.Add(&x, 2, &b.Over, core.WireName)
 	wire.AddSlice(&x, 10, &b.Answers, directory.MaxLookups, core.WireEach[LookupAnswer])
 	x.End()
-}
-
-// Refused reports calls that a node's admission control rejected. Once a source exceeds 50 rejections per second, they
-// are aggregated into at most one command per second for that source (RULES.md, rule 9).
-type Refused struct {
-	Source core.Addr
-	Reason core.EndReason
-	Count  uint32
-	First  time.Duration // age of the first rejection, as Last is of the last
-	Last   time.Duration
-	Caller string // Caller and Callee are from one sample call
-	Callee string
-	Status uint16 // SIP status sent; 0: no response
-	Detail string // explanation of the first rejection, for the customer
-}
-
-// Kind returns [core.KindRefused].
-func (*Refused) Kind() core.Kind { return core.KindRefused }
-
-// Fields implements [core.Encodable].
-func (b *Refused) Fields(c *wire.Codec) {
-	b.Source.Fields(c)
-	wire.Enum(c, &b.Reason, core.EndTransferred)
-	c.U32(&b.Count)
-	wire.Int(c, &b.First)
-	wire.Int(c, &b.Last)
-	core.WireRaw(c, &b.Caller)
-	core.WireRaw(c, &b.Callee)
-	c.U16(&b.Status)
-	x := c.Extra()
-	wire.Add(&x, 1, &b.Detail, core.WireMemo)
-	x.End()
-}
-
-func (s *State) notifyCall(tx *core.Tx, t core.NoticeType, c *Call) {
-	tx.Notify(core.Notice{Type: t, Account: c.Account, Call: c.ID, Caller: c.Caller, Callee: c.Callee, Ingress: c.Ingress, Egress: c.gateway()})
 }
 
 // Identity holds the caller and callee as given in the other headers of an INVITE. Each field is a user part as
@@ -351,4 +113,193 @@ func (b *StartCall) named(p *directory.Profile) (caller, callee string) {
 		callee = other
 	}
 	return caller, callee
+}
+
+// StartCall starts or rejects a call. If the call is already known, because another node saw a retransmission,
+// StartCall returns the original plan or rejection, with the call's current epoch.
+//
+// This also lets a failover target resume a call that has not been reported as ringing. The target reads the plan from
+// the call record, or gets it with a StartCall for the same ID, and runs it again. Legs have the same identifiers on
+// every node, so an INVITE that was already sent is merely retransmitted (RULES.md, rule 5).
+func (s *State) StartCall(tx *core.Tx, cmd *core.Command, b *StartCall) Result {
+	if c := s.live.Get(b.Call); c != nil {
+		return Result{Code: core.CallExists, Plan: c.plan(), Grant: c.grant(c.Granted)}
+	}
+	if t := s.ended.Get(b.Call); t != nil {
+		if t.Code != core.OK {
+			return Result{Code: t.Code, CDR: t.CDR}
+		}
+		return Result{Code: core.CallEnded, CDR: t.CDR, Fee: t.Fee}
+	}
+	if a := s.members.FindAddress(b.ServiceAddr); a != nil && (a.Owner != cmd.Origin.Node || a.Incarnation != cmd.Origin.Incarnation) {
+		// The address moved while this command was in flight. Its new owner will receive the caller's retransmitted
+		// INVITE and must not find an existing call.
+		return refuse(core.StaleCommand, a.DescribeOwner())
+	}
+	return s.carryOut(tx, cmd, b, s.admission.decide(tx, b, cmd.Origin.Node))
+}
+
+// carryOut starts or rejects a call according to the decision, and updates the blacklist hit counts and fraud counters.
+func (s *State) carryOut(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision) Result {
+	at := s.env.EventTime(cmd, 0)
+	for _, k := range d.hits {
+		s.fraud.CountHit(tx, k, at, cmd.Origin.Node)
+	}
+	s.recordScreening(tx, d)
+	if d.code != core.OK {
+		return s.refuseCall(tx, cmd, b, d, at)
+	}
+	c := s.open(tx, cmd, b, d, at)
+	return Result{Plan: c.plan(), Grant: c.grant(c.Granted)}
+}
+
+// open reserves the first quota and creates the call's record.
+func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, at core.Time) *Call {
+	a := s.ledger.EditAccount(tx, d.account.ID)
+	s.ledger.Reserve(tx, a, d.tax.Gross(d.quota.Reserved))
+	a.Live++
+	a.CallsTotal++
+	a.InvalidCalls = 0
+	in := d.ingress
+	s.directory.EnterIngress(tx, in.ID, b.Source)
+	c := s.live.Put(b.Call, Call{
+		ID: b.Call, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1, State: CallStarting,
+		Account: a.ID, Ingress: in.ID, Source: b.Source, SourceVia: b.SourceVia,
+		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.rawCallee, SIPCallID: b.SIPCallID,
+		Candidates: d.routes, Skipped: d.skipped,
+		Rate: d.price.Rate.Since(at.Sub(s.env.Now)), RatePeriod: d.price.Period,
+		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area,
+		Currency: a.Currency, Reserved: d.quota.Reserved, QuotaSeq: 1, Granted: d.quota.Granted, LastGrant: d.quota.Last,
+		TaxRate: d.tax, Agents: d.agents, Rating: s.admission.ratingOf(d),
+		MaxLength: d.maxLength, MediaMode: in.Media, Policy: in.Source, NAT: in.NAT,
+		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
+		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags, Profile: in.Profile,
+		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules,
+	})
+	if d.givenCaller != d.caller {
+		c.GivenCaller = d.givenCaller
+	}
+	s.env.Head.Calls++
+	s.cashier.countStart(tx, c)
+	s.cashier.reservePrepaid(tx, c, d.quota.Prepaid, s.env.Now)
+	s.cashier.reserveAgents(tx, c)
+	c.Agents = billing.SharesSince(c.Agents, at.Sub(s.env.Now))
+	s.enter(tx, c)
+	s.ix.add(c)
+	s.watchStart(tx, c)
+	s.notifyCall(tx, core.NoticeCallStarted, c)
+	return c
+}
+
+// refuseCall writes the CDR of a rejected call, if the system parameters ask for one, and leaves a tombstone so that
+// retransmissions get the same result.
+func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, at core.Time) Result {
+	refusal := d.code.Refusal()
+	r := CDR{
+		Call: b.Call, Mode: ModeNone, Source: b.Source, CallerMedia: b.MediaAddr, SIPCallIDA: b.SIPCallID,
+		RawCaller: d.rawCaller, RawCallee: d.rawCallee, Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
+		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
+		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported,
+	}
+	if d.ingress != nil {
+		r.Ingress, r.Account = d.ingress.ID, d.ingress.Account
+	}
+	if d.account != nil {
+		r.Currency = d.account.Currency
+	}
+	wanted := s.env.Params.RecordZero
+	if d.code == core.UnknownSource || d.code == core.CallerBlocked || d.code == core.CalleeBlocked {
+		r.Mode, wanted = ModeIllegal, s.env.Params.RecordIllegal
+	}
+	res := Result{Code: d.code, Detail: d.detail}
+	if wanted {
+		res.CDR = s.record(tx, r)
+	}
+	s.addTombstone(b.Call, tombstone{At: s.env.Now, Code: d.code, CDR: res.CDR})
+	return res
+}
+
+// record writes a CDR and returns its sequence number.
+func (s *State) record(tx *core.Tx, r CDR) uint64 {
+	r.Seq, r.Index, r.At = s.env.Head.CDRs+1, s.env.Index, s.env.Now
+	s.write(tx, &r)
+	return r.Seq
+}
+
+// Refused reports calls that a node's admission control rejected. Once a source exceeds 50 rejections per second, they
+// are aggregated into at most one command per second for that source (RULES.md, rule 9).
+type Refused struct {
+	Source core.Addr
+	Reason core.EndReason
+	Count  uint32
+	First  time.Duration // age of the first rejection, as Last is of the last
+	Last   time.Duration
+	Caller string // Caller and Callee are from one sample call
+	Callee string
+	Status uint16 // SIP status sent; 0: no response
+	Detail string // explanation of the first rejection, for the customer
+}
+
+// Kind returns [core.KindRefused].
+func (*Refused) Kind() core.Kind { return core.KindRefused }
+
+// Fields implements [core.Encodable].
+func (b *Refused) Fields(c *wire.Codec) {
+	b.Source.Fields(c)
+	wire.Enum(c, &b.Reason, core.EndTransferred)
+	c.U32(&b.Count)
+	wire.Int(c, &b.First)
+	wire.Int(c, &b.Last)
+	core.WireRaw(c, &b.Caller)
+	core.WireRaw(c, &b.Callee)
+	c.U16(&b.Status)
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Detail, core.WireMemo)
+	x.End()
+}
+
+// RefusedCalls writes one aggregate CDR for calls that a node's admission control rejected (RULES.md, rule 9).
+func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result {
+	if b.Count == 0 {
+		return invalid("count", "0")
+	}
+	illegal := b.Reason == core.EndUnknownSource || b.Reason == core.EndBlocked
+	if illegal && !s.env.Params.RecordIllegal || !illegal && !s.env.Params.RecordZero {
+		return Result{}
+	}
+	first, last := max(b.First, b.Last, 0), max(min(b.First, b.Last), 0)
+	r := CDR{
+		Mode: ModeNone, Source: b.Source, RawCaller: b.Caller, RawCallee: b.Callee,
+		Started: s.env.Now.Add(-min(first, core.LongestAge)), Ended: s.env.Now.Add(-min(last, core.LongestAge)),
+		EndedBy: core.ByServer, Reason: b.Reason, SIPStatus: b.Status, Aggregate: b.Count, Node: cmd.Origin.Node, Detail: b.Detail,
+	}
+	if illegal {
+		r.Mode = ModeIllegal
+	} else { // support searches for calls by number; invalid numbers stay empty
+		caller, _ := number.Normalise(b.Caller)
+		callee, _ := number.Normalise(b.Callee)
+		r.Caller, r.Callee = caller.Digits, callee.Digits
+	}
+	if in := s.directory.IngressAt(b.Source, ""); in != nil {
+		r.Ingress, r.Account = in.ID, in.Account
+	}
+	return Result{CDR: s.record(tx, r), Count: uint64(b.Count)}
+}
+
+// enter counts a call at its current egress.
+func (s *State) enter(tx *core.Tx, c *Call) {
+	s.directory.EnterEgress(tx, c.gateway())
+	s.ix.usePooled(c)
+}
+
+// leave undoes enter.
+func (s *State) leave(tx *core.Tx, c *Call) {
+	s.directory.LeaveEgress(tx, c.gateway())
+	if n := c.candidate().Pooled; n != "" {
+		decrement(s.ix.pooled, n)
+	}
+}
+
+func (s *State) notifyCall(tx *core.Tx, t core.NoticeType, c *Call) {
+	tx.Notify(core.Notice{Type: t, Account: c.Account, Call: c.ID, Caller: c.Caller, Callee: c.Callee, Ingress: c.Ingress, Egress: c.gateway()})
 }

@@ -8,6 +8,67 @@ import (
 	"tandem/fsm/core"
 )
 
+// tombstone records a call that ended or was rejected, so that a late or repeated command about the call has no effect.
+type tombstone struct {
+	At    core.Time // log time at which the call ended
+	Code  core.Code // result of StartCall: OK or the rejection code
+	CDR   uint64
+	Fee   billing.Amount
+	Final core.Packed[CDR, *CDR] // latest CDR of an answered call; a late report may amend it
+	Last  *Orphan                // immutable data for notifying the legs; nil if none need it
+	Left  bool                   // the owner has since died; Last names the failover target
+}
+
+// Fields implements [core.Encodable].
+func (t *tombstone) Fields(c *wire.Codec) {
+	wire.Int(c, &t.At)
+	wire.Enum(c, &t.Code, core.LastCode)
+	c.Uint(&t.CDR)
+	wire.Int(c, &t.Fee)
+	t.Final.Optional(c)
+	wire.Optional(c, &t.Last, core.WireEach)
+	c.Bool(&t.Left)
+	c.Extra().End()
+}
+
+// Limits on what is remembered about ended calls. Beyond a limit, the oldest entries are dropped early.
+const (
+	maxEnded   = 100_000 // tombstones
+	maxOrphans = 16_384  // ended calls with legs to notify
+)
+
+// addTombstone stores a tombstone. If there are more than maxEnded, the oldest are dropped early.
+func (s *State) addTombstone(id core.CallID, t tombstone) {
+	s.ended.Put(id, t)
+	s.ix.ended.push(t.At, id)
+	for s.ended.Len() > maxEnded {
+		s.dropTombstone(s.ix.ended.pop())
+	}
+	if t.Last != nil {
+		s.ix.orphans.push(t.At, id)
+	}
+	for s.ix.orphans.len() > maxOrphans {
+		s.forgetOrphan(s.ix.orphans.pop())
+	}
+}
+
+// dropTombstone removes a tombstone. If the call has legs that still need to be notified, it is also at the front of
+// the orphan queue, because both queues have the same order.
+func (s *State) dropTombstone(due core.Due[core.CallID]) {
+	if s.ix.orphans.len() > 0 && s.ix.orphans.top() == due {
+		s.ix.orphans.pop()
+	}
+	s.ended.Remove(due.Key)
+}
+
+// expireEnded drops expired tombstones.
+func (s *State) expireEnded() {
+	upTo := s.env.Now.Add(-core.TombstoneLifetime)
+	for n := 0; n < core.ExpiriesPerEntry && s.ix.ended.len() > 0 && s.ix.ended.top().At <= upTo; n++ {
+		s.dropTombstone(s.ix.ended.pop())
+	}
+}
+
 // tombstoneQueue orders tombstones for expiry by time and then by call ID, as a schedule would. Log time never goes
 // backwards, so tombstones arrive in time order and a queue is sufficient. Tombstones with the same time are sorted
 // when they reach the front. The zero value is an empty queue that is ready to use.
@@ -51,35 +112,4 @@ func (b *tombstoneQueue) pop() core.Due[core.CallID] {
 		b.next = 0
 	}
 	return first
-}
-
-// expireEnded drops expired tombstones.
-func (s *State) expireEnded() {
-	upTo := s.env.Now.Add(-core.TombstoneLifetime)
-	for n := 0; n < core.ExpiriesPerEntry && s.ix.ended.len() > 0 && s.ix.ended.top().At <= upTo; n++ {
-		s.dropTombstone(s.ix.ended.pop())
-	}
-}
-
-// tombstone records a call that ended or was rejected, so that a late or repeated command about the call has no effect.
-type tombstone struct {
-	At    core.Time // log time at which the call ended
-	Code  core.Code // result of StartCall: OK or the rejection code
-	CDR   uint64
-	Fee   billing.Amount
-	Final core.Packed[CDR, *CDR] // latest CDR of an answered call; a late report may amend it
-	Last  *Orphan                // immutable data for notifying the legs; nil if none need it
-	Left  bool                   // the owner has since died; Last names the failover target
-}
-
-// Fields implements [core.Encodable].
-func (t *tombstone) Fields(c *wire.Codec) {
-	wire.Int(c, &t.At)
-	wire.Enum(c, &t.Code, core.LastCode)
-	c.Uint(&t.CDR)
-	wire.Int(c, &t.Fee)
-	t.Final.Optional(c)
-	wire.Optional(c, &t.Last, core.WireEach)
-	c.Bool(&t.Left)
-	c.Extra().End()
 }

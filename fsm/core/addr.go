@@ -67,6 +67,7 @@ func (a Addr) Is4() bool { return Is4(a.IP) }
 // Is4 reports whether p is an IPv4 network.
 func (p Prefix) Is4() bool { return p.Bits >= mappedBits && Is4(p.IP) }
 
+// Is4 reports whether ip is an IPv4 address in mapped form.
 func Is4(ip [16]byte) bool {
 	return [12]byte(ip[:12]) == [12]byte{10: 0xff, 11: 0xff}
 }
@@ -197,31 +198,21 @@ func (p *Prefix) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// Distinct returns the networks with their host bits cleared and duplicates removed.
-func Distinct(list []Prefix) []Prefix {
+// DistinctNetworks returns the networks with their host bits cleared and duplicates removed.
+func DistinctNetworks(list []Prefix) []Prefix {
 	out := make([]Prefix, 0, len(list))
 	for _, p := range list {
-		if p = Mask(p); !slices.Contains(out, p) {
+		if p = p.Masked(); !slices.Contains(out, p) {
 			out = append(out, p)
 		}
 	}
 	return out
 }
 
-func Mask(p Prefix) Prefix {
-	p.Bits = min(p.Bits, 128)
-	for i := range p.IP {
-		if keep := int(p.Bits) - 8*i; keep < 8 {
-			p.IP[i] &= ^byte(0) << (8 - max(keep, 0))
-		}
-	}
-	return p
-}
-
 // AnyContains reports whether any network in list contains the address.
 func AnyContains(list []Prefix, a Addr) bool {
 	for _, p := range list {
-		if Mask(p) == Mask(Prefix{a.IP, p.Bits}) {
+		if p.Contains(a) {
 			return true
 		}
 	}

@@ -5,24 +5,25 @@ import (
 	"fmt"
 )
 
-// Earlier returns the lexically smaller string, treating an empty a as unset. It makes the result of a map scan
-// independent of the iteration order.
-func Earlier(a, b string) string {
-	if a == "" || b < a {
-		return b
-	}
-	return a
-}
-
 // ErrInvariant reports that the ledger or the counters of a state are inconsistent.
 var ErrInvariant = errors.New("broken invariant")
 
-// Violation returns an error that wraps [ErrInvariant] with the given description, or nil if the description is empty.
-func Violation(description string) error {
+// InvariantError returns an error that wraps [ErrInvariant] with the given description, or nil if the description is
+// empty.
+func InvariantError(description string) error {
 	if description == "" {
 		return nil
 	}
 	return fmt.Errorf("%s: %w", description, ErrInvariant)
+}
+
+// MinNonEmpty returns the lexically smaller string, treating an empty a as unset. It makes the result of a map scan
+// independent of the iteration order.
+func MinNonEmpty(a, b string) string {
+	if a == "" || b < a {
+		return b
+	}
+	return a
 }
 
 // ErrChain reports that records differ from the records that the cluster wrote.
@@ -30,6 +31,6 @@ var ErrChain = errors.New("broken chain of records")
 
 // Bound is a capacity limit of the state, together with its current usage.
 type Bound struct {
-	Name       string
-	Used, Most int
+	Name       string // name of the limit in metrics, such as "rate_row"
+	Used, Most int    // current usage and limit
 }

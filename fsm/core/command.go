@@ -6,9 +6,6 @@ import (
 	"tandem/cluster/wire"
 )
 
-// ChangesSettings reports whether commands of this kind change a record's settings, and therefore its revision.
-func (k Kind) ChangesSettings() bool { return k == KindPut || k == KindDelete || k == KindSetParameter }
-
 // Kind identifies the type of a command in the wire format. Values are never reused.
 type Kind uint8
 
@@ -25,6 +22,9 @@ func (k Kind) String() string {
 // Administrative reports whether commands of this kind are requested by operators, as opposed to the reports that nodes
 // make about calls, phones and each other.
 func (k Kind) Administrative() bool { return k.known() && commands[k].administrative }
+
+// ChangesSettings reports whether commands of this kind change a record's settings, and therefore its revision.
+func (k Kind) ChangesSettings() bool { return k == KindPut || k == KindDelete || k == KindSetParameter }
 
 // The kinds of command.
 const (
@@ -88,57 +88,6 @@ const (
 	KindAdvanceSink
 	KindSeekSink
 )
-
-// Origin identifies a command by the node that proposes it. It makes commands idempotent per node: a retry or duplicate
-// changes nothing and returns the original result.
-type Origin struct {
-	Node        NodeID
-	Incarnation uint64 // increases each time the node's process starts
-	Seq         uint64 // starts at 1 in each incarnation, without gaps
-	Low         uint64 // the node's lowest Seq still awaiting a result; older results are dropped
-}
-
-// Fields implements [Encodable].
-func (o *Origin) Fields(c *wire.Codec) {
-	wire.Text(c, &o.Node, MaxName)
-	c.Uint(&o.Incarnation)
-	c.Uint(&o.Seq)
-	c.Uint(&o.Low)
-}
-
-// Command is one request in the replicated log.
-type Command struct {
-	Origin   Origin
-	Age      time.Duration // monotonic time since the reported event, updated on each retry
-	Deadline Time          // rejected as stale if applied after this log time; 0: none
-	Key      string        // idempotency key of an API request, as "token/key"; empty for calls
-	Body     Body
-}
-
-// Body is the content of a command. Each domain package defines the bodies that it applies. Bodies are pointers.
-type Body interface {
-	Kind() Kind
-	Encodable
-}
-
-// SetParameter changes a system parameter, identified by its name or an alias.
-type SetParameter struct{ Name, Value string }
-
-// Kind returns [KindSetParameter].
-func (*SetParameter) Kind() Kind { return KindSetParameter }
-
-// Fields implements [Encodable].
-func (b *SetParameter) Fields(c *wire.Codec) {
-	WireName(c, &b.Name)
-	WireDetail(c, &b.Value)
-	c.Extra().End()
-}
-
-// HashBody returns a keyed hash of a command's kind and fields.
-func (s *Env) HashBody(b Body) Hash {
-	b.Fields(s.Hasher.Begin(byte(b.Kind())))
-	return s.Hasher.Sum().Hash()
-}
 
 // commands holds the name of each kind of command, and whether operators send it.
 var commands = [...]struct {
@@ -208,3 +157,42 @@ var commands = [...]struct {
 
 // LastKind is the newest kind of command that this binary knows.
 const LastKind = Kind(len(commands) - 1)
+
+// Origin identifies a command by the node that proposes it. It makes commands idempotent per node: a retry or duplicate
+// changes nothing and returns the original result.
+type Origin struct {
+	Node        NodeID
+	Incarnation uint64 // increases each time the node's process starts
+	Seq         uint64 // starts at 1 in each incarnation, without gaps
+	Low         uint64 // the node's lowest Seq still awaiting a result; older results are dropped
+}
+
+// Fields implements [Encodable].
+func (o *Origin) Fields(c *wire.Codec) {
+	wire.Text(c, &o.Node, MaxName)
+	c.Uint(&o.Incarnation)
+	c.Uint(&o.Seq)
+	c.Uint(&o.Low)
+}
+
+// Command is one request in the replicated log.
+type Command struct {
+	Origin   Origin
+	Age      time.Duration // monotonic time since the reported event, updated on each retry
+	Deadline Time          // rejected as stale if applied after this log time; 0: none
+	Key      string        // idempotency key of an API request, as "token/key"; empty for calls
+	Body     Body
+}
+
+// Body is the content of a command. Each domain package defines the bodies that it applies. Bodies are pointers.
+type Body interface {
+	// Kind returns the kind of command.
+	Kind() Kind
+	Encodable
+}
+
+// HashBody returns a keyed hash of a command's kind and fields. It uses Env.Hasher, so only Apply may call it.
+func (s *Env) HashBody(b Body) Hash {
+	b.Fields(s.Hasher.Begin(byte(b.Kind())))
+	return s.Hasher.Sum().Hash()
+}

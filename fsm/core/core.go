@@ -1,5 +1,5 @@
-// Package core holds what all domains of the replicated state share: log time, identifiers, result codes, events, system
-// parameters, the encoding of common fields, and the generic handling of configuration records.
+// Package core holds what all domains of the replicated state share: log time, identifiers, result codes, events,
+// system parameters, the encoding of common fields, and the generic handling of configuration records.
 //
 // A domain reads the current log time and the parameters from an [Env], and changes the state only inside a [Tx]. It
 // stores the records of each [Entity] with [AddStore]. This package makes no decision about calls or money.
@@ -16,17 +16,18 @@ import (
 
 // Env is the environment that all domains share: the log position, the system parameters and the tables.
 type Env struct {
-	Head          Header
-	Index         uint64
-	Now           Time   // log time of the entry being applied
-	Params        Params // parsed form of params
-	Rounding      billing.Rounding
-	Hasher        table.Hasher
-	params        table.Table[string, parameter]
-	Tables        table.Set // the tables of all domains
-	stores        [SubjectKinds]Store
-	referrers     referrers
-	ConfigChanges uint64 // counts changes of settings and rates on this replica, for invalidating caches
+	Head          Header           // replicated counters and keys that belong to no table
+	Index         uint64           // log index of the entry being applied, or of the last entry
+	Now           Time             // log time of that entry
+	Params        Params           // parsed values of the system parameters
+	Rounding      billing.Rounding // the result of Params.Rounding
+	Hasher        table.Hasher     // scratch space that only Apply may use
+	Tables        table.Set        // the tables of all domains
+	ConfigChanges uint64           // counts changes of settings and rates on this replica, for invalidating caches
+
+	params    table.Table[string, parameter]
+	stores    [SubjectKinds]Store
+	referrers referrers
 }
 
 // NewEnv returns the environment of an empty state at feature level 1. The key is used for all hashes of the state.
@@ -45,7 +46,7 @@ func (s *Env) At(t Time) *Env {
 }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
-func (s *Env) Reindex() {
+func (s *Env) Reindex(_ *Tx) {
 	s.referrers = referrers{}
 	s.eachRecord(func(_ string, r Record) { s.referrers.add(r) })
 	s.resolve()

@@ -5,18 +5,18 @@ import (
 	"tandem/fsm/schema"
 )
 
-// SettingsOf encodes only a record's settings, without its ID and counters.
-type SettingsOf struct{ Record }
-
-// Fields implements [Encodable].
-func (r SettingsOf) Fields(c *wire.Codec) { schema.Wire(c, r.Record) }
-
 // Record is an object with settings that operators can change.
 type Record interface {
 	schema.Record
 	// Subject returns the kind and ID of the record.
 	Subject() Subject
 }
+
+// SettingsOf encodes only a record's settings, without its ID and counters.
+type SettingsOf struct{ Record }
+
+// Fields implements [Encodable].
+func (r SettingsOf) Fields(c *wire.Codec) { schema.Wire(c, r.Record) }
 
 // Entity describes a kind of record that operators create, change and delete with fsm.Put and fsm.Delete. The API, the
 // command line, configuration files and the manual are all derived from the Entity and from the description of its

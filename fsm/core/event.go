@@ -8,11 +8,9 @@ const (
 	EventCallEnded     EventKind = 1 + iota // Call, Node (owner), Reason: the owner must hang up remaining legs
 	EventCallMoved                          // Call, Node (new owner)
 	EventAccountFunded                      // ID (account): calls with a Last grant may try to extend again
-	EventBlocked                            // ID: the number was added to the blacklist
-	EventUnblocked
-	EventConfig // gateway, account, list or parameter changed; refresh local views
-	EventMember // caused by NodeUp or NodeDown, for example
-	EventRates  // ID, Version: rates were imported or activated; build the index
+	EventConfig                             // gateway, account, list or parameter changed; refresh local views
+	EventMember                             // caused by NodeUp or NodeDown, for example
+	EventRates                              // ID, Version: rates were imported or activated; build the index
 	// EventAddress means that the service address ID has the new owner Node. Node is empty if the address has no owner.
 	EventAddress
 	EventBinding        // ID (phone number): the phone's contacts have changed

@@ -2,23 +2,6 @@ package core
 
 import "tandem/cluster/wire"
 
-// MaxRemovals is the maximum number of removed node names that the state records.
-const MaxRemovals = 1000
-
-// Removal records a node that was removed from the cluster. The node's certificate is still valid and its disk could be
-// in anyone's hands, so its name is barred until an operator admits it again.
-type Removal struct {
-	Node NodeID
-	At   Time
-}
-
-// Fields implements [Encodable].
-func (r *Removal) Fields(c *wire.Codec) {
-	WireNode(c, &r.Node)
-	wire.Int(c, &r.At)
-	c.Extra().End()
-}
-
 // Header is the only record that is not in a table.
 type Header struct {
 	HashKey   [16]byte
@@ -47,10 +30,27 @@ func (h *Header) Fields(c *wire.Codec) {
 	c.Fixed(h.Link[:])
 	WireInt32(c, &h.Horizon)
 	c.Fixed(h.Forgotten[:])
-	wire.Slice(c, &h.Generations, maxGenerations, func(c *wire.Codec, g *generation) { g.Fields(c) })
+	wire.Slice(c, &h.Generations, maxGenerations, WireEach)
 	x := c.Extra()
 	wire.AddSlice(&x, 1, &h.Removals, MaxRemovals, WireEach[Removal])
 	wire.Add(&x, 2, &h.Changes, (*wire.Codec).Uint)
 	wire.Add(&x, 3, &h.Calls, (*wire.Codec).Uint)
 	x.End()
+}
+
+// MaxRemovals is the maximum number of removed node names that the state records.
+const MaxRemovals = 1000
+
+// Removal records a node that was removed from the cluster. The node's certificate is still valid and its disk could be
+// in anyone's hands, so its name is barred until an operator admits it again.
+type Removal struct {
+	Node NodeID
+	At   Time
+}
+
+// Fields implements [Encodable].
+func (r *Removal) Fields(c *wire.Codec) {
+	WireNode(c, &r.Node)
+	wire.Int(c, &r.At)
+	c.Extra().End()
 }

@@ -16,10 +16,12 @@ type span struct {
 	from, to int16 // minutes since midnight; equal values mean the whole day
 }
 
+// MinutesPerDay is the length of a day in minutes.
+const MinutesPerDay = 24 * 60
+
 const (
-	maxSpans   = 14
-	everyDay   = 1<<7 - 1
-	MinutesDay = 24 * 60
+	maxSpans = 14
+	everyDay = 1<<7 - 1
 )
 
 func weekdays() [7]string { return [...]string{"mon", "tue", "wed", "thu", "fri", "sat", "sun"} }
@@ -62,14 +64,14 @@ func parseSpan(text string) (from, to int16, err error) {
 	if err != nil || !ok {
 		return 0, 0, fmt.Errorf("time %.*q: want such as 08:00-18:00", MaxName, text)
 	}
-	return from % MinutesDay, to % MinutesDay, nil
+	return from % MinutesPerDay, to % MinutesPerDay, nil
 }
 
 func parseMinute(text string) (int16, error) {
 	hour, minute, _ := strings.Cut(text, ":")
 	h, err := strconv.ParseUint(hour, 10, 8)
 	m, errM := strconv.ParseUint(minute, 10, 8)
-	if err != nil || errM != nil || len(minute) != 2 || m > 59 || h*60+m > MinutesDay {
+	if err != nil || errM != nil || len(minute) != 2 || m > 59 || h*60+m > MinutesPerDay {
 		return 0, strconv.ErrSyntax
 	}
 	return int16(h*60 + m), nil
@@ -127,6 +129,16 @@ func (h Hours) String() string {
 	return b.String()
 }
 
+// NormalHours returns a weekly schedule in its canonical form. It returns an error if [ParseHours] rejects the text or
+// the canonical form is longer than [MaxMemo].
+func NormalHours(text string) (string, error) {
+	h, err := ParseHours(text)
+	if err == nil && len(h.String()) > MaxMemo {
+		err = fmt.Errorf("written out these hours have more than %d bytes", MaxMemo)
+	}
+	return h.String(), err
+}
+
 // named formats the days of the span. It returns "" if the span has a time range that applies every day.
 func (s span) named() string {
 	if s.days == everyDay {
@@ -156,18 +168,18 @@ func (s span) named() string {
 }
 
 // Week is a bit set with one bit for each minute of the week, starting at Monday 00:00.
-type Week [(7*MinutesDay + 63) / 64]uint64
+type Week [(7*MinutesPerDay + 63) / 64]uint64
 
 // Week returns the minutes that are within the hours.
 func (h Hours) Week() (w Week) {
 	for _, s := range h {
-		from, length := int(s.from), int(s.to-s.from+MinutesDay)%MinutesDay
+		from, length := int(s.from), int(s.to-s.from+MinutesPerDay)%MinutesPerDay
 		if length == 0 {
-			from, length = 0, MinutesDay
+			from, length = 0, MinutesPerDay
 		}
 		for day := range 7 {
 			for i := 0; i < length && s.days&(1<<day) != 0; i++ {
-				minute := (day*MinutesDay + from + i) % (7 * MinutesDay)
+				minute := (day*MinutesPerDay + from + i) % (7 * MinutesPerDay)
 				w[minute/64] |= 1 << (minute % 64)
 			}
 		}
@@ -190,9 +202,9 @@ func (h Hours) Has(l LocalTime) bool {
 }
 
 // Edge returns the next minute of the day, after the given minute, at which a span may start or end. If there is no
-// such minute, it returns midnight (minutesDay).
+// such minute, it returns midnight (MinutesPerDay).
 func (h Hours) Edge(minute int16) int16 {
-	next := int16(MinutesDay)
+	next := int16(MinutesPerDay)
 	for _, s := range h {
 		for _, m := range [...]int16{s.from, s.to} {
 			if m > minute {
@@ -201,12 +213,4 @@ func (h Hours) Edge(minute int16) int16 {
 		}
 	}
 	return next
-}
-
-func NormalHours(text string) (string, error) {
-	h, err := ParseHours(text)
-	if err == nil && len(h.String()) > MaxMemo {
-		err = fmt.Errorf("written out these hours have more than %d bytes", MaxMemo)
-	}
-	return h.String(), err
 }

@@ -7,16 +7,18 @@ import (
 	"tandem/cluster/wire"
 )
 
-func (id CallID) Subject() Subject { return Subject{SubjectCall, hex.EncodeToString(id[:])} }
-
-// NodeID is the name of a cluster member, as configured by [node] name.
+// NodeID is the name of a cluster member, as given in the "node" section of its configuration file.
 type NodeID string
 
 // CallID identifies a call in the cluster. It is a keyed hash of the ingress and the Call-ID, From tag, CSeq and top
 // Via branch of the caller's INVITE, so a retransmission that reaches another node gets the same ID.
 type CallID [16]byte
 
+// Compare orders call IDs by their bytes.
 func (id CallID) Compare(o CallID) int { return bytes.Compare(id[:], o[:]) }
+
+// Subject returns the call as the subject of a change, with its ID in hexadecimal.
+func (id CallID) Subject() Subject { return Subject{SubjectCall, hex.EncodeToString(id[:])} }
 
 // Fields implements [Encodable].
 func (id *CallID) Fields(c *wire.Codec) { c.Fixed(id[:]) }

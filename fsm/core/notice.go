@@ -11,7 +11,8 @@ import (
 // NoticeType identifies a kind of notice. It has the form "topic.event", such as "call.started".
 type NoticeType string
 
-// The notice types. In addition, each [AlarmChange] has a type that consists of "alarm." and the name of the change.
+// The notice types. In addition, each alarms.AlarmChange has a type that consists of "alarm." and the name of the
+// change.
 const (
 	NoticeCallStarted  NoticeType = "call.started"
 	NoticeCallRinging  NoticeType = "call.ringing"
@@ -50,13 +51,6 @@ type Notice struct {
 	Severity        Severity
 }
 
-func EnumName(names []string, i int) string {
-	if i < len(names) && names[i] != "" {
-		return names[i]
-	}
-	return "unknown"
-}
-
 // Severity says how urgent an alarm is.
 type Severity uint8
 
@@ -71,6 +65,7 @@ const (
 	Warning                      // nothing is affected yet: act within days
 )
 
+// SeverityNames holds the names of the severities, indexed by [Severity]. It must not be modified.
 var SeverityNames = []string{"", "critical", "major", "minor", "warning"}
 
 // SeverityNamed returns the severity with the given name, or 0 if the name is unknown.

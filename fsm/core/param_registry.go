@@ -9,16 +9,16 @@ import (
 // Registry returns the descriptions of all system parameters, sorted by name. Names, aliases and the Vendor defaults
 // come from VOS3000, except that names without the prefix SS_ or SERVER_ are specific to Tandem.
 func Registry() []Parameter {
-	all := slices.Concat(billingParameters(), callParameters(), routingParameters(), sipParameters(), securityParameters(), blacklistParameters(), clusterParameters())
+	all := slices.Concat(
+		billingParameters(), callParameters(), routingParameters(), sipParameters(),
+		securityParameters(), blacklistParameters(), clusterParameters(),
+	)
 	slices.SortFunc(all, func(a, b Parameter) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 
-// MaxBlacklistLimit is the highest value that a limit of the dynamic blacklist can be set to, in calls.
-const MaxBlacklistLimit = 1000
-
-// SecondsPerDay is the length of a day in seconds.
-const SecondsPerDay = 86_400 // seconds
+// maxBlacklistLimit is the highest value that a limit of the dynamic blacklist can be set to, in calls.
+const maxBlacklistLimit = 1000
 
 func onOff(name, value, vendor, about string, field func(*Params) any) Parameter {
 	return Parameter{Name: name, Kind: ParameterFlag, Default: value, Vendor: vendor, About: about, field: field}
@@ -188,7 +188,7 @@ func blacklistTime(name, value, vendor, about string, field func(*Params) any) P
 // default.
 func blacklistLimit(name, vendor, about string, field func(*Params) any) Parameter {
 	return Parameter{
-		Name: name, Kind: ParameterCount, Unit: "calls", Min: 1, Max: MaxBlacklistLimit, Optional: true,
+		Name: name, Kind: ParameterCount, Unit: "calls", Min: 1, Max: maxBlacklistLimit, Optional: true,
 		Default: None, Vendor: vendor, About: about, field: field,
 	}
 }

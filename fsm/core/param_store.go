@@ -5,7 +5,36 @@ import (
 	"tandem/fsm/schema"
 )
 
-// SetParameter changes a system parameter with immediate effect.
+// SetParameter changes a system parameter, identified by its name or an alias.
+type SetParameter struct{ Name, Value string }
+
+// Kind returns [KindSetParameter].
+func (*SetParameter) Kind() Kind { return KindSetParameter }
+
+// Fields implements [Encodable].
+func (b *SetParameter) Fields(c *wire.Codec) {
+	WireName(c, &b.Name)
+	WireDetail(c, &b.Value)
+	c.Extra().End()
+}
+
+// Subject implements [Record]. It identifies the parameter by its canonical name, even if the command uses an alias.
+func (b *SetParameter) Subject() Subject {
+	if p, err := LookupParameter(b.Name); err == nil {
+		return Subject{SubjectParameter, p.Name}
+	}
+	return Subject{SubjectParameter, b.Name}
+}
+
+var parameterValue = schema.Text(MaxDetail)
+
+// Describe implements [Record], for the audit trail.
+func (b *SetParameter) Describe(d *schema.Description) {
+	schema.Add(d, 1, "value", &b.Value, parameterValue, "Value of the parameter")
+}
+
+// SetParameter changes a system parameter with immediate effect. It returns [Invalid] for an unknown name or an
+// invalid value.
 func (s *Env) SetParameter(tx *Tx, b *SetParameter) Outcome {
 	key, value, err := ParseParameter(b.Name, b.Value)
 	if err != nil {
@@ -30,21 +59,6 @@ func (s *Env) resolve() {
 		panic("fsm: stored parameters: " + err.Error())
 	}
 	s.Params, s.Rounding = p, p.Rounding()
-}
-
-// Subject implements [Record]. It identifies the parameter by its canonical name, even if the command uses an alias.
-func (b *SetParameter) Subject() Subject {
-	if p, err := LookupParameter(b.Name); err == nil {
-		return Subject{SubjectParameter, p.Name}
-	}
-	return Subject{SubjectParameter, b.Name}
-}
-
-var parameterValue = schema.Text(MaxDetail)
-
-// Describe implements [Record], for the audit trail.
-func (b *SetParameter) Describe(d *schema.Description) {
-	schema.Add(d, 1, "value", &b.Value, parameterValue, "Value of the parameter")
 }
 
 // parameter is the stored value of a system parameter that overrides its default.

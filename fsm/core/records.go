@@ -8,38 +8,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// VersionKey identifies a version of a rate table.
-type VersionKey struct {
-	Table   string
-	Version uint64
-}
-
-func (k VersionKey) Compare(o VersionKey) int {
-	return cmp.Or(strings.Compare(k.Table, o.Table), cmp.Compare(k.Version, o.Version))
-}
-
-// Fields implements [Encodable].
-func (k *VersionKey) Fields(c *wire.Codec) {
-	WireName(c, &k.Table)
-	c.Uint(&k.Version)
-}
-
-// ChunkKey identifies a chunk of a version.
-type ChunkKey struct {
-	VersionKey
-	Chunk uint32
-}
-
-func (k ChunkKey) Compare(o ChunkKey) int {
-	return cmp.Or(k.VersionKey.Compare(o.VersionKey), cmp.Compare(k.Chunk, o.Chunk))
-}
-
-// Fields implements [Encodable].
-func (k *ChunkKey) Fields(c *wire.Codec) {
-	k.VersionKey.Fields(c)
-	c.U32(&k.Chunk)
-}
-
+// The kinds of records. Their numbers are part of snapshots and of the state hash, so a new kind must be added at the
+// end.
 const (
 	RecordHeader table.Kind = 1 + iota
 	RecordAccount
@@ -101,6 +71,40 @@ const (
 	RecordSink
 )
 
+// VersionKey identifies a version of a rate table or number table.
+type VersionKey struct {
+	Table   string
+	Version uint64
+}
+
+// Compare orders keys by table and then by version.
+func (k VersionKey) Compare(o VersionKey) int {
+	return cmp.Or(strings.Compare(k.Table, o.Table), cmp.Compare(k.Version, o.Version))
+}
+
+// Fields implements [Encodable].
+func (k *VersionKey) Fields(c *wire.Codec) {
+	WireName(c, &k.Table)
+	c.Uint(&k.Version)
+}
+
+// ChunkKey identifies a chunk of a version.
+type ChunkKey struct {
+	VersionKey
+	Chunk uint32
+}
+
+// Compare orders keys by table, version and chunk number.
+func (k ChunkKey) Compare(o ChunkKey) int {
+	return cmp.Or(k.VersionKey.Compare(o.VersionKey), cmp.Compare(k.Chunk, o.Chunk))
+}
+
+// Fields implements [Encodable].
+func (k *ChunkKey) Fields(c *wire.Codec) {
+	k.VersionKey.Fields(c)
+	c.U32(&k.Chunk)
+}
+
 // ByName returns the shape of a table whose records are keyed by name.
 func ByName[V any](kind table.Kind, value func(*V, *wire.Codec)) table.Shape[string, V] {
 	return table.Shape[string, V]{
@@ -109,5 +113,5 @@ func ByName[V any](kind table.Kind, value func(*V, *wire.Codec)) table.Shape[str
 	}
 }
 
-// WireSerial encodes a sequence number that is used as a key.
+// WireSerial encodes or decodes a sequence number that is the key of a table.
 func WireSerial(n *uint64, c *wire.Codec) { c.Uint(n) }

@@ -45,6 +45,10 @@ func (q *Schedule[K]) Pop() Due[K] {
 	return due
 }
 
+// ExpiriesPerEntry limits how many due records of one kind a log entry handles, so that cleanup cannot delay the
+// entry for long.
+const ExpiriesPerEntry = 256
+
 // Expire passes the entries that are due by upTo to handle, which returns false for a stale entry. It stops after
 // [ExpiriesPerEntry] entries that were not stale. Stale entries must not count, because a schedule that was rebuilt
 // from a snapshot does not contain them.
@@ -62,5 +66,3 @@ const TombstoneLifetime = 60 * time.Second
 // ImportTimeout is how long an import of rates or numbers may take, from its first chunk to its activation. After
 // that time the import counts as abandoned, and its chunks are deleted.
 const ImportTimeout = time.Hour
-
-const ExpiriesPerEntry = 256 // keeps cleanup from delaying a log entry for long

@@ -13,42 +13,75 @@ import (
 	"tandem/fsm/schema"
 )
 
-const maxNumbers = 24 << 10
+// Limits on the values of settings.
+const (
+	MaxSealed       = 512      // bytes of an encrypted password, including the encryption overhead
+	MaxRuleAccounts = 256      // accounts or mapping gateways that one rule can name
+	maxNumbers      = 24 << 10 // numbers in one list or group
+	maxRecipients   = 32       // addresses that one mail is sent to
+)
 
-// Setting types that several entities share.
+// Setting types for text.
 var (
-	ShortText    = schema.Text(MaxName)
-	LongText     = schema.Text(MaxMemo)
-	NameText     = ShortText.Checked(ValidName)
-	DigitText    = schema.Text(MaxNumber).Checked(number.Valid)
-	CurrencyCode = ShortText.Checked(ValidCurrency)
+	ShortText         = schema.Text(MaxName) // free text of up to MaxName bytes
+	LongText          = schema.Text(MaxMemo) // free text of up to MaxMemo bytes
+	NameText          = ShortText.Checked(ValidName)
+	DigitText         = schema.Text(MaxNumber).Checked(number.Valid)
+	CurrencyCode      = ShortText.Checked(ValidCurrency)
+	MailAddress       = LongText.Checked(validMailAddress)
+	MailRecipients    = schema.List(MailAddress, maxRecipients)
+	StatementLanguage = schema.OneOf("en", "de", "es", "fr", "ru", "zh")
+)
 
+// SealedText is the setting type for a password that the receiving node has encrypted.
+var SealedText = schema.Secret(
+	func(c *wire.Codec, v *string) { c.String(v, MaxSealed) },
+	func(v *string) bool { return *v != "" })
+
+// Setting types for counts, money and time.
+var (
 	CallCount    = schema.Count("calls")
 	Percentage   = schema.Integer[uint32]("percent", 0, 100)
 	PriorityRank = schema.Integer[int32]("", math.MinInt32, math.MaxInt32)
 
+	ExactPercent = schema.Scalar(schema.Shape{Kind: schema.KindAmount, Title: "billing.Percent"}, WirePercent, billing.Percent.String, billing.ParsePercent)
 	SignedAmount = schema.Scalar(schema.Shape{Kind: schema.KindAmount, Title: "billing.Amount"}, wire.Int, billing.Amount.String, billing.ParseAmount)
 	SignedPrice  = schema.Scalar(schema.Shape{Kind: schema.KindAmount, Title: "billing.Price"}, wire.Int, billing.Price.String, billing.ParsePrice)
 	MoneyAmount  = SignedAmount.Checked(notNegative)
 	MinutePrice  = SignedPrice.Checked(notNegative)
-	PointInTime  = schema.Scalar(schema.Shape{Kind: schema.KindTime, Title: "Time"}, wire.Int, PrintTime, parseTime)
+	PointInTime  = schema.Scalar(schema.Shape{Kind: schema.KindTime, Title: "Time"}, wire.Int, FormatTime, parseTime)
+)
 
+// Setting types for telephone numbers and IP addresses.
+var (
 	PrefixList  = schema.List(schema.Blank(DigitText, "any"), MaxPrefixes).Normalised(number.Prefixes)
 	NumberSet   = schema.List(DigitText, maxNumbers).Normalised(number.List)
-	IpNetwork   = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Prefix], Prefix.String, ParsePrefix)
-	NetworkList = schema.List(IpNetwork, MaxAddrs)
-	SipAddress  = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Addr], printSIPAddr, parseSIPAddr)
+	IPNetwork   = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Prefix], Prefix.String, ParsePrefix)
+	NetworkList = schema.List(IPNetwork, MaxAddrs)
+	SIPAddress  = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Addr], formatSIPAddr, parseSIPAddr)
+)
 
+// Setting types that refer to other records. The named records must exist.
+var (
 	AccountRef   = schema.Ref("account")
 	CalendarRef  = schema.Ref("calendar")
 	ListRef      = schema.Ref("number list")
 	MappingRef   = schema.Ref("mapping gateway")
 	RateTableRef = schema.Ref("rate table")
 	RoutingRefs  = schema.List(schema.Ref("routing gateway"), MaxRoutes)
+	RuleAccounts = schema.List(AccountRef, MaxRuleAccounts)
 )
 
-// ReadBy returns a validator that accepts a text if parse accepts it.
-func ReadBy[T any](parse func(string) (T, error)) func(string) error {
+// EnumName returns the name of value i of an enumeration, or "unknown" if the value has no name.
+func EnumName(names []string, i int) string {
+	if i < len(names) && names[i] != "" {
+		return names[i]
+	}
+	return "unknown"
+}
+
+// ParsedBy returns a validator that accepts a text if parse accepts it.
+func ParsedBy[T any](parse func(string) (T, error)) func(string) error {
 	return func(text string) error {
 		_, err := parse(text)
 		return err
@@ -68,6 +101,7 @@ func IsName(s string) bool {
 	return s != "" && len(s) <= MaxName
 }
 
+// ValidName returns an error unless [IsName] accepts s.
 func ValidName(s string) error {
 	if !IsName(s) {
 		return fmt.Errorf("%q: letters, digits and . _ - only", s)
@@ -75,9 +109,17 @@ func ValidName(s string) error {
 	return nil
 }
 
+// ValidCurrency returns an error unless s has the form of an ISO 4217 code, which is three capital letters.
 func ValidCurrency(s string) error {
 	if len(s) != 3 || strings.ContainsFunc(s, func(r rune) bool { return r < 'A' || r > 'Z' }) {
 		return fmt.Errorf("%q: three capital letters (ISO 4217)", s)
+	}
+	return nil
+}
+
+func validMailAddress(s string) error {
+	if local, domain, _ := strings.Cut(s, "@"); local == "" || domain == "" || strings.ContainsAny(domain, "@ ,;") {
+		return fmt.Errorf("%q: want name@example.com or Name <name@example.com>", s)
 	}
 	return nil
 }
@@ -89,7 +131,8 @@ func notNegative[T ~int64](v T) error {
 	return nil
 }
 
-func PrintTime(t Time) string {
+// FormatTime formats a time as RFC 3339 in UTC, with milliseconds. It returns "" for the zero Time.
+func FormatTime(t Time) string {
 	if t == 0 {
 		return ""
 	}
@@ -115,46 +158,21 @@ func parseSIPAddr(text string) (Addr, error) {
 	return a, err
 }
 
-func printSIPAddr(a Addr) string {
+func formatSIPAddr(a Addr) string {
 	if a.IsZero() {
 		return ""
 	}
 	return a.String()
 }
 
-const maxRecipients = 32
-
-var (
-	MailAddress    = LongText.Checked(validMailAddress)
-	MailRecipients = schema.List(MailAddress, maxRecipients)
-)
-
+// ServerOf returns the scheme and host of a URL, such as "https://example.com:8443".
 func ServerOf(url string) string {
 	scheme, host := SchemeAndHost(url)
 	return scheme + "://" + host
 }
 
+// SchemeAndHost returns the scheme of a URL and its host, including any port. It does not validate the URL.
 func SchemeAndHost(url string) (scheme, host string) {
 	scheme, rest, _ := strings.Cut(url, "://")
 	return scheme, rest[:strings.IndexAny(rest+"/", "/?#")]
 }
-
-func validMailAddress(s string) error {
-	if local, domain, _ := strings.Cut(s, "@"); local == "" || domain == "" || strings.ContainsAny(domain, "@ ,;") {
-		return fmt.Errorf("%q: want name@example.com or Name <name@example.com>", s)
-	}
-	return nil
-}
-
-const MaxRuleAccounts = 256
-
-var RuleAccounts = schema.List(AccountRef, MaxRuleAccounts)
-
-var SealedText = schema.Secret(func(c *wire.Codec, v *string) { c.String(v, MaxSealed) }, func(v *string) bool { return *v != "" })
-
-var StatementLanguage = schema.OneOf("en", "de", "es", "fr", "ru", "zh")
-
-// MaxSealed is the maximum length of an encrypted password, including the encryption overhead.
-const MaxSealed = 512
-
-var ExactPercent = schema.Scalar(schema.Shape{Kind: schema.KindAmount, Title: "billing.Percent"}, WirePercent, billing.Percent.String, billing.ParsePercent)

@@ -50,8 +50,8 @@ type catalogue interface {
 
 // StoreRules are the rules that a domain adds to the store of an entity whose records have type V.
 type StoreRules[V any] struct {
-	Limit   int // maximum number of records
-	ValidID func(string) error
+	Limit   int                // maximum number of records
+	ValidID func(string) error // checks the ID of a record
 	// Admit, if set, runs just before next replaces old, which is nil for a new record. Each setting is valid by
 	// itself and all references exist. Admit checks the rules between settings and records, and updates the domain's
 	// indexes. It must change nothing if it rejects the record.
@@ -188,7 +188,7 @@ func (s *Env) takeSettings(r Record, u *Update) error {
 	return nil
 }
 
-// Store returns the store of an entity, or nil if the kind is not that of an entity.
+// Store returns the store of an entity, or nil if no entity has that kind.
 func (s *Env) Store(kind SubjectKind) Store {
 	if kind >= SubjectKinds {
 		return nil

@@ -102,6 +102,7 @@ type Subject struct {
 // String returns the kind and the quoted ID, as in: account "acme".
 func (s Subject) String() string { return fmt.Sprintf("%s %q", s.Kind, s.ID) }
 
+// Compare orders subjects by kind and then by ID.
 func (s Subject) Compare(o Subject) int {
 	return cmp.Or(cmp.Compare(s.Kind, o.Kind), strings.Compare(s.ID, o.ID))
 }

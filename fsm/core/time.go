@@ -5,8 +5,84 @@ import (
 	"time"
 )
 
+// Time is log time, in microseconds since the Unix epoch (UTC). The leader stamps it on each log entry. It never
+// decreases, and it is the only clock that the state machine uses.
+type Time int64
+
+// Std returns t as a time.Time in UTC, for display.
+func (t Time) Std() time.Time { return time.UnixMicro(int64(t)).UTC() }
+
+// Add returns t+d, at microsecond resolution.
+func (t Time) Add(d time.Duration) Time { return t + Time(d.Microseconds()) }
+
+// Sub returns t-u.
+func (t Time) Sub(u Time) time.Duration { return time.Duration(t-u) * time.Microsecond }
+
+// LatestTime is the end of the year 9999. Capping log time there keeps sums of times and durations from overflowing.
+const LatestTime Time = 253_402_300_799_999_999
+
+// Instant is a log time in whole seconds since the Unix epoch. It can represent times up to the year 2106. Zero means
+// no time.
+type Instant uint32
+
+// InstantOf truncates a log time to whole seconds.
+func InstantOf(t Time) Instant { return Instant(max(t, 0) / 1_000_000) }
+
+// Time returns the log time at which the second begins.
+func (i Instant) Time() Time { return Time(i) * 1_000_000 }
+
+// SecondsPerDay is the length of a day in seconds.
+const SecondsPerDay = 86_400
+
+// DayOf returns the number of the UTC day of a log time.
+func DayOf(t Time) int32 {
+	const length = Time(24 * time.Hour / time.Microsecond)
+	if t < 0 {
+		t -= length - 1
+	}
+	return int32(t / length)
+}
+
+// DateOf converts a number of days since 1970 to a date in UTC.
+func DateOf(n int32) time.Time { return time.Unix(int64(n)*SecondsPerDay, 0).UTC() }
+
+// FormatDate formats a number of days since 1970 as a date, such as "2026-12-25". It returns "" for day 0.
+func FormatDate(n int32) string {
+	if n == 0 {
+		return ""
+	}
+	return DateOf(n).Format(time.DateOnly)
+}
+
+// ParseDate parses a date such as "2026-12-25" and returns the number of days since 1970.
+func ParseDate(text string) (int32, error) {
+	t, err := time.Parse(time.DateOnly, text)
+	if err != nil {
+		return 0, fmt.Errorf("%.*q: want a date such as 2026-12-25", MaxName, text)
+	}
+	return int32(t.Unix() / SecondsPerDay), nil
+}
+
+// LocalTime is a local time of the week: a day of the week and the minutes since midnight.
+type LocalTime struct {
+	Minute           int16
+	Today, Yesterday uint8 // 0: Monday; a special day has the weekday that it counts as
+}
+
 // Today returns the day number of the current log time in the system time zone.
 func (s *Env) Today() int32 { return s.Params.Zone.Day(s.Now) }
+
+// LongestAge caps the age of a command. A greater age, from an outbox that was offline for that long, is
+// meaningless.
+const LongestAge = 366 * 24 * time.Hour
+
+// EventTime returns the time of the event that a command reports, which is the log time minus the command's age. The
+// result is never earlier than notBefore, such as the call's previous event, and never in the future (RULES.md, rule
+// 2).
+func (s *Env) EventTime(cmd *Command, notBefore Time) Time {
+	age := min(max(cmd.Age, 0), LongestAge)
+	return min(max(s.Now.Add(-age), notBefore), s.Now)
+}
 
 // RateWindow counts the calls that have arrived since the start of a rate limit's current window.
 type RateWindow struct {
@@ -25,82 +101,4 @@ func (w RateWindow) After(now Time, period time.Duration) RateWindow {
 	}
 	w.Calls++
 	return w
-}
-
-func PrintDate(n int32) string {
-	if n == 0 {
-		return ""
-	}
-	return time.Unix(int64(n)*SecondsPerDay, 0).UTC().Format(time.DateOnly)
-}
-
-func ParseDate(text string) (int32, error) {
-	t, err := time.Parse(time.DateOnly, text)
-	if err != nil {
-		return 0, fmt.Errorf("%.*q: want a date such as 2026-12-25", MaxName, text)
-	}
-	return int32(t.Unix() / SecondsPerDay), nil
-}
-
-// LocalTime is a local time of the week: a day of the week and the minutes since midnight.
-type LocalTime struct {
-	Minute           int16
-	Today, Yesterday uint8 // 0: Monday; a special day has the weekday that it counts as
-}
-
-// DayOf returns the number of the UTC day of a log time.
-func DayOf(t Time) int32 {
-	const length = Time(24 * time.Hour / time.Microsecond)
-	if t < 0 {
-		t -= length - 1
-	}
-	return int32(t / length)
-}
-
-// Instant is a log time in whole seconds since the Unix epoch. It can represent times up to the year 2106. Zero means
-// no time.
-type Instant uint32
-
-// Time returns the log time at which the second begins.
-func (i Instant) Time() Time { return Time(i) * 1_000_000 }
-
-// Time is log time, in microseconds since the Unix epoch (UTC). The leader stamps it on each log entry. It never
-// decreases, and it is the only clock that the state machine uses.
-type Time int64
-
-// Std returns t as a time.Time in UTC, for display.
-func (t Time) Std() time.Time { return time.UnixMicro(int64(t)).UTC() }
-
-// Add returns t+d, at microsecond resolution.
-func (t Time) Add(d time.Duration) Time { return t + Time(d.Microseconds()) }
-
-// Sub returns t-u.
-func (t Time) Sub(u Time) time.Duration { return time.Duration(t-u) * time.Microsecond }
-
-// InstantOf truncates a log time to whole seconds.
-func InstantOf(t Time) Instant { return Instant(max(t, 0) / 1_000_000) }
-
-// LatestTime is the end of the year 9999. Capping log time there keeps sums of times and durations from overflowing.
-const LatestTime Time = 253_402_300_799_999_999
-
-// LongestAge caps the age of a command. A greater age, from an outbox that was offline for that long, is
-// meaningless.
-const LongestAge = 366 * 24 * time.Hour
-
-// EventTime returns the time of the event that a command reports, which is the log time minus the command's age. The
-// result is never earlier than notBefore, such as the call's previous event, and never in the future (RULES.md, rule
-// 2).
-func (s *Env) EventTime(cmd *Command, notBefore Time) Time {
-	age := min(max(cmd.Age, 0), LongestAge)
-	return min(max(s.Now.Add(-age), notBefore), s.Now)
-}
-
-// DateOf converts a number of days since 1970 to a date in UTC.
-func DateOf(n int32) time.Time { return time.Unix(int64(n)*SecondsPerDay, 0).UTC() }
-
-// Midnight returns the time at which local day n begins, even if the zone's clocks skip 00:00 on that day.
-func (z *Zone) Midnight(n int32) Time {
-	local := Time(DateOf(n).UnixMicro())
-	t := z.Time(local)
-	return max(t, local.Add(-z.At(t)))
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Size limits, in bytes unless noted, for data that arrives from the network. Code that builds commands must respect
-// them, because AppendBody rejects longer values.
+// them, because fsm.AppendBody rejects longer values.
 const (
 	MaxRaw = 256 // user parts as received, Call-IDs, host names, dial plan rules
 
@@ -22,48 +22,20 @@ const (
 const (
 	MaxName     = 64               // IDs, names, currencies, codecs, software versions
 	MaxNumber   = number.MaxDigits // normalised numbers and prefixes
-	MaxMemo     = 256
-	MaxDetail   = 4 << 10 // messages that this package builds from such values
-	MaxAddrs    = 32      // addresses per gateway, account or node
-	MaxPrefixes = 4096    // prefixes per gateway or account
-	MaxRoutes   = 4096    // routing gateways listed by one mapping gateway
-	MaxMembers  = 256
+	MaxMemo     = 256              // notes, reasons and other free text
+	MaxDetail   = 4 << 10          // messages that Apply builds from such values
+	MaxAddrs    = 32               // addresses per gateway, account or node
+	MaxPrefixes = 4096             // prefixes per gateway or account
+	MaxRoutes   = 4096             // routing gateways listed by one mapping gateway
+	MaxMembers  = 256              // nodes in a cluster
 )
 
-// WireEach encodes or decodes one element, for use with wire.Slice and wire.Optional.
-func WireEach[T any, P pointerTo[T]](c *wire.Codec, v *T) {
-	P(v).Fields(c)
-}
-
-func WireName(c *wire.Codec, v *string) { c.String(v, MaxName) }
-
-func WireDigits(c *wire.Codec, v *string) { c.String(v, MaxNumber) }
-
-func WireRaw(c *wire.Codec, v *string) { c.String(v, MaxRaw) }
-
-func WireMemo(c *wire.Codec, v *string) { c.String(v, MaxMemo) }
-
-func WireDetail(c *wire.Codec, v *string) { c.String(v, MaxDetail) }
-
-func WireCallID(c *wire.Codec, v *CallID) { c.Fixed(v[:]) }
-
-func WireNode(c *wire.Codec, v *NodeID) { wire.Text(c, v, MaxName) }
-
-// WireInt32 encodes a signed 32-bit integer as Codec.Int does.
-func WireInt32(c *wire.Codec, v *int32) {
-	i := int64(*v)
-	c.Int(&i)
-	if int64(int32(i)) != i {
-		c.Fail("integer %d beyond 32 bits: %w", i, wire.ErrMalformed)
-		return
-	}
-	if c.Decoding() {
-		*v = int32(i)
-	}
-}
+// Encodable is a record that has a wire encoding. Its Fields method both encodes and decodes it. A field that the
+// method omits is lost in the log, so a test fills every exported field and fails if one does not survive a round trip.
+type Encodable interface{ Fields(c *wire.Codec) }
 
 // Encode appends a record's fields to dst, without a frame. It panics if a field exceeds its size limit. Sizes are
-// checked when data enters this package in a command, so an oversized record is a bug.
+// checked when data enters the state machine in a command, so an oversized record is a bug.
 func Encode(dst []byte, r Encodable) []byte {
 	c := wire.Encoder(dst)
 	r.Fields(c)
@@ -80,9 +52,44 @@ func Decode(b []byte, r Encodable) error {
 	return c.Finish()
 }
 
-// Encodable is a record that has a wire encoding. Its fields method both encodes and decodes it. A field that the method
-// omits is lost in the log, so a test fills every exported field and fails if one does not survive a round trip.
-type Encodable interface{ Fields(c *wire.Codec) }
+// WireEach encodes or decodes one element, for use with wire.Slice and wire.Optional.
+func WireEach[T any, P pointerTo[T]](c *wire.Codec, v *T) {
+	P(v).Fields(c)
+}
+
+// WireName encodes or decodes a name or ID of up to [MaxName] bytes.
+func WireName(c *wire.Codec, v *string) { c.String(v, MaxName) }
+
+// WireDigits encodes or decodes a number or prefix of up to [MaxNumber] digits.
+func WireDigits(c *wire.Codec, v *string) { c.String(v, MaxNumber) }
+
+// WireRaw encodes or decodes text from the network of up to [MaxRaw] bytes.
+func WireRaw(c *wire.Codec, v *string) { c.String(v, MaxRaw) }
+
+// WireMemo encodes or decodes free text of up to [MaxMemo] bytes.
+func WireMemo(c *wire.Codec, v *string) { c.String(v, MaxMemo) }
+
+// WireDetail encodes or decodes a message of up to [MaxDetail] bytes.
+func WireDetail(c *wire.Codec, v *string) { c.String(v, MaxDetail) }
+
+// WireCallID encodes or decodes a call ID.
+func WireCallID(c *wire.Codec, v *CallID) { c.Fixed(v[:]) }
+
+// WireNode encodes or decodes the name of a node.
+func WireNode(c *wire.Codec, v *NodeID) { wire.Text(c, v, MaxName) }
+
+// WireInt32 encodes a signed 32-bit integer as Codec.Int does.
+func WireInt32(c *wire.Codec, v *int32) {
+	i := int64(*v)
+	c.Int(&i)
+	if int64(int32(i)) != i {
+		c.Fail("integer %d beyond 32 bits: %w", i, wire.ErrMalformed)
+		return
+	}
+	if c.Decoding() {
+		*v = int32(i)
+	}
+}
 
 // WirePriceChange encodes or decodes one price change of a rate. The changes are stored among the extra fields of the
 // record that contains the rate.
@@ -91,6 +98,7 @@ func WirePriceChange(c *wire.Codec, v *billing.Change) {
 	wire.Int(c, &v.Price)
 }
 
+// WirePercent encodes or decodes a percentage, and fails if it is above 100.
 func WirePercent(c *wire.Codec, p *billing.Percent) {
 	if wire.U32(c, p); *p > billing.Whole {
 		c.Fail("%s percent: %w", *p, wire.ErrMalformed)

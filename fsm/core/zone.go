@@ -163,3 +163,10 @@ func (z *Zone) Day(t Time) int32 {
 	}
 	return int32(n)
 }
+
+// Midnight returns the time at which local day n begins, even if the zone's clocks skip 00:00 on that day.
+func (z *Zone) Midnight(n int32) Time {
+	local := Time(DateOf(n).UnixMicro())
+	t := z.Time(local)
+	return max(t, local.Add(-z.At(t)))
+}

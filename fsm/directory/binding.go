@@ -9,7 +9,6 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
-	"tandem/fsm/table"
 )
 
 // Flow is the connection or NAT mapping over which a phone's REGISTER arrived and through which the phone can be
@@ -64,8 +63,10 @@ func (c *Contact) id() string {
 	return c.URI
 }
 
-// bindingID encodes or decodes a binding's ID, which is a URI or an instance ID followed by a reg-id.
-func bindingID(c *wire.Codec, v *string) { c.String(v, core.MaxContact+16) }
+// wireBindingID encodes or decodes a binding's ID, which is a URI or an instance ID followed by a reg-id.
+func wireBindingID(c *wire.Codec, v *string) { c.String(v, core.MaxContact+16) }
+
+const maxBindings = 1_000_000
 
 // Binding is a registered contact at which a phone can be reached.
 type Binding struct {
@@ -86,7 +87,7 @@ type Binding struct {
 // Fields implements [core.Encodable].
 func (b *Binding) Fields(c *wire.Codec) {
 	core.WireDigits(c, &b.Number)
-	bindingID(c, &b.ID)
+	wireBindingID(c, &b.ID)
 	c.String(&b.Contact, core.MaxContact)
 	wire.Slice(c, &b.Path, core.MaxPath, core.WireRaw)
 	b.Flow.Fields(c)
@@ -106,11 +107,39 @@ type bindingKey struct{ Number, ID string }
 // Fields implements [core.Encodable].
 func (k *bindingKey) Fields(c *wire.Codec) {
 	core.WireDigits(c, &k.Number)
-	bindingID(c, &k.ID)
+	wireBindingID(c, &k.ID)
 }
 
 func (k bindingKey) compare(l bindingKey) int {
 	return cmp.Or(strings.Compare(k.Number, l.Number), strings.Compare(k.ID, l.ID))
+}
+
+// PutBinding reports a REGISTER from an authenticated phone. Either all of its contacts are accepted or none. A
+// registrar proposes it when something has changed or half of the binding's lifetime has passed. Result.Count is the
+// number of contacts that the phone now has.
+type PutBinding struct {
+	Number    string
+	CallID    string
+	CSeq      uint32
+	Flow      Flow
+	Path      []string
+	UserAgent string
+	Contacts  []Contact
+}
+
+// Kind returns [core.KindPutBinding].
+func (*PutBinding) Kind() core.Kind { return core.KindPutBinding }
+
+// Fields implements [core.Encodable].
+func (b *PutBinding) Fields(c *wire.Codec) {
+	core.WireDigits(c, &b.Number)
+	core.WireRaw(c, &b.CallID)
+	c.U32(&b.CSeq)
+	b.Flow.Fields(c)
+	wire.Slice(c, &b.Path, core.MaxPath, core.WireRaw)
+	core.WireRaw(c, &b.UserAgent)
+	wire.Slice(c, &b.Contacts, maxContacts, core.WireEach[Contact])
+	c.Extra().End()
 }
 
 // PutBinding applies a REGISTER, accepting either all of its contacts or none (RFC 3261 section 10.3). A duplicate,
@@ -155,8 +184,6 @@ func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.O
 	return core.Outcome{Count: uint64(len(s.ix.bound[b.Number]))}
 }
 
-const maxBindings = 1_000_000
-
 // mayRegister returns OK if a phone may register from an address. Otherwise it returns UnknownAccount, Locked, Expired
 // or WrongAddress, according to the phone's account.
 func (s *State) mayRegister(p *Phone, from core.Addr) core.Code {
@@ -166,9 +193,9 @@ func (s *State) mayRegister(p *Phone, from core.Addr) core.Code {
 		return core.UnknownAccount
 	case a.Locked:
 		return core.Locked
-	case a.Expiry != 0 && s.env.Head.At >= a.Expiry:
+	case a.Expired(s.env.Head.At):
 		return core.Expired
-	case s.env.Params.CheckAccessIP && len(a.AccessIPs) > 0 && !core.AnyContains(a.AccessIPs, from), s.lists.FencedOut(a.ID, from) != "":
+	case s.env.Params.CheckAccessIP && len(a.AccessIPs) > 0 && !core.AnyContains(a.AccessIPs, from), s.lists.BlockingNetworkList(a.ID, from) != "":
 		return core.WrongAddress
 	}
 	return core.OK
@@ -227,6 +254,31 @@ func (s *State) admitContacts(tx *core.Tx, p *Phone, b *PutBinding) core.Outcome
 		s.unbind(tx, bindingKey{p.Number, old.ID})
 	}
 	return core.Outcome{}
+}
+
+// DropBinding removes contacts of a phone: all of them (for "Contact: *" or at an operator's request), the contact with
+// a given ID, or the contacts of a failed flow. Result.Count is the number removed.
+type DropBinding struct {
+	Number string
+	ID     string // empty: all
+	Flow   Flow   // zero: any flow
+	CallID string // Call-ID of the REGISTER that asks for the removal, if any
+	CSeq   uint32
+	Reason string
+}
+
+// Kind returns [core.KindDropBinding].
+func (*DropBinding) Kind() core.Kind { return core.KindDropBinding }
+
+// Fields implements [core.Encodable].
+func (b *DropBinding) Fields(c *wire.Codec) {
+	core.WireDigits(c, &b.Number)
+	wireBindingID(c, &b.ID)
+	b.Flow.Fields(c)
+	core.WireRaw(c, &b.CallID)
+	c.U32(&b.CSeq)
+	core.WireMemo(c, &b.Reason)
+	c.Extra().End()
 }
 
 // DropBinding removes the matching bindings of a phone. Result.Count is the number removed.
@@ -339,15 +391,6 @@ func (x *indexes) unbind(k bindingKey) {
 	}
 }
 
-// Phone returns a phone by its number.
-func (s *State) Phone(n string) (Phone, bool) { return table.Copy(s.phones, n) }
-
-// PhoneOf returns the phone that authenticates with the given username.
-func (s *State) PhoneOf(user string) (Phone, bool) { return table.Copy(s.phones, s.ix.users[user]) }
-
-// Phones returns up to limit phones whose numbers sort after the given number, in order.
-func (s *State) Phones(after string, limit int) []Phone { return table.Page(s.phones, after, limit) }
-
 // Bindings returns all unexpired bindings of a phone. The reachable bindings come first, in order of preference.
 func (s *State) Bindings(n string) []Binding {
 	var out []Binding
@@ -364,64 +407,14 @@ func (s *State) Bindings(n string) []Binding {
 	return out
 }
 
+// CountBindings returns the number of registered contacts.
+func (s *State) CountBindings() int { return s.bindings.Len() }
+
 // FlowOwner returns the node that can use a flow now. It reports false if no node can.
 func (s *State) FlowOwner(f Flow) (core.NodeID, bool) {
 	n := s.flowOwner(&f)
 	return n, n != ""
 }
-
-// PutBinding reports a REGISTER from an authenticated phone. Either all of its contacts are accepted or none. A
-// registrar proposes it when something has changed or half of the binding's lifetime has passed. Result.Count is the
-// number of contacts that the phone now has.
-type PutBinding struct {
-	Number    string
-	CallID    string
-	CSeq      uint32
-	Flow      Flow
-	Path      []string
-	UserAgent string
-	Contacts  []Contact
-}
-
-// Fields implements [core.Encodable].
-func (b *PutBinding) Fields(c *wire.Codec) {
-	core.WireDigits(c, &b.Number)
-	core.WireRaw(c, &b.CallID)
-	c.U32(&b.CSeq)
-	b.Flow.Fields(c)
-	wire.Slice(c, &b.Path, core.MaxPath, core.WireRaw)
-	core.WireRaw(c, &b.UserAgent)
-	wire.Slice(c, &b.Contacts, maxContacts, core.WireEach[Contact])
-	c.Extra().End()
-}
-
-// Kind returns [core.KindPutBinding].
-func (*PutBinding) Kind() core.Kind { return core.KindPutBinding }
-
-// DropBinding removes contacts of a phone: all of them (for "Contact: *" or at an operator's request), the contact with
-// a given ID, or the contacts of a failed flow. Result.Count is the number removed.
-type DropBinding struct {
-	Number string
-	ID     string // empty: all
-	Flow   Flow   // zero: any flow
-	CallID string // Call-ID of the REGISTER that asks for the removal, if any
-	CSeq   uint32
-	Reason string
-}
-
-// Fields implements [core.Encodable].
-func (b *DropBinding) Fields(c *wire.Codec) {
-	core.WireDigits(c, &b.Number)
-	bindingID(c, &b.ID)
-	b.Flow.Fields(c)
-	core.WireRaw(c, &b.CallID)
-	c.U32(&b.CSeq)
-	core.WireMemo(c, &b.Reason)
-	c.Extra().End()
-}
-
-// Kind returns [core.KindDropBinding].
-func (*DropBinding) Kind() core.Kind { return core.KindDropBinding }
 
 // notifyPhone emits a notice when a phone gains its first contact or loses its last contact.
 func (s *State) notifyPhone(tx *core.Tx, t core.NoticeType, number string) {

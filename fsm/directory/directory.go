@@ -18,7 +18,7 @@ import (
 	"tandem/fsm/table"
 )
 
-const maxGateways = 20_000
+const maxGateways = 20_000 // applies to mapping gateways, routing gateways and gateway groups separately
 
 // State holds the gateways and phones.
 type State struct {
@@ -91,8 +91,9 @@ func New(env *core.Env, members *members.State, lists *lists.State, rates *rates
 // Connect gives the state access to the live calls. It must be called before any other method.
 func (s *State) Connect(calls Calls) { s.calls = calls }
 
-// Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
-func (s *State) Reindex() {
+// Reindex builds the indexes from the tables. It must be called after the tables have been loaded. The ledger must be
+// reindexed first, because phones add their monthly bookings to its schedule.
+func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
 		sources: sourceIndex{nets: map[core.Prefix][]source{}}, out: map[string]Outlet{},
 		plansIn: map[string]Plans{}, plansTimed: map[string]Plans{}, plansToPhone: map[string]Plans{},
@@ -109,7 +110,7 @@ func (s *State) Reindex() {
 		s.ix.users[p.user()] = n
 		s.ix.plansIn[core.PhonePrefix+n] = mustCompile(&p.Rules, false)
 		s.ix.reachPhone(p, nil)
-		s.ledger.BookAt(p.MonthEnd, p.Subject())
+		s.ledger.ScheduleBooking(tx, p.MonthEnd, p.Subject())
 	})
 	s.bindings.Each(func(k bindingKey, b *Binding) {
 		s.ix.bind(k)
@@ -155,27 +156,27 @@ func (s *State) CheckCounters(ingresses, egresses map[string]uint32) error {
 	first := ""
 	s.mappings.Each(func(id string, g *MappingGateway) {
 		if g.Live != ingresses[id] {
-			first = core.Earlier(first, fmt.Sprintf("mapping gateway %s counts %d calls, there are %d", id, g.Live, ingresses[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("mapping gateway %s counts %d calls, there are %d", id, g.Live, ingresses[id]))
 		}
 	})
 	grouped := map[string]uint32{}
 	s.routings.Each(func(id string, g *RoutingGateway) {
 		grouped[g.Group] += g.Live
 		if g.Live != egresses[id] {
-			first = core.Earlier(first, fmt.Sprintf("routing gateway %s counts %d calls, there are %d", id, g.Live, egresses[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("routing gateway %s counts %d calls, there are %d", id, g.Live, egresses[id]))
 		}
 	})
 	s.gatewayGroups.Each(func(id string, g *GatewayGroup) {
 		if g.Live != grouped[id] {
-			first = core.Earlier(first, fmt.Sprintf("gateway group %s counts %d calls, there are %d", id, g.Live, grouped[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("gateway group %s counts %d calls, there are %d", id, g.Live, grouped[id]))
 		}
 	})
 	s.phones.Each(func(n string, p *Phone) {
 		if in, out := egresses[core.PhonePrefix+n], ingresses[core.PhonePrefix+n]; p.LiveIn != in || p.LiveOut != out {
-			first = core.Earlier(first, fmt.Sprintf("phone %s counts %d calls to it and %d from it, there are %d and %d", n, p.LiveIn, p.LiveOut, in, out))
+			first = core.MinNonEmpty(first, fmt.Sprintf("phone %s counts %d calls to it and %d from it, there are %d and %d", n, p.LiveIn, p.LiveOut, in, out))
 		}
 	})
-	return core.Violation(first)
+	return core.InvariantError(first)
 }
 
 // Expire does a bounded part of the work that has become due with the passing of log time.
@@ -189,11 +190,15 @@ func (s *State) WantsTick() bool { return s.ix.expiring.Len() > 0 }
 
 // Bounds returns the usage of the limits that do not belong to an entity.
 func (s *State) Bounds() []core.Bound {
-	return []core.Bound{{Name: "phone_alias", Used: len(s.ix.aliases), Most: maxAllAliases}, {Name: "quality_meter", Used: s.meters.Len(), Most: maxMeters}}
+	return []core.Bound{
+		{Name: "phone_alias", Used: len(s.ix.aliases), Most: maxAllAliases},
+		{Name: "quality_meter", Used: s.meters.Len(), Most: maxMeters},
+	}
 }
 
-// Reader returns a copy that reads the same records through other readers. It lets a query run the code of Apply at
-// another time, and must not be used to change anything.
+// Reader returns a shallow copy of the state that uses env and the given lower domains instead of the originals. It
+// lets one goroutine run the code of Apply as a query, at another log time. The copy must not be used to change records
+// or be kept beyond the query.
 func (s *State) Reader(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State) *State {
 	r := *s
 	r.env, r.lists, r.rates, r.ledger = env, lists, rates, ledger

@@ -9,6 +9,29 @@ import (
 	"tandem/fsm/route"
 )
 
+// Egress holds the settings for sending calls to a routing gateway or phone, as they were when a call started. It is
+// shared between calls and must not be modified.
+type Egress struct {
+	Gateway  string
+	Vendor   string        // carrier account
+	Addrs    []core.Addr   // alternative addresses, tried in order
+	Host     string        // host name to resolve when Addrs is empty
+	Via      string        // transport, such as "udp" or "tcp"
+	Ring     time.Duration // ring timeout; 0 means the system default
+	FirstTry time.Duration // timeout for the first 1xx; 0 means the system default
+	Source   SourcePolicy
+	NAT      bool
+	Limit    time.Duration // maximum talk time; 0 means no limit
+	Limited  bool          // route failover to it needs a SeizeGateway first
+	// The next three fields apply to phones. They hold the contact (the Request-URI), the path to it, and the flow over
+	// which it registered. State.FlowOwner tells which node can use the flow.
+	Contact string
+	Path    []string
+	Flow    Flow
+	Media   MediaMode
+	Profile Profile
+}
+
 // LimitReached returns the limit that keeps a gateway from taking another call, or Usable. If the call is moving from
 // the gateway from, the line that it releases there counts as free.
 func (s *State) LimitReached(g *RoutingGateway, timed *TimeRule, from *RoutingGateway) route.Reason {
@@ -25,17 +48,18 @@ func (s *State) LimitReached(g *RoutingGateway, timed *TimeRule, from *RoutingGa
 	return route.Usable
 }
 
-func (s *State) Translated(r *NumberRules, caller, callee string) (string, string) {
+// Translate returns the caller and callee as replaced by the number tables that the rules name.
+func (s *State) Translate(r *NumberRules, caller, callee string) (string, string) {
 	return s.lists.Translate(r.CallerTable, caller), s.lists.Translate(r.CalleeTable, callee)
 }
 
 // SentTo returns the caller and callee as rewritten by a routing gateway's translation tables and dial plans.
 func (s *State) SentTo(g *RoutingGateway, call core.CallID, caller, callee string) (string, string) {
 	if timed := s.TimeRule(g.TimeRules); timed != nil {
-		caller, callee = s.Translated(&timed.Rules, caller, callee)
+		caller, callee = s.Translate(&timed.Rules, caller, callee)
 		caller, callee = s.ix.plansTimed[timed.ID].Apply(call, timed.ID, caller, callee)
 	}
-	caller, callee = s.Translated(&g.Rules, caller, callee)
+	caller, callee = s.Translate(&g.Rules, caller, callee)
 	if len(g.Rules.CallerPlan)+len(g.Rules.CalleePlan) > 0 {
 		caller, callee = s.ix.out[g.ID].plans.Apply(call, g.ID, caller, callee)
 	}
@@ -72,10 +96,12 @@ type RouteIndex struct {
 	Vendors []string // carrier account IDs
 	// The following slices are indexed by route.Ref. Those numbers differ between replicas and must not affect any
 	// decision.
-	VendorOf []uint16 // index into vendors
+	VendorOf []uint16 // index into Vendors
 	Outlets  []Outlet
 }
 
+// RouteIndex returns the index of all routing gateways, and builds it first if a gateway has changed. It may fill a
+// cache, so outside Apply it must be called on a copy from [State.Reader].
 func (s *State) RouteIndex() *RouteIndex {
 	if s.ix.routes != nil {
 		return s.ix.routes
@@ -97,27 +123,4 @@ func (s *State) RouteIndex() *RouteIndex {
 	}
 	s.ix.routes = x
 	return x
-}
-
-// Egress holds the settings for sending calls to a routing gateway or phone, as they were when a call started. It is
-// shared between calls and must not be modified.
-type Egress struct {
-	Gateway  string
-	Vendor   string        // carrier account
-	Addrs    []core.Addr   // alternative addresses, tried in order
-	Host     string        // host name to resolve when Addrs is empty
-	Via      string        // transport, such as "udp" or "tcp"
-	Ring     time.Duration // ring timeout; 0 means the system default
-	FirstTry time.Duration // timeout for the first 1xx; 0 means the system default
-	Source   SourcePolicy
-	NAT      bool
-	Limit    time.Duration // maximum talk time; 0 means no limit
-	Limited  bool          // route failover to it needs a SeizeGateway first
-	// The next three fields apply to phones. They hold the contact (the Request-URI), the path to it, and the flow over
-	// which it registered. State.FlowOwner tells which node can use the flow.
-	Contact string
-	Path    []string
-	Flow    Flow
-	Media   MediaMode
-	Profile Profile
 }

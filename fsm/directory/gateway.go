@@ -89,6 +89,11 @@ type Transform struct {
 	To   string
 }
 
+func (t *Transform) describe(d *schema.Description) {
+	schema.Add(d, 1, "from", &t.From, core.LongText, "What the number begins with")
+	schema.Add(d, 2, "to", &t.To, core.LongText, "What replaces it")
+}
+
 // The groups of settings that gateways and phones have in common.
 var (
 	rulesPart   = schema.Part{Name: "rules", Title: "NumberRules", Base: 200}
@@ -140,11 +145,6 @@ func (r *NumberRules) Describe(d *schema.Description) {
 	schema.Add(d, 19, "deny_forwarder", &r.DenyForwarder, core.PrefixList, "Prefixes of numbers whose forwarded calls are refused")
 	schema.Add(d, 20, "caller_table", &r.CallerTable, lists.NumberTableRef, "Number table: a caller in it is replaced by its value")
 	schema.Add(d, 21, "callee_table", &r.CalleeTable, lists.NumberTableRef, "Number table: a callee in it is replaced by its value")
-}
-
-func (t *Transform) describe(d *schema.Description) {
-	schema.Add(d, 1, "from", &t.From, core.LongText, "What the number begins with")
-	schema.Add(d, 2, "to", &t.To, core.LongText, "What replaces it")
 }
 
 // Plans are a gateway's compiled dial plans.

@@ -15,7 +15,7 @@ type GatewayGroup struct {
 	MaxCalls uint32
 	MaxCPS   uint32
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Live         uint32
 	SecondWindow core.Time
 	SecondCalls  uint32

@@ -41,7 +41,7 @@ type MappingGateway struct {
 	SameAreaRates    string // this and the next field select rate tables by jurisdiction
 	UnknownAreaRates string
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Live          uint32
 	CallsTotal    uint64
 	SecondWindow  core.Time
@@ -199,8 +199,9 @@ func (s *State) Ingress(from core.Addr, callee string) (MappingGateway, bool) {
 	return table.Copy(s.mappings, s.ix.sources.find(from, callee))
 }
 
-// FindMappingGateway returns the stored mapping gateway, or nil. The caller must not change it or keep it beyond the current entry.
+// FindMappingGateway returns the stored mapping gateway, or nil. The caller must not change it or keep it beyond the
+// current entry.
 func (s *State) FindMappingGateway(id string) *MappingGateway { return s.mappings.Get(id) }
 
-// EditMappingGateway returns the stored mapping gateway so that its counters can be changed in place, or nil.
+// EditMappingGateway returns the stored mapping gateway for modification in place, or nil.
 func (s *State) EditMappingGateway(_ *core.Tx, id string) *MappingGateway { return s.mappings.Edit(id) }

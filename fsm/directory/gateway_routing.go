@@ -66,7 +66,7 @@ type RoutingGateway struct {
 	Pool        CallerPool
 	Spread      time.Duration // calls are cut at random up to this long before MaxDuration
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Live         uint32
 	CallsTotal   uint64
 	OutUntil     core.Time // out of service until this time, as after a Retry-After
@@ -80,12 +80,19 @@ type RoutingGateway struct {
 	NextProbe    core.Time // when a tripped breaker next restores the rank for one call
 }
 
+// CallerPool is a set of numbers that a routing gateway sends instead of the caller's number.
+type CallerPool struct {
+	List     string // ID of the number list; empty: no pool
+	Random   bool   // pick at random instead of round-robin
+	MaxCalls uint32 // limit on concurrent calls per number; 0: no limit
+}
+
 var (
 	prefixMode   = schema.Enum[PrefixMode]("continue", "terminate")
 	shareWeight  = schema.Integer[uint32]("", 0, 1_000_000)
 	profitMargin = schema.Integer[int32]("percent", -10_000, 100)
 	sipTransport = schema.OneOf("udp", "tcp", "tls")
-	sipAddresses = schema.List(core.SipAddress, core.MaxAddrs)
+	sipAddresses = schema.List(core.SIPAddress, core.MaxAddrs)
 )
 
 // RoutingGatewayEntity describes the routing gateway as an entity.
@@ -107,7 +114,7 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 2, "addrs", &g.Addrs, sipAddresses, "IP addresses with port, tried in order").Common().VOS("remoteIp")
 	schema.Add(d, 3, "host", &g.Host, core.LongText, "Name that calls are sent to; nodes resolve it when there are no addresses")
 	schema.Add(d, 4, "via", &g.Via, sipTransport, "Transport of its signalling").Default("udp")
-	schema.Add(d, 5, "check", &g.Check, core.SipAddress, "Where OPTIONS go").Default("to its addresses")
+	schema.Add(d, 5, "check", &g.Check, core.SIPAddress, "Where OPTIONS go").Default("to its addresses")
 	schema.Add(d, 6, "no_check", &g.NoCheck, schema.Bool, "It is never checked by OPTIONS")
 	schema.Add(d, 9, "sources", &g.Sources, core.NetworkList, "Further networks that its requests come from; no calls are sent there")
 	schema.Add(d, 19, "note", &g.Note, core.LongText, "Free text for people")
@@ -209,6 +216,25 @@ func (s *State) releaseRoutingGateway(_ *core.Tx, g *RoutingGateway) core.Outcom
 // longestOut is the longest time for which a carrier's Retry-After can keep its gateway out of service.
 const longestOut = 24 * time.Hour
 
+// GatewayHealth excludes a routing gateway from routing for the duration Out, for example after a carrier's
+// Retry-After. An Out of zero returns the gateway to service.
+type GatewayHealth struct {
+	Gateway string
+	Out     time.Duration
+	Reason  string
+}
+
+// Kind returns [core.KindGatewayHealth].
+func (*GatewayHealth) Kind() core.Kind { return core.KindGatewayHealth }
+
+// Fields implements [core.Encodable].
+func (b *GatewayHealth) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Gateway)
+	wire.Int(c, &b.Out)
+	core.WireMemo(c, &b.Reason)
+	c.Extra().End()
+}
+
 // GatewayHealth excludes a routing gateway from call plans for the duration b.Out. If b.Out is not positive, it returns
 // the gateway to service and resets its breakers. It returns NotFound for an unknown gateway.
 func (s *State) GatewayHealth(tx *core.Tx, b *GatewayHealth) core.Outcome {
@@ -230,35 +256,6 @@ func (g *RoutingGateway) resetBreakers() {
 	g.ASRBreaker, g.ACDBreaker, g.Stall = route.Breaker{}, route.Breaker{}, route.Stall{}
 }
 
-// Moves returns a counter that changes whenever a pointer from [State.FindRoutingGateway] may have become invalid.
-func (s *State) Moves() uint64 { return s.routings.Moves() }
-
-// CallerPool is a set of numbers that a routing gateway sends instead of the caller's number.
-type CallerPool struct {
-	List     string // ID of the number list; empty: no pool
-	Random   bool   // pick at random instead of round-robin
-	MaxCalls uint32 // limit on concurrent calls per number; 0: no limit
-}
-
-// GatewayHealth excludes a routing gateway from routing for the duration Out, for example after a carrier's
-// Retry-After. An Out of zero returns the gateway to service.
-type GatewayHealth struct {
-	Gateway string
-	Out     time.Duration
-	Reason  string
-}
-
-// Kind returns [core.KindGatewayHealth].
-func (*GatewayHealth) Kind() core.Kind { return core.KindGatewayHealth }
-
-// Fields implements [core.Encodable].
-func (b *GatewayHealth) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Gateway)
-	wire.Int(c, &b.Out)
-	core.WireMemo(c, &b.Reason)
-	c.Extra().End()
-}
-
 // RoutingGateway returns the routing gateway with the given ID and reports whether it exists.
 func (s *State) RoutingGateway(id string) (RoutingGateway, bool) { return table.Copy(s.routings, id) }
 
@@ -267,8 +264,12 @@ func (s *State) RoutingGateways(after string, limit int) []RoutingGateway {
 	return table.Page(s.routings, after, limit)
 }
 
-// FindRoutingGateway returns the stored routing gateway, or nil. The caller must not change it or keep it beyond the current entry.
+// FindRoutingGateway returns the stored routing gateway, or nil. The caller must not change it or keep it beyond the
+// current entry.
 func (s *State) FindRoutingGateway(id string) *RoutingGateway { return s.routings.Get(id) }
 
-// EditRoutingGateway returns the stored routing gateway so that its counters can be changed in place, or nil.
+// EditRoutingGateway returns the stored routing gateway for modification in place, or nil.
 func (s *State) EditRoutingGateway(_ *core.Tx, id string) *RoutingGateway { return s.routings.Edit(id) }
+
+// Moves returns a counter that changes whenever a pointer from [State.FindRoutingGateway] may have become invalid.
+func (s *State) Moves() uint64 { return s.routings.Moves() }

@@ -10,8 +10,7 @@ import (
 	"tandem/fsm/table"
 )
 
-// Login is how we prove to a routing gateway who we are, and whether we register
-// there.
+// Login holds the credentials with which we authenticate to a routing gateway, and says whether we register with it.
 type Login struct {
 	User string // our user name; if empty, no credentials are sent
 	// Password is encrypted by the node that received it. Apply stores it but cannot read it.
@@ -82,6 +81,30 @@ func (s *State) admitLogin(g *RoutingGateway, old *Login) core.Outcome {
 	return core.Outcome{}
 }
 
+// Registered reports a change in the status of our registration with a routing gateway.
+type Registered struct {
+	Gateway     string
+	ServiceAddr string // service address from which the REGISTER is sent
+	Status      uint16 // final SIP status; 408: no response
+	Reason      string // reason for a failure
+	// Mark is the marker in the Contact that will be registered next. If it is set, the status fields are ignored.
+	Mark string
+}
+
+// Kind returns [core.KindRegistered].
+func (*Registered) Kind() core.Kind { return core.KindRegistered }
+
+// Fields implements [core.Encodable].
+func (b *Registered) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Gateway)
+	core.WireName(c, &b.ServiceAddr)
+	c.U16(&b.Status)
+	core.WireMemo(c, &b.Reason)
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Mark, core.WireName)
+	x.End()
+}
+
 // Registered records the result of a registration, or a new Contact mark. It rejects a late report with Conflict if the
 // reporting service address or node no longer registers with the gateway.
 func (s *State) Registered(tx *core.Tx, cmd *core.Command, b *Registered) core.Outcome {
@@ -136,28 +159,4 @@ func (s *State) Registrant(g *RoutingGateway) (members.Address, bool) {
 // weight returns the hash by which Registrant ranks an address for a gateway. It is the same on every node.
 func weight(gateway, ip string) uint64 {
 	return table.SipHash([16]byte{}, []byte(gateway+"\x00"+ip)).Hi
-}
-
-// Registered reports a change in the status of our registration with a routing gateway.
-type Registered struct {
-	Gateway     string
-	ServiceAddr string // service address from which the REGISTER is sent
-	Status      uint16 // final SIP status; 408: no response
-	Reason      string // reason for a failure
-	// Mark is the marker in the Contact that will be registered next. If it is set, the status fields are ignored.
-	Mark string
-}
-
-// Kind returns [core.KindRegistered].
-func (*Registered) Kind() core.Kind { return core.KindRegistered }
-
-// Fields implements [core.Encodable].
-func (b *Registered) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Gateway)
-	core.WireName(c, &b.ServiceAddr)
-	c.U16(&b.Status)
-	core.WireMemo(c, &b.Reason)
-	x := c.Extra()
-	wire.Add(&x, 1, &b.Mark, core.WireName)
-	x.End()
 }

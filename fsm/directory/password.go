@@ -9,8 +9,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// Access is how a mapping gateway proves itself by a password instead of by its
-// address. Its addresses, if it has any, bound where that counts.
+// Access holds the credentials of a mapping gateway that authenticates with a password instead of its address. If the
+// gateway also has addresses, the password is accepted only from those addresses.
 type Access struct {
 	User string // digest username; if empty, the source address identifies the gateway
 	Digests

@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/number"
 	"tandem/fsm/route"
 	"tandem/fsm/schema"
+	"tandem/fsm/table"
 )
 
 // Phone is a SIP endpoint that registers. After authenticating, it makes calls from its own number. It receives calls
@@ -46,7 +47,7 @@ type Phone struct {
 	// InboundCallerPlan and InboundCalleePlan are the dial plans for calls to the phone.
 	InboundCallerPlan, InboundCalleePlan []Transform
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	LiveIn     uint32
 	LiveOut    uint32
 	CallsTotal uint64 // number of calls from the phone
@@ -57,7 +58,9 @@ type Phone struct {
 var (
 	contactCount = schema.Integer[uint8]("contacts", 0, maxContacts)
 	aliasList    = schema.List(core.DigitText, maxAliases).Normalised(number.List)
-	phoneSecrets = schema.Secret(func(c *wire.Codec, v *[]Secret) { wire.Slice(c, v, maxSecrets, core.WireEach) }, func(v *[]Secret) bool { return len(*v) > 0 })
+	phoneSecrets = schema.Secret(
+		func(c *wire.Codec, v *[]Secret) { wire.Slice(c, v, maxSecrets, core.WireEach) },
+		func(v *[]Secret) bool { return len(*v) > 0 })
 )
 
 // PhoneEntity describes the phone as an entity.
@@ -223,8 +226,17 @@ func (s *State) releasePhone(tx *core.Tx, p *Phone) core.Outcome {
 	return core.Outcome{}
 }
 
+// Phone returns a phone by its number.
+func (s *State) Phone(n string) (Phone, bool) { return table.Copy(s.phones, n) }
+
+// PhoneOf returns the phone that authenticates with the given username.
+func (s *State) PhoneOf(user string) (Phone, bool) { return table.Copy(s.phones, s.ix.users[user]) }
+
+// Phones returns up to limit phones whose numbers sort after the given number, in order.
+func (s *State) Phones(after string, limit int) []Phone { return table.Page(s.phones, after, limit) }
+
 // FindPhone returns the stored phone, or nil. The caller must not change it or keep it beyond the current entry.
 func (s *State) FindPhone(id string) *Phone { return s.phones.Get(id) }
 
-// EditPhone returns the stored phone so that its counters can be changed in place, or nil.
+// EditPhone returns the stored phone for modification in place, or nil.
 func (s *State) EditPhone(_ *core.Tx, id string) *Phone { return s.phones.Edit(id) }

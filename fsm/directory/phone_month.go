@@ -21,19 +21,19 @@ func (s *State) admitMonth(tx *core.Tx, p, old *Phone) {
 	}
 	if p.MonthEnd == 0 && p.monthly() {
 		p.Month.Began = s.env.Now
-		s.scheduleMonthEnd(p, s.env.Today())
+		s.scheduleMonthEnd(tx, p, s.env.Today())
 	}
 	if old != nil && old.MonthlyMax != p.MonthlyMax {
 		s.calls.Funded(tx, p.Account)
 	}
 }
 
-func (s *State) scheduleMonthEnd(p *Phone, today int32) {
-	p.MonthEnd = s.ledger.BookAt(s.env.Params.Zone.Midnight(ledger.RentMonthly.After(firstOfMonth, today)), p.Subject())
+func (s *State) scheduleMonthEnd(tx *core.Tx, p *Phone, today int32) {
+	p.MonthEnd = s.ledger.ScheduleBooking(tx, s.env.Params.Zone.Midnight(ledger.RentMonthly.After(firstOfMonth, today)), p.Subject())
 }
 
-// TurnMonth closes a phone's month and starts the next month. It returns false and does nothing if the phone's month
-// does not end at the given time.
+// TurnMonth implements [ledger.Directory]. It closes a phone's month and starts the next month. It returns false and
+// does nothing if the phone's month does not end at the given time.
 func (s *State) TurnMonth(tx *core.Tx, number string, at core.Time) bool {
 	if p := s.phones.Get(number); p == nil || p.MonthEnd != at {
 		return false
@@ -44,10 +44,10 @@ func (s *State) TurnMonth(tx *core.Tx, number string, at core.Time) bool {
 		return true
 	}
 	p.Month.Began = at
-	s.scheduleMonthEnd(p, s.ledger.DueDay(at))
+	s.scheduleMonthEnd(tx, p, s.ledger.DueDay(at))
 	if a := s.ledger.EditAccount(tx, p.Account); !a.Expired(at) {
 		p.Month.Minimum = p.MonthlyMin
-		s.ledger.Bill(tx, a, ledger.TransferRent, p.MonthlyFee, s.ledger.PeriodMemo(p.Subject(), at))
+		s.ledger.ChargeFee(tx, a, ledger.TransferRent, p.MonthlyFee, s.ledger.PeriodMemo(p.Subject(), at))
 	}
 	s.calls.Funded(tx, p.Account)
 	return true
@@ -56,7 +56,7 @@ func (s *State) TurnMonth(tx *core.Tx, number string, at core.Time) bool {
 // closeMonth charges the shortfall if a phone has spent less than its monthly minimum.
 func (s *State) closeMonth(tx *core.Tx, p *Phone) {
 	if short := p.Month.Minimum - p.Month.Spent; short > 0 {
-		s.ledger.Bill(tx, s.ledger.EditAccount(tx, p.Account), ledger.TransferMinimum, short, s.ledger.PeriodMemo(p.Subject(), p.Month.Began))
+		s.ledger.ChargeFee(tx, s.ledger.EditAccount(tx, p.Account), ledger.TransferMinimum, short, s.ledger.PeriodMemo(p.Subject(), p.Month.Began))
 	}
 }
 

@@ -48,8 +48,8 @@ func (s *State) destination(callee string) string {
 	return callee[:min(len(callee), int(s.env.Params.DestinationDigits))]
 }
 
-// Attempted records that a call was sent to gateway g. For a demoted gateway, this call is the probe call.
-func (s *State) Attempted(_ *core.Tx, g *RoutingGateway) {
+// CountAttempt records that a call was sent to gateway g. For a demoted gateway, this call is the probe call.
+func (s *State) CountAttempt(_ *core.Tx, g *RoutingGateway) {
 	if s.env.Params.StallTime > 0 {
 		g.Stall.Attempt(s.env.Params.QualityCalls, s.env.Params.StallTime, int64(s.env.Now))
 	} else {
@@ -79,14 +79,14 @@ func (s *State) judgeGateway(id string, started core.Time, counts *route.Counts)
 
 // Poor returns a human-readable reason why the gateway is demoted or suspended, or "" if it is neither.
 func (g *RoutingGateway) Poor() string {
-	if g.Tripped() == route.Usable {
+	if g.TripReason() == route.Usable {
 		return ""
 	}
-	return g.Tripped().String()
+	return g.TripReason().String()
 }
 
-// Tripped returns the reason for which a breaker has demoted or suspended the gateway, or route.Usable.
-func (g *RoutingGateway) Tripped() route.Reason {
+// TripReason returns the reason for which a breaker has demoted or suspended the gateway, or route.Usable.
+func (g *RoutingGateway) TripReason() route.Reason {
 	switch {
 	case g.ASRBreaker.Tripped():
 		return route.LowASR
@@ -120,9 +120,10 @@ func (s *State) measured(k meterKey) route.Counts {
 	return route.Counts{}
 }
 
-// Quality returns the counts by which a gateway is ranked for a callee. It uses the counts for the callee's destination
-// if they include at least ROUTE_QUALITY_CALLS attempts, and otherwise the counts for all calls of the gateway.
-func (s *State) Quality(gateway, callee string) route.Counts {
+// RankingCounts returns the counts by which a gateway is ranked for a callee. It uses the counts for the callee's
+// destination if they include at least ROUTE_QUALITY_CALLS attempts, and otherwise the counts for all calls of the
+// gateway.
+func (s *State) RankingCounts(gateway, callee string) route.Counts {
 	if c := s.measured(meterKey{gateway, s.destination(callee)}); c.Attempts() >= s.env.Params.QualityCalls {
 		return c
 	}
@@ -154,7 +155,8 @@ func (s *State) Qualities(gateway string, at core.Time) (all []Quality) {
 	return all[:min(len(all), table.MaxPage)]
 }
 
-// MeasureGateway adds counts to the meters of a candidate's gateway. Phones have no meters.
+// MeasureGateway adds counts for a call to callee to the quality meters and breakers of a routing gateway. The call
+// began at the time started.
 func (s *State) MeasureGateway(_ *core.Tx, id, callee string, started core.Time, counts *route.Counts) {
 	s.judgeGateway(id, started, counts)
 	for _, destination := range [...]string{"", s.destination(callee)} {

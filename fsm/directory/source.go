@@ -15,8 +15,14 @@ type sourceIndex struct {
 	bits []uint8 // network prefix lengths in use, longest first
 }
 
+type source struct {
+	gateway string
+	port    uint16
+	tech    string
+}
+
 func (x *sourceIndex) add(g *MappingGateway) {
-	for _, p := range core.Distinct(g.Addrs) {
+	for _, p := range core.DistinctNetworks(g.Addrs) {
 		x.nets[p] = append(x.nets[p], source{g.ID, g.Port, g.TechPrefix})
 		if !slices.Contains(x.bits, p.Bits) {
 			x.bits = append(x.bits, p.Bits)
@@ -27,7 +33,7 @@ func (x *sourceIndex) add(g *MappingGateway) {
 }
 
 func (x *sourceIndex) remove(g *MappingGateway) {
-	for _, p := range core.Distinct(g.Addrs) {
+	for _, p := range core.DistinctNetworks(g.Addrs) {
 		x.nets[p] = slices.DeleteFunc(x.nets[p], func(s source) bool { return s.gateway == g.ID })
 		if len(x.nets[p]) == 0 {
 			delete(x.nets, p)
@@ -37,10 +43,10 @@ func (x *sourceIndex) remove(g *MappingGateway) {
 
 // tie returns the ID of another gateway with the same network, port and tech prefix as g, or "" if there is none.
 func (x *sourceIndex) tie(g *MappingGateway) (other string) {
-	for _, p := range core.Distinct(g.Addrs) {
+	for _, p := range core.DistinctNetworks(g.Addrs) {
 		for _, s := range x.nets[p] {
 			if s.gateway != g.ID && s.port == g.Port && s.tech == g.TechPrefix {
-				other = core.Earlier(other, s.gateway)
+				other = core.MinNonEmpty(other, s.gateway)
 			}
 		}
 	}
@@ -51,7 +57,7 @@ func (x *sourceIndex) tie(g *MappingGateway) (other string) {
 func (x *sourceIndex) find(from core.Addr, callee string) string {
 	for _, bits := range x.bits {
 		var best *source
-		list := x.nets[core.Mask(core.Prefix{IP: from.IP, Bits: bits})]
+		list := x.nets[core.Prefix{IP: from.IP, Bits: bits}.Masked()]
 		for i := range list {
 			s := &list[i]
 			if s.port != 0 && s.port != from.Port || !strings.HasPrefix(callee, s.tech) {
@@ -66,10 +72,4 @@ func (x *sourceIndex) find(from core.Addr, callee string) string {
 		}
 	}
 	return ""
-}
-
-type source struct {
-	gateway string
-	port    uint16
-	tech    string
 }

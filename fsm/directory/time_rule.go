@@ -78,7 +78,7 @@ func (s *State) releaseTimeRule(_ *core.Tx, t *TimeRule) core.Outcome {
 // TimeRule returns the first of a gateway's time rules that applies now, or nil.
 func (s *State) TimeRule(ids []string) *TimeRule {
 	for _, id := range ids {
-		if t := s.timeRules.Get(id); t != nil && s.rates.Within(t.Calendar, t.Hours, s.env.Now) {
+		if t := s.timeRules.Get(id); t != nil && s.rates.InHours(t.Calendar, t.Hours, s.env.Now) {
 			return t
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// Calls is what the directory needs from the live calls, which are in a higher package.
+// Calls is what package directory needs from the live calls, which are in a higher package.
 type Calls interface {
 	// CountFrom returns the number of live calls from a mapping gateway or phone.
 	CountFrom(ingress string) uint32
@@ -49,7 +49,7 @@ func (s *State) EnterEgress(tx *core.Tx, id string) {
 		g.CallsTotal++
 		w := core.RateWindow{Start: g.SecondWindow, Calls: g.SecondCalls}.After(s.env.Now, g.CPSPeriod)
 		g.SecondWindow, g.SecondCalls = w.Start, w.Calls
-		s.Attempted(tx, g)
+		s.CountAttempt(tx, g)
 		if group := s.groupOf(g); group != nil {
 			w := core.RateWindow{Start: group.SecondWindow, Calls: group.SecondCalls}.After(s.env.Now, time.Second)
 			group.Live, group.SecondWindow, group.SecondCalls = group.Live+1, w.Start, w.Calls
@@ -70,8 +70,8 @@ func (s *State) LeaveEgress(_ *core.Tx, id string) {
 	}
 }
 
-// Misfit implements [ledger.Directory].
-func (s *State) Misfit(a *ledger.Account, by core.Subject) bool {
+// Incompatible implements [ledger.Directory].
+func (s *State) Incompatible(a *ledger.Account, by core.Subject) bool {
 	switch by.Kind {
 	case core.SubjectMapping:
 		return s.checkGatewayPayer(s.mappings.Get(by.ID), a).Code != core.OK
@@ -80,6 +80,3 @@ func (s *State) Misfit(a *ledger.Account, by core.Subject) bool {
 	}
 	return by.Kind == core.SubjectRouting && a.Type != ledger.Vendor
 }
-
-// CountBindings returns the number of registered contacts.
-func (s *State) CountBindings() int { return s.bindings.Len() }

@@ -27,7 +27,7 @@ type ReportSchedule struct {
 	Channel  string
 	To       []string
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Since       core.Time // mail that was due before this time is not sent
 	Done        Mailing   // latest finished mailing; all earlier ones are finished too
 	Wait        core.Time // end of the current claim, or of the delay after a failure
@@ -78,7 +78,7 @@ var (
 	reportGrouping = schema.OneOf("customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "day", "hour")
 	reportInterval = schema.OneOf("day", "week", "month")
 	reportFormat   = schema.OneOf("pdf", "xlsx", "csv")
-	timeOfDay      = core.ShortText.Checked(core.ReadBy(ParseTimeOfDay))
+	timeOfDay      = core.ShortText.Checked(core.ParsedBy(ParseTimeOfDay))
 )
 
 // ParseTimeOfDay parses a time of day in hours and minutes, such as "07:30".
@@ -181,6 +181,8 @@ func (b *AdvanceMailing) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// AdvanceMailing records one step in sending a mailing. It returns [core.LostRace] if the mailing is already finished
+// or cannot be claimed now, or if a failure belongs to an older claim.
 func (s *State) AdvanceMailing(_ *core.Tx, b *AdvanceMailing) core.Outcome {
 	switch r := s.reportSchedules.Get(b.Schedule); {
 	case r == nil:

@@ -116,8 +116,8 @@ func (k *Sink) Fields(c *wire.Codec) {
 	k.Progress.Fields(c)
 }
 
-// Sealed implements [core.SecretRecord]. The owner name includes the URL, so that nobody can obtain the password by pointing
-// the sink at their own server.
+// Sealed implements [core.SecretRecord]. The owner name includes the URL, so that nobody can obtain the password by
+// pointing the sink at their own server.
 func (k *Sink) Sealed() (owner string, secret *string) {
 	return "sink " + k.ID + " " + k.URL, &k.Password
 }
@@ -165,8 +165,8 @@ func (k *Sink) checkType() core.Outcome {
 	return core.Outcome{}
 }
 
-// validSinkName is like validName, but also rejects a leading dot, as in "..", because the name is used as a directory
-// name.
+// validSinkName is like [core.ValidName], but also rejects a leading dot, as in "..", because the name is used as a
+// directory name.
 func validSinkName(s string) error {
 	if strings.HasPrefix(s, ".") {
 		return fmt.Errorf("%q: must not begin with a dot", s)

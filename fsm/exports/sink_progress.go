@@ -64,6 +64,8 @@ func (b *AdvanceSink) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// AdvanceSink moves a sink's cursor, or records a delivery error, as reported by the node from. A repeated error hands
+// the sink to the next node.
 func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.Outcome {
 	k := s.sinks.Edit(b.Sink)
 	if k == nil {
@@ -109,6 +111,8 @@ func (b *SeekSink) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// SeekSink sets the cursor of a sink that receives CDRs. Reports of deliveries that are in progress are rejected
+// afterwards.
 func (s *State) SeekSink(_ *core.Tx, b *SeekSink) core.Outcome {
 	k := s.sinks.Edit(b.Sink)
 	if k == nil {

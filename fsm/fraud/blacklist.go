@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/number"
 	"tandem/fsm/table"
@@ -44,7 +45,7 @@ func (s *State) CountConcurrent(tx *core.Tx, a Attempt) (Evidence, bool) {
 	k := s.counter(Concurrent, "", a.Account, a.Caller)
 	e, tripped := s.ix.watch.live.Check(k, Rule{Limit: s.env.Params.ConcurrentLimit}, int64(s.env.Now))
 	if tripped && tx != nil {
-		s.blockNumber(tx, k, e, s.env.Params.ConcurrentExpire, a.Node, a.Callee)
+		s.blockNumber(k, e, s.env.Params.ConcurrentExpire, a.Node, a.Callee)
 	}
 	return e, tripped
 }
@@ -77,7 +78,7 @@ func (s *State) CountAnswer(tx *core.Tx, a Attempt, gateway string, answered boo
 	if answered {
 		s.ix.watch.noAnswer.Reset(windowStore{s, tx}, k)
 	} else if e, tripped := s.ix.watch.noAnswer.Count(windowStore{s, tx}, k, rule, int64(s.env.Now)); tripped {
-		s.blockNumber(tx, k, e, s.env.Params.NoAnswerExpire, a.Node, a.Caller)
+		s.blockNumber(k, e, s.env.Params.NoAnswerExpire, a.Node, a.Caller)
 	}
 }
 
@@ -108,7 +109,7 @@ func (s *State) windowsOf(list BlacklistKind) iter.Seq2[Key, Window] {
 	}
 }
 
-// windowStore lets package fraud store its counting windows in the replicated state.
+// windowStore implements [Windows] for a [Tracker]. It stores the windows in the replicated state.
 type windowStore struct {
 	s  *State
 	tx *core.Tx
@@ -152,7 +153,7 @@ func (s *State) CountMalicious(tx *core.Tx, a Attempt, scope string) (k Key, e E
 		return k, e, tripped
 	}
 	if e, tripped = s.ix.watch.malicious.Count(windowStore{s, tx}, k, rule, int64(s.env.Now)); tripped {
-		s.blockNumber(tx, k, e, s.env.Params.MaliciousExpire, a.Node, a.Callee)
+		s.blockNumber(k, e, s.env.Params.MaliciousExpire, a.Node, a.Callee)
 		if s.blacklist.Get(k) == nil { // the blacklist is full, so the count alone must keep the caller out
 			s.spill(tx, k, int(e.Count-rule.Spilled))
 		}
@@ -161,7 +162,7 @@ func (s *State) CountMalicious(tx *core.Tx, a Attempt, scope string) (k Key, e E
 }
 
 // blockNumber adds a number to the dynamic blacklist for the given lifetime, together with the evidence.
-func (s *State) blockNumber(tx *core.Tx, k Key, e Evidence, lifetime time.Duration, by core.NodeID, sample string) {
+func (s *State) blockNumber(k Key, e Evidence, lifetime time.Duration, by core.NodeID, sample string) {
 	old, until := s.blacklist.Get(k), s.env.Now.Add(lifetime)
 	switch {
 	case old == nil && s.blacklist.Len() >= maxBlacklistEntries:
@@ -174,10 +175,11 @@ func (s *State) blockNumber(tx *core.Tx, k Key, e Evidence, lifetime time.Durati
 		Since: s.env.Now, Until: until, LastCall: s.env.Now, Node: by,
 		Limit: e.Limit, Count: e.Count, Window: e.Within, First: core.Time(e.First), Sample: sample,
 	}
-	s.enlist(tx, k, b)
+	s.enlist(k, b)
 }
 
-func (s *State) enlist(tx *core.Tx, k Key, b BlacklistEntry) {
+// enlist adds or replaces a blacklist entry and schedules its expiry.
+func (s *State) enlist(k Key, b BlacklistEntry) {
 	if b.List == Addresses && s.blacklist.Get(k) == nil {
 		s.ix.addresses++
 	}
@@ -185,27 +187,43 @@ func (s *State) enlist(tx *core.Tx, k Key, b BlacklistEntry) {
 	if b.Until != 0 {
 		s.ix.blacklist.Add(b.Until, k)
 	}
-	tx.Emit(core.Event{Kind: core.EventBlocked, ID: b.Number})
 }
 
-// unlist removes a blacklist entry and emits EventUnblocked.
-func (s *State) unlist(tx *core.Tx, k Key) {
-	if s.blacklist.Remove(k) {
-		if BlacklistKind(k.List) == Addresses {
-			s.ix.addresses--
-		}
-		tx.Emit(core.Event{Kind: core.EventUnblocked, ID: k.Number})
+// unlist removes a blacklist entry, if it exists.
+func (s *State) unlist(k Key) {
+	if s.blacklist.Remove(k) && BlacklistKind(k.List) == Addresses {
+		s.ix.addresses--
 	}
 }
 
 // longestBlock is the maximum lifetime of a blacklist entry that expires: 100 years.
 const longestBlock = 100 * 365 * 24 * time.Hour
 
+// PutBlacklistEntry adds a manual entry to the dynamic blacklist, or extends an existing entry. Apply computes the
+// expiry time and ignores BlacklistEntry.Until. An address entry with Node set is not manual: it is an automatic ban by
+// the node that saw the wrong passwords, and keeps that node's evidence.
+type PutBlacklistEntry struct {
+	BlacklistEntry BlacklistEntry
+	For            time.Duration // lifetime; 0: SS_SIP_DYNAMIC_BLACKLIST_EXPIRE
+	Forever        bool          // keep the entry until it is deleted
+}
+
+// Kind returns [core.KindPutBlacklistEntry].
+func (*PutBlacklistEntry) Kind() core.Kind { return core.KindPutBlacklistEntry }
+
+// Fields implements [core.Encodable].
+func (b *PutBlacklistEntry) Fields(c *wire.Codec) {
+	b.BlacklistEntry.Fields(c)
+	wire.Int(c, &b.For)
+	c.Bool(&b.Forever)
+	c.Extra().End()
+}
+
 // PutBlacklistEntry adds or replaces a manual blacklist entry.
-func (s *State) PutBlacklistEntry(tx *core.Tx, put *PutBlacklistEntry) core.Outcome {
+func (s *State) PutBlacklistEntry(_ *core.Tx, put *PutBlacklistEntry) core.Outcome {
 	b := &put.BlacklistEntry
 	if b.List == Addresses {
-		return s.putAddress(tx, put)
+		return s.putAddress(put)
 	}
 	if err := number.Valid(b.Number); err != nil || b.Number == "" {
 		return core.Invalidf("number", "%q: digits are needed", b.Number)
@@ -235,13 +253,31 @@ func (s *State) PutBlacklistEntry(tx *core.Tx, put *PutBlacklistEntry) core.Outc
 	if !put.Forever {
 		n.Until = s.env.Now.Add(cmp.Or(min(put.For, longestBlock), s.env.Params.BlockExpire))
 	}
-	s.enlist(tx, k, n)
+	s.enlist(k, n)
 	return core.Outcome{}
+}
+
+// DeleteBlacklistEntry removes an entry of the dynamic blacklist.
+type DeleteBlacklistEntry struct {
+	Number string
+	List   BlacklistKind
+	Scope  string // routing gateway id, or empty for the whole cluster
+}
+
+// Kind returns [core.KindDeleteBlacklistEntry].
+func (*DeleteBlacklistEntry) Kind() core.Kind { return core.KindDeleteBlacklistEntry }
+
+// Fields implements [core.Encodable].
+func (b *DeleteBlacklistEntry) Fields(c *wire.Codec) {
+	core.WireDigits(c, &b.Number)
+	wire.Enum(c, &b.List, Addresses)
+	core.WireName(c, &b.Scope)
+	c.Extra().End()
 }
 
 // DeleteBlacklistEntry removes a number's entries in one list and scope, for all accounts. Result.Count is the number
 // removed.
-func (s *State) DeleteBlacklistEntry(tx *core.Tx, b *DeleteBlacklistEntry) core.Outcome {
+func (s *State) DeleteBlacklistEntry(_ *core.Tx, b *DeleteBlacklistEntry) core.Outcome {
 	var found []Key
 	s.blacklist.Each(func(k Key, _ *BlacklistEntry) {
 		if k.Number == b.Number && k.List == uint8(b.List) && k.Scope == b.Scope {
@@ -253,27 +289,7 @@ func (s *State) DeleteBlacklistEntry(tx *core.Tx, b *DeleteBlacklistEntry) core.
 	}
 	slices.SortFunc(found, Key.Compare)
 	for _, k := range found {
-		s.unlist(tx, k)
+		s.unlist(k)
 	}
 	return core.Outcome{Count: uint64(len(found))}
-}
-
-// String returns the name of a list.
-func (l BlacklistKind) String() string {
-	switch l {
-	case Malicious:
-		return "malicious"
-	case NoAnswer:
-		return "no-answer"
-	case Concurrent:
-		return "concurrent"
-	case Addresses:
-		return "address"
-	}
-	return "unknown"
-}
-
-// key returns the key of an entry.
-func (b *BlacklistEntry) key() Key {
-	return Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
 }

@@ -13,7 +13,7 @@ import (
 const maxBlockedAddresses = 20_000
 
 // putAddress bans an IP address, or a single user at that address.
-func (s *State) putAddress(tx *core.Tx, put *PutBlacklistEntry) core.Outcome {
+func (s *State) putAddress(put *PutBlacklistEntry) core.Outcome {
 	b := &put.BlacklistEntry
 	ip, ok := core.ParseIP(b.Number)
 	switch {
@@ -43,7 +43,7 @@ func (s *State) putAddress(tx *core.Tx, put *PutBlacklistEntry) core.Outcome {
 	if !put.Forever {
 		n.Until = s.env.Now.Add(cmp.Or(min(put.For, longestBlock), s.env.Params.BlockExpire))
 	}
-	s.enlist(tx, k, n)
+	s.enlist(k, n)
 	return core.Outcome{}
 }
 

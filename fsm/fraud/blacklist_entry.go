@@ -10,6 +10,80 @@ import (
 	"tandem/fsm/table"
 )
 
+// BlacklistKind identifies the list that a dynamic blacklist entry is on.
+type BlacklistKind uint8
+
+// The lists of the dynamic blacklist. Manual entries also belong to one of these lists.
+const (
+	Malicious  BlacklistKind = 1 // callers with too many attempts in a time window
+	NoAnswer   BlacklistKind = 2 // callees with too many consecutive unanswered calls
+	Concurrent BlacklistKind = 3 // callers with too many concurrent calls
+	// Addresses holds IP addresses instead of numbers. They are banned after wrong passwords or by an operator. Scope
+	// is the username that the ban applies to, or empty to ban the whole address.
+	Addresses BlacklistKind = 4
+)
+
+// String returns the name of a list.
+func (l BlacklistKind) String() string {
+	switch l {
+	case Malicious:
+		return "malicious"
+	case NoAnswer:
+		return "no-answer"
+	case Concurrent:
+		return "concurrent"
+	case Addresses:
+		return "address"
+	}
+	return "unknown"
+}
+
+// BlacklistEntry is one entry of the dynamic blacklist, with its evidence.
+type BlacklistEntry struct {
+	Number   string
+	List     BlacklistKind
+	Scope    string // routing gateway, or username for an address ban; empty: all
+	Account  string // the account whose calls caused the entry; empty: all accounts
+	Since    core.Time
+	Until    core.Time // 0: until deleted
+	LastCall core.Time
+	Node     core.NodeID // the node that saw the last call
+	Manual   bool
+	Limit    uint32        // the limit that was reached
+	Count    uint32        // number of events that were counted
+	Window   time.Duration // period in which they were counted
+	First    core.Time     // time of the first event in the window
+	Sample   string        // the other party's number in a sample call
+	Hits     uint64        // number of calls that this entry rejected
+	Memo     string
+}
+
+// Fields implements [core.Encodable].
+func (b *BlacklistEntry) Fields(c *wire.Codec) {
+	core.WireDigits(c, &b.Number)
+	wire.Enum(c, &b.List, Addresses)
+	core.WireName(c, &b.Scope)
+	core.WireName(c, &b.Account)
+	wire.Int(c, &b.Since)
+	wire.Int(c, &b.Until)
+	wire.Int(c, &b.LastCall)
+	core.WireNode(c, &b.Node)
+	c.Bool(&b.Manual)
+	c.U32(&b.Limit)
+	c.U32(&b.Count)
+	wire.Int(c, &b.Window)
+	wire.Int(c, &b.First)
+	core.WireDigits(c, &b.Sample)
+	c.Uint(&b.Hits)
+	core.WireMemo(c, &b.Memo)
+	c.Extra().End()
+}
+
+// key returns the key of an entry.
+func (b *BlacklistEntry) key() Key {
+	return Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
+}
+
 // block is like blocked, but also tries the number with * and # removed.
 func (s *State) block(list BlacklistKind, scope, account, n string) (Key, bool) {
 	k, ok := s.blocked(list, scope, account, n)
@@ -59,98 +133,6 @@ func (s *State) CalleeBlock(scope, account, given, rewritten string) (Key, bool)
 		return k, true
 	}
 	return s.block(NoAnswer, scope, account, given)
-}
-
-// PutBlacklistEntry adds a manual entry to the dynamic blacklist, or extends an existing entry. Apply computes the
-// expiry time and ignores BlacklistEntry.Until. An address entry with Node set is not manual: it is an automatic ban by
-// the node that saw the wrong passwords, and keeps that node's evidence.
-type PutBlacklistEntry struct {
-	BlacklistEntry BlacklistEntry
-	For            time.Duration // lifetime; 0: SS_SIP_DYNAMIC_BLACKLIST_EXPIRE
-	Forever        bool          // keep the entry until it is deleted
-}
-
-// Kind returns [core.KindPutBlacklistEntry].
-func (*PutBlacklistEntry) Kind() core.Kind { return core.KindPutBlacklistEntry }
-
-// Fields implements [core.Encodable].
-func (b *PutBlacklistEntry) Fields(c *wire.Codec) {
-	b.BlacklistEntry.Fields(c)
-	wire.Int(c, &b.For)
-	c.Bool(&b.Forever)
-	c.Extra().End()
-}
-
-// DeleteBlacklistEntry removes an entry of the dynamic blacklist.
-type DeleteBlacklistEntry struct {
-	Number string
-	List   BlacklistKind
-	Scope  string // routing gateway id, or empty for the whole cluster
-}
-
-// Kind returns [core.KindDeleteBlacklistEntry].
-func (*DeleteBlacklistEntry) Kind() core.Kind { return core.KindDeleteBlacklistEntry }
-
-// Fields implements [core.Encodable].
-func (b *DeleteBlacklistEntry) Fields(c *wire.Codec) {
-	core.WireDigits(c, &b.Number)
-	wire.Enum(c, &b.List, Addresses)
-	core.WireName(c, &b.Scope)
-	c.Extra().End()
-}
-
-// BlacklistKind identifies the list that a dynamic blacklist entry is on.
-type BlacklistKind uint8
-
-// The lists of the dynamic blacklist. Manual entries also belong to one of these lists.
-const (
-	Malicious  BlacklistKind = 1 // callers with too many attempts in a time window
-	NoAnswer   BlacklistKind = 2 // callees with too many consecutive unanswered calls
-	Concurrent BlacklistKind = 3 // callers with too many concurrent calls
-	// Addresses holds IP addresses instead of numbers. They are banned after wrong passwords or by an operator. Scope
-	// is the username that the ban applies to, or empty to ban the whole address.
-	Addresses BlacklistKind = 4
-)
-
-// BlacklistEntry is one entry of the dynamic blacklist, with its evidence.
-type BlacklistEntry struct {
-	Number   string
-	List     BlacklistKind
-	Scope    string // routing gateway, or username for an address ban; empty: all
-	Account  string // the account whose calls caused the entry; empty: all accounts
-	Since    core.Time
-	Until    core.Time // 0: until deleted
-	LastCall core.Time
-	Node     core.NodeID // the node that saw the last call
-	Manual   bool
-	Limit    uint32        // evidence: Count reached Limit within Window
-	Count    uint32        //
-	Window   time.Duration //
-	First    core.Time     // time of the first event in the window
-	Sample   string        // the other party's number in a sample call
-	Hits     uint64        // number of calls that this entry rejected
-	Memo     string
-}
-
-// Fields implements [core.Encodable].
-func (b *BlacklistEntry) Fields(c *wire.Codec) {
-	core.WireDigits(c, &b.Number)
-	wire.Enum(c, &b.List, Addresses)
-	core.WireName(c, &b.Scope)
-	core.WireName(c, &b.Account)
-	wire.Int(c, &b.Since)
-	wire.Int(c, &b.Until)
-	wire.Int(c, &b.LastCall)
-	core.WireNode(c, &b.Node)
-	c.Bool(&b.Manual)
-	c.U32(&b.Limit)
-	c.U32(&b.Count)
-	wire.Int(c, &b.Window)
-	wire.Int(c, &b.First)
-	core.WireDigits(c, &b.Sample)
-	c.Uint(&b.Hits)
-	core.WireMemo(c, &b.Memo)
-	c.Extra().End()
 }
 
 // Blocked returns the dynamic blacklist entry that would block a call of the account at the given time, and reports

@@ -60,5 +60,5 @@ func (s *State) expireSketch(due core.Due[uint32]) bool {
 }
 
 // LimitCallerWindows lowers the number of callers that are counted exactly, so that a test can reach the sketch. It
-// changes the outcome of Apply, so a node must not call it.
+// changes the outcome of Apply, so a node must not call it. The caller needs exclusive access to the state.
 func (s *State) LimitCallerWindows(n int) { s.ix.watch.malicious.SetBounds(n, MaxEvents) }

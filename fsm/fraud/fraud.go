@@ -1,12 +1,13 @@
-// Package fraud implements the rules of the dynamic blacklist. It counts the calls of callers and callees and decides
-// when a number must be blocked.
+// Package fraud owns the dynamic blacklist and the fraud rules, with their counters and incidents. Package calls
+// reports each call to [State] and acts on the verdict; this package never ends a call itself.
 //
-// There are three rules: too many attempts by a caller in a sliding window (malicious), too many consecutive calls that
-// a callee did not answer (no answer), and too many concurrent calls by a caller (concurrent). Counts are exact and use
-// log time. A rule trips when the count reaches its limit, and the attempt that trips it is rejected.
+// The dynamic blacklist has three rules: too many attempts by a caller in a sliding window (malicious), too many
+// consecutive calls that a callee did not answer (no answer), and too many concurrent calls by a caller (concurrent).
+// Counts are exact and use log time. A rule trips when the count reaches its limit, and the attempt that trips it is
+// rejected.
 //
-// A [Window] is immutable. Counting an event returns a new Window, so a snapshot can keep reading the old one. The
-// state machine stores windows and blacklist entries as separate records. The eviction order ([Tracker]) and the counts
+// A [Window] is immutable. Counting an event returns a new Window, so a snapshot can keep reading the old one. [State]
+// stores windows and blacklist entries as separate records. The eviction order ([Tracker]) and the counts
 // of concurrent calls ([Live]) are not part of the replicated state; they are derived from the records.
 //
 // Toll fraud can change its caller and callee numbers at will, so it is detected per customer. A customer's [Activity]
@@ -34,7 +35,7 @@ const (
 
 // Key identifies a window.
 type Key struct {
-	List    uint8  // which list, as numbered by the state machine
+	List    uint8  // a BlacklistKind
 	Scope   string // routing gateway; empty: the whole cluster
 	Account string // the calling account; empty: all accounts together
 	Number  string
@@ -72,10 +73,13 @@ func Countable(number string) bool { return len(number) > shortest }
 // shortest is the length up to which numbers are never counted.
 const shortest = 3
 
-// Windows is the storage in which the state machine keeps the windows.
+// Windows is the storage for the windows that a [Tracker] counts in.
 type Windows interface {
+	// Window returns the window for a key and reports whether it exists.
 	Window(Key) (Window, bool)
+	// SetWindow adds or replaces a window.
 	SetWindow(Key, Window)
+	// DropWindow removes a window.
 	DropWindow(Key)
 	// Spill is called when a window is evicted, with the number of its events that still count.
 	Spill(k Key, events int)

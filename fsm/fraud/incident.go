@@ -70,10 +70,12 @@ func (s *State) OpenIncident(_ *core.Tx, b Breach, by Attempt, ended int) bool {
 	return true
 }
 
-const FraudMark = "fraud rule "
+// DetailPrefix starts the detail text of every call that a fraud rule has rejected or ended.
+const DetailPrefix = "fraud rule "
 
-func FraudDetail(rule, evidence string) string {
-	return fmt.Sprintf(FraudMark+"%q: %s", rule, evidence)
+// Detail returns the detail text for a call that a fraud rule has rejected or ended.
+func Detail(rule, evidence string) string {
+	return fmt.Sprintf(DetailPrefix+"%q: %s", rule, evidence)
 }
 
 // ClearIncidents removes all fraud incidents of a customer and resets the counts that caused them. Result.Count is the
@@ -89,6 +91,7 @@ func (b *ClearIncidents) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// ClearIncidents removes a customer's incidents, so that the customer can call again.
 func (s *State) ClearIncidents(_ *core.Tx, b *ClearIncidents) (r core.Outcome) {
 	for _, k := range s.watchKeys(b.Account) {
 		if i := s.incidents.Get(k); i != nil {
@@ -105,7 +108,8 @@ func (s *State) ClearIncidents(_ *core.Tx, b *ClearIncidents) (r core.Outcome) {
 	return r
 }
 
-// ForgetAccount removes the fraud counters and incidents of an account that is being deleted.
+// ForgetAccount implements [ledger.Fraud]. It removes the fraud counters and incidents of an account that is being
+// deleted.
 func (s *State) ForgetAccount(_ *core.Tx, account string) {
 	for _, k := range s.watchKeys(account) {
 		s.activities.Remove(k)

@@ -20,11 +20,11 @@ const (
 	Forbid                     // reject every call to these destinations, regardless of limits
 )
 
-// ActionNames returns the names of the actions, indexed by [Action].
-func ActionNames() []string { return []string{"block", "alarm", "limit", "block-account", "forbid"} }
+// actionNames returns the names of the actions, indexed by [Action].
+func actionNames() []string { return []string{"block", "alarm", "limit", "block-account", "forbid"} }
 
 // String returns the name of the action.
-func (a Action) String() string { return ActionNames()[a] }
+func (a Action) String() string { return actionNames()[a] }
 
 // Blocks reports whether the action ends live calls and stays in effect after the breach.
 func (a Action) Blocks() bool { return a == Block || a == BlockAccount }

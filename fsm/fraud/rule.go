@@ -33,9 +33,10 @@ type FraudRule struct {
 	Lasts    time.Duration
 }
 
-const MaxFraudRules = 32
+// MaxRules limits the number of fraud rules, because every call checks all of them.
+const MaxRules = 32
 
-var fraudAction = schema.Enum[Action](ActionNames()...)
+var fraudAction = schema.Enum[Action](actionNames()...)
 
 // FraudRuleEntity describes the fraud rule as an entity.
 var FraudRuleEntity = core.Entity{
@@ -102,9 +103,9 @@ func (s *State) releaseFraudRule(_ *core.Tx, r *FraudRule) core.Outcome {
 	return core.Outcome{}
 }
 
-// AddDefaultFraudRules gives a new cluster its first rules. The rules whose limits depend on the customers' business
+// AddDefaultRules gives a new cluster its first rules. The rules whose limits depend on the customers' business
 // are disabled, so that the operator can try them in a dry run first.
-func (s *State) AddDefaultFraudRules(_ *core.Tx) {
+func (s *State) AddDefaultRules(_ *core.Tx) {
 	everyCallee := []string{""}
 	for _, r := range []FraudRule{
 		{ID: "high-risk", HighRisk: true, Action: Block},
@@ -124,7 +125,7 @@ func (s *State) fraudLimits(r *FraudRule, account string) Limits {
 	if l == (Limits{Window: l.Window}) {
 		l.Parallel, l.Calls, l.Spend = 10, 100, 25*billing.Unit
 		if a := s.ledger.FindAccount(account); a != nil {
-			converted, _ := billing.Scale(l.Spend, billing.Par, s.rates.ValueOf(a.Currency, s.env.Now))
+			converted, _ := billing.Scale(l.Spend, billing.Par, s.rates.BaseValue(a.Currency, s.env.Now))
 			l.Spend = cmp.Or(converted, l.Spend)
 		}
 	}
@@ -141,7 +142,7 @@ func (r *FraudRule) watchesAccount(id string) bool {
 
 // watchesAt reports whether a rule applies to calls that start at the given time.
 func (s *State) watchesAt(r *FraudRule, at core.Time) bool {
-	return r.Hours == "" || s.rates.Within(r.Calendar, r.Hours, at)
+	return r.Hours == "" || s.rates.InHours(r.Calendar, r.Hours, at)
 }
 
 // watchesCallee reports whether a callee is in a rule's class of destinations. A white-listed callee is exempt. A
@@ -149,7 +150,7 @@ func (s *State) watchesAt(r *FraudRule, at core.Time) bool {
 func (s *State) watchesCallee(r *FraudRule, callee, routing string, rate billing.Rate) bool {
 	template := r.HighRisk || len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0 && len(r.Types) == 0
 	has := func(n string) bool {
-		return !number.Permitted(nil, r.Prefixes, n) || r.List != "" && s.lists.Banned(r.List, n) || template && s.highRisk(n) ||
+		return !number.Permitted(nil, r.Prefixes, n) || r.List != "" && s.lists.DenyListed(r.List, n) || template && s.highRisk(n) ||
 			len(r.Types) > 0 && slices.Contains(r.Types, s.lists.PlaceOf(n).Type)
 	}
 	dear := r.MinPrice > 0 && route.PerMinute(rate, time.Minute) >= r.MinPrice
@@ -165,7 +166,8 @@ func (s *State) highRisk(n string) bool {
 	international := number.International(n)
 	_, risky := number.Longest(codes[:], international)
 	a, _ := s.lists.AreaOf(international)
-	return (risky && len(n) > longestExtension || a != nil && (a.Type == lists.AreaPremium || a.Type == lists.AreaSatellite)) && s.directory.CalledPhone(n) == nil
+	return (risky && len(n) > longestExtension || a != nil && (a.Type == lists.AreaPremium || a.Type == lists.AreaSatellite)) &&
+		s.directory.CalledPhone(n) == nil
 }
 
 // RuleCounts reports whether a rule applies to a call at the given rate that starts at the given time.

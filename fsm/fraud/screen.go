@@ -20,7 +20,7 @@ const invalidCallsRule = "invalid-calls"
 type Screening struct {
 	Rules     []string // the rules that count the call
 	Breaches  []Breach // the limits that the call exceeds
-	RefusedBy string   // the first rule that rejects the call; empty if the call may go on
+	RefusedBy string   // the first rule that rejects the call; empty if the call may continue
 	Evidence  string   // why that rule rejects the call
 }
 
@@ -44,6 +44,30 @@ func (s *State) Screen(a Attempt, rate *billing.Rate, live map[WatchKey]int) (v 
 		return true
 	})
 	return v
+}
+
+func (s *State) screen(v *Screening, r *FraudRule, a *Attempt, rate *billing.Rate, live map[WatchKey]int) {
+	k := WatchKey{r.ID, a.Account}
+	watched := s.watchesCallee(r, a.Callee, a.Routing, *rate)
+	if i := s.incidents.Get(k); i.Open(s.env.Now) && (i.Action == BlockAccount || i.Action == Block && watched) {
+		v.reject(r.ID, i.Evidence)
+		return
+	}
+	if !watched || !s.watchesAt(r, s.env.Now) {
+		return
+	}
+	if r.Action == Forbid {
+		v.reject(r.ID, Forbidden)
+		return
+	}
+	v.Rules = append(v.Rules, r.ID)
+	activity, _ := table.Copy(s.activities, k)
+	if evidence := activity.Breach(new(s.fraudLimits(r, k.Account)), int64(s.env.Now), a.Callee, live[k]); evidence != "" {
+		v.Breaches = append(v.Breaches, Breach{r, evidence})
+		if r.Action != Alarm {
+			v.reject(r.ID, evidence)
+		}
+	}
 }
 
 // reject records the first rule that rejects the call.
@@ -76,7 +100,8 @@ func (s *State) CountSpend(_ *core.Tx, account string, rules []string, fee billi
 	})
 }
 
-// CountEnded counts the end of a call under the given fraud rules, with the part of its fee that was not counted before.
+// CountEnded counts the end of a call under the given fraud rules, with the part of its fee that was not counted
+// before.
 func (s *State) CountEnded(_ *core.Tx, account string, rules []string, fee billing.Amount, talked time.Duration) {
 	s.eachActivity(account, rules, func(_ *FraudRule, l Limits, a *Activity) {
 		a.Spend(&l, int64(s.env.Now), fee)
@@ -119,28 +144,4 @@ func (s *State) activity(k WatchKey) *Activity {
 		return a
 	}
 	return s.activities.Put(k, Activity{})
-}
-
-func (s *State) screen(v *Screening, r *FraudRule, a *Attempt, rate *billing.Rate, live map[WatchKey]int) {
-	k := WatchKey{r.ID, a.Account}
-	watched := s.watchesCallee(r, a.Callee, a.Routing, *rate)
-	if i := s.incidents.Get(k); i.Open(s.env.Now) && (i.Action == BlockAccount || i.Action == Block && watched) {
-		v.reject(r.ID, i.Evidence)
-		return
-	}
-	if !watched || !s.watchesAt(r, s.env.Now) {
-		return
-	}
-	if r.Action == Forbid {
-		v.reject(r.ID, Forbidden)
-		return
-	}
-	v.Rules = append(v.Rules, r.ID)
-	activity, _ := table.Copy(s.activities, k)
-	if evidence := activity.Breach(new(s.fraudLimits(r, k.Account)), int64(s.env.Now), a.Callee, live[k]); evidence != "" {
-		v.Breaches = append(v.Breaches, Breach{r, evidence})
-		if r.Action != Alarm {
-			v.reject(r.ID, evidence)
-		}
-	}
 }

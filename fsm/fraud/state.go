@@ -39,28 +39,21 @@ type indexes struct {
 	sketch    core.Schedule[uint32]
 }
 
-func numberKey(k *Key, c *wire.Codec) {
-	c.U8(&k.List)
-	core.WireName(c, &k.Scope)
-	core.WireName(c, &k.Account)
-	core.WireDigits(c, &k.Number)
-}
-
 // New returns an empty state and adds its tables to env.
 func New(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State, directory *directory.State) *State {
 	s := &State{env: env, lists: lists, rates: rates, ledger: ledger, directory: directory}
 	s.blacklist = table.Add(&env.Tables, table.Shape[Key, BlacklistEntry]{
-		Kind: core.RecordBlacklistEntry, Key: numberKey, Value: (*BlacklistEntry).Fields, Order: Key.Compare, Paged: true,
+		Kind: core.RecordBlacklistEntry, Key: wireKey, Value: (*BlacklistEntry).Fields, Order: Key.Compare, Paged: true,
 	})
 	s.windows = table.Add(&env.Tables, table.Shape[Key, Window]{
-		Kind: core.RecordWindow, Key: numberKey, Value: (*Window).Fields, Order: Key.Compare,
+		Kind: core.RecordWindow, Key: wireKey, Value: (*Window).Fields, Order: Key.Compare,
 	})
 	s.sketch = table.Add(&env.Tables, table.Shape[uint32, SketchPage]{
 		Kind: core.RecordSketchPage, Value: (*SketchPage).Fields, Order: cmp.Compare[uint32],
 		Key: func(n *uint32, c *wire.Codec) { c.U32(n) },
 	})
 	s.fraudRules = core.AddStore(env, core.RecordFraudRule, FraudRuleEntity, core.StoreRules[FraudRule]{
-		Limit: MaxFraudRules, ValidID: core.ValidName, Admit: s.admitFraudRule, Release: s.releaseFraudRule,
+		Limit: MaxRules, ValidID: core.ValidName, Admit: s.admitFraudRule, Release: s.releaseFraudRule,
 	})
 	s.activities = table.Add(&env.Tables, table.Shape[WatchKey, Activity]{
 		Kind: core.RecordActivity, Key: (*WatchKey).Fields, Value: (*Activity).Fields, Order: WatchKey.compare,
@@ -72,7 +65,7 @@ func New(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.S
 }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
-func (s *State) Reindex() {
+func (s *State) Reindex(_ *core.Tx) {
 	s.ix = indexes{blacklist: core.NewSchedule(Key.Compare), sketch: core.NewSchedule(cmp.Compare[uint32])}
 	s.blacklist.Each(func(k Key, b *BlacklistEntry) {
 		if b.List == Addresses {
@@ -87,13 +80,13 @@ func (s *State) Reindex() {
 }
 
 // Expire does a bounded part of the work that has become due with the passing of log time.
-func (s *State) Expire(tx *core.Tx) {
+func (s *State) Expire(_ *core.Tx) {
 	s.ix.sketch.Expire(s.env.Now, s.expireSketch)
 	s.ix.blacklist.Expire(s.env.Now, func(due core.Due[Key]) bool {
 		if b := s.blacklist.Get(due.Key); b == nil || b.Until != due.At {
 			return false
 		}
-		s.unlist(tx, due.Key)
+		s.unlist(due.Key)
 		return true
 	})
 }
@@ -115,10 +108,18 @@ func (s *State) Bounds() []core.Bound {
 	}
 }
 
-// Reader returns a copy that reads the same records through other readers. It lets a query run the code of Apply at
-// another time, and must not be used to change anything.
+// Reader returns a shallow copy of the state that uses env and the given lower domains instead of the originals. It
+// lets one goroutine run the code of Apply as a query, at another log time. The copy must not be used to change records
+// or be kept beyond the query.
 func (s *State) Reader(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State, directory *directory.State) *State {
 	r := *s
 	r.env, r.lists, r.rates, r.ledger, r.directory = env, lists, rates, ledger, directory
 	return &r
+}
+
+func wireKey(k *Key, c *wire.Codec) {
+	c.U8(&k.List)
+	core.WireName(c, &k.Scope)
+	core.WireName(c, &k.Account)
+	core.WireDigits(c, &k.Number)
 }

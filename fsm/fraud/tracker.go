@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Tracker counts the events of one list in the state machine's windows, and evicts windows to stay within the size
+// Tracker counts the events of one list in its [Windows], and evicts windows to stay within the size
 // limits. It holds the eviction order, which is the same on every replica: by the time of the last event, and then by
 // key.
 type Tracker struct {

@@ -66,7 +66,7 @@ type Account struct {
 	Language, TimeZone, Address string
 	Email                       []string
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Created      core.Time
 	Arrears      billing.Amount // charges that are due but could not be paid yet
 	Spent        billing.Amount // amount charged on the day SpentDay
@@ -82,7 +82,10 @@ type Account struct {
 	Spilled      core.Time // when its callers' attempts were last counted in the fraud sketch
 }
 
-var accountType = schema.Enum[AccountType]("", "client", "vendor")
+var (
+	accountType = schema.Enum[AccountType]("", "client", "vendor")
+	changeCount = schema.Count("changes")
+)
 
 // AccountEntity describes the account as an entity.
 var AccountEntity = core.Entity{
@@ -176,7 +179,7 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 		if old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0 || old.Arrears != 0 {
 			return core.Reject(core.Conflict, fmt.Sprintf("account %q has money or calls: type and currency stay", a.ID))
 		}
-		if user := s.misfit(a); user != "" {
+		if user := s.incompatibleReferrer(a); user != "" {
 			return core.Reject(core.Conflict, fmt.Sprintf("account %q is used by %s, which its new type or currency does not fit", a.ID, user))
 		}
 	}
@@ -207,14 +210,14 @@ func (a *Account) Headroom() (billing.Amount, bool) {
 	return left, ok && a.capped()
 }
 
-// misfit returns the name of a gateway, phone or subscription that would be invalid with the account's new settings,
-// for example because its prices are in another currency. It returns "" if there is none.
-func (s *State) misfit(a *Account) string {
+// incompatibleReferrer returns the name of a gateway, phone or subscription that would be invalid with the account's
+// new settings, for example because its prices are in another currency. It returns "" if there is none.
+func (s *State) incompatibleReferrer(a *Account) string {
 	return s.env.FirstReferrer(a.Subject(), func(by core.Subject) bool {
 		if by.Kind == core.SubjectSubscription {
 			return a.Type != Client || a.Currency != s.packages.Get(s.subscriptions.Get(by.ID).Package).Currency
 		}
-		return s.directory.Misfit(a, by)
+		return s.directory.Incompatible(a, by)
 	})
 }
 
@@ -245,6 +248,7 @@ func (s *State) releaseAccount(tx *core.Tx, a *Account) core.Outcome {
 	return core.Outcome{}
 }
 
+// Expired reports whether the account has expired at the given time.
 func (a *Account) Expired(at core.Time) bool { return a.Expiry != 0 && at >= a.Expiry }
 
 // NextCall returns the account's calls-per-second window with one more call counted.
@@ -252,9 +256,9 @@ func (a *Account) NextCall(now core.Time) core.RateWindow {
 	return core.RateWindow{Start: a.SecondWindow, Calls: a.SecondCalls}.After(now, time.Second)
 }
 
-// LowBalances scans up to MaxPage accounts whose IDs sort after the given ID. It calls f for each customer whose
-// balance is below its own threshold or the system's, and for each carrier whose [Account.Headroom] is used up or below
-// its threshold. Locked accounts are skipped. It returns the ID to continue after, or "" at the end.
+// LowBalances scans up to [table.MaxPage] accounts whose IDs sort after the given ID. It calls f for each customer
+// whose balance is below its own threshold or the system's, and for each carrier whose [Account.Headroom] is used up or
+// below its threshold. Locked accounts are skipped. It returns the ID to continue after, or "" at the end.
 func (s *State) LowBalances(after string, f func(*Account)) (next string) {
 	seen := 0
 	s.accounts.Ranked().Above(&after, func(id string) bool {
@@ -273,11 +277,6 @@ func (s *State) LowBalances(after string, f func(*Account)) (next string) {
 	return next
 }
 
-// Moves returns a counter that changes whenever a pointer from [State.FindAccount] may have become invalid.
-func (s *State) Moves() uint64 { return s.accounts.Moves() }
-
-var changeCount = schema.Count("changes")
-
 // Account returns the account with the given ID and reports whether it exists.
 func (s *State) Account(id string) (Account, bool) { return table.Copy(s.accounts, id) }
 
@@ -289,5 +288,8 @@ func (s *State) Accounts(after string, limit int) []Account {
 // FindAccount returns the stored account, or nil. The caller must not change it or keep it beyond the current entry.
 func (s *State) FindAccount(id string) *Account { return s.accounts.Get(id) }
 
-// EditAccount returns the stored account so that its counters can be changed in place, or nil.
+// EditAccount returns the stored account for modification in place, or nil.
 func (s *State) EditAccount(_ *core.Tx, id string) *Account { return s.accounts.Edit(id) }
+
+// Moves returns a counter that changes whenever a pointer from [State.FindAccount] may have become invalid.
+func (s *State) Moves() uint64 { return s.accounts.Moves() }

@@ -3,9 +3,7 @@ package ledger
 import (
 	"fmt"
 	"iter"
-	"strings"
 
-	"tandem/billing"
 	"tandem/fsm/core"
 )
 
@@ -78,7 +76,8 @@ func (s *State) admitBranch(a, old *Account) core.Outcome {
 	}
 	if old.IsAgent && (!a.IsAgent || a.Resells() != old.Resells() || a.Agent != old.Agent || a.Currency != old.Currency) {
 		if customer := s.env.FirstReferrer(a.Subject(), func(by core.Subject) bool { return by.Kind == core.SubjectAccount }); customer != "" {
-			return core.Reject(core.Conflict, fmt.Sprintf("agent %q has customers, such as %s: its own agent, its currency and whether it resells stay", a.ID, customer))
+			return core.Reject(core.Conflict, fmt.Sprintf("agent %q has customers, such as %s: its own agent, its currency and whether it resells stay",
+				a.ID, customer))
 		}
 	}
 	depth := 0
@@ -95,48 +94,10 @@ func (s *State) admitBranch(a, old *Account) core.Outcome {
 	if a.Agent != old.Agent && (old.Live > 0 || s.SellerOf(a) != s.SellerOf(old) && (old.Balance.Funds != 0 || old.Arrears != 0)) {
 		return core.Reject(core.Conflict, fmt.Sprintf("account %q has calls, or money with its present seller: its agent stays until both are zero", a.ID))
 	}
-	if a.Agent != old.Agent && s.misfit(a) != "" {
-		return core.Reject(core.Conflict, fmt.Sprintf("%s of account %q has a rate table of its present agent", s.misfit(a), a.ID))
+	if a.Agent != old.Agent && s.incompatibleReferrer(a) != "" {
+		return core.Reject(core.Conflict, fmt.Sprintf("%s of account %q has a rate table of its present agent", s.incompatibleReferrer(a), a.ID))
 	}
 	return s.checkOwnPrices(a, a.RateTable)
-}
-
-// book is a ledger account that is about to be debited or credited.
-type book struct {
-	name    string
-	balance *billing.Balance
-}
-
-func (a *Account) Book() book { return book{a.ledger(), &a.Balance} }
-
-// BookOf returns the named house account or, if seller is not empty, that reseller's equivalent account.
-func (s *State) BookOf(_ *core.Tx, seller, house, currency string) book {
-	name := bookName(seller, house)
-	return book{name, s.house(name, currency)}
-}
-
-// bookName returns a seller's name for a house account. For example, "house:revenue" becomes "agent:north:revenue" for
-// the reseller "north".
-func bookName(seller, house string) string {
-	if seller == "" {
-		return house
-	}
-	return "agent:" + seller + strings.TrimPrefix(house, "house")
-}
-
-// Post records a transfer between two ledger accounts and returns its sequence number. A negative amount reverses the
-// direction.
-func (s *State) Post(tx *core.Tx, t Transfer, debit, credit book) (uint64, error) {
-	if t.Amount < 0 {
-		t.Amount, debit, credit = -t.Amount, credit, debit
-	}
-	t.Debit, t.Credit = debit.name, credit.name
-	seq, err := s.transfer(t, debit.balance, credit.balance)
-	if seq != 0 {
-		s.notifyBalance(tx, &t, debit, -t.Amount)
-		s.notifyBalance(tx, &t, credit, t.Amount)
-	}
-	return seq, err
 }
 
 // checkOwnPrices rejects an agent's rate table for any account that is not below that agent. Otherwise the agent could

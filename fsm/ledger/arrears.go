@@ -23,17 +23,17 @@ func (a *Account) Covers(amount billing.Amount) bool {
 	return amount == 0 || err == nil
 }
 
-// Demand moves t.Amount from an account to one of its seller's ledger accounts, recording any shortfall as arrears. A
+// Collect moves t.Amount from an account to one of its seller's ledger accounts, recording any shortfall as arrears. A
 // negative amount moves the other way. It reports false, without moving anything, only if a balance would be out of
 // range.
-func (s *State) Demand(tx *core.Tx, a *Account, t Transfer, to book) bool {
+func (s *State) Collect(tx *core.Tx, a *Account, t Transfer, to Book) bool {
 	if _, err := to.balance.Post(t.Amount); err != nil {
 		return false
 	}
 	if unpaid := t.Amount - a.payable(t.Amount); unpaid > 0 {
 		// The seller advances the shortfall, so that the account's statement shows the full charge.
 		advance := Transfer{Kind: TransferArrears, Amount: unpaid, Currency: a.Currency, Memo: t.Memo}
-		if _, err := s.Post(tx, advance, s.BookOf(tx, s.SellerOf(a), houseArrears, a.Currency), a.Book()); err != nil {
+		if _, err := s.Post(tx, advance, s.HouseBook(tx, s.SellerOf(a), houseArrears, a.Currency), a.Book()); err != nil {
 			return false
 		}
 		a.Arrears += unpaid
@@ -42,10 +42,10 @@ func (s *State) Demand(tx *core.Tx, a *Account, t Transfer, to book) bool {
 	return err == nil
 }
 
-// Bill charges an account an amount that is not for a call, plus tax. Any shortfall becomes arrears.
-func (s *State) Bill(tx *core.Tx, a *Account, kind TransferKind, amount billing.Amount, memo string) {
+// ChargeFee charges an account an amount that is not for a call, plus tax. Any shortfall becomes arrears.
+func (s *State) ChargeFee(tx *core.Tx, a *Account, kind TransferKind, amount billing.Amount, memo string) {
 	t := Transfer{Kind: kind, Amount: amount, Currency: a.Currency, Memo: memo}
-	if amount > 0 && s.Demand(tx, a, t, s.BookOf(tx, s.SellerOf(a), HouseRevenue, a.Currency)) {
+	if amount > 0 && s.Collect(tx, a, t, s.HouseBook(tx, s.SellerOf(a), HouseRevenue, a.Currency)) {
 		s.billTax(tx, a, t)
 	}
 }
@@ -53,17 +53,17 @@ func (s *State) Bill(tx *core.Tx, a *Account, kind TransferKind, amount billing.
 // billTax charges the tax on a transfer that is not for a call.
 func (s *State) billTax(tx *core.Tx, a *Account, t Transfer) {
 	if t.Kind, t.Amount = TransferTax, a.chargeTax().Of(t.Amount); t.Amount > 0 {
-		s.Demand(tx, a, t, s.BookOf(tx, s.SellerOf(a), HouseTax, a.Currency))
+		s.Collect(tx, a, t, s.HouseBook(tx, s.SellerOf(a), HouseTax, a.Currency))
 	}
 }
 
-// Replenished distributes money that has become available in an account: first to arrears, then to unpaid
+// DistributeFunds distributes money that has become available in an account: first to arrears, then to unpaid
 // subscriptions, and then to calls.
-func (s *State) Replenished(tx *core.Tx, account string) {
+func (s *State) DistributeFunds(tx *core.Tx, account string) {
 	if a := s.accounts.Get(account); a.Arrears > 0 {
 		a = s.accounts.Edit(account)
 		t := Transfer{Kind: TransferArrears, Amount: a.payable(a.Arrears), Currency: a.Currency}
-		if _, err := s.Post(tx, t, a.Book(), s.BookOf(tx, s.SellerOf(a), houseArrears, a.Currency)); err == nil {
+		if _, err := s.Post(tx, t, a.Book(), s.HouseBook(tx, s.SellerOf(a), houseArrears, a.Currency)); err == nil {
 			a.Arrears -= t.Amount
 		}
 	}

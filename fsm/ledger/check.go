@@ -20,16 +20,17 @@ func (s *State) checkLimitsKept() error {
 	first := ""
 	s.accounts.Each(func(id string, a *Account) {
 		if b := a.Balance; !b.Overdraft && b.Available() < 0 {
-			first = core.Earlier(first, fmt.Sprintf("account %s has %s available", id, b.Available()))
+			first = core.MinNonEmpty(first, fmt.Sprintf("account %s has %s available", id, b.Available()))
 		}
 	})
-	return core.Violation(first)
+	return core.InvariantError(first)
 }
 
-// checkSellers verifies that reseller hierarchies are valid and that the arrears of accounts match their sellers' books.
+// checkSellers verifies that reseller hierarchies are valid and that the arrears of accounts match their sellers'
+// books.
 func (s *State) checkSellers() error {
 	first := ""
-	bad := func(format string, args ...any) { first = core.Earlier(first, fmt.Sprintf(format, args...)) }
+	bad := func(format string, args ...any) { first = core.MinNonEmpty(first, fmt.Sprintf(format, args...)) }
 	owed := map[houseKey]billing.Amount{}
 	s.accounts.Each(func(id string, a *Account) {
 		if r := s.admitBranch(a, a); r.Code != core.OK {
@@ -49,7 +50,7 @@ func (s *State) checkSellers() error {
 			bad("%s differs by %s %s from the arrears of its accounts", k.Name, difference, k.Currency)
 		}
 	}
-	return core.Violation(first)
+	return core.InvariantError(first)
 }
 
 // CheckAccounts verifies that each account has the given reservation and number of live calls. The error wraps
@@ -60,17 +61,17 @@ func (s *State) CheckAccounts(reserved map[string]billing.Amount, live map[strin
 		b := a.Balance
 		switch {
 		case b.Reserved != reserved[id]:
-			first = core.Earlier(first, fmt.Sprintf("account %s has reserved %s, its calls %s", id, b.Reserved, reserved[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("account %s has reserved %s, its calls %s", id, b.Reserved, reserved[id]))
 		case a.Live != live[id]:
-			first = core.Earlier(first, fmt.Sprintf("account %s counts %d calls, there are %d", id, a.Live, live[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("account %s counts %d calls, there are %d", id, a.Live, live[id]))
 		}
 	})
 	for id := range reserved {
 		if s.accounts.Get(id) == nil {
-			first = core.Earlier(first, fmt.Sprintf("a live call is charged to account %s, which is not there", id))
+			first = core.MinNonEmpty(first, fmt.Sprintf("a live call is charged to account %s, which is not there", id))
 		}
 	}
-	return core.Violation(first)
+	return core.InvariantError(first)
 }
 
 // CheckPurchases verifies that each purchase has the given reservation and is not overdrawn. It empties the map. The
@@ -79,12 +80,13 @@ func (s *State) CheckPurchases(reserved map[PurchaseKey]billing.Amount) error {
 	first := ""
 	s.purchases.Each(func(k PurchaseKey, p *Purchase) {
 		if p.Balance.Reserved != reserved[k] || p.Balance.Available() < 0 || p.Balance.Overdraft {
-			first = core.Earlier(first, fmt.Sprintf("account %s has reserved %s of %s of package %s, its calls %s", k.Account, p.Balance.Reserved, p.Balance.Funds, p.Package, reserved[k]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("account %s has reserved %s of %s of package %s, its calls %s",
+				k.Account, p.Balance.Reserved, p.Balance.Funds, p.Package, reserved[k]))
 		}
 		delete(reserved, k)
 	})
 	for k := range reserved {
-		first = core.Earlier(first, fmt.Sprintf("a live call of account %s has reserved of purchase %d, which is not there", k.Account, k.ID))
+		first = core.MinNonEmpty(first, fmt.Sprintf("a live call of account %s has reserved of purchase %d, which is not there", k.Account, k.ID))
 	}
-	return core.Violation(first)
+	return core.InvariantError(first)
 }

@@ -54,6 +54,21 @@ func (s *State) Horizon() (day int32, before core.Hash) {
 	return s.env.Head.Horizon, s.env.Head.Forgotten
 }
 
+// ForgetDays drops the [Day] records of days whose CDRs and transfers have been deleted. It is proposed only when no
+// node is missing any of them.
+type ForgetDays struct {
+	Before int32 // number of the first UTC day that is kept
+}
+
+// Kind returns [core.KindForgetDays].
+func (*ForgetDays) Kind() core.Kind { return core.KindForgetDays }
+
+// Fields implements [core.Encodable].
+func (b *ForgetDays) Fields(c *wire.Codec) {
+	core.WireInt32(c, &b.Before)
+	c.Extra().End()
+}
+
 // ForgetDays drops the Day records before b.Before. The current day cannot be dropped, because it is still being
 // written.
 func (s *State) ForgetDays(_ *core.Tx, b *ForgetDays) core.Outcome {
@@ -75,26 +90,11 @@ func (s *State) ForgetDays(_ *core.Tx, b *ForgetDays) core.Outcome {
 	return core.Outcome{Count: n}
 }
 
-// CountCDR enters a new CDR and its link in the chain of CDRs into today's bookkeeping.
+// CountCDR records the sequence number and hash chain link of a new CDR in the [Day] of the current log time.
 func (s *State) CountCDR(_ *core.Tx, seq uint64, link core.Hash) {
 	d := s.today()
 	d.First, d.Last, d.Link = cmp.Or(d.First, seq), seq, link
 }
-
-// ForgetDays drops the [Day] records of days whose CDRs and transfers have been deleted. It is proposed only when no
-// node is missing any of them.
-type ForgetDays struct {
-	Before int32 // number of the first UTC day that is kept
-}
-
-// Fields implements [core.Encodable].
-func (b *ForgetDays) Fields(c *wire.Codec) {
-	core.WireInt32(c, &b.Before)
-	c.Extra().End()
-}
-
-// Kind returns [core.KindForgetDays].
-func (*ForgetDays) Kind() core.Kind { return core.KindForgetDays }
 
 // FirstCDRSince returns the sequence number of the first retained CDR that was written on or after the given UTC day.
 // If there is none, it returns the sequence number that the next CDR will get.

@@ -12,9 +12,11 @@ type Calls interface {
 
 // Directory is what the ledger needs from gateways and phones, which are in a higher package.
 type Directory interface {
-	// Misfit reports whether a gateway or phone that refers to an account could not be set up with these settings.
-	Misfit(a *Account, by core.Subject) bool
-	// TurnMonth books the end of a phone's month, as scheduled by [State.BookAt]. It returns false if that is not due.
+	// Incompatible reports whether a gateway or phone that refers to an account would be invalid with the account's new
+	// settings.
+	Incompatible(a *Account, by core.Subject) bool
+	// TurnMonth books the end of a phone's month, as scheduled by [State.ScheduleBooking]. It returns false if that is
+	// not due.
 	TurnMonth(tx *core.Tx, number string, at core.Time) bool
 }
 

@@ -19,7 +19,7 @@ import (
 
 const maxAccounts = 2_000_000
 
-// State holds the accounts and all other books.
+// State holds the accounts, payments, packages and subscriptions.
 type State struct {
 	env   *core.Env
 	rates *rates.State
@@ -50,13 +50,6 @@ type indexes struct {
 	bookings      core.Schedule[core.Subject] // upcoming bookings of subscriptions and phones
 }
 
-func WireBalance(c *wire.Codec, b *billing.Balance) {
-	wire.Int(c, &b.Funds)
-	wire.Int(c, &b.Credit)
-	wire.Int(c, &b.Reserved)
-	c.Bool(&b.Overdraft)
-}
-
 // New returns an empty state and adds its tables to env.
 func New(env *core.Env, rates *rates.State) *State {
 	s := &State{env: env, rates: rates}
@@ -65,7 +58,7 @@ func New(env *core.Env, rates *rates.State) *State {
 	})
 	s.houses = table.Add(&env.Tables, table.Shape[houseKey, billing.Balance]{
 		Kind: core.RecordHouse, Key: (*houseKey).Fields,
-		Value: func(b *billing.Balance, c *wire.Codec) { WireBalance(c, b) },
+		Value: func(b *billing.Balance, c *wire.Codec) { wireBalance(c, b) },
 		Order: func(a, b houseKey) int {
 			return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Currency, b.Currency))
 		},
@@ -96,7 +89,7 @@ func (s *State) Connect(calls Calls, directory Directory, fraud Fraud) {
 }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
-func (s *State) Reindex() {
+func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
 		purchases: map[string][]uint64{}, lapses: core.NewSchedule(PurchaseKey.compare),
 		payments: paymentIndex{references: map[paymentReference]uint64{}}, sums: s.sumUp(),
@@ -106,7 +99,7 @@ func (s *State) Reindex() {
 	s.payments.Each(s.ix.payments.add)
 	s.subscriptions.Each(func(_ string, u *Subscription) {
 		s.indexSubscription(u)
-		s.BookAt(u.Due, u.Subject())
+		s.ScheduleBooking(tx, u.Due, u.Subject())
 	})
 }
 
@@ -122,15 +115,16 @@ func (s *State) Verify() error {
 
 // Expire does a bounded part of the work that has become due with the passing of log time.
 func (s *State) Expire(tx *core.Tx) {
-	s.ix.lapses.Expire(s.env.Now, func(due core.Due[PurchaseKey]) bool { return s.lapsePurchase(due) })
+	s.ix.lapses.Expire(s.env.Now, s.lapsePurchase)
 	s.ix.bookings.Expire(s.env.Now, func(due core.Due[core.Subject]) bool { return s.bookDue(tx, due) })
 }
 
 // WantsTick reports whether a recurring charge is waiting for its time.
 func (s *State) WantsTick() bool { return s.ix.bookings.Len() > 0 }
 
-// Reader returns a copy that reads the same records through other readers. It lets a query run the code of Apply at
-// another time, and must not be used to change anything.
+// Reader returns a shallow copy of the state that uses env and rates instead of the originals. It lets one goroutine
+// run the code of Apply as a query, at another log time. The copy must not be used to change records or be kept beyond
+// the query.
 func (s *State) Reader(env *core.Env, rates *rates.State) *State {
 	r := *s
 	r.env, r.rates = env, rates

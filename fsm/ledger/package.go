@@ -127,11 +127,37 @@ type Purchase struct {
 	Hours    string
 }
 
+// Fields implements [core.Encodable].
+func (p *Purchase) Fields(c *wire.Codec) {
+	c.Uint(&p.ID)
+	core.WireName(c, &p.Account)
+	core.WireName(c, &p.Package)
+	wirePrefixes(c, &p.Prefixes)
+	core.WireInt32(c, &p.Priority)
+	wire.Int(c, &p.Bought)
+	wire.Int(c, &p.Until)
+	wire.Int(c, &p.Used)
+	wireBalance(c, &p.Balance)
+	x := c.Extra()
+	wire.Add(&x, 1, &p.Hours, core.WireMemo)
+	x.End()
+}
+
+func wirePrefixes(c *wire.Codec, v *[]string) { wire.Slice(c, v, core.MaxPrefixes, core.WireDigits) }
+
 // Prepaid is the talk time that a live call has reserved from a purchase, or that an ended call has used.
 type Prepaid struct {
 	Package  string
 	Purchase uint64
 	Time     time.Duration // whole seconds
+}
+
+// Fields implements [core.Encodable].
+func (p *Prepaid) Fields(c *wire.Codec) {
+	core.WireName(c, &p.Package)
+	c.Uint(&p.Purchase)
+	wire.Int(c, &p.Time)
+	c.Extra().End()
 }
 
 // PackageUnit returns the ledger unit for the seconds of a package. Transfers and totals use it in place of a currency.
@@ -165,32 +191,6 @@ func (k *PurchaseKey) Fields(c *wire.Codec) {
 	c.Uint(&k.ID)
 }
 
-func WirePrefixes(c *wire.Codec, v *[]string) { wire.Slice(c, v, core.MaxPrefixes, core.WireDigits) }
-
-// Fields implements [core.Encodable].
-func (p *Purchase) Fields(c *wire.Codec) {
-	c.Uint(&p.ID)
-	core.WireName(c, &p.Account)
-	core.WireName(c, &p.Package)
-	WirePrefixes(c, &p.Prefixes)
-	core.WireInt32(c, &p.Priority)
-	wire.Int(c, &p.Bought)
-	wire.Int(c, &p.Until)
-	wire.Int(c, &p.Used)
-	WireBalance(c, &p.Balance)
-	x := c.Extra()
-	wire.Add(&x, 1, &p.Hours, core.WireMemo)
-	x.End()
-}
-
-// Fields implements [core.Encodable].
-func (p *Prepaid) Fields(c *wire.Codec) {
-	core.WireName(c, &p.Package)
-	c.Uint(&p.Purchase)
-	wire.Int(c, &p.Time)
-	c.Extra().End()
-}
-
 // Package returns the package with the given ID and reports whether it exists.
 func (s *State) Package(id string) (Package, bool) { return table.Copy(s.packages, id) }
 
@@ -202,6 +202,27 @@ func (s *State) Purchases(account string) []Purchase {
 		out = append(out, *s.purchases.Get(PurchaseKey{account, id}))
 	}
 	return out
+}
+
+// BuyPackage charges a package's price to an account and credits the package's seconds to it. Result.Count is the ID of
+// the purchase.
+type BuyPackage struct {
+	Account string
+	Package string
+	Memo    string
+	Actor   string
+}
+
+// Kind returns [core.KindBuyPackage].
+func (*BuyPackage) Kind() core.Kind { return core.KindBuyPackage }
+
+// Fields implements [core.Encodable].
+func (b *BuyPackage) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Account)
+	core.WireName(c, &b.Package)
+	core.WireMemo(c, &b.Memo)
+	core.WireName(c, &b.Actor)
+	c.Extra().End()
 }
 
 // BuyPackage atomically charges the price of a package and issues its seconds. Result.Count is the ID of the purchase.
@@ -226,7 +247,7 @@ func (s *State) BuyPackage(tx *core.Tx, b *BuyPackage) core.Outcome {
 		return r
 	}
 	price := Transfer{Kind: TransferPackage, Amount: p.Price, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
-	if _, err := s.Post(tx, price, a.Book(), s.BookOf(tx, s.SellerOf(a), HouseRevenue, a.Currency)); err != nil {
+	if _, err := s.Post(tx, price, a.Book(), s.HouseBook(tx, s.SellerOf(a), HouseRevenue, a.Currency)); err != nil {
 		return core.Reject(core.Conflict, err.Error())
 	}
 	s.billTax(tx, a, price)

@@ -27,6 +27,7 @@ const (
 	PaymentReversal                          // the counter-entry of another payment
 )
 
+// String returns the name of the payment type, such as "recharge".
 func (t PaymentType) String() string {
 	return core.EnumName([]string{"", "recharge", "debit", "opening", "adjustment", "zeroing", "reversal"}, int(t))
 }
@@ -45,6 +46,23 @@ type Payment struct {
 	Actor     string
 	Undoes    uint64
 	UndoneBy  uint64
+}
+
+// Fields implements [core.Encodable].
+func (p *Payment) Fields(c *wire.Codec) {
+	c.Uint(&p.Number)
+	wire.Int(c, &p.At)
+	core.WireName(c, &p.Account)
+	wirePaymentType(c, &p.Type)
+	wire.Int(c, &p.Amount)
+	core.WireName(c, &p.Currency)
+	core.WireName(c, &p.Method)
+	core.WireName(c, &p.Reference)
+	core.WireMemo(c, &p.Memo)
+	core.WireName(c, &p.Actor)
+	c.Uint(&p.Undoes)
+	c.Uint(&p.UndoneBy)
+	c.Extra().End()
 }
 
 // paymentIndex finds payments by their references.
@@ -83,6 +101,38 @@ func (p *Payment) belongsTo(a *Account) bool {
 	return p.Account == a.ID && p.At >= a.Created && p.Currency == a.Currency
 }
 
+// TopUp moves money between house:cash and an account. A negative amount is deducted from the account.
+type TopUp struct {
+	Account string
+	Amount  billing.Amount
+	Adjust  bool // record the transfer as an adjustment instead of a payment
+	Memo    string
+	Actor   string // token name, for the ledger
+
+	Type      PaymentType // 0: derived from Adjust and the sign; zeroing and reversal ignore Amount
+	Method    string
+	Reference string // a second payment with the same reference is rejected
+	Undoes    uint64 // for a reversal: the payment to reverse
+}
+
+// Kind returns [core.KindTopUp].
+func (*TopUp) Kind() core.Kind { return core.KindTopUp }
+
+// Fields implements [core.Encodable].
+func (b *TopUp) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Account)
+	wire.Int(c, &b.Amount)
+	c.Bool(&b.Adjust)
+	core.WireMemo(c, &b.Memo)
+	core.WireName(c, &b.Actor)
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Type, wirePaymentType)
+	wire.Add(&x, 2, &b.Method, core.WireName)
+	wire.Add(&x, 3, &b.Reference, core.WireName)
+	wire.Add(&x, 4, &b.Undoes, (*wire.Codec).Uint)
+	x.End()
+}
+
 // TopUp moves money between the house's cash and an account. Result.Count is the number of
 // the payment.
 func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
@@ -94,7 +144,7 @@ func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
 	if r.Code != core.OK {
 		return r
 	}
-	if _, err := a.Balance.Post(p.Amount); err != nil { // checked first, because bookOf may create a ledger account
+	if _, err := a.Balance.Post(p.Amount); err != nil { // checked first, because HouseBook may create a ledger account
 		return core.Reject(core.Invalid, a.ledger()+": "+err.Error())
 	}
 	t := Transfer{Kind: TransferPayment, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
@@ -102,11 +152,11 @@ func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
 		t.Kind = TransferAdjustment
 	}
 	t.Amount = p.Amount
-	if _, err := s.Post(tx, t, s.BookOf(tx, s.SellerOf(a), houseCash, a.Currency), a.Book()); err != nil {
+	if _, err := s.Post(tx, t, s.HouseBook(tx, s.SellerOf(a), houseCash, a.Currency), a.Book()); err != nil {
 		return core.Reject(core.Invalid, err.Error())
 	}
 	if p.Amount > 0 {
-		s.Replenished(tx, b.Account)
+		s.DistributeFunds(tx, b.Account)
 	}
 	s.keepPayment(&p)
 	return core.Outcome{Count: p.Number}
@@ -163,53 +213,4 @@ func (s *State) keepPayment(p *Payment) {
 	s.payments.Remove(old.Number)
 }
 
-func paymentType(c *wire.Codec, t *PaymentType) { wire.Enum(c, t, PaymentReversal) }
-
-// Fields implements [core.Encodable].
-func (p *Payment) Fields(c *wire.Codec) {
-	c.Uint(&p.Number)
-	wire.Int(c, &p.At)
-	core.WireName(c, &p.Account)
-	paymentType(c, &p.Type)
-	wire.Int(c, &p.Amount)
-	core.WireName(c, &p.Currency)
-	core.WireName(c, &p.Method)
-	core.WireName(c, &p.Reference)
-	core.WireMemo(c, &p.Memo)
-	core.WireName(c, &p.Actor)
-	c.Uint(&p.Undoes)
-	c.Uint(&p.UndoneBy)
-	c.Extra().End()
-}
-
-// TopUp moves money between house:cash and an account. A negative amount is deducted from the account.
-type TopUp struct {
-	Account string
-	Amount  billing.Amount
-	Adjust  bool // record the transfer as an adjustment instead of a payment
-	Memo    string
-	Actor   string // token name, for the ledger
-
-	Type      PaymentType // 0: derived from Adjust and the sign; zeroing and reversal ignore Amount
-	Method    string
-	Reference string // a second payment with the same reference is rejected
-	Undoes    uint64 // for a reversal: the payment to reverse
-}
-
-// Kind returns [core.KindTopUp].
-func (*TopUp) Kind() core.Kind { return core.KindTopUp }
-
-// Fields implements [core.Encodable].
-func (b *TopUp) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Account)
-	wire.Int(c, &b.Amount)
-	c.Bool(&b.Adjust)
-	core.WireMemo(c, &b.Memo)
-	core.WireName(c, &b.Actor)
-	x := c.Extra()
-	wire.Add(&x, 1, &b.Type, paymentType)
-	wire.Add(&x, 2, &b.Method, core.WireName)
-	wire.Add(&x, 3, &b.Reference, core.WireName)
-	wire.Add(&x, 4, &b.Undoes, (*wire.Codec).Uint)
-	x.End()
-}
+func wirePaymentType(c *wire.Codec, t *PaymentType) { wire.Enum(c, t, PaymentReversal) }

@@ -2,21 +2,28 @@ package ledger
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
 	"tandem/billing"
-	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/number"
 )
 
+// CallRef names the call and the CDR that a transfer of package time belongs to.
+type CallRef struct {
+	Account string
+	Call    core.CallID
+	CDR     uint64
+}
+
 // usable yields the account's purchases that can pay for a call to callee at the given time, in order of use.
-func (s *State) usable(account, callee string, at core.Time) func(yield func(*Purchase) bool) {
+func (s *State) usable(account, callee string, at core.Time) iter.Seq[*Purchase] {
 	return func(yield func(*Purchase) bool) {
 		for _, id := range s.ix.purchases[account] {
 			p := s.purchases.Get(PurchaseKey{account, id})
-			if p.over(s.env.Now) || !number.Permitted(p.Prefixes, nil, callee) || p.Hours != "" && !s.rates.Within("", p.Hours, at) {
+			if p.over(s.env.Now) || !number.Permitted(p.Prefixes, nil, callee) || p.Hours != "" && !s.rates.InHours("", p.Hours, at) {
 				continue
 			}
 			if !yield(p) {
@@ -121,13 +128,6 @@ func (s *State) UseSeconds(_ *core.Tx, by CallRef, reserved []Prepaid, talked ti
 	return charged
 }
 
-// CallRef names the call and the CDR that a transfer of package time belongs to.
-type CallRef struct {
-	Account string
-	Call    core.CallID
-	CDR     uint64
-}
-
 // RefundSeconds reduces the package time that a call was charged to the talked time, and returns what stays charged.
 // The error reports time that could not be moved back because a sum would overflow.
 func (s *State) RefundSeconds(tx *core.Tx, by CallRef, charged []Prepaid, talked time.Duration) (kept []Prepaid, err error) {
@@ -141,25 +141,4 @@ func (s *State) RefundSeconds(tx *core.Tx, by CallRef, charged []Prepaid, talked
 		err = cmp.Or(err, s.giveBack(tx, by, part, part.Time-take))
 	}
 	return kept, err
-}
-
-// BuyPackage charges a package's price to an account and credits the package's seconds to it. Result.Count is the ID of
-// the purchase.
-type BuyPackage struct {
-	Account string
-	Package string
-	Memo    string
-	Actor   string
-}
-
-// Kind returns [core.KindBuyPackage].
-func (*BuyPackage) Kind() core.Kind { return core.KindBuyPackage }
-
-// Fields implements [core.Encodable].
-func (b *BuyPackage) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Account)
-	core.WireName(c, &b.Package)
-	core.WireMemo(c, &b.Memo)
-	core.WireName(c, &b.Actor)
-	c.Extra().End()
 }

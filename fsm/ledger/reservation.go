@@ -33,8 +33,8 @@ func (s *State) SpentToday(a *Account) billing.Amount {
 	return a.Spent
 }
 
-// Spend counts a fee toward the account's daily spending limit.
-func (s *State) Spend(_ *core.Tx, a *Account, fee billing.Amount) {
+// CountDailySpend counts a fee toward the account's daily spending limit.
+func (s *State) CountDailySpend(_ *core.Tx, a *Account, fee billing.Amount) {
 	if day := s.env.Today(); a.SpentDay != day {
 		a.Spent, a.SpentDay = 0, day
 	}
@@ -56,7 +56,7 @@ func (s *State) ChangeReservation(_ *core.Tx, account string, from, to billing.A
 
 // Creditworthy reports whether a carrier's account may be used: it is not locked, expired or over its credit limit.
 func (s *State) Creditworthy(a *Account) bool {
-	return !a.Locked && (a.Expiry == 0 || s.env.Now < a.Expiry) && (a.Balance.Overdraft || a.Balance.Available() >= 0)
+	return !a.Locked && !a.Expired(s.env.Now) && (a.Balance.Overdraft || a.Balance.Available() >= 0)
 }
 
 // Reserve reserves money that is known to be available. It panics if the money is not available.

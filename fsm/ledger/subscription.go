@@ -26,7 +26,7 @@ type Subscription struct {
 	Discount billing.Percent
 	Unpaid   UnpaidPolicy
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Status  SubscriptionStatus
 	Anchor  int32     // local day from which periods are counted
 	Due     core.Time // time of the next booking; 0 if there is none
@@ -42,6 +42,17 @@ type Usage struct {
 	Gift     billing.Amount
 	Drawn    billing.Amount // fees and tax not paid by an earlier gift; may exceed Gift
 	Purchase uint64         // ID of the purchase that holds the period's talk time
+}
+
+// Fields implements [core.Encodable].
+func (u *Usage) Fields(c *wire.Codec) {
+	wire.Int(c, &u.Began)
+	wire.Int(c, &u.Minimum)
+	wire.Int(c, &u.Spent)
+	wire.Int(c, &u.Gift)
+	wire.Int(c, &u.Drawn)
+	c.Uint(&u.Purchase)
+	c.Extra().End()
 }
 
 // GiftLeft returns the gift money that calls have not used.
@@ -121,17 +132,6 @@ func (u *Subscription) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Fields implements [core.Encodable].
-func (u *Usage) Fields(c *wire.Codec) {
-	wire.Int(c, &u.Began)
-	wire.Int(c, &u.Minimum)
-	wire.Int(c, &u.Spent)
-	wire.Int(c, &u.Gift)
-	wire.Int(c, &u.Drawn)
-	c.Uint(&u.Purchase)
-	c.Extra().End()
-}
-
 func (s *State) admitSubscription(tx *core.Tx, u, old *Subscription) core.Outcome {
 	a, p := s.accounts.Get(u.Account), s.packages.Get(u.Package)
 	switch {
@@ -149,7 +149,7 @@ func (s *State) admitSubscription(tx *core.Tx, u, old *Subscription) core.Outcom
 	s.indexSubscription(u)
 	switch {
 	case u.Status == SubscriptionPending && u.Start > s.env.Now:
-		u.Due = s.BookAt(u.Start, u.Subject())
+		u.Due = s.ScheduleBooking(tx, u.Start, u.Subject())
 	case u.Status == SubscriptionPending, u.Status == SubscriptionWaiting:
 		s.openPeriod(tx, u, s.env.Now)
 	}
@@ -176,7 +176,8 @@ func (s *State) indexSubscription(u *Subscription) {
 }
 
 // SellingPrice returns the customer's rate for a call at the given time. It uses the first active subscription whose
-// package has a rate for the number, and otherwise the given rate table.
+// package has a rate for the number, and otherwise the given rate table. It may fill a cache, so outside Apply it must
+// be called on a copy from [State.Reader].
 func (s *State) SellingPrice(a *Account, table, dialled string, at core.Time) (p rates.Priced, ok bool) {
 	for _, id := range s.ix.subscriptions[a.ID] {
 		if u := s.subscriptions.Get(id); !ok && u.Status == SubscriptionActive {

@@ -45,8 +45,9 @@ func (p RentPeriod) After(anchor, today int32) int32 {
 // of TIME_ZONE does not create a period of a few hours between the old midnight and the new midnight.
 func (s *State) DueDay(due core.Time) int32 { return s.env.Params.Zone.Day(due.Add(12 * time.Hour)) }
 
-// BookAt schedules the next booking of a subscription or phone and returns due. If due is 0, nothing is scheduled.
-func (s *State) BookAt(due core.Time, about core.Subject) core.Time {
+// ScheduleBooking schedules the next booking of a subscription or phone and returns due. If due is 0, nothing is
+// scheduled.
+func (s *State) ScheduleBooking(_ *core.Tx, due core.Time, about core.Subject) core.Time {
 	if due != 0 {
 		s.ix.bookings.Add(due, about)
 	}
@@ -78,9 +79,10 @@ func (s *State) closePeriod(tx *core.Tx, u *Subscription) {
 		s.endPurchase(p)
 	}
 	if left := u.Current.GiftLeft(); left > 0 {
-		s.Demand(tx, a, Transfer{Kind: TransferLapse, Amount: left, Currency: a.Currency, Memo: memo}, s.BookOf(tx, s.SellerOf(a), houseGifts, a.Currency))
+		unused := Transfer{Kind: TransferLapse, Amount: left, Currency: a.Currency, Memo: memo}
+		s.Collect(tx, a, unused, s.HouseBook(tx, s.SellerOf(a), houseGifts, a.Currency))
 	}
-	s.Bill(tx, a, TransferMinimum, u.Current.Minimum-u.Current.Spent, memo)
+	s.ChargeFee(tx, a, TransferMinimum, u.Current.Minimum-u.Current.Spent, memo)
 	u.Current = Usage{}
 }
 
@@ -104,7 +106,7 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 		}
 		memo := s.PeriodMemo(u.Subject(), at)
 		u.Status, u.Current = SubscriptionActive, Usage{Began: at, Minimum: p.MinSpend}
-		s.Bill(tx, a, TransferRent, rent, memo)
+		s.ChargeFee(tx, a, TransferRent, rent, memo)
 		s.giveGifts(tx, u, a, p, end, memo)
 	case u.Unpaid == UnpaidCancel:
 		u.Status, end = SubscriptionEnded, 0
@@ -114,14 +116,14 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 		u.Status, end = SubscriptionWaiting, s.env.Params.Zone.Midnight(today+1)
 	}
 	if end != u.Due {
-		u.Due = s.BookAt(end, u.Subject())
+		u.Due = s.ScheduleBooking(tx, end, u.Subject())
 	}
 }
 
 // giveGifts credits the gift money and issues the talk time for a period.
 func (s *State) giveGifts(tx *core.Tx, u *Subscription, a *Account, p *Package, end core.Time, memo string) {
 	gift := Transfer{Kind: TransferGift, Amount: -p.Gift, Currency: a.Currency, Memo: memo}
-	if p.Gift > 0 && s.Demand(tx, a, gift, s.BookOf(tx, s.SellerOf(a), houseGifts, a.Currency)) {
+	if p.Gift > 0 && s.Collect(tx, a, gift, s.HouseBook(tx, s.SellerOf(a), houseGifts, a.Currency)) {
 		u.Current.Gift = p.Gift
 	}
 	if p.Time > 0 {
@@ -132,5 +134,5 @@ func (s *State) giveGifts(tx *core.Tx, u *Subscription, a *Account, p *Package, 
 
 // PeriodMemo returns the ledger memo for a period, such as "phone 4420 from 2026-11-01".
 func (s *State) PeriodMemo(about core.Subject, began core.Time) string {
-	return about.Kind.String() + " " + about.ID + " from " + core.PrintDate(s.env.Params.Zone.Day(began))
+	return about.Kind.String() + " " + about.ID + " from " + core.FormatDate(s.env.Params.Zone.Day(began))
 }

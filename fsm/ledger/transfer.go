@@ -11,57 +11,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// house returns the balance of a house account for modification, creating it on first use. House accounts may always be
-// overdrawn.
-func (s *State) house(name, currency string) *billing.Balance {
-	k := houseKey{name, currency}
-	if b := s.houses.Edit(k); b != nil {
-		return b
-	}
-	return s.houses.Put(k, billing.Balance{Overdraft: true})
-}
-
-// ledger returns an account's name in the ledger.
-func (a *Account) ledger() string {
-	if a.Type == Vendor {
-		return "vendor:" + a.ID
-	}
-	return "client:" + a.ID
-}
-
-// transfer atomically moves t.Amount from the debit balance to the credit balance and records the transfer. It returns
-// the transfer's sequence number, or 0 if the amount is zero. On error, neither balance changes.
-func (s *State) transfer(t Transfer, debit, credit *billing.Balance) (uint64, error) {
-	if t.Amount == 0 {
-		return 0, nil
-	}
-	from, err := debit.Post(-t.Amount)
-	if err != nil {
-		return 0, fmt.Errorf("%s: %w", t.Debit, err)
-	}
-	to, err := credit.Post(t.Amount)
-	if err != nil {
-		return 0, fmt.Errorf("%s: %w", t.Credit, err)
-	}
-	*debit, *credit = from, to
-	s.ix.sums.move(t.Currency, t.Debit, -t.Amount)
-	s.ix.sums.move(t.Currency, t.Credit, t.Amount)
-	s.env.Head.Transfers++
-	t.Seq, t.At, t.Index = s.env.Head.Transfers, s.env.Now, s.env.Index
-	d := s.today()
-	d.FirstTransfer, d.LastTransfer = cmp.Or(d.FirstTransfer, t.Seq), t.Seq
-	s.transfers = append(s.transfers, t)
-	return t.Seq, nil
-}
-
-// TakeTransfers returns the transfers that were booked since the last call.
-func (s *State) TakeTransfers(_ *core.Tx) (booked []Transfer) {
-	booked, s.transfers = s.transfers, nil
-	return booked
-}
-
-// Transfer is one movement of money between two ledger accounts
-// (client:ID, vendor:ID, house:cash, house:revenue, house:cost, house:loss).
+// Transfer is one movement of money or package seconds between two ledger accounts, such as "client:acme" and
+// "house:revenue".
 type Transfer struct {
 	Seq      uint64 // sequential across the cluster, without gaps
 	At       core.Time
@@ -127,8 +78,88 @@ func (k TransferKind) String() string {
 	return core.EnumName(names[:], int(k))
 }
 
+// Book is one side of a transfer: a ledger account that is about to be debited or credited. It points to the stored
+// balance, so it is valid only during the current command.
+type Book struct {
+	name    string
+	balance *billing.Balance
+}
+
+// Book returns the account as one side of a transfer. The account must come from [State.EditAccount].
+func (a *Account) Book() Book { return Book{a.ledger(), &a.Balance} }
+
+// HouseBook returns the named house account or, if seller is not empty, that reseller's equivalent account. It creates
+// the account on first use.
+func (s *State) HouseBook(_ *core.Tx, seller, house, currency string) Book {
+	name := bookName(seller, house)
+	return Book{name, s.house(name, currency)}
+}
+
+// bookName returns a seller's name for a house account. For example, "house:revenue" becomes "agent:north:revenue" for
+// the reseller "north".
+func bookName(seller, house string) string {
+	if seller == "" {
+		return house
+	}
+	return "agent:" + seller + strings.TrimPrefix(house, "house")
+}
+
+// Post records a transfer between two ledger accounts and returns its sequence number. A negative amount reverses the
+// direction. On error, neither balance changes.
+func (s *State) Post(tx *core.Tx, t Transfer, debit, credit Book) (uint64, error) {
+	if t.Amount < 0 {
+		t.Amount, debit, credit = -t.Amount, credit, debit
+	}
+	t.Debit, t.Credit = debit.name, credit.name
+	seq, err := s.transfer(t, debit.balance, credit.balance)
+	if seq != 0 {
+		s.notifyBalance(tx, &t, debit, -t.Amount)
+		s.notifyBalance(tx, &t, credit, t.Amount)
+	}
+	return seq, err
+}
+
+// ledger returns an account's name in the ledger.
+func (a *Account) ledger() string {
+	if a.Type == Vendor {
+		return "vendor:" + a.ID
+	}
+	return "client:" + a.ID
+}
+
+// transfer atomically moves t.Amount from the debit balance to the credit balance and records the transfer. It returns
+// the transfer's sequence number, or 0 if the amount is zero. On error, neither balance changes.
+func (s *State) transfer(t Transfer, debit, credit *billing.Balance) (uint64, error) {
+	if t.Amount == 0 {
+		return 0, nil
+	}
+	from, err := debit.Post(-t.Amount)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", t.Debit, err)
+	}
+	to, err := credit.Post(t.Amount)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", t.Credit, err)
+	}
+	*debit, *credit = from, to
+	s.ix.sums.move(t.Currency, t.Debit, -t.Amount)
+	s.ix.sums.move(t.Currency, t.Credit, t.Amount)
+	s.env.Head.Transfers++
+	t.Seq, t.At, t.Index = s.env.Head.Transfers, s.env.Now, s.env.Index
+	d := s.today()
+	d.FirstTransfer, d.LastTransfer = cmp.Or(d.FirstTransfer, t.Seq), t.Seq
+	s.transfers = append(s.transfers, t)
+	return t.Seq, nil
+}
+
+// TakeTransfers returns the transfers that were booked since the last call.
+func (s *State) TakeTransfers(_ *core.Tx) (booked []Transfer) {
+	booked, s.transfers = s.transfers, nil
+	return booked
+}
+
 // notifyBalance emits a notice for one side of a transfer if that side is a customer or carrier account.
-func (s *State) notifyBalance(tx *core.Tx, t *Transfer, side book, change billing.Amount) {
+func (s *State) notifyBalance(tx *core.Tx, t *Transfer, side Book, change billing.Amount) {
 	role, account, _ := strings.Cut(side.name, ":")
 	if role != "client" && role != "vendor" {
 		return
@@ -141,6 +172,45 @@ func (s *State) notifyBalance(tx *core.Tx, t *Transfer, side book, change billin
 		n.Type = core.NoticeCharge
 	}
 	tx.Notify(n)
+}
+
+// The house accounts, which are the operator's own ledger accounts.
+const (
+	houseCash    = "house:cash"
+	HouseRevenue = "house:revenue"
+	HouseCost    = "house:cost"
+	HouseLoss    = "house:loss"
+	HouseTax     = "house:tax" // tax collected from customers, less tax owed to carriers
+	houseGifts   = "house:gifts"
+	houseArrears = "house:arrears" // advances for charges that customers could not pay
+	houseIssued  = "house:issued"  // owes the package seconds that accounts hold
+	houseUsed    = "house:used"    // receives the package seconds that calls have used
+)
+
+// houseKey identifies a house account, such as "house:cash", in one currency.
+type houseKey struct{ Name, Currency string }
+
+// Fields implements [core.Encodable].
+func (k *houseKey) Fields(c *wire.Codec) {
+	core.WireRaw(c, &k.Name)
+	core.WireName(c, &k.Currency)
+}
+
+func wireBalance(c *wire.Codec, b *billing.Balance) {
+	wire.Int(c, &b.Funds)
+	wire.Int(c, &b.Credit)
+	wire.Int(c, &b.Reserved)
+	c.Bool(&b.Overdraft)
+}
+
+// house returns the balance of a house account for modification, creating it on first use. House accounts may always be
+// overdrawn.
+func (s *State) house(name, currency string) *billing.Balance {
+	k := houseKey{name, currency}
+	if b := s.houses.Edit(k); b != nil {
+		return b
+	}
+	return s.houses.Put(k, billing.Balance{Overdraft: true})
 }
 
 // House returns the balance of a house account, such as house:revenue, in the given currency.
@@ -164,25 +234,3 @@ func (s *State) Houses() []HouseBalance {
 	}
 	return out
 }
-
-// houseKey identifies a house account, such as "house:cash", in one currency.
-type houseKey struct{ Name, Currency string }
-
-// Fields implements [core.Encodable].
-func (k *houseKey) Fields(c *wire.Codec) {
-	core.WireRaw(c, &k.Name)
-	core.WireName(c, &k.Currency)
-}
-
-// The house accounts, which are the operator's own ledger accounts.
-const (
-	houseCash    = "house:cash"
-	HouseRevenue = "house:revenue"
-	HouseCost    = "house:cost"
-	HouseLoss    = "house:loss"
-	HouseTax     = "house:tax" // tax collected from customers, less tax owed to carriers
-	houseGifts   = "house:gifts"
-	houseArrears = "house:arrears" // advances for charges that customers could not pay
-	houseIssued  = "house:issued"  // owes the package seconds that accounts hold
-	houseUsed    = "house:used"    // receives the package seconds that calls have used
-)

@@ -54,9 +54,11 @@ const (
 var (
 	areaRef   = schema.Ref("area")
 	areaType  = schema.Enum[AreaType]("fixed", "mobile", "toll-free", "premium", "satellite", "emergency")
-	AreaTypes = schema.List(schema.Enum[AreaType](areaType.Values[:AreaEmergency]...), int(AreaEmergency))
 	callReach = schema.Enum[Reach]("international", "domestic", "local", "internal")
 )
+
+// AreaTypes is the type of a setting that lists area types. [AreaEmergency] is not allowed in it.
+var AreaTypes = schema.List(schema.Enum[AreaType](areaType.Values[:AreaEmergency]...), int(AreaEmergency))
 
 // String returns the name of the type.
 func (t AreaType) String() string { return areaType.Values[t] }
@@ -116,6 +118,7 @@ func (s *State) releaseArea(_ *core.Tx, a *Area) core.Outcome {
 // Claims maps each number or prefix to the ID of the record that it belongs to.
 type Claims map[string]string
 
+// Replace removes the claims on the numbers in old, and assigns the numbers in next to the record id.
 func (c Claims) Replace(id string, old, next []string) {
 	for _, n := range old {
 		delete(c, n)
@@ -145,6 +148,7 @@ func (s *State) AreaOf(n string) (*Area, int) {
 	return nil, 0
 }
 
+// PlaceOf returns the home area, type and country of a number.
 func (s *State) PlaceOf(n string) Place {
 	n = number.International(n)
 	p := Place{Country: number.Country(n)}
@@ -181,6 +185,7 @@ type Rights struct {
 	DenyTypes []AreaType
 }
 
+// Describe adds the three settings of the rights to a record's description, numbered from first.
 func (r *Rights) Describe(d *schema.Description, first uint16) {
 	schema.Add(d, first, "reach", &r.Reach, callReach, "How far from the home area calls may go; internal is to phones of this switch").VOS("callLevel")
 	schema.Add(d, first+1, "home_area", &r.HomeArea, areaRef, "Area from which local and domestic are reckoned")

@@ -14,7 +14,7 @@ import (
 	"tandem/fsm/table"
 )
 
-const maxLists = 10_000
+const maxLists = 10_000 // applies to number lists and to number groups separately
 
 // State holds the number lists, number groups, number tables, areas and network lists.
 type State struct {
@@ -52,7 +52,7 @@ func New(env *core.Env) *State {
 		Limit: maxNumberTables, ValidID: core.ValidName, Release: s.releaseNumberTable,
 	})
 	s.numberChunks = table.Add(&env.Tables, table.Shape[core.ChunkKey, numtable.Chunk]{
-		Kind: core.RecordNumberChunk, Key: (*core.ChunkKey).Fields, Value: numberChunk, Order: core.ChunkKey.Compare,
+		Kind: core.RecordNumberChunk, Key: (*core.ChunkKey).Fields, Value: wireChunk, Order: core.ChunkKey.Compare,
 	})
 	s.areas = core.AddStore(env, core.RecordArea, AreaEntity, core.StoreRules[Area]{
 		Limit: maxAreas, ValidID: core.ValidName, Admit: s.admitArea, Release: s.releaseArea,
@@ -64,7 +64,7 @@ func New(env *core.Env) *State {
 }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
-func (s *State) Reindex() {
+func (s *State) Reindex(_ *core.Tx) {
 	s.ix = indexes{areas: Claims{}, numberImports: core.NewSchedule(strings.Compare)}
 	s.groups.Each(func(_ string, g *NumberGroup) { s.ix.listed += g.size() })
 	s.lists.Each(func(_ string, l *NumberList) { s.ix.listed += len(l.Numbers) })
@@ -95,8 +95,8 @@ func (s *State) Bounds() []core.Bound {
 	}
 }
 
-// Reader returns a copy that reads the same records through other readers. It lets a query run the code of Apply at
-// another time, and must not be used to change anything.
+// Reader returns a shallow copy of the state that takes the log time from env. It lets one goroutine run the code of
+// Apply as a query. The copy must not be used to change records or be kept beyond the query.
 func (s *State) Reader(env *core.Env) *State {
 	r := *s
 	r.env = env

@@ -27,7 +27,7 @@ const (
 	maxNetworks     = 16 << 10
 )
 
-var networkSet = schema.List(core.IpNetwork, maxNetworks).Normalised(disjoint)
+var networkSet = schema.List(core.IPNetwork, maxNetworks).Normalised(disjoint)
 
 // NetworkListEntity describes the network list as an entity.
 var NetworkListEntity = core.Entity{
@@ -61,13 +61,13 @@ func (l *NetworkList) Fields(c *wire.Codec) {
 func disjoint(given []core.Prefix) (out []core.Prefix, _ error) {
 	all := make([]core.Prefix, len(given))
 	for i, p := range given {
-		all[i] = core.Mask(p)
+		all[i] = p.Masked()
 	}
 	slices.SortFunc(all, func(a, b core.Prefix) int {
 		return cmp.Or(bytes.Compare(a.IP[:], b.IP[:]), cmp.Compare(a.Bits, b.Bits))
 	})
 	for _, p := range all {
-		if len(out) == 0 || !core.AnyContains(out[len(out)-1:], core.Addr{IP: p.IP}) {
+		if len(out) == 0 || !out[len(out)-1].Contains(core.Addr{IP: p.IP}) {
 			out = append(out, p)
 		}
 	}
@@ -76,12 +76,12 @@ func disjoint(given []core.Prefix) (out []core.Prefix, _ error) {
 
 func (l *NetworkList) has(a core.Addr) bool {
 	i, found := slices.BinarySearchFunc(l.Networks, a, func(p core.Prefix, a core.Addr) int { return bytes.Compare(p.IP[:], a.IP[:]) })
-	return found || i > 0 && core.AnyContains(l.Networks[i-1:i], a)
+	return found || i > 0 && l.Networks[i-1].Contains(a)
 }
 
-// FencedOut returns the ID of a network list that forbids the account to use the source address, or "" if the address
-// is allowed.
-func (s *State) FencedOut(account string, from core.Addr) string {
+// BlockingNetworkList returns the ID of a network list that forbids the account to use the source address, or "" if the
+// address is allowed.
+func (s *State) BlockingNetworkList(account string, from core.Addr) string {
 	var ban, fence string
 	inside := false
 	s.networkLists.Ranked().Above(nil, func(id string) bool {

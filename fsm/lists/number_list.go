@@ -77,14 +77,15 @@ const (
 	Whitelist     = "whitelist" // overrides every blacklist
 )
 
+// Listed reports whether a number is on the named list or in one of its groups. An unknown list is empty.
 func (s *State) Listed(list, n string) bool {
 	l := s.lists.Get(list)
 	return l != nil && (number.Listed(l.Numbers, n) || slices.ContainsFunc(l.Groups, func(id string) bool { return s.inGroup(id, n) }))
 }
 
-// Banned is like listed, but for deny lists. It also matches the number with * and # removed, because some carriers
-// strip those characters.
-func (s *State) Banned(list, n string) bool {
+// DenyListed is like [State.Listed], but for deny lists. It also matches the number with * and # removed, because some
+// carriers strip those characters.
+func (s *State) DenyListed(list, n string) bool {
 	return s.Listed(list, n) || s.Listed(list, number.Bare(n))
 }
 

@@ -18,7 +18,7 @@ type NumberTable struct {
 	ID   string
 	Note string
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Active   NumberVersion
 	Previous NumberVersion // kept for rollback
 	Staged   NumberVersion // import that is in progress or was interrupted
@@ -37,6 +37,7 @@ const (
 	maxNumberBytes  = 1 << 30
 )
 
+// NumberTableRef is the type of a setting that names a number table.
 var NumberTableRef = schema.Ref("number table")
 
 // NumberTableEntity describes the number table as an entity.
@@ -92,7 +93,7 @@ func (s *State) dropNumbers(table string, v *NumberVersion) {
 	*v = NumberVersion{}
 }
 
-func numberChunk(chunk *numtable.Chunk, c *wire.Codec) {
+func wireChunk(chunk *numtable.Chunk, c *wire.Codec) {
 	c.Bytes((*[]byte)(chunk), numtable.MaxChunk)
 	c.Extra().End()
 }
@@ -114,9 +115,11 @@ func (b *ImportNumbers) Fields(c *wire.Codec) {
 	core.WireName(c, &b.Table)
 	c.Uint(&b.Version)
 	c.U32(&b.Chunk)
-	numberChunk(&b.Data, c)
+	wireChunk(&b.Data, c)
 }
 
+// ImportNumbers stores the next chunk of a version. It returns [core.Conflict] if the chunk is out of sequence. An
+// invalid chunk, or a chunk for which there is no room, discards the import that it continues.
 func (s *State) ImportNumbers(_ *core.Tx, b *ImportNumbers) core.Outcome {
 	t, key := s.numberTables.Edit(b.Table), core.ChunkKey{VersionKey: core.VersionKey{Table: b.Table, Version: b.Version}, Chunk: b.Chunk}
 	if t == nil {
@@ -197,6 +200,7 @@ func (b *ActivateNumbers) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// ActivateNumbers activates the imported or the previous version of a number table. Result.Count is its number of rows.
 func (s *State) ActivateNumbers(_ *core.Tx, b *ActivateNumbers) core.Outcome {
 	is := func(v *NumberVersion) bool { return v.Version == b.Version && v.Rows == b.Rows && v.Rows > 0 }
 	switch t := s.numberTables.Edit(b.Table); {

@@ -11,6 +11,60 @@ import (
 	"tandem/fsm/table"
 )
 
+// Values of the Move setting, which says how a service address moves to the node that takes it over.
+const (
+	MoveBind     = "bind"     // default; every node can bind the address, as in 127/8
+	MoveNetlink  = "netlink"  // the node adds the address to its interface and announces it
+	MoveHook     = "hook"     // a program supplied by the operator moves the address
+	MoveReinvite = "reinvite" // cannot move; the failover target re-invites from its own address
+)
+
+// ServiceAddress is a service address as given in a node's configuration.
+type ServiceAddress struct {
+	IP     string
+	Public string // address advertised in Contact and SDP; empty means IP
+	Move   string // a Move constant; empty means MoveBind
+}
+
+// Fields implements [core.Encodable].
+func (a *ServiceAddress) Fields(c *wire.Codec) {
+	core.WireName(c, &a.IP)
+	core.WireName(c, &a.Public)
+	core.WireName(c, &a.Move)
+	c.Extra().End()
+}
+
+// Address is the cluster's record of a service address. It is identified by its IP address, which calls store in the
+// ServiceAddr field of calls.Call. The owner of the address serves the calls on it.
+type Address struct {
+	IP          string
+	Public      string
+	Move        string
+	Home        core.NodeID // node that configures it; if empty, it is removed after its last call
+	Owner       core.NodeID // empty if no node owns the address
+	Incarnation uint64      // incarnation of the owner
+	Epoch       core.Epoch  // increases whenever Owner or Incarnation changes
+	Since       core.Time   // when the current owner took over
+}
+
+// Fields implements [core.Encodable].
+func (a *Address) Fields(c *wire.Codec) {
+	core.WireName(c, &a.IP)
+	core.WireName(c, &a.Public)
+	core.WireName(c, &a.Move)
+	core.WireNode(c, &a.Home)
+	core.WireNode(c, &a.Owner)
+	c.Uint(&a.Incarnation)
+	wire.Uint(c, &a.Epoch)
+	wire.Int(c, &a.Since)
+	c.Extra().End()
+}
+
+// DescribeOwner describes the address's current owner for error messages.
+func (a *Address) DescribeOwner() string {
+	return fmt.Sprintf("address %s is served by %s since epoch %d", a.IP, cmp.Or(string(a.Owner), "nobody"), a.Epoch)
+}
+
 // maxAddresses limits the service addresses in the cluster. It allows every member to configure the maximum number.
 const maxAddresses = core.MaxMembers * core.MaxAddrs
 
@@ -123,6 +177,24 @@ func (s *State) addressesOf(n core.NodeID) []string {
 	return ips
 }
 
+// HandOver moves a service address and its calls to another node. The current owner (Command.Origin) proposes it after
+// it has stopped serving them. If the address cannot move, only the calls change their owner. Result.Count is the
+// number of calls moved.
+type HandOver struct {
+	IP string
+	To core.NodeID
+}
+
+// Kind returns [core.KindHandOver].
+func (*HandOver) Kind() core.Kind { return core.KindHandOver }
+
+// Fields implements [core.Encodable].
+func (b *HandOver) Fields(c *wire.Codec) {
+	core.WireName(c, &b.IP)
+	core.WireNode(c, &b.To)
+	c.Extra().End()
+}
+
 // HandOver moves a service address and its calls to another node at the request of the current owner. Result.Count is
 // the number of calls moved.
 func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outcome {
@@ -148,7 +220,7 @@ func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outco
 	// to return home.
 	moves := a.Move != MoveReinvite || served && b.To == a.Home
 	if moves && !served {
-		return core.Reject(core.StaleEpoch, a.Served())
+		return core.Reject(core.StaleEpoch, a.DescribeOwner())
 	}
 	if moves {
 		s.serve(tx, s.addresses.Edit(b.IP), to.Node, to.Incarnation)
@@ -156,11 +228,6 @@ func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outco
 	n := s.calls.Move(tx, from.Node, to, b.IP)
 	s.sweepAddresses(tx)
 	return core.Outcome{Count: uint64(n)}
-}
-
-// Served describes the address's current owner for error messages.
-func (a *Address) Served() string {
-	return fmt.Sprintf("address %s is served by %s since epoch %d", a.IP, cmp.Or(string(a.Owner), "nobody"), a.Epoch)
 }
 
 // AddressToCallFrom picks the service address for an originated call, or returns nil if there is none. It prefers IPv4,
@@ -185,24 +252,6 @@ func (s *State) AddressToCallFrom(asked core.NodeID) (best *Address) {
 	}
 	return best
 }
-
-// HandOver moves a service address and its calls to another node. The current owner (Command.Origin) proposes it after
-// it has stopped serving them. If the address cannot move, only the calls change their owner. Result.Count is the
-// number of calls moved.
-type HandOver struct {
-	IP string
-	To core.NodeID
-}
-
-// Fields implements [core.Encodable].
-func (b *HandOver) Fields(c *wire.Codec) {
-	core.WireName(c, &b.IP)
-	core.WireNode(c, &b.To)
-	c.Extra().End()
-}
-
-// Kind returns [core.KindHandOver].
-func (*HandOver) Kind() core.Kind { return core.KindHandOver }
 
 // Address returns the service address with the given IP and reports whether it exists.
 func (s *State) Address(ip string) (Address, bool) { return table.Copy(s.addresses, ip) }

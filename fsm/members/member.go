@@ -3,56 +3,8 @@ package members
 import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/table"
 )
-
-// Values of the Move setting, which says how a service address moves to the node that takes it over.
-const (
-	MoveBind     = "bind"     // default; every node can bind the address, as in 127/8
-	MoveNetlink  = "netlink"  // the node adds the address to its interface and announces it
-	MoveHook     = "hook"     // a program supplied by the operator moves the address
-	MoveReinvite = "reinvite" // cannot move; the failover target re-invites from its own address
-)
-
-// ServiceAddress is a service address as given in a node's configuration.
-type ServiceAddress struct {
-	IP     string
-	Public string // address advertised in Contact and SDP; empty means IP
-	Move   string // a Move constant; empty means MoveBind
-}
-
-// Fields implements [core.Encodable].
-func (a *ServiceAddress) Fields(c *wire.Codec) {
-	core.WireName(c, &a.IP)
-	core.WireName(c, &a.Public)
-	core.WireName(c, &a.Move)
-	c.Extra().End()
-}
-
-// Address is the cluster's record of a service address. It is identified by its IP address, which calls store in the
-// ServiceAddr field of calls.Call. The owner of the address serves the calls on it.
-type Address struct {
-	IP          string
-	Public      string
-	Move        string
-	Home        core.NodeID // node that configures it; if empty, it is removed after its last call
-	Owner       core.NodeID // empty if no node owns the address
-	Incarnation uint64      // incarnation of the owner
-	Epoch       core.Epoch  // increases whenever Owner or Incarnation changes
-	Since       core.Time   // when the current owner took over
-}
-
-// Fields implements [core.Encodable].
-func (a *Address) Fields(c *wire.Codec) {
-	core.WireName(c, &a.IP)
-	core.WireName(c, &a.Public)
-	core.WireName(c, &a.Move)
-	core.WireNode(c, &a.Home)
-	core.WireNode(c, &a.Owner)
-	c.Uint(&a.Incarnation)
-	wire.Uint(c, &a.Epoch)
-	wire.Int(c, &a.Since)
-	c.Extra().End()
-}
 
 // Member is the state machine's record of a node.
 type Member struct {
@@ -94,31 +46,56 @@ func (m *Member) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// FencingVote is a member's statement that it has not answered a silent incarnation for long enough that the
-// incarnation's lease has expired, and that it will never answer that incarnation again. The vote counts only while the
-// process that cast it is the member's current incarnation and is up.
-type FencingVote struct {
-	Node        core.NodeID
-	Incarnation uint64
-}
-
-// Fields implements [core.Encodable].
-func (p *FencingVote) Fields(c *wire.Codec) {
-	core.WireNode(c, &p.Node)
-	c.Uint(&p.Incarnation)
-	c.Extra().End()
-}
-
-// Calls is what package members needs from the live calls, which are in a higher package.
-type Calls interface {
-	// CountOwned returns the number of live calls that a node owns.
-	CountOwned(core.NodeID) int
-	// UsedAddresses returns the set of service addresses that carry live calls.
-	UsedAddresses() map[string]bool
-	// Move gives a node's calls on one service address to another member, or all its calls if the address is empty.
-	// It returns the number of calls that moved.
-	Move(tx *core.Tx, from core.NodeID, to *Member, address string) int
-}
-
 // MaxUnreachable limits the gateways that a calls.Beat can report. Any further gateways are treated as reachable.
 const MaxUnreachable = 1024
+
+// Count returns the number of members, whether they are up or down.
+func (s *State) Count() int { return s.members.Len() }
+
+// Member returns the record of a node and reports whether it exists.
+func (s *State) Member(id core.NodeID) (Member, bool) { return table.Copy(s.members, id) }
+
+// InCharge returns the node that runs cluster-wide tasks such as alarms and scheduled mail, or "" if there is none.
+// This is normally the leader. A witness has no keys and no records, so while a witness leads, it is the first node by
+// name that is up and is not a witness.
+func (s *State) InCharge(leader core.NodeID) core.NodeID {
+	if m := s.members.Get(leader); m == nil || !m.Witness {
+		return leader
+	}
+	for _, m := range s.List() {
+		if m.Up && !m.Witness {
+			return m.Node
+		}
+	}
+	return ""
+}
+
+// List returns all nodes that have ever been up, sorted by name.
+func (s *State) List() []Member { return s.members.Page(nil, core.MaxMembers, nil) }
+
+// EachMember calls f for every node that has ever been up, in no particular order. f must not modify or retain its
+// argument.
+func (s *State) EachMember(f func(*Member)) {
+	s.members.Each(func(_ core.NodeID, m *Member) { f(m) })
+}
+
+// FullNodeAfter returns the next node after n, in name order and wrapping around, that is up and is not a witness. It
+// returns "" if there is none.
+func (s *State) FullNodeAfter(n core.NodeID) (first core.NodeID) {
+	for _, m := range s.List() {
+		switch {
+		case !m.Up || m.Witness:
+		case m.Node > n:
+			return m.Node
+		case first == "":
+			first = m.Node
+		}
+	}
+	return first
+}
+
+// FindMember returns the stored member, or nil. The caller must not change it or keep it beyond the current entry.
+func (s *State) FindMember(id core.NodeID) *Member { return s.members.Get(id) }
+
+// EditMember returns the stored member for modification in place, or nil.
+func (s *State) EditMember(_ *core.Tx, id core.NodeID) *Member { return s.members.Edit(id) }

@@ -1,5 +1,5 @@
-// Package members owns the nodes of the cluster and their service addresses. It decides when a node counts as dead, which
-// node takes over from it, and who serves each address.
+// Package members owns the nodes of the cluster and their service addresses. It decides when a node counts as dead,
+// which node takes over from it, and who serves each address.
 //
 // It does not know what a call is: it moves calls through the [Calls] interface. Package fsm applies its commands, such
 // as [NodeUp], [NodeDown] and [HandOver], and other packages read it through [State].
@@ -23,6 +23,17 @@ type State struct {
 	calls     Calls
 }
 
+// Calls is what package members needs from the live calls, which are in a higher package.
+type Calls interface {
+	// CountOwned returns the number of live calls that a node owns.
+	CountOwned(core.NodeID) int
+	// UsedAddresses returns the set of service addresses that carry live calls.
+	UsedAddresses() map[string]bool
+	// Move gives a node's calls on one service address to another member, or all its calls if the address is empty.
+	// It returns the number of calls that moved.
+	Move(tx *core.Tx, from core.NodeID, to *Member, address string) int
+}
+
 // New returns an empty state and adds its tables to env.
 func New(env *core.Env) *State {
 	s := &State{env: env}
@@ -37,7 +48,7 @@ func New(env *core.Env) *State {
 // Connect gives the state access to the live calls. It must be called before any other method.
 func (s *State) Connect(calls Calls) { s.calls = calls }
 
-// Verify checks the loaded records for faults that would make Reindex or a command panic.
+// Verify checks the loaded records for faults that would make a command panic.
 func (s *State) Verify() error {
 	for _, ip := range s.addresses.Keys() {
 		if stored := s.addresses.Get(ip).IP; stored != ip {
@@ -47,14 +58,15 @@ func (s *State) Verify() error {
 	return nil
 }
 
-// Check verifies that each service address is served by a known process or by nobody. The error wraps [core.ErrInvariant].
+// Check verifies that each service address is served by a known process or by nobody. The error wraps
+// [core.ErrInvariant].
 func (s *State) Check() error {
 	first := ""
 	s.addresses.Each(func(ip string, a *Address) {
 		m := s.members.Get(a.Owner)
 		if a.Owner != "" && (m == nil || m.Incarnation != a.Incarnation) {
-			first = core.Earlier(first, fmt.Sprintf("address %s is served by %s#%d, which there is not", ip, a.Owner, a.Incarnation))
+			first = core.MinNonEmpty(first, fmt.Sprintf("address %s is served by %s#%d, which there is not", ip, a.Owner, a.Incarnation))
 		}
 	})
-	return core.Violation(first)
+	return core.InvariantError(first)
 }

@@ -8,8 +8,32 @@ import (
 	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
-	"tandem/fsm/table"
 )
+
+// NodeUp announces a new incarnation of a node. It fences the previous incarnation, increments the epochs of the node's
+// calls and addresses, and ends any drain.
+type NodeUp struct {
+	Node        core.NodeID
+	Incarnation uint64
+	Level       uint16 // newest feature level the binary can apply
+	Version     string
+	Addresses   []ServiceAddress
+	Witness     bool
+}
+
+// Kind returns [core.KindNodeUp].
+func (*NodeUp) Kind() core.Kind { return core.KindNodeUp }
+
+// Fields implements [core.Encodable].
+func (b *NodeUp) Fields(c *wire.Codec) {
+	core.WireNode(c, &b.Node)
+	c.Uint(&b.Incarnation)
+	c.U16(&b.Level)
+	core.WireName(c, &b.Version)
+	wire.Slice(c, &b.Addresses, core.MaxAddrs, core.WireEach[ServiceAddress])
+	c.Bool(&b.Witness)
+	c.Extra().End()
+}
 
 // NodeUp records the start of a node's process, which also implies the death of its previous process (RULES.md, rule
 // 14). The previous incarnation's commands are fenced, and its calls and addresses get a new epoch.
@@ -46,6 +70,42 @@ func (s *State) NodeUp(tx *core.Tx, b *NodeUp) core.Outcome {
 	s.configure(tx, b)
 	s.failOver(tx)
 	return core.Outcome{}
+}
+
+// FencingVote is a member's statement that it has not answered a silent incarnation for long enough that the
+// incarnation's lease has expired, and that it will never answer that incarnation again. The vote counts only while the
+// process that cast it is the member's current incarnation and is up.
+type FencingVote struct {
+	Node        core.NodeID
+	Incarnation uint64
+}
+
+// Fields implements [core.Encodable].
+func (p *FencingVote) Fields(c *wire.Codec) {
+	core.WireNode(c, &p.Node)
+	c.Uint(&p.Incarnation)
+	c.Extra().End()
+}
+
+// NodeDown declares an incarnation dead and moves everything that it owned to one failover target. The command is
+// rejected if it has too few fencing votes.
+type NodeDown struct {
+	Node         core.NodeID
+	Incarnation  uint64
+	FencingVotes []FencingVote
+	Exited       bool // a watchdog reported the exit, so no fencing votes are needed
+}
+
+// Kind returns [core.KindNodeDown].
+func (*NodeDown) Kind() core.Kind { return core.KindNodeDown }
+
+// Fields implements [core.Encodable].
+func (b *NodeDown) Fields(c *wire.Codec) {
+	core.WireNode(c, &b.Node)
+	c.Uint(&b.Incarnation)
+	wire.Slice(c, &b.FencingVotes, core.MaxMembers, core.WireEach[FencingVote])
+	c.Bool(&b.Exited)
+	c.Extra().End()
 }
 
 // NodeDown declares an incarnation dead and moves its calls and addresses to a surviving node. It returns Conflict if
@@ -95,7 +155,7 @@ func (s *State) failOver(tx *core.Tx) {
 }
 
 // strictFor is how long after the cluster grows a death needs fencing votes from all members that are up. During that
-// time, a node that has not heard of the new member may still renew its lease with the old, smaller majority.
+// time, a node that does not yet know of the new member may still renew its lease with the old, smaller majority.
 const strictFor = 10 * time.Second
 
 // votesNeeded returns the number of fencing votes needed to declare a node dead. Once that many other members have
@@ -149,6 +209,27 @@ func (s *State) target() *Member {
 	return best
 }
 
+// SetDrain starts or stops draining a node. A draining node is not chosen as a failover target while another node is
+// available, and it accepts no hand-overs.
+type SetDrain struct {
+	Node   core.NodeID
+	On     bool
+	By     string // who requested the change
+	Reason string
+}
+
+// Kind returns [core.KindSetDrain].
+func (*SetDrain) Kind() core.Kind { return core.KindSetDrain }
+
+// Fields implements [core.Encodable].
+func (b *SetDrain) Fields(c *wire.Codec) {
+	core.WireNode(c, &b.Node)
+	c.Bool(&b.On)
+	core.WireName(c, &b.By)
+	core.WireMemo(c, &b.Reason)
+	c.Extra().End()
+}
+
 // SetDrain starts or stops draining a node.
 func (s *State) SetDrain(tx *core.Tx, b *SetDrain) core.Outcome {
 	m := s.members.Edit(b.Node)
@@ -161,6 +242,24 @@ func (s *State) SetDrain(tx *core.Tx, b *SetDrain) core.Outcome {
 	}
 	tx.Emit(core.Event{Kind: core.EventMember, Node: b.Node})
 	return core.Outcome{}
+}
+
+// RemoveMember removes a node that is down and owns nothing. A node with that name cannot rejoin until [AdmitMember].
+type RemoveMember struct {
+	Node core.NodeID
+	// Welcome lets the node rejoin without [AdmitMember], as all nodes may when a new generation begins.
+	Welcome bool
+}
+
+// Kind returns [core.KindRemoveMember].
+func (*RemoveMember) Kind() core.Kind { return core.KindRemoveMember }
+
+// Fields implements [core.Encodable].
+func (b *RemoveMember) Fields(c *wire.Codec) {
+	core.WireNode(c, &b.Node)
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Welcome, (*wire.Codec).Bool)
+	x.End()
 }
 
 // RemoveMember removes a node from the cluster. It returns Conflict if the node is up or still owns calls.
@@ -201,139 +300,3 @@ func (s *State) RecordBeat(_ *core.Tx, cmd *core.Command, unreachable []string) 
 	m.Unreachable = slices.Sorted(slices.Values(unreachable))
 	m.LastBeat = s.env.EventTime(cmd, m.LastBeat)
 }
-
-// Count returns the number of members, whether they are up or down.
-func (s *State) Count() int { return s.members.Len() }
-
-// NodeUp announces a new incarnation of a node. It fences the previous incarnation, increments the epochs of the node's
-// calls and addresses, and ends any drain.
-type NodeUp struct {
-	Node        core.NodeID
-	Incarnation uint64
-	Level       uint16 // newest feature level the binary can apply
-	Version     string
-	Addresses   []ServiceAddress
-	Witness     bool
-}
-
-// Kind returns [core.KindNodeUp].
-func (*NodeUp) Kind() core.Kind { return core.KindNodeUp }
-
-// Fields implements [core.Encodable].
-func (b *NodeUp) Fields(c *wire.Codec) {
-	core.WireNode(c, &b.Node)
-	c.Uint(&b.Incarnation)
-	c.U16(&b.Level)
-	core.WireName(c, &b.Version)
-	wire.Slice(c, &b.Addresses, core.MaxAddrs, core.WireEach[ServiceAddress])
-	c.Bool(&b.Witness)
-	c.Extra().End()
-}
-
-// NodeDown declares an incarnation dead and moves everything that it owned to one failover target. The command is
-// rejected if it has too few fencing votes.
-type NodeDown struct {
-	Node         core.NodeID
-	Incarnation  uint64
-	FencingVotes []FencingVote
-	Exited       bool // a watchdog reported the exit, so no fencing votes are needed
-}
-
-// Kind returns [core.KindNodeDown].
-func (*NodeDown) Kind() core.Kind { return core.KindNodeDown }
-
-// Fields implements [core.Encodable].
-func (b *NodeDown) Fields(c *wire.Codec) {
-	core.WireNode(c, &b.Node)
-	c.Uint(&b.Incarnation)
-	wire.Slice(c, &b.FencingVotes, core.MaxMembers, core.WireEach[FencingVote])
-	c.Bool(&b.Exited)
-	c.Extra().End()
-}
-
-// SetDrain starts or stops draining a node. A draining node is not chosen as a failover target while another node is
-// available, and it accepts no hand-overs.
-type SetDrain struct {
-	Node   core.NodeID
-	On     bool
-	By     string // who requested the change
-	Reason string
-}
-
-// Fields implements [core.Encodable].
-func (b *SetDrain) Fields(c *wire.Codec) {
-	core.WireNode(c, &b.Node)
-	c.Bool(&b.On)
-	core.WireName(c, &b.By)
-	core.WireMemo(c, &b.Reason)
-	c.Extra().End()
-}
-
-// Kind returns [core.KindSetDrain].
-func (*SetDrain) Kind() core.Kind { return core.KindSetDrain }
-
-// RemoveMember removes a node that is down and owns nothing. A node with that name cannot rejoin until [AdmitMember].
-type RemoveMember struct {
-	Node core.NodeID
-	// Welcome lets the node rejoin without [AdmitMember], as all nodes may when a new generation begins.
-	Welcome bool
-}
-
-// Fields implements [core.Encodable].
-func (b *RemoveMember) Fields(c *wire.Codec) {
-	core.WireNode(c, &b.Node)
-	x := c.Extra()
-	wire.Add(&x, 1, &b.Welcome, (*wire.Codec).Bool)
-	x.End()
-}
-
-// Kind returns [core.KindRemoveMember].
-func (*RemoveMember) Kind() core.Kind { return core.KindRemoveMember }
-
-// Member returns the record of a node and reports whether it exists.
-func (s *State) Member(id core.NodeID) (Member, bool) { return table.Copy(s.members, id) }
-
-// InCharge returns the node that runs cluster-wide tasks such as alarms and scheduled mail, or "" if there is none.
-// This is normally the leader. A witness has no keys and no records, so while a witness leads, it is the first node by
-// name that is up and is not a witness.
-func (s *State) InCharge(leader core.NodeID) core.NodeID {
-	if m := s.members.Get(leader); m == nil || !m.Witness {
-		return leader
-	}
-	for _, m := range s.List() {
-		if m.Up && !m.Witness {
-			return m.Node
-		}
-	}
-	return ""
-}
-
-// List returns all nodes that have ever been up, sorted by name.
-func (s *State) List() []Member { return s.members.Page(nil, core.MaxMembers, nil) }
-
-// EachMember calls f for every node that has ever been up, in no particular order. f must not modify or retain its
-// argument.
-func (s *State) EachMember(f func(*Member)) {
-	s.members.Each(func(_ core.NodeID, m *Member) { f(m) })
-}
-
-// FullNodeAfter returns the next node after n, in name order and wrapping around, that is up and is not a witness. It
-// returns "" if there is none.
-func (s *State) FullNodeAfter(n core.NodeID) (first core.NodeID) {
-	for _, m := range s.List() {
-		switch {
-		case !m.Up || m.Witness:
-		case m.Node > n:
-			return m.Node
-		case first == "":
-			first = m.Node
-		}
-	}
-	return first
-}
-
-// FindMember returns the stored member, or nil. The caller must not change it or keep it beyond the current entry.
-func (s *State) FindMember(id core.NodeID) *Member { return s.members.Get(id) }
-
-// EditMember returns the stored member so that its counters can be changed in place, or nil.
-func (s *State) EditMember(_ *core.Tx, id core.NodeID) *Member { return s.members.Edit(id) }

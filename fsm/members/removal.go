@@ -9,9 +9,6 @@ import (
 	"tandem/fsm/core"
 )
 
-// AdmitMember allows a removed node to rejoin the cluster.
-type AdmitMember struct{ Node core.NodeID }
-
 // Removals returns the removed nodes, sorted by name.
 func (s *State) Removals() []core.Removal { return slices.Clone(s.env.Head.Removals) }
 
@@ -34,6 +31,18 @@ func (s *State) keepOut(id core.NodeID) {
 	}
 }
 
+// AdmitMember allows a removed node to rejoin the cluster.
+type AdmitMember struct{ Node core.NodeID }
+
+// Kind returns [core.KindAdmitMember].
+func (*AdmitMember) Kind() core.Kind { return core.KindAdmitMember }
+
+// Fields implements [core.Encodable].
+func (b *AdmitMember) Fields(c *wire.Codec) {
+	core.WireNode(c, &b.Node)
+	c.Extra().End()
+}
+
 // AdmitMember allows a removed node to rejoin. It returns NotFound if the node was not removed.
 func (s *State) AdmitMember(tx *core.Tx, id core.NodeID) core.Outcome {
 	at, found := s.findRemoval(id)
@@ -44,12 +53,3 @@ func (s *State) AdmitMember(tx *core.Tx, id core.NodeID) core.Outcome {
 	tx.Emit(core.Event{Kind: core.EventMember, Node: id})
 	return core.Outcome{}
 }
-
-// Fields implements [core.Encodable].
-func (b *AdmitMember) Fields(c *wire.Codec) {
-	core.WireNode(c, &b.Node)
-	c.Extra().End()
-}
-
-// Kind returns [core.KindAdmitMember].
-func (*AdmitMember) Kind() core.Kind { return core.KindAdmitMember }

@@ -77,7 +77,7 @@ var (
 	// Users give only the name of a time zone. The node that receives the request adds the zone's table of UTC offsets.
 	timeZone = schema.Custom(schema.Shape{Kind: schema.KindString}, core.WireEach[core.Zone], func(z *core.Zone) bool { return z.Name != "" },
 		func(z core.Zone) string { return z.Name }, func(name string) (core.Zone, error) { return core.Zone{Name: name}, nil })
-	calendarDate = schema.Scalar(schema.Shape{Kind: schema.KindString}, core.WireInt32, core.PrintDate, core.ParseDate)
+	calendarDate = schema.Scalar(schema.Shape{Kind: schema.KindString}, core.WireInt32, core.FormatDate, core.ParseDate)
 	dayOfWeek    = schema.Enum[uint8]("", "mon", "tue", "wed", "thu", "fri", "sat", "sun")
 	weeklyHours  = core.LongText.Normalised(core.NormalHours)
 	periodList   = schema.List(schema.Object("Period", "=", 2, (*Period).describe), maxPeriods).Checked(validPeriods)
@@ -101,7 +101,7 @@ func normalDays(days []SpecialDay) ([]SpecialDay, error) {
 	days = slices.SortedFunc(slices.Values(days), func(a, b SpecialDay) int { return cmp.Compare(a.Day, b.Day) })
 	for i := range days {
 		if days[i].As = cmp.Or(days[i].As, sunday); i > 0 && days[i-1].Day == days[i].Day {
-			return nil, fmt.Errorf("%s is there twice", core.PrintDate(days[i].Day))
+			return nil, fmt.Errorf("%s is there twice", core.FormatDate(days[i].Day))
 		}
 	}
 	return days, nil
@@ -192,7 +192,7 @@ func (c clock) hours(period string) core.Hours {
 // edge returns the first time after t at which any of the given hours may begin or end: at one of their boundaries, at
 // midnight, or when the UTC offset changes.
 func (c clock) edge(t core.Time, all []core.Hours) core.Time {
-	minute, next := c.at(t).Minute, int16(core.MinutesDay)
+	minute, next := c.at(t).Minute, int16(core.MinutesPerDay)
 	for _, h := range all {
 		next = min(next, h.Edge(minute))
 	}
@@ -230,6 +230,7 @@ func (s *State) Workday(calendar string, day int32) bool {
 	return s.clock(calendar).weekday(day) < saturday
 }
 
+// CheckHours returns [core.Invalid] unless hours is empty, a weekly schedule or the name of a period in the calendar.
 func (s *State) CheckHours(calendar, hours string) core.Outcome {
 	if hours != "" && s.clock(calendar).hours(hours) == nil {
 		return core.Invalidf("hours", "%q is neither a period of the calendar nor hours such as mon-fri 08:00-18:00", hours)
@@ -237,9 +238,9 @@ func (s *State) CheckHours(calendar, hours string) core.Outcome {
 	return core.Outcome{}
 }
 
-// Within reports whether a time falls within hours, which is either a weekly schedule or the name of a period in the
+// InHours reports whether a time falls within hours, which is either a weekly schedule or the name of a period in the
 // calendar.
-func (s *State) Within(calendar, hours string, at core.Time) bool {
+func (s *State) InHours(calendar, hours string, at core.Time) bool {
 	c := s.clock(calendar)
 	return c.hours(hours).Has(c.at(at))
 }

@@ -68,6 +68,40 @@ func (s *State) dropChanges(k core.VersionKey) {
 	}
 }
 
+// SetRate changes the price of one prefix without creating a new version of the rate table. Fields that are not in
+// Given keep the prefix's current values, or take the values of the next shorter prefix. The change becomes part of the
+// version that is in effect at that time.
+type SetRate struct {
+	Table string
+	Row   RateRow // Row.From is when the change takes effect; 0 or a past time: now
+	Given RateFields
+	Close bool // remove the prefix's price for that period, so a shorter prefix applies
+}
+
+// Kind returns [core.KindSetRate].
+func (*SetRate) Kind() core.Kind { return core.KindSetRate }
+
+// Fields implements [core.Encodable].
+func (b *SetRate) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Table)
+	b.Row.Fields(c)
+	wire.Enum(c, &b.Given, GivenArea|GivenConnectFee|GivenIncrements|GivenMinimum|GivenFree)
+	c.Bool(&b.Close)
+	c.Extra().End()
+}
+
+// RateFields is a bit set of the fields, other than the price, that a [SetRate] sets.
+type RateFields uint8
+
+// The bits of RateFields.
+const (
+	GivenArea RateFields = 1 << iota
+	GivenConnectFee
+	GivenIncrements
+	GivenMinimum
+	GivenFree
+)
+
 // SetRate changes or ends the rate of one prefix, either now or at a future time.
 func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	t := s.tables.Get(b.Table)
@@ -89,7 +123,8 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	}
 	x := s.ix.changed[k]
 	if x != nil && len(x.prefixes) >= maxRateChanges && s.changes.Get(changeKey{k, row.Prefix}) == nil {
-		return core.Reject(core.Full, fmt.Sprintf("%d single prices of rate table %q have changed since its last import: export and import it", maxRateChanges, t.ID))
+		return core.Reject(core.Full, fmt.Sprintf("%d single prices of rate table %q have changed since its last import: export and import it",
+			maxRateChanges, t.ID))
 	}
 	old := s.rowsFor(k, row.Prefix)
 	if !b.Close {
@@ -107,6 +142,10 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
 	return core.Outcome{Count: uint64(len(rows))}
 }
+
+// ExternalWindow is how long after its answer a call that another switch carried can still be charged. Rates that
+// have ended are kept for that long.
+const ExternalWindow = 7 * 24 * time.Hour
 
 // withPast adds the recently ended rows of a prefix to its new rows, newest first, up to maxTimes rows in total. The
 // ended rows price calls that were answered before the change but are reported after it.
@@ -208,39 +247,3 @@ func replaceRow(old []RateRow, row RateRow, end bool, now core.Instant) (rows []
 	slices.SortFunc(rows, byPeriodAndDate)
 	return rows, cut
 }
-
-const ExternalWindow = 7 * 24 * time.Hour // how long after its answer a call is accepted
-
-// SetRate changes the price of one prefix without creating a new version of the rate table. Fields that are not in
-// Given keep the prefix's current values, or take those of the next shorter prefix. The change becomes part of the
-// version that is in effect at that time.
-type SetRate struct {
-	Table string
-	Row   RateRow // Row.From is when the change takes effect; 0 or a past time: now
-	Given RateFields
-	Close bool // remove the prefix's price for that period, so a shorter prefix applies
-}
-
-// Kind returns [core.KindSetRate].
-func (*SetRate) Kind() core.Kind { return core.KindSetRate }
-
-// Fields implements [core.Encodable].
-func (b *SetRate) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Table)
-	b.Row.Fields(c)
-	wire.Enum(c, &b.Given, GivenArea|GivenConnectFee|GivenIncrements|GivenMinimum|GivenFree)
-	c.Bool(&b.Close)
-	c.Extra().End()
-}
-
-// RateFields is a bit set of the fields, other than the price, that a [SetRate] sets.
-type RateFields uint8
-
-// The bits of RateFields.
-const (
-	GivenArea RateFields = 1 << iota
-	GivenConnectFee
-	GivenIncrements
-	GivenMinimum
-	GivenFree
-)

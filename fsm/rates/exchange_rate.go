@@ -41,7 +41,7 @@ func sortChanges(changes []ExchangeChange) ([]ExchangeChange, error) {
 	changes = slices.SortedFunc(slices.Values(changes), func(a, b ExchangeChange) int { return cmp.Compare(a.From, b.From) })
 	for i := 1; i < len(changes); i++ {
 		if changes[i].From == changes[i-1].From {
-			return nil, fmt.Errorf("two values from %s", core.PrintTime(changes[i].From))
+			return nil, fmt.Errorf("two values from %s", core.FormatTime(changes[i].From))
 		}
 	}
 	return changes, nil
@@ -92,14 +92,15 @@ func (s *State) Convert(p billing.Price, from, to string) (billing.Price, bool) 
 	if from == to {
 		return p, true
 	}
-	by, over := s.ValueOf(from, s.env.Now), s.ValueOf(to, s.env.Now)
+	by, over := s.BaseValue(from, s.env.Now), s.BaseValue(to, s.env.Now)
 	if by <= 0 || over <= 0 {
 		return 0, false
 	}
 	return route.Scale(p, int64(by), int64(over)), true
 }
 
-func (s *State) ValueOf(currency string, at core.Time) billing.Price {
+// BaseValue returns the value of one unit of a currency in BASE_CURRENCY at the given time, or 0 if it is unknown.
+func (s *State) BaseValue(currency string, at core.Time) billing.Price {
 	if currency == s.env.Params.BaseCurrency {
 		return billing.Par
 	}
@@ -110,7 +111,7 @@ func (s *State) ValueOf(currency string, at core.Time) billing.Price {
 // InBase converts an amount to BASE_CURRENCY at the exchange rate of the given time, and returns the result and its
 // currency. If there is no exchange rate, it returns the amount and currency unchanged.
 func (s *State) InBase(a billing.Amount, currency string, at core.Time) (billing.Amount, string) {
-	value := s.ValueOf(currency, at)
+	value := s.BaseValue(currency, at)
 	if converted, ok := billing.Scale(a, value, billing.Par); ok && value > 0 {
 		return converted, s.env.Params.BaseCurrency
 	}

@@ -10,16 +10,51 @@ import (
 	"tandem/fsm/number"
 )
 
-const maxBranchRateRows = 1_000_000 // summed over all versions of all rate tables in the branch
-
-const maxAbandoned = 2 // unfinished imports per rate table; the oldest are dropped
+// Limits on imports.
+const (
+	maxBranchRateRows = 1_000_000 // summed over all versions of all rate tables in a reseller's branch
+	maxAbandoned      = 2         // unfinished imports per rate table; the oldest are dropped
+	maxChunks         = 1 << 16   // per version
+)
 
 // Limits on prices. They keep every legitimate sum within the range of an amount.
 const (
 	maxPrice      = billing.Price(1_000_000_000_000_000) // one million per minute
 	maxConnectFee = 1_000_000 * billing.Unit
-	maxChunks     = 1 << 16
 )
+
+// RateRow is one row of a rate table. Several rows may have the same prefix if they apply at different times. A row for
+// a period takes precedence over a row for all hours.
+type RateRow struct {
+	Prefix     string
+	Area       string
+	Price      billing.Price
+	ConnectFee billing.Amount
+	First      uint16 // First, Next, Minimum and Free are in seconds
+	Next       uint16
+	Minimum    uint16
+	Free       uint16
+	From       core.Instant // when the row takes effect; 0: no start
+	Until      core.Instant // when the row expires; 0: never
+	Period     string       // a calendar period or hours such as "mon-fri 08:00-18:00"; empty: always
+}
+
+// Fields implements [core.Encodable].
+func (r *RateRow) Fields(c *wire.Codec) {
+	core.WireDigits(c, &r.Prefix)
+	core.WireName(c, &r.Area)
+	wire.Int(c, &r.Price)
+	wire.Int(c, &r.ConnectFee)
+	c.U16(&r.First)
+	c.U16(&r.Next)
+	c.U16(&r.Minimum)
+	c.U16(&r.Free)
+	x := c.Extra()
+	wire.Add(&x, 1, &r.From, wire.U32)
+	wire.Add(&x, 2, &r.Until, wire.U32)
+	wire.Add(&x, 3, &r.Period, core.WireName)
+	x.End()
+}
 
 // rateVersion records the import progress of a rate table version.
 type rateVersion struct {
@@ -30,9 +65,6 @@ type rateVersion struct {
 	At     core.Time // time of the first chunk
 	Memo   string    // where the rows came from
 }
-
-// rateChunk is one chunk of imported rates. It is immutable, so an index built from it stays valid.
-type rateChunk struct{ Rows PackedRates }
 
 // Fields implements [core.Encodable].
 func (v *rateVersion) Fields(c *wire.Codec) {
@@ -45,6 +77,9 @@ func (v *rateVersion) Fields(c *wire.Codec) {
 	wire.Add(&x, 2, &v.Memo, core.WireMemo)
 	x.End()
 }
+
+// rateChunk is one chunk of imported rates. It is immutable, so an index built from it stays valid.
+type rateChunk struct{ Rows PackedRates }
 
 // Fields implements [core.Encodable].
 func (k *rateChunk) Fields(c *wire.Codec) {
@@ -71,6 +106,27 @@ func (s *State) dropVersion(k core.VersionKey) {
 	s.dropChanges(k)
 	s.ix.rateRows -= int(v.Rows)
 	delete(s.ix.rates, k)
+}
+
+// ImportRates stores one chunk of a new version of a rate table. Rows must be sorted by prefix across all chunks. The
+// version is not used until [ActivateRates].
+type ImportRates struct {
+	Table   string
+	Version uint64
+	Chunk   uint32 // chunks are numbered consecutively from 0
+	Rows    PackedRates
+}
+
+// Kind returns [core.KindImportRates].
+func (*ImportRates) Kind() core.Kind { return core.KindImportRates }
+
+// Fields implements [core.Encodable].
+func (b *ImportRates) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Table)
+	c.Uint(&b.Version)
+	c.U32(&b.Chunk)
+	b.Rows.Fields(c)
+	c.Extra().End()
 }
 
 // ImportRates stores the next chunk of a version.
@@ -194,58 +250,4 @@ func (r *RateRow) rate(rounding billing.Rounding) billing.Rate {
 		First: billing.Seconds(r.First), Next: billing.Seconds(r.Next),
 		Minimum: billing.Seconds(r.Minimum), Free: billing.Seconds(r.Free),
 	}
-}
-
-// ImportRates stores one chunk of a new version of a rate table. Rows must be sorted by prefix across all chunks. The
-// version is not used until [ActivateRates].
-type ImportRates struct {
-	Table   string
-	Version uint64
-	Chunk   uint32 // chunks are numbered consecutively from 0
-	Rows    PackedRates
-}
-
-// Kind returns [core.KindImportRates].
-func (*ImportRates) Kind() core.Kind { return core.KindImportRates }
-
-// Fields implements [core.Encodable].
-func (b *ImportRates) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Table)
-	c.Uint(&b.Version)
-	c.U32(&b.Chunk)
-	b.Rows.Fields(c)
-	c.Extra().End()
-}
-
-// RateRow is one row of a rate table. Several rows may have the same prefix if they apply at different times. A row for
-// a period takes precedence over a row for all hours.
-type RateRow struct {
-	Prefix     string
-	Area       string
-	Price      billing.Price
-	ConnectFee billing.Amount
-	First      uint16 // First, Next, Minimum and Free are in seconds
-	Next       uint16
-	Minimum    uint16
-	Free       uint16
-	From       core.Instant // when the row takes effect; 0: no start
-	Until      core.Instant // when the row expires; 0: never
-	Period     string       // a calendar period or hours such as "mon-fri 08:00-18:00"; empty: always
-}
-
-// Fields implements [core.Encodable].
-func (r *RateRow) Fields(c *wire.Codec) {
-	core.WireDigits(c, &r.Prefix)
-	core.WireName(c, &r.Area)
-	wire.Int(c, &r.Price)
-	wire.Int(c, &r.ConnectFee)
-	c.U16(&r.First)
-	c.U16(&r.Next)
-	c.U16(&r.Minimum)
-	c.U16(&r.Free)
-	x := c.Extra()
-	wire.Add(&x, 1, &r.From, wire.U32)
-	wire.Add(&x, 2, &r.Until, wire.U32)
-	wire.Add(&x, 3, &r.Period, core.WireName)
-	x.End()
 }

@@ -141,7 +141,7 @@ const (
 )
 
 // InstallIndex adds an index to the state. This speeds up rate lookups without changing their results. The index is
-// ignored if its version no longer exists or has received more chunks.
+// ignored if its version no longer exists or has received more chunks. The caller needs exclusive access to the state.
 func (s *State) InstallIndex(r *Index) {
 	if v := s.versions.Get(r.key); v != nil && v.Began == r.began && int(v.Chunks) == len(r.chunks) {
 		s.ix.rates[r.key] = r
@@ -224,12 +224,14 @@ type Priced struct {
 }
 
 // Price returns the rate for number from the table's current version, and reports whether there is a rate. Price
-// changes during the call are timed from now.
+// changes during the call are timed from now. It may fill a cache, so outside Apply it must be called on a copy from
+// [State.Reader].
 func (s *State) Price(table, number string) (Priced, bool) {
 	return s.PriceAt(table, number, s.env.Now)
 }
 
-// PriceAt is like price, for a call that began at the given time.
+// PriceAt is like [State.Price], for a call that began at the given time. It may fill a cache, so outside Apply it must
+// be called on a copy from [State.Reader].
 func (s *State) PriceAt(table, number string, at core.Time) (Priced, bool) {
 	t := s.tables.Get(table)
 	if t == nil {

@@ -13,8 +13,7 @@ import (
 	"tandem/fsm/table"
 )
 
-// Capacity limits of the state. When a limit is reached, either the command is rejected with [Full] or the oldest
-// entries are dropped.
+// Limits on rate tables. A command that would exceed a limit is rejected with [core.Full].
 const (
 	maxRateTables = 10_000
 	maxRateRows   = 20_000_000 // across all tables and versions; about 2 GB
@@ -46,6 +45,15 @@ type indexes struct {
 	rateRows    int
 }
 
+// Resellers is what package rates needs to know about resellers, which are in a higher package.
+type Resellers interface {
+	// OutsideReferrer names a record that uses the table but does not belong to a customer of the table's reseller, or
+	// "".
+	OutsideReferrer(*RateTable) string
+	// BranchRateRows counts the rows of all rate tables in the hierarchy that a reseller belongs to.
+	BranchRateRows(agent string) int
+}
+
 // New returns an empty state and adds its tables to env.
 func New(env *core.Env) *State {
 	s := &State{env: env}
@@ -74,7 +82,7 @@ func New(env *core.Env) *State {
 func (s *State) Connect(r Resellers) { s.resellers = r }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
-func (s *State) Reindex() {
+func (s *State) Reindex(_ *core.Tx) {
 	s.ix = indexes{
 		rates: map[core.VersionKey]*Index{}, changed: map[core.VersionKey]*changed{},
 		activation: core.NewSchedule(strings.Compare), rateImports: core.NewSchedule(core.VersionKey.Compare),
@@ -136,14 +144,14 @@ func (s *State) verifyVersion(k core.VersionKey, checkPeriod func(string) error)
 		seen.Last = stored.Prefix(stored.Len() - 1)
 		seen.Rows += uint32(stored.Len())
 	}
-	rows := seen.Rows
-	if rows != v.Rows {
-		return fmt.Errorf("rate table %s, version %d: %d rows of %d", k.Table, k.Version, rows, v.Rows)
+	if seen.Rows != v.Rows {
+		return fmt.Errorf("rate table %s, version %d: %d rows of %d", k.Table, k.Version, seen.Rows, v.Rows)
 	}
 	return nil
 }
 
-// Check verifies that the calendar of each rate table has the periods that its rates name. The error wraps [core.ErrInvariant].
+// Check verifies that the calendar of each rate table has the periods that its rates name. The error wraps
+// [core.ErrInvariant].
 func (s *State) Check() error {
 	for _, k := range s.versions.Keys() {
 		if err := s.verifyVersion(k, s.clock(s.tables.Get(k.Table).Calendar).checkPeriod); err != nil {
@@ -167,8 +175,8 @@ func (s *State) Bounds() []core.Bound {
 	return []core.Bound{{Name: "rate_row", Used: s.ix.rateRows, Most: maxRateRows}}
 }
 
-// Reader returns a copy that reads the same records through the given environment and lower domains. A reader lets
-// a query run the code of Apply at another time, and must not be used to change anything.
+// Reader returns a shallow copy of the state that takes the log time from env. It lets one goroutine run the code of
+// Apply as a query. The copy must not be used to change records or be kept beyond the query.
 func (s *State) Reader(env *core.Env) *State {
 	r := *s
 	r.env, r.sharedIndexes = env, true

@@ -29,7 +29,8 @@ type Search struct {
 func (s *State) Moves() uint64 { return s.tables.Moves() + s.versions.Moves() + s.chunks.Moves() }
 
 // PrepareSearch points a search at the version of a table that is in force. It returns false if there is no such
-// version or its index has not been built; the search must then not be passed to [State.SearchAll].
+// version or its index has not been built; the search must then not be passed to [State.SearchAll]. It may fill a
+// cache, so outside Apply it must be called on a copy from [State.Reader].
 func (s *State) PrepareSearch(q *Search, id string) bool {
 	if q.table == nil || q.table.ID != id {
 		if q.table, q.rates = s.tables.Get(id), nil; q.table == nil {
@@ -48,7 +49,7 @@ func (s *State) PrepareSearch(q *Search, id string) bool {
 
 // SearchAll looks up the current price of a number in several tables and stores it in the corresponding element of
 // prices, without the table and area names. The tables of many carriers do not fit into any CPU cache, so their rows
-// are fetched together.
+// are fetched together. It may fill a cache, so outside Apply it must be called on a copy from [State.Reader].
 func (s *State) SearchAll(all []*Search, number string, prices []*Priced) {
 	var searches [MaxSearches]billing.Search
 	var rows [MaxSearches]packedRate

@@ -24,7 +24,7 @@ type RateTable struct {
 	Agent    string // reseller that may change the rates
 	Layout   string // how to parse rate decks for this table; opaque to Apply
 
-	// The state machine maintains the following fields. A fsm.Put does not change them.
+	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Active   uint64    // active version; 0 if there is none yet
 	Rows     uint32    // row count of the active version
 	Previous uint64    // previous version, kept for a one-step rollback
@@ -86,7 +86,7 @@ func (t *RateTable) Fields(c *wire.Codec) {
 
 var (
 	deckLayout        = schema.Opaque("DeckLayout", core.MaxDetail)
-	feeRounding       = schema.Object("Rounding", "/", 3, describeRounding).Checked(func(r billing.Rounding) error { return billing.Rate{Rounding: r}.Validate() })
+	feeRounding       = schema.Object("Rounding", "/", 3, describeRounding).Checked(validRounding)
 	roundingThreshold = schema.Integer[uint16]("ms", 0, 999)
 	roundingMode      = schema.Enum[billing.RoundingMode]("half-up", "up", "down", "half-even")
 	// billing.Rounding stores the number of decimals to drop, but users specify the number of decimals to keep.
@@ -101,6 +101,8 @@ var (
 			return r.Drop, nil
 		})
 )
+
+func validRounding(r billing.Rounding) error { return billing.Rate{Rounding: r}.Validate() }
 
 func describeRounding(r *billing.Rounding, d *schema.Description) {
 	schema.Add(d, 1, "threshold_ms", &r.ThresholdMillis, roundingThreshold, "Fraction of a second from which a duration is rounded up; 1 bills every started second").Default("50")
@@ -117,7 +119,7 @@ func (s *State) admitRateTable(_ *core.Tx, t, old *RateTable) core.Outcome {
 			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s: its currency stays", t.ID, user))
 		}
 	}
-	if user := s.resellers.Outsider(t); user != "" {
+	if user := s.resellers.OutsideReferrer(t); user != "" {
 		return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, which is not below agent %q", t.ID, user, t.Agent))
 	}
 	priced := old.Active != 0 || len(old.Pending) > 0
@@ -135,14 +137,6 @@ func (s *State) releaseRateTable(_ *core.Tx, t *RateTable) core.Outcome {
 		s.dropVersion(v)
 	}
 	return core.Outcome{}
-}
-
-// Resellers is what package rates needs to know about resellers, which are in a higher package.
-type Resellers interface {
-	// Outsider names a record that uses the table but does not belong to a customer of the table's reseller, or "".
-	Outsider(*RateTable) string
-	// BranchRateRows counts the rows of all rate tables in the hierarchy that a reseller belongs to.
-	BranchRateRows(agent string) int
 }
 
 // RowsOwnedBy counts the rows in all versions of the tables whose reseller is accepted by match.
@@ -167,7 +161,7 @@ func (s *State) RateTables(after string, limit int) []RateTable {
 }
 
 // LookupRate returns the row of a rate table that applies to number at the given time, and the version that contains
-// the row. ok is false if there is no such table or row.
+// the row. ok is false if there is no such table or row. Unlike [State.PriceAt], it is safe for concurrent readers.
 func (s *State) LookupRate(table, number string, at core.Time) (row RateRow, version uint64, ok bool) {
 	t := s.tables.Get(table)
 	if t == nil {
@@ -180,5 +174,6 @@ func (s *State) LookupRate(table, number string, at core.Time) (row RateRow, ver
 	return *found, version, true
 }
 
-// FindRateTable returns the stored rate table, or nil. The caller must not change it or keep it beyond the current entry.
+// FindRateTable returns the stored rate table, or nil. The caller must not change it or keep it beyond the current
+// entry.
 func (s *State) FindRateTable(id string) *RateTable { return s.tables.Get(id) }

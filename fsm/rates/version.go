@@ -65,6 +65,33 @@ func (s *State) expireRateImport(due core.Due[core.VersionKey]) bool {
 	return v != nil && v.At.Add(core.ImportTimeout) == due.At && s.discardImport(due.Key)
 }
 
+// ActivateRates makes a completely imported version of a rate table the version that prices new calls.
+type ActivateRates struct {
+	Table   string
+	Version uint64
+	Rows    uint32    // how many rows the version must have
+	From    core.Time // when the version takes effect; 0 or a past time: now
+	// Since is the log index at which the rows were derived from the table's prices. If any price has changed after
+	// that index, the version is not activated. It is 0 if the rows do not depend on the existing prices.
+	Since uint64
+	Memo  string // where the rows came from
+}
+
+// Kind returns [core.KindActivateRates].
+func (*ActivateRates) Kind() core.Kind { return core.KindActivateRates }
+
+// Fields implements [core.Encodable].
+func (b *ActivateRates) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Table)
+	c.Uint(&b.Version)
+	c.U32(&b.Rows)
+	x := c.Extra()
+	wire.Add(&x, 1, &b.From, wire.Int)
+	wire.Add(&x, 2, &b.Since, (*wire.Codec).Uint)
+	wire.Add(&x, 3, &b.Memo, core.WireMemo)
+	x.End()
+}
+
 // ActivateRates makes a completely imported version price new calls, either now or from a future time. Calls that are
 // already answered keep their rate.
 func (s *State) ActivateRates(tx *core.Tx, b *ActivateRates) core.Outcome {
@@ -149,6 +176,23 @@ func (s *State) activatePending(tx *core.Tx, due core.Due[string]) bool {
 	return true
 }
 
+// RollbackRates either reactivates the previous version of a rate table or cancels a pending version. A version that is
+// rolled back is kept, so that the rollback can be undone.
+type RollbackRates struct {
+	Table   string
+	Version uint64 // the pending version to cancel; 0: return to the previous version
+}
+
+// Kind returns [core.KindRollbackRates].
+func (*RollbackRates) Kind() core.Kind { return core.KindRollbackRates }
+
+// Fields implements [core.Encodable].
+func (b *RollbackRates) Fields(c *wire.Codec) {
+	core.WireName(c, &b.Table)
+	c.Uint(&b.Version)
+	c.Extra().End()
+}
+
 // RollbackRates reactivates the previous version of a rate table, or cancels a pending version.
 func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 	t := s.tables.Get(b.Table)
@@ -229,50 +273,6 @@ func (m moment) changesOf(rows []RateRow, price billing.Price, longest core.Time
 		}
 	}
 	return changes
-}
-
-// ActivateRates makes a completely imported version of a rate table the version that prices new calls.
-type ActivateRates struct {
-	Table   string
-	Version uint64
-	Rows    uint32    // how many rows the version must have
-	From    core.Time // when the version takes effect; 0 or a past time: now
-	// Since is the log index at which the rows were derived from the table's prices. If any price has changed after
-	// that index, the version is not activated. It is 0 if the rows do not depend on the existing prices.
-	Since uint64
-	Memo  string // where the rows came from
-}
-
-// Kind returns [core.KindActivateRates].
-func (*ActivateRates) Kind() core.Kind { return core.KindActivateRates }
-
-// Fields implements [core.Encodable].
-func (b *ActivateRates) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Table)
-	c.Uint(&b.Version)
-	c.U32(&b.Rows)
-	x := c.Extra()
-	wire.Add(&x, 1, &b.From, wire.Int)
-	wire.Add(&x, 2, &b.Since, (*wire.Codec).Uint)
-	wire.Add(&x, 3, &b.Memo, core.WireMemo)
-	x.End()
-}
-
-// RollbackRates either reactivates the previous version of a rate table or cancels a pending version. A version that is
-// rolled back is kept, so that the rollback can be undone.
-type RollbackRates struct {
-	Table   string
-	Version uint64 // the pending version to cancel; 0: return to the previous version
-}
-
-// Kind returns [core.KindRollbackRates].
-func (*RollbackRates) Kind() core.Kind { return core.KindRollbackRates }
-
-// Fields implements [core.Encodable].
-func (b *RollbackRates) Fields(c *wire.Codec) {
-	core.WireName(c, &b.Table)
-	c.Uint(&b.Version)
-	c.Extra().End()
 }
 
 // RateVersion is one version of a rate table.

@@ -6,11 +6,14 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Hasher computes the hashes of records.
+// Hasher computes the keyed hashes of records. It reuses one buffer, so it is not safe for concurrent use.
 type Hasher struct {
 	key   [16]byte
-	Codec *wire.Codec
+	Codec *wire.Codec // the encoder; may be used as scratch space between hashes
 }
+
+// NewHasher returns a Hasher that uses the given SipHash key.
+func NewHasher(key [16]byte) Hasher { return Hasher{key: key, Codec: wire.Encoder(nil)} }
 
 // Begin resets and returns the encoder. Its first byte is kind, which identifies the type of the hashed value.
 func (h *Hasher) Begin(kind byte) *wire.Codec {
@@ -18,9 +21,8 @@ func (h *Hasher) Begin(kind byte) *wire.Codec {
 	return h.Codec
 }
 
+// Sum returns the hash of everything that was encoded since [Hasher.Begin].
 func (h *Hasher) Sum() Sum128 { return SipHash(h.key, h.Codec.Buffer()) }
-
-func NewHasher(key [16]byte) Hasher { return Hasher{key: key, Codec: wire.Encoder(nil)} }
 
 // hashRecord hashes the kind, key and canonical bytes of a record.
 func hashRecord[K comparable, V any](h *Hasher, s *Shape[K, V], k K, v *V) Sum128 {

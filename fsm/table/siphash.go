@@ -9,6 +9,7 @@ import (
 // depend on the order of changes.
 type Sum128 struct{ Hi, Lo uint64 }
 
+// Add returns s+t.
 func (s Sum128) Add(t Sum128) Sum128 {
 	lo, carry := bits.Add64(s.Lo, t.Lo, 0)
 	hi, _ := bits.Add64(s.Hi, t.Hi, carry)
@@ -21,6 +22,7 @@ func (s Sum128) sub(t Sum128) Sum128 {
 	return Sum128{hi, lo}
 }
 
+// Hash returns s as 16 bytes in big-endian order.
 func (s Sum128) Hash() (h [16]byte) {
 	binary.BigEndian.PutUint64(h[:8], s.Hi)
 	binary.BigEndian.PutUint64(h[8:], s.Lo)

@@ -1,5 +1,5 @@
-// Package table provides the keyed tables of the replicated state. A [Set] of tables can be hashed incrementally and frozen
-// in constant time, so that a snapshot is written while the state keeps changing.
+// Package table provides the keyed tables of the replicated state. A [Set] of tables can be hashed incrementally and
+// frozen in constant time, so that a snapshot is written while the state keeps changing.
 //
 // It knows nothing about telephony. Create a table with [Add], change it from one goroutine, and read a [View] from
 // any other.
@@ -15,23 +15,40 @@ import (
 // Table stores the records of one kind by key. One goroutine writes to it. It can be frozen in constant time to give a
 // view that another goroutine reads.
 //
-// It is an interface to reduce compile time. Otherwise every package that refers to [State] would compile all methods
+// It is an interface to reduce compile time. Otherwise every package that refers to fsm.State would compile all methods
 // of all tables again, which takes six seconds.
 type Table[K comparable, V any] interface {
+	// Get returns the value for key k, or nil. The caller must not modify the value.
 	Get(K) *V
+	// Edit returns the value for key k for modification in place, or nil. Slices in the value are shared with views, so
+	// the caller must replace them instead of writing to their elements.
 	Edit(K) *V
+	// Put adds or replaces a record. It returns the stored value, which may be modified in place until the end of the
+	// command.
 	Put(K, V) *V
+	// Remove deletes a record and reports whether it existed. Its value remains readable until the end of the log
+	// entry.
 	Remove(K) bool
+	// Len returns the number of records.
 	Len() int
+	// Moves returns the number of times that a record was added, copied or removed. While this number is unchanged, Get
+	// returns the same pointer for each key.
 	Moves() uint64
+	// Rehash updates the table's sum with the oldest 1/parts of the records written since they were last hashed.
 	Rehash(h *Hasher, parts int)
+	// Each calls f for every record, in no particular order. f must not write to the table, and its effect must not
+	// depend on the order.
 	Each(func(K, *V))
+	// Keys returns all keys in order.
 	Keys() []K
+	// Ranked returns the sorted keys of a paged table, for iterating in order without allocation.
 	Ranked() *Ranks[K]
+	// Page returns copies of up to limit values whose keys sort after *after, in key order. If after is nil, it starts
+	// at the first key. If keep is not nil, only values that keep accepts are returned.
 	Page(after *K, limit int, keep func(*V) bool) []V
 }
 
-// layered is the only implementation of [table].
+// layered is the only implementation of [Table].
 //
 // While there is no view, the table has one layer, whose records are modified in place. Creating a view freezes the
 // existing layers. Their records no longer change, and writes go to a new layer on top. After the last view is
@@ -42,7 +59,7 @@ type layered[K comparable, V any] struct {
 	layers  []layer[K, V] // never empty; the highest layer that has a key wins
 	frozen  int           // layers[:frozen] belong to views; less than len(layers)
 	count   int
-	moved   uint64          // see the moves method
+	moved   uint64          // see Table.Moves
 	sum     Sum128          // sum of all record hashes as of the last rehash
 	dirty   []K             // keys to rehash; may repeat or be removed; views share the array
 	ranks   *Ranks[K]       // nil unless the shape is paged
@@ -56,12 +73,15 @@ const maxFree = 1024
 
 // Shape describes how the records of a table are keyed, ordered and encoded.
 type Shape[K comparable, V any] struct {
-	Kind  Kind
-	Order func(a, b K) int
-	Key   func(*K, *wire.Codec)
-	Value func(*V, *wire.Codec)
-	Paged bool // keep the keys sorted, because users list this table
+	Kind  Kind                  // unique within a Set
+	Order func(a, b K) int      // order of the keys in pages and snapshots
+	Key   func(*K, *wire.Codec) // encodes or decodes a key
+	Value func(*V, *wire.Codec) // encodes or decodes a record
+	Paged bool                  // keep the keys sorted, because users list this table
 }
+
+// Kind identifies the type of a record in snapshots and in the state hash. Numbers are never reused.
+type Kind uint8
 
 type layer[K comparable, V any] struct {
 	slots[K, V]
@@ -84,10 +104,10 @@ func newTable[K comparable, V any](s Shape[K, V]) *layered[K, V] {
 	return t
 }
 
+// Len implements [Table].
 func (t *layered[K, V]) Len() int { return t.count }
 
-// Moves returns the number of times that a record was added, copied or removed. While this number is unchanged, get
-// returns the same pointer for each key.
+// Moves implements [Table].
 func (t *layered[K, V]) Moves() uint64 { return t.moved }
 
 // find returns the record with key k and the index of its layer, or nil and -1 if no layer has it. hash must be the
@@ -101,7 +121,7 @@ func (t *layered[K, V]) find(hash uint64, k K) (*record[K, V], int) {
 	return nil, -1
 }
 
-// Get returns the value for key k, or nil. The caller must not modify the value.
+// Get implements [Table].
 func (t *layered[K, V]) Get(k K) *V {
 	if r, _ := t.find(hashKey(t.seed, k), k); r != nil && !r.gone {
 		return &r.value
@@ -109,8 +129,7 @@ func (t *layered[K, V]) Get(k K) *V {
 	return nil
 }
 
-// Edit returns the value for key k for modification in place, or nil. Slices in the value are shared with views, so the
-// caller must replace them instead of writing to their elements.
+// Edit implements [Table].
 func (t *layered[K, V]) Edit(k K) *V {
 	hash := hashKey(t.seed, k)
 	r, i := t.find(hash, k)
@@ -144,8 +163,7 @@ func (t *layered[K, V]) insert(hash uint64, r *record[K, V], i int) {
 	l.set(hash, r)
 }
 
-// Put adds or replaces a record. It returns the stored value, which may be modified in place until the end of the
-// command.
+// Put implements [Table].
 func (t *layered[K, V]) Put(k K, v V) *V {
 	hash := hashKey(t.seed, k)
 	r, i := t.find(hash, k)
@@ -176,7 +194,7 @@ func (t *layered[K, V]) blank() *record[K, V] {
 	return r
 }
 
-// Remove deletes a record and reports whether it existed. Its value remains readable until the end of the log entry.
+// Remove implements [Table].
 func (t *layered[K, V]) Remove(k K) bool {
 	hash := hashKey(t.seed, k)
 	r, _ := t.find(hash, k)
@@ -221,7 +239,7 @@ func (t *layered[K, V]) recycle() {
 	t.removed = t.removed[:0]
 }
 
-// Rehash updates the table's sum with the oldest 1/parts of the records written since they were last hashed.
+// Rehash implements [Table].
 func (t *layered[K, V]) Rehash(h *Hasher, parts int) {
 	if len(t.dirty) < parts {
 		return
@@ -290,8 +308,7 @@ func (t *layered[K, V]) merge(steps int) int {
 	return steps
 }
 
-// Each calls f for every record, in no particular order. f must not write to the table, and its effect must not depend
-// on the order.
+// Each implements [Table].
 func (t *layered[K, V]) Each(f func(K, *V)) { eachOf(t.layers, f) }
 
 func eachOf[K comparable, V any](layers []layer[K, V], f func(K, *V)) {
@@ -314,7 +331,7 @@ func hidden[K comparable, V any](above []layer[K, V], hash uint64, k K) bool {
 	return false
 }
 
-// Keys returns all keys in order.
+// Keys implements [Table].
 func (t *layered[K, V]) Keys() []K { return keysOf(t.layers, t.count, t.Order) }
 
 func keysOf[K comparable, V any](layers []layer[K, V], count int, order func(a, b K) int) []K {
@@ -324,11 +341,10 @@ func keysOf[K comparable, V any](layers []layer[K, V], count int, order func(a, 
 	return keys
 }
 
-// Ranked returns the sorted keys of a paged table, for iterating in order without allocation.
+// Ranked implements [Table].
 func (t *layered[K, V]) Ranked() *Ranks[K] { return t.ranks }
 
-// Page returns copies of up to limit values whose keys sort after *after, in key order. If after is nil, it starts at
-// the first key. If keep is not nil, only values that keep accepts are returned.
+// Page implements [Table].
 func (t *layered[K, V]) Page(after *K, limit int, keep func(*V) bool) []V {
 	if t.ranks == nil {
 		return t.search(after, limit, keep)
@@ -343,7 +359,7 @@ func (t *layered[K, V]) Page(after *K, limit int, keep func(*V) bool) []V {
 	return out
 }
 
-// search implements page for a table without sorted keys. It scans every record once and keeps only the records of the
+// search implements Page for a table without sorted keys. It scans every record once and keeps only the records of the
 // page.
 func (t *layered[K, V]) search(after *K, limit int, keep func(*V) bool) []V {
 	heap := Heap[K, *V]{Order: func(a, b K) int { return t.Order(b, a) }} // largest key on top
@@ -363,6 +379,3 @@ func (t *layered[K, V]) search(after *K, limit int, keep func(*V) bool) []V {
 	}
 	return out
 }
-
-// Kind identifies the type of a record in snapshots and in the state hash. Numbers are never reused.
-type Kind uint8
