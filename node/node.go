@@ -33,7 +33,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
-	"tandem/node/api"
+	"tandem/node/api/limit"
 	"tandem/node/api/web"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
@@ -218,7 +218,7 @@ type Node struct {
 	web       web.Server     // of its port
 	opened    []func() error // what Open made, closed after Run
 
-	limited        api.Limited
+	limited        limit.Limited
 	refusedSignIns atomic.Uint64
 	badBackups     atomic.Uint64 // backups that failed verification
 

@@ -10,51 +10,43 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/ledger"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s *server) addAccounts(api huma.API) {
+func (s moneyAPI) addAccounts(api huma.API) {
 	write := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("accounts", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("accounts", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	s.accounts().serve(api)
 	s.addPayments(api)
-	register(api, write(http.MethodPost, "/accounts/{id}/lock", "lock-account",
+	openapi.Register(api, write(http.MethodPost, "/accounts/{id}/lock", "lock-account",
 		"Refuse all calls of an account", client.RoleOperator, client.RoleBilling), s.lock(true))
-	register(api, write(http.MethodPost, "/accounts/{id}/unlock", "unlock-account",
+	openapi.Register(api, write(http.MethodPost, "/accounts/{id}/unlock", "unlock-account",
 		"Lift a lock", client.RoleOperator, client.RoleBilling), s.lock(false))
-	register(api, once(write(http.MethodPost, "/accounts/{id}/topups", "top-up",
+	openapi.Register(api, openapi.Once(write(http.MethodPost, "/accounts/{id}/topups", "top-up",
 		"Pay money into an account", client.RoleBilling)), s.pay(false))
-	register(api, once(write(http.MethodPost, "/accounts/{id}/adjustments", "adjust",
+	openapi.Register(api, openapi.Once(write(http.MethodPost, "/accounts/{id}/adjustments", "adjust",
 		"Correct an account's balance", client.RoleBilling)), s.pay(true))
-}
-
-// once says of an operation that it must not happen twice by a retry.
-func once(op huma.Operation) huma.Operation {
-	op.Description += "Needs an Idempotency-Key: a retry with the same key gets the first answer, another request with it is refused."
-	return op
-}
-
-func tagged(tag string, op huma.Operation) huma.Operation {
-	op.Tags = []string{tag}
-	return op
 }
 
 type accountResource = resource[*ledger.Account, client.AccountSettings, client.Account]
 
-func (s *server) accounts() accountResource {
+func (s moneyAPI) accounts() accountResource {
 	return accountResource{
-		server: s, tag: "accounts", roles: []string{client.RoleBilling}, prepare: checkTimeZone,
+		server: s.server, tag: "accounts", roles: []string{client.RoleBilling}, prepare: checkTimeZone,
 		status: func(st *fsm.State, a *ledger.Account, out *client.Account) {
 			out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), st.Ledger.SpentToday(a)
 			out.Arrears = a.Arrears
-			out.Live, out.CallsTotal, out.Created = a.Live, a.CallsTotal, timeOf(a.Created)
+			out.Live, out.CallsTotal, out.Created = a.Live, a.CallsTotal, view.Time(a.Created)
 		},
 	}
 }
 
 // lock changes one setting of an account.
-func (s *server) lock(locked bool) func(context.Context, *deleteNamed) (*object[client.Account], error) {
+func (s moneyAPI) lock(locked bool) func(context.Context, *deleteNamed) (*object[client.Account], error) {
 	return func(ctx context.Context, in *deleteNamed) (*object[client.Account], error) {
 		return s.accounts().patch(ctx, &changing{Named: in.Named, Keyed: in.Keyed, Body: fmt.Appendf(nil, `{"locked": %t}`, locked)})
 	}
@@ -69,7 +61,7 @@ type payment struct {
 // pay moves money between the house's cash and an account. The answer is made
 // of the request and the state machine's first result alone, so that a retry
 // gets the same one.
-func (s *server) pay(adjust bool) func(context.Context, *payment) (*object[client.Posted], error) {
+func (s moneyAPI) pay(adjust bool) func(context.Context, *payment) (*object[client.Posted], error) {
 	kind := ledger.TransferPayment
 	if adjust {
 		kind = ledger.TransferAdjustment
@@ -95,22 +87,22 @@ func (s *server) pay(adjust bool) func(context.Context, *payment) (*object[clien
 		}
 		return &object[client.Posted]{Index: r.Index, Body: client.Posted{
 			Account: in.ID, Kind: kind.String(), Amount: in.Body.Amount, Currency: currency, Memo: in.Body.Memo,
-			Number: r.Count, Index: r.Index, At: timeOf(r.At),
+			Number: r.Count, Index: r.Index, At: view.Time(r.At),
 		}}, nil
 	}
 }
 
 // currencyOf returns an account's currency. If the payment names one, it has to
 // be that.
-func (s *server) currencyOf(account, given string) (string, error) {
+func (s moneyAPI) currencyOf(account, given string) (string, error) {
 	var a ledger.Account
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) { a, found = st.Ledger.Account(account) })
 	switch {
 	case !found:
-		return "", notThere("account %q", account).hint("tandem account list")
+		return "", problem.NotFound("account %q", account).WithHint("tandem account list")
 	case given != "" && given != a.Currency:
-		return "", badField("body.currency", given, "account %q is in %s", account, a.Currency)
+		return "", problem.BadField("body.currency", given, "account %q is in %s", account, a.Currency)
 	}
 	return a.Currency, nil
 }

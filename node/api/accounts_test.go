@@ -12,6 +12,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
@@ -115,7 +116,7 @@ func TestPaymentIsPaidOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := client.Posted{
-		Number: 2, Account: "acme", Kind: "payment", Amount: 10_000_000, Currency: "USD", Memo: "invoice 7", Index: w.index, At: timeOf(w.at),
+		Number: 2, Account: "acme", Kind: "payment", Amount: 10_000_000, Currency: "USD", Memo: "invoice 7", Index: w.index, At: view.Time(w.at),
 	}
 	want.At.Time = want.At.Truncate(time.Millisecond)
 	if diff := cmp.Diff(want, first); diff != "" {

@@ -11,38 +11,41 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/monitor"
 	"tandem/node/notify/alarm"
 )
 
-func (s *server) addAlarms(api huma.API) {
+func (s clusterAPI) addAlarms(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("alarms", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("alarms", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	resource[*alarms.AlarmRule, client.AlarmRuleSettings, client.AlarmRule]{
-		server: s, tag: "alarms", roles: []string{client.RoleOperator},
+		server: s.server, tag: "alarms", roles: []string{client.RoleOperator},
 		prepare: func(r *alarms.AlarmRule, _ map[string]any) error { return wrongSettings(monitor.CheckRule(r)) },
 	}.serve(api)
 	list := op(http.MethodGet, "/alarms", "list-alarms", "List the alarms that are not closed, the gravest first")
-	list.Metadata[metaLocal] = true // it is needed most when there is no leader
-	register(api, list, s.listAlarms)
-	register(api, op(http.MethodPost, "/alarms", "raise-alarm", "Raise an alarm for another system", client.RoleOperator), s.raiseAlarm)
-	register(api, op(http.MethodGet, "/alarms/{id}", "get-alarm", "Show one alarm, also a closed one"), s.getAlarm)
-	register(api, op(http.MethodPost, "/alarms/{id}/state", "set-alarm-state", "Acknowledge, silence, reopen or close an alarm", client.RoleOperator), s.setAlarm)
-	register(api, op(http.MethodGet, "/alarm-events", "list-alarm-events", "List the last 10,000 changes of alarms, newest first"), s.alarmEvents)
-	register(api, op(http.MethodGet, "/deliveries", "list-deliveries", "List the messages about alarms that have not arrived", client.RoleOperator), s.deliveries)
+	list.Metadata[openapi.MetaLocal] = true // it is needed most when there is no leader
+	openapi.Register(api, list, s.listAlarms)
+	openapi.Register(api, op(http.MethodPost, "/alarms", "raise-alarm", "Raise an alarm for another system", client.RoleOperator), s.raiseAlarm)
+	openapi.Register(api, op(http.MethodGet, "/alarms/{id}", "get-alarm", "Show one alarm, also a closed one"), s.getAlarm)
+	openapi.Register(api, op(http.MethodPost, "/alarms/{id}/state", "set-alarm-state", "Acknowledge, silence, reopen or close an alarm", client.RoleOperator), s.setAlarm)
+	openapi.Register(api, op(http.MethodGet, "/alarm-events", "list-alarm-events", "List the last 10,000 changes of alarms, newest first"), s.alarmEvents)
+	openapi.Register(api, op(http.MethodGet, "/deliveries", "list-deliveries", "List the messages about alarms that have not arrived", client.RoleOperator), s.deliveries)
 }
 
 // findings returns what the checks of all nodes see.
-func (s *server) findings(ctx context.Context) []alarm.Alarm {
+func (s clusterAPI) findings(ctx context.Context) []alarm.Alarm {
 	if s.cfg.Alarms == nil {
 		return nil
 	}
 	return s.cfg.Alarms(ctx)
 }
 
-func (s *server) listAlarms(ctx context.Context, _ *Reading) (out *page[client.Alarm], _ error) {
+func (s clusterAPI) listAlarms(ctx context.Context, _ *Reading) (out *page[client.Alarm], _ error) {
 	seen := s.findings(ctx)
 	s.cfg.State.View(func(st *fsm.State) { out = listed(ctx, monitor.Current(st, seen, s.logTime(st)), "", st.Index()) })
 	return out, nil
@@ -53,16 +56,16 @@ type getAlarm struct {
 	Reading
 }
 
-func (s *server) getAlarm(_ context.Context, in *getAlarm) (*object[client.Alarm], error) {
+func (s clusterAPI) getAlarm(_ context.Context, in *getAlarm) (*object[client.Alarm], error) {
 	return s.findAlarm(in.ID, 0)
 }
 
 // findAlarm answers with an alarm, as of the index of its change if there was one.
-func (s *server) findAlarm(id, changed uint64) (*object[client.Alarm], error) {
+func (s clusterAPI) findAlarm(id, changed uint64) (*object[client.Alarm], error) {
 	out := &object[client.Alarm]{}
 	s.cfg.State.View(func(st *fsm.State) { out.Index, out.Body = cmp.Or(changed, st.Index()), monitor.Find(st, id) })
 	if out.Body.ID == 0 {
-		return nil, notThere("alarm %d", id).hint("tandem alarm list")
+		return nil, problem.NotFound("alarm %d", id).WithHint("tandem alarm list")
 	}
 	return out, nil
 }
@@ -72,7 +75,7 @@ type raiseAlarm struct {
 	Body client.ExternalAlarm
 }
 
-func (s *server) raiseAlarm(ctx context.Context, in *raiseAlarm) (*object[client.Alarm], error) {
+func (s clusterAPI) raiseAlarm(ctx context.Context, in *raiseAlarm) (*object[client.Alarm], error) {
 	b := &in.Body
 	r, err := s.commit(ctx, in.Key, &alarms.RaiseAlarm{Subject: b.Subject, Severity: core.SeverityNamed(b.Severity), Text: alarms.SymptomText(b.Text), Next: alarms.SymptomText(b.Next)})
 	if err != nil {
@@ -87,7 +90,7 @@ type setAlarm struct {
 	Body client.AlarmUpdate
 }
 
-func (s *server) setAlarm(ctx context.Context, in *setAlarm) (*object[client.Alarm], error) {
+func (s clusterAPI) setAlarm(ctx context.Context, in *setAlarm) (*object[client.Alarm], error) {
 	by := authorOf(ctx)
 	r, err := s.commit(ctx, in.Key, &alarms.SetAlarm{
 		ID: in.ID, State: alarms.AlarmStateNamed(in.Body.State), For: in.Body.For.Duration(), By: cmp.Or(by.Name, by.Token), Note: alarms.SymptomText(in.Body.Note),
@@ -104,7 +107,7 @@ type alarmQuery struct {
 	Since client.Time `query:"since" doc:"Changes from then on"`
 }
 
-func (s *server) alarmEvents(ctx context.Context, in *alarmQuery) (*page[client.AlarmEvent], error) {
+func (s clusterAPI) alarmEvents(ctx context.Context, in *alarmQuery) (*page[client.AlarmEvent], error) {
 	before, err := in.number()
 	if err != nil {
 		return nil, err
@@ -115,17 +118,17 @@ func (s *server) alarmEvents(ctx context.Context, in *alarmQuery) (*page[client.
 	get := func(st *fsm.State, _ string, limit int) []alarms.AlarmEvent {
 		return st.Alarms.AlarmEvents(before, limit, match)
 	}
-	return pageOf(ctx, s, &in.Paging, get, func(e *alarms.AlarmEvent) string { return strconv.FormatUint(e.Seq, 10) }, nil, monitor.ShowEvent)
+	return pageOf(ctx, s.server, &in.Paging, get, func(e *alarms.AlarmEvent) string { return strconv.FormatUint(e.Seq, 10) }, nil, monitor.ShowEvent)
 }
 
-func (s *server) deliveries(ctx context.Context, in *Paging) (*page[client.Delivery], error) {
+func (s clusterAPI) deliveries(ctx context.Context, in *Paging) (*page[client.Delivery], error) {
 	after, err := in.number()
 	if err != nil {
 		return nil, err
 	}
 	get := func(st *fsm.State, _ string, limit int) []alarms.Delivery { return st.Alarms.Deliveries(after, limit) }
-	return pageOf(ctx, s, in, get, func(d *alarms.Delivery) string { return strconv.FormatUint(d.ID, 10) }, nil, func(d *alarms.Delivery) client.Delivery {
+	return pageOf(ctx, s.server, in, get, func(d *alarms.Delivery) string { return strconv.FormatUint(d.ID, 10) }, nil, func(d *alarms.Delivery) client.Delivery {
 		e := monitor.ShowEvent(&d.Event)
-		return client.Delivery{ID: d.ID, Channel: d.Channel, At: e.At, Change: e.Change, Alarm: e.Alarm, Attempts: d.Attempts, Due: timeOf(d.Due), Error: d.Error}
+		return client.Delivery{ID: d.ID, Channel: d.Channel, At: e.At, Change: e.Change, Alarm: e.Alarm, Attempts: d.Attempts, Due: view.Time(d.Due), Error: d.Error}
 	})
 }

@@ -10,8 +10,8 @@
 //
 //	handler, err := api.New(api.Config{Node: "n1", Proposer: n, State: n, ...})
 //
-// A file per resource: the operations, then the translation between the objects
-// of package client and those of fsm.
+// Each resource has a file with its operations. Package view converts the records of fsm into the objects of package
+// client.
 package api
 
 import (
@@ -35,7 +35,10 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
+	"tandem/node/api/compress"
 	"tandem/node/api/console"
+	"tandem/node/api/limit"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
@@ -113,7 +116,7 @@ type Config struct {
 	// RefusedSignIns counts passwords that were wrong, locked out or too many. It may be nil.
 	RefusedSignIns *atomic.Uint64
 	// Limited counts the requests that have met a limit. It may be nil.
-	Limited *Limited
+	Limited *limit.Limited
 	// DataDir is where [Rescue] leaves its token; empty: there is none.
 	DataDir string
 	// Metrics answers /metrics; nil: 404.
@@ -148,16 +151,16 @@ func (c *Config) Validate() error {
 type server struct {
 	cfg          Config
 	log          *slog.Logger
-	limits       *limits       // of tokens and users
-	portalLimits *limits       // of accounts
+	limits       *limit.Rates  // of tokens and users
+	portalLimits *limit.Rates  // of accounts
 	numberImport chan struct{} // capacity 1: one file of numbers is in memory at a time
 	turns        turns
 	replaying    sync.Mutex   // one dry run of the blacklist at a time
 	streams      atomic.Int32 // of events
 
 	signIns       *rate.Limiter
-	sourceSignIns *limits
-	ownChanges    *limits
+	sourceSignIns *limit.Rates
+	ownChanges    *limit.Rates
 	hashing       sync.Mutex // one password is checked at a time
 
 	// Filled while the operations are registered.
@@ -181,19 +184,19 @@ func New(cfg Config) (http.Handler, error) {
 	}
 	s := &server{
 		cfg: cfg, log: cfg.Logger, turns: newTurns(), editors: map[core.SubjectKind]editor{},
-		limits:        newLimits(maxRate, maxBurst),
-		portalLimits:  newLimits(portalRate, portalBurst),
+		limits:        limit.NewRates(maxRate, maxBurst),
+		portalLimits:  limit.NewRates(portalRate, portalBurst),
 		numberImport:  make(chan struct{}, 1),
 		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
-		sourceSignIns: newLimits(rate.Every(sourceSignInEvery), signInBurst),
-		ownChanges:    newLimits(rate.Every(ownChangeEvery), signInBurst),
+		sourceSignIns: limit.NewRates(rate.Every(sourceSignInEvery), signInBurst),
+		ownChanges:    limit.NewRates(rate.Every(ownChangeEvery), signInBurst),
 	}
 	mux := http.NewServeMux()
 	document, err := s.addOperations(mux)
 	if err != nil {
 		return nil, fmt.Errorf("api: %w", err)
 	}
-	mux.HandleFunc("GET /api/v1/openapi.json", document.serve)
+	mux.HandleFunc("GET /api/v1/openapi.json", document.Serve)
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
 	if cfg.Metrics != nil {
@@ -203,14 +206,14 @@ func New(cfg Config) (http.Handler, error) {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	mux.HandleFunc("/", s.notFound(mux))
-	return s.outer(s.crossOrigin(compressed(mux))), nil
+	return s.outer(s.crossOrigin(compress.Handler(mux, ticketPrefix))), nil
 }
 
 // outer is around every request: headers that all answers have.
 func (s *server) outer(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set(headerNode, s.cfg.Node)
+		h.Set(client.HeaderNode, s.cfg.Node)
 		h.Set("Cache-Control", "no-store")
 		h.Set("X-Content-Type-Options", "nosniff")
 		start := time.Now()
@@ -228,13 +231,13 @@ func (s *server) notFound(mux *http.ServeMux) http.HandlerFunc {
 			return pattern == "/"
 		})
 		if len(allowed) == 0 {
-			s.fail(w, notThere("path %q", r.URL.Path).hint("see /api/v1/openapi.json"))
+			s.fail(w, problem.NotFound("path %q", r.URL.Path).WithHint("see /api/v1/openapi.json"))
 			return
 		}
 		for _, m := range allowed {
 			w.Header().Add("Allow", m)
 		}
-		s.fail(w, problem(http.StatusMethodNotAllowed, "method-not-allowed", "%s is not possible here", r.Method))
+		s.fail(w, problem.New(http.StatusMethodNotAllowed, "method-not-allowed", "%s is not possible here", r.Method))
 	}
 }
 
@@ -243,7 +246,7 @@ func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 	token, p := s.authenticate(r.Header.Get("Authorization"))
 	p = cmp.Or(p, checkSource(&token, askerOf(r).from), checkScopes(&token, metricsOperation()))
 	if token.Agent != "" {
-		p = problem(http.StatusForbidden, client.CodeForbidden, "metrics are for the provider's staff").hint("ask your provider")
+		p = problem.New(http.StatusForbidden, client.CodeForbidden, "metrics are for the provider's staff").WithHint("ask your provider")
 	}
 	if p != nil {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="tandem"`)

@@ -5,10 +5,13 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"golang.org/x/time/rate"
+
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/node/api/limit"
 	"tandem/node/client"
 )
 
@@ -25,7 +28,7 @@ func BenchmarkGet(b *testing.B) {
 		{Body: &fsm.Put{Record: &access.Token{ID: made.ID, Role: client.RoleViewer, Hash: made.Hash()}}},
 		{Body: &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}}},
 	}})
-	s := &server{cfg: Config{Node: "n1", State: p}, limits: newLimits(maxRate, maxBurst)}
+	s := &server{cfg: Config{Node: "n1", State: p}, limits: limit.NewRates(rate.Inf, 0)}
 	mux := http.NewServeMux()
 	if _, err := s.addOperations(mux); err != nil {
 		b.Fatal(err)
@@ -33,7 +36,6 @@ func BenchmarkGet(b *testing.B) {
 	r := httptest.NewRequest(http.MethodGet, "/api/v1/accounts/acme?consistency=stale", nil)
 	r.Header.Set("Authorization", "Bearer "+made.String())
 	for b.Loop() {
-		clear(s.limits.of) // the rate of one token is not what is measured
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, r)
 		if w.Code != http.StatusOK {

@@ -2,33 +2,31 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"net/http"
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
 	"tandem/fsm/access"
-	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/node/api/openapi"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s *server) addAudit(api huma.API) {
-	op := tagged("cluster", operation(api, http.MethodGet, "/audit", "list-changes", "List who changed what, newest first",
+func (s accessAPI) addAudit(api huma.API) {
+	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/audit", "list-changes", "List who changed what, newest first",
 		client.RoleBilling, client.RoleRouting, client.RoleOperator, client.RoleAuditor))
 	op.Description = "The last 20,000 changes are kept; whoever needs them for longer exports them."
-	register(api, op, s.audit)
-	register(api, tagged("cluster", operation(api, http.MethodGet, "/audit/chain", "verify-changes",
+	openapi.Register(api, op, s.audit)
+	openapi.Register(api, openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/audit/chain", "verify-changes",
 		"Check the chain of hashes over all changes", client.RoleAuditor)), s.verifyAudit)
-	register(api, tagged("cluster", operation(api, http.MethodPost, "/audit/{seq}/undo", "undo-change",
+	openapi.Register(api, openapi.Tagged("cluster", openapi.Operation(api, http.MethodPost, "/audit/{seq}/undo", "undo-change",
 		"Undo a change of settings or of a parameter, a creation or a removal", client.RoleBilling, client.RoleRouting, client.RoleOperator)), s.undo)
 }
 
@@ -46,7 +44,7 @@ func (q *auditQuery) match(a *access.Audited) bool {
 		(q.ID == "" || a.About.ID == q.ID) && (q.Since.IsZero() || a.At >= logTime(q.Since)) && (q.Until.IsZero() || a.At < logTime(q.Until))
 }
 
-func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.AuditedChange], error) {
+func (s accessAPI) audit(ctx context.Context, in *auditQuery) (*page[client.AuditedChange], error) {
 	before, err := in.number()
 	if err != nil {
 		return nil, err
@@ -75,7 +73,7 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 
 // maySeeChanges keeps the trail from showing a role what it may not read otherwise, such as
 // who signs in from where.
-func (s *server) maySeeChanges(role string, kind core.SubjectKind) bool {
+func (s accessAPI) maySeeChanges(role string, kind core.SubjectKind) bool {
 	if kind == core.SubjectToken {
 		kind = core.SubjectUser
 	}
@@ -84,17 +82,17 @@ func (s *server) maySeeChanges(role string, kind core.SubjectKind) bool {
 }
 
 // showAudited shows a change of a record that now has the given revision.
-func (s *server) showAudited(a *access.Audited, revision uint64) client.AuditedChange {
+func (s accessAPI) showAudited(a *access.Audited, revision uint64) client.AuditedChange {
 	out := client.AuditedChange{
-		Seq: a.Seq, At: timeOf(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
-		Kind: a.About.Kind.String(), ID: a.About.ID, Action: actionOf(a), Changes: []client.FieldChange{},
-		Hash: hashOf(a), Undoable: s.undoOf(a) != nil,
+		Seq: a.Seq, At: view.Time(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
+		Kind: a.About.Kind.String(), ID: a.About.ID, Action: view.AuditAction(a), Changes: []client.FieldChange{},
+		Hash: view.AuditHash(a), Undoable: s.undoOf(a) != nil,
 	}
 	if out.Action == "create" && revision != a.Seq {
 		out.Undoable = false
 	}
 	if before, after := fsm.AuditedRecords(a); before != nil && after != nil {
-		out.Changes = append(out.Changes, settingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
+		out.Changes = append(out.Changes, view.SettingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
 	} else if attempt, ok := fsm.AuditedCommand(a).(*access.SignIn); ok {
 		out.Changes = append(out.Changes, client.FieldChange{Field: "device", After: attempt.Session.Agent})
 		if !attempt.Verified {
@@ -102,80 +100,10 @@ func (s *server) showAudited(a *access.Audited, revision uint64) client.AuditedC
 		}
 	} else if command := fsm.AuditedCommand(a); command != nil {
 		said := map[string]string{}
-		parts(said, reflect.ValueOf(command).Elem())
+		view.CommandFields(said, reflect.ValueOf(command).Elem())
 		for _, name := range slices.Sorted(maps.Keys(said)) {
 			out.Changes = append(out.Changes, client.FieldChange{Field: name, After: said[name]})
 		}
 	}
 	return out
-}
-
-// settingChanges shows the settings that a change has touched.
-func settingChanges(was, is schema.Fields, withheld []uint16) (out []client.FieldChange) {
-	text := func(f *schema.Field) string {
-		if !f.IsSet() {
-			return ""
-		}
-		return f.String()
-	}
-	for i, f := range is {
-		switch hidden := slices.Contains(withheld, f.Number); {
-		case hidden && f.Secret:
-			out = append(out, client.FieldChange{Field: f.Path(), After: "(changed, hidden)"})
-		case hidden:
-			out = append(out, client.FieldChange{Field: f.Path(), After: "(changed, too long to keep)"})
-		case f.IsSet() || was[i].IsSet():
-			out = append(out, client.FieldChange{Field: f.Path(), Before: text(was[i]), After: text(f)})
-		}
-	}
-	return out
-}
-
-// actionOf is what was done, in a word.
-func actionOf(a *access.Audited) string {
-	name := a.Action.String()
-	switch {
-	case strings.HasPrefix(name, "Delete"), strings.HasPrefix(name, "Remove"):
-		return "remove"
-	case strings.HasPrefix(name, "Put") && len(a.Before) == 0 && len(a.After) > 0:
-		return "create"
-	case strings.HasPrefix(name, "Put"), strings.HasPrefix(name, "Set") && a.About.Kind == core.SubjectParameter:
-		return "change"
-	}
-	var words strings.Builder
-	for i, r := range name {
-		if i > 0 && r >= 'A' && r <= 'Z' && name[i-1] >= 'a' {
-			words.WriteByte(' ')
-		}
-		words.WriteString(strings.ToLower(string(r)))
-	}
-	return words.String()
-}
-
-// parts writes what a command says.
-func parts(out map[string]string, command reflect.Value) {
-	for i := range command.NumField() {
-		v, name := command.Field(i), strings.ToLower(command.Type().Field(i).Name)
-		switch x := v.Interface().(type) {
-		case time.Duration:
-			if x != 0 {
-				out[name] = x.String()
-			}
-			continue
-		case calls.Dial: // a callback has two
-			dial := map[string]string{}
-			parts(dial, v)
-			for field, value := range dial {
-				out[name+"."+field] = value
-			}
-			continue
-		case core.CallID, []byte:
-			continue
-		}
-		if v.Kind() == reflect.Struct {
-			parts(out, v)
-		} else if !v.IsZero() {
-			out[name] = fmt.Sprint(v.Interface())
-		}
-	}
 }

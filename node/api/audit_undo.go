@@ -13,6 +13,8 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
@@ -42,7 +44,7 @@ type undoing struct {
 
 // undoOf returns what undoes a change, or nil if nothing does: it has moved money, or the
 // trail does not keep all that was lost. Each of them, repeated, finds nothing left to do.
-func (s *server) undoOf(a *access.Audited) func(context.Context, *undoing) error {
+func (s accessAPI) undoOf(a *access.Audited) func(context.Context, *undoing) error {
 	isMerged := func(f *schema.Field) bool { return f.Kind == schema.KindObject && f.Items == 0 } // by a patch, not replaced
 	before, after := fsm.AuditedRecords(a)
 	switch _, known := s.editors[a.About.Kind]; {
@@ -69,7 +71,7 @@ type undoChange struct {
 	Seq uint64 `path:"seq" minimum:"1"`
 }
 
-func (s *server) undo(ctx context.Context, in *undoChange) (*object[client.Done], error) {
+func (s accessAPI) undo(ctx context.Context, in *undoChange) (*object[client.Done], error) {
 	u := &undoing{Keyed: in.Keyed}
 	s.cfg.State.View(func(st *fsm.State) {
 		if found := st.Access.Trail(in.Seq+1, 1, nil); len(found) == 1 && found[0].Seq == in.Seq {
@@ -80,8 +82,8 @@ func (s *server) undo(ctx context.Context, in *undoChange) (*object[client.Done]
 	})
 	undo, who := s.undoOf(&u.Audited), asking(ctx)
 	if undo == nil {
-		return nil, problem(http.StatusConflict, client.CodeConflict, "change %d cannot be undone", in.Seq).
-			hint("the trail keeps no passwords, prices or long lists, and money is corrected by a booking: tandem audit search")
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "change %d cannot be undone", in.Seq).
+			WithHint("the trail keeps no passwords, prices or long lists, and money is corrected by a booking: tandem audit search")
 	}
 	if p := authorize(who.token, s.editors[u.About.Kind].write); p != nil {
 		return nil, p
@@ -92,17 +94,17 @@ func (s *server) undo(ctx context.Context, in *undoChange) (*object[client.Done]
 	}
 	out := &object[client.Done]{}
 	s.cfg.State.View(func(st *fsm.State) {
-		out.Index, out.Body = st.Index(), client.Done{Index: st.Index(), At: timeOf(st.At())}
+		out.Index, out.Body = st.Index(), client.Done{Index: st.Index(), At: view.Time(st.At())}
 	})
 	return out, nil
 }
 
 func changedAgain(what any) error {
-	return problem(http.StatusPreconditionFailed, client.CodeOutdated, "%s was changed again since", what).
-		hint("undo the later change first, or change it by hand")
+	return problem.New(http.StatusPreconditionFailed, client.CodeOutdated, "%s was changed again since", what).
+		WithHint("undo the later change first, or change it by hand")
 }
 
-func (s *server) undoSettings(ctx context.Context, u *undoing) error {
+func (s accessAPI) undoSettings(ctx context.Context, u *undoing) error {
 	if u.current == nil {
 		return changedAgain(u.About)
 	}
@@ -121,7 +123,7 @@ func (s *server) undoSettings(ctx context.Context, u *undoing) error {
 }
 
 // undoCreation removes only what nobody has touched since: an import, say, would go with it.
-func (s *server) undoCreation(ctx context.Context, u *undoing) error {
+func (s accessAPI) undoCreation(ctx context.Context, u *undoing) error {
 	if u.current == nil {
 		return nil
 	}
@@ -132,7 +134,7 @@ func (s *server) undoCreation(ctx context.Context, u *undoing) error {
 	return err
 }
 
-func (s *server) undoRemoval(ctx context.Context, u *undoing) error {
+func (s accessAPI) undoRemoval(ctx context.Context, u *undoing) error {
 	before, _ := fsm.AuditedRecords(&u.Audited)
 	if u.current != nil {
 		if len(schema.Of(before).Unlike(schema.Of(u.current))) > 0 {
@@ -147,7 +149,7 @@ func (s *server) undoRemoval(ctx context.Context, u *undoing) error {
 	return s.editors[u.About.Kind].put(ctx, &replacing{Named: Named{u.About.ID}, Keyed: u.Keyed, Expecting: Expecting{NoneMatch: "*"}, Body: body})
 }
 
-func (s *server) undoParameter(ctx context.Context, u *undoing) error {
+func (s accessAPI) undoParameter(ctx context.Context, u *undoing) error {
 	p, err := core.LookupParameter(u.About.ID)
 	if err != nil {
 		return err

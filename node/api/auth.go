@@ -8,16 +8,17 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
-	"golang.org/x/time/rate"
 
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
@@ -78,13 +79,13 @@ func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 // stale answer it then waits until the local replica has everything that was
 // acknowledged before, and looks at the asker again: what was revoked
 // anywhere is refused here (RULES.md, rule 13).
-func (s *server) check(ctx huma.Context, who *asker) *refusal {
+func (s *server) check(ctx huma.Context, who *asker) *problem.Error {
 	if p := s.identify(who, ctx.Operation()); p != nil {
 		return p
 	}
-	if !s.limits.allow(who.token.ID, time.Now()) {
-		p := problem(http.StatusTooManyRequests, client.CodeRateLimited, "token %q makes more than %d requests a second", who.token.ID, maxRate).
-			hint("slow down")
+	if !s.limits.Allow(who.token.ID, time.Now()) {
+		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "token %q makes more than %d requests a second", who.token.ID, maxRate).
+			WithHint("slow down")
 		p.RetryAfter = time.Second
 		return p
 	}
@@ -101,10 +102,10 @@ func (s *server) check(ctx huma.Context, who *asker) *refusal {
 
 // catchUp waits until this node has all that the cluster has acknowledged. A witness
 // does that for reads only.
-func (s *server) catchUp(ctx context.Context, method string) *refusal {
+func (s *server) catchUp(ctx context.Context, method string) *problem.Error {
 	if s.cfg.Witness && method != http.MethodGet {
-		return problem(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s is a witness: it changes nothing", s.cfg.Node).
-			hint("ask a full node: --addr HOST:PORT (TANDEM_ADDR takes several)")
+		return problem.New(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s is a witness: it changes nothing", s.cfg.Node).
+			WithHint("ask a full node: --addr HOST:PORT (TANDEM_ADDR takes several)")
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
@@ -115,13 +116,13 @@ func (s *server) catchUp(ctx context.Context, method string) *refusal {
 }
 
 // identify finds out who asks, and whether their role may use an operation.
-func (s *server) identify(who *asker, op *huma.Operation) (p *refusal) {
+func (s *server) identify(who *asker, op *huma.Operation) (p *problem.Error) {
 	header := who.request.Header.Get("Authorization")
 	cookies := who.request.CookiesNamed(cookieName)
 	switch ticket, isTicket := strings.CutPrefix(header, "Bearer "+ticketPrefix); {
 	case isTicket:
 		p = s.bySession(who, s.openTicket(ticket, who.from))
-	case header == "" && len(cookies) > 0 && op.Metadata[metaCookie] == true:
+	case header == "" && len(cookies) > 0 && op.Metadata[openapi.MetaCookie] == true:
 		p = s.bySession(who, cookies[0].Value)
 	default:
 		who.token, p = s.authenticate(header)
@@ -134,21 +135,21 @@ func (s *server) identify(who *asker, op *huma.Operation) (p *refusal) {
 
 // isStale reports whether the asker is content with what this node knows.
 func isStale(ctx huma.Context) bool {
-	local := ctx.Operation().Metadata[metaLocal] == true
+	local := ctx.Operation().Metadata[openapi.MetaLocal] == true
 	return local || ctx.Method() == http.MethodGet && ctx.Query("consistency") == "stale"
 }
 
 // refuse writes a problem before huma has looked at the request.
-func (s *server) refuse(ctx huma.Context, p *refusal) {
+func (s *server) refuse(ctx huma.Context, p *problem.Error) {
 	p.Node = s.cfg.Node
-	s.cfg.Limited.count(ctx.Operation(), p)
+	s.cfg.Limited.Count(ctx.Operation(), p)
 	for name, values := range p.GetHeaders() {
 		ctx.SetHeader(name, values[0])
 	}
 	if p.Status == http.StatusUnauthorized {
 		ctx.SetHeader("WWW-Authenticate", `Bearer realm="tandem"`)
 	}
-	ctx.SetHeader("Content-Type", problemType)
+	ctx.SetHeader("Content-Type", problem.MediaType)
 	ctx.SetStatus(p.Status)
 	if err := huma.DefaultJSONFormat.Marshal(ctx.BodyWriter(), &p.Problem); err != nil {
 		s.log.Debug("answer not sent", "err", err)
@@ -158,16 +159,16 @@ func (s *server) refuse(ctx huma.Context, p *refusal) {
 // authenticate finds the token of an Authorization header. Its secret is
 // compared in constant time, also when there is no such token, so that neither
 // ids nor secrets can be guessed by the clock.
-func (s *server) authenticate(header string) (access.Token, *refusal) {
+func (s *server) authenticate(header string) (access.Token, *problem.Error) {
 	scheme, text, _ := strings.Cut(header, " ")
 	if header == "" || !strings.EqualFold(scheme, "Bearer") {
-		return access.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "no token").
-			hint("send Authorization: Bearer tandem_<id>_<secret> (--token or TANDEM_TOKEN)")
+		return access.Token{}, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "no token").
+			WithHint("send Authorization: Bearer tandem_<id>_<secret> (--token or TANDEM_TOKEN)")
 	}
 	given, err := client.ParseCredential(strings.TrimSpace(text))
 	if err != nil {
-		return access.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "%v", err).
-			hint("check --token or TANDEM_TOKEN")
+		return access.Token{}, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "%v", err).
+			WithHint("check --token or TANDEM_TOKEN")
 	}
 	var token access.Token
 	var found bool
@@ -183,16 +184,16 @@ func (s *server) authenticate(header string) (access.Token, *refusal) {
 	same := subtle.ConstantTimeCompare(hash[:], token.Hash[:]) == 1
 	switch {
 	case !found && s.ready() != nil:
-		p := problem(http.StatusServiceUnavailable, client.CodeNoLeader, "this node cannot know the token yet: %v", s.ready()).
-			hint("try again in a moment, or ask another node")
+		p := problem.New(http.StatusServiceUnavailable, client.CodeNoLeader, "this node cannot know the token yet: %v", s.ready()).
+			WithHint("try again in a moment, or ask another node")
 		p.RetryAfter = retryAfter
 		return access.Token{}, p
 	case !found || !same:
-		return access.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "the token is not known, or its secret is wrong").
-			hint("it may have been revoked; an administrator makes another: tandem token create")
+		return access.Token{}, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "the token is not known, or its secret is wrong").
+			WithHint("it may have been revoked; an administrator makes another: tandem token create")
 	case token.Expires != 0 && token.Expires <= now:
-		return access.Token{}, problem(http.StatusUnauthorized, client.CodeUnauthorized, "token %q expired at %s", token.ID, timeOf(token.Expires)).
-			hint("an administrator makes another: tandem token create")
+		return access.Token{}, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "token %q expired at %s", token.ID, view.Time(token.Expires)).
+			WithHint("an administrator makes another: tandem token create")
 	}
 	return token, nil
 }
@@ -206,22 +207,22 @@ func permitted(role string, op *huma.Operation) bool {
 	if role == access.RolePortal {
 		return portalOperations[op.OperationID] != 0
 	}
-	roles, _ := op.Metadata[metaRoles].([]string)
+	roles, _ := op.Metadata[openapi.MetaRoles].([]string)
 	return len(roles) == 0 || role == client.RoleAdmin || slices.Contains(roles, role)
 }
 
 // authorize refuses a token whose role may not use an operation, and says which may.
-func authorize(t access.Token, op *huma.Operation) *refusal {
+func authorize(t access.Token, op *huma.Operation) *problem.Error {
 	if permitted(t.Role, op) {
 		return checkScopes(&t, op)
 	}
 	if t.Role == access.RolePortal || t.Role == access.RoleAgent {
-		return problem(http.StatusForbidden, client.CodeForbidden, "%s %s is for the provider's staff", op.Method, client.Prefix+op.Path).hint("ask your provider")
+		return problem.New(http.StatusForbidden, client.CodeForbidden, "%s %s is for the provider's staff", op.Method, client.Prefix+op.Path).WithHint("ask your provider")
 	}
-	roles, _ := op.Metadata[metaRoles].([]string)
-	return problem(http.StatusForbidden, client.CodeForbidden, "token %q has the role %s; %s %s needs %s",
+	roles, _ := op.Metadata[openapi.MetaRoles].([]string)
+	return problem.New(http.StatusForbidden, client.CodeForbidden, "token %q has the role %s; %s %s needs %s",
 		t.ID, t.Role, op.Method, client.Prefix+op.Path, strings.Join(roles, " or ")).
-		hint("an administrator makes one that may: tandem token create NAME --role %s", roles[0])
+		WithHint("an administrator makes one that may: tandem token create NAME --role %s", roles[0])
 }
 
 // The rate of requests of one token. A script that applies thousands of objects
@@ -229,34 +230,4 @@ func authorize(t access.Token, op *huma.Operation) *refusal {
 const (
 	maxRate  = 500
 	maxBurst = 1000
-	// maxLimited bounds the rates that are remembered. Beyond it all are forgotten.
-	maxLimited = 10_000
 )
-
-// limits are the request rates of tokens, users or sources on this node.
-type limits struct {
-	rate  rate.Limit
-	burst int
-
-	mu sync.Mutex // of
-	of map[string]*rate.Limiter
-}
-
-func newLimits(r rate.Limit, burst int) *limits {
-	return &limits{rate: r, burst: burst, of: map[string]*rate.Limiter{}}
-}
-
-// allow takes one request from a token's share.
-func (l *limits) allow(token string, now time.Time) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	one := l.of[token]
-	if one == nil {
-		if len(l.of) >= maxLimited {
-			clear(l.of)
-		}
-		one = rate.NewLimiter(l.rate, l.burst)
-		l.of[token] = one
-	}
-	return one.AllowN(now, 1)
-}

@@ -11,6 +11,8 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/node/api/limit"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
@@ -85,7 +87,7 @@ func TestWrongTokens(t *testing.T) {
 			if res.StatusCode != http.StatusUnauthorized || !strings.Contains(body, tt.want) {
 				t.Errorf("%s %s", res.Status, body)
 			}
-			if res.Header.Get("WWW-Authenticate") == "" || res.Header.Get("Content-Type") != problemType {
+			if res.Header.Get("WWW-Authenticate") == "" || res.Header.Get("Content-Type") != problem.MediaType {
 				t.Errorf("headers %v", res.Header)
 			}
 			for _, secret := range []string{gone.Secret, old.Secret, string(flipped)} {
@@ -218,17 +220,17 @@ func TestPaymentOnItsWay(t *testing.T) {
 }
 
 func TestRateLimit(t *testing.T) {
-	l := newLimits(maxRate, maxBurst)
+	l := limit.NewRates(maxRate, maxBurst)
 	now := time.Now()
 	for range maxBurst {
-		if !l.allow("a", now) {
+		if !l.Allow("a", now) {
 			t.Fatal("refused below the limit")
 		}
 	}
-	if l.allow("a", now) {
+	if l.Allow("a", now) {
 		t.Error("allowed above the limit")
 	}
-	if !l.allow("b", now) || !l.allow("a", now.Add(time.Second)) {
+	if !l.Allow("b", now) || !l.Allow("a", now.Add(time.Second)) {
 		t.Error("another token, or a second later, has its own share")
 	}
 }
@@ -252,7 +254,7 @@ func TestPathsAndMethods(t *testing.T) {
 		if res.StatusCode != tt.status {
 			t.Errorf("%s %s: %s %s", tt.method, tt.path, res.Status, body)
 		}
-		if tt.status >= 400 && (res.Header.Get("Content-Type") != problemType || !strings.Contains(body, `"node":"n1"`)) {
+		if tt.status >= 400 && (res.Header.Get("Content-Type") != problem.MediaType || !strings.Contains(body, `"node":"n1"`)) {
 			t.Errorf("%s %s: no problem: %s", tt.method, tt.path, body)
 		}
 		if tt.path == "/metrics" {

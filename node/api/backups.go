@@ -11,11 +11,13 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm/alarms"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
-func (s *server) addBackups(api huma.API) {
-	op := tagged("cluster", operation(api, http.MethodGet, "/backup", "get-backup", "Stream a backup of the cluster", client.RoleAdmin))
+func (s clusterAPI) addBackups(api huma.API) {
+	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/backup", "get-backup", "Stream a backup of the cluster", client.RoleAdmin))
 	op.Responses["200"] = &huma.Response{
 		Description: "A backup; one without its seal at the end is worth nothing",
 		Content:     map[string]*huma.MediaType{client.BackupType: {}},
@@ -25,7 +27,7 @@ func (s *server) addBackups(api huma.API) {
 
 // backup streams. What goes wrong after the first byte breaks the connection: the
 // client sees an incomplete response then.
-func (s *server) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, error) {
+func (s clusterAPI) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, error) {
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		ctx.SetHeader("Content-Type", client.BackupType)
 		_, w := humago.Unwrap(ctx)
@@ -37,8 +39,8 @@ func (s *server) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, e
 				_ = http.NewResponseController(w).Flush() // or a client would take the node for unreachable
 				panic(http.ErrAbortHandler)
 			}
-			s.fail(w, problem(http.StatusInternalServerError, client.CodeInternal, "%s cannot write a backup: %v", s.cfg.Node, err).
-				hint("check the alarms, and try another node"))
+			s.fail(w, problem.New(http.StatusInternalServerError, client.CodeInternal, "%s cannot write a backup: %v", s.cfg.Node, err).
+				WithHint("check the alarms, and try another node"))
 			return
 		}
 		s.log.Info("backup written", "index", m.Index, "state", m.State, "cdrs", m.CDRs, "transfers", m.Transfers)

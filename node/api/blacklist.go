@@ -16,28 +16,25 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/number"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/sip"
 )
 
-func (s *server) addBlacklist(api huma.API) {
+func (s routingAPI) addBlacklist(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("blacklist", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("blacklist", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	register(api, op(http.MethodGet, "/blacklist", "list-blocks", "List the dynamic blacklist"), s.blocks)
-	register(api, op(http.MethodGet, "/blacklist/{number}", "why-blocked", "Show a number's entries with their evidence"), s.why)
-	register(api, op(http.MethodPost, "/blacklist/dry-run", "dry-run-blacklist",
+	openapi.Register(api, op(http.MethodGet, "/blacklist", "list-blocks", "List the dynamic blacklist"), s.blocks)
+	openapi.Register(api, op(http.MethodGet, "/blacklist/{number}", "why-blocked", "Show a number's entries with their evidence"), s.why)
+	openapi.Register(api, op(http.MethodPost, "/blacklist/dry-run", "dry-run-blacklist",
 		"Try the blacklist's parameters on the calls of the last day", client.RoleOperator, client.RoleRouting), s.dryRunBlacklist)
-	register(api, op(http.MethodPut, "/blacklist/{number}", "put-block",
+	openapi.Register(api, op(http.MethodPut, "/blacklist/{number}", "put-block",
 		"Block a number, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
-	register(api, op(http.MethodDelete, "/blacklist/{number}", "delete-block",
+	openapi.Register(api, op(http.MethodDelete, "/blacklist/{number}", "delete-block",
 		"Remove a number's entries", client.RoleOperator, client.RoleRouting), s.deleteBlacklistEntry)
-}
-
-// blacklistKinds are the names of the dynamic lists, in the order of fsm's
-// constants.
-func blacklistKinds() []string {
-	return []string{"", client.ListMalicious, client.ListNoAnswer, client.ListConcurrent, client.ListAddress}
 }
 
 type listBlacklist struct {
@@ -47,7 +44,7 @@ type listBlacklist struct {
 	Account string `query:"account" maxLength:"64"`
 }
 
-func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.BlacklistEntry], error) {
+func (s routingAPI) blocks(ctx context.Context, in *listBlacklist) (*page[client.BlacklistEntry], error) {
 	after, err := in.afterBlock()
 	if err != nil {
 		return nil, err
@@ -55,7 +52,7 @@ func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.Bl
 	var records []fraud.BlacklistEntry
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
-		records, index = st.Fraud.BlacklistEntries(fraud.BlacklistKind(choose(in.List, blacklistKinds())), after, in.Limit), st.Index()
+		records, index = st.Fraud.BlacklistEntries(fraud.BlacklistKind(choose(in.List, view.BlacklistKinds())), after, in.Limit), st.Index()
 	})
 	next := ""
 	if len(records) == in.Limit {
@@ -65,7 +62,7 @@ func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.Bl
 	for i := range records {
 		b := &records[i]
 		if (in.Scope == "" || b.Scope == in.Scope) && (in.Account == "" || b.Account == in.Account) {
-			items = append(items, showBlacklistEntry(b))
+			items = append(items, view.BlacklistEntry(b))
 		}
 	}
 	return listed(ctx, items, next, index), nil
@@ -83,11 +80,11 @@ func (p *Paging) afterBlock() (*fraud.BlacklistEntry, error) {
 	}
 	parts := strings.Split(text, " ")
 	if len(parts) != 4 {
-		return nil, badField("query.cursor", p.Cursor, "is no cursor of this list")
+		return nil, problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
 	}
 	list, err := strconv.ParseUint(parts[0], 10, 8)
 	if err != nil {
-		return nil, badField("query.cursor", p.Cursor, "is no cursor of this list")
+		return nil, problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
 	}
 	return &fraud.BlacklistEntry{List: fraud.BlacklistKind(list), Scope: parts[1], Account: parts[2], Number: parts[3]}, nil
 }
@@ -98,7 +95,7 @@ type getBlacklistEntries struct {
 }
 
 // why shows the entries of a number as it may be written.
-func (s *server) why(ctx context.Context, in *getBlacklistEntries) (*page[client.BlacklistEntry], error) {
+func (s routingAPI) why(ctx context.Context, in *getBlacklistEntries) (*page[client.BlacklistEntry], error) {
 	n, err := blockable(in.Number)
 	if err != nil {
 		return nil, err
@@ -107,11 +104,11 @@ func (s *server) why(ctx context.Context, in *getBlacklistEntries) (*page[client
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) { records, index = st.Fraud.BlacklistEntriesOf(n), st.Index() })
 	if len(records) == 0 {
-		return nil, notThere("%q in the dynamic blacklist", n).hint("tandem blacklist list")
+		return nil, problem.NotFound("%q in the dynamic blacklist", n).WithHint("tandem blacklist list")
 	}
 	items := make([]client.BlacklistEntry, 0, len(records))
 	for i := range records {
-		items = append(items, showBlacklistEntry(&records[i]))
+		items = append(items, view.BlacklistEntry(&records[i]))
 	}
 	return listed(ctx, items, "", index), nil
 }
@@ -124,20 +121,20 @@ func blockable(text string) (string, error) {
 	}
 	n, err := number.Normalise(text)
 	if err != nil || n.Digits == "" || strings.Count(text, ".") == 3 {
-		return "", badField("path.number", text, "is neither a number nor an IP address")
+		return "", problem.BadField("path.number", text, "is neither a number nor an IP address")
 	}
 	return n.Digits, nil
 }
 
 // listOf is the list that an entry belongs to.
 func listOf(entry, asked string) (fraud.BlacklistKind, error) {
-	list := fraud.BlacklistKind(choose(asked, blacklistKinds()))
+	list := fraud.BlacklistKind(choose(asked, view.BlacklistKinds()))
 	_, err := netip.ParseAddr(entry)
 	switch address := err == nil; {
 	case address && (list == 0 || list == fraud.Addresses):
 		return fraud.Addresses, nil
 	case address || list == fraud.Addresses:
-		return 0, badField("body.list", asked, "is not the list for %s", entry)
+		return 0, problem.BadField("body.list", asked, "is not the list for %s", entry)
 	}
 	return max(list, fraud.Malicious), nil
 }
@@ -149,7 +146,7 @@ type putBlacklistEntry struct {
 
 // putBlacklistEntry has no key: its end is reckoned from now, and to block again is to
 // block.
-func (s *server) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (*object[client.BlacklistEntry], error) {
+func (s routingAPI) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (*object[client.BlacklistEntry], error) {
 	n, err := blockable(in.Number)
 	if err != nil {
 		return nil, err
@@ -173,7 +170,7 @@ func (s *server) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (
 			}
 		}
 	})
-	return &object[client.BlacklistEntry]{Index: r.Index, Body: showBlacklistEntry(&b)}, nil
+	return &object[client.BlacklistEntry]{Index: r.Index, Body: view.BlacklistEntry(&b)}, nil
 }
 
 type deleteBlacklistEntry struct {
@@ -183,21 +180,21 @@ type deleteBlacklistEntry struct {
 }
 
 // deleteBlacklistEntry removes entries: those of one list and scope, or all.
-func (s *server) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEntry) (*object[client.Done], error) {
+func (s routingAPI) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEntry) (*object[client.Done], error) {
 	n, err := blockable(in.Number)
 	if err != nil {
 		return nil, err
 	}
 	if in.List != "" {
 		return s.remove(ctx, "", &fraud.DeleteBlacklistEntry{
-			Number: n, List: fraud.BlacklistKind(choose(in.List, blacklistKinds())), Scope: in.Scope,
+			Number: n, List: fraud.BlacklistKind(choose(in.List, view.BlacklistKinds())), Scope: in.Scope,
 		})
 	}
 	var records []fraud.BlacklistEntry
 	s.cfg.State.View(func(st *fsm.State) { records = st.Fraud.BlacklistEntriesOf(n) })
 	records = slices.DeleteFunc(records, func(b fraud.BlacklistEntry) bool { return in.Scope != "" && in.Scope != b.Scope })
 	if len(records) == 0 {
-		return nil, notThere("%q in the dynamic blacklist", n).hint("tandem blacklist list")
+		return nil, problem.NotFound("%q in the dynamic blacklist", n).WithHint("tandem blacklist list")
 	}
 	seen := map[fraud.DeleteBlacklistEntry]bool{}
 	out := &object[client.Done]{}
@@ -211,26 +208,18 @@ func (s *server) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEn
 		if err != nil {
 			return nil, err
 		}
-		out.Index, out.Body.Index, out.Body.At = r.Index, r.Index, timeOf(r.At)
+		out.Index, out.Body.Index, out.Body.At = r.Index, r.Index, view.Time(r.At)
 		out.Body.Count += r.Count
 	}
 	return out, nil
 }
 
-func showBlacklistEntry(b *fraud.BlacklistEntry) client.BlacklistEntry {
-	return client.BlacklistEntry{
-		Number: b.Number, List: b.List.String(), Scope: b.Scope, Account: b.Account, Manual: b.Manual,
-		Since: timeOf(b.Since), Until: timeOf(b.Until), Limit: b.Limit, Count: b.Count, Window: client.Seconds(b.Window),
-		First: timeOf(b.First), LastCall: timeOf(b.LastCall), Node: string(b.Node), Sample: b.Sample, Hits: b.Hits, Memo: b.Memo,
-	}
-}
-
 // maxListings bounds the numbers that a dry run names. Its totals cover all.
 const maxListings = 200
 
-func (s *server) dryRunBlacklist(ctx context.Context, in *struct{ Body client.BlacklistTrial }) (_ *object[client.BlacklistDryRun], err error) {
+func (s routingAPI) dryRunBlacklist(ctx context.Context, in *struct{ Body client.BlacklistTrial }) (_ *object[client.BlacklistDryRun], err error) {
 	if !s.replaying.TryLock() {
-		p := problem(http.StatusTooManyRequests, client.CodeRateLimited, "this node is busy with another dry run").hint("try again in a moment")
+		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "this node is busy with another dry run").WithHint("try again in a moment")
 		p.RetryAfter = retryAfter
 		return nil, p
 	}
@@ -240,7 +229,7 @@ func (s *server) dryRunBlacklist(ctx context.Context, in *struct{ Body client.Bl
 	s.cfg.State.View(func(st *fsm.State) { replay.Params, out.Index = st.Params(), st.Index() })
 	for name, value := range in.Body.Parameters {
 		if replay.Params, err = replay.Params.With(name, value); err != nil {
-			return nil, badField("body.parameters", "", "%s", shown(err)).hint("tandem param list")
+			return nil, problem.BadField("body.parameters", "", "%s", shown(err)).WithHint("tandem param list")
 		}
 	}
 	run := &out.Body
@@ -252,7 +241,7 @@ func (s *server) dryRunBlacklist(ctx context.Context, in *struct{ Body client.Bl
 		run.Numbers, run.Refused, run.Answered = i+1, run.Refused+l.Refused, run.Answered+l.Answered
 		if i < maxListings {
 			run.Listings = append(run.Listings, client.Listing{
-				Number: l.Number, List: fraud.BlacklistKind(l.List).String(), Account: l.Account, At: timeOf(core.Time(l.Last)), Refused: l.Refused, Answered: l.Answered,
+				Number: l.Number, List: fraud.BlacklistKind(l.List).String(), Account: l.Account, At: view.Time(core.Time(l.Last)), Refused: l.Refused, Answered: l.Answered,
 			})
 		}
 	}

@@ -8,12 +8,13 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
-func (s *server) addCalendars(api huma.API) {
+func (s ratesAPI) addCalendars(api huma.API) {
 	resource[*rates.Calendar, client.CalendarSettings, client.Calendar]{
-		server: s, tag: "calendars", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: resolveZone,
+		server: s.server, tag: "calendars", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: resolveZone,
 	}.serve(api)
 }
 
@@ -22,7 +23,7 @@ func (s *server) addCalendars(api huma.API) {
 func resolveZone(k *rates.Calendar, given map[string]any) (err error) {
 	if name, _ := given["zone"].(string); name != "" {
 		if k.Zone, err = zoneNamed(name, time.Now()); err != nil {
-			return badField("body.zone", shown(name), "%v", err)
+			return problem.BadField("body.zone", shown(name), "%v", err)
 		}
 	}
 	return nil

@@ -12,17 +12,20 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s *server) addCalls(api huma.API) {
+func (s callsAPI) addCalls(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("calls", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("calls", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	register(api, op(http.MethodGet, "/calls", "list-calls", "List live calls"), s.calls)
-	register(api, op(http.MethodGet, "/calls/search", "search-calls", "Search live calls, oldest first"), s.searchCalls)
-	register(api, op(http.MethodGet, "/calls/{id}", "get-call", "Show a live call"), s.call)
-	register(api, op(http.MethodDelete, "/calls/{id}", "end-call",
+	openapi.Register(api, op(http.MethodGet, "/calls", "list-calls", "List live calls"), s.calls)
+	openapi.Register(api, op(http.MethodGet, "/calls/search", "search-calls", "Search live calls, oldest first"), s.searchCalls)
+	openapi.Register(api, op(http.MethodGet, "/calls/{id}", "get-call", "Show a live call"), s.call)
+	openapi.Register(api, op(http.MethodDelete, "/calls/{id}", "end-call",
 		"End a live call", client.RoleOperator, client.RoleBilling), s.endCall)
 	s.addCallControl(api)
 	s.addSounds(api)
@@ -37,14 +40,14 @@ type listCalls struct {
 	State   string `query:"state" enum:"starting,ringing,answered"`
 }
 
-func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], error) {
+func (s callsAPI) calls(ctx context.Context, in *listCalls) (*page[client.Call], error) {
 	text, err := in.after()
 	if err != nil {
 		return nil, err
 	}
 	var after core.CallID
 	if text != "" && copy(after[:], text) != len(text) {
-		return nil, badField("query.cursor", in.Cursor, "is no cursor of this list")
+		return nil, problem.BadField("query.cursor", in.Cursor, "is no cursor of this list")
 	}
 	var items []client.Call
 	var index uint64
@@ -56,9 +59,9 @@ func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], 
 		}
 		for i := range records {
 			c := &records[i]
-			if (in.Gateway == "" || c.Ingress == in.Gateway || egress(c) == in.Gateway) &&
+			if (in.Gateway == "" || c.Ingress == in.Gateway || view.Egress(c) == in.Gateway) &&
 				(in.State == "" || c.State.String() == in.State) {
-				items = append(items, showCall(st, c))
+				items = append(items, view.Call(st, c))
 			}
 		}
 	})
@@ -86,12 +89,12 @@ func (c *OneCall) id() (id core.CallID) {
 	return id
 }
 
-func (s *server) call(ctx context.Context, in *getCall) (*object[client.Call], error) {
+func (s callsAPI) call(ctx context.Context, in *getCall) (*object[client.Call], error) {
 	var out *object[client.Call]
-	var p *refusal
+	var p *problem.Error
 	s.cfg.State.View(func(st *fsm.State) {
 		if c, ok := st.Calls.Call(in.id()); ok {
-			out = &object[client.Call]{Index: st.Index(), Body: showCall(st, &c)}
+			out = &object[client.Call]{Index: st.Index(), Body: view.Call(st, &c)}
 			return
 		}
 		p = goneCall(st, &in.OneCall)
@@ -101,26 +104,26 @@ func (s *server) call(ctx context.Context, in *getCall) (*object[client.Call], e
 	}
 	if s.cfg.MediaStats != nil {
 		if sides, err := s.cfg.MediaStats(ctx, core.NodeID(out.Body.Node), in.id()); err == nil {
-			out.Body.MediaA, out.Body.MediaB = showMedia(sides[0]), showMedia(sides[1])
+			out.Body.MediaA, out.Body.MediaB = view.Media(sides[0]), view.Media(sides[1])
 		}
 	}
 	return out, nil
 }
 
 // goneCall says where a call is that is not live.
-func goneCall(st *fsm.State, in *OneCall) *refusal {
-	p := notThere("live call %s", in.ID)
+func goneCall(st *fsm.State, in *OneCall) *problem.Error {
+	p := problem.NotFound("live call %s", in.ID)
 	if seq, ok := st.Calls.Ended(in.id()); ok && seq != 0 {
-		return p.hint("it has ended: tandem cdr show %d", st.Serials().CDR(seq))
+		return p.WithHint("it has ended: tandem cdr show %d", st.Serials().CDR(seq))
 	}
-	return p.hint("tandem calls; ended calls: tandem cdr search")
+	return p.WithHint("tandem calls; ended calls: tandem cdr search")
 }
 
 // endCall commits the end, from any node: the owner then hears of it and hangs
 // up both legs.
-func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.Ended], error) {
+func (s callsAPI) endCall(ctx context.Context, in *KeyedCall) (*object[client.Ended], error) {
 	var epoch core.Epoch
-	var p *refusal
+	var p *problem.Error
 	s.cfg.State.View(func(st *fsm.State) {
 		c, ok := st.Calls.Call(in.id())
 		if epoch = c.Epoch; !ok {
@@ -144,64 +147,16 @@ func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.End
 	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { serials = st.Serials() })
 	return &object[client.Ended]{Index: r.Index, Body: client.Ended{
-		Call: in.ID, CDR: serials.CDR(r.CDR), Fee: r.Fee, Index: r.Index, At: timeOf(r.At),
+		Call: in.ID, CDR: serials.CDR(r.CDR), Fee: r.Fee, Index: r.Index, At: view.Time(r.At),
 	}}, nil
 }
 
 // q850Normal is "normal, unspecified" (Q.850).
 const q850Normal = 31
 
-// dialled is the candidate that rings or answered, or nil.
-func dialled(c *calls.Call) *calls.Candidate {
-	if int(c.Candidate) < len(c.Candidates) && c.State != calls.CallStarting {
-		return &c.Candidates[c.Candidate]
-	}
-	return nil
-}
-
-// egress is the routing gateway that rings or answered.
-func egress(c *calls.Call) string {
-	if k := dialled(c); k != nil {
-		return k.Gateway
-	}
-	return ""
-}
-
 // isParty reports whether an account is the customer, the carrier or an agent of a call.
 func isParty(c *calls.Call, account string) bool {
-	k := dialled(c)
+	k := view.Dialled(c)
 	return c.Account == account || k != nil && k.Vendor == account ||
 		slices.ContainsFunc(c.Agents, func(h billing.Share) bool { return h.Account == account })
-}
-
-func showCall(st *fsm.State, c *calls.Call) client.Call {
-	at := st.At()
-	out := client.Call{
-		ID: callID(c.ID), State: c.State.String(), Node: string(c.Owner), Epoch: uint64(c.Epoch), Account: c.Account,
-		Ingress: c.Ingress, Egress: egress(c), Caller: c.Caller, Callee: c.Callee, RawCaller: c.RawCaller, RawCallee: c.RawCallee, Routing: c.Ported.Routing,
-		Source: c.Source.String(), SIPCallID: c.SIPCallID, Codec: c.Codec, Started: timeOf(c.Started), Ringing: timeOf(c.Ringing),
-		Answered: timeOf(c.Answered), Currency: c.Currency, Price: c.Rate.Price, Prefix: c.RatePrefix, Area: c.Area, Reserved: c.Reserved,
-		Granted: client.Seconds(c.Granted), Packages: showPrepaid(c.Prepaid), Last: c.LastGrant, Silent: c.Flags&calls.FlagSilent != 0, Owners: showOwners(c.Owners),
-	}
-	if k := dialled(c); k != nil {
-		vendor, _ := st.Ledger.Account(k.Vendor)
-		out.Vendor, out.VendorPrice, out.VendorCurrency, out.SentCallee = k.Vendor, k.Cost.Price, vendor.Currency, k.Callee
-		if c.Answered != 0 {
-			out.VendorCost = k.Cost.Since(c.Answered.Sub(c.Started)).Cost(max(at.Sub(c.Answered), 0))
-		}
-	}
-	if c.Answered != 0 {
-		talk := max(at.Sub(c.Answered), 0)
-		out.Duration, out.Cost = client.Seconds(talk), min(c.Cover().Cost(talk), c.Reserved)
-	}
-	showControl(c, at, &out)
-	return out
-}
-
-func showOwners(list []calls.Owner) []client.Owner {
-	out := make([]client.Owner, 0, len(list))
-	for _, o := range list {
-		out = append(out, client.Owner{Node: string(o.Node), Epoch: uint64(o.Epoch), Since: timeOf(o.Since)})
-	}
-	return out
 }

@@ -12,21 +12,24 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/call"
 	"tandem/node/client"
 )
 
-func (s *server) addCallControl(api huma.API) {
+func (s callsAPI) addCallControl(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("calls", operation(api, method, path, id, summary, append(roles, client.RoleBilling)...))
+		return openapi.Tagged("calls", openapi.Operation(api, method, path, id, summary, append(roles, client.RoleBilling)...))
 	}
 	originate := op(http.MethodPost, "/calls", "originate-call", "Place a call, or a callback between two numbers", client.RoleOperator, client.RoleRouting)
 	originate.Description = "The answer comes before anybody rings: follow the call by its id, and find its CDR by the same. " +
 		"The roles operator and routing place test calls only: through a named gateway, with the tone for at most 30 seconds and hang_up. "
-	register(api, once(originate), s.originate)
-	register(api, once(op(http.MethodPost, "/calls/{id}/transfer", "transfer-call", "Connect one party of a call with another number")), s.transferCall)
-	register(api, op(http.MethodPut, "/calls/{id}/playback", "play-sound", "Play a sound into a call", client.RoleOperator), s.playSound)
-	register(api, op(http.MethodDelete, "/calls/{id}/playback", "stop-playback", "Stop the sound of a call", client.RoleOperator), s.stopPlayback)
+	openapi.Register(api, openapi.Once(originate), s.originate)
+	openapi.Register(api, openapi.Once(op(http.MethodPost, "/calls/{id}/transfer", "transfer-call", "Connect one party of a call with another number")), s.transferCall)
+	openapi.Register(api, op(http.MethodPut, "/calls/{id}/playback", "play-sound", "Play a sound into a call", client.RoleOperator), s.playSound)
+	openapi.Register(api, op(http.MethodDelete, "/calls/{id}/playback", "stop-playback", "Stop the sound of a call", client.RoleOperator), s.stopPlayback)
 }
 
 type originateCall struct {
@@ -37,15 +40,15 @@ type originateCall struct {
 // maxTestTones bounds the seconds that a role which may not spend money keeps a call up.
 const maxTestTones = 30
 
-func (s *server) originate(ctx context.Context, in *originateCall) (*object[client.Placed], error) {
+func (s callsAPI) originate(ctx context.Context, in *originateCall) (*object[client.Placed], error) {
 	b := &calls.Originate{First: dialOf(in.Body.First), Second: dialOf(in.Body.Second), Playback: playbackOf(in.Body.Play)}
 	if b.First.Account == "" {
-		return nil, badField("body.first.account", "", "is missing: somebody has to pay")
+		return nil, problem.BadField("body.first.account", "", "is missing: somebody has to pay")
 	}
 	p := &b.Playback
 	if test := b.First.Gateway != "" && p.Sound == calls.SoundTone && p.HangUp && p.Times <= maxTestTones; !test && !isAccountant(ctx) {
-		return nil, problem(http.StatusForbidden, client.CodeForbidden, "who may call at whose expense is for billing to decide").
-			hint("your role places test calls of up to %d s: tandem gateway test GATEWAY NUMBER --account ACCOUNT", maxTestTones)
+		return nil, problem.New(http.StatusForbidden, client.CodeForbidden, "who may call at whose expense is for billing to decide").
+			WithHint("your role places test calls of up to %d s: tandem gateway test GATEWAY NUMBER --account ACCOUNT", maxTestTones)
 	}
 	var first, second []calls.Question
 	s.cfg.State.View(func(st *fsm.State) { first, second = b.Questions(st.Calls, s.logTime(st)) })
@@ -58,7 +61,7 @@ type transferCall struct {
 	Body client.CallTransfer
 }
 
-func (s *server) transferCall(ctx context.Context, in *transferCall) (*object[client.Placed], error) {
+func (s callsAPI) transferCall(ctx context.Context, in *transferCall) (*object[client.Placed], error) {
 	if _, err := s.codecOf(in.id()); err != nil {
 		return nil, err
 	}
@@ -72,7 +75,7 @@ func (s *server) transferCall(ctx context.Context, in *transferCall) (*object[cl
 
 // place commits an order that opens a call. A repetition is known by its request, since lookups
 // may answer otherwise the second time.
-func (s *server) place(ctx context.Context, key string, request any, order core.Body) (*object[client.Placed], error) {
+func (s callsAPI) place(ctx context.Context, key string, request any, order core.Body) (*object[client.Placed], error) {
 	if err := needKey(key); err != nil {
 		return nil, err
 	}
@@ -81,7 +84,7 @@ func (s *server) place(ctx context.Context, key string, request any, order core.
 	if err != nil {
 		return nil, err
 	}
-	return &object[client.Placed]{Index: r.Index, Body: client.Placed{Call: callID(r.Call), Index: r.Index, At: timeOf(r.At)}}, nil
+	return &object[client.Placed]{Index: r.Index, Body: client.Placed{Call: view.CallID(r.Call), Index: r.Index, At: view.Time(r.At)}}, nil
 }
 
 type playSound struct {
@@ -89,24 +92,24 @@ type playSound struct {
 	Body client.Playback
 }
 
-func (s *server) playSound(ctx context.Context, in *playSound) (*object[client.Done], error) {
+func (s callsAPI) playSound(ctx context.Context, in *playSound) (*object[client.Done], error) {
 	switch codec, err := s.codecOf(in.id()); {
 	case err != nil:
 		return nil, err
 	case codec != "" && !media.Playable(codec):
-		return nil, problem(http.StatusConflict, client.CodeConflict, "the call talks in %s, and sounds are played in PCMA or PCMU", codec).
-			hint("limit the codecs of one of its gateways: --codecs PCMA,PCMU")
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "the call talks in %s, and sounds are played in PCMA or PCMU", codec).
+			WithHint("limit the codecs of one of its gateways: --codecs PCMA,PCMU")
 	}
 	return s.remove(ctx, in.Key, &calls.Play{Call: in.id(), Playback: playbackOf(in.Body)})
 }
 
-func (s *server) stopPlayback(ctx context.Context, in *KeyedCall) (*object[client.Done], error) {
+func (s callsAPI) stopPlayback(ctx context.Context, in *KeyedCall) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &calls.Play{Call: in.id()})
 }
 
 // codecOf refuses an answered call whose media is beyond our reach, which Apply cannot see. About
 // any other call Apply decides, so that a repeated request gets its first answer.
-func (s *server) codecOf(id core.CallID) (string, error) {
+func (s callsAPI) codecOf(id core.CallID) (string, error) {
 	var c calls.Call
 	s.cfg.State.View(func(st *fsm.State) { c, _ = st.Calls.Call(id) })
 	if c.State != calls.CallAnswered {
@@ -114,7 +117,7 @@ func (s *server) codecOf(id core.CallID) (string, error) {
 	}
 	codec, err := call.Codec(&c)
 	if err != nil {
-		return "", problem(http.StatusConflict, client.CodeConflict, "the call cannot be changed: %v", err).hint("tandem help control")
+		return "", problem.New(http.StatusConflict, client.CodeConflict, "the call cannot be changed: %v", err).WithHint("tandem help control")
 	}
 	return codec, nil
 }
@@ -126,19 +129,4 @@ func dialOf(d client.Dial) calls.Dial {
 func playbackOf(p client.Playback) calls.Playback {
 	to := map[string]calls.Legs{"caller": calls.LegA, "callee": calls.LegB}[p.To]
 	return calls.Playback{Sound: p.Sound, To: to, Times: p.Times, HangUp: p.HangUp}
-}
-
-// showControl adds what orders have made of a call.
-func showControl(c *calls.Call, at core.Time, out *client.Call) {
-	k := c.Controlled()
-	out.Peer, out.Pending = callID(k.Peer), callID(k.Pending)
-	switch k.Vacant {
-	case calls.LegA:
-		out.OnlyParty = "callee"
-	case calls.LegB:
-		out.OnlyParty = "caller"
-	}
-	if c.Answered != 0 && at < k.Playback.Ends(c.Answered) {
-		out.Playing = k.Playback.Sound
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/fraud"
 	"tandem/fsm/members"
 	"tandem/media"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
@@ -56,7 +57,7 @@ func TestOriginate(t *testing.T) {
 	}
 	_, err = w.admin.Originate(ctx, "", callback)
 	wants(t, err, http.StatusBadRequest, client.CodeKeyMissing)
-	_, err = w.admin.Play(ctx, callID(w.place(1, "4420733")), client.Playback{Sound: calls.SoundTone})
+	_, err = w.admin.Play(ctx, view.CallID(w.place(1, "4420733")), client.Playback{Sound: calls.SoundTone})
 	wants(t, err, http.StatusConflict, client.CodeConflict) // it has no media here
 }
 

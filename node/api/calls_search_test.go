@@ -5,17 +5,20 @@ import (
 	"testing"
 
 	"tandem/fsm/core"
+	"tandem/node/api/callsearch"
 )
 
 func TestSortWindow(t *testing.T) {
 	const size, window = 100, 7
-	at := func(place int) callMatch { return callMatch{core.Time(place / 3), core.CallID{byte(place)}} }
+	at := func(place int) callsearch.Match {
+		return callsearch.Match{core.Time(place / 3), core.CallID{byte(place)}}
+	}
 	for from := range size {
-		var matches []callMatch
+		var matches []callsearch.Match
 		for _, place := range rand.Perm(size) {
 			matches = append(matches, at(place))
 		}
-		sortWindow(matches, from, from+window)
+		callsearch.SortWindow(matches, from, from+window)
 		for place := from; place < min(from+window, size); place++ {
 			if matches[place] != at(place) {
 				t.Fatalf("window from %d: place %d has %v", from, place, matches[place])

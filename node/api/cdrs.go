@@ -13,18 +13,21 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
 
-func (s *server) addCDRs(api huma.API) {
+func (s callsAPI) addCDRs(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
-		return tagged("cdrs", operation(api, method, path, id, summary))
+		return openapi.Tagged("cdrs", openapi.Operation(api, method, path, id, summary))
 	}
-	register(api, op(http.MethodGet, "/cdrs", "search-cdrs", "Search call detail records, newest first"), s.cdrs)
-	register(api, op(http.MethodGet, "/cdrs/feed", "follow-cdrs", "List the records behind a number, oldest first and without a gap"), s.feed)
-	register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a call detail record"), s.cdr)
-	register(api, tagged("cdrs", operation(api, http.MethodPost, "/cdrs", "charge-external",
+	openapi.Register(api, op(http.MethodGet, "/cdrs", "search-cdrs", "Search call detail records, newest first"), s.cdrs)
+	openapi.Register(api, op(http.MethodGet, "/cdrs/feed", "follow-cdrs", "List the records behind a number, oldest first and without a gap"), s.feed)
+	openapi.Register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a call detail record"), s.cdr)
+	openapi.Register(api, openapi.Tagged("cdrs", openapi.Operation(api, http.MethodPost, "/cdrs", "charge-external",
 		"Charge a call that another switch has carried", client.RoleBilling)), s.chargeExternal)
 	s.addReconciliations(api)
 	s.addTraffic(api)
@@ -42,14 +45,14 @@ type searchCDRs struct {
 	Answered bool      `query:"answered" doc:"Answered calls only"`
 }
 
-func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], error) {
+func (s callsAPI) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], error) {
 	before, day, err := in.row()
 	if err != nil {
 		return nil, err
 	}
 	reason, ok := endReason(in.Reason)
 	if !ok {
-		return nil, badField("query.reason", in.Reason, "is no end reason").hint("one of %s", endReasons())
+		return nil, problem.BadField("query.reason", in.Reason, "is no end reason").WithHint("one of %s", endReasons())
 	}
 	var index uint64
 	var counts fsm.Counts
@@ -66,7 +69,7 @@ func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], e
 	}
 	items := make([]client.CDR, 0, len(found.CDRs))
 	for i := range found.CDRs {
-		items = append(items, s.showCDR(&found.CDRs[i], serials))
+		items = append(items, s.cdrWithProfit(&found.CDRs[i], serials))
 	}
 	out := listed(ctx, items, rowKey(&found), index)
 	gaps, _ := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
@@ -82,7 +85,7 @@ func (p *Paging) row() (before uint64, day string, err error) {
 	}
 	number, day, _ := strings.Cut(text, "/")
 	if before, err = strconv.ParseUint(number, 10, 64); err != nil {
-		return 0, "", badField("query.cursor", p.Cursor, "is no cursor of this list")
+		return 0, "", problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
 	}
 	return before, day, nil
 }
@@ -118,7 +121,7 @@ func endReasons() string {
 
 // chargeExternal needs no key beside the reference, and leaves its CDR in place of a line
 // in the audit trail, which a day of calls would fill.
-func (s *server) chargeExternal(ctx context.Context, in *struct{ Body client.ExternalCall }) (*object[client.Charged], error) {
+func (s callsAPI) chargeExternal(ctx context.Context, in *struct{ Body client.ExternalCall }) (*object[client.Charged], error) {
 	b := &in.Body
 	r, err := s.propose(ctx, "", &calls.ChargeExternal{
 		Account: b.Account, Reference: b.Reference, Caller: b.Caller, Callee: b.Callee,
@@ -137,14 +140,14 @@ type getCDR struct {
 	Seq uint64 `path:"seq" minimum:"1"`
 }
 
-func (s *server) cdr(ctx context.Context, in *getCDR) (*object[client.CDR], error) {
+func (s callsAPI) cdr(ctx context.Context, in *getCDR) (*object[client.CDR], error) {
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) { index = st.Index() })
 	r, serials, err := s.numbered(ctx, in.Seq)
 	if err != nil {
 		return nil, err
 	}
-	return &object[client.CDR]{Index: index, Body: s.showCDR(&r, serials)}, nil
+	return &object[client.CDR]{Index: index, Body: s.cdrWithProfit(&r, serials)}, nil
 }
 
 // numbered finds the CDR that the outside knows by a number.
@@ -152,95 +155,32 @@ func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, seri
 	s.cfg.State.View(func(st *fsm.State) { serials = st.Serials() })
 	seq := core.Sequence(number)
 	if serials.CDR(seq) != number {
-		return r, serials, notThere("cdr %d", number).hint("it was lost when the cluster was begun anew: tandem cdr search")
+		return r, serials, problem.NotFound("cdr %d", number).WithHint("it was lost when the cluster was begun anew: tandem cdr search")
 	}
 	r, ok, err := s.cfg.CDRs.Get(ctx, seq)
 	switch {
 	case err != nil:
 		return r, serials, s.unavailable(err)
 	case !ok && seq < s.cfg.CDRs.Horizon().CDR:
-		return r, serials, problem(http.StatusGone, client.CodeExpired, "cdr %d is expired: its day has been deleted", number).
-			hint("parameter CDR_DAYS_KEPT says how long CDRs are kept: tandem param get CDR_DAYS_KEPT")
+		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "cdr %d is expired: its day has been deleted", number).
+			WithHint("parameter CDR_DAYS_KEPT says how long CDRs are kept: tandem param get CDR_DAYS_KEPT")
 	case !ok:
-		return r, serials, notThere("cdr %d", number).hint("tandem cdr search")
+		return r, serials, problem.NotFound("cdr %d", number).WithHint("tandem cdr search")
 	}
 	return r, serials, nil
 }
 
-func (s *server) showCDR(r *calls.CDR, serials core.Serials) client.CDR {
-	out := client.CDR{
-		Seq: serials.CDR(r.Seq), Index: r.Index, Call: callID(r.Call), Peer: callID(r.Peer), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Vendor: r.Vendor,
-		Ingress: r.Ingress, Egress: r.Egress, Source: r.Source.String(), EgressAddr: r.EgressAddr.String(),
-		CallerMedia: r.CallerMedia.String(), CalleeMedia: r.CalleeMedia.String(), SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB,
-		RawCaller: r.RawCaller, RawCallee: r.RawCallee, Caller: r.Caller, Callee: r.Callee, SentCaller: r.SentCaller, SentCallee: r.SentCallee, Routing: r.Ported.Routing,
-		Started: timeOf(r.Started), Ringing: timeOf(r.Ringing), Answered: timeOf(r.Answered), Ended: timeOf(r.Ended), Booked: timeOf(r.At),
-		PDD: client.Seconds(r.PDD), Duration: client.Seconds(r.Duration), Billed: client.Seconds(r.Billed),
-		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, MediaA: showMedia(r.MediaA), MediaB: showMedia(r.MediaB),
-		Currency: r.Currency, CostCurrency: r.CostCurrency, Fee: r.Fee, Cost: r.Cost, Reserved: r.Reserved, OverGrant: client.Seconds(r.OverGrant),
-		Tax: r.Tax(), TaxRate: r.TaxRate, CostTax: r.CostTax(), Agents: showShares(r),
-		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Skipped: showSkipped(r.Skipped), Owners: showOwners(r.Owners), Node: string(r.Node),
-		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
-	}
+// cdrWithProfit converts a CDR for the API and adds the profit, which needs the exchange rates in the state.
+func (s callsAPI) cdrWithProfit(r *calls.CDR, serials core.Serials) client.CDR {
+	out := view.CDR(r, serials)
 	if r.Answered != 0 {
 		out.Profit, out.ProfitCurrency = s.profitOf(r)
-	}
-	if r.EndedBy != 0 {
-		out.EndedBy = r.EndedBy.String()
-	}
-	if r.RateTable != "" {
-		out.Rate = showCallRate(r.RateTable, r.RateVersion, r.RatePrefix, r.Area, r.RatePeriod, r.Rate)
-	}
-	if r.CostVersion != 0 {
-		out.CostRate = showCallRate("", r.CostVersion, r.CostPrefix, "", r.CostPeriod, r.CostRate)
-	}
-	if r.Answered != 0 && out.Rate != nil {
-		covered, rest := r.Cover().Split(r.Duration - r.OverGrant)
-		out.Rate.Unrounded = r.Rate.Since(covered).Unrounded(rest)
-	}
-	return out
-}
-
-func showShares(r *calls.CDR) (out []client.Share) {
-	for _, h := range r.Agents {
-		revenue, cost, _ := r.Margin(h.Account)
-		shown := client.Share{Account: h.Account, Fee: h.Fee, Tax: h.TaxRate.Of(h.Fee), Commission: h.Commission, Profit: revenue - cost}
-		if h.Commission == 0 {
-			shown.Rate = showCallRate("", 0, "", "", "", h.Rate)
-		}
-		out = append(out, shown)
-	}
-	return out
-}
-
-func showCallRate(table string, version uint64, prefix, area, period string, r billing.Rate) *client.CallRate {
-	out := &client.CallRate{
-		Table: table, Version: version, Prefix: prefix, Area: area, Price: r.Price, ConnectFee: r.ConnectFee,
-		First: client.Seconds(r.First.Duration()), Next: client.Seconds(r.Next.Duration()),
-		Minimum: client.Seconds(r.Minimum.Duration()), Free: client.Seconds(r.Free.Duration()), Period: period,
-	}
-	for _, c := range r.Changes {
-		out.Changes = append(out.Changes, client.PriceChange{After: client.Seconds(c.After), Price: c.Price})
-	}
-	return out
-}
-
-func showMedia(m calls.MediaStats) client.Media {
-	return client.Media{Packets: m.Packets, Bytes: m.Bytes, Lost: m.Lost, Jitter: client.Seconds(m.Jitter)}
-}
-
-func showAttempts(list []calls.Attempt) []client.Attempt {
-	out := make([]client.Attempt, 0, len(list))
-	for _, a := range list {
-		out = append(out, client.Attempt{
-			Gateway: a.Gateway, Address: a.Address.String(), Caller: a.Caller, Callee: a.Callee, Start: client.Seconds(a.Start),
-			PDD: client.Seconds(a.PDD), Status: a.Status, Q850: a.Q850, Skipped: a.Skipped, CallID: a.CallID,
-		})
 	}
 	return out
 }
 
 // profitOf returns the profit of one call: in its own currency, if the vendor has the same.
-func (s *server) profitOf(r *calls.CDR) (profit billing.Amount, currency string) {
+func (s callsAPI) profitOf(r *calls.CDR) (profit billing.Amount, currency string) {
 	if r.Cost == 0 || r.CostCurrency == r.Currency {
 		return r.Revenue() - r.Cost, r.Currency
 	}

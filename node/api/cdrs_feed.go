@@ -21,7 +21,7 @@ type followCDRs struct {
 
 // feed lists records in the order of their numbers. It stops before one that this node lacks, so
 // a program that polls with its last number skips none.
-func (s *server) feed(ctx context.Context, in *followCDRs) (*page[client.CDR], error) {
+func (s callsAPI) feed(ctx context.Context, in *followCDRs) (*page[client.CDR], error) {
 	var index, newest uint64
 	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { index, newest, serials = st.Index(), st.Counts().CDRs, st.Serials() })
@@ -38,7 +38,7 @@ func (s *server) feed(ctx context.Context, in *followCDRs) (*page[client.CDR], e
 	slices.SortFunc(records, func(a, b calls.CDR) int { return cmp.Compare(a.Seq, b.Seq) })
 	var items []client.CDR
 	for i := 0; i < len(records) && records[i].Seq == span.First+uint64(i); i++ {
-		items = append(items, s.showCDR(&records[i], serials))
+		items = append(items, s.cdrWithProfit(&records[i], serials))
 	}
 	out := listed(ctx, items, "", index)
 	out.Body.Partial = uint64(len(items)) < span.Len()

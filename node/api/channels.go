@@ -10,6 +10,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 	"tandem/node/notify/channel"
 )
@@ -19,28 +21,28 @@ const (
 	channelTestTimeout = 10 * time.Second // below the command line's, so that the reason is seen
 )
 
-func (s *server) addChannels(api huma.API) {
+func (s clusterAPI) addChannels(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
-		return tagged("alarms", operation(api, method, path, id, summary, client.RoleOperator))
+		return openapi.Tagged("alarms", openapi.Operation(api, method, path, id, summary, client.RoleOperator))
 	}
 	// Whoever sets a URL has the nodes connect to it from inside their network, so only administrators may.
 	resource[*alarms.Channel, client.ChannelSettings, client.Channel]{
-		server: s, tag: "alarms", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling},
+		server: s.server, tag: "alarms", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling},
 		status:  func(_ *fsm.State, c *alarms.Channel, out *client.Channel) { out.HasPassword = c.Password != "" },
 		prepare: s.prepareChannel,
 	}.serve(api)
-	register(api, op(http.MethodPost, "/channels/{id}/test", "test-channel", "Send a test message from the asked node"), s.testChannel)
-	register(api, op(http.MethodPost, "/channels/{id}/retry", "retry-deliveries", "Try the failed messages of a channel at once"), s.redeliver(false))
-	register(api, op(http.MethodDelete, "/channels/{id}/deliveries", "discard-deliveries", "Drop the failed messages of a channel"), s.redeliver(true))
+	openapi.Register(api, op(http.MethodPost, "/channels/{id}/test", "test-channel", "Send a test message from the asked node"), s.testChannel)
+	openapi.Register(api, op(http.MethodPost, "/channels/{id}/retry", "retry-deliveries", "Try the failed messages of a channel at once"), s.redeliver(false))
+	openapi.Register(api, op(http.MethodDelete, "/channels/{id}/deliveries", "discard-deliveries", "Drop the failed messages of a channel"), s.redeliver(true))
 }
 
-func (s *server) prepareChannel(c *alarms.Channel, given map[string]any) error {
+func (s clusterAPI) prepareChannel(c *alarms.Channel, given map[string]any) error {
 	if err := channel.CheckTemplate(c); err != nil {
-		return badField("body.template", "", "%v", err)
+		return problem.BadField("body.template", "", "%v", err)
 	}
 	password := passwordOf(given)
 	if len(password) > maxChannelPassword {
-		return badField("body.password", "", "at most %d bytes", maxChannelPassword)
+		return problem.BadField("body.password", "", "at most %d bytes", maxChannelPassword)
 	}
 	if owner, sealed := c.Sealed(); password != "" {
 		*sealed = s.cfg.Vault.Seal(owner, password)
@@ -48,13 +50,13 @@ func (s *server) prepareChannel(c *alarms.Channel, given map[string]any) error {
 	return nil
 }
 
-func (s *server) redeliver(discard bool) func(context.Context, *deleteNamed) (*object[client.Done], error) {
+func (s clusterAPI) redeliver(discard bool) func(context.Context, *deleteNamed) (*object[client.Done], error) {
 	return func(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 		return s.remove(ctx, in.Key, &alarms.Redeliver{Channel: in.ID, Discard: discard})
 	}
 }
 
-func (s *server) testChannel(ctx context.Context, in *Named) (*object[client.ChannelTest], error) {
+func (s clusterAPI) testChannel(ctx context.Context, in *Named) (*object[client.ChannelTest], error) {
 	about := core.Subject{Kind: core.SubjectChannel, ID: in.ID}
 	out := &object[client.ChannelTest]{Body: client.ChannelTest{Node: s.cfg.Node}}
 	var c *alarms.Channel

@@ -9,6 +9,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/chaos"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 	"tandem/node/host/faults"
 )
@@ -22,16 +24,16 @@ type Breaker interface {
 
 // addChaos adds what game days need. Each operation concerns the asked node alone,
 // and works without a leader: a node that was cut off must be healed, too.
-func (s *server) addChaos(api huma.API) {
+func (s clusterAPI) addChaos(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		o := tagged("chaos", operation(api, method, path, id, summary, roles...))
-		o.Metadata[metaLocal] = true
+		o := openapi.Tagged("chaos", openapi.Operation(api, method, path, id, summary, roles...))
+		o.Metadata[openapi.MetaLocal] = true
 		return o
 	}
-	register(api, op(http.MethodGet, "/chaos", "get-game", "Show what is broken on purpose"), s.game)
-	register(api, op(http.MethodPut, "/chaos", "play-game",
+	openapi.Register(api, op(http.MethodGet, "/chaos", "get-game", "Show what is broken on purpose"), s.game)
+	openapi.Register(api, op(http.MethodPut, "/chaos", "play-game",
 		"Break the asked node on purpose, or heal it; needs [chaos] enabled", client.RoleChaos), s.play)
-	register(api, op(http.MethodPost, "/chaos/strike", "strike-node",
+	openapi.Register(api, op(http.MethodPost, "/chaos/strike", "strike-node",
 		"Kill, restart or freeze the process of the asked node; needs [chaos] enabled", client.RoleChaos), s.strike)
 }
 
@@ -62,13 +64,13 @@ func (s *server) play(ctx context.Context, in *playGame) (*object[client.Game], 
 	}
 	plan, err := chaos.ParseSchedule(strings.Join(in.Body.Faults, "\n"))
 	if err != nil {
-		return nil, badField("body.faults", strings.Join(in.Body.Faults, "; "), "%v", err)
+		return nil, problem.BadField("body.faults", strings.Join(in.Body.Faults, "; "), "%v", err)
 	}
 	g := faults.Game{
 		By: asking(ctx).token.Name, Reason: in.Body.Reason, Until: time.Now().Add(time.Duration(in.Body.For)), Faults: plan,
 	}
 	if err := s.cfg.Chaos.Play(g); err != nil {
-		return nil, problem(http.StatusUnprocessableEntity, client.CodeInvalid, "%v", err)
+		return nil, problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "%v", err)
 	}
 	return s.game(ctx, nil)
 }
@@ -81,7 +83,7 @@ func (s *server) strike(ctx context.Context, in *strikeNode) (*object[client.Gam
 	}
 	err := s.cfg.Chaos.Strike(asking(ctx).token.Name, in.Body.Reason, chaos.Kind(in.Body.Fault), time.Duration(in.Body.For))
 	if err != nil {
-		return nil, problem(http.StatusUnprocessableEntity, client.CodeInvalid, "%v", err)
+		return nil, problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "%v", err)
 	}
 	return s.game(ctx, nil)
 }
@@ -91,6 +93,6 @@ func (s *server) breakable() error {
 	if s.cfg.Chaos != nil {
 		return nil
 	}
-	return problem(http.StatusForbidden, client.CodeForbidden, "node %s does not allow injected faults", s.cfg.Node).
-		hint("never in production; on a staging cluster: enabled = true in [chaos] of its configuration, and a restart")
+	return problem.New(http.StatusForbidden, client.CodeForbidden, "node %s does not allow injected faults", s.cfg.Node).
+		WithHint("never in production; on a staging cluster: enabled = true in [chaos] of its configuration, and a restart")
 }

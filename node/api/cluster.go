@@ -12,22 +12,24 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/node/api/openapi"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/monitor"
 	"tandem/node/notify/alarm"
 )
 
-func (s *server) addCluster(api huma.API) {
+func (s clusterAPI) addCluster(api huma.API) {
 	op := func(path, id, summary string) huma.Operation {
-		o := tagged("cluster", operation(api, http.MethodGet, path, id, summary))
-		o.Metadata[metaLocal] = true
+		o := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, path, id, summary))
+		o.Metadata[openapi.MetaLocal] = true
 		return o
 	}
-	register(api, op("/status", "get-status", "Show a summary of the cluster"), s.status)
-	register(api, op("/members", "list-members", "List the nodes, as gossip and the state machine see them"), s.members)
-	register(api, op("/raft/peers", "list-peers", "List raft's configuration, as this node sees it"), s.peers)
-	register(api, op("/raft/elections", "list-elections", "List the changes of the leader that this node has seen since its start, newest first"), s.elections)
-	register(api, op("/raft/hashes", "list-hashes", "List this node's state hashes, newest first"), s.hashes)
+	openapi.Register(api, op("/status", "get-status", "Show a summary of the cluster"), s.status)
+	openapi.Register(api, op("/members", "list-members", "List the nodes, as gossip and the state machine see them"), s.members)
+	openapi.Register(api, op("/raft/peers", "list-peers", "List raft's configuration, as this node sees it"), s.peers)
+	openapi.Register(api, op("/raft/elections", "list-elections", "List the changes of the leader that this node has seen since its start, newest first"), s.elections)
+	openapi.Register(api, op("/raft/hashes", "list-hashes", "List this node's state hashes, newest first"), s.hashes)
 }
 
 // silentAfter is how long a voter may say nothing before it counts as away: nodes compare
@@ -48,7 +50,7 @@ func isSilent(st *cluster.Status, p *cluster.Peer) bool {
 	return p.LastContact < 0 || p.LastContact > silentAfter
 }
 
-func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status], error) {
+func (s clusterAPI) status(ctx context.Context, _ *Reading) (*object[client.Status], error) {
 	st := s.cfg.Cluster.Status()
 	out := client.Status{
 		Cluster: st.ClusterID, Node: s.cfg.Node, Version: s.cfg.Version, Leader: st.Leader,
@@ -98,39 +100,17 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 	s.cfg.State.View(func(st *fsm.State) {
 		n := st.Counts()
 		answer.Index = st.Index()
-		out.At, out.Level, out.Accounts, out.Tables, out.Blocked = timeOf(st.At()), st.Level(), n.Accounts, n.RateTables, n.BlacklistEntries
+		out.At, out.Level, out.Accounts, out.Tables, out.Blocked = view.Time(st.At()), st.Level(), n.Accounts, n.RateTables, n.BlacklistEntries
 		out.Gateways, out.CDRs, out.Transfers = n.MappingGateways+n.RoutingGateways, n.CDRs, n.Transfers
-		noteOwners(&out, st)
+		view.NoteOwners(&out, st)
 		out.Alarms = slices.DeleteFunc(monitor.Current(st, seen, s.logTime(st)), func(a client.Alarm) bool { return !a.Gone.IsZero() })
 	})
 	answer.Body = out
 	return answer, nil
 }
 
-// noteOwners adds what operators want to know of who owns what: whatever is not
-// as on a quiet day.
-func noteOwners(out *client.Status, st *fsm.State) {
-	for _, m := range st.Members.List() {
-		n := showNode(st, &m)
-		switch {
-		case !m.Up:
-			out.Down = append(out.Down, n.Node)
-			out.Waiting += n.Calls
-			continue
-		case m.Draining:
-			out.Draining = append(out.Draining, n)
-		}
-		out.Calls += n.Calls
-	}
-	for _, a := range st.Members.Addresses() {
-		if a.Owner != a.Home {
-			out.Away = append(out.Away, showAddress(&a))
-		}
-	}
-}
-
 // members joins what gossip, consensus and the state machine know of a node.
-func (s *server) members(ctx context.Context, _ *Reading) (*page[client.Member], error) {
+func (s clusterAPI) members(ctx context.Context, _ *Reading) (*page[client.Member], error) {
 	st := s.cfg.Cluster.Status()
 	nodes := map[string]*client.Member{}
 	of := func(id string) *client.Member {
@@ -178,7 +158,7 @@ func (s *server) members(ctx context.Context, _ *Reading) (*page[client.Member],
 	return listed(ctx, items, "", index), nil
 }
 
-func (s *server) peers(ctx context.Context, _ *Reading) (*page[client.Peer], error) {
+func (s clusterAPI) peers(ctx context.Context, _ *Reading) (*page[client.Peer], error) {
 	st := s.cfg.Cluster.Status()
 	items := make([]client.Peer, 0, len(st.Peers))
 	for i := range st.Peers {
@@ -199,7 +179,7 @@ func (s *server) peers(ctx context.Context, _ *Reading) (*page[client.Peer], err
 	return listed(ctx, items, "", st.Applied), nil
 }
 
-func (s *server) hashes(ctx context.Context, _ *Reading) (*page[client.Checkpoint], error) {
+func (s clusterAPI) hashes(ctx context.Context, _ *Reading) (*page[client.Checkpoint], error) {
 	var from []fsm.Checkpoint
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) { from, index = st.Checkpoints(), st.Index() })
@@ -210,7 +190,7 @@ func (s *server) hashes(ctx context.Context, _ *Reading) (*page[client.Checkpoin
 	return listed(ctx, items, "", index), nil
 }
 
-func (s *server) elections(ctx context.Context, _ *Reading) (*page[client.Election], error) {
+func (s clusterAPI) elections(ctx context.Context, _ *Reading) (*page[client.Election], error) {
 	st := s.cfg.Cluster.Status()
 	var items []client.Election
 	for _, e := range st.Elections {

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
@@ -73,9 +74,9 @@ func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], 
 		}
 	}
 	out, err := x.submit(ctx, in.Key, e, &fsm.Put{Record: e.next})
-	if p, ok := errors.AsType[*refusal](err); ok && p.Code == client.CodeExists && in.NoneMatch == "" {
-		return nil, problem(http.StatusPreconditionRequired, client.CodeUnconditional, "%s is there already, and a PUT would replace all its settings", e.about).
-			hint("change single settings with PATCH; or repeat the PUT with If-Match: ETAG of what you have read, or with ?replace=true")
+	if p, ok := errors.AsType[*problem.Error](err); ok && p.Code == client.CodeExists && in.NoneMatch == "" {
+		return nil, problem.New(http.StatusPreconditionRequired, client.CodeUnconditional, "%s is there already, and a PUT would replace all its settings", e.about).
+			WithHint("change single settings with PATCH; or repeat the PUT with If-Match: ETAG of what you have read, or with ?replace=true")
 	}
 	return out, err
 }
@@ -116,7 +117,7 @@ func (x resource[R, S, T]) begin(ctx context.Context, id string) *edit {
 func (x resource[R, S, T]) read(e *edit, body []byte) error {
 	given, err := schema.Decode(body)
 	if err != nil {
-		return badField("body", "", "%v", err)
+		return problem.BadField("body", "", "%v", err)
 	}
 	if e.named, err = schema.Of(e.next).Import(given); err != nil {
 		return wrongSettings(err)
@@ -143,13 +144,13 @@ func wrongSettings(err error) error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		errs = joined.Unwrap()
 	}
-	var f fields
+	var f problem.Fields
 	for _, err := range errs[:min(len(errs), maxWrongSettings)] {
 		if e, ok := errors.AsType[*schema.Error](err); ok {
-			f.bad("body."+shown(e.Path), "", "%s", shown(e.Err))
+			f.Add("body."+shown(e.Path), "", "%s", shown(e.Err))
 		}
 	}
-	return cmp.Or(f.err(), err)
+	return cmp.Or(f.Err(), err)
 }
 
 // maxWrongSettings bounds the errors of one answer.
@@ -177,7 +178,7 @@ func (x *Expecting) expect(c *fsm.Change) error {
 	case x.NoneMatch == "*":
 		c.If = fsm.IfNew
 	case x.NoneMatch != "":
-		return badField("header.If-None-Match", x.NoneMatch, "only * is possible")
+		return problem.BadField("header.If-None-Match", x.NoneMatch, "only * is possible")
 	case x.Match != "":
 		return matching(x.Match, c)
 	case !x.Replace:
@@ -194,7 +195,7 @@ func matching(tag string, c *fsm.Change) error {
 	}
 	revision, err := strconv.ParseUint(strings.Trim(tag, `"`), 10, 64)
 	if err != nil {
-		return badField("header.If-Match", tag, "is no ETag of this API")
+		return problem.BadField("header.If-Match", tag, "is no ETag of this API")
 	}
 	c.If, c.Revision = fsm.IfCurrent, revision
 	return nil
@@ -219,8 +220,8 @@ func unlike(settings schema.Fields, old core.Record) schema.Fields {
 
 // spending refuses a change of who pays.
 func spending(about core.Subject, billed schema.Fields) error {
-	return problem(http.StatusForbidden, client.CodeForbidden, "%s: who may call at whose expense, and at which prices, is for billing to decide", about).
-		hint("leave %s as it is, or ask somebody with the role billing or admin", billed[0].Name)
+	return problem.New(http.StatusForbidden, client.CodeForbidden, "%s: who may call at whose expense, and at which prices, is for billing to decide", about).
+		WithHint("leave %s as it is, or ask somebody with the role billing or admin", billed[0].Name)
 }
 
 // passwordOf returns the password that a request gives, or "".

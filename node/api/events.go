@@ -12,6 +12,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 	"tandem/node/data/events"
 )
@@ -22,8 +24,8 @@ const (
 	streamStalls = 3 * time.Second // a reader that takes nothing for so long has to connect again
 )
 
-func (s *server) addEvents(api huma.API) {
-	op := tagged("sinks", operation(api, http.MethodGet, "/events", "follow-events", "Follow calls, balances, phones and alarms",
+func (s clusterAPI) addEvents(api huma.API) {
+	op := openapi.Tagged("sinks", openapi.Operation(api, http.MethodGet, "/events", "follow-events", "Follow calls, balances, phones and alarms",
 		client.RoleOperator, client.RoleBilling, client.RoleAuditor))
 	op.Responses["200"] = &huma.Response{
 		Description: "Server-sent events, each with one of these as its data. Any node continues after the last id",
@@ -42,19 +44,19 @@ type followEvents struct {
 	Last     string   `header:"Last-Event-ID" maxLength:"64" doc:"The same, as clients send it when they reconnect"`
 }
 
-func (s *server) followEvents(_ context.Context, in *followEvents) (*huma.StreamResponse, error) {
+func (s clusterAPI) followEvents(_ context.Context, in *followEvents) (*huma.StreamResponse, error) {
 	if s.cfg.Events == nil {
-		return nil, notThere("a stream of events").hint("ask another node")
+		return nil, problem.NotFound("a stream of events").WithHint("ask another node")
 	}
 	id := cmp.Or(in.Last, in.After, s.cfg.Events.End().String())
 	after, ok := events.ParsePosition(id)
 	if !ok {
-		return nil, badField("query.after", id, "is no id of an event")
+		return nil, problem.BadField("query.after", id, "is no id of an event")
 	}
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		defer s.streams.Add(-1)
 		if s.streams.Add(1) > maxStreams {
-			p := problem(http.StatusTooManyRequests, client.CodeRateLimited, "this node serves %d streams already", maxStreams).hint("close one, or ask another node")
+			p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "this node serves %d streams already", maxStreams).WithHint("close one, or ask another node")
 			p.RetryAfter = retryAfter
 			s.refuse(ctx, p)
 			return
@@ -67,7 +69,7 @@ func (s *server) followEvents(_ context.Context, in *followEvents) (*huma.Stream
 
 // stream ends when the reader goes or loses the right to read, and when this node stops or
 // loses touch with the cluster, since silence would then not mean that nothing happens.
-func (s *server) stream(ctx huma.Context, after events.Position, filter events.Filter) {
+func (s clusterAPI) stream(ctx huma.Context, after events.Position, filter events.Filter) {
 	_, w := humago.Unwrap(ctx)
 	who := asking(ctx.Context())
 	var written time.Time

@@ -14,6 +14,8 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
+	"tandem/node/api/openapi"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
@@ -21,25 +23,25 @@ import (
 // maxDryRun bounds the records that a dry run reads, newest first.
 const maxDryRun = 500_000
 
-func (s *server) addFraud(api huma.API) {
+func (s routingAPI) addFraud(api huma.API) {
 	roles := []string{client.RoleOperator, client.RoleRouting}
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("fraud", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("fraud", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	resource[*fraud.FraudRule, client.FraudRuleSettings, client.FraudRule]{server: s, tag: "fraud", roles: roles}.serve(api)
-	resource[*lists.NetworkList, client.NetworkListSettings, client.NetworkList]{server: s, tag: "fraud", roles: roles}.serve(api)
-	register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Try a fraud rule on the calls of the last day", roles...), s.dryRun)
-	register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have broken a fraud rule"), s.incidents)
-	register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Lift all incidents of an account", roles...), s.clearIncidents)
+	resource[*fraud.FraudRule, client.FraudRuleSettings, client.FraudRule]{server: s.server, tag: "fraud", roles: roles}.serve(api)
+	resource[*lists.NetworkList, client.NetworkListSettings, client.NetworkList]{server: s.server, tag: "fraud", roles: roles}.serve(api)
+	openapi.Register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Try a fraud rule on the calls of the last day", roles...), s.dryRun)
+	openapi.Register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have broken a fraud rule"), s.incidents)
+	openapi.Register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Lift all incidents of an account", roles...), s.clearIncidents)
 }
 
-func (s *server) incidents(ctx context.Context, _ *Reading) (out *page[client.Incident], _ error) {
+func (s routingAPI) incidents(ctx context.Context, _ *Reading) (out *page[client.Incident], _ error) {
 	s.cfg.State.View(func(st *fsm.State) {
 		now := s.logTime(st)
 		var items []client.Incident
 		for _, i := range st.Fraud.Incidents(now) {
 			items = append(items, client.Incident{
-				Account: i.Account, Rule: i.Rule, Action: i.Action.String(), Since: timeOf(i.Since), Until: timeOf(i.Until),
+				Account: i.Account, Rule: i.Rule, Action: i.Action.String(), Since: view.Time(i.Since), Until: view.Time(i.Until),
 				Evidence: i.Evidence, Caller: i.Caller, Callee: i.Callee, Refused: i.Refused, Ended: i.Ended,
 			})
 		}
@@ -48,11 +50,11 @@ func (s *server) incidents(ctx context.Context, _ *Reading) (out *page[client.In
 	return out, nil
 }
 
-func (s *server) clearIncidents(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+func (s routingAPI) clearIncidents(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &fraud.ClearIncidents{Account: in.ID})
 }
 
-func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRun], error) {
+func (s routingAPI) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRun], error) {
 	about := core.Subject{Kind: core.SubjectFraudRule, ID: in.ID}
 	out := &object[client.DryRun]{Body: client.DryRun{Findings: []client.Finding{}}}
 	var rule *fraud.FraudRule
@@ -73,7 +75,7 @@ func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRu
 		s.cfg.State.View(func(st *fsm.State) { replay = st.Fraud.Replayer(rule, account) })
 		if f := replay(calls[account]); f.At != 0 {
 			out.Body.Findings = append(out.Body.Findings, client.Finding{
-				Account: account, At: timeOf(core.Time(f.At)), Evidence: f.Evidence, Callee: f.Callee, Refused: f.Refused, Fees: f.Fees,
+				Account: account, At: view.Time(core.Time(f.At)), Evidence: f.Evidence, Callee: f.Callee, Refused: f.Refused, Fees: f.Fees,
 			})
 		}
 	}
@@ -85,7 +87,7 @@ const stoppedTalk = time.Minute
 
 // watchedCalls returns, by account, the calls of the last day that a rule counts, and
 // notes in run how far it has read.
-func (s *server) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *client.DryRun) (map[string][]fraud.PastCall, error) {
+func (s routingAPI) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *client.DryRun) (map[string][]fraud.PastCall, error) {
 	byAccount := map[string][]fraud.PastCall{}
 	var err error
 	run.Records, run.Since, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *calls.CDR) {
@@ -103,7 +105,7 @@ func (s *server) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *c
 
 // eachOfLastDay visits the records that a dry run is made on. It returns how many they were
 // and how far back they reach.
-func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *calls.CDR)) (records int, since client.Time, _ error) {
+func (s routingAPI) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *calls.CDR)) (records int, since client.Time, _ error) {
 	q := cdr.Query{Limit: cdr.MaxLimit}
 	s.cfg.State.View(func(st *fsm.State) { q.From = s.logTime(st).Add(-24 * time.Hour) })
 	for records < maxDryRun {
@@ -113,13 +115,13 @@ func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *call
 		}
 		s.cfg.State.View(func(st *fsm.State) {
 			for i := range page.CDRs {
-				since = timeOf(page.CDRs[i].Ended)
+				since = view.Time(page.CDRs[i].Ended)
 				visit(st, &page.CDRs[i])
 			}
 		})
 		records += len(page.CDRs)
 		if q.Before, q.Day = page.Next, page.Day; page.Next == 0 {
-			return records, timeOf(q.From), nil
+			return records, view.Time(q.From), nil
 		}
 	}
 	return records, since, nil

@@ -5,39 +5,33 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/directory"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/sip/auth"
 )
 
-func (s *server) addGateways(api huma.API) {
+func (s routingAPI) addGateways(api huma.API) {
 	resource[*directory.MappingGateway, client.MappingSettings, client.MappingGateway]{
-		server: s, tag: "gateways", roles: []string{client.RoleRouting, client.RoleBilling}, status: s.mappingStatus, prepare: s.sealMapping,
+		server: s.server, tag: "gateways", roles: []string{client.RoleRouting, client.RoleBilling}, status: s.mappingStatus, prepare: s.sealMapping,
 	}.serve(api)
 	resource[*directory.RoutingGateway, client.RoutingSettings, client.RoutingGateway]{
-		server: s, tag: "gateways", roles: []string{client.RoleRouting}, status: routingStatus, prepare: s.sealRouting,
+		server: s.server, tag: "gateways", roles: []string{client.RoleRouting}, status: view.RoutingStatus, prepare: s.sealRouting,
 	}.serve(api)
 }
 
-func (s *server) mappingStatus(st *fsm.State, g *directory.MappingGateway, out *client.MappingGateway) {
+func (s routingAPI) mappingStatus(st *fsm.State, g *directory.MappingGateway, out *client.MappingGateway) {
 	out.Idle = g.Live == 0 && s.logTime(st).Sub(g.SecondWindow) > st.Params().IngressIdle
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Access.Realm != ""
 }
 
-func routingStatus(_ *fsm.State, g *directory.RoutingGateway, out *client.RoutingGateway) {
-	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Login.Password != ""
-	out.OutUntil, out.OutReason = timeOf(g.OutUntil), g.OutReason
-	if r := g.Registration; g.Login.Register {
-		out.Registration = &client.Registration{Status: r.Status, Reason: r.Reason, ServiceAddr: r.ServiceAddr, Node: string(r.Node), Since: timeOf(r.Since)}
-	}
-}
-
-func (s *server) sealMapping(g *directory.MappingGateway, given map[string]any) error {
+func (s routingAPI) sealMapping(g *directory.MappingGateway, given map[string]any) error {
 	password, realm := passwordOf(given), s.realm()
 	if password == "" {
 		return nil
 	}
 	if g.Access.User == "" {
-		return badField("body.username", "", "is required with a password")
+		return problem.BadField("body.username", "", "is required with a password")
 	}
 	digest := func(a auth.Algorithm) string {
 		return string(s.sealDigest("customer "+g.ID, g.Access.User, realm, password, a))
@@ -46,7 +40,7 @@ func (s *server) sealMapping(g *directory.MappingGateway, given map[string]any) 
 	return nil
 }
 
-func (s *server) sealRouting(g *directory.RoutingGateway, given map[string]any) error {
+func (s routingAPI) sealRouting(g *directory.RoutingGateway, given map[string]any) error {
 	if password := passwordOf(given); password != "" {
 		g.Login.Password = s.cfg.Vault.Seal(g.ID, password)
 	}
@@ -54,6 +48,6 @@ func (s *server) sealRouting(g *directory.RoutingGateway, given map[string]any) 
 }
 
 // sealDigest makes what checks a password: whoever could read it would need no password.
-func (s *server) sealDigest(owner, user, realm, password string, a auth.Algorithm) []byte {
+func (s routingAPI) sealDigest(owner, user, realm, password string, a auth.Algorithm) []byte {
 	return []byte(s.cfg.Vault.Seal(owner, string(auth.HA1(user, realm, password, a))))
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
@@ -15,12 +17,12 @@ type Keyring interface {
 	SetKeys(ctx context.Context, node string, files client.KeyFiles) (client.NodeKeys, error)
 }
 
-func (s *server) addKeys(api huma.API) {
+func (s clusterAPI) addKeys(api huma.API) {
 	op := func(method, id, summary string) huma.Operation {
-		return tagged("nodes", operation(api, method, "/nodes/{id}/keys", id, summary, client.RoleAdmin))
+		return openapi.Tagged("nodes", openapi.Operation(api, method, "/nodes/{id}/keys", id, summary, client.RoleAdmin))
 	}
-	register(api, op(http.MethodGet, "get-node-keys", "Name the keys and certificates that a node uses"), s.keys)
-	register(api, op(http.MethodPut, "put-node-keys", "Have a node use other keys and certificates"), s.putKeys)
+	openapi.Register(api, op(http.MethodGet, "get-node-keys", "Name the keys and certificates that a node uses"), s.keys)
+	openapi.Register(api, op(http.MethodPut, "put-node-keys", "Have a node use other keys and certificates"), s.putKeys)
 }
 
 type getKeys struct {
@@ -28,7 +30,7 @@ type getKeys struct {
 	Reading
 }
 
-func (s *server) keys(ctx context.Context, in *getKeys) (*object[client.NodeKeys], error) {
+func (s clusterAPI) keys(ctx context.Context, in *getKeys) (*object[client.NodeKeys], error) {
 	if err := s.changeable(in.ID); err != nil {
 		return nil, err
 	}
@@ -40,7 +42,7 @@ type putKeys struct {
 	Body client.KeyFiles
 }
 
-func (s *server) putKeys(ctx context.Context, in *putKeys) (*object[client.NodeKeys], error) {
+func (s clusterAPI) putKeys(ctx context.Context, in *putKeys) (*object[client.NodeKeys], error) {
 	if err := s.changeable(in.ID); err != nil {
 		return nil, err
 	}
@@ -49,20 +51,20 @@ func (s *server) putKeys(ctx context.Context, in *putKeys) (*object[client.NodeK
 	return s.keysOf(s.cfg.Keyring.SetKeys(ctx, in.ID, in.Body))
 }
 
-func (s *server) keysOf(k client.NodeKeys, err error) (*object[client.NodeKeys], error) {
+func (s clusterAPI) keysOf(k client.NodeKeys, err error) (*object[client.NodeKeys], error) {
 	if err != nil {
-		return nil, problem(http.StatusConflict, client.CodeConflict, "%v", err).hint("tandem node list")
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%v", err).WithHint("tandem node list")
 	}
 	return &object[client.NodeKeys]{Body: k}, nil
 }
 
 // changeable refuses what has no keys.
-func (s *server) changeable(id string) error {
+func (s clusterAPI) changeable(id string) error {
 	if _, err := s.findNode(id); err != nil {
 		return err
 	}
 	if s.cfg.Keyring == nil {
-		return problem(http.StatusNotImplemented, client.CodeUnsupported, "this node has no files of keys").hint("ask a node that was started by tandem serve")
+		return problem.New(http.StatusNotImplemented, client.CodeUnsupported, "this node has no files of keys").WithHint("ask a node that was started by tandem serve")
 	}
 	return nil
 }

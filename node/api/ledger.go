@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/hex"
 	"net/http"
 	"strconv"
 
@@ -11,13 +10,16 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s *server) addLedger(api huma.API) {
-	register(api, tagged("accounts", operation(api, http.MethodGet, "/accounts/{id}/ledger", "account-ledger",
+func (s moneyAPI) addLedger(api huma.API) {
+	openapi.Register(api, openapi.Tagged("accounts", openapi.Operation(api, http.MethodGet, "/accounts/{id}/ledger", "account-ledger",
 		"List an account's transfers, newest first")), s.ledger)
-	register(api, tagged("accounts", operation(api, http.MethodGet, "/ledger", "ledger-sums",
+	openapi.Register(api, openapi.Tagged("accounts", openapi.Operation(api, http.MethodGet, "/ledger", "ledger-sums",
 		"Sum up all accounts, by currency", client.RoleOperator, client.RoleBilling, client.RoleRouting, client.RoleChaos, client.RoleAuditor)), s.ledgerSums)
 }
 
@@ -26,7 +28,7 @@ type listNamed struct {
 	Paging
 }
 
-func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transfer], error) {
+func (s moneyAPI) ledger(ctx context.Context, in *listNamed) (*page[client.Transfer], error) {
 	before, err := in.sequence()
 	if err != nil {
 		return nil, err
@@ -42,7 +44,7 @@ func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transf
 		}
 	})
 	if name == "" {
-		return nil, notThere("account %q", in.ID).hint("tandem account list")
+		return nil, problem.NotFound("account %q", in.ID).WithHint("tandem account list")
 	}
 	rows, next, err := s.cfg.CDRs.Ledger(ctx, name, before, in.Limit)
 	if err != nil {
@@ -55,7 +57,7 @@ func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transf
 			next = 0
 			break
 		}
-		items = append(items, showTransfer(&rows[i], serials))
+		items = append(items, view.Transfer(&rows[i], serials))
 	}
 	out := listed(ctx, items, sequenceKey(next), index)
 	_, gaps := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
@@ -71,7 +73,7 @@ func (p *Paging) sequence() (uint64, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, badField("query.cursor", p.Cursor, "is no cursor of this list")
+		return 0, problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
 	}
 	return n, nil
 }
@@ -83,23 +85,8 @@ func sequenceKey(n uint64) string {
 	return strconv.FormatUint(n, 10)
 }
 
-func showTransfer(t *ledger.Transfer, serials core.Serials) client.Transfer {
-	return client.Transfer{
-		Seq: serials.Transfer(t.Seq), At: timeOf(t.At), Index: t.Index, Kind: t.Kind.String(), Debit: t.Debit, Credit: t.Credit,
-		Amount: t.Amount, Currency: t.Currency, Call: callID(t.Call), CDR: serials.CDR(t.CDR), Memo: t.Memo, Actor: t.Actor,
-	}
-}
-
-// callID prints a call's id; the zero id is empty.
-func callID(id core.CallID) string {
-	if id == (core.CallID{}) {
-		return ""
-	}
-	return hex.EncodeToString(id[:])
-}
-
 // ledgerSums looks at every account at one index.
-func (s *server) ledgerSums(ctx context.Context, _ *Reading) (*page[client.LedgerSum], error) {
+func (s moneyAPI) ledgerSums(ctx context.Context, _ *Reading) (*page[client.LedgerSum], error) {
 	var sums []ledger.Sum
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) { sums, index = st.Ledger.Sums(), st.Index() })

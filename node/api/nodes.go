@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -14,6 +13,9 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/backup"
 )
@@ -31,33 +33,33 @@ type Operator interface {
 	Spread(ctx context.Context)
 }
 
-func (s *server) addNodes(api huma.API) {
+func (s clusterAPI) addNodes(api huma.API) {
 	s.addKeys(api)
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("nodes", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("nodes", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	register(api, op(http.MethodGet, "/nodes", "list-nodes", "List the nodes and what they own"), s.nodes)
-	register(api, op(http.MethodGet, "/nodes/{id}", "get-node", "Show a node and what it owns"), s.node)
-	register(api, op(http.MethodPost, "/nodes/{id}/drain", "drain-node",
+	openapi.Register(api, op(http.MethodGet, "/nodes", "list-nodes", "List the nodes and what they own"), s.nodes)
+	openapi.Register(api, op(http.MethodGet, "/nodes/{id}", "get-node", "Show a node and what it owns"), s.node)
+	openapi.Register(api, op(http.MethodPost, "/nodes/{id}/drain", "drain-node",
 		"Let a node run empty: no new calls, its calls and addresses go to others", client.RoleOperator), s.drain)
-	register(api, op(http.MethodPost, "/nodes/{id}/undrain", "undrain-node", "Let a node take calls again", client.RoleOperator), s.undrain)
-	register(api, op(http.MethodDelete, "/nodes/{id}", "remove-node",
+	openapi.Register(api, op(http.MethodPost, "/nodes/{id}/undrain", "undrain-node", "Let a node take calls again", client.RoleOperator), s.undrain)
+	openapi.Register(api, op(http.MethodDelete, "/nodes/{id}", "remove-node",
 		"Take a node that is down and owns nothing out of the cluster", client.RoleAdmin), s.removeNode)
-	register(api, op(http.MethodPost, "/nodes/{id}/admit", "admit-node", "Let a node that was removed come back", client.RoleAdmin), s.admitNode)
-	register(api, op(http.MethodGet, "/addresses", "list-addresses", "List the service addresses and who owns them"), s.addresses)
-	register(api, op(http.MethodPost, "/raft/transfer", "transfer-leadership", "Let another voter lead", client.RoleOperator, client.RoleChaos), s.transfer)
-	register(api, op(http.MethodPost, "/raft/compare", "compare-states",
+	openapi.Register(api, op(http.MethodPost, "/nodes/{id}/admit", "admit-node", "Let a node that was removed come back", client.RoleAdmin), s.admitNode)
+	openapi.Register(api, op(http.MethodGet, "/addresses", "list-addresses", "List the service addresses and who owns them"), s.addresses)
+	openapi.Register(api, op(http.MethodPost, "/raft/transfer", "transfer-leadership", "Let another voter lead", client.RoleOperator, client.RoleChaos), s.transfer)
+	openapi.Register(api, op(http.MethodPost, "/raft/compare", "compare-states",
 		"Have all nodes take the hash of their state at one index", client.RoleOperator, client.RoleChaos), s.compareStates)
-	register(api, op(http.MethodPut, "/level", "raise-level", "Put a feature level in force", client.RoleAdmin), s.raiseLevel)
+	openapi.Register(api, op(http.MethodPut, "/level", "raise-level", "Put a feature level in force", client.RoleAdmin), s.raiseLevel)
 }
 
-func (s *server) nodes(ctx context.Context, _ *Reading) (*page[client.Node], error) {
+func (s clusterAPI) nodes(ctx context.Context, _ *Reading) (*page[client.Node], error) {
 	var items []client.Node
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		index = st.Index()
 		for _, m := range st.Members.List() {
-			items = append(items, showNode(st, &m))
+			items = append(items, view.Node(st, &m))
 		}
 	})
 	return listed(ctx, items, "", index), nil
@@ -73,55 +75,31 @@ type getNode struct {
 	Reading
 }
 
-func (s *server) node(_ context.Context, in *getNode) (*object[client.Node], error) {
+func (s clusterAPI) node(_ context.Context, in *getNode) (*object[client.Node], error) {
 	return s.findNode(in.ID)
 }
 
 // findNode answers with a node.
-func (s *server) findNode(id string) (*object[client.Node], error) {
+func (s clusterAPI) findNode(id string) (*object[client.Node], error) {
 	var out *object[client.Node]
 	s.cfg.State.View(func(st *fsm.State) {
 		if m, ok := st.Members.Member(core.NodeID(id)); ok {
-			out = &object[client.Node]{Index: st.Index(), Body: showNode(st, &m)}
+			out = &object[client.Node]{Index: st.Index(), Body: view.Node(st, &m)}
 		}
 	})
 	if out == nil {
-		return nil, notThere("node %q", id).hint("tandem node list")
+		return nil, problem.NotFound("node %q", id).WithHint("tandem node list")
 	}
 	return out, nil
 }
 
-func showNode(st *fsm.State, m *members.Member) client.Node {
-	n := client.Node{
-		Node: string(m.Node), Up: m.Up, Since: timeOf(m.Since), Witness: m.Witness, Incarnation: m.Incarnation,
-		Version: m.Version, Level: m.Level, Calls: st.Calls.CountOwnedCalls(m.Node, m.Incarnation), Addresses: []client.ServiceAddress{},
-		Draining: m.Draining, DrainBy: m.DrainBy, DrainReason: m.DrainReason,
-	}
-	movable := 0
-	for _, a := range st.Members.OwnedAddresses(m.Node, m.Incarnation) {
-		n.Addresses = append(n.Addresses, showAddress(&a))
-		if a.Move != members.MoveReinvite {
-			movable++
-		}
-	}
-	n.Drained = n.Draining && n.Calls == 0 && movable == 0
-	return n
-}
-
-func showAddress(a *members.Address) client.ServiceAddress {
-	return client.ServiceAddress{
-		IP: a.IP, Public: a.Public, Move: cmp.Or(a.Move, members.MoveBind), Home: string(a.Home), Owner: string(a.Owner),
-		Epoch: uint64(a.Epoch), Since: timeOf(a.Since),
-	}
-}
-
-func (s *server) addresses(ctx context.Context, _ *Reading) (*page[client.ServiceAddress], error) {
+func (s clusterAPI) addresses(ctx context.Context, _ *Reading) (*page[client.ServiceAddress], error) {
 	var items []client.ServiceAddress
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		index = st.Index()
 		for _, a := range st.Members.Addresses() {
-			items = append(items, showAddress(&a))
+			items = append(items, view.Address(&a))
 		}
 	})
 	return listed(ctx, items, "", index), nil
@@ -134,7 +112,7 @@ type drainNode struct {
 }
 
 // drain commits the wish. The node itself does the work when it sees that.
-func (s *server) drain(ctx context.Context, in *drainNode) (*object[client.Node], error) {
+func (s clusterAPI) drain(ctx context.Context, in *drainNode) (*object[client.Node], error) {
 	if err := s.drainable(in.ID); err != nil {
 		return nil, err
 	}
@@ -146,11 +124,11 @@ type undrainNode struct {
 	Keyed
 }
 
-func (s *server) undrain(ctx context.Context, in *undrainNode) (*object[client.Node], error) {
+func (s clusterAPI) undrain(ctx context.Context, in *undrainNode) (*object[client.Node], error) {
 	return s.setDrain(ctx, in.Key, &members.SetDrain{Node: core.NodeID(in.ID), By: asking(ctx).token.Name})
 }
 
-func (s *server) setDrain(ctx context.Context, key string, body *members.SetDrain) (*object[client.Node], error) {
+func (s clusterAPI) setDrain(ctx context.Context, key string, body *members.SetDrain) (*object[client.Node], error) {
 	r, err := s.commit(ctx, key, body)
 	if err != nil {
 		return nil, err
@@ -163,7 +141,7 @@ func (s *server) setDrain(ctx context.Context, key string, body *members.SetDrai
 }
 
 // drainable refuses to drain a node whose calls nobody could take.
-func (s *server) drainable(id string) error {
+func (s clusterAPI) drainable(id string) error {
 	var found, up, witness bool
 	var others []string
 	target := false
@@ -184,19 +162,19 @@ func (s *server) drainable(id string) error {
 	})
 	switch {
 	case !found:
-		return notThere("node %q", id).hint("tandem node list")
+		return problem.NotFound("node %q", id).WithHint("tandem node list")
 	case witness:
-		return problem(http.StatusConflict, client.CodeConflict, "node %s is a witness: it has nothing to drain", id).
-			hint("stop it when you like; tandem status says whether the cluster survives that")
+		return problem.New(http.StatusConflict, client.CodeConflict, "node %s is a witness: it has nothing to drain", id).
+			WithHint("stop it when you like; tandem status says whether the cluster survives that")
 	case !up:
-		return problem(http.StatusConflict, client.CodeConflict, "node %s is down: others have its calls already", id).hint("tandem node list")
+		return problem.New(http.StatusConflict, client.CodeConflict, "node %s is down: others have its calls already", id).WithHint("tandem node list")
 	case !target:
 		why := "it is the only full node"
 		if len(others) > 0 {
 			why = strings.Join(others, ", ")
 		}
-		return problem(http.StatusConflict, client.CodeConflict, "node %s cannot drain: no other node can take its calls (%s)", id, why).
-			hint("bring another node up, or end its drain: tandem node undrain NODE")
+		return problem.New(http.StatusConflict, client.CodeConflict, "node %s cannot drain: no other node can take its calls (%s)", id, why).
+			WithHint("bring another node up, or end its drain: tandem node undrain NODE")
 	}
 	return nil
 }
@@ -208,18 +186,18 @@ type deleteNode struct {
 }
 
 // removeNode takes a node out of consensus, then out of the state.
-func (s *server) removeNode(ctx context.Context, in *deleteNode) (*object[client.Done], error) {
+func (s clusterAPI) removeNode(ctx context.Context, in *deleteNode) (*object[client.Done], error) {
 	found, err := s.findNode(in.ID)
 	if err != nil {
 		return nil, err
 	}
 	switch n := found.Body; {
 	case n.Up:
-		return nil, problem(http.StatusConflict, client.CodeConflict, "node %s is up", in.ID).
-			hint("tandem node drain %s, then stop its process, then remove it", in.ID)
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "node %s is up", in.ID).
+			WithHint("tandem node drain %s, then stop its process, then remove it", in.ID)
 	case n.Calls > 0:
-		return nil, problem(http.StatusConflict, client.CodeConflict, "node %s owns %d calls that nobody could take", in.ID, n.Calls).
-			hint("start a full node: it inherits them")
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "node %s owns %d calls that nobody could take", in.ID, n.Calls).
+			WithHint("start a full node: it inherits them")
 	}
 	if err := s.cfg.Operator.Remove(ctx, in.ID, in.Force); err != nil && !strings.Contains(err.Error(), "not a member") {
 		return nil, s.operated(err)
@@ -227,20 +205,20 @@ func (s *server) removeNode(ctx context.Context, in *deleteNode) (*object[client
 	return s.remove(ctx, in.Key, &members.RemoveMember{Node: core.NodeID(in.ID)})
 }
 
-func (s *server) admitNode(ctx context.Context, in *undrainNode) (*object[client.Done], error) {
+func (s clusterAPI) admitNode(ctx context.Context, in *undrainNode) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &members.AdmitMember{Node: core.NodeID(in.ID)})
 }
 
 // operated turns an error of the Operator into a problem.
-func (s *server) operated(err error) error {
+func (s clusterAPI) operated(err error) error {
 	if !errors.Is(err, cluster.ErrQuorum) && !strings.Contains(err.Error(), cluster.ErrQuorum.Error()) {
 		return s.unavailable(err)
 	}
-	return problem(http.StatusConflict, client.CodeConflict, "%v", err).
-		hint("add or start a node first; fewer than three voters: repeat with force (--yes)")
+	return problem.New(http.StatusConflict, client.CodeConflict, "%v", err).
+		WithHint("add or start a node first; fewer than three voters: repeat with force (--yes)")
 }
 
-func (s *server) transfer(ctx context.Context, _ *struct{}) (*object[client.Status], error) {
+func (s clusterAPI) transfer(ctx context.Context, _ *struct{}) (*object[client.Status], error) {
 	if err := s.cfg.Operator.Transfer(ctx); err != nil {
 		return nil, s.operated(err)
 	}
@@ -252,11 +230,11 @@ type putLevel struct {
 	Body client.LevelSetting
 }
 
-func (s *server) raiseLevel(ctx context.Context, in *putLevel) (*object[client.Done], error) {
+func (s clusterAPI) raiseLevel(ctx context.Context, in *putLevel) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &fsm.RaiseFeatureLevel{Level: in.Body.Level})
 }
 
 // compareStates answers with the index at which the nodes' hashes can be compared.
-func (s *server) compareStates(ctx context.Context, in *Keyed) (*object[client.Done], error) {
+func (s clusterAPI) compareStates(ctx context.Context, in *Keyed) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &fsm.Compare{})
 }

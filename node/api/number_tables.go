@@ -14,6 +14,9 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/fsm/numtable"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
@@ -23,30 +26,30 @@ const (
 	numberFileTime = 10 * time.Minute
 )
 
-func (s *server) numberTables() resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable] {
+func (s routingAPI) numberTables() resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable] {
 	show := func(v lists.NumberVersion) client.NumberVersion {
-		return client.NumberVersion{Version: v.Version, At: timeOf(v.At), Rows: v.Rows, Bytes: v.Bytes}
+		return client.NumberVersion{Version: v.Version, At: view.Time(v.At), Rows: v.Rows, Bytes: v.Bytes}
 	}
 	return resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable]{
-		server: s, tag: "numbers", roles: []string{client.RoleRouting},
+		server: s.server, tag: "numbers", roles: []string{client.RoleRouting},
 		status: func(_ *fsm.State, t *lists.NumberTable, out *client.NumberTable) {
 			out.Active, out.Previous, out.Staged = show(t.Active), show(t.Previous), show(t.Staged)
 		},
 	}
 }
 
-func (s *server) addNumberTables(api huma.API) {
+func (s routingAPI) addNumberTables(api huma.API) {
 	s.numberTables().serve(api)
 	op := func(method, path, id, summary string) huma.Operation {
-		return tagged("numbers", operation(api, method, path, id, summary, client.RoleRouting))
+		return openapi.Tagged("numbers", openapi.Operation(api, method, path, id, summary, client.RoleRouting))
 	}
 	imports := op(http.MethodPost, "/number-tables/{id}/imports", "import-numbers", "Make a file the new version of a number table")
 	imports.Description = "Lines of NUMBER, FIRST-LAST or PREFIX*, each with an optional value behind a comma; plain or gzip. " +
 		"Calls use the old version until the new one is complete. A retry with the same Idempotency-Key imports nothing twice."
-	register(api, imports, s.importNumbers)
+	openapi.Register(api, imports, s.importNumbers)
 	// Declared afterwards, or huma would read all of the body into memory.
-	api.OpenAPI().Paths[imports.Path].Post.RequestBody = bodyOf("application/octet-stream", &huma.Schema{Type: huma.TypeString, Format: "binary"})
-	register(api, op(http.MethodPut, "/number-tables/{id}/active", "roll-back-numbers", "Bring the previous version of a number table back"), s.rollBackNumbers)
+	api.OpenAPI().Paths[imports.Path].Post.RequestBody = openapi.BodyOf("application/octet-stream", &huma.Schema{Type: huma.TypeString, Format: "binary"})
+	openapi.Register(api, op(http.MethodPut, "/number-tables/{id}/active", "roll-back-numbers", "Bring the previous version of a number table back"), s.rollBackNumbers)
 }
 
 type importNumbers struct {
@@ -76,7 +79,7 @@ func (in *importNumbers) read() (_ []numtable.Run, err error) {
 }
 
 // numberTable returns a table with the rows of its active version.
-func (s *server) numberTable(id string) (t *lists.NumberTable, rows numtable.Run, err error) {
+func (s routingAPI) numberTable(id string) (t *lists.NumberTable, rows numtable.Run, err error) {
 	about := core.Subject{Kind: core.SubjectNumberTable, ID: id}
 	s.cfg.State.View(func(st *fsm.State) {
 		if t, _ = st.Record(about).(*lists.NumberTable); t == nil {
@@ -90,7 +93,7 @@ func (s *server) numberTable(id string) (t *lists.NumberTable, rows numtable.Run
 
 // importNumbers takes the log index of an empty command as the version. Under the request's key
 // a retry gets the same one, also on another node, and so goes on with the import that broke off.
-func (s *server) importNumbers(ctx context.Context, in *importNumbers) (*object[client.NumberTable], error) {
+func (s routingAPI) importNumbers(ctx context.Context, in *importNumbers) (*object[client.NumberTable], error) {
 	select {
 	case s.numberImport <- struct{}{}:
 		defer func() { <-s.numberImport }()
@@ -99,7 +102,7 @@ func (s *server) importNumbers(ctx context.Context, in *importNumbers) (*object[
 	}
 	runs, err := in.read()
 	if err != nil {
-		return nil, badField("body", "", "%v", err)
+		return nil, problem.BadField("body", "", "%v", err)
 	}
 	begun, err := s.propose(ctx, in.Key, &fsm.Tick{})
 	if err != nil {
@@ -116,14 +119,14 @@ func (s *server) importNumbers(ctx context.Context, in *importNumbers) (*object[
 	for chunk := range numtable.Merge(runs) {
 		next := &lists.ImportNumbers{Table: in.ID, Version: begun.Index, Chunk: sent.Chunks, Data: chunk}
 		if sent, err = sent.Add(chunk); err != nil {
-			return nil, badField("body", "", "%v", err)
+			return nil, problem.BadField("body", "", "%v", err)
 		}
 		if err := s.insist(ctx, "", next); err != nil {
 			return nil, err
 		}
 	}
 	if sent.Rows == 0 {
-		return nil, badField("body", "", "the table would have no rows: nothing was changed")
+		return nil, problem.BadField("body", "", "the table would have no rows: nothing was changed")
 	}
 	if t.Active.Version == begun.Index || t.Previous.Version == begun.Index { // the first try has activated it
 		return s.numberTables().find(in.ID, 0)
@@ -136,7 +139,7 @@ type rollBackNumbers struct {
 	Body client.NumberActivation
 }
 
-func (s *server) rollBackNumbers(ctx context.Context, in *rollBackNumbers) (*object[client.NumberTable], error) {
+func (s routingAPI) rollBackNumbers(ctx context.Context, in *rollBackNumbers) (*object[client.NumberTable], error) {
 	if _, err := s.cfg.Cluster.ReadIndex(ctx); err != nil {
 		return nil, s.unavailable(err)
 	}
@@ -150,10 +153,10 @@ func (s *server) rollBackNumbers(ctx context.Context, in *rollBackNumbers) (*obj
 	case t.Previous.Version:
 		return s.activateNumbers(ctx, t, t.Previous.Version, t.Previous.Rows)
 	}
-	return nil, notThere("version %d of %s", in.Body.Version, t.Subject()).hint("tandem number-table list")
+	return nil, problem.NotFound("version %d of %s", in.Body.Version, t.Subject()).WithHint("tandem number-table list")
 }
 
-func (s *server) activateNumbers(ctx context.Context, t *lists.NumberTable, version uint64, rows uint32) (*object[client.NumberTable], error) {
+func (s routingAPI) activateNumbers(ctx context.Context, t *lists.NumberTable, version uint64, rows uint32) (*object[client.NumberTable], error) {
 	r, err := s.commit(ctx, "", &lists.ActivateNumbers{Table: t.ID, Version: version, Rows: rows, Replaces: t.Active.Version})
 	if err != nil {
 		return nil, err

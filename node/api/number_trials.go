@@ -11,6 +11,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/number"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
@@ -20,23 +22,23 @@ type testNumber struct {
 	Number string `path:"number" maxLength:"128"`
 }
 
-func (s *server) addNumberTrials(api huma.API) {
+func (s routingAPI) addNumberTrials(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
-		return tagged("number lists", operation(api, method, path, id, summary))
+		return openapi.Tagged("number lists", openapi.Operation(api, method, path, id, summary))
 	}
-	register(api, op(http.MethodPost, "/dial-plans/test", "test-dial-plan", "Rewrite a number by a dial plan that need not be saved"), testDialPlan)
+	openapi.Register(api, op(http.MethodPost, "/dial-plans/test", "test-dial-plan", "Rewrite a number by a dial plan that need not be saved"), testDialPlan)
 	for _, e := range []*core.Entity{fsm.EntityOf(core.SubjectNumberList), fsm.EntityOf(core.SubjectNumberGroup)} {
 		test := op(http.MethodGet, e.Path+"/{id}/test/{number}", "test-"+strings.ReplaceAll(e.Name(), " ", "-"), "Say whether a "+e.Name()+" contains a number")
-		register(api, test, func(_ context.Context, in *testNumber) (*object[client.NumberMatch], error) {
+		openapi.Register(api, test, func(_ context.Context, in *testNumber) (*object[client.NumberMatch], error) {
 			return s.testNumber(core.Subject{Kind: e.Kind, ID: in.ID}, in.Number)
 		})
 	}
 }
 
-func (s *server) testNumber(set core.Subject, text string) (*object[client.NumberMatch], error) {
+func (s routingAPI) testNumber(set core.Subject, text string) (*object[client.NumberMatch], error) {
 	n, err := number.Normalise(text)
 	if err != nil {
-		return nil, badField("path.number", "", "%v", err)
+		return nil, problem.BadField("path.number", "", "%v", err)
 	}
 	out := &object[client.NumberMatch]{}
 	s.cfg.State.View(func(st *fsm.State) {
@@ -51,7 +53,7 @@ func (s *server) testNumber(set core.Subject, text string) (*object[client.Numbe
 func testDialPlan(_ context.Context, in *struct{ Body client.DialPlanTrial }) (*object[client.NumberMatch], error) {
 	n, err := number.Normalise(in.Body.Number)
 	if err != nil {
-		return nil, badField("body.number", "", "%v", err)
+		return nil, problem.BadField("body.number", "", "%v", err)
 	}
 	var rules []number.Rule
 	for _, r := range in.Body.Rules {
@@ -59,7 +61,7 @@ func testDialPlan(_ context.Context, in *struct{ Body client.DialPlanTrial }) (*
 	}
 	plan, err := number.CompileSent(rules)
 	if err != nil {
-		return nil, badField("body.rules", "", "%v", err).hint("tandem help numbers")
+		return nil, problem.BadField("body.rules", "", "%v", err).WithHint("tandem help numbers")
 	}
 	out := &object[client.NumberMatch]{Body: client.NumberMatch{Number: n.Digits}}
 	out.Body.Result, out.Body.Matches = plan.Apply(n.Digits, rand.Uint64())

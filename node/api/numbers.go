@@ -10,14 +10,16 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/lists"
 	"tandem/fsm/number"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
-func (s *server) addNumbers(api huma.API) {
-	resource[*lists.Area, client.AreaSettings, client.Area]{server: s, tag: "numbers", roles: []string{client.RoleRouting}}.serve(api)
+func (s routingAPI) addNumbers(api huma.API) {
+	resource[*lists.Area, client.AreaSettings, client.Area]{server: s.server, tag: "numbers", roles: []string{client.RoleRouting}}.serve(api)
 	// A lookup sends the numbers of calls to its URL, from inside the nodes' network.
 	resource[*directory.Lookup, client.LookupSettings, client.Lookup]{
-		server: s, tag: "numbers", roles: []string{client.RoleAdmin},
+		server: s.server, tag: "numbers", roles: []string{client.RoleAdmin},
 		status: func(_ *fsm.State, l *directory.Lookup, out *client.Lookup) { out.HasPassword = l.Password != "" },
 		prepare: func(l *directory.Lookup, given map[string]any) error {
 			if owner, sealed := l.Sealed(); passwordOf(given) != "" {
@@ -28,16 +30,16 @@ func (s *server) addNumbers(api huma.API) {
 	}.serve(api)
 	s.addNumberTables(api)
 	op := func(path, id, summary string) huma.Operation {
-		return tagged("numbers", operation(api, http.MethodGet, path, id, summary))
+		return openapi.Tagged("numbers", openapi.Operation(api, http.MethodGet, path, id, summary))
 	}
-	register(api, op("/numbers", "list-numbers", "List the numbers of a range that phones have"), s.numberOwners)
-	register(api, op("/numbers/{id}", "get-number", "Look a number up in areas, lists, tables and phones"), s.numberFacts)
+	openapi.Register(api, op("/numbers", "list-numbers", "List the numbers of a range that phones have"), s.numberOwners)
+	openapi.Register(api, op("/numbers/{id}", "get-number", "Look a number up in areas, lists, tables and phones"), s.numberFacts)
 }
 
-func (s *server) numberFacts(_ context.Context, in *getNamed) (out *object[client.NumberFacts], _ error) {
+func (s routingAPI) numberFacts(_ context.Context, in *getNamed) (out *object[client.NumberFacts], _ error) {
 	n, err := number.Normalise(in.ID)
 	if err != nil {
-		return nil, badField("path.id", in.ID, "%v", err)
+		return nil, problem.BadField("path.id", in.ID, "%v", err)
 	}
 	s.cfg.State.View(func(st *fsm.State) {
 		f := st.Directory.NumberFacts(n.Digits)
@@ -53,12 +55,12 @@ type listNumbers struct {
 	Range string `query:"range" required:"true" maxLength:"127" example:"4420700-4420799"`
 }
 
-func (s *server) numberOwners(ctx context.Context, in *listNumbers) (*page[client.NumberOwner], error) {
+func (s routingAPI) numberOwners(ctx context.Context, in *listNumbers) (*page[client.NumberOwner], error) {
 	r, err := number.ParseRange(in.Range)
 	if err != nil {
-		return nil, badField("query.range", in.Range, "%v", err)
+		return nil, problem.BadField("query.range", in.Range, "%v", err)
 	}
-	return pageOf(ctx, s, &in.Paging,
+	return pageOf(ctx, s.server, &in.Paging,
 		func(st *fsm.State, after string, limit int) []directory.NumberOwner {
 			return st.Directory.NumberOwners(r, after, limit)
 		},

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -20,25 +19,30 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-// What an operation's metadata says: the roles that may use it, and that its
-// answer is this node's own view, for which the leader need not be asked.
-const (
-	metaRoles  = "roles"
-	metaLocal  = "local"
-	metaCookie = "cookie" // the cookie of a session is proof enough
+// The handlers are divided into areas. An area can use the helpers of server, but not the handlers of another area.
+type (
+	moneyAPI   struct{ *server } // accounts, payments, packages and the ledger
+	ratesAPI   struct{ *server } // rate tables and calendars
+	routingAPI struct{ *server } // gateways, phones, numbers, blacklists and fraud
+	callsAPI   struct{ *server } // live calls, CDRs, traces and reports
+	clusterAPI struct{ *server } // nodes, parameters, backups, alarms and sinks
+	accessAPI  struct{ *server } // users, sessions, tokens and the audit trail
 )
 
 // addOperations adds all operations to mux and returns their document.
-func (s *server) addOperations(mux *http.ServeMux) (*document, error) {
+func (s *server) addOperations(mux *http.ServeMux) (*openapi.Document, error) {
 	config := huma.DefaultConfig("Tandem", "1")
 	config.Info.Description = "The API of a Tandem cluster. Any node answers; money is text, times are RFC 3339, durations are seconds. " +
 		"A refusal is a problem (RFC 9457) with a code and a hint; 429 and 503 carry Retry-After."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", "" // huma's docs page loads its viewer from a CDN
 	config.CreateHooks = nil                                             // no $schema in answers
-	config.Transformers = []huma.Transformer{s.finish, redact}
+	config.Transformers = []huma.Transformer{s.finish, redactAnswer}
 	config.OnAddOperation = append(config.OnAddOperation, func(_ *huma.OpenAPI, op *huma.Operation) { s.operations = append(s.operations, op) })
 	config.RejectUnknownQueryParameters = true
 	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[client.Time](), reflect.TypeFor[time.Time]())
@@ -48,47 +52,21 @@ func (s *server) addOperations(mux *http.ServeMux) (*document, error) {
 	}
 	api := humago.NewWithPrefix(mux, client.Prefix, config)
 	api.UseMiddleware(s.admit)
+	money, rate, routing := moneyAPI{s}, ratesAPI{s}, routingAPI{s}
+	call, nodes, users := callsAPI{s}, clusterAPI{s}, accessAPI{s}
 	for _, add := range []func(huma.API){
-		s.addAccounts, s.addPackages, s.addLedger, s.addGateways, s.addPhones, s.rateTables().serve, s.addRates, s.addCalendars, s.addParameters, s.addBlacklist,
-		s.addNumberLists, s.addCalls, s.addCDRs, s.addReports, s.addTraces, s.addCluster, s.addNodes, s.addBackups, s.addRoutes, s.addFraud, s.addTokens, s.addChaos, s.addAudit,
-		s.addAlarms, s.addChannels,
-		s.addSinks, s.addSchemas, s.addUsers, s.addSession,
+		money.addAccounts, money.addPackages, money.addLedger,
+		routing.addGateways, routing.addPhones, routing.addBlacklist, routing.addNumberLists, routing.addRoutes,
+		routing.addFraud,
+		rate.rateTables().serve, rate.addRates, rate.addCalendars,
+		nodes.addParameters, nodes.addCluster, nodes.addNodes, nodes.addBackups, nodes.addChaos,
+		nodes.addAlarms, nodes.addChannels, nodes.addSinks, nodes.addSchemas,
+		call.addCalls, call.addCDRs, call.addReports, call.addTraces,
+		users.addTokens, users.addAudit, users.addUsers, users.addSession,
 	} {
 		add(api)
 	}
-	return newDocument(api.OpenAPI())
-}
-
-// operation describes one operation: any of the roles may use it, and the
-// administrator; without roles everybody with a token may.
-func operation(api huma.API, method, path, id, summary string, roles ...string) huma.Operation {
-	schema := api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[client.Problem](), true, "Problem")
-	return huma.Operation{
-		Method: method, Path: path, OperationID: id, Summary: summary,
-		Metadata: map[string]any{metaRoles: roles},
-		Security: []map[string][]string{{"token": append([]string{}, roles...)}},
-		Responses: map[string]*huma.Response{"default": {
-			Description: "Refused",
-			Content:     map[string]*huma.MediaType{problemType: {Schema: schema}},
-		}},
-	}
-}
-
-// document is the OpenAPI document, made once.
-type document struct{ json []byte }
-
-func newDocument(o *huma.OpenAPI) (*document, error) {
-	// huma's own error type is never sent: server.finish translates it.
-	schemas := o.Components.Schemas.Map()
-	delete(schemas, "ErrorModel")
-	delete(schemas, "ErrorDetail")
-	b, err := json.MarshalIndent(o, "", "  ")
-	return &document{json: append(b, '\n')}, err
-}
-
-func (d *document) serve(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Content-Type", "application/openapi+json")
-	_, _ = w.Write(d.json) // the client went away: nobody to tell
+	return openapi.NewDocument(api.OpenAPI())
 }
 
 // Reading is what every read takes.
@@ -107,7 +85,7 @@ type Paging struct {
 func (p *Paging) after() (string, error) {
 	b, err := base64.RawURLEncoding.DecodeString(p.Cursor)
 	if err != nil {
-		return "", badField("query.cursor", p.Cursor, "is no cursor of this API")
+		return "", problem.BadField("query.cursor", p.Cursor, "is no cursor of this API")
 	}
 	return string(b), nil
 }
@@ -120,7 +98,7 @@ func (p *Paging) number() (uint64, error) {
 	}
 	n, err := strconv.ParseUint(after, 10, 64)
 	if err != nil {
-		return 0, badField("query.cursor", p.Cursor, "is no cursor of this list")
+		return 0, problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
 	}
 	return n, nil
 }
@@ -199,7 +177,7 @@ func doneBy(r fsm.Result, err error) (*object[client.Done], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: timeOf(r.At), Count: r.Count}}, nil
+	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: view.Time(r.At), Count: r.Count}}, nil
 }
 
 // authorOf is how the audit trail names who asks.
@@ -222,7 +200,7 @@ func (s *server) commitAs(ctx context.Context, key string, change fsm.Change, bo
 // commitAt commits a change of a record, provided that it still has the revision that was read.
 func (s *server) commitAt(ctx context.Context, key string, by access.Author, revision uint64, body core.Body) (*object[client.Done], error) {
 	r, err := s.change(ctx, key, fsm.Change{By: by, If: fsm.IfCurrent, Revision: revision}, body)
-	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: timeOf(r.At)}}, err
+	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: view.Time(r.At)}}, err
 }
 
 // change commits body within a change, and returns when it is in force.
@@ -273,7 +251,7 @@ func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.R
 	case err != nil:
 		return r, s.unavailable(err)
 	case r.Code != core.OK:
-		return r, refused(r)
+		return r, problem.FromResult(r)
 	}
 	return r, nil
 }
@@ -283,6 +261,6 @@ func needKey(key string) error {
 	if key != "" {
 		return nil
 	}
-	return problem(http.StatusBadRequest, client.CodeKeyMissing, "header %s is missing: without it a retry could happen twice", client.HeaderKey).
-		hint("send a fresh random text with each new request, and the same one with its retries")
+	return problem.New(http.StatusBadRequest, client.CodeKeyMissing, "header %s is missing: without it a retry could happen twice", client.HeaderKey).
+		WithHint("send a fresh random text with each new request, and the same one with its retries")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
@@ -37,7 +38,7 @@ func (s *server) crossOrigin(next http.Handler) http.Handler {
 		h, origin := w.Header(), r.Header.Get("Origin")
 		if origin == "" || !slices.Contains(s.origins(r), origin) {
 			if err := protection.Check(r); err != nil {
-				s.fail(w, problem(http.StatusForbidden, client.CodeForbidden, "%v", err).hint("open the console at a node's own address"))
+				s.fail(w, problem.New(http.StatusForbidden, client.CodeForbidden, "%v", err).WithHint("open the console at a node's own address"))
 				return
 			}
 			next.ServeHTTP(w, r)

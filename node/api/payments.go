@@ -10,16 +10,19 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s *server) addPayments(api huma.API) {
+func (s moneyAPI) addPayments(api huma.API) {
 	post := func(path, id, summary string) huma.Operation {
-		return once(tagged("payments", operation(api, http.MethodPost, path, id, summary, client.RoleBilling)))
+		return openapi.Once(openapi.Tagged("payments", openapi.Operation(api, http.MethodPost, path, id, summary, client.RoleBilling)))
 	}
-	register(api, tagged("payments", operation(api, http.MethodGet, "/payments", "list-payments", "Search payments, newest first")), s.payments)
-	register(api, post("/payments/{number}/undo", "undo-payment", "Undo a payment by a counter-entry"), s.undoPayment)
-	register(api, post("/accounts/{id}/zero", "zero-account", "Make an account's balance zero"), s.zeroAccount)
+	openapi.Register(api, openapi.Tagged("payments", openapi.Operation(api, http.MethodGet, "/payments", "list-payments", "Search payments, newest first")), s.payments)
+	openapi.Register(api, post("/payments/{number}/undo", "undo-payment", "Undo a payment by a counter-entry"), s.undoPayment)
+	openapi.Register(api, post("/accounts/{id}/zero", "zero-account", "Make an account's balance zero"), s.zeroAccount)
 }
 
 // maxScannedPayments bounds what one page looks at, since Apply waits meanwhile. A page that
@@ -42,7 +45,7 @@ func (q *searchPayments) match(p *ledger.Payment) bool {
 	return p.At >= q.since && is(q.Account, p.Account) && is(q.Type, p.Type.String()) && is(q.Method, p.Method) && is(q.Reference, p.Reference) && is(q.Actor, p.Actor)
 }
 
-func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
+func (s moneyAPI) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
 	next, err := in.sequence()
 	if err != nil {
 		return nil, err
@@ -52,7 +55,7 @@ func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client
 	s.cfg.State.View(func(st *fsm.State) {
 		if index = st.Index(); in.Account != "" && in.Reference != "" {
 			if p, ok := st.Ledger.Payment(st.Ledger.PaymentWith(in.Account, in.Reference)); ok && in.match(&p) {
-				items = append(items, showPayment(&p))
+				items = append(items, view.Payment(&p))
 			}
 			next = 0
 			return
@@ -65,7 +68,7 @@ func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client
 				return
 			}
 			if next--; in.match(&p) {
-				items = append(items, showPayment(&p))
+				items = append(items, view.Payment(&p))
 			}
 		}
 	})
@@ -78,7 +81,7 @@ type undoPayment struct {
 	Body client.Remark
 }
 
-func (s *server) undoPayment(ctx context.Context, in *undoPayment) (*object[client.PaymentRecord], error) {
+func (s moneyAPI) undoPayment(ctx context.Context, in *undoPayment) (*object[client.PaymentRecord], error) {
 	was, err := s.payment(in.Number)
 	if err != nil {
 		return nil, err
@@ -92,12 +95,12 @@ type zeroAccount struct {
 	Body client.Remark
 }
 
-func (s *server) zeroAccount(ctx context.Context, in *zeroAccount) (*object[client.PaymentRecord], error) {
+func (s moneyAPI) zeroAccount(ctx context.Context, in *zeroAccount) (*object[client.PaymentRecord], error) {
 	return s.counterEntry(ctx, in.Key, &ledger.TopUp{Account: in.ID, Type: ledger.PaymentZeroing, Memo: in.Body.Memo})
 }
 
 // counterEntry commits a payment whose amount the state machine works out.
-func (s *server) counterEntry(ctx context.Context, key string, b *ledger.TopUp) (*object[client.PaymentRecord], error) {
+func (s moneyAPI) counterEntry(ctx context.Context, key string, b *ledger.TopUp) (*object[client.PaymentRecord], error) {
 	if err := needKey(key); err != nil {
 		return nil, err
 	}
@@ -107,20 +110,13 @@ func (s *server) counterEntry(ctx context.Context, key string, b *ledger.TopUp) 
 		return nil, err
 	}
 	p, err := s.payment(r.Count)
-	return &object[client.PaymentRecord]{Index: r.Index, Body: showPayment(&p)}, err
+	return &object[client.PaymentRecord]{Index: r.Index, Body: view.Payment(&p)}, err
 }
 
-func (s *server) payment(number uint64) (p ledger.Payment, err error) {
+func (s moneyAPI) payment(number uint64) (p ledger.Payment, err error) {
 	found := false
 	if s.cfg.State.View(func(st *fsm.State) { p, found = st.Ledger.Payment(number) }); !found {
-		return p, notThere("payment %d", number).hint("the newest %d are kept: tandem payment list", ledger.MaxPayments)
+		return p, problem.NotFound("payment %d", number).WithHint("the newest %d are kept: tandem payment list", ledger.MaxPayments)
 	}
 	return p, nil
-}
-
-func showPayment(p *ledger.Payment) client.PaymentRecord {
-	return client.PaymentRecord{
-		Number: p.Number, At: timeOf(p.At), Account: p.Account, Type: p.Type.String(), Amount: p.Amount, Currency: p.Currency,
-		Method: p.Method, Reference: p.Reference, Memo: p.Memo, Actor: p.Actor, Undoes: p.Undoes, UndoneBy: p.UndoneBy,
-	}
 }

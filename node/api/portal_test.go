@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
@@ -41,7 +42,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 	}
 	requests := map[string]bool{"GET /cdrs?account=acme": true, "GET /phones?account=acme&limit=1": true, "GET /traffic?by=egress": true, "GET /calls/search?account=acme": true}
 	for _, op := range everything.Operations {
-		for _, id := range []string{"acme", "telco", "retail", "wholesale", "1001", "telco-out", callID(live)} {
+		for _, id := range []string{"acme", "telco", "retail", "wholesale", "1001", "telco-out", view.CallID(live)} {
 			requests[strings.NewReplacer("{id}", id, "{seq}", "1", "{number}", "44").Replace(op)] = true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
@@ -31,7 +32,7 @@ func (w *world) resale() client.ExternalCall {
 		w.must(&fsm.Put{Record: &a})
 	}
 	call := client.ExternalCall{
-		Account: "bakery", Reference: "a", Callee: "4930", Vendor: "eurotel", Answered: timeOf(w.at.Add(-time.Hour)), Duration: client.Seconds(time.Minute),
+		Account: "bakery", Reference: "a", Callee: "4930", Vendor: "eurotel", Answered: view.Time(w.at.Add(-time.Hour)), Duration: client.Seconds(time.Minute),
 	}
 	if _, _, err := w.admin.ChargeExternal(w.t.Context(), call); err != nil {
 		w.t.Fatal(err)

@@ -14,14 +14,17 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/number"
 	"tandem/fsm/rates"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
 type rateTableResource = resource[*rates.RateTable, client.RateTableSettings, client.RateTable]
 
-func (s *server) rateTables() rateTableResource {
+func (s ratesAPI) rateTables() rateTableResource {
 	return rateTableResource{
-		server: s, tag: "rates", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: checkDeck,
+		server: s.server, tag: "rates", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: checkDeck,
 		status: func(_ *fsm.State, t *rates.RateTable, out *client.RateTable) {
 			out.Version, out.Rows, out.Previous, out.Pending = t.Active, t.Rows, t.Previous, len(t.Pending)
 		},
@@ -33,29 +36,29 @@ func checkDeck(t *rates.RateTable, _ map[string]any) error {
 	text := []byte(cmp.Or(t.Layout, "{}"))
 	var layout any
 	if err := cmp.Or(json.Unmarshal(text, &layout), json.Unmarshal(text, new(client.DeckLayout))); err != nil {
-		return badField("body.deck", "", "%v", err)
+		return problem.BadField("body.deck", "", "%v", err)
 	}
 	if errs := huma.NewModelValidator().Validate(reflect.TypeFor[client.DeckLayout](), layout); len(errs) > 0 {
-		return badField("body.deck", "", "%s", shown(errs[0]))
+		return problem.BadField("body.deck", "", "%s", shown(errs[0]))
 	}
 	return nil
 }
 
-func (s *server) addRates(api huma.API) {
+func (s ratesAPI) addRates(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("rates", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("rates", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	register(api, op(http.MethodGet, "/rate-tables/{id}/rates", "list-rates", "List the rates in force"), s.rates)
-	register(api, op(http.MethodGet, "/rate-tables/{id}/rates/{number}", "get-rate",
+	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/rates", "list-rates", "List the rates in force"), s.rates)
+	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/rates/{number}", "get-rate",
 		"Show the rate that prices a number"), s.rateOf)
 	export := op(http.MethodGet, "/rate-tables/{id}/export", "export-rates", "Export the rates in force as CSV")
 	export.Responses["200"], export.Middlewares = csvResponse(), huma.Middlewares{s.inTurn}
-	register(api, export, s.exportRates)
+	openapi.Register(api, export, s.exportRates)
 	imports := op(http.MethodPost, "/rate-tables/{id}/imports", "import-rates",
 		"Bring a price list into a table", client.RoleBilling, client.RoleRouting)
 	imports = s.takingFile(imports, "CSV of any make, or XLSX. Columns are recognised by what carriers call them; the answer says how the file was read, "+
 		"and the table's deck says what it does not say itself. If any row is wrong nothing is imported and each wrong row is reported with its column and the reason. ")
-	register(api, once(imports), s.importRates)
+	openapi.Register(api, openapi.Once(imports), s.importRates)
 	s.addRateChanges(api)
 	s.addPriceLists(api)
 }
@@ -68,7 +71,7 @@ func csvResponse() *huma.Response {
 }
 
 // version returns a rate table with the rows of a version; 0: that in force now.
-func (s *server) version(id string, version uint64) (priceList, error) {
+func (s ratesAPI) version(id string, version uint64) (priceList, error) {
 	if version == 0 {
 		return s.priceListOf(id, func(t rates.RateTable) uint64 { return t.InForce(now()) })
 	}
@@ -80,7 +83,7 @@ func (s *server) version(id string, version uint64) (priceList, error) {
 		l.index = st.Index()
 	})
 	if !found {
-		return l, notThere("version %d of rate table %q", version, id).hint("tandem rate versions %s", id)
+		return l, problem.NotFound("version %d of rate table %q", version, id).WithHint("tandem rate versions %s", id)
 	}
 	return l, nil
 }
@@ -92,7 +95,7 @@ type listRates struct {
 	Version uint64 `query:"version" doc:"Of the table; absent: that in force"`
 }
 
-func (s *server) rates(ctx context.Context, in *listRates) (*page[client.Rate], error) {
+func (s ratesAPI) rates(ctx context.Context, in *listRates) (*page[client.Rate], error) {
 	after, err := in.after()
 	if err != nil {
 		return nil, err
@@ -116,7 +119,7 @@ func (s *server) rates(ctx context.Context, in *listRates) (*page[client.Rate], 
 			next = "=" + items[n-1].Prefix
 			break
 		}
-		items = append(items, showRate(r))
+		items = append(items, view.Rate(r))
 	}
 	return listed(ctx, items, next, l.index), nil
 }
@@ -128,10 +131,10 @@ type getRate struct {
 	At     string `query:"at" maxLength:"40" doc:"A day, or a day and a time, where the table's calendar is, or RFC 3339; absent: now"`
 }
 
-func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], error) {
+func (s ratesAPI) rateOf(_ context.Context, in *getRate) (*object[client.Rate], error) {
 	n, err := number.Normalise(in.Number)
 	if err != nil {
-		return nil, badField("path.number", in.Number, "%v", err)
+		return nil, problem.BadField("path.number", in.Number, "%v", err)
 	}
 	at, err := s.timeAt(in.ID, in.At)
 	if err != nil {
@@ -148,19 +151,11 @@ func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], e
 	})
 	switch {
 	case !table:
-		return nil, notThere("rate table %q", in.ID).hint("tandem rate table list")
+		return nil, problem.NotFound("rate table %q", in.ID).WithHint("tandem rate table list")
 	case !found:
-		return nil, notThere("a rate of table %q for %s", in.ID, n.Digits).hint("tandem rate list %s", in.ID)
+		return nil, problem.NotFound("a rate of table %q for %s", in.ID, n.Digits).WithHint("tandem rate list %s", in.ID)
 	}
-	out := &object[client.Rate]{Index: index, Body: showRate(&row)}
+	out := &object[client.Rate]{Index: index, Body: view.Rate(&row)}
 	out.Body.Version, out.Body.Assumed = version, assumed
 	return out, nil
-}
-
-func showRate(r *rates.RateRow) client.Rate {
-	return client.Rate{
-		Prefix: r.Prefix, Area: r.Area, Price: r.Price, ConnectFee: r.ConnectFee,
-		First: r.First, Next: r.Next, Minimum: r.Minimum, Free: r.Free,
-		From: timeOf(r.From.Time()), Until: timeOf(r.Until.Time()), Period: r.Period,
-	}
 }

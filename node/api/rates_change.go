@@ -9,21 +9,24 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
 
-func (s *server) addRateChanges(api huma.API) {
+func (s ratesAPI) addRateChanges(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("rates", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("rates", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	register(api, op(http.MethodPut, "/rate-tables/{id}/rates/{number}", "set-rate",
+	openapi.Register(api, op(http.MethodPut, "/rate-tables/{id}/rates/{number}", "set-rate",
 		"Change the price of one code, now or from a time to come", client.RoleBilling, client.RoleRouting), s.setRate)
-	register(api, op(http.MethodDelete, "/rate-tables/{id}/rates/{number}", "close-rate",
+	openapi.Register(api, op(http.MethodDelete, "/rate-tables/{id}/rates/{number}", "close-rate",
 		"Take the price of one code away: a shorter code counts", client.RoleBilling, client.RoleRouting), s.closeRate)
-	register(api, op(http.MethodGet, "/rate-tables/{id}/versions", "list-rate-versions", "List the versions of a rate table"), s.rateVersions)
-	register(api, op(http.MethodGet, "/rate-tables/{id}/diff", "diff-rates", "Compare two versions of a rate table"), s.rateDiff)
-	register(api, op(http.MethodPost, "/rate-tables/{id}/rollback", "rollback-rates",
+	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/versions", "list-rate-versions", "List the versions of a rate table"), s.rateVersions)
+	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/diff", "diff-rates", "Compare two versions of a rate table"), s.rateDiff)
+	openapi.Register(api, op(http.MethodPost, "/rate-tables/{id}/rollback", "rollback-rates",
 		"Go back to the version before, or withdraw one that is to come", client.RoleBilling, client.RoleRouting), s.rollbackRates)
 }
 
@@ -34,7 +37,7 @@ type setRate struct {
 	Body   client.RateChange
 }
 
-func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate], error) {
+func (s ratesAPI) setRate(ctx context.Context, in *setRate) (*object[client.Rate], error) {
 	b := &in.Body
 	period := periodOf(b.Period)
 	from, err := s.timeAt(in.ID, b.From)
@@ -87,7 +90,7 @@ func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate]
 				if end := core.InstantOf(replacedAt(&t, at)); end != 0 && (row.Until == 0 || row.Until > end) {
 					shown.Until = end
 				}
-				out.Body = showRate(&shown)
+				out.Body = view.Rate(&shown)
 			}
 		}
 	})
@@ -110,7 +113,7 @@ type closeRate struct {
 	Period string `query:"period" maxLength:"64" doc:"Only the price for these hours"`
 }
 
-func (s *server) closeRate(ctx context.Context, in *closeRate) (*object[client.Done], error) {
+func (s ratesAPI) closeRate(ctx context.Context, in *closeRate) (*object[client.Done], error) {
 	from, err := s.timeAt(in.ID, in.From)
 	if err != nil {
 		return nil, err
@@ -121,7 +124,7 @@ func (s *server) closeRate(ctx context.Context, in *closeRate) (*object[client.D
 }
 
 // rateVersions lists everything at once: a table has a few.
-func (s *server) rateVersions(ctx context.Context, in *getNamed) (*page[client.RateVersion], error) {
+func (s ratesAPI) rateVersions(ctx context.Context, in *getNamed) (*page[client.RateVersion], error) {
 	items, found := []client.RateVersion{}, false
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
@@ -140,12 +143,12 @@ func (s *server) rateVersions(ctx context.Context, in *getNamed) (*page[client.R
 				state = "before"
 			}
 			items = append(items, client.RateVersion{
-				Version: v.Version, State: state, Rows: v.Rows, Changes: v.Changes, Imported: timeOf(v.At), From: timeOf(v.From), Memo: v.Memo,
+				Version: v.Version, State: state, Rows: v.Rows, Changes: v.Changes, Imported: view.Time(v.At), From: view.Time(v.From), Memo: v.Memo,
 			})
 		}
 	})
 	if !found {
-		return nil, notThere("rate table %q", in.ID).hint("tandem rate table list")
+		return nil, problem.NotFound("rate table %q", in.ID).WithHint("tandem rate table list")
 	}
 	return listed(ctx, items, "", index), nil
 }
@@ -157,7 +160,7 @@ type rateDiff struct {
 	New uint64 `query:"new" doc:"Version; absent: that in force"`
 }
 
-func (s *server) rateDiff(ctx context.Context, in *rateDiff) (*page[client.RateDifference], error) {
+func (s ratesAPI) rateDiff(ctx context.Context, in *rateDiff) (*page[client.RateDifference], error) {
 	after, err := in.after()
 	if err != nil {
 		return nil, err
@@ -168,7 +171,7 @@ func (s *server) rateDiff(ctx context.Context, in *rateDiff) (*page[client.RateD
 	}
 	if in.Old == 0 {
 		if in.Old = newer.table.Previous; in.Old == 0 {
-			return nil, problem(http.StatusConflict, client.CodeConflict, "rate table %q has one version only", in.ID)
+			return nil, problem.New(http.StatusConflict, client.CodeConflict, "rate table %q has one version only", in.ID)
 		}
 	}
 	older, err := s.version(in.ID, in.Old)
@@ -186,7 +189,7 @@ func (s *server) rateDiff(ctx context.Context, in *rateDiff) (*page[client.RateD
 		}
 		show := func(rows []rates.RateRow) (out []client.Rate) {
 			for i := range rows {
-				out = append(out, showRate(&rows[i]))
+				out = append(out, view.Rate(&rows[i]))
 			}
 			return out
 		}
@@ -201,7 +204,7 @@ type rollbackRates struct {
 	Body client.RateRollback
 }
 
-func (s *server) rollbackRates(ctx context.Context, in *rollbackRates) (*object[client.RateTable], error) {
+func (s ratesAPI) rollbackRates(ctx context.Context, in *rollbackRates) (*object[client.RateTable], error) {
 	r, err := s.commit(ctx, in.Key, &rates.RollbackRates{Table: in.ID, Version: in.Body.Version})
 	if err != nil {
 		return nil, err

@@ -14,6 +14,8 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
 	"tandem/fsm/table"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 	"tandem/node/office/deck"
@@ -47,7 +49,7 @@ type importRates struct {
 // answers of the first time, also when that broke off. The version is the log
 // index of the first command, an empty one: it is the same at each retry, and
 // grows.
-func (s *server) importRates(ctx context.Context, in *importRates) (*object[client.Import], error) {
+func (s ratesAPI) importRates(ctx context.Context, in *importRates) (*object[client.Import], error) {
 	if !in.DryRun {
 		if err := needKey(in.Key); err != nil {
 			return nil, err
@@ -80,14 +82,14 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 	}
 	rows, out, lost := deck.Merge(old.rows.From(""), d, deck.Mode(in.Mode), core.InstantOf(max(now(), old.begins)), core.InstantOf(start))
 	if had := out.Removed + out.Raised + out.Lowered + out.Altered + out.Unchanged; had >= fewCodes && 5*out.Removed > had && !in.Accept && !in.DryRun && !old.done {
-		return nil, problem(http.StatusConflict, client.CodeConflict, "%d codes of rate table %q would lose their price, more than a fifth of all: nothing was changed", out.Removed, in.ID).
-			hint("look at it with --dry-run; repeat with --yes if it is meant, or with --mode update to keep them")
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%d codes of rate table %q would lose their price, more than a fifth of all: nothing was changed", out.Removed, in.ID).
+			WithHint("look at it with --dry-run; repeat with --yes if it is meant, or with --mode update to keep them")
 	}
 	out.Called = s.called(ctx, in.ID, lost)
 	out.Table, out.DryRun, out.Previous = in.ID, in.DryRun, old.rows.Version
-	out.Pending, out.Until = old.begins != 0, timeOf(replacedAt(&old.table, old.begins))
+	out.Pending, out.Until = old.begins != 0, view.Time(replacedAt(&old.table, old.begins))
 	if start == from {
-		out.From = timeOf(from)
+		out.From = view.Time(from)
 	}
 	if !in.DryRun && old.needsVersion(in, &out) {
 		r, err := s.importVersion(ctx, in, &rates.ActivateRates{
@@ -122,7 +124,7 @@ func (b *importBase) needsVersion(in *importRates, out *client.Import) bool {
 // baseOf finds what an import changes. A whole price list with a start to come becomes a version that
 // begins then. Anything else becomes dated rows in the version that is in force at its first date: as
 // a version to come it would take back whatever else is changed until then.
-func (s *server) baseOf(in *importRates, first, start core.Time, version uint64) (b importBase, err error) {
+func (s ratesAPI) baseOf(in *importRates, first, start core.Time, version uint64) (b importBase, err error) {
 	amends := in.Mode != string(deck.Replace) || start <= now()
 	b.priceList, err = s.priceListOf(in.ID, func(t rates.RateTable) uint64 {
 		if b.done = version != 0 && t.Activated(version); t.Active == version {
@@ -154,11 +156,11 @@ func replacedAt(t *rates.RateTable, after core.Time) core.Time {
 }
 
 // mayImport asks ahead what Apply decides at the activation, since chunks have no author.
-func (s *server) mayImport(ctx context.Context, table string) error {
+func (s ratesAPI) mayImport(ctx context.Context, table string) error {
 	var r fsm.Result
 	s.cfg.State.View(func(st *fsm.State) { r = st.AgentMay(confinedTo(ctx), &rates.ActivateRates{Table: table}) })
 	if r.Code != core.OK {
-		return refused(r)
+		return problem.FromResult(r)
 	}
 	return nil
 }
@@ -171,7 +173,7 @@ const (
 
 // called returns those of some codes of a table that priced calls in the last days, the
 // most used first. It is advice: what cannot be found out is left out.
-func (s *server) called(ctx context.Context, tableID string, codes []string) []client.CodeCalls {
+func (s ratesAPI) called(ctx context.Context, tableID string, codes []string) []client.CodeCalls {
 	found := []client.CodeCalls{}
 	if len(codes) == 0 {
 		return found
@@ -220,7 +222,7 @@ func (s *server) called(ctx context.Context, tableID string, codes []string) []c
 
 // readDeck reads the file as the table's layout says. Wrong rows are refused all
 // together.
-func (s *server) readDeck(ctx context.Context, in *importRates) (*deck.Deck, error) {
+func (s ratesAPI) readDeck(ctx context.Context, in *importRates) (*deck.Deck, error) {
 	o := deck.Options{Now: now(), Dated: in.From != "", MaxRows: maxRowsFor(ctx), CodesOnly: in.Mode == string(deck.Close)}
 	var t rates.RateTable
 	var found bool
@@ -230,7 +232,7 @@ func (s *server) readDeck(ctx context.Context, in *importRates) (*deck.Deck, err
 		}
 	})
 	if !found {
-		return nil, notThere("rate table %q", in.ID).hint("tandem rate table list")
+		return nil, problem.NotFound("rate table %q", in.ID).WithHint("tandem rate table list")
 	}
 	layout := t.Layout
 	if in.Layout != "" {
@@ -238,7 +240,7 @@ func (s *server) readDeck(ctx context.Context, in *importRates) (*deck.Deck, err
 	}
 	if layout != "" {
 		if err := json.Unmarshal([]byte(layout), &o.Layout); err != nil {
-			return nil, badField("query.layout", in.Layout, "%v", err)
+			return nil, problem.BadField("query.layout", in.Layout, "%v", err)
 		}
 	}
 	file, err := uploaded(ctx, maxImport)
@@ -252,15 +254,15 @@ func (s *server) readDeck(ctx context.Context, in *importRates) (*deck.Deck, err
 	case d.Wrong > 0:
 		return nil, wrongRows(d)
 	case d.Reading.Currency != "" && d.Reading.Currency != t.Currency:
-		return nil, problem(http.StatusUnprocessableEntity, client.CodeInvalid, "the file has prices in %s, rate table %q in %s (nothing was changed)", d.Reading.Currency, in.ID, t.Currency).
-			hint("import it into a table of that currency")
+		return nil, problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "the file has prices in %s, rate table %q in %s (nothing was changed)", d.Reading.Currency, in.ID, t.Currency).
+			WithHint("import it into a table of that currency")
 	}
 	return d, nil
 }
 
 // wrongRows is the problem that names each wrong row with its column and the reason.
 func wrongRows(d *deck.Deck) error {
-	p := problem(http.StatusUnprocessableEntity, client.CodeInvalid, "%d of %d rows wrong (nothing was changed)", d.Wrong, max(d.Total, d.Wrong))
+	p := problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "%d of %d rows wrong (nothing was changed)", d.Wrong, max(d.Total, d.Wrong))
 	if d.Total == 0 {
 		p.Detail = fmt.Sprintf("row %d: %s (nothing was changed)", d.Problems[0].Row, d.Problems[0].Message)
 	}
@@ -271,7 +273,7 @@ func wrongRows(d *deck.Deck) error {
 		}
 		p.Errors = append(p.Errors, client.FieldError{Location: where, Message: e.Message, Value: e.Value, Row: e.Row, Column: e.Column})
 	}
-	return p.hint("correct them and import again; --dry-run shows what would change")
+	return p.WithHint("correct them and import again; --dry-run shows what would change")
 }
 
 // priceList is a rate table with the rows of one of its versions.
@@ -282,7 +284,7 @@ type priceList struct {
 }
 
 // priceListOf returns a rate table with the rows of the version that is picked from it.
-func (s *server) priceListOf(id string, pick func(rates.RateTable) uint64) (l priceList, err error) {
+func (s ratesAPI) priceListOf(id string, pick func(rates.RateTable) uint64) (l priceList, err error) {
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) {
 		l.table, found = st.Rates.RateTable(id)
@@ -290,16 +292,16 @@ func (s *server) priceListOf(id string, pick func(rates.RateTable) uint64) (l pr
 		l.index = st.Index()
 	})
 	if !found {
-		return l, notThere("rate table %q", id).hint("tandem rate table list")
+		return l, problem.NotFound("rate table %q", id).WithHint("tandem rate table list")
 	}
 	return l, nil
 }
 
 // importVersion sends the chunks of a version and activates it. One that has come
 // before is only activated, which gets the first answer.
-func (s *server) importVersion(ctx context.Context, in *importRates, last *rates.ActivateRates, rows []rates.PackedRates, done bool) (fsm.Result, error) {
+func (s ratesAPI) importVersion(ctx context.Context, in *importRates, last *rates.ActivateRates, rows []rates.PackedRates, done bool) (fsm.Result, error) {
 	if done && !s.same(last, rows) {
-		return fsm.Result{}, refused(fsm.Result{Code: core.KeyReused, Detail: "the key was used for another price list"})
+		return fsm.Result{}, problem.FromResult(fsm.Result{Code: core.KeyReused, Detail: "the key was used for another price list"})
 	}
 	pace := time.NewTicker(chunkEvery)
 	defer pace.Stop()
@@ -315,8 +317,8 @@ func (s *server) importVersion(ctx context.Context, in *importRates, last *rates
 		<-pace.C
 	}
 	if len(rows) == 0 {
-		return fsm.Result{}, problem(http.StatusConflict, client.CodeConflict, "rate table %q would have no rates: nothing was changed", in.ID).
-			hint("tandem rate table rm %s", in.ID)
+		return fsm.Result{}, problem.New(http.StatusConflict, client.CodeConflict, "rate table %q would have no rates: nothing was changed", in.ID).
+			WithHint("tandem rate table rm %s", in.ID)
 	}
 	return s.commit(ctx, in.Key+"/activate", last)
 }
@@ -331,7 +333,7 @@ const (
 func (s *server) insist(ctx context.Context, key string, body core.Body) error {
 	for try := 1; ; try++ {
 		_, err := s.propose(ctx, key, body)
-		var p *refusal
+		var p *problem.Error
 		if err == nil || try == chunkTries || !errors.As(err, &p) || p.Status != http.StatusServiceUnavailable {
 			return err
 		}
@@ -344,7 +346,7 @@ func (s *server) insist(ctx context.Context, key string, body core.Body) error {
 }
 
 // same reports whether a version has just these rows.
-func (s *server) same(v *rates.ActivateRates, rows []rates.PackedRates) bool {
+func (s ratesAPI) same(v *rates.ActivateRates, rows []rates.PackedRates) bool {
 	var c rates.RateChunks
 	s.cfg.State.View(func(st *fsm.State) { c, _ = st.Rates.RateChunks(v.Table, v.Version) })
 	return c.Has(rows)
@@ -352,7 +354,7 @@ func (s *server) same(v *rates.ActivateRates, rows []rates.PackedRates) bool {
 
 // timeAt reads a time as operators give it for a rate table: where its calendar is. It
 // is 0 for none.
-func (s *server) timeAt(table, text string) (core.Time, error) {
+func (s ratesAPI) timeAt(table, text string) (core.Time, error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -360,7 +362,7 @@ func (s *server) timeAt(table, text string) (core.Time, error) {
 		switch t, err := time.Parse(layout, text); {
 		case err != nil:
 		case t.Year() > deck.LastYear:
-			return 0, badField("from", text, "prices have dates up to %d", deck.LastYear)
+			return 0, problem.BadField("from", text, "prices have dates up to %d", deck.LastYear)
 		case layout == time.RFC3339:
 			return core.Time(t.UnixMicro()), nil
 		default:
@@ -372,7 +374,7 @@ func (s *server) timeAt(table, text string) (core.Time, error) {
 			return zone.Time(core.Time(t.UnixMicro())), nil
 		}
 	}
-	return 0, badField("from", text, "%v", errLocalTime)
+	return 0, problem.BadField("from", text, "%v", errLocalTime)
 }
 
 func localLayouts() []string {

@@ -10,14 +10,16 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
 
-func (s *server) addPriceLists(api huma.API) {
-	op := tagged("rates", operation(api, http.MethodPost, "/rate-tables/{id}/price-lists", "make-price-list", "Write the price list that a customer gets of a table"))
+func (s ratesAPI) addPriceLists(api huma.API) {
+	op := openapi.Tagged("rates", openapi.Operation(api, http.MethodPost, "/rate-tables/{id}/price-lists", "make-price-list", "Write the price list that a customer gets of a table"))
 	op.Responses["200"] = &huma.Response{Description: "The list", Content: map[string]*huma.MediaType{csvType: {}, workbookType: {}}}
-	register(api, s.takingFile(op, "The body may be the list that the customer got before: changes are marked against it. Nothing is changed."), s.priceList)
+	openapi.Register(api, s.takingFile(op, "The body may be the list that the customer got before: changes are marked against it. Nothing is changed."), s.priceList)
 }
 
 type makePriceList struct {
@@ -26,26 +28,26 @@ type makePriceList struct {
 }
 
 func (in *makePriceList) markup() (deck.Markup, error) {
-	var f fields
+	var f problem.Fields
 	m := deck.Markup{
 		Percent:  parsedQuery(&f, "percent", in.Percent, billing.ParsePrice),
 		Fixed:    parsedQuery(&f, "fixed", in.Fixed, billing.ParsePrice),
 		Margin:   parsedQuery(&f, "min_margin", in.MinMargin, billing.ParsePrice),
 		Decimals: parsedQuery(&f, "decimals", in.Decimals, strconv.Atoi),
 	}
-	return m, f.err()
+	return m, f.Err()
 }
 
 // parsedQuery reads a parameter of the query, and notes it if it is wrong.
-func parsedQuery[T any](f *fields, name, text string, parse func(string) (T, error)) T {
+func parsedQuery[T any](f *problem.Fields, name, text string, parse func(string) (T, error)) T {
 	v, err := parse(text)
 	if err != nil {
-		f.bad("query."+name, text, "%v", err)
+		f.Add("query."+name, text, "%v", err)
 	}
 	return v
 }
 
-func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, error) {
+func (s ratesAPI) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, error) {
 	markup, err := in.markup()
 	if err != nil {
 		return nil, err
@@ -65,7 +67,7 @@ func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, 
 	}
 	rows, err := markup.Apply(l.rows.From(""))
 	if err != nil {
-		return nil, badField("query", "", "%v", err)
+		return nil, problem.BadField("query", "", "%v", err)
 	}
 	out := &csvAnswer{Index: l.index, Disposition: "attachment; filename=" + strconv.Quote(in.ID+"."+in.Format)}
 	out.Body, out.Type, err = tableFile(in.Format, deck.Offer(rows, before, l.table.Currency, core.InstantOf(from)))

@@ -16,6 +16,9 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 	"tandem/node/office/reconcile"
@@ -27,10 +30,10 @@ const (
 	shownDifferences = 100 // of each finding
 )
 
-func (s *server) addReconciliations(api huma.API) {
-	op := operation(api, http.MethodPost, "/accounts/{id}/reconciliations", "reconcile-calls",
+func (s callsAPI) addReconciliations(api huma.API) {
+	op := openapi.Operation(api, http.MethodPost, "/accounts/{id}/reconciliations", "reconcile-calls",
 		"Compare a vendor's file of calls with our records", client.RoleBilling, client.RoleRouting)
-	register(api, s.takingFile(tagged("cdrs", op), "CSV of any make, or XLSX. Calls are paired by Call-ID, else by numbers and time. Nothing is changed."), s.reconcile)
+	openapi.Register(api, s.takingFile(openapi.Tagged("cdrs", op), "CSV of any make, or XLSX. Calls are paired by Call-ID, else by numbers and time. Nothing is changed."), s.reconcile)
 }
 
 type reconcileCalls struct {
@@ -39,7 +42,7 @@ type reconcileCalls struct {
 }
 
 func (in *reconcileCalls) options(currency string) (deck.CallOptions, reconcile.Rules, error) {
-	var f fields
+	var f problem.Fields
 	o := deck.CallOptions{
 		Layout: client.DeckLayout{Sheet: in.Sheet, Decimal: in.Decimal, Dates: in.Dates}, Columns: map[string]string{},
 		Zone: cmp.Or(parsedQuery(&f, "zone", in.Zone, time.LoadLocation), time.UTC), Currency: currency,
@@ -47,7 +50,7 @@ func (in *reconcileCalls) options(currency string) (deck.CallOptions, reconcile.
 	for _, column := range in.Columns {
 		field, title, ok := strings.Cut(column, "=")
 		if o.Columns[field] = title; !ok {
-			f.bad("query.column", column, "want FIELD=TITLE, such as cost=Total")
+			f.Add("query.column", column, "want FIELD=TITLE, such as cost=Total")
 		}
 	}
 	millis := func(text string) (int64, error) { return parseMillis(text, o.Zone) }
@@ -59,7 +62,7 @@ func (in *reconcileCalls) options(currency string) (deck.CallOptions, reconcile.
 		To:       parsedQuery(&f, "to", in.To, millis),
 		Prefix:   in.Prefix,
 	}
-	return o, rules, f.err()
+	return o, rules, f.Err()
 }
 
 func parseTolerance(text string) (time.Duration, error) {
@@ -82,7 +85,7 @@ func parseMillis(text string, zone *time.Location) (int64, error) {
 	return 0, errLocalTime
 }
 
-func (s *server) reconcile(ctx context.Context, in *reconcileCalls) (*object[client.Reconciliation], error) {
+func (s callsAPI) reconcile(ctx context.Context, in *reconcileCalls) (*object[client.Reconciliation], error) {
 	var vendor ledger.Account
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
@@ -90,7 +93,7 @@ func (s *server) reconcile(ctx context.Context, in *reconcileCalls) (*object[cli
 		index = st.Index()
 	})
 	if vendor.Type != ledger.Vendor {
-		return nil, notThere("vendor %q", in.ID).hint("tandem account list")
+		return nil, problem.NotFound("vendor %q", in.ID).WithHint("tandem account list")
 	}
 	options, rules, err := in.options(vendor.Currency)
 	if err != nil {
@@ -106,14 +109,14 @@ func (s *server) reconcile(ctx context.Context, in *reconcileCalls) (*object[cli
 	}
 	rules.From, rules.To = cmp.Or(rules.From, bill.First), cmp.Or(rules.To, bill.Last+time.Second.Milliseconds())
 	if rules.From <= 0 || rules.To <= rules.From {
-		return nil, badField("query.from", in.From, "neither the file nor from and to give a period")
+		return nil, problem.BadField("query.from", in.From, "neither the file nor from and to give a period")
 	}
 	report, err := s.compareBill(ctx, in.ID, bill, rules)
 	if err != nil {
 		return nil, err
 	}
 	out := client.Reconciliation{
-		Currency: vendor.Currency, From: timeOf(core.Time(rules.From * 1000)), To: timeOf(core.Time(rules.To * 1000)),
+		Currency: vendor.Currency, From: view.Time(core.Time(rules.From * 1000)), To: view.Time(core.Time(rules.To * 1000)),
 		Reading: bill.Reading, Sums: report.Sums(), Differences: []client.CallDifference{},
 	}
 	shown := map[string]int{}
@@ -129,7 +132,7 @@ func (s *server) reconcile(ctx context.Context, in *reconcileCalls) (*object[cli
 }
 
 // compareBill refuses while this node lacks records: their calls would be disputed.
-func (s *server) compareBill(ctx context.Context, vendor string, bill *reconcile.Bill, rules reconcile.Rules) (*reconcile.Report, error) {
+func (s callsAPI) compareBill(ctx context.Context, vendor string, bill *reconcile.Bill, rules reconcile.Rules) (*reconcile.Report, error) {
 	var counts fsm.Counts
 	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { counts, serials = st.Counts(), st.Serials() })
@@ -137,12 +140,12 @@ func (s *server) compareBill(ctx context.Context, vendor string, bill *reconcile
 		return nil, s.unavailable(err)
 	}
 	if gaps, _ := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers); len(gaps) > 0 {
-		return nil, problem(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s lacks call records", s.cfg.Node).hint("wait, or ask another node with --addr")
+		return nil, problem.New(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s lacks call records", s.cfg.Node).WithHint("wait, or ask another node with --addr")
 	}
 	ours, err := reconcile.Ours(ctx, s.cfg.CDRs, serials, vendor, rules)
 	switch {
 	case errors.Is(err, reconcile.ErrTooMany):
-		return nil, problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).hint("divide the file by days")
+		return nil, problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("divide the file by days")
 	case err != nil:
 		return nil, s.unavailable(err)
 	}

@@ -12,6 +12,9 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/ledger"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 	"tandem/node/office/report"
@@ -25,20 +28,20 @@ type reports struct {
 	staff, confined chan struct{} // capacity 1
 }
 
-func (s *server) addReports(api huma.API) {
-	x := reports{s, make(chan struct{}, 1), make(chan struct{}, 1)}
+func (s callsAPI) addReports(api huma.API) {
+	x := reports{s.server, make(chan struct{}, 1), make(chan struct{}, 1)}
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("reports", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("reports", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	file := op(http.MethodGet, "/reports/{id}/file", "export-report", "Make a report or a statement as CSV, XLSX or PDF")
 	file.Responses["200"] = &huma.Response{Description: "The file", Content: map[string]*huma.MediaType{}}
 	for _, mediaType := range export.Types {
 		file.Responses["200"].Content[mediaType] = &huma.MediaType{}
 	}
-	register(api, op(http.MethodGet, "/reports", "list-reports", "List the reports that can be made"), x.list)
-	register(api, op(http.MethodGet, "/reports/{id}", "get-report", "Make a report or a statement"), x.get)
+	openapi.Register(api, op(http.MethodGet, "/reports", "list-reports", "List the reports that can be made"), x.list)
+	openapi.Register(api, op(http.MethodGet, "/reports/{id}", "get-report", "Make a report or a statement"), x.get)
 	huma.Register(api, file, x.file)
-	register(api, op(http.MethodDelete, "/statistics", "rebuild-statistics", "Drop this node's sums, and count its records again", client.RoleOperator), x.rebuild)
+	openapi.Register(api, op(http.MethodDelete, "/statistics", "rebuild-statistics", "Drop this node's sums, and count its records again", client.RoleOperator), x.rebuild)
 	s.addReportSettings(api)
 }
 
@@ -88,11 +91,11 @@ func (x reports) narrow(ctx context.Context, in *Reporting) (chan struct{}, erro
 	i := slices.IndexFunc(kinds, func(k client.ReportKind) bool { return k.Name == in.ID })
 	switch {
 	case i < 0:
-		return nil, notThere("report %q", in.ID).hint("tandem report --help")
+		return nil, problem.NotFound("report %q", in.ID).WithHint("tandem report --help")
 	case own == "":
 		return x.staff, nil
 	case in.By != "" && !slices.Contains(kinds[i].By, in.By):
-		return nil, badField("query.by", in.By, "is not possible for your account")
+		return nil, problem.BadField("query.by", in.By, "is not possible for your account")
 	}
 	in.ReportQuery = client.ReportQuery{
 		By: in.By, Period: in.Period, From: in.From, To: in.To, Zone: in.Zone, Sort: in.Sort, Limit: in.Limit, Account: cmp.Or(in.Account, own),
@@ -102,7 +105,7 @@ func (x reports) narrow(ctx context.Context, in *Reporting) (chan struct{}, erro
 		x.server.cfg.State.View(func(st *fsm.State) { allowed = st.Ledger.InBranch(own, in.Account) })
 	}
 	if !allowed {
-		return nil, notThere("the account").hint("you see account %q only, and its customers if it is an agent", own)
+		return nil, problem.NotFound("the account").WithHint("you see account %q only, and its customers if it is an agent", own)
 	}
 	if in.ID == "profit" {
 		in.Agent, in.Account = in.Account, ""
@@ -137,15 +140,15 @@ func (s *server) reportProblem(err error) error {
 	case err == nil:
 		return nil
 	case wrong != nil:
-		return badField("query."+wrong.Field, wrong.Value, "%s", wrong.Problem)
+		return problem.BadField("query."+wrong.Field, wrong.Value, "%s", wrong.Problem)
 	case report.TooLarge(err):
-		return problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).hint("ask for one account, less time, a whole month, or whole days with zone UTC")
+		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("ask for one account, less time, a whole month, or whole days with zone UTC")
 	case errors.Is(err, export.ErrTooLong):
-		return problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).hint("take xlsx or csv")
+		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("take xlsx or csv")
 	case errors.Is(err, stats.ErrDamaged):
-		return problem(http.StatusInternalServerError, client.CodeInternal, "%v", err).hint("tandem report rebuild")
+		return problem.New(http.StatusInternalServerError, client.CodeInternal, "%v", err).WithHint("tandem report rebuild")
 	case errors.Is(err, report.ErrIncomplete), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		p := problem(http.StatusServiceUnavailable, client.CodeBusy, "no report was made: %v", err).hint("try again later, or ask another node")
+		p := problem.New(http.StatusServiceUnavailable, client.CodeBusy, "no report was made: %v", err).WithHint("try again later, or ask another node")
 		p.RetryAfter = retryAfter
 		return p
 	}
@@ -184,7 +187,7 @@ func (x reports) file(ctx context.Context, in *exportReport) (*huma.StreamRespon
 func (x reports) rebuild(ctx context.Context, _ *struct{}) (*object[client.Done], error) {
 	var done client.Done
 	var counts fsm.Counts
-	x.server.cfg.State.View(func(st *fsm.State) { done.Index, done.At, counts = st.Index(), timeOf(st.At()), st.Counts() })
+	x.server.cfg.State.View(func(st *fsm.State) { done.Index, done.At, counts = st.Index(), view.Time(st.At()), st.Counts() })
 	sums := x.server.cfg.Stats
 	err := sums.Rebuild(ctx)
 	done.Count = sums.Backlog(counts.CDRs, counts.Transfers)

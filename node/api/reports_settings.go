@@ -8,20 +8,22 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/office/report"
 	"tandem/node/office/report/export"
 	"tandem/node/office/report/mailing"
 )
 
-func (s *server) addReportSettings(api huma.API) {
+func (s callsAPI) addReportSettings(api huma.API) {
 	resource[*exports.Letterhead, client.LetterheadSettings, client.Letterhead]{
-		server: s, tag: "reports", roles: []string{client.RoleBilling}, prepare: checkLogo,
+		server: s.server, tag: "reports", roles: []string{client.RoleBilling}, prepare: checkLogo,
 	}.serve(api)
 	resource[*exports.ReportSchedule, client.ReportScheduleSettings, client.ReportSchedule]{
-		server: s, tag: "reports", roles: []string{client.RoleBilling}, prepare: s.checkSchedule,
+		server: s.server, tag: "reports", roles: []string{client.RoleBilling}, prepare: s.checkSchedule,
 		status: func(st *fsm.State, r *exports.ReportSchedule, out *client.ReportSchedule) {
-			out.Next, out.Sent, out.LastSent = client.Time{Time: mailing.Due(st, r)}, r.Sent, timeOf(r.LastSent)
+			out.Next, out.Sent, out.LastSent = client.Time{Time: mailing.Due(st, r)}, r.Sent, view.Time(r.LastSent)
 			out.Error, out.Undelivered = r.Error, r.Undelivered
 		},
 	}.serve(api)
@@ -29,23 +31,23 @@ func (s *server) addReportSettings(api huma.API) {
 
 func checkLogo(l *exports.Letterhead, _ map[string]any) error {
 	if _, err := export.Logo(l.Logo); l.Logo != "" && err != nil {
-		return badField("body.logo", shown(l.Logo), "%v", err)
+		return problem.BadField("body.logo", shown(l.Logo), "%v", err)
 	}
 	return nil
 }
 
 // checkSchedule refuses now what would fail when the first mail is due.
-func (s *server) checkSchedule(r *exports.ReportSchedule, _ map[string]any) error {
+func (s callsAPI) checkSchedule(r *exports.ReportSchedule, _ map[string]any) error {
 	_, err := s.reportMaker().Check(r.Report, client.ReportQuery{By: r.By, Account: r.Account, Period: "1m"})
 	if wrong, ok := errors.AsType[*report.QueryError](err); ok && wrong.Value != "" {
-		return badField("body."+wrong.Field, wrong.Value, "%s", wrong.Problem)
+		return problem.BadField("body."+wrong.Field, wrong.Value, "%s", wrong.Problem)
 	}
 	return nil
 }
 
 func checkTimeZone(a *ledger.Account, _ map[string]any) error {
 	if _, err := report.LoadZone(a.TimeZone); err != nil {
-		return badField("body.time_zone", shown(a.TimeZone), "%v", err)
+		return problem.BadField("body.time_zone", shown(a.TimeZone), "%v", err)
 	}
 	return nil
 }

@@ -14,6 +14,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
@@ -67,29 +69,25 @@ func (x resource[R, S, T]) serve(api huma.API) {
 	e := x.entity()
 	one, name := e.Path+"/{id}", strings.ReplaceAll(e.Name(), " ", "-")
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		o := tagged(x.tag, operation(api, method, path, fmt.Sprintf(id, name), fmt.Sprintf(summary, e.Name()), roles...))
+		o := openapi.Tagged(x.tag, openapi.Operation(api, method, path, fmt.Sprintf(id, name), fmt.Sprintf(summary, e.Name()), roles...))
 		o.Description = e.Help + ". "
 		o.SkipValidateBody = true // the description does that, as it does for flags and files
 		return o
 	}
 	put := op(http.MethodPut, one, "put-%s", "Create one %s, or replace all its settings", x.roles...)
 	put.Description += "What is there is replaced only with If-Match or replace=true; PATCH changes single settings and leaves the others alone."
-	put.RequestBody = bodyOf("application/json", api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[S](), true, ""))
+	put.RequestBody = openapi.BodyOf("application/json", api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[S](), true, ""))
 	patch := op(http.MethodPatch, one, "patch-%s", "Change some settings of one %s", x.roles...)
-	patch.RequestBody = bodyOf("application/merge-patch+json", &huma.Schema{
+	patch.RequestBody = openapi.BodyOf("application/merge-patch+json", &huma.Schema{
 		Type: huma.TypeObject, Description: "The settings that change, as in PUT; null: back to the default (RFC 7396)",
 	})
-	register(api, op(http.MethodGet, e.Path, "list-%ss", "List %ss", x.readers...), x.list)
+	openapi.Register(api, op(http.MethodGet, e.Path, "list-%ss", "List %ss", x.readers...), x.list)
 	get := op(http.MethodGet, one, "get-%s", "Show one %s", x.readers...)
-	register(api, get, x.get)
-	register(api, put, x.put)
-	register(api, patch, x.patch)
+	openapi.Register(api, get, x.get)
+	openapi.Register(api, put, x.put)
+	openapi.Register(api, patch, x.patch)
 	x.server.editors[e.Kind] = editor{read: &get, write: &patch, put: withoutAnswer(x.put), patch: withoutAnswer(x.patch)}
-	register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls go on", x.roles...), x.delete)
-}
-
-func bodyOf(contentType string, s *huma.Schema) *huma.RequestBody {
-	return &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{contentType: {Schema: s}}}
+	openapi.Register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls go on", x.roles...), x.delete)
 }
 
 func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T], error) {
@@ -168,7 +166,7 @@ func (x resource[R, S, T]) find(id string, changed uint64) (*object[T], error) {
 
 func missing(about core.Subject) error {
 	command, flags := client.CommandOf(fsm.EntityOf(about.Kind))
-	return notThere("%s", about).hint("tandem %s list%s", command, flags)
+	return problem.NotFound("%s", about).WithHint("tandem %s list%s", command, flags)
 }
 
 func (x resource[R, S, T]) delete(ctx context.Context, in *deleteSeen) (*object[client.Done], error) {

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
@@ -230,7 +231,7 @@ func TestCallsAndRecords(t *testing.T) {
 	if err != nil || len(live.Items) != 2 {
 		t.Fatalf("%+v, %v", live, err)
 	}
-	call, _, err := c.Call(ctx, callID(first))
+	call, _, err := c.Call(ctx, view.CallID(first))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +244,7 @@ func TestCallsAndRecords(t *testing.T) {
 		"state": {State: "answered", Number: "8613800138000"}, "node": {Node: "n1", Number: "8613800138000"},
 		"page": {Page: client.Page{Limit: 1}},
 	} {
-		if got, err := c.Calls(ctx, q); err != nil || len(got.Items) != 1 || got.Items[0].ID != callID(first) {
+		if got, err := c.Calls(ctx, q); err != nil || len(got.Items) != 1 || got.Items[0].ID != view.CallID(first) {
 			t.Errorf("%s: %+v, %v", name, got.Items, err)
 		}
 	}
@@ -256,11 +257,11 @@ func TestCallsAndRecords(t *testing.T) {
 	if pages != 2 {
 		t.Errorf("%d calls over all pages", pages)
 	}
-	ended, err := c.EndCall(ctx, callID(first))
+	ended, err := c.EndCall(ctx, view.CallID(first))
 	if err != nil || ended.CDR != 1 || ended.Fee == 0 || ended.Index != w.index {
 		t.Fatalf("%+v, %v", ended, err)
 	}
-	_, err = c.EndCall(ctx, callID(first))
+	_, err = c.EndCall(ctx, view.CallID(first))
 	if p := wants(t, err, http.StatusNotFound, client.CodeNotFound); !strings.Contains(p.Hint, "tandem cdr show 1") {
 		t.Errorf("hint %q", p.Hint)
 	}
@@ -277,7 +278,7 @@ func TestCallsAndRecords(t *testing.T) {
 	}
 	w.owned(&calls.EndCall{Call: second, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee})
 	var seqs []uint64
-	for r, err := range client.Each(ctx, client.CDRQuery{Page: client.Page{Limit: 1}, From: timeOf(epoch), Account: "acme", Answered: true}, c.CDRs) {
+	for r, err := range client.Each(ctx, client.CDRQuery{Page: client.Page{Limit: 1}, From: view.Time(epoch), Account: "acme", Answered: true}, c.CDRs) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -287,7 +288,7 @@ func TestCallsAndRecords(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	for name, q := range map[string]client.CDRQuery{
-		"reason": {Reason: "operator"}, "number": {Number: "8613800138000"}, "gateway and end": {Gateway: "telco-out", To: cdr.Ended, From: timeOf(epoch)},
+		"reason": {Reason: "operator"}, "number": {Number: "8613800138000"}, "gateway and end": {Gateway: "telco-out", To: cdr.Ended, From: view.Time(epoch)},
 	} {
 		want := 1
 		if name == "gateway and end" {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,29 +14,31 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/fsm/members"
 	"tandem/fsm/rates"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s *server) addRoutes(api huma.API) {
+func (s routingAPI) addRoutes(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("routes", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("routes", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	register(api, op(http.MethodPost, "/routes/simulate", "simulate-route", "Say what would become of a call, without making it"), s.simulate)
-	register(api, op(http.MethodGet, "/routes/quality", "list-quality", "Compare routing gateways by their recent calls"), s.quality)
-	register(api, op(http.MethodPost, "/gateways/routing/{id}/resume", "resume-routing-gateway",
+	openapi.Register(api, op(http.MethodPost, "/routes/simulate", "simulate-route", "Say what would become of a call, without making it"), s.simulate)
+	openapi.Register(api, op(http.MethodGet, "/routes/quality", "list-quality", "Compare routing gateways by their recent calls"), s.quality)
+	openapi.Register(api, op(http.MethodPost, "/gateways/routing/{id}/resume", "resume-routing-gateway",
 		"End a Retry-After or a demotion for poor quality", client.RoleOperator, client.RoleRouting), s.resume)
-	register(api, op(http.MethodPost, "/gateways/routing/{id}/ping", "ping-routing-gateway",
+	openapi.Register(api, op(http.MethodPost, "/gateways/routing/{id}/ping", "ping-routing-gateway",
 		"Send OPTIONS to each address of a gateway", client.RoleOperator, client.RoleRouting), s.ping)
 	routing := []string{client.RoleRouting}
 	resource[*directory.GatewayGroup, client.GatewayGroupSettings, client.GatewayGroup]{
-		server: s, tag: "routes", roles: routing,
+		server: s.server, tag: "routes", roles: routing,
 		status: func(_ *fsm.State, g *directory.GatewayGroup, out *client.GatewayGroup) { out.Live = g.Live },
 	}.serve(api)
-	resource[*directory.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s, tag: "routes", roles: routing}.serve(api)
+	resource[*directory.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s.server, tag: "routes", roles: routing}.serve(api)
 	resource[*rates.ExchangeRate, client.ExchangeRateSettings, client.ExchangeRate]{
-		server: s, tag: "routes", roles: []string{client.RoleBilling},
+		server: s.server, tag: "routes", roles: []string{client.RoleBilling},
 		status: func(_ *fsm.State, x *rates.ExchangeRate, out *client.ExchangeRate) { out.Current = x.At(now()) },
 	}.serve(api)
 }
@@ -50,11 +51,11 @@ func (s *server) logTime(st *fsm.State) core.Time {
 	return max(s.cfg.Now(), st.At())
 }
 
-func (s *server) resume(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+func (s routingAPI) resume(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &directory.GatewayHealth{Gateway: in.ID})
 }
 
-func (s *server) ping(ctx context.Context, in *Named) (*page[client.Ping], error) {
+func (s routingAPI) ping(ctx context.Context, in *Named) (*page[client.Ping], error) {
 	about := core.Subject{Kind: core.SubjectRouting, ID: in.ID}
 	var g *directory.RoutingGateway
 	s.cfg.State.View(func(st *fsm.State) { g, _ = st.Record(about).(*directory.RoutingGateway) })
@@ -62,14 +63,14 @@ func (s *server) ping(ctx context.Context, in *Named) (*page[client.Ping], error
 		return nil, missing(about)
 	}
 	if s.cfg.Ping == nil {
-		return nil, problem(http.StatusConflict, client.CodeElsewhere, "node %s sends no SIP", s.cfg.Node).hint("ask a full node")
+		return nil, problem.New(http.StatusConflict, client.CodeElsewhere, "node %s sends no SIP", s.cfg.Node).WithHint("ask a full node")
 	}
 	pings, err := s.cfg.Ping(ctx, g)
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
 	if len(pings) == 0 {
-		return nil, problem(http.StatusConflict, client.CodeConflict, "host %q of %s has no address", g.Host, about).hint("check the name, and the name servers of node %s", s.cfg.Node)
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "host %q of %s has no address", g.Host, about).WithHint("check the name, and the name servers of node %s", s.cfg.Node)
 	}
 	items := make([]client.Ping, len(pings))
 	for i, p := range pings {
@@ -84,7 +85,7 @@ type listQuality struct {
 	Gateway string `query:"gateway" maxLength:"64" doc:"This gateway by destination, in place of all gateways"`
 }
 
-func (s *server) quality(ctx context.Context, in *listQuality) (out *page[client.Quality], err error) {
+func (s routingAPI) quality(ctx context.Context, in *listQuality) (out *page[client.Quality], err error) {
 	s.cfg.State.View(func(st *fsm.State) {
 		now := s.logTime(st)
 		if _, ok := st.Directory.RoutingGateway(in.Gateway); !ok && in.Gateway != "" {
@@ -94,7 +95,7 @@ func (s *server) quality(ctx context.Context, in *listQuality) (out *page[client
 		var items []client.Quality
 		for _, q := range st.Directory.Qualities(in.Gateway, now) {
 			if g, ok := st.Directory.RoutingGateway(q.Gateway); ok {
-				items = append(items, client.Quality{Gateway: g.ID, Destination: q.Destination, Trouble: troubleOf(st, &g, now), Measured: showMeasured(&q)})
+				items = append(items, client.Quality{Gateway: g.ID, Destination: q.Destination, Trouble: view.Trouble(st, &g, now), Measured: view.Measured(&q)})
 			}
 		}
 		out = listed(ctx, items, "", st.Index())
@@ -102,35 +103,10 @@ func (s *server) quality(ctx context.Context, in *listQuality) (out *page[client
 	return out, err
 }
 
-// troubleOf says why a gateway does not have its usual rank, or "".
-func troubleOf(st *fsm.State, g *directory.RoutingGateway, now core.Time) string {
-	var nodes []string
-	st.Members.EachMember(func(m *members.Member) {
-		if m.Up && slices.Contains(m.Unreachable, g.ID) {
-			nodes = append(nodes, string(m.Node))
-		}
-	})
-	switch slices.Sort(nodes); {
-	case now < g.OutUntil:
-		return fmt.Sprintf("%s, %s left", g.OutReason, g.OutUntil.Sub(now).Round(time.Second))
-	case len(nodes) > 0:
-		return "does not answer OPTIONS of " + strings.Join(nodes, ", ")
-	}
-	return g.Poor()
-}
-
-func showMeasured(q *directory.Quality) client.Measured {
-	m := client.Measured{
-		Attempts: q.Attempts(), ASR: q.ASR(), ACD: client.Seconds(q.ACD().Round(time.Second)), PDD: client.Seconds(q.PDD().Round(time.Millisecond)),
-	}
-	m.Answered, m.Busy, m.NoAnswer, m.Rejected, m.Failed = q.ByOutcome()
-	return m
-}
-
 type simulate struct{ Body client.SimulateRequest }
 
 // simulate runs the state machine's own decision, for a call that arrives at this node now.
-func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client.Simulation], err error) {
+func (s routingAPI) simulate(ctx context.Context, in *simulate) (out *object[client.Simulation], err error) {
 	start := calls.StartCall{SourceVia: "udp", Caller: in.Body.Caller, Callee: in.Body.Callee}
 	s.cfg.State.View(func(st *fsm.State) { err = identify(st, &in.Body, &start) })
 	if err != nil {
@@ -141,7 +117,7 @@ func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client
 	start.Answers = s.lookUp(ctx, questions)
 	s.cfg.State.View(func(st *fsm.State) {
 		x := st.Calls.Simulate(start, core.NodeID(s.cfg.Node), s.logTime(st))
-		out = &object[client.Simulation]{Index: st.Index(), Body: showSimulation(st, &x)}
+		out = &object[client.Simulation]{Index: st.Index(), Body: view.Simulation(st, &x)}
 	})
 	for _, a := range start.Answers {
 		out.Body.Lookups = append(out.Body.Lookups, a.String())
@@ -154,7 +130,7 @@ func identify(st *fsm.State, in *client.SimulateRequest, start *calls.StartCall)
 	if in.Source != "" {
 		a, err := core.ParseAddr(in.Source)
 		if err != nil {
-			return badField("body.source", in.Source, "%v", err)
+			return problem.BadField("body.source", in.Source, "%v", err)
 		}
 		start.Source = core.Addr{IP: a.IP, Port: cmp.Or(a.Port, core.SIPPort)}
 	}
@@ -202,52 +178,12 @@ func ingressOf(st *fsm.State, in *client.SimulateRequest) (*directory.MappingGat
 	case in.Ingress != "":
 		return nil, missing(core.Subject{Kind: core.SubjectMapping, ID: in.Ingress})
 	case in.Account == "":
-		return nil, badField("body.ingress", "", "ingress, source or account is needed")
+		return nil, problem.BadField("body.ingress", "", "ingress, source or account is needed")
 	case !ok:
 		return nil, missing(core.Subject{Kind: core.SubjectAccount, ID: in.Account})
 	}
-	return nil, problem(http.StatusConflict, client.CodeConflict, "account %q has no mapping gateway or phone: its calls come from nowhere", in.Account).
-		hint("tandem gateway create --role mapping --account %s", in.Account)
-}
-
-func showSimulation(st *fsm.State, x *calls.Explanation) client.Simulation {
-	out := client.Simulation{
-		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, Ingress: x.Ingress, Account: x.Account,
-		Caller: x.Caller, Callee: x.Callee, Routing: x.Ported.Routing, Quota: client.Seconds(x.Talk), Prepaid: client.Seconds(x.Prepaid),
-		Candidates: []client.Candidate{}, Skipped: showSkipped(x.Skipped), Order: x.Order.String(),
-	}
-	if a, ok := st.Ledger.Account(x.Account); ok {
-		out.Currency, out.Available = a.Currency, a.Balance.Available()
-		out.Affords = client.Seconds(x.Affords)
-	}
-	if x.RateTable != "" {
-		out.Rate = showCallRate(x.RateTable, x.RateVer, x.RatePrefix, x.Area, x.RatePeriod, x.Rate)
-	}
-	for i := range x.Candidates {
-		c := &x.Candidates[i]
-		shown := client.Candidate{
-			Gateway: c.Gateway, Vendor: c.Vendor, Prefix: c.Prefix, Priority: c.Priority, Caller: c.Caller, Callee: c.Callee,
-			Host: c.Host, Cost: c.Cost.Price,
-		}
-		for _, a := range c.Addrs {
-			shown.Addrs = append(shown.Addrs, a.String())
-		}
-		if g, ok := st.Directory.RoutingGateway(c.Gateway); ok {
-			m := &x.Merits[i]
-			shown.Live, shown.MaxCalls, shown.Quality = g.Live, g.MaxCalls, showMeasured(&m.Quality)
-			shown.Profit, shown.Trouble = m.Profit, m.Trouble
-		}
-		out.Candidates = append(out.Candidates, shown)
-	}
-	return out
-}
-
-func showSkipped(list []calls.Skip) []client.Skipped {
-	out := make([]client.Skipped, len(list))
-	for i, k := range list {
-		out[i] = client.Skipped(k)
-	}
-	return out
+	return nil, problem.New(http.StatusConflict, client.CodeConflict, "account %q has no mapping gateway or phone: its calls come from nowhere", in.Account).
+		WithHint("tandem gateway create --role mapping --account %s", in.Account)
 }
 
 // lookUp asks the servers of lookups, as a node does before it proposes a call.

@@ -16,6 +16,9 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/login"
 	"tandem/sip"
@@ -34,23 +37,23 @@ const (
 	touchEvery     = 30 * time.Second // a session's activity is committed no more often
 )
 
-func (s *server) addSession(api huma.API) {
+func (s accessAPI) addSession(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
-		return tagged("users", operation(api, method, "/session"+path, id, summary))
+		return openapi.Tagged("users", openapi.Operation(api, method, "/session"+path, id, summary))
 	}
 	signIn := op(http.MethodPost, "", "sign-in", "Sign in with a password")
 	signIn.Security, signIn.MaxBodyBytes = nil, maxSignInBytes
-	register(api, signIn, s.signIn)
+	openapi.Register(api, signIn, s.signIn)
 	whoAmI := op(http.MethodGet, "", "get-session", "Show who asks; with the session's cookie, get a ticket")
-	whoAmI.Metadata[metaLocal], whoAmI.Metadata[metaCookie] = true, true
-	register(api, whoAmI, func(ctx context.Context, _ *Reading) (*object[client.Identity], error) {
+	whoAmI.Metadata[openapi.MetaLocal], whoAmI.Metadata[openapi.MetaCookie] = true, true
+	openapi.Register(api, whoAmI, func(ctx context.Context, _ *Reading) (*object[client.Identity], error) {
 		return &object[client.Identity]{Body: s.identity(asking(ctx))}, nil
 	})
-	register(api, op(http.MethodDelete, "", "sign-out", "Sign out"), personal(s.signOut))
+	openapi.Register(api, op(http.MethodDelete, "", "sign-out", "Sign out"), personal(s.signOut))
 	huma.Register(api, op(http.MethodPost, "/activity", "touch-session", "Say that the user is still there"), personal(s.touchSession))
-	register(api, op(http.MethodPut, "/password", "change-password", "Change one's own password"), personal(s.changePassword))
-	register(api, op(http.MethodPost, "/totp", "offer-totp", "Make a key for an authenticator app"), personal(offerTOTP))
-	register(api, op(http.MethodPut, "/totp", "enrol-totp", "Confirm the key, and need its codes from now on"), personal(s.enrolTOTP))
+	openapi.Register(api, op(http.MethodPut, "/password", "change-password", "Change one's own password"), personal(s.changePassword))
+	openapi.Register(api, op(http.MethodPost, "/totp", "offer-totp", "Make a key for an authenticator app"), personal(offerTOTP))
+	openapi.Register(api, op(http.MethodPut, "/totp", "enrol-totp", "Confirm the key, and need its codes from now on"), personal(s.enrolTOTP))
 }
 
 // personal makes the handler of an operation that means nothing to a token.
@@ -59,7 +62,7 @@ func personal[I, O any](handle func(context.Context, *signedIn, *I) (*O, error))
 		if me := asking(ctx).signedIn; me != nil {
 			return handle(ctx, me, in)
 		}
-		return nil, problem(http.StatusConflict, client.CodeConflict, "a token has no session").hint("sign in as a user")
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "a token has no session").WithHint("sign in as a user")
 	}
 }
 
@@ -71,7 +74,7 @@ type withCookie[T any] struct {
 
 // signIn does the same work and gives the same answer whatever is wrong, so that it tells
 // neither which users exist nor whether a guess during a lock-out was right.
-func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (*withCookie[client.Identity], error) {
+func (s accessAPI) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (*withCookie[client.Identity], error) {
 	who, made := asking(ctx), client.NewCredential()
 	ip, _ := netip.ParseAddr(who.from) // all who have no address count as one source
 	attempt := &access.SignIn{
@@ -100,8 +103,8 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 	if r.Code != core.OK {
 		s.cfg.RefusedSignIns.Add(1)
 		s.log.Warn("sign-in refused", "user", user.ID, "from", who.from, "code", r.Code.String())
-		return nil, problem(http.StatusUnauthorized, client.CodeUnauthorized, "user, password or code is wrong, or the user is locked out from this address").
-			hint("after several failures wait, or ask an administrator: tandem user unlock NAME")
+		return nil, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "user, password or code is wrong, or the user is locked out from this address").
+			WithHint("after several failures wait, or ask an administrator: tandem user unlock NAME")
 	}
 	s.log.Info("signed in", "user", user.ID, "from", who.from)
 	s.cfg.Operator.Spread(ctx) // the next request may go to another node
@@ -114,10 +117,10 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 
 // mayTry takes an attempt from the rates of sign-ins. A few sources can use up the shared
 // one, so it does not bind a user at the address from which they last signed in.
-func (s *server) mayTry(attempt *access.SignIn) bool {
+func (s accessAPI) mayTry(attempt *access.SignIn) bool {
 	var user access.User
 	s.cfg.State.View(func(st *fsm.State) { user, _ = st.Access.User(attempt.User) })
-	return s.sourceSignIns.allow(attempt.Source, time.Now()) && (user.LastSource == attempt.Source || s.signIns.Allow())
+	return s.sourceSignIns.Allow(attempt.Source, time.Now()) && (user.LastSource == attempt.Source || s.signIns.Allow())
 }
 
 // agentOf returns as much of a User-Agent as is safe to keep and to print.
@@ -126,20 +129,20 @@ func agentOf(r *http.Request) string {
 	return agent[:min(len(agent), maxAgent)]
 }
 
-func (s *server) verify(u *access.User, password string) bool {
+func (s accessAPI) verify(u *access.User, password string) bool {
 	s.hashing.Lock()
 	defer s.hashing.Unlock()
 	return login.Verify(u.Password, password)
 }
 
-func (s *server) tooManyTries(wait time.Duration) error {
+func (s accessAPI) tooManyTries(wait time.Duration) error {
 	s.cfg.RefusedSignIns.Add(1)
-	p := problem(http.StatusTooManyRequests, client.CodeRateLimited, "too many passwords were tried").hint("try again in %v", wait)
+	p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "too many passwords were tried").WithHint("try again in %v", wait)
 	p.RetryAfter = wait
 	return p
 }
 
-func (s *server) identity(who asker) client.Identity {
+func (s accessAPI) identity(who asker) client.Identity {
 	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Account: who.token.Agent, Origins: s.origins(who.request)}
 	for _, op := range s.operations {
 		if permitted(who.token.Role, op) {
@@ -153,15 +156,15 @@ func (s *server) identity(who asker) client.Identity {
 	return out
 }
 
-func (s *server) signOut(ctx context.Context, me *signedIn, _ *struct{}) (*withCookie[client.Done], error) {
+func (s accessAPI) signOut(ctx context.Context, me *signedIn, _ *struct{}) (*withCookie[client.Done], error) {
 	r, err := s.propose(ctx, "", &access.EndSession{User: me.user.ID, Session: me.session.ID})
 	if err == nil {
 		s.cfg.Operator.Spread(ctx)
 	}
-	return &withCookie[client.Done]{asking(ctx).cookie(""), client.Done{Index: r.Index, At: timeOf(r.At)}}, err
+	return &withCookie[client.Done]{asking(ctx).cookie(""), client.Done{Index: r.Index, At: view.Time(r.At)}}, err
 }
 
-func (s *server) touchSession(ctx context.Context, me *signedIn, _ *struct{}) (_ *struct{}, err error) {
+func (s accessAPI) touchSession(ctx context.Context, me *signedIn, _ *struct{}) (_ *struct{}, err error) {
 	var at core.Time
 	s.cfg.State.View(func(st *fsm.State) { at = st.At() })
 	if at.Sub(me.session.Active) >= touchEvery {
@@ -171,25 +174,25 @@ func (s *server) touchSession(ctx context.Context, me *signedIn, _ *struct{}) (_
 }
 
 // confirm asks for the password again, so that an unattended screen cannot be made one's own.
-func (s *server) confirm(me *signedIn, password string) error {
-	if !s.ownChanges.allow(me.user.ID, time.Now()) {
+func (s accessAPI) confirm(me *signedIn, password string) error {
+	if !s.ownChanges.Allow(me.user.ID, time.Now()) {
 		return s.tooManyTries(ownChangeEvery)
 	}
 	if !s.verify(&me.user, password) {
-		return badField("body.password", "", "is not your current password")
+		return problem.BadField("body.password", "", "is not your current password")
 	}
 	return nil
 }
 
 // changeOwn commits a change of the user's own login. It is refused if an administrator has
 // changed the user meanwhile: a thief's request must not undo the reset of a stolen password.
-func (s *server) changeOwn(ctx context.Context, me *signedIn, body core.Body) (*object[client.Done], error) {
+func (s accessAPI) changeOwn(ctx context.Context, me *signedIn, body core.Body) (*object[client.Done], error) {
 	by := authorOf(ctx)
 	by.Agent = "" // a login is no part of an agent's branch
 	return s.commitAt(ctx, "", by, me.revision, body)
 }
 
-func (s *server) changePassword(ctx context.Context, me *signedIn, in *struct{ Body client.PasswordChange }) (*object[client.Done], error) {
+func (s accessAPI) changePassword(ctx context.Context, me *signedIn, in *struct{ Body client.PasswordChange }) (*object[client.Done], error) {
 	if err := s.confirm(me, in.Body.Password); err != nil {
 		return nil, err
 	}
@@ -206,10 +209,10 @@ func offerTOTP(_ context.Context, me *signedIn, _ *struct{}) (*object[client.Aut
 	return &object[client.Authenticator]{Body: client.Authenticator{Secret: secret, URI: uri, QRCode: rows}}, err
 }
 
-func (s *server) enrolTOTP(ctx context.Context, me *signedIn, in *struct{ Body client.Enrolment }) (*object[client.Done], error) {
+func (s accessAPI) enrolTOTP(ctx context.Context, me *signedIn, in *struct{ Body client.Enrolment }) (*object[client.Done], error) {
 	step := login.Step(in.Body.Secret, in.Body.Code, time.Now())
 	if step == 0 {
-		return nil, badField("body.code", "", "is not the code of this key now").hint("check the key in the app, and the clock of its device")
+		return nil, problem.BadField("body.code", "", "is not the code of this key now").WithHint("check the key in the app, and the clock of its device")
 	}
 	if err := s.confirm(me, in.Body.Password); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/ledger"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 
@@ -58,7 +59,7 @@ func (s *server) openTicket(text, from string) string {
 
 // bySession makes the asker the user whose session a proof is for. Role and networks are
 // read anew with each request, so a change of them counts at once.
-func (s *server) bySession(who *asker, proof string) *refusal {
+func (s *server) bySession(who *asker, proof string) *problem.Error {
 	secret, name, _ := strings.Cut(proof, ":")
 	id, session, _ := strings.Cut(name, ":")
 	var user access.User
@@ -76,9 +77,9 @@ func (s *server) bySession(who *asker, proof string) *refusal {
 	})
 	switch {
 	case i < 0 && s.ready() != nil:
-		return problem(http.StatusServiceUnavailable, client.CodeNoLeader, "this node cannot know the session yet: %v", s.ready()).hint("ask another node")
+		return problem.New(http.StatusServiceUnavailable, client.CodeNoLeader, "this node cannot know the session yet: %v", s.ready()).WithHint("ask another node")
 	case i < 0 || !user.MayComeFrom(who.from):
-		return problem(http.StatusUnauthorized, client.CodeUnauthorized, "the session has ended, or is not for this address").hint("sign in again")
+		return problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "the session has ended, or is not for this address").WithHint("sign in again")
 	}
 	who.token = access.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role}
 	if user.Role == access.RoleAgent {

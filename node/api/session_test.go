@@ -15,6 +15,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/login"
 )
@@ -253,7 +254,7 @@ func TestPeopleOfAReseller(t *testing.T) {
 	v.gets(403, "PATCH /accounts/north", `{"credit": "5"}`)
 	v.gets(403, "PATCH /users/nora", `{"role": "admin"}`)
 	v.gets(404, "GET /accounts/acme", "")
-	v.gets(404, "GET /calls/"+callID(foreign), "")
+	v.gets(404, "GET /calls/"+view.CallID(foreign), "")
 	for request, hidden := range map[string]string{"GET /calls/search?account=acme": "8613", "GET /schemas": `"max_owed"`} {
 		if strings.Contains(v.gets(200, request, "").Body.String(), hidden) {
 			t.Errorf("%s shows %s", request, hidden)

@@ -12,31 +12,33 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 	"tandem/node/office/sink/target"
 )
 
 // addSinks leaves all changes to administrators: a sink gets every call, and has nodes connect
 // to an address of the asker's choice.
-func (s *server) addSinks(api huma.API) {
+func (s clusterAPI) addSinks(api huma.API) {
 	resource[*exports.Sink, client.SinkSettings, client.Sink]{
-		server: s, tag: "sinks", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling, client.RoleAuditor},
+		server: s.server, tag: "sinks", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling, client.RoleAuditor},
 		status: s.sinkStatus, prepare: s.prepareSink,
 	}.serve(api)
-	register(api, tagged("sinks", operation(api, http.MethodPost, "/sinks/{id}/seek", "seek-sink",
+	openapi.Register(api, openapi.Tagged("sinks", openapi.Operation(api, http.MethodPost, "/sinks/{id}/seek", "seek-sink",
 		"Move a sink's cursor, to send CDRs again or to skip them", client.RoleAdmin)), s.seekSink)
 	s.addEvents(api)
 }
 
-func (s *server) sinkStatus(st *fsm.State, k *exports.Sink, out *client.Sink) {
+func (s clusterAPI) sinkStatus(st *fsm.State, k *exports.Sink, out *client.Sink) {
 	if out.HasPassword = k.Password != ""; s.cfg.SinkStatus != nil {
 		out.SinkStatus = s.cfg.SinkStatus(st, k)
 	}
 }
 
-func (s *server) prepareSink(k *exports.Sink, given map[string]any) error {
+func (s clusterAPI) prepareSink(k *exports.Sink, given map[string]any) error {
 	if _, err := target.ParseURL(k.URL); k.URL != "" && err != nil {
-		return badField("body.url", "", "%v", err)
+		return problem.BadField("body.url", "", "%v", err)
 	}
 	if password := passwordOf(given); password != "" {
 		owner, sealed := k.Sealed()
@@ -51,12 +53,12 @@ type seekSink struct {
 	Body client.Seek
 }
 
-func (s *server) seekSink(ctx context.Context, in *seekSink) (*object[client.Done], error) {
+func (s clusterAPI) seekSink(ctx context.Context, in *seekSink) (*object[client.Done], error) {
 	var next uint64
 	var ok bool
 	s.cfg.State.View(func(st *fsm.State) { next, ok = sequenceAt(st, in.Body.To) })
 	if !ok {
-		return nil, badField("body.to", in.Body.To, "want oldest, now, a day such as 2026-12-01, or the number of a CDR")
+		return nil, problem.BadField("body.to", in.Body.To, "want oldest, now, a day such as 2026-12-01, or the number of a CDR")
 	}
 	return s.remove(ctx, in.Key, &exports.SeekSink{Sink: in.ID, Next: next})
 }

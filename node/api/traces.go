@@ -13,12 +13,14 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 	"tandem/node/data/trace"
 )
 
-func (s *server) addTraces(api huma.API) {
-	op := tagged("calls", operation(api, http.MethodGet, "/traces/{id}", "trace-call",
+func (s callsAPI) addTraces(api huma.API) {
+	op := openapi.Tagged("calls", openapi.Operation(api, http.MethodGet, "/traces/{id}", "trace-call",
 		"Show the SIP messages of a call, both legs", client.RoleOperator, client.RoleBilling, client.RoleRouting))
 	op.Description = "The newest messages are kept in memory on each node; those of nodes that do not answer, or that were restarted, are missing. Answers to challenges and SRTP keys are blacked out for all but the administrator."
 	content := map[string]*huma.MediaType{}
@@ -26,7 +28,7 @@ func (s *server) addTraces(api huma.API) {
 		content[f.kind] = &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString, Format: f.format}}
 	}
 	op.Responses["200"] = &huma.Response{Description: "The messages in the form that was asked for", Content: content}
-	register(api, op, s.trace)
+	openapi.Register(api, op, s.trace)
 }
 
 type getTrace struct {
@@ -57,7 +59,7 @@ type traceAnswer struct {
 }
 
 // trace collects the messages of a call, live or ended.
-func (s *server) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) {
+func (s callsAPI) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) {
 	id, callIDs, err := s.legs(ctx, in.ID)
 	if err != nil {
 		return nil, err
@@ -69,7 +71,7 @@ func (s *server) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) 
 		}
 	}
 	if len(messages) == 0 {
-		return nil, notThere("messages of call %s", in.ID).hint("they are kept for some minutes, in memory: trace a call while it is live or just after")
+		return nil, problem.NotFound("messages of call %s", in.ID).WithHint("they are kept for some minutes, in memory: trace a call while it is live or just after")
 	}
 	if asking(ctx).token.Role != client.RoleAdmin {
 		messages = trace.Veil(messages)
@@ -90,11 +92,11 @@ func (s *server) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) 
 
 // legs finds what the messages of a call are known by: its id, from which the names
 // of the legs towards gateways follow, and the caller's Call-ID in its record or CDR.
-func (s *server) legs(ctx context.Context, text string) (id core.CallID, callIDs []string, err error) {
+func (s callsAPI) legs(ctx context.Context, text string) (id core.CallID, callIDs []string, err error) {
 	if len(text) < hex.EncodedLen(len(id)) {
 		number, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			return id, nil, badField("path.id", text, "is neither a call's id nor a cdr's number")
+			return id, nil, problem.BadField("path.id", text, "is neither a call's id nor a cdr's number")
 		}
 		return s.legsEnded(ctx, number)
 	}
@@ -114,7 +116,7 @@ func (s *server) legs(ctx context.Context, text string) (id core.CallID, callIDs
 	return id, []string{live.SIPCallID}, nil
 }
 
-func (s *server) legsEnded(ctx context.Context, number uint64) (id core.CallID, callIDs []string, err error) {
+func (s callsAPI) legsEnded(ctx context.Context, number uint64) (id core.CallID, callIDs []string, err error) {
 	r, _, err := s.numbered(ctx, number)
 	if err != nil {
 		return id, nil, err

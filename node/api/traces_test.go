@@ -13,6 +13,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/trace"
 )
@@ -21,7 +22,7 @@ import (
 type ring struct{ *trace.Ring }
 
 func (r ring) Trace(_ context.Context, id core.CallID, callIDs []string) ([]trace.Message, error) {
-	return r.Find(trace.Query{CallIDs: callIDs, Prefix: callID(id)}), errors.New("n3: no answer")
+	return r.Find(trace.Query{CallIDs: callIDs, Prefix: view.CallID(id)}), errors.New("n3: no answer")
 }
 
 // keep records a message of a Call-ID.
@@ -41,19 +42,19 @@ func TestTrace(t *testing.T) {
 	w.View(func(s *fsm.State) { record, _ = s.Calls.Call(id) })
 	kept := w.kept
 	kept.keep("INVITE sip:a@x SIP/2.0", record.SIPCallID)
-	kept.keep("INVITE sip:b@x SIP/2.0", callID(id)+"-leg-b")
+	kept.keep("INVITE sip:b@x SIP/2.0", view.CallID(id)+"-leg-b")
 	kept.keep("ACK sip:b@x SIP/2.0\r\nAuthorization: Digest response=\"secret\"", record.SIPCallID)
 	kept.keep("OPTIONS sip:other@x SIP/2.0", "other")
 
 	c := w.as(client.RoleOperator)
-	text, err := c.Trace(t.Context(), callID(id), "text")
+	text, err := c.Trace(t.Context(), view.CallID(id), "text")
 	if got := string(text); err != nil || !strings.Contains(got, "sip:a@x") || !strings.Contains(got, "sip:b@x") || strings.Contains(got, "other") || strings.Contains(got, "secret") {
 		t.Errorf("got %v\n%s", err, got)
 	}
-	if text, err := w.as(client.RoleAdmin).Trace(t.Context(), callID(id), "text"); err != nil || !strings.Contains(string(text), "secret") {
+	if text, err := w.as(client.RoleAdmin).Trace(t.Context(), view.CallID(id), "text"); err != nil || !strings.Contains(string(text), "secret") {
 		t.Errorf("the administrator got %v\n%s", err, text)
 	}
-	if pcap, err := c.Trace(t.Context(), callID(id), "pcap"); err != nil || len(pcap) < 24 || pcap[0] != 0xd4 {
+	if pcap, err := c.Trace(t.Context(), view.CallID(id), "pcap"); err != nil || len(pcap) < 24 || pcap[0] != 0xd4 {
 		t.Errorf("got %v, %x", err, pcap)
 	}
 	for _, bad := range []struct{ id, want string }{
@@ -79,17 +80,17 @@ func TestTraceOfANewGeneration(t *testing.T) {
 	})
 	id := w.place(1, "8613800138000")
 	w.kept.keep("INVITE sip:a@x SIP/2.0", "x@y")
-	ended, err := w.admin.EndCall(t.Context(), callID(id))
+	ended, err := w.admin.EndCall(t.Context(), view.CallID(id))
 	if err != nil || ended.CDR < 1<<40 {
 		t.Fatalf("ended as cdr %d, %v", ended.CDR, err)
 	}
 	number := strconv.FormatUint(ended.CDR, 10)
-	for _, name := range []string{number, callID(id)} {
+	for _, name := range []string{number, view.CallID(id)} {
 		if text, err := w.admin.Trace(t.Context(), name, "text"); err != nil || !strings.Contains(string(text), "sip:a@x") {
 			t.Errorf("%s: got %v\n%s", name, err, text)
 		}
 	}
-	_, _, err = w.admin.Call(t.Context(), callID(id))
+	_, _, err = w.admin.Call(t.Context(), view.CallID(id))
 	if p := wants(t, err, http.StatusNotFound, client.CodeNotFound); !strings.HasSuffix(p.Hint, " "+number) {
 		t.Errorf("hint %q does not name cdr %s", p.Hint, number)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -13,17 +12,19 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 )
 
-func (s *server) addTraffic(api huma.API) {
-	op := tagged("cdrs", operation(api, http.MethodGet, "/traffic", "list-traffic", "Sum up calls: ASR, ACD, PDD, causes and money"))
+func (s callsAPI) addTraffic(api huma.API) {
+	op := openapi.Tagged("cdrs", openapi.Operation(api, http.MethodGet, "/traffic", "list-traffic", "Sum up calls: ASR, ACD, PDD, causes and money"))
 	op.Description = "A call counts in the minute in which it was booked, about five seconds after its end."
-	register(api, op, s.traffic)
+	openapi.Register(api, op, s.traffic)
 }
 
 type trafficQuery struct {
@@ -36,9 +37,9 @@ type trafficQuery struct {
 
 var dimensions = map[string]stats.Dimension{"account": stats.Customer, "vendor": stats.Carrier, "ingress": stats.Ingress, "egress": stats.Gateway}
 
-func (s *server) traffic(ctx context.Context, in *trafficQuery) (*page[client.Traffic], error) {
+func (s callsAPI) traffic(ctx context.Context, in *trafficQuery) (*page[client.Traffic], error) {
 	if in.Step != 0 && in.By != "" && in.Name == "" {
-		return nil, badField("query.step", strconv.Itoa(in.Step), "is for one %s at a time", in.By).hint("name one, or leave the step out")
+		return nil, problem.BadField("query.step", strconv.Itoa(in.Step), "is for one %s at a time", in.By).WithHint("name one, or leave the step out")
 	}
 	var index uint64
 	var counts fsm.Counts
@@ -62,7 +63,7 @@ func (s *server) traffic(ctx context.Context, in *trafficQuery) (*page[client.Tr
 	for _, name := range slices.Sorted(maps.Keys(series)) {
 		for i := range series[name] {
 			start := from.Add(time.Duration(i) * step)
-			items = append(items, series[name][i].show(name, start, min(step, at.Sub(start))))
+			items = append(items, series[name][i].Traffic(name, start, min(step, at.Sub(start))))
 		}
 	}
 	out := listed(ctx, items, "", index)
@@ -71,22 +72,15 @@ func (s *server) traffic(ctx context.Context, in *trafficQuery) (*page[client.Tr
 	return out, nil
 }
 
-// trafficStep is an item while it is being added up.
-type trafficStep struct {
-	stats.Totals
-	failures      map[uint16]uint64
-	revenue, cost map[string]billing.Amount
-}
-
 // trafficSeries returns the steps of each name. An answer of one item has its causes, too.
-func (s *server) trafficSeries(ctx context.Context, q stats.Query) (map[string][]trafficStep, error) {
+func (s callsAPI) trafficSeries(ctx context.Context, q stats.Query) (map[string][]view.TrafficStep, error) {
 	if q.Name != "" {
 		q.Where, q.By = q.By, stats.All
 	}
 	if q.By == stats.All && len(q.Cuts) == 0 {
 		q.By = stats.Cause
 	}
-	series := map[string][]trafficStep{}
+	series := map[string][]view.TrafficStep{}
 	return series, s.cfg.Stats.Each(ctx, q, func(k stats.Key, t *stats.Totals) {
 		name := k.Name
 		if q.By == stats.All || q.By == stats.Cause {
@@ -95,36 +89,15 @@ func (s *server) trafficSeries(ctx context.Context, q stats.Query) (map[string][
 			return
 		}
 		if series[name] == nil {
-			series[name] = make([]trafficStep, len(q.Cuts)+1)
+			series[name] = make([]view.TrafficStep, len(q.Cuts)+1)
 		}
 		step := &series[name][k.Step]
 		step.Add(t)
-		increase(&step.revenue, k.Currency, t.Amount(stats.Charge))
-		increase(&step.cost, k.CostCurrency, t.Amount(stats.Cost))
+		view.Increase(&step.Revenue, k.Currency, t.Amount(stats.Charge))
+		view.Increase(&step.Cost, k.CostCurrency, t.Amount(stats.Cost))
 		if q.By == stats.Cause {
 			status, _ := strconv.ParseUint(strings.Fields(k.Name)[0], 10, 16) // each cause begins with one
-			increase(&step.failures, uint16(status), uint64(t[stats.Attempts]-t[stats.Answered]))
+			view.Increase(&step.Failures, uint16(status), uint64(t[stats.Attempts]-t[stats.Answered]))
 		}
 	})
-}
-
-func increase[K comparable, V uint64 | billing.Amount](m *map[K]V, key K, by V) {
-	if by == 0 {
-		return
-	}
-	if *m == nil {
-		*m = map[K]V{}
-	}
-	(*m)[key] += by
-}
-
-func (t *trafficStep) show(name string, from time.Time, length time.Duration) client.Traffic {
-	ratio := func(n uint64, of float64) float64 { return math.Round(float64(n)/max(of, 1)*1000) / 1000 }
-	attempts, answered := uint64(t.Totals[stats.Attempts]), uint64(t.Totals[stats.Answered])
-	return client.Traffic{
-		Name: name, From: client.Time{Time: from}, Attempts: attempts, Answered: answered,
-		CPS: ratio(attempts, length.Seconds()), ASR: ratio(100*answered, float64(attempts)),
-		ACD: client.Seconds(t.ACD()), PDD: client.Seconds(t.PDD()), Talk: client.Seconds(time.Duration(t.Totals[stats.Talk]) * time.Millisecond),
-		Failures: t.failures, Revenue: t.revenue, Cost: t.cost,
-	}
 }

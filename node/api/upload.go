@@ -16,6 +16,7 @@ import (
 
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/node/api/problem"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
@@ -78,7 +79,7 @@ func (t *turns) leave(owner core.Subject) {
 func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
 	turn, owner := s.turns.queueOf(asking(ctx.Context()))
 	if !s.turns.join(owner) {
-		p := problem(http.StatusTooManyRequests, client.CodeRateLimited, "%q has %d files under way already", owner.ID, maxQueuedFiles).hint("wait until one is done")
+		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "%q has %d files under way already", owner.ID, maxQueuedFiles).WithHint("wait until one is done")
 		p.RetryAfter = retryAfter
 		s.refuse(ctx, p)
 		return
@@ -119,7 +120,7 @@ func uploaded(ctx context.Context, limit int64) ([]byte, error) {
 		limit = maxAgentUpload
 	}
 	r := asking(ctx).request
-	tooLarge := problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the file has more than %d MB", limit>>20).hint("divide it, or save it as XLSX")
+	tooLarge := problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the file has more than %d MB", limit>>20).WithHint("divide it, or save it as XLSX")
 	if r.ContentLength > limit {
 		return nil, tooLarge
 	}
@@ -129,7 +130,7 @@ func uploaded(ctx context.Context, limit int64) ([]byte, error) {
 	for ; ; <-pace.C {
 		switch n, err := file.ReadFrom(io.LimitReader(r.Body, uploadStep)); {
 		case err != nil:
-			return nil, badField("body", "", "has not arrived: %v", err)
+			return nil, problem.BadField("body", "", "has not arrived: %v", err)
 		case int64(file.Len()) > limit:
 			return nil, tooLarge
 		case n < uploadStep:
@@ -151,9 +152,9 @@ func unreadable(err error, hint string) error {
 	why := strings.TrimPrefix(err.Error(), deck.ErrDeck.Error()+": ")
 	switch {
 	case errors.Is(err, deck.ErrTooLarge):
-		return problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%s (nothing was changed)", why).hint("divide the file")
+		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%s (nothing was changed)", why).WithHint("divide the file")
 	case errors.Is(err, deck.ErrDeck):
-		return problem(http.StatusUnprocessableEntity, client.CodeInvalid, "%s (nothing was changed)", why).hint("%s", hint)
+		return problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "%s (nothing was changed)", why).WithHint("%s", hint)
 	}
 	return err
 }
@@ -168,7 +169,7 @@ func tableFile(format string, rows iter.Seq[[]any]) (file []byte, contentType st
 	}
 	var b bytes.Buffer
 	if err = write(&b, rows); errors.Is(err, deck.ErrTooLarge) {
-		err = problem(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).hint("ask for CSV")
+		err = problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("ask for CSV")
 	}
 	return b.Bytes(), contentType, err
 }

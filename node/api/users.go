@@ -11,16 +11,19 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/login"
 )
 
-func (s *server) addUsers(api huma.API) {
+func (s accessAPI) addUsers(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
-		return tagged("users", operation(api, method, path, id, summary, roles...))
+		return openapi.Tagged("users", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	resource[*access.User, client.UserSettings, client.User]{
-		server: s, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor}, status: userStatus,
+		server: s.server, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor}, status: view.UserStatus,
 		prepare: func(u *access.User, given map[string]any) error {
 			if password := passwordOf(given); password != "" {
 				return setPassword(u, password)
@@ -28,18 +31,9 @@ func (s *server) addUsers(api huma.API) {
 			return nil
 		},
 	}.serve(api)
-	register(api, op(http.MethodPost, "/users/{id}/unlock", "unlock-user", "Forget a user's failed sign-ins", client.RoleAdmin), s.unlockUser)
-	register(api, op(http.MethodGet, "/sessions", "list-sessions", "List who is signed in", client.RoleAuditor), s.sessions)
-	register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
-}
-
-func userStatus(st *fsm.State, u *access.User, out *client.User) {
-	out.HasPassword, out.HasTOTP, out.LastSignIn = u.Password != "", u.TOTP != "", timeOf(u.LastSignIn)
-	for _, f := range u.Failures {
-		if f.Until > st.At() && f.Count >= st.Params().LoginTries {
-			out.LockedOut = append(out.LockedOut, f.Source)
-		}
-	}
+	openapi.Register(api, op(http.MethodPost, "/users/{id}/unlock", "unlock-user", "Forget a user's failed sign-ins", client.RoleAdmin), s.unlockUser)
+	openapi.Register(api, op(http.MethodGet, "/sessions", "list-sessions", "List who is signed in", client.RoleAuditor), s.sessions)
+	openapi.Register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
 }
 
 // minUserPassword is the shortest password of a user, in characters.
@@ -47,10 +41,10 @@ const minUserPassword = 12
 
 func setPassword(u *access.User, password string) error {
 	if utf8.RuneCountInString(password) < minUserPassword {
-		return badField("body.password", "", "is too short: at least %d characters", minUserPassword)
+		return problem.BadField("body.password", "", "is too short: at least %d characters", minUserPassword)
 	}
 	if why := client.WeakPassword(password, u.ID); why != "" {
-		return badField("body.password", "", "%s", why)
+		return problem.BadField("body.password", "", "%s", why)
 	}
 	u.Password = login.Hash(password)
 	return nil
@@ -62,12 +56,12 @@ type unlockUser struct {
 	Body client.Unlock
 }
 
-func (s *server) unlockUser(ctx context.Context, in *unlockUser) (*object[client.Done], error) {
+func (s accessAPI) unlockUser(ctx context.Context, in *unlockUser) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &access.UnlockUser{User: in.ID, RemoveTOTP: in.Body.RemoveTOTP})
 }
 
 // sessions pages by users, so a page may have more or fewer items than its limit.
-func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session], error) {
+func (s accessAPI) sessions(ctx context.Context, in *Paging) (*page[client.Session], error) {
 	after, err := in.after()
 	if err != nil {
 		return nil, err
@@ -81,7 +75,7 @@ func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session
 		for _, one := range u.LiveSessions(at) {
 			items = append(items, client.Session{
 				ID: sessionName(u.ID, one.ID), User: u.ID, From: one.From, Agent: one.Agent,
-				Started: timeOf(one.Started), Expires: timeOf(u.Expiry(one)),
+				Started: view.Time(one.Started), Expires: view.Time(u.Expiry(one)),
 			})
 		}
 	}
@@ -92,7 +86,7 @@ func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session
 	return listed(ctx, items, next, index), nil
 }
 
-func (s *server) endSession(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+func (s accessAPI) endSession(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	user, session, _ := strings.Cut(in.ID, ":")
 	return s.remove(ctx, in.Key, &access.EndSession{User: user, Session: session})
 }

@@ -1,4 +1,4 @@
-package api
+package openapi
 
 import (
 	"cmp"
@@ -23,12 +23,12 @@ type response struct {
 	Body        any
 }
 
-// register adds an operation to the API. The handler's output O is a struct with a Body and some of the headers of
+// Register adds an operation to the API. The handler's output O is a struct with a Body and some of the headers of
 // [response]. Operations that stream their body or have none call [huma.Register] directly.
 //
 // Go compiles the large function huma.Register once for each pair of input and output types. Giving it a single
 // output type saves much of this package's code and compile time.
-func register[I, O any](api huma.API, op huma.Operation, handler func(context.Context, *I) (*O, error)) {
+func Register[I, O any](api huma.API, op huma.Operation, handler func(context.Context, *I) (*O, error)) {
 	convert := describe(api.OpenAPI().Components.Schemas, &op, reflect.TypeFor[O]())
 	huma.Register(api, op, func(ctx context.Context, in *I) (*response, error) {
 		out, err := handler(ctx, in)

@@ -1,4 +1,7 @@
-package api
+// Package compress compresses the API's JSON responses for the web console.
+//
+// It never compresses files, event streams or responses that contain a secret. Wrap the API's handler with [Handler].
+package compress
 
 import (
 	"compress/gzip"
@@ -9,16 +12,17 @@ import (
 	"tandem/node/client"
 )
 
-// compressed shrinks the JSON that signed-in users read, since the console polls and may be
+// Handler shrinks the JSON that signed-in users read, since the console polls and may be
 // on a slow link. Programs are spared the CPU. The session is left out: its answer has a
-// secret, which the length of a compressed answer could give away.
-func compressed(next http.Handler) http.Handler {
+// secret, which the length of a compressed answer could give away. tickets is the prefix of the bearer tokens
+// of signed-in users.
+func Handler(next http.Handler, tickets string) http.Handler {
 	pool := &sync.Pool{New: func() any {
 		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
 		return w
 	}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		byUser := strings.HasPrefix(r.Header.Get("Authorization"), "Bearer "+ticketPrefix)
+		byUser := strings.HasPrefix(r.Header.Get("Authorization"), "Bearer "+tickets)
 		if !byUser || r.Method != http.MethodGet || r.URL.Path == client.Prefix+"/session" || !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 			next.ServeHTTP(w, r)
 			return

@@ -1,0 +1,143 @@
+// Package problem builds the errors of the API, which are sent as problem details (RFC 9457).
+//
+// It never writes a response. A handler returns an [Error] from [New], [NotFound], [BadField] or [FromResult].
+package problem
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/node/client"
+)
+
+// BadField is a problem with one field of a request.
+func BadField(location, value, format string, args ...any) *Error {
+	var f Fields
+	f.Add(location, value, format, args...)
+	return f.refusal()
+}
+
+// Fields collects what is wrong with the fields of a request.
+type Fields struct{ errs []client.FieldError }
+
+// Add records that the field at location has an invalid value.
+func (f *Fields) Add(location, value, format string, args ...any) {
+	f.errs = append(f.errs, client.FieldError{Location: location, Message: fmt.Sprintf(format, args...), Value: value})
+}
+
+// refusal returns what is wrong in all, or nil.
+func (f *Fields) refusal() *Error {
+	if len(f.errs) == 0 {
+		return nil
+	}
+	first := f.errs[0]
+	p := New(http.StatusUnprocessableEntity, client.CodeInvalid, "%s: %s", first.Location, first.Message)
+	if first.Value != "" {
+		p.Detail = fmt.Sprintf("%s %q: %s", first.Location, first.Value, first.Message)
+	}
+	p.Errors = f.errs
+	return p
+}
+
+// Err returns the problem with all invalid fields, or nil if there is none.
+func (f *Fields) Err() error {
+	if p := f.refusal(); p != nil {
+		return p
+	}
+	return nil
+}
+
+// Error is a problem as handlers return it: huma takes status, content type
+// and headers from its methods.
+type Error struct{ client.Problem }
+
+// Error implements error.
+func (r *Error) Error() string { return r.Detail }
+
+// GetStatus implements huma.StatusError.
+func (r *Error) GetStatus() int { return r.Status }
+
+// ContentType implements huma.ContentTypeFilter.
+func (r *Error) ContentType(string) string { return MediaType }
+
+// GetHeaders implements huma.HeadersError.
+func (r *Error) GetHeaders() http.Header {
+	h := http.Header{}
+	if r.RetryAfter > 0 || r.Status == http.StatusTooManyRequests || r.Status == http.StatusServiceUnavailable {
+		h.Set("Retry-After", strconv.Itoa(max(int(r.RetryAfter.Seconds()), 1)))
+	}
+	return h
+}
+
+// WithHint sets the advice on what to do next and returns r.
+func (r *Error) WithHint(format string, args ...any) *Error {
+	r.Hint = fmt.Sprintf(format, args...)
+	return r
+}
+
+const (
+	// MediaType is the content type of a problem.
+	MediaType = "application/problem+json"
+	// problemBase and the code make a problem's type, a reference that never
+	// changes (RFC 9457 section 3.1.1).
+	problemBase = "/problems/"
+)
+
+// New returns a problem with an HTTP status, one of the codes in package client, and a message.
+func New(status int, code, format string, args ...any) *Error {
+	return &Error{client.Problem{
+		Type: problemBase + code, Title: http.StatusText(status), Status: status, Code: code,
+		Detail: fmt.Sprintf(format, args...), Hint: client.GeneralHint(status),
+	}}
+}
+
+// NotFound is a 404 for an object.
+func NotFound(format string, args ...any) *Error {
+	return New(http.StatusNotFound, client.CodeNotFound, "%s is not there", fmt.Sprintf(format, args...))
+}
+
+// FromResult turns a refusal of the state machine into a problem.
+func FromResult(r fsm.Result) *Error {
+	status := http.StatusConflict
+	switch r.Code {
+	case core.NotFound, core.UnknownCall, core.UnknownAccount:
+		status = http.StatusNotFound
+	case core.Invalid, core.KeyReused, core.BadNumber:
+		status = http.StatusUnprocessableEntity
+	case core.Forbidden:
+		status = http.StatusForbidden
+	case core.Full:
+		status = http.StatusInsufficientStorage
+	case core.Exists, core.Outdated:
+		status = http.StatusPreconditionFailed
+	case core.CallEnded:
+		status = http.StatusGone
+	}
+	detail := r.Detail
+	if detail == "" {
+		detail = strings.ReplaceAll(r.Code.String(), "-", " ")
+	}
+	p := New(status, r.Code.String(), "%s", detail)
+	p.Index = r.Index
+	switch r.Code {
+	case core.Outdated:
+		p.WithHint("read it again, and repeat the change if it is still right")
+	case core.KeyReused:
+		p.WithHint("take a new %s for a new request", client.HeaderKey)
+	case core.Unsupported:
+		p.WithHint("upgrade all nodes first: tandem upgrade run raises the feature level in the end")
+	case core.Full:
+		p.Detail = "a bound of the state is reached: " + detail
+		p.WithHint("delete what is not needed any more")
+	case core.Invalid:
+		// "field: reason" is how the state machine names what is wrong.
+		if field, reason, ok := strings.Cut(detail, ": "); ok && !strings.ContainsAny(field, " \"") {
+			p.Errors = []client.FieldError{{Location: "body." + field, Message: reason}}
+		}
+	}
+	return p
+}

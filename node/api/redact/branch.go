@@ -1,0 +1,95 @@
+package redact
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/fsm/ledger"
+	"tandem/node/api/view"
+	"tandem/node/client"
+)
+
+// Branch is the agent that an answer is redacted for.
+type Branch string
+
+// Redact leaves out carriers, costs, the provider's notes, and all that is above the agent.
+func (agent Branch) Redact(body any) (any, error) {
+	switch b := body.(type) {
+	case client.Account:
+		return agent.account(b), nil
+	case client.Call:
+		return agent.Portal().call(b), nil
+	case client.CallWindow:
+		replaceEach(b.Items, agent.Portal().call)
+	case client.Identity, client.Authenticator:
+	case client.Phone:
+		return agent.phone(b), nil
+	case client.MappingGateway:
+		return agent.gateway(b), nil
+	case client.List[client.MappingGateway]:
+		replaceEach(b.Items, agent.gateway)
+	case client.List[client.PaymentRecord]:
+		replaceEach(b.Items, agent.payment)
+	case client.PaymentRecord, client.Import, client.List[client.RateVersion], client.List[client.RateDifference]:
+	case client.CDR:
+		return agent.cdr(b), nil
+	case client.List[client.Account]:
+		replaceEach(b.Items, agent.account)
+	case client.List[client.Phone]:
+		replaceEach(b.Items, agent.phone)
+	case client.List[client.Transfer]:
+		replaceEach(b.Items, Portal{}.transfer)
+	case client.List[client.CDR]:
+		b.Items = slices.DeleteFunc(b.Items, func(r client.CDR) bool { // of a customer's time with another seller
+			return !r.Answered.IsZero() && r.Account != string(agent) && agent.place(&r) < 0
+		})
+		replaceEach(b.Items, agent.cdr)
+		return b, nil
+	case *client.Problem, client.Done, client.Posted, client.Rate, client.RateTable, client.Subscription,
+		client.List[client.Rate], client.List[client.RateTable], client.List[client.Purchase], client.List[client.Subscription],
+		client.Report, client.List[client.ReportKind], client.List[view.EntitySchema]:
+	default:
+		return nil, fmt.Errorf("%T is not meant for agents", body)
+	}
+	return body, nil
+}
+
+// Portal is the agent as a customer, who sees the customer's side of its calls.
+func (agent Branch) Portal() Portal { return Portal{&ledger.Account{ID: string(agent)}} }
+
+func (Branch) account(a client.Account) client.Account {
+	a.Note = ""
+	return a
+}
+
+func (Branch) phone(p client.Phone) client.Phone {
+	out := Portal{}.phone(p)
+	out.User, out.HasPassword, out.RateTable, out.LockIn, out.LockOut = p.User, p.HasPassword, p.RateTable, p.LockIn, p.LockOut
+	out.MaxContacts, out.NAT = p.MaxContacts, p.NAT
+	out.MaxIn, out.MaxOut, out.MaxCalls = p.MaxIn, p.MaxOut, p.MaxCalls
+	out.MonthlyFee, out.MonthlyMin, out.MonthlyMax, out.MonthSpent = p.MonthlyFee, p.MonthlyMin, p.MonthlyMax, p.MonthSpent
+	return out
+}
+
+func (Branch) gateway(g client.MappingGateway) client.MappingGateway {
+	g.MappingSettings = client.MappingSettings{
+		Account: g.Account, RateTable: g.RateTable, Addrs: g.Addrs, Port: g.Port, TechPrefix: g.TechPrefix, Username: g.Username,
+		Disabled: g.Disabled, MaxCalls: g.MaxCalls, NAT: g.NAT,
+	}
+	return g
+}
+
+func (Branch) payment(p client.PaymentRecord) client.PaymentRecord {
+	p.Actor = "" // half of a login
+	return p
+}
+
+func (agent Branch) place(r *client.CDR) int {
+	return slices.IndexFunc(r.Agents, func(h client.Share) bool { return h.Account == string(agent) })
+}
+
+func (agent Branch) cdr(r client.CDR) client.CDR {
+	out := Portal{&ledger.Account{ID: r.Account}}.cdr(r)
+	out.Agents = r.Agents[:agent.place(&r)+1]
+	return out
+}

@@ -1,0 +1,124 @@
+// Package redact removes from the API's answers what resellers and portal users must not see.
+//
+// It rejects every type that it does not list, so a new object stays hidden until it is added here. The API passes each
+// answer through [Branch.Redact] for a reseller and through [Portal.Redact] for a portal user.
+package redact
+
+import (
+	"fmt"
+
+	"tandem/fsm/ledger"
+	"tandem/node/api/view"
+	"tandem/node/client"
+)
+
+// Portal is the account that a customer's or carrier's own people are confined to. This
+// file lists the objects and fields that they get, so whatever the API gains
+// stays hidden from them until it is added here.
+type Portal struct{ *ledger.Account }
+
+// Redact leaves in an answer only the portal user's own side of the business. A customer learns nothing about
+// carriers and costs, and a carrier nothing about customers. It returns an error for a type that it does not know.
+func (p Portal) Redact(body any) (any, error) {
+	switch b := body.(type) {
+	case client.Account:
+		return p.account(b), nil
+	case client.RateTable:
+		return client.RateTable{ID: b.ID, RateTableSettings: client.RateTableSettings{Currency: b.Currency}, Version: b.Version, Rows: b.Rows}, nil
+	case client.Phone:
+		return p.phone(b), nil
+	case client.Call:
+		return p.call(b), nil
+	case client.CDR:
+		return p.cdr(b), nil
+	case client.CallWindow:
+		replaceEach(b.Items, p.call)
+	case client.List[client.Phone]:
+		replaceEach(b.Items, p.phone)
+	case client.List[client.CDR]:
+		replaceEach(b.Items, p.cdr)
+	case client.List[client.Traffic]:
+		replaceEach(b.Items, p.traffic)
+	case client.List[client.Transfer]:
+		replaceEach(b.Items, p.transfer)
+	case *client.Problem, client.Done, client.Identity, client.Authenticator, client.Rate,
+		client.List[client.Rate], client.List[client.Purchase], client.Report, client.List[client.ReportKind], client.List[view.EntitySchema]:
+	default:
+		return nil, fmt.Errorf("%T is not meant for the portal", body)
+	}
+	return body, nil
+}
+
+func replaceEach[T any](items []T, by func(T) T) {
+	for i := range items {
+		items[i] = by(items[i])
+	}
+}
+
+func (Portal) account(a client.Account) client.Account {
+	return client.Account{
+		ID: a.ID, Balance: a.Balance, Reserved: a.Reserved, Available: a.Available, Spent: a.Spent, Live: a.Live, Arrears: a.Arrears,
+		AccountSettings: client.AccountSettings{
+			Name: a.Name, Type: a.Type, Currency: a.Currency, Credit: a.Credit, RateTable: a.RateTable,
+			Locked: a.Locked, Expiry: a.Expiry, LowBalance: a.LowBalance, MaxCalls: a.MaxCalls,
+		},
+	}
+}
+
+func (Portal) phone(p client.Phone) client.Phone {
+	return client.Phone{Number: p.Number, PhoneSettings: client.PhoneSettings{Account: p.Account}, Contacts: p.Contacts, LiveIn: p.LiveIn, LiveOut: p.LiveOut}
+}
+
+func (p Portal) call(c client.Call) client.Call {
+	if p.Type == ledger.Vendor {
+		if c.Vendor != p.ID { // it has just hunted on to another carrier
+			return client.Call{ID: c.ID, State: c.State}
+		}
+		return client.Call{
+			ID: c.ID, State: c.State, Account: c.Vendor, Egress: c.Egress, Callee: c.SentCallee, Started: c.Started, Answered: c.Answered,
+			Duration: c.Duration, Currency: c.VendorCurrency, Price: c.VendorPrice, Cost: c.VendorCost, MediaB: c.MediaB,
+		}
+	}
+	return client.Call{
+		ID: c.ID, State: c.State, Account: c.Account, Ingress: c.Ingress, Caller: c.Caller, Callee: c.Callee, Source: c.Source,
+		SIPCallID: c.SIPCallID, Started: c.Started, Answered: c.Answered, Duration: c.Duration,
+		Currency: c.Currency, Price: c.Price, Prefix: c.Prefix, Area: c.Area, Cost: c.Cost, Reserved: c.Reserved, MediaA: c.MediaA,
+	}
+}
+
+func (p Portal) cdr(r client.CDR) client.CDR {
+	if r.Account != p.ID && r.Vendor != p.ID {
+		return Branch(p.ID).cdr(r)
+	}
+	out := client.CDR{
+		Seq: r.Seq, Amends: r.Amends, Mode: r.Mode, Started: r.Started, Answered: r.Answered, Ended: r.Ended, Booked: r.Booked,
+		PDD: r.PDD, Duration: r.Duration, EndedBy: r.EndedBy, Reason: r.Reason, SIPStatus: r.SIPStatus, Codec: r.Codec,
+	}
+	if r.Account == p.ID {
+		out.Account, out.Ingress, out.Source, out.SIPCallIDA, out.MediaA = r.Account, r.Ingress, r.Source, r.SIPCallIDA, r.MediaA
+		out.Caller, out.Callee, out.RawCaller, out.RawCallee = r.Caller, r.Callee, r.RawCaller, r.RawCallee
+		out.Rate, out.Billed, out.Fee, out.Currency, out.Packages = r.Rate, r.Billed, r.Fee, r.Currency, r.Packages
+		out.Tax, out.TaxRate = r.Tax, r.TaxRate
+		return out
+	}
+	// The caller is left out: the record has the number even where it was withheld from the carrier.
+	out.Vendor, out.Egress, out.EgressAddr, out.SIPCallIDB, out.MediaB = r.Vendor, r.Egress, r.EgressAddr, r.SIPCallIDB, r.MediaB
+	out.Callee, out.SentCallee = r.SentCallee, r.SentCallee
+	out.CostRate, out.Cost, out.CostCurrency = r.CostRate, r.Cost, r.CostCurrency
+	out.CostTax = r.CostTax
+	return out
+}
+
+func (p Portal) traffic(t client.Traffic) client.Traffic {
+	if p.Type == ledger.Vendor {
+		t.Revenue = nil
+	} else {
+		t.Cost = nil
+	}
+	return t
+}
+
+func (Portal) transfer(t client.Transfer) client.Transfer {
+	t.Actor = "" // half of a colleague's login
+	return t
+}

@@ -1,0 +1,149 @@
+package view
+
+import (
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/node/client"
+)
+
+// Dialled is the candidate that rings or answered, or nil.
+func Dialled(c *calls.Call) *calls.Candidate {
+	if int(c.Candidate) < len(c.Candidates) && c.State != calls.CallStarting {
+		return &c.Candidates[c.Candidate]
+	}
+	return nil
+}
+
+// Egress is the routing gateway that rings or answered.
+func Egress(c *calls.Call) string {
+	if k := Dialled(c); k != nil {
+		return k.Gateway
+	}
+	return ""
+}
+
+// Call converts a live call.
+func Call(st *fsm.State, c *calls.Call) client.Call {
+	at := st.At()
+	out := client.Call{
+		ID: CallID(c.ID), State: c.State.String(), Node: string(c.Owner), Epoch: uint64(c.Epoch), Account: c.Account,
+		Ingress: c.Ingress, Egress: Egress(c), Caller: c.Caller, Callee: c.Callee, RawCaller: c.RawCaller, RawCallee: c.RawCallee, Routing: c.Ported.Routing,
+		Source: c.Source.String(), SIPCallID: c.SIPCallID, Codec: c.Codec, Started: Time(c.Started), Ringing: Time(c.Ringing),
+		Answered: Time(c.Answered), Currency: c.Currency, Price: c.Rate.Price, Prefix: c.RatePrefix, Area: c.Area, Reserved: c.Reserved,
+		Granted: client.Seconds(c.Granted), Packages: showPrepaid(c.Prepaid), Last: c.LastGrant, Silent: c.Flags&calls.FlagSilent != 0, Owners: showOwners(c.Owners),
+	}
+	if k := Dialled(c); k != nil {
+		vendor, _ := st.Ledger.Account(k.Vendor)
+		out.Vendor, out.VendorPrice, out.VendorCurrency, out.SentCallee = k.Vendor, k.Cost.Price, vendor.Currency, k.Callee
+		if c.Answered != 0 {
+			out.VendorCost = k.Cost.Since(c.Answered.Sub(c.Started)).Cost(max(at.Sub(c.Answered), 0))
+		}
+	}
+	if c.Answered != 0 {
+		talk := max(at.Sub(c.Answered), 0)
+		out.Duration, out.Cost = client.Seconds(talk), min(c.Cover().Cost(talk), c.Reserved)
+	}
+	showControl(c, at, &out)
+	return out
+}
+
+func showOwners(list []calls.Owner) []client.Owner {
+	out := make([]client.Owner, 0, len(list))
+	for _, o := range list {
+		out = append(out, client.Owner{Node: string(o.Node), Epoch: uint64(o.Epoch), Since: Time(o.Since)})
+	}
+	return out
+}
+
+// showControl adds what orders have made of a call.
+func showControl(c *calls.Call, at core.Time, out *client.Call) {
+	k := c.Controlled()
+	out.Peer, out.Pending = CallID(k.Peer), CallID(k.Pending)
+	switch k.Vacant {
+	case calls.LegA:
+		out.OnlyParty = "callee"
+	case calls.LegB:
+		out.OnlyParty = "caller"
+	}
+	if c.Answered != 0 && at < k.Playback.Ends(c.Answered) {
+		out.Playing = k.Playback.Sound
+	}
+}
+
+// CDR converts a CDR, without its profit.
+func CDR(r *calls.CDR, serials core.Serials) client.CDR {
+	out := client.CDR{
+		Seq: serials.CDR(r.Seq), Index: r.Index, Call: CallID(r.Call), Peer: CallID(r.Peer), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Vendor: r.Vendor,
+		Ingress: r.Ingress, Egress: r.Egress, Source: r.Source.String(), EgressAddr: r.EgressAddr.String(),
+		CallerMedia: r.CallerMedia.String(), CalleeMedia: r.CalleeMedia.String(), SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB,
+		RawCaller: r.RawCaller, RawCallee: r.RawCallee, Caller: r.Caller, Callee: r.Callee, SentCaller: r.SentCaller, SentCallee: r.SentCallee, Routing: r.Ported.Routing,
+		Started: Time(r.Started), Ringing: Time(r.Ringing), Answered: Time(r.Answered), Ended: Time(r.Ended), Booked: Time(r.At),
+		PDD: client.Seconds(r.PDD), Duration: client.Seconds(r.Duration), Billed: client.Seconds(r.Billed),
+		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, MediaA: Media(r.MediaA), MediaB: Media(r.MediaB),
+		Currency: r.Currency, CostCurrency: r.CostCurrency, Fee: r.Fee, Cost: r.Cost, Reserved: r.Reserved, OverGrant: client.Seconds(r.OverGrant),
+		Tax: r.Tax(), TaxRate: r.TaxRate, CostTax: r.CostTax(), Agents: showShares(r),
+		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Skipped: showSkipped(r.Skipped), Owners: showOwners(r.Owners), Node: string(r.Node),
+		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
+	}
+	if r.EndedBy != 0 {
+		out.EndedBy = r.EndedBy.String()
+	}
+	if r.RateTable != "" {
+		out.Rate = showCallRate(r.RateTable, r.RateVersion, r.RatePrefix, r.Area, r.RatePeriod, r.Rate)
+	}
+	if r.CostVersion != 0 {
+		out.CostRate = showCallRate("", r.CostVersion, r.CostPrefix, "", r.CostPeriod, r.CostRate)
+	}
+	if r.Answered != 0 && out.Rate != nil {
+		covered, rest := r.Cover().Split(r.Duration - r.OverGrant)
+		out.Rate.Unrounded = r.Rate.Since(covered).Unrounded(rest)
+	}
+	return out
+}
+
+func showShares(r *calls.CDR) (out []client.Share) {
+	for _, h := range r.Agents {
+		revenue, cost, _ := r.Margin(h.Account)
+		shown := client.Share{Account: h.Account, Fee: h.Fee, Tax: h.TaxRate.Of(h.Fee), Commission: h.Commission, Profit: revenue - cost}
+		if h.Commission == 0 {
+			shown.Rate = showCallRate("", 0, "", "", "", h.Rate)
+		}
+		out = append(out, shown)
+	}
+	return out
+}
+
+func showCallRate(table string, version uint64, prefix, area, period string, r billing.Rate) *client.CallRate {
+	out := &client.CallRate{
+		Table: table, Version: version, Prefix: prefix, Area: area, Price: r.Price, ConnectFee: r.ConnectFee,
+		First: client.Seconds(r.First.Duration()), Next: client.Seconds(r.Next.Duration()),
+		Minimum: client.Seconds(r.Minimum.Duration()), Free: client.Seconds(r.Free.Duration()), Period: period,
+	}
+	for _, c := range r.Changes {
+		out.Changes = append(out.Changes, client.PriceChange{After: client.Seconds(c.After), Price: c.Price})
+	}
+	return out
+}
+
+// Media converts the RTP statistics of one side of a call.
+func Media(m calls.MediaStats) client.Media {
+	return client.Media{Packets: m.Packets, Bytes: m.Bytes, Lost: m.Lost, Jitter: client.Seconds(m.Jitter)}
+}
+
+func showAttempts(list []calls.Attempt) []client.Attempt {
+	out := make([]client.Attempt, 0, len(list))
+	for _, a := range list {
+		out = append(out, client.Attempt{
+			Gateway: a.Gateway, Address: a.Address.String(), Caller: a.Caller, Callee: a.Callee, Start: client.Seconds(a.Start),
+			PDD: client.Seconds(a.PDD), Status: a.Status, Q850: a.Q850, Skipped: a.Skipped, CallID: a.CallID,
+		})
+	}
+	return out
+}
+
+// Sound describes a sound, without its audio.
+func Sound(n *calls.Sound) client.Sound {
+	return client.Sound{ID: n.ID, Length: client.Seconds(n.Length())}
+}

@@ -1,0 +1,75 @@
+package view
+
+import (
+	"cmp"
+
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
+	"tandem/node/client"
+)
+
+// NoteOwners adds what operators want to know of who owns what: whatever is not
+// as on a quiet day.
+func NoteOwners(out *client.Status, st *fsm.State) {
+	for _, m := range st.Members.List() {
+		n := Node(st, &m)
+		switch {
+		case !m.Up:
+			out.Down = append(out.Down, n.Node)
+			out.Waiting += n.Calls
+			continue
+		case m.Draining:
+			out.Draining = append(out.Draining, n)
+		}
+		out.Calls += n.Calls
+	}
+	for _, a := range st.Members.Addresses() {
+		if a.Owner != a.Home {
+			out.Away = append(out.Away, Address(&a))
+		}
+	}
+}
+
+// Node converts a member of the cluster.
+func Node(st *fsm.State, m *members.Member) client.Node {
+	n := client.Node{
+		Node: string(m.Node), Up: m.Up, Since: Time(m.Since), Witness: m.Witness, Incarnation: m.Incarnation,
+		Version: m.Version, Level: m.Level, Calls: st.Calls.CountOwnedCalls(m.Node, m.Incarnation), Addresses: []client.ServiceAddress{},
+		Draining: m.Draining, DrainBy: m.DrainBy, DrainReason: m.DrainReason,
+	}
+	movable := 0
+	for _, a := range st.Members.OwnedAddresses(m.Node, m.Incarnation) {
+		n.Addresses = append(n.Addresses, Address(&a))
+		if a.Move != members.MoveReinvite {
+			movable++
+		}
+	}
+	n.Drained = n.Draining && n.Calls == 0 && movable == 0
+	return n
+}
+
+// Address converts a service address.
+func Address(a *members.Address) client.ServiceAddress {
+	return client.ServiceAddress{
+		IP: a.IP, Public: a.Public, Move: cmp.Or(a.Move, members.MoveBind), Home: string(a.Home), Owner: string(a.Owner),
+		Epoch: uint64(a.Epoch), Since: Time(a.Since),
+	}
+}
+
+// parameterKinds are the names of kinds, in the order of fsm's constants.
+func parameterKinds() []string {
+	return []string{"", "flag", "count", "time", "money", "choice", "lengths", "networks", "zone", "name", "order"}
+}
+
+// Parameter converts a system parameter with its current value.
+func Parameter(st *fsm.State, p *core.Parameter) client.Parameter {
+	value, set := st.ParameterValue(p.Name)
+	if !set {
+		value = p.Default
+	}
+	return client.Parameter{
+		Name: p.Name, Value: value, Default: p.Default, Changed: value != p.Default, Vendor: p.Vendor, Group: p.Group,
+		Kind: nameOf(parameterKinds(), int(p.Kind)), Unit: p.Unit, Range: p.Range(), About: p.About, Aliases: p.Aliases,
+	}
+}

@@ -1,0 +1,86 @@
+package view
+
+import (
+	"bytes"
+	"encoding/csv"
+	"iter"
+	"strconv"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
+	"tandem/node/client"
+)
+
+// Transfer converts a ledger transfer.
+func Transfer(t *ledger.Transfer, serials core.Serials) client.Transfer {
+	return client.Transfer{
+		Seq: serials.Transfer(t.Seq), At: Time(t.At), Index: t.Index, Kind: t.Kind.String(), Debit: t.Debit, Credit: t.Credit,
+		Amount: t.Amount, Currency: t.Currency, Call: CallID(t.Call), CDR: serials.CDR(t.CDR), Memo: t.Memo, Actor: t.Actor,
+	}
+}
+
+// Purchase converts a purchased package.
+func Purchase(p *ledger.Purchase) client.Purchase {
+	return client.Purchase{
+		ID: p.ID, Package: p.Package, Left: client.Seconds(billing.SecondsOf(p.Balance.Funds)),
+		Reserved: client.Seconds(billing.SecondsOf(p.Balance.Reserved)), Prefixes: p.Prefixes, Priority: p.Priority,
+		Hours: p.Hours, BoughtAt: Time(p.Bought), ValidTill: Time(p.Until),
+	}
+}
+
+func showPrepaid(list []ledger.Prepaid) []client.PackageUse {
+	out := make([]client.PackageUse, 0, len(list))
+	for _, p := range list {
+		out = append(out, client.PackageUse{Package: p.Package, Purchase: p.Purchase, Time: client.Seconds(p.Time)})
+	}
+	return out
+}
+
+// Payment converts a payment.
+func Payment(p *ledger.Payment) client.PaymentRecord {
+	return client.PaymentRecord{
+		Number: p.Number, At: Time(p.At), Account: p.Account, Type: p.Type.String(), Amount: p.Amount, Currency: p.Currency,
+		Method: p.Method, Reference: p.Reference, Memo: p.Memo, Actor: p.Actor, Undoes: p.Undoes, UndoneBy: p.UndoneBy,
+	}
+}
+
+// Rate converts a row of a rate table.
+func Rate(r *rates.RateRow) client.Rate {
+	return client.Rate{
+		Prefix: r.Prefix, Area: r.Area, Price: r.Price, ConnectFee: r.ConnectFee,
+		First: r.First, Next: r.Next, Minimum: r.Minimum, Free: r.Free,
+		From: Time(r.From.Time()), Until: Time(r.Until.Time()), Period: r.Period,
+	}
+}
+
+// RatesCSV prints rows as an import reads them.
+func RatesCSV(rows iter.Seq[*rates.RateRow]) ([]byte, error) {
+	var b bytes.Buffer
+	w := csv.NewWriter(&b)
+	if err := w.Write(client.RateColumns[:]); err != nil {
+		return nil, err
+	}
+	for r := range rows {
+		err := w.Write([]string{
+			r.Prefix, r.Area, r.Price.String(), r.ConnectFee.String(), seconds(r.First), seconds(r.Next), seconds(r.Minimum), seconds(r.Free),
+			instant(r.From), instant(r.Until), r.Period,
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	w.Flush()
+	return b.Bytes(), w.Error()
+}
+
+func seconds(n uint16) string { return strconv.Itoa(int(n)) }
+
+func instant(i core.Instant) string {
+	if i == 0 {
+		return ""
+	}
+	return time.Unix(int64(i), 0).UTC().Format(time.RFC3339)
+}
