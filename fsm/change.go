@@ -50,7 +50,7 @@ func (b *Change) Fields(c *wire.Codec) {
 	b.By.Fields(c)
 	wire.Enum(c, &b.If, IfCurrent)
 	c.Uint(&b.Revision)
-	c.Bytes(&b.Do, MaxCommand)
+	c.Bytes(&b.Do, wire.MaxCommand)
 	c.Fixed(b.Request[:])
 	c.Extra().End()
 }

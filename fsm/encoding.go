@@ -16,7 +16,6 @@ import (
 // version must remain readable.
 const (
 	commandVersion  = 1
-	entryVersion    = 1
 	resultVersion   = 1
 	cdrVersion      = 1
 	transferVersion = 1
@@ -26,20 +25,9 @@ const (
 type frameKind uint8
 
 const (
-	frameEntry frameKind = 1 + iota
-	frameResult
+	frameResult frameKind = 2 + iota // 1 is the kind of a log entry, which package wire frames
 	frameCDR
 	frameTransfer
-)
-
-// Size limits of a log entry.
-const (
-	// MaxCommands is the maximum number of commands in one entry. It is far above the batch size of group commit, so
-	// that it does not become a second tuning parameter.
-	MaxCommands = 1024
-	// MaxCommand is the maximum size in bytes of an encoded command. The largest command is a chunk of rates, which
-	// must fit in one Raft message.
-	MaxCommand = 512 << 10
 )
 
 const maxKey = 192 // idempotency keys: token/key
@@ -103,8 +91,8 @@ func AppendCommand(dst []byte, cmd *core.Command) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	if n := len(out) - start; n > MaxCommand {
-		return dst, fmt.Errorf("encode %s: %d bytes, at most %d: %w", cmd.Body.Kind(), n, MaxCommand, wire.ErrTooLong)
+	if n := len(out) - start; n > wire.MaxCommand {
+		return dst, fmt.Errorf("encode %s: %d bytes, at most %d: %w", cmd.Body.Kind(), n, wire.MaxCommand, wire.ErrTooLong)
 	}
 	return out, nil
 }
@@ -134,49 +122,14 @@ func DecodeCommand(b []byte) (core.Command, error) {
 	return cmd, nil
 }
 
-// AppendEntry appends a log entry made of already encoded commands to dst. The entry is a frame with a CRC-32C that
-// contains the log time and the length-prefixed commands. AppendEntry panics if there are more than [MaxCommands]
-// commands or one is larger than [MaxCommand], because no replica could decode such an entry.
-func AppendEntry(dst []byte, at core.Time, commands [][]byte) []byte {
-	size := 2 * binary.MaxVarintLen64
-	for _, b := range commands {
-		size += binary.MaxVarintLen32 + len(b)
-	}
-	c := wire.Encoder(make([]byte, 0, size))
-	wire.Int(c, &at)
-	wire.Slice(c, &commands, MaxCommands, encodedCommand)
-	if err := c.Err(); err != nil {
-		panic("fsm: encode entry: " + err.Error())
-	}
-	return wire.AppendFrame(dst, entryVersion, uint8(frameEntry), c.Buffer())
-}
-
-func encodedCommand(c *wire.Codec, b *[]byte) { c.Borrow(b, MaxCommand) }
-
-// SplitEntry verifies an entry's frame and returns its log time and its commands, still encoded. The commands are
-// subslices of b.
-func SplitEntry(b []byte) (at core.Time, commands [][]byte, err error) {
-	payload, err := readFrame(b, frameEntry, entryVersion)
-	if err != nil {
-		return 0, nil, fmt.Errorf("decode entry: %w", err)
-	}
-	c := wire.Decoder(payload)
-	wire.Int(c, &at)
-	wire.Slice(c, &commands, MaxCommands, encodedCommand)
-	if err := c.Finish(); err != nil {
-		return 0, nil, fmt.Errorf("decode entry: %w", err)
-	}
-	return at, commands, nil
-}
-
 // DecodeEntry decodes a log entry. The error says which command could not be decoded and why. A replica stops on such
 // an error.
 func DecodeEntry(b []byte) (Entry, error) {
-	at, encoded, err := SplitEntry(b)
+	at, encoded, err := wire.SplitEntry(b)
 	if err != nil {
 		return Entry{}, err
 	}
-	e := Entry{At: at, Commands: make([]core.Command, len(encoded))}
+	e := Entry{At: core.Time(at), Commands: make([]core.Command, len(encoded))}
 	for i, b := range encoded {
 		if e.Commands[i], err = DecodeCommand(b); err != nil {
 			return Entry{}, fmt.Errorf("command %d of %d: %w", i+1, len(encoded), err)

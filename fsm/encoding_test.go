@@ -218,7 +218,7 @@ func TestGolden(t *testing.T) {
 		golden(t, fmt.Sprintf("command-%02d-%s", k, k), mustAppend(t, sample(t, k)))
 	}
 	commands := [][]byte{mustAppend(t, sample(t, core.KindTick)), mustAppend(t, sample(t, core.KindBeat))}
-	golden(t, "entry", AppendEntry(nil, 1_700_000_000_000_000, commands))
+	golden(t, "entry", wire.AppendEntry(nil, 1_700_000_000_000_000, commands))
 	golden(t, "result", AppendResult(nil, filled(t, new(Result))))
 	golden(t, "cdr", AppendCDR(nil, filled(t, new(calls.CDR))))
 	golden(t, "transfer", AppendTransfer(nil, filled(t, new(ledger.Transfer))))
@@ -264,7 +264,7 @@ func TestEntry(t *testing.T) {
 	SetAge(commands[0], 3*time.Second)
 	first.Age = 3 * time.Second
 
-	b := AppendEntry([]byte("before"), 42, commands)[len("before"):]
+	b := wire.AppendEntry([]byte("before"), 42, commands)[len("before"):]
 	entry, err := DecodeEntry(b)
 	if err != nil {
 		t.Fatal(err)
@@ -272,11 +272,11 @@ func TestEntry(t *testing.T) {
 	if diff := cmp.Diff(Entry{At: 42, Commands: []core.Command{*first, *second}}, entry); diff != "" {
 		t.Error(diff)
 	}
-	at, raw, err := SplitEntry(b)
+	at, raw, err := wire.SplitEntry(b)
 	if diff := cmp.Diff(commands, raw); at != 42 || err != nil || diff != "" {
 		t.Errorf("at %d, %v, %s", at, err, diff)
 	}
-	empty, err := DecodeEntry(AppendEntry(nil, 43, nil))
+	empty, err := DecodeEntry(wire.AppendEntry(nil, 43, nil))
 	if err != nil || empty.At != 43 || len(empty.Commands) != 0 {
 		t.Errorf("empty entry: %+v, %v", empty, err)
 	}
@@ -291,7 +291,7 @@ func TestDamage(t *testing.T) {
 		b[at] = to
 		return b
 	}
-	entry := AppendEntry(nil, 1, [][]byte{good})
+	entry := wire.AppendEntry(nil, 1, [][]byte{good})
 	flipped := append([]byte(nil), entry...)
 	flipped[len(flipped)/2] ^= 1
 
@@ -301,13 +301,13 @@ func TestDamage(t *testing.T) {
 		err  error
 		text string
 	}{
-		{"empty", AppendEntry(nil, 1, [][]byte{nil}), wire.ErrTruncated, "command 1 of 1: decode command: 0 bytes: truncated"},
-		{"kind", AppendEntry(nil, 1, [][]byte{good, change(head+1, 99)}), ErrKind,
+		{"empty", wire.AppendEntry(nil, 1, [][]byte{nil}), wire.ErrTruncated, "command 1 of 1: decode command: 0 bytes: truncated"},
+		{"kind", wire.AppendEntry(nil, 1, [][]byte{good, change(head+1, 99)}), ErrKind,
 			fmt.Sprintf("command 2 of 2: decode command: kind 99, known are 1 to %d: unknown kind of command", core.LastKind)},
-		{"version", AppendEntry(nil, 1, [][]byte{change(head, 9)}), wire.ErrVersion,
+		{"version", wire.AppendEntry(nil, 1, [][]byte{change(head, 9)}), wire.ErrVersion,
 			"command 1 of 1: decode command: version 9, known are 1 to 1: unknown version"},
-		{"short", AppendEntry(nil, 1, [][]byte{good[:len(good)-3]}), wire.ErrTruncated, "command 1 of 1: decode TopUp: byte "},
-		{"long", AppendEntry(nil, 1, [][]byte{append(good[:len(good):len(good)], 0)}), wire.ErrMalformed, "1 bytes left over"},
+		{"short", wire.AppendEntry(nil, 1, [][]byte{good[:len(good)-3]}), wire.ErrTruncated, "command 1 of 1: decode TopUp: byte "},
+		{"long", wire.AppendEntry(nil, 1, [][]byte{append(good[:len(good):len(good)], 0)}), wire.ErrMalformed, "1 bytes left over"},
 		{"flipped", flipped, wire.ErrChecksum, "decode entry: frame of"},
 		{"cut", entry[:len(entry)-1], wire.ErrTruncated, "decode entry: frame of"},
 		{"not an entry", AppendTransfer(nil, new(ledger.Transfer)), wire.ErrMalformed, "frame of kind 4, not 1"},
@@ -397,7 +397,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	fuzzBytes(f, [][]byte{AppendEntry(nil, 1, nil), AppendEntry(nil, 2, [][]byte{tick, tick})}, func(b []byte) ([]byte, error) {
+	fuzzBytes(f, [][]byte{wire.AppendEntry(nil, 1, nil), wire.AppendEntry(nil, 2, [][]byte{tick, tick})}, func(b []byte) ([]byte, error) {
 		e, err := DecodeEntry(b)
 		if err != nil {
 			return nil, err
@@ -410,7 +410,7 @@ func FuzzDecodeEntry(f *testing.F) {
 			}
 			commands = append(commands, c)
 		}
-		return AppendEntry(nil, e.At, commands), nil
+		return wire.AppendEntry(nil, int64(e.At), commands), nil
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -248,7 +249,7 @@ func (p *story) apply(cmd core.Command) string {
 	if err != nil {
 		return "not encoded: " + err.Error() + "\n"
 	}
-	entry := fsm.AppendEntry(nil, p.now, [][]byte{b})
+	entry := wire.AppendEntry(nil, int64(p.now), [][]byte{b})
 	if p.tap != nil {
 		p.tap(entry)
 	}
