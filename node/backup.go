@@ -59,6 +59,9 @@ func (n *Node) writeBackup(ctx context.Context, w io.Writer, keys [][]byte) (bac
 	if err != nil {
 		return backup.Manifest{}, err
 	}
+	if err := n.replica.Inconsistency(); err != nil {
+		out.Inconsistent(err)
+	}
 	var counts fsm.Counts
 	n.replica.View(func(s *fsm.State) { counts = s.Counts() })
 	n.archive.Fill(ctx) // a node that was away has not fetched all from the others yet

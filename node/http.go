@@ -44,7 +44,7 @@ func (n *Node) sources() metrics.Sources {
 		SIP: n.listeners.SIPStats, Media: n.listeners.MediaTotals,
 	}
 	s.Broken = n.replica.Broken.Load
-	s.BadBackups = n.badBackups.Load
+	s.BadBackups, s.Inconsistent = n.badBackups.Load, n.replica.Inconsistent.Load
 	s.Stats = n.stats
 	s.APILimited = n.limited.Totals
 	s.RefusedSignIns = n.refusedSignIns.Load

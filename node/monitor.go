@@ -31,3 +31,6 @@ func (n *Node) Alarms(ctx context.Context) []alarm.Alarm { return n.findings.Ala
 func (n *Node) callAlarm(kind alarm.Kind, text string) {
 	n.alarms.Raise(alarm.Alarm{Kind: kind, Subject: string(n.id), Text: text, For: checks.CallAlarmFor})
 }
+
+// Inconsistency returns the invariants that the node's latest snapshot breaks, or nil.
+func (n *Node) Inconsistency() error { return n.replica.Inconsistency() }

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +21,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/node"
 	"tandem/node/client"
+	"tandem/node/data/backup"
 	"tandem/node/data/recovery"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
@@ -92,66 +93,133 @@ func TestBackupWithoutAllRecords(t *testing.T) {
 	}
 }
 
-// A state that cannot be restored makes backups fail and the cluster degraded, and the node can still restart.
-func TestUnrestorableState(t *testing.T) {
-	// No node could start with a wrong number of live calls. A ledger that does not sum to zero spoils only a backup.
-	t.Run("snapshot", func(t *testing.T) { unrestorable(t, alarm.Snapshot, func(a *ledger.Account) { a.Live ^= 1 }) })
-	t.Run("backup", func(t *testing.T) { unrestorable(t, alarm.Backup, func(a *ledger.Account) { a.Balance.Funds ^= 1 }) })
+// damageable is a cluster of one node with an account whose bits a test can flip.
+type damageable struct {
+	*lab
+	api *client.Client
 }
 
-func unrestorable(t *testing.T, kind alarm.Kind, flipBit func(*ledger.Account)) {
+func newDamageable(t *testing.T) damageable {
 	l, _ := alone(t)
 	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", LowBalance: billing.Unit}})
-	flip := func() { l.nodes[0].Update(func(s *fsm.State) { s.Ledger.LowBalances("", flipBit) }) }
-	addr := "http://" + l.files[0].HTTP.Listen
-	api, err := client.New(client.Config{Addrs: []string{addr}, Token: l.token})
+	api, err := client.New(client.Config{Addrs: []string{l.files[0].HTTP.Listen}, Token: l.token})
 	if err != nil {
 		t.Fatal(err)
 	}
-	shows := func(health string, alarmed bool) {
-		t.Helper()
-		l.eventually("the status is "+health, func() bool {
-			s, _, err := api.Status(t.Context())
-			found := slices.ContainsFunc(l.nodes[0].Alarms(t.Context()), func(a alarm.Alarm) bool { return a.Kind == kind })
-			return err == nil && s.Health == health && found == alarmed
-		})
-	}
-	shows(client.Healthy, false)
+	d := damageable{l, api}
+	d.shows(client.Healthy, "")
+	return d
+}
 
-	flip()
-	want := map[alarm.Kind]string{alarm.Snapshot: "snapshot cannot be restored", alarm.Backup: "broke off the backup"}[kind]
-	if err := api.Backup(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
-		t.Fatalf("backup of a damaged state: %v", err)
-	}
-	shows(client.Degraded, true)
-	scrape, err := http.NewRequest(http.MethodGet, addr+"/metrics", nil)
+// damage changes the account without a command.
+func (d damageable) damage(change func(*ledger.Account)) {
+	d.nodes[0].Update(func(s *fsm.State) { s.Ledger.LowBalances("", change) })
+}
+
+// shows waits until the cluster has the given health and this critical alarm alone, or none if kind is empty.
+func (d damageable) shows(health string, kind alarm.Kind) {
+	d.t.Helper()
+	d.eventually(fmt.Sprintf("the status is %s with the alarm %q", health, kind), func() bool {
+		var critical alarm.Kind
+		for _, a := range d.nodes[0].Alarms(d.t.Context()) {
+			if a.Severity == alarm.Critical {
+				critical += a.Kind
+			}
+		}
+		s, _, err := d.api.Status(d.t.Context())
+		return err == nil && s.Health == health && critical == kind
+	})
+}
+
+// reports checks the status, the alarm and the metric after one failed verification.
+func (d damageable) reports(kind alarm.Kind) {
+	d.t.Helper()
+	d.shows(client.Degraded, kind)
+	scrape, err := http.NewRequest(http.MethodGet, "http://"+d.files[0].HTTP.Listen+"/metrics", nil)
 	if err != nil {
-		t.Fatal(err)
+		d.t.Fatal(err)
 	}
-	scrape.Header.Set("Authorization", "Bearer "+l.token)
+	scrape.Header.Set("Authorization", "Bearer "+d.token)
 	res, err := http.DefaultClient.Do(scrape)
 	if err != nil {
-		t.Fatal(err)
+		d.t.Fatal(err)
 	}
 	defer res.Body.Close()
 	counted := fmt.Sprintf("tandem_verification_failures_total{kind=%q} 1", kind)
 	if text, err := io.ReadAll(res.Body); !strings.Contains(string(text), counted) {
-		t.Errorf("the metrics lack %s: %s, %v", counted, res.Status, err)
+		d.t.Errorf("the metrics lack %s: %s, %v", counted, res.Status, err)
 	}
+}
 
-	flip()
-	if err := api.Backup(t.Context(), io.Discard); err != nil {
-		t.Fatal(err)
+// recovers checks that a good backup closes the alarm.
+func (d damageable) recovers() {
+	d.t.Helper()
+	if err := d.api.Backup(d.t.Context(), io.Discard); err != nil {
+		d.t.Fatal(err)
 	}
-	shows(client.Healthy, false)
+	d.shows(client.Healthy, "")
+}
 
-	flip()
-	for range 2 { // as many snapshots as a node keeps
-		if _, err := l.nodes[0].Backup(t.Context(), io.Discard); err == nil {
-			t.Fatal("a damaged state was backed up")
+// A state that cannot be restored makes backups fail, and the node can still restart.
+func TestUnrestorableState(t *testing.T) {
+	d := newDamageable(t)
+	flip := func(a *ledger.Account) { a.Live ^= 1 }
+	fails := func() {
+		t.Helper()
+		if err := d.api.Backup(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), "cannot be restored") {
+			t.Fatalf("backup of a damaged state: %v", err)
 		}
 	}
-	l.stops[0]()
-	l.start(0)
-	l.announced()
+	d.damage(flip)
+	fails()
+	d.reports(alarm.Snapshot)
+	d.damage(flip)
+	d.recovers()
+
+	d.damage(flip)
+	fails()
+	fails() // as many snapshots as a node keeps
+	d.stops[0]()
+	d.start(0)
+	d.announced()
+}
+
+// A state that only breaks an invariant is backed up, with a warning.
+func TestInconsistentState(t *testing.T) {
+	d := newDamageable(t)
+	flip := func(a *ledger.Account) { a.Balance.Funds ^= 1 }
+	d.damage(flip)
+	var file bytes.Buffer
+	if err := d.api.Backup(t.Context(), &file); err != nil {
+		t.Fatal(err)
+	}
+	_, keys, err := datadir.Of(&d.files[0]).Secrets()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, keys := range [][][]byte{nil, keys} {
+		if m, _, err := recovery.Inspect(bytes.NewReader(file.Bytes()), keys); err != nil || m.Inconsistent == "" {
+			t.Errorf("with %d keys the backup is %+v, %v", len(keys), m, err)
+		}
+	}
+	d.reports(alarm.Invariant)
+	d.damage(flip)
+	d.recovers()
+}
+
+// flippingWriter damages the buffer that it is given, as faulty memory would.
+type flippingWriter struct{}
+
+func (flippingWriter) Write(b []byte) (int, error) {
+	b[len(b)/2] ^= 1
+	return len(b), nil
+}
+
+func TestDamagedBackup(t *testing.T) {
+	d := newDamageable(t)
+	if _, err := d.nodes[0].Backup(t.Context(), flippingWriter{}); !errors.Is(err, backup.ErrDamaged) {
+		t.Fatalf("a damaged backup: %v", err)
+	}
+	d.reports(alarm.Backup)
+	d.recovers()
 }

@@ -91,6 +91,12 @@ func (a clusterCommands) backupVerify() *cobra.Command {
 		if err != nil {
 			return &cli.Failure{Code: cli.ExitFailed, What: args[0] + " cannot be restored", Why: err.Error(), Next: "tandem backup create, or an older file"}
 		}
+		if m.Inconsistent != "" {
+			return &cli.Failure{
+				Code: cli.ExitFailed, What: args[0] + " can be restored, but its state is inconsistent", Why: m.Inconsistent,
+				Next: "tandem help backup",
+			}
+		}
 		return a.showManifest(m)
 	}
 	return cmd
@@ -116,6 +122,9 @@ func (a clusterCommands) showManifest(m backup.Manifest) error {
 		columns = append(columns, cli.Col("MISSING", func(m M) any {
 			return fmt.Sprintf("%s that %s did not have: make another backup, with --addr of another node", cli.Count(m.Missing, "record"), m.Node)
 		}))
+	}
+	if m.Inconsistent != "" {
+		columns = append(columns, cli.Col("INCONSISTENT", func(m M) any { return m.Inconsistent + " (see tandem help backup)" }))
 	}
 	return render.Object(a.Printer(), m, columns)
 }

@@ -37,11 +37,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has seen states that differ"
           next: "keep the logs of all nodes before anything is restarted"
-      - alert: TandemCannotRestore
+      - alert: TandemVerificationFailed
         expr: increase(tandem_verification_failures_total[1h]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} wrote a {{ $labels.kind }} that cannot be restored"
+          summary: "{{ $labels.instance }} failed a verification of kind {{ $labels.kind }}"
           next: "tandem help backup"
       - alert: TandemDiskHangs
         expr: tandem_disk_stalled_seconds > 2

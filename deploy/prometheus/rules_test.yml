@@ -28,7 +28,7 @@ tests:
           - {labels: '{alertname="TandemNoLeader"}', value: 1}
           - {labels: '{alertname="TandemLeaderFlaps"}', value: 1}
           - {labels: '{alertname="TandemStatesDiffer"}', value: 1}
-          - {labels: '{alertname="TandemCannotRestore"}', value: 1}
+          - {labels: '{alertname="TandemVerificationFailed"}', value: 1}
           - {labels: '{alertname="TandemDiskHangs"}', value: 1}
           - {labels: '{alertname="TandemCommitsTimeOut"}', value: 1}
           - {labels: '{alertname="TandemOutOfFiles"}', value: 1}

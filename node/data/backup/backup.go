@@ -74,8 +74,10 @@ type Manifest struct {
 	CDRs      uint64    `json:"cdrs"` // number of CDRs
 	Transfers uint64    `json:"transfers"`
 	Missing   uint64    `json:"rows_missing,omitempty"` // CDRs and transfers that the node was missing
-	SHA256    string    `json:"sha256"`
-	Seal      string    `json:"seal"` // HMAC-SHA-256 with the cluster's secret
+	// Inconsistent names the invariants that the state breaks. Such a backup can still be restored.
+	Inconsistent string `json:"inconsistent,omitempty"`
+	SHA256       string `json:"sha256"`
+	Seal         string `json:"seal"` // HMAC-SHA-256 with the cluster's secret
 }
 
 // Writer writes a backup. Use its methods in the order of the frames: State, then Rows, then Close.
@@ -158,6 +160,9 @@ func (b *Writer) Rows(cdrs []calls.CDR, transfers []ledger.Transfer) error {
 
 // Lacks records in the manifest how many CDRs and transfers are missing from the backup.
 func (b *Writer) Lacks(rows uint64) { b.m.Missing = rows }
+
+// Inconsistent records in the manifest that the state breaks an invariant.
+func (b *Writer) Inconsistent(err error) { b.m.Inconsistent = err.Error() }
 
 // Close writes the seal, flushes the backup and returns its manifest. The arguments are the log index and the log time
 // of the state that was written.

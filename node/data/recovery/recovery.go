@@ -45,7 +45,8 @@ type Recovered struct {
 var ErrDataThere = errors.New("data directory holds a node's data")
 
 // Inspect reads a whole backup and verifies it, including its state. keys are the cluster's keys, one of which must
-// have made the backup. Without keys, Inspect only detects corruption.
+// have made the backup. Without keys, Inspect only detects corruption. A state that can be restored but breaks an
+// invariant is no error; the manifest reports it.
 func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	var state *fsm.State
 	var head cluster.BackupHead
@@ -66,10 +67,8 @@ func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	if head.Index != m.Index || state.Index() > m.Index {
 		return m, state.Counts(), fmt.Errorf("%w: its state is that of index %d, not %d", backup.ErrDamaged, state.Index(), m.Index)
 	}
-	for _, s := range state.Ledger.Sums() {
-		if s.Total != 0 {
-			return m, state.Counts(), fmt.Errorf("%w: the ledger in %s sums to %s", backup.ErrDamaged, s.Currency, s.Total)
-		}
+	if err := state.Check(); err != nil {
+		m.Inconsistent = err.Error()
 	}
 	return m, state.Counts(), nil
 }

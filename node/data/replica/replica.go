@@ -28,7 +28,10 @@ type Replica struct {
 	Feed    *events.Feed                                         // receives the state machine's notices; may be nil
 	Applied func(index uint64, cmd *core.Command, r *fsm.Result) // called for each applied command; may be nil
 	Broken  atomic.Uint64                                        // number of snapshots whose recomputed hash differed from the running hash
+	// Inconsistent counts the snapshots that could be restored but break an invariant.
+	Inconsistent atomic.Uint64
 
+	flaw     atomic.Pointer[error] // see Inconsistency
 	log      *slog.Logger
 	cdrs     *cdr.Store
 	indexes  *indexes
@@ -127,12 +130,28 @@ func (r *Replica) Restore(from io.Reader) error {
 }
 
 // Verify implements cluster.Machine. It takes no lock, and needs as much memory as a second copy of the state.
-func (*Replica) Verify(from io.Reader) ([16]byte, error) {
+//
+// A state that can be restored but breaks an invariant passes, because a node can restart from it.
+// [Replica.Inconsistency] reports it.
+func (r *Replica) Verify(from io.Reader) ([16]byte, error) {
 	state, err := fsm.Restore(from)
 	if err != nil {
 		return [16]byte{}, err
 	}
+	flaw := state.Check()
+	if r.flaw.Store(&flaw); flaw != nil {
+		r.Inconsistent.Add(1)
+		r.log.Error("snapshot is inconsistent", "index", state.Index(), "err", flaw)
+	}
 	return state.Hash(), nil
+}
+
+// Inconsistency returns the invariants that the latest verified snapshot breaks, or nil.
+func (r *Replica) Inconsistency() error {
+	if flaw := r.flaw.Load(); flaw != nil {
+		return *flaw
+	}
+	return nil
 }
 
 // WantsTick implements cluster.Machine.

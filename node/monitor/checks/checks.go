@@ -65,6 +65,7 @@ type Node interface {
 	View(func(*fsm.State))
 	LogTime() core.Time
 	Certificates() []certs.Certificate
+	Inconsistency() error
 }
 
 // Checker runs the checks of one node. All exported fields are required unless their comment says otherwise.
@@ -91,7 +92,8 @@ func (c *Checker) Check(context.Context) {
 	self := string(c.Node.ID())
 	c.Alarms.Report(alarm.Disk, c.diskAlarm(&st)...)
 	c.Alarms.Report(alarm.State, stateAlarms(&st, c.Cluster.Differing())...)
-	c.Alarms.Report(alarm.Snapshot, snapshotAlarm(&st)...)
+	c.Alarms.Report(alarm.Snapshot, errorAlarm(self, st.BadSnapshot)...)
+	c.Alarms.Report(alarm.Invariant, errorAlarm(self, c.Node.Inconsistency())...)
 	c.Alarms.Report(alarm.Quorum, quorumAlarm(&st)...)
 	var lease, clock, records []alarm.Alarm
 	if c.Failover.Announced() && !c.Cluster.Lease() {
@@ -169,14 +171,6 @@ func stateAlarms(st *cluster.Status, differing []string) (out []alarm.Alarm) {
 		out = append(out, alarm.Alarm{Subject: id, Text: "its state differs from that of " + st.ID, After: hashPatience})
 	}
 	return out
-}
-
-// snapshotAlarm reports that the node's latest snapshot failed verification.
-func snapshotAlarm(st *cluster.Status) []alarm.Alarm {
-	if st.BadSnapshot == nil {
-		return nil
-	}
-	return []alarm.Alarm{{Subject: st.ID, Text: st.BadSnapshot.Error()}}
 }
 
 // quorumAlarm returns an alarm if the cluster has lost its majority or would lose it with one more failure. A cluster
@@ -293,4 +287,12 @@ func (c *Checker) missingRows() uint64 {
 	var counts fsm.Counts
 	c.Node.View(func(s *fsm.State) { counts = s.Counts() })
 	return c.CDRs.MissingRows(counts.CDRs, counts.Transfers)
+}
+
+// errorAlarm returns an alarm about a node unless err is nil.
+func errorAlarm(node string, err error) []alarm.Alarm {
+	if err == nil {
+		return nil
+	}
+	return []alarm.Alarm{{Subject: node, Text: err.Error()}}
 }

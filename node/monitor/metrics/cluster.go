@@ -114,6 +114,9 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	if s.from.BadBackups != nil {
 		s.add(VerificationFailuresTotal, float64(s.from.BadBackups()), "backup")
 	}
+	if s.from.Inconsistent != nil {
+		s.add(VerificationFailuresTotal, float64(s.from.Inconsistent()), "invariant")
+	}
 	mismatches := n.HashAlarms
 	if s.from.Broken != nil {
 		mismatches += s.from.Broken()

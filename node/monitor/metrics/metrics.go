@@ -60,6 +60,7 @@ type Sources struct {
 	Unacknowledged func() map[string]uint64 // answered calls without an ACK, by mapping gateway
 	Broken         func() uint64            // snapshots whose records do not match the stored hash
 	BadBackups     func() uint64            // backups that failed verification
+	Inconsistent   func() uint64            // snapshots that break an invariant
 }
 
 // Handler returns the HTTP handler for /metrics. It serves the metrics of the node, the Go runtime and the process.

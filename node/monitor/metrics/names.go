@@ -113,7 +113,8 @@ const (
 	// HashMismatchTotal counts checkpoints at which this node's state differed from another node's, and snapshots whose
 	// records did not match the stored hash. Any value other than 0 warrants an alarm.
 	HashMismatchTotal = "tandem_fsm_state_hash_mismatch_total"
-	// VerificationFailuresTotal counts new snapshots and backups that could not be restored, by kind.
+	// VerificationFailuresTotal counts new snapshots and backups that could not be restored, and snapshots that break
+	// an invariant, by kind.
 	VerificationFailuresTotal = "tandem_verification_failures_total"
 
 	// Serving is 1 while this node accepts calls, which requires that it is announced and holds a lease.
@@ -260,7 +261,7 @@ func all() []metric {
 		{BlacklistEvictedTotal, "Windows of the blacklist's counters dropped to keep within their bounds.", counter, nil},
 		{ClusterCallsActive, "Live calls of the whole cluster.", gauge, nil},
 		{HashMismatchTotal, "Checkpoints at which this node's state differed from another's, or from its own records.", counter, nil},
-		{VerificationFailuresTotal, "New snapshots and backups that could not be restored and were discarded.", counter, []string{"kind"}},
+		{VerificationFailuresTotal, "New snapshots and backups that could not be restored, and snapshots that break an invariant.", counter, []string{"kind"}},
 
 		{Serving, "1 while this node takes calls: the cluster knows it, and it holds its lease.", gauge, nil},
 		{Draining, "1 while this node runs empty.", gauge, nil},

@@ -18,6 +18,7 @@ const (
 	State        Kind = "state"        // the replicated states of two nodes differ; subject: the node
 	Snapshot     Kind = "snapshot"     // a new snapshot could not be restored and was discarded; subject: the node
 	Backup       Kind = "backup"       // a new backup could not be restored; subject: the node that wrote it
+	Invariant    Kind = "invariant"    // the latest snapshot breaks an invariant but can be restored; subject: the node
 	Records      Kind = "records"      // a node is missing CDRs; subject: its name
 	Sink         Kind = "sink"         // a sink fails, lags or has missed CDRs; subject: its name
 	Overload     Kind = "overload"     // more new calls arrive than the cluster can set up; subject: the node
@@ -55,6 +56,7 @@ func Kinds() []About {
 		{State, Critical, "one of the nodes decides wrongly about calls or money", "tandem raft peers; send both nodes' logs to support before anything is restarted"},
 		{Snapshot, Critical, "the node keeps its older snapshots and can restart, but its log grows and it cannot make backups", "tandem help backup"},
 		{Backup, Critical, "changes since the last good backup are lost if all nodes lose their disks", "tandem help backup"},
+		{Invariant, Critical, "balances or settings may be wrong; the node can still restart and make backups", "tandem help backup"},
 		{Records, Warning, "this node's lists of call records are incomplete; nothing is lost while another node has them", "wait while it fetches them; if it lasts, look at its log"},
 		{Sink, Minor, "calls go on and CDRs wait for it; events and SIP messages are not kept for long", "tandem sink list"},
 		{Overload, Minor, "the surplus is refused with 503 and Retry-After, running calls are not touched", "give the nodes more CPU, or hold the callers down: tandem gateway set NAME --max-cps N"},
