@@ -31,7 +31,7 @@ const module = "tandem"
 // TestTidy holds the whole module to the rules of the house. A finding is
 // mended in the code; the rules are never loosened to let a change in.
 func TestTidy(t *testing.T) {
-	for _, f := range inspect(t, filepath.Join("..", "..")) {
+	for _, f := range inspect(t, filepath.Join("..", ".."), houseSizes) {
 		t.Error(f)
 	}
 }
@@ -45,7 +45,13 @@ func TestTidyFinds(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got strings.Builder
-	for _, f := range inspect(t, root) {
+	small := sizes{
+		lines: 10, methods: 2, slack: 3,
+		smaller: map[string]int{"fsm/ledger": 5},
+		// The packages are at their exception, above it, far below it, and small enough to need none.
+		exceptions: map[string]int{"media": 13, "sip": 500, "billing": 100, "cluster": 11},
+	}
+	for _, f := range inspect(t, root, small) {
 		fmt.Fprintln(&got, f)
 	}
 	if got.String() != string(want) {
@@ -94,7 +100,7 @@ type file struct {
 }
 
 // inspect loads the module at root and returns its findings in order.
-func inspect(t *testing.T, root string) []finding {
+func inspect(t *testing.T, root string, limits sizes) []finding {
 	t.Helper()
 	h, err := load(root)
 	if err != nil {
@@ -103,6 +109,7 @@ func inspect(t *testing.T, root string) []finding {
 	h.checkFolders()
 	h.checkReasons()
 	h.checkDocuments()
+	h.checkSizes(limits)
 	pure := h.reach("billing", "fsm")
 	for path, p := range h.packages {
 		h.checkComment(p)
