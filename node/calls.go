@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
 	"time"
@@ -11,17 +10,12 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/fsm/directory"
-	"tandem/fsm/members"
-	"tandem/fsm/number"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
-	"tandem/node/data/replica"
 	"tandem/node/edge/admission"
 	"tandem/node/edge/gateways"
 	"tandem/node/edge/phones"
 	"tandem/node/host/datadir"
-	"tandem/sip"
 )
 
 // registersOfPhone is how often a second one phone may register.
@@ -49,14 +43,12 @@ func (n *Node) openCalls() error {
 		return err
 	}
 	n.lookups = lookup.New(n.replica, n.LogTime, n.vault)
+	env := callEnvironment{n}
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: datadir.Derive(n.opts.Secret, "identifiers"),
 		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n, Lookups: n.lookups,
-		Serving: n.failover.TakesCalls, Refused: n.refused, Confirm: n.confirmer.Confirm, StandIn: n.failover.StandIn, PublicHost: n.publicHost,
-		PeerDown: n.gateways.Check.PeerDown, Resolve: n.gateways.Resolve, Find: n.gateways.Find,
-		Belongs: n.gateways.Belongs, Reaches: n.reaches, Leaves: n.gateways.Leaves, Login: n.gateways.Login, Params: n.gateways.Params,
-		Bindings: n.bindings, Answers: n.answers, Causes: n.causes, Backoff: n.gateways.Backoff(), ReaperDryRun: n.reaperDryRun,
-		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Alarm: n.callAlarm, Unacknowledged: n.unacked.Add, Logger: n.log,
+		Host: env, Gateways: n.gateways, Policy: env, Observer: env,
+		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Logger: n.log,
 	})
 	if err != nil {
 		return err
@@ -82,40 +74,6 @@ func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 	}
 }
 
-// publicHost returns the host by which peers know a service address.
-func (n *Node) publicHost(ip netip.Addr) string {
-	var a members.Address
-	n.replica.View(func(s *fsm.State) { a, _ = s.Members.Address(ip.String()) })
-	return cmp.Or(a.Public, ip.String())
-}
-
-// reaperDryRun says that the reaper only counts (REAPER_DRY_RUN).
-func (n *Node) reaperDryRun() (dry bool) {
-	n.replica.View(func(s *fsm.State) { dry = s.Params().ReaperDryRun })
-	return dry
-}
-
-// refused takes what call control refused by itself into the next report.
-func (n *Node) refused(r calls.Refused) {
-	n.admission.Refused(time.Now(), admission.Refusal{
-		Source: replica.AddrPort(r.Source), Reason: r.Reason,
-		Caller: r.Caller, Callee: r.Callee, Status: r.Status, Detail: r.Detail,
-	})
-}
-
-// causes returns what the ingress of a refused call makes of failures.
-func (n *Node) causes(refused *calls.StartCall) (causes string) {
-	callee, _ := number.Normalise(refused.Callee) // none: gateways of one address are not distinguished
-	n.replica.View(func(s *fsm.State) {
-		g, ok := s.Directory.MappingGateway(refused.Ingress)
-		if !ok && refused.Phone == "" {
-			g, _ = s.Directory.Ingress(refused.Source, callee.Digits)
-		}
-		causes = g.Profile.Causes
-	})
-	return causes
-}
-
 // settled hears what became of a settlement from the outbox.
 func (n *Node) settled(_ []byte, r cluster.Result) {
 	res, err := fsm.DecodeResult(r.Data)
@@ -126,20 +84,6 @@ func (n *Node) settled(_ []byte, r cluster.Result) {
 func (n *Node) Call(id core.CallID) (record calls.Call, ok bool) {
 	n.replica.View(func(s *fsm.State) { record, ok = s.Calls.Call(id) })
 	return record, ok
-}
-
-// answers says whether a source that is no peer of a call gets a refusal of so many bytes.
-func (n *Node) answers(req *sip.Request, size int) bool {
-	if src := req.Source.Addr.Addr(); !n.phoned.Load() && !n.admission.Known(src) && !n.admission.Trusted(src) {
-		return false // it has passed the gate by the tag of a dialog alone
-	}
-	return n.phones.Answers(req, size)
-}
-
-// bindings returns the contacts of a phone.
-func (n *Node) bindings(number string) (known []directory.Binding) {
-	n.replica.View(func(s *fsm.State) { known = s.Directory.Bindings(number) })
-	return known
 }
 
 // Ended implements call.Records.

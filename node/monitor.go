@@ -27,10 +27,5 @@ func (n *Node) openMonitor() {
 // Alarms returns the problems found by the checks of this node and of the other nodes.
 func (n *Node) Alarms(ctx context.Context) []alarm.Alarm { return n.findings.Alarms(ctx) }
 
-// callAlarm shows an alarm of call control.
-func (n *Node) callAlarm(kind alarm.Kind, text string) {
-	n.alarms.Raise(alarm.Alarm{Kind: kind, Subject: string(n.id), Text: text, For: checks.CallAlarmFor})
-}
-
 // Inconsistency returns the invariants that the node's latest snapshot breaks, or nil.
 func (n *Node) Inconsistency() error { return n.replica.Inconsistency() }

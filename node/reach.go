@@ -8,11 +8,11 @@ import (
 	"tandem/node/data/replica"
 )
 
-// reaches says whether signalling may go to an address that a peer has named in a Contact or a
+// Reaches says whether signalling may go to an address that a peer has named in a Contact or a
 // Record-Route and does not talk from: to one of its gateway, and else only to a public one.
 // None leads to the cluster itself: a peer that could choose our destinations would reach what
 // only we can.
-func (n *Node) reaches(gateway string, ingress bool, to netip.Addr) bool {
+func (n callEnvironment) Reaches(gateway string, ingress bool, to netip.Addr) bool {
 	to = to.Unmap()
 	switch {
 	case !to.IsValid() || to.IsUnspecified() || to.IsMulticast() || to.IsLinkLocalUnicast() || to.Is4() && to.As4()[0] == 255:

@@ -67,7 +67,7 @@ func TestWhereSignallingGoes(t *testing.T) {
 		{"any", true, "169.254.169.254", false}, {"any", true, "0.0.0.0", false}, {"any", true, "224.0.1.75", false},
 		{"any", true, "255.255.255.255", false}, {"any", true, "203.0.113.21", false}, {"any", true, "198.51.100.11", false},
 	} {
-		if got := n.reaches(tt.gateway, tt.ingress, netip.MustParseAddr(tt.to)); got != tt.want {
+		if got := (callEnvironment{n}).Reaches(tt.gateway, tt.ingress, netip.MustParseAddr(tt.to)); got != tt.want {
 			t.Errorf("%s named by %s: %v", tt.to, tt.gateway, got)
 		}
 	}

@@ -152,7 +152,7 @@ func (c *Call) drop() {
 }
 
 // params are the system's parameters at this moment.
-func (c *Call) params() *core.Params { return c.kit.cfg.Params() }
+func (c *Call) params() *core.Params { return c.kit.cfg.Gateways.Params() }
 
 // deny refuses a request inside of a call, which goes on.
 func (c *Call) deny(ev request, status int, headers ...sip.Header) {

@@ -61,7 +61,7 @@ func TestRefusalInOtherWords(t *testing.T) {
 		}
 		w.over()
 	}, func(c *Config) {
-		c.Causes = func(start *calls.StartCall) string {
+		fakeOf(c).causes = func(start *calls.StartCall) string {
 			asked = start
 			return "403=404, 402=480;31"
 		}

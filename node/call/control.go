@@ -17,11 +17,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/node/call/lookup"
-	"tandem/node/notify/alarm"
-	"tandem/sip"
 	"tandem/sip/auth"
 )
 
@@ -78,73 +75,12 @@ type Config struct {
 	Proposer Proposer
 	Outbox   Outbox
 	Records  Records
-
-	// Serving says whether the node may take new calls: it holds its lease and is
-	// not draining. nil: always.
-	Serving func() bool
-	// Confirm asks the cluster whether the local replica is up to date, and calls
-	// done from any goroutine once it is, with false when it cannot be known. nil:
-	// it always is.
-	Confirm func(done func(ok bool))
-	// StandIn returns the own service address on which a call goes on whose address
-	// cannot move (RULES.md, rule 16). nil, and false: there is none.
-	StandIn func(ip netip.Addr) (netip.Addr, bool)
-	// PublicHost returns the host by which peers know a service address of any node. nil:
-	// they know the address itself.
-	PublicHost func(ip netip.Addr) string
-	// ReaperDryRun says that calls without any proof of life are only counted, not
-	// ended. nil: they are ended.
-	ReaperDryRun func() bool
-	// Alarm hears what an operator has to look at. It must not block. nil: it is only
-	// logged.
-	Alarm func(kind alarm.Kind, text string)
-	// Unacknowledged hears of each call that ends because its caller never acknowledged the
-	// answer. It must not block. It may be nil.
-	Unacknowledged func(ingress string)
-	// PeerDown says whether one of several addresses of a gateway does not answer
-	// from here. nil: none is down.
-	PeerDown func(addr netip.AddrPort, via string) bool
-	// Resolve returns the addresses of a host name from a cache, without waiting, in
-	// the order that belongs to a seed. nil: names are not resolved and their
-	// candidates skipped.
-	Resolve func(host, via string, seed uint64) []netip.AddrPort
-	// Find returns the addresses of a host name in a peer's message, without waiting. If it
-	// is pending, done is called from another goroutine when it has been looked up; done
-	// may be nil. nil: no name is found.
-	Find func(host, via string, done func()) (addrs []netip.AddrPort, pending bool)
-	// Belongs says whether an address is one of a gateway's, an ingress or an egress:
-	// its in-dialog requests may come from there. nil: of none.
-	Belongs func(gateway string, ingress bool, ip netip.Addr) bool
-	// Answers says whether a source that is no peer of a call gets a refusal of so many bytes: the
-	// address may be forged. nil: it does.
-	Answers func(req *sip.Request, size int) bool
-	// Bindings returns the contacts of a phone as they are now. nil: phones stay where
-	// their calls have found them.
-	Bindings func(number string) []directory.Binding
-	// Reaches says whether signalling may go to an address that a peer has named and does not talk
-	// from, by the gateway that it belongs to. nil: to any.
-	Reaches func(gateway string, ingress bool, to netip.Addr) bool
-	// Leaves returns the service address by which a routing gateway is called,
-	// and none if any will do. nil: any.
-	Leaves func(gateway string) netip.Addr
-	// Login returns our credentials towards a routing gateway. nil, and false: none.
-	Login func(gateway string) (auth.Credentials, bool)
-	// Params returns the system parameters, which must not be changed. nil: the
-	// defaults.
-	Params func() *core.Params
-	// Encrypted reports that the signalling to a peer is encrypted. nil: over TLS and secure
-	// WebSockets.
-	Encrypted func(sip.Peer) bool
-	// Causes returns what the ingress of a call that the state machine refused makes of
-	// failures, see directory.ParseCauses. nil, and "": nothing.
-	Causes func(refused *calls.StartCall) string
-	// Lookups is asked before a call is proposed; nil: no server is.
+	Host     Host
+	Gateways Gateways
+	Policy   Policy
+	Observer Observer
+	// Lookups is asked before a call is proposed. If it is nil, no server is asked.
 	Lookups *lookup.Client
-	// Backoff hears of a gateway's Retry-After. nil: it is ignored.
-	Backoff func(gateway string, d time.Duration)
-	// Refused hears of the calls that this node refused by itself, to be reported
-	// in batches. It must not block. nil: they are only counted.
-	Refused func(r calls.Refused)
 
 	CommitWait time.Duration // sip.commit_wait; 0: 4 s
 	Ring       time.Duration // longest ringing; 0: the parameter's
@@ -167,6 +103,14 @@ func (c *Config) Validate() error {
 		return errors.New("call: Outbox is missing")
 	case c.Records == nil:
 		return errors.New("call: Records is missing")
+	case c.Host == nil:
+		return errors.New("call: Host is missing")
+	case c.Gateways == nil:
+		return errors.New("call: Gateways is missing")
+	case c.Policy == nil:
+		return errors.New("call: Policy is missing")
+	case c.Observer == nil:
+		return errors.New("call: Observer is missing")
 	case len(c.Key) < minKey:
 		return fmt.Errorf("call: Key has %d bytes, needs at least %d", len(c.Key), minKey)
 	case c.CommitWait < 0 || c.Ring < 0 || c.FirstTry < 0 || c.RetryAfter < 0:
@@ -212,10 +156,6 @@ func New(cfg Config) (*Control, error) {
 	cfg.Shards = cmp.Or(cfg.Shards, runtime.GOMAXPROCS(0))
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.Params == nil {
-		params := core.DefaultParams()
-		cfg.Params = func() *core.Params { return &params }
 	}
 	made, err := newNames(cfg.Key)
 	if err != nil {
@@ -327,10 +267,10 @@ func (c *Control) listener(ip netip.Addr) *Listener {
 // listenerFor returns the listener on which a call of a service address is served: that
 // address, or the one that stands in for it.
 func (c *Control) listenerFor(ip netip.Addr) *Listener {
-	if l := c.listener(ip); l != nil || c.cfg.StandIn == nil {
+	if l := c.listener(ip); l != nil {
 		return l
 	}
-	if own, ok := c.cfg.StandIn(ip); ok {
+	if own, ok := c.cfg.Host.StandIn(ip); ok {
 		return c.listener(own)
 	}
 	return nil
@@ -342,7 +282,7 @@ func (c *Control) shard(id core.CallID) *shard {
 
 // serving says whether a new call may be taken, and why not.
 func (c *Control) serving() bool {
-	return !c.drain.Load() && (c.cfg.Serving == nil || c.cfg.Serving()) &&
+	return !c.drain.Load() && c.cfg.Host.Serving() &&
 		(c.cfg.MaxCalls == 0 || c.live.Load() < int64(c.cfg.MaxCalls))
 }
 

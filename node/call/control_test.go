@@ -13,7 +13,7 @@ import (
 )
 
 func TestConfig(t *testing.T) {
-	good := Config{Node: "n1", Key: make([]byte, 16), Proposer: nobody{}, Outbox: nobody{}, Records: nobody{}}
+	good := withFake(Config{Node: "n1", Key: make([]byte, 16), Proposer: nobody{}, Outbox: nobody{}, Records: nobody{}})
 	if _, err := New(good); err != nil {
 		t.Fatal(err)
 	}
@@ -22,6 +22,10 @@ func TestConfig(t *testing.T) {
 		"Proposer":   func(c *Config) { c.Proposer = nil },
 		"Outbox":     func(c *Config) { c.Outbox = nil },
 		"Records":    func(c *Config) { c.Records = nil },
+		"Host":       func(c *Config) { c.Host = nil },
+		"Gateways":   func(c *Config) { c.Gateways = nil },
+		"Policy":     func(c *Config) { c.Policy = nil },
+		"Observer":   func(c *Config) { c.Observer = nil },
 		"Key":        func(c *Config) { c.Key = c.Key[:15] },
 		"CommitWait": func(c *Config) { c.CommitWait = -1 },
 		"MaxCalls":   func(c *Config) { c.MaxCalls = -1 },
@@ -47,7 +51,7 @@ func TestConfig(t *testing.T) {
 // TestMailbox: new calls are refused first, messages of calls are dropped later,
 // and results always find room.
 func TestMailbox(t *testing.T) {
-	c, err := New(Config{Node: "n1", Key: make([]byte, 16), Proposer: nobody{}, Outbox: nobody{}, Records: nobody{}, Shards: 1})
+	c, err := New(withFake(Config{Node: "n1", Key: make([]byte, 16), Proposer: nobody{}, Outbox: nobody{}, Records: nobody{}, Shards: 1}))
 	if err != nil {
 		t.Fatal(err)
 	}

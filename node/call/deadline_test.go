@@ -25,7 +25,7 @@ func TestEveryDeadlineIsServed(t *testing.T) {
 		}
 		return n
 	}
-	c := newCall(core.CallID{}, &kit{cfg: &Config{Params: func() *core.Params { return &core.Params{} }}}, nil)
+	c := newCall(core.CallID{}, &kit{cfg: &Config{Gateways: &fake{params: func() *core.Params { return &core.Params{} }}}}, nil)
 	c.phase = over
 	now, listed := time.Now(), map[*deadline]bool{}
 	for i, d := range c.deadlines() {

@@ -15,7 +15,7 @@
 // never parses SIP or SDP beyond what packages sip and media offer, and never
 // ends a call that it does not own: a decision carries the call's epoch.
 //
-//	control, err := call.New(call.Config{Key: key, Proposer: p, Outbox: o, Records: r})
+//	control, err := call.New(call.Config{Key: key, Proposer: p, Outbox: o, Records: r, ...})
 //	listener, err := control.Listener(call.ListenerConfig{IP: ip, Relay: relay})
 //	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: listener, Permit: lease.Permit})
 //	listener.Serve(endpoint)

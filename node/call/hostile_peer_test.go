@@ -89,7 +89,7 @@ func TestAnswerWithoutContact(t *testing.T) {
 		"nowhere that one goes":  "Contact: <sip:x@127.0.0.1:7946>\r\n",
 		"a private one, not his": "Contact: <sip:x@10.9.9.9:5060>\r\n",
 	} {
-		own := func(cfg *Config) { cfg.Reaches = func(string, bool, netip.Addr) bool { return false } }
+		own := func(cfg *Config) { fakeOf(cfg).reaches = func(string, bool, netip.Addr) bool { return false } }
 		bubble(t, name, "10", func(t *testing.T, w *world) {
 			w.caller.call("4420")
 			settle()

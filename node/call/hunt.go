@@ -111,8 +111,8 @@ func (h *hunt) mayTurn() bool {
 // passOver reports that one address of a gateway is down, and that one behind it
 // is not.
 func (h *hunt) passOver(candidate *calls.Candidate, addrs []netip.AddrPort, number int) bool {
-	down := h.kit.cfg.PeerDown
-	if down == nil || !down(addrs[number], candidate.Via) {
+	down := h.kit.cfg.Gateways.PeerDown
+	if !down(addrs[number], candidate.Via) {
 		return false
 	}
 	for _, addr := range addrs[number+1:] {
@@ -130,9 +130,9 @@ func (h *hunt) skip(candidate *calls.Candidate, reason string) {
 
 // addresses are the candidate's, or those of its name.
 func (h *hunt) addresses(candidate *calls.Candidate) []netip.AddrPort {
-	if len(candidate.Addrs) == 0 && candidate.Host != "" && h.kit.cfg.Resolve != nil {
+	if len(candidate.Addrs) == 0 && candidate.Host != "" {
 		// The call's own order, so that a survivor finds an address by its number.
-		return h.kit.cfg.Resolve(candidate.Host, candidate.Via, binary.BigEndian.Uint64(h.id[:8]))
+		return h.kit.cfg.Gateways.Resolve(candidate.Host, candidate.Via, binary.BigEndian.Uint64(h.id[:8]))
 	}
 	addrs := make([]netip.AddrPort, 0, len(candidate.Addrs))
 	for _, a := range candidate.Addrs {

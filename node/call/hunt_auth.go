@@ -44,11 +44,10 @@ func (h *hunt) authenticate(now time.Time, t *attempt, res *sip.Response) bool {
 // of the turns before may ring, of another one a repetition would be absorbed: they
 // are cancelled, and the gateway is invited under a name that it has not heard.
 func (h *hunt) skipUsedTurns(now time.Time, t *attempt) {
-	login := h.kit.cfg.Login
-	if !h.inherited || login == nil {
+	if !h.inherited {
 		return
 	}
-	if _, proves := login(t.cdr.Gateway); proves {
+	if _, proves := h.kit.cfg.Gateways.Login(t.cdr.Gateway); proves {
 		h.cancelTurns(now, t.candidate, t.number, netAddr(t.cdr.Address), takeoverTurn)
 		t.turn = takeoverTurn
 	}
@@ -85,14 +84,14 @@ func (h *hunt) authenticateInDialog(ev reply) bool {
 // proof answers a challenge that comes from the gateway itself: from nobody who is
 // called through it, nor from where it has sent the call on.
 func (h *hunt) proof(gateway string, req *sip.Request, res *sip.Response) (auth.Proof, bool) {
-	login, from := h.kit.cfg.Login, res.Source.Addr.Addr().Unmap()
+	from := res.Source.Addr.Addr().Unmap()
 	if behind := h.legs[media.B].behind; behind.IsValid() {
 		from = behind
 	}
-	if login == nil || !h.isGateway(gateway, from) {
+	if !h.isGateway(gateway, from) {
 		return auth.Proof{}, false
 	}
-	as, ok := login(gateway)
+	as, ok := h.kit.cfg.Gateways.Login(gateway)
 	if !ok {
 		return auth.Proof{}, false
 	}
@@ -102,11 +101,10 @@ func (h *hunt) proof(gateway string, req *sip.Request, res *sip.Response) (auth.
 
 // proofAhead is for an INVITE to a gateway that has asked before.
 func (h *hunt) proofAhead(gateway string, to netip.Addr, req *sip.Request) {
-	login := h.kit.cfg.Login
-	if login == nil || !h.isGateway(gateway, to) {
+	if !h.isGateway(gateway, to) {
 		return
 	}
-	if as, ok := login(gateway); ok {
+	if as, ok := h.kit.cfg.Gateways.Login(gateway); ok {
 		if p, ok := h.kit.trunks.Ahead(gateway, as, string(req.Method), req.URI); ok {
 			req.Headers.Add(p.Name, p.Value)
 		}
@@ -115,7 +113,7 @@ func (h *hunt) proofAhead(gateway string, to netip.Addr, req *sip.Request) {
 
 // isGateway says whether an address is one of a routing gateway's own.
 func (h *hunt) isGateway(gateway string, ip netip.Addr) bool {
-	if belongs := h.kit.cfg.Belongs; belongs != nil && belongs(gateway, false, ip) {
+	if h.kit.cfg.Gateways.Belongs(gateway, false, ip) {
 		return true
 	}
 	for i := range h.plan.Candidates {

@@ -12,10 +12,10 @@ import (
 
 // trunkLogin is ours towards the first gateway.
 func trunkLogin(c *Config) {
-	c.Belongs = func(gateway string, ingress bool, ip netip.Addr) bool {
+	fakeOf(c).belongs = func(gateway string, ingress bool, ip netip.Addr) bool {
 		return gateway == "gw1" && !ingress && ip == netip.MustParseAddrPort(gwOneAddr).Addr()
 	}
-	c.Login = func(gateway string) (auth.Credentials, bool) {
+	fakeOf(c).login = func(gateway string) (auth.Credentials, bool) {
 		return auth.Credentials{User: "4930", Password: "secret"}, gateway == "gw1"
 	}
 }
@@ -187,7 +187,7 @@ func TestNoProof(t *testing.T) {
 		none(t, w.one)
 		w.over()
 	}, func(c *Config) {
-		c.Login = func(string) (auth.Credentials, bool) {
+		fakeOf(c).login = func(string) (auth.Credentials, bool) {
 			return auth.Credentials{User: "4930", Password: "secret", Realm: "carrier.example"}, true
 		}
 	})

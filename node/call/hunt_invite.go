@@ -76,8 +76,8 @@ func hostOf(ip netip.Addr) string {
 // domain is the host of the caller's addresses towards a gateway: ours, or the gateway's
 // own where we have an account, whose address of record is there (RFC 3261 section 8.1.1.3).
 func (h *hunt) domain(candidate *calls.Candidate) string {
-	if login := h.kit.cfg.Login; login != nil && candidate.Host != "" {
-		if _, ok := login(candidate.Gateway); ok {
+	if candidate.Host != "" {
+		if _, ok := h.kit.cfg.Gateways.Login(candidate.Gateway); ok {
 			host, _, _ := strings.Cut(candidate.Host, ":")
 			return host
 		}
@@ -149,8 +149,8 @@ func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.H
 func (h *hunt) detour(candidate *calls.Candidate) (service netip.Addr, ok bool) {
 	if candidate.Flow.ServiceAddr != "" {
 		service, _ = netip.ParseAddr(candidate.Flow.ServiceAddr)
-	} else if leaves := h.kit.cfg.Leaves; leaves != nil {
-		service = leaves(candidate.Gateway)
+	} else {
+		service = h.kit.cfg.Gateways.Leaves(candidate.Gateway)
 	}
 	return service, service.IsValid() && service != h.listener.ip
 }

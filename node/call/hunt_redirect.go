@@ -100,7 +100,7 @@ func (h *hunt) namedBy(t *attempt, res *sip.Response) (list []redirection) {
 			continue
 		}
 		addr, ok := h.kit.locate(a.URI.String(), res.Source)
-		if !ok || h.listener.relay.Check(addr) != nil || !h.kit.reaches(candidate.Gateway, false, addr.Addr().Unmap()) || h.wasTried(t.candidate, addr) {
+		if !ok || h.listener.relay.Check(addr) != nil || !h.kit.cfg.Policy.Reaches(candidate.Gateway, false, addr.Addr().Unmap()) || h.wasTried(t.candidate, addr) {
 			continue
 		}
 		r := redirection{candidate: int(t.candidate), addr: addr, callee: candidate.Callee, q: 1000}

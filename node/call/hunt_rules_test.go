@@ -284,7 +284,7 @@ func TestAddressDown(t *testing.T) {
 			}
 			w.over()
 		}, func(c *Config) {
-			c.PeerDown = func(addr netAddrPort, _ string) bool { return addr.String() == down || down == "both" }
+			fakeOf(c).peerDown = func(addr netAddrPort, _ string) bool { return addr.String() == down || down == "both" }
 		})
 	}
 }

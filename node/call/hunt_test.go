@@ -145,7 +145,7 @@ func TestHunting(t *testing.T) {
 		w.two.says(486, false)
 		w.over()
 	}, func(c *Config) {
-		c.Backoff = func(gateway string, d time.Duration) {
+		fakeOf(c).backoff = func(gateway string, d time.Duration) {
 			if gateway != "gw1" || d != 2*time.Minute {
 				t.Errorf("back-off of %s: %s", gateway, d)
 			}

@@ -171,10 +171,7 @@ func (l *leg) encrypts() bool {
 			at = sip.Peer{Transport: d.Transport, Addr: d.Peer}
 		}
 	}
-	if encrypted := l.kit.cfg.Encrypted; encrypted != nil {
-		return encrypted(at)
-	}
-	return at.Transport == sip.TLS || at.Transport == sip.WSS
+	return l.kit.cfg.Policy.Encrypted(at)
 }
 
 // breaksSIPS reports a promise of TLS that the hop to a side does not keep.

@@ -27,10 +27,10 @@ func (l *leg) bindings() []directory.Binding {
 		gateway = l.hunt.attempts[len(l.hunt.attempts)-1].cdr.Gateway
 	}
 	number, ok := strings.CutPrefix(gateway, phonePrefix)
-	if !ok || l.kit.cfg.Bindings == nil {
+	if !ok {
 		return nil
 	}
-	return l.kit.cfg.Bindings(number)
+	return l.kit.cfg.Policy.Bindings(number)
 }
 
 // deviceAt names the phone that has registered from where a message of a leg came from.

@@ -37,7 +37,7 @@ type timing struct {
 
 // wantedInterval is our own Session-Expires for a leg.
 func (k *kit) wantedInterval(p *directory.Profile) time.Duration {
-	return max(cmp.Or(p.SessionExpires, k.cfg.Params().SessionExpires), k.cfg.Params().MinSE)
+	return max(cmp.Or(p.SessionExpires, k.cfg.Gateways.Params().SessionExpires), k.cfg.Gateways.Params().MinSE)
 }
 
 func seconds(d time.Duration) string { return strconv.FormatInt(int64(d/time.Second), 10) }
@@ -72,7 +72,7 @@ func deltaSeconds(text string) time.Duration {
 // (RFC 4028 section 8.1). Only a peer that knows timers understands that.
 func (k *kit) tooSmall(headers sip.Headers, p *directory.Profile) bool {
 	asked, _ := sessionExpires(headers)
-	return p.Timer != directory.SupportOff && asked > 0 && asked < k.cfg.Params().MinSE && headers.HasTag("Supported", tagTimer)
+	return p.Timer != directory.SupportOff && asked > 0 && asked < k.cfg.Gateways.Params().MinSE && headers.HasTag("Supported", tagTimer)
 }
 
 // grantSession answers a peer's INVITE or UPDATE as far as its session timer goes:
@@ -158,7 +158,7 @@ func (l *leg) arm(now time.Time) {
 }
 
 func (k *kit) margin(t *timing) time.Duration {
-	return max(min(expiryMargin, t.interval/3), min(k.cfg.Params().SessionGrace, t.interval/2))
+	return max(min(expiryMargin, t.interval/3), min(k.cfg.Gateways.Params().SessionGrace, t.interval/2))
 }
 
 // sessionDue refreshes a leg's session, or ends the call of a peer that did not.

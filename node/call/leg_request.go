@@ -103,10 +103,7 @@ func (l *leg) fromPeer(d *sip.Dialog, ev request) bool {
 			return true
 		}
 	}
-	belongs := l.kit.cfg.Belongs
-	if belongs == nil {
-		return false
-	}
+	belongs := l.kit.cfg.Gateways.Belongs
 	if l.side == media.A {
 		return belongs(l.plan.Ingress, true, src)
 	}

@@ -20,12 +20,8 @@ func (k *kit) aim(d *sip.Dialog, gateway string, ingress bool) {
 		d.Resolved = hop
 	}
 	if ok && hop.Addr() != d.Peer.Addr().Unmap() {
-		d.Unreachable = !k.reaches(gateway, ingress, hop.Addr())
+		d.Unreachable = !k.cfg.Policy.Reaches(gateway, ingress, hop.Addr())
 	}
-}
-
-func (k *kit) reaches(gateway string, ingress bool, to netip.Addr) bool {
-	return k.cfg.Reaches == nil || k.cfg.Reaches(gateway, ingress, to)
 }
 
 // literal is the address that a URI names by its number.

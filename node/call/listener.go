@@ -155,12 +155,10 @@ func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 		c.stats.add(why)
 		invite := req.Invite(c.names.toTag(id))
 		l.answer(tx, refusalTo(&invite, 503, 0, c.cfg.RetryAfter))
-		if c.cfg.Refused != nil {
-			c.cfg.Refused(calls.Refused{
-				Source: fsmAddr(req.Source.Addr), Reason: core.EndOverload, Count: 1, Status: 503,
-				Caller: callerOf(req), Callee: calleeOf(req),
-			})
-		}
+		c.cfg.Observer.Refused(calls.Refused{
+			Source: fsmAddr(req.Source.Addr), Reason: core.EndOverload, Count: 1, Status: 503,
+			Caller: callerOf(req), Callee: calleeOf(req),
+		})
 	}
 	switch {
 	case !c.serving():
@@ -212,7 +210,7 @@ func (l *Listener) answer(tx *sip.ServerTx, res *sip.Response) {
 func (l *Listener) rebuff(req *sip.Request, tx *sip.ServerTx, status int) {
 	res := req.Response(status, "")
 	send := func() error { return tx.Once(res) }
-	if answers := l.control.cfg.Answers; answers != nil && !answers(req, res.Len()) {
+	if !l.control.cfg.Policy.Answers(req, res.Len()) {
 		send = tx.Drop
 	}
 	if err := send(); err != nil {

@@ -189,7 +189,7 @@ func TestWordsOfCDR(t *testing.T) {
 		if len(refused) != 1 || !strings.Contains(refused[0].Detail, "SDP of the caller is malformed") {
 			t.Errorf("reported: %+v", refused)
 		}
-	}, func(c *Config) { c.Refused = func(r calls.Refused) { refused = append(refused, r) } })
+	}, func(c *Config) { fakeOf(c).refused = func(r calls.Refused) { refused = append(refused, r) } })
 }
 
 // TestQuestionCrossesTheEnd: a side that was asked whether it is there hangs up, and then

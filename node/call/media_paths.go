@@ -47,9 +47,9 @@ func (mp *mediaPath) callerPath() path {
 
 // withhold keeps the voice for a caller from an address that may not be its own.
 func (mp *mediaPath) withhold() {
-	at, belongs := mp.callerPath(), mp.kit.cfg.Belongs
+	at := mp.callerPath()
 	proven := mp.setup.invite.Source.Transport != sip.UDP || mp.listener.control.paths.has(at) ||
-		belongs != nil && belongs(mp.plan.Ingress, true, at.voice)
+		mp.kit.cfg.Gateways.Belongs(mp.plan.Ingress, true, at.voice)
 	for s := range mp.openStreams {
 		// A secondary stream may name another address than the voice, for which nothing vouches.
 		if !proven || mp.setup.invite.Source.Transport == sip.UDP && s.remote[media.A].RTP.Addr().Unmap() != at.voice {

@@ -135,6 +135,6 @@ type repeatedAlarm struct{ pace pace }
 
 func (a *repeatedAlarm) raise(now time.Time, c *Control, kind alarm.Kind, text string) {
 	if a.pace.take(now) {
-		c.alarm(kind, text)
+		c.cfg.Observer.Alarm(kind, text)
 	}
 }

@@ -69,7 +69,7 @@ func TestRingingCallsLeavePorts(t *testing.T) {
 		w.ports = media.PortRange{First: 20000, Last: 20199} // 100 pairs, 10 of them spare: 45 calls
 		var alarms []string
 		w.start(func(c *Config) {
-			c.Ring, c.Alarm = 20*time.Second, func(_ alarm.Kind, text string) { alarms = append(alarms, text) }
+			c.Ring, fakeOf(c).alarm = 20*time.Second, func(_ alarm.Kind, text string) { alarms = append(alarms, text) }
 		})
 		t.Cleanup(w.node.stop)
 		for range 60 {

@@ -94,7 +94,7 @@ func TestWhoCalls(t *testing.T) {
 // TestResolve: candidates with a name need an address from the cache.
 func TestResolve(t *testing.T) {
 	resolve := func(c *Config) {
-		c.Resolve = func(host, _ string, _ uint64) []netip.AddrPort {
+		fakeOf(c).resolve = func(host, _ string, _ uint64) []netip.AddrPort {
 			if host != "gw.example" {
 				return nil
 			}
@@ -129,7 +129,7 @@ func TestResolve(t *testing.T) {
 	}, resolve)
 	at := func(addr string) func(*Config) {
 		return func(c *Config) {
-			c.Resolve = func(string, string, uint64) []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort(addr)} }
+			fakeOf(c).resolve = func(string, string, uint64) []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort(addr)} }
 		}
 	}
 	bubble(t, "another address for a new owner", "10", func(t *testing.T, w *world) {
@@ -157,7 +157,7 @@ func TestResolve(t *testing.T) {
 		w.one.says(486, false)
 		w.over()
 	}, resolve, func(c *Config) {
-		c.Login = func(gateway string) (auth.Credentials, bool) {
+		fakeOf(c).login = func(gateway string) (auth.Credentials, bool) {
 			return auth.Credentials{User: "u", Password: "p"}, gateway == "named"
 		}
 	})

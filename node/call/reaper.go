@@ -43,7 +43,7 @@ func newReaper(c *Control) *reaper {
 // ask returns 0 when a call may be ended now, or else how long to wait.
 func (r *reaper) ask(now time.Time) time.Duration {
 	c := r.control
-	if c.cfg.ReaperDryRun != nil && c.cfg.ReaperDryRun() {
+	if c.cfg.Policy.ReaperDryRun() {
 		c.stats.add(ReapSkipped)
 		r.note(now)
 		return dryRunPause
@@ -68,17 +68,8 @@ func (r *reaper) note(now time.Time) {
 	r.alarmed = r.alarmed || raise
 	r.mu.Unlock()
 	if raise {
-		r.control.alarm(alarm.Reaper, fmt.Sprintf("%d of %d calls gave no sign of life within %v", n, live+n, reapWindow))
+		r.control.cfg.Observer.Alarm(alarm.Reaper, fmt.Sprintf("%d of %d calls gave no sign of life within %v", n, live+n, reapWindow))
 	}
-}
-
-// alarm tells an operator.
-func (c *Control) alarm(kind alarm.Kind, text string) {
-	if c.cfg.Alarm == nil {
-		c.log.Error("alarm", "kind", kind, "text", text)
-		return
-	}
-	c.cfg.Alarm(kind, text)
 }
 
 // pace spreads events over time. Its methods may be called from any goroutine.

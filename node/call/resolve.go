@@ -129,10 +129,7 @@ func (s *shard) resolve(id core.CallID, m received, mayWait bool) bool {
 // find returns the address of a name that a peer has written: the peer's own if the name has
 // that one, since a dialog lives on one host of a pool, and else the best of its family.
 func (k *kit) find(name string, by sip.Transport, peer netip.Addr, done func()) (at netip.AddrPort, pending bool) {
-	if k.cfg.Find == nil {
-		return at, false
-	}
-	addrs, pending := k.cfg.Find(name, strings.ToLower(by.String()), done)
+	addrs, pending := k.cfg.Gateways.Find(name, strings.ToLower(by.String()), done)
 	i := slices.IndexFunc(addrs, func(a netip.AddrPort) bool { return a.Addr() == peer })
 	if i < 0 {
 		i = slices.IndexFunc(addrs, func(a netip.AddrPort) bool { return a.Addr().Is4() == peer.Is4() })

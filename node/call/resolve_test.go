@@ -14,7 +14,7 @@ import (
 func slowNames(zone map[string]string) func(*Config) {
 	var known sync.Map
 	return func(c *Config) {
-		c.Find = func(host, _ string, done func()) ([]netip.AddrPort, bool) {
+		fakeOf(c).find = func(host, _ string, done func()) ([]netip.AddrPort, bool) {
 			if _, ok := known.Load(host); !ok && done != nil {
 				time.AfterFunc(time.Second, func() { known.Store(host, true); done() })
 				return nil, true

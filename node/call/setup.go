@@ -286,9 +286,7 @@ func (s *setup) refusedByState(start *calls.StartCall, r fsm.Result) {
 		wait = s.kit.cfg.RetryAfter
 	}
 	status, cause := int(answer.Status), answer.Q850
-	if causes := s.kit.cfg.Causes; causes != nil {
-		status, cause = mapped(&directory.Profile{Causes: causes(start)}, status, cause)
-	}
+	status, cause = mapped(&directory.Profile{Causes: s.kit.cfg.Policy.Causes(start)}, status, cause)
 	s.refuse(status, cause, wait)
 }
 

@@ -275,9 +275,7 @@ func (s *setup) ackMissing(now time.Time) {
 		return
 	}
 	s.count(Unacknowledged)
-	if tell := s.kit.cfg.Unacknowledged; tell != nil {
-		tell(s.plan.Ingress)
-	}
+	s.kit.cfg.Observer.Unacknowledged(s.plan.Ingress)
 	s.teardown.finish(now, unacknowledged(), now)
 }
 

@@ -230,7 +230,7 @@ func (s *shard) unknown(it item, ev request) *entry {
 		return s.addAdopted(adopted{record: rec, at: c.cfg.Records.LogTime()})
 	case ok || ev.tx == nil:
 		return nil // silence: the peer repeats it, to the owner
-	case !ev.confirmed && c.cfg.Confirm != nil:
+	case !ev.confirmed:
 		s.confirm(it, ev)
 		return nil
 	case ev.req.Method == sip.BYE && c.cfg.Records.Ended(it.id):
@@ -358,13 +358,9 @@ func (s *shard) execute(call *Call, a action) {
 	case retire:
 		s.retired.add(id, a.session, time.Now())
 	case report:
-		if c.cfg.Refused != nil {
-			c.cfg.Refused(a.refused)
-		}
+		c.cfg.Observer.Refused(a.refused)
 	case backoff:
-		if c.cfg.Backoff != nil {
-			c.cfg.Backoff(a.gateway, a.wait)
-		}
+		c.cfg.Gateways.Backoff(a.gateway, a.wait)
 	case count:
 		c.stats.add(a.counter)
 	case note:

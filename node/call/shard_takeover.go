@@ -117,7 +117,7 @@ func (s *shard) confirm(it item, ev request) {
 	}
 	ev.confirmed = true
 	it.ev = ev
-	c.cfg.Confirm(func(ok bool) {
+	c.cfg.Host.Confirm(func(ok bool) {
 		c.asking.Add(-1)
 		if ok {
 			s.post(it)

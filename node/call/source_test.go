@@ -66,7 +66,7 @@ func TestUnknownSources(t *testing.T) {
 		}
 		w.over()
 	}, func(c *Config) {
-		c.Belongs = func(gateway string, ingress bool, ip netip.Addr) bool {
+		fakeOf(c).belongs = func(gateway string, ingress bool, ip netip.Addr) bool {
 			return gateway == "gw1" && !ingress && ip == netip.MustParseAddr("10.2.0.2")
 		}
 	})

@@ -281,7 +281,7 @@ func newBench(t testing.TB) *bench {
 	relay, err := media.New(media.Config{IP: ip, Listen: net.listen})
 	b.check(err)
 	t.Cleanup(func() { b.check(relay.Close()) })
-	control, err := New(Config{Node: "n1", Key: make([]byte, 16), Proposer: nobody{}, Outbox: nobody{}, Records: nobody{}})
+	control, err := New(withFake(Config{Node: "n1", Key: make([]byte, 16), Proposer: nobody{}, Outbox: nobody{}, Records: nobody{}}))
 	b.check(err)
 	listener, err := control.Listener(ListenerConfig{IP: ip, Relay: relay})
 	b.check(err)

@@ -90,10 +90,7 @@ func (tk *takeover) firstNumber() int {
 // formerHost is the host that the Via of the former owner had. A CANCEL has to repeat it
 // (RFC 3261 section 17.2.3).
 func (tk *takeover) formerHost() string {
-	if public := tk.kit.cfg.PublicHost; public != nil {
-		return public(tk.displaced.from)
-	}
-	return tk.displaced.from.String()
+	return tk.kit.cfg.Host.PublicHost(tk.displaced.from)
 }
 
 // moveDue invites both legs to this node, or dials again if nobody had answered.

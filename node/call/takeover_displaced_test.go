@@ -30,7 +30,7 @@ func (w *world) displace() {
 		p.mu.Unlock()
 	}
 	w.startAt(otherAddr, func(c *Config) {
-		c.StandIn = func(netip.Addr) (netip.Addr, bool) { return netipAddr(otherAddr).Addr(), true }
+		fakeOf(c).standIn = func(netip.Addr) (netip.Addr, bool) { return netipAddr(otherAddr).Addr(), true }
 	})
 	w.t.Cleanup(w.node.stop)
 	w.adoptAll()

@@ -62,10 +62,8 @@ func (tk *takeover) cancelPlan(now time.Time) {
 // gateway may have asked for them.
 func (tk *takeover) cancelAll(now time.Time, candidate, number uint8, addr netip.AddrPort) {
 	turns := uint32(1)
-	if login := tk.kit.cfg.Login; login != nil {
-		if _, proves := login(tk.plan.Candidates[candidate].Gateway); proves {
-			turns = maxTurns
-		}
+	if _, proves := tk.kit.cfg.Gateways.Login(tk.plan.Candidates[candidate].Gateway); proves {
+		turns = maxTurns
 	}
 	tk.hunt.cancelTurns(now, candidate, number, addr, turns)
 }

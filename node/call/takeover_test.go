@@ -153,7 +153,7 @@ func TestDisplaced(t *testing.T) {
 			p.mu.Unlock()
 		}
 		w.startAt(otherAddr, func(c *Config) {
-			c.StandIn = func(netip.Addr) (netip.Addr, bool) { return own, true }
+			fakeOf(c).standIn = func(netip.Addr) (netip.Addr, bool) { return own, true }
 		})
 		t.Cleanup(w.node.stop)
 		w.adoptAll()
@@ -204,16 +204,18 @@ func TestUnknownDialogIsSilentUntilAsked(t *testing.T) {
 		if got := w.one.answers(); len(got) != 1 || got[0].Status != 481 {
 			t.Errorf("answers: %v, want 481", got)
 		}
-	}, func(c *Config) { c.Confirm = func(done func(bool)) { asked = append(asked, done) } })
+	}, func(c *Config) { fakeOf(c).confirm = func(done func(bool)) { asked = append(asked, done) } })
 }
 
 func TestReaperIsSlowAndRaisesAnAlarm(t *testing.T) {
 	var alarms, now = 0, time.Unix(1000, 0)
 	dry := false
-	c, err := New(Config{
+	cfg := withFake(Config{
 		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: new(books), Outbox: new(books), Records: new(books),
-		ReaperDryRun: func() bool { return dry }, Alarm: func(alarm.Kind, string) { alarms++ },
 	})
+	fakeOf(&cfg).reaperDryRun = func() bool { return dry }
+	fakeOf(&cfg).alarm = func(alarm.Kind, string) { alarms++ }
+	c, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -72,10 +72,11 @@ func (w *world) start(change ...func(*Config)) {
 // startAt runs the node at another service address.
 func (w *world) startAt(at string, change ...func(*Config)) {
 	w.t.Helper()
-	cfg := Config{
+	cfg := withFake(Config{
 		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: w.ledger, Outbox: w.ledger, Records: w.ledger, Shards: 2,
-		Params: w.ledger.params, Encrypted: func(p sip.Peer) bool { return !w.public[p.Addr.String()] },
-	}
+	})
+	fakeOf(&cfg).params = w.ledger.params
+	fakeOf(&cfg).encrypted = func(p sip.Peer) bool { return !w.public[p.Addr.String()] }
 	for _, f := range change {
 		f(&cfg)
 	}

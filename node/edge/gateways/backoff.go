@@ -23,10 +23,11 @@ type backoffs struct {
 	under map[string]bool // gateways with a command in flight
 }
 
-// Backoff returns a function to call when a gateway responds with Retry-After. The function commits the back-off
-// without blocking.
-func (d *Directory) Backoff() func(gateway string, wait time.Duration) {
-	b := &backoffs{propose: d.cfg.Proposer, log: d.cfg.Logger, under: map[string]bool{}, out: func(gateway string) (out, known bool) {
+// Backoff commits the back-off that a gateway has requested with Retry-After. It does not block.
+func (d *Directory) Backoff(gateway string, wait time.Duration) { d.backoffs.take(gateway, wait) }
+
+func (d *Directory) newBackoffs() *backoffs {
+	return &backoffs{propose: d.cfg.Proposer, log: d.cfg.Logger, under: map[string]bool{}, out: func(gateway string) (out, known bool) {
 		now := d.logTime()
 		d.cfg.State.View(func(s *fsm.State) {
 			var g directory.RoutingGateway
@@ -35,7 +36,6 @@ func (d *Directory) Backoff() func(gateway string, wait time.Duration) {
 		})
 		return out, known
 	}}
-	return b.take
 }
 
 // take handles a Retry-After of duration d from a gateway. It does not block.

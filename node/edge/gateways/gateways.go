@@ -58,6 +58,7 @@ type Directory struct {
 
 	cfg        Config
 	params     atomic.Pointer[core.Params]
+	backoffs   *backoffs
 	owners     atomic.Pointer[owners]
 	refreshing sync.Mutex // serializes RefreshTrunks, so the last call applies the newest state
 }
@@ -91,11 +92,17 @@ func New(cfg Config) (d *Directory, err error) {
 		return nil, err
 	}
 	d.Trunks, err = trunks.New(trunks.Config{Send: d.sendRegister, Report: d.registered, Logger: cfg.Logger})
+	d.backoffs = d.newBackoffs()
 	return d, err
 }
 
 // Params returns the system parameters as of the last [Directory.Configure].
 func (d *Directory) Params() *core.Params { return d.params.Load() }
+
+// PeerDown reports whether an address of a gateway does not answer this node.
+func (d *Directory) PeerDown(addr netip.AddrPort, via string) bool {
+	return d.Check.PeerDown(addr, via)
+}
 
 func (d *Directory) logTime() core.Time { return core.Time(d.cfg.Cluster.LogTime()) }
 

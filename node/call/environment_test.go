@@ -1,0 +1,108 @@
+package call
+
+import (
+	"net/netip"
+	"time"
+
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/node/notify/alarm"
+	"tandem/sip"
+	"tandem/sip/auth"
+)
+
+// fake is the Host, Gateways, Policy and Observer of a test. A test replaces the functions that it is about.
+type fake struct {
+	confirm      func(done func(ok bool))
+	standIn      func(ip netip.Addr) (netip.Addr, bool)
+	params       func() *core.Params
+	peerDown     func(addr netip.AddrPort, via string) bool
+	resolve      func(host, via string, seed uint64) []netip.AddrPort
+	find         func(host, via string, done func()) (addrs []netip.AddrPort, pending bool)
+	belongs      func(gateway string, ingress bool, ip netip.Addr) bool
+	login        func(gateway string) (auth.Credentials, bool)
+	backoff      func(gateway string, wait time.Duration)
+	reaches      func(gateway string, ingress bool, to netip.Addr) bool
+	encrypted    func(peer sip.Peer) bool
+	causes       func(refused *calls.StartCall) string
+	reaperDryRun func() bool
+	alarm        func(kind alarm.Kind, text string)
+	refused      func(r calls.Refused)
+}
+
+// withFake completes cfg with a node that serves, knows no gateway and allows everything.
+func withFake(cfg Config) Config {
+	params := core.DefaultParams()
+	f := &fake{
+		confirm:      func(done func(ok bool)) { go done(true) },
+		standIn:      func(ip netip.Addr) (netip.Addr, bool) { return netip.Addr{}, false },
+		params:       func() *core.Params { return &params },
+		peerDown:     func(addr netip.AddrPort, via string) bool { return false },
+		resolve:      func(host, via string, seed uint64) []netip.AddrPort { return nil },
+		find:         func(host, via string, done func()) (addrs []netip.AddrPort, pending bool) { return nil, false },
+		belongs:      func(gateway string, ingress bool, ip netip.Addr) bool { return false },
+		login:        func(gateway string) (auth.Credentials, bool) { return auth.Credentials{}, false },
+		backoff:      func(gateway string, wait time.Duration) {},
+		reaches:      func(gateway string, ingress bool, to netip.Addr) bool { return true },
+		encrypted:    func(peer sip.Peer) bool { return peer.Transport == sip.TLS || peer.Transport == sip.WSS },
+		causes:       func(refused *calls.StartCall) string { return "" },
+		reaperDryRun: func() bool { return false },
+		alarm:        func(kind alarm.Kind, text string) {},
+		refused:      func(r calls.Refused) {},
+	}
+	cfg.Host, cfg.Gateways, cfg.Policy, cfg.Observer = f, f, f, f
+	return cfg
+}
+
+func fakeOf(cfg *Config) *fake { return cfg.Host.(*fake) }
+
+func (f *fake) Serving() bool { return true }
+
+func (f *fake) Confirm(done func(ok bool)) { f.confirm(done) }
+
+func (f *fake) StandIn(ip netip.Addr) (netip.Addr, bool) { return f.standIn(ip) }
+
+func (f *fake) PublicHost(ip netip.Addr) string { return ip.String() }
+
+func (f *fake) Params() *core.Params { return f.params() }
+
+func (f *fake) PeerDown(addr netip.AddrPort, via string) bool { return f.peerDown(addr, via) }
+
+func (f *fake) Resolve(host, via string, seed uint64) []netip.AddrPort {
+	return f.resolve(host, via, seed)
+}
+
+func (f *fake) Find(host, via string, done func()) (addrs []netip.AddrPort, pending bool) {
+	return f.find(host, via, done)
+}
+
+func (f *fake) Belongs(gateway string, ingress bool, ip netip.Addr) bool {
+	return f.belongs(gateway, ingress, ip)
+}
+
+func (f *fake) Leaves(gateway string) netip.Addr { return netip.Addr{} }
+
+func (f *fake) Login(gateway string) (auth.Credentials, bool) { return f.login(gateway) }
+
+func (f *fake) Backoff(gateway string, wait time.Duration) { f.backoff(gateway, wait) }
+
+func (f *fake) Reaches(gateway string, ingress bool, to netip.Addr) bool {
+	return f.reaches(gateway, ingress, to)
+}
+
+func (f *fake) Answers(req *sip.Request, size int) bool { return true }
+
+func (f *fake) Encrypted(peer sip.Peer) bool { return f.encrypted(peer) }
+
+func (f *fake) Bindings(number string) []directory.Binding { return nil }
+
+func (f *fake) Causes(refused *calls.StartCall) string { return f.causes(refused) }
+
+func (f *fake) ReaperDryRun() bool { return f.reaperDryRun() }
+
+func (f *fake) Alarm(kind alarm.Kind, text string) { f.alarm(kind, text) }
+
+func (f *fake) Unacknowledged(ingress string) {}
+
+func (f *fake) Refused(r calls.Refused) { f.refused(r) }
