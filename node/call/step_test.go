@@ -467,7 +467,7 @@ func (b *bench) respondWords(a respond) string {
 }
 
 func bodyWords(body core.Body) string {
-	kind := strings.TrimPrefix(fmt.Sprintf("%T", body), "*fsm.")
+	kind := body.Kind().String()
 	end, ok := body.(*calls.EndCall)
 	if !ok {
 		return kind
