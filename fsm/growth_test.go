@@ -77,7 +77,7 @@ func TestEveryEntityCanGrow(t *testing.T) {
 		today := filled(t, e.New("").(core.Encodable)).(core.Record)
 		for _, written := range []core.Record{today, &grown{Record: today, second: true}} {
 			back := &grown{Record: e.New("")}
-			if err := core.Decode(core.Encode(nil, core.SettingsOf{written}), core.SettingsOf{back}); err != nil {
+			if err := core.Decode(core.Encode(nil, core.SettingsOf{Record: written}), core.SettingsOf{Record: back}); err != nil {
 				t.Fatalf("%s: %v", e.Name(), err)
 			}
 			if lost := schema.Of(written).Unlike(schema.Of(back)); len(lost) > 0 || back.first {
