@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// maxTargets bounds the targets of one rule.
+// maxTargets is the maximum number of targets in one rule.
 const maxTargets = 32
 
-// compile prepares one rule.
+// compile validates and compiles one rule. If plus is set, a target may begin with "+".
 func compile(source Rule, plus bool) (rule, error) {
 	r := rule{pattern: pattern{lengths: allLengths}}
 	if err := r.compileFrom(source.From); err != nil {
@@ -30,7 +30,7 @@ func compile(source Rule, plus bool) (rule, error) {
 	return r, nil
 }
 
-// compileFrom reads a pattern and its conditions.
+// compileFrom parses the From side of a rule: a pattern and its length conditions.
 func (p *pattern) compileFrom(from string) error {
 	text, conditions, _ := strings.Cut(from, "/")
 	symbols, err := parse(text, "*?")
@@ -71,7 +71,7 @@ func (p *pattern) compileFrom(from string) error {
 	return nil
 }
 
-// parseCondition reads a condition such as L9.
+// parseCondition parses a length condition such as "L9" and returns the lengths that satisfy it.
 func parseCondition(s string) (Lengths, error) {
 	if s == "" {
 		return 0, errors.New("no condition behind a /")
@@ -93,7 +93,7 @@ func parseCondition(s string) (Lengths, error) {
 	return 0, fmt.Errorf("condition %q: L (shorter), E (equal), G (longer) or F (not equal) and a length are possible", s)
 }
 
-// compileTarget reads one target.
+// compileTarget parses one target and returns its compiled form.
 func (r *rule) compileTarget(text string, plus bool) (string, error) {
 	var out strings.Builder
 	plain, plussed := text, false
@@ -123,14 +123,13 @@ func (r *rule) compileTarget(text string, plus bool) (string, error) {
 	return out.String(), nil
 }
 
-// symbol is one symbol of a rule: itself, or a mark with a meaning.
+// symbol is one character of a rule: either a literal or, if mark is set, a special character such as * or ?.
 type symbol struct {
 	c    byte
 	mark bool
 }
 
-// parse splits a side of a rule into symbols. marks are those with a meaning
-// unless a backslash stands before them.
+// parse splits one side of a rule into symbols. The characters in marks are special unless a backslash precedes them.
 func parse(text, marks string) ([]symbol, error) {
 	var out []symbol
 	for i := 0; i < len(text); i++ {

@@ -2,7 +2,7 @@ package number
 
 import "strings"
 
-// International returns a number without * and #, and without the international prefix 00 or 011.
+// International returns n without any * and #, and without the international prefix 00 or 011.
 func International(n string) string {
 	if rest, ok := strings.CutPrefix(Bare(n), "011"); ok {
 		return rest
@@ -10,9 +10,8 @@ func International(n string) string {
 	return strings.TrimPrefix(Bare(n), "00")
 }
 
-// Country returns the digits that name the country of an international number: its E.164
-// country code or, where countries with very different prices share one, such as Jamaica and
-// the United States, a longer prefix.
+// Country returns the prefix that identifies the country of an international number. This is normally the E.164 country
+// code. It is longer where countries with very different prices share a code, as Jamaica and the United States do.
 func Country(n string) string {
 	codes := [...]string{
 		"1", "1242", "1246", "1264", "1268", "1284", "1345", "1441", "1473", "1649", "1658", "1664", "1721", "1758", "1767", "1784",

@@ -6,10 +6,10 @@ import (
 	"regexp/syntax"
 )
 
-// Bounds of regular expressions, which every replica evaluates for every call. RE2
-// takes at most the size of the program times the length of the number.
+// Limits on regular expressions, which every replica evaluates for every call. RE2's running time is at most the size
+// of the program times the length of the number.
 const (
-	maxExpressions  = 16 // of one plan
+	maxExpressions  = 16 // in one plan
 	maxInstructions = 256
 )
 

@@ -7,19 +7,18 @@ import (
 	"strings"
 )
 
-// Lengths is a set of lengths of numbers, one bit each. The
-// empty set restricts nothing.
+// Lengths is a set of allowed number lengths, with one bit for each length. The empty set allows every length.
 type Lengths uint64
 
-// allLengths has every length from 0 to MaxDigits.
+// allLengths contains every length from 0 to MaxDigits.
 const allLengths = ^Lengths(0)
 
-// Allow reports whether a number of this length may pass.
+// Allow reports whether the length of n is allowed.
 func (l Lengths) Allow(n string) bool {
 	return l == 0 || len(n) <= MaxDigits && l>>len(n)&1 == 1
 }
 
-// between is the set of the lengths from first to last.
+// between returns the set of lengths from first to last, inclusive.
 func between(first, last int) Lengths {
 	if first > last {
 		return 0
@@ -27,8 +26,8 @@ func between(first, last int) Lengths {
 	return allLengths << first & (allLengths >> (MaxDigits - last))
 }
 
-// ParseLengths reads a set such as "3-15,17": ranges and single lengths. A
-// lone number is a maximum: "15" is "1-15"; a single length alone is "15-15".
+// ParseLengths parses a list of ranges and single lengths, such as "3-15,17". A text that consists of one number is a
+// maximum, so "15" means "1-15". To allow exactly one length, write "15-15".
 func ParseLengths(text string) (Lengths, error) {
 	if m, err := parseLength(text); err == nil {
 		return between(1, m), nil
@@ -63,7 +62,7 @@ func parseLength(s string) (int, error) {
 	return int(v), nil
 }
 
-// String returns the set as ParseLengths reads it, and "" for the empty set.
+// String returns the set in the syntax of [ParseLengths], or "" for the empty set.
 func (l Lengths) String() string {
 	var b strings.Builder
 	for rest := l &^ 1; rest != 0; {

@@ -6,14 +6,11 @@ import (
 	"strings"
 )
 
-// Prefixes returns a list of prefixes in the form that [Longest] and
-// [Permitted] search: sorted, each once. The empty prefix is the prefix of
-// every number. The error quotes the first that is none. The argument is left
-// as it was.
+// Prefixes returns a sorted copy of list without duplicates, as [Longest] and [Permitted] require. The empty prefix
+// matches every number. The error quotes the first invalid prefix.
 func Prefixes(list []string) ([]string, error) { return sorted(list, "prefix") }
 
-// List returns a list of whole numbers in the form that [Listed] searches:
-// sorted, each once. The error quotes the first that is none.
+// List returns a sorted copy of numbers without duplicates, as [Listed] requires. The error quotes an invalid number.
 func List(numbers []string) ([]string, error) {
 	for _, n := range numbers {
 		if n == "" {
@@ -37,11 +34,11 @@ func sorted(list []string, what string) ([]string, error) {
 	return slices.Compact(list), nil
 }
 
-// Longest returns the longest prefix of n in a sorted list.
+// Longest returns the longest entry of a sorted list that is a prefix of n, and reports whether there is one.
 func Longest(prefixes []string, n string) (string, bool) {
-	// All prefixes of n sort before it, and whatever sorts between one of them
-	// and n begins with it too. So the entry right before n either is the
-	// longest prefix, or has in common with n all that any prefix can have.
+	// Every prefix of n sorts before n, and every entry between such a prefix and n also begins with that prefix. So
+	// the entry just before n is either the longest prefix, or the search can continue with the part that it shares
+	// with n.
 	for {
 		i, found := slices.BinarySearch(prefixes, n)
 		if found {
@@ -58,7 +55,7 @@ func Longest(prefixes []string, n string) (string, bool) {
 	}
 }
 
-// common returns the length of what a and b begin with alike.
+// common returns the length of the common prefix of a and b.
 func common(a, b string) int {
 	n := min(len(a), len(b))
 	for i := range n {
@@ -69,10 +66,9 @@ func common(a, b string) int {
 	return n
 }
 
-// Permitted reports whether sorted lists of prefixes let n pass: the longest
-// prefix of either list decides, deny before allow when both have it, and
-// without one n passes only if no allow list is kept. What is denied stays so with
-// a * or # between its digits, since some carriers leave them out.
+// Permitted reports whether sorted allow and deny lists of prefixes permit n. The longest matching prefix in either
+// list decides, and deny wins a tie. If no prefix matches, n is permitted only if the allow list is empty. A denied
+// number is also denied with * or # between its digits, because some carriers strip those characters.
 func Permitted(allow, deny []string, n string) bool {
 	return len(allow)+len(deny) == 0 || permittedBare(allow, deny, n) // short enough to be inlined
 }
@@ -89,8 +85,8 @@ func permittedBare(allow, deny []string, n string) bool {
 	return !isDenied || permitted(allow, deny, bare)
 }
 
-// PermittedAs is [Permitted] for a number that a dial plan has rewritten: one of its two
-// forms has to pass, and neither may be denied.
+// PermittedAs is like [Permitted], but for a number that a dial plan has rewritten. At least one of the two forms must
+// be permitted, and neither form may be denied.
 func PermittedAs(allow, deny []string, dialled, rewritten string) bool {
 	if dialled == rewritten {
 		return Permitted(allow, deny, dialled)
@@ -106,7 +102,7 @@ func PermittedAs(allow, deny []string, dialled, rewritten string) bool {
 	return passes
 }
 
-// Bare returns n without each * and #: the number that it may be for others.
+// Bare returns n with every * and # removed, which is how some carriers interpret it.
 func Bare(n string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(n, "*", ""), "#", "")
 }
@@ -120,7 +116,7 @@ func permitted(allow, deny []string, n string) bool {
 	return isAllowed && (!isDenied || len(allowed) > len(denied))
 }
 
-// Listed reports whether a sorted list has exactly n (no prefixes).
+// Listed reports whether a sorted list contains exactly n. Prefixes do not match.
 func Listed(numbers []string, n string) bool {
 	_, found := slices.BinarySearch(numbers, n)
 	return found

@@ -1,14 +1,12 @@
-// Package number holds the rules for telephone numbers: their normal form,
-// prefix and full-match lists, allowed lengths, and dial plans that rewrite
-// them.
+// Package number implements the rules for telephone numbers: their normal form, prefix lists and full-match lists,
+// allowed lengths, and dial plans that rewrite numbers.
 //
-// A number in its normal form is a string over 0-9, * and #. Everything here is
-// a pure function of its arguments: the random digits of a dial plan come from
-// a seed that the caller derives from the call, so that every replica rewrites
-// alike. Nothing allocates unless a number changes.
+// A number in normal form is a string of 0-9, * and #. All functions are pure. The random digits of a dial plan come
+// from a seed that is derived from the call, so every replica gets the same result. Nothing allocates unless a number
+// changes.
 //
-// The package owns no lists and no plans; the state machine keeps them, in the
-// sorted or compiled form that [Prefixes], [List] and [Compile] return.
+// The package stores no lists or plans. The state machine stores them in the sorted or compiled form that [Prefixes],
+// [List] and [Compile] return.
 package number
 
 import (
@@ -17,35 +15,33 @@ import (
 	"strings"
 )
 
-// MaxDigits is the length of the longest number. E.164 allows 15 digits; tech
-// prefixes and routing codes come before them. A mask of lengths has as many bits.
+// MaxDigits is the maximum length of a number. E.164 allows 15 digits, but tech prefixes and routing codes may precede
+// them. [Lengths] has one bit for each length up to this limit.
 const MaxDigits = 63
 
 var (
-	// ErrSymbol: a number has a letter or another symbol that none can have
-	// (SIP 484).
+	// ErrSymbol means that a number contains a letter or another invalid character (SIP 484).
 	ErrSymbol = errors.New("not a number")
-	// ErrLong: a number has more than MaxDigits digits.
+	// ErrLong means that a number has more than MaxDigits digits.
 	ErrLong = errors.New("number too long")
-	// ErrContext: a number is local to a place that nobody knows (SIP 484).
+	// ErrContext means that a local number has an unknown phone-context (SIP 484).
 	ErrContext = errors.New("local to an unknown place")
 )
 
-// Number is a number as it was received, in its normal form.
+// Number is a received number in normal form.
 type Number struct {
 	Digits string // may be empty
-	// Context is where a local number belongs (RFC 3966 section 5.1.5): "+44", or a name
-	// in lower case. Its digits alone are then the number of somebody else; see Whole.
+	// Context is the phone-context of a local number (RFC 3966 section 5.1.5): a prefix such as "+44", or a name in
+	// lower case. If it is set, Digits alone would reach the wrong party; use [Number.Whole].
 	Context string
 	Routing string // routing number of RFC 4694 ("rn="), if there was a valid one
-	Dipped  bool   // the database of ported numbers has been asked ("npdi")
+	Dipped  bool   // the number portability database has already been queried ("npdi")
 }
 
-// Normalise brings the user part of a SIP or tel URI into normal form:
-// parameters are cut and those that change the number are kept apart, escapes (%23
-// is #) are resolved, visual separators (RFC 3966 section 5.1.1, and spaces) and a
-// leading + are dropped. Errors: ErrSymbol, ErrLong; they quote the number. The
-// empty user part is the empty number.
+// Normalise converts the user part of a SIP or tel URI to normal form. It removes the parameters, and stores those that
+// affect the number in separate fields. It decodes escapes (%23 is #), and drops spaces, visual separators (RFC 3966
+// section 5.1.1) and a leading +. An empty user part gives an empty number. The error wraps ErrSymbol or ErrLong and
+// quotes the number.
 func Normalise(user string) (Number, error) {
 	if plain(user) {
 		return Number{Digits: user}, nil
@@ -63,7 +59,7 @@ func Normalise(user string) (Number, error) {
 		key, value, _ := strings.Cut(parameter, "=")
 		switch strings.ToLower(key) {
 		case "phone-context":
-			if !isGlobal(digits) { // a global number is the same everywhere
+			if !isGlobal(digits) { // a global number needs no context
 				n.Context = context(value)
 			}
 		case "rn":
@@ -78,7 +74,8 @@ func Normalise(user string) (Number, error) {
 	return n, nil
 }
 
-// routingNumber reads "rn=" with its "rn-context=". One that is none is not worth a call.
+// routingNumber parses the "rn" parameter with its "rn-context". It returns "" for an invalid value, which is not a
+// reason to reject the call.
 func routingNumber(value, place string) string {
 	digits, err := strip(value)
 	if err != nil || digits == "" || isGlobal(value) {
@@ -91,12 +88,12 @@ func routingNumber(value, place string) string {
 	return whole
 }
 
-// isGlobal reports a number that begins with a + (RFC 3966 section 5.1.4).
+// isGlobal reports whether a number begins with + (RFC 3966 section 5.1.4).
 func isGlobal(s string) bool {
 	return strings.HasPrefix(s, "+") || strings.HasPrefix(strings.ToLower(s), "%2b")
 }
 
-// plain reports whether a user part is in normal form as it stands.
+// plain reports whether a user part is already in normal form.
 func plain(user string) bool {
 	for i := range len(user) {
 		if !isSymbol(user[i]) {
@@ -106,10 +103,10 @@ func plain(user string) bool {
 	return len(user) <= MaxDigits
 }
 
-// maxQuoted bounds how much of a number an error repeats.
+// maxQuoted is the maximum number of characters of the input that an error quotes.
 const maxQuoted = 80
 
-// strip resolves escapes and removes what is not part of the number.
+// strip decodes escapes and removes visual separators and a leading +.
 func strip(s string) (string, error) {
 	var digits [MaxDigits]byte
 	n := 0
@@ -132,8 +129,8 @@ func strip(s string) (string, error) {
 	return string(digits[:n]), nil
 }
 
-// unescape returns the byte that s escapes at i (RFC 3261 section 25.1) and the
-// index of its last digit, or the percent sign itself where there is no escape.
+// unescape decodes the escape at s[i] (RFC 3261 section 25.1) and returns the byte and the index of the escape's last
+// digit. If the escape is invalid, it returns '%' and i.
 func unescape(s string, i int) (byte, int) {
 	if i+2 < len(s) {
 		hi, lo := hexDigit(s[i+1]), hexDigit(s[i+2])
@@ -156,16 +153,15 @@ func hexDigit(c byte) int {
 	return -1
 }
 
-// isSymbol reports whether c is in the alphabet of numbers.
+// isSymbol reports whether c can occur in a number in normal form.
 func isSymbol(c byte) bool { return c >= '0' && c <= '9' || c == '*' || c == '#' }
 
-// isSeparator reports whether c only makes a number easier to read.
+// isSeparator reports whether c is a visual separator.
 func isSeparator(c byte) bool {
 	return c == '-' || c == '.' || c == '(' || c == ')' || c == ' '
 }
 
-// Valid returns an error that quotes s unless it is a number in normal form,
-// which the empty string is.
+// Valid returns an error that quotes s if s is not a number in normal form. The empty string is valid.
 func Valid(s string) error {
 	for i := range len(s) {
 		if !isSymbol(s[i]) {

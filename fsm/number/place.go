@@ -5,15 +5,13 @@ import (
 	"strings"
 )
 
-// maxPlaces bounds a list of places.
+// maxPlaces is the maximum length of a list of places.
 const maxPlaces = 64
 
-// Place says what the numbers that are local to somewhere begin with for the rest of
-// the world.
+// Place maps a phone-context to the prefix that turns its local numbers into global numbers.
 type Place struct{ Context, Prefix string }
 
-// ParsePlaces reads a list such as "pbx.example=4420, +39-06=39": a phone-context and
-// the digits that its numbers get; none is possible, too.
+// ParsePlaces parses a list of CONTEXT=PREFIX pairs, such as "pbx.example=4420, +39-06=39". A prefix may be empty.
 func ParsePlaces(text string) ([]Place, error) {
 	var places []Place
 	for part := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == ' ' }) {
@@ -30,8 +28,7 @@ func ParsePlaces(text string) ([]Place, error) {
 	return places, nil
 }
 
-// context is the normal form of a phone-context: "+" and digits, or a name (RFC 3966
-// section 3).
+// context returns the normal form of a phone-context: "+" and digits, or a name in lower case (RFC 3966 section 3).
 func context(value string) string {
 	if isGlobal(value) {
 		if digits, err := strip(value); err == nil && digits != "" {
@@ -41,10 +38,9 @@ func context(value string) string {
 	return strings.ToLower(value)
 }
 
-// Whole returns the number as it is called from everywhere: a local one gets the
-// digits of its place, which are those of its context unless places says otherwise.
-// RFC 3966 does not promise that the two make a number, so that a trunk prefix is for
-// a dial plan to remove. Errors are ErrContext and ErrLong.
+// Whole returns the global form of the number. A local number gets the prefix that places lists for its context, or
+// else the digits of the context itself. RFC 3966 does not guarantee that the result is a valid number: it may contain
+// a trunk prefix, which a dial plan must remove. The error wraps ErrContext or ErrLong.
 func (n Number) Whole(places []Place) (string, error) {
 	if n.Context == "" || n.Digits == "" {
 		return n.Digits, nil

@@ -7,30 +7,27 @@ import (
 	"strings"
 )
 
-// Rule is one line of a dial plan. From says which numbers it is for, To what
-// becomes of the part that From matched; the rest of the number follows.
+// Rule is one line of a dial plan. From is a pattern that matches the start of a number. To replaces the matched part,
+// and the rest of the number is appended.
 //
-// In From, a digit stands for itself, ? for any one symbol, * for any number of
-// them, even none (once in a pattern). Conditions on the length of the whole number
-// may follow, all of which have to hold: /L9 shorter than 9, /E9 exactly 9, /G9
-// longer, /F9 any other. An empty From matches every number.
+// In From, a digit matches itself, ? matches any one symbol, and * matches zero or more symbols. A pattern has at most
+// one *. Conditions on the length of the whole number may follow, and all of them must hold: /L9 means shorter than 9,
+// /E9 exactly 9, /G9 longer than 9, and /F9 not 9. An empty From matches every number.
 //
-// In To, a digit stands for itself, ? for a random digit, $ for the digit of
-// the number at the same position, * for what From's * matched. Targets may be
-// several, with commas between them: each call takes one of them.
+// In To, a digit stands for itself, ? for a random digit, $ for the number's digit at the same position, and * for the
+// text that the * in From matched. To may list several targets separated by commas, and each call uses one of them.
 //
-// On both sides \* and \# are the symbols themselves, and visual separators
-// mean nothing, so that "-" is empty.
+// On both sides, \* and \# are literal symbols. Visual separators are ignored, so "-" is the same as an empty string.
 //
-// A From that begins with ~ is a regular expression (RE2) for the whole number, and To
-// is then the whole result, with $1 to $9 for the groups. Such rules come before all
-// others, in the order in which they are written.
+// A From that begins with ~ is a regular expression (RE2) that must match the whole number. To is then the whole
+// result, with $1 to $9 for the groups. These rules are tried before all others, in the order in which they are
+// written.
 type Rule struct{ From, To string }
 
 // Plan is a compiled dial plan. It is immutable; the zero Plan changes nothing.
 type Plan struct {
 	expressions []expression
-	rules       []rule // the first that matches is the one that counts
+	rules       []rule // the first matching rule applies
 }
 
 // rule is a compiled Rule.
@@ -41,12 +38,12 @@ type rule struct {
 
 // pattern is the compiled From of a rule.
 type pattern struct {
-	head, tail string // around the *; a ? in them is any symbol
+	head, tail string // the parts before and after the *; ? matches any symbol
 	star       bool
 	lengths    Lengths // never empty
 }
 
-// Marks in compiled patterns and targets, all outside the alphabet.
+// Special characters in compiled patterns and targets. None of them can occur in a number.
 const (
 	anySymbol = '?' // pattern
 	random    = '?' // target
@@ -54,14 +51,13 @@ const (
 	matched   = 'm' // target: what the star matched
 )
 
-// Compile checks rules and prepares them. R is any struct with the fields of
-// Rule. The error names the rule by position and text.
+// Compile validates and compiles a dial plan. R is any struct with the fields of [Rule]. The error identifies the
+// invalid rule by its position and text.
 func Compile[R ~struct{ From, To string }](rules []R) (Plan, error) {
 	return compileAll(rules, false)
 }
 
-// CompileSent is Compile for numbers on their way out: targets may begin with a
-// +, which some vendors require.
+// CompileSent is like [Compile], but for outgoing numbers. Targets may begin with +, which some carriers require.
 func CompileSent[R ~struct{ From, To string }](rules []R) (Plan, error) {
 	return compileAll(rules, true)
 }
@@ -90,9 +86,8 @@ func compileAll[R ~struct{ From, To string }](rules []R, plus bool) (Plan, error
 	return p, nil
 }
 
-// prefer orders rules that may match one number: longer patterns first,
-// then those with fewer wildcards, then those for fewer lengths, and at last as
-// they were written.
+// prefer orders rules that may match the same number. Longer patterns come first, then patterns with fewer wildcards,
+// then patterns that allow fewer lengths. Remaining ties keep the written order.
 func prefer(a, b rule) int {
 	return cmp.Or(
 		cmp.Compare(b.size(), a.size()),
@@ -111,7 +106,8 @@ func (p *pattern) wildcards() int {
 	return n
 }
 
-// match returns where in n the pattern ends and what its star matched.
+// match reports whether the pattern matches the start of n. It returns the length of the match and the text that the
+// pattern's * matched.
 func (p *pattern) match(n string) (end int, star string, ok bool) {
 	if !p.lengths.Allow(n) || !begins(n, p.head) {
 		return 0, "", false
@@ -119,7 +115,7 @@ func (p *pattern) match(n string) (end int, star string, ok bool) {
 	if !p.star {
 		return len(p.head), "", true
 	}
-	// The star takes as much as it can: the tail is looked for from the end.
+	// The * is greedy, so search for the tail from the end.
 	for at := len(n) - len(p.tail); at >= len(p.head); at-- {
 		if begins(n[at:], p.tail) {
 			return at + len(p.tail), n[len(p.head):at], true
@@ -128,7 +124,7 @@ func (p *pattern) match(n string) (end int, star string, ok bool) {
 	return 0, "", false
 }
 
-// begins reports whether n begins with a pattern without star.
+// begins reports whether n begins with pattern, which may contain ? but no wildcard *.
 func begins(n, pattern string) bool {
 	if len(n) < len(pattern) {
 		return false
@@ -141,9 +137,9 @@ func begins(n, pattern string) bool {
 	return true
 }
 
-// Apply rewrites a number by the rule with the longest pattern that matches it,
-// and reports whether there was one. Random choices follow from seed alone (see
-// [Seed]). A result never has more than MaxDigits symbols; the end is cut.
+// Apply rewrites a number with the best matching rule, and reports whether any rule matched. Regular expressions come
+// first, then the longest pattern. Random choices depend only on seed (see [Seed]). The result is truncated to
+// MaxDigits symbols.
 func (p Plan) Apply(n string, seed uint64) (string, bool) {
 	for _, e := range p.expressions {
 		if groups := e.from.FindStringSubmatch(n); groups != nil {
@@ -188,7 +184,7 @@ func (r *rule) rewrite(n string, end int, star string, seed uint64) string {
 	return string(push(out, n[end:]))
 }
 
-// push appends as much of s as there is room for.
+// push appends as much of s as fits in the capacity of out.
 func push(out []byte, s string) []byte { return append(out, s[:min(len(s), cap(out)-len(out))]...) }
 
 // pushByte appends c if there is room for it.

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Range is the numbers of one length from First to Last.
+// Range holds the numbers from First to Last, inclusive. All of them have the same length.
 type Range struct{ First, Last string }
 
-// ParseRange reads a range such as 4420700-4420799.
+// ParseRange parses a range such as "4420700-4420799".
 func ParseRange(text string) (Range, error) {
 	first, last, _ := strings.Cut(text, "-")
 	r := Range{first, last}
@@ -24,7 +24,7 @@ func (r Range) check() error {
 	return nil
 }
 
-// String returns the range as [ParseRange] reads it.
+// String returns the range in the syntax of [ParseRange].
 func (r Range) String() string { return r.First + "-" + r.Last }
 
 // Has reports whether n is in the range.
@@ -36,7 +36,7 @@ func (r Range) compareFirst(n string) int {
 	return cmp.Or(cmp.Compare(len(r.First), len(n)), strings.Compare(r.First, n))
 }
 
-// Ranges returns ranges in the form that [InRanges] searches: sorted, and joined where they overlap.
+// Ranges validates and sorts ranges and merges overlapping ranges, as [InRanges] requires.
 func Ranges(list []Range) (out []Range, _ error) {
 	for _, r := range slices.SortedFunc(slices.Values(list), func(a, b Range) int { return a.compareFirst(b.First) }) {
 		if err := r.check(); err != nil {
@@ -51,7 +51,7 @@ func Ranges(list []Range) (out []Range, _ error) {
 	return out, nil
 }
 
-// InRanges reports whether one of the sorted ranges has n.
+// InRanges reports whether any of the sorted ranges contains n.
 func InRanges(ranges []Range, n string) bool {
 	i, found := slices.BinarySearchFunc(ranges, n, Range.compareFirst)
 	return found || i > 0 && ranges[i-1].Has(n)

@@ -2,10 +2,9 @@ package number
 
 import "math/bits"
 
-// Seed derives the seed of a random choice from what identifies the call and
-// from the point at which the choice is made (a gateway and a side, say), so
-// that every replica and every retry chooses alike and no two points do. It is
-// FNV-1a over both.
+// Seed returns the seed for a random choice. It is the FNV-1a hash of the call's identity and of point, which names the
+// place of the choice, such as a gateway and a side. Every replica and every retry therefore makes the same choice, and
+// choices at different points are independent.
 func Seed(call []byte, point string) uint64 {
 	const (
 		offset = 14695981039346656037
@@ -32,8 +31,8 @@ func (g *generator) next() uint64 {
 	return z ^ z>>31
 }
 
-// below returns a number from 0 to n-1: the high half of a product with a full
-// word, whose bias of n in 2^64 nobody can measure.
+// below returns a random number from 0 to n-1. It takes the high half of a 128-bit product, whose bias of n in 2^64 is
+// negligible.
 func (g *generator) below(n uint64) uint64 {
 	hi, _ := bits.Mul64(g.next(), n)
 	return hi

@@ -9,22 +9,23 @@ import (
 	"sort"
 )
 
-// Chunk is rows in the order of their keys. It has a column of keys, one of spans and one of
-// values. Where that is shorter, the values are positions in a fourth column, the dictionary.
-// Only a chunk that [Merge] has made or [Summary.Add] has accepted may be searched.
+// Chunk holds packed rows, sorted by key. It has three columns: keys, spans and values. If it saves space, the values
+// are indexes into a fourth column, the dictionary. A chunk may be searched only if [Merge] made it or [Summary.Add]
+// accepted it.
 type Chunk []byte
 
 const (
-	// chunkRows keeps a chunk at some ten kilobytes, so that calls do not wait behind it in the log.
-	// With its headers a chunk then just fits into whole pages of the heap.
+	// chunkRows is the maximum number of rows in a chunk. It limits a chunk to some tens of kilobytes, so that it does
+	// not delay calls in the log. A full chunk with its headers just fits into whole heap pages.
 	chunkRows = 8192 - 32
-	// MaxChunk is the size of the largest chunk in bytes.
+	// MaxChunk is the maximum size of a chunk in bytes.
 	MaxChunk = 4 * (columnHeader + 8*chunkRows)
 
 	columnHeader = 8 + 2 + 1 // base, count, width
 )
 
-// column is integers as offsets from the smallest, each in as many bytes as the largest needs.
+// column stores integers as offsets from their minimum, base. Each offset takes width bytes, which is just enough for
+// the largest offset.
 type column struct {
 	base         uint64
 	count, width int
@@ -54,10 +55,10 @@ func (c *column) at(i int) uint64 {
 	return c.base + offset
 }
 
-// packer makes chunks, and reuses its buffers for the next one.
+// packer builds chunks. It reuses its buffers from one chunk to the next.
 type packer struct {
 	keys, spans, values, positions, dictionary []uint64
-	position                                   map[uint64]uint64 // by value
+	position                                   map[uint64]uint64 // index of each value in dictionary
 	out                                        []byte
 }
 
@@ -74,7 +75,7 @@ func (p *packer) add(r row) {
 	p.values, p.positions = append(p.values, r.value), append(p.positions, at)
 }
 
-// flush returns the chunk of the rows since the last one.
+// flush returns a chunk of the rows that were added since the previous flush.
 func (p *packer) flush() Chunk {
 	p.out = appendColumn(appendColumn(p.out[:0], p.keys), p.spans)
 	if size(p.positions)+size(p.dictionary) < size(p.values) {
@@ -87,7 +88,7 @@ func (p *packer) flush() Chunk {
 	return slices.Clone(p.out)
 }
 
-// columns is a chunk whose headers have been read.
+// columns is a chunk whose column headers have been parsed.
 type columns struct{ keys, spans, values, dictionary column }
 
 func (c Chunk) columns() (all columns, ok bool) {
@@ -115,7 +116,7 @@ func (c *columns) row(i int) row {
 
 func (c Chunk) first() uint64 { return binary.LittleEndian.Uint64(c) }
 
-// floor returns the last row whose key is at most key, which is not below the first.
+// floor returns the last row whose key is at most key. The key must not be less than the chunk's first key.
 func (c Chunk) floor(key uint64) row {
 	all, _ := c.columns()
 	return all.row(sort.Search(all.keys.count, func(i int) bool { return all.keys.at(i) > key }) - 1)
@@ -123,7 +124,7 @@ func (c Chunk) floor(key uint64) row {
 
 var errChunk = errors.New("malformed chunk")
 
-// Add checks the next chunk of a table and returns the summary that includes it.
+// Add validates the next chunk of a table and returns a summary that includes the chunk.
 func (s Summary) Add(c Chunk) (Summary, error) {
 	all, ok := c.columns()
 	if !ok || all.keys.at(0) != c.first() {

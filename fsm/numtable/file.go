@@ -11,26 +11,25 @@ import (
 	"slices"
 )
 
-// Run is chunks in the order of their keys: a whole table, or a part of a file.
+// Run is a sequence of chunks sorted by key. It holds a whole table or a part of a file.
 type Run []Chunk
 
 const (
-	// runRows is how many rows are sorted at once. Earlier ones are packed by then, so reading
-	// a file takes little more memory than its table.
+	// runRows is the number of rows that are sorted at once. Earlier rows are already packed, so reading a file takes
+	// little more memory than the resulting table.
 	runRows = 32 * chunkRows
-	// maxLine bounds a line of a file, in bytes.
+	// maxLine is the maximum length of a line in a file, in bytes.
 	maxLine = 4096
 )
 
-// Read parses a file whose lines, in any order, are NUMBER, FIRST-LAST or PREFIX*. Behind a
-// comma, semicolon or tab may follow a value of digits, or "-" to remove the row. Further
-// columns, a heading, empty lines and those that begin with # are ignored. An error names
-// the line.
+// Read parses a file into sorted runs. Each line starts with NUMBER, FIRST-LAST or PREFIX*, and the lines may be in any
+// order. After a comma, semicolon or tab, a line may have a value that consists of digits, or "-" to remove the row.
+// Further columns, a heading, empty lines and lines that begin with # are ignored. An error includes the line number.
 func Read(file io.Reader) (runs []Run, err error) {
 	var rows []numbered
 	lines, n := bufio.NewScanner(file), 1
 	lines.Buffer(make([]byte, maxLine), maxLine)
-	for ; lines.Scan() && lines.Err() == nil; n++ { // a line before an error may be cut short
+	for ; lines.Scan() && lines.Err() == nil; n++ { // the last line before a read error may be truncated
 		line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")))
 		if n > MaxRows {
 			return nil, fmt.Errorf("more than %d lines", MaxRows)
@@ -96,13 +95,13 @@ func parseRow(line []byte) (r row, _ error) {
 	return r, nil
 }
 
-// numbered is a row with the number of its line, or of its run.
+// numbered is a row with its line number, or with the index of its run.
 type numbered struct {
 	row
 	place int
 }
 
-// compare sorts the latest of equal rows first.
+// compare orders rows by key and span. Among equal rows, the latest comes first.
 func (a numbered) compare(b numbered) int {
 	if a.key != b.key {
 		return cmp.Compare(a.key, b.key)
@@ -143,11 +142,11 @@ func (c *cursor) advance() bool {
 	return true
 }
 
-// Merge yields the chunks of the table that has the rows of all runs. Of several rows for
-// the same numbers the latest counts. It empties the runs, to free their memory as it goes.
+// Merge combines the rows of all runs into one table and yields its chunks. If several rows cover the same numbers, the
+// latest row wins. Merge empties the runs as it proceeds, to free their memory.
 func Merge(runs []Run) iter.Seq[Chunk] {
 	return func(yield func(Chunk) bool) {
-		var queue []*cursor // the next row last
+		var queue []*cursor // sorted so that the next row is at the end
 		enqueue := func(c *cursor) {
 			if c.advance() {
 				at, _ := slices.BinarySearchFunc(queue, c, func(a, b *cursor) int { return b.compare(a.numbered) })

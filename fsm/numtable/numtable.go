@@ -1,11 +1,11 @@
-// Package numtable is the format of number tables: millions of numbers, ranges and
-// prefixes, each with an optional value, in a few bytes each.
+// Package numtable defines the packed format of number tables. A table holds millions of numbers, ranges and prefixes,
+// each with an optional value, in a few bytes per row.
 //
-// [Read] parses a file, [Merge] sorts it into chunks, and [Lookup] searches those as they
-// are. A [Chunk] has the same bytes in the log, in a snapshot and in memory, so a replica
-// builds no index and the garbage collector finds no pointers in it.
+// [Read] parses a file, [Merge] sorts its rows into chunks, and [Lookup] searches the chunks without unpacking them. A
+// [Chunk] has the same bytes in the log, in a snapshot and in memory, so a replica builds no index and the garbage
+// collector has no pointers to scan.
 //
-// The package stores nothing: the state machine keeps the chunks and their versions.
+// The package stores nothing. The state machine keeps the chunks and their versions.
 package numtable
 
 import (
@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// MaxDigits is the length of the longest number or value. E.164 allows 15 digits.
+	// MaxDigits is the maximum length of a number or value. E.164 allows 15 digits.
 	MaxDigits = 17
-	// MaxRows bounds a table, and the lines of a file.
+	// MaxRows is the maximum number of rows in a table, and of lines in a file.
 	MaxRows = 50_000_000
 )
 
-// A number is kept as the integer that has a 1 before its digits. That preserves leading
-// zeros, and makes the numbers of a range consecutive. A key has its class above those bits.
+// A number is stored as an integer with a 1 prepended to its digits, so "007" becomes 1007. This preserves leading
+// zeros and keeps the numbers of a range consecutive. The high bits of a key hold its class.
 const (
 	classRange  = 0 << 60
 	classNumber = 1 << 60
@@ -31,7 +31,7 @@ const (
 	classMask   = 3 << 60
 )
 
-// removed is the value of a row that deletes an earlier one. No number is encoded as zero.
+// removed is the value of a row that deletes an earlier row. No number is encoded as zero.
 const removed = 0
 
 // row is one line of a table. A range covers the keys from key to key+span.
@@ -50,18 +50,18 @@ func encode[T string | []byte](digits T) (n uint64, ok bool) {
 
 func decode(n uint64) string { return strconv.FormatUint(n&^classMask, 10)[1:] }
 
-// Summary describes the chunks of a table. The zero Summary is that of an empty table.
+// Summary describes the chunks of a table. The zero Summary describes an empty table.
 type Summary struct {
 	Chunks uint32
 	Rows   uint32
 	Bytes  uint64
 
-	Last     uint64 // the highest key that is covered
+	Last     uint64 // the highest key that any row covers
 	Ranges   bool
-	Prefixes uint32 // a bit for each length that a prefix has
+	Prefixes uint32 // bit n is set if the table has a prefix of length n
 }
 
-// Fields describes the summary for its encoding.
+// Fields encodes or decodes the summary.
 func (s *Summary) Fields(c *wire.Codec) {
 	c.U32(&s.Chunks)
 	c.U32(&s.Rows)
@@ -71,8 +71,8 @@ func (s *Summary) Fields(c *wire.Codec) {
 	c.U32(&s.Prefixes)
 }
 
-// Lookup returns the value of the most specific row that matches n: the number itself, a
-// range, or the longest prefix. chunk returns the chunks that the summary describes.
+// Lookup returns the value of the most specific row that matches n. It tries the exact number, then a range, then the
+// longest prefix. The function chunk must return the i-th chunk of the table that s describes.
 func Lookup(s *Summary, chunk func(i int) Chunk, n string) (value string, found bool) {
 	find := func(class uint64, digits string) bool {
 		key, ok := encode(digits)

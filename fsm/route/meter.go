@@ -14,13 +14,13 @@ type Outcome uint8
 const (
 	Answered Outcome = iota
 	Busy
-	NoAnswer // it rang in vain, or the caller gave up
+	NoAnswer // it rang without an answer, or the caller cancelled
 	Rejected // 4xx and 6xx without ringing
-	Failed   // 5xx, or silence
+	Failed   // 5xx, or no response
 	outcomeCount
 )
 
-// OutcomeOf classifies an unanswered attempt by its final SIP status, 0 if it has none.
+// OutcomeOf classifies an unanswered attempt by its final SIP status. The status is 0 if there was no final response.
 func OutcomeOf(status uint16, rang bool) Outcome {
 	switch {
 	case status == 486, status == 600:
@@ -33,13 +33,13 @@ func OutcomeOf(status uint16, rang bool) Outcome {
 	return Rejected
 }
 
-// Counts is what a gateway did with the calls that it was offered.
+// Counts holds the statistics of the calls that were sent to a gateway.
 type Counts struct {
 	Outcomes [outcomeCount]uint32
-	Rang     uint32        // attempts with a post-dial delay
-	Ended    uint32        // answered calls that are over
-	Delay    time.Duration // sum over Rang
-	Talk     time.Duration // sum over Ended
+	Rang     uint32        // attempts whose post-dial delay was measured
+	Ended    uint32        // answered calls that have ended
+	Delay    time.Duration // total post-dial delay of the attempts in Rang
+	Talk     time.Duration // total talk time of the calls in Ended
 }
 
 // Attempts returns the number of attempts whose outcome is known.
@@ -50,7 +50,7 @@ func (c *Counts) Attempts() (n uint32) {
 	return n
 }
 
-// ByOutcome returns the attempts of each outcome.
+// ByOutcome returns the number of attempts with each outcome.
 func (c *Counts) ByOutcome() (answered, busy, noAnswer, rejected, failed uint32) {
 	o := &c.Outcomes
 	return o[Answered], o[Busy], o[NoAnswer], o[Rejected], o[Failed]
@@ -67,19 +67,19 @@ func (c *Counts) ACD() time.Duration { return c.Talk / time.Duration(max(c.Ended
 // PDD returns the average post-dial delay.
 func (c *Counts) PDD() time.Duration { return c.Delay / time.Duration(max(c.Rang, 1)) }
 
-// Quality is ranked in bands. Exact values would never tie, so noise would decide and the next
-// key never would.
+// Quality is ranked in bands. Exact values would almost never tie, so noise would decide the order and the next key
+// would never be used.
 const (
 	asrBand = 10 // percent
 	acdBand = 30 * time.Second
 	pddBand = time.Second
 )
 
-// Unmeasured is the score of a gateway that has had too few calls. It is the best one:
-// otherwise the gateway would never get the calls to be measured by.
+// Unmeasured is the score of a gateway that has had too few calls. It is the best possible score, because the gateway
+// would otherwise never get enough calls to be measured.
 const Unmeasured = math.MinInt64
 
-// Score ranks the counts by ByASR, ByACD or ByPDD; smaller is better.
+// Score returns the score of the counts for the key ByASR, ByACD or ByPDD. Smaller is better.
 func (c *Counts) Score(key Key) int64 {
 	switch {
 	case key == ByASR:
@@ -102,10 +102,10 @@ func (c *Counts) add(d *Counts) {
 	c.Talk += d.Talk
 }
 
-// MaxSegments is the most segments that a window is divided into.
+// MaxSegments is the maximum number of segments in a window.
 const MaxSegments = 10
 
-// Window is the span of log time that meters cover. It slides a segment at a time.
+// Window is the span of log time that a meter covers. It slides by one segment at a time.
 type Window struct {
 	Length   time.Duration
 	Segments uint32 // 1 to MaxSegments
@@ -114,15 +114,15 @@ type Window struct {
 // step returns the length of a segment in microseconds.
 func (w Window) step() int64 { return w.Length.Microseconds() / int64(w.Segments) }
 
-// Meter is counts over a sliding window of log time (microseconds). It holds no
-// pointers, so a copy is independent. The zero Meter is empty.
+// Meter accumulates [Counts] over a sliding window of log time, which is given in microseconds. It holds no pointers,
+// so a copy is independent. The zero Meter is empty.
 type Meter struct {
 	step     int64               // length of a segment; the counts restart if it changes
-	newest   int64               // number of segments[0] since the epoch
+	newest   int64               // sequence number of segments[0], counted from the epoch
 	segments [MaxSegments]Counts // newest first
 }
 
-// Add counts something that happened now.
+// Add adds c to the segment that contains now.
 func (m *Meter) Add(w Window, now int64, c *Counts) {
 	if step := w.step(); step != m.step {
 		*m = Meter{step: step}
@@ -146,7 +146,7 @@ func (m *Meter) Sum(w Window, now int64) (sum Counts) {
 	return sum
 }
 
-// Fields describes the meter for its encoding.
+// Fields encodes or decodes the meter.
 func (m *Meter) Fields(c *wire.Codec) {
 	c.Int(&m.step)
 	c.Int(&m.newest)

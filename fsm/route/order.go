@@ -13,7 +13,7 @@ type Key uint8
 
 // The keys.
 const (
-	ByShare    Key = iota // calls are divided by weight; it leaves no ties, so it ends every order
+	ByShare    Key = iota // divides calls by weight; it leaves no ties, so it is always the last key
 	ByPrefix              // longest matching prefix first
 	ByPriority            // smallest number first
 	ByCost                // cheapest first
@@ -29,12 +29,12 @@ func KeyNames() []string {
 	return []string{"share", "prefix", "priority", "cost", "asr", "acd", "pdd", "load"}
 }
 
-// Order is a chain of keys, each of which breaks the ties of those before it.
-// [ParseOrder] never returns the zero Order, which may therefore stand for none.
+// Order is a sequence of keys, each of which breaks the ties that the previous keys leave. [ParseOrder] never returns
+// the zero Order on success, so the zero value can mean "not set".
 type Order [keyCount]Key
 
-// ParseOrder reads keys separated by commas, such as "cost,asr". Ties that they leave
-// go by prefix, priority and share, which is also what the empty text means.
+// ParseOrder parses keys separated by commas, such as "cost,asr". Remaining ties are broken by prefix, priority and
+// share. An empty text selects just these three keys.
 func ParseOrder(text string) (Order, error) {
 	var keys []Key
 	for _, name := range strings.Fields(strings.ReplaceAll(strings.ToLower(text), ",", " ")) {
@@ -59,7 +59,7 @@ func ParseOrder(text string) (Order, error) {
 	return o, nil
 }
 
-// String returns the whole chain in the form that [ParseOrder] reads.
+// String returns all keys, including the implied keys, in the syntax of [ParseOrder].
 func (o Order) String() string {
 	if o == (Order{}) {
 		return ""
@@ -73,7 +73,7 @@ func (o Order) String() string {
 	return strings.Join(names, ",")
 }
 
-// WireOrder describes an order for its encoding.
+// WireOrder encodes or decodes an order.
 func WireOrder(c *wire.Codec, o *Order) {
 	for i := range o {
 		wire.Enum(c, &o[i], keyCount-1)

@@ -7,25 +7,25 @@ import (
 	"tandem/billing"
 )
 
-// Price is what a gateway demands of the prices of a call, all by [PerMinute].
+// Price holds a gateway's conditions on the prices of a call. All prices are calculated with [PerMinute].
 type Price struct {
-	Check     bool // a clearing rate has to exist
+	Check     bool // the carrier must have a rate for the number
 	AllowLoss bool
-	MinProfit billing.Price // in the caller's currency; a negative one allows that much loss; 0: none
-	MinMargin int32         // the same in percent of the revenue
-	Max       billing.Price // in the vendor's currency; 0: none
+	MinProfit billing.Price // in the caller's currency; a negative value allows that much loss; 0: no minimum
+	MinMargin int32         // like MinProfit, but in percent of the revenue
+	Max       billing.Price // maximum cost, in the carrier's currency; 0: no maximum
 }
 
-// Cost is what a minute at a gateway costs.
+// Cost is the cost of one minute at a gateway.
 type Cost struct {
-	Vendor  billing.Price // in the vendor's currency
-	Caller  billing.Price // in the caller's
-	Unknown Reason        // NoClearingRate: both are; NoExchangeRate: Caller is
+	Vendor  billing.Price // in the carrier's currency
+	Caller  billing.Price // in the caller's currency
+	Unknown Reason        // NoClearingRate: both costs are unknown; NoExchangeRate: Caller is unknown
 }
 
-// PerMinute returns what a call of the expected length costs for each of its minutes,
-// with connect fee, minimum and increments. Prices are compared by it. Free seconds and
-// the rounding of fees are left out: they would hide small differences.
+// PerMinute returns the effective price per minute of a call of the expected length, including the connect fee, the
+// minimum duration and the increments. Routing compares prices by this value. It ignores free seconds and the rounding
+// of fees, which would hide small differences.
 func PerMinute(r billing.Rate, expected time.Duration) billing.Price {
 	const perAmount = 1000 // prices are billionths, amounts millionths
 	r.Free = 0
@@ -33,11 +33,11 @@ func PerMinute(r billing.Rate, expected time.Duration) billing.Price {
 	return Scale(r.Price, int64(r.Billed(expected)/time.Second), seconds) + Scale(billing.Price(r.ConnectFee), 60*perAmount, seconds)
 }
 
-// Scale returns p × by / over for arguments that are not negative. It saturates low
-// enough for results to be added and subtracted.
+// Scale returns p × by / over. The arguments must not be negative. The result is capped low enough that results can be
+// added and subtracted without overflow.
 func Scale(p billing.Price, by, over int64) billing.Price {
 	const most = math.MaxInt64 / 4
-	if p == 0 || by == over { // most rates: this saves a division of 128 bits for each vendor
+	if p == 0 || by == over { // true for most rates; saves a 128-bit division for each carrier
 		return min(p, most)
 	}
 	if scaled, ok := billing.Scale(p, billing.Price(by), billing.Price(over)); ok {
@@ -46,9 +46,9 @@ func Scale(p billing.Price, by, over int64) billing.Price {
 	return most
 }
 
-// Refuse compares what the caller pays with what the gateway costs. A known loss is
-// refused unless a setting allows it. A gateway that has to make a profit is refused
-// where the profit cannot be calculated.
+// Refuse compares what the caller pays with what the gateway costs, and returns the reason to skip the gateway, or
+// [Usable]. A known loss is rejected unless a setting allows it. A gateway with a minimum profit or margin is also
+// rejected if the profit cannot be calculated.
 func (p Price) Refuse(revenue billing.Price, cost Cost) Reason {
 	demanded, profit := p.MinProfit != 0 || p.MinMargin != 0, revenue-cost.Caller
 	switch {

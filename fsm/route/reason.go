@@ -3,7 +3,7 @@ package route
 // Reason says why a gateway is not a candidate.
 type Reason uint8
 
-// The reasons, in the order in which they are found out.
+// The reasons, in the order in which they are checked.
 const (
 	Usable Reason = iota
 	Disabled
@@ -36,7 +36,7 @@ const (
 	PlanFull
 )
 
-// String returns the reason for people, as `route simulate` and CDRs show it.
+// String returns the reason as `route simulate` and CDRs show it.
 func (r Reason) String() string {
 	if r > PlanFull {
 		return "unknown"
@@ -74,7 +74,7 @@ func (r Reason) String() string {
 	}[r]
 }
 
-// suspends reports whether a gateway is only believed not to work.
+// suspends reports whether the gateway is only suspected of not working, so that it can still be a last resort.
 func (r Reason) suspends() bool { return r >= Out && r <= LowACD }
 
 // atLimit reports whether a gateway works but has no room for another call.

@@ -1,13 +1,11 @@
 // Package route chooses the routing gateways for a call and their order.
 //
-// An [Index] finds gateways by the prefixes of the callee, and an [Order] ranks them.
-// What changes with every call (live calls, limits) and what is expensive to find out
-// (prices, quality, number rules) the state machine supplies through [Switch] when it is
-// asked. The result is a pure function of both.
+// An [Index] finds gateways by the prefixes of the callee, and an [Order] ranks them. The state machine supplies
+// further data on demand through [Switch]. This covers data that changes with every call (live calls, limits) and data
+// that is expensive to compute (prices, quality, number rules). The result is a pure function of these inputs.
 //
-// A [Meter] measures a gateway over a sliding window and a [Breaker] notices when it
-// turns bad. Both are plain values that the state machine keeps in its records: the
-// package holds no state and knows nothing of accounts.
+// A [Meter] measures a gateway over a sliding window, and a [Breaker] detects when its quality drops. Both are plain
+// values that the state machine keeps in its records. The package holds no state and knows nothing about accounts.
 package route
 
 import (
@@ -21,21 +19,19 @@ import (
 )
 
 const (
-	// MaxCandidates is how many gateways a plan has at most. No caller waits for
-	// a ninth.
+	// MaxCandidates is the maximum number of gateways in a plan. No caller would wait for a ninth attempt.
 	MaxCandidates = 8
-	// MaxSkipped is how many gateways that were not chosen a selection names.
+	// MaxSkipped is the maximum number of skipped gateways that a selection lists.
 	MaxSkipped = 64
 )
 
-// Gateway is what the index knows of a routing gateway.
+// Gateway holds the settings of a routing gateway that the index needs.
 type Gateway struct {
 	ID       string
-	Prefixes []string // of callees, in normal form; "" is every callee
-	// Terminate ends the search at the length of the prefix by which this
-	// gateway was found.
+	Prefixes []string // callee prefixes in normal form; "" matches every callee
+	// Terminate excludes all prefixes that are shorter than the prefix by which this gateway was found.
 	Terminate bool
-	// Fixed says that its [Facts] always have this Priority, so it can be ranked without them.
+	// Fixed means that the gateway's [Facts] always have the Priority below, so it can be ranked without fetching them.
 	Fixed    bool
 	Priority int32
 }
@@ -43,37 +39,36 @@ type Gateway struct {
 // Facts is the state of a gateway at the moment of a call.
 type Facts struct {
 	Priority int32  // lower values are tried first
-	Live     uint32 // calls now
-	Lines    uint32 // most calls at once; 0: no limit
+	Live     uint32 // number of live calls
+	Lines    uint32 // maximum number of concurrent calls; 0: no limit
 	Weight   uint32 // its share among gateways of equal rank; 0 counts as 1
-	Demoted  bool   // it ranks behind all gateways that are not
-	// Skip says why the gateway is no candidate, if that is known already.
+	Demoted  bool   // it ranks after all gateways that are not demoted
+	// Skip is the reason why the gateway is not a candidate, if that is already known.
 	Skip Reason
 }
 
 // Ref is the position of a gateway in the list that the [Index] was built from.
 type Ref uint16
 
-// Switch answers for the gateways of one call.
+// Switch supplies the current data about gateways during the selection for one call.
 type Switch interface {
-	// Facts fills in the state of a gateway. It is called at most once for each that matches.
+	// Facts fills in the state of a gateway. It is called at most once for each matching gateway.
 	Facts(g Ref, f *Facts)
-	// Quote names gateways before it is asked whether it refuses them: prices are cheaper to
-	// look up together.
+	// Quote announces the gateways that will be passed to Refuse next, because it is faster to look up their prices
+	// together.
 	Quote(gateways []Ref)
-	// Score fills in how gateways rank by ByCost, ByASR, ByACD or ByPDD. It is called only for
-	// those that the keys before have left tied.
+	// Score sets the gateways' scores for the key ByCost, ByASR, ByACD or ByPDD. It is called only for gateways that
+	// the previous keys left tied.
 	Score(tied []Rival, key Key)
-	// Refuse says why a gateway that could be chosen must not be, or [Usable]:
-	// number rules, blacklist, rates. It is called in the order of choice until
-	// there are enough candidates.
+	// Refuse checks a gateway against number rules, the blacklist and rates. It returns the reason to skip the gateway,
+	// or [Usable]. It is called in ranking order until there are enough candidates.
 	Refuse(g Ref) Reason
 }
 
 // Candidate is a chosen gateway.
 type Candidate struct {
 	ID       string
-	Prefix   string // by which it was found
+	Prefix   string // the prefix by which it was found
 	Priority int32
 	Despite  Reason // why it would be skipped if the number had another gateway
 }
@@ -88,20 +83,20 @@ type Skip struct {
 type Index struct {
 	gateways []Gateway
 	prefixes map[string]matches
-	lengths  number.Lengths // of prefixes; bit 0: the empty prefix
+	lengths  number.Lengths // the lengths of all prefixes; bit 0 is the empty prefix
 }
 
-// matches are the gateways that have one prefix.
+// matches holds the gateways that share one prefix.
 type matches struct {
 	rivals []Rival // ascending by id
-	// particular says that one of them cannot wait for its facts, or may also be found by another
-	// prefix of the same number. Otherwise a lazy search takes them all without a look.
+	// particular is set if the facts of some gateway are needed at once, or if some gateway may also match the number
+	// by another prefix. Otherwise the search can add all the gateways without examining them.
 	particular bool
 }
 
-// NewIndex builds the index of up to 65,536 gateways. The cost is that of all
-// their prefixes, so who changes many gateways builds it once, at the next
-// call. Errors name the gateway: a prefix that is none, an id that is there twice.
+// NewIndex builds an index of up to 65,536 gateways. Its cost is proportional to the total number of prefixes, so after
+// many changes it should be built only once, at the next call. For an invalid prefix or a duplicate ID, the error names
+// the gateway.
 func NewIndex(gateways []Gateway) (*Index, error) {
 	if len(gateways) > math.MaxUint16+1 {
 		return nil, fmt.Errorf("%d gateways: too many", len(gateways))
@@ -133,7 +128,7 @@ func NewIndex(gateways []Gateway) (*Index, error) {
 	return x, nil
 }
 
-// nest reports whether one of some sorted prefixes begins with another.
+// nest reports whether any of the sorted prefixes begins with another of them.
 func nest(prefixes []string) bool {
 	for i := 1; i < len(prefixes); i++ {
 		if strings.HasPrefix(prefixes[i], prefixes[i-1]) {

@@ -13,14 +13,14 @@ import (
 type Query struct {
 	Callee string
 	Order  Order
-	// Serial numbers the calls. It decides whose turn it is among gateways of equal rank.
+	// Serial is the call's sequence number. It decides whose turn it is among gateways of equal rank.
 	Serial uint64
-	// Explain also lists, as skipped, the gateways that rank behind a full plan.
+	// Explain also lists the gateways that did not fit into a full plan as skipped.
 	Explain bool
 }
 
-// Selection is the result of a search. Its zero value is ready; it may be
-// reused, and then a search allocates nothing.
+// Selection is the result of a search. The zero value is ready to use. A search that reuses a Selection does not
+// allocate.
 type Selection struct {
 	Candidates []Candidate // in the order in which they are to be tried
 	Skipped    []Skip      // at most MaxSkipped
@@ -28,18 +28,18 @@ type Selection struct {
 	query Query
 	index *Index
 	sw    Switch
-	room  int    // how many more candidates are wanted, if all that are queued are taken
+	room  int    // number of candidates still needed if all queued gateways are accepted
 	point uint64 // the call's position in [0, 1) for dividing by weight
 	busy  bool   // some gateway is at a limit
 
 	good, demoted, suspended []Rival
-	queue                    []verdict // in the order of choice; see settle
+	queue                    []verdict // in ranking order; see settle
 
-	// By Ref.
+	// Indexed by Ref.
 	seen  []bool
-	facts []Facts // of those that were asked for them
+	facts []Facts // valid only for gateways whose facts were fetched
 
-	// Scratch.
+	// Scratch buffers.
 	places []int
 	front  []Rival
 	refs   []Ref
@@ -50,41 +50,41 @@ type match struct {
 	priority int32
 	gateway  Ref
 	length   uint8 // of the prefix
-	deferred bool  // its facts have not been asked for
+	deferred bool  // its facts have not been fetched yet
 }
 
-// Rival is a gateway that is being ranked. Hundreds are passed over several times for each call,
-// so it is small and holds all that a pass reads.
+// Rival is a gateway that is being ranked. Each call scans hundreds of them several times, so the struct is small and
+// holds everything that a scan reads.
 type Rival struct {
 	match
-	Score int64 // by the key at hand; smaller is better
+	Score int64 // for the current key; smaller is better
 }
 
-// Ref returns which gateway it is.
+// Ref returns the gateway's position in the index.
 func (r *Rival) Ref() Ref { return r.gateway }
 
-// verdict is a gateway that is skipped, or Usable and to be offered to the switch.
+// verdict is a queued gateway with the reason to skip it. If the reason is Usable, [Switch.Refuse] still has to check
+// the gateway.
 type verdict struct {
 	match
 	reason Reason
 }
 
-// goldenRatio is the fractional part of the golden ratio, times 2^64. Its multiples
-// spread over [0, 1) as evenly as any sequence can. Shares therefore hold over any run
-// of calls without a counter per gateway, and a new gateway has nothing to catch up on.
+// goldenRatio is the fractional part of the golden ratio, times 2^64. Its multiples are spread over [0, 1) as evenly as
+// possible. Weights therefore hold over any sequence of calls without a counter per gateway, and a new gateway does not
+// get a burst of calls to catch up.
 const goldenRatio = 0x9e3779b97f4a7c15
 
-// Select finds the candidates for a call: the gateways of all matching prefixes, down to
-// the first prefix that has a gateway on terminate, ranked by the query's order. A
-// gateway that is disabled or closed, or that this ingress may not use, terminates nothing; one
-// that is merely busy or out of service does.
+// Select finds the candidates for a call and ranks them by the query's order. It collects the gateways of all matching
+// prefixes, from the longest down to the first prefix that has a gateway with Terminate set. Terminate has no effect if
+// the gateway is disabled, closed, or not allowed for this ingress. It does apply if the gateway is merely busy or out
+// of service.
 //
-// Select asks for the facts of a gateway only when prefix, priority and cost have brought it to the front. A gateway
+// Select fetches the facts of a gateway only when prefix, priority and cost have brought it to the front. A gateway
 // that would not have been tried anyway is therefore not listed as skipped.
 //
-// If every gateway of the number is suspended, the best one of them is the only
-// candidate: it may be back, and the call has nothing to lose. It does not get the
-// overflow of gateways that are busy.
+// If all gateways for the number are suspended, the best of them is the only candidate, because it may have recovered
+// and the call would fail otherwise. A suspended gateway does not get the overflow of busy gateways.
 func (x *Index) Select(s *Selection, q Query, sw Switch) {
 	s.begin(x, q, sw)
 	for n := min(len(q.Callee), number.MaxDigits); n >= 0; n-- {
@@ -114,7 +114,7 @@ func (s *Selection) begin(x *Index, q Query, sw Switch) {
 	clear(s.seen)
 }
 
-// asFound sorts gateways as they were found, not as their facts were asked for.
+// asFound restores the order in which the gateways were found: longest prefix first, then by ID.
 func (x *Index) asFound(rivals []Rival) []Rival {
 	slices.SortFunc(rivals, func(a, b Rival) int {
 		return cmp.Or(cmp.Compare(b.length, a.length), x.compareIDs(a.gateway, b.gateway))
@@ -130,7 +130,7 @@ func (s *Selection) collect(found matches) (terminate bool) {
 		return false
 	}
 	for _, r := range found.rivals {
-		if seen[r.gateway] { // by a longer prefix
+		if seen[r.gateway] { // already found by a longer prefix
 			continue
 		}
 		seen[r.gateway] = true
@@ -149,7 +149,8 @@ func (s *Selection) collect(found matches) (terminate bool) {
 	return terminate
 }
 
-// ask gets the facts of a gateway and reports whether they leave it among the good ones.
+// ask fetches the facts of a gateway and reports whether it is usable and not demoted. Otherwise it adds the gateway to
+// the demoted or suspended list, or queues it as skipped.
 func (s *Selection) ask(r *Rival) (good bool) {
 	f := &s.facts[r.gateway]
 	s.sw.Facts(r.gateway, f)
@@ -167,7 +168,7 @@ func (s *Selection) ask(r *Rival) (good bool) {
 	return false
 }
 
-// askAll gets the facts that were deferred and returns the gateways that keep their standing.
+// askAll fetches all deferred facts and returns the gateways that remain in their group.
 func (s *Selection) askAll(tied []Rival) []Rival {
 	kept := 0
 	for i := range tied {
@@ -182,14 +183,14 @@ func (s *Selection) askAll(tied []Rival) []Rival {
 	return tied[:kept]
 }
 
-// rank offers tied gateways in the order of keys until the plan is full. It sorts no
-// further than that, so an expensive key is evaluated only where it decides something.
+// rank sorts tied gateways by the keys and offers them until the plan is full. It sorts no further than necessary, so
+// an expensive key is evaluated only where it affects the result.
 func (s *Selection) rank(tied []Rival, keys []Key) {
 	if len(tied) == 0 {
 		return
 	}
 	if len(keys) > 0 && keys[0] == ByPrefix && tied[0].length == tied[len(tied)-1].length {
-		keys = keys[1:] // they stand as they were found, so all have one prefix
+		keys = keys[1:] // they are still sorted by prefix length, so all have the same prefix
 	}
 	key := ByShare
 	if len(keys) > 0 && len(tied) > 1 {
@@ -227,7 +228,8 @@ func (s *Selection) rankTies(sorted []Rival, keys []Key) {
 	}
 }
 
-// leaveOut accounts for gateways of one standing that the plan has no room for.
+// leaveOut queues the gateways that do not fit into the plan as skipped. A usable gateway is listed only if the query
+// sets Explain.
 func (s *Selection) leaveOut(rest []Rival) {
 	for i := range rest {
 		switch r := &rest[i]; {
@@ -241,7 +243,7 @@ func (s *Selection) leaveOut(rest []Rival) {
 	}
 }
 
-// score scores gateways by a key; by ByShare it is their weight.
+// score sets the gateways' scores for a key. For ByShare, the score is the weight.
 func (s *Selection) score(tied []Rival, key Key) {
 	each := func(score func(*Rival) int64) {
 		for i := range tied {
@@ -262,7 +264,7 @@ func (s *Selection) score(tied []Rival, key Key) {
 	}
 }
 
-// load is the fraction of busy lines, times 2^31. A gateway without a limit is never loaded.
+// load returns the fraction of busy lines, times 2^31. It is 0 for a gateway without a limit.
 func (f *Facts) load() int64 {
 	if f.Lines == 0 {
 		return 0
@@ -270,9 +272,9 @@ func (f *Facts) load() int64 {
 	return int64(f.Live) << 31 / int64(f.Lines)
 }
 
-// bestFirst moves to the front, sorted by score, as many gateways as the plan has room for and
-// all that tie with the last of them, and returns how many they are. Equal ones keep their
-// order, and so do those that stay behind.
+// bestFirst moves the best gateways to the front, sorted by score, and returns their number. It takes as many as the
+// plan has room for, plus all that tie with the last of them. Gateways with equal scores keep their order, and so do
+// the remaining gateways.
 func (s *Selection) bestFirst(tied []Rival) int {
 	if !slices.ContainsFunc(tied, func(r Rival) bool { return r.Score != tied[0].Score }) {
 		return len(tied)
@@ -281,7 +283,7 @@ func (s *Selection) bestFirst(tied []Rival) int {
 	for _, at := range places {
 		front = append(front, tied[at])
 	}
-	// The others close the gaps, from the last one on.
+	// Shift the remaining gateways towards the end to close the gaps, starting with the last.
 	for i, gaps := len(places)-1, 1; i >= 0; i, gaps = i-1, gaps+1 {
 		from := 0
 		if i > 0 {
@@ -291,7 +293,7 @@ func (s *Selection) bestFirst(tied []Rival) int {
 			copy(tied[from+gaps:], tied[from:places[i]])
 		}
 	}
-	// Fewer than a plan are better than the last, so few have to pass others.
+	// Insertion sort is fast here, because fewer than MaxCandidates gateways score better than the worst of them.
 	for at, r := range front {
 		for ; at > 0 && tied[at-1].Score > r.Score; at-- {
 			tied[at] = tied[at-1]
@@ -302,7 +304,7 @@ func (s *Selection) bestFirst(tied []Rival) int {
 	return len(front)
 }
 
-// bestPlaces returns where the gateways of bestFirst are, in ascending order.
+// bestPlaces returns the indexes of the gateways that bestFirst moves, in ascending order.
 func (s *Selection) bestPlaces(tied []Rival) []int {
 	var best [MaxCandidates]int64 // the smallest scores so far, ascending
 	for i := range best {
@@ -315,7 +317,7 @@ func (s *Selection) bestPlaces(tied []Rival) []int {
 			continue
 		}
 		if places = append(places, i); score < cutoff {
-			for j, b := range &best { // without a branch, which could not be predicted
+			for j, b := range &best { // branch-free, because a branch here would be unpredictable
 				best[j], score = min(b, score), max(b, score)
 			}
 			cutoff = best[s.room-1]
@@ -325,9 +327,9 @@ func (s *Selection) bestPlaces(tied []Rival) []int {
 	return s.places
 }
 
-// turnFirst moves the gateway whose turn it is to the front. The weights divide [0, 1)
-// into intervals, and the call's point lies in one of them. That interval is stretched
-// to [0, 1) for the next choice, so what one gateway fails is shared by weight again.
+// turnFirst moves the gateway whose turn it is to the front. The weights divide [0, 1) into intervals, and the call's
+// point lies in one of them. That interval is stretched to [0, 1) for the next choice, so the calls that fail at one
+// gateway are also divided by weight.
 func (s *Selection) turnFirst(tied []Rival) {
 	var total uint64
 	for i := range tied {
@@ -347,8 +349,8 @@ func (s *Selection) turnFirst(tied []Rival) {
 	}
 }
 
-// offer makes a gateway the next candidate unless the switch refuses it. The switch is not asked
-// until the offers would fill the plan, so that it can quote them together.
+// offer queues a gateway as the next candidate. The queue is checked with [Switch.Refuse] only when it would fill the
+// plan, so that the prices of all queued gateways can be looked up together.
 func (s *Selection) offer(m match) {
 	s.queue = append(s.queue, verdict{m, Usable})
 	if s.room--; s.room == 0 {
@@ -356,7 +358,7 @@ func (s *Selection) offer(m match) {
 	}
 }
 
-// settle turns the queue into candidates and skipped gateways.
+// settle checks the queued gateways and moves each of them to Candidates or Skipped.
 func (s *Selection) settle() {
 	s.refs = s.refs[:0]
 	for _, v := range s.queue {

@@ -6,18 +6,18 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Stall notices a gateway that has stopped connecting calls, whether it refuses them, stays
-// silent or only rings. It counts attempts when they are sent, so it need not wait for them to
-// end. Any answer resets it to zero: unlike a [Breaker] it needs no limit that suits the traffic,
-// and one customer's hopeless calls cannot trip it while those of others connect.
+// Stall detects a gateway that has stopped connecting calls, whether it rejects them, stays silent or only rings. It
+// counts attempts when they are sent, so it need not wait for them to end. Any answered call resets it. Unlike a
+// [Breaker], it therefore needs no threshold that suits the traffic, and one customer's failing calls cannot trip it
+// while other customers' calls connect.
 type Stall struct {
-	Attempts uint32 // since the last answer, until they are enough
-	Since    int64  // log time at which they were enough; 0: not yet
+	Attempts uint32 // since the last answer, up to the threshold
+	Since    int64  // log time at which the threshold was reached; 0: not yet
 	Tripped  bool
 }
 
-// Attempt counts a call that is sent to the gateway. The stall trips once enough attempts have
-// had the time of patience to be answered.
+// Attempt counts a call that is sent to the gateway. The stall trips when the count has reached enough and the duration
+// patience has passed since then without an answer.
 func (s *Stall) Attempt(enough uint32, patience time.Duration, now int64) {
 	if s.Since != 0 {
 		s.Tripped = now-s.Since >= patience.Microseconds()
@@ -26,7 +26,7 @@ func (s *Stall) Attempt(enough uint32, patience time.Duration, now int64) {
 	}
 }
 
-// WireStall describes a stall for its encoding.
+// WireStall encodes or decodes a stall.
 func WireStall(c *wire.Codec, s *Stall) {
 	c.U32(&s.Attempts)
 	c.Int(&s.Since)

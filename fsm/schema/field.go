@@ -13,18 +13,18 @@ import (
 // Field is one setting of one record.
 type Field struct {
 	Number uint16
-	Name   string // unique in the record, whatever part it is in
-	Part   Part   // zero: the record's own
+	Name   string // unique in the record, across all its parts
+	Part   Part   // zero if the setting does not belong to a part
 	Group  string
 	Help   string
 	Shape
 
 	Required bool
 	Common   bool   // lists and forms show it first
-	Billing  bool   // changing it takes the right to spend money
+	Billing  bool   // changing it requires the right to spend money
 	Bulky    bool   // lists of records leave it out
-	Default  string // what zero means, where that does not go without saying
-	VOS      string // VOS3000's name
+	Default  string // what the zero value means, if that is not obvious
+	VOS      string // the setting's name in VOS3000
 
 	value
 }
@@ -36,9 +36,9 @@ type value interface {
 	IsSet() bool
 	// Reset makes the setting zero.
 	Reset()
-	// Refs calls f for each record that the setting names.
+	// Refs calls f for each record that the setting refers to.
 	Refs(f func(entity, id string))
-	// Value returns the setting as the record has it.
+	// Value returns the Go value of the setting.
 	Value() any
 
 	assign(any)
@@ -46,7 +46,7 @@ type value interface {
 	check(*Field) error
 }
 
-// texter is a value in the forms that people and programs write.
+// texter converts a value to and from command-line text and JSON.
 type texter interface {
 	// String returns the setting as it is written on a command line.
 	String() string
@@ -57,13 +57,13 @@ type texter interface {
 	load(any) error
 }
 
-// Path returns the name with that of its part before it: "profile.dtmf".
+// Path returns the name, prefixed with the name of its part if it has one, as in "profile.dtmf".
 func (f *Field) Path() string { return strings.TrimPrefix(f.Part.Name+"."+f.Name, ".") }
 
-// Flag returns the name on a command line, without the dashes before it.
+// Flag returns the name of the command-line flag, without the leading dashes.
 func (f *Field) Flag() string { return strings.ReplaceAll(f.Name, "_", "-") }
 
-// Doc returns the help with the default.
+// Doc returns the help text followed by the default.
 func (f *Field) Doc() string {
 	if f.Default == "" {
 		return f.Help
@@ -71,7 +71,7 @@ func (f *Field) Doc() string {
 	return f.Help + "; default: " + f.Default
 }
 
-// Take gives the setting the value that it has in another record of the same kind.
+// Take copies the value of the same setting from another record of the same kind.
 func (f *Field) Take(from *Field) { f.assign(from.Value()) }
 
 // Bytes returns the canonical encoding of the value.
@@ -81,19 +81,19 @@ func (f *Field) Bytes() []byte {
 	return c.Buffer()
 }
 
-// Check validates the setting and brings it into its normal form, such as a sorted
-// list. It replaces slices and never writes to them. The error is an [*Error].
+// Check validates the setting and normalises it, for example by sorting a list. It replaces slices and never modifies
+// them in place. The error is an [*Error].
 func (f *Field) Check() error { return at(f.Path(), f.check(f)) }
 
 // Fields are settings of one record, in the order of their numbers.
 type Fields []*Field
 
-// Named returns the setting of a name, or nil.
+// Named returns the setting with the given name, or nil.
 func (fs Fields) Named(name string) *Field {
 	return fs.find(func(f *Field) bool { return f.Name == name })
 }
 
-// Numbered returns the setting of a number, or nil.
+// Numbered returns the setting with the given number, or nil.
 func (fs Fields) Numbered(number uint16) *Field {
 	return fs.find(func(f *Field) bool { return f.Number == number })
 }
@@ -105,17 +105,17 @@ func (fs Fields) find(match func(*Field) bool) *Field {
 	return nil
 }
 
-// Where returns the settings that keep accepts.
+// Where returns the settings for which keep returns true.
 func (fs Fields) Where(keep func(*Field) bool) Fields {
 	return slices.DeleteFunc(slices.Clone(fs), func(f *Field) bool { return !keep(f) })
 }
 
-// Unlike returns the settings that have another value in a record of the same kind.
+// Unlike returns the settings whose values differ in others, which must belong to a record of the same kind.
 func (fs Fields) Unlike(others Fields) Fields {
 	return fs.Where(func(f *Field) bool { return !bytes.Equal(f.Bytes(), others.Numbered(f.Number).Bytes()) })
 }
 
-// Check is [Field.Check] for each setting, up to the first that is wrong.
+// Check calls [Field.Check] for each setting and returns the first error.
 func (fs Fields) Check() error {
 	for _, f := range fs {
 		if err := f.Check(); err != nil {
@@ -125,7 +125,7 @@ func (fs Fields) Check() error {
 	return nil
 }
 
-// Error says which setting is wrong, and why.
+// Error says which setting is invalid, and why.
 type Error struct {
 	Path string // such as "rules.caller_plan[2].from"
 	Err  error
@@ -137,7 +137,7 @@ func (e *Error) Error() string { return e.Path + ": " + e.Err.Error() }
 // Unwrap returns the reason.
 func (e *Error) Unwrap() error { return e.Err }
 
-// at puts one more step before the path of an error, which may be nil.
+// at prepends step to the path of an error. It returns nil if err is nil.
 func at(step string, err error) error {
 	inner, ok := errors.AsType[*Error](err)
 	switch {
@@ -151,11 +151,11 @@ func at(step string, err error) error {
 	return &Error{step + "." + inner.Path, inner.Err}
 }
 
-// Reasons that callers tell apart.
+// Errors that callers can test for.
 var (
-	// ErrMissing: a required setting is not given.
+	// ErrMissing means that a required setting is not given.
 	ErrMissing = errors.New("is required")
-	// ErrUnknown: the record has no setting of that name.
+	// ErrUnknown means that the record has no setting with the given name.
 	ErrUnknown = errors.New("unknown key")
 )
 

@@ -11,8 +11,7 @@ import (
 	"strings"
 )
 
-// Export returns the settings that are set or required, for package json to write.
-// Secrets are left out.
+// Export returns the settings that are set or required, ready to be marshalled as JSON. It omits secrets.
 func (fs Fields) Export() map[string]any {
 	return fs.Where(func(f *Field) bool { return f.IsSet() || f.Required }).Patch()
 }
@@ -36,7 +35,7 @@ func (fs Fields) Patch() map[string]any {
 	return out
 }
 
-// below returns the object under a key, which it makes if there is none.
+// below returns the nested object under key, and creates it if necessary.
 func below(object map[string]any, key string) map[string]any {
 	inner, ok := object[key].(map[string]any)
 	if !ok {
@@ -46,10 +45,9 @@ func below(object map[string]any, key string) map[string]any {
 	return inner
 }
 
-// Import applies a merge patch (RFC 7396), as [Decode] or a reader of TOML returns it, and
-// returns the settings that it names, checked. The error joins an [*Error] for each key
-// that is wrong; all other keys have been applied then. A setting that is an object is one
-// value, as a list is, and is replaced whole.
+// Import applies a merge patch (RFC 7396) that comes from [Decode] or a TOML parser. It validates and returns the
+// settings that the patch names. The error joins an [*Error] for each invalid key, and all other keys are still
+// applied. A setting that is an object or a list is replaced as a whole.
 func (fs Fields) Import(patch map[string]any) (named Fields, _ error) {
 	var errs []error
 	given := fs.flatten(patch)
@@ -74,7 +72,7 @@ func (fs Fields) Import(patch map[string]any) (named Fields, _ error) {
 	return named, errors.Join(errs...)
 }
 
-// flatten returns a patch by the paths of its settings.
+// flatten returns the values of a patch keyed by [Field.Path].
 func (fs Fields) flatten(patch map[string]any) map[string]any {
 	flat := maps.Clone(patch)
 	for _, f := range fs {
@@ -96,8 +94,8 @@ func (fs Fields) flatten(patch map[string]any) map[string]any {
 	return flat
 }
 
-// Load reads settings from an object as an API shows it. Keys that are no settings are
-// passed over: they are counters, or settings of a newer version.
+// Load reads settings from an object that the API returned. It ignores unknown keys, which are counters or settings of
+// a newer version.
 func (fs Fields) Load(object map[string]any) error {
 	given := fs.flatten(object)
 	for _, f := range fs {
@@ -122,7 +120,7 @@ func Decode(text []byte) (object map[string]any, _ error) {
 	return object, nil
 }
 
-// fromText returns the JSON value of a text.
+// fromText converts the text form of a value to its JSON value.
 func (k Kind) fromText(text string) any {
 	switch k {
 	case KindBoolean:
@@ -133,11 +131,11 @@ func (k Kind) fromText(text string) any {
 	return text
 }
 
-// exactDigits is how many decimal digits survive a float64.
+// exactDigits is the number of decimal digits that a float64 always preserves.
 const exactDigits = 15
 
-// toText returns the text of a value from JSON or TOML. Money in JSON has to be a string,
-// because most clients would round a number; in TOML a number passes while it is exact.
+// toText converts a JSON or TOML value to its text form. In JSON, money must be a string, because most clients would
+// round a number. In TOML, a number is accepted if it is exact.
 func (k Kind) toText(given any) (string, error) {
 	numeric := k == KindInteger || k == KindDuration
 	text, ok := "", false
@@ -168,8 +166,7 @@ func (k Kind) toText(given any) (string, error) {
 	return "", errors.New("want a string, in quotes")
 }
 
-// Opaque returns the type of a JSON object of at most limit bytes that a record keeps
-// for others to read.
+// Opaque returns the type of a JSON object of at most limit bytes, which a record stores without interpreting it.
 func Opaque(title string, limit int) *Type[string] {
 	t := Text(limit)
 	t.Shape = Shape{Kind: KindObject, Title: title}

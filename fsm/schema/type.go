@@ -13,7 +13,7 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Kind says how values are written in JSON, and what a form asks for.
+// Kind determines how values are written in JSON, and which input a form shows.
 type Kind string
 
 // The kinds.
@@ -28,26 +28,26 @@ const (
 	KindObject   Kind = "object"
 )
 
-// Shape is what is known of a type without a value.
+// Shape holds the properties of a [Type] that do not depend on its Go type parameter.
 type Shape struct {
 	Kind     Kind
 	Title    string   // the type of one value in the Go client
-	Items    int      // most elements of a list; 0: it is no list
+	Items    int      // maximum number of elements in a list; 0: not a list
 	Unit     string   // of an integer or a duration
-	Min, Max int64    // of an integer or a duration; of a string, Max is its length in bytes
+	Min, Max int64    // range of an integer or a duration; for a string, Max is the maximum length in bytes
 	Values   []string // of an enumeration
-	Ref      string   // the kind of record that a value names
-	Secret   bool     // it is written and never shown
-	Members  Fields   // of an object; to be read only
+	Ref      string   // the kind of record that a value refers to
+	Secret   bool     // the value can be set but is never shown
+	Members  Fields   // of an object; must not be modified
 }
 
-// Range returns the bounds of an integer or a duration in words.
+// Range returns the range of an integer or a duration as text, such as "1 to 60 seconds".
 func (s *Shape) Range() string {
 	return strings.TrimSpace(fmt.Sprintf("%d to %d %s", s.Min, s.Max, s.Unit))
 }
 
-// Type says how values of a setting are encoded, written, read and checked. Types are
-// immutable and made once, at package level.
+// Type defines how the values of a setting are encoded, formatted, parsed and validated. Types are immutable and are
+// created once, at package level.
 type Type[T any] struct {
 	Shape
 	wire   func(*wire.Codec, *T)
@@ -57,11 +57,11 @@ type Type[T any] struct {
 	check  func(T) (T, error)
 	export func(T) any
 	load   func(*T, any) error
-	within func(v T, low, high int64) bool // nil: no number
+	within func(v T, low, high int64) bool // nil if the type is not numeric
 	refs   func(*T, func(entity, id string))
 }
 
-// Scalar returns the type of values that have one text each.
+// Scalar returns a type whose values are each written as a single piece of text.
 func Scalar[T comparable](s Shape, code func(*wire.Codec, *T), print func(T) string, parse func(string) (T, error)) *Type[T] {
 	return Custom(s, code, isSet[T], print, parse)
 }
@@ -71,7 +71,8 @@ func isSet[T comparable](v *T) bool {
 	return *v != zero
 }
 
-// Custom is [Scalar] for values that cannot be compared with their zero.
+// Custom is like [Scalar], but for values that are not comparable. The function set reports whether a value is
+// non-zero.
 func Custom[T any](s Shape, code func(*wire.Codec, *T), set func(*T) bool, print func(T) string, parse func(string) (T, error)) *Type[T] {
 	t := &Type[T]{Shape: s, wire: code, isSet: set, print: print, parse: parse}
 	t.check = func(v T) (T, error) { return v, nil }
@@ -86,7 +87,7 @@ func Custom[T any](s Shape, code func(*wire.Codec, *T), set func(*T) bool, print
 	return t
 }
 
-// Normalised returns the type with one more check, which may return a value in another form.
+// Normalised returns a copy of the type with an additional check, which may also normalise the value.
 func (t *Type[T]) Normalised(normal func(T) (T, error)) *Type[T] {
 	n := *t
 	n.check = func(v T) (T, error) {
@@ -99,13 +100,13 @@ func (t *Type[T]) Normalised(normal func(T) (T, error)) *Type[T] {
 	return &n
 }
 
-// Checked returns the type with one more check.
+// Checked returns a copy of the type with an additional check.
 func (t *Type[T]) Checked(valid func(T) error) *Type[T] {
 	return t.Normalised(func(v T) (T, error) { return v, valid(v) })
 }
 
-// Text returns the type of one line of at most limit bytes. Control characters are
-// refused: settings end up in terminals and in SIP headers.
+// Text returns the type of a single line of at most limit bytes. It rejects control characters, because settings appear
+// in terminals and in SIP headers.
 func Text(limit int) *Type[string] {
 	t := Scalar(Shape{Kind: KindString, Max: int64(limit)},
 		func(c *wire.Codec, v *string) { c.String(v, limit) },
@@ -121,10 +122,10 @@ func Text(limit int) *Type[string] {
 	})
 }
 
-// maxName bounds names of records and of choices.
+// maxName is the maximum length of the name of a record or a choice, in bytes.
 const maxName = 64
 
-// Ref returns the type of the name of another record.
+// Ref returns the type of a reference, by name, to a record of the given entity.
 func Ref(entity string) *Type[string] {
 	t := Text(maxName)
 	t.Ref = entity
@@ -141,7 +142,7 @@ func Ref(entity string) *Type[string] {
 	})
 }
 
-// OneOf returns the type of a choice that is kept as its name.
+// OneOf returns the type of a choice that is stored as its name.
 func OneOf(names ...string) *Type[string] {
 	t := Text(maxName).Checked(func(s string) error {
 		_, err := choose(names, s)
@@ -151,8 +152,8 @@ func OneOf(names ...string) *Type[string] {
 	return t
 }
 
-// Enum returns the type of a choice that is kept as its place among the names. The first
-// is the default; it is empty where a choice has to be made.
+// Enum returns the type of a choice that is stored as its index in names. The first name is the default. Make it empty
+// if there is no default.
 func Enum[T ~uint8](names ...string) *Type[T] {
 	return Scalar(Shape{Kind: KindEnum, Values: offered(names)},
 		func(c *wire.Codec, v *T) { wire.Enum(c, v, T(len(names)-1)) },
@@ -177,7 +178,7 @@ func choose(names []string, name string) (int, error) {
 	return 0, fmt.Errorf("%.*q: want one of %s", maxName, name, strings.Join(offered(names), ", "))
 }
 
-// Bool is the type of a yes or no.
+// Bool is the type of a boolean setting.
 var Bool = Scalar(Shape{Kind: KindBoolean, Title: "bool"}, (*wire.Codec).Bool, strconv.FormatBool, func(s string) (bool, error) {
 	b, err := strconv.ParseBool(s)
 	if err != nil {
@@ -186,7 +187,7 @@ var Bool = Scalar(Shape{Kind: KindBoolean, Title: "bool"}, (*wire.Codec).Bool, s
 	return b, nil
 })
 
-// Integer returns the type of a whole number of units between two bounds.
+// Integer returns the type of an integer from low to high, in the given unit.
 func Integer[T uint8 | uint16 | uint32 | int32](unit string, low, high T) *Type[T] {
 	s := Shape{Kind: KindInteger, Title: fmt.Sprintf("%T", low), Unit: unit, Min: int64(low), Max: int64(high)}
 	code := func(c *wire.Codec, v *T) {
@@ -208,13 +209,13 @@ func Integer[T uint8 | uint16 | uint32 | int32](unit string, low, high T) *Type[
 	return t
 }
 
-// Count returns the type of a number of things.
+// Count returns the type of a non-negative integer in the given unit.
 func Count(unit string) *Type[uint32] { return Integer[uint32](unit, 0, math.MaxUint32) }
 
 // MaxSeconds is the longest duration, a hundred years.
 const MaxSeconds = 100 * 366 * 24 * 3600
 
-// Duration is the type of a length of time that is not negative.
+// Duration is the type of a non-negative duration.
 var Duration = duration()
 
 func duration() *Type[time.Duration] {
@@ -227,7 +228,7 @@ func duration() *Type[time.Duration] {
 	return t
 }
 
-// ParseDuration reads "90s", "1h30m" or a number of seconds, to the microsecond.
+// ParseDuration parses "90s", "1h30m" or a plain number of seconds, and rounds the result to microseconds.
 func ParseDuration(text string) (time.Duration, error) {
 	unit := ""
 	if strings.Trim(text, "-.0123456789") == "" {
@@ -240,11 +241,11 @@ func ParseDuration(text string) (time.Duration, error) {
 	return d.Round(time.Microsecond), nil
 }
 
-// maxPassword bounds a password, in bytes.
+// maxPassword is the maximum length of a password, in bytes.
 const maxPassword = 128
 
-// Secret returns the type of what is kept of a password. It is never shown and never
-// read from text: the node that is given the password seals it, and sets the value.
+// Secret returns the type of the stored form of a password. The value is never shown and never parsed from text. The
+// node that receives the password encrypts it and sets the value.
 func Secret[T any](code func(*wire.Codec, *T), set func(*T) bool) *Type[T] {
 	t := Custom(Shape{Kind: KindString, Max: maxPassword, Secret: true}, code, set,
 		func(T) string { return "" }, func(string) (zero T, _ error) { return zero, nil })

@@ -8,7 +8,7 @@ import (
 	"tandem/cluster/wire"
 )
 
-// List returns the type of at most limit values. As text they have commas between them.
+// List returns the type of a list of at most limit values. In text form, the values are separated by commas.
 func List[T any](item *Type[T], limit int) *Type[[]T] {
 	l := list[T]{item, limit}
 	t := &Type[[]T]{
@@ -27,8 +27,8 @@ func List[T any](item *Type[T], limit int) *Type[[]T] {
 	return t
 }
 
-// Blank returns a type of texts in which a word stands for the empty one on command lines,
-// where a list of one empty text could not be distinguished from an empty list.
+// Blank returns a copy of t in which word stands for the empty string on the command line. Without it, a list of one
+// empty string would look like an empty list.
 func Blank(t *Type[string], word string) *Type[string] {
 	n := *t
 	n.print = func(s string) string {
@@ -51,7 +51,7 @@ type list[T any] struct {
 	limit int
 }
 
-// convert maps a list, and says in an error which element it is about.
+// convert applies f to each element of a list. An error includes the index of the element.
 func convert[A, B any](in []A, f func(A) (B, error)) (out []B, _ error) {
 	for i, a := range in {
 		b, err := f(a)
@@ -71,8 +71,8 @@ func (l list[T]) print(v []T) string {
 	return strings.Join(texts, ",")
 }
 
-// parse cuts at commas, but a piece that is no object by itself continues the one before
-// it: "0:44,49,1:2" is two rules, the first with two targets.
+// parse splits the text at commas. A piece that is not a complete object continues the previous piece, so "0:44,49,1:2"
+// is two rules, the first with two targets.
 func (l list[T]) parse(text string) ([]T, error) {
 	var texts []string
 	for piece := range strings.SplitSeq(text, ",") {
@@ -106,7 +106,7 @@ func (l list[T]) load(v *[]T, given any) (err error) {
 		return errors.New("want a list")
 	}
 	*v, err = convert(items, func(given any) (item T, _ error) {
-		if given == "" { // unsets a setting, but is not any element
+		if given == "" { // load would treat "" as "unset", but an element must be parsed
 			return l.item.parse("")
 		}
 		err := l.item.load(&item, given)
@@ -115,8 +115,8 @@ func (l list[T]) load(v *[]T, given any) (err error) {
 	return err
 }
 
-// Object returns the type of a small record that is one value. As text its members have
-// the separator between them, and the first least of them have to be written.
+// Object returns the type of a small struct that is treated as one value. In text form, its members are joined by
+// separator. The argument least is the number of leading members that must be given.
 func Object[T comparable](title, separator string, least int, describe func(*T, *Description)) *Type[T] {
 	o := object[T]{separator, least, describe}
 	return &Type[T]{
