@@ -20,7 +20,7 @@ import (
 	"tandem/sip"
 )
 
-// newFailover makes the agent that follows the ownership of addresses and calls.
+// newFailover creates the agent that tracks the ownership of service addresses and calls.
 func (n *Node) newFailover() *failover.Agent {
 	self := members.NodeUp{Node: n.id, Level: n.opts.Features.Newest(), Version: n.opts.Version, Witness: n.opts.Witness}
 	for _, a := range n.opts.Addresses {
@@ -32,7 +32,7 @@ func (n *Node) newFailover() *failover.Agent {
 	return failover.New(failover.Config{
 		Self: self, State: n, CommitWait: n.opts.SIP.CommitWait, Opened: n.refreshTrunks, LeaveAll: n.rest, Logger: n.log,
 		Commit: func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
-			return n.proposer.commit(ctx, class, key, body) // the proposer is made later
+			return n.proposer.commit(ctx, class, key, body) // n.proposer is not set yet when this closure is created
 		},
 		Announced: func(ctx context.Context) {
 			n.replica.Changes.Lost()
@@ -41,10 +41,10 @@ func (n *Node) newFailover() *failover.Agent {
 	}, n.listeners)
 }
 
-// Failover returns the node's failover agent, which also drains it.
+// Failover returns the node's failover agent, which also drains the node.
 func (n *Node) Failover() *failover.Agent { return n.failover }
 
-// Ready says why the node takes no calls, or returns nil if it does.
+// Ready returns nil if the node accepts calls, or else the reason why it does not.
 func (n *Node) Ready() error { return n.failover.Ready() }
 
 // Serving reports whether the node is announced and holds its lease.
@@ -61,7 +61,7 @@ func (n *Node) listenerConfig() listener.Config {
 	}
 }
 
-// newEndpoint makes the SIP endpoint of a listener, with admission control in front of its calls.
+// newEndpoint creates the SIP endpoint of a listener, with admission control in front of call control.
 func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (*sip.Endpoint, error) {
 	filter := &ingress.Filter{
 		State: n.replica, Admission: n.admission, Throttle: &n.throttle, Calls: n.calls, Phones: n.phones, Gateways: n.gateways,
@@ -78,11 +78,11 @@ func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (*sip.Endpoint,
 	return sip.New(cfg)
 }
 
-// conflictLasts is how long another host's claim to an address stays an alarm. A lasting
-// conflict renews it in time.
+// conflictLasts is how long an alarm stays raised after another host has claimed a service address. A continuing
+// conflict renews the alarm before it expires.
 const conflictLasts = time.Minute
 
-// makeMovers returns what finds the mover of a kind of address.
+// makeMovers returns a function that provides the mover for each kind of service address.
 func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
 	cfg := n.opts.Moving
 	cfg.Leased, cfg.Moving, cfg.Logger = n.leased, n.listeners.Moving, n.log
@@ -96,14 +96,17 @@ func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
 	return address.New(cfg)
 }
 
-// resetsTCP follows SS_TCP_CLOSE_RESET.
+// resetsTCP returns the value of SS_TCP_CLOSE_RESET.
 func (n *Node) resetsTCP() bool { return n.gateways.Params().ResetTCP }
 
-// permit says whether a message may leave. Without a lease only a refusal does, since another
-// node may be about to speak for this one (RULES.md, rule 17); and not even that to what has
-// come while the process slept. Without a leader and a majority there is no 100: a caller who
-// has it stops repeating its INVITE, and if this node dies now, nobody else has ever heard of
-// it. Over UDP that is about changes of a call: a new one gets its 100 after the commit.
+// permit reports whether a SIP message with the given status may be sent.
+//
+// Without a lease, only 503 is allowed, because another node may be about to take over (RULES.md, rule 17). Even 503 is
+// not allowed for requests that may have arrived while the process was suspended.
+//
+// Without a leader and a majority, 100 Trying is not allowed. It stops the caller from retransmitting its INVITE, so
+// the request would be lost if this node died now. Over UDP this affects only changes to a call, because a new call
+// gets its 100 after the commit.
 func (n *Node) permit(status int) bool {
 	if !n.leased() {
 		return status == 503 && n.awake.fresh()
@@ -111,7 +114,6 @@ func (n *Node) permit(status int) bool {
 	return status != 100 || !n.leaderless.Load() && n.cluster.LeaseLeft() > leaseIfHeard
 }
 
-// leaseIfHeard is what is left of a lease whose holder has been answered by a majority within
-// the last 200 ms, the time after which the endpoint says 100 by itself: a node with less may
-// have been cut off.
+// leaseIfHeard is the minimum remaining lease of a node that a majority has answered within the last 200 ms. That is
+// the delay after which the endpoint sends 100 Trying automatically. A node with a shorter lease may have been cut off.
 const leaseIfHeard = 600 * time.Millisecond

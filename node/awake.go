@@ -7,26 +7,25 @@ import (
 )
 
 const (
-	// wakeEvery is how often a process that runs says so to itself, and wakeGap is
-	// the pause between two of these that only a sleep explains.
+	// wakeEvery is how often the process records that it is running. A gap longer than wakeGap between two such records
+	// means that the process was suspended.
 	wakeEvery = 50 * time.Millisecond
 	wakeGap   = 400 * time.Millisecond
-	// wakeDeaf is how long what sockets give after a sleep may have come during it:
-	// longer than reading them empty takes.
+	// wakeDeaf is how long after a suspension the data from sockets is considered stale. It is longer than the time
+	// needed to drain the sockets.
 	wakeDeaf = 250 * time.Millisecond
 )
 
-// awake knows whether the process was stopped a moment ago, by SIGSTOP or with its
-// machine. Datagrams that came meanwhile lie in its sockets, but their senders may
-// have turned to the failover target of its addresses since: without a lease it must not even
-// refuse them.
+// awake detects whether the process was recently suspended, by SIGSTOP or together with its machine. Datagrams that
+// arrived during the suspension are still queued in its sockets, but their senders may since have reached the failover
+// target. A node without a lease must therefore not even reject them.
 type awake struct {
 	boot func() time.Duration
-	seen atomic.Int64 // nanoseconds of the boot clock when the process last ran
-	deaf atomic.Int64 // until then sockets may give what is old
+	seen atomic.Int64 // boot clock time at which the process last ran, in nanoseconds
+	deaf atomic.Int64 // boot clock time until which sockets may return stale data
 }
 
-// run keeps looking at the clock until ctx ends.
+// run checks the clock periodically until ctx ends.
 func (a *awake) run(ctx context.Context) error {
 	t := time.NewTicker(wakeEvery)
 	defer t.Stop()
@@ -40,7 +39,7 @@ func (a *awake) run(ctx context.Context) error {
 	}
 }
 
-// look notes that the process runs, and whether it has just woken up.
+// look records that the process is running, and detects whether it has just resumed.
 func (a *awake) look() {
 	now := a.boot()
 	if time.Duration(a.seen.Load())+wakeGap < now {
@@ -49,8 +48,8 @@ func (a *awake) look() {
 	a.seen.Store(int64(now))
 }
 
-// fresh says that what sockets give now came a moment ago. Whoever asks before the
-// loop has run after a sleep finds that out here.
+// fresh reports whether data that is read from sockets now has arrived recently. It also detects a suspension that run
+// has not noticed yet.
 func (a *awake) fresh() bool {
 	now := a.boot()
 	return now <= time.Duration(a.seen.Load())+wakeGap && now >= time.Duration(a.deaf.Load())

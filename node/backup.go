@@ -14,14 +14,14 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// backupRows is how many rows are read at once for a backup.
+// backupRows is the number of rows that a backup reads at once.
 const backupRows = 1000
 
-// Backup writes the cluster's state, as of everything that was acknowledged
-// before the call, and the records and transfers up to there.
+// Backup writes the cluster's state, with the CDRs and transfers up to that state. It includes every change that was
+// acknowledged before Backup was called.
 //
-// It reads the bytes that it writes as "tandem backup restore" would. If they cannot be restored, it raises an alarm
-// and returns an error, and the caller must discard them.
+// It verifies the bytes that it writes by reading them as "tandem backup restore" would. If they cannot be restored, it
+// raises an alarm and returns an error, and the caller must discard them.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error) {
 	keys := n.keys()
 	written, copied := io.Pipe()
@@ -64,7 +64,7 @@ func (n *Node) writeBackup(ctx context.Context, w io.Writer, keys [][]byte) (bac
 	}
 	var counts fsm.Counts
 	n.replica.View(func(s *fsm.State) { counts = s.Counts() })
-	n.archive.Fill(ctx) // a node that was away has not fetched all from the others yet
+	n.archive.Fill(ctx) // after downtime, the node may still lack rows that its peers have
 	out.Lacks(n.opts.CDRs.MissingRows(counts.CDRs, counts.Transfers))
 	for first := uint64(1); first <= max(counts.CDRs, counts.Transfers); first += backupRows {
 		span := cdr.Span{First: first, Last: first + backupRows - 1}

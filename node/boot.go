@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootID names this boot of the machine. Empty when the system does not tell:
-// ages then go by wall clock over a restart.
+// bootID returns the identifier of the machine's current boot, or "" if it is not available. Without it, ages that span
+// a restart are measured by the wall clock.
 func bootID() string {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -18,8 +18,7 @@ func bootID() string {
 	return strings.TrimSpace(string(b))
 }
 
-// sinceBoot is the time since the machine started. It counts suspend, unlike
-// Go's monotonic clock.
+// sinceBoot returns the time since the machine started. Unlike Go's monotonic clock, it includes time spent suspended.
 func sinceBoot() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {

@@ -18,11 +18,11 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// registersOfPhone is how often a second one phone may register.
+// registersOfPhone is the maximum number of registrations per second for one phone.
 const registersOfPhone = 5
 
-// openCalls makes call control. Its service addresses are opened when the state
-// says that they are this node's. A witness has none.
+// openCalls creates call control. Service addresses are opened later, when the state assigns them to this node. A
+// witness has no call control.
 func (n *Node) openCalls() error {
 	if n.opts.Witness {
 		return nil
@@ -65,7 +65,7 @@ func (n *Node) openCalls() error {
 	return err
 }
 
-// noteUnproven reports the calls of an unproven source that has shown no password.
+// noteUnproven reports calls from an unproven source that did not authenticate as rejected.
 func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 	for range k.Count {
 		n.admission.Refused(time.Now(), admission.Refusal{
@@ -74,7 +74,7 @@ func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 	}
 }
 
-// settled hears what became of a settlement from the outbox.
+// settled logs the result of a settlement that the outbox has committed.
 func (n *Node) settled(_ []byte, r cluster.Result) {
 	res, err := fsm.DecodeResult(r.Data)
 	n.log.Info("settlement from the outbox committed", "index", r.Index, "code", res.Code, "cdr", res.CDR, "err", err)
@@ -102,14 +102,14 @@ func (n *Node) Sound(name string) (sound calls.Sound, ok bool) {
 func (n *Node) LogTime() core.Time { return core.Time(n.cluster.LogTime()) }
 
 const (
-	// beatEvery is how often a node proves that it and its calls are alive.
+	// beatEvery is how often a node commits proof that it and its calls are alive.
 	beatEvery = 5 * time.Second
-	// maxSilent bounds the silent calls that one beat names.
+	// maxSilent is the maximum number of silent calls in one beat.
 	maxSilent = 8192
 )
 
-// beat commits the node's proof of life for its calls, but for those whose RTP
-// has stopped (RULES.md, rule 12), and which gateways do not answer it.
+// beat commits proof of life for the node's calls, except for calls whose RTP has stopped (RULES.md, rule 12). It also
+// reports the gateways that this node cannot reach.
 func (n *Node) beat(ctx context.Context) {
 	unreachable, changed := n.gateways.Unreachable()
 	if !n.Serving() || n.calls.Live() == 0 && !changed {

@@ -44,10 +44,10 @@ func (n callEnvironment) PublicHost(ip netip.Addr) string {
 	return cmp.Or(a.Public, ip.String())
 }
 
-// Answers says whether a source that is no peer of a call gets a refusal of so many bytes.
+// Answers reports whether a rejection of size bytes may be sent to a source that is not a peer of any call.
 func (n callEnvironment) Answers(req *sip.Request, size int) bool {
 	if src := req.Source.Addr.Addr(); !n.phoned.Load() && !n.admission.Known(src) && !n.admission.Trusted(src) {
-		return false // it has passed the gate by the tag of a dialog alone
+		return false // the request passed admission control only because it has a dialog tag
 	}
 	return n.phones.Answers(req, size)
 }
@@ -58,9 +58,9 @@ func (n callEnvironment) Bindings(number string) (known []directory.Binding) {
 	return known
 }
 
-// Causes returns what the ingress of a refused call makes of failures.
+// Causes returns the failure cause mapping of the mapping gateway that a rejected call came from.
 func (n callEnvironment) Causes(refused *calls.StartCall) (causes string) {
-	callee, _ := number.Normalise(refused.Callee) // none: gateways of one address are not distinguished
+	callee, _ := number.Normalise(refused.Callee) // if invalid, the gateway is found by address alone
 	n.replica.View(func(s *fsm.State) {
 		g, ok := s.Directory.MappingGateway(refused.Ingress)
 		if !ok && refused.Phone == "" {
@@ -71,13 +71,13 @@ func (n callEnvironment) Causes(refused *calls.StartCall) (causes string) {
 	return causes
 }
 
-// ReaperDryRun says that the reaper only counts (REAPER_DRY_RUN).
+// ReaperDryRun reports whether the reaper only counts dead calls instead of ending them (REAPER_DRY_RUN).
 func (n callEnvironment) ReaperDryRun() (dry bool) {
 	n.replica.View(func(s *fsm.State) { dry = s.Params().ReaperDryRun })
 	return dry
 }
 
-// Refused takes what call control refused by itself into the next report.
+// Refused adds a call that call control rejected locally to the next report of rejections.
 func (n callEnvironment) Refused(r calls.Refused) {
 	n.admission.Refused(time.Now(), admission.Refusal{
 		Source: replica.AddrPort(r.Source), Reason: r.Reason,
@@ -85,7 +85,7 @@ func (n callEnvironment) Refused(r calls.Refused) {
 	})
 }
 
-// Alarm shows an alarm of call control.
+// Alarm raises an alarm for call control.
 func (n callEnvironment) Alarm(kind alarm.Kind, text string) {
 	n.alarms.Raise(alarm.Alarm{Kind: kind, Subject: string(n.id), Text: text, For: checks.CallAlarmFor})
 }

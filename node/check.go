@@ -16,9 +16,9 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// Check finds what keeps a node of a valid configuration from working on this host: files
-// and certificates, interfaces and addresses. Errors are [config.Error] without a file
-// name; [config.In] adds it.
+// Check looks for problems that would keep a node with a valid configuration from running on this host. It checks
+// files, certificates, interfaces and addresses. Errors are of type [config.Error] and lack the file name, which
+// [config.In] adds.
 func Check(file config.Config) error {
 	o := &opening{dir: datadir.Of(&file), file: file}
 	if err := o.checkFiles(); err != nil {
@@ -44,7 +44,7 @@ func Check(file config.Config) error {
 	return nil
 }
 
-// checkFiles looks at the data directory and at everything that the file names.
+// checkFiles checks the data directory and all files that the configuration refers to.
 func (o *opening) checkFiles() error {
 	dir := o.file.Node.DataDir
 	wrong := func(problem string, cause error) error {
@@ -73,7 +73,7 @@ func (o *opening) checkFiles() error {
 	return err
 }
 
-// here wants an address that this host has.
+// here returns an error for the given configuration key unless text is an IP address of this host.
 func here(key, text string, all []address.Interface) error {
 	ip, err := netip.ParseAddr(text)
 	if err != nil {
@@ -88,7 +88,7 @@ func here(key, text string, all []address.Interface) error {
 	return nil
 }
 
-// checkAddress looks at a service address, and returns the key that is wrong.
+// checkAddress checks a service address. With an error, it returns the configuration key that is invalid.
 func (o *opening) checkAddress(a *config.Address, all []address.Interface) (key string, err error) {
 	ip, err := netip.ParseAddr(a.IP)
 	if err != nil {
@@ -119,7 +119,7 @@ func (o *opening) checkAddress(a *config.Address, all []address.Interface) (key 
 	return "", nil
 }
 
-// mayMove says whether this process may give addresses to the host and announce them.
+// mayMove returns an error unless this process has the capabilities to add addresses to the host and announce them.
 func mayMove() error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData

@@ -6,14 +6,13 @@ import (
 	"time"
 )
 
-// confirmWait is how long the cluster may take to say that the replica is up to
-// date: peers repeat themselves meanwhile.
+// confirmWait is the timeout for confirming that the replica is up to date. SIP peers retransmit in the meantime.
 const confirmWait = 2 * time.Second
 
-// confirmer asks the cluster whether replicas are up to date, in rounds that all who
-// ask share. Call control and the API bound how many ask.
+// confirmer asks the cluster whether replicas are up to date. Concurrent requests share one round of asking. Call
+// control and the API limit the number of waiting requests.
 type confirmer struct {
-	wake chan struct{} // capacity 1: somebody waits
+	wake chan struct{} // capacity 1: a request is waiting
 	ask  func(context.Context) error
 
 	mu      sync.Mutex // guards waiting
@@ -24,7 +23,7 @@ func newConfirmer(ask func(context.Context) error) *confirmer {
 	return &confirmer{wake: make(chan struct{}, 1), ask: ask}
 }
 
-// Confirm calls done when a round has ended that began after the call.
+// Confirm calls done with the result of the next round that begins after this call.
 func (c *confirmer) Confirm(done func(ok bool)) {
 	c.mu.Lock()
 	c.waiting = append(c.waiting, done)
@@ -43,7 +42,7 @@ func (c *confirmer) take() []func(bool) {
 	return waiting
 }
 
-// run answers until ctx ends.
+// run performs rounds on demand until ctx ends.
 func (c *confirmer) run(ctx context.Context) error {
 	for {
 		select {

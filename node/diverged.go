@@ -9,10 +9,9 @@ import (
 	"time"
 )
 
-// replaceState waits until the others contradict this node's state
-// (RULES.md, rule 11), hands over what the node serves and has the state
-// replaced, for which the process ends. When nobody takes over, or the quorum
-// would be lost, it stays at the alarm.
+// replaceState waits until the other nodes agree that this node's state has diverged (RULES.md, rule 11). It then hands
+// over the node's addresses and calls and has the state replaced, which ends the process. If no node can take over, or
+// the quorum would be lost, it only logs an alarm.
 func (n *Node) replaceState(ctx context.Context) error {
 	for {
 		select {
@@ -33,8 +32,7 @@ func (n *Node) replaceState(ctx context.Context) error {
 	}
 }
 
-// keepIn opens files for copies of a state that differs, in a directory of their
-// own.
+// keepIn returns a function that creates timestamped files in dir for copies of a diverged state.
 func keepIn(dir string) func(name string) (io.WriteCloser, error) {
 	return func(name string) (io.WriteCloser, error) {
 		if err := os.MkdirAll(dir, 0o700); err != nil {

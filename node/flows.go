@@ -12,13 +12,13 @@ import (
 	"tandem/sip"
 )
 
-// serviceAddress says whether an address is one of the cluster's.
+// serviceAddress reports whether ip is one of the cluster's service addresses or their public addresses.
 func (n *Node) serviceAddress(ip netip.Addr) bool {
 	return n.boundAt(ip).IsValid()
 }
 
-// boundAt returns the service address that an address of the cluster stands for: itself, or
-// that which it is the public name of. The zero value: it is none.
+// boundAt returns the service address for ip, which may be the service address itself or its public address. It returns
+// the zero value for any other address.
 func (n *Node) boundAt(ip netip.Addr) netip.Addr {
 	ours := n.ours.Load()
 	if ours == nil {
@@ -27,8 +27,7 @@ func (n *Node) boundAt(ip netip.Addr) netip.Addr {
 	return (*ours)[ip]
 }
 
-// serviceAddresses are all of them, with what they are known as outside. From now on they are
-// distinguished from others.
+// serviceAddresses returns all service addresses and their public addresses. It also updates the map that boundAt uses.
 func (n *Node) serviceAddresses() (all []netip.Prefix) {
 	ours := map[netip.Addr]netip.Addr{}
 	n.replica.View(func(s *fsm.State) {
@@ -48,8 +47,8 @@ func (n *Node) serviceAddresses() (all []netip.Prefix) {
 // phoneWait is how long a phone may take to answer OPTIONS.
 const phoneWait = 5 * time.Second
 
-// probePhone asks a phone over its flow whether it is there. A node that may not send
-// learns nothing.
+// probePhone sends OPTIONS over a phone's flow to check that the phone is reachable. It calls done with status 0 if the
+// node cannot send the request.
 func (n *Node) probePhone(to directory.Binding, done func(status int)) {
 	service, _ := netip.ParseAddr(to.Flow.ServiceAddr)
 	l := n.listeners.Get(service)
@@ -59,7 +58,7 @@ func (n *Node) probePhone(to directory.Binding, done func(status int)) {
 	}
 	via, _ := sip.ParseTransport(to.Flow.Via)
 	peer := replica.AddrPort(to.Flow.Peer)
-	conn, _ := strconv.ParseUint(to.Flow.ID, 10, 64) // none: datagrams
+	conn, _ := strconv.ParseUint(to.Flow.ID, 10, 64) // 0 for datagram transports
 	e := l.Endpoint
 	tag := e.NewIdentifier()
 	req := &sip.Request{
@@ -71,12 +70,12 @@ func (n *Node) probePhone(to directory.Binding, done func(status int)) {
 	req.Headers.Add("Accept", "application/sdp")
 	_, err := e.Request(req, sip.Options{FirstResponse: phoneWait}, func(res *sip.Response, err error) {
 		switch {
-		case errors.Is(err, sip.ErrTransport) && via.Stream(): // its connection has ended
+		case errors.Is(err, sip.ErrTransport) && via.Stream(): // the phone's connection has closed
 			done(503)
 		case err != nil:
 			done(408)
 		case res.Status >= 200:
-			done(200) // whatever it says, it is there
+			done(200) // any final response shows that the phone is reachable
 		}
 	})
 	if err != nil {

@@ -12,12 +12,12 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// generationWait bounds how long a node's first start waits for peers that do not answer.
+// generationWait is how long a node waits for its peers' generation when it starts for the first time.
 const generationWait = 2 * time.Second
 
-// followGeneration lets a node that has no data yet take the generation of the nodes that it
-// is to join: "tandem init" cannot know of a restore on another machine. A node with data
-// keeps its own, and stays out of a later one (RULES.md, rule 19).
+// followGeneration makes a node without data adopt the generation of the nodes that it joins. This is needed because
+// "tandem init" cannot know about a restore on another machine. A node with data keeps its generation and cannot join a
+// later generation (RULES.md, rule 19).
 func (o *opening) followGeneration(id *datadir.Identity, creds pki.Credentials) error {
 	if used, err := o.dir.Used(); used != "" || err != nil {
 		return err
@@ -34,7 +34,7 @@ func (o *opening) followGeneration(id *datadir.Identity, creds pki.Credentials) 
 	found := make([]uint32, len(o.file.Cluster.Join))
 	var peers sync.WaitGroup
 	for i, addr := range o.file.Cluster.Join {
-		peers.Go(func() { found[i], _ = dialer.Generation(ctx, addr) }) // in a new cluster nobody is up yet
+		peers.Go(func() { found[i], _ = dialer.Generation(ctx, addr) }) // fails if the peer is not up yet
 	}
 	peers.Wait()
 	newest := slices.Max(append(found, id.Generation))

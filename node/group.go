@@ -8,14 +8,13 @@ import (
 	"time"
 )
 
-// group runs goroutines that live and die together: when one returns, the others are
-// cancelled, and stop waits for all.
+// group runs goroutines that stop together. When one of them returns, the others are cancelled.
 type group struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu  sync.Mutex // err
+	mu  sync.Mutex // guards err
 	err error
 }
 
@@ -25,7 +24,7 @@ func newGroup(ctx context.Context) *group {
 	return g
 }
 
-// run starts one part.
+// run starts part in a new goroutine. The name is added to its error.
 func (g *group) run(name string, part func(context.Context) error) {
 	g.wg.Go(func() {
 		defer g.cancel()
@@ -37,7 +36,7 @@ func (g *group) run(name string, part func(context.Context) error) {
 	})
 }
 
-// every starts a part that does its work once in each period.
+// every starts a goroutine that calls work once per period.
 func (g *group) every(period time.Duration, work func(context.Context)) {
 	g.wg.Go(func() {
 		for tick := time.Tick(period); ; {
@@ -51,10 +50,10 @@ func (g *group) every(period time.Duration, work func(context.Context)) {
 	})
 }
 
-// failed is closed when a part has returned.
+// failed returns a channel that is closed when a part has returned or the group is cancelled.
 func (g *group) failed() <-chan struct{} { return g.ctx.Done() }
 
-// stop ends all parts, waits for them and returns what went wrong.
+// stop cancels all parts, waits for them and returns their errors.
 func (g *group) stop() error {
 	g.cancel()
 	g.wg.Wait()

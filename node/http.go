@@ -9,9 +9,9 @@ import (
 	"tandem/node/monitor/metrics"
 )
 
-// openAPI makes the API's handler.
+// openAPI creates the API's handler.
 func (n *Node) openAPI() error {
-	rtp := rtpstats.New(n.id, n.cluster, n.calls) // also a node without an API answers its peers
+	rtp := rtpstats.New(n.id, n.cluster, n.calls) // a node without an API must still answer its peers
 	if n.opts.HTTP == nil {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (n *Node) openAPI() error {
 	return err
 }
 
-// sources is where the metrics come from.
+// sources returns the sources of the metrics.
 func (n *Node) sources() metrics.Sources {
 	s := metrics.Sources{
 		Version: n.opts.Version, Cluster: n.cluster, State: n, Calls: n.calls, Admission: n.admission, CDRs: n.opts.CDRs,

@@ -1,15 +1,14 @@
-// Package node composes a process of the cluster: consensus and the state
-// machine's replica, call control on its service addresses, media relays, the
-// CDR store, the API and the metrics. It is the one place where signalling,
+// Package node assembles one process of the cluster: consensus, the replica of the state machine, call control on the
+// service addresses, media relays, the CDR store, the API and the metrics. It is the only place where signalling,
 // media, money and consensus meet.
 //
-// It decides nothing that has to be the same everywhere. What it serves follows
-// from the replicated state: a loop compares the two and acts on the difference
-// (reconcile.go), so that replay, lag and takeover are one case.
+// The package makes no decision that must be the same on all nodes. The replicated state says what a node should serve,
+// and a reconciliation loop acts on the difference to what it does serve. Replay, lag and takeover are therefore all
+// handled in the same way.
 //
-//	n, err := node.Open(file)        // production: files, TLS, real sockets
-//	n, err := node.New(options)      // everything ready-made: tests, simulator
-//	err = n.Run(ctx)                 // returns after everything has stopped
+//	n, err := node.Open(file)   // production: files, TLS, real sockets
+//	n, err := node.New(options) // everything ready-made: tests, simulator
+//	err = n.Run(ctx)            // returns after everything has stopped
 package node
 
 import (
@@ -64,16 +63,16 @@ import (
 	"tandem/sip/auth"
 )
 
-// Options is everything a node is made of, opened by the caller.
+// Options holds the settings and resources of a node. The caller opens the resources.
 type Options struct {
 	// Cluster is the member's configuration without Machine, Checkpoints and
 	// Notify, which the node fills in.
 	Cluster cluster.Config
-	// Secret is the cluster's first key, of at least 32 bytes, the same on all nodes and
-	// for ever: the names of calls and the hashes of states are keyed by it.
+	// Secret is the cluster's original key, of at least 32 bytes. It is the same on all nodes and never changes,
+	// because call identifiers and state hashes are keyed with it.
 	Secret []byte
-	// Keys are the cluster's keys, of the same length: the first one encrypts secrets and
-	// backups, all of them open what is there. Empty: Secret.
+	// Keys are the cluster's encryption keys, each of at least 32 bytes. The first key encrypts secrets and backups,
+	// and any of the keys can decrypt them. If Keys is empty, Secret is used.
 	Keys    [][]byte
 	Version string // of the build, shown to operators
 	Zone    string
@@ -87,45 +86,44 @@ type Options struct {
 	Outbox outbox.Config
 
 	Network listener.Network
-	// Addresses are this node's own. It serves others' as well, when those nodes do
-	// not.
+	// Addresses are this node's home service addresses. The node also serves other nodes' addresses when those nodes
+	// cannot.
 	Addresses []Address
 	// Dial connects to mail servers and webhooks; nil: by the kernel's network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Names resolves the host names of gateways; nil: they are not resolved.
 	Names health.Lookup
-	// Moving says how addresses come to this host; the node fills in Leased, Alarm
-	// and Logger.
+	// Moving configures how service addresses are moved to this host. The node fills in Leased, Alarm and Logger.
 	Moving address.Config
-	// Movers makes what moves addresses; nil: address.New.
+	// Movers creates the movers of service addresses. If it is nil, address.New is used.
 	Movers  func(address.Config) func(kind string) (address.Mover, error)
 	SIP     SIP
 	Media   media.PortRange
-	Denied  []netip.Prefix // networks that media is never sent to, beside the relay's own rules
-	Trusted []netip.Prefix // networks that are answered when refused
+	Denied  []netip.Prefix // networks that media is never sent to, in addition to the relay's own rules
+	Trusted []netip.Prefix // networks whose rejected requests get a response instead of silence
 
-	// Faults breaks the node on purpose; nil, as everywhere but on staging clusters:
-	// it cannot be.
+	// Faults injects faults for chaos tests. It is nil except on staging clusters, which disables fault injection.
 	Faults *faults.Faults
 
-	// Room says how much of the data directory's file system is free; nil: nobody knows.
+	// Room reports the free space on the data directory's file system. If it is nil, the free space is unknown.
 	Room checks.Room
 	// Proc is where procfs is mounted; empty: the host is not measured.
 	Proc string
 
-	// Trace bounds the memory for the newest SIP messages.
+	// Trace limits the memory that holds recent SIP messages.
 	Trace trace.Config
-	// Sinks confines where CDRs, events and SIP messages may be sent.
+	// Sinks restricts where CDRs, events and SIP messages may be sent.
 	Sinks sink.Limits
 
 	// HTTP is the API's listener; nil: no API.
 	HTTP net.Listener
-	// FirstToken is the administrator's token that is put into a state without
-	// tokens. Empty ID: none.
+	// FirstToken is the administrator's token, which is stored if the state has no tokens. It is ignored if its ID is
+	// empty.
 	FirstToken access.Token
-	// FirstPassword is the hashed password of the user admin, who is made with that token. Empty: no user.
+	// FirstPassword is the hashed password of the user "admin", who is created together with FirstToken. If it is
+	// empty, no user is created.
 	FirstPassword string
-	// DataDir is where the API looks for a rescue token. Empty: nowhere.
+	// DataDir is where the API looks for a rescue token. If it is empty, rescue tokens are disabled.
 	DataDir string
 
 	Logger *slog.Logger // nil disables logging
@@ -134,12 +132,12 @@ type Options struct {
 // Address is a service address.
 type Address struct {
 	IP     netip.Addr
-	Public netip.Addr // carried by Contacts and SDP; zero: IP
-	Name   string     // carried by Contacts in its place; empty: Public
-	Move   string     // how it comes to another host: address.Bind, ...; empty: address.Bind
+	Public netip.Addr // advertised in Contact and SDP; defaults to IP
+	Name   string     // advertised in Contact instead of Public, if set
+	Move   string     // how it moves to another host; defaults to address.Bind
 }
 
-// SIP is signalling on every service address.
+// SIP configures signalling on every service address.
 type SIP struct {
 	Port       uint16
 	TCP        bool
@@ -147,13 +145,13 @@ type SIP struct {
 	CommitWait time.Duration
 	MaxCalls   int
 	MaxCPS     int              // new calls per second; 0 means no limit
-	Digest     []auth.Algorithm // that phones are asked for, the best one first; none: all
+	Digest     []auth.Algorithm // algorithms offered to phones, preferred first; empty: all
 }
 
-// minSecret is the length below which a secret is refused.
+// minSecret is the minimum length of Secret, in bytes.
 const minSecret = 32
 
-// Validate reports the first option that cannot be used.
+// Validate returns an error for the first invalid option.
 func (o *Options) Validate() error {
 	switch {
 	case len(o.Secret) < minSecret:
@@ -181,16 +179,16 @@ type Node struct {
 	cluster   *cluster.Cluster
 	proposer  proposer
 	outbox    *outbox.Box
-	vault     *vault.Vault                    // of passwords in the state
+	vault     *vault.Vault                    // encrypts the passwords in the state
 	keyring   atomic.Pointer[[][]byte]        // the cluster's keys, the newest one first
-	secured   atomic.Pointer[certs.Secure]    // certificates of SIP that were loaded since the start; nil: none
-	creds     atomic.Pointer[pki.Credentials] // within the cluster; nil: a test's
-	files     *files                          // nil: there are none
+	secured   atomic.Pointer[certs.Secure]    // SIP certificates reloaded since the start, or nil
+	creds     atomic.Pointer[pki.Credentials] // for connections within the cluster; nil in tests
+	files     *files                          // nil if the node was not created by Open
 	admission *admission.Control
 	throttle  admission.Throttle
-	phones    *phones.Service // nil: a witness
-	phoned    atomic.Bool     // there are phones
-	proven    chan netip.Addr // with a right password, to be sent to the other nodes
+	phones    *phones.Service // nil on a witness
+	phoned    atomic.Bool     // phones or gateways may authenticate from any address
+	proven    chan netip.Addr // authenticated sources to announce to the other nodes
 	calls     *call.Control
 	archive   *archive.Keeper
 	stats     *stats.Store
@@ -198,33 +196,33 @@ type Node struct {
 	ring      *trace.Ring
 	listeners *listener.Set
 	failover  *failover.Agent
-	gateways  *gateways.Directory // nil: a witness
+	gateways  *gateways.Directory // nil on a witness
 	lookups   *lookup.Client
 
-	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // service addresses and their public names, with where they are bound
-	leaderless atomic.Bool                               // no leader is known: a UDP caller hears nothing yet
-	refreshing sync.Mutex                                // one refreshAdmission at a time: the last one has the newest state
+	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // maps service and public addresses to the bound address
+	leaderless atomic.Bool                               // no leader is known, so 100 Trying is withheld
+	refreshing sync.Mutex                                // serialises refreshAdmission, so that the newest state wins
 
-	confirmer *confirmer    // that this node has what the cluster has committed
-	spreader  *confirmer    // that all nodes act on what this one has
-	conflicts atomic.Uint64 // claims of other hosts to our addresses
-	alarms    *alarm.List   // what is wrong here
+	confirmer *confirmer    // confirms that this node has applied all committed entries
+	spreader  *confirmer    // confirms that all nodes have caught up with this node
+	conflicts atomic.Uint64 // number of claims by other hosts to our addresses
+	alarms    *alarm.List   // problems found on this node
 	channels  channel.Opener
 	findings  *monitor.Peers
 	monitor   *monitor.Monitor
 	unacked   *checks.Unacknowledged
 	checker   *checks.Checker
-	handler   http.Handler   // of the API
-	web       web.Server     // of its port
-	opened    []func() error // what Open made, closed after Run
+	handler   http.Handler   // the API's handler
+	web       web.Server     // serves the API's port
+	opened    []func() error // closes the resources of Open when Run ends
 
 	limited        limit.Limited
 	refusedSignIns atomic.Uint64
 	badBackups     atomic.Uint64 // backups that failed verification
 
-	awake        awake              // whether what sockets give is new
-	resting      chan chan struct{} // has the reconciliation leave everything
-	turns        chan chan struct{} // has the reconciliation take a turn
+	awake        awake              // detects stale socket data after a suspension
+	resting      chan chan struct{} // asks reconcile to release all service addresses
+	turns        chan chan struct{} // asks reconcile to process pending changes
 	contradicted chan struct{}      // capacity 1: the others agree that this node's state is wrong
 }
 
@@ -305,7 +303,7 @@ func New(opts Options) (*Node, error) {
 	return n, nil
 }
 
-// abandon stops what New has opened when a later part fails.
+// abandon closes the cluster that New has opened, after a later step of New has failed.
 func (n *Node) abandon() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -315,9 +313,8 @@ func (n *Node) abandon() error {
 // ID returns the node's name.
 func (n *Node) ID() core.NodeID { return n.id }
 
-// Run serves until ctx ends or a part fails, and returns after all parts have
-// stopped: first what talks to the outside, then consensus, then the CDR store,
-// which has to see the last entries.
+// Run serves until ctx ends or a part fails, and returns after all parts have stopped. The parts that talk to the
+// outside stop first, then consensus. The CDR store stops last, because it must receive the final entries.
 func (n *Node) Run(ctx context.Context) error {
 	edge := newGroup(ctx)
 	core := newGroup(context.WithoutCancel(ctx))
@@ -383,22 +380,22 @@ func (n *Node) mailer() *mailing.Sender {
 	}
 }
 
-// upToDate returns when everything that was committed before is applied here.
+// upToDate waits until this node has applied every entry that was committed before the call.
 func (n *Node) upToDate(ctx context.Context) error {
 	_, err := n.cluster.ReadIndex(ctx)
 	return err
 }
 
-// notice logs what the cluster reports.
+// notice handles and logs an event from the cluster.
 func (n *Node) notice(e cluster.Event) {
 	switch e.Kind {
 	case cluster.EventLeader:
 		n.leaderless.Store(e.Node == "")
 	case cluster.EventLease:
-		n.replica.Changes.Lost() // things may have happened that this node could not act on
+		n.replica.Changes.Lost() // the node may have missed events while it had no lease
 	case cluster.EventLeaseLost:
 		for _, l := range n.listeners.All() {
-			l.ResetStreams() // peers have to find who speaks for the address now
+			l.ResetStreams() // make peers reconnect to the address's new owner
 		}
 	case cluster.EventFenced:
 		if n.announced() {
@@ -422,8 +419,8 @@ func (n *Node) notice(e cluster.Event) {
 	n.log.Info("cluster", "kind", e.Kind, "node", e.Node, "text", e.Text)
 }
 
-// report hands a batch of refusals to the log. Reports of a flood are worth less
-// than anything else, so a full priority class drops them.
+// report submits a batch of rejected calls to the log. Reports about a flood are less important than any other command,
+// so they are dropped if their priority class is full.
 func (n *Node) report(r calls.Refused) {
 	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: &r}, func(_ fsm.Result, err error) {
 		if err != nil {
@@ -432,24 +429,22 @@ func (n *Node) report(r calls.Refused) {
 	})
 }
 
-// Propose commits a command and waits for its result. Key is its administrative
-// idempotency key, or empty.
+// Propose commits a command and waits for its result. The key is an optional administrative idempotency key.
 func (n *Node) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	return n.proposer.Propose(ctx, class, key, body)
 }
 
-// View calls fn with the local replica's state, which must not be changed or
-// kept.
+// View calls fn with the local replica's state. The function must not modify or retain the state.
 func (n *Node) View(fn func(*fsm.State)) { n.replica.View(fn) }
 
-// level is the feature level in force.
+// level returns the feature level in force.
 func (n *Node) level() (level uint16) {
 	n.replica.View(func(s *fsm.State) { level = s.Level() })
 	return level
 }
 
-// CDRs is the node's store of call detail records.
+// CDRs returns the node's CDR store.
 func (n *Node) CDRs() *cdr.Store { return n.opts.CDRs }
 
-// Cluster is the node's membership.
+// Cluster returns the node's handle on consensus and membership.
 func (n *Node) Cluster() *cluster.Cluster { return n.cluster }

@@ -30,7 +30,7 @@ import (
 	"tandem/sip/auth"
 )
 
-// resolvConf names the host's name servers.
+// resolvConf is the file that lists the host's name servers.
 const resolvConf = "/etc/resolv.conf"
 
 var (
@@ -42,8 +42,8 @@ var (
 	ErrCorrupt = store.ErrCorrupt
 )
 
-// Open makes a node from its configuration file: it reads the data directory,
-// opens stores and sockets. fatal is called when the process must end at once.
+// Open creates a node from its configuration file. It reads the data directory and opens the stores and sockets. The
+// node calls fatal when the process must end immediately.
 func Open(file config.Config, version string, log *slog.Logger, fatal func(error)) (*Node, error) {
 	if err := Check(file); err != nil {
 		return nil, err
@@ -64,20 +64,21 @@ func Open(file config.Config, version string, log *slog.Logger, fatal func(error
 	return nil, errors.Join(err, o.close())
 }
 
-// opening collects what has to be closed again, newest first.
+// opening holds the configuration and the resources that Open has opened. They are closed in reverse order.
 type opening struct {
 	dir    datadir.Dir
 	file   config.Config
 	log    *slog.Logger
 	opened []func() error
-	node   atomic.Pointer[Node] // nil until it is made
+	node   atomic.Pointer[Node] // nil until the node is created
 
-	creds   pki.Credentials // as they were at the start
+	creds   pki.Credentials // as loaded at startup
 	network *transport.Network
-	web     atomic.Pointer[tls.Config] // of the API
+	web     atomic.Pointer[tls.Config] // the API's TLS configuration
 }
 
-// members returns the addresses of the other members: at first those of the file.
+// members returns the IP addresses of the other members: the configured addresses and, once the node exists, its known
+// peers.
 func (o *opening) members() (out []netip.Addr) {
 	addrs := slices.Clone(o.file.Cluster.Join)
 	if n := o.node.Load(); n != nil {
@@ -95,7 +96,7 @@ func (o *opening) members() (out []netip.Addr) {
 
 func (o *opening) close() error { return closeAll(o.opened) }
 
-// closeAll closes what is not closed yet: servers close their own listeners.
+// closeAll calls the functions in reverse order. It ignores net.ErrClosed, because servers close their own listeners.
 func closeAll(fns []func() error) error {
 	var err error
 	for _, f := range slices.Backward(fns) {
@@ -169,7 +170,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	return opts, nil
 }
 
-// addresses copies what the configuration has validated.
+// addresses copies addresses, networks and digest algorithms from the validated configuration to opts.
 func (o *opening) addresses(opts *Options) {
 	for _, a := range o.file.Address {
 		own := Address{IP: netip.MustParseAddr(a.IP), Move: a.Move}
@@ -197,8 +198,8 @@ func (o *opening) addresses(opts *Options) {
 	}
 }
 
-// moving is how addresses come to this host. Those of other nodes come the same way as our
-// own.
+// moving returns the configuration for moving service addresses to this host. Other nodes' addresses use the same
+// interface and hook as this node's addresses.
 func moving(file *config.Config) address.Config {
 	cfg := address.Config{Own: map[netip.Addr]address.Way{}}
 	for _, a := range file.Address {
@@ -215,7 +216,7 @@ func moving(file *config.Config) address.Config {
 	return cfg
 }
 
-// cluster opens the stores and the port of consensus.
+// cluster opens the Raft stores and the cluster port.
 func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][]byte, fatal func(error)) (cluster.Config, error) {
 	log, snapshots, err := store.Open(o.file.Node.DataDir)
 	if err != nil {
@@ -234,7 +235,7 @@ func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][
 	refusals := cluster.NewRefusals(o.log)
 	network, err := transport.New(transport.Config{
 		Credentials: creds, Generation: id.Generation, Stream: stream, Datagram: datagram, Logger: o.log,
-		// Firewalls know a node by this address, and so do those who cut it off on purpose.
+		// Firewalls and chaos tests identify a node by this source address.
 		From:    &net.TCPAddr{IP: net.ParseIP(o.file.Cluster.Bind)},
 		Members: o.members, Refusals: refusals,
 	})
@@ -252,7 +253,7 @@ func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][
 	}, nil
 }
 
-// http opens the API's port: plain on a loopback address, TLS elsewhere.
+// http opens the API's port. It uses plain HTTP on a loopback address and TLS on any other address.
 func (o *opening) http(creds pki.Credentials) (net.Listener, error) {
 	l, err := net.Listen("tcp", o.file.HTTP.Listen)
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 	"tandem/cluster/wire"
 )
 
-// rpcOperate asks a leader to do to consensus what an operator wants.
+// rpcOperate asks the leader to perform a Raft operation that an operator has requested.
 const rpcOperate = "node.operate"
 
-// order is such a wish.
+// order is an operator's request to transfer leadership or to remove a node.
 type order struct {
 	Verb  uint8
 	Node  string
@@ -25,7 +25,7 @@ const (
 	orderRemove
 )
 
-// maxOrderNode bounds the name in an order.
+// maxOrderNode is the maximum length of the node name in an order.
 const maxOrderNode = 64
 
 func (o *order) fields(c *wire.Codec) {
@@ -34,7 +34,7 @@ func (o *order) fields(c *wire.Codec) {
 	c.Bool(&o.Force)
 }
 
-// handleOperate obeys the orders of peers.
+// handleOperate registers the handler for orders that peers forward.
 func (n *Node) handleOperate() {
 	n.cluster.Handle(rpcOperate, func(ctx context.Context, from string, req []byte) ([]byte, error) {
 		var o order
@@ -48,7 +48,7 @@ func (n *Node) handleOperate() {
 	})
 }
 
-// obey does what an order says; only the leader can.
+// obey executes an order. It succeeds only on the leader.
 func (n *Node) obey(ctx context.Context, o order) error {
 	switch o.Verb {
 	case orderTransfer:
@@ -59,7 +59,7 @@ func (n *Node) obey(ctx context.Context, o order) error {
 	return fmt.Errorf("order with verb %d", o.Verb)
 }
 
-// operate has the leader do it, wherever that is.
+// operate executes an order on the leader, which may be this node or another node.
 func (n *Node) operate(ctx context.Context, o order) error {
 	leader := n.cluster.Status().Leader
 	switch leader {
@@ -75,18 +75,18 @@ func (n *Node) operate(ctx context.Context, o order) error {
 	}
 	_, err := n.cluster.Call(ctx, leader, rpcOperate, c.Buffer())
 	if refused := cluster.RemoteError(""); errors.As(err, &refused) {
-		return refused // its text says all
+		return refused // its message needs no further context
 	}
 	return err
 }
 
-// Transfer lets another voter lead.
+// Transfer transfers leadership to another voter.
 func (n *Node) Transfer(ctx context.Context) error {
 	return n.operate(ctx, order{Verb: orderTransfer})
 }
 
-// Remove takes a node out of consensus. It is refused with cluster.ErrQuorum if
-// that endangers the quorum; force allows fewer than three voters.
+// Remove removes a node from consensus. It returns cluster.ErrQuorum if that would endanger the quorum. With force,
+// fewer than three voters may remain.
 func (n *Node) Remove(ctx context.Context, node string, force bool) error {
 	return n.operate(ctx, order{Verb: orderRemove, Node: node, Force: force})
 }

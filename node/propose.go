@@ -14,20 +14,20 @@ import (
 	"tandem/node/call"
 )
 
-// proposer turns commands of the state machine into proposals of the cluster
-// and results back. It is what call control, the API and the node's own loops
-// commit through.
+// proposer encodes state machine commands as cluster proposals and decodes their results. Call control, the API and the
+// node's background loops all commit through it.
 type proposer struct {
 	cluster *cluster.Cluster
-	// announced returns when the state knows this incarnation of the node: it refuses
-	// commands of one that it does not know.
+	// announced waits until the state knows this incarnation of the node. The state rejects commands from an unknown
+	// incarnation.
 	announced func(context.Context) error
-	// level is the feature level in force.
+	// level returns the feature level in force.
 	level    func() uint16
 	features fsm.Features
 }
 
-// tooNew refuses a command that nodes of an older program could not decode (RULES.md, rule 10).
+// tooNew rejects a command whose feature level is not in force yet, because nodes that run an older version could not
+// decode it (RULES.md, rule 10).
 func (p proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
 	needed := p.features.Since[body.Kind()]
 	if needed <= 1 {
@@ -62,8 +62,7 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 	})
 }
 
-// Propose commits an administrative command and waits for its result. Key is
-// its idempotency key, or empty.
+// Propose commits an administrative command and waits for its result. The key is an optional idempotency key.
 func (p proposer) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	if err := p.announced(ctx); err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
@@ -71,7 +70,7 @@ func (p proposer) Propose(ctx context.Context, class cluster.Priority, key strin
 	return p.commit(ctx, class, key, body)
 }
 
-// commit is Propose for a node that may not be announced yet.
+// commit is like Propose, but does not wait until the node is announced.
 func (p proposer) commit(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	if r, refused := p.tooNew(body); refused {
 		return r, nil
@@ -105,8 +104,8 @@ func (b box) Put(body core.Body, since time.Time) error {
 	return b.put(encoded, since)
 }
 
-// firstToken puts the administrator's token and user into a state without tokens, and the newest
-// feature level in force there.
+// firstToken initialises a state that has no tokens. It raises the feature level to the newest level, and stores the
+// administrator's user and token.
 func (n *Node) firstToken(ctx context.Context) {
 	if n.opts.FirstToken.ID == "" || n.opts.Witness {
 		return
@@ -116,7 +115,7 @@ func (n *Node) firstToken(ctx context.Context) {
 	if len(tokens) > 0 {
 		return
 	}
-	// A new cluster has nothing that an older program would have to read.
+	// A new cluster does not need to stay compatible with older versions.
 	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.RaiseFeatureLevel{Level: n.opts.Features.Newest()})
 	if err != nil || r.Code != core.OK {
 		n.log.Warn("feature level not raised", "code", r.Code, "detail", r.Detail, "err", err)

@@ -7,12 +7,12 @@ import (
 
 const (
 	rpcProven = "phones.proven"
-	// maxProven sources wait to be broadcast.
+	// maxProven is the maximum number of sources that wait to be broadcast.
 	maxProven = 256
 )
 
-// spreadProven takes a source that has shown a right password, to tell the other nodes. In a
-// flood some are dropped; each node then finds out by itself.
+// spreadProven queues a source that has authenticated, to be announced to the other nodes. If the queue is full, the
+// source is dropped, and each node learns about it when the source authenticates there.
 func (n *Node) spreadProven(source netip.Addr) {
 	select {
 	case n.proven <- source:
@@ -20,7 +20,7 @@ func (n *Node) spreadProven(source netip.Addr) {
 	}
 }
 
-// broadcastProven tells the other nodes of such sources, all that wait at once.
+// broadcastProven sends the queued sources to the other nodes in batches, until ctx ends.
 func (n *Node) broadcastProven(ctx context.Context) error {
 	for {
 		select {
@@ -29,7 +29,7 @@ func (n *Node) broadcastProven(ctx context.Context) error {
 		case first := <-n.proven:
 			ip := first.As16()
 			body := ip[:]
-			for range len(n.proven) { // nobody else takes from it
+			for range len(n.proven) { // cannot block, because this is the only receiver
 				ip := (<-n.proven).As16()
 				body = append(body, ip[:]...)
 			}
@@ -38,7 +38,7 @@ func (n *Node) broadcastProven(ctx context.Context) error {
 	}
 }
 
-// handleSources takes over what other nodes know of sources.
+// handleSources registers the handler that receives authenticated sources from other nodes.
 func (n *Node) handleSources() {
 	n.cluster.Handle(rpcProven, func(_ context.Context, _ string, req []byte) ([]byte, error) {
 		for ; len(req) >= 16 && n.phones != nil; req = req[16:] {

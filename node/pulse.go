@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// pulsePoll is how often a pulse looks whether Apply has come far enough.
+// pulsePoll is how often Pulse checks the progress of Apply.
 const pulsePoll = 20 * time.Millisecond
 
-// Pulse returns when the node has shown that it lives: its reconciliation has
-// taken a turn, and its replica has applied what was committed at the call. It
-// says what hangs when ctx ends before. A node without a leader lives.
+// Pulse checks that the node is making progress. It waits until the reconciliation loop has run once and the replica
+// has applied all entries that were already committed. If ctx ends first, the error says which part hangs. The check
+// also succeeds on a node without a leader.
 func (n *Node) Pulse(ctx context.Context) error {
 	if n.reconciled(ctx) != nil {
 		return errors.New("the reconciliation hangs")

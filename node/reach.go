@@ -8,10 +8,9 @@ import (
 	"tandem/node/data/replica"
 )
 
-// Reaches says whether signalling may go to an address that a peer has named in a Contact or a
-// Record-Route and does not talk from: to one of its gateway, and else only to a public one.
-// None leads to the cluster itself: a peer that could choose our destinations would reach what
-// only we can.
+// Reaches reports whether SIP requests may be sent to an address that a peer named in Contact or Record-Route but does
+// not send from. The address must be public or belong to the peer's gateway. The cluster's own addresses are never
+// allowed. Otherwise a peer could use this node to reach internal hosts.
 func (n callEnvironment) Reaches(gateway string, ingress bool, to netip.Addr) bool {
 	to = to.Unmap()
 	switch {
@@ -22,25 +21,25 @@ func (n callEnvironment) Reaches(gateway string, ingress bool, to netip.Addr) bo
 	case to.IsLoopback() && !n.onLoopback():
 		return false
 	}
-	if !ingress && n.gateways.IsEgress(to) { // a carrier may send us to another one
+	if !ingress && n.gateways.IsEgress(to) { // a carrier may point us to another carrier
 		return true
 	}
 	return isPublic(to) || n.gateways.Belongs(gateway, ingress, to)
 }
 
-// onLoopback reports a cluster for trying out, all of which is on one machine.
+// onLoopback reports whether this is a trial cluster that runs on one machine.
 func (n *Node) onLoopback() bool {
 	return slices.ContainsFunc(n.opts.Addresses, func(a Address) bool { return a.IP.IsLoopback() })
 }
 
-// isPublic reports an address that means the same everywhere (RFC 1918, RFC 4193,
-// RFC 6598 have the others).
+// isPublic reports whether ip is globally routable. It excludes the private and shared ranges of RFC 1918, RFC 4193 and
+// RFC 6598.
 func isPublic(ip netip.Addr) bool {
 	shared := netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64, 0, 0}), 10)
 	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !shared.Contains(ip)
 }
 
-// deniesMedia reports an address of the cluster's own, or one of MEDIA_DENIED_NETWORKS.
+// deniesMedia reports whether an address belongs to a cluster member or is in MEDIA_DENIED_NETWORKS.
 func (n *Node) deniesMedia(to netip.Addr) bool {
 	return slices.ContainsFunc(n.opts.Denied, func(p netip.Prefix) bool { return p.Contains(to) }) ||
 		slices.ContainsFunc(n.gateways.Params().DeniedMedia, func(p core.Prefix) bool { return replica.Prefix(p).Contains(to) })

@@ -12,13 +12,13 @@ import (
 	"tandem/node/edge/admission"
 )
 
-// lookEvery is how often the service addresses are compared without any event: one
-// that could not be opened is tried again.
+// lookEvery is how often the service addresses are reconciled even without an event. This retries addresses that could
+// not be opened.
 const lookEvery = time.Second
 
-// reconcile acts on the difference between what the state says this node owns
-// and what it serves. Events say where to look; when any were lost, after a
-// restore and when the lease has come back, everything is compared.
+// reconcile makes the node serve exactly the addresses and calls that the state assigns to it. Normally, events tell it
+// what has changed. It compares everything after events were lost, after a restore, and when the node regains its
+// lease.
 func (n *Node) reconcile(ctx context.Context) error {
 	defer n.listeners.LeaveAll()
 	n.refreshAdmission()
@@ -43,7 +43,7 @@ func (n *Node) reconcile(ctx context.Context) error {
 	}
 }
 
-// follow acts on what has changed: first on addresses, since calls need them.
+// follow processes the pending changes. It handles addresses first, because calls depend on them.
 func (n *Node) follow(ctx context.Context) {
 	events, all := n.replica.Changes.Take()
 	config, listeners, members, blocked := all, all, all, false
@@ -81,7 +81,7 @@ func (n *Node) follow(ctx context.Context) {
 	}
 }
 
-// act does what one event asks of this node.
+// act handles one event.
 func (n *Node) act(e core.Event) {
 	switch {
 	case e.Kind == core.EventRates:
@@ -109,7 +109,7 @@ func (n *Node) act(e core.Event) {
 	}
 }
 
-// refreshAdmission rebuilds the local view that refuses unknown sources.
+// refreshAdmission rebuilds the local view that admission control uses to reject unknown sources.
 func (n *Node) refreshAdmission() {
 	n.refreshing.Lock()
 	defer n.refreshing.Unlock()
@@ -128,7 +128,7 @@ func (n *Node) refreshAdmission() {
 		for _, g := range mappings {
 			if g.Access.User != "" {
 				proven = true
-				continue // its address proves nothing
+				continue // it is identified by password, not by address
 			}
 			in := admission.Ingress{ID: g.ID, CPS: g.MaxCPS}
 			for _, p := range g.Addrs {
@@ -144,12 +144,12 @@ func (n *Node) refreshAdmission() {
 		n.followCompaction(n.gateways.Params(), &params)
 		view.Peers = n.gateways.Configure(mappings, routings, params)
 	}
-	view.Peers = append(view.Peers, n.serviceAddresses()...) // they pass on what is for phones
+	view.Peers = append(view.Peers, n.serviceAddresses()...) // other nodes relay messages for phones
 	n.admission.Configure(view, time.Now())
 	n.replica.View(func(s *fsm.State) { n.phoned.Store(n.phones != nil && (proven || len(s.Directory.Phones("", 1)) > 0)) })
 }
 
-// followCompaction passes a change of SNAPSHOT_ENTRIES or TRAILING_LOGS on to the log.
+// followCompaction applies a change of SNAPSHOT_ENTRIES or TRAILING_LOGS to the Raft log.
 func (n *Node) followCompaction(old, params *core.Params) {
 	if old.SnapshotEntries == params.SnapshotEntries && old.TrailingLogs == params.TrailingLogs {
 		return
@@ -162,13 +162,13 @@ func (n *Node) followCompaction(old, params *core.Params) {
 func gatewayID(g directory.MappingGateway) string { return g.ID }
 func routeID(g directory.RoutingGateway) string   { return g.ID }
 
-// rest has the reconciliation leave everything, and waits for that.
+// rest asks the reconciliation loop to release all service addresses, and waits until it has done so.
 func (n *Node) rest(ctx context.Context) error { return ask(ctx, n.resting) }
 
-// reconciled returns when the node has acted on all that its replica had applied at the call.
+// reconciled waits until the node has acted on all entries that its replica has applied so far.
 func (n *Node) reconciled(ctx context.Context) error { return ask(ctx, n.turns) }
 
-// ask hands the reconciliation a request, and waits until it is done.
+// ask sends a request to the reconciliation loop and waits until it is done.
 func ask(ctx context.Context, requests chan<- chan struct{}) error {
 	done := make(chan struct{})
 	select {
@@ -184,7 +184,7 @@ func ask(ctx context.Context, requests chan<- chan struct{}) error {
 	}
 }
 
-// renamed takes new addresses of gateways' names.
+// renamed is called when the host name of a gateway resolves to new addresses.
 func (n *Node) renamed() {
 	n.refreshAdmission()
 	n.refreshTrunks()

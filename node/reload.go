@@ -18,26 +18,25 @@ import (
 )
 
 const (
-	// filesEvery is how often the files of keys and certificates are looked at: whoever
-	// renews them need not tell us.
+	// filesEvery is how often the key and certificate files are checked for changes, so that renewing them needs no
+	// signal to the node.
 	filesEvery = 5 * time.Second
-	// leafEvery is when the node makes itself another certificate: long before the present
-	// one ends.
+	// leafEvery is the age at which the node renews its own certificate, long before the certificate expires.
 	leafEvery = pki.LeafLifetime / 3
 )
 
-// files are the keys and certificates on the disk, which may change while the node runs.
+// files tracks the keys and certificates on disk, which may change while the node runs.
 type files struct {
 	network *transport.Network
 
-	mu    sync.Mutex // guards what follows; one reload at a time
+	mu    sync.Mutex // guards the fields below and serialises reloads
 	o     *opening
-	stamp string    // of the files when they were read last
-	made  time.Time // when the node made its own certificate
+	stamp string    // result of opening.stamp when the files were last read
+	made  time.Time // when the node last issued its own certificate
 }
 
-// Reload reads keys and certificates again, where the configuration says now that they
-// are. What is not complete, or does not fit, changes nothing. Connections go on.
+// Reload reloads keys and certificates from the paths in the given configuration. Incomplete or mismatched files are
+// not used. Existing connections stay open.
 func (n *Node) Reload(c config.Config) error {
 	f := n.files
 	if f == nil {
@@ -50,13 +49,13 @@ func (n *Node) Reload(c config.Config) error {
 	return n.reload(time.Now())
 }
 
-// lookAtFiles reloads if a file has changed, if the node's own certificate is old, or if
-// the clock has been set to before it.
+// lookAtFiles reloads the keys and certificates if a file has changed or the node's own certificate is due for renewal.
+// It also reloads them if the clock was set back to before that certificate was issued.
 func (n *Node) lookAtFiles(now time.Time) {
 	f := n.files
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	age := now.Round(0).Sub(f.made) // by the wall clock, as certificates go
+	age := now.Round(0).Sub(f.made) // wall clock time, which certificates use
 	if f.o.stamp() == f.stamp && age < leafEvery && age > -time.Hour {
 		return
 	}
@@ -65,7 +64,8 @@ func (n *Node) lookAtFiles(now time.Time) {
 	}
 }
 
-// reload takes over what is on the disk, part by part. Called with files.mu held.
+// reload loads the SIP certificates and the cluster's credentials independently of each other. The caller must hold
+// files.mu.
 func (n *Node) reload(now time.Time) error {
 	f := n.files
 	f.stamp, f.made = f.o.stamp(), now.Round(0)
@@ -82,7 +82,7 @@ func (n *Node) reload(now time.Time) error {
 	return err
 }
 
-// reloadCluster takes over what belongs to the cluster.
+// reloadCluster reloads the cluster's certificates, gossip keys and encryption keys.
 func (n *Node) reloadCluster() error {
 	f := n.files
 	_, creds, err := f.o.dir.Identity()
@@ -114,19 +114,19 @@ func (n *Node) reloadCluster() error {
 	return nil
 }
 
-// renewWeb has the API show a fresh certificate.
+// renewWeb gives the API a new TLS certificate.
 func (o *opening) renewWeb(creds pki.Credentials) error {
 	cfg, err := creds.TLS(time.Now)
 	if err != nil {
 		return err
 	}
-	cfg.ClientAuth, cfg.VerifyConnection = tls.NoClientCert, nil // callers prove themselves by token
+	cfg.ClientAuth, cfg.VerifyConnection = tls.NoClientCert, nil // API clients authenticate with a token
 	cfg.NextProtos = []string{"h2", "http/1.1"}
 	o.web.Store(cfg)
 	return nil
 }
 
-// stamp says when the files of keys and certificates were changed.
+// stamp returns the names, sizes and modification times of the key and certificate files, to detect changes.
 func (o *opening) stamp() string {
 	names := []string{o.file.SIP.Certificate, o.file.SIP.Key, o.file.SIP.Peers}
 	for _, dir := range []string{o.dir.Path("pki"), o.file.SIP.Trunks} {
@@ -135,7 +135,7 @@ func (o *opening) stamp() string {
 		}
 		list, err := os.ReadDir(dir)
 		if err != nil {
-			continue // reading them says what is wrong
+			continue // the error is reported when the files are loaded
 		}
 		for _, f := range list {
 			names = append(names, filepath.Join(dir, f.Name()))

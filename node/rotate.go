@@ -16,13 +16,13 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// rpcKeys asks a node for the names of its keys, or has it use others.
+// rpcKeys asks a node for the names of its keys, and optionally installs new keys first.
 const rpcKeys = "node.keys"
 
-// errNoFiles is that of a node without a data directory.
+// errNoFiles is returned by a node without a data directory.
 var errNoFiles = errors.New("this node has no files")
 
-// handleKeys obeys other nodes, which an administrator has asked.
+// handleKeys registers the handler for key requests that other nodes forward from an administrator.
 func (n *Node) handleKeys() {
 	n.cluster.Handle(rpcKeys, func(_ context.Context, from string, req []byte) ([]byte, error) {
 		var files client.KeyFiles
@@ -64,8 +64,8 @@ func (n *Node) SetKeys(ctx context.Context, node string, files client.KeyFiles) 
 	return k, json.Unmarshal(b, &k)
 }
 
-// useKeys puts new files in the place of old ones, all at once, and loads them. Without
-// any it only says what there is.
+// useKeys replaces the given key files together, loads them, and returns the names of the keys in use. If no files are
+// given, it only returns the names.
 func (n *Node) useKeys(files client.KeyFiles) (k client.NodeKeys, err error) {
 	f := n.files
 	if f == nil {
@@ -84,7 +84,7 @@ func (n *Node) useKeys(files client.KeyFiles) (k client.NodeKeys, err error) {
 	return n.nameKeys()
 }
 
-// nameKeys says what this node uses.
+// nameKeys returns the names of the keys and certificates that this node uses.
 func (n *Node) nameKeys() (client.NodeKeys, error) {
 	k := client.NodeKeys{Node: string(n.id), Names: []string{}}
 	creds := n.creds.Load()

@@ -13,16 +13,16 @@ import (
 	"tandem/node/data/replica"
 )
 
-// digestSizes are the lengths of digests (MD5, SHA-256): what is sealed is longer.
+// The lengths of unencrypted MD5 and SHA-256 digests. An encrypted digest is longer.
 const (
 	md5Size    = 16
 	sha256Size = 32
 )
 
-// openDigest returns what checks the answers of a phone or a customer.
+// openDigest decrypts the HA1 digest that verifies the authentication responses of a phone or a customer.
 func (n *Node) openDigest(owner string, sealed []byte) (ha1 []byte, ok bool) {
 	if len(sealed) == md5Size || len(sealed) == sha256Size {
-		return sealed, true // whoever put it there has not sealed it
+		return sealed, true // the digest was stored unencrypted
 	}
 	secret, err := n.vault.Open(owner, string(sealed))
 	if err != nil {
@@ -32,17 +32,16 @@ func (n *Node) openDigest(owner string, sealed []byte) (ha1 []byte, ok bool) {
 	return []byte(secret), true
 }
 
-// vaultPurpose is what the keys of the vault are derived for.
+// vaultPurpose is the label from which the vault's keys are derived.
 const vaultPurpose = "passwords towards gateways"
 
 // keys returns the cluster's keys, the newest one first.
 func (n *Node) keys() [][]byte { return *n.keyring.Load() }
 
-// resealEvery is how often the leader looks for secrets that are sealed with an older key
-// of the cluster.
+// resealEvery is how often the leader looks for secrets that are encrypted with an older cluster key.
 const resealEvery = 10 * time.Second
 
-// reseal has the state sealed with the newest key, once it is another one.
+// reseal re-encrypts the secrets in the state with the newest key after a key rotation.
 func (n *Node) reseal(ctx context.Context) {
 	if len(n.keys()) < 2 || !n.Serving() || !n.replica.InCharge(n.cluster.Status()) {
 		return
@@ -57,7 +56,8 @@ func (n *Node) reseal(ctx context.Context) {
 	}
 }
 
-// staleSecrets returns at most so many secrets that an older key has sealed.
+// staleSecrets returns secrets that are encrypted with an older key, each with its re-encrypted form. The argument
+// limits their number.
 func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 	look := func(keeper fsm.Keeper, id, owner, sealed string) {
 		if len(stale) >= most || sealed == "" {

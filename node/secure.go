@@ -14,7 +14,7 @@ import (
 	"tandem/sip"
 )
 
-// secure returns the certificates of SIP as they were loaded last.
+// secure returns the most recently loaded SIP certificates.
 func (n *Node) secure() *certs.Secure {
 	if s := n.secured.Load(); s != nil {
 		return s
@@ -22,8 +22,8 @@ func (n *Node) secure() *certs.Secure {
 	return &n.opts.SIP.Secure
 }
 
-// listenSecure gives an endpoint its listeners besides the TCP one. New connections get the
-// certificates of the moment.
+// listenSecure adds the TLS and WebSocket listeners to an endpoint's configuration. Each new connection uses the
+// current certificates.
 func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 	s := n.secure()
 	server := s.Server()
@@ -45,7 +45,7 @@ func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 	}
 }
 
-// trunkAt returns what the gateway at an address wants; the zero value: nothing of its own.
+// trunkAt returns the TLS settings of the gateway at an address, or the zero value if it has no settings of its own.
 func (n *Node) trunkAt(ip netip.Addr, ingress bool) certs.Trunk {
 	trunks := n.secure().Trunks
 	for _, id := range slices.Sorted(maps.Keys(trunks)) {
@@ -56,8 +56,8 @@ func (n *Node) trunkAt(ip netip.Addr, ingress bool) certs.Trunk {
 	return certs.Trunk{}
 }
 
-// vouched refuses a connection from the address of a mapping gateway without a certificate of
-// its authorities, if it has any.
+// vouched verifies the client certificate of a connection from a mapping gateway. If the gateway has its own
+// certificate authorities, the connection must present a certificate that one of them issued.
 func (n *Node) vouched(src netip.AddrPort, state tls.ConnectionState) error {
 	roots, shown := n.trunkAt(src.Addr(), true).Peers, state.PeerCertificates
 	switch {

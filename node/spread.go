@@ -10,14 +10,14 @@ import (
 
 const (
 	rpcCatchUp = "node.catch-up"
-	// tellWait bounds the wait for a peer that is told something. One that hangs for longer
-	// has lost its lease.
+	// tellWait is the timeout for notifying a peer. A peer that hangs for longer has lost its lease.
 	tellWait = time.Second
 )
 
-// Spread implements [api.Operator]. A majority commits, and each node brings its views up to
-// date beside Apply: without this wait the first call from a new gateway could meet a node
-// to which it is an unknown source (RULES.md, rule 13). A node that is too slow follows later.
+// Spread implements [api.Operator]. It waits until all serving nodes act on the changes that this node has applied. A
+// commit needs only a majority, and each node updates its views after Apply. Without this wait, the first call from a
+// new gateway could reach a node that still treats it as an unknown source (RULES.md, rule 13). A node that misses the
+// timeout catches up later.
 func (n *Node) Spread(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, tellWait)
 	defer cancel()
@@ -29,8 +29,8 @@ func (n *Node) Spread(ctx context.Context) {
 	}
 }
 
-// spreadRound has all nodes catch up with this one. Changes share it, so that they take one
-// place, however many they are, on the connections that calls are committed over.
+// spreadRound waits until all nodes have caught up with this node. Concurrent changes share one round, so they add only
+// one request to the connections that also carry the commits of calls.
 func (n *Node) spreadRound(ctx context.Context) error {
 	index := n.cluster.Applied()
 	c := wire.Encoder(nil)
@@ -41,7 +41,7 @@ func (n *Node) spreadRound(ctx context.Context) error {
 	return n.catchUp(ctx, index)
 }
 
-// handleCatchUp answers the rounds of peers.
+// handleCatchUp registers the handler for the requests that spreadRound sends.
 func (n *Node) handleCatchUp() {
 	n.cluster.Handle(rpcCatchUp, func(ctx context.Context, _ string, req []byte) ([]byte, error) {
 		var index uint64
@@ -54,8 +54,8 @@ func (n *Node) handleCatchUp() {
 	})
 }
 
-// catchUp returns when this node acts on the entry at index. Nobody waits for a node that does
-// not serve: it may have a whole log to read.
+// catchUp waits until this node has acted on the entry at index. It returns immediately if the node is not serving,
+// because such a node may still have the whole log to apply.
 func (n *Node) catchUp(ctx context.Context, index uint64) error {
 	if !n.Serving() {
 		return nil
@@ -68,7 +68,7 @@ func (n *Node) catchUp(ctx context.Context, index uint64) error {
 	return n.reconciled(ctx)
 }
 
-// tellPeers calls all other nodes and waits for them.
+// tellPeers sends an RPC to all other live nodes and waits for their responses.
 func (n *Node) tellPeers(ctx context.Context, method string, body []byte) {
 	ctx, cancel := context.WithTimeout(ctx, tellWait)
 	defer cancel()

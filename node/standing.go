@@ -7,7 +7,7 @@ import (
 	"tandem/fsm/rates"
 )
 
-// standing says what a node is to the cluster, whatever its certificate says.
+// standing returns a node's role in the cluster according to the state. A valid certificate alone grants no role.
 func (n *Node) standing(node string) (is cluster.Standing) {
 	n.replica.View(func(s *fsm.State) {
 		m, known := s.Members.Member(core.NodeID(node))
@@ -25,15 +25,14 @@ func (n *Node) standing(node string) (is cluster.Standing) {
 	return is
 }
 
-// noteChange writes down each administrative command as it is applied, so that one that
-// nobody knows of is found on every node. What a node replays at its start was written
-// down by the others.
+// noteChange logs each administrative command when it is applied, so that an unauthorised change can be found in the
+// log of every node. It skips commands that are replayed at startup, because the other nodes have already logged them.
 func (n *Node) noteChange(index uint64, cmd *core.Command, r *fsm.Result) {
 	if !cmd.Body.Kind().Administrative() || !n.announced() {
 		return
 	}
 	if chunk, ok := cmd.Body.(*rates.ImportRates); ok && chunk.Chunk > 0 && r.Code == core.OK {
-		return // the first one and the activation stand for a thousand
+		return // log only the first chunk and the activation of an import
 	}
 	body, object, author := fsm.Asked(cmd)
 	n.log.Info("applied", "command", body.Kind().String(), "object", object, "by", author,

@@ -18,9 +18,9 @@ import (
 
 const (
 	rpcTrace = "trace.find"
-	// traceWait bounds the wait for a peer's messages.
+	// traceWait is the timeout for fetching SIP messages from a peer.
 	traceWait = 3 * time.Second
-	// maxTraceIDs, maxTraceID and traceBytes bound a question and its answer.
+	// These limits apply to a trace request and its response.
 	maxTraceIDs = 16
 	maxTraceID  = 512
 	traceBytes  = 2 << 20
@@ -34,7 +34,7 @@ func (n *Node) newSinks() *sink.Service {
 	})
 }
 
-// record shows a message of a service address to the ring and to the sinks.
+// record returns a function that passes the SIP messages of a service address to the trace buffer and to the sinks.
 func (n *Node) record(local netip.AddrPort) func(bool, sip.Peer, []byte) {
 	return func(sent bool, peer sip.Peer, raw []byte) {
 		m := trace.Message{At: time.Now(), Transport: strings.ToLower(peer.Transport.String()), Local: local, Peer: peer.Addr, Raw: raw}
@@ -46,7 +46,7 @@ func (n *Node) record(local netip.AddrPort) func(bool, sip.Peer, []byte) {
 	}
 }
 
-// tracing is a question for messages, and traced an answer.
+// tracing is a request for SIP messages, and traced is the response.
 type (
 	tracing struct{ trace.Query }
 	traced  struct{ messages []trace.Message }
@@ -74,7 +74,7 @@ func (t *traced) fields(c *wire.Codec) {
 	})
 }
 
-// handleTrace answers peers that ask for the messages of a call.
+// handleTrace registers the handler for peers' requests for the SIP messages of a call.
 func (n *Node) handleTrace() {
 	n.cluster.Handle(rpcTrace, func(_ context.Context, _ string, req []byte) ([]byte, error) {
 		var q tracing
@@ -86,7 +86,7 @@ func (n *Node) handleTrace() {
 		var answer traced
 		size := 0
 		found := n.ring.Find(q.Query)
-		for i := len(found) - 1; i >= 0 && size+len(found[i].Raw) <= traceBytes; i-- { // the newest
+		for i := len(found) - 1; i >= 0 && size+len(found[i].Raw) <= traceBytes; i-- { // newest first
 			size += len(found[i].Raw)
 			answer.messages = append(answer.messages, found[i])
 		}
@@ -96,7 +96,7 @@ func (n *Node) handleTrace() {
 	})
 }
 
-// Trace implements [api.Traces]: it asks all members.
+// Trace implements [api.Traces]. It collects the messages from all live members.
 func (n *Node) Trace(ctx context.Context, id core.CallID, callIDs []string) ([]trace.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, traceWait)
 	defer cancel()
@@ -110,7 +110,7 @@ func (n *Node) Trace(ctx context.Context, id core.CallID, callIDs []string) ([]t
 		return nil, err
 	}
 	found := n.ring.Find(query)
-	var mu sync.Mutex // found, failed
+	var mu sync.Mutex // guards found and failed
 	var failed error
 	var all sync.WaitGroup
 	for _, m := range n.cluster.Status().Members {

@@ -16,8 +16,8 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// OpenExitNotifier makes the voice by which a node's watchdog speaks to the peers,
-// from the same files as the node itself.
+// OpenExitNotifier creates the client with which the watchdog reports a node's exit to its peers. It uses the node's
+// own credentials.
 func OpenExitNotifier(file config.Config, log *slog.Logger) (*cluster.ExitNotifier, error) {
 	o := &opening{dir: datadir.Of(&file), file: file, log: log}
 	id, creds, err := o.dir.Identity()
@@ -26,8 +26,7 @@ func OpenExitNotifier(file config.Config, log *slog.Logger) (*cluster.ExitNotifi
 	}
 	network, err := transport.NewDialer(transport.Config{
 		Credentials: creds, Generation: id.Generation, Logger: log,
-		// Peers see the watchdog come from the node's own address, as their firewalls
-		// expect.
+		// The watchdog connects from the node's own address, as the peers' firewalls expect.
 		From: &net.TCPAddr{IP: net.ParseIP(file.Cluster.Bind)},
 	})
 	if err != nil {
@@ -38,7 +37,7 @@ func OpenExitNotifier(file config.Config, log *slog.Logger) (*cluster.ExitNotifi
 	}), nil
 }
 
-// renewed dials with the credentials of the moment: a watchdog outlives many certificates.
+// renewed reloads the credentials before each dial, because a watchdog outlives many certificates.
 type renewed struct {
 	*transport.Network
 	o *opening
@@ -56,7 +55,7 @@ func (r *renewed) Dial(ctx context.Context, addr string, proto cluster.Proto) (n
 	return r.Network.Dial(ctx, addr, proto)
 }
 
-// WatchdogStatus is what the node's watchdog has to know.
+// WatchdogStatus returns the incarnation, peers and service addresses that the node's watchdog needs.
 func (n *Node) WatchdogStatus() watchdog.Status {
 	status := watchdog.Status{Incarnation: n.cluster.Incarnation(), Peers: []string{}}
 	for _, m := range n.cluster.Status().Members {
@@ -67,7 +66,7 @@ func (n *Node) WatchdogStatus() watchdog.Status {
 	for _, a := range n.opts.Addresses {
 		status.Took = append(status.Took, a.IP.String())
 	}
-	for _, l := range n.listeners.All() { // taken over from others
+	for _, l := range n.listeners.All() { // includes addresses taken over from other nodes
 		if ip := l.IP.String(); !slices.Contains(status.Took, ip) {
 			status.Took = append(status.Took, ip)
 		}
@@ -75,10 +74,10 @@ func (n *Node) WatchdogStatus() watchdog.Status {
 	return status
 }
 
-// TakeOff returns what removes service addresses of one kind that a dead node has left
-// on this machine: from its interfaces, or by its hooks.
+// TakeOff returns a function that removes the service addresses of one kind that a dead node has left on this machine.
+// Depending on the kind, it removes them from the interfaces or runs the hook.
 func TakeOff(file config.Config, kind string, log *slog.Logger) (func(ctx context.Context, ips []string) error, error) {
-	others := map[string]bool{} // addresses of our own of another kind
+	others := map[string]bool{} // true for this node's addresses of another kind
 	for _, a := range file.Address {
 		others[a.IP] = a.Move != kind
 	}
