@@ -78,7 +78,7 @@ func (s *Session) sendFrame(side Side, p *Playback, b []byte, h *rtp.Header, fra
 	case !playing || !l.reachable() || !to.IsValid() || direction == SendOnly || direction == Inactive:
 		b = nil
 	default:
-		if l.splice.number(b, h); l.secure != nil { // not by seal: the stored counters stay those of the other side's stream
+		if l.splice.number(b, h); l.secure != nil { // bypass seal, whose stored counters belong to the relayed stream
 			b = plainOf(l.secure.out.EncryptRTP(b, b, h))
 		}
 	}

@@ -96,8 +96,8 @@ func (w *routing) recall() {
 	}
 }
 
-// keepScores caches the scores that were just looked up for the given gateways. If the scores depend on more digits
-// than the recalled destination has, it creates a longer destination for them.
+// keepScores caches the scores that were just looked up for the given gateways. They belong in w.recalled, the cache's
+// trie node for the callee. If the rates depend on more digits than that node covers, it stores them in a deeper node.
 func (w *routing) keepScores(gateways []route.Ref) {
 	m, number, depth := &w.memo, decimalStart(w.d.routed()), w.depth
 	gateways = slices.DeleteFunc(gateways, func(g route.Ref) bool {

@@ -70,7 +70,7 @@ type Evidence struct {
 // people share them (RULES.md, rule 9).
 func Countable(number string) bool { return len(number) > shortest }
 
-// shortest is the length up to which numbers are never counted.
+// shortest is a number of digits. The dynamic blacklist ignores numbers of this length or shorter.
 const shortest = 3
 
 // Windows is the storage for the windows that a [Tracker] counts in.

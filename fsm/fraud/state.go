@@ -94,7 +94,7 @@ func (s *State) Expire(_ *core.Tx) {
 // WantsTick reports whether a blacklist entry is waiting to expire.
 func (s *State) WantsTick() bool { return s.ix.blacklist.Len() > 0 }
 
-// Bounds returns the usage of the limits that do not belong to an entity.
+// Bounds returns the current and maximum sizes of the package's internal tables, such as the blacklist.
 func (s *State) Bounds() []core.Bound {
 	callers, attempts := s.ix.watch.malicious.Len()
 	callees, _ := s.ix.watch.noAnswer.Len()

@@ -37,7 +37,7 @@ func withoutAnswer[I, O any](handle func(context.Context, I) (O, error)) func(co
 type undoing struct {
 	access.Audited
 	Keyed
-	current  core.Record // nil: it is not there
+	current  core.Record // nil if the record does not exist
 	revision uint64
 	latest   uint64 // the newest change of the record, of any kind
 }

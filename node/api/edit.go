@@ -50,7 +50,7 @@ type changing struct {
 // edit is a request to change a record, on its way to a command.
 type edit struct {
 	about    core.Subject
-	old      core.Record // as it was read; nil: it is not there
+	old      core.Record // as it was read; nil if the record does not exist
 	revision uint64      // of old
 	next     core.Record
 	named    schema.Fields // the settings of next that the request names

@@ -34,7 +34,7 @@ type books struct {
 	forgotten int // commands before this one died with their node
 	submitted int
 	dead      func() bool     // the proposer is, whatever it says; nil: never
-	committed func(core.Kind) // hears of what was proposed; nil: nobody does
+	committed func(core.Kind) // called with each proposed command; may be nil
 }
 
 const commitTime = time.Millisecond

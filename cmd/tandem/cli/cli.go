@@ -161,8 +161,7 @@ func (a *Session) API(do func(context.Context, *client.Client, []string) error) 
 	}
 }
 
-// Group is a command that only has commands below it. By itself it lists, when
-// listing comes first.
+// Group returns a command that only has subcommands. If the first subcommand is "list", it is the default.
 func Group(use, short string, below ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
 		return BadUsage("%s needs a command: %s", cmd.CommandPath(), strings.Join(names(below), ", "))

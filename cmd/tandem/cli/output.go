@@ -118,7 +118,8 @@ func Collect[T any](limit int, each func(func(T, error) bool)) ([]T, error) {
 	return out, nil
 }
 
-// Listing prints a list of at most limit items; 0: all. The user is shown when it may go on.
+// Listing prints items that were fetched with the given limit, where 0 means no limit. If a table reaches the limit, it
+// tells the user how to get all items.
 func Listing[T any](a *Session, items []T, limit int, columns []render.Column[T]) error {
 	err := render.List(a.Printer(), items, columns)
 	if err == nil && limit > 0 && len(items) == limit && a.Flags.Format == render.Table {

@@ -149,8 +149,8 @@ func (b *bans) good(from netip.AddrPort, user string, now time.Time) (tell bool)
 	return now.Sub(s.spread) > provenAgain
 }
 
-// failed counts a wrong password and returns the durations of the resulting bans, or 0 for no ban. ofUser bans this
-// user at the address, and all bans every user that has not authenticated from the address.
+// failed counts a wrong password and returns the durations of the resulting bans, or 0 for no ban. The first ban
+// applies to this user at the address. The second applies to every user who has not authenticated from the address.
 func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (ofUser, all time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

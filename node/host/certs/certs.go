@@ -33,10 +33,10 @@ type Secure struct {
 	clients     *x509.CertPool   // Peers and those of all trunks; nil: none
 }
 
-// Trunk is what one gateway wants of TLS, beside what holds for all.
+// Trunk holds the TLS settings of one gateway, which override the node's settings.
 type Trunk struct {
-	Certificate *tls.Certificate // shown to it; nil: that of the node
-	Peers       *x509.CertPool   // the only authorities that vouch for it; nil: those of the node
+	Certificate *tls.Certificate // presented to the gateway; nil: the node's certificate
+	Peers       *x509.CertPool   // the only authorities trusted for the gateway; nil: the node's authorities
 }
 
 // Load reads the certificates that the configuration names.
